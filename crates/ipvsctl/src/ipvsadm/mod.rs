@@ -7,6 +7,7 @@ pub(crate) mod complete;
 mod help;
 mod keepers;
 pub(crate) mod list;
+mod pending;
 mod persona;
 mod restore;
 mod save;

@@ -9,6 +9,7 @@ use std::io::{self, Read};
 
 use lvs_core::conf;
 use lvs_core::ipvs::Ipvs;
+use lvs_core::ipvs::load::Ops;
 use lvs_core::ipvs::plan::Op;
 use lvs_core::rule::{self, Command};
 use lvs_core::sys::daemon::poll::{self, Signals};
@@ -18,6 +19,7 @@ use nix::sys::signal::Signal;
 
 use crate::input::{LONGEST_LINE, long_line, whole};
 use crate::ipvsadm::keepers;
+use crate::ipvsadm::pending::Pending;
 use crate::ipvsadm::session::{ExitError, REFUSED, Session, USAGE};
 use crate::ipvsadm::words::{LONGEST_WORD, is_comment, words, words_in_c};
 use crate::output::complain;
@@ -25,7 +27,7 @@ use crate::saved_weights::SavedWeights;
 
 /// The most bytes of one read: about a batch of lines.
 const PIECE: usize = 16 * 1024;
-/// The most additions that are put into the order that the kernel takes soonest; they need 100 bytes each.
+/// The most additions that are put into the order that the kernel takes soonest.
 const ADDITIONS: usize = 1 << 17;
 /// ipvsctl's status if any line failed.
 const SOME_FAILED: u8 = 1;
@@ -56,9 +58,7 @@ impl Input for &[u8] {
 struct Restore {
     execute: Execute,
     /// What is not sent yet: additions only, or anything else.
-    pending: Vec<Op>,
-    /// Their line numbers.
-    lines: Vec<usize>,
+    pending: Pending,
     adds: bool,
     /// What ipvsadm returns: the status of the last line.
     last_status: u8,
@@ -84,9 +84,7 @@ fn is_converted(first: &[u8]) -> bool {
 fn lines(s: &mut Session, mut input: impl Input, execute: Execute, mut begun: bool) -> Result<u8, ExitError> {
     let mut restore = Restore {
         execute,
-        // Memory that is not touched costs nothing, and a table that grows is moved again and again.
-        pending: Vec::with_capacity(ADDITIONS),
-        lines: Vec::with_capacity(ADDITIONS),
+        pending: Pending::with_capacity(ADDITIONS),
         adds: true,
         last_status: 0,
         failures: 0,
@@ -168,11 +166,10 @@ impl Restore {
                     self.send(s);
                     self.adds = adds;
                 }
-                self.pending.push(op);
-                self.lines.push(self.line);
+                self.pending.push(op, self.line);
                 self.last_status = 0;
                 let most = if adds { ADDITIONS } else { BATCH };
-                if self.pending.len() == most {
+                if self.pending.count() == most {
                     self.send(s);
                 }
                 Ok(())
@@ -215,7 +212,7 @@ impl Restore {
     }
 
     fn send(&mut self, s: &mut Session) {
-        if self.pending.is_empty() {
+        if self.pending.count() == 0 {
             return;
         }
         // A signal waits until new services have their schedulers, without which they would refuse all clients. It is no reason not
@@ -227,21 +224,21 @@ impl Restore {
             let _ = signals.give_back();
         }
         for (i, e) in &refused {
-            self.failed(s, self.lines[*i], &format!("{}: {e}", self.pending[*i]));
+            self.failed(s, self.pending.line(*i), &format!("{}: {e}", self.pending.at(*i)));
         }
         // A file may have many additions. Who keeps the table takes them for what they are at its next look, and no drain remembers
         // a server that was not there.
         if !self.adds {
             let is_done = |i: &usize| refused.binary_search_by_key(i, |(i, _)| *i).is_err();
-            let done = || (0..self.pending.len()).filter(is_done).map(|i| &self.pending[i]);
-            SavedWeights::forget_changed(done());
-            keepers::tell(s.persona, done());
+            let done: Vec<Op> =
+                (0..self.pending.count()).filter(is_done).map(|i| self.pending.at(i)).collect();
+            SavedWeights::forget_changed(&done);
+            keepers::tell(s.persona, done.iter());
         }
-        if refused.last().is_some_and(|(i, _)| i + 1 == self.pending.len()) {
+        if refused.last().is_some_and(|(i, _)| i + 1 == self.pending.count()) {
             self.last_status = REFUSED;
         }
         self.pending.clear();
-        self.lines.clear();
     }
 
     fn status(&self, s: &Session) -> u8 {

@@ -8,9 +8,12 @@
 //! clients, as it does where a service has no server yet: none of them is led where the whole table would not lead it. A service
 //! that was there before keeps its scheduler at every moment.
 
+mod groups;
+
 use std::collections::{HashMap, HashSet};
 
 use super::{Ipvs, IpvsError};
+use crate::ipvs::load::groups::Groups;
 use crate::ipvs::plan::Op;
 use crate::ipvs::table::{Service, ServiceKey};
 
@@ -26,6 +29,25 @@ const ESRCH: i32 = 3;
 /// Called before each write: a reason to stop there, if there is one.
 pub type Stop<'a> = &'a mut dyn FnMut() -> Option<String>;
 
+/// The operations of a load, however they are kept.
+pub trait Ops {
+    /// How many there are.
+    fn count(&self) -> usize;
+
+    /// The one at this place, which is below [`Self::count`].
+    fn at(&self, place: usize) -> Op;
+}
+
+impl<T: AsRef<[Op]>> Ops for T {
+    fn count(&self) -> usize {
+        self.as_ref().len()
+    }
+
+    fn at(&self, place: usize) -> Op {
+        self.as_ref()[place].clone()
+    }
+}
+
 /// What came of many operations, each of which is told by its place among them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Loaded {
@@ -36,16 +58,16 @@ pub struct Loaded {
 }
 
 /// Does the operations one after the other.
-pub(super) fn in_order(ipvs: &mut (impl Ipvs + ?Sized), ops: &[Op], stop: Stop<'_>) -> Loaded {
+pub(super) fn in_order(ipvs: &mut (impl Ipvs + ?Sized), ops: &dyn Ops, stop: Stop<'_>) -> Loaded {
     let mut loader = Loader::new(ipvs, ops, stop);
-    loader.send((0..ops.len()).map(Step::Same));
+    loader.send((0..ops.count()).map(Step::Same));
     loader.loaded
 }
 
 /// Does the operations with the same result in less time, by way of an [`Ipvs::apply`] that writes to a kernel.
-pub fn fast(ipvs: &mut (impl Ipvs + ?Sized), ops: &[Op], stop: Stop<'_>) -> Loaded {
-    let is_large = ops.len() > BATCH;
-    let groups = Groups::of(ops).filter(|groups| is_large || groups.all.iter().any(Group::comes_bare));
+pub fn fast(ipvs: &mut (impl Ipvs + ?Sized), ops: &dyn Ops, stop: Stop<'_>) -> Loaded {
+    let is_large = ops.count() > BATCH;
+    let groups = Groups::of(ops).filter(|groups| is_large || groups.any_comes_bare());
     let Some(mut groups) = groups else { return in_order(ipvs, ops, stop) };
     let mut loader = Loader::new(ipvs, ops, stop);
     // Without its module each service of a scheduler would be made and filled in vain: one of them shows that.
@@ -54,13 +76,11 @@ pub fn fast(ipvs: &mut (impl Ipvs + ?Sized), ops: &[Op], stop: Stop<'_>) -> Load
     groups.leave_out(&loader.unknown_schedulers(&first), ops);
     let added: Vec<usize> = first.iter().copied().filter(|i| loader.is_done(*i)).collect();
     loader.send(added.into_iter().map(Step::Unschedule));
-    loader.send(groups.services(ops).filter(|step| !first.contains(&step.place())));
-    if is_large {
-        groups.arrange(&loader.ipvs.listed());
-    }
+    loader.send(groups.services().filter(|step| !first.contains(&step.place())));
+    groups.arrange(&if is_large { loader.ipvs.listed() } else { Vec::new() });
     let bare = std::mem::take(&mut loader.bare);
-    loader.send(groups.others(ops, &bare));
-    loader.take_back_unscheduled(&groups);
+    loader.send(groups.others(&bare));
+    loader.take_back_unscheduled();
     let mut loaded = loader.loaded;
     loaded.refused.sort_unstable_by_key(|(i, _)| *i);
     loaded.stopped.iter_mut().for_each(|(left, _)| left.sort_unstable());
@@ -88,13 +108,13 @@ impl Step {
         i
     }
 
-    fn op(self, ops: &[Op]) -> Op {
-        let bare = |service: &Service| Service { scheduler: NO_SCHEDULER.to_owned(), ..service.clone() };
-        match (self, &ops[self.place()]) {
-            (Self::Bare(_), Op::AddService(key, service)) => Op::AddService(*key, bare(service)),
-            (Self::Schedule(_), Op::AddService(key, service)) => Op::EditService(*key, service.clone()),
-            (Self::Unschedule(_), Op::AddService(key, service)) => Op::EditService(*key, bare(service)),
-            (_, op) => op.clone(),
+    fn op(self, ops: &dyn Ops) -> Op {
+        let bare = |service| Service { scheduler: NO_SCHEDULER.to_owned(), ..service };
+        match (self, ops.at(self.place())) {
+            (Self::Bare(_), Op::AddService(key, service)) => Op::AddService(key, bare(service)),
+            (Self::Schedule(_), Op::AddService(key, service)) => Op::EditService(key, service),
+            (Self::Unschedule(_), Op::AddService(key, service)) => Op::EditService(key, bare(service)),
+            (_, op) => op,
         }
     }
 }
@@ -102,7 +122,7 @@ impl Step {
 /// Sends steps, and keeps account of them.
 struct Loader<'a, I: ?Sized> {
     ipvs: &'a mut I,
-    ops: &'a [Op],
+    ops: &'a dyn Ops,
     stop: Stop<'a>,
     loaded: Loaded,
     /// Where services were added without a scheduler.
@@ -112,7 +132,7 @@ struct Loader<'a, I: ?Sized> {
 }
 
 impl<'a, I: Ipvs + ?Sized> Loader<'a, I> {
-    fn new(ipvs: &'a mut I, ops: &'a [Op], stop: Stop<'a>) -> Self {
+    fn new(ipvs: &'a mut I, ops: &'a dyn Ops, stop: Stop<'a>) -> Self {
         Self { ipvs, ops, stop, loaded: Loaded::default(), bare: HashSet::new(), unscheduled: Vec::new() }
     }
 
@@ -162,160 +182,35 @@ impl<'a, I: Ipvs + ?Sized> Loader<'a, I> {
     }
 
     /// The schedulers that the kernel does not have, by what became of these services.
-    fn unknown_schedulers(&self, first: &[usize]) -> HashSet<&'a str> {
+    fn unknown_schedulers(&self, first: &[usize]) -> HashSet<String> {
         let unknown = self.loaded.refused.iter().filter(|(i, e)| first.contains(i) && e.errno == ENOENT);
-        unknown.filter_map(|(i, _)| scheduler(&self.ops[*i])).collect()
+        unknown.filter_map(|(i, _)| scheduler(self.ops.at(*i))).collect()
     }
 
     /// Services that did not get their schedulers, for want of memory, go, and all is told as if they had been refused at once.
-    fn take_back_unscheduled(&mut self, groups: &Groups) {
-        let failed: HashMap<u32, (usize, i32)> = self
-            .unscheduled
-            .iter()
-            .map(|(service, errno)| (groups.of[*service], (*service, *errno)))
-            .collect();
-        if failed.is_empty() {
+    fn take_back_unscheduled(&mut self) {
+        if self.unscheduled.is_empty() {
             return;
         }
-        let gone: Vec<Op> =
-            failed.values().filter_map(|(i, _)| Some(Op::DelService(*self.ops[*i].service()?))).collect();
+        let key = |i: usize| self.ops.at(i).service().copied();
+        let failed: HashMap<ServiceKey, (usize, i32)> =
+            self.unscheduled.iter().filter_map(|&(i, errno)| Some((key(i)?, (i, errno)))).collect();
+        let gone: Vec<Op> = failed.keys().copied().map(Op::DelService).collect();
         gone.chunks(BATCH).for_each(|gone| drop(self.ipvs.apply(gone)));
-        let stopped = self.loaded.stopped.iter_mut();
-        stopped.for_each(|(left, _)| left.retain(|i| !failed.contains_key(&groups.of[*i])));
+        let failure = |i: usize| failed.get(&key(i)?);
+        self.loaded.stopped.iter_mut().for_each(|(left, _)| left.retain(|i| failure(*i).is_none()));
         let refused = &mut self.loaded.refused;
-        refused.retain(|(i, _)| !failed.contains_key(&groups.of[*i]));
-        refused.extend(self.ops.iter().enumerate().filter_map(|(i, op)| {
-            let (service, errno) = failed.get(&groups.of[i])?;
-            Some((i, IpvsError::of(op, if i == *service { *errno } else { ESRCH })))
+        refused.retain(|(i, _)| failure(*i).is_none());
+        refused.extend((0..self.ops.count()).filter_map(|i| {
+            let (service, errno) = failure(i)?;
+            Some((i, IpvsError::of(&self.ops.at(i), if i == *service { *errno } else { ESRCH })))
         }));
     }
 }
 
 /// The scheduler of the service that an operation adds.
-fn scheduler(op: &Op) -> Option<&str> {
-    if let Op::AddService(_, service) = op { Some(&service.scheduler) } else { None }
-}
-
-/// Operations by their services.
-struct Groups {
-    all: Vec<Group>,
-    /// The group of each operation.
-    of: Vec<u32>,
-    /// The group of each service.
-    names: HashMap<ServiceKey, u32>,
-}
-
-/// The operations of one service.
-#[derive(Clone, Debug, Default)]
-struct Group {
-    /// Where the service is added, if it is new.
-    added: Option<usize>,
-    /// It is new, and its table costs time.
-    is_hashed: bool,
-    /// How many servers are added.
-    servers: usize,
-    /// More is done to it than that something is added: it waits until all others are done.
-    waits: bool,
-    /// When it has its turn.
-    turn: usize,
-}
-
-impl Group {
-    fn take(&mut self, i: usize, op: &Op) {
-        match op {
-            Op::AddService(_, service) if self.servers == 0 && !self.waits => {
-                // That it exists already is the only refusal that is to be expected of a service without its scheduler.
-                self.is_hashed =
-                    self.added.is_none() && service.hashing().is_some() && service.engine.is_none();
-                self.added.get_or_insert(i);
-            }
-            Op::AddServer(..) => self.servers += 1,
-            // Nobody has found the service yet.
-            Op::EditServer(..) if self.added.is_some() => {}
-            _ => self.waits = true,
-        }
-    }
-
-    /// Whether the service first comes without its scheduler.
-    fn comes_bare(&self) -> bool {
-        self.is_hashed && self.servers > 1 && !self.waits
-    }
-}
-
-impl Groups {
-    /// None if an operation concerns all services: then the order counts.
-    fn of(ops: &[Op]) -> Option<Self> {
-        let mut groups = Self { all: Vec::new(), of: Vec::with_capacity(ops.len()), names: HashMap::new() };
-        let mut last = None;
-        for (i, op) in ops.iter().enumerate() {
-            let key = op.service()?;
-            let group = match last {
-                Some((before, group)) if before == key => group,
-                _ => *groups.names.entry(*key).or_insert(groups.all.len() as u32),
-            };
-            last = Some((key, group));
-            if group as usize == groups.all.len() {
-                groups.all.push(Group::default());
-            }
-            groups.all[group as usize].take(i, op);
-            groups.of.push(group);
-        }
-        Some(groups)
-    }
-
-    fn group(&self, op: usize) -> &Group {
-        &self.all[self.of[op] as usize]
-    }
-
-    /// Of the services that come without their scheduler, the first one of each scheduler.
-    fn first_of_each_scheduler(&self, ops: &[Op]) -> Vec<usize> {
-        let bare = self.all.iter().filter(|group| group.comes_bare()).filter_map(|group| group.added);
-        let mut seen = HashSet::new();
-        bare.filter(|i| seen.insert(scheduler(&ops[*i]))).collect()
-    }
-
-    /// Has the services of these schedulers come with them, to be refused at once.
-    fn leave_out(&mut self, schedulers: &HashSet<&str>, ops: &[Op]) {
-        let is_unknown = |i| scheduler(&ops[i]).is_some_and(|s| schedulers.contains(s));
-        let groups = self.all.iter_mut().filter(|group| group.added.is_some_and(is_unknown));
-        groups.for_each(|group| group.is_hashed = false);
-    }
-
-    /// The new services.
-    fn services<'a>(&'a self, ops: &'a [Op]) -> impl Iterator<Item = Step> + 'a {
-        let is_first = |i: &usize| matches!(ops[*i], Op::AddService(..)) && !self.group(*i).waits;
-        let step = |i| if self.group(i).comes_bare() { Step::Bare(i) } else { Step::Same(i) };
-        (0..ops.len()).filter(is_first).map(step)
-    }
-
-    /// Sets when each service has its turn, given the order in which the kernel lists them.
-    fn arrange(&mut self, listed: &[ServiceKey]) {
-        for (turn, key) in listed.iter().rev().enumerate() {
-            if let Some(group) = self.names.get(key) {
-                self.all[*group as usize].turn = turn;
-            }
-        }
-    }
-
-    /// All that is left after [`Self::services`]. The services in `bare` get their schedulers, each after its last server.
-    fn others<'a>(&'a self, ops: &[Op], bare: &'a HashSet<usize>) -> impl Iterator<Item = Step> + 'a {
-        let is_left = |i: &u32| {
-            let group = self.group(*i as usize);
-            group.waits || !matches!(ops[*i as usize], Op::AddService(..))
-        };
-        let mut left: Vec<u32> = (0..ops.len() as u32).filter(is_left).collect();
-        left.sort_by_key(|i| {
-            let group = self.group(*i as usize);
-            // Those that wait keep the order among them.
-            if group.waits { (usize::MAX, 0) } else { (group.turn, self.of[*i as usize]) }
-        });
-        (0..left.len()).flat_map(move |n| {
-            let i = left[n] as usize;
-            let is_last = left.get(n + 1).is_none_or(|next| self.of[*next as usize] != self.of[i]);
-            let service = self.group(i).added.filter(|service| is_last && bare.contains(service));
-            std::iter::once(Step::Same(i)).chain(service.map(Step::Schedule))
-        })
-    }
+fn scheduler(op: Op) -> Option<String> {
+    if let Op::AddService(_, service) = op { Some(service.scheduler) } else { None }
 }
 
 #[cfg(test)]

@@ -18,7 +18,7 @@ pub use crate::released::ipvs::*;
 use serde::{Deserialize, Serialize};
 
 use crate::addr::Endpoint;
-use crate::ipvs::load::{Loaded, Stop};
+use crate::ipvs::load::{Loaded, Ops, Stop};
 use crate::ipvs::plan::Op;
 use crate::ipvs::table::{Server, Service, ServiceEntry, ServiceKey, Table};
 
@@ -32,7 +32,7 @@ pub trait Ipvs {
 
     /// Does many operations. Each has the result that it would have after those before it, but the kernel may take them in
     /// another order. Before each write `stop` is asked.
-    fn load(&mut self, ops: &[Op], stop: Stop<'_>) -> Loaded {
+    fn load(&mut self, ops: &dyn Ops, stop: Stop<'_>) -> Loaded {
         load::in_order(self, ops, stop)
     }
 

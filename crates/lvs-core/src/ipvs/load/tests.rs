@@ -77,7 +77,7 @@ impl Ipvs for Kernel {
 }
 
 /// The kernel after these operations in both ways, which must be the same.
-fn both(now: &Table, ops: &[Op], schedulers: &'static [&'static str]) -> Kernel {
+fn both(now: &Table, ops: &dyn Ops, schedulers: &'static [&'static str]) -> Kernel {
     let [mut slow, mut quick] = [0; 2].map(|_| Kernel(Fake::new(now.clone()), schedulers));
     let expected = in_order(&mut slow, ops, &mut || None);
     assert_eq!(fast(&mut quick, ops, &mut || None), expected);

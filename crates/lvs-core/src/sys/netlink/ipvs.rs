@@ -7,7 +7,7 @@ use nix::errno::Errno;
 use super::{Batch, Netlink, NetlinkError};
 use crate::addr::Family;
 pub use crate::ipvs::load::BATCH;
-use crate::ipvs::load::{self, Loaded, Stop};
+use crate::ipvs::load::{self, Loaded, Ops, Stop};
 use crate::ipvs::plan::{Daemon, Op, Timeouts};
 use crate::ipvs::table::{ServiceKey, Table};
 use crate::ipvs::wire::uapi::{self, cmd};
@@ -171,7 +171,7 @@ impl Ipvs for Client {
         results
     }
 
-    fn load(&mut self, ops: &[Op], stop: Stop<'_>) -> Loaded {
+    fn load(&mut self, ops: &dyn Ops, stop: Stop<'_>) -> Loaded {
         load::fast(self, ops, stop)
     }
 
