@@ -19,6 +19,11 @@ pub fn printable(text: &str) -> Cow<'_, str> {
     Cow::Owned(out)
 }
 
+/// [`String::from_utf8_lossy`], which looks at each character by itself, for bytes that nearly always are text.
+pub fn lossy(bytes: &[u8]) -> Cow<'_, str> {
+    std::str::from_utf8(bytes).map_or_else(|_| String::from_utf8_lossy(bytes), Cow::Borrowed)
+}
+
 /// One line without characters that steer a terminal, and of a length that is read.
 pub fn plain(text: String) -> String {
     let short = text.split(' ').all(|word| word.len() <= WORD) && text.len() <= MESSAGE;

@@ -22,6 +22,7 @@ pub(crate) use lvs_core::sys::command_line::ConfigId;
 use lvs_core::sys::conf::{self as conf_file, Disk, env};
 use lvs_core::sys::daemon::poll::{self, Interest};
 use lvs_core::sys::names::System;
+use lvs_core::text::lossy;
 
 use crate::error::Failure;
 use crate::input::standard_input;
@@ -178,7 +179,7 @@ impl Obstacles {
 fn content(file: &str, obstacles: Obstacles) -> Result<Content, Failure> {
     let name = name(file);
     let bytes = bytes(file).map_err(|why| Failure::Usage(format!("{name}: {why}")))?;
-    let text = String::from_utf8_lossy(&bytes);
+    let text = lossy(&bytes);
     match form(&text) {
         Form::Keepalived => {
             let (config, mut findings) = conf::parse(name, &bytes, &mut Disk::default(), &env());

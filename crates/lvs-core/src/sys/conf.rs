@@ -1,5 +1,6 @@
 //! keepalived.conf from the disk.
 
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::fs;
 use std::io::{self, Read};
@@ -22,11 +23,12 @@ use crate::sys::process::script::Scripts;
 use crate::sys::sysctl::{self, Key};
 use crate::sys::table_findings::{KeepTexts, host};
 use crate::table_findings::{Located, warnings};
+use crate::text::lossy;
 
 /// How the words begin that lead to other files.
-const INCLUDE: &[u8] = b"include";
+const INCLUDE: &str = "include";
 /// How the words begin that lead to programs.
-const PROGRAMS: [&[u8]; 4] = [b"misc_path", b"notify", b"quorum_", b"script"];
+const PROGRAMS: [&str; 4] = ["misc_path", "notify", "quorum_", "script"];
 
 /// Reads a configuration with its includes. What cannot be read is a finding like any other.
 ///
@@ -52,8 +54,7 @@ pub fn load_by(path: &str, regex: Option<JudgeRegex>) -> Result<(Config, Vec<Dia
 pub fn enter_namespace(path: &str) -> Result<(), String> {
     // What is wrong with the file is found by whoever reads it.
     let Ok(text) = read_up_to(LARGEST, Path::new(path)) else { return Ok(()) };
-    let has = |word: &[u8]| text.windows(word.len()).any(|w| w == word);
-    if !has(b"net_namespace") && !has(INCLUDE) {
+    if !mentions(&text, &["net_namespace", INCLUDE]) {
         return Ok(());
     }
     let Some(name) = load(path).ok().and_then(|(config, _)| config.global.net_namespace) else {
@@ -64,6 +65,12 @@ pub fn enter_namespace(path: &str) -> Result<(), String> {
             format!("write NetworkNamespacePath=/run/netns/{} into the unit, or use 'ip netns exec'", *name);
         format!("net_namespace {}: {e}: going on in this one; {help}", *name)
     })
+}
+
+/// Whether one of these words stands anywhere in a text.
+fn mentions(text: &[u8], words: &[&str]) -> bool {
+    let text = lossy(text);
+    words.iter().any(|word| text.contains(word))
 }
 
 /// Reads a configuration as [`load`] does, and judges it with facts about this host.
@@ -95,9 +102,8 @@ fn judge(name: &str, text: &[u8], loader: &mut dyn Loader, regex: Option<JudgeRe
     let mut disk = Disk::default();
     // Which files and programs there are is found out by a reading of its own, where there can be any.
     let mut refused = BTreeMap::new();
-    let named = |key: &&[u8]| text.windows(key.len()).any(|word| word == *key);
     let mut speakers = BTreeSet::new();
-    if [INCLUDE, b"vrrp_instance"].iter().any(named) || PROGRAMS.iter().any(named) {
+    if mentions(text, &[INCLUDE, "vrrp_instance"]) || mentions(text, &PROGRAMS) {
         let (config, _) = conf::parse(name, text, &mut disk, &env());
         refused = refused_programs(&config);
         speakers.extend(config.instances.iter().filter_map(|i| Some(i.interface.as_ref()?.value.clone())));
@@ -277,12 +283,16 @@ fn read_up_to(most: usize, path: &Path) -> Result<Vec<u8>, String> {
     let (mut file, mut bytes) = (fs::File::open(path).map_err(|e| reason(&e))?, Vec::new());
     let length = file.metadata().map_or(0, |about| about.len());
     if length <= most as u64 {
+        bytes.reserve_exact(length as usize);
         file.by_ref().take(most as u64 + 1).read_to_end(&mut bytes).map_err(|e| reason(&e))?;
     }
     if length > most as u64 || bytes.len() > most {
         return Err(format!("it has more than {} MiB, the most that is read", most >> 20));
     }
-    Ok(conf::decode(&bytes).into_bytes())
+    Ok(match conf::decoded(&bytes) {
+        Cow::Borrowed(text) if text.len() == bytes.len() => bytes,
+        text => text.into_owned().into_bytes(),
+    })
 }
 
 /// The system's reason without its number.

@@ -1,11 +1,13 @@
 //! The texts of a configuration, and how a parser asks for more of them.
 
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::net::IpAddr;
 use std::rc::Rc;
 
 use crate::conf::model::Url;
 use crate::conf::{DroppedVrrp, Excerpt, Files, Place};
+use crate::text::lossy;
 
 /// How included files are found and read. The parser itself touches no file.
 pub trait Loader {
@@ -106,7 +108,7 @@ pub(crate) const EXPANDED: u16 = u16::MAX;
 impl Sources {
     /// Adds a file and gives its number.
     pub(crate) fn add(&mut self, name: &str, bytes: &[u8], included: Place) -> u16 {
-        self.texts.push(decode(bytes).into());
+        self.texts.push(decoded(bytes).into());
         self.included.push(included);
         self.files.add(name)
     }
@@ -145,16 +147,21 @@ impl Sources {
 /// The text of a file, however an editor saved it: UTF-8, with a mark or without, or UTF-16 with its mark; lines that end in CR
 /// alone end in LF afterwards. Bytes that are no text (old comments in old encodings) are replaced.
 pub fn decode(bytes: &[u8]) -> String {
+    decoded(bytes).into_owned()
+}
+
+/// [`decode`] without a copy where there is nothing to change.
+pub fn decoded(bytes: &[u8]) -> Cow<'_, str> {
     let utf16 = |bytes: &[u8], unit: fn([u8; 2]) -> u16| {
         let units = bytes.chunks_exact(2).map(|pair| unit([pair[0], pair[1]]));
         char::decode_utf16(units).map(|c| c.unwrap_or(char::REPLACEMENT_CHARACTER)).collect()
     };
-    let text: String = match bytes {
+    let text = match bytes {
         [0xff, 0xfe, rest @ ..] => utf16(rest, u16::from_le_bytes),
         [0xfe, 0xff, rest @ ..] => utf16(rest, u16::from_be_bytes),
-        [0xef, 0xbb, 0xbf, rest @ ..] | rest => String::from_utf8_lossy(rest).into_owned(),
+        [0xef, 0xbb, 0xbf, rest @ ..] | rest => lossy(rest),
     };
-    if text.contains('\r') && !text.contains('\n') { text.replace('\r', "\n") } else { text }
+    if !text.contains('\n') && text.contains('\r') { text.replace('\r', "\n").into() } else { text }
 }
 
 /// Finds lines by number; made once, when the findings are shown.
@@ -164,7 +171,7 @@ pub(crate) struct LineIndex<'a> {
 }
 
 impl<'a> LineIndex<'a> {
-    /// An index that reads each file at most once.
+    /// An index that reads each file at most once, and as far as it is asked.
     pub(crate) fn new(sources: &'a Sources) -> Self {
         Self { sources, starts: HashMap::new() }
     }
@@ -175,16 +182,15 @@ impl<'a> LineIndex<'a> {
             return None;
         }
         let text = self.sources.text(place.file);
-        let starts = self.starts.entry(place.file).or_insert_with(|| line_starts(text));
-        let start = *starts.get(place.line as usize - 1)?;
+        let starts = self.starts.entry(place.file).or_insert_with(|| vec![0]);
+        while starts.len() < place.line as usize {
+            let last = *starts.last()?;
+            starts.push(last + text[last..].find('\n')? + 1);
+        }
+        let start = starts[place.line as usize - 1];
         let line = text[start..].split('\n').next().unwrap_or("");
         // A line of megabytes need not be kept whole in every finding about it.
         let line: String = line.trim_end().chars().take(1000).collect();
         Some(Excerpt { file: self.sources.files.name(place.file).to_owned(), place, text: line })
     }
-}
-
-fn line_starts(text: &str) -> Vec<usize> {
-    let ends = text.bytes().enumerate().filter(|(_, b)| *b == b'\n').map(|(i, _)| i + 1);
-    std::iter::once(0).chain(ends).collect()
 }
