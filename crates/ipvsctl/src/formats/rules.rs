@@ -2,7 +2,7 @@
 
 use lvs_core::ipvs::plan::{Op, step};
 use lvs_core::ipvs::table::Table;
-use lvs_core::rule::{Command, Dropped, Names, parse_with_dropped};
+use lvs_core::rule::{Command, Dropped, Names, parse_with_dropped, saved_server};
 
 use crate::ipvsadm::{is_comment, words};
 
@@ -21,7 +21,10 @@ pub(crate) fn table(text: &str, names: &dyn Names, mut each: impl FnMut(usize, &
 }
 
 fn rule_line(table: &mut Table, line: &str, names: &dyn Names) -> Found {
-    let (command, dropped) = parse_with_dropped(words(line), names).map_err(|e| ("bad-rule", e.text))?;
+    let (command, dropped) = match saved_server(line) {
+        Some(op) => (Command::Op(op), Vec::new()),
+        None => parse_with_dropped(words(line), names).map_err(|e| ("bad-rule", e.text))?,
+    };
     match command {
         Command::Op(op)
             if !matches!(op, Op::SetTimeouts(_) | Op::StartDaemon(_) | Op::StopDaemon(..) | Op::Zero(_)) =>

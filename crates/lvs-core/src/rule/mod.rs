@@ -10,6 +10,7 @@ mod names;
 mod options;
 mod parse;
 mod print;
+mod saved;
 mod server;
 mod service;
 mod values;
@@ -20,6 +21,7 @@ pub use names::{Names, NoNames};
 pub use options::{CommandKind, Opt, OptionInfo, Takes, options};
 pub use parse::{parse, parse_with_dropped};
 pub use print::{Numeric, Spelling, Style, add_server, add_service, join, netmask, protocol, role, target};
+pub use saved::saved_server;
 pub use values::LONGEST_TIMEOUT;
 
 #[doc(hidden)]
