@@ -17,9 +17,6 @@ mod words;
 pub(crate) use persona::Persona;
 pub(crate) use words::{is_comment, words};
 
-use std::fs::File;
-use std::os::fd::AsFd;
-
 use lvs_core::ipvs::plan::Op;
 use lvs_core::rule::{self, Command};
 use lvs_core::sys::names::System;
@@ -27,7 +24,6 @@ use lvs_core::sys::names::System;
 use crate::input;
 use crate::ipvsadm::session::{ExitError, MISSING, REFUSED, Session};
 use crate::output::complain;
-use crate::saved_weights::SavedWeights;
 
 /// Runs a command line and returns the exit status. Without any words it lists the table with names.
 pub(crate) fn run(persona: Persona, words: &[String]) -> u8 {
@@ -83,7 +79,7 @@ fn execute(s: &mut Session, command: Command) -> Result<u8, ExitError> {
         Command::Op(op) => change(s, op),
         Command::List(list) => list::run(s, &list).map(|()| 0),
         Command::Save { numeric } => save::run(s, numeric).map(|()| 0),
-        Command::Restore => restore::run(s, standard_input()?, execute),
+        Command::Restore => restore::run(s, restore::StandardInput::open()?, execute),
         Command::Help => {
             help::help(s.out.text(), s.persona);
             Ok(0)
@@ -95,20 +91,13 @@ fn execute(s: &mut Session, command: Command) -> Result<u8, ExitError> {
     }
 }
 
-/// Standard input without std's buffer: text in that buffer would not count as waiting in `Input::ready`.
-fn standard_input() -> Result<File, ExitError> {
-    let owned = std::io::stdin().as_fd().try_clone_to_owned();
-    owned.map(File::from).map_err(|e| ExitError::new(2, format!("standard input: {e}")))
-}
-
 fn change(s: &mut Session, op: Op) -> Result<u8, ExitError> {
     let mut refusal = None;
     let ops = [op];
     s.client.write(&ops, |_, e| refusal = Some(e)).map_err(|e| ExitError::new(REFUSED, e.text))?;
     match refusal {
         None => {
-            SavedWeights::forget_changed(&ops);
-            keepers::tell(s.persona, ops.iter());
+            keepers::changed(s.persona, &ops);
             Ok(0)
         }
         Some(e) => Err(ExitError { status: REFUSED, text: format!("{}: {e}", ops[0]), ends_restore: false }),

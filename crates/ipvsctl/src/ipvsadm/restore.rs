@@ -3,9 +3,9 @@
 //! Changes are collected and sent as soon as no more input is waiting: a large file goes in large writes, and a program that
 //! writes rules into a pipe sees each of them take effect.
 
-use std::borrow::Cow;
 use std::fs::File;
 use std::io::{self, Read};
+use std::os::fd::AsFd;
 
 use lvs_core::conf;
 use lvs_core::ipvs::Ipvs;
@@ -15,6 +15,7 @@ use lvs_core::rule::{self, Command};
 use lvs_core::sys::daemon::poll::{self, Signals};
 use lvs_core::sys::names::System;
 use lvs_core::sys::netlink::ipvs::BATCH;
+use lvs_core::text::lossy;
 use nix::sys::signal::Signal;
 
 use crate::input::{LONGEST_LINE, long_line, whole};
@@ -23,7 +24,6 @@ use crate::ipvsadm::pending::Pending;
 use crate::ipvsadm::session::{ExitError, REFUSED, Session, USAGE};
 use crate::ipvsadm::words::{LONGEST_WORD, is_comment, words, words_in_c};
 use crate::output::complain;
-use crate::saved_weights::SavedWeights;
 
 /// The most bytes of one read: about a batch of lines.
 const PIECE: usize = 16 * 1024;
@@ -41,9 +41,29 @@ pub(crate) trait Input: Read {
     fn ready(&self) -> bool;
 }
 
-impl Input for File {
+/// Standard input without std's buffer: text in that buffer would not count as waiting.
+pub(crate) struct StandardInput {
+    file: File,
+    /// It is no pipe or terminal, and never lets its reader wait.
+    is_regular: bool,
+}
+
+impl StandardInput {
+    pub(crate) fn open() -> Result<Self, ExitError> {
+        let file = File::from(io::stdin().as_fd().try_clone_to_owned().map_err(|e| unreadable(&e))?);
+        Ok(Self { is_regular: file.metadata().is_ok_and(|about| about.is_file()), file })
+    }
+}
+
+impl Read for StandardInput {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        self.file.read(buffer)
+    }
+}
+
+impl Input for StandardInput {
     fn ready(&self) -> bool {
-        poll::readable(self)
+        self.is_regular || poll::readable(&self.file)
     }
 }
 
@@ -137,22 +157,27 @@ fn read(input: &mut impl Read, buffer: &mut [u8]) -> Result<usize, ExitError> {
     loop {
         match input.read(buffer) {
             Err(e) if e.kind() == io::ErrorKind::Interrupted => {}
-            other => return other.map_err(|e| ExitError::new(2, format!("standard input: {e}"))),
+            other => return other.map_err(|e| unreadable(&e)),
         }
     }
+}
+
+fn unreadable(error: &io::Error) -> ExitError {
+    ExitError::new(USAGE, format!("standard input: {error}"))
 }
 
 impl Restore {
     fn line(&mut self, s: &mut Session, bytes: &[u8]) -> Result<(), ExitError> {
         self.line += 1;
-        // The lossy way alone looks at each character by itself.
-        let text = std::str::from_utf8(bytes).map_or_else(|_| String::from_utf8_lossy(bytes), Cow::Borrowed);
+        let text = lossy(bytes);
         if (!s.persona.exact() && is_comment(&text)) || words(&text).next().is_none() {
             return Ok(());
         }
         let odd = s.persona.exact() && (bytes.len() > LONGEST_WORD || bytes.contains(&0));
         let command = if odd {
             rule::parse_with_dropped(words_in_c(&text), &System)
+        } else if let Some(op) = rule::saved_server(&text) {
+            Ok((Command::Op(op), Vec::new()))
         } else {
             rule::parse_with_dropped(words(&text), &System)
         };
@@ -232,8 +257,7 @@ impl Restore {
             let is_done = |i: &usize| refused.binary_search_by_key(i, |(i, _)| *i).is_err();
             let done: Vec<Op> =
                 (0..self.pending.count()).filter(is_done).map(|i| self.pending.at(i)).collect();
-            SavedWeights::forget_changed(&done);
-            keepers::tell(s.persona, done.iter());
+            keepers::changed(s.persona, &done);
         }
         if refused.last().is_some_and(|(i, _)| i + 1 == self.pending.count()) {
             self.last_status = REFUSED;

@@ -83,7 +83,9 @@ impl Netlink {
         let last_seq = first.wrapping_add(u32::try_from(last).unwrap_or(u32::MAX));
         self.seq = last_seq;
         batch.seal(first);
-        self.make_room();
+        if last > 0 {
+            self.make_room();
+        }
         self.write(batch.bytes())?;
         loop {
             self.receive()?;

@@ -3,12 +3,11 @@
 
 use std::fs::File;
 use std::io;
-use std::net::UdpSocket;
 use std::os::unix::fs::MetadataExt;
 
 use nix::errno::Errno;
 use nix::sched::{CloneFlags, setns};
-use nix::sys::socket::getsockopt;
+use nix::sys::socket::{AddressFamily, SockFlag, SockType, getsockopt, socket};
 use nix::{getsockopt_impl, libc, sockopt_impl};
 
 sockopt_impl!(
@@ -25,7 +24,8 @@ sockopt_impl!(
 /// The inode of /proc/self/ns/net is taken only on kernels before 5.14, which have no cookie: an inode is given
 /// to a new namespace once the old one is gone.
 pub fn name() -> io::Result<String> {
-    match getsockopt(&UdpSocket::bind("0.0.0.0:0")?, Cookie) {
+    let any = socket(AddressFamily::Inet, SockType::Datagram, SockFlag::SOCK_CLOEXEC, None)?;
+    match getsockopt(&any, Cookie) {
         Ok(cookie) => Ok(format!("net-{cookie}")),
         Err(Errno::ENOPROTOOPT) => {
             std::fs::metadata("/proc/self/ns/net").map(|m| format!("net-ino-{}", m.ino()))
