@@ -1,7 +1,10 @@
 //! The command `ipvsctl`, also as `ipvsadm`, `ipvsadm-save` and `ipvsadm-restore`; everything is in the library.
+#![cfg_attr(all(target_env = "gnu", not(test)), no_main)]
 
-use std::process::ExitCode;
+#[cfg(all(target_env = "gnu", not(test)))]
+lvs_core::start!(ipvsctl::main);
 
-fn main() -> ExitCode {
-    ExitCode::from(ipvsctl::main(std::env::args_os()))
+#[cfg(not(target_env = "gnu"))]
+fn main() -> std::process::ExitCode {
+    ipvsctl::main(std::env::args_os()).into()
 }

@@ -1,5 +1,5 @@
-//! A program's first and last steps, without what std does for programs that run long. The commands start as every Rust
-//! program does; this stays for programs that were built on the first release.
+//! A program's first and last steps, without what std does for programs that run long. ipvsctl starts this way, for scripts
+//! call it for each rule. It needs glibc: with another C library std knows no arguments unless it has started the program.
 //!
 //! Before `main`, std reads /proc/self/maps and sets up a signal stack, to say "stack overflow" when a thread has one;
 //! a listing of a small table is over in that time. What matters of std's start is done here: standard streams that
