@@ -38,7 +38,7 @@ pub fn service(body: &[u8]) -> Option<ServiceState> {
         },
         engine: raw.engine.filter(|e| !e.is_empty()).map(str::to_owned),
     };
-    Some(ServiceState { key, service, stats: raw.stats })
+    Some(ServiceState { key, service, stats: read_stats(raw.stats64, raw.stats) })
 }
 
 #[derive(Default)]
@@ -53,13 +53,13 @@ struct RawService<'a> {
     timeout: u32,
     netmask: u32,
     engine: Option<&'a str>,
-    stats: Stats,
+    stats: Option<Attr<'a>>,
+    stats64: Option<Attr<'a>>,
 }
 
 impl<'a> RawService<'a> {
     fn read(attr: &Attr<'a>) -> Self {
         let mut raw = Self::default();
-        let mut wide = false;
         for a in attr.nested() {
             match a.kind {
                 svc::AF => raw.family = a.u16(),
@@ -72,7 +72,8 @@ impl<'a> RawService<'a> {
                 svc::TIMEOUT => raw.timeout = a.u32().unwrap_or(0),
                 svc::NETMASK => raw.netmask = a.u32().unwrap_or(0),
                 svc::PE_NAME => raw.engine = a.text(),
-                svc::STATS | svc::STATS64 => read_stats(&a, svc::STATS64, &mut wide, &mut raw.stats),
+                svc::STATS => raw.stats = Some(a),
+                svc::STATS64 => raw.stats64 = Some(a),
                 _ => {}
             }
         }
@@ -98,7 +99,7 @@ pub fn server(body: &[u8], family: Family) -> Option<ServerState> {
         active: raw.active,
         inactive: raw.inactive,
         persistent: raw.persistent,
-        stats: raw.stats,
+        stats: read_stats(raw.stats64, raw.stats),
     })
 }
 
@@ -115,13 +116,13 @@ struct RawServer<'a> {
     inactive: u32,
     persistent: u32,
     tunnel: (u8, u16, u16),
-    stats: Stats,
+    stats: Option<Attr<'a>>,
+    stats64: Option<Attr<'a>>,
 }
 
 impl<'a> RawServer<'a> {
     fn read(attr: &Attr<'a>) -> Self {
         let mut raw = Self::default();
-        let mut wide = false;
         for a in attr.nested() {
             let number = || a.u32().unwrap_or(0);
             match a.kind {
@@ -138,9 +139,8 @@ impl<'a> RawServer<'a> {
                 dest::TUN_TYPE => raw.tunnel.0 = a.u8().unwrap_or(0),
                 dest::TUN_PORT => raw.tunnel.1 = a.be16().unwrap_or(0),
                 dest::TUN_FLAGS => raw.tunnel.2 = a.u16().unwrap_or(0),
-                dest::STATS | dest::STATS64 => {
-                    read_stats(&a, dest::STATS64, &mut wide, &mut raw.stats);
-                }
+                dest::STATS => raw.stats = Some(a),
+                dest::STATS64 => raw.stats64 = Some(a),
                 _ => {}
             }
         }
@@ -169,17 +169,15 @@ fn forward(method: u32, (kind, port, flags): (u8, u16, u16)) -> Option<Forward> 
 }
 
 /// The kernel sends the 32-bit counters and the 64-bit ones; the wide win, whichever comes first.
-fn read_stats(attr: &Attr<'_>, wide_kind: u16, wide: &mut bool, out: &mut Stats) {
-    if attr.kind != wide_kind && *wide {
-        return;
-    }
-    *wide |= attr.kind == wide_kind;
-    for a in attr.nested() {
+fn read_stats(wide: Option<Attr<'_>>, narrow: Option<Attr<'_>>) -> Stats {
+    let mut out = Stats::default();
+    for a in wide.or(narrow).iter().flat_map(Attr::nested) {
         if (stats::CONNS..=stats::OUTBPS).contains(&a.kind) {
             let value = a.u64().or(a.u32().map(u64::from)).unwrap_or(0);
             out.set(usize::from(a.kind - stats::CONNS), value);
         }
     }
+    out
 }
 
 fn address(family: Family, bytes: &[u8]) -> Option<IpAddr> {

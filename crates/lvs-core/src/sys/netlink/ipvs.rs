@@ -1,5 +1,7 @@
 //! IPVS of the network namespace that the process is in: one socket, one family look-up, batches.
 
+use std::fs::File;
+use std::io::{BufRead, BufReader};
 use std::process::{Command, Stdio};
 
 use nix::errno::Errno;
@@ -9,10 +11,10 @@ use crate::addr::Family;
 pub use crate::ipvs::load::BATCH;
 use crate::ipvs::load::{self, Loaded, Ops, Stop};
 use crate::ipvs::plan::{Daemon, Op, Timeouts};
-use crate::ipvs::table::{ServiceKey, Table};
+use crate::ipvs::table::{ServiceEntry, ServiceKey, Table};
 use crate::ipvs::wire::uapi::{self, cmd};
 use crate::ipvs::wire::{decode, encode};
-use crate::ipvs::{Info, Ipvs, IpvsError, ServerState, ServiceState, count, table};
+use crate::ipvs::{Info, Ipvs, IpvsError, ServerState, ServiceState, count};
 use crate::nlattr;
 use crate::sys::process::rights::remedy;
 
@@ -152,13 +154,13 @@ impl Ipvs for Client {
     fn read(&mut self) -> Result<Table, IpvsError> {
         let mut services = Vec::new();
         self.services(|s| services.push(s))?;
-        let mut entries = Vec::with_capacity(services.len());
-        for service in services {
+        let mut table = Table::default();
+        for ServiceState { key, service, .. } in services {
             let mut servers = Vec::new();
-            self.servers(&service.key, |s| servers.push(s))?;
-            entries.push((service, servers));
+            self.servers(&key, |s| servers.push((s.endpoint, s.server)))?;
+            table.services.insert(key, ServiceEntry { service, servers: servers.into_iter().collect() });
         }
-        Ok(table(entries))
+        Ok(table)
     }
 
     fn apply(&mut self, ops: &[Op]) -> Vec<Result<(), IpvsError>> {
@@ -177,8 +179,9 @@ impl Ipvs for Client {
 
     fn listed(&mut self) -> Vec<ServiceKey> {
         // Netlink would tell all of each service, for ten times the time. Without this list some servers take longer, and no more.
-        let text = std::fs::read_to_string(LISTING).unwrap_or_default();
-        let names = text.lines().filter_map(|line| match count::parse(line)? {
+        let Ok(listing) = File::open(LISTING) else { return Vec::new() };
+        let lines = BufReader::new(listing).lines().map_while(Result::ok);
+        let names = lines.filter_map(|line| match count::parse(&line)? {
             count::Line::Service(name) => Some(name),
             count::Line::Server(..) => None,
         });
