@@ -1,7 +1,7 @@
 //! Addresses as the tools speak of them: where a service listens, a VIP, a MAC.
 
 use std::fmt;
-use std::net::{IpAddr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
@@ -81,10 +81,30 @@ impl From<Endpoint> for SocketAddr {
 impl fmt::Display for Endpoint {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.addr {
-            IpAddr::V4(a) => write!(f, "{a}:{}", self.port),
+            IpAddr::V4(a) => dotted(f, a, self.port),
             IpAddr::V6(a) => write!(f, "[{a}]:{}", self.port),
         }
     }
+}
+
+/// Writes `10.0.0.1:80` in one piece. std writes nine, which is two thirds of the time that a rule line takes.
+fn dotted(f: &mut fmt::Formatter<'_>, addr: Ipv4Addr, port: u16) -> fmt::Result {
+    let [a, b, c, d] = addr.octets().map(u16::from);
+    let mut text = [0; " 255.255.255.255:65535".len()];
+    let mut start = text.len();
+    let mut prepend = |byte| {
+        start -= 1;
+        text[start] = byte;
+    };
+    for (before, mut number) in [(b':', port), (b'.', d), (b'.', c), (b'.', b), (b' ', a)] {
+        while number >= 10 {
+            prepend(b'0' + (number % 10) as u8);
+            number /= 10;
+        }
+        prepend(b'0' + number as u8);
+        prepend(before);
+    }
+    f.write_str(std::str::from_utf8(&text[start + 1..]).map_err(|_| fmt::Error)?)
 }
 
 impl FromStr for Endpoint {
@@ -243,7 +263,9 @@ mod tests {
 
     #[test]
     fn endpoints_print_as_they_are_read() {
-        for text in ["10.0.0.1:80", "[2001:db8::1]:443"] {
+        for text in
+            ["10.0.0.1:80", "0.0.0.0:0", "9.10.99.100:1000", "255.255.255.255:65535", "[2001:db8::1]:443"]
+        {
             assert_eq!(text.parse::<Endpoint>().map(|e| e.to_string()), Ok(text.to_owned()));
         }
         assert!("10.0.0.1".parse::<Endpoint>().is_err());

@@ -62,6 +62,11 @@ fn lines(ops: &[Op]) -> String {
     })
 }
 
+/// Prints [`lines`], a thousand at a time: the text of a large table is never held as a whole.
+fn print_lines(ops: &[Op]) -> Result<(), Failure> {
+    ops.chunks(1000).try_for_each(|ops| print(&lines(ops)))
+}
+
 /// Prints the rule lines from the kernel's table to the file's; 1 if there are any.
 ///
 /// # Errors
@@ -72,7 +77,7 @@ pub(super) fn run_diff(args: &DiffArgs) -> Result<u8, Failure> {
     let mut client = Client::open().map_err(|e| trouble(e.to_string()))?;
     let now = client.read().map_err(|e| trouble(e.text))?;
     let ops = diff(&now, &want, &scope);
-    print(&lines(&ops))?;
+    print_lines(&ops)?;
     Ok(u8::from(!ops.is_empty()))
 }
 
@@ -86,7 +91,7 @@ pub(super) fn run(args: &Args) -> Result<u8, Failure> {
     let mut client = Client::open()?;
     if args.dry_run {
         let now = client.read()?;
-        print(&lines(&diff(&now, &want, &scope)))?;
+        print_lines(&diff(&now, &want, &scope))?;
         return Ok(0);
     }
     let signals = Signals::new(&[Signal::SIGINT, Signal::SIGTERM, Signal::SIGHUP])
@@ -94,7 +99,10 @@ pub(super) fn run(args: &Args) -> Result<u8, Failure> {
     let _owner = claim()?;
     let ops = commit(&mut client, &want, &scope, args.rollback, &mut || stop_reason(&signals))?;
     forget_drains(&ops);
-    print(&if ops.is_empty() { "nothing to do\n".to_owned() } else { lines(&ops) })?;
+    if ops.is_empty() {
+        print("nothing to do\n")?;
+    }
+    print_lines(&ops)?;
     Ok(0)
 }
 
