@@ -2,6 +2,7 @@
 //!
 //! Weights, quorum and presence are derived anew each time, never added to, so they cannot drift.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use crate::addr::{Endpoint, Family};
@@ -236,15 +237,12 @@ pub fn entries<'a>(
         if is_suspected {
             service.fall_back();
         }
-        let mut servers = BTreeMap::new();
-        for (endpoint, server) in wanted.iter().filter(|(e, s)| s.forward.reaches(key.family(), e.addr)) {
-            // Of two in one place, such as a dead real server that is the sorry server too, the one that serves stands there.
-            let first = servers.entry(place(*endpoint, server.forward, key)).or_insert(*server);
-            if first.weight < server.weight {
-                *first = *server;
-            }
-        }
-        (*key, ServiceEntry { service, servers })
+        let reached = wanted.iter().filter(|(e, s)| s.forward.reaches(key.family(), e.addr));
+        let mut servers: Vec<_> = reached.map(|(e, s)| (place(*e, s.forward, key), *s)).collect();
+        // Of two in one place, such as a dead real server that is the sorry server too, the one that serves stands there.
+        servers.sort_by_key(|(endpoint, server)| (*endpoint, Reverse(server.weight)));
+        servers.dedup_by_key(|(endpoint, _)| *endpoint);
+        (*key, ServiceEntry { service, servers: servers.into_iter().collect() })
     })
 }
 

@@ -1,6 +1,7 @@
 //! From the table that is and the table that should be to the operations between them.
 
 use std::collections::BTreeSet;
+use std::collections::btree_map::Entry;
 
 use crate::addr::{Endpoint, Family};
 use crate::ipvs::table::{Forward, Server, Service, ServiceEntry, ServiceKey, Table};
@@ -125,10 +126,12 @@ impl Scope {
 /// is removed or gets no weight any more, so traffic never lacks a server that it will have anyway.
 pub fn diff(now: &Table, want: &Table, scope: &Scope) -> Vec<Op> {
     let mut ops = Vec::new();
-    for (key, entry) in &want.services {
+    // To walk two services side by side is quicker than to look each server up, and most are as they should be.
+    let changed = || want.services.iter().filter(|(key, entry)| now.services.get(key) != Some(entry));
+    for (key, entry) in changed() {
         add_or_edit(*key, now.services.get(key), entry, &mut ops);
     }
-    for (key, entry) in &want.services {
+    for (key, entry) in changed() {
         if let Some(old) = now.services.get(key) {
             let leaves = |(endpoint, found): (&Endpoint, &Server)| match entry.servers.get(endpoint) {
                 None => Some(Op::DelServer(*key, *endpoint)),
@@ -200,10 +203,15 @@ pub fn step(table: &mut Table, op: &Op) -> bool {
             table.services.get_mut(key).map(|e| e.service = service.clone()).is_some()
         }
         Op::DelService(key) => table.services.remove(key).is_some(),
-        Op::AddServer(key, endpoint, server) => match table.services.get_mut(key) {
-            Some(e) if !e.servers.contains_key(endpoint) => e.servers.insert(*endpoint, *server).is_none(),
-            _ => false,
-        },
+        Op::AddServer(key, endpoint, server) => {
+            match table.services.get_mut(key).map(|e| e.servers.entry(*endpoint)) {
+                Some(Entry::Vacant(place)) => {
+                    place.insert(*server);
+                    true
+                }
+                _ => false,
+            }
+        }
         Op::EditServer(key, endpoint, server) => table
             .services
             .get_mut(key)

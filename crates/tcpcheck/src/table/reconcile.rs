@@ -177,22 +177,18 @@ impl<I: Ipvs> Reconciler<I> {
         self.ipvs = ipvs;
     }
 
-    fn send(&mut self, ops: Vec<Op>) -> (Vec<Op>, Vec<Refusal>) {
+    fn send(&mut self, mut ops: Vec<Op>) -> (Vec<Op>, Vec<Refusal>) {
         if ops.is_empty() {
             return Default::default();
         }
-        let mut refusals = self.ipvs.load(&ops, &mut || None).refused.into_iter().peekable();
-        let (mut done, mut refused) = (Vec::new(), Vec::new());
-        for (i, op) in ops.into_iter().enumerate() {
-            match refusals.next_if(|(place, _)| *place == i) {
-                None => {
-                    step(&mut self.mirror, &op);
-                    done.push(op);
-                }
-                Some((_, e)) => refused.push((op, e)),
-            }
+        let refusals = self.ipvs.load(&ops, &mut || None).refused;
+        let refused = refusals.iter().map(|(i, e)| (ops[*i].clone(), e.clone())).collect();
+        let mut is_done = (0..).map(|place| refusals.binary_search_by_key(&place, |(i, _)| *i).is_err());
+        ops.retain(|_| is_done.next() == Some(true));
+        for op in &ops {
+            step(&mut self.mirror, op);
         }
-        (done, refused)
+        (ops, refused)
     }
 }
 
