@@ -60,6 +60,7 @@ pub(crate) struct WantedCheck {
 /// The checks of a configuration, in the order of the file.
 pub(crate) fn wanted_checks(config: &Config, options: &Options) -> Vec<WantedCheck> {
     let mut schedules: HashMap<Schedule, Arc<Schedule>> = HashMap::new();
+    let mut last: Option<Arc<Schedule>> = None;
     let vips = vips(config, options);
     let tls = tls(config);
     let mut all = Checks::default();
@@ -72,7 +73,10 @@ pub(crate) fn wanted_checks(config: &Config, options: &Options) -> Vec<WantedChe
             let is_written = *check.alpha || *vs.alpha && vs.alpha.is_written();
             let alpha = if is_bfd { is_written } else { starts_down(vs, server) };
             let schedule = schedule(check, options);
-            let schedule = schedules.entry(schedule).or_insert_with(|| Arc::new(schedule));
+            // Most have the schedule of the check before them, and to compare is quicker than to hash.
+            last.take_if(|last| **last != schedule);
+            let shared = || Arc::clone(schedules.entry(schedule).or_insert_with(|| Arc::new(schedule)));
+            let schedule = last.get_or_insert_with(shared);
             for task in by_vips(task, check, server, vips.get(id.vs as usize)) {
                 let schedule = Arc::clone(schedule);
                 all.add(CheckKey { task: Arc::new(task), schedule, alpha, log_all_failures }, id);
@@ -86,14 +90,16 @@ pub(crate) fn wanted_checks(config: &Config, options: &Options) -> Vec<WantedChe
 #[derive(Default)]
 struct Checks {
     all: Vec<WantedCheck>,
-    /// The indexes of checks by the hash of their keys. A map with the keys themselves would hold each twice.
+    /// The indexes of checks by a hash of their keys. A map with the keys themselves would hold each twice.
     indexes: HashMap<u64, SmallList<u32>>,
     hasher: RandomState,
 }
 
 impl Checks {
     fn add(&mut self, key: CheckKey, id: ServerId) {
-        let alike = self.indexes.entry(self.hasher.hash_one(&key)).or_default();
+        // Equal schedules are one in memory.
+        let hash = self.hasher.hash_one((&key.task, Arc::as_ptr(&key.schedule)));
+        let alike = self.indexes.entry(hash).or_default();
         let place = alike.iter().copied().find(|p| self.all[*p as usize].key == key);
         let place = place.unwrap_or_else(|| {
             alike.push(self.all.len() as u32);
