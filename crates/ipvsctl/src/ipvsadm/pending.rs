@@ -3,6 +3,8 @@
 //! The best order for the kernel is known only when all additions are read, and to touch new memory for them costs more than to
 //! parse them. Most of a rule repeats the rule before it, and is kept once.
 
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+
 use lvs_core::addr::Endpoint;
 use lvs_core::ipvs::load::Ops;
 use lvs_core::ipvs::plan::Op;
@@ -15,16 +17,18 @@ pub(super) struct Pending {
     keys: Vec<ServiceKey>,
     services: Vec<Service>,
     servers: Vec<Server>,
+    addresses: Vec<Ipv6Addr>,
     others: Vec<Op>,
     /// The place and the line of each rule that does not follow another one in the input.
     jumps: Vec<(usize, usize)>,
 }
 
-/// An operation; its numbers are places in the lists of [`Pending`].
+/// An operation in 16 bytes; each `u32` is a place in the lists of [`Pending`].
 #[derive(Clone, Copy)]
 enum Rule {
     AddService { key: u32, service: u32 },
-    AddServer { key: u32, endpoint: Endpoint, server: u32 },
+    AddServer4 { key: u32, addr: Ipv4Addr, port: u16, server: u32 },
+    AddServer6 { key: u32, addr: u32, port: u16, server: u32 },
     Other(u32),
 }
 
@@ -45,11 +49,15 @@ impl Pending {
                 key: keep(&mut self.keys, key),
                 service: keep(&mut self.services, service),
             },
-            Op::AddServer(key, endpoint, server) => Rule::AddServer {
-                key: keep(&mut self.keys, key),
-                endpoint,
-                server: keep(&mut self.servers, server),
-            },
+            Op::AddServer(key, Endpoint { addr, port }, server) => {
+                let (key, server) = (keep(&mut self.keys, key), keep(&mut self.servers, server));
+                match addr {
+                    IpAddr::V4(addr) => Rule::AddServer4 { key, addr, port, server },
+                    IpAddr::V6(addr) => {
+                        Rule::AddServer6 { key, addr: keep(&mut self.addresses, addr), port, server }
+                    }
+                }
+            }
             other => Rule::Other(keep(&mut self.others, other)),
         });
     }
@@ -81,12 +89,18 @@ impl Ops for Pending {
     }
 
     fn at(&self, place: usize) -> Op {
+        let add_server = |key: u32, endpoint, server: u32| {
+            Op::AddServer(self.keys[key as usize], endpoint, self.servers[server as usize])
+        };
         match self.rules[place] {
             Rule::AddService { key, service } => {
                 Op::AddService(self.keys[key as usize], self.services[service as usize].clone())
             }
-            Rule::AddServer { key, endpoint, server } => {
-                Op::AddServer(self.keys[key as usize], endpoint, self.servers[server as usize])
+            Rule::AddServer4 { key, addr, port, server } => {
+                add_server(key, Endpoint::new(addr, port), server)
+            }
+            Rule::AddServer6 { key, addr, port, server } => {
+                add_server(key, Endpoint::new(self.addresses[addr as usize], port), server)
             }
             Rule::Other(op) => self.others[op as usize].clone(),
         }
