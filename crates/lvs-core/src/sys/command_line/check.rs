@@ -1,5 +1,7 @@
 //! The verb `check` of the daemons.
 
+use std::path::Path;
+
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use clap::{Args, ValueHint};
 
@@ -41,9 +43,33 @@ impl CheckArgs {
     pub fn run(&self, tool: Tool, regex: Option<JudgeRegex>) -> u8 {
         self.id.go_by();
         let file = self.file.as_ref().or(self.config.as_ref()).map_or(FILE, String::as_str);
-        // Whoever may not go there sees the file as it is from here.
-        let _ = enter_namespace(file);
+        // A pipe has its text only once.
+        if Path::new(file).is_file() {
+            // Whoever may not go there sees the file as it is from here.
+            let _ = enter_namespace(file);
+        }
         let format = if self.json { Format::Json } else { self.format };
         run_check_for(Some(tool), file, format, self.strict, regex)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::os::fd::AsRawFd;
+
+    use clap::{Command, FromArgMatches};
+    use nix::fcntl::OFlag;
+    use nix::unistd::{pipe2, write};
+
+    use super::*;
+
+    #[test]
+    fn a_file_is_checked_that_comes_through_a_pipe() {
+        let (reader, writer) = pipe2(OFlag::O_CLOEXEC).unwrap();
+        write(writer, b"virtual_server 10.0.0.100 80 {\nprotocol TCP\nreal_server 10.0.0.1 80 {\nTCP_CHECK {\n}\n}\n}\n")
+            .unwrap();
+        let words = ["check", &format!("/dev/fd/{}", reader.as_raw_fd())];
+        let given = CheckArgs::augment_args(Command::new("check")).get_matches_from(words);
+        assert_eq!(CheckArgs::from_arg_matches(&given).unwrap().run(Tool::Tcpcheck, None), 0);
     }
 }
