@@ -61,6 +61,10 @@ impl<S: Source> Daemon<S> {
                     self.wait_to_advertise(at, *priority, now);
                 }
                 Action::Advertise(priority) if waits => word = Some(*priority),
+                Action::Enter { to: State::Master, .. } if !waits => {
+                    self.take_at_once(at, now);
+                    self.perform(at, *action, now);
+                }
                 action => self.perform(at, *action, now),
             }
         }

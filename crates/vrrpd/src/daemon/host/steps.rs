@@ -8,6 +8,7 @@ use lvs_core::time::Time;
 use crate::config::Source;
 use crate::daemon::Daemon;
 use crate::handover::Moment;
+use crate::instance::Instance;
 use crate::instance::work::{self, Step};
 use crate::network::ipv6_ready;
 use crate::routes::IpLine;
@@ -42,6 +43,27 @@ impl<S: Source> Daemon<S> {
             if clock::now() >= end {
                 return;
             }
+        }
+    }
+
+    /// Nobody serves: the new master sets its first address, and announces an only one, before the log and all else hear of it.
+    /// The state file must have the address already, so of many routers that win together only the first does that.
+    pub(in crate::daemon) fn take_at_once(&mut self, at: usize, now: Time) {
+        let Instance { is_prepared, tracking, work, .. } = &self.instances[at];
+        let is_written = *is_prepared && !self.state_file.is_stale;
+        let is_next = self.next_step().is_none() && work.peek() == Some(&Step::PrepareTake);
+        if !is_written || !is_next || tracking.gives_way() {
+            return;
+        }
+        self.do_step(at, now);
+        let Instance { spec, work, .. } = &mut self.instances[at];
+        // An address that is refused keeps its step, which tells the router: that is in the middle of a transition now.
+        if matches!(work.peek(), Some(Step::SetVip(vip, _)) if self.network.add_vip(vip, Some(spec)).is_ok())
+        {
+            work.take();
+        }
+        if matches!(work.peek(), Some(Step::Garp(_))) {
+            self.do_step(at, now);
         }
     }
 
