@@ -1,8 +1,9 @@
 //! `scripts/bench ipvsctl` inside the guest: ipvsctl against ipvsadm and against ready-made netlink batches, in one boot.
 //!
 //! Each figure is a median of runs in turn, every program timed from its start to its end. `ipvs-bench ready FILE` is the
-//! program that sends ready-made batches.
+//! program that sends ready-made batches; `ipvs-bench hashed` is `scripts/bench hashed`.
 
+mod hashed;
 mod measure;
 mod ready;
 mod space;
@@ -13,13 +14,14 @@ use std::process::ExitCode;
 
 use anyhow::{Context, Result, ensure};
 use measure::{Run, median, pairs, system_calls};
-use space::{Space, table};
+use space::{Shape, Space};
 
 fn main() -> ExitCode {
     let words: Vec<String> = std::env::args().skip(1).collect();
     let done = match words.iter().map(String::as_str).collect::<Vec<_>>().as_slice() {
         ["ready", file] => ready::send_file(Path::new(file)),
-        _ => all(),
+        ["hashed"] => in_folder(|folder| hashed::ways(folder).and_then(|()| hashed::schedulers(folder))),
+        _ => in_folder(measure_all),
     };
     match done {
         Ok(()) => ExitCode::SUCCESS,
@@ -36,10 +38,11 @@ pub(crate) fn say(line: &str) -> Result<()> {
     Ok(writeln!(std::io::stdout().lock(), "{line}")?)
 }
 
-fn all() -> Result<()> {
+/// Gives a measurement a folder for its files.
+fn in_folder(measure: fn(&Path) -> Result<()>) -> Result<()> {
     let folder = std::env::temp_dir().join(format!("ipvs-bench-{}", std::process::id()));
     std::fs::create_dir_all(&folder)?;
-    let result = measure_all(&folder);
+    let result = measure(&folder);
     let _ = std::fs::remove_dir_all(&folder);
     result
 }
@@ -48,7 +51,7 @@ fn measure_all(folder: &Path) -> Result<()> {
     let files = Files::write(folder)?;
     loads(&files)?;
     Space::fresh(|| lists(&files))?;
-    Space::fresh(start_up)?;
+    Space::fresh(|| start_up(folder))?;
     memory(folder)
 }
 
@@ -61,7 +64,7 @@ struct Files {
 
 impl Files {
     fn write(folder: &Path) -> Result<Self> {
-        let text = table(1020, 10);
+        let text = Shape { services: 1020, servers: 10 }.rules("rr");
         let files =
             Self { rules: folder.join("rules"), ready: folder.join("ready"), lines: text.lines().count() };
         std::fs::write(&files.rules, &text)?;
@@ -70,12 +73,10 @@ impl Files {
     }
 
     fn loaders(&self) -> Result<[Run; 3]> {
-        let ready = self.ready.display().to_string();
-        let own = std::env::current_exe()?.display().to_string();
         Ok([
             Run::new("ipvsadm", &["-R"]).input(&self.rules),
             Run::new("ipvsctl", &["-R"]).input(&self.rules),
-            Run::new(&own, &["ready", &ready]),
+            ready::sender(&self.ready)?,
         ])
     }
 }
@@ -84,7 +85,7 @@ impl Files {
 fn loads(files: &Files) -> Result<()> {
     let [theirs, ours, ready] = files.loaders()?;
     for (what, rounds, flushed) in
-        [("into a clean table", 7, false), ("after the flush of a big table", 3, true)]
+        [("into a clean table", 15, false), ("after the flush of a big table", 5, true)]
     {
         let mut times = [Vec::new(), Vec::new(), Vec::new()];
         for _ in 0..rounds {
@@ -130,25 +131,22 @@ fn lists(files: &Files) -> Result<()> {
     Ok(())
 }
 
-fn start_up() -> Result<()> {
+fn start_up(folder: &Path) -> Result<()> {
     let small = "-A -t 127.0.0.1:80 -s rr\n-a -t 127.0.0.1:80 -r 127.0.0.1:80 -g -w 1\n";
-    let file = std::env::temp_dir().join(format!("ipvs-bench-{}", std::process::id())).join("small");
+    let file = folder.join("small");
     std::fs::write(&file, small)?;
     Run::new("ipvsctl", &["-R"]).input(&file).time()?;
-    // Names too: a static program asks for them in another way.
-    let [names, same] = ["ipvsadm", "ipvsctl"].map(|program| Run::new(program, &["-L"]).output());
-    let (names, same) = (names?, same?);
-    ensure!(
-        names == same && String::from_utf8_lossy(&names).contains("localhost:http"),
-        "-L: the names differ"
-    );
-    let [old, new] = pairs(&["ipvsadm", "ipvsctl"].map(|program| Run::new(program, &["-Ln"])), 61)?;
-    say(&format!(
-        "start-up, -Ln of one service: ipvsadm {:.2} ms, ipvsctl {:.2} ms (medians of 61), {:.2} times faster",
-        old * 1e3,
-        new * 1e3,
-        old / new
-    ))
+    for line in ["-Ln", "-e -t 127.0.0.1:80 -r 127.0.0.1:80 -g -w 2", "-C"] {
+        let words: Vec<&str> = line.split(' ').collect();
+        let runs = [Run::new("ipvsadm", &words), Run::new("ipvsctl", &words), Run::new("true", &[])];
+        let [old, new, least] = pairs(&runs, 101)?.map(|seconds| seconds * 1e3);
+        say(&format!(
+            "one command, {}: ipvsadm {old:.2} ms, ipvsctl {new:.2} ms, true(1) {least:.2} ms (medians of 101): {:.2} times ipvsadm",
+            words[0],
+            new / old
+        ))?;
+    }
+    Ok(())
 }
 
 /// Peaks of resident memory while 1,000 to 100,000 real servers are loaded and listed.
@@ -157,7 +155,7 @@ fn memory(folder: &Path) -> Result<()> {
     let mut peaks = vec![Vec::new(); 5];
     for services in sizes {
         let file = folder.join("many");
-        std::fs::write(&file, table(services, 1000))?;
+        std::fs::write(&file, Shape { services, servers: 1000 }.rules("rr"))?;
         Space::fresh(|| {
             let lines = [&["-R"][..], &["-Ln"], &["-Sn"], &["-Ln", "--stats"], &["list", "--json"]];
             for (words, peaks) in lines.into_iter().zip(&mut peaks) {

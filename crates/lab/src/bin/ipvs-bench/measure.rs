@@ -21,7 +21,11 @@ pub(crate) struct Run {
 
 impl Run {
     pub(crate) fn new(program: &str, options: &[&str]) -> Self {
-        let words = [&[program], options].concat();
+        // The search is not timed: it would favour the program whose folder comes first.
+        let folders = std::env::var_os("PATH").unwrap_or_default();
+        let found =
+            std::env::split_paths(&folders).map(|folder| folder.join(program)).find(|file| file.is_file());
+        let words = [&[found.as_deref().and_then(Path::to_str).unwrap_or(program)], options].concat();
         Self { words: words.into_iter().map(str::to_owned).collect(), input: None }
     }
 

@@ -3,6 +3,7 @@
 
 use std::fs::File;
 use std::io::Read;
+use std::os::fd::AsRawFd;
 use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
@@ -13,7 +14,8 @@ use lvs_core::sys::netlink::Netlink;
 use nix::sys::socket::{
     AddressFamily, MsgFlags, NetlinkAddr, SockFlag, SockProtocol, SockType, connect, recv, send, socket,
 };
-use std::os::fd::AsRawFd;
+
+use crate::measure::Run;
 
 /// Messages in one write.
 const BATCH: usize = 256;
@@ -60,6 +62,11 @@ fn family() -> Result<u16> {
     let answer = Netlink::generic()?.request(16, 0, &body)?.context("no answer")?;
     let id = nlattr::attrs(answer.get(4..).unwrap_or_default()).find(|a| a.kind == 1);
     id.and_then(|a| a.u16()).context("no IPVS in this kernel")
+}
+
+/// The program that sends the batches of a file: this one.
+pub(crate) fn sender(file: &Path) -> Result<Run> {
+    Ok(Run::new(&std::env::current_exe()?.to_string_lossy(), &["ready", &file.to_string_lossy()]))
 }
 
 /// Sends the batches of a file, and waits for the acknowledgement of each.

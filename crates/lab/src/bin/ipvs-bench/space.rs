@@ -1,6 +1,6 @@
 //! Fresh network namespaces, and the tables that are loaded there.
 
-use std::fmt::Write;
+use std::fmt;
 
 use anyhow::{Context, Result};
 use lvs_core::sys::netlink::Netlink;
@@ -29,16 +29,41 @@ impl Space {
     }
 }
 
-/// Rule lines of so many services with so many real servers each.
-pub(crate) fn table(services: usize, servers: usize) -> String {
-    let mut text = String::new();
-    for s in 0..services {
-        let vip = format!("10.1.{}.{}:80", s / 250, s % 250 + 1);
-        // Writing into memory cannot fail.
-        let _ = writeln!(text, "-A -t {vip} -s rr");
-        for r in 0..servers {
-            let _ = writeln!(text, "-a -t {vip} -r 127.0.{}.{}:80 -g -w 1", r / 250, r % 250 + 1);
-        }
+/// A table of so many services with so many real servers each.
+#[derive(Clone, Copy)]
+pub(crate) struct Shape {
+    pub(crate) services: usize,
+    pub(crate) servers: usize,
+}
+
+impl Shape {
+    /// As rule lines.
+    pub(crate) fn rules(self, scheduler: &str) -> String {
+        let service = |vip| {
+            let server = |rip| format!("-a -t {vip}:80 -r {rip}:80 -g -w 1\n");
+            format!("-A -t {vip}:80 -s {scheduler}\n") + &addresses("127.0", self.servers, server)
+        };
+        addresses("10.1", self.services, service)
     }
-    text
+
+    /// As a keepalived.conf, with a check for each real server.
+    pub(crate) fn conf(self, scheduler: &str) -> String {
+        let servers = addresses("127.0", self.servers, |rip| {
+            format!("real_server {rip} 80 {{\nTCP_CHECK {{\n}}\n}}\n")
+        });
+        // Nobody listens at these addresses: the checks shall not find that out while the table is looked at.
+        let words = format!("lb_algo {scheduler}\nlb_kind DR\nprotocol TCP\ndelay_loop 3600\nretry 100\n");
+        addresses("10.1", self.services, |vip| format!("virtual_server {vip} 80 {{\n{words}{servers}}}\n"))
+    }
+}
+
+impl fmt::Display for Shape {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} services of {} servers", self.services, self.servers)
+    }
+}
+
+/// A text for each of the first addresses of a network, which is given by its first two numbers.
+fn addresses(network: &str, count: usize, text: impl Fn(String) -> String) -> String {
+    (0..count).map(|n| text(format!("{network}.{}.{}", n / 250, n % 250 + 1))).collect()
 }

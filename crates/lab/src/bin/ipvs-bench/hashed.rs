@@ -1,0 +1,166 @@
+//! 100,000 real servers with a scheduler that computes a table, by each way that leads into the kernel.
+
+use std::fs;
+use std::io::{BufRead, BufReader};
+use std::path::Path;
+use std::process::{Child, ChildStderr, Command, Stdio};
+use std::thread;
+use std::time::Duration;
+
+use anyhow::{Context, Result, bail, ensure};
+use lab::{SECONDS, pause};
+use lvs_core::addr::Family;
+use lvs_core::ipvs::plan::Op;
+use lvs_core::ipvs::table::{SCHEDULERS, Service, ServiceKey};
+use lvs_core::ipvs::{Ipvs, ServiceState};
+use lvs_core::sys::daemon::clock;
+use lvs_core::sys::netlink::ipvs::Client;
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
+
+use crate::measure::{Run, median};
+use crate::space::{Shape, Space};
+use crate::{ready, say};
+
+const ROUNDS: usize = 5;
+/// The time between two looks at a table that is being loaded.
+const LOOK: Duration = Duration::from_millis(20);
+const LARGE: Shape = Shape { services: 1000, servers: 100 };
+
+/// Seconds that something takes in a fresh network namespace.
+type Way<'a> = &'a (dyn Fn() -> Result<f64> + Sync);
+
+/// The large table with scheduler mh. The ready-made batches give each service its scheduler last, as the commands do.
+pub(crate) fn ways(folder: &Path) -> Result<()> {
+    let [rules, batches, conf, watched] = ["rules", "ready", "conf", "watched"].map(|name| folder.join(name));
+    fs::write(&rules, LARGE.rules("mh"))?;
+    let schedulers = Shape { servers: 0, ..LARGE }.rules("mh").replace("-A", "-E");
+    fs::write(&batches, ready::make(&(LARGE.rules("none") + &schedulers))?)?;
+    fs::write(&conf, LARGE.conf("mh"))?;
+    let reload = || {
+        fs::write(&watched, Shape { services: 1, ..LARGE }.conf("mh"))?;
+        let (mut watch, _) = Watch::start(&watched)?;
+        fs::copy(&conf, &watched)?;
+        watch.reload()
+    };
+    let ways: [(&str, Way<'_>); 5] = [
+        ("ready-made batches", &|| ready::sender(&batches)?.time()),
+        ("ipvsctl -R", &|| Run::new("ipvsctl", &["-R"]).input(&rules).time()),
+        ("ipvsctl apply", &|| Run::new("ipvsctl", &["apply", &rules.to_string_lossy()]).time()),
+        ("tcpcheck watch, its start", &|| Watch::start(&conf).map(|(_, took)| took)),
+        ("tcpcheck watch, a reload that adds them", &reload),
+    ];
+    let mut times = ways.map(|_| [Vec::new(), Vec::new()]);
+    let mut first = None;
+    for _ in 0..ROUNDS {
+        for ((name, way), [whole, writes]) in ways.iter().zip(&mut times) {
+            let sum = Space::fresh(|| {
+                let onlooker = thread::spawn(loading);
+                whole.push(way()?);
+                writes.push(onlooker.join().unwrap_or_else(|e| std::panic::resume_unwind(e))?);
+                Run::new("ipvsctl", &["hash-check"]).output()
+            })?;
+            ensure!(*first.get_or_insert_with(|| sum.clone()) == sum, "{name}: another table");
+        }
+    }
+    for ((name, _), times) in ways.iter().zip(times) {
+        let [whole, writes] = times.map(median);
+        say(&format!(
+            "{LARGE} with mh, {name}: the table is loaded in {writes:.2} s of {whole:.2} s (medians of {ROUNDS})"
+        ))?;
+    }
+    Ok(())
+}
+
+/// Waits for a load. The seconds from when services lack their scheduler, and refuse clients, until none does.
+fn loading() -> Result<f64> {
+    let mut client = Client::open()?;
+    let is_bare = |state: &ServiceState| state.service.scheduler == "none";
+    let (patience, mut start) = (clock::now() + 300 * SECONDS, None);
+    loop {
+        let (mut bare, now) = (None, clock::now());
+        client.services(|state| bare = bare.or(is_bare(&state).then_some(state.key)))?;
+        match (bare, start) {
+            // To list all of them again and again would slow the load down.
+            (Some(key), _) => {
+                start.get_or_insert(now);
+                while client.service(&key)?.as_ref().is_some_and(is_bare) && clock::now() < patience {
+                    pause(LOOK);
+                }
+            }
+            (None, Some(start)) => return Ok(now.since(start).as_secs_f64()),
+            (None, None) => pause(LOOK),
+        }
+        ensure!(now < patience, "no load was seen from its beginning to its end");
+    }
+}
+
+/// A smaller table with each scheduler that the kernel has: whether another one costs time for each server.
+pub(crate) fn schedulers(folder: &Path) -> Result<()> {
+    let (shape, rules) = (Shape { services: 20, servers: 500 }, folder.join("rules"));
+    let present = Space::fresh(|| {
+        let mut client = Client::open()?;
+        let key = ServiceKey::Mark { mark: 1, family: Family::Inet };
+        let is_present = |name: &&str| {
+            client.apply(&[Op::AddService(key, Service::new(name, Family::Inet)), Op::Flush])[0].is_ok()
+        };
+        Ok(SCHEDULERS.into_iter().filter(is_present).collect::<Vec<_>>())
+    })?;
+    let mut times = vec![Vec::new(); present.len()];
+    for _ in 0..ROUNDS {
+        for (scheduler, times) in present.iter().zip(&mut times) {
+            fs::write(&rules, shape.rules(scheduler))?;
+            times.push(Space::fresh(|| Run::new("ipvsctl", &["-R"]).input(&rules).time())?);
+        }
+    }
+    let each = present.iter().zip(times).map(|(s, times)| format!("{s} {:.3}", median(times)));
+    say(&format!(
+        "{shape}, ipvsctl -R (seconds, medians of {ROUNDS}): {}",
+        each.collect::<Vec<_>>().join(", ")
+    ))
+}
+
+/// A running `tcpcheck watch --ipvs`, which is killed when this is dropped.
+struct Watch {
+    process: Child,
+    log: BufReader<ChildStderr>,
+}
+
+impl Watch {
+    /// One that has made its table, and the seconds that this took.
+    fn start(conf: &Path) -> Result<(Self, f64)> {
+        let start = clock::now();
+        let mut command = Command::new("tcpcheck");
+        let mut process =
+            command.args(["watch", "--ipvs", "--config"]).arg(conf).stderr(Stdio::piped()).spawn()?;
+        let mut watch = Self { log: BufReader::new(process.stderr.take().context("its log")?), process };
+        watch.wait_for("watching")?;
+        Ok((watch, clock::now().since(start).as_secs_f64()))
+    }
+
+    /// The seconds until it has taken its file anew.
+    fn reload(&mut self) -> Result<f64> {
+        let start = clock::now();
+        kill(Pid::from_raw(self.process.id().try_into()?), Signal::SIGHUP)?;
+        self.wait_for("taken anew")?;
+        Ok(clock::now().since(start).as_secs_f64())
+    }
+
+    fn wait_for(&mut self, words: &str) -> Result<()> {
+        let mut last = String::new();
+        for line in (&mut self.log).lines() {
+            last = line?;
+            if last.contains(words) {
+                return Ok(());
+            }
+        }
+        bail!("tcpcheck has ended: {last}")
+    }
+}
+
+impl Drop for Watch {
+    fn drop(&mut self) {
+        // It may have ended already.
+        let _ = self.process.kill().and_then(|()| self.process.wait());
+    }
+}
