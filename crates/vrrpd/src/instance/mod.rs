@@ -5,6 +5,7 @@ pub mod stats;
 pub mod work;
 
 use std::net::IpAddr;
+use std::time::Duration;
 
 use lvs_core::addr::{Family, Mac};
 use lvs_core::sys::rtnl::Link;
@@ -22,6 +23,10 @@ use crate::rivals::Vigil;
 use crate::routes::IpLine;
 use crate::routes::recheck::Recheck;
 use crate::track::{Kind, TrackState, TrackedPriority};
+
+/// A backup wakes so long before its election. A processor that has slept for an interval takes as long to come round as an address
+/// takes to be set.
+const WAKE_AHEAD: Duration = Duration::from_micros(300);
 
 /// So many others get advertisements of their own. Any wrong real server that answers for an address is one of them.
 const REACHED: usize = 64;
@@ -56,6 +61,8 @@ pub struct Instance {
     pub work: HostWork,
     /// As backup it is about to take over, and the state file has its addresses: its clients will wait for them, and not for a file.
     pub is_prepared: bool,
+    /// When its router was last told something.
+    pub last_input: Time,
     /// Why its VMACs could not be set up.
     pub vmac_error: Option<String>,
     /// Addresses that it could not set.
@@ -98,6 +105,7 @@ impl Instance {
             reached: Vec::new(),
             work: HostWork::default(),
             is_prepared: false,
+            last_input: Time::ZERO,
             vmac_error: None,
             unset_vips: RetryList::default(),
             unset_ip_lines: RetryList::default(),
@@ -114,7 +122,14 @@ impl Instance {
         let retries = || {
             earliest([self.unset_vips.deadline(), self.unset_ip_lines.deadline(), self.recheck.deadline()])
         };
-        let prepares = self.router.takeover_nears().filter(|_| !self.is_prepared);
+        let prepares = if self.is_prepared {
+            self.router
+                .deadline()
+                .map(|election| election - WAKE_AHEAD)
+                .filter(|wakes| *wakes > self.last_input)
+        } else {
+            self.router.takeover_nears()
+        };
         Deadlines {
             router: earliest([self.router.deadline(), self.work.advert_deadline(), prepares]),
             host: self.work.deadline().or_else(retries),
@@ -258,7 +273,7 @@ mod tests {
     use crate::protocol::validate::AdvertFilter;
 
     fn instance(name: &str, vrid: u8) -> Instance {
-        let interval = std::time::Duration::from_secs(1);
+        let interval = Duration::from_secs(1);
         let (auth, vips, peers) = (Auth::None, Vec::new(), Vec::new());
         let advert_filter = AdvertFilter {
             version: Version::V3,
