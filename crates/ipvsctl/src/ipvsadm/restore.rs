@@ -170,16 +170,12 @@ impl Restore {
     fn line(&mut self, s: &mut Session, bytes: &[u8]) -> Result<(), ExitError> {
         self.line += 1;
         let text = lossy(bytes);
-        if (!s.persona.exact() && is_comment(&text)) || words(&text).next().is_none() {
-            return Ok(());
-        }
         let odd = s.persona.exact() && (bytes.len() > LONGEST_WORD || bytes.contains(&0));
-        let command = if odd {
-            rule::parse_with_dropped(words_in_c(&text), &System)
-        } else if let Some(op) = rule::saved_server(&text) {
-            Ok((Command::Op(op), Vec::new()))
-        } else {
-            rule::parse_with_dropped(words(&text), &System)
+        let command = match rule::saved_server(&text) {
+            Some(op) if !odd => Ok((Command::Op(op), Vec::new())),
+            _ if (!s.persona.exact() && is_comment(&text)) || words(&text).next().is_none() => return Ok(()),
+            _ if odd => rule::parse_with_dropped(words_in_c(&text), &System),
+            _ => rule::parse_with_dropped(words(&text), &System),
         };
         match command {
             Ok((Command::Op(op), dropped)) => {
