@@ -160,3 +160,31 @@ fn whoever_stops_leaves_no_service_without_its_scheduler() {
         assert_eq!(kernel.0.table, want);
     }
 }
+
+#[test]
+fn a_service_for_whose_table_there_is_no_memory_goes_as_if_it_had_been_refused() {
+    /// A kernel that has no memory for the table of port 1.
+    struct Short(Fake);
+
+    impl Ipvs for Short {
+        fn read(&mut self) -> Result<Table, IpvsError> {
+            self.0.read()
+        }
+
+        fn apply(&mut self, ops: &[Op]) -> Vec<Result<(), IpvsError>> {
+            let one = |op: &Op| match op {
+                Op::EditService(key, _) if key.port() == 1 => Err(IpvsError::of(op, ENOMEM)),
+                op => self.0.apply(std::slice::from_ref(op)).remove(0),
+            };
+            ops.iter().map(one).collect()
+        }
+    }
+
+    const ENOMEM: i32 = 12;
+    let (mut want, mut kernel) = (table("mh", 3, 2), Short(Fake::default()));
+    let loaded = fast(&mut kernel, &diff(&Table::default(), &want, &Scope::wanted()), &mut || None);
+    let refused: Vec<_> = loaded.refused.iter().map(|(i, e)| (*i, e.errno)).collect();
+    assert_eq!(refused, [(3, ENOMEM), (4, ESRCH), (5, ESRCH)]);
+    want.services.remove(&key(1));
+    assert_eq!(kernel.0.table, want);
+}
