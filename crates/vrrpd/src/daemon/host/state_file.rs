@@ -291,9 +291,11 @@ impl<S: Source> Daemon<S> {
             // Every instance stops now; those that were released before stay so after a restart.
             leftovers.released = self.state_file.released();
         }
+        // If it takes long to write nothing, the host was busy: the addresses of the next election must not wait for that.
+        let part = if leftovers.is_empty() { 0 } else { PART };
         let failed = self.state_file.save(leftovers).is_err();
         let end = clock::now();
-        let rest = if failed { RETRY } else { (end - begun) * PART };
+        let rest = if failed { RETRY } else { (end - begun) * part };
         (self.state_file.is_stale, self.state_file.free) = (failed, end + rest);
     }
 
