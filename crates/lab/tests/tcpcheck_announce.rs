@@ -64,7 +64,8 @@ fn a_vip_waits_until_all_of_its_servers_are_known() {
     drop(servers);
     wait(10 * SECONDS, "no VIP", || !served(&director));
     director.expect(&[]);
-    let _servers = (director.serve(1001), director.serve(1002));
+    // One program, for both come back at once: a server that has not started yet is known, too, as dead.
+    let _servers = director.farm.spawn("lab server farm 1001 1002");
     wait(10 * SECONDS, "the VIP again", || served(&director));
     assert_eq!(director.table().matches("-r ").count(), 2, "{}", watch.log());
 }
