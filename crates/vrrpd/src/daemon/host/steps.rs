@@ -47,12 +47,15 @@ impl<S: Source> Daemon<S> {
     }
 
     /// Nobody serves: the new master sets its first address, and announces an only one, before the log and all else hear of it.
-    /// The state file must have the address already, so of many routers that win together only the first does that.
+    /// The state file must have the address already, and no other router wait to advertise.
     pub(in crate::daemon) fn take_at_once(&mut self, at: usize, now: Time) {
         let Instance { is_prepared, tracking, work, .. } = &self.instances[at];
-        let is_written = *is_prepared && !self.state_file.is_stale;
+        if !is_prepared || self.state_file.is_stale || tracking.gives_way() {
+            return;
+        }
+        let is_due = |other: usize| other != at && self.deadlines[other].router.is_some_and(|due| due <= now);
         let is_next = self.next_step().is_none() && work.peek() == Some(&Step::PrepareTake);
-        if !is_written || !is_next || tracking.gives_way() {
+        if !is_next || (0..self.deadlines.len()).any(is_due) {
             return;
         }
         self.do_step(at, now);
