@@ -1,5 +1,6 @@
 //! Being operated: handing over, interfaces that come and go, a log that nobody reads, systemd.
 
+use std::io::ErrorKind;
 use std::os::unix::net::UnixDatagram;
 use std::time::Duration;
 
@@ -216,7 +217,13 @@ fn systemd_is_told_all_there_is_to_tell() {
     manager.set_read_timeout(Some(10 * SECONDS)).expect("a deadline");
     let told = || {
         let mut bytes = [0; 512];
-        let n = manager.recv(&mut bytes).expect("a message within 10 s");
+        let n = loop {
+            match manager.recv(&mut bytes) {
+                // With a deadline Linux does not go on waiting after a signal, such as that of another test's child.
+                Err(e) if e.kind() == ErrorKind::Interrupted => {}
+                other => break other.expect("a message within 10 s"),
+            }
+        };
         String::from_utf8_lossy(&bytes[..n]).into_owned()
     };
     let until = |part: &str| {
