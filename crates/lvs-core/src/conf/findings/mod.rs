@@ -148,7 +148,7 @@ impl Findings {
     }
 
     /// The findings in the order of the files, each with its lines. `whole` tells of the file as a whole.
-    pub(super) fn finish(mut self, sources: &Sources, whole: Tool) -> Vec<Diag> {
+    pub(super) fn finish(mut self, sources: &Sources<'_>, whole: Tool) -> Vec<Diag> {
         self.list.truncate(MOST);
         self.list.sort_by_key(|f| (!f.place.is_written(), f.place.file, f.place.line, f.place.col));
         // A repeated line is wrong in every round; once is enough.
@@ -164,7 +164,7 @@ impl Findings {
     }
 }
 
-fn diag(mut finding: Finding, sources: &Sources, lines: &mut LineIndex<'_>, whole: Tool) -> Diag {
+fn diag(mut finding: Finding, sources: &Sources<'_>, lines: &mut LineIndex<'_>, whole: Tool) -> Diag {
     if let Some(origin) = sources.origins.get(&finding.place) {
         finding.see("it comes from this definition", *origin);
     }

@@ -37,7 +37,7 @@ pub(super) struct Context<'a> {
 }
 
 /// Reads a whole tree.
-pub(super) fn config(sources: &Sources, tree: &Tree, findings: &mut Findings) -> Config {
+pub(super) fn config(sources: &Sources<'_>, tree: &Tree, findings: &mut Findings) -> Config {
     let mut cx = Context { findings, global: Global::default(), preferences: [ip_lines::PREFERENCE; 2] };
     let (statements, outline) = outline(&mut cx, tree.top(sources));
     if outline.known == 0 && cx.findings.errors() == 0 {

@@ -11,7 +11,7 @@ use crate::conf::syntax::repeat::{self, Repeat};
 /// How deep repetitions and multi-line definitions may stand inside each other.
 const NESTED: usize = 32;
 
-impl Reader<'_> {
+impl Reader<'_, '_> {
     /// A line with definitions or a repetition in it. With `fixed` the whole line stands for one place: it is part of
     /// a definition that is used there.
     pub(super) fn expand(&mut self, line: &str, place: Place, fixed: bool) {

@@ -6,7 +6,7 @@ use crate::conf::Place;
 /// How deep files may include each other.
 const DEPTH: usize = 16;
 
-impl Reader<'_> {
+impl Reader<'_, '_> {
     /// Follows an `include` line; false if the line is something else.
     pub(super) fn include(&mut self, line: &str, place: Place) -> bool {
         let body = line.trim_start();
@@ -52,7 +52,7 @@ impl Reader<'_> {
                 continue;
             }
             match self.loader.read(&path) {
-                Ok(bytes) => self.file(&path, &bytes, place),
+                Ok(bytes) => self.file(&path, bytes.into(), place),
                 Err(why) => self.missing(keyword, &path, &why, place),
             }
         }

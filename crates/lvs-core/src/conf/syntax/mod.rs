@@ -15,6 +15,7 @@ pub use source::{Env, Host, JudgeRegex, Loader, NoFiles, decode, decoded};
 pub(crate) use source::{LineIndex, Sources};
 pub(crate) use tree::{Stmt, Tree};
 
+use std::borrow::Cow;
 use std::rc::Rc;
 
 use crate::conf::Place;
@@ -39,13 +40,13 @@ const WORDS: usize = 4_000_000;
 const WORK: usize = 1_000_000;
 
 /// Reads a text with everything that it includes.
-pub(super) fn read(
+pub(super) fn read<'t>(
     name: &str,
-    text: &[u8],
+    text: &'t [u8],
     loader: &mut dyn Loader,
     env: &Env,
     findings: &mut Findings,
-) -> (Sources, Tree) {
+) -> (Sources<'t>, Tree) {
     let mut reader = Reader {
         sources: Sources::default(),
         builder: Builder::default(),
@@ -62,7 +63,7 @@ pub(super) fn read(
         rounds: 1,
         full: false,
     };
-    reader.file(name, text, Place::NONE);
+    reader.file(name, text.into(), Place::NONE);
     let Reader { sources, builder, .. } = reader;
     let (tree, faults) = builder.end();
     for fault in faults {
@@ -71,8 +72,8 @@ pub(super) fn read(
     (sources, tree)
 }
 
-struct Reader<'a> {
-    sources: Sources,
+struct Reader<'a, 't> {
+    sources: Sources<'t>,
     builder: Builder,
     definitions: Definitions,
     id: &'a str,
@@ -94,8 +95,8 @@ struct Reader<'a> {
     full: bool,
 }
 
-impl Reader<'_> {
-    fn file(&mut self, name: &str, bytes: &[u8], included: Place) {
+impl<'t> Reader<'_, 't> {
+    fn file(&mut self, name: &str, bytes: Cow<'t, [u8]>, included: Place) {
         self.bytes += bytes.len();
         if bytes.len() > LARGEST {
             return self.stop(included, &format!("{} MiB in one file", LARGEST >> 20));

@@ -90,10 +90,10 @@ pub struct Env {
 
 /// Where the words of a tree are kept: the files, and one more text for what definitions made of them.
 #[derive(Debug, Default)]
-pub(crate) struct Sources {
+pub(crate) struct Sources<'t> {
     /// File names by number.
     pub(crate) files: Files,
-    texts: Vec<Rc<str>>,
+    texts: Vec<Rc<Cow<'t, str>>>,
     /// For each file the place of its `include`.
     included: Vec<Place>,
     /// Text that is in no file: lines in which definitions were replaced.
@@ -105,16 +105,19 @@ pub(crate) struct Sources {
 /// The buffer number of [`Sources::expanded`].
 pub(crate) const EXPANDED: u16 = u16::MAX;
 
-impl Sources {
+impl<'t> Sources<'t> {
     /// Adds a file and gives its number.
-    pub(crate) fn add(&mut self, name: &str, bytes: &[u8], included: Place) -> u16 {
-        self.texts.push(decoded(bytes).into());
+    pub(crate) fn add(&mut self, name: &str, bytes: Cow<'t, [u8]>, included: Place) -> u16 {
+        self.texts.push(Rc::new(match bytes {
+            Cow::Borrowed(bytes) => decoded(bytes),
+            Cow::Owned(bytes) => decode(&bytes).into(),
+        }));
         self.included.push(included);
         self.files.add(name)
     }
 
     /// The text of a file, for its reader, who adds others meanwhile.
-    pub(crate) fn text_of(&self, file: u16) -> Rc<str> {
+    pub(crate) fn text_of(&self, file: u16) -> Rc<Cow<'t, str>> {
         self.texts.get(usize::from(file)).cloned().unwrap_or_default()
     }
 
@@ -123,7 +126,7 @@ impl Sources {
         if buf == EXPANDED {
             &self.expanded
         } else {
-            self.texts.get(usize::from(buf)).map_or("", AsRef::as_ref)
+            self.texts.get(usize::from(buf)).map_or("", |text| text)
         }
     }
 
@@ -166,13 +169,13 @@ pub fn decoded(bytes: &[u8]) -> Cow<'_, str> {
 
 /// Finds lines by number; made once, when the findings are shown.
 pub(crate) struct LineIndex<'a> {
-    sources: &'a Sources,
+    sources: &'a Sources<'a>,
     starts: HashMap<u16, Vec<usize>>,
 }
 
 impl<'a> LineIndex<'a> {
     /// An index that reads each file at most once, and as far as it is asked.
-    pub(crate) fn new(sources: &'a Sources) -> Self {
+    pub(crate) fn new(sources: &'a Sources<'a>) -> Self {
         Self { sources, starts: HashMap::new() }
     }
 

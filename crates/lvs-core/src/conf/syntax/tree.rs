@@ -30,7 +30,7 @@ pub(crate) struct Tree {
 #[derive(Clone, Copy)]
 pub(crate) struct Stmt<'t> {
     tree: &'t Tree,
-    sources: &'t Sources,
+    sources: &'t Sources<'t>,
     node: Node,
     index: u32,
 }
@@ -160,14 +160,14 @@ impl Tree {
     }
 
     /// The statements outside all blocks.
-    pub(crate) fn top<'t>(&'t self, sources: &'t Sources) -> impl Iterator<Item = Stmt<'t>> {
+    pub(crate) fn top<'t>(&'t self, sources: &'t Sources<'t>) -> impl Iterator<Item = Stmt<'t>> {
         Children { tree: self, sources, next: 0, end: self.nodes.len() as u32 }
     }
 }
 
 struct Children<'t> {
     tree: &'t Tree,
-    sources: &'t Sources,
+    sources: &'t Sources<'t>,
     next: u32,
     end: u32,
 }
@@ -258,7 +258,7 @@ impl<'t> Stmt<'t> {
     }
 }
 
-fn raw<'s>(sources: &'s Sources, word: &Word) -> &'s str {
+fn raw<'s>(sources: &'s Sources<'_>, word: &Word) -> &'s str {
     let from = word.start as usize;
     &sources.text(word.buf)[from..from + word.len as usize]
 }
