@@ -26,8 +26,10 @@ pub use syntax::{Env, Host, JudgeRegex, LARGEST, Loader, NoFiles, decode, decode
 /// in it is left out as a whole, see [`model::LeftOut`].
 pub fn parse(name: &str, text: &[u8], loader: &mut dyn Loader, env: &Env) -> (Config, Vec<Diag>) {
     let mut findings = findings::Findings::default();
-    let (sources, tree) = syntax::read(name, text, loader, env, &mut findings);
-    let mut config = read::config(&sources, &tree, &mut findings);
+    let mut servers = read::VirtualServers::default();
+    let (sources, tree) =
+        syntax::read(name, text, loader, env, &mut findings, &mut |stmt| servers.take(stmt));
+    let mut config = read::config(&sources, &tree, servers, &mut findings);
     findings::advise(&config, env, &mut findings);
     let whole = if config.instances.is_empty() { Tool::Tcpcheck } else { Tool::Vrrpd };
     read::leave_out(&mut config, &mut findings);

@@ -38,6 +38,39 @@ fn a_host_of_an_smtp_check_is_one_more_check() {
     assert_eq!(checks(&check(hosts)), checks(&own.map(check).concat()));
 }
 
+/// A virtual server with these lines in the check of its real server.
+fn checked(port: usize, lines: &str) -> String {
+    let server = format!("real_server 10.0.0.2 {port} {{\nTCP_CHECK {{\n{lines}}}\n}}\n");
+    format!("virtual_server 10.0.0.1 {port} {{\nprotocol TCP\n{server}}}\n")
+}
+
+#[test]
+fn virtual_servers_keep_their_order_wherever_their_braces_stand() {
+    let texts = [1, 2, 3, 4, 5].map(|port| checked(port, ""));
+    let [a, b, c, d, e] = texts.each_ref().map(|text| text.trim_end());
+    let text = format!("{a} global_defs {{\n}} {b}\n{} {d}\nnonsense\n{e}", c.replacen(" {", "\n{", 1));
+    let (config, findings) = read(&text);
+    assert_eq!(config.virtual_servers, read(&texts.concat()).0.virtual_servers);
+    assert_eq!((config.outline.known, config.outline.skipped.len(), findings.len()), (6, 1, 1));
+}
+
+#[test]
+fn checks_have_their_default_from_global_defs_below_them() {
+    let global = "global_defs {\nchecker_log_all_failures\n}\n";
+    let (config, _) = read(&(checked(1, "") + &checked(2, "log_all_failures off\n") + global));
+    let logs = config.virtual_servers.iter().map(|vs| *vs.real_servers[0].checks[0].log_all_failures);
+    assert_eq!(logs.collect::<Vec<_>>(), [true, false]);
+}
+
+#[test]
+fn thousands_of_findings_in_virtual_servers_hide_none_of_an_instance() {
+    let text = checked(1, &"nonsense\n".repeat(5_100)) + "vrrp_instance V {\ninterface e0\n}\n";
+    let (_, findings) = read(&text);
+    assert!(findings.iter().any(|d| d.severity == Severity::Error && d.block == Some("vrrp_instance")));
+    let last = findings.last().unwrap();
+    assert_eq!((last.code, last.severity), ("too-many", Severity::Warning));
+}
+
 #[test]
 fn the_seeds_file_says_what_the_seed_means() {
     let (config, findings) = read(SEED);

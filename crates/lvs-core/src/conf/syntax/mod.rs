@@ -40,12 +40,16 @@ const WORDS: usize = 4_000_000;
 const WORK: usize = 1_000_000;
 
 /// Reads a text with everything that it includes.
+///
+/// `take` sees each statement outside all blocks once, in their order, and says whether it has made all of it. The tree may lack
+/// those, and so stays small.
 pub(super) fn read<'t>(
     name: &str,
     text: &'t [u8],
     loader: &mut dyn Loader,
     env: &Env,
     findings: &mut Findings,
+    take: &mut dyn FnMut(Stmt<'_>) -> bool,
 ) -> (Sources<'t>, Tree) {
     let mut reader = Reader {
         sources: Sources::default(),
@@ -54,6 +58,7 @@ pub(super) fn read<'t>(
         id: &env.id,
         loader,
         findings,
+        take,
         path: Vec::new(),
         folder: Rc::default(),
         active: Vec::new(),
@@ -65,7 +70,7 @@ pub(super) fn read<'t>(
     };
     reader.file(name, text.into(), Place::NONE);
     let Reader { sources, builder, .. } = reader;
-    let (tree, faults) = builder.end();
+    let (tree, faults) = builder.end(&sources, take);
     for fault in faults {
         report(fault, findings);
     }
@@ -79,6 +84,7 @@ struct Reader<'a, 't> {
     id: &'a str,
     loader: &'a mut dyn Loader,
     findings: &'a mut Findings,
+    take: &'a mut dyn FnMut(Stmt<'_>) -> bool,
     /// The files that are being read, outermost first.
     path: Vec<String>,
     /// The folder of the last of them: `${_PWD}`.
@@ -215,7 +221,7 @@ impl<'t> Reader<'_, 't> {
         }
         let spans = [Span { at: 0, place, fixed: false }];
         let line = Line { buf: place.file, start: start as u32, text: line, spans: &spans };
-        cut(&line, &mut self.builder);
+        self.cut(&line);
     }
 
     /// Cuts a line that definitions made. What they made may begin a comment: `${_HASH}` does.
@@ -227,8 +233,23 @@ impl<'t> Reader<'_, 't> {
         }
         if !self.include(line, spans[0].place) {
             let start = self.sources.expanded.len() as u32;
-            cut(&Line { buf: EXPANDED, start, text: line, spans }, &mut self.builder);
             self.sources.expanded.push_str(line);
+            self.cut(&Line { buf: EXPANDED, start, text: line, spans });
+        }
+    }
+
+    fn cut(&mut self, line: &Line<'_>) {
+        let builder = &mut self.builder;
+        lexer::words(line, |word, closed| {
+            if !closed {
+                builder.faults.push(SyntaxError::Quote(word.place));
+            }
+            let from = (word.start - line.start) as usize;
+            builder.word(word, &line.text[from..from + word.len as usize]);
+        });
+        builder.end_line();
+        if builder.is_at_rest() {
+            builder.offer(&self.sources, self.take);
         }
     }
 }
@@ -237,17 +258,6 @@ impl<'t> Reader<'_, 't> {
 fn continued(line: &str) -> (&str, bool) {
     let body = line.trim_end();
     body.strip_suffix('\\').map_or((body, false), |text| (text, true))
-}
-
-fn cut(line: &Line<'_>, builder: &mut Builder) {
-    lexer::words(line, |word, closed| {
-        if !closed {
-            builder.faults.push(SyntaxError::Quote(word.place));
-        }
-        let from = (word.start - line.start) as usize;
-        builder.word(word, &line.text[from..from + word.len as usize]);
-    });
-    builder.end_line();
 }
 
 fn report(error: SyntaxError, findings: &mut Findings) {
