@@ -182,7 +182,8 @@ fn content(file: &str, obstacles: Obstacles) -> Result<Content, Failure> {
     let text = lossy(&bytes);
     match form(&text) {
         Form::Keepalived => {
-            let (config, mut findings) = conf::parse(name, &bytes, &mut Disk::default(), &env());
+            let parse = if obstacles == Obstacles::All { conf::parse } else { conf::parse_folded };
+            let (config, mut findings) = parse(name, &bytes, &mut Disk::default(), &env());
             if config.outline.known == 0 {
                 return Err(Failure::Usage(guard::not_understood(name, &text, &findings)));
             }

@@ -47,6 +47,15 @@ pub fn load_by(path: &str, regex: Option<JudgeRegex>) -> Result<(Config, Vec<Dia
     Ok(conf::parse(path, &text, &mut Disk::default(), &Env { regex, ..env() }))
 }
 
+/// The same for a daemon, see [`conf::parse_folded`].
+///
+/// # Errors
+/// As [`load`].
+pub fn load_folded(path: &str, regex: Option<JudgeRegex>) -> Result<(Config, Vec<Diag>), String> {
+    let text = read_up_to(LARGEST, Path::new(path))?;
+    Ok(conf::parse_folded(path, &text, &mut Disk::default(), &Env { regex, ..env() }))
+}
+
 /// Goes into the `net_namespace` of a file, if it has one.
 ///
 /// # Errors

@@ -4,6 +4,7 @@ use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
 use lvs_core::conf::Config;
+use lvs_core::conf::model::VirtualServer;
 use lvs_core::desired::{self, Health, ServerHealth, ServiceHealth};
 use lvs_core::ipvs::plan::Op;
 use lvs_core::ipvs::table::{ServiceKey, Table};
@@ -265,8 +266,7 @@ impl Monitor {
 
 /// Frees the checks in the configuration, most of a large file. [`wanted_checks`] has made ours from them.
 pub(super) fn drop_checks(config: &mut Config) {
-    let servers = config.virtual_servers.iter_mut().flat_map(|vs| &mut vs.real_servers);
-    servers.for_each(|s| s.checks = Vec::new());
+    config.virtual_servers.iter_mut().for_each(VirtualServer::drop_checks);
 }
 
 /// The real servers that were changed by hand.

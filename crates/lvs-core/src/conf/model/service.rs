@@ -148,6 +148,9 @@ pub struct VirtualServer {
     pub virtualhost: Option<At<String>>,
     /// Its real servers, in the order of the file.
     pub real_servers: Vec<RealServer>,
+    /// All real servers are checked alike, and the first alone holds [`RealServer::checks`]: ask [`Self::checks_of`]. Only
+    /// [`parse_folded`](crate::conf::parse_folded) makes it so.
+    pub is_folded: bool,
 }
 
 impl VirtualServer {
@@ -180,6 +183,7 @@ impl VirtualServer {
             ha_suspend: At::default(),
             virtualhost: None,
             real_servers: Vec::new(),
+            is_folded: false,
         }
     }
 }
@@ -210,7 +214,7 @@ pub struct RealServer {
     pub notify_down: Option<Box<Command>>,
     /// `smtp_alert`; none: as [`super::Mail::is_of_server`] has it.
     pub mail: Option<At<bool>>,
-    /// Its checkers; all must be well. Without any it is always in the table.
+    /// Its checkers; all must be well. Without any it is always in the table. See [`VirtualServer::is_folded`].
     pub checks: Vec<Check>,
 }
 

@@ -13,18 +13,27 @@ pub(in crate::conf) struct VirtualServers {
     config: Config,
     /// Kept apart: thousands of them must leave room for those of other blocks.
     findings: Findings,
+    folds: bool,
 }
 
 impl VirtualServers {
+    /// Folds each one before the next is read.
+    pub(in crate::conf) fn folding() -> Self {
+        Self { folds: true, ..Self::default() }
+    }
+
     /// Reads a statement that stands outside all blocks, if it is a virtual server.
     pub(in crate::conf) fn take(&mut self, stmt: Stmt<'_>) -> bool {
         if stmt.key() != blocks::SERVER {
             return false;
         }
-        let mut cx = Context::new(&mut self.findings);
+        let (mut cx, before) = (Context::new(&mut self.findings), self.config.virtual_servers.len());
         if let Some(known) = cx.recognise(stmt, &schema::TOP) {
             self.config.outline.known += 1;
             judged_block(&mut cx, &mut self.config, known);
+        }
+        if let Some(new) = self.config.virtual_servers.get_mut(before).filter(|_| self.folds) {
+            new.fold();
         }
         true
     }
