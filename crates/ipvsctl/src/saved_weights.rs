@@ -3,6 +3,7 @@
 //! Each server has a file, so that two drains never write to the same one. It is written before the weight is set to 0:
 //! the old weight is known whenever a drain is killed.
 
+use std::borrow::Borrow;
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -81,13 +82,14 @@ impl SavedWeights {
     ///
     /// # Errors
     /// A file cannot be removed.
-    pub(crate) fn back_in_service<'o>(&self, ops: impl IntoIterator<Item = &'o Op>) -> io::Result<Vec<Op>> {
+    pub(crate) fn back_in_service(&self, ops: impl IntoIterator<Item: Borrow<Op>>) -> io::Result<Vec<Op>> {
         let mut back = Vec::new();
         // The folder stays after the first drain; a file for each operation is not looked for in vain.
         if fs::read_dir(&self.0).map_or(true, |mut files| files.next().is_none()) {
             return Ok(back);
         }
         for op in ops {
+            let op = op.borrow();
             match op {
                 Op::EditServer(key, server, new) if new.weight > 0 => {
                     let drained = self.forget(key, *server)?;

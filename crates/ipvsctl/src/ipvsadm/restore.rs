@@ -190,7 +190,7 @@ impl Restore {
                 self.pending.push(op, self.line);
                 self.last_status = 0;
                 let most = if adds { ADDITIONS } else { BATCH };
-                if self.pending.count() == most {
+                if self.pending.ops().count() == most {
                     self.send(s);
                 }
                 Ok(())
@@ -233,29 +233,29 @@ impl Restore {
     }
 
     fn send(&mut self, s: &mut Session) {
-        if self.pending.count() == 0 {
+        if self.pending.ops().is_empty() {
             return;
         }
         // A signal waits until new services have their schedulers, without which they would refuse all clients. It is no reason not
         // to load that it cannot be held back.
         let signals = Signals::new(&[Signal::SIGINT, Signal::SIGTERM, Signal::SIGHUP]);
-        let refused = s.client.load(&self.pending, &mut || None).refused;
+        let count = self.pending.ops().count();
+        let refused = s.client.load(self.pending.ops(), &mut || None).refused;
         if let Ok(signals) = signals {
             // If that fails, the program ends with its input.
             let _ = signals.give_back();
         }
         for (i, e) in &refused {
-            self.failed(s, self.pending.line(*i), &format!("{}: {e}", self.pending.at(*i)));
+            self.failed(s, self.pending.line(*i), &format!("{}: {e}", self.pending.ops().at(*i)));
         }
         // A file may have many additions. Who keeps the table takes them for what they are at its next look, and no drain remembers
         // a server that was not there.
         if !self.adds {
             let is_done = |i: &usize| refused.binary_search_by_key(i, |(i, _)| *i).is_err();
-            let done: Vec<Op> =
-                (0..self.pending.count()).filter(is_done).map(|i| self.pending.at(i)).collect();
+            let done: Vec<Op> = (0..count).filter(is_done).map(|i| self.pending.ops().at(i)).collect();
             keepers::changed(s.persona, &done);
         }
-        if refused.last().is_some_and(|(i, _)| i + 1 == self.pending.count()) {
+        if refused.last().is_some_and(|(i, _)| i + 1 == count) {
             self.last_status = REFUSED;
         }
         self.pending.clear();

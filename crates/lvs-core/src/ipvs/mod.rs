@@ -6,6 +6,7 @@ pub mod count;
 pub mod explain;
 pub mod fake;
 pub mod load;
+pub mod op_list;
 pub mod plan;
 pub mod scheduler;
 pub mod settings;

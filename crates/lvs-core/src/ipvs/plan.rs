@@ -111,10 +111,11 @@ impl Scope {
         Self::Services(BTreeSet::new())
     }
 
-    fn covers(&self, key: &ServiceKey) -> bool {
+    /// The services of a table that it names.
+    fn of<'t>(&'t self, table: &'t Table) -> Box<dyn Iterator<Item = &'t ServiceKey> + 't> {
         match self {
-            Self::Everything => true,
-            Self::Services(keys) => keys.contains(key),
+            Self::Everything => Box::new(table.services.keys()),
+            Self::Services(keys) => Box::new(keys.iter().filter(|key| table.services.contains_key(key))),
         }
     }
 }
@@ -125,43 +126,40 @@ impl Scope {
 /// sides is edited, never deleted and added, so connections and counters stay; what is added comes before what
 /// is removed or gets no weight any more, so traffic never lacks a server that it will have anyway.
 pub fn diff(now: &Table, want: &Table, scope: &Scope) -> Vec<Op> {
-    let mut ops = Vec::new();
-    // To walk two services side by side is quicker than to look each server up, and most are as they should be.
-    let changed = || want.services.iter().filter(|(key, entry)| now.services.get(key) != Some(entry));
-    for (key, entry) in changed() {
-        add_or_edit(*key, now.services.get(key), entry, &mut ops);
-    }
-    for (key, entry) in changed() {
-        if let Some(old) = now.services.get(key) {
-            let leaves = |(endpoint, found): (&Endpoint, &Server)| match entry.servers.get(endpoint) {
-                None => Some(Op::DelServer(*key, *endpoint)),
-                Some(new) => idles(found, new).then_some(Op::EditServer(*key, *endpoint, *new)),
-            };
-            ops.extend(old.servers.iter().filter_map(leaves));
-        }
-    }
-    let gone = now.services.keys().filter(|k| scope.covers(k) && !want.services.contains_key(k));
-    ops.extend(gone.map(|k| Op::DelService(*k)));
-    ops
+    changes(now, want, scope).collect()
 }
 
-fn add_or_edit(key: ServiceKey, old: Option<&ServiceEntry>, new: &ServiceEntry, ops: &mut Vec<Op>) {
-    match old {
-        None => ops.push(Op::AddService(key, new.service.clone())),
-        Some(old) if !same_service(key.family(), &old.service, &new.service) => {
-            ops.push(Op::EditService(key, new.service.clone()));
-        }
-        Some(_) => {}
-    }
-    for (endpoint, server) in &new.servers {
-        match old.and_then(|o| o.servers.get(endpoint)) {
-            None => ops.push(Op::AddServer(key, *endpoint, *server)),
-            Some(o) if !same_server(o, server) && !idles(o, server) => {
-                ops.push(Op::EditServer(key, *endpoint, *server));
-            }
-            Some(_) => {}
-        }
-    }
+/// [`diff`], one operation after the other. Those that add or edit one service and its servers stand together.
+pub fn changes<'t>(now: &'t Table, want: &'t Table, scope: &'t Scope) -> impl Iterator<Item = Op> + use<'t> {
+    let both = want.services.iter().map(|(key, new)| (*key, now.services.get(key), new));
+    // To walk two services side by side is quicker than to look each server up, and most are as they should be.
+    let changed = both.filter(|(_, old, new)| *old != Some(new));
+    let coming = changed.clone().flat_map(|(key, old, new)| add_or_edit(key, old, new));
+    let leaving = changed.filter_map(|(key, old, new)| Some(remove_or_idle(key, old?, new))).flatten();
+    let gone = scope.of(now).filter(|key| !want.services.contains_key(key));
+    coming.chain(leaving).chain(gone.map(|key| Op::DelService(*key)))
+}
+
+fn add_or_edit(key: ServiceKey, old: Option<&ServiceEntry>, new: &ServiceEntry) -> impl Iterator<Item = Op> {
+    let service = match old {
+        None => Some(Op::AddService(key, new.service.clone())),
+        Some(old) if same_service(key.family(), &old.service, &new.service) => None,
+        Some(_) => Some(Op::EditService(key, new.service.clone())),
+    };
+    let server =
+        move |(endpoint, server): (&Endpoint, &Server)| match old.and_then(|o| o.servers.get(endpoint)) {
+            None => Some(Op::AddServer(key, *endpoint, *server)),
+            Some(found) if same_server(found, server) || idles(found, server) => None,
+            Some(_) => Some(Op::EditServer(key, *endpoint, *server)),
+        };
+    service.into_iter().chain(new.servers.iter().filter_map(server))
+}
+
+fn remove_or_idle(key: ServiceKey, old: &ServiceEntry, new: &ServiceEntry) -> impl Iterator<Item = Op> {
+    old.servers.iter().filter_map(move |(endpoint, found)| match new.servers.get(endpoint) {
+        None => Some(Op::DelServer(key, *endpoint)),
+        Some(wanted) => idles(found, wanted).then_some(Op::EditServer(key, *endpoint, *wanted)),
+    })
 }
 
 /// Whether a server of the table is as wanted. The kernel turns every method into `Local` where the address is

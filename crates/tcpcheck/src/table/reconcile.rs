@@ -3,7 +3,9 @@
 use std::borrow::Cow;
 use std::collections::BTreeSet;
 
-use lvs_core::ipvs::plan::{Op, Scope, diff, step};
+use lvs_core::ipvs::load::Ops;
+use lvs_core::ipvs::op_list::OpList;
+use lvs_core::ipvs::plan::{Op, Scope, changes, step};
 use lvs_core::ipvs::table::{Forward, Server, ServiceKey, Table, Tunnel};
 use lvs_core::ipvs::{Ipvs, IpvsError};
 
@@ -49,23 +51,21 @@ impl<I: Ipvs> Reconciler<I> {
 
     /// Makes the services in `want` what they are there, and removes those in `gone`; others stay. Returns the operations that
     /// succeeded and those that were refused. After a refusal the table should be read again.
-    pub(crate) fn apply(&mut self, want: &Table, gone: &BTreeSet<ServiceKey>) -> (Vec<Op>, Vec<Refusal>) {
+    pub(crate) fn apply(&mut self, want: &Table, gone: &BTreeSet<ServiceKey>) -> (OpList, Vec<Refusal>) {
         let ops = self.difference(want, gone);
         self.send(ops)
     }
 
-    fn difference(&mut self, want: &Table, gone: &BTreeSet<ServiceKey>) -> Vec<Op> {
+    fn difference(&mut self, want: &Table, gone: &BTreeSet<ServiceKey>) -> OpList {
         let want = &if self.has_only_ipip { Cow::Owned(with_ipip(want)) } else { Cow::Borrowed(want) };
         self.to_remove.extend(gone);
         // A service that is removed is no longer ours: if somebody adds it by hand, it stays.
         self.to_remove.retain(|k| self.mirror.services.contains_key(k) && !want.services.contains_key(k));
-        let concerned = want.services.keys().chain(&self.to_remove);
-        let now = concerned.filter_map(|k| self.mirror.services.get(k).map(|e| (*k, e.clone())));
-        let now = Table { services: now.collect() };
-        let ops = diff(&now, want, &Scope::Services(self.to_remove.clone()));
+        let scope = Scope::Services(self.to_remove.clone());
+        let ops = changes(&self.mirror, want, &scope);
         match &self.resting {
-            Some(resting) => steady(ops, &now, want, resting),
-            None => ops,
+            Some(resting) => steady(ops, &self.mirror, want, resting),
+            None => ops.collect(),
         }
     }
 
@@ -87,7 +87,7 @@ impl<I: Ipvs> Reconciler<I> {
     ) -> Result<(Vec<Op>, Vec<Refusal>), IpvsError> {
         let mut known = std::mem::replace(&mut self.mirror, self.ipvs.read()?);
         let mut ops = self.difference(want, gone);
-        let waits = !self.has_waited && !ops.is_empty() && ops.iter().all(|op| self.ends_weight_0(op));
+        let waits = !self.has_waited && !ops.is_empty() && ops.iter().all(|op| self.ends_weight_0(&op));
         self.has_waited = waits;
         if waits {
             self.mirror = known;
@@ -100,7 +100,8 @@ impl<I: Ipvs> Reconciler<I> {
         {
             ops = self.difference(&want, gone);
         }
-        let (mut done, refused) = self.send(ops);
+        let (done, refused) = self.send(ops);
+        let mut done: Vec<Op> = done.iter().collect();
         if done.iter().any(is_other_tunnel) {
             self.mirror = self.ipvs.read()?;
             if done.iter().any(|op| is_other_tunnel(op) && self.became_ipip(op)) {
@@ -142,7 +143,9 @@ impl<I: Ipvs> Reconciler<I> {
     ) -> Result<(Vec<Op>, Vec<Refusal>), IpvsError> {
         self.mirror = self.ipvs.read()?;
         let all = self.mirror.services.keys().filter(|key| !keep.contains(key)).copied().collect();
-        Ok(self.send(diff(&self.mirror, &Table::default(), &Scope::Services(all))))
+        let ops = changes(&self.mirror, &Table::default(), &Scope::Services(all)).collect();
+        let (done, refused) = self.send(ops);
+        Ok((done.iter().collect(), refused))
     }
 
     /// Notes what somebody else has done.
@@ -177,18 +180,38 @@ impl<I: Ipvs> Reconciler<I> {
         self.ipvs = ipvs;
     }
 
-    fn send(&mut self, mut ops: Vec<Op>) -> (Vec<Op>, Vec<Refusal>) {
+    fn send(&mut self, mut ops: OpList) -> (OpList, Vec<Refusal>) {
         if ops.is_empty() {
             return Default::default();
         }
         let refusals = self.ipvs.load(&ops, &mut || None).refused;
-        let refused = refusals.iter().map(|(i, e)| (ops[*i].clone(), e.clone())).collect();
-        let mut is_done = (0..).map(|place| refusals.binary_search_by_key(&place, |(i, _)| *i).is_err());
-        ops.retain(|_| is_done.next() == Some(true));
-        for op in &ops {
-            step(&mut self.mirror, op);
+        let refused = refusals.iter().map(|(i, e)| (ops.at(*i), e.clone())).collect();
+        if !refusals.is_empty() {
+            let is_done = |place: &usize| refusals.binary_search_by_key(place, |(i, _)| *i).is_err();
+            ops = (0..ops.count()).filter(is_done).map(|place| ops.at(place)).collect();
         }
+        steps(&mut self.mirror, &ops);
         (ops, refused)
+    }
+}
+
+/// [`step`] for operations that the kernel took. An empty service gets its servers all at once, in a tenth of the time and half of
+/// the memory.
+fn steps(table: &mut Table, ops: &OpList) {
+    let mut ops = ops.iter().peekable();
+    while let Some(op) = ops.next() {
+        step(table, &op);
+        let Op::AddService(key, _) = op else { continue };
+        let Some(entry) = table.services.get_mut(&key).filter(|entry| entry.servers.is_empty()) else {
+            continue;
+        };
+        let mut servers = Vec::new();
+        while let Some(Op::AddServer(_, endpoint, server)) =
+            ops.next_if(|op| matches!(op, Op::AddServer(to, ..) if *to == key))
+        {
+            servers.push((endpoint, server));
+        }
+        entry.servers = servers.into_iter().collect();
     }
 }
 

@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 
 use lvs_core::addr::Endpoint;
+use lvs_core::ipvs::op_list::OpList;
 use lvs_core::ipvs::plan::Op;
 use lvs_core::ipvs::table::{Server, ServiceKey, Table};
 
@@ -30,27 +31,15 @@ fn is_hashed(table: &Table, key: &ServiceKey) -> bool {
 /// The operations that turn `now` into `want`, changed so that the order and the last weights are right too.
 ///
 /// A server that comes before others makes these leave and come again, one after the other; their connections go on.
-pub(crate) fn steady(ops: Vec<Op>, now: &Table, want: &Table, resting: &Resting) -> Vec<Op> {
-    let mut new: BTreeMap<ServiceKey, BTreeMap<Endpoint, Server>> = BTreeMap::new();
-    for op in &ops {
-        match op {
-            Op::AddServer(key, endpoint, server) if is_hashed(want, key) => {
-                new.entry(*key).or_default().insert(*endpoint, *server);
-            }
-            _ => {}
-        }
-    }
-    if new.is_empty() {
-        return ops;
-    }
-    let mut steady = Vec::with_capacity(ops.len());
+pub(crate) fn steady(ops: impl Iterator<Item = Op>, now: &Table, want: &Table, resting: &Resting) -> OpList {
+    let (mut steady, mut filled) = (OpList::default(), None);
     for op in ops {
         match op {
             // All of a service come where the first of them was.
-            Op::AddServer(key, ..) if is_hashed(want, &key) => {
-                if let Some(new) = new.remove(&key) {
-                    add_in_order(key, new, now, resting, &mut steady);
-                }
+            Op::AddServer(key, ..) if filled == Some(key) => {}
+            Op::AddServer(key, first, _) if is_hashed(want, &key) => {
+                add_in_order(key, first, now, want, resting, &mut steady);
+                filled = Some(key);
             }
             other => steady.push(other),
         }
@@ -58,18 +47,21 @@ pub(crate) fn steady(ops: Vec<Op>, now: &Table, want: &Table, resting: &Resting)
     steady
 }
 
+/// Adds the servers that a service lacks, of which `first` has the lowest address.
 fn add_in_order(
     key: ServiceKey,
-    new: BTreeMap<Endpoint, Server>,
+    first: Endpoint,
     now: &Table,
+    want: &Table,
     resting: &Resting,
-    ops: &mut Vec<Op>,
+    ops: &mut OpList,
 ) {
-    let first = new.keys().next().copied();
-    let old = now.services.get(&key).into_iter().flat_map(|entry| &entry.servers);
-    let behind: BTreeMap<_, _> =
-        old.filter(|(endpoint, _)| Some(**endpoint) > first).map(|(e, s)| (*e, *s)).collect();
-    let mut all = new;
+    let from_first = |table: &Table| -> BTreeMap<_, _> {
+        let servers = table.services.get(&key).into_iter().flat_map(|entry| entry.servers.range(first..));
+        servers.map(|(endpoint, server)| (*endpoint, *server)).collect()
+    };
+    let (behind, mut all) = (from_first(now), from_first(want));
+    // They come again as they were: what changes of them has operations of its own.
     all.extend(&behind);
     for (endpoint, server) in all {
         if behind.contains_key(&endpoint) {
@@ -88,7 +80,7 @@ fn add_in_order(
 #[cfg(test)]
 mod tests {
     use lvs_core::addr::Family;
-    use lvs_core::ipvs::plan::{Scope, diff, step};
+    use lvs_core::ipvs::plan::{Scope, changes, step};
     use lvs_core::ipvs::table::{Forward, Service, ServiceEntry};
 
     use super::*;
@@ -108,12 +100,12 @@ mod tests {
 
     /// The rule lines between two tables.
     fn lines(now: &Table, want: &Table, resting: &Resting) -> Vec<String> {
-        let ops = steady(diff(now, want, &Scope::wanted()), now, want, resting);
+        let ops = steady(changes(now, want, &Scope::wanted()), now, want, resting);
         let mut end = now.clone();
-        assert!(ops.iter().all(|op| step(&mut end, op)), "the kernel takes all of them");
+        assert!(ops.iter().all(|op| step(&mut end, &op)), "the kernel takes all of them");
         assert_eq!(&end, want);
         let short =
-            |op: &Op| op.to_string().replace("-t 198.51.100.1:80 -r 10.1.0.", "").replace(":80 -g", "");
+            |op: Op| op.to_string().replace("-t 198.51.100.1:80 -r 10.1.0.", "").replace(":80 -g", "");
         ops.iter().map(short).collect()
     }
 

@@ -3,8 +3,9 @@
 use std::collections::BTreeMap;
 use std::fmt::Write;
 
-use lvs_core::ipvs::load::{Loaded, Stop};
-use lvs_core::ipvs::plan::{Op, Scope, diff};
+use lvs_core::ipvs::load::{Loaded, Ops, Stop};
+use lvs_core::ipvs::op_list::OpList;
+use lvs_core::ipvs::plan::{Scope, changes};
 use lvs_core::ipvs::table::Table;
 use lvs_core::ipvs::{Ipvs, IpvsError};
 
@@ -18,9 +19,9 @@ pub(super) fn commit(
     scope: &Scope,
     rollback: bool,
     stop: Stop<'_>,
-) -> Result<Vec<Op>, Failure> {
+) -> Result<OpList, Failure> {
     let before = kernel.read()?;
-    let ops = diff(&before, want, scope);
+    let ops: OpList = changes(&before, want, scope).collect();
     // It stops between two writes only, so that it is known what was done.
     let loaded = kernel.load(&ops, stop);
     if loaded != Loaded::default() {
@@ -32,12 +33,12 @@ pub(super) fn commit(
         }
         return Err(Failure::Refused(text));
     }
-    let rest = if ops.is_empty() { Vec::new() } else { diff(&kernel.read()?, want, scope) };
+    let rest = if ops.is_empty() { String::new() } else { lines(changes(&kernel.read()?, want, scope)) };
     if rest.is_empty() {
         return Ok(ops);
     }
     let text = "the kernel took every operation, but its table is not the file's; still missing:\n";
-    let mut text = text.to_owned() + lines(&rest).trim_end();
+    let mut text = text.to_owned() + rest.trim_end();
     if rollback {
         text.push_str(&roll_back(kernel, &before, want, stop)?);
     }
@@ -45,13 +46,13 @@ pub(super) fn commit(
 }
 
 /// What became of each operation, and how many were done.
-fn outcome(ops: &[Op], loaded: &Loaded) -> (String, usize) {
+fn outcome(ops: &OpList, loaded: &Loaded) -> (String, usize) {
     let refused: BTreeMap<usize, &IpvsError> = loaded.refused.iter().map(|(i, e)| (*i, e)).collect();
     let (left, why) = loaded.stopped.as_ref().map_or((&[][..], None), |(left, why)| (left, Some(why)));
-    let done = ops.len() - refused.len() - left.len();
+    let done = ops.count() - refused.len() - left.len();
     let mut text = match why {
-        Some(why) => format!("{why}: {done} of {} operations were done", ops.len()),
-        None => format!("{} of {} operations failed", refused.len(), ops.len()),
+        Some(why) => format!("{why}: {done} of {} operations were done", ops.count()),
+        None => format!("{} of {} operations failed", refused.len(), ops.count()),
     };
     for (i, op) in ops.iter().enumerate() {
         // Into memory: cannot fail.
@@ -73,16 +74,16 @@ fn roll_back(
     stop: Stop<'_>,
 ) -> Result<String, Failure> {
     let ours = Scope::Services(want.services.keys().copied().collect());
-    let ops = diff(&kernel.read()?, before, &ours);
+    let ops: OpList = changes(&kernel.read()?, before, &ours).collect();
     let loaded = kernel.load(&ops, &mut || {
         stop();
         None
     });
-    let rest = diff(&kernel.read()?, before, &ours);
+    let rest = lines(changes(&kernel.read()?, before, &ours));
     Ok(if rest.is_empty() {
         "\nrolled back: the table is as it was".to_owned()
     } else {
         let (told, _) = outcome(&ops, &loaded);
-        format!("\nNOT rolled back: {told}\nstill different:\n{}", lines(&rest).trim_end())
+        format!("\nNOT rolled back: {told}\nstill different:\n{}", rest.trim_end())
     })
 }

@@ -5,7 +5,8 @@ mod commit;
 use std::fmt::Write;
 
 use lvs_core::ipvs::Ipvs;
-use lvs_core::ipvs::plan::{Op, Scope, diff};
+use lvs_core::ipvs::op_list::OpList;
+use lvs_core::ipvs::plan::{Op, Scope, changes};
 use lvs_core::ipvs::table::Table;
 use lvs_core::sys::daemon::poll::Signals;
 use lvs_core::sys::netlink::ipvs::Client;
@@ -54,8 +55,8 @@ impl DiffArgs {
     }
 }
 
-fn lines(ops: &[Op]) -> String {
-    ops.iter().fold(String::new(), |mut text, op| {
+fn lines(ops: impl Iterator<Item = Op>) -> String {
+    ops.fold(String::new(), |mut text, op| {
         // Into memory: cannot fail.
         let _ = writeln!(text, "{op}");
         text
@@ -63,8 +64,12 @@ fn lines(ops: &[Op]) -> String {
 }
 
 /// Prints [`lines`], a thousand at a time: the text of a large table is never held as a whole.
-fn print_lines(ops: &[Op]) -> Result<(), Failure> {
-    ops.chunks(1000).try_for_each(|ops| print(&lines(ops)))
+fn print_lines(ops: impl Iterator<Item = Op>) -> Result<(), Failure> {
+    let mut ops = ops.peekable();
+    while ops.peek().is_some() {
+        print(&lines(ops.by_ref().take(1000)))?;
+    }
+    Ok(())
 }
 
 /// Prints the rule lines from the kernel's table to the file's; 1 if there are any.
@@ -76,9 +81,10 @@ pub(super) fn run_diff(args: &DiffArgs) -> Result<u8, Failure> {
     let trouble = |text: String| Failure::Usage(text);
     let mut client = Client::open().map_err(|e| trouble(e.to_string()))?;
     let now = client.read().map_err(|e| trouble(e.text))?;
-    let ops = diff(&now, &want, &scope);
-    print_lines(&ops)?;
-    Ok(u8::from(!ops.is_empty()))
+    let mut ops = changes(&now, &want, &scope).peekable();
+    let differs = ops.peek().is_some();
+    print_lines(ops)?;
+    Ok(u8::from(differs))
 }
 
 /// Makes the kernel's table the file's.
@@ -91,7 +97,7 @@ pub(super) fn run(args: &Args) -> Result<u8, Failure> {
     let mut client = Client::open()?;
     if args.dry_run {
         let now = client.read()?;
-        print_lines(&diff(&now, &want, &scope))?;
+        print_lines(changes(&now, &want, &scope))?;
         return Ok(0);
     }
     let signals = Signals::new(&[Signal::SIGINT, Signal::SIGTERM, Signal::SIGHUP])
@@ -102,13 +108,13 @@ pub(super) fn run(args: &Args) -> Result<u8, Failure> {
     if ops.is_empty() {
         print("nothing to do\n")?;
     }
-    print_lines(&ops)?;
+    print_lines(ops.iter())?;
     Ok(0)
 }
 
 /// Reports drained servers that are back in service, and forgets the saved weights of all that changed.
-fn forget_drains(ops: &[Op]) {
-    match SavedWeights::open().and_then(|saved| saved.back_in_service(ops)) {
+fn forget_drains(ops: &OpList) {
+    match SavedWeights::open().and_then(|saved| saved.back_in_service(ops.iter())) {
         Ok(back) => {
             for op in back {
                 complain("ipvsctl", format!("{op}: it was drained, and has the file's weight again"));

@@ -20,7 +20,7 @@ fn table(services: &[(u16, &[u8])]) -> Table {
 
 /// Carries out without a signal; what was done, as text.
 fn carried(kernel: &mut impl Ipvs, want: &Table, scope: &Scope, rollback: bool) -> Result<String, Failure> {
-    commit(kernel, want, scope, rollback, &mut || None).map(|ops| lines(&ops))
+    commit(kernel, want, scope, rollback, &mut || None).map(|ops| lines(ops.iter()))
 }
 
 #[test]

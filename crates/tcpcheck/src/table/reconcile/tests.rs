@@ -29,7 +29,7 @@ fn reconciler(found: &Table) -> Reconciler<Fake> {
 fn only_what_changed_is_sent_and_strangers_stay() {
     let mut k = reconciler(&table(&[(80, &[1, 2]), (81, &[3]), (82, &[4])]));
     let (done, refused) = k.apply(&table(&[(80, &[2])]), &BTreeSet::from([key(81)]));
-    assert_eq!((done.len(), refused.len()), (2, 0));
+    assert_eq!((done.count(), refused.len()), (2, 0));
     assert_eq!(k.ipvs.table, table(&[(80, &[2]), (82, &[4])]));
     assert_eq!(k.apply(&table(&[(80, &[2])]), &BTreeSet::new()), Default::default());
 }
@@ -65,7 +65,7 @@ fn what_others_did_is_found_at_the_next_look_and_mended_there_only() {
     let want = table(&[(80, &[1, 2])]);
     let mut k = reconciler(&want);
     k.ipvs.table = table(&[(80, &[2, 9]), (99, &[7])]);
-    assert_eq!(k.apply(&want, &BTreeSet::new()).0, [], "it cannot know yet");
+    assert!(k.apply(&want, &BTreeSet::new()).0.is_empty(), "it cannot know yet");
     let (done, _) = k.resync(&want, &BTreeSet::new(), &mut |_| None).unwrap();
     assert_eq!(done.len(), 2);
     assert_eq!(k.ipvs.table, table(&[(80, &[1, 2]), (99, &[7])]));
@@ -78,7 +78,7 @@ fn a_refusal_is_told_and_the_next_look_sets_it_right() {
     k.ipvs.table = Table::default();
     let want = table(&[(80, &[1, 2])]);
     let (done, refused) = k.apply(&want, &BTreeSet::new());
-    assert_eq!((done.len(), refused.len()), (0, 1));
+    assert_eq!((done.count(), refused.len()), (0, 1));
     k.resync(&want, &BTreeSet::new(), &mut |_| None).unwrap();
     assert_eq!(k.ipvs.table, want);
 }
