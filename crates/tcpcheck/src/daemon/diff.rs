@@ -10,7 +10,7 @@ use lvs_core::conf::model::{RealServer, ServiceId, VirtualServer};
 use lvs_core::desired;
 use lvs_core::ipvs::table::ServiceKey;
 
-use crate::config::checks::{ServerId, WantedCheck};
+use crate::config::checks::WantedCheck;
 use crate::config::names::name;
 use crate::monitor::{Current, Next};
 
@@ -26,8 +26,9 @@ pub(crate) fn shortened(lines: Vec<String>) -> impl Iterator<Item = String> {
 /// What changes if one configuration replaces the other. What is removed comes first.
 pub(crate) fn differences(old: &Current, new: &Next) -> Vec<String> {
     let hasher = RandomState::new();
-    let before = Side::new(&old.config, desired::keys(&old.config), checks(&hasher, &old.checks));
-    let after = Side::new(&new.config, new.keys.clone(), checks(&hasher, &new.checks));
+    let before =
+        Side::new(&old.config, desired::keys(&old.config), checks(&hasher, &old.config, &old.checks));
+    let after = Side::new(&new.config, new.keys.clone(), checks(&hasher, &new.config, &new.checks));
     let gone = before.services.iter().filter(|(id, _)| !after.places.contains_key(id));
     let mut removed: Vec<_> = gone.map(|(_, v)| before.sentence(*v, "removed")).collect();
     let mut others = Vec::new();
@@ -41,13 +42,14 @@ pub(crate) fn differences(old: &Current, new: &Next) -> Vec<String> {
     removed
 }
 
-/// A hash of the checks of each real server.
-fn checks(hasher: &RandomState, all: &[WantedCheck]) -> HashMap<ServerId, u64> {
-    let mut sums: HashMap<ServerId, u64> = HashMap::new();
+/// For each virtual server a hash of the checks of each real server.
+fn checks(hasher: &RandomState, config: &Config, all: &[WantedCheck]) -> Vec<Vec<u64>> {
+    let mut sums: Vec<_> =
+        config.virtual_servers.iter().map(|vs| vec![0_u64; vs.real_servers.len()]).collect();
     for WantedCheck { key, servers } in all {
         let hash = hasher.hash_one(key);
         for id in servers.iter() {
-            let sum = sums.entry(*id).or_default();
+            let sum = &mut sums[id.vs as usize][id.rs as usize];
             *sum = sum.wrapping_mul(31).wrapping_add(hash);
         }
     }
@@ -60,11 +62,11 @@ struct Side<'a> {
     keys: Vec<Vec<ServiceKey>>,
     services: Vec<(ServiceId, usize)>,
     places: HashMap<ServiceId, usize>,
-    checks: HashMap<ServerId, u64>,
+    checks: Vec<Vec<u64>>,
 }
 
 impl<'a> Side<'a> {
-    fn new(config: &'a Config, keys: Vec<Vec<ServiceKey>>, checks: HashMap<ServerId, u64>) -> Self {
+    fn new(config: &'a Config, keys: Vec<Vec<ServiceKey>>, checks: Vec<Vec<u64>>) -> Self {
         let each = config.virtual_servers.iter().enumerate();
         let services: Vec<_> = each.map(|(v, vs)| (vs.id(), v)).collect();
         Self { config, keys, places: services.iter().cloned().collect(), services, checks }
@@ -79,10 +81,9 @@ impl<'a> Side<'a> {
         format!("{}: {what}, with {}", name(vs), many(vs.real_servers.len(), "real server"))
     }
 
-    fn servers(&self, v: usize) -> HashMap<Endpoint, (&'a RealServer, Option<u64>)> {
-        let each = self.vs(v).real_servers.iter().enumerate();
-        let known = |r: usize| self.checks.get(&ServerId { vs: v as u32, rs: r as u32 }).copied();
-        each.map(|(r, server)| (*server.endpoint, (server, known(r)))).collect()
+    fn servers(&self, v: usize) -> HashMap<Endpoint, (&'a RealServer, u64)> {
+        let each = self.vs(v).real_servers.iter().zip(&self.checks[v]);
+        each.map(|(server, checks)| (*server.endpoint, (server, *checks))).collect()
     }
 }
 
@@ -97,6 +98,9 @@ fn between(
         || without_servers(before.vs(old)) != without_servers(after.vs(new))
     {
         lines.push(format!("{service}: changed"));
+    }
+    if before.checks[old] == after.checks[new] && before.vs(old).real_servers == after.vs(new).real_servers {
+        return;
     }
     let (was, is) = (before.servers(old), after.servers(new));
     let in_order = |side: &Side<'_>, v: usize| -> Vec<Endpoint> {

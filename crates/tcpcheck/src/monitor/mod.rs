@@ -4,6 +4,7 @@
 //! the services that should be.
 
 pub(crate) mod by_hand;
+mod counterparts;
 pub(crate) mod drain;
 pub(crate) mod event;
 pub(crate) mod observe;

@@ -3,9 +3,7 @@
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 
-use lvs_core::addr::Endpoint;
 use lvs_core::conf::Config;
-use lvs_core::conf::model::{RealServer, ServiceId, VirtualServer};
 use lvs_core::desired;
 use lvs_core::ipvs::table::ServiceKey;
 use lvs_core::time::Time;
@@ -14,6 +12,7 @@ use super::{EngineCommand, Monitor, WatchedCheck};
 use crate::config::checks::{ServerId, WantedCheck, servers, wanted_checks};
 use crate::config::names::name;
 use crate::config::options::Options;
+use crate::monitor::counterparts::Counterparts;
 use crate::monitor::event::{Event, EventKind};
 use crate::monitor::start::{Known, drop_checks};
 
@@ -25,33 +24,26 @@ pub(crate) struct Current {
 }
 
 /// A configuration that is ready to replace another one. It is made beside the checks: a file with 100,000 real servers takes
-/// seconds.
+/// longer than they may wait.
 pub(crate) struct Next {
     pub config: Config,
     pub keys: Vec<Vec<ServiceKey>>,
     pub checks: Vec<WantedCheck>,
-    index: ServerIndex,
-    /// For each of its virtual servers the old one.
-    services: Vec<Option<usize>>,
-    /// For each of its real servers that are not new the old one.
-    servers: HashMap<ServerId, ServerId>,
+    /// Where its servers stood in the old one.
+    before: Counterparts,
+    /// Where the old one's stand in it.
+    after: Counterparts,
 }
 
 impl Next {
     /// Prepares a configuration to replace the current one.
     pub(crate) fn new(current: &Current, mut config: Config) -> Self {
-        let keys = desired::keys(&config);
-        let old = ServerIndex::new(&current.config, &desired::keys(&current.config));
-        let index = ServerIndex::new(&config, &keys);
-        let each = config.virtual_servers.iter().zip(&keys);
-        let services: Vec<_> = each.map(|(vs, keys)| old.virtual_server(vs, keys)).collect();
-        let known = |(id, _, s): (ServerId, &VirtualServer, &RealServer)| {
-            Some((id, old.real_server(services[id.vs as usize], *s.endpoint)?))
-        };
-        let servers = servers(&config).filter_map(known).collect();
+        let (keys, old_keys) = (desired::keys(&config), desired::keys(&current.config));
+        let (new, old) = ((&config, &keys[..]), (&*current.config, &old_keys[..]));
+        let (before, after) = (Counterparts::new(new, old), Counterparts::new(old, new));
         let checks = wanted_checks(&config, &current.options);
         drop_checks(&mut config);
-        Self { config, keys, checks, index, services, servers }
+        Self { config, keys, checks, before, after }
     }
 }
 
@@ -65,14 +57,14 @@ impl Monitor {
     /// Takes another configuration. Servers and checks that are in both keep their state. A server that is new in its service
     /// and dead by a check that another service shares has its event.
     pub(crate) fn reload(&mut self, next: Next, seed: u64, now: Time) -> Vec<EngineCommand> {
-        let Next { config, keys, checks, services, servers, .. } = next;
+        let Next { config, keys, checks, before, .. } = next;
         // The indexes of virtual servers change; the daemon suspends checks anew.
         let suspended = std::mem::take(&mut self.suspended);
         self.signs.clear();
         let (old_health, old_servers) = (std::mem::take(&mut self.health), std::mem::take(&mut self.servers));
-        let quorum = |v: usize| services[v].is_some_and(|o| old_health.services[o].quorum);
+        let quorum = |v: usize| before.virtual_server(v).is_some_and(|o| old_health.services[o].quorum);
         let up = |old: ServerId| old_health.services[old.vs as usize].servers[old.rs as usize].up;
-        let known = |id: ServerId| servers.get(&id).map(|old| up(*old));
+        let known = |id: ServerId| before.real_server(id).map(up);
 
         let mut commands = Vec::new();
         let checks = self.carry_over(checks, &suspended, &known, seed, now, &mut commands);
@@ -90,12 +82,12 @@ impl Monitor {
             commands.extend(start.filter(|_| number.is_none()));
         }
         self.keep_weights(|_, id| {
-            let old = servers.get(&id)?;
+            let old = before.real_server(id)?;
             old_health.services[old.vs as usize].servers[old.rs as usize].weight
         });
         self.update_all();
 
-        for (id, old_id) in &servers {
+        for (id, old_id) in before.real_servers() {
             let old = &old_servers[old_id.vs as usize][old_id.rs as usize];
             let new = &mut self.servers[id.vs as usize][id.rs as usize];
             (new.changed, new.drain_changed, new.serves) = (old.changed, old.drain_changed, old.serves);
@@ -105,19 +97,18 @@ impl Monitor {
             // The brake and a suspicion have events only if these change.
             (new.share, new.kept, new.suspected) = (old.share, old.kept, old.suspected);
         }
-        self.slow_starts.renumber(&servers);
+        self.slow_starts.renumber(before.real_servers());
         self.add_changes(&known, now);
         commands
     }
 
     /// Adds the events of servers that have another state than before, and of new ones that start dead.
     fn add_changes(&mut self, known: Known<'_>, now: Time) {
-        let all: Vec<_> =
-            servers(&self.config).map(|(id, vs, s)| (id, desired::starts_down(vs, s))).collect();
-        for (id, alpha) in all {
+        let config = Arc::clone(&self.config);
+        for (id, vs, server) in servers(&config) {
             let (v, r) = (id.vs as usize, id.rs as usize);
             // A new server that starts alive has no event, unless `alpha` made it start dead.
-            let was = known(id).unwrap_or(!alpha);
+            let was = known(id).unwrap_or(!desired::starts_down(vs, server));
             if was != self.health.services[v].servers[r].up && !self.servers[v][r].unproven {
                 self.changed_state(id, now);
             }
@@ -129,17 +120,18 @@ impl Monitor {
     pub(crate) fn leaving_events(&self, next: &Next) -> Vec<Event> {
         let mut events = Vec::new();
         for (v, vs) in self.config.virtual_servers.iter().enumerate() {
-            let place = next.index.virtual_server(vs, &self.keys[v]);
             let health = &self.health.services[v];
             let event = |kind| Event { vs: v as u32, service: name(vs), kind };
             for (r, server) in vs.real_servers.iter().enumerate() {
-                let stays = next.index.real_server(place, *server.endpoint).is_some();
-                if !stays && health.servers[r].up && !self.servers[v][r].unproven {
-                    let id = ServerId { vs: v as u32, rs: r as u32 };
+                let id = ServerId { vs: v as u32, rs: r as u32 };
+                if next.after.real_server(id).is_none()
+                    && health.servers[r].up
+                    && !self.servers[v][r].unproven
+                {
                     events.push(event(EventKind::Left(id, *server.endpoint)));
                 }
             }
-            if place.is_none() && health.quorum {
+            if next.after.virtual_server(v).is_none() && health.quorum {
                 events.push(event(EventKind::QuorumLeft));
             }
         }
@@ -184,31 +176,5 @@ impl Monitor {
             }
         }
         all
-    }
-}
-
-/// Finds the virtual and real servers of one configuration in another.
-struct ServerIndex {
-    by_id: HashMap<ServiceId, usize>,
-    by_service: HashMap<ServiceKey, usize>,
-    servers: HashMap<(usize, Endpoint), ServerId>,
-}
-
-impl ServerIndex {
-    fn new(config: &Config, keys: &[Vec<ServiceKey>]) -> Self {
-        let named = config.virtual_servers.iter().enumerate().map(|(v, vs)| (vs.id(), v));
-        let services = keys.iter().enumerate().flat_map(|(v, keys)| keys.iter().map(move |k| (*k, v)));
-        let servers = servers(config).map(|(id, _, s)| ((id.vs as usize, *s.endpoint), id));
-        Self { by_id: named.collect(), by_service: services.collect(), servers: servers.collect() }
-    }
-
-    /// The virtual server with the same name in the file, else one with a service in common.
-    fn virtual_server(&self, vs: &VirtualServer, keys: &[ServiceKey]) -> Option<usize> {
-        let named = self.by_id.get(&vs.id());
-        named.or_else(|| keys.iter().find_map(|k| self.by_service.get(k))).copied()
-    }
-
-    fn real_server(&self, service: Option<usize>, endpoint: Endpoint) -> Option<ServerId> {
-        self.servers.get(&(service?, endpoint)).copied()
     }
 }

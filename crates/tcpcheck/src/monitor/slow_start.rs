@@ -1,7 +1,7 @@
 //! `--slow-start`: the weight of a server that comes back grows over some time. The least-connection schedulers would send
 //! every new connection to it otherwise.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use lvs_core::conf::model::{RealServer, VirtualServer};
@@ -85,9 +85,9 @@ impl SlowStarts {
     }
 
     /// Takes the servers' indexes in another configuration: for each server that is not new the old one. Several may have been one.
-    pub(super) fn renumber(&mut self, servers: &HashMap<ServerId, ServerId>) {
+    pub(super) fn renumber(&mut self, servers: impl Iterator<Item = (ServerId, ServerId)>) {
         let old = std::mem::take(&mut self.growing);
-        self.growing = servers.iter().filter_map(|(id, was)| Some((*id, *old.get(was)?))).collect();
+        self.growing = servers.filter_map(|(id, was)| Some((id, *old.get(&was)?))).collect();
     }
 }
 

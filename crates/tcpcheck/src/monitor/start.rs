@@ -250,13 +250,13 @@ impl Monitor {
 
     /// Sets the state of every real server from its checks and the list of drained servers.
     pub(super) fn update_all(&mut self) {
-        let servers: Vec<_> = servers(&self.config).map(|(id, _, s)| (id, *s.endpoint)).collect();
-        for (id, endpoint) in servers {
+        let config = Arc::clone(&self.config);
+        for (id, _, server) in servers(&config) {
             let up = self.checks_of(id).all(|c| c.state.is_up());
             let unproven = self.checks_of(id).any(|c| c.state.is_unproven());
             self.servers[id.vs as usize][id.rs as usize].unproven = unproven;
             let weight = self.weight(id);
-            let manner = self.drains.manner(endpoint);
+            let manner = self.drains.manner(*server.endpoint);
             let (drained, removed) = (manner.is_some(), manner == Some(Manner::Now));
             let h = &mut self.health.services[id.vs as usize].servers[id.rs as usize];
             *h = ServerHealth { drained, removed, weight, ..ServerHealth::new(up) };

@@ -1,0 +1,56 @@
+//! Where the virtual and real servers of one configuration stand in another.
+
+use std::cell::LazyCell;
+use std::collections::HashMap;
+
+use lvs_core::conf::Config;
+use lvs_core::conf::model::{RealServer, VirtualServer};
+use lvs_core::ipvs::table::ServiceKey;
+
+use crate::config::checks::ServerId;
+
+/// A configuration, and the services of each of its virtual servers.
+pub(super) type Keyed<'c> = (&'c Config, &'c [Vec<ServiceKey>]);
+
+/// For each virtual server that the other configuration has too: its place there, and those of its real servers.
+pub(super) struct Counterparts(Vec<Option<(u32, Vec<Option<u32>>)>>);
+
+impl Counterparts {
+    /// Finds each virtual server by its name in the file, else by a service that both have. Several may find the same one.
+    pub(super) fn new((config, keys): Keyed<'_>, (other, other_keys): Keyed<'_>) -> Self {
+        let by_id: HashMap<_, u32> = other.virtual_servers.iter().map(VirtualServer::id).zip(0..).collect();
+        let by_service = super::by_hand::owners(other_keys);
+        let find = |(vs, keys): (&VirtualServer, &Vec<ServiceKey>)| {
+            let place = *by_id.get(&vs.id()).or_else(|| keys.iter().find_map(|key| by_service.get(key)))?;
+            Some((place, places(&vs.real_servers, &other.virtual_servers[place as usize].real_servers)))
+        };
+        Self(config.virtual_servers.iter().zip(keys).map(find).collect())
+    }
+
+    pub(super) fn virtual_server(&self, vs: usize) -> Option<usize> {
+        self.0[vs].as_ref().map(|(place, _)| *place as usize)
+    }
+
+    pub(super) fn real_server(&self, id: ServerId) -> Option<ServerId> {
+        let (vs, servers) = self.0[id.vs as usize].as_ref()?;
+        Some(ServerId { vs: *vs, rs: servers[id.rs as usize]? })
+    }
+
+    /// Each real server that has a counterpart, with that.
+    pub(super) fn real_servers(&self) -> impl Iterator<Item = (ServerId, ServerId)> {
+        let counts = self.0.iter().map(|found| found.as_ref().map_or(0, |(_, servers)| servers.len() as u32));
+        let ids = (0..).zip(counts).flat_map(|(vs, count)| (0..count).map(move |rs| ServerId { vs, rs }));
+        ids.filter_map(|id| Some((id, self.real_server(id)?)))
+    }
+}
+
+/// The place of each real server among others. Most stand where they stood.
+fn places(servers: &[RealServer], others: &[RealServer]) -> Vec<Option<u32>> {
+    let all =
+        LazyCell::new(|| others.iter().map(|other| *other.endpoint).zip(0..).collect::<HashMap<_, u32>>());
+    let find = |(server, place): (&RealServer, u32)| match others.get(place as usize) {
+        Some(other) if other.endpoint == server.endpoint => Some(place),
+        _ => all.get(&*server.endpoint).copied(),
+    };
+    servers.iter().zip(0..).map(find).collect()
+}
