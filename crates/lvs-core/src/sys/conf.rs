@@ -66,13 +66,19 @@ pub fn enter_namespace(path: &str) -> Result<(), String> {
     if !mentions(&text, &["net_namespace", INCLUDE]) {
         return Ok(());
     }
-    let Some(name) = load(path).ok().and_then(|(config, _)| config.global.net_namespace) else {
-        return Ok(());
-    };
-    netns::enter(&name).map_err(|e| {
+    load_folded(path, None).map_or(Ok(()), |(config, _)| enter_namespace_of(&config))
+}
+
+/// [`enter_namespace`] of a file that has been read.
+///
+/// # Errors
+/// As there.
+pub fn enter_namespace_of(config: &Config) -> Result<(), String> {
+    let Some(name) = config.global.net_namespace.as_deref() else { return Ok(()) };
+    netns::enter(name).map_err(|e| {
         let help =
-            format!("write NetworkNamespacePath=/run/netns/{} into the unit, or use 'ip netns exec'", *name);
-        format!("net_namespace {}: {e}: going on in this one; {help}", *name)
+            format!("write NetworkNamespacePath=/run/netns/{name} into the unit, or use 'ip netns exec'");
+        format!("net_namespace {name}: {e}: going on in this one; {help}")
     })
 }
 

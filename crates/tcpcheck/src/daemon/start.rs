@@ -52,10 +52,10 @@ pub(crate) fn run(args: &WatchArgs) -> anyhow::Result<u8> {
     if let Some(why) = args.contradiction() {
         return Err(WrongUse(why.to_owned()).into());
     }
-    if let Err(e) = conf::enter_namespace(&args.config) {
+    let (mut config, findings) = args.load(true).map_err(WrongUse)?;
+    if let Err(e) = conf::enter_namespace_of(&config) {
         complain("tcpcheck", e);
     }
-    let (mut config, findings) = args.load(true).map_err(WrongUse)?;
     print_findings(&findings);
     let mut drains = None;
     if let Some(path) = &args.drain_file {
