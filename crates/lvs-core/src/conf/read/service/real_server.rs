@@ -1,11 +1,13 @@
 //! `real_server`.
 
+use std::sync::LazyLock;
+
 use super::Defaults;
 use crate::addr::{Endpoint, Family};
 use crate::conf::model::RealServer;
 use crate::conf::read::service::check;
 use crate::conf::read::value::{HEAVIEST, RETRIES};
-use crate::conf::read::{At, Context};
+use crate::conf::read::{At, Context, blocks};
 use crate::conf::schema::check::CHECK_ROWS;
 use crate::conf::schema::service::REAL_SERVER_ROWS;
 use crate::conf::schema::{Block, TOP};
@@ -16,8 +18,9 @@ pub(crate) const SERVER: &str = "real_server";
 
 /// The keywords of `real_server`.
 pub(crate) fn keywords() -> &'static Block {
-    let server = TOP.find("virtual_server").and_then(|k| k.block).and_then(|b| b.find(SERVER));
-    server.and_then(|k| k.block).unwrap_or(&TOP)
+    static BLOCK: LazyLock<&Block> =
+        LazyLock::new(|| blocks::keywords(blocks::SERVER).find(SERVER).and_then(|k| k.block).unwrap_or(&TOP));
+    &BLOCK
 }
 
 /// `real_server IP [PORT] { }`.
@@ -41,8 +44,8 @@ pub(crate) fn read(cx: &mut Context<'_>, stmt: Stmt<'_>, defaults: &Defaults) ->
             "notify_down" => cx.event_command(s, &mut out.notify_down),
             "lvs_method" => out.forward = cx.forward(s).unwrap_or(defaults.forward),
             "virtualhost" => virtualhost = Context::text(s, 1),
-            _ if cx.row(REAL_SERVER_ROWS, key, s, &mut out) || cx.row(CHECK_ROWS, key, s, &mut usual) => {}
             _ if check::is_one(key) => checks.push((key, s)),
+            _ if cx.row(REAL_SERVER_ROWS, key, s, &mut out) || cx.row(CHECK_ROWS, key, s, &mut usual) => {}
             other => cx.unread(other, keywords),
         }
     }
