@@ -70,6 +70,24 @@ fn a_vip_waits_until_all_of_its_servers_are_known() {
     assert_eq!(director.table().matches("-r ").count(), 2, "{}", watch.log());
 }
 
+/// The kernel then fills its table once, and not for each server.
+#[test]
+fn a_new_service_of_scheduler_mh_comes_whole_right_before_its_vip() {
+    let file = two_servers("").replace("lb_algo rr", "lb_algo mh");
+    let director = Director::new(&file.replace("connect_timeout 1", "connect_timeout 600"));
+    // Its host is silent until the test says otherwise.
+    director.host.ok("ip neigh replace 10.0.0.2 lladdr 02:00:00:00:00:99 dev ens192");
+    let _servers = (director.serve(1001), director.serve(1002));
+    let watch = director.watch(FLAGS);
+    watch.wait_for_line("quorum gained", 10 * SECONDS);
+    assert_eq!((director.table().as_str(), served(&director)), ("", false), "{}", watch.log());
+
+    director.host.ok("ip neigh del 10.0.0.2 dev ens192");
+    wait(60 * SECONDS, "the VIP", || served(&director));
+    let table = director.table();
+    assert!(table.contains("-s mh") && table.matches("-w 1").count() == 2, "{table}");
+}
+
 /// Nobody is master, so each sends and receives.
 #[test]
 fn directors_without_an_instance_tell_each_other_their_connections() {

@@ -40,6 +40,13 @@ impl Driver {
         }
     }
 
+    /// At the start and after a reload: lets new services wait for their checks where no client can come for them.
+    pub(super) fn wait_for_untried(&mut self, now: Time) {
+        let (Some(announcer), Some(table)) = (&self.announcer, &self.table) else { return };
+        let unused = |key: &ServiceKey| !table.has(key) && vip(key).is_some_and(|vip| !announcer.has(&vip));
+        self.monitor.wait_for_untried(unused, now);
+    }
+
     /// The checks that these VIPs wait for: what is not known of their servers, or known only from the time before they came
     /// back into reach. With a part of the servers, scheduler mh would lead the clients of other directors elsewhere.
     fn open_questions(&self, vips: &BTreeSet<IpAddr>) -> Awaited {
@@ -63,12 +70,16 @@ impl Driver {
         keys.filter_map(vip).for_each(|vip| announcer.note_answer(&vip, check));
     }
 
-    /// The VIPs of the virtual servers with their quorum; `in_table` leaves out those that the kernel's table does not have.
+    /// The VIPs of the virtual servers with their quorum; `in_table` leaves out those that the kernel's table has refused.
     fn served(&self, in_table: bool) -> BTreeSet<IpAddr> {
         let table = self.table.as_ref();
         let health = self.monitor.health().services.iter().enumerate().filter(|(_, health)| health.quorum);
-        let keys = health.flat_map(|(v, _)| self.monitor.keys_of(v));
-        keys.filter(|key| !in_table || table.is_some_and(|t| t.has(key))).filter_map(vip).collect()
+        let keys = health.flat_map(|(v, _)| self.monitor.keys_of(v).iter().map(move |key| (v, key)));
+        // One that is untried comes into the table with the last outcome that its VIP waits for.
+        let counts = |(v, key): &(usize, &ServiceKey)| {
+            !in_table || self.monitor.is_untried(*v) || table.is_some_and(|t| t.has(key))
+        };
+        keys.filter(counts).filter_map(|(_, key)| vip(key)).collect()
     }
 
     /// Whether the VIPs to announce may be others than when the table was last written.

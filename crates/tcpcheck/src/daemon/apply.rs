@@ -81,7 +81,7 @@ impl Driver {
     }
 
     fn tell(&mut self, event: &Event, now: Time) {
-        if self.table.is_some() {
+        if self.table.is_some() && !event.is_routine {
             log::info!("{event}");
         }
         self.notify.tell(self.monitor.config(), self.monitor.health(), event, now);

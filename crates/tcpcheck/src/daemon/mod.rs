@@ -219,6 +219,7 @@ impl Driver {
         self.set_timeouts();
         self.watch_addresses(now);
         self.begin_announcing();
+        self.wait_for_untried(now);
         self.synchronise();
         self.log_leaving();
         self.apply_changes(now);

@@ -94,6 +94,7 @@ impl Driver {
         self.notify.configure(self.monitor.config());
         self.quorums.clear();
         self.announcer.iter_mut().for_each(Announcer::wait_anew);
+        self.wait_for_untried(now);
         self.execute(commands);
         self.resume_early(now);
         self.watch_addresses(now);

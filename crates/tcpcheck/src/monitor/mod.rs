@@ -14,6 +14,7 @@ pub(crate) mod slow_start;
 pub(crate) mod start;
 pub(crate) mod suspend;
 pub(crate) mod suspicion;
+mod untried;
 
 pub(crate) use crate::monitor::reload::{Current, Next};
 pub(crate) use crate::monitor::start::{EngineCommand, Remembered};
@@ -92,6 +93,7 @@ pub(crate) struct Monitor {
     signs: HashMap<ServerId, Signs>,
     /// Virtual servers whose checks are suspended.
     suspended: BTreeSet<u32>,
+    untried: untried::Untried,
 }
 
 /// A real server.
@@ -258,7 +260,8 @@ impl Monitor {
 
     fn add_event(&mut self, vs: u32, kind: EventKind) {
         let service = name(&self.config.virtual_servers[vs as usize]);
-        self.events.push(Event { vs, service, kind });
+        let is_routine = matches!(kind, EventKind::Up(..)) && self.is_untried(vs as usize);
+        self.events.push(Event { vs, service, kind, is_routine });
     }
 }
 

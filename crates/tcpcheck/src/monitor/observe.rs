@@ -63,6 +63,7 @@ impl Monitor {
                 .iter()
                 .for_each(|id| self.add_event(id.vs, EventKind::Held(*id, self.endpoint(*id), rest)));
         }
+        self.note_tried(check, now);
         (!is_suspended).then_some(due)
     }
 

@@ -15,6 +15,7 @@ use crate::config::options::Options;
 use crate::monitor::counterparts::Counterparts;
 use crate::monitor::event::{Event, EventKind};
 use crate::monitor::start::{Known, drop_checks};
+use crate::monitor::untried::Untried;
 
 /// What a monitor does now, as far as a reload compares it with another file.
 pub(crate) struct Current {
@@ -61,6 +62,7 @@ impl Monitor {
         // The indexes of virtual servers change; the daemon suspends checks anew.
         let suspended = std::mem::take(&mut self.suspended);
         self.signs.clear();
+        self.untried = Untried::default();
         let (old_health, old_servers) = (std::mem::take(&mut self.health), std::mem::take(&mut self.servers));
         let quorum = |v: usize| before.virtual_server(v).is_some_and(|o| old_health.services[o].quorum);
         let up = |old: ServerId| old_health.services[old.vs as usize].servers[old.rs as usize].up;
@@ -121,7 +123,7 @@ impl Monitor {
         let mut events = Vec::new();
         for (v, vs) in self.config.virtual_servers.iter().enumerate() {
             let health = &self.health.services[v];
-            let event = |kind| Event { vs: v as u32, service: name(vs), kind };
+            let event = |kind| Event { vs: v as u32, service: name(vs), kind, is_routine: false };
             for (r, server) in vs.real_servers.iter().enumerate() {
                 let id = ServerId { vs: v as u32, rs: r as u32 };
                 if next.after.real_server(id).is_none()

@@ -28,6 +28,9 @@ impl Monitor {
         for v in std::mem::take(&mut self.dirty) {
             self.settle_one(v);
             let i = v as usize;
+            if self.is_untried(i) {
+                continue;
+            }
             let (vs, health) = (&self.config.virtual_servers[i], &self.health.services[i]);
             want.services.extend(desired::entries(vs, health, &self.keys[i]));
         }
@@ -78,9 +81,12 @@ impl Monitor {
         self.options.brake_percent.map_or(all, |percent| (all * usize::from(percent) / 100).max(1))
     }
 
-    /// Prepares services of scheduler mh for [`crate::table::steady`]: servers that have not been tried yet have their places in
-    /// them, with weight 0, so that they need not come in the order of their answers. Returns the weights of others that have none.
+    /// Prepares services of scheduler mh for [`crate::table::steady`]: those that are [untried](super::untried) are left out. In the
+    /// others servers that have not been tried yet have their places, with weight 0, so that they need not come in the order of their
+    /// answers. Returns the weights of other servers that have none.
     pub(crate) fn steady(&self, want: &mut Table) -> Resting {
+        let untried = self.keys.iter().enumerate().filter(|(v, _)| self.is_untried(*v));
+        untried.flat_map(|(_, keys)| keys).for_each(|key| drop(want.services.remove(key)));
         let mut resting = Resting::new();
         let states = self.servers.iter().zip(&self.health.services);
         let all = self.config.virtual_servers.iter().zip(&self.keys).zip(states);

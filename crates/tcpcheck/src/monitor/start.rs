@@ -20,6 +20,7 @@ use crate::config::drains::{Drains, Manner};
 use crate::config::options::Options;
 use crate::monitor::event::EventKind;
 use crate::monitor::suspicion::usual::Usual;
+use crate::monitor::untried::Untried;
 
 /// What the engine has to do with a check.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -92,6 +93,7 @@ impl Monitor {
             failures: 0,
             signs: HashMap::new(),
             suspended: BTreeSet::new(),
+            untried: Untried::default(),
             config: Arc::default(),
         };
         // That the admin took a server out says nothing of its health.

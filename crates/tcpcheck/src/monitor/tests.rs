@@ -2,6 +2,7 @@
 
 mod restarts;
 mod suspected;
+mod untried;
 
 use std::time::Duration;
 

@@ -25,11 +25,11 @@ pub(crate) fn mail(config: &Config, health: &Health, event: &Event) -> Option<Le
 }
 
 fn about_server(config: &Config, vs: &VirtualServer, id: ServerId, state: &str, how: &str) -> Option<Letter> {
-    let server = vs.real_servers.get(id.rs as usize)?;
+    let server =
+        vs.real_servers.get(id.rs as usize).filter(|server| config.global.mail.is_of_server(server.mail))?;
     let whom = names::server(config, vs, &server.endpoint);
     let subject = format!("Realserver {whom} of virtual server {} - {state}", names::service(vs));
-    let wanted = config.global.mail.is_of_server(server.mail);
-    wanted.then(|| Letter { subject, body: format!("=> CHECK {how} <=") })
+    Some(Letter { subject, body: format!("=> CHECK {how} <=") })
 }
 
 fn about_quorum(config: &Config, vs: &VirtualServer, health: &ServiceHealth, up: bool) -> Option<Letter> {
@@ -64,7 +64,7 @@ mod tests {
         );
         let (config, _) = parse("file", text.as_bytes(), &mut NoFiles, &Env::default());
         let health = ServiceHealth::assumed(&config.virtual_servers[0]);
-        let event = Event { vs: 0, service: String::new(), kind: what };
+        let event = Event { vs: 0, service: String::new(), kind: what, is_routine: false };
         mail(&config, &Health { services: vec![health] }, &event).map(|l| format!("{} {}", l.subject, l.body))
     }
 

@@ -92,7 +92,7 @@ impl Notifications {
             _ => {}
         }
         if self.keeps_table {
-            if let Some(line) = fifo::line(config, event).filter(|_| !self.pipes.is_empty()) {
+            if let Some(line) = (!self.pipes.is_empty()).then(|| fifo::line(config, event)).flatten() {
                 self.pipes.write(&line);
             }
             if let Some((about, command)) = scripts::of_event(config, event) {

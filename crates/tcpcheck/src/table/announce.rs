@@ -132,10 +132,12 @@ impl Announcer {
 
     /// Those of the VIPs that neither stand nor wait yet. One that somebody else has removed need not wait again.
     pub(crate) fn new_among(&self, vips: &BTreeSet<IpAddr>) -> BTreeSet<IpAddr> {
-        let known = |vip: &IpAddr| {
-            self.found.contains_key(vip) || self.wanted.contains(vip) || self.awaited.contains_key(vip)
-        };
-        vips.iter().filter(|vip| !known(vip)).copied().collect()
+        vips.iter().filter(|vip| !self.has(vip) && !self.awaited.contains_key(vip)).copied().collect()
+    }
+
+    /// Whether a VIP stands, or did until somebody else removed it.
+    pub(crate) fn has(&self, vip: &IpAddr) -> bool {
+        self.found.contains_key(vip) || self.wanted.contains(vip)
     }
 
     /// Lets VIPs wait.

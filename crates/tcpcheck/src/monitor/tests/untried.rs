@@ -1,0 +1,60 @@
+//! New services of scheduler mh come into the table whole.
+
+use super::*;
+
+const HASHED: &str = "lb_algo mh \n alpha";
+
+/// A watch with `--announce` that has found this table.
+fn announcing(text: &str, found: &Table, options: Options) -> Bench {
+    let (monitor, _) = Monitor::start(config(text), options, Remembered::default(), found, 1, Time::ZERO);
+    let mut bench = Bench { monitor, table: found.clone(), now: Time::ZERO, said: Vec::new() };
+    bench.monitor.wait_for_untried(|key| !found.services.contains_key(key), Time::ZERO);
+    bench.flush();
+    bench
+}
+
+#[test]
+fn a_service_comes_with_the_last_outcome_whatever_that_is() {
+    for (last, servers) in [(pass(), "1 2"), (fail(), "1"), (Outcome::Unknown(Reason::Errno(24)), "1")] {
+        let mut bench = announcing(&pair(HASHED), &Table::default(), Options::default());
+        bench.outcomes("10.0.0.1", &[pass(), pass()]);
+        assert_eq!(bench.servers(80), "no service");
+        let mut whole = bench.monitor.table();
+        bench.monitor.steady(&mut whole);
+        assert_eq!(whole, Table::default(), "nor does it come with a look at the table");
+        bench.outcomes("10.0.0.2", &[last]);
+        assert_eq!(bench.servers(80), servers);
+    }
+}
+
+#[test]
+fn it_waits_for_a_server_that_rises() {
+    let mut bench = announcing(&pair(HASHED), &Table::default(), Options { rise: 2, ..Options::default() });
+    bench.outcomes("10.0.0.1", &[pass(), pass()]);
+    bench.live("10.0.0.2");
+    assert_eq!(bench.servers(80), "no service");
+    bench.live("10.0.0.2");
+    assert_eq!(bench.servers(80), "1 2");
+}
+
+#[test]
+fn services_in_the_table_and_those_of_other_schedulers_do_not_wait() {
+    let mut found = Bench::new(&pair("lb_algo mh"));
+    found.die("10.0.0.1");
+    found.die("10.0.0.2");
+    for (more, found) in [(HASHED, found.table), ("alpha", Table::default())] {
+        let mut bench = announcing(&pair(more), &found, Options::default());
+        bench.live("10.0.0.1");
+        assert_eq!(bench.servers(80), "1", "{more}");
+    }
+}
+
+#[test]
+fn who_passes_meanwhile_is_told_of_but_only_who_fails_is_for_the_log() {
+    let mut bench = announcing(&pair(HASHED), &Table::default(), Options::default());
+    for (check, outcome) in [(0, pass()), (1, fail()), (1, pass())] {
+        bench.monitor.observe(check, outcome, Time::ZERO);
+    }
+    let routine: Vec<_> = bench.monitor.take_events().iter().map(|event| event.is_routine).collect();
+    assert_eq!(routine, [true, false, false]);
+}
