@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::io::{BufRead, BufReader};
+use std::net::{Ipv4Addr, TcpListener};
 use std::path::Path;
 use std::process::{Child, ChildStderr, Command, Stdio};
 use std::thread;
@@ -27,27 +28,39 @@ const ROUNDS: usize = 5;
 const LOOK: Duration = Duration::from_millis(20);
 const LARGE: Shape = Shape { services: 1000, servers: 100 };
 
+/// The scheduler as rule lines and as keepalived.conf say it, with the flag that `--announce` gives it anyway.
+const IN_RULES: &str = "mh -b mh-fallback";
+const IN_CONF: &str = "mh\nmh-fallback";
+
 /// Seconds that something takes in a fresh network namespace.
 type Way<'a> = &'a (dyn Fn() -> Result<f64> + Sync);
 
 /// The large table with scheduler mh. The ready-made batches give each service its scheduler last, as the commands do.
 pub(crate) fn ways(folder: &Path) -> Result<()> {
     let [rules, batches, conf, watched] = ["rules", "ready", "conf", "watched"].map(|name| folder.join(name));
-    fs::write(&rules, LARGE.rules("mh"))?;
-    let schedulers = Shape { servers: 0, ..LARGE }.rules("mh").replace("-A", "-E");
+    fs::write(&rules, LARGE.rules(IN_RULES))?;
+    let schedulers = Shape { servers: 0, ..LARGE }.rules(IN_RULES).replace("-A", "-E");
     fs::write(&batches, ready::make(&(LARGE.rules("none") + &schedulers))?)?;
-    fs::write(&conf, LARGE.conf("mh"))?;
+    fs::write(&conf, LARGE.conf(IN_CONF))?;
     let reload = || {
-        fs::write(&watched, Shape { services: 1, ..LARGE }.conf("mh"))?;
-        let (mut watch, _) = Watch::start(&watched)?;
+        fs::write(&watched, Shape { services: 1, ..LARGE }.conf(IN_CONF))?;
+        let (mut watch, _) = Watch::start(&watched, &[], "watching")?;
         fs::copy(&conf, &watched)?;
         watch.reload()
     };
-    let ways: [(&str, Way<'_>); 5] = [
+    let start = |flags, done| Watch::start(&conf, flags, done).map(|(_, took)| took);
+    let ways: [(&str, Way<'_>); 7] = [
         ("ready-made batches", &|| ready::sender(&batches)?.time()),
         ("ipvsctl -R", &|| Run::new("ipvsctl", &["-R"]).input(&rules).time()),
         ("ipvsctl apply", &|| Run::new("ipvsctl", &["apply", &rules.to_string_lossy()]).time()),
-        ("tcpcheck watch, its start", &|| Watch::start(&conf).map(|(_, took)| took)),
+        ("ipvsctl apply of a keepalived.conf", &|| {
+            Run::new("ipvsctl", &["apply", &conf.to_string_lossy()]).time()
+        }),
+        ("tcpcheck watch, its start", &|| start(&[], "watching")),
+        // All services have the same checks, so that their VIPs come together.
+        ("tcpcheck watch --announce, until the VIPs stand", &|| {
+            start(&["--announce", "vip0"], "announced on")
+        }),
         ("tcpcheck watch, a reload that adds them", &reload),
     ];
     let mut times = ways.map(|_| [Vec::new(), Vec::new()]);
@@ -55,6 +68,8 @@ pub(crate) fn ways(folder: &Path) -> Result<()> {
     for _ in 0..ROUNDS {
         for ((name, way), [whole, writes]) in ways.iter().zip(&mut times) {
             let sum = Space::fresh(|| {
+                // All real servers at once; its queue has room for a check of each.
+                let _servers = TcpListener::bind((Ipv4Addr::UNSPECIFIED, 80))?;
                 let onlooker = thread::spawn(loading);
                 whole.push(way()?);
                 writes.push(onlooker.join().unwrap_or_else(|e| std::panic::resume_unwind(e))?);
@@ -127,14 +142,18 @@ struct Watch {
 }
 
 impl Watch {
-    /// One that has made its table, and the seconds that this took.
-    fn start(conf: &Path) -> Result<(Self, f64)> {
+    /// One that has logged that it is `done`, and the seconds that this took.
+    fn start(conf: &Path, flags: &[&str], done: &str) -> Result<(Self, f64)> {
         let start = clock::now();
         let mut command = Command::new("tcpcheck");
-        let mut process =
-            command.args(["watch", "--ipvs", "--config"]).arg(conf).stderr(Stdio::piped()).spawn()?;
+        let mut process = command
+            .args(["watch", "--ipvs", "--config"])
+            .arg(conf)
+            .args(flags)
+            .stderr(Stdio::piped())
+            .spawn()?;
         let mut watch = Self { log: BufReader::new(process.stderr.take().context("its log")?), process };
-        watch.wait_for("watching")?;
+        watch.wait_for(done)?;
         Ok((watch, clock::now().since(start).as_secs_f64()))
     }
 

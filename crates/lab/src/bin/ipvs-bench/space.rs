@@ -51,8 +51,7 @@ impl Shape {
         let servers = addresses("127.0", self.servers, |rip| {
             format!("real_server {rip} 80 {{\nTCP_CHECK {{\n}}\n}}\n")
         });
-        // Nobody listens at these addresses: the checks shall not find that out while the table is looked at.
-        let words = format!("lb_algo {scheduler}\nlb_kind DR\nprotocol TCP\ndelay_loop 3600\nretry 100\n");
+        let words = format!("lb_algo {scheduler}\nlb_kind DR\nprotocol TCP\ndelay_loop 3600\n");
         addresses("10.1", self.services, |vip| format!("virtual_server {vip} 80 {{\n{words}{servers}}}\n"))
     }
 }
