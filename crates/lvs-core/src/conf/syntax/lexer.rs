@@ -159,11 +159,13 @@ struct Places<'a> {
     /// Offset and column up to which characters were counted.
     at: usize,
     col: u32,
+    /// Each byte is a character.
+    is_ascii: bool,
 }
 
 impl<'a> Places<'a> {
     fn new(line: &'a Line<'a>) -> Self {
-        Self { line, span: 0, at: 0, col: line.spans[0].place.col }
+        Self { line, span: 0, at: 0, col: line.spans[0].place.col, is_ascii: line.text.is_ascii() }
     }
 
     fn of(&mut self, from: usize, to: usize) -> Place {
@@ -177,11 +179,15 @@ impl<'a> Places<'a> {
         if span.fixed {
             return span.place;
         }
-        self.col += chars(&self.line.text.as_bytes()[self.at..from]);
+        self.col += self.chars(self.at, from);
         self.at = from;
         let end = spans.get(self.span + 1).map_or(to, |s| to.min(s.at as usize));
-        let len = chars(&self.line.text.as_bytes()[from..end]);
+        let len = self.chars(from, end);
         Place { col: self.col, len: u16::try_from(len).unwrap_or(u16::MAX), ..span.place }
+    }
+
+    fn chars(&self, from: usize, to: usize) -> u32 {
+        if self.is_ascii { (to - from) as u32 } else { chars(&self.line.text.as_bytes()[from..to]) }
     }
 }
 

@@ -145,6 +145,11 @@ impl<'t> Reader<'_, 't> {
             return self.stop(place, &format!("{} MiB in one line", LONGEST >> 20));
         }
         self.count_words(place);
+        if pending.is_none()
+            && line.bytes().all(|b| b.is_ascii() && !matches!(b, b'#' | b'!' | b'$' | b'@' | b'~'))
+        {
+            return self.tokenize_source(line, start, place);
+        }
         let body = &line[..lexer::without_comment(line)];
         self.cut_password(line, body, place);
         if let Some((at, name)) = lexer::lookalike(body) {
