@@ -65,7 +65,7 @@ impl Driver {
         let (mut want, mut gone) = (self.monitor.table(), BTreeSet::new());
         self.place(&mut want, &mut gone);
         if let Some(table) = &mut self.table {
-            table.apply(&want, &gone, now);
+            table.apply(want, &gone, now);
         }
     }
 

@@ -57,31 +57,39 @@ impl Driver {
         if let Some((_, gone)) = services.as_ref().filter(|_| has_news) {
             self.withdraw(gone);
         }
-        if let (Some((want, gone)), Some(table)) = (&mut services, &mut self.table) {
-            if self.announcer.is_some() {
-                table.set_resting(self.monitor.steady(want));
+        let has_services = services.is_some();
+        let mut printed = None;
+        if let Some((mut want, gone)) = services {
+            if let Some(table) = self.table.as_mut().filter(|_| self.announcer.is_some()) {
+                table.set_resting(self.monitor.steady(&mut want));
             }
-            table.apply(want, gone, now);
+            printed = self.notify.prints_table().then(|| (want.clone(), gone.clone()));
+            if let Some(table) = &mut self.table {
+                table.apply(want, &gone, now);
+            }
         }
         if has_news {
             self.announce(now);
         }
-        if services.is_some() {
+        if has_services {
             self.tell_served(now);
         }
         if self.monitor.by_hand_is_news() {
             self.save_state(now);
         }
-        self.notify.tell_table(services, || self.monitor.table());
+        self.notify.tell_table(printed, || self.monitor.table());
+        let notify = &mut self.notify;
+        self.monitor
+            .take_first_passes(|monitor, event| notify.tell(monitor.config(), monitor.health(), event, now));
         let events = self.monitor.take_events();
         events.iter().for_each(|event| self.tell(event, now));
-        if !events.is_empty() {
+        if has_services || !events.is_empty() {
             self.update_systemd();
         }
     }
 
     fn tell(&mut self, event: &Event, now: Time) {
-        if self.table.is_some() && !event.is_routine {
+        if self.table.is_some() {
             log::info!("{event}");
         }
         self.notify.tell(self.monitor.config(), self.monitor.health(), event, now);

@@ -438,14 +438,14 @@ impl Driver {
             let (mut want, mut gone) = (self.monitor.table(), BTreeSet::new());
             placement.restrict(&mut want, &mut gone);
             placement.leave(&mut want);
-            table.apply(&want, &gone, clock::now());
+            table.apply(want, &gone, clock::now());
         }
         let config = self.monitor.config();
         if let Some(table) = self.table.as_mut().filter(|_| clear) {
             let services = self.monitor.all_keys().collect();
             match flush {
                 FlushOnStop::All => table.clear(&services),
-                _ => table.apply(&Table::default(), &services, clock::now()),
+                _ => table.apply(Table::default(), &services, clock::now()),
             }
             self.notify.run_omega(config, self.monitor.health(), clock::now());
             // No service is ours any more, so that the next start has none to remove.

@@ -18,9 +18,6 @@ pub(crate) struct Event {
     pub service: String,
     /// What happened.
     pub kind: EventKind,
-    /// Nothing for the log: a server of a service that is not in the table yet has passed. A line for each of thousands would make
-    /// the journal drop those that matter.
-    pub is_routine: bool,
 }
 
 /// What happened.

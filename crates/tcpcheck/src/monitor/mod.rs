@@ -259,9 +259,11 @@ impl Monitor {
     }
 
     fn add_event(&mut self, vs: u32, kind: EventKind) {
-        let service = name(&self.config.virtual_servers[vs as usize]);
-        let is_routine = matches!(kind, EventKind::Up(..)) && self.is_untried(vs as usize);
-        self.events.push(Event { vs, service, kind, is_routine });
+        self.events.push(self.event(vs, kind));
+    }
+
+    fn event(&self, vs: u32, kind: EventKind) -> Event {
+        Event { vs, service: name(&self.config.virtual_servers[vs as usize]), kind }
     }
 }
 

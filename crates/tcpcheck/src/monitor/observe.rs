@@ -114,6 +114,7 @@ impl Monitor {
         if let Some(whole) = self.options.slow_start {
             self.health.services[v].servers[r].share = self.slow_starts.changed(id, up, now, whole);
         }
+        let is_untried = self.is_untried(v);
         let server = &mut self.servers[v][r];
         server.changed = now;
         let kind = match reason {
@@ -122,6 +123,7 @@ impl Monitor {
                 self.forget_by_hand(id);
                 EventKind::Down(id, endpoint, why)
             }
+            _ if is_untried && server.died.is_none() => return self.untried.passed.push(id),
             _ => EventKind::Up(id, endpoint),
         };
         self.add_event(id.vs, kind);

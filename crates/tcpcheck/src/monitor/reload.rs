@@ -123,7 +123,7 @@ impl Monitor {
         let mut events = Vec::new();
         for (v, vs) in self.config.virtual_servers.iter().enumerate() {
             let health = &self.health.services[v];
-            let event = |kind| Event { vs: v as u32, service: name(vs), kind, is_routine: false };
+            let event = |kind| Event { vs: v as u32, service: name(vs), kind };
             for (r, server) in vs.real_servers.iter().enumerate() {
                 let id = ServerId { vs: v as u32, rs: r as u32 };
                 if next.after.real_server(id).is_none()

@@ -10,6 +10,8 @@ use lvs_core::ipvs::table::ServiceKey;
 use lvs_core::time::Time;
 
 use super::Monitor;
+use crate::config::checks::ServerId;
+use crate::monitor::event::{Event, EventKind};
 
 /// The virtual servers that stay out of the table, and what they wait for.
 #[derive(Default)]
@@ -18,6 +20,8 @@ pub(super) struct Untried {
     services: BTreeMap<u32, usize>,
     /// The checks that owe them.
     checks: BTreeSet<u32>,
+    /// Their real servers that have passed at once, and have not been told of.
+    pub passed: Vec<ServerId>,
 }
 
 impl Monitor {
@@ -41,6 +45,14 @@ impl Monitor {
     /// Whether a virtual server stays out of the table for now.
     pub(crate) fn is_untried(&self, vs: usize) -> bool {
         self.untried.services.contains_key(&(vs as u32))
+    }
+
+    /// The events of real servers that have passed at once while their virtual servers were untried. They come before those of
+    /// [`Self::take_events`], and are nothing for the log: a line for each of thousands would make the journal drop those that matter.
+    pub(crate) fn take_first_passes(&mut self, mut tell: impl FnMut(&Self, &Event)) {
+        for id in std::mem::take(&mut self.untried.passed) {
+            tell(self, &self.event(id.vs, EventKind::Up(id, self.endpoint(id))));
+        }
     }
 
     /// A check has had an outcome: a virtual server that has waited for it alone comes with the next table.

@@ -64,7 +64,7 @@ mod tests {
         );
         let (config, _) = parse("file", text.as_bytes(), &mut NoFiles, &Env::default());
         let health = ServiceHealth::assumed(&config.virtual_servers[0]);
-        let event = Event { vs: 0, service: String::new(), kind: what, is_routine: false };
+        let event = Event { vs: 0, service: String::new(), kind: what };
         mail(&config, &Health { services: vec![health] }, &event).map(|l| format!("{} {}", l.subject, l.body))
     }
 

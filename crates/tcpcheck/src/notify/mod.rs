@@ -119,8 +119,13 @@ impl Notifications {
     ) {
         if let Some(out) = &mut self.stdout {
             let (want, gone) = changed.unwrap_or_default();
-            out.print_table(&want, &gone, whole);
+            out.print_table(want, &gone, whole);
         }
+    }
+
+    /// Whether [`Self::tell_table`] has any use for the services.
+    pub(crate) fn prints_table(&self) -> bool {
+        matches!(self.stdout, Some(EventOutput::Rules { .. }))
     }
 
     /// Whether the reader of standard output is gone.

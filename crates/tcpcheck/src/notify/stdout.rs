@@ -52,13 +52,12 @@ impl EventOutput {
     /// Prints the changes of the table, if rule lines are wanted. `whole` gives the whole table for a reader that missed lines.
     pub(crate) fn print_table(
         &mut self,
-        part: &Table,
+        part: Table,
         gone: &BTreeSet<ServiceKey>,
         whole: impl FnOnce() -> Table,
     ) {
         if let Self::Rules { reconciler, incomplete, .. } = self {
-            let refused =
-                if *incomplete { reconciler.apply(&whole(), gone).1 } else { reconciler.apply(part, gone).1 };
+            let (_, refused) = reconciler.apply(if *incomplete { whole() } else { part }, gone);
             *incomplete = !refused.is_empty();
         }
     }

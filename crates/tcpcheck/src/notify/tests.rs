@@ -24,7 +24,7 @@ fn scripts_about_one_server_and_its_quorum_are_told_apart() {
     let config = config(1, "true");
     let (id, endpoint) = (ServerId { vs: 0, rs: 0 }, "10.0.0.1:80".parse().unwrap());
     let about = |kind| {
-        let event = Event { vs: 0, service: "10.0.0.100:80".to_owned(), kind, is_routine: false };
+        let event = Event { vs: 0, service: "10.0.0.100:80".to_owned(), kind };
         scripts::of_event(&config, &event).map(|(about, _)| about)
     };
     let down = about(EventKind::Down(id, endpoint, Reason::TimedOut));

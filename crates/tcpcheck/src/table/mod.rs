@@ -89,9 +89,9 @@ impl KernelTable {
     }
 
     /// Makes the services in `want` what they are there, and removes those in `gone`.
-    pub(crate) fn apply(&mut self, want: &Table, gone: &BTreeSet<ServiceKey>, now: Time) {
-        let (done, refused) = self.reconciler.apply(want, gone);
-        if !(done.is_empty() && refused.is_empty()) {
+    pub(crate) fn apply(&mut self, want: Table, gone: &BTreeSet<ServiceKey>, now: Time) {
+        let (sent, refused) = self.reconciler.apply(want, gone);
+        if sent > 0 {
             self.listed = None;
         }
         if !refused.is_empty() {

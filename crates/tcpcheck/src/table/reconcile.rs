@@ -49,11 +49,18 @@ impl<I: Ipvs> Reconciler<I> {
         }
     }
 
-    /// Makes the services in `want` what they are there, and removes those in `gone`; others stay. Returns the operations that
-    /// succeeded and those that were refused. After a refusal the table should be read again.
-    pub(crate) fn apply(&mut self, want: &Table, gone: &BTreeSet<ServiceKey>) -> (OpList, Vec<Refusal>) {
-        let ops = self.difference(want, gone);
-        self.send(ops)
+    /// Makes the services in `want` what they are there, and removes those in `gone`; others stay. Returns how many operations
+    /// there were, and those that were refused. After a refusal the table should be read again.
+    pub(crate) fn apply(&mut self, want: Table, gone: &BTreeSet<ServiceKey>) -> (usize, Vec<Refusal>) {
+        let ops = self.difference(&want, gone);
+        let refused = self.ipvs.load(&ops, &mut || None).refused;
+        if !refused.is_empty() {
+            return (ops.count(), self.note_outcome(&ops, refused).1);
+        }
+        // To follow the operations would make a second table of the same size.
+        self.to_remove.iter().for_each(|key| drop(self.mirror.services.remove(key)));
+        self.mirror.services.extend(if self.has_only_ipip { with_ipip(&want) } else { want }.services);
+        (ops.count(), Vec::new())
     }
 
     fn difference(&mut self, want: &Table, gone: &BTreeSet<ServiceKey>) -> OpList {
@@ -100,8 +107,7 @@ impl<I: Ipvs> Reconciler<I> {
         {
             ops = self.difference(&want, gone);
         }
-        let (done, refused) = self.send(ops);
-        let mut done: Vec<Op> = done.iter().collect();
+        let (mut done, refused) = self.send(&ops);
         if done.iter().any(is_other_tunnel) {
             self.mirror = self.ipvs.read()?;
             if done.iter().any(|op| is_other_tunnel(op) && self.became_ipip(op)) {
@@ -144,8 +150,7 @@ impl<I: Ipvs> Reconciler<I> {
         self.mirror = self.ipvs.read()?;
         let all = self.mirror.services.keys().filter(|key| !keep.contains(key)).copied().collect();
         let ops = changes(&self.mirror, &Table::default(), &Scope::Services(all)).collect();
-        let (done, refused) = self.send(ops);
-        Ok((done.iter().collect(), refused))
+        Ok(self.send(&ops))
     }
 
     /// Notes what somebody else has done.
@@ -180,38 +185,17 @@ impl<I: Ipvs> Reconciler<I> {
         self.ipvs = ipvs;
     }
 
-    fn send(&mut self, mut ops: OpList) -> (OpList, Vec<Refusal>) {
-        if ops.is_empty() {
-            return Default::default();
-        }
-        let refusals = self.ipvs.load(&ops, &mut || None).refused;
-        let refused = refusals.iter().map(|(i, e)| (ops.at(*i), e.clone())).collect();
-        if !refusals.is_empty() {
-            let is_done = |place: &usize| refusals.binary_search_by_key(place, |(i, _)| *i).is_err();
-            ops = (0..ops.count()).filter(is_done).map(|place| ops.at(place)).collect();
-        }
-        steps(&mut self.mirror, &ops);
-        (ops, refused)
+    fn send(&mut self, ops: &OpList) -> (Vec<Op>, Vec<Refusal>) {
+        let refused = self.ipvs.load(ops, &mut || None).refused;
+        self.note_outcome(ops, refused)
     }
-}
 
-/// [`step`] for operations that the kernel took. An empty service gets its servers all at once, in a tenth of the time and half of
-/// the memory.
-fn steps(table: &mut Table, ops: &OpList) {
-    let mut ops = ops.iter().peekable();
-    while let Some(op) = ops.next() {
-        step(table, &op);
-        let Op::AddService(key, _) = op else { continue };
-        let Some(entry) = table.services.get_mut(&key).filter(|entry| entry.servers.is_empty()) else {
-            continue;
-        };
-        let mut servers = Vec::new();
-        while let Some(Op::AddServer(_, endpoint, server)) =
-            ops.next_if(|op| matches!(op, Op::AddServer(to, ..) if *to == key))
-        {
-            servers.push((endpoint, server));
-        }
-        entry.servers = servers.into_iter().collect();
+    /// Notes the operations that were not refused; returns them and the others.
+    fn note_outcome(&mut self, ops: &OpList, refused: Vec<(usize, IpvsError)>) -> (Vec<Op>, Vec<Refusal>) {
+        let is_done = |place: &usize| refused.binary_search_by_key(place, |(i, _)| *i).is_err();
+        let done: Vec<Op> = (0..ops.count()).filter(is_done).map(|place| ops.at(place)).collect();
+        done.iter().for_each(|op| self.note(op));
+        (done, refused.into_iter().map(|(place, e)| (ops.at(place), e)).collect())
     }
 }
 

@@ -50,11 +50,18 @@ fn services_in_the_table_and_those_of_other_schedulers_do_not_wait() {
 }
 
 #[test]
-fn who_passes_meanwhile_is_told_of_but_only_who_fails_is_for_the_log() {
+fn servers_that_pass_at_once_are_told_of_apart_from_the_log() {
     let mut bench = announcing(&pair(HASHED), &Table::default(), Options::default());
-    for (check, outcome) in [(0, pass()), (1, fail()), (1, pass())] {
+    for (check, outcome) in [(0, pass()), (0, fail()), (0, fail()), (0, pass()), (1, pass())] {
         bench.monitor.observe(check, outcome, Time::ZERO);
     }
-    let routine: Vec<_> = bench.monitor.take_events().iter().map(|event| event.is_routine).collect();
-    assert_eq!(routine, [true, false, false]);
+    let mut quiet = Vec::new();
+    bench.monitor.take_first_passes(|_, event| quiet.push(event.to_string()));
+    let logged: Vec<_> = bench.monitor.take_events().iter().map(ToString::to_string).collect();
+    let up = |last| format!("10.0.0.100:80: real server 10.0.0.{last}:80 is up");
+    assert_eq!(quiet, [up(1), up(2)]);
+    assert!(
+        matches!(&logged[..], [down, again] if down.contains("is down") && *again == up(1)),
+        "{logged:?}"
+    );
 }

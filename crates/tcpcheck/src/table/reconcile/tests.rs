@@ -28,10 +28,10 @@ fn reconciler(found: &Table) -> Reconciler<Fake> {
 #[test]
 fn only_what_changed_is_sent_and_strangers_stay() {
     let mut k = reconciler(&table(&[(80, &[1, 2]), (81, &[3]), (82, &[4])]));
-    let (done, refused) = k.apply(&table(&[(80, &[2])]), &BTreeSet::from([key(81)]));
-    assert_eq!((done.count(), refused.len()), (2, 0));
+    let (sent, refused) = k.apply(table(&[(80, &[2])]), &BTreeSet::from([key(81)]));
+    assert_eq!((sent, refused.len()), (2, 0));
     assert_eq!(k.ipvs.table, table(&[(80, &[2]), (82, &[4])]));
-    assert_eq!(k.apply(&table(&[(80, &[2])]), &BTreeSet::new()), Default::default());
+    assert_eq!(k.apply(table(&[(80, &[2])]), &BTreeSet::new()), Default::default());
 }
 
 #[test]
@@ -65,7 +65,7 @@ fn what_others_did_is_found_at_the_next_look_and_mended_there_only() {
     let want = table(&[(80, &[1, 2])]);
     let mut k = reconciler(&want);
     k.ipvs.table = table(&[(80, &[2, 9]), (99, &[7])]);
-    assert!(k.apply(&want, &BTreeSet::new()).0.is_empty(), "it cannot know yet");
+    assert_eq!(k.apply(want.clone(), &BTreeSet::new()).0, 0, "it cannot know yet");
     let (done, _) = k.resync(&want, &BTreeSet::new(), &mut |_| None).unwrap();
     assert_eq!(done.len(), 2);
     assert_eq!(k.ipvs.table, table(&[(80, &[1, 2]), (99, &[7])]));
@@ -77,8 +77,8 @@ fn a_refusal_is_told_and_the_next_look_sets_it_right() {
     // Somebody removed the whole service: adding to it is refused.
     k.ipvs.table = Table::default();
     let want = table(&[(80, &[1, 2])]);
-    let (done, refused) = k.apply(&want, &BTreeSet::new());
-    assert_eq!((done.count(), refused.len()), (0, 1));
+    let (sent, refused) = k.apply(want.clone(), &BTreeSet::new());
+    assert_eq!((sent, refused.len()), (1, 1));
     k.resync(&want, &BTreeSet::new(), &mut |_| None).unwrap();
     assert_eq!(k.ipvs.table, want);
 }
@@ -93,7 +93,7 @@ fn a_weight_of_0_may_pass_by_itself() {
     for _ in 0..2 {
         k.ipvs.table = taken.clone();
         assert_eq!(k.resync(&want, &BTreeSet::new(), &mut |_| None).unwrap(), Default::default());
-        assert_eq!(k.apply(&want, &BTreeSet::new()), Default::default());
+        assert_eq!(k.apply(want.clone(), &BTreeSet::new()), Default::default());
         assert!(k.has_waited());
         assert_eq!(k.resync(&want, &BTreeSet::new(), &mut |_| None).unwrap().0.len(), 1, "it stayed");
         assert_eq!(k.ipvs.table, want);
