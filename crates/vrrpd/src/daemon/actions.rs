@@ -80,7 +80,6 @@ impl<S: Source> Daemon<S> {
             self.hand_over(at, Moment::Expects(wait), now);
         }
         let instance = &mut self.instances[at];
-        instance.last_input = now;
         let nears = instance.router.takeover_nears().is_some_and(|nears| nears <= now);
         self.state_file.is_stale |= std::mem::replace(&mut instance.is_prepared, nears) != nears;
         self.update_deadlines(at);

@@ -21,7 +21,7 @@ use std::time::Duration;
 
 use lvs_core::sys::daemon::clock;
 use lvs_core::sys::daemon::frame::Frame;
-use lvs_core::sys::daemon::poll::Poll;
+use lvs_core::sys::daemon::poll::{Event, Poll};
 use lvs_core::sys::daemon::signals::{Order, Sent};
 use lvs_core::sys::notify::around::Around;
 use lvs_core::sys::rtnl::Monitor;
@@ -49,6 +49,10 @@ use crate::track::watch::Watch;
 /// A deadline of a router missed by more than this means that the process stood still: then what has been heard meanwhile
 /// counts first. A backup must not take over from a master whose advertisements lie in its queue.
 const STOOD_STILL: Duration = Duration::from_millis(2);
+
+/// For so long before an election the daemon does not sleep: a processor that has slept takes longer to come round than an address
+/// takes to be set, and clients wait for it.
+const AWAKE: Duration = Duration::from_millis(1);
 
 /// Whoever ends a whole group of processes ends this one and its parent, which then asks it, too: within this time that is one wish.
 const ONE_WISH: Duration = Duration::from_secs(1);
@@ -145,7 +149,7 @@ impl<S: Source> Daemon<S> {
     pub fn run(&mut self) -> io::Result<()> {
         let (mut due, mut events) = (self.next(), Vec::new());
         loop {
-            self.poll.wait(due, &mut events)?;
+            self.wait(due, &mut events)?;
             // Other things may be due since long ago: they were not asked for until now.
             let late = self.router_deadline().map_or(Duration::ZERO, |d| clock::now() - d);
             if late > STOOD_STILL {
@@ -184,6 +188,21 @@ impl<S: Source> Daemon<S> {
             log::error!("{e}");
         }
         self.process.around.end();
+        Ok(())
+    }
+
+    /// Waits until something happens or is due.
+    fn wait(&mut self, due: Option<Time>, events: &mut Vec<Event>) -> io::Result<()> {
+        let election = self.deadlines.iter().filter_map(|due| due.election).min();
+        let awake = election
+            .zip(due)
+            .filter(|(election, due)| due <= election)
+            .map(|(election, due)| election - AWAKE..due);
+        let Some(awake) = awake.filter(|awake| !awake.is_empty()) else { return self.poll.wait(due, events) };
+        self.poll.wait(Some(awake.start), events)?;
+        while events.is_empty() && awake.contains(&clock::now()) {
+            self.poll.ready(events)?;
+        }
         Ok(())
     }
 

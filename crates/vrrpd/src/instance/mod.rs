@@ -5,7 +5,6 @@ pub mod stats;
 pub mod work;
 
 use std::net::IpAddr;
-use std::time::Duration;
 
 use lvs_core::addr::{Family, Mac};
 use lvs_core::sys::rtnl::Link;
@@ -23,10 +22,6 @@ use crate::rivals::Vigil;
 use crate::routes::IpLine;
 use crate::routes::recheck::Recheck;
 use crate::track::{Kind, TrackState, TrackedPriority};
-
-/// A backup wakes so long before its election. A processor that has slept for an interval takes as long to come round as an address
-/// takes to be set.
-const WAKE_AHEAD: Duration = Duration::from_micros(300);
 
 /// So many others get advertisements of their own. Any wrong real server that answers for an address is one of them.
 const REACHED: usize = 64;
@@ -61,8 +56,6 @@ pub struct Instance {
     pub work: HostWork,
     /// As backup it is about to take over, and the state file has its addresses: its clients will wait for them, and not for a file.
     pub is_prepared: bool,
-    /// When its router was last told something.
-    pub last_input: Time,
     /// Why its VMACs could not be set up.
     pub vmac_error: Option<String>,
     /// Addresses that it could not set.
@@ -84,6 +77,8 @@ pub struct Instance {
 pub struct Deadlines {
     /// Its state machine, an advertisement that waits, or what it prepares for its election.
     pub router: Option<Time>,
+    /// The election that it has prepared for.
+    pub election: Option<Time>,
     /// The next step on the host: later than everything that is due for any state machine.
     pub host: Option<Time>,
 }
@@ -105,7 +100,6 @@ impl Instance {
             reached: Vec::new(),
             work: HostWork::default(),
             is_prepared: false,
-            last_input: Time::ZERO,
             vmac_error: None,
             unset_vips: RetryList::default(),
             unset_ip_lines: RetryList::default(),
@@ -122,16 +116,10 @@ impl Instance {
         let retries = || {
             earliest([self.unset_vips.deadline(), self.unset_ip_lines.deadline(), self.recheck.deadline()])
         };
-        let prepares = if self.is_prepared {
-            self.router
-                .deadline()
-                .map(|election| election - WAKE_AHEAD)
-                .filter(|wakes| *wakes > self.last_input)
-        } else {
-            self.router.takeover_nears()
-        };
+        let prepares = self.router.takeover_nears().filter(|_| !self.is_prepared);
         Deadlines {
             router: earliest([self.router.deadline(), self.work.advert_deadline(), prepares]),
+            election: self.router.election().filter(|_| self.is_prepared),
             host: self.work.deadline().or_else(retries),
         }
     }
@@ -273,7 +261,7 @@ mod tests {
     use crate::protocol::validate::AdvertFilter;
 
     fn instance(name: &str, vrid: u8) -> Instance {
-        let interval = Duration::from_secs(1);
+        let interval = std::time::Duration::from_secs(1);
         let (auth, vips, peers) = (Auth::None, Vec::new(), Vec::new());
         let advert_filter = AdvertFilter {
             version: Version::V3,

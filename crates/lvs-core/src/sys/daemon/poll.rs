@@ -105,9 +105,18 @@ impl Poll {
     /// Waits until something happens or the deadline has come, and appends what happened to `events`, which is
     /// cleared first. An interrupted wait or a deadline appends nothing.
     pub fn wait(&mut self, deadline: Option<Time>, events: &mut Vec<Event>) -> io::Result<()> {
-        events.clear();
         self.arm(deadline)?;
-        let count = match self.epoll.wait(&mut self.buffer, EpollTimeout::NONE) {
+        self.take(EpollTimeout::NONE, events)
+    }
+
+    /// What has happened already, without waiting; as [`Poll::wait`] otherwise.
+    pub fn ready(&mut self, events: &mut Vec<Event>) -> io::Result<()> {
+        self.take(EpollTimeout::ZERO, events)
+    }
+
+    fn take(&mut self, timeout: EpollTimeout, events: &mut Vec<Event>) -> io::Result<()> {
+        events.clear();
+        let count = match self.epoll.wait(&mut self.buffer, timeout) {
             Err(nix::errno::Errno::EINTR) => 0,
             other => other?,
         };
@@ -118,17 +127,6 @@ impl Poll {
                 events.push(event(e));
             }
         }
-        Ok(())
-    }
-
-    /// What has happened already, without waiting; as [`Poll::wait`] otherwise. For a set within another set.
-    pub fn ready(&mut self, events: &mut Vec<Event>) -> io::Result<()> {
-        events.clear();
-        let count = match self.epoll.wait(&mut self.buffer, EpollTimeout::ZERO) {
-            Err(nix::errno::Errno::EINTR) => 0,
-            other => other?,
-        };
-        events.extend(self.buffer[..count].iter().filter(|e| e.data() != TIMER).map(event));
         Ok(())
     }
 

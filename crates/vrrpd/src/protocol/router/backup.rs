@@ -76,6 +76,11 @@ impl Router {
         self.timers.master_down.filter(|_| is_sure).map(|down| down - self.master_interval)
     }
 
+    /// As backup, when it becomes master unless it hears one.
+    pub fn election(&self) -> Option<Time> {
+        self.timers.master_down.filter(|_| self.state == State::Backup)
+    }
+
     /// Why its election is won, as long as it is backup.
     pub fn cause_of_silence(&self, now: Time) -> Cause {
         match self.master_seen {
