@@ -2,7 +2,7 @@
 
 use serde::Serialize;
 
-use crate::ipvs::table::{Protocol, ServiceEntry, ServiceFlags, ServiceKey, Table};
+use crate::ipvs::table::{Protocol, Service, ServiceEntry, ServiceFlags, ServiceKey, Table};
 use crate::text::many;
 
 /// The names of the settings below `net.ipv4.vs`, in the order in which they are judged.
@@ -93,6 +93,15 @@ pub fn judge(table: &Table, dead_stay: bool, read: impl Fn(&str) -> Option<i32>)
     judged.collect()
 }
 
+/// Whether the real servers of a service have any part in what [`judge`] says.
+pub fn looks_at_servers(key: &ServiceKey, service: &Service) -> bool {
+    service.persistence.is_some() || is_udp(key)
+}
+
+fn is_udp(key: &ServiceKey) -> bool {
+    matches!(key, ServiceKey::Addr { protocol: Protocol::Udp, .. })
+}
+
 /// What a client gets that connects from a port which it used before.
 fn port_used_again(mode: i32, read: &impl Fn(&str) -> Option<i32>) -> (String, Option<i32>) {
     if mode <= 1 && read("expire_nodest_conn") == Some(0) {
@@ -114,9 +123,8 @@ fn port_used_again(mode: i32, read: &impl Fn(&str) -> Option<i32>) -> (String, O
 /// What no setting changes: a UDP "connection" lasts as long as its client goes on sending.
 fn stuck(table: &Table, dead_stay: bool) -> String {
     let stays = |(key, entry): &(&ServiceKey, &ServiceEntry)| {
-        let is_udp = matches!(key, ServiceKey::Addr { protocol: Protocol::Udp, .. });
         let rests = dead_stay || entry.servers.values().any(|s| s.weight == 0);
-        is_udp && rests && !entry.service.flags.has(ServiceFlags::ONE_PACKET)
+        is_udp(key) && rests && !entry.service.flags.has(ServiceFlags::ONE_PACKET)
     };
     match table.services.iter().filter(stays).count() {
         0 => String::new(),
@@ -131,7 +139,7 @@ fn stuck(table: &Table, dead_stay: bool) -> String {
 mod tests {
     use super::*;
     use crate::addr::{Endpoint, Family};
-    use crate::ipvs::table::{Forward, Server, Service};
+    use crate::ipvs::table::{Forward, Server};
 
     /// What is advised for one service with a server of this weight, all settings being as Linux sets them.
     fn advised(persistence: Option<u32>, weight: u32, dead_stay: bool) -> Vec<&'static str> {

@@ -246,7 +246,9 @@ impl Driver {
         let all = &self.monitor.config().virtual_servers;
         let dead_stay = all.iter().flat_map(|vs| &vs.real_servers).any(|s| *s.inhibit_on_failure);
         let value = |name: &str| sysctl::read(&Key::path(&format!("net/ipv4/vs/{name}"))).ok().flatten();
-        let settings = self.table.as_ref().map(|_| settings::judge(&self.monitor.table(), dead_stay, value));
+        // With all servers it would be a second table beside the one that is kept.
+        let table = self.table.as_ref().map(|_| self.monitor.table_with(settings::looks_at_servers));
+        let settings = table.map(|table| settings::judge(&table, dead_stay, value));
         if let Some(line) = settings.iter().flatten().find_map(Setting::complaint) {
             log::warn!("{line}");
         }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use lvs_core::desired::{self, ServerHealth};
-use lvs_core::ipvs::table::{ServiceKey, Table};
+use lvs_core::ipvs::table::{Service, ServiceEntry, ServiceKey, Table};
 use lvs_core::time::Time;
 
 use super::Monitor;
@@ -113,8 +113,16 @@ impl Monitor {
 
     /// All services as they should be.
     pub(crate) fn table(&self) -> Table {
+        self.table_with(|_, _| true)
+    }
+
+    /// The same, in which only some services have their real servers.
+    pub(crate) fn table_with(&self, has_servers: fn(&ServiceKey, &Service) -> bool) -> Table {
         let each = self.config.virtual_servers.iter().zip(&self.health.services).zip(&self.keys);
         let services = each.flat_map(|((vs, h), keys)| desired::entries(vs, h, keys));
+        let services = services.map(|(key, entry)| {
+            (key, if has_servers(&key, &entry.service) { entry } else { ServiceEntry::new(entry.service) })
+        });
         let mut table = Table { services: services.collect() };
         self.lay_over(&mut table);
         table
