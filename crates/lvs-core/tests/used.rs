@@ -20,14 +20,15 @@ const UNREAD: [(&str, &[&str]); 4] = [
 ];
 
 /// Fields that the reader itself turns into others, which the tools read; parts of those above; and the pipe that
-/// tcpcheck opens together with the common one; the number of errors of a block that is left out, which the tools print; and
-/// what the mails of this crate are made from.
-const INHERITED: [&str; 19] = [
+/// tcpcheck opens together with the common one; the number of errors of a block that is left out, which the tools print;
+/// what the mails of this crate are made from; and how checks are kept, which the tools learn by `checks_of`.
+const INHERITED: [&str; 20] = [
     "checker",
     "check_unicast_src",
     "default_interface",
     "delay_loop",
     "errors",
+    "is_folded",
     "lvs_fifo",
     "mcast_group4",
     "mcast_group6",
