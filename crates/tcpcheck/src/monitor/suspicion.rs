@@ -41,7 +41,7 @@ const LONGEST_REST: Duration = Duration::from_secs(8);
 const SPAN: Duration = Duration::from_secs(6);
 /// So many looks that each found more active connections speak of a death, too. Those of a former death may have left just now,
 /// and their number would hide a new one for seconds.
-const RISES: u8 = 3;
+const RISES: u8 = 4;
 
 /// The connections of a real server, as the kernel counts them.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

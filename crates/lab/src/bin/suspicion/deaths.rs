@@ -10,6 +10,10 @@ use lvs_core::sys::daemon::clock;
 
 use crate::{row, say, service};
 
+/// The seconds for which new clients may fail.
+const MEDIAN: f64 = 0.5;
+const LONGEST: f64 = 2.5;
+
 /// Kills a service and a host in turn, each so many times.
 pub(crate) fn measure(rounds: usize) -> Result<()> {
     let mut site = Site::new(4);
@@ -24,8 +28,8 @@ pub(crate) fn measure(rounds: usize) -> Result<()> {
         vanished.push(death(&mut site, dead, &daemons, |s| s.host.unplug())?);
         site.servers[dead].host.plug();
     }
-    report("a service refuses", &refused, 2.5, Some(1.5))?;
-    report("a host vanishes", &vanished, 3.5, None)
+    report("a service refuses", &refused)?;
+    report("a host vanishes", &vanished)
 }
 
 /// When the last client failed after this death, with each program.
@@ -62,7 +66,7 @@ fn death(site: &mut Site, dead: usize, daemons: &[Daemon; 2], kill: fn(&mut Serv
     Ok(last)
 }
 
-fn report(what: &str, seen: &[[f64; 2]], most: f64, wanted: Option<f64>) -> Result<()> {
+fn report(what: &str, seen: &[[f64; 2]]) -> Result<()> {
     let figures = [0, 1].map(|n| {
         let mut each: Vec<f64> = seen.iter().map(|s| s[n]).collect();
         each.sort_by(f64::total_cmp);
@@ -70,7 +74,7 @@ fn report(what: &str, seen: &[[f64; 2]], most: f64, wanted: Option<f64>) -> Resu
     });
     let text = figures.map(|(median, longest)| format!("{median:.2} s, at most {longest:.2} s"));
     let (median, longest) = figures[0];
-    let limits = wanted.map_or_else(String::new, |m| format!("{m} s, ")) + &format!("at most {most} s");
-    let met = longest <= most && wanted.is_none_or(|m| median <= m);
+    let limits = format!("{MEDIAN} s, at most {LONGEST} s");
+    let met = median <= MEDIAN && longest <= LONGEST;
     row(&format!("{what}: the last new client that fails, after"), &text[0], &text[1], &limits, met)
 }

@@ -4,8 +4,10 @@ use std::time::Duration;
 
 use lvs_core::time::Time;
 
-/// The shortest time from the begin of one look to that of the next.
-const INTERVAL: Duration = Duration::from_millis(250);
+/// The shortest time from the begin of one look to that of the next. A death shows in the first whole one after it.
+const INTERVAL: Duration = Duration::from_millis(125);
+/// The same without traffic, when only the sums are read.
+const IDLE_INTERVAL: Duration = Duration::from_millis(250);
 /// The looks take one part in so many of the time; for thousands of services they come less often. To wake up for each part costs
 /// something too: all in all it is a hundredth.
 const SHARE: u32 = 150;
@@ -31,13 +33,18 @@ impl Pace {
         if sums.is_empty() || std::mem::replace(&mut self.sums, sums) != self.sums {
             self.traffic = now;
         }
-        now <= self.traffic + QUIET
+        self.has_traffic()
+    }
+
+    fn has_traffic(&self) -> bool {
+        self.begun <= self.traffic + QUIET
     }
 
     /// When to go on after a part of a look, or to look again if it was the last one.
     pub(crate) fn next(&self, began: Time, ended: Time, was_last: bool) -> Time {
         let next = ended + (ended.since(began) * SHARE).min(LONGEST_PAUSE);
-        if was_last { next.max(self.begun + INTERVAL) } else { next }
+        let interval = if self.has_traffic() { INTERVAL } else { IDLE_INTERVAL };
+        if was_last { next.max(self.begun + interval) } else { next }
     }
 }
 
@@ -68,7 +75,7 @@ mod tests {
     fn looks_take_a_hundredth_of_the_time_at_most() {
         let micros = Duration::from_micros;
         let small = minute(1, micros(50), |second| second);
-        assert_eq!(small, (240, micros(50) * 240), "four a second");
+        assert_eq!(small, (480, micros(50) * 480), "eight a second");
         for parts in [10, 100] {
             let (looks, work) = minute(parts, micros(1000), |second| second);
             assert!(looks > 0 && work <= (MINUTE + MINUTE / 10) / SHARE, "{parts}: {looks} looks, {work:?}");
@@ -77,7 +84,7 @@ mod tests {
 
     #[test]
     fn nothing_is_looked_at_where_there_is_no_traffic() {
-        assert_eq!(minute(1, Duration::ZERO, |_| 0).0, 21, "until five seconds are over");
-        assert_eq!(minute(1, Duration::ZERO, |second| u64::from(second >= 50)).0, 42, "it begins again");
+        assert_eq!(minute(1, Duration::ZERO, |_| 0).0, 41, "until five seconds are over");
+        assert_eq!(minute(1, Duration::ZERO, |second| u64::from(second >= 50)).0, 82, "it begins again");
     }
 }

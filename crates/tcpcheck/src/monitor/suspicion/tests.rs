@@ -3,7 +3,7 @@
 use super::*;
 
 /// Between two looks, how long a client is connected, and how long IPVS keeps a connection that has ended; in milliseconds.
-const LOOK: u64 = 250;
+const LOOK: u64 = 125;
 const CONNECTED: u64 = 100;
 const KEPT: u64 = 120_000;
 const MINUTE: u64 = 60_000;
