@@ -28,7 +28,7 @@ pub fn parse(name: &str, text: &[u8], loader: &mut dyn Loader, env: &Env) -> (Co
     parse_with(read::VirtualServers::default(), name, text, loader, env)
 }
 
-/// [`parse`] for whoever carries a file out, in a third of the memory: virtual servers may be
+/// [`parse`] for whoever carries a file out, in less memory: virtual servers may be
 /// [folded](model::VirtualServer::is_folded), and what the whole file shows to be wrong with their checks is then said once.
 pub fn parse_folded(name: &str, text: &[u8], loader: &mut dyn Loader, env: &Env) -> (Config, Vec<Diag>) {
     parse_with(read::VirtualServers::folding(), name, text, loader, env)
