@@ -239,7 +239,6 @@ impl Restore {
         // A signal waits until new services have their schedulers, without which they would refuse all clients. It is no reason not
         // to load that it cannot be held back.
         let signals = Signals::new(&[Signal::SIGINT, Signal::SIGTERM, Signal::SIGHUP]);
-        let count = self.pending.ops().count();
         let refused = s.client.load(self.pending.ops(), &mut || None).refused;
         if let Ok(signals) = signals {
             // If that fails, the program ends with its input.
@@ -251,11 +250,9 @@ impl Restore {
         // A file may have many additions. Who keeps the table takes them for what they are at its next look, and no drain remembers
         // a server that was not there.
         if !self.adds {
-            let is_done = |i: &usize| refused.binary_search_by_key(i, |(i, _)| *i).is_err();
-            let done: Vec<Op> = (0..count).filter(is_done).map(|i| self.pending.ops().at(i)).collect();
-            keepers::changed(s.persona, &done);
+            keepers::changed(s.persona, &self.pending.ops().without(&refused));
         }
-        if refused.last().is_some_and(|(i, _)| i + 1 == count) {
+        if refused.last().is_some_and(|(i, _)| i + 1 == self.pending.ops().count()) {
             self.last_status = REFUSED;
         }
         self.pending.clear();

@@ -7,6 +7,7 @@ use std::fmt;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use crate::addr::Endpoint;
+use crate::ipvs::IpvsError;
 use crate::ipvs::load::Ops;
 use crate::ipvs::plan::Op;
 use crate::ipvs::table::{Server, Service, ServiceKey};
@@ -65,6 +66,12 @@ impl OpList {
     /// The operations in their order.
     pub fn iter(&self) -> impl Iterator<Item = Op> {
         (0..self.count()).map(|place| self.at(place))
+    }
+
+    /// The operations that were not [`refused`](crate::ipvs::load::Loaded::refused), in their order.
+    pub fn without(&self, refused: &[(usize, IpvsError)]) -> Vec<Op> {
+        let is_done = |place: &usize| refused.binary_search_by_key(place, |(i, _)| *i).is_err();
+        (0..self.count()).filter(is_done).map(|place| self.at(place)).collect()
     }
 
     /// Forgets all operations, and keeps the room for them.

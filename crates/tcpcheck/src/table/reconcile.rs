@@ -192,8 +192,7 @@ impl<I: Ipvs> Reconciler<I> {
 
     /// Notes the operations that were not refused; returns them and the others.
     fn note_outcome(&mut self, ops: &OpList, refused: Vec<(usize, IpvsError)>) -> (Vec<Op>, Vec<Refusal>) {
-        let is_done = |place: &usize| refused.binary_search_by_key(place, |(i, _)| *i).is_err();
-        let done: Vec<Op> = (0..ops.count()).filter(is_done).map(|place| ops.at(place)).collect();
+        let done = ops.without(&refused);
         done.iter().for_each(|op| self.note(op));
         (done, refused.into_iter().map(|(place, e)| (ops.at(place), e)).collect())
     }
