@@ -19,32 +19,67 @@ use crate::network::{no_accept, vmac};
 use crate::notify::Event;
 use crate::protocol::event::{Action, Cause, Input, Note, State};
 use crate::protocol::params::OWNER;
+use crate::protocol::router::Router;
 use crate::routes::{self, IpLine};
 
 /// The longest that hosts wait to be told of an IPv6 address: the kernel takes it into use as soon as its work queue gets the
 /// lock of all network settings (rtnl), which others hold for milliseconds.
 const IN_USE: Duration = Duration::from_millis(50);
 
+/// What the daemon must follow of a router, whether that asks for anything or not.
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct Standing {
+    state: State,
+    speaks: bool,
+    /// What else a sync group follows, though the state is the same: a won election, an accepted master, the faults.
+    for_group: (bool, bool, u32),
+}
+
+impl Standing {
+    fn of(router: &Router) -> Self {
+        let for_group = (router.has_won_election(), router.follows_master(), router.tracked().faults);
+        Self { state: router.state(), speaks: router.may_transmit(), for_group }
+    }
+}
+
 impl<S: Source> Daemon<S> {
     /// Tells a router something, does what it asks for, and lets its sync group follow.
     pub(super) fn handle_input(&mut self, at: usize, input: Input, now: Time) {
         self.handle_one(at, input, now);
-        self.follow_groups(now);
+        if !self.groups.moves.is_empty() {
+            self.follow_groups(now);
+        }
     }
 
     /// Tells a router something and does what it asks for.
     pub(super) fn handle_one(&mut self, at: usize, input: Input, now: Time) {
-        let before = self.group_view(at);
-        let router = &self.instances[at].router;
-        let (was_master, spoke) = (router.state() == State::Master, router.may_transmit());
+        let before = Standing::of(&self.instances[at].router);
         let heard = matches!(input, Input::Advert(_));
         let recorded = self.recorded(&input);
-        let mut actions = Vec::new();
+        let mut actions = std::mem::take(&mut self.actions);
         self.instances[at].router.handle(input, now, &mut actions);
         self.record_told(at, recorded, &actions, now);
+        let Instance { router, is_prepared, .. } = &self.instances[at];
+        let is_settled = Standing::of(router) == before && !is_prepared && !router.may_take_over(now);
+        match actions[..] {
+            [] if is_settled => self.update_deadlines(at),
+            [Action::Advertise(priority)] if is_settled => {
+                self.advertise(at, priority, now);
+                self.update_deadlines(at);
+            }
+            _ => self.carry_out(at, &actions, before, heard, now),
+        }
+        actions.clear();
+        self.actions = actions;
+    }
+
+    /// Does what a router asks for beyond its routine, after it has `heard` an advertisement or something else.
+    #[cold]
+    fn carry_out(&mut self, at: usize, actions: &[Action], before: Standing, heard: bool, now: Time) {
+        self.is_routine = false;
         let router = &self.instances[at].router;
-        let speaks = router.may_transmit();
-        if was_master && router.state() != State::Master {
+        let (spoke, speaks) = (before.speaks, router.may_transmit());
+        if before.state == State::Master && router.state() != State::Master {
             self.instances[at].work.cancel();
         }
         // Where another router still serves, it gives its addresses up soon after it has heard this one: by then they must be
@@ -54,7 +89,7 @@ impl<S: Source> Daemon<S> {
         if speaks && !spoke && !waits {
             self.mute_vmac(at, false);
         }
-        for action in &actions {
+        for action in actions {
             match action {
                 // With it switches send here what is for a virtual MAC address, from which hosts hear nothing before.
                 Action::Advertise(priority) if waits && self.instances[at].spec.params.use_vmac => {
@@ -83,17 +118,10 @@ impl<S: Source> Daemon<S> {
         let nears = instance.router.takeover_nears().is_some_and(|nears| nears <= now);
         self.state_file.is_stale |= std::mem::replace(&mut instance.is_prepared, nears) != nears;
         self.update_deadlines(at);
-        if self.instances[at].spec.sync_group.is_some() && self.group_view(at) != before {
-            let state = self.instances[at].router.state();
+        let Standing { state, for_group, .. } = Standing::of(&self.instances[at].router);
+        if self.instances[at].spec.sync_group.is_some() && for_group != before.for_group {
             self.groups.moves.push_back((at, state, state));
         }
-    }
-
-    /// What else a sync group must follow, though the state is the same: a won election, an accepted master, or a change in the
-    /// faults.
-    fn group_view(&self, at: usize) -> (bool, bool, u32) {
-        let router = &self.instances[at].router;
-        (router.has_won_election(), router.follows_master(), router.tracked().faults)
     }
 
     /// Advertisements leave at once. What takes longer is added to the instance's work.
@@ -157,11 +185,13 @@ impl<S: Source> Daemon<S> {
     /// Sends the advertisement that has waited for the addresses, if it still waits.
     pub(super) fn send_waiting_advert(&mut self, at: usize, no_later_than: Option<Time>) {
         if let Some(priority) = self.instances[at].work.take_advert(no_later_than) {
+            self.is_routine = false;
             self.mute_vmac(at, false);
             self.advertise(at, priority, clock::now());
         }
     }
 
+    #[inline(always)]
     fn advertise(&mut self, at: usize, priority: u8, now: Time) {
         let instance = &mut self.instances[at];
         if priority == 0 {

@@ -12,6 +12,7 @@ pub(crate) mod recording;
 pub(crate) mod reload;
 pub(crate) mod requests;
 pub(crate) mod rivals;
+pub(crate) mod routine;
 pub(crate) mod start;
 pub(crate) mod start_error;
 pub(crate) mod sync_groups;
@@ -21,7 +22,7 @@ use std::time::Duration;
 
 use lvs_core::sys::daemon::clock;
 use lvs_core::sys::daemon::frame::Frame;
-use lvs_core::sys::daemon::poll::{Event, Poll};
+use lvs_core::sys::daemon::poll::Poll;
 use lvs_core::sys::daemon::signals::{Order, Sent};
 use lvs_core::sys::notify::around::Around;
 use lvs_core::sys::rtnl::Monitor;
@@ -42,17 +43,9 @@ use crate::instance::{Deadlines, Instance, messages};
 use crate::network::Network;
 use crate::process::realtime::Realtime;
 use crate::process::vrid_lock::VridLocks;
-use crate::protocol::event::{Input, State};
+use crate::protocol::event::{Action, Input, State};
 use crate::record::writer::Recorder;
 use crate::track::watch::Watch;
-
-/// A deadline of a router missed by more than this means that the process stood still: then what has been heard meanwhile
-/// counts first. A backup must not take over from a master whose advertisements lie in its queue.
-const STOOD_STILL: Duration = Duration::from_millis(2);
-
-/// For so long before an election the daemon does not sleep: a processor that has slept takes longer to come round than an address
-/// takes to be set, and clients wait for it.
-const AWAKE: Duration = Duration::from_millis(1);
 
 /// Whoever ends a whole group of processes ends this one and its parent, which then asks it, too: within this time that is one wish.
 const ONE_WISH: Duration = Duration::from_secs(1);
@@ -66,8 +59,10 @@ pub struct Daemon<S> {
     instances: Vec<Instance>,
     deadlines: Vec<Deadlines>,
     groups: GroupMoves,
-    /// Room for a packet that comes.
-    packet: Vec<u8>,
+    /// Since [`Self::keep_routine`] began, routers have only spoken and listened.
+    is_routine: bool,
+    /// Room for what a router asks for.
+    actions: Vec<Action>,
     /// The host: its links and addresses, its routes, and what is tracked.
     network: Network,
     monitor: Monitor,
@@ -147,38 +142,11 @@ impl<S: Source> Daemon<S> {
     /// # Errors
     /// When waiting itself fails.
     pub fn run(&mut self) -> io::Result<()> {
-        let (mut due, mut events) = (self.next(), Vec::new());
-        loop {
-            self.wait(due, &mut events)?;
-            // Other things may be due since long ago: they were not asked for until now.
-            let late = self.router_deadline().map_or(Duration::ZERO, |d| clock::now() - d);
-            if late > STOOD_STILL {
-                self.process.realtime.was_late(late);
-                for at in 0..self.instances.len() {
-                    self.instances[at].work.stood_still(late, clock::now());
-                    self.update_deadlines(at);
-                }
-                self.drain_sockets();
-            }
-            let mut is_quiet = !self.process.stopping;
-            for event in &events {
-                let wakeup = Wakeup::of(event.token);
-                is_quiet &= matches!(wakeup, Wakeup::Packet(_));
-                self.wake(wakeup);
-            }
-            let now = clock::now();
-            self.serve_routers(now);
-            due = self.next();
-            // At intervals of milliseconds there is hardly ever more to do than to speak or to listen.
-            if !is_quiet || self.process.state_changed || due.is_some_and(|due| due <= now) {
-                self.tick(now);
-                self.work();
-                self.remove_stopped();
-                if self.finished() {
-                    break;
-                }
-                due = self.next();
-            }
+        while !self.finished() {
+            let now = self.keep_routine()?;
+            self.tick(now);
+            self.work();
+            self.remove_stopped();
         }
         self.handover.end(&mut self.network.rtnl);
         self.remove_all_vmacs();
@@ -191,36 +159,25 @@ impl<S: Source> Daemon<S> {
         Ok(())
     }
 
-    /// Waits until something happens or is due.
-    fn wait(&mut self, due: Option<Time>, events: &mut Vec<Event>) -> io::Result<()> {
-        let election = self.deadlines.iter().filter_map(|due| due.election).min();
-        let awake = election
-            .zip(due)
-            .filter(|(election, due)| due <= election)
-            .map(|(election, due)| election - AWAKE..due);
-        let Some(awake) = awake.filter(|awake| !awake.is_empty()) else { return self.poll.wait(due, events) };
-        self.poll.wait(Some(awake.start), events)?;
-        while events.is_empty() && awake.contains(&clock::now()) {
-            self.poll.ready(events)?;
-        }
-        Ok(())
-    }
-
     fn finished(&mut self) -> bool {
         let has_ended = |i: &Instance| i.router.state() == State::Stopped && i.work.is_empty();
         let ended = self.process.stopping && self.instances.iter().all(has_ended);
         ended && !self.handover.is_helping() && self.scripts_are_done()
     }
 
-    /// When there is something to do.
-    fn next(&self) -> Option<Time> {
-        earliest([self.deadline(), self.next_step()])
+    /// When there is something else to do than to serve a router.
+    fn next_chore(&self) -> Option<Time> {
+        earliest([self.tick_deadline(), self.next_step()])
     }
 
     /// When something is due that comes before steps on the host.
     fn deadline(&self) -> Option<Time> {
+        earliest([self.router_deadline(), self.tick_deadline()])
+    }
+
+    /// When [`Self::tick`] has something to do.
+    fn tick_deadline(&self) -> Option<Time> {
         earliest([
-            self.router_deadline(),
             self.network.deadline(),
             self.handover.deadline(),
             self.rivals.deadline(),
@@ -238,11 +195,14 @@ impl<S: Source> Daemon<S> {
     }
 
     /// An instance wants to be served at other times than before.
+    #[inline(always)]
     fn update_deadlines(&mut self, at: usize) {
         self.deadlines[at] = self.instances[at].deadlines();
     }
 
+    #[cold]
     fn wake(&mut self, wakeup: Wakeup) {
+        self.is_routine = false;
         match wakeup {
             Wakeup::Call => self.take_calls(),
             Wakeup::HostChange => self.take_changes(),
@@ -251,21 +211,8 @@ impl<S: Source> Daemon<S> {
             Wakeup::Handover => self.follow_handover(clock::now()),
             Wakeup::Rival => self.hear_rivals(),
             Wakeup::RouteLoss => self.take_route_losses(),
-            Wakeup::Packet(key) => {
-                if let Some(socket) = self.network.sockets.iter().position(|s| s.key() == key) {
-                    self.receive(socket);
-                }
-            }
-        }
-    }
-
-    /// Lets the routers do what is due.
-    fn serve_routers(&mut self, now: Time) {
-        for at in 0..self.instances.len() {
-            if self.deadlines[at].router.is_some_and(|due| due <= now) {
-                self.send_waiting_advert(at, Some(now));
-                self.handle_input(at, Input::Tick, now);
-            }
+            // The routine has read it.
+            Wakeup::Packet(_) => {}
         }
     }
 

@@ -7,47 +7,48 @@ use lvs_core::time::Time;
 use super::Daemon;
 use crate::config::Source;
 use crate::instance::messages;
+use crate::network::VrrpSocket;
 use crate::protocol::ah;
 use crate::protocol::event::Input;
 use crate::protocol::packet::{Addresses, Malformed, Packet, Version};
 use crate::protocol::validate::{IpHeader, Reject};
 
-/// Packets taken from one socket before the timers are looked at again: a flood must not delay an advertisement.
-const AT_ONCE: usize = 64;
 /// After a standstill everything that waits is read: more than a receive queue of the default size holds.
 const ALL: usize = 4096;
 /// The largest advertisement: 255 IPv6 addresses.
-const LARGEST: usize = 8 + 255 * 16 + 60;
+pub(super) const LARGEST: usize = 8 + 255 * 16 + 60;
 
 impl<S: Source> Daemon<S> {
-    /// Reads packets from the socket at this index.
-    pub(super) fn receive(&mut self, index: usize) {
-        self.receive_some(index, AT_ONCE);
+    /// Reads at `most` so many packets from the socket of this [key](crate::network::VrrpSocket::key).
+    #[inline(always)]
+    pub(super) fn receive(&mut self, key: u64, most: usize, buffer: &mut [u8]) {
+        if let Some(index) = self.network.sockets.iter().position(|s| s.key() == key) {
+            self.receive_some(index, most, buffer);
+        }
     }
 
     /// Reads everything that has come while the process stood still.
     pub(super) fn drain_sockets(&mut self) {
+        let mut buffer = [0; LARGEST];
         for index in 0..self.network.sockets.len() {
-            self.receive_some(index, ALL);
+            self.receive_some(index, ALL, &mut buffer);
         }
     }
 
-    fn receive_some(&mut self, index: usize, most: usize) {
-        // It lies there ready: a new one would be cleared first, for a packet of 40 bytes.
-        let mut buffer = std::mem::take(&mut self.packet);
-        buffer.resize(LARGEST, 0);
+    #[inline(always)]
+    fn receive_some(&mut self, index: usize, most: usize, buffer: &mut [u8]) {
         for _ in 0..most {
             let Some(vrrp) = self.network.sockets.get_mut(index) else { break };
-            match vrrp.socket.receive(&mut buffer) {
-                Ok(Some(received)) => self.dispatch(index, &received, &buffer, clock::now()),
+            match vrrp.socket.receive(buffer) {
+                Ok(Some(received)) => self.dispatch(index, &received, buffer, clock::now()),
                 Ok(None) => break,
                 // The link is down: the link monitor reports it.
                 Err(_) => break,
             }
         }
-        self.packet = buffer;
     }
 
+    #[inline(always)]
     fn dispatch(&mut self, index: usize, received: &Received, buffer: &[u8], now: Time) {
         let socket = &self.network.sockets[index];
         let mut payload = &buffer[received.payload.clone()];
@@ -60,7 +61,27 @@ impl<S: Source> Daemon<S> {
         let vrid = packet.as_ref().map_or_else(|_| payload.get(1).copied(), |p| Some(p.vrid));
         let Some(vrid) = vrid else { return };
         let Some(last) = socket.instances[usize::from(vrid)] else { return };
-        let all = socket.others.iter().copied().chain([last]).map(usize::from);
+        let bytes = &buffer[..received.payload.end];
+        let alone = [usize::from(last)];
+        let several;
+        let to = if socket.others.is_empty() && self.instances[alone[0]].spec.is_meant(header) {
+            &alone[..]
+        } else {
+            several = self.addressees(socket, vrid, header);
+            &several
+        };
+        for &at in to {
+            match self.instances[at].check_ah(bytes) {
+                Ok(()) => self.check_for(at, packet, payload, header, now),
+                Err(why) => messages::refused(&mut self.instances[at], why, header, now),
+            }
+        }
+    }
+
+    /// Which of the routers of a VRID judge a packet.
+    #[cold]
+    fn addressees(&self, socket: &VrrpSocket, vrid: u8, header: IpHeader) -> Vec<usize> {
+        let all = socket.others.iter().copied().chain(socket.instances[usize::from(vrid)]).map(usize::from);
         let mut to: Vec<usize> = all.filter(|at| self.instances[*at].spec.vrid == vrid).collect();
         let is_meant = |at: &usize| self.instances[*at].spec.is_meant(header);
         // What is for none of them is counted as refused, but for packets to a group that only another instance has joined.
@@ -72,12 +93,7 @@ impl<S: Source> Daemon<S> {
         } else {
             to.retain(is_strange);
         }
-        for at in to {
-            match self.instances[at].check_ah(&buffer[..received.payload.end]) {
-                Ok(()) => self.check_for(at, packet, payload, header, now),
-                Err(why) => messages::refused(&mut self.instances[at], why, header, now),
-            }
-        }
+        to
     }
 
     /// Hands a packet to a router, if it counts.

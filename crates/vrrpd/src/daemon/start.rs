@@ -61,20 +61,16 @@ impl<S: Source> Daemon<S> {
         let (poll, frame, handover, rivals, watch, notifier) =
             opened.map_err(|e| cannot("open the event loop", &e))?;
         let instances: Vec<Instance> = setup.instances.into_iter().map(Instance::new).collect();
+        let (around, realtime) = (setup.around, Realtime::new(setup.realtime));
         let mut daemon = Self {
             source,
             poll,
-            process: Process {
-                around: setup.around,
-                realtime: Realtime::new(setup.realtime),
-                state_changed: true,
-                stopping: false,
-                asked: None,
-            },
+            process: Process { around, realtime, state_changed: true, stopping: false, asked: None },
             deadlines: vec![Deadlines::default(); instances.len()],
             instances,
             groups: GroupMoves::default(),
-            packet: Vec::new(),
+            is_routine: false,
+            actions: Vec::new(),
             network,
             monitor,
             route_monitor: None,

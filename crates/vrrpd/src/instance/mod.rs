@@ -112,6 +112,7 @@ impl Instance {
     }
 
     /// When it wants to be served again.
+    #[inline(always)]
     pub fn deadlines(&self) -> Deadlines {
         let retries = || {
             earliest([self.unset_vips.deadline(), self.unset_ip_lines.deadline(), self.recheck.deadline()])

@@ -178,6 +178,7 @@ impl AdvertFilter {
     ///
     /// # Errors
     /// The first reason why the packet does not count.
+    #[inline(always)]
     pub fn check(
         &self,
         packet: &Packet<Addresses<'_>>,

@@ -41,6 +41,7 @@ impl Router {
         }
     }
 
+    #[inline(always)]
     pub(super) fn accept(&mut self, advert: Advert, now: Time) {
         self.master_seen = Heard::Master(advert.src, now);
         (self.election_won, self.follows_master) = (false, true);
@@ -74,6 +75,11 @@ impl Router {
     pub fn takeover_nears(&self) -> Option<Time> {
         let is_sure = self.state == State::Backup && self.params.down_timer_adverts > 2;
         self.timers.master_down.filter(|_| is_sure).map(|down| down - self.master_interval)
+    }
+
+    /// Whether it is a backup whose master is missing, has said goodbye or is outdone.
+    pub fn may_take_over(&self, now: Time) -> bool {
+        self.takeover_nears().is_some_and(|nears| nears <= now) || self.takes_over_in(now).is_some()
     }
 
     /// As backup, when it becomes master unless it hears one.
