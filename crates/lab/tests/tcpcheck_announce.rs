@@ -88,6 +88,22 @@ fn a_new_service_of_scheduler_mh_comes_whole_right_before_its_vip() {
     assert!(table.contains("-s mh") && table.matches("-w 1").count() == 2, "{table}");
 }
 
+#[test]
+fn of_many_vips_only_the_one_that_is_refused_is_missing() {
+    let service = |vip: &str, server: &str| {
+        format!(
+            "virtual_server {vip} 80 {{\nlb_algo rr\nlb_kind DR\nprotocol TCP\nreal_server {server} 80 {{\n}}\n}}\n"
+        )
+    };
+    let four: String = (1..=200).map(|n| service(&format!("10.1.0.{n}"), "10.0.0.1")).collect();
+    let director = Director::new(&(four + &service("2001:db8::100", "2001:db8::1")));
+    director.host.ok("ip link add vip0 type dummy");
+    director.host.ok("sysctl -w net.ipv6.conf.vip0.disable_ipv6=1");
+    let watch = director.watch(FLAGS);
+    watch.wait_for_line("2001:db8::100 cannot be set on vip0", 10 * SECONDS);
+    assert_eq!(director.host.ok("ip -o address show dev vip0").lines().count(), 200);
+}
+
 /// Nobody is master, so each sends and receives.
 #[test]
 fn directors_without_an_instance_tell_each_other_their_connections() {

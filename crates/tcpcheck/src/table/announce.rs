@@ -110,21 +110,30 @@ impl Announcer {
 
     /// Sets these VIPs, as far as they are missing; returns those that came.
     pub(crate) fn announce(&mut self, vips: BTreeSet<IpAddr>) -> Vec<IpAddr> {
-        let mut new = Vec::new();
         self.awaited.retain(|_, checks| !checks.is_empty());
         let vips: Vec<_> = vips.into_iter().filter(|vip| !self.awaited.contains_key(vip)).collect();
-        for vip in vips.iter().filter(|vip| !self.found.contains_key(vip)) {
+        let address = |vip: &IpAddr| {
             let mut address = Address::new(self.link, Prefix::host(*vip));
             // Nobody else is on the interface to ask, and an address that is not sure yet would not be announced.
             address.flags = if vip.is_ipv6() { Address::NODAD } else { 0 };
-            match self.rtnl.add_address(&address) {
-                Err(e) if e.errno != Errno::EEXIST => {
-                    log::error!("{vip} cannot be set on {}: {e}", self.interface);
-                }
-                _ => new.push((*vip, address)),
+            address
+        };
+        let missing: Vec<_> = vips.iter().filter(|vip| !self.found.contains_key(vip)).map(address).collect();
+        let mut new: BTreeMap<_, _> = missing.iter().map(|a| (a.prefix.addr, a.clone())).collect();
+        let sent = self.rtnl.add_addresses(&missing, |at, e| {
+            let vip = missing[at].prefix.addr;
+            if e.errno != Errno::EEXIST {
+                log::error!("{vip} cannot be set on {}: {e}", self.interface);
+                new.remove(&vip);
             }
+        });
+        if let Err(e) = sent {
+            // Some may stand, and must be known to be withdrawn in time.
+            log::error!("the VIPs cannot be set on {}: {e}", self.interface);
+            self.look();
+            new.retain(|vip, _| self.found.contains_key(vip));
         }
-        let came = new.iter().map(|(vip, _)| *vip).collect();
+        let came = new.keys().copied().collect();
         self.found.extend(new);
         self.wanted.extend(vips);
         came
@@ -194,15 +203,18 @@ impl Announcer {
     /// Keeps this host a receiver of packets for a VIP that is withdrawn, until the last router sends them elsewhere; or ends that.
     pub(crate) fn still_accept(&mut self, vips: &BTreeSet<IpAddr>, accept: bool) {
         let Ok(Some(lo)) = self.rtnl.link("lo") else { return };
-        for vip in vips {
-            let route = Route {
-                kind: RouteKind::Local,
-                table: Route::LOCAL,
-                scope: if vip.is_ipv6() { 0 } else { Address::HOST },
-                ..Route::on_link(Prefix::host(*vip), lo.index)
-            };
-            // Without it a few packets are lost and sent again.
-            let _ = if accept { self.rtnl.add_route(&route) } else { self.rtnl.remove_route(&route) };
+        let route = |vip: &IpAddr| Route {
+            kind: RouteKind::Local,
+            table: Route::LOCAL,
+            scope: if vip.is_ipv6() { 0 } else { Address::HOST },
+            ..Route::on_link(Prefix::host(*vip), lo.index)
+        };
+        let routes: Vec<Route> = vips.iter().map(route).collect();
+        // Without them a few packets are lost and sent again.
+        if accept {
+            routes.iter().for_each(|route| drop(self.rtnl.add_route(route)));
+        } else {
+            drop(self.rtnl.remove_routes(&routes));
         }
     }
 }

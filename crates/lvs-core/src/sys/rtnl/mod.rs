@@ -21,10 +21,12 @@ use std::io;
 use neli::consts::rtnl::Rtm;
 
 use crate::addr::{Family, Mac};
-use crate::sys::netlink::{CREATE, DumpEnd, EXCL, Message, Netlink, NetlinkError, REPLACE};
+use crate::sys::netlink::{Batch, CREATE, DumpEnd, EXCL, Message, Netlink, NetlinkError, REPLACE};
 
 /// How often a list that changes while it is read is asked for again.
 const DUMP_TRIES: usize = 8;
+/// Requests in one write: a receive queue of the default size has room for the refusals of all.
+const AT_ONCE: usize = 128;
 
 /// A conversation with the kernel about its links, addresses and routes.
 pub struct Rtnl {
@@ -104,6 +106,15 @@ impl Rtnl {
         self.change(Rtm::Newaddr, CREATE | EXCL, &address.encode())
     }
 
+    /// Adds many addresses in few writes; `refused` hears of each that fails, by its index.
+    pub fn add_addresses(
+        &mut self,
+        all: &[Address],
+        refused: impl FnMut(usize, NetlinkError),
+    ) -> Result<(), NetlinkError> {
+        self.change_each(Rtm::Newaddr, CREATE | EXCL, all, Address::encode, refused)
+    }
+
     /// Removes an address. EADDRNOTAVAIL: the link does not have it.
     pub fn remove_address(&mut self, address: &Address) -> Result<(), NetlinkError> {
         self.change(Rtm::Deladdr, 0, &address.encode())
@@ -117,6 +128,11 @@ impl Rtnl {
     /// Removes a route. ESRCH: it is not there.
     pub fn remove_route(&mut self, route: &Route) -> Result<(), NetlinkError> {
         self.change(Rtm::Delroute, 0, &route.encode())
+    }
+
+    /// Removes many routes in few writes, as far as they are there and the kernel lets it.
+    pub fn remove_routes(&mut self, all: &[Route]) -> Result<(), NetlinkError> {
+        self.change_each(Rtm::Delroute, 0, all, Route::encode, |_, _| {})
     }
 
     /// Adds a rule. EEXIST: it is there.
@@ -165,6 +181,24 @@ impl Rtnl {
     /// Sends a request that changes something and waits for the verdict.
     fn change(&mut self, kind: Rtm, flags: u16, body: &[u8]) -> Result<(), NetlinkError> {
         self.netlink.request(u16::from(kind), flags, body).map(|_| ())
+    }
+
+    /// Sends a request for each of many things. An `Err` means that it is unknown what was done.
+    fn change_each<T>(
+        &mut self,
+        kind: Rtm,
+        flags: u16,
+        all: &[T],
+        encode: impl Fn(&T) -> Vec<u8>,
+        mut refused: impl FnMut(usize, NetlinkError),
+    ) -> Result<(), NetlinkError> {
+        let mut batch = Batch::default();
+        for (n, some) in all.chunks(AT_ONCE).enumerate() {
+            batch.clear();
+            some.iter().for_each(|one| batch.push(u16::from(kind), flags, |body| body.extend(encode(one))));
+            self.netlink.send_batch(&mut batch, |at, why| refused(n * AT_ONCE + at, why))?;
+        }
+        Ok(())
     }
 
     fn list<T, I: IntoIterator<Item = T>>(
