@@ -75,14 +75,13 @@ fn a_service_that_refuses_gets_no_new_clients_until_it_answers() {
 
     site.servers[0].answer("80");
     wait(15 * SECONDS, "its weight", || site.ours.servers(80) == "1 2");
-    let log = daemon.log();
     for said in [
         "10.0.0.1:80 is suspected: connection refused",
         "10.0.0.1:80 is no longer suspected",
         "\"event\":\"suspected\",\"service\":\"10.0.0.100:80\",\"server\":\"10.0.0.1:80\",\"reason\":\"refused\"",
         "\"event\":\"cleared\"",
     ] {
-        assert!(log.contains(said), "{said}:\n{log}");
+        daemon.wait_for_line(said, 5 * SECONDS);
     }
 
     daemon.stop(10 * SECONDS);

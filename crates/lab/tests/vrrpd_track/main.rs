@@ -408,8 +408,9 @@ fn an_instance_that_a_reload_removes_is_told_of_and_the_others_are_left_in_peace
         s.daemon.signal(lab::Signal::SIGHUP);
         s.until("E", "FAULT 100");
         s.until("F", "DELETED 100");
-        s.wait("the scripts", || s.told().iter().any(|l| l == "E any INSTANCE F DELETED 100"));
-        assert!(s.told().contains(&"E any INSTANCE E FAULT 100".to_owned()), "{:?}", s.told());
+        for end in ["E any INSTANCE F DELETED 100", "E any INSTANCE E FAULT 100"] {
+            s.wait(end, || s.told().iter().any(|l| l == end));
+        }
         assert!(!s.told().contains(&"E fault".to_owned()), "{:?}", s.told());
         assert_eq!(s.states("A"), ["BACKUP 100", "MASTER 100"], "{:?}", s.program);
         assert_eq!(s.host.ok("ip -o -4 address show dev ens192").matches("/32").count(), 1);
