@@ -33,7 +33,6 @@ pub struct Ipv4Header {
 }
 
 /// Puts the header in front of an advertisement.
-#[cold]
 pub fn seal(key: &[u8], number: u32, header: Ipv4Header, advert: &[u8]) -> Vec<u8> {
     let total = u16::try_from(IPV4_HEADER + LEN + advert.len()).unwrap_or(u16::MAX);
     let mut packet = vec![0x45, 0];
@@ -62,7 +61,6 @@ pub fn advert(payload: &[u8]) -> &[u8] {
 ///
 /// # Errors
 /// It was made with another password or has been changed, or it comes a second time.
-#[cold]
 pub fn open(key: &[u8], last: u32, packet: &[u8]) -> Result<u32, Reject> {
     let start = packet.first().map_or(0, |first| usize::from(first & 0xf) * 4);
     let (Some(ah), true) = (packet.get(start..start + LEN), start >= IPV4_HEADER) else {
