@@ -60,7 +60,9 @@ impl<S: Source> Daemon<S> {
         self.instances[at].router.handle(input, now, &mut actions);
         self.record_told(at, recorded, &actions, now);
         let Instance { router, is_prepared, .. } = &self.instances[at];
-        let is_settled = Standing::of(router) == before && !is_prepared && !router.may_take_over(now);
+        let may_take_over =
+            *is_prepared || router.is_takeover_near(now) || router.takes_over_in(now).is_some();
+        let is_settled = Standing::of(router) == before && !may_take_over;
         match actions[..] {
             [] if is_settled => self.update_deadlines(at),
             [Action::Advertise(priority)] if is_settled => {
@@ -115,7 +117,7 @@ impl<S: Source> Daemon<S> {
             self.hand_over(at, Moment::Expects(wait), now);
         }
         let instance = &mut self.instances[at];
-        let nears = instance.router.takeover_nears().is_some_and(|nears| nears <= now);
+        let nears = instance.router.is_takeover_near(now);
         self.state_file.is_stale |= std::mem::replace(&mut instance.is_prepared, nears) != nears;
         self.update_deadlines(at);
         let Standing { state, for_group, .. } = Standing::of(&self.instances[at].router);

@@ -77,9 +77,9 @@ impl Router {
         self.timers.master_down.filter(|_| is_sure).map(|down| down - self.master_interval)
     }
 
-    /// Whether it is a backup whose master is missing, has said goodbye or is outdone.
-    pub fn may_take_over(&self, now: Time) -> bool {
-        self.takeover_nears().is_some_and(|nears| nears <= now) || self.takes_over_in(now).is_some()
+    /// Whether that time has come.
+    pub fn is_takeover_near(&self, now: Time) -> bool {
+        self.takeover_nears().is_some_and(|nears| nears <= now)
     }
 
     /// As backup, when it becomes master unless it hears one.
