@@ -27,6 +27,8 @@ use crate::routes::{self, IpLine};
 
 /// Writing the file takes at most one part in this many of the time.
 const PART: u32 = 50;
+/// No entry of the file takes longer to write.
+const ENTRY: Duration = Duration::from_micros(20);
 /// The time to the next write after one that has failed: a full disk may have room again.
 const RETRY: Duration = Duration::from_secs(1);
 
@@ -75,6 +77,12 @@ impl Leftovers {
 
     fn is_empty(&self) -> bool {
         self.routers.is_empty() && self.released.is_empty() && self.fixed.is_none()
+    }
+
+    /// How many addresses, links, routes and rules it lists.
+    fn entries(&self) -> usize {
+        let all = self.routers.iter().chain(&self.fixed);
+        all.map(|left| left.addresses.len() + left.links.len() + left.lines.len()).sum()
     }
 
     /// What is left of the contents once everything was removed: the released instances.
@@ -274,6 +282,12 @@ impl StateFile {
     }
 }
 
+/// The time to the next write after one of so many entries. If a few took long, the host was busy: the addresses of the next
+/// election would be set before the file has them.
+fn rest(took: Duration, entries: usize) -> Duration {
+    took.min(ENTRY * u32::try_from(entries).unwrap_or(u32::MAX)) * PART
+}
+
 fn read(path: &Path) -> io::Result<Leftovers> {
     match fs::read(path) {
         Ok(bytes) => Ok(serde_json::from_slice(&bytes)?),
@@ -291,11 +305,10 @@ impl<S: Source> Daemon<S> {
             // Every instance stops now; those that were released before stay so after a restart.
             leftovers.released = self.state_file.released();
         }
-        // If it takes long to write nothing, the host was busy: the addresses of the next election must not wait for that.
-        let part = if leftovers.is_empty() { 0 } else { PART };
+        let entries = leftovers.entries();
         let failed = self.state_file.save(leftovers).is_err();
         let end = clock::now();
-        let rest = if failed { RETRY } else { (end - begun) * part };
+        let rest = if failed { RETRY } else { rest(end - begun, entries) };
         (self.state_file.is_stale, self.state_file.free) = (failed, end + rest);
     }
 
@@ -391,6 +404,14 @@ mod tests {
             Leftovers::of(&[gone]),
             Leftovers { released: vec!["VI_1".to_owned()], ..Leftovers::default() }
         );
+    }
+
+    #[test]
+    fn many_entries_put_the_next_write_off_and_a_busy_host_does_not() {
+        let ms = Duration::from_millis;
+        assert_eq!(rest(ms(10), 30_000), ms(500));
+        assert_eq!(rest(ms(10), Leftovers::of(&[master()]).entries()), ms(3));
+        assert_eq!(rest(ms(10), 0), Duration::ZERO);
     }
 
     #[test]
