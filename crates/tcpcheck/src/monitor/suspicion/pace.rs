@@ -11,7 +11,8 @@ const IDLE_INTERVAL: Duration = Duration::from_millis(250);
 /// The looks take one part in so many of the time; for thousands of services they come less often. To wake up for each part costs
 /// something too: all in all it is a hundredth.
 const SHARE: u32 = 150;
-/// The longest pause after a part of a look, which may have taken long only because this host had other things to do.
+/// The longest pause after a part of a look, which may have taken long only because this host had other things to do. So much of
+/// the pauses before counts towards it, as far as they were longer than they had to be: one such part hides no death.
 const LONGEST_PAUSE: Duration = Duration::from_millis(500);
 /// Without traffic the sums stand still for so long, and there is nothing to look at. The kernel brings them up to date every 2 s.
 const QUIET: Duration = Duration::from_secs(5);
@@ -21,6 +22,8 @@ const QUIET: Duration = Duration::from_secs(5);
 pub(crate) struct Pace {
     /// When the last look began.
     begun: Time,
+    /// When the looks so far have taken no more than their share.
+    paid: Time,
     /// The sums of all that IPVS counts, and when they changed last.
     sums: Vec<u8>,
     traffic: Time,
@@ -41,8 +44,9 @@ impl Pace {
     }
 
     /// When to go on after a part of a look, or to look again if it was the last one.
-    pub(crate) fn next(&self, began: Time, ended: Time, was_last: bool) -> Time {
-        let next = ended + (ended.since(began) * SHARE).min(LONGEST_PAUSE);
+    pub(crate) fn next(&mut self, began: Time, ended: Time, was_last: bool) -> Time {
+        self.paid = self.paid.max(ended - LONGEST_PAUSE) + (ended.since(began) * SHARE).min(LONGEST_PAUSE);
+        let next = self.paid.max(ended);
         let interval = if self.has_traffic() { INTERVAL } else { IDLE_INTERVAL };
         if was_last { next.max(self.begun + interval) } else { next }
     }
@@ -80,6 +84,17 @@ mod tests {
             let (looks, work) = minute(parts, micros(1000), |second| second);
             assert!(looks > 0 && work <= (MINUTE + MINUTE / 10) / SHARE, "{parts}: {looks} looks, {work:?}");
         }
+    }
+
+    #[test]
+    fn a_look_that_was_held_up_does_not_put_off_the_next_and_many_do() {
+        let (mut pace, mut now) = (Pace::default(), Time::ZERO + MINUTE);
+        let pauses = [500, 500, 4000, 500, 4000, 4000, 4000].map(|micros| {
+            pace.begin(Vec::new(), now);
+            let next = pace.next(now, now + Duration::from_micros(micros), true);
+            next.since(std::mem::replace(&mut now, next)).as_millis()
+        });
+        assert_eq!(pauses, [125, 125, 125, 125, 329, 500, 500]);
     }
 
     #[test]
