@@ -96,6 +96,18 @@ fn an_early_try_waits_as_long_as_its_server_usually_needs() {
 }
 
 #[test]
+fn the_wait_for_a_host_that_was_gone_is_not_its_usual_time() {
+    let took = |millis| Outcome::pass(Duration::from_millis(millis));
+    let mut b = Bench::new(&pair(""));
+    let mut silence_after = |outcomes: &[Outcome]| {
+        b.outcomes("10.0.0.1", outcomes);
+        b.monitor.early_patience(b.monitor.check(0).unwrap()).kernel.as_millis()
+    };
+    assert_eq!(silence_after(&[took(1), fail(), fail(), took(3000)]), 200);
+    assert_eq!(silence_after(&[took(150)]), 600, "it has come back slower");
+}
+
+#[test]
 fn the_connections_of_a_real_server_are_those_of_all_its_services() {
     let group = "virtual_server_group g { \n 10.0.0.100 80 \n 10.0.0.101 80 \n }\n";
     let other = service("10.0.0.102 80", "", &[server("10.0.0.3 80", "")]);
