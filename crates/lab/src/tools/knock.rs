@@ -7,12 +7,10 @@ use std::time::Duration;
 use anyhow::Result;
 use lvs_core::addr::{Endpoint, Family};
 use lvs_core::sys::daemon::clock;
-use lvs_core::sys::daemon::poll::{self, Interest};
+use lvs_core::sys::daemon::poll::{self, Interest, Poll};
 use lvs_core::sys::socket::echo::EchoSocket;
 use lvs_core::sys::socket::tcp::{Begun, Connecting, Dial};
 use lvs_core::sys::socket::udp::DatagramSocket;
-
-use crate::machine::wait::pause;
 
 /// Connections begin together so many times a second, as on the grid of checks that come once a second.
 const BURSTS: u32 = 100;
@@ -39,18 +37,25 @@ pub fn run(way: &Way, first: Ipv4Addr, port: u16, count: u32) -> Result<()> {
     let bursts: Vec<&[Dial]> = all.chunks(all.len().div_ceil(BURSTS as usize).max(1)).collect();
     let datagrams = DatagramSocket::open(first.into(), None)?;
     let pings = EchoSocket::open(Family::Inet, None, 0)?;
-    let begin = clock::now();
-    for (turn, burst) in (0..).zip(bursts.iter().cycle()) {
-        pause((begin + Duration::from_secs(1) / BURSTS * turn).since(clock::now()));
+    let (mut set, mut events) = (Poll::new()?, Vec::new());
+    set.add(&datagrams, 0, Interest::Read)?;
+    set.add(&pings, 1, Interest::Read)?;
+    let mut next = clock::now();
+    for burst in bursts.iter().cycle() {
         match way {
             Way::Connection => burst.chunks(TOGETHER).try_for_each(connect)?,
-            Way::Datagram(text) => {
-                burst.iter().try_for_each(|dial| datagrams.send(dial.to, text))?;
-                while datagrams.answer(&mut [0; 1024]).is_some() {}
-            }
-            Way::Ping => {
-                (0..).zip(*burst).try_for_each(|(n, dial)| pings.ask(dial.to.addr, n))?;
-                while pings.reply().is_some() {}
+            Way::Datagram(text) => burst.iter().try_for_each(|dial| datagrams.send(dial.to, text))?,
+            Way::Ping => (0..).zip(*burst).try_for_each(|(n, dial)| pings.ask(dial.to.addr, n))?,
+        }
+        next = next + Duration::from_secs(1) / BURSTS;
+        // Answers are read when they come: a check says how long they took.
+        while clock::now() < next {
+            set.wait(Some(next), &mut events)?;
+            for event in &events {
+                match event.token {
+                    0 => while datagrams.answer(&mut [0; 1024]).is_some() {},
+                    _ => while pings.reply().is_some() {},
+                }
             }
         }
     }
