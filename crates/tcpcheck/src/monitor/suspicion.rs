@@ -20,8 +20,8 @@ use crate::monitor::event::EventKind;
 
 /// A real server that does not answer within so many times the time that it usually takes is silent.
 const TIMES_USUAL: u32 = 4;
-/// Silence is no shorter than this, which is Linux's own shortest time before it sends a segment again.
-const SHORTEST_SILENCE: Duration = Duration::from_millis(200);
+/// Silence is no shorter than this: a virtual machine or a full queue in a switch holds an answer up for tens of milliseconds.
+const SHORTEST_SILENCE: Duration = Duration::from_millis(100);
 /// Silence is no longer than this, unless a program is asked that usually takes a quarter of it or more.
 const LONGEST_SILENCE: Duration = Duration::from_secs(1);
 /// An early check is two tries. The second begins so long after the first, unless that has an answer: a host that is gone

@@ -81,7 +81,7 @@ fn an_early_try_waits_as_long_as_its_server_usually_needs() {
     let page = pair("").replace("TCP_CHECK {", "HTTP_GET { \n url { \n path / \n status_code 200 \n }");
     // The file allows 5 s.
     for (latency, kernel, program) in
-        [(1, 200, 1000), (120, 480, 1000), (600, 1000, 2400), (3000, 1000, 5000)]
+        [(1, 100, 1000), (120, 480, 1000), (600, 1000, 2400), (3000, 1000, 5000)]
     {
         assert_eq!(patience(&page, latency, 1), (kernel, program));
         assert_eq!(
@@ -103,7 +103,7 @@ fn the_wait_for_a_host_that_was_gone_is_not_its_usual_time() {
         b.outcomes("10.0.0.1", outcomes);
         b.monitor.early_patience(b.monitor.check(0).unwrap()).kernel.as_millis()
     };
-    assert_eq!(silence_after(&[took(1), fail(), fail(), took(3000)]), 200);
+    assert_eq!(silence_after(&[took(1), fail(), fail(), took(3000)]), 100);
     assert_eq!(silence_after(&[took(150)]), 600, "it has come back slower");
 }
 
