@@ -11,8 +11,8 @@ const IDLE_INTERVAL: Duration = Duration::from_millis(250);
 /// The looks take one part in so many of the time; for thousands of services they come less often. To wake up for each part costs
 /// something too: all in all it is a hundredth.
 const SHARE: u32 = 150;
-/// The longest pause after a part of a look, which may have taken long only because this host had other things to do. So much of
-/// the pauses before counts towards it, as far as they were longer than they had to be: one such part hides no death.
+/// The longest pause after a part of a look, which may have taken long only because this host had other things to do. Cheap
+/// looks save up as much, so that one slow part does not put off the next look.
 const LONGEST_PAUSE: Duration = Duration::from_millis(500);
 /// Without traffic the sums stand still for so long, and there is nothing to look at. The kernel brings them up to date every 2 s.
 const QUIET: Duration = Duration::from_secs(5);

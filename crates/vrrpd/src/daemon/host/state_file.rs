@@ -27,7 +27,7 @@ use crate::routes::{self, IpLine};
 
 /// Writing the file takes at most one part in this many of the time.
 const PART: u32 = 50;
-/// No entry of the file takes longer to write.
+/// What one entry of the file may take to write. Time beyond that is put down to a busy host.
 const ENTRY: Duration = Duration::from_micros(20);
 /// The time to the next write after one that has failed: a full disk may have room again.
 const RETRY: Duration = Duration::from_secs(1);

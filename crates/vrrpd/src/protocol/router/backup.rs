@@ -77,7 +77,7 @@ impl Router {
         self.timers.master_down.filter(|_| is_sure).map(|down| down - self.master_interval)
     }
 
-    /// Whether that time has come.
+    /// Whether the time of [`Self::takeover_nears`] has come.
     pub fn is_takeover_near(&self, now: Time) -> bool {
         self.takeover_nears().is_some_and(|nears| nears <= now)
     }
