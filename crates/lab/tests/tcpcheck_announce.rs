@@ -124,6 +124,25 @@ fn sync_daemons_run_without_vrrp_instance() {
     assert_eq!(daemons(), "");
 }
 
+/// The kernel keeps listing sync daemons whose interface is gone, but they no longer work.
+#[test]
+fn sync_daemons_restart_on_a_recreated_interface() {
+    let file = format!("global_defs {{\nlvs_sync_daemon sync0 id 7\n}}\n{}", two_servers(""));
+    let director = Director::new(&file);
+    let host = &director.host;
+    let _watch = director.watch(FLAGS);
+    for _ in 0..2 {
+        host.ok("ip link add sync0 type veth peer name sync1");
+        host.ok("ip address add 10.9.0.1/24 dev sync0");
+        host.ok("ip link set sync0 up");
+        wait(10 * SECONDS, "a sender, and a receiver in the multicast group", || {
+            host.ok("ipvsctl -L --daemon").lines().count() == 2
+                && host.ok("ip maddress show dev sync0").contains("224.0.0.81")
+        });
+        host.ok("ip link del sync0");
+    }
+}
+
 /// On start the daemon at once corrects whatever changed while it was not running.
 #[test]
 fn restart_after_kill_reconciles_vips() {

@@ -35,7 +35,10 @@ impl Daemon {
     pub(super) fn addresses_changed(&mut self) {
         if let Some(monitor) = &mut self.addresses {
             match monitor.changes() {
-                Ok(changes) => self.restore_vips(&changes),
+                Ok(changes) => {
+                    self.restore_vips(&changes);
+                    self.sync.handle_changes(&changes);
+                }
                 Err(e) => log::error!("this host's addresses cannot be watched: {e}"),
             }
         }

@@ -4,37 +4,55 @@ use lvs_core::conf::model::SyncDaemon;
 use lvs_core::ipvs::Ipvs;
 use lvs_core::ipvs::plan::Op;
 use lvs_core::sys::netlink::ipvs::Client;
+use lvs_core::sys::rtnl::{Change, Rtnl};
 
-use crate::daemon::Daemon;
-use crate::scale_out::conn_sync::{ops, wanted};
+use crate::scale_out::conn_sync::{Binding, ops};
 
-impl Daemon {
-    /// Starts, restarts or stops the kernel's connection sync daemons to match the configuration.
-    pub(crate) fn synchronise(&mut self) {
-        let config = self.monitor.config();
-        self.change_sync(wanted(config).filter(|_| self.announcer.is_some()).cloned());
-    }
+/// The sync daemons that this process has started.
+#[derive(Default)]
+pub(crate) struct SyncDaemons {
+    binding: Option<Binding>,
+    /// The last start failed, and is repeated when the interface changes.
+    has_failed: bool,
+}
 
-    /// Stops the connection sync daemons if this process started them.
-    pub(crate) fn end_sync(&mut self) {
-        self.change_sync(None);
-    }
-
-    fn change_sync(&mut self, new: Option<SyncDaemon>) {
-        if self.sync == new {
-            return;
+impl SyncDaemons {
+    /// Starts, restarts or stops the daemons so that they run with these settings on the current interface.
+    pub(crate) fn reconcile(&mut self, settings: Option<&SyncDaemon>) {
+        if let Err(e) = self.try_reconcile(settings) {
+            log::error!("lvs_sync_daemon: {e}");
         }
-        let ops = ops(self.sync.as_ref(), new.as_ref());
-        self.sync = new;
-        let mut client = match Client::open() {
-            Ok(client) => client,
-            Err(e) => return log::error!("lvs_sync_daemon: {e}"),
-        };
+    }
+
+    /// Restarts the daemons if their interface was recreated or its address has changed.
+    pub(crate) fn handle_changes(&mut self, changes: &[Change]) {
+        let Some(binding) = &self.binding else { return };
+        if changes.iter().any(|change| binding.is_affected_by(change)) {
+            self.reconcile(Some(&binding.settings.clone()));
+        }
+    }
+
+    fn try_reconcile(&mut self, settings: Option<&SyncDaemon>) -> anyhow::Result<()> {
+        let new = settings.map(current_binding).transpose()?;
+        if self.binding == new && !self.has_failed {
+            return Ok(());
+        }
+        let mut client = Client::open()?;
+        let ops = ops(self.binding.as_ref().map(|old| &old.settings), settings);
+        (self.binding, self.has_failed) = (new, false);
         for (op, result) in ops.iter().zip(client.apply(&ops)) {
             // Stopping a daemon that is not running fails harmlessly.
             if let (Op::StartDaemon(daemon), Err(e)) = (op, result) {
                 log::error!("lvs_sync_daemon on {}: {e}", daemon.interface);
+                self.has_failed = true;
             }
         }
+        Ok(())
     }
+}
+
+fn current_binding(settings: &SyncDaemon) -> anyhow::Result<Binding> {
+    let mut rtnl = Rtnl::open()?;
+    let link = rtnl.link(&settings.interface)?.map(|link| link.index);
+    Ok(Binding::new(settings, link, &rtnl.addresses()?))
 }

@@ -9,7 +9,7 @@ use std::time::Duration;
 use anyhow::anyhow;
 use lvs_core::conf::Config;
 use lvs_core::conf::findings::report::pluralize;
-use lvs_core::conf::model::{FlushOnStop, SyncDaemon};
+use lvs_core::conf::model::FlushOnStop;
 use lvs_core::ipvs::settings::{self, Setting};
 use lvs_core::ipvs::table::Table;
 use lvs_core::rate_limit::RateLimiter;
@@ -30,6 +30,7 @@ use crate::config::vips::all_vips;
 use crate::control::drain_request::DrainRequest;
 use crate::control::{self, requests};
 use crate::daemon::args::WatchArgs;
+use crate::daemon::conn_sync::SyncDaemons;
 use crate::daemon::hash_slots;
 use crate::daemon::passive_detector::Detector;
 use crate::daemon::reload::Reading;
@@ -42,6 +43,7 @@ use crate::overrides::drain_list::Drains;
 use crate::programs::Programs;
 use crate::scale_out::announcer::Announcer;
 use crate::scale_out::by_vip::Placement;
+use crate::scale_out::conn_sync;
 use crate::table::debounce::Debounce;
 use crate::table::{KernelTable, state_file};
 
@@ -76,8 +78,8 @@ pub(crate) struct Daemon {
     pub placement: Option<Placement>,
     /// Manages the VIPs on the `--announce` interface.
     pub announcer: Option<Announcer>,
-    /// The kernel's connection sync daemons, if this process started them.
-    pub sync: Option<SyncDaemon>,
+    /// The kernel's connection sync daemons, with `--announce`.
+    pub sync: SyncDaemons,
     /// Which virtual servers had their quorum when the table was last written.
     pub quorums: Vec<bool>,
     /// Limits the log lines about a shortage of descriptors.
@@ -136,7 +138,7 @@ impl Daemon {
             unsaved: None,
             placement: None,
             announcer,
-            sync: None,
+            sync: SyncDaemons::default(),
             quorums: Vec::new(),
             shortage_log: RateLimiter::default(),
             unknown_log: RateLimiter::default(),
@@ -205,7 +207,7 @@ impl Daemon {
         self.watch_addresses(now);
         self.begin_announcing();
         self.wait_for_untried(now);
-        self.synchronise();
+        self.reconcile_sync_daemons();
         self.log_leaving();
         self.apply_changes(now);
         if let Some(table) = &mut self.table {
@@ -237,6 +239,10 @@ impl Daemon {
         if let Some(line) = settings.iter().flatten().find_map(Setting::warning) {
             log::warn!("{line}");
         }
+    }
+
+    pub(super) fn reconcile_sync_daemons(&mut self) {
+        self.sync.reconcile(conn_sync::wanted(self.monitor.config()).filter(|_| self.announcer.is_some()));
     }
 
     pub(super) fn set_timeouts(&mut self) {
@@ -425,7 +431,7 @@ impl Daemon {
         let flush = *self.monitor.config().global.flush_on_stop;
         let clear = self.args.clear_on_exit || flush != FlushOnStop::Nothing;
         self.end_announcing();
-        self.end_sync();
+        self.sync.reconcile(None);
         if let (Some(placement), Some(table)) = (&self.placement, self.table.as_mut().filter(|_| !clear)) {
             let (mut want, mut gone) = (self.monitor.table(), BTreeSet::new());
             hash_slots::preserve(&self.monitor, &mut want);

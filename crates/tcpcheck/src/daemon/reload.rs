@@ -106,7 +106,7 @@ impl Daemon {
         self.execute(commands);
         self.watch_addresses(now);
         self.set_timeouts();
-        self.synchronise();
+        self.reconcile_sync_daemons();
         self.apply_changes(now);
         self.save_state(now);
         // Freeing a large configuration is slow and must not delay the checks.
