@@ -9,9 +9,10 @@ use clap::{CommandFactory, Parser, Subcommand};
 use lvs_core::runtime::cli::{CompletionsArgs, parse};
 use lvs_core::runtime::config;
 
-use crate::commands::{check, down, heal, persist, probe, state_file, up};
+use crate::commands::{check, down, heal, persist, probe, unpersist, up};
 use crate::error::{FAILURE, SUCCESS, USAGE, UsageError, hint, is_denied};
 use crate::output::{self, Output};
+use crate::state_file;
 
 /// Configure and check an LVS real server (backend): put the virtual IP on lo and hide it from ARP
 #[derive(Debug, Parser)]
@@ -54,7 +55,7 @@ pub(crate) enum Command {
     Persist(persist::Args),
     /// Remove the files that persist wrote
     #[command(after_help = "Example: rs-prep unpersist")]
-    Unpersist(persist::RemoveArgs),
+    Unpersist(unpersist::Args),
     /// Print a shell completion script
     #[command(after_help = "Example: rs-prep completions bash")]
     Completions(CompletionsArgs),
@@ -86,7 +87,7 @@ fn run(cli: &Cli, out: &mut Output) -> Result<u8> {
         Command::Probe(args) => probe::probe(args, out),
         Command::Heal(args) => heal::heal(args, out),
         Command::Persist(args) => persist::persist(&cli.state_dir, args, out),
-        Command::Unpersist(args) => persist::unpersist(args, out),
+        Command::Unpersist(args) => unpersist::unpersist(args, out),
         Command::Completions(args) => Ok(args.run(Cli::command()).map(|()| SUCCESS)?),
     }
 }

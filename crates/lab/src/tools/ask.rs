@@ -9,7 +9,7 @@ use lvs_core::addr::{Endpoint, Mac};
 use lvs_core::sys::clock;
 use lvs_core::sys::ethernet::{self, ParsedFrame, Path};
 use lvs_core::sys::rtnl::Rtnl;
-use rs_prep::probe::wire::Wire;
+use rs_prep::probe::packet_socket::PacketSocket;
 
 /// The minimum time to listen between two bursts of requests.
 const LISTEN_TIME: Duration = Duration::from_millis(5);
@@ -41,7 +41,7 @@ pub struct ArpProbe<'a> {
 /// Fails if the interface cannot be used or stdout is closed.
 pub fn run(probe: &ArpProbe<'_>) -> Result<()> {
     let link = Rtnl::open()?.link(probe.device)?.context("no such interface")?;
-    let mut wire = Wire::open(&link)?;
+    let mut wire = PacketSocket::open(&link)?;
     let own = wire.mac;
     let question = ethernet::address_probe(own, probe.target);
     let (start, mut asked) = (clock::now(), 0);

@@ -2,9 +2,9 @@
 
 use std::net::IpAddr;
 
-use super::nat::NatRole;
+use super::manual_tunnels::TunnelVip;
+use super::nat_role::NatRole;
 use super::role::{Served, SyncMode};
-use super::tunnel::TunnelVip;
 use super::vip::Vip;
 
 /// The desired state against which `check` validates the host.

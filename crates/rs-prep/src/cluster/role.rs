@@ -1,23 +1,18 @@
 //! Finds the DR and TUN services of keepalived.conf in which this host is a real server, and their VIPs.
 
 use std::net::IpAddr;
-use std::path::Path;
 
 use anyhow::bail;
 use lvs_core::addr::{Endpoint, Family};
-use lvs_core::conf::model::{GroupEntry, Instance, SyncDaemon, Target, VirtualServer};
-use lvs_core::conf::schema::Tool;
-use lvs_core::conf::{Config, Diag, Place, Severity, both_roles};
+use lvs_core::conf::model::{Instance, SyncDaemon, VirtualServer};
+use lvs_core::conf::{Config, both_roles};
 use lvs_core::ipvs::table::{Forward, Protocol, Tunnel};
 use lvs_core::runtime::config;
 
-use crate::cluster::tunnel::TunnelVip;
+use crate::cluster::manual_tunnels::TunnelVip;
+use crate::cluster::service_vips::{ServiceVips, service_vips};
 use crate::cluster::vip::{self, Forwarding, Vip};
-use crate::error::UsageError;
 use crate::host::HostState;
-
-/// Maximum number of VIPs that one `virtual_server_group` may expand to.
-const MAX_VIPS: usize = 4096;
 
 /// A virtual service in which this host is a real server.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -160,56 +155,6 @@ pub(super) fn is_rip(host: &HostState, addr: IpAddr) -> bool {
     host.holding(addr).any(|held| !host.lacks_arp(&held.device))
 }
 
-/// The VIPs of one virtual server.
-#[derive(Default)]
-pub(crate) struct ServiceVips {
-    /// The explicitly configured VIPs, each with its port.
-    pub(crate) found: Vec<(IpAddr, u16)>,
-    /// Messages about VIPs that cannot be determined from the configuration.
-    notices: Vec<String>,
-}
-
-/// Returns the VIPs of a virtual server, expanding its group if it has one.
-pub(crate) fn service_vips(config: &Config, service: &VirtualServer) -> ServiceVips {
-    match &service.target.value {
-        Target::Addr(endpoint) => {
-            ServiceVips { found: vec![(endpoint.addr, endpoint.port)], ..ServiceVips::default() }
-        }
-        Target::Mark(mark) => ServiceVips {
-            notices: vec![fwmark_notice(config, service.target.place, *mark)],
-            ..ServiceVips::default()
-        },
-        Target::Group(name) => group(config, name),
-    }
-}
-
-fn fwmark_notice(config: &Config, place: Place, mark: u32) -> String {
-    let place = config.files.show(place);
-    format!("{place}: firewall mark {mark} does not identify a VIP; specify it: rs-prep up VIP")
-}
-
-/// Expands a `virtual_server_group`. A firewall mark yields a notice; the group's other entries still yield VIPs.
-fn group(config: &Config, name: &str) -> ServiceVips {
-    let groups = config.server_groups.iter().filter(|group| *group.name == name);
-    let mut service_vips = ServiceVips::default();
-    for entry in groups.flat_map(|group| &group.entries) {
-        match entry.value {
-            GroupEntry::Range { port, .. } => {
-                service_vips.found.extend(entry.addresses().take(MAX_VIPS + 1).map(|addr| (addr, port)));
-            }
-            GroupEntry::Mark { mark, .. } => {
-                service_vips.notices.push(fwmark_notice(config, entry.place, mark));
-            }
-        }
-    }
-    if service_vips.found.len() > MAX_VIPS {
-        service_vips.found.clear();
-        let sentence = "addresses; specify this host's VIPs on the command line";
-        service_vips.notices.push(format!("virtual_server_group {name}: more than {MAX_VIPS} {sentence}"));
-    }
-    service_vips
-}
-
 /// Returns the director addresses in the VRRP instances: VIPs, unicast peers and source addresses.
 fn directors(config: &Config) -> Vec<IpAddr> {
     let mut found = Vec::new();
@@ -219,27 +164,6 @@ fn directors(config: &Config) -> Vec<IpAddr> {
         found.extend(instance.source.as_ref().map(|source| source.value));
     }
     found
-}
-
-/// Loads a keepalived.conf. Errors are fatal only in blocks that affect real servers. Non-fatal warnings about those
-/// blocks are passed to `report`.
-///
-/// # Errors
-/// [`UsageError`]: the file cannot be read or has errors.
-pub(crate) fn read(path: &Path, report: impl FnMut(&Diag)) -> anyhow::Result<Config> {
-    let name = path.display().to_string();
-    // Without facts about this host: those are a director's, whose interfaces and passwords the file is about.
-    let (config, findings) = config::load(&name).map_err(|reason| UsageError(format!("{name}: {reason}")))?;
-    let (errors, other): (Vec<_>, Vec<_>) = findings
-        .iter()
-        .filter(|finding| finding.concerns(Tool::RsPrep))
-        .partition(|finding| finding.stops(Tool::RsPrep, false));
-    other.into_iter().filter(|finding| finding.severity > Severity::Note).for_each(report);
-    if errors.is_empty() {
-        return Ok(config);
-    }
-    let errors = errors.iter().map(ToString::to_string).collect::<Vec<_>>().join("\n");
-    Err(UsageError(format!("{name} has errors, nothing was touched\n{errors}")).into())
 }
 
 #[cfg(test)]

@@ -8,22 +8,23 @@ use lvs_core::sys::process::permission_hint::permission_hint;
 use nix::unistd::geteuid;
 use serde::Serialize;
 
+use crate::checks;
+use crate::cluster::config_file;
 use crate::cluster::expected::Expected;
-use crate::cluster::nat::NatRole;
+use crate::cluster::nat_role::NatRole;
 use crate::cluster::role::{self, Role, Served};
 use crate::cluster::vip::{self, Forwarding, Vip};
-use crate::commands::state_file::{self, StateFile};
 use crate::commands::vip_args::{self, VipArgs, vip_of};
 use crate::error::{FAILURE, SUCCESS};
 use crate::finding::{self, Finding};
-use crate::findings;
-use crate::findings::fix::{self, FixPlan};
 use crate::host::kernel::Kernel;
 use crate::host::step::Step;
 use crate::host::{HostState, run_steps};
-use crate::observe::nat::ReplyPath;
+use crate::observe::nat_reply_path::ReplyPath;
 use crate::observe::{self, Observed};
 use crate::output::{Output, print_notice};
+use crate::plan::fix::{self, FixPlan};
+use crate::state_file::{self, StateFile};
 
 /// Warnings that may reflect an intended setup, so `--fix` fixes them only if their code is given.
 const FIXABLE_WARNINGS: [&str; 3] = ["own-table", "proxy-arp", "rp-filter"];
@@ -73,7 +74,7 @@ pub(crate) fn check(dir: &Path, args: &Args, out: &mut Output) -> Result<u8> {
     let file = args.which.file().filter(|_| args.which.config.is_some() || held_vips(&host).is_empty());
     let mut expected = desired_state(dir, args, file, &host)?;
     let mut observed = observe::observe(&mut kernel, &host, &expected);
-    let mut found = findings::find(&host, &expected, &observed);
+    let mut found = checks::run_all(&host, &expected, &observed);
     let mut done = Ok(Vec::new());
     if args.fix.is_some() && found.iter().any(|finding| finding.fixed_by_up || !finding.steps.is_empty()) {
         // Report the findings even if fixing them fails.
@@ -81,7 +82,7 @@ pub(crate) fn check(dir: &Path, args: &Args, out: &mut Output) -> Result<u8> {
         host = kernel.read()?;
         expected = refresh_desired_state(dir, args, &expected, &host)?;
         observed = observe::observe(&mut kernel, &host, &expected);
-        found = findings::find(&host, &expected, &observed);
+        found = checks::run_all(&host, &expected, &observed);
     }
     let vips: Vec<_> = expected.vips.iter().map(ToString::to_string).chain(expected.nat.names()).collect();
     let report = Report {
@@ -124,7 +125,7 @@ fn desired_state(dir: &Path, args: &Args, file: Option<&Path>, host: &HostState)
         ..Expected::default()
     };
     let role = |file| {
-        let config = role::read(file, |finding| print_notice(finding))?;
+        let config = config_file::read(file, |finding| print_notice(finding))?;
         let nat = NatRole::of(&config, host);
         let is_nat_only = !nat.services.is_empty() && role::role(&config, host).served.is_empty();
         let role = if is_nat_only { Role::default() } else { vip_args::role_in(&config, file, host)? };
@@ -192,7 +193,7 @@ fn fix(dir: &Path, kernel: &mut Kernel, args: &Args, expected: &Expected) -> Res
     let host = kernel.read()?;
     let expected = refresh_desired_state(dir, args, expected, &host)?;
     let observed = observe::observe(kernel, &host, &expected);
-    let found = findings::find(&host, &expected, &observed);
+    let found = checks::run_all(&host, &expected, &observed);
     let FixPlan { steps, vips } = fix::plan(&host, &expected.vips, &found);
     let saved = store.load()?;
     let next = saved.after_fix(&host, &vips, &steps);

@@ -5,14 +5,14 @@ use std::path::Path;
 use anyhow::{Context, Result};
 use lvs_core::sys::sysctl;
 
-use super::state_file::{self, StateFile};
 use super::vip_args::VipArgs;
 use crate::cluster::vip::Vip;
 use crate::error::SUCCESS;
 use crate::host::kernel::Kernel;
 use crate::host::run_steps;
 use crate::output::Output;
-use crate::plan::down;
+use crate::plan::down_steps;
+use crate::state_file::{self, StateFile};
 
 /// The options of `down`.
 #[derive(Debug, clap::Args)]
@@ -43,7 +43,7 @@ pub(crate) fn down(dir: &Path, args: &Args, out: &mut Output) -> Result<u8> {
         true => saved.vips.clone(),
         false => args.which.resolve(|| Ok(host.clone()), Vip::direct, |_, _| Ok(()))?,
     };
-    let plan = down::down(&host, &vips, &saved, |key| sysctl::read(key).ok().flatten());
+    let plan = down_steps::down(&host, &vips, &saved, |key| sysctl::read(key).ok().flatten());
     plan.notices.iter().for_each(|notice| out.notice(notice));
     let Some(store) = store else {
         plan.steps.iter().try_for_each(|step| out.line(step))?;

@@ -18,9 +18,10 @@ use crate::finding;
 use crate::host::HostState;
 use crate::host::kernel::{Kernel, ipvs_table};
 use crate::output::Output;
-use crate::probe::resolve::resolve;
-use crate::probe::verdict::{self, Survey};
-use crate::probe::wire::Wire;
+use crate::probe::address_resolution::resolve;
+use crate::probe::findings;
+use crate::probe::packet_socket::PacketSocket;
+use crate::probe::survey::Survey;
 
 /// The options of `heal`.
 #[derive(Debug, clap::Args)]
@@ -50,10 +51,10 @@ const ANNOUNCE_INTERVAL: Duration = Duration::from_millis(200);
 pub(crate) fn heal(args: &Args, out: &mut Output) -> Result<u8> {
     let host = Kernel::open()?.read()?;
     ensure_vip_on_device(&host, args)?;
-    let mut wire = Wire::on(&args.dev)?;
+    let mut wire = PacketSocket::on(&args.dev)?;
     let mut survey = Survey::of(args.vip, &wire, &host, &ipvs_table())?;
     resolve(&mut wire, &host, &mut survey, CONFLICT_TIMEOUT)?;
-    let found = verdict::verdict(&survey);
+    let found = findings::evaluate(&survey);
     out.findings(&found)?;
     if !finding::ready(&found) && !args.force {
         out.line(format_args!(

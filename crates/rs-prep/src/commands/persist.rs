@@ -1,6 +1,5 @@
-//! The `persist` and `unpersist` subcommands: write and remove the files from [`crate::plan::boot_files`].
+//! The `persist` subcommand: prints or installs the files from [`crate::plan::boot_files`].
 
-use std::fs;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -9,16 +8,17 @@ use anyhow::{Context, Result, bail};
 use lvs_core::runtime::config;
 use lvs_core::sys::file::{self, replace_file};
 
+use crate::checks::next_boot;
 use crate::cluster::role::SyncMode;
 use crate::cluster::vip::Vip;
+use crate::commands::check;
 use crate::commands::vip_args::{VipArgs, skip_unconfigured_tunnels, vip_of};
-use crate::commands::{check, state_file};
 use crate::error::{SUCCESS, UsageError};
-use crate::findings::next_boot;
 use crate::host::kernel::Kernel;
-use crate::observe::boot;
+use crate::observe::boot_config;
 use crate::output::Output;
 use crate::plan::boot_files::{self, FILE_HEADER, File, Format, MODULES, PATHS, Program};
+use crate::state_file;
 
 /// The options of `persist`.
 #[derive(Debug, clap::Args)]
@@ -36,14 +36,6 @@ pub(crate) struct Args {
     #[arg(long)]
     pub write: bool,
     /// Write the files below this root directory, for example in an image
-    #[arg(long, value_name = "DIR", default_value = "/")]
-    pub root: PathBuf,
-}
-
-/// The options of `unpersist`.
-#[derive(Debug, clap::Args)]
-pub(crate) struct RemoveArgs {
-    /// Remove the files below this root directory, for example in an image
     #[arg(long, value_name = "DIR", default_value = "/")]
     pub root: PathBuf,
 }
@@ -101,7 +93,7 @@ pub(crate) fn persist(dir: &Path, args: &Args, out: &mut Output) -> Result<u8> {
         out.done(format_args!("it holds: {} (to leave one out, unpersist first)", list.join(" ")))?;
     }
     if !matches!(args.format, Format::Unit | Format::Ifupdown) {
-        for why in next_boot::overriding_lines(&boot::read_config(&args.root)) {
+        for why in next_boot::overriding_lines(&boot_config::read_config(&args.root)) {
             out.notice(why);
         }
     }
@@ -178,61 +170,8 @@ fn reject_second_format(args: &Args) -> Result<()> {
     }
 }
 
-/// Removes every file that `persist` wrote, addresses before ARP settings.
-///
-/// # Errors
-/// Fails if a file cannot be removed. The other address files are still removed, but the ARP settings are kept so that
-/// a remaining VIP does not leak.
-pub(crate) fn unpersist(args: &RemoveArgs, out: &mut Output) -> Result<u8> {
-    let (settings, addresses) = PATHS.split_last().context("no files")?;
-    // Remove the symlink before the unit: a dangling one makes later systemctl calls fail.
-    let link = enabled_link(&args.root).map_or(Ok(()), |link| remove(&link, out));
-    let stays = |path: &&&str| link.is_err() && **path == Format::Unit.path();
-    let paths: Vec<_> =
-        addresses.iter().filter(|path| !stays(path)).map(|path| args.root.join(path)).collect();
-    let mut failed: Vec<_> = link.err().into_iter().collect();
-    failed.extend(paths.iter().filter_map(|path| remove_ours(path, out).err()));
-    let settings = args.root.join(settings);
-    match failed.is_empty() {
-        true => failed.extend(remove_ours(&settings, out).err()),
-        false if is_ours(&settings).unwrap_or(false) => {
-            out.notice(format_args!(
-                "{}: kept, because the VIPs in the remaining files need these ARP settings",
-                settings.display()
-            ));
-        }
-        false => {}
-    }
-    let last = failed.pop();
-    failed.iter().for_each(|error| out.notice(format_args!("{error:#}")));
-    last.map_or(Ok(SUCCESS), Err)
-}
-
-/// Removes a file if rs-prep wrote it.
-fn remove_ours(path: &Path, out: &mut Output) -> Result<()> {
-    match is_ours(path) {
-        Ok(true) => remove(path, out)?,
-        Ok(false) => {}
-        Err(other) => out.notice(format_args!("{other:#}; left alone")),
-    }
-    Ok(())
-}
-
-fn remove(path: &Path, out: &mut Output) -> Result<()> {
-    file::remove(path).with_context(|| format!("{}: cannot be removed", path.display()))?;
-    Ok(out.done(format_args!("removed: {}", path.display()))?)
-}
-
-/// Returns the symlink that enables the rs-prep unit, even if the unit file is missing.
-fn enabled_link(root: &Path) -> Option<PathBuf> {
-    let (link, unit) = (root.join(boot_files::UNIT_SYMLINK), Format::Unit.path());
-    let target = fs::read_link(&link).ok()?;
-    let to_it = target == Path::new("/").join(unit) || target == Path::new("../rs-prep.service");
-    (to_it && is_ours(&root.join(unit)).is_ok()).then_some(link)
-}
-
 /// Returns true if rs-prep wrote the file and false if it does not exist. Any other file is an error.
-fn is_ours(path: &Path) -> Result<bool> {
+pub(super) fn is_ours(path: &Path) -> Result<bool> {
     match config::text(path) {
         Ok(text) if text.starts_with(FILE_HEADER) => Ok(true),
         Ok(_) => bail!("{}: it is there already, and not written by rs-prep", path.display()),

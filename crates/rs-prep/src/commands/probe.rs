@@ -15,11 +15,12 @@ use crate::finding::{self, Finding};
 use crate::host::HostState;
 use crate::host::kernel::{Kernel, ipvs_table};
 use crate::output::Output;
-use crate::probe::real_servers::RealServers;
-use crate::probe::routed::{self, RoutedResult};
-use crate::probe::verdict::{self, PortResult, Server, Survey};
-use crate::probe::wire::Wire;
-use crate::probe::{real_servers, survey};
+use crate::probe::findings;
+use crate::probe::packet_socket::PacketSocket;
+use crate::probe::survey::{PortResult, Server, Survey};
+use crate::probe::syn_nat_tunnel::{self, RoutedResult};
+use crate::probe::targets::RealServers;
+use crate::probe::{run_survey, targets};
 
 /// The options of `probe`.
 #[derive(Debug, clap::Args)]
@@ -87,10 +88,9 @@ struct ServerReport<'a> {
 /// Fails if the real servers cannot be determined or the interface cannot be used.
 pub(crate) fn probe(args: &Args, out: &mut Output) -> Result<u8> {
     let table = ipvs_table();
-    let mut servers =
-        real_servers::find(args.vip, args.port, &args.real_server, args.config.as_deref(), &table)?;
+    let mut servers = targets::find(args.vip, args.port, &args.real_server, args.config.as_deref(), &table)?;
     let host = Kernel::open()?.read()?;
-    let (others, own) = real_servers::others(&host, servers.targets);
+    let (others, own) = targets::others(&host, servers.targets);
     servers.targets = others;
     for rip in own {
         out.notice(format_args!(
@@ -99,10 +99,11 @@ pub(crate) fn probe(args: &Args, out: &mut Output) -> Result<u8> {
         ));
     }
     let device = args.dev.clone().map_or_else(|| default_device(&host, args.vip, &servers), Ok)?;
-    let mut wire = Wire::on(&device)?;
-    let survey = survey(&mut wire, &host, &table, args.vip, &servers, args.config.as_deref(), args.timeout)?;
-    let routed = routed::probe(&host, args.vip, &servers.routed, args.timeout)?;
-    let mut found = verdict::verdict(&survey);
+    let mut wire = PacketSocket::on(&device)?;
+    let survey =
+        run_survey(&mut wire, &host, &table, args.vip, &servers, args.config.as_deref(), args.timeout)?;
+    let routed = syn_nat_tunnel::probe(&host, args.vip, &servers.routed, args.timeout)?;
+    let mut found = findings::evaluate(&survey);
     found.extend(routed.iter().filter_map(|result| result.finding(args.vip)));
     let well = finding::ready(&found);
     if args.json {

@@ -5,7 +5,6 @@ use std::path::Path;
 use anyhow::{Result, bail};
 use clap::ValueEnum;
 
-use super::state_file::StateFile;
 use super::vip_args::{VipArgs, skip_unconfigured_tunnels, vip_of};
 use crate::cluster::vip::Vip;
 use crate::error::{SUCCESS, UsageError};
@@ -13,8 +12,10 @@ use crate::host::kernel::Kernel;
 use crate::host::step::Step;
 use crate::host::{HostState, run_steps};
 use crate::output::{Output, print_notice};
-use crate::plan::up;
-use crate::plan::validate::{Rejection, UpOptions};
+use crate::plan::address_labels;
+use crate::plan::up_steps;
+use crate::plan::up_validation::{Rejection, UpOptions};
+use crate::state_file::StateFile;
 
 /// The options of `up`.
 #[derive(Debug, clap::Args)]
@@ -28,7 +29,7 @@ pub(crate) struct Args {
     #[arg(long, value_enum)]
     pub scope: Option<Scope>,
     /// Label for a single IPv4 VIP [default: the next free one of lo:0, lo:1, ...]
-    #[arg(long, value_name = "LABEL", value_parser = label)]
+    #[arg(long, value_name = "LABEL", value_parser = address_labels::parse)]
     pub label: Option<String>,
     /// Do not add the customary host route; the kernel does not need it
     #[arg(long)]
@@ -45,17 +46,6 @@ pub(crate) enum Scope {
     Global,
     /// Valid only within this host.
     Host,
-}
-
-/// IFNAMSIZ without the terminating NUL.
-const MAX_LABEL_BYTES: usize = 15;
-
-fn label(text: &str) -> Result<String> {
-    match text.len() {
-        0 => bail!("the label is empty"),
-        1..=MAX_LABEL_BYTES => Ok(text.to_owned()),
-        len => bail!("{len} characters; the kernel takes {MAX_LABEL_BYTES}"),
-    }
 }
 
 /// Runs `up` and returns its exit status.
@@ -76,7 +66,7 @@ pub(crate) fn up(dir: &Path, args: &Args, out: &mut Output) -> Result<u8> {
             skip_unconfigured_tunnels(role, host)
         },
     )?;
-    up::ignored_options(&vips, &options).iter().for_each(print_notice);
+    up_steps::ignored_options(&vips, &options).iter().for_each(print_notice);
     if args.dry_run {
         for step in planned(&kernel.read()?, &vips, &options)? {
             out.line(step)?;
@@ -103,7 +93,7 @@ pub(crate) fn up(dir: &Path, args: &Args, out: &mut Output) -> Result<u8> {
 
 /// Plans the steps. Invalid options become a [`UsageError`], so that they exit with status 2.
 fn planned(host: &HostState, vips: &[Vip], options: &UpOptions) -> Result<Vec<Step>> {
-    up::up(host, vips, options).map_err(|rejection| match rejection {
+    up_steps::up(host, vips, options).map_err(|rejection| match rejection {
         Rejection::Usage(why) => UsageError(why).into(),
         Rejection::Host(_) => rejection.into(),
     })
@@ -128,7 +118,7 @@ fn prepare(kernel: &mut Kernel, vips: &[Vip], options: &UpOptions) -> Result<(Ho
 }
 
 fn report(out: &mut Output, host: &HostState, vips: &[Vip], steps: &[Step]) -> Result<()> {
-    for notice in up::notices(host, vips, steps) {
+    for notice in up_steps::notices(host, vips, steps) {
         out.notice(notice);
     }
     for vip in vips {

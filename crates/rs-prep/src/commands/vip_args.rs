@@ -7,6 +7,7 @@ use anyhow::{Result, bail};
 use lvs_core::conf::Config;
 use lvs_core::runtime::config;
 
+use crate::cluster::config_file;
 use crate::cluster::role::{self, Role};
 use crate::cluster::vip::{self, Vip, VipError};
 use crate::error::UsageError;
@@ -57,7 +58,7 @@ impl VipArgs {
         fits: impl FnOnce(&mut Role, &HostState) -> Result<()>,
     ) -> Result<Vec<Vip>> {
         if let Some(file) = self.file() {
-            let (config, host) = (role::read(file, |_| {})?, host()?);
+            let (config, host) = (config_file::read(file, |_| {})?, host()?);
             let mut role = role_in(&config, file, &host)?;
             fits(&mut role, &host)?;
             return Ok(role.vips());

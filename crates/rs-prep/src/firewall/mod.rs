@@ -1,11 +1,11 @@
 //! Parses the nftables, iptables and arptables rules that affect a real server.
 
-mod arp;
-mod dnat;
-mod mark;
-mod rules;
+mod arp_rules;
+mod classify;
+mod dnat_rules;
+mod mark_rules;
 
-pub(crate) use arp::ArpRule;
-pub(crate) use dnat::DnatRule;
-pub(crate) use mark::MarkRule;
-pub(crate) use rules::{Rules, list_rules};
+pub(crate) use arp_rules::ArpRule;
+pub(crate) use classify::{Rules, list_rules};
+pub(crate) use dnat_rules::DnatRule;
+pub(crate) use mark_rules::MarkRule;

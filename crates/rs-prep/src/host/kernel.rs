@@ -15,7 +15,7 @@ use lvs_core::sys::rtnl::{self, Flow, Link, Proxy, RouteKind, Rtnl};
 use lvs_core::sys::sysctl::{self, Key};
 use nix::errno::Errno;
 
-use super::{Address, HostState, Nic, Route, Settings, daemons};
+use super::{Address, HostState, Nic, Route, Settings, vrrp_daemons};
 use crate::host::step::{Placement, Step, backup_only};
 
 /// LOOPBACK_IFINDEX: the index of `lo` in every network namespace.
@@ -77,7 +77,7 @@ impl Kernel {
                 .filter_map(|r| route_to(r, name(r.link?)))
                 .collect(),
             proxies: proxies.iter().map(|proxy| (proxy.addr, name(proxy.link))).collect(),
-            director_daemons: self.director_daemons.get_or_init(daemons::running).clone(),
+            director_daemons: self.director_daemons.get_or_init(vrrp_daemons::running).clone(),
             backup_only: sysctl::read(&backup_only())?,
         })
     }

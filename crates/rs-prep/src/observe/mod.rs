@@ -1,9 +1,11 @@
 //! Gathers the inputs of `check`: listeners, routes, gateways, firewall rules and boot files.
 
-pub(crate) mod boot;
+pub(crate) mod boot_config;
 mod collect;
-pub(crate) mod gateway;
-pub(crate) mod nat;
-pub(crate) mod routing;
+pub(crate) mod gateway_arp_query;
+mod listeners;
+pub(crate) mod nat_reply_path;
+pub(crate) mod route_lookups;
 
-pub(crate) use collect::{Observed, listeners, observe};
+pub(crate) use collect::{Observed, observe};
+pub(crate) use listeners::listeners;

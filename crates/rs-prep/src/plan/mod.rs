@@ -1,7 +1,9 @@
-//! Pure planning: the steps of `up` and `down`, the state saved between them, and the boot files.
+//! Pure planning: the steps of `up`, `down` and `check --fix`, the state saved for `down`, and the boot files.
 
+pub(crate) mod address_labels;
 pub(crate) mod boot_files;
-pub(crate) mod down;
-pub(crate) mod saved;
-pub(crate) mod up;
-pub(crate) mod validate;
+pub(crate) mod down_steps;
+pub(crate) mod fix;
+pub(crate) mod saved_state;
+pub(crate) mod up_steps;
+pub(crate) mod up_validation;

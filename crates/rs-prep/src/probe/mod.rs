@@ -1,12 +1,13 @@
 //! Network probes for `probe` and `heal`: which hosts answer for a VIP, and whether the real servers accept its traffic.
 
-mod masters;
-pub(crate) mod real_servers;
-pub(crate) mod resolve;
-pub(crate) mod routed;
-mod run;
-mod syn;
-pub(crate) mod verdict;
-pub mod wire;
+pub(crate) mod address_resolution;
+pub(crate) mod findings;
+pub mod packet_socket;
+mod stages;
+pub(crate) mod survey;
+mod syn_direct_routing;
+pub(crate) mod syn_nat_tunnel;
+pub(crate) mod targets;
+mod vrrp_masters;
 
-pub(crate) use run::survey;
+pub(crate) use stages::run_survey;

@@ -12,7 +12,7 @@ use lvs_core::sys::clock;
 use lvs_core::sys::ethernet::{self, Path};
 use lvs_core::sys::rtnl::Rtnl;
 use lvs_core::time::Time;
-use rs_prep::probe::wire::Wire;
+use rs_prep::probe::packet_socket::PacketSocket;
 
 use crate::{print_line, row, service};
 
@@ -126,7 +126,7 @@ impl Kind {
 /// Sends SYNs to the director from unused addresses, so that the handshakes never complete.
 fn half_open(director: &str, end: Time, is_active: impl Fn() -> bool) -> Result<()> {
     let link = Rtnl::open()?.link("ens192")?.context("ens192")?;
-    let wire = Wire::open(&link)?;
+    let wire = PacketSocket::open(&link)?;
     let [a, b, c, d] = director.parse::<Ipv4Addr>()?.octets();
     let (own, mac) = (wire.mac, Mac([2, 0, a, b, c, d]));
     let to = Endpoint::new(VIP.parse::<Ipv4Addr>()?, 80);

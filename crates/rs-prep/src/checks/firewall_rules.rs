@@ -1,0 +1,73 @@
+//! Checks for NAT rules that match a VIP, and for rules that drop packets in conntrack state INVALID.
+
+use lvs_core::shell::word;
+
+use crate::checks::redirect;
+use crate::cluster::expected::Expected;
+use crate::finding::Finding;
+use crate::host::HostState;
+use crate::observe::Observed;
+
+/// Reports NAT rules that match a VIP.
+pub(super) fn nat(host: &HostState, expected: &Expected, observed: &Observed) -> Vec<Finding> {
+    let mut found = Vec::new();
+    for vip in expected.vips.iter().filter(|vip| redirect::rule(host, expected, observed, **vip).is_none()) {
+        let word = vip.addr.to_string();
+        let rules = observed.rules.iter().flat_map(|rules| &rules.nat).filter(|rule| mentions(rule, &word));
+        found.extend(rules.map(|rule| nat_rule(&word, rule)));
+    }
+    found
+}
+
+/// Reports rules that drop packets in conntrack state INVALID. Valid client packets get that state after a failover or
+/// with asymmetric routing.
+pub(super) fn conntrack_invalid(expected: &Expected, observed: &Observed) -> Vec<Finding> {
+    let Some(vip) = expected.vips.first().map(|vip| vip.addr) else { return Vec::new() };
+    let rules = observed.rules.iter().flat_map(|rules| &rules.invalid);
+    let found = rules.map(|rule| {
+        let sentence = format!(
+            "a rule drops packets in conntrack state INVALID, so partly tracked connections to a VIP hang: {rule}"
+        );
+        // NOTRACK is no remedy: a firewall that accepts only new and established connections drops untracked packets.
+        Finding::warning("conntrack-invalid", &vip, sentence)
+            .command("sysctl -w net.netfilter.nf_conntrack_tcp_loose=1".to_owned())
+            .command("sysctl -w net.netfilter.nf_conntrack_tcp_be_liberal=1".to_owned())
+    });
+    found.collect()
+}
+
+fn mentions(rule: &str, addr: &str) -> bool {
+    rule.split_whitespace().any(|word| word.trim_end_matches(',') == addr || host_part(word) == Some(addr))
+}
+
+/// Returns the address part of `ADDR/32` or `ADDR/128`.
+fn host_part(word: &str) -> Option<&str> {
+    word.strip_suffix("/32").or_else(|| word.strip_suffix("/128"))
+}
+
+fn nat_rule(vip: &str, rule: &str) -> Finding {
+    let lower = rule.to_lowercase();
+    let source = lower.contains("snat") || lower.contains("masquerade");
+    if !source {
+        let sentence = format!("a NAT rule redirects packets for {vip} away from local listeners: {rule}");
+        let advice =
+            "this is correct for a service in a container or on another port; otherwise remove the rule";
+        return Finding::warning("nat", &vip, sentence).advice(advice.to_owned());
+    }
+    let sentence = format!(
+        "a NAT rule rewrites the source address of packets from {vip}, so clients discard the replies: {rule}"
+    );
+    let finding = Finding::error("nat", &vip, sentence);
+    match rule.strip_prefix("-A ") {
+        Some(rest) if vip.contains(':') => finding.command(format!("ip6tables -t nat -D {rest}")),
+        Some(rest) => finding.command(format!("iptables -t nat -D {rest}")),
+        None => finding.command(format!("nft delete rule {}", handle(rule))),
+    }
+}
+
+/// Returns `FAMILY TABLE CHAIN handle N` for an nftables rule in the format of `Rules`.
+fn handle(rule: &str) -> String {
+    let place: Vec<_> = rule.split_whitespace().take(3).map(word).collect();
+    let number = rule.rsplit("# handle ").next().unwrap_or_default();
+    format!("{} handle {number}", place.join(" "))
+}

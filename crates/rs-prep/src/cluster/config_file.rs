@@ -1,0 +1,30 @@
+//! Loads keepalived.conf, and decides which of its errors stop rs-prep.
+
+use std::path::Path;
+
+use lvs_core::conf::schema::Tool;
+use lvs_core::conf::{Config, Diag, Severity};
+use lvs_core::runtime::config;
+
+use crate::error::UsageError;
+
+/// Loads a keepalived.conf. Errors are fatal only in blocks that affect real servers. Non-fatal warnings about those
+/// blocks are passed to `report`.
+///
+/// # Errors
+/// [`UsageError`]: the file cannot be read or has errors.
+pub(crate) fn read(path: &Path, report: impl FnMut(&Diag)) -> anyhow::Result<Config> {
+    let name = path.display().to_string();
+    // Without facts about this host: those are a director's, whose interfaces and passwords the file is about.
+    let (config, findings) = config::load(&name).map_err(|reason| UsageError(format!("{name}: {reason}")))?;
+    let (errors, other): (Vec<_>, Vec<_>) = findings
+        .iter()
+        .filter(|finding| finding.concerns(Tool::RsPrep))
+        .partition(|finding| finding.stops(Tool::RsPrep, false));
+    other.into_iter().filter(|finding| finding.severity > Severity::Note).for_each(report);
+    if errors.is_empty() {
+        return Ok(config);
+    }
+    let errors = errors.iter().map(ToString::to_string).collect::<Vec<_>>().join("\n");
+    Err(UsageError(format!("{name} has errors, nothing was touched\n{errors}")).into())
+}

@@ -1,0 +1,47 @@
+//! The NAT services in which this host is a real server.
+
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+
+use lvs_core::addr::Endpoint;
+use lvs_core::conf::Config;
+use lvs_core::ipvs::table::{Forward, Protocol};
+
+use super::role::is_rip;
+use super::service_vips::service_vips;
+use crate::host::HostState;
+
+/// What a configuration requires of a NAT real server: a listener, and replies that go back through the director.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct NatRole {
+    /// The addresses and ports on this host that directors forward to.
+    pub services: BTreeSet<(Protocol, Endpoint)>,
+    /// The VIPs of those services.
+    pub vips: BTreeSet<IpAddr>,
+    /// The addresses that VRRP moves between the directors.
+    pub floating: Vec<IpAddr>,
+}
+
+impl NatRole {
+    pub(crate) fn of(config: &Config, host: &HostState) -> Self {
+        let addresses = config.instances.iter().flat_map(|i| i.addresses.iter().chain(&i.excluded));
+        let mut role =
+            Self { floating: addresses.map(|address| address.prefix.addr).collect(), ..Self::default() };
+        for service in &config.virtual_servers {
+            let servers = service.real_servers.iter().filter(|server| *server.forward == Forward::Masq);
+            for server in servers.filter(|server| is_rip(host, server.endpoint.addr)) {
+                role.services.insert((*service.protocol, *server.endpoint));
+                role.vips.extend(service_vips(config, service).found.iter().map(|(vip, _)| *vip));
+            }
+        }
+        role
+    }
+
+    /// Returns the VIPs as the summary of `check` lists them. Firewall marks have none, so this host's ports stand in.
+    pub(crate) fn names(&self) -> Vec<String> {
+        if self.vips.is_empty() {
+            return self.services.iter().map(|(_, endpoint)| endpoint.to_string()).collect();
+        }
+        self.vips.iter().map(ToString::to_string).collect()
+    }
+}

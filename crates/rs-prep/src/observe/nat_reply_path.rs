@@ -1,0 +1,82 @@
+//! Finds out whether the replies of a NAT real server go through a director.
+
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+
+use lvs_core::addr::Family;
+use lvs_core::sys::rtnl::Flow;
+
+use super::gateway_arp_query;
+use super::route_lookups::{PacketRoutes, ReplyRoute, distant};
+use crate::cluster::expected::Expected;
+use crate::cluster::nat_role::NatRole;
+use crate::cluster::vip::Vip;
+use crate::host::HostState;
+use crate::host::kernel::{Kernel, RouteLookup};
+
+/// The first hop of replies to distant clients.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum NextHop {
+    /// There is no route, or it has no gateway.
+    Missing,
+    /// An address that moves with the VIP, or a director on this host.
+    Floating,
+    /// A fixed address of the director that holds the VIP now.
+    Director(IpAddr),
+    /// A host that does not hold the VIP.
+    Other(IpAddr),
+    Unknown(IpAddr),
+}
+
+/// The path of the replies from one address of this host.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct ReplyPath {
+    pub rip: IpAddr,
+    pub next_hop: NextHop,
+}
+
+impl ReplyPath {
+    /// Returns the line for `not_checked` if the gateway could not be identified.
+    pub(crate) fn not_checked(&self) -> Option<String> {
+        let NextHop::Unknown(gateway) = self.next_hop else { return None };
+        Some(format!(
+            "nat-gateway: cannot tell whether {gateway} is the director; run 'rs-prep probe' on the master"
+        ))
+    }
+}
+
+pub(super) fn reply_paths(kernel: &mut Kernel, host: &HostState, role: &NatRole) -> Vec<ReplyPath> {
+    let rips: BTreeSet<_> = role.services.iter().map(|(_, endpoint)| endpoint.addr).collect();
+    rips.into_iter().map(|rip| ReplyPath { rip, next_hop: next_hop(kernel, host, role, rip) }).collect()
+}
+
+fn next_hop(kernel: &mut Kernel, host: &HostState, role: &NatRole, rip: IpAddr) -> NextHop {
+    if role.vips.iter().any(|vip| host.answers_for(*vip)) {
+        return NextHop::Floating;
+    }
+    let flow = Flow { to: distant(host, Family::of(rip)), from: Some(rip), on: None };
+    let RouteLookup::Routed { link, gateway: Some(gateway) } = kernel.route_lookup(&flow) else {
+        return NextHop::Missing;
+    };
+    if role.floating.contains(&gateway) || role.vips.contains(&gateway) {
+        return NextHop::Floating;
+    }
+    // The director is the host that answers ARP for a VIP or for the floating address on this network.
+    let is_on_link = |addr: &&IpAddr| host.holding(rip).any(|own| own.prefix.contains(**addr));
+    let marker = role.floating.iter().find(is_on_link).or(role.vips.first());
+    let Some(marker) = marker.filter(|marker| marker.is_ipv4() && gateway.is_ipv4()) else {
+        return NextHop::Unknown(gateway);
+    };
+    let device = host.nics.iter().find(|nic| Some(nic.index) == link).map(|nic| nic.name.clone());
+    let replies = vec![ReplyRoute { device: device.unwrap_or_default(), gateway: Some(gateway) }];
+    let expected = Expected { vips: vec![Vip::direct(*marker)], ..Expected::default() };
+    let found =
+        gateway_arp_query::query(host, &expected, &PacketRoutes { replies, ..PacketRoutes::default() });
+    match (found.directors.is_empty(), found.unknown.is_empty()) {
+        (false, _) => NextHop::Director(gateway),
+        (true, true) => NextHop::Other(gateway),
+        // A floating address on this network is the intended gateway, whether or not it could be queried.
+        (true, false) if is_on_link(&marker) && !role.vips.contains(marker) => NextHop::Other(gateway),
+        (true, false) => NextHop::Unknown(gateway),
+    }
+}

@@ -1,0 +1,133 @@
+//! The options of `up`, and the validation that runs before anything is changed.
+
+use std::net::{IpAddr, Ipv4Addr};
+
+use lvs_core::addr::{Family, Prefix};
+use lvs_core::shell::word;
+
+use crate::cluster::role::SyncMode;
+use crate::cluster::vip::{DEVICES, Vip};
+use crate::host::{Address, HostState};
+use crate::plan::address_labels;
+
+/// Options that control how `up` adds VIPs.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct UpOptions {
+    /// True to add the customary host route. The kernel's local route is sufficient without it.
+    pub route: bool,
+    /// True for scope host, which stops the VIP being used as a source address. `None` keeps the current scope or uses
+    /// global.
+    pub host_scope: Option<bool>,
+    /// The label for a single VIP. Defaults to the next free one of `lo:0`, `lo:1` and so on.
+    pub label: Option<String>,
+    /// VIPs for which this host is also a director.
+    pub directed: Vec<IpAddr>,
+    /// When this host receives synchronized connections, which determines `backup_only`.
+    pub sync_mode: Option<SyncMode>,
+}
+
+impl Default for UpOptions {
+    fn default() -> Self {
+        Self { route: true, host_scope: None, label: None, directed: Vec::new(), sync_mode: None }
+    }
+}
+
+/// Error returned when `up` rejects a VIP before changing anything.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum Rejection {
+    /// The options are invalid on any host.
+    #[error("{0}")]
+    Usage(String),
+    /// The VIP conflicts with the host's current addresses.
+    #[error("{0}")]
+    Host(String),
+}
+
+/// Rejects `--label` and `--scope` values that cannot apply to these VIPs.
+pub(super) fn check_options(vips: &[Vip], options: &UpOptions) -> Result<(), Rejection> {
+    let six = vips.iter().find(|vip| vip.family() == Family::Inet6);
+    let only_six = vips.iter().all(|vip| vip.family() == Family::Inet6);
+    let wrong = match (&options.label, six) {
+        (Some(_), Some(vip)) => Some(format!("{vip}: IPv6 addresses have no label")),
+        (Some(_), None) if vips.len() > 1 => Some(format!(
+            "--label names one VIP, but {} were given; without it each gets the next free label",
+            vips.len()
+        )),
+        (Some(label), None) => vips.iter().find_map(|vip| address_labels::device_mismatch(*vip, label)),
+        (None, _) => six.filter(|_| only_six && options.host_scope == Some(true)).map(|vip| {
+            format!(
+                "{vip}: IPv6 addresses have no scope host, so --scope host would do nothing: this host may use the VIP for its \
+                 own connections; leave --scope out"
+            )
+        }),
+    };
+    wrong.map_or(Ok(()), |why| Err(Rejection::Usage(why)))
+}
+
+/// Rejects a VIP that is a local broadcast address or is already configured incompatibly.
+pub(crate) fn check_conflicts(host: &HostState, vip: Vip, options: &UpOptions) -> Result<(), Rejection> {
+    let network =
+        |held: &&Address| !host.is_loopback(&held.device) && broadcast(held.prefix) == Some(vip.addr);
+    if let Some(Address { prefix, device, .. }) = host.addresses.iter().find(network) {
+        return Err(Rejection::Host(format!(
+            "{vip}: it is the broadcast address of {prefix} on {device}, so it cannot be a VIP; choose a unicast \
+             address"
+        )));
+    }
+    let mut held = host.holding(vip.addr);
+    held.find_map(|held| conflict(host, vip, held, options)).map_or(Ok(()), |why| Err(Rejection::Host(why)))
+}
+
+/// Returns why the existing address `held` conflicts with adding `vip`, if it does.
+fn conflict(host: &HostState, vip: Vip, held: &Address, options: &UpOptions) -> Option<String> {
+    let Address { prefix, device, .. } = held;
+    let wanted = vip.device();
+    if !host.lacks_arp(device) {
+        // On a master, the VRRP daemon added the address. As a real server, the host also needs it on lo.
+        return (!host.is_master_for(vip.addr, &options.directed)).then(|| {
+            format!(
+                "{vip}: it is on {device} as {prefix}, where this host answers ARP for it regardless of the settings; rs-prep \
+                 check {vip} shows whether it can be removed"
+            )
+        });
+    }
+    if !host.is_vip(held) {
+        return Some(format!(
+            "{vip}: it is the own address of {device}, {prefix}; a VIP must be a separate address"
+        ));
+    }
+    if !prefix.is_host() {
+        return Some(format!(
+            "{vip}: {device} has it as {prefix}, which makes this host treat that whole network as local; ip address del \
+             {prefix} dev {} (or rs-prep check --fix {vip})",
+            word(device)
+        ));
+    }
+    // A VIP on any other non-ARP device, such as a dummy, is accepted as it is.
+    if device != wanted && DEVICES.contains(&device.as_str()) {
+        return Some(format!(
+            "{vip}: it is on {device}, and a VIP is held once: to move it to {wanted}, rs-prep down {vip} first"
+        ));
+    }
+    let what = difference(held, options)?;
+    Some(format!("{vip}: it is on {device} already, with {what}; to change that, rs-prep down {vip} first"))
+}
+
+/// Returns the broadcast address of an IPv4 subnet. /31 (RFC 3021) and /32 have none.
+fn broadcast(prefix: Prefix) -> Option<IpAddr> {
+    match prefix.addr {
+        IpAddr::V4(addr) if prefix.len < 31 => {
+            Some(Ipv4Addr::from(u32::from(addr) | (u32::MAX >> prefix.len)).into())
+        }
+        _ => None,
+    }
+}
+
+/// Describes the label or scope of `held` if it differs from the requested one.
+fn difference(held: &Address, options: &UpOptions) -> Option<String> {
+    let scope = if held.host_scope { "scope host" } else { "scope global" };
+    let other_label = options.label.as_ref().is_some_and(|label| *label != held.label);
+    let requested = options.host_scope.filter(|_| held.prefix.addr.is_ipv4());
+    let other_scope = requested.is_some_and(|host_scope| host_scope != held.host_scope);
+    other_label.then(|| format!("the label {}", held.label)).or_else(|| other_scope.then(|| scope.to_owned()))
+}

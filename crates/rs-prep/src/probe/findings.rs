@@ -1,0 +1,199 @@
+//! Turns the responses of a probe into findings. No I/O.
+
+use std::net::IpAddr;
+
+use lvs_core::addr::{Endpoint, Mac};
+use lvs_core::shell;
+
+use crate::cluster::vip;
+use crate::finding::Finding;
+use crate::probe::survey::{PortResult, PortState, Server, Survey};
+
+/// Returns the findings of a survey, with ARP leaks first.
+pub(crate) fn evaluate(survey: &Survey) -> Vec<Finding> {
+    let mut found = leaks(survey);
+    found.extend(holders(survey));
+    found.extend(survey.selected().flat_map(|server| of_server(survey, server)));
+    found
+}
+
+/// Reports real servers that answer for the VIP or use it as an ARP sender.
+fn leaks(survey: &Survey) -> Vec<Finding> {
+    let (vip, mut found) = (survey.vip, Vec::new());
+    for mac in survey.answers.iter().filter(|mac| survey.is_server(**mac)) {
+        let who = survey.name(*mac);
+        let sentence = match vip {
+            IpAddr::V4(_) => format!(
+                "{who} answers ARP for the VIP: arp_ignore is not in effect there, or the VIP is on its NIC; clients that \
+                 cache its MAC bypass the director"
+            ),
+            IpAddr::V6(_) => {
+                format!(
+                    "{who} answers neighbour solicitations for the VIP: it is on its NIC, or a proxy entry is there"
+                )
+            }
+        };
+        found.push(with_leak_advice(Finding::error("leak", &who, sentence), survey, *mac));
+    }
+    for mac in survey.announcers.iter().filter(|mac| survey.is_server(**mac)) {
+        let who = survey.name(*mac);
+        let sentence = format!(
+            "{who} sends ARP requests with the VIP as the sender: arp_announce 2 is not in effect there"
+        );
+        found.push(with_leak_advice(Finding::error("announces", &who, sentence), survey, *mac));
+    }
+    found
+}
+
+fn with_leak_advice(finding: Finding, survey: &Survey, mac: Mac) -> Finding {
+    let (vip, device) = (survey.vip, shell::word(&survey.device));
+    let there = survey.address_of(mac).map_or_else(|| mac.to_string(), |addr| addr.to_string());
+    finding
+        .advice(format!("on {there}: rs-prep check --fix {vip}"))
+        .advice(format!("then on the director that holds it: rs-prep heal {vip} --dev {device}"))
+}
+
+/// Checks that exactly one director answers for the VIP, except in an active-active setup.
+fn holders(survey: &Survey) -> Option<Finding> {
+    if survey.active_active {
+        return None;
+    }
+    let vip = survey.vip;
+    let others: Vec<_> = survey.answers.iter().filter(|mac| !survey.is_server(**mac)).collect();
+    let names: Vec<_> = others.iter().map(|mac| survey.name(**mac)).collect();
+    match (survey.held_here, names.as_slice()) {
+        (true, []) | (false, [_]) => None,
+        (false, []) => Some(
+            Finding::error(
+                "no-holder",
+                &vip,
+                format!("no director holds the VIP: no host answers for {vip}"),
+            )
+            .advice("on a director: systemctl status vrrpd".to_owned()),
+        ),
+        (held_here, names) => {
+            let all = if held_here { format!("this one and {}", names.join(", ")) } else { names.join(", ") };
+            let count = others.len() + usize::from(held_here);
+            let word = if count == 2 { "two".to_owned() } else { count.to_string() };
+            let sentence = if survey.servers.is_empty() {
+                format!(
+                    "{word} hosts hold the VIP: {all}; two directors are master, or a real server leaks it"
+                )
+            } else {
+                format!(
+                    "{word} directors hold the VIP: {all}; they do not receive each other's advertisements (split brain)"
+                )
+            };
+            let finding = Finding::error("two-holders", &vip, sentence);
+            let advice = format!(
+                "on each director: vrrpd status; tcpdump -ni {} ip proto 112",
+                shell::word(&survey.device)
+            );
+            Some(if survey.servers.is_empty() {
+                finding.advice(format!("on a real server: rs-prep check --fix {vip}")).advice(advice)
+            } else {
+                let active_active = "if routers choose among them (tcpcheck watch --announce), this is expected: run probe on one of them";
+                finding.advice(advice).advice(active_active.to_owned())
+            })
+        }
+    }
+}
+
+fn of_server(survey: &Survey, server: &Server) -> Vec<Finding> {
+    let (vip, rip) = (survey.vip, server.rip);
+    if server.macs.is_empty() {
+        let sentence = format!(
+            "{rip} does not answer: it is down, or on another network, where direct routing cannot reach it"
+        );
+        let there =
+            format!("on {rip}: check that it is up, and that the address is on its interface of this LAN");
+        let far = format!(
+            "here: ip route get {rip}; with 'via' it is on another network: lb_kind TUN reaches it, DR does not"
+        );
+        return vec![Finding::error("no-server", &rip, sentence).advice(there).advice(far)];
+    }
+    // A server that uses the VIP as its ARP sender gets no reply from the director and cannot respond. A timeout then
+    // says nothing about its service.
+    let announces = server.macs.iter().any(|mac| survey.announcers.contains(mac));
+    let silent = |tested: &PortResult| tested.rip == PortState::Silent || tested.vip == PortState::Silent;
+    // A server that is also the master schedules the SYN, possibly back to this host, whose reply never crosses the network.
+    let is_master = server.macs.iter().any(|mac| survey.masters.contains(mac));
+    let is_scheduled =
+        |tested: &PortResult| is_master && tested.rip == PortState::Open && tested.vip == PortState::Silent;
+    let conclusive =
+        server.ports.iter().filter(|tested| !(announces && silent(tested) || is_scheduled(tested)));
+    let ports = conclusive
+        .filter_map(|tested| unknown_responder(survey, rip, tested).or_else(|| of_port(vip, rip, tested)));
+    two_servers(survey, server).into_iter().chain(ports).collect()
+}
+
+/// Reports a real server address with several MAC addresses. The director uses whichever answered last.
+fn two_servers(survey: &Survey, server: &Server) -> Option<Finding> {
+    let (vip, rip) = (survey.vip, server.rip);
+    let macs: Vec<_> = server.macs.iter().map(ToString::to_string).collect();
+    let sentence = format!(
+        "{rip} is at {}: several hosts have this address, or one host answers for it on several interfaces of this LAN",
+        macs.join(" and at ")
+    );
+    (macs.len() > 1).then(|| {
+        Finding::error("two-servers", &rip, sentence)
+            .advice(format!("on each of them: ip -o address show to {rip}; remove it from the wrong host"))
+            .advice(format!("on {rip}, if it is one host: rs-prep check --fix {vip}"))
+    })
+}
+
+/// Warns if an unknown MAC address accepted the SYN. A server without the VIP may have routed it back to the director.
+fn unknown_responder(survey: &Survey, rip: IpAddr, tested: &PortResult) -> Option<Finding> {
+    let (at, who) = (Endpoint::new(rip, tested.port), survey.name(tested.unknown_mac?));
+    let sentence = format!(
+        "{at}: RIP {}, VIP {}, but answered by {who}: a second port of {rip} or the router by which it replies, or, if the \
+         VIP is missing there, another real server",
+        tested.rip.word(),
+        tested.vip.word()
+    );
+    Some(
+        Finding::warning("vip-stranger", &at, sentence)
+            .advice(format!("on {rip}: rs-prep check {}", survey.vip)),
+    )
+}
+
+fn of_port(vip: IpAddr, rip: IpAddr, tested: &PortResult) -> Option<Finding> {
+    let everywhere = format!("let the service listen on {} or on both addresses", vip::unspecified(vip));
+    let (code, why, command) = match (tested.rip, tested.vip) {
+        (PortState::Open, PortState::Open) => return None,
+        (PortState::Open, PortState::Closed) => {
+            ("rip-only", "the service is bound to the RIP only", everywhere.as_str())
+        }
+        (PortState::Open, PortState::Silent) => (
+            "vip-missing",
+            "the VIP is missing there, or a firewall or rp_filter drops its packets",
+            "rs-prep check --fix",
+        ),
+        (_, PortState::Open) => (
+            "vip-only",
+            "the service is bound to the VIP only, so health checks of the RIP fail",
+            everywhere.as_str(),
+        ),
+        (PortState::Closed, PortState::Closed) => {
+            ("no-service", "nothing listens on the port", "start the service")
+        }
+        (PortState::Silent, _) | (PortState::Closed, PortState::Silent) => {
+            ("no-service", "nothing listens on the port, or a firewall drops it", "start the service")
+        }
+    };
+    let command = if code == "vip-missing" { format!("{command} {vip}") } else { command.to_owned() };
+    let at = Endpoint::new(rip, tested.port);
+    let sentence = format!("{at}: RIP {}, VIP {}: {why}", tested.rip.word(), tested.vip.word());
+    let make = if code == "vip-only" { Finding::warning } else { Finding::error };
+    let finding = make(code, &at, sentence).advice(format!("on {rip}: {command}"));
+    Some(match code {
+        "vip-missing" => finding.advice(format!(
+            "if that finds it ready: a firewall there, or a network that delivers only packets for a host's own address (a \
+             cloud's source/destination check, port security): let it pass {vip}"
+        )),
+        _ => finding,
+    })
+}
+
+#[cfg(test)]
+pub(super) mod tests;

@@ -1,0 +1,104 @@
+//! The responses that a probe collects for one VIP.
+
+use std::net::IpAddr;
+
+use lvs_core::addr::Mac;
+use serde::Serialize;
+
+/// The responses collected while probing one VIP.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Survey {
+    pub vip: IpAddr,
+    /// The interface on which the probes were sent.
+    pub device: String,
+    /// True if this host has the VIP on an ARP-capable interface.
+    pub held_here: bool,
+    /// True if this host is one of several active-active directors between which routers balance traffic.
+    pub active_active: bool,
+    /// The VIPs of this host's IPVS table.
+    pub served: Vec<IpAddr>,
+    /// The MAC addresses that answered for the VIP, in order of arrival.
+    pub answers: Vec<Mac>,
+    /// The MAC addresses that used the VIP as the sender of a request.
+    pub announcers: Vec<Mac>,
+    /// The responders that also send VRRP advertisements for the VIP.
+    pub masters: Vec<Mac>,
+    pub servers: Vec<Server>,
+    /// The kernel's neighbour table, used to show an IP address for a MAC address.
+    pub known: Vec<(Mac, IpAddr)>,
+}
+
+/// The responses of one real server.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Server {
+    pub rip: IpAddr,
+    /// True if the server was selected for probing. Other servers are checked only for ARP leaks.
+    pub selected: bool,
+    /// The MAC addresses that answered for the server's own address.
+    pub macs: Vec<Mac>,
+    /// The results of the port tests.
+    pub ports: Vec<PortResult>,
+}
+
+/// The result of testing one port of a real server at the VIP and at its own address.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+pub(crate) struct PortResult {
+    pub port: u16,
+    /// The response to a SYN sent to the VIP.
+    pub vip: PortState,
+    /// The response to a SYN sent to the server's own address.
+    pub rip: PortState,
+    /// The MAC address that accepted the SYN for the VIP, if it is not known to belong to this server.
+    #[serde(skip)]
+    pub unknown_mac: Option<Mac>,
+}
+
+/// The response of a port to a SYN.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum PortState {
+    /// The port replied with SYN-ACK.
+    Open,
+    /// The port replied with RST.
+    Closed,
+    /// There was no response before the timeout.
+    Silent,
+}
+
+impl PortState {
+    pub(crate) fn word(self) -> &'static str {
+        match self {
+            Self::Open => "open",
+            Self::Closed => "closed",
+            Self::Silent => "silent",
+        }
+    }
+}
+
+impl Survey {
+    /// Returns the IP address that belongs to `mac`, preferring that of a real server.
+    pub(crate) fn address_of(&self, mac: Mac) -> Option<IpAddr> {
+        let server = self.servers.iter().find(|server| server.macs.contains(&mac));
+        let other = || self.known.iter().find(|(known, addr)| *known == mac && *addr != self.vip);
+        server.map(|server| server.rip).or_else(|| other().map(|(_, addr)| *addr))
+    }
+
+    pub(super) fn name(&self, mac: Mac) -> String {
+        self.address_of(mac).map_or_else(|| mac.to_string(), |addr| format!("{addr} ({mac})"))
+    }
+
+    /// Returns the real servers that were selected for probing.
+    pub(crate) fn selected(&self) -> impl Iterator<Item = &Server> {
+        self.servers.iter().filter(|server| server.selected)
+    }
+
+    /// Returns true if a real server that is not known to be master answered for the VIP.
+    pub(super) fn has_possible_leak(&self) -> bool {
+        self.answers.iter().any(|mac| self.is_server(*mac))
+    }
+
+    /// Returns true if `mac` belongs to a real server that is not the master and so must not answer for the VIP.
+    pub(super) fn is_server(&self, mac: Mac) -> bool {
+        !self.masters.contains(&mac) && self.servers.iter().any(|server| server.macs.contains(&mac))
+    }
+}

@@ -1,0 +1,193 @@
+//! Tests the ports of DR servers with SYNs to the VIP and to each server's own address.
+
+use std::net::IpAddr;
+use std::time::Duration;
+
+use anyhow::{Context, Result, bail};
+use lvs_core::addr::{Endpoint, Mac};
+use lvs_core::sys::clock;
+use lvs_core::sys::ethernet::channel::PORTS;
+use lvs_core::sys::ethernet::{self, ParsedFrame, Path};
+
+use crate::host::HostState;
+use crate::probe::address_resolution::record_claim;
+use crate::probe::packet_socket::{PacketSocket, RESEND_AFTER};
+use crate::probe::survey::{PortResult, PortState, Server, Survey};
+use crate::probe::targets::ProbeTarget;
+
+/// A SYN probe and its response.
+struct SynProbe {
+    server: usize,
+    path: Path,
+    answer: Option<(PortState, Mac)>,
+}
+
+pub(super) fn try_ports(
+    wire: &mut PacketSocket,
+    host: &HostState,
+    survey: &mut Survey,
+    services: &[ProbeTarget],
+    timeout: Duration,
+) -> Result<()> {
+    let mut probes = probes(wire.mac, host, survey, services)?;
+    let start = clock::now();
+    let sequence = start.as_nanos() as u32;
+    let moments = RESEND_AFTER.iter().filter(|after| **after < timeout).map(|after| start + *after);
+    for until in moments.chain([start + timeout]) {
+        let open: Vec<_> =
+            probes.iter().filter(|probe| probe.answer.is_none()).map(|probe| probe.path).collect();
+        if open.is_empty() {
+            break;
+        }
+        for path in open {
+            wire.send(&ethernet::syn(&path, sequence))?;
+        }
+        wire.listen(until, |wire, packet| {
+            // The real server may send an ARP request before it replies, which reveals whether it uses the VIP as the
+            // sender.
+            record_claim(host, survey, packet);
+            take(wire, &mut probes, packet, survey)?;
+            Ok(probes.iter().all(|probe| probe.answer.is_some()))
+        })?;
+    }
+    record(survey, &probes);
+    Ok(())
+}
+
+/// Builds two probes per target: one to the VIP, followed by one to the real server's own address.
+fn probes(own: Mac, host: &HostState, survey: &Survey, services: &[ProbeTarget]) -> Result<Vec<SynProbe>> {
+    let mut probes = Vec::new();
+    // Vary the source ports between runs, because a server may still have a half-open connection from the last one.
+    let start = clock::now().as_nanos() / 1000 % PORTS.len() as u64;
+    let mut numbers = PORTS.cycle().skip(start as usize).take(PORTS.len());
+    for service in services {
+        let Some(port) = service.port else { continue };
+        let found = survey.servers.iter().enumerate().find(|(_, server)| server.rip == service.rip);
+        let Some((server, mac)) = found.and_then(|(i, server)| Some((i, *server.macs.first()?))) else {
+            continue;
+        };
+        let source = source(host, survey, service.rip).with_context(|| {
+            format!("{}: no local address from which to probe {}", survey.device, service.rip)
+        })?;
+        for addr in [survey.vip, service.rip] {
+            let Some(number) = numbers.next() else {
+                bail!("too many real servers for one probe: name some with --real-server");
+            };
+            let path = Path { own, mac, from: Endpoint::new(source, number), to: Endpoint::new(addr, port) };
+            probes.push(SynProbe { server, path, answer: None });
+        }
+    }
+    Ok(probes)
+}
+
+/// Selects a source address on the interface, preferably in the subnet of `rip`. The probed VIP is never used, and
+/// other VIPs only as a last resort, because a real server that has the address would reply to itself.
+pub(super) fn source(host: &HostState, survey: &Survey, rip: IpAddr) -> Option<IpAddr> {
+    let own = host.addresses.iter().filter(|held| {
+        held.device == survey.device
+            && held.prefix.addr != survey.vip
+            && held.prefix.addr.is_ipv4() == rip.is_ipv4()
+    });
+    let found =
+        own.map(|held| held.prefix).min_by_key(|own| (survey.served.contains(&own.addr), !own.contains(rip)));
+    found.map(|prefix| prefix.addr)
+}
+
+fn take(wire: &PacketSocket, probes: &mut [SynProbe], packet: ParsedFrame, survey: &Survey) -> Result<()> {
+    let ParsedFrame::Tcp { from, port, open, reset, ack, mac } = packet else { return Ok(()) };
+    let Some(probe) = probes.iter_mut().find(|probe| probe.path.from.port == port && probe.path.to == from)
+    else {
+        return Ok(());
+    };
+    if is_from_other_host(survey, &survey.servers[probe.server], from.addr, mac) {
+        return Ok(());
+    }
+    // A bare ACK means that an old connection from this port still exists. Reset it, so that the next SYN works.
+    if !reset {
+        wire.send(&ethernet::rst(&probe.path, ack))?;
+    }
+    if open || reset {
+        probe.answer.get_or_insert((if open { PortState::Open } else { PortState::Closed }, mac));
+    }
+    Ok(())
+}
+
+/// Returns true if the response came from another host with the VIP, to which this server forwarded the SYN. A master
+/// may forward it. An unknown MAC address may be the server's second bond port or its gateway.
+fn is_from_other_host(survey: &Survey, server: &Server, from: IpAddr, mac: Mac) -> bool {
+    let has_vip =
+        survey.answers.contains(&mac) || survey.servers.iter().any(|other| other.macs.contains(&mac));
+    from == survey.vip && has_vip && !server.macs.contains(&mac) && !is_master(survey, server)
+}
+
+fn is_master(survey: &Survey, server: &Server) -> bool {
+    server.macs.iter().any(|own| survey.masters.contains(own))
+}
+
+fn record(survey: &mut Survey, probes: &[SynProbe]) {
+    for pair in probes.chunks_exact(2) {
+        let [vip, rip] = pair else { continue };
+        let tested = result(survey, &survey.servers[vip.server], vip.path.to.port, vip.answer, rip.answer);
+        survey.servers[vip.server].ports.push(tested);
+    }
+}
+
+/// Combines the responses from the VIP and from the server's own address into a result.
+fn result(
+    survey: &Survey,
+    server: &Server,
+    port: u16,
+    vip: Option<(PortState, Mac)>,
+    rip: Option<(PortState, Mac)>,
+) -> PortResult {
+    let state = |answer: Option<(PortState, Mac)>| answer.map_or(PortState::Silent, |(state, _)| state);
+    let is_known = |mac: &Mac| server.macs.contains(mac) || rip.is_some_and(|(_, own)| own == *mac);
+    let accepted = vip.filter(|(state, _)| *state == PortState::Open).map(|(_, mac)| mac);
+    let unknown_mac = accepted.filter(|mac| !is_known(mac) && !is_master(survey, server));
+    PortResult { port, vip: state(vip), rip: state(rip), unknown_mac }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::host::testing::held;
+    use crate::probe::findings::tests::{mac, survey};
+
+    /// The kernel lists the newest IPv6 address first.
+    #[test]
+    fn source_address_avoids_vips() {
+        let from = |served: &[&str], own: &[&str]| {
+            let addresses = own.iter().map(|own| held(own, "ens192", "")).collect();
+            let host = HostState { addresses, ..HostState::default() };
+            let served = served.iter().map(|vip| vip.parse().unwrap()).collect();
+            let survey = Survey { vip: "fd00::111".parse().unwrap(), served, ..survey() };
+            source(&host, &survey, "fd00::102".parse().unwrap()).map(|own| own.to_string())
+        };
+        let own = ["fd00::112/64", "fd00::111/64", "fd00::101/64", "fe80::1/64"];
+        assert_eq!(from(&["fd00::111", "fd00::112"], &own).as_deref(), Some("fd00::101"));
+        assert_eq!(from(&["fd00::112"], &own[..2]).as_deref(), Some("fd00::112"), "better than none");
+        assert_eq!(from(&[], &own[1..2]), None);
+    }
+
+    #[test]
+    fn response_from_unknown_mac_is_accepted_but_flagged() {
+        let survey = Survey { answers: vec![mac(100)], ..survey() };
+        let server = &survey.servers[0];
+        let dropped = |from, last| is_from_other_host(&survey, server, from, mac(last));
+        assert_eq!([102, 9, 100, 103].map(|last| dropped(survey.vip, last)), [false, false, true, true]);
+        assert_eq!([102, 9, 100, 103].map(|last| dropped(server.rip, last)), [false; 4]);
+        let master = Survey { masters: vec![mac(102)], ..survey.clone() };
+        assert!(!is_from_other_host(&master, server, survey.vip, mac(103)));
+
+        // The MAC address could belong to an unlisted real server to which the director forwarded the SYN.
+        let unknown_mac = |survey, vip, rip| {
+            let open = |last| Some((PortState::Open, mac(last)));
+            result(survey, server, 80, open(vip), open(rip)).unknown_mac
+        };
+        assert_eq!(unknown_mac(&survey, 9, 102), Some(mac(9)));
+        assert_eq!(
+            [unknown_mac(&survey, 102, 102), unknown_mac(&survey, 9, 9), unknown_mac(&master, 9, 102)],
+            [None; 3]
+        );
+    }
+}

@@ -1,0 +1,318 @@
+//! Probes real servers that the director reaches by routing: those behind NAT and those behind an IPIP tunnel.
+//!
+//! Each server gets two SYNs. The first goes to its own address. The second looks like a forwarded client packet: for a
+//! tunnel it is encapsulated and addressed to the VIP, and for NAT it has a source outside the server's network, so that the
+//! reply only arrives here if this director is the server's gateway.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+use std::net::IpAddr;
+use std::time::Duration;
+
+use anyhow::Result;
+use lvs_core::addr::{Endpoint, Mac};
+use lvs_core::ipvs::table::{Forward, Protocol, ServiceKey, Table, Tunnel};
+use lvs_core::sys::clock;
+use lvs_core::sys::ethernet::channel::PORTS;
+use lvs_core::sys::ethernet::{self, ParsedFrame, Path};
+use lvs_core::sys::rtnl::{RouteKind, Rtnl};
+use lvs_core::sys::socket::raw::Route;
+use lvs_core::sys::sysctl::{self, Key};
+use serde::Serialize;
+
+use super::packet_socket::{PacketSocket, RESEND_AFTER};
+use super::survey::PortState;
+use crate::finding::Finding;
+use crate::host::HostState;
+
+const ETHERNET_HEADER_BYTES: usize = 14;
+const IPPROTO_IPIP: u8 = 4;
+const IPPROTO_IPV6: u8 = 41;
+
+/// A real server behind NAT or a tunnel.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+pub(crate) struct RoutedServer {
+    #[serde(rename = "server", serialize_with = "as_text")]
+    pub endpoint: Endpoint,
+    method: Method,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "lowercase")]
+enum Method {
+    Nat,
+    Tunnel,
+    /// UDP, SCTP, every port, GUE, GRE or mixed address families.
+    Unsupported,
+}
+
+/// The responses of one server. `None` means that the SYN was not sent.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+pub(crate) struct RoutedResult {
+    #[serde(flatten)]
+    server: RoutedServer,
+    /// The response at the server's own address.
+    rip: Option<PortState>,
+    /// The response to the simulated client.
+    client: Option<PortState>,
+    #[serde(skip)]
+    is_on_link: bool,
+}
+
+fn as_text<S: serde::Serializer>(endpoint: &Endpoint, serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.collect_str(endpoint)
+}
+
+/// Returns the NAT and tunnel servers of a VIP, or of one of its ports.
+pub(crate) fn servers(table: &Table, vip: IpAddr, port: Option<u16>) -> Vec<RoutedServer> {
+    let mut found = BTreeSet::new();
+    for (key, entry) in &table.services {
+        let ServiceKey::Addr { protocol, vip: service } = *key else { continue };
+        if service.addr != vip || port.is_some_and(|port| port != service.port) {
+            continue;
+        }
+        for (&endpoint, server) in &entry.servers {
+            let has_syn =
+                protocol == Protocol::Tcp && endpoint.port != 0 && endpoint.addr.is_ipv4() == vip.is_ipv4();
+            let method = match server.forward {
+                Forward::Masq if has_syn => Method::Nat,
+                Forward::Tunnel(Tunnel::Ipip) if has_syn => Method::Tunnel,
+                Forward::Masq | Forward::Tunnel(_) => Method::Unsupported,
+                _ => continue,
+            };
+            found.insert(RoutedServer { endpoint, method });
+        }
+    }
+    found.into_iter().collect()
+}
+
+/// A SYN that awaits its response.
+struct Syn {
+    /// The index of the server's entry in the results.
+    result: usize,
+    is_client: bool,
+    next_hop: IpAddr,
+    from: IpAddr,
+    to: Endpoint,
+    /// The outer IP header, for a SYN sent through a tunnel.
+    tunnel: Option<Route>,
+    response: Option<PortState>,
+}
+
+/// Probes the servers, each on the interface that its route leads through.
+///
+/// # Errors
+/// The routes cannot be read, or an interface cannot be used.
+pub(crate) fn probe(
+    host: &HostState,
+    vip: IpAddr,
+    servers: &[RoutedServer],
+    timeout: Duration,
+) -> Result<Vec<RoutedResult>> {
+    let mut rtnl = Rtnl::open()?;
+    let expects_replies = expects_nat_replies(host, vip);
+    let mut results = Vec::new();
+    let mut by_device: BTreeMap<&str, Vec<Syn>> = BTreeMap::new();
+    for &server in servers {
+        let (rip, result) = (server.endpoint.addr, results.len());
+        let route = rtnl.route_to(rip).ok().flatten();
+        let is_on_link = route.as_ref().is_some_and(|route| route.gateway.is_none());
+        results.push(RoutedResult {
+            server,
+            rip: route.is_none().then_some(PortState::Silent),
+            client: None,
+            is_on_link,
+        });
+        let Some(route) =
+            route.filter(|route| route.kind != RouteKind::Local && server.method != Method::Unsupported)
+        else {
+            continue;
+        };
+        let nic = host.nics.iter().find(|nic| Some(nic.index) == route.link && nic.arp);
+        let Some(nic) = nic else { continue };
+        // A tunnel server holds the VIP itself and would not reply to it.
+        let own = host.addresses.iter().filter(|own| own.device == nic.name).map(|own| own.prefix.addr);
+        let mut sources = route.source.into_iter().chain(own);
+        let Some(from) = sources.find(|addr| *addr != vip && addr.is_ipv4() == rip.is_ipv4()) else {
+            continue;
+        };
+        let next_hop = route.gateway.unwrap_or(rip);
+        let plain = || Syn {
+            result,
+            is_client: false,
+            next_hop,
+            from,
+            to: server.endpoint,
+            tunnel: None,
+            response: None,
+        };
+        let syns = by_device.entry(&nic.name).or_default();
+        syns.push(plain());
+        if server.method == Method::Tunnel {
+            let tunnel = Some(Route { src: from, dst: rip, ttl: 64, id: 0 });
+            syns.push(Syn {
+                is_client: true,
+                to: Endpoint::new(vip, server.endpoint.port),
+                tunnel,
+                ..plain()
+            });
+        } else if expects_replies && is_on_link {
+            syns.extend(distant_client(host, rip).map(|from| Syn { is_client: true, from, ..plain() }));
+        }
+    }
+    for (device, mut syns) in by_device {
+        syns.truncate(PORTS.len());
+        exchange(&mut PacketSocket::on(device)?, &mut syns, timeout)?;
+        for syn in syns {
+            let result = &mut results[syn.result];
+            let slot = if syn.is_client { &mut result.client } else { &mut result.rip };
+            *slot = Some(syn.response.unwrap_or(PortState::Silent));
+        }
+    }
+    Ok(results)
+}
+
+/// NAT replies go to the master. With conntrack the director may apply SNAT, which needs no gateway on the server.
+fn expects_nat_replies(host: &HostState, vip: IpAddr) -> bool {
+    let may_snat = matches!(sysctl::read(&Key::path("net/ipv4/vs/conntrack")), Ok(Some(value)) if value != 0);
+    host.holding(vip).next().is_some() && !may_snat
+}
+
+/// Returns a documentation address (RFC 5737, RFC 3849) outside this host's networks, so that no real host gets the reply.
+fn distant_client(host: &HostState, rip: IpAddr) -> Option<IpAddr> {
+    let v4 = [[203, 0, 113, 254], [198, 51, 100, 254], [192, 0, 2, 254]].map(IpAddr::from);
+    let v6 = [0xffff, 0xfffe].map(|net| IpAddr::from([0x2001, 0xdb8, net, 0, 0, 0, 0, 0xfe]));
+    let is_distant = |addr: &IpAddr| host.addresses.iter().all(|own| !own.prefix.contains(*addr));
+    v4.into_iter().chain(v6).filter(|addr| addr.is_ipv4() == rip.is_ipv4()).find(is_distant)
+}
+
+/// Resolves the next hops, sends the SYNs, and resets every connection that a server accepts.
+fn exchange(wire: &mut PacketSocket, syns: &mut [Syn], timeout: Duration) -> Result<()> {
+    let start = clock::now();
+    let sequence = start.as_nanos() as u32;
+    // The ports differ between runs, because a server may still remember the previous SYN.
+    let ports: Vec<u16> =
+        PORTS.cycle().skip(sequence as usize / 1000 % PORTS.len()).take(syns.len()).collect();
+    let mut macs: BTreeMap<IpAddr, Mac> = BTreeMap::new();
+    let send = |wire: &PacketSocket, syn: &Syn, port, mac, segment: &dyn Fn(&Path) -> Vec<u8>| {
+        let frame = segment(&Path { own: wire.mac, mac, from: Endpoint::new(syn.from, port), to: syn.to });
+        let Some(outer) = syn.tunnel else { return wire.send(&frame) };
+        let protocol = if outer.dst.is_ipv4() { IPPROTO_IPIP } else { IPPROTO_IPV6 };
+        wire.send(&ethernet::direct(wire.mac, mac, protocol, outer, &frame[ETHERNET_HEADER_BYTES..]))
+    };
+    let open = |path: &Path| ethernet::syn(path, sequence);
+    for wait in RESEND_AFTER.into_iter().filter(|wait| *wait < timeout).chain([timeout]) {
+        let mut unresolved = BTreeSet::new();
+        for (syn, port) in syns.iter().zip(&ports).filter(|(syn, _)| syn.response.is_none()) {
+            match macs.get(&syn.next_hop) {
+                Some(mac) => send(wire, syn, *port, *mac, &open)?,
+                None if unresolved.insert(syn.next_hop) => {
+                    wire.send(&ethernet::address_probe(wire.mac, syn.next_hop))?;
+                }
+                None => {}
+            }
+        }
+        wire.listen(start + wait, |wire, packet| {
+            match packet {
+                ParsedFrame::Claim { addr, mac, answer: true } if unresolved.remove(&addr) => {
+                    macs.insert(addr, mac);
+                    for (syn, port) in syns.iter().zip(&ports).filter(|(syn, _)| syn.next_hop == addr) {
+                        send(wire, syn, *port, mac, &open)?;
+                    }
+                }
+                ParsedFrame::Tcp { from, port, open, reset, ack, .. } => {
+                    let syn = syns.iter_mut().zip(&ports).find(|(syn, own)| **own == port && syn.to == from);
+                    let Some((syn, _)) = syn else { return Ok(false) };
+                    if let Some(mac) = macs.get(&syn.next_hop).filter(|_| !reset) {
+                        send(wire, syn, port, *mac, &|path| ethernet::rst(path, ack))?;
+                    }
+                    if open || reset {
+                        syn.response.get_or_insert(if open { PortState::Open } else { PortState::Closed });
+                    }
+                }
+                ParsedFrame::Claim { .. } => {}
+            }
+            Ok(syns.iter().all(|syn| syn.response.is_some()))
+        })?;
+        if syns.iter().all(|syn| syn.response.is_some()) {
+            break;
+        }
+    }
+    Ok(())
+}
+
+impl RoutedResult {
+    /// Returns the finding that the responses indicate, or `None` if the server works or was not probed.
+    pub(crate) fn finding(&self, vip: IpAddr) -> Option<Finding> {
+        use PortState::{Closed, Open, Silent};
+        let rip = self.server.endpoint.addr;
+        let (code, cause, advice) = match (self.rip?, self.client, self.server.method) {
+            (_, Some(Open), _) | (Open, None, _) => return None,
+            (Closed, ..) => ("no-service", "nothing listens on the port", "start the service".to_owned()),
+            (Silent, ..) => (
+                "no-service",
+                "it is down or unreachable, or a firewall drops the port",
+                "start the service".to_owned(),
+            ),
+            (Open, Some(Silent), Method::Nat) => (
+                "nat-gateway",
+                "its replies to distant clients do not come back through this director",
+                "ip route replace default via DIRECTOR, using the directors' floating address".to_owned(),
+            ),
+            (Open, Some(Closed), Method::Nat) => {
+                ("nat-refused", "it rejects distant clients", "check the firewall".to_owned())
+            }
+            (Open, Some(Closed), _) => (
+                "rip-only",
+                "the service is bound to the RIP only",
+                format!("let the service listen on {vip} too"),
+            ),
+            (Open, Some(Silent), _) => (
+                "tunnel-broken",
+                "the tunnel device or the VIP is missing there, or rp_filter or a firewall drops its packets",
+                format!("rs-prep check --fix --tunnel {vip}"),
+            ),
+        };
+        // A router between the two networks may drop replies from the VIP to a director although clients receive theirs.
+        let new = if code == "tunnel-broken" && !self.is_on_link { Finding::warning } else { Finding::error };
+        Some(
+            new(code, &self.server.endpoint, format!("{self}: {cause}"))
+                .advice(format!("on {rip}: {advice}")),
+        )
+    }
+}
+
+impl fmt::Display for RoutedResult {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let [rip, client] = [self.rip, self.client].map(|state| state.map_or("not probed", PortState::word));
+        let path = if self.server.method == Method::Nat { "NAT" } else { "tunnel" };
+        match self.rip {
+            None => write!(f, "{}: not probed", self.server.endpoint),
+            Some(_) => write!(f, "{}: RIP {rip}, {path} {client}", self.server.endpoint),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use PortState::{Closed, Open, Silent};
+
+    use super::*;
+
+    #[test]
+    fn client_path_is_blamed_only_when_the_server_itself_responds() {
+        let code = |method, rip, client| {
+            let server = RoutedServer { endpoint: Endpoint::new([10, 0, 0, 2], 80), method };
+            RoutedResult { server, rip, client, is_on_link: true }
+                .finding([10, 0, 0, 1].into())
+                .map(|found| found.code)
+        };
+        assert_eq!(code(Method::Nat, Some(Open), Some(Open)), None);
+        assert_eq!(code(Method::Nat, Some(Open), None), None);
+        assert_eq!(code(Method::Unsupported, None, None), None);
+        assert_eq!(code(Method::Nat, Some(Open), Some(Silent)), Some("nat-gateway"));
+        assert_eq!(code(Method::Nat, Some(Silent), Some(Silent)), Some("no-service"));
+        assert_eq!(code(Method::Tunnel, Some(Open), Some(Silent)), Some("tunnel-broken"));
+        assert_eq!(code(Method::Tunnel, Some(Open), Some(Closed)), Some("rip-only"));
+    }
+}
