@@ -60,7 +60,7 @@ impl Finding {
     }
 
     /// Removes the automatic fix from a warning unless `--fix` names its code, because the setup may be intended.
-    pub(crate) fn keep_unless_named(&mut self, expected: &Expected) {
+    pub(crate) fn drop_fix_unless_requested(&mut self, expected: &Expected) {
         let named = expected.fix_codes.iter().any(|code| code == self.code);
         if self.severity == Severity::Warning && !self.steps.is_empty() && !named {
             self.steps.clear();

@@ -10,7 +10,7 @@ use lvs_core::sys::netns;
 use lvs_core::sys::process::permission_hint::permission_hint;
 
 use crate::output::print_notice;
-use crate::plan::saved_state::Saved;
+use crate::plan::saved_state::SavedState;
 
 /// The default for `--state-dir`.
 pub(crate) const DEFAULT_DIR: &str = "/run/rs-prep";
@@ -43,12 +43,12 @@ impl StateFile {
     }
 
     /// Reads the saved state of the current boot.
-    pub(crate) fn load(&self) -> Result<Saved> {
+    pub(crate) fn load(&self) -> Result<SavedState> {
         load(&self.file, &self.boot)
     }
 
     /// Replaces the state file atomically, or removes it if `saved` is empty.
-    pub(crate) fn save(&self, saved: &Saved) -> Result<()> {
+    pub(crate) fn save(&self, saved: &SavedState) -> Result<()> {
         if saved.is_empty() {
             return match file::remove(&self.file) {
                 Err(e) if e.kind() != io::ErrorKind::NotFound => {
@@ -64,7 +64,7 @@ impl StateFile {
 }
 
 /// Reads the saved state without taking the lock, which needs no privileges.
-pub(crate) fn read_unlocked(dir: &Path) -> Result<Saved> {
+pub(crate) fn read_unlocked(dir: &Path) -> Result<SavedState> {
     load(&file(dir)?, &boot()?)
 }
 
@@ -73,19 +73,19 @@ fn file(dir: &Path) -> Result<PathBuf> {
     Ok(dir.join(name).with_extension("json"))
 }
 
-fn load(file: &Path, boot: &str) -> Result<Saved> {
+fn load(file: &Path, boot: &str) -> Result<SavedState> {
     let text = match file::read_state(file) {
         Err(e) if e.kind() == io::ErrorKind::NotFound => b"{}".to_vec(),
         text => text.with_context(|| file.display().to_string())?,
     };
-    let saved: Saved = serde_json::from_slice(&text).with_context(|| {
+    let saved: SavedState = serde_json::from_slice(&text).with_context(|| {
         format!(
             "{}: not what rs-prep wrote, so the earlier settings are unknown; move it away to continue (down then leaves the \
              settings as they are)",
             file.display()
         )
     })?;
-    Ok(saved.of_boot(boot))
+    Ok(saved.for_boot(boot))
 }
 
 fn boot() -> Result<String> {

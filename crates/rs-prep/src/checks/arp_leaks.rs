@@ -25,30 +25,32 @@ pub(super) fn findings(host: &HostState, expected: &Expected, observed: &Observe
     let needs_hiding =
         |vip: &&Vip| vip.addr.is_ipv4() && redirect::rule(host, expected, observed, **vip).is_none();
     if expected.vips.iter().find(needs_hiding).is_some() {
-        let rules = Filter::of(expected, observed);
+        let rules = ArpRules::of(expected, observed);
         let hidden = hidden_by_scope(host, expected);
         let mut filtered = false;
         for nic in host.arp_nics().filter(|nic| nic.up) {
             let leaks = arp_settings::leaks(host, nic).into_iter();
             let leaks = leaks.filter(|leak| !(hidden && *leak == Leak::Answers(SCOPE_HOST_IS_HIDDEN)));
-            let (by_rules, open): (Vec<_>, Vec<_>) = leaks.partition(|leak| rules.hides(*leak));
+            let (by_rules, exposed): (Vec<_>, Vec<_>) = leaks.partition(|leak| rules.hides(*leak));
             filtered |= !by_rules.is_empty();
-            found.extend(open.into_iter().map(|leak| finding(host, nic, leak)));
+            found.extend(exposed.into_iter().map(|leak| finding(host, nic, leak)));
         }
         found.extend(filtered.then(|| rules.finding()).flatten());
     }
-    found.extend(host.arp_nics().filter(|nic| host.has_ipv4(&nic.name)).filter_map(|nic| proxy(host, nic)));
+    found.extend(
+        host.arp_nics().filter(|nic| host.has_ipv4(&nic.name)).filter_map(|nic| proxy_arp(host, nic)),
+    );
     found.extend(proxies(host, expected));
     found
 }
 
 /// The firewall's ARP rules, which can hide VIPs in place of the sysctls.
-struct Filter<'a> {
+struct ArpRules<'a> {
     vips: Vec<IpAddr>,
     rules: &'a [ArpRule],
 }
 
-impl<'a> Filter<'a> {
+impl<'a> ArpRules<'a> {
     fn of(expected: &Expected, observed: &'a Observed) -> Self {
         let vips = expected.vips.iter().map(|vip| vip.addr).filter(IpAddr::is_ipv4).collect();
         Self { vips, rules: observed.rules.as_ref().map_or(&[], |rules| &rules.arp) }
@@ -82,8 +84,8 @@ impl<'a> Filter<'a> {
 fn hidden_by_scope(host: &HostState, expected: &Expected) -> bool {
     let mut vips = expected.vips.iter().filter(|vip| vip.addr.is_ipv4());
     vips.all(|vip| {
-        let mut holding = host.holding(vip.addr).peekable();
-        holding.peek().is_some() && holding.all(|held| held.host_scope)
+        let mut addresses_of = host.addresses_of(vip.addr).peekable();
+        addresses_of.peek().is_some() && addresses_of.all(|held| held.host_scope)
     })
 }
 
@@ -116,22 +118,22 @@ fn finding(host: &HostState, nic: &Nic, leak: Leak) -> Finding {
     if on_lo > 0 && all == 0 {
         sentence.push_str("; the value of lo does nothing, set all");
     }
-    let right = if code == "arp-announce" { arp_settings::ARP_ANNOUNCE } else { arp_settings::ARP_IGNORE };
+    let required = if code == "arp-announce" { arp_settings::ARP_ANNOUNCE } else { arp_settings::ARP_IGNORE };
     let mut found = Finding::error(code, name, sentence);
-    if all != right {
-        found = found.up(format!("sysctl -w net.ipv4.conf.all.{setting}={right}"));
+    if all != required {
+        found = found.up(format!("sysctl -w net.ipv4.conf.all.{setting}={required}"));
     }
-    if own > right {
+    if own > required {
         found = found.up(format!(
             "sysctl -w {}",
-            word(&format!("{}={right}", Key::conf(Family::Inet, name, setting)))
+            word(&format!("{}={required}", Key::conf(Family::Inet, name, setting)))
         ));
     }
     found
 }
 
 /// Reports proxy ARP on an interface. The kernel enables it if either `all` or the interface sets it (IN_DEV_ORCONF).
-fn proxy(host: &HostState, nic: &Nic) -> Option<Finding> {
+fn proxy_arp(host: &HostState, nic: &Nic) -> Option<Finding> {
     let (all, own) = (&host.all, &nic.settings);
     let steps: Vec<_> = [
         ("all", "proxy_arp", all.proxy_arp),
@@ -154,8 +156,8 @@ fn proxy(host: &HostState, nic: &Nic) -> Option<Finding> {
 
 /// Reports proxy neighbour entries for a VIP, which answer regardless of the ARP settings.
 fn proxies(host: &HostState, expected: &Expected) -> Vec<Finding> {
-    let of_vip = |addr| expected.vips.iter().any(|vip| vip.addr == addr);
-    let entries = host.proxies.iter().filter(|(addr, _)| of_vip(*addr));
+    let for_vip = |addr| expected.vips.iter().any(|vip| vip.addr == addr);
+    let entries = host.proxies.iter().filter(|(addr, _)| for_vip(*addr));
     let found = entries.map(|(addr, device)| {
         let sentence = format!("{device} answers for {addr} on behalf of another host (a proxy entry)");
         Finding::error("proxy-entry", &addr, sentence)

@@ -6,7 +6,7 @@ use lvs_core::addr::Endpoint;
 use lvs_core::ipvs::table::Protocol;
 
 use crate::cluster::expected::Expected;
-use crate::cluster::role::Served;
+use crate::cluster::role::VipService;
 use crate::cluster::vip::{self, Vip};
 use crate::finding::Finding;
 use crate::host::HostState;
@@ -14,7 +14,7 @@ use crate::observe::Observed;
 
 pub(super) fn findings(host: &HostState, expected: &Expected, observed: &Observed) -> Vec<Finding> {
     // SCTP sockets are not inspected.
-    let is_known = |served: &&Served| served.port != 0 && served.protocol != Some(Protocol::Sctp);
+    let is_known = |served: &&VipService| served.port != 0 && served.protocol != Some(Protocol::Sctp);
     let mut found: Vec<_> = expected
         .served
         .iter()
@@ -28,7 +28,7 @@ pub(super) fn findings(host: &HostState, expected: &Expected, observed: &Observe
 }
 
 /// Returns true if a socket bound to `listener` accepts packets for `addr`. `::` is assumed to accept IPv4 too.
-fn takes(listener: Endpoint, addr: IpAddr) -> bool {
+fn accepts(listener: Endpoint, addr: IpAddr) -> bool {
     listener.addr == addr
         || (listener.addr.is_unspecified() && (listener.addr.is_ipv4() == addr.is_ipv4() || addr.is_ipv4()))
 }
@@ -42,12 +42,12 @@ fn has_listener(observed: &Observed, protocol: Option<Protocol>, at: Endpoint) -
     observed.listeners.iter().any(|(of, listener)| {
         protocol.is_none_or(|protocol| protocol == *of)
             && listener.port == at.port
-            && takes(*listener, at.addr)
+            && accepts(*listener, at.addr)
     })
 }
 
 /// Formats a service for messages. The protocol is omitted for TCP.
-fn shown(protocol: Option<Protocol>, service: Endpoint) -> String {
+fn format_service(protocol: Option<Protocol>, service: Endpoint) -> String {
     match protocol {
         None | Some(Protocol::Tcp) => service.to_string(),
         Some(other) => format!("{service} ({other})"),
@@ -55,31 +55,31 @@ fn shown(protocol: Option<Protocol>, service: Endpoint) -> String {
 }
 
 /// Reports a REDIRECT rule whose target port has no listener on the host's own address.
-fn redirected(host: &HostState, observed: &Observed, served: &Served) -> Option<Finding> {
-    let Served { vip, protocol, port, rip } = *served;
+fn redirected(host: &HostState, observed: &Observed, served: &VipService) -> Option<Finding> {
+    let VipService { vip, protocol, port, rip } = *served;
     let service = Endpoint::new(vip.addr, port);
-    let is_held = host.holding(vip.addr).next().is_some();
+    let is_held = host.addresses_of(vip.addr).next().is_some();
     let rule = observed.dnat(protocol, vip.addr, Some(port), is_held)?;
-    let there = Endpoint::new(rip, rule.port_here(port)?);
+    let target = Endpoint::new(rip, rule.redirect_port(port)?);
     let sentence = format!(
-        "a rule redirects {} to {there}, where no program listens: {}",
-        shown(protocol, service),
+        "a rule redirects {} to {target}, where no program listens: {}",
+        format_service(protocol, service),
         rule.rule
     );
-    (!has_listener(observed, protocol, there))
-        .then(|| Finding::error("no-listener", &service, sentence).advice(listen_advice(rip, there.port)))
+    (!has_listener(observed, protocol, target))
+        .then(|| Finding::error("no-listener", &service, sentence).advice(listen_advice(rip, target.port)))
 }
 
 /// Checks the listeners of a service from the configuration or `--port`.
-fn check_service(host: &HostState, observed: &Observed, served: &Served) -> Option<Finding> {
-    if let Some(dead) = redirected(host, observed, served) {
-        return Some(dead);
+fn check_service(host: &HostState, observed: &Observed, served: &VipService) -> Option<Finding> {
+    if let Some(finding) = redirected(host, observed, served) {
+        return Some(finding);
     }
-    let Served { vip, protocol, port, rip } = *served;
+    let VipService { vip, protocol, port, rip } = *served;
     // Nothing can bind to the VIP until it is configured.
-    host.holding(vip.addr).next()?;
+    host.addresses_of(vip.addr).next()?;
     let service = Endpoint::new(vip.addr, port);
-    let name = shown(protocol, service);
+    let name = format_service(protocol, service);
     match (listens(observed, protocol, service), listens(observed, protocol, Endpoint::new(rip, port))) {
         (true, true) => None,
         (true, false) => Some(
@@ -113,16 +113,16 @@ fn rip_only(service: Endpoint, name: &str, rip: IpAddr) -> Finding {
 
 /// Warns about every port that is bound only to the RIP. Used when the services are unknown.
 fn rip_only_ports(host: &HostState, observed: &Observed, vip: Vip) -> Vec<Finding> {
-    if host.holding(vip.addr).next().is_none() {
+    if host.addresses_of(vip.addr).next().is_none() {
         return Vec::new();
     }
     let on_rip = observed.listeners.iter().filter(|(_, l)| {
         l.addr.is_ipv4() == vip.addr.is_ipv4()
-            && host.holding(l.addr).any(|held| !host.lacks_arp(&held.device))
+            && host.addresses_of(l.addr).any(|held| !host.lacks_arp(&held.device))
     });
-    let is_alone =
+    let lacks_vip_listener =
         |(protocol, l): &&(_, Endpoint)| !listens(observed, Some(*protocol), Endpoint::new(vip.addr, l.port));
-    let mut rip_bound: Vec<_> = on_rip.filter(is_alone).map(|(_, l)| l).collect();
+    let mut rip_bound: Vec<_> = on_rip.filter(lacks_vip_listener).map(|(_, l)| l).collect();
     rip_bound.sort_unstable();
     rip_bound.dedup();
     let found = rip_bound.into_iter().map(|l| {

@@ -29,26 +29,31 @@ enum Interference {
 
 /// IPVS processes a packet before local sockets do, even if another director has already scheduled it.
 pub(super) fn findings(host: &HostState, expected: &Expected, observed: &Observed) -> Vec<Finding> {
-    let passes = host.backup_only.is_some_and(|value| value != 0);
-    if passes && always_syncs(expected, observed) {
-        return expected.vips.first().map(|vip| forwards_nothing(host, *vip)).into_iter().collect();
+    let has_backup_only = host.backup_only.is_some_and(|value| value != 0);
+    if has_backup_only && always_syncs(expected, observed) {
+        return expected.vips.first().map(|vip| forwarding_disabled(host, *vip)).into_iter().collect();
     }
-    if passes && observed.sync_daemons.contains(&DaemonRole::Backup) {
+    if has_backup_only && observed.sync_daemons.contains(&DaemonRole::Backup) {
         return Vec::new();
     }
-    let handed_over =
+    let is_forwarded_vip =
         |addr: IpAddr| expected.vips.iter().any(|v| v.addr == addr) && is_forwarded_here(host, addr);
     let services = observed.ipvs_table.services.iter();
     let harmful = services.filter_map(|(key, entry)| Some((key, interference(host, entry)?)));
     let found = harmful.flat_map(|(key, interference)| match *key {
-        ServiceKey::Addr { vip, .. } if is_director_too(host, expected, vip.addr, interference) => {
+        ServiceKey::Addr { vip, .. } if is_also_director(host, expected, vip.addr, interference) => {
             forwarding_loop(host, expected, observed, vip).into_iter().collect()
         }
-        ServiceKey::Addr { vip, .. } if handed_over(vip.addr) => vec![by_address(key, vip, interference)],
+        ServiceKey::Addr { vip, .. } if is_forwarded_vip(vip.addr) => {
+            vec![by_address(key, vip, interference)]
+        }
         ServiceKey::Addr { .. } => Vec::new(),
         ServiceKey::Mark { mark, family } => {
-            let vips =
-                expected.vips.iter().map(|v| v.addr).filter(|a| Family::of(*a) == family && handed_over(*a));
+            let vips = expected
+                .vips
+                .iter()
+                .map(|v| v.addr)
+                .filter(|a| Family::of(*a) == family && is_forwarded_vip(*a));
             vips.filter_map(|vip| Some(by_mark(key, vip, marking(observed, vip, mark)?, interference)))
                 .collect()
         }
@@ -64,7 +69,7 @@ fn always_syncs(expected: &Expected, observed: &Observed) -> bool {
     expected.sync_mode.map_or(both_run, |sync_mode| sync_mode == SyncMode::Always)
 }
 
-fn forwards_nothing(host: &HostState, vip: Vip) -> Finding {
+fn forwarding_disabled(host: &HostState, vip: Vip) -> Finding {
     let sentence = "this host's IPVS forwards nothing, so that only its own programs answer: lvs_sync_daemon without an \
                     instance receives connections all the time, and net.ipv4.vs.backup_only=1 switches IPVS off meanwhile";
     Finding::error("own-table", &vip, sentence.to_owned())
@@ -72,9 +77,9 @@ fn forwards_nothing(host: &HostState, vip: Vip) -> Finding {
 }
 
 /// Returns true if this host is both a real server for `vip` and a director with a running VRRP daemon.
-fn is_director_too(host: &HostState, expected: &Expected, vip: IpAddr, interference: Interference) -> bool {
-    let is_asked = expected.vips.iter().any(|expected| expected.addr == vip);
-    is_asked
+fn is_also_director(host: &HostState, expected: &Expected, vip: IpAddr, interference: Interference) -> bool {
+    let is_expected = expected.vips.iter().any(|expected| expected.addr == vip);
+    is_expected
         && matches!(interference, Interference::Forwarded)
         && !host.director_daemons.is_empty()
         && host.has_on_non_arp_device(vip)
@@ -88,7 +93,7 @@ fn forwarding_loop(
     vip: Endpoint,
 ) -> Option<Finding> {
     let settings = up_steps::set_backup_only(host, SyncMode::AsBackup);
-    let master = host.is_master_for(vip.addr, &expected.directed);
+    let master = host.is_master_for(vip.addr, &expected.director_vips);
     // Both daemons run in active-active pairs, where tcpcheck watch --by-vip removes the peer's servers on the backup.
     if master
         && [DaemonRole::Master, DaemonRole::Backup].iter().all(|role| observed.sync_daemons.contains(role))
@@ -108,14 +113,14 @@ fn forwarding_loop(
         Finding::error("own-table", &vip, sentence)
     };
     // A master runs only the sending daemon, and starts the receiving one when it becomes backup.
-    let synchronises = match master {
+    let is_syncing = match master {
         true => !observed.sync_daemons.is_empty(),
         false => observed.sync_daemons.contains(&DaemonRole::Backup),
     };
-    let complete = settings.is_empty() && synchronises;
+    let complete = settings.is_empty() && is_syncing;
     let line = "on both directors, in global_defs of keepalived.conf: lvs_sync_daemon IFACE INSTANCE";
     let finding = finding.steps(settings);
-    (!complete).then(|| if synchronises { finding } else { finding.advice(line.to_owned()) })
+    (!complete).then(|| if is_syncing { finding } else { finding.advice(line.to_owned()) })
 }
 
 fn by_address(key: &ServiceKey, vip: Endpoint, interference: Interference) -> Finding {
@@ -138,9 +143,9 @@ fn by_mark(key: &ServiceKey, vip: IpAddr, marking: &MarkRule, interference: Inte
         "this host's own IPVS schedules {vip} again, by the firewall mark {mark}, after the director that forwarded it: \
          {LOOP_DESCRIPTION}; packets from the other director's MAC must not get the mark: {rule}"
     );
-    let looks = if rule.starts_with("-A ") { "-m mac ! --mac-source" } else { "ether saddr !=" };
+    let mac_match = if rule.starts_with("-A ") { "-m mac ! --mac-source" } else { "ether saddr !=" };
     Finding::error("own-table", &vip, sentence)
-        .advice(format!("add to the rule: {looks} MAC-OF-THE-OTHER-DIRECTOR"))
+        .advice(format!("add to the rule: {mac_match} MAC-OF-THE-OTHER-DIRECTOR"))
 }
 
 /// Reports an IPVS service without usable servers, which rejects connections before the local service sees them.
@@ -163,7 +168,7 @@ fn delete(key: &ServiceKey) -> String {
 /// assumed to exempt the other director, and `None` is returned.
 fn marking(observed: &Observed, vip: IpAddr, mark: u32) -> Option<&MarkRule> {
     let rules = observed.rules.as_ref().filter(|rules| !rules.has_mac_match)?;
-    rules.marks.iter().find(|marking| marking.mark == mark && marking.concerns(vip))
+    rules.marks.iter().find(|marking| marking.mark == mark && marking.applies_to(vip))
 }
 
 /// Returns how a service interferes with forwarded packets, or `None` if it delivers all new connections locally.
@@ -173,13 +178,13 @@ fn interference(host: &HostState, entry: &ServiceEntry) -> Option<Interference> 
         return Some(Interference::Refused);
     }
     // The kernel delivers locally to its own addresses, whatever the forwarding method.
-    let is_here = |(at, server): (&Endpoint, &Server)| {
-        server.forward == Forward::Local || host.holding(at.addr).next().is_some()
+    let is_local = |(at, server): (&Endpoint, &Server)| {
+        server.forward == Forward::Local || host.addresses_of(at.addr).next().is_some()
     };
-    (!usable.all(is_here)).then_some(Interference::Forwarded)
+    (!usable.all(is_local)).then_some(Interference::Forwarded)
 }
 
 /// Returns true if the VIP is only on non-ARP devices, so its traffic must come from another director.
 fn is_forwarded_here(host: &HostState, vip: IpAddr) -> bool {
-    host.holding(vip).next().is_some() && host.holding(vip).all(|held| host.lacks_arp(&held.device))
+    host.addresses_of(vip).next().is_some() && host.addresses_of(vip).all(|held| host.lacks_arp(&held.device))
 }

@@ -22,7 +22,7 @@ pub(super) fn findings(host: &HostState, role: &NatRole, observed: &Observed) ->
 }
 
 fn gateway(host: &HostState, role: &NatRole, ReplyPath { rip, next_hop }: &ReplyPath) -> Option<Finding> {
-    let is_on_link = |addr: &&IpAddr| host.holding(*rip).any(|own| own.prefix.contains(**addr));
+    let is_on_link = |addr: &&IpAddr| host.addresses_of(*rip).any(|own| own.prefix.contains(**addr));
     let floating = role.floating.iter().find(is_on_link);
     let bypass = |what: String| {
         let sentence =

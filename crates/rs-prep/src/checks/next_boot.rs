@@ -9,7 +9,7 @@ use crate::finding::Finding;
 use crate::host::arp_settings::{ARP_ANNOUNCE, ARP_IGNORE};
 use crate::host::{HostState, Nic};
 use crate::observe::Observed;
-use crate::observe::boot_config::{Boot, Line};
+use crate::observe::boot_config::{BootConfig, Line};
 use crate::plan::boot_files;
 
 /// Each sysctl with the value that `persist` writes and all values that hide a VIP.
@@ -17,29 +17,29 @@ const SETTINGS: [(&str, i32, &[i32]); 2] =
     [("arp_ignore", ARP_IGNORE, &[ARP_IGNORE, 2]), ("arp_announce", ARP_ANNOUNCE, &[ARP_ANNOUNCE])];
 
 pub(super) fn findings(host: &HostState, expected: &Expected, observed: &Observed) -> Vec<Finding> {
-    let on_lo = |addr| host.holding(addr).any(|held| host.is_loopback(&held.device));
+    let on_lo = |addr| host.addresses_of(addr).any(|held| host.is_loopback(&held.device));
     let Some(vip) = expected.vips.iter().find(|vip| vip.addr.is_ipv4() && on_lo(vip.addr)) else {
         return Vec::new();
     };
     // ifupdown's pre-up lines and the rs-prep unit apply the settings themselves, after sysctl.d. One such file is
     // enough, since other files may mention the VIP for another reason, for example as a name server.
-    let makes_them = |text: &str| {
-        text.contains("arp_ignore") || text.contains("rs-prep up") || boot_files::is_our_unit(text)
+    let applies_settings = |text: &str| {
+        text.contains("arp_ignore") || text.contains("rs-prep up") || boot_files::is_generated_unit(text)
     };
-    if observed.boot.files_mentioning(vip.addr).any(|(_, text)| makes_them(text)) {
+    if observed.boot.files_mentioning(vip.addr).any(|(_, text)| applies_settings(text)) {
         return Vec::new();
     }
     let Some(nic) = host.arp_nics().find(|nic| nic.up && host.has_ipv4(&nic.name)) else { return Vec::new() };
-    let found = SETTINGS.into_iter().filter_map(|(name, right, good)| {
+    let found = SETTINGS.into_iter().filter_map(|(name, required, safe_values)| {
         let key = Key::conf(Family::Inet, "all", name);
-        match in_effect(&observed.boot, nic, name) {
-            Some(line) if good.contains(&line.value) => None,
+        match effective_line(&observed.boot, nic, name) {
+            Some(line) if safe_values.contains(&line.value) => None,
             Some(line) => {
                 let sentence = format!(
                     "at the next boot {} sets {name} to {}, which exposes {vip} in ARP",
                     line.place, line.value
                 );
-                Some(Finding::warning("next-boot", name, sentence).advice(format!("write there: {key} = {right}")))
+                Some(Finding::warning("next-boot", name, sentence).advice(format!("write there: {key} = {required}")))
             }
             None => {
                 let (file, _) = observed.boot.files_mentioning(vip.addr).next()?;
@@ -54,23 +54,23 @@ pub(super) fn findings(host: &HostState, expected: &Expected, observed: &Observe
 }
 
 /// Returns the sysctl line that takes effect on `nic` at boot: the larger of `all` and the interface's value.
-fn in_effect<'a>(boot: &'a Boot, nic: &Nic, name: &str) -> Option<&'a Line> {
+fn effective_line<'a>(boot: &'a BootConfig, nic: &Nic, name: &str) -> Option<&'a Line> {
     let own = boot.setting(&nic.name, name).or_else(|| boot.setting("default", name));
     own.into_iter().chain(boot.setting("all", name)).max_by_key(|line| line.value)
 }
 
 /// Returns a warning for each sysctl line that overrides what `persist` writes.
-pub(crate) fn overriding_lines(boot: &Boot) -> Vec<String> {
-    let wrong = SETTINGS.into_iter().filter_map(|(name, right, good)| {
-        let line = boot.setting("all", name).filter(|line| !good.contains(&line.value))?;
+pub(crate) fn overriding_lines(boot: &BootConfig) -> Vec<String> {
+    let warnings = SETTINGS.into_iter().filter_map(|(name, required, safe_values)| {
+        let line = boot.setting("all", name).filter(|line| !safe_values.contains(&line.value))?;
         let key = Key::conf(Family::Inet, "all", name);
         Some(format!(
-            "{}: sets {key} to {} again at each boot, after the file that was written: write {right} there, or the VIPs are \
+            "{}: sets {key} to {} again at each boot, after the file that was written: write {required} there, or the VIPs are \
              exposed in ARP",
             line.place, line.value
         ))
     });
-    wrong.collect()
+    warnings.collect()
 }
 
 /// Reports an ifcfg file that lets ifup send gratuitous ARP for a VIP on `lo`.

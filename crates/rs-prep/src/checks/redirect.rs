@@ -14,7 +14,7 @@ pub(super) fn rule<'a>(
     observed: &'a Observed,
     vip: Vip,
 ) -> Option<&'a str> {
-    if host.holding(vip.addr).next().is_some() {
+    if host.addresses_of(vip.addr).next().is_some() {
         return None;
     }
     let services = expected.served.iter().filter(|served| served.vip == vip && served.port != 0);
@@ -24,7 +24,7 @@ pub(super) fn rule<'a>(
     }
     let rule = |(protocol, port)| observed.dnat(protocol, vip.addr, port, false);
     let rules: Option<Vec<_>> = ports.into_iter().map(rule).collect();
-    rules?.first().map(|led| led.rule.as_str())
+    rules?.first().map(|dnat_rule| dnat_rule.rule.as_str())
 }
 
 pub(super) fn finding(vip: Vip, rule: &str) -> Finding {

@@ -29,32 +29,32 @@ pub(super) fn reason(
     held: &Address,
 ) -> Option<KeepReason> {
     let (device, prefix) = (&held.device, held.prefix);
-    if let Some(sign) = director(host, observed, held) {
-        let master = host.is_master_for(prefix.addr, &expected.directed);
+    if let Some(evidence) = director(host, observed, held) {
+        let master = host.is_master_for(prefix.addr, &expected.director_vips);
         let also = if master { "too" } else { "after all" };
-        let why = format!("{sign}, so this host looks like a director; if it is a real server {also}");
+        let why = format!("{evidence}, so this host looks like a director; if it is a real server {also}");
         return Some(KeepReason { why, before: None, master });
     }
-    let leave = |why, before| Some(KeepReason { why, before, master: false });
+    let keep = |why, before| Some(KeepReason { why, before, master: false });
     let nic_address = NicAddress::of(host, expected, held);
     if let Some(other) = nic_address.dependent_secondary() {
         let why = format!("{} would go with it, as promote_secondaries is 0 for {device}", other.prefix);
         let set = word(&format!("{}=1", Key::conf(Family::Inet, device, "promote_secondaries"))).into_owned();
-        return leave(why, Some(format!("sysctl -w {set}")));
+        return keep(why, Some(format!("sysctl -w {set}")));
     }
     if nic_address.is_only() {
         let why = format!(
             "it is the only address or network of {device} (is it a VIP at all?), so first give {device} another one"
         );
-        return leave(why, Some(format!("ip address add RIP/{} dev {}", prefix.len, word(device))));
+        return keep(why, Some(format!("ip address add RIP/{} dev {}", prefix.len, word(device))));
     }
     if let Some(route) = nic_address.dependent_route() {
         let why = format!("the route to {} by {device} would go with it, so first replace that", route.to);
         let replace = format!("ip route replace {} via ROUTER dev {} src RIP", route.to, word(device));
-        return leave(why, Some(replace));
+        return keep(why, Some(replace));
     }
     let why = format!("it is the main address of {device}, the sender of this host's own connections");
-    nic_address.is_first().then(|| leave(why, None)).flatten()
+    nic_address.is_first().then(|| keep(why, None)).flatten()
 }
 
 /// Returns the evidence, if any, that this host is a director for the address.
@@ -63,25 +63,26 @@ fn director(host: &HostState, observed: &Observed, held: &Address) -> Option<Str
         return Some(format!("{daemon} runs here"));
     }
     let addr = held.prefix.addr;
-    if host.holding(addr).any(|held| host.lacks_arp(&held.device)) {
+    if host.addresses_of(addr).any(|held| host.lacks_arp(&held.device)) {
         return None;
     }
     observed.ipvs_table.services.keys().find_map(|key| match *key {
         ServiceKey::Addr { vip, .. } => {
             (vip.addr == addr).then(|| format!("IPVS here has a service for {addr}"))
         }
-        ServiceKey::Mark { mark, family } => (family == Family::of(addr) && may_get(observed, addr, mark))
-            .then(|| format!("IPVS here has a service by firewall mark {mark}")),
+        ServiceKey::Mark { mark, family } => (family == Family::of(addr)
+            && may_get_mark(observed, addr, mark))
+        .then(|| format!("IPVS here has a service by firewall mark {mark}")),
     })
 }
 
 /// Returns true if packets for `addr` may get `mark`. Unlistable rules and named sets count as a match.
-fn may_get(observed: &Observed, addr: IpAddr, mark: u32) -> bool {
-    let gives = |marking: &MarkRule| {
-        let of_a_named_set = marking.rule.contains(" daddr @");
-        marking.mark == mark && (of_a_named_set || marking.concerns(addr))
+fn may_get_mark(observed: &Observed, addr: IpAddr, mark: u32) -> bool {
+    let sets_mark = |marking: &MarkRule| {
+        let uses_named_set = marking.rule.contains(" daddr @");
+        marking.mark == mark && (uses_named_set || marking.applies_to(addr))
     };
-    observed.rules.as_ref().is_none_or(|rules| rules.marks.iter().any(gives))
+    observed.rules.as_ref().is_none_or(|rules| rules.marks.iter().any(sets_mark))
 }
 
 /// An address on a NIC, with the NIC's other addresses of the same family that are not VIPs or link-local.
@@ -93,13 +94,13 @@ struct NicAddress<'a> {
 
 impl<'a> NicAddress<'a> {
     fn of(host: &'a HostState, expected: &Expected, held: &'a Address) -> Self {
-        let stays = |other: &&Address| {
+        let is_own_address = |other: &&Address| {
             other.device == held.device
                 && other.prefix.addr.is_ipv4() == held.prefix.addr.is_ipv4()
                 && !is_link_local(other.prefix.addr)
                 && !expected.vips.iter().any(|vip| vip.addr == other.prefix.addr)
         };
-        Self { host, held, others: host.addresses.iter().filter(stays).collect() }
+        Self { host, held, others: host.addresses.iter().filter(is_own_address).collect() }
     }
 
     /// Returns true if removing the address leaves the NIC without an address or without a subnet.
@@ -110,8 +111,8 @@ impl<'a> NicAddress<'a> {
 
     /// Returns true if this is the NIC's first IPv4 address, the default source. IPv6 uses RFC 6724 instead.
     fn is_first(&self) -> bool {
-        let on_it = |other: &&Address| other.device == self.held.device && other.prefix.addr.is_ipv4();
-        self.host.addresses.iter().find(on_it) == Some(self.held)
+        let is_on_device = |other: &&Address| other.device == self.held.device && other.prefix.addr.is_ipv4();
+        self.host.addresses.iter().find(is_on_device) == Some(self.held)
     }
 
     /// Returns a secondary address that the kernel would remove along with this one.

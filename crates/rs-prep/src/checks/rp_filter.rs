@@ -21,38 +21,38 @@ pub(super) fn findings(host: &HostState, expected: &Expected, observed: &Observe
             filtered.iter().filter(|filtered| filtered.nic == nic.name).map(|filtered| filtered.network).collect();
         // Without a default route, the missing route is the problem and is reported separately.
         let no_route = observed.routing.no_route.contains(&Family::Inet);
-        let far = !no_route && networks.iter().any(|network| network.len == 0);
-        let near: Vec<_> =
+        let affects_distant_clients = !no_route && networks.iter().any(|network| network.len == 0);
+        let affected_networks: Vec<_> =
             networks.iter().filter(|network| network.len > 0).take(MAX_LISTED_NETWORKS).map(ToString::to_string).collect();
-        let whom = match (far, near.as_slice()) {
+        let clients = match (affects_distant_clients, affected_networks.as_slice()) {
             (true, _) => "distant clients".to_owned(),
             (false, []) => return None,
-            (false, near) => format!("clients of {}", near.join(", ")),
+            (false, affected_networks) => format!("clients of {}", affected_networks.join(", ")),
         };
         let sentence = format!(
-            "rp_filter 1 is in effect on {}, but the route to {whom} uses another interface: their packets that a director \
+            "rp_filter 1 is in effect on {}, but the route to {clients} uses another interface: their packets that a director \
              forwards to {} are dropped ({} dropped so far)",
             nic.name, nic.name, observed.rp_filter_drops
         );
         let serves =
-            expected.served.iter().any(|served| host.holding(served.rip).any(|held| held.device == nic.name));
-        let step = loose(&nic.name, nic.settings.rp_filter);
+            expected.served.iter().any(|served| host.addresses_of(served.rip).any(|held| held.device == nic.name));
+        let step = set_loose_mode(&nic.name, nic.settings.rp_filter);
         // This is an error only if directors are known to use this NIC and all distant clients are affected.
-        let make = if serves && far { Finding::error } else { Finding::warning };
+        let make = if serves && affects_distant_clients { Finding::error } else { Finding::warning };
         Some(make("rp-filter", &nic.name, sentence).steps(vec![step]))
     });
     found.collect()
 }
 
-fn loose(interface: &str, from: i32) -> Step {
+fn set_loose_mode(interface: &str, from: i32) -> Step {
     Step::Set { key: Key::conf(Family::Inet, interface, "rp_filter"), from, to: 2 }
 }
 
 /// Reports strict rp_filter on a tunnel device. It drops all packets, since no route to the client uses the tunnel.
 pub(super) fn on_tunnel(host: &HostState, device: &str) -> Option<Finding> {
-    let nic = host.nic(device).filter(|nic| host.rp_filter_in_effect(nic) == 1)?;
+    let nic = host.nic(device).filter(|nic| host.effective_rp_filter(nic) == 1)?;
     let sentence =
         format!("rp_filter 1 is in effect on {device}, so every packet out of the tunnel is dropped");
-    let step = loose(device, nic.settings.rp_filter);
+    let step = set_loose_mode(device, nic.settings.rp_filter);
     Some(Finding::error("tunnel-rp-filter", device, sentence).steps(vec![step]))
 }

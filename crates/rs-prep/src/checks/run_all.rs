@@ -23,6 +23,6 @@ pub(crate) fn run_all(host: &HostState, expected: &Expected, observed: &Observed
     found.extend(local_ipvs_table::findings(host, expected, observed));
     found.extend(listener::findings(host, expected, observed));
     found.extend(nat_real_server::findings(host, &expected.nat, observed));
-    found.iter_mut().for_each(|finding| finding.keep_unless_named(expected));
+    found.iter_mut().for_each(|finding| finding.drop_fix_unless_requested(expected));
     found
 }

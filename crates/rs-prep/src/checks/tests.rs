@@ -16,7 +16,7 @@ use std::path::Path;
 use super::run_all;
 use crate::cluster::expected::Expected;
 use crate::cluster::manual_tunnels::TunnelVip;
-use crate::cluster::role::Served;
+use crate::cluster::role::VipService;
 use crate::cluster::vip::Vip;
 use crate::finding::Finding;
 use crate::finding::{Severity, ready};
@@ -25,7 +25,7 @@ use crate::host::HostState;
 use crate::host::testing::{bare_host, held, nic, with};
 use crate::host::{Nic, Route, Settings};
 use crate::observe::Observed;
-use crate::observe::boot_config::Boot;
+use crate::observe::boot_config::BootConfig;
 use crate::observe::route_lookups::{FilteredClients, PacketRoutes, ReplyRoute};
 use crate::plan::boot_files::{self, Format, Program};
 use crate::plan::up_steps;
@@ -70,8 +70,8 @@ fn configured_server_has_no_findings() {
     assert_eq!(run_all(&good(), &expected(), &Observed::default()), []);
 }
 
-fn served(port: u16) -> Served {
-    Served { vip: vip(), protocol: None, port, rip: RIP.parse().unwrap() }
+fn served(port: u16) -> VipService {
+    VipService { vip: vip(), protocol: None, port, rip: RIP.parse().unwrap() }
 }
 
 /// Builds a list of TCP listeners.
@@ -82,7 +82,7 @@ fn tcp(listeners: &[&str]) -> Vec<(Protocol, Endpoint)> {
 /// Returns observations with these iptables nat rules and TCP listeners.
 fn translated(rules: &[&str], listeners: &[&str]) -> Observed {
     Observed {
-        rules: Some(Rules::of_saved(&format!("*nat\n{}\n", rules.join("\n")))),
+        rules: Some(Rules::from_iptables_save(&format!("*nat\n{}\n", rules.join("\n")))),
         listeners: tcp(listeners),
         ..Observed::default()
     }

@@ -9,15 +9,15 @@ use crate::observe::Observed;
 
 pub(super) fn findings(host: &HostState, expected: &Expected, observed: &Observed) -> Vec<Finding> {
     let mut found: Vec<Finding> = Vec::new();
-    for tunnel in &expected.other_tunnels {
+    for tunnel in &expected.manual_tunnels {
         // Several VIPs share a tunnel.
-        let missing =
-            closed(host, observed, *tunnel).filter(|new| found.iter().all(|f| f.subject != new.subject));
+        let missing = unconfigured_tunnel(host, observed, *tunnel)
+            .filter(|new| found.iter().all(|f| f.subject != new.subject));
         found.extend(missing);
     }
     let tunnelled = expected.vips.iter().any(|vip| vip.device() == "tunl0")
-        || expected.vips.iter().any(|vip| host.holding(vip.addr).any(|held| held.device == "tunl0"));
-    let others = expected.other_tunnels.iter().filter(|tunnel| tunnel.vip.addr.is_ipv4());
+        || expected.vips.iter().any(|vip| host.addresses_of(vip.addr).any(|held| held.device == "tunl0"));
+    let others = expected.manual_tunnels.iter().filter(|tunnel| tunnel.vip.addr.is_ipv4());
     let mut devices: Vec<_> = others.filter_map(|tunnel| Some(tunnel.device()?.name)).collect();
     devices.extend(tunnelled.then_some("tunl0"));
     devices.sort_unstable();
@@ -27,7 +27,7 @@ pub(super) fn findings(host: &HostState, expected: &Expected, observed: &Observe
 }
 
 /// Reports a tunnel whose device or UDP port is not configured.
-fn closed(host: &HostState, observed: &Observed, tunnel: TunnelVip) -> Option<Finding> {
+fn unconfigured_tunnel(host: &HostState, observed: &Observed, tunnel: TunnelVip) -> Option<Finding> {
     let device = tunnel.device().map(|device| device.name);
     let has_port = tunnel.has_port(&observed.listeners);
     if has_port && tunnel.has_device(host) {

@@ -15,7 +15,7 @@ use crate::error::UsageError;
 /// [`UsageError`]: the file cannot be read or has errors.
 pub(crate) fn read(path: &Path, report: impl FnMut(&Diag)) -> anyhow::Result<Config> {
     let name = path.display().to_string();
-    // Without facts about this host: those are a director's, whose interfaces and passwords the file is about.
+    // Skip the host checks: the interfaces and secrets that the file refers to exist on the directors, not here.
     let (config, findings) = config::load(&name).map_err(|reason| UsageError(format!("{name}: {reason}")))?;
     let (errors, other): (Vec<_>, Vec<_>) = findings
         .iter()

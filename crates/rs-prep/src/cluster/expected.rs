@@ -4,7 +4,7 @@ use std::net::IpAddr;
 
 use super::manual_tunnels::TunnelVip;
 use super::nat_role::NatRole;
-use super::role::{Served, SyncMode};
+use super::role::{SyncMode, VipService};
 use super::vip::Vip;
 
 /// The desired state against which `check` validates the host.
@@ -14,17 +14,17 @@ pub(crate) struct Expected {
     /// True if the VIPs come from the command line or the configuration, not from the host's current addresses.
     pub named: bool,
     /// The DR and TUN services from the configuration or from `--port`.
-    pub served: Vec<Served>,
+    pub served: Vec<VipService>,
     /// The NAT services in which this host is a real server.
     pub nat: NatRole,
     /// The known addresses of the directors.
     pub directors: Vec<IpAddr>,
     /// VIPs for which this host is also a director.
-    pub directed: Vec<IpAddr>,
+    pub director_vips: Vec<IpAddr>,
     /// When this host receives synchronized connections, according to `lvs_sync_daemon`.
     pub sync_mode: Option<SyncMode>,
     /// VIPs whose traffic arrives through tunnels that `up` does not configure.
-    pub other_tunnels: Vec<TunnelVip>,
+    pub manual_tunnels: Vec<TunnelVip>,
     /// The VIPs that the state file lists as added by `up`.
     pub recorded: Vec<IpAddr>,
     /// Warning codes that `--fix` may fix in addition to errors.

@@ -45,13 +45,14 @@ const IPV4_IN_IPV6: &str = "lvs4in6";
 impl TunnelVip {
     /// Describes the tunnel of a TUN service. Returns `None` for same-family IP-in-IP, which `up` configures itself.
     pub(crate) fn of(addr: IpAddr, rip: IpAddr, tunnel: Tunnel) -> Option<Self> {
-        let same = addr.is_ipv4() == rip.is_ipv4();
+        let is_same_family = addr.is_ipv4() == rip.is_ipv4();
         let (vip, encapsulation) = match tunnel {
-            Tunnel::Ipip if same => return None,
+            Tunnel::Ipip if is_same_family => return None,
             Tunnel::Ipip => (Vip::direct(addr), Encapsulation::Ip),
-            Tunnel::Gue { port, .. } => {
-                (if same { Vip::tunnel(addr) } else { Vip::direct(addr) }, Encapsulation::Gue { port })
-            }
+            Tunnel::Gue { port, .. } => (
+                if is_same_family { Vip::tunnel(addr) } else { Vip::direct(addr) },
+                Encapsulation::Gue { port },
+            ),
             Tunnel::Gre { .. } => (Vip::direct(addr), Encapsulation::Gre),
         };
         Some(Self { vip, rip, encapsulation, is_optional: false })
@@ -78,9 +79,9 @@ impl TunnelVip {
     /// Returns true if the tunnel device accepts packets. Devices that `up` configures are checked with their VIP
     /// instead.
     pub(crate) fn has_device(self, host: &HostState) -> bool {
-        let passes = |nic: &Nic| host.rp_filter_in_effect(nic) == 0 || host.has_ipv4(&nic.name);
-        let takes = |nic: &Nic| nic.up && (self.vip.addr.is_ipv6() || passes(nic));
-        self.device().is_none_or(|device| host.nic(device.name).is_some_and(takes))
+        let passes_rp_filter = |nic: &Nic| host.effective_rp_filter(nic) == 0 || host.has_ipv4(&nic.name);
+        let accepts_packets = |nic: &Nic| nic.up && (self.vip.addr.is_ipv6() || passes_rp_filter(nic));
+        self.device().is_none_or(|device| host.nic(device.name).is_some_and(accepts_packets))
     }
 
     /// Returns the tunnel type in keepalived.conf's terms, for messages.
@@ -119,12 +120,12 @@ impl TunnelVip {
     /// another real server address of this host receives it through a tunnel that `up` configures.
     pub(crate) fn rejection(self, vip: Vip, has_port: bool) -> String {
         let option = if vip == Vip::tunnel(vip.addr) { "--tunnel " } else { "" };
-        let so = match self.is_optional {
+        let consequence = match self.is_optional {
             true => format!("packets sent to {} are dropped", self.rip),
             false => "nothing was touched".to_owned(),
         };
         format!(
-            "{vip}: its packets arrive through {}, which rs-prep does not configure, so {so}; set it up manually: \
+            "{vip}: its packets arrive through {}, which rs-prep does not configure, so {consequence}; set it up manually: \
              rs-prep up {option}{vip}; {}",
             self.name(),
             self.commands(has_port).join("; ")

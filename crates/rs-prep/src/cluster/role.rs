@@ -7,7 +7,6 @@ use lvs_core::addr::{Endpoint, Family};
 use lvs_core::conf::model::{Instance, SyncDaemon, VirtualServer};
 use lvs_core::conf::{Config, both_roles};
 use lvs_core::ipvs::table::{Forward, Protocol, Tunnel};
-use lvs_core::runtime::config;
 
 use crate::cluster::manual_tunnels::TunnelVip;
 use crate::cluster::service_vips::{ServiceVips, service_vips};
@@ -16,7 +15,7 @@ use crate::host::HostState;
 
 /// A virtual service in which this host is a real server.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Served {
+pub(crate) struct VipService {
     pub vip: Vip,
     /// The service's protocol. `None` (from `--port`) matches TCP and UDP.
     pub protocol: Option<Protocol>,
@@ -30,16 +29,16 @@ pub(crate) struct Served {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Role {
     /// The services of this real server, in configuration order.
-    pub served: Vec<Served>,
+    pub served: Vec<VipService>,
     /// Messages about services that were skipped, such as those with a firewall mark.
     pub notices: Vec<String>,
     /// VIPs whose traffic arrives through tunnels that `up` does not configure.
-    pub other_tunnels: Vec<TunnelVip>,
+    pub manual_tunnels: Vec<TunnelVip>,
     /// The director addresses and VIPs that appear in the VRRP instances.
     pub directors: Vec<IpAddr>,
     /// VIPs for which this host is both a real server and a director, because a VRRP instance on a local interface has
     /// them.
-    pub directed: Vec<IpAddr>,
+    pub director_vips: Vec<IpAddr>,
     /// When this host receives synchronized connections. Set only if it is also a director and `lvs_sync_daemon` is
     /// configured.
     pub sync_mode: Option<SyncMode>,
@@ -78,37 +77,41 @@ impl Role {
         host: &HostState,
         listeners: &[(Protocol, Endpoint)],
     ) -> anyhow::Result<Vec<String>> {
-        let is_open = |wrapped: &TunnelVip| wrapped.has_port(listeners) && wrapped.has_device(host);
-        let closed: Vec<_> = self.other_tunnels.iter().filter(|wrapped| !is_open(wrapped)).collect();
+        let is_configured =
+            |tunnel_vip: &TunnelVip| tunnel_vip.has_port(listeners) && tunnel_vip.has_device(host);
+        let unconfigured: Vec<_> =
+            self.manual_tunnels.iter().filter(|tunnel_vip| !is_configured(tunnel_vip)).collect();
         let vips = self.vips();
-        let rejection = |wrapped: &TunnelVip| {
-            let vip = vips.iter().find(|vip| vip.addr == wrapped.vip.addr);
-            wrapped.rejection(*vip.unwrap_or(&wrapped.vip), wrapped.has_port(listeners))
+        let rejection = |tunnel_vip: &TunnelVip| {
+            let vip = vips.iter().find(|vip| vip.addr == tunnel_vip.vip.addr);
+            tunnel_vip.rejection(*vip.unwrap_or(&tunnel_vip.vip), tunnel_vip.has_port(listeners))
         };
-        if let Some(wrapped) = closed.iter().find(|wrapped| !wrapped.is_optional) {
-            bail!("{}", rejection(wrapped));
+        if let Some(tunnel_vip) = unconfigured.iter().find(|tunnel_vip| !tunnel_vip.is_optional) {
+            bail!("{}", rejection(tunnel_vip));
         }
-        let is_closed = |served: &Served| {
-            closed.iter().any(|wrapped| (wrapped.vip.addr, wrapped.rip) == (served.vip.addr, served.rip))
+        let is_unconfigured = |served: &VipService| {
+            unconfigured
+                .iter()
+                .any(|tunnel_vip| (tunnel_vip.vip.addr, tunnel_vip.rip) == (served.vip.addr, served.rip))
         };
-        self.served.retain(|served| !is_closed(served));
-        Ok(closed.into_iter().map(rejection).collect())
+        self.served.retain(|served| !is_unconfigured(served));
+        Ok(unconfigured.into_iter().map(rejection).collect())
     }
 }
 
 /// Returns the role that `config` assigns to `host`.
 pub(crate) fn role(config: &Config, host: &HostState) -> Role {
-    let is_here =
+    let is_local =
         |instance: &Instance| instance.interface.as_ref().is_some_and(|name| host.nic(name).is_some());
     let both =
-        both_roles(config, |addr| is_rip(host, addr)).into_iter().filter(|(_, instance)| is_here(instance));
-    let directed: Vec<_> = both.map(|(vip, _)| vip).collect();
+        both_roles(config, |addr| is_rip(host, addr)).into_iter().filter(|(_, instance)| is_local(instance));
+    let director_vips: Vec<_> = both.map(|(vip, _)| vip).collect();
     let sync_mode =
         |daemon: &SyncDaemon| if daemon.follows_instance() { SyncMode::AsBackup } else { SyncMode::Always };
     let mut role = Role {
         directors: directors(config),
-        sync_mode: config.global.sync_daemon.as_ref().filter(|_| !directed.is_empty()).map(sync_mode),
-        directed,
+        sync_mode: config.global.sync_daemon.as_ref().filter(|_| !director_vips.is_empty()).map(sync_mode),
+        director_vips,
         ..Role::default()
     };
     for service in &config.virtual_servers {
@@ -123,16 +126,18 @@ pub(crate) fn role(config: &Config, host: &HostState) -> Role {
             };
             let ServiceVips { found, notices } = service_vips(config, service);
             // A group may have VIPs of both families.
-            let reached = |addr: &IpAddr| is_valid_vip(*addr) && forward.reaches(Family::of(*addr), rip);
-            let is_near = |addr: IpAddr| addr.is_ipv4() == rip.is_ipv4();
-            let has_near = found.iter().any(|(addr, _)| is_valid_vip(*addr) && is_near(*addr));
-            for (addr, port) in found.into_iter().filter(|(addr, _)| reached(addr)) {
-                let is_optional = has_near && !is_near(addr);
-                let wrapped =
-                    TunnelVip::of(addr, rip, tunnel).map(|wrapped| TunnelVip { is_optional, ..wrapped });
-                let vip = wrapped.map_or(Vip { addr, forwarding }, |wrapped| wrapped.vip);
-                role.served.push(Served { vip, protocol: Some(*service.protocol), port, rip });
-                role.other_tunnels.extend(wrapped.filter(|wrapped| !role.other_tunnels.contains(wrapped)));
+            let is_reachable = |addr: &IpAddr| is_valid_vip(*addr) && forward.reaches(Family::of(*addr), rip);
+            let is_same_family = |addr: IpAddr| addr.is_ipv4() == rip.is_ipv4();
+            let has_same_family_vip =
+                found.iter().any(|(addr, _)| is_valid_vip(*addr) && is_same_family(*addr));
+            for (addr, port) in found.into_iter().filter(|(addr, _)| is_reachable(addr)) {
+                let is_optional = has_same_family_vip && !is_same_family(addr);
+                let tunnel_vip = TunnelVip::of(addr, rip, tunnel)
+                    .map(|tunnel_vip| TunnelVip { is_optional, ..tunnel_vip });
+                let vip = tunnel_vip.map_or(Vip { addr, forwarding }, |tunnel_vip| tunnel_vip.vip);
+                role.served.push(VipService { vip, protocol: Some(*service.protocol), port, rip });
+                role.manual_tunnels
+                    .extend(tunnel_vip.filter(|tunnel_vip| !role.manual_tunnels.contains(tunnel_vip)));
             }
             role.notices.extend(notices);
         }
@@ -152,7 +157,7 @@ pub(crate) fn servers(service: &VirtualServer) -> impl Iterator<Item = (IpAddr, 
 
 /// Returns true if `addr` is on an ARP-capable interface of this host, unlike a VIP on `lo`.
 pub(super) fn is_rip(host: &HostState, addr: IpAddr) -> bool {
-    host.holding(addr).any(|held| !host.lacks_arp(&held.device))
+    host.addresses_of(addr).any(|held| !host.lacks_arp(&held.device))
 }
 
 /// Returns the director addresses in the VRRP instances: VIPs, unicast peers and source addresses.

@@ -80,14 +80,14 @@ pub(crate) fn unspecified(addr: IpAddr) -> IpAddr {
 
 /// Removes duplicate addresses. Tunneling takes precedence, because a VIP on the tunnel device also accepts DR traffic.
 pub(crate) fn dedup(vips: &[Vip]) -> Vec<Vip> {
-    let mut once: Vec<Vip> = Vec::new();
+    let mut unique: Vec<Vip> = Vec::new();
     for vip in vips {
-        match once.iter_mut().find(|known| known.addr == vip.addr) {
+        match unique.iter_mut().find(|known| known.addr == vip.addr) {
             Some(known) => known.forwarding = known.forwarding.max(vip.forwarding),
-            None => once.push(*vip),
+            None => unique.push(*vip),
         }
     }
-    once
+    unique
 }
 
 /// Error returned when a string is not a valid VIP.
@@ -118,25 +118,25 @@ pub(crate) fn parse(text: &str) -> Result<IpAddr, VipError> {
     if !prefix.is_host() {
         return Err(VipError::Mask { addr: prefix.addr, len: prefix.len, host });
     }
-    match unusable(prefix.addr) {
+    match invalid_kind(prefix.addr) {
         Some(kind) => Err(VipError::Kind(prefix.addr, kind)),
         None => Ok(prefix.addr),
     }
 }
 
-fn unusable(addr: IpAddr) -> Option<&'static str> {
+fn invalid_kind(addr: IpAddr) -> Option<&'static str> {
     match addr {
         a if a.is_unspecified() => Some("the unspecified"),
         a if a.is_loopback() => Some("a loopback"),
         a if a.is_multicast() => Some("a multicast"),
-        IpAddr::V4(a) => unusable_v4(a),
+        IpAddr::V4(a) => invalid_ipv4_kind(a),
         IpAddr::V6(a) if a.to_ipv4_mapped().is_some() => Some("an IPv4-mapped (write the IPv4 one)"),
         // A link-local address is valid on one link only, so it cannot be moved to `lo`.
         IpAddr::V6(a) => (a.segments()[0] & 0xffc0 == 0xfe80).then_some("a link-local"),
     }
 }
 
-fn unusable_v4(addr: Ipv4Addr) -> Option<&'static str> {
+fn invalid_ipv4_kind(addr: Ipv4Addr) -> Option<&'static str> {
     match addr.octets()[0] {
         _ if addr.is_broadcast() => Some("a broadcast"),
         _ if addr.is_link_local() => Some("a link-local"),
@@ -170,10 +170,10 @@ mod tests {
 
     #[test]
     fn unusable_addresses_are_rejected() {
-        let four =
+        let ipv4 =
             ["0.0.0.0", "127.0.0.1", "224.0.0.18", "255.255.255.255", "169.254.0.1", "0.1.2.3", "240.0.0.1"];
-        let six = ["::", "::1", "ff02::12", "fe80::1", "::ffff:10.0.0.1"];
-        for text in four.into_iter().chain(six) {
+        let ipv6 = ["::", "::1", "ff02::12", "fe80::1", "::ffff:10.0.0.1"];
+        for text in ipv4.into_iter().chain(ipv6) {
             assert!(matches!(parse(text), Err(VipError::Kind(..))), "{text}");
         }
         for text in ["", "vip", "192.168.15", "192.168.15.111/33", "1.2.3.4/", "host:80"] {

@@ -12,9 +12,9 @@ use crate::checks;
 use crate::cluster::config_file;
 use crate::cluster::expected::Expected;
 use crate::cluster::nat_role::NatRole;
-use crate::cluster::role::{self, Role, Served};
+use crate::cluster::role::{self, Role, VipService};
 use crate::cluster::vip::{self, Forwarding, Vip};
-use crate::commands::vip_args::{self, VipArgs, vip_of};
+use crate::commands::vip_args::{self, VipArgs, vip_constructor};
 use crate::error::{FAILURE, SUCCESS};
 use crate::finding::{self, Finding};
 use crate::host::kernel::Kernel;
@@ -71,7 +71,7 @@ pub(crate) fn check(dir: &Path, args: &Args, out: &mut Output) -> Result<u8> {
     let mut kernel = Kernel::open()?;
     let mut host = kernel.read()?;
     // VIPs already on the host take precedence over the default configuration file.
-    let file = args.which.file().filter(|_| args.which.config.is_some() || held_vips(&host).is_empty());
+    let file = args.which.file().filter(|_| args.which.config.is_some() || configured_vips(&host).is_empty());
     let mut expected = desired_state(dir, args, file, &host)?;
     let mut observed = observe::observe(&mut kernel, &host, &expected);
     let mut found = checks::run_all(&host, &expected, &observed);
@@ -128,7 +128,7 @@ fn desired_state(dir: &Path, args: &Args, file: Option<&Path>, host: &HostState)
         let config = config_file::read(file, |finding| print_notice(finding))?;
         let nat = NatRole::of(&config, host);
         let is_nat_only = !nat.services.is_empty() && role::role(&config, host).served.is_empty();
-        let role = if is_nat_only { Role::default() } else { vip_args::role_in(&config, file, host)? };
+        let role = if is_nat_only { Role::default() } else { vip_args::require_role(&config, file, host)? };
         anyhow::Ok((role, nat))
     };
     let role = match file.map(role) {
@@ -139,19 +139,19 @@ fn desired_state(dir: &Path, args: &Args, file: Option<&Path>, host: &HostState)
     if let Some((role, nat)) = role {
         expected.nat = nat;
         expected.vips = role.vips();
-        expected.other_tunnels = role.other_tunnels;
-        expected.directed = role.directed;
+        expected.manual_tunnels = role.manual_tunnels;
+        expected.director_vips = role.director_vips;
         expected.sync_mode = role.sync_mode;
         expected.served = role.served;
         expected.directors.extend(role.directors);
         expected.named = true;
         return Ok(expected);
     }
-    let make = vip_of(args.tunnel);
+    let make = vip_constructor(args.tunnel);
     expected.vips = args.which.vips.iter().map(|addr| make(*addr)).collect();
     expected.named = !expected.vips.is_empty();
     if !expected.named {
-        expected.vips = held_vips(host);
+        expected.vips = configured_vips(host);
     }
     for vip in &expected.vips {
         expected.served.extend(args.port.iter().filter_map(|port| service_on(host, *vip, *port)));
@@ -162,12 +162,12 @@ fn desired_state(dir: &Path, args: &Args, file: Option<&Path>, host: &HostState)
 /// Recomputes the expected state after the host may have changed. Without a file or VIP argument, it depends on the
 /// host.
 fn refresh_desired_state(dir: &Path, args: &Args, expected: &Expected, host: &HostState) -> Result<Expected> {
-    let is_of_file = expected.named && args.which.vips.is_empty();
-    if is_of_file { Ok(expected.clone()) } else { desired_state(dir, args, None, host) }
+    let is_from_config = expected.named && args.which.vips.is_empty();
+    if is_from_config { Ok(expected.clone()) } else { desired_state(dir, args, None, host) }
 }
 
 /// Returns the likely VIPs of this host: /32 and /128 addresses on `lo` and on the tunnel devices that `up` uses.
-pub(crate) fn held_vips(host: &HostState) -> Vec<Vip> {
+pub(crate) fn configured_vips(host: &HostState) -> Vec<Vip> {
     let devices =
         host.nics.iter().filter(|nic| nic.loopback).map(|nic| (nic.name.as_str(), Forwarding::Direct));
     let tunnels = ["tunl0", "ip6tnl0"].map(|name| (name, Forwarding::Tunnel));
@@ -178,12 +178,12 @@ pub(crate) fn held_vips(host: &HostState) -> Vec<Vip> {
 }
 
 /// Builds the service for `--port`. Its RIP is a local address, preferably one in the VIP's subnet.
-fn service_on(host: &HostState, vip: Vip, port: u16) -> Option<Served> {
+fn service_on(host: &HostState, vip: Vip, port: u16) -> Option<VipService> {
     let own = |addr: &std::net::IpAddr| addr.is_ipv4() == vip.addr.is_ipv4() && *addr != vip.addr;
     let rips = host.addresses.iter().filter(|held| !host.lacks_arp(&held.device));
     let rips: Vec<_> = rips.map(|held| held.prefix).filter(|prefix| own(&prefix.addr)).collect();
     let near = rips.iter().find(|prefix| prefix.contains(vip.addr));
-    near.or(rips.first()).map(|prefix| Served { vip, protocol: None, port, rip: prefix.addr })
+    near.or(rips.first()).map(|prefix| VipService { vip, protocol: None, port, rip: prefix.addr })
 }
 
 /// Applies the automatic fixes and records the original settings for `down`.
@@ -236,7 +236,7 @@ mod tests {
         let observed = Observed { rules: Some(Rules::default()), ..Observed::default() };
         let unchecked = |protocol| {
             let vip = Vip::direct([10, 0, 0, 1].into());
-            let served = Served { vip, protocol: Some(protocol), port: 9, rip: [10, 0, 0, 2].into() };
+            let served = VipService { vip, protocol: Some(protocol), port: 9, rip: [10, 0, 0, 2].into() };
             not_checked(&Expected { served: vec![served], ..Expected::default() }, &observed)
         };
         assert_eq!((unchecked(Protocol::Tcp).len(), unchecked(Protocol::Sctp).len()), (0, 1));

@@ -75,8 +75,9 @@ pub(crate) fn heal(args: &Args, out: &mut Output) -> Result<u8> {
 
 fn ensure_vip_on_device(host: &HostState, args: &Args) -> Result<()> {
     let (vip, dev) = (args.vip, &args.dev);
-    let held: Vec<_> = host.holding(vip).map(|held| held.device.as_str()).collect();
-    match held.as_slice() {
+    let devices_with_vip: Vec<_> =
+        host.addresses_of(vip).map(|devices_with_vip| devices_with_vip.device.as_str()).collect();
+    match devices_with_vip.as_slice() {
         devices if devices.contains(&dev.as_str()) && !host.lacks_arp(dev) => Ok(()),
         [] => bail!(
             "{vip}: it is not on this host; run heal on the director that holds it (rs-prep probe {vip} shows which)"

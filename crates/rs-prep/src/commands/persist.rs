@@ -12,7 +12,7 @@ use crate::checks::next_boot;
 use crate::cluster::role::SyncMode;
 use crate::cluster::vip::Vip;
 use crate::commands::check;
-use crate::commands::vip_args::{VipArgs, skip_unconfigured_tunnels, vip_of};
+use crate::commands::vip_args::{VipArgs, skip_unconfigured_tunnels, vip_constructor};
 use crate::error::{SUCCESS, UsageError};
 use crate::host::kernel::Kernel;
 use crate::observe::boot_config;
@@ -49,11 +49,11 @@ pub(crate) fn persist(dir: &Path, args: &Args, out: &mut Output) -> Result<u8> {
     // Preserve backup_only if `up` set it because this host is also a director.
     let mut sync_mode = host.backup_only.filter(|value| *value != 0).map(|_| SyncMode::AsBackup);
     let vips = if args.which.vips.is_empty() && args.which.config.is_none() {
-        check::held_vips(&host)
+        check::configured_vips(&host)
     } else {
         args.which.resolve(
             || Ok(host),
-            vip_of(args.tunnel),
+            vip_constructor(args.tunnel),
             |role, host| {
                 sync_mode = role.sync_mode.or(sync_mode);
                 skip_unconfigured_tunnels(role, host)
@@ -64,10 +64,10 @@ pub(crate) fn persist(dir: &Path, args: &Args, out: &mut Output) -> Result<u8> {
         return Err(UsageError("no VIP is on this host; name it, or give --config FILE".to_owned()).into());
     }
     // Keep previously persisted VIPs. Files not written by rs-prep are rejected below.
-    let held = |format: Format| text_of_ours(&args.root.join(format.path()));
-    let vips = boot_files::merge(&boot_files::vips_in(&held(args.format)?), &vips);
-    let sync_mode = sync_mode.or(boot_files::sync_mode_in(&held(Format::Sysctl)?));
-    let (files, then) = files(dir, args.format, &vips, sync_mode)?;
+    let existing_text = |format: Format| read_generated_file(&args.root.join(format.path()));
+    let vips = boot_files::merge(&boot_files::vips_in(&existing_text(args.format)?), &vips);
+    let sync_mode = sync_mode.or(boot_files::sync_mode_in(&existing_text(Format::Sysctl)?));
+    let (files, apply_command) = files(dir, args.format, &vips, sync_mode)?;
     if !args.write {
         for file in &files {
             out.line(format_args!("# /{}\n{}", file.path, file.text))?;
@@ -75,7 +75,7 @@ pub(crate) fn persist(dir: &Path, args: &Args, out: &mut Output) -> Result<u8> {
         return Ok(SUCCESS);
     }
     // Check all files before writing the first, so that a conflict changes nothing.
-    files.iter().try_for_each(|file| is_ours(&args.root.join(file.path)).map(|_| ()))?;
+    files.iter().try_for_each(|file| is_generated(&args.root.join(file.path)).map(|_| ()))?;
     reject_second_format(args)?;
     for file in &files {
         let path = args.root.join(file.path);
@@ -97,9 +97,11 @@ pub(crate) fn persist(dir: &Path, args: &Args, out: &mut Output) -> Result<u8> {
             out.notice(why);
         }
     }
-    match inactive_reader(&args.root, args.format) {
+    match inactive_service_warning(&args.root, args.format) {
         Some(why) => out.notice(format_args!("{why}; otherwise the VIPs are lost at the next boot")),
-        None => out.done(format_args!("takes effect at the next boot, or immediately with: {then}"))?,
+        None => {
+            out.done(format_args!("takes effect at the next boot, or immediately with: {apply_command}"))?
+        }
     }
     Ok(SUCCESS)
 }
@@ -107,18 +109,19 @@ pub(crate) fn persist(dir: &Path, args: &Args, out: &mut Output) -> Result<u8> {
 /// Enables the unit by creating the symlink directly, because `systemctl` cannot run in an image.
 fn enable(root: &Path, out: &mut Output) -> Result<()> {
     let link = root.join(boot_files::UNIT_SYMLINK);
-    let made = link.parent().map_or(Ok(()), file::create_dirs);
-    match made.and_then(|()| file::symlink(Path::new("/").join(Format::Unit.path()), &link)) {
+    let result = link.parent().map_or(Ok(()), file::create_dirs);
+    match result.and_then(|()| file::symlink(Path::new("/").join(Format::Unit.path()), &link)) {
         Err(e) if e.kind() == ErrorKind::AlreadyExists => Ok(()),
-        made => {
-            made.with_context(|| format!("{}: cannot be made, so the unit is not enabled", link.display()))?;
+        result => {
+            result
+                .with_context(|| format!("{}: cannot be made, so the unit is not enabled", link.display()))?;
             Ok(out.done(format_args!("enabled: {}", link.display()))?)
         }
     }
 }
 
 /// Returns a warning with a remedy if nothing will read the files of `format` at boot.
-fn inactive_reader(root: &Path, format: Format) -> Option<String> {
+fn inactive_service_warning(root: &Path, format: Format) -> Option<String> {
     let unit = boot_files::reader(format)?;
     // Do not follow the symlink: in an image, its target is relative to another root.
     if root.join(boot_files::UNIT_SYMLINK).with_file_name(unit).symlink_metadata().is_err() {
@@ -129,8 +132,9 @@ fn inactive_reader(root: &Path, format: Format) -> Option<String> {
         return boot_files::outdated_network_manager(&String::from_utf8_lossy(&version.stdout));
     }
     let interfaces = root.join("etc/network/interfaces");
-    let reads = || boot_files::sources_interfaces_d(&config::text(&interfaces).unwrap_or_default());
-    (format == Format::Ifupdown && !reads())
+    let sources_directory =
+        || boot_files::sources_interfaces_d(&config::text(&interfaces).unwrap_or_default());
+    (format == Format::Ifupdown && !sources_directory())
         .then(|| format!("{}: add the line 'source /etc/network/interfaces.d/*'", interfaces.display()))
 }
 
@@ -148,8 +152,8 @@ fn files(
 }
 
 /// Returns the contents of a file written by rs-prep, or an empty string if there is no such file.
-fn text_of_ours(path: &Path) -> Result<String> {
-    if !is_ours(path).unwrap_or(false) {
+fn read_generated_file(path: &Path) -> Result<String> {
+    if !is_generated(path).unwrap_or(false) {
         return Ok(String::new());
     }
     config::text(path).with_context(|| path.display().to_string())
@@ -159,7 +163,8 @@ fn text_of_ours(path: &Path) -> Result<String> {
 fn reject_second_format(args: &Args) -> Result<()> {
     let (_settings, addresses) = PATHS.split_last().unwrap_or((&"", &[]));
     let others = addresses.iter().filter(|path| ![MODULES, args.format.path()].contains(path));
-    let mut others = others.map(|path| args.root.join(path)).filter(|path| is_ours(path).unwrap_or(false));
+    let mut others =
+        others.map(|path| args.root.join(path)).filter(|path| is_generated(path).unwrap_or(false));
     match others.next().filter(|_| args.format != Format::Sysctl) {
         Some(other) => bail!(
             "{}: holds VIPs of this host already, in another format; rs-prep unpersist first (this host keeps its VIPs \
@@ -171,7 +176,7 @@ fn reject_second_format(args: &Args) -> Result<()> {
 }
 
 /// Returns true if rs-prep wrote the file and false if it does not exist. Any other file is an error.
-pub(super) fn is_ours(path: &Path) -> Result<bool> {
+pub(super) fn is_generated(path: &Path) -> Result<bool> {
     match config::text(path) {
         Ok(text) if text.starts_with(FILE_HEADER) => Ok(true),
         Ok(_) => bail!("{}: it is there already, and not written by rs-prep", path.display()),

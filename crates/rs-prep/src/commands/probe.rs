@@ -53,8 +53,8 @@ const MAX_TIMEOUT: Duration = Duration::from_secs(3600);
 
 fn duration(text: &str) -> Result<Duration> {
     let duration = lvs_core::time::parse_duration(text).map_err(|e| anyhow!("{e}"))?;
-    let fits = (MIN_TIMEOUT..=MAX_TIMEOUT).contains(&duration);
-    fits.then_some(duration).with_context(|| format!("a time is {MIN_TIMEOUT:?} to {MAX_TIMEOUT:?}"))
+    let is_in_range = (MIN_TIMEOUT..=MAX_TIMEOUT).contains(&duration);
+    is_in_range.then_some(duration).with_context(|| format!("a time is {MIN_TIMEOUT:?} to {MAX_TIMEOUT:?}"))
 }
 
 /// The `--json` output. Its format is stable and documented in rs-prep(8).
@@ -200,8 +200,12 @@ mod tests {
 
     #[test]
     fn timeout_error_shows_valid_range() {
-        for far in ["100000", "0.1ms", "2h", "0"] {
-            assert_eq!(duration(far).unwrap_err().to_string(), "a time is 1ms to 3600s", "{far}");
+        for out_of_range in ["100000", "0.1ms", "2h", "0"] {
+            assert_eq!(
+                duration(out_of_range).unwrap_err().to_string(),
+                "a time is 1ms to 3600s",
+                "{out_of_range}"
+            );
         }
         assert!(duration("soon").unwrap_err().to_string().contains("as 2, 0.5, 2s, 500ms or 5m"));
     }

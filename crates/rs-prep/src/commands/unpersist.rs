@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, Result};
 use lvs_core::sys::file;
 
-use crate::commands::persist::is_ours;
+use crate::commands::persist::is_generated;
 use crate::error::SUCCESS;
 use crate::output::Output;
 use crate::plan::boot_files::{self, Format, PATHS};
@@ -28,15 +28,15 @@ pub(crate) fn unpersist(args: &Args, out: &mut Output) -> Result<u8> {
     let (settings, addresses) = PATHS.split_last().context("no files")?;
     // Remove the symlink before the unit: a dangling one makes later systemctl calls fail.
     let link = enabled_link(&args.root).map_or(Ok(()), |link| remove(&link, out));
-    let stays = |path: &&&str| link.is_err() && **path == Format::Unit.path();
+    let must_keep = |path: &&&str| link.is_err() && **path == Format::Unit.path();
     let paths: Vec<_> =
-        addresses.iter().filter(|path| !stays(path)).map(|path| args.root.join(path)).collect();
+        addresses.iter().filter(|path| !must_keep(path)).map(|path| args.root.join(path)).collect();
     let mut failed: Vec<_> = link.err().into_iter().collect();
-    failed.extend(paths.iter().filter_map(|path| remove_ours(path, out).err()));
+    failed.extend(paths.iter().filter_map(|path| remove_generated(path, out).err()));
     let settings = args.root.join(settings);
     match failed.is_empty() {
-        true => failed.extend(remove_ours(&settings, out).err()),
-        false if is_ours(&settings).unwrap_or(false) => {
+        true => failed.extend(remove_generated(&settings, out).err()),
+        false if is_generated(&settings).unwrap_or(false) => {
             out.notice(format_args!(
                 "{}: kept, because the VIPs in the remaining files need these ARP settings",
                 settings.display()
@@ -50,8 +50,8 @@ pub(crate) fn unpersist(args: &Args, out: &mut Output) -> Result<u8> {
 }
 
 /// Removes a file if rs-prep wrote it.
-fn remove_ours(path: &Path, out: &mut Output) -> Result<()> {
-    match is_ours(path) {
+fn remove_generated(path: &Path, out: &mut Output) -> Result<()> {
+    match is_generated(path) {
         Ok(true) => remove(path, out)?,
         Ok(false) => {}
         Err(other) => out.notice(format_args!("{other:#}; left alone")),
@@ -68,6 +68,6 @@ fn remove(path: &Path, out: &mut Output) -> Result<()> {
 fn enabled_link(root: &Path) -> Option<PathBuf> {
     let (link, unit) = (root.join(boot_files::UNIT_SYMLINK), Format::Unit.path());
     let target = fs::read_link(&link).ok()?;
-    let to_it = target == Path::new("/").join(unit) || target == Path::new("../rs-prep.service");
-    (to_it && is_ours(&root.join(unit)).is_ok()).then_some(link)
+    let points_to_unit = target == Path::new("/").join(unit) || target == Path::new("../rs-prep.service");
+    (points_to_unit && is_generated(&root.join(unit)).is_ok()).then_some(link)
 }

@@ -5,7 +5,7 @@ use std::path::Path;
 use anyhow::{Result, bail};
 use clap::ValueEnum;
 
-use super::vip_args::{VipArgs, skip_unconfigured_tunnels, vip_of};
+use super::vip_args::{VipArgs, skip_unconfigured_tunnels, vip_constructor};
 use crate::cluster::vip::Vip;
 use crate::error::{SUCCESS, UsageError};
 use crate::host::kernel::Kernel;
@@ -14,7 +14,7 @@ use crate::host::{HostState, run_steps};
 use crate::output::{Output, print_notice};
 use crate::plan::address_labels;
 use crate::plan::up_steps;
-use crate::plan::up_validation::{Rejection, UpOptions};
+use crate::plan::up_validation::{UpError, UpOptions};
 use crate::state_file::StateFile;
 
 /// The options of `up`.
@@ -59,9 +59,9 @@ pub(crate) fn up(dir: &Path, args: &Args, out: &mut Output) -> Result<u8> {
     let mut kernel = Kernel::open()?;
     let vips = args.which.resolve(
         || kernel.read(),
-        vip_of(args.tunnel),
+        vip_constructor(args.tunnel),
         |role, host| {
-            options.directed.clone_from(&role.directed);
+            options.director_vips.clone_from(&role.director_vips);
             options.sync_mode = role.sync_mode;
             skip_unconfigured_tunnels(role, host)
         },
@@ -94,8 +94,8 @@ pub(crate) fn up(dir: &Path, args: &Args, out: &mut Output) -> Result<u8> {
 /// Plans the steps. Invalid options become a [`UsageError`], so that they exit with status 2.
 fn planned(host: &HostState, vips: &[Vip], options: &UpOptions) -> Result<Vec<Step>> {
     up_steps::up(host, vips, options).map_err(|rejection| match rejection {
-        Rejection::Usage(why) => UsageError(why).into(),
-        Rejection::Host(_) => rejection.into(),
+        UpError::Usage(why) => UsageError(why).into(),
+        UpError::Host(_) => rejection.into(),
     })
 }
 

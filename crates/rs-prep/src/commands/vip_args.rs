@@ -37,30 +37,30 @@ pub(crate) fn port() -> clap::builder::RangedI64ValueParser<u16> {
 }
 
 /// Returns the VIP constructor that matches the `--tunnel` flag.
-pub(crate) fn vip_of(tunnel: bool) -> fn(IpAddr) -> Vip {
+pub(crate) fn vip_constructor(tunnel: bool) -> fn(IpAddr) -> Vip {
     if tunnel { Vip::tunnel } else { Vip::direct }
 }
 
 impl VipArgs {
     /// Returns the `--config` file, or the default file if it exists and no VIP was given.
     pub(crate) fn file(&self) -> Option<&Path> {
-        let usual =
+        let default_file =
             || Some(Path::new(config::DEFAULT_PATH)).filter(|file| self.vips.is_empty() && file.exists());
-        self.config.as_deref().or_else(usual)
+        self.config.as_deref().or_else(default_file)
     }
 
-    /// Returns the VIPs from the command line or the configuration. For a configuration, `fits` may drop services or
+    /// Returns the VIPs from the command line or the configuration. For a configuration, `adjust_role` may drop services or
     /// fail.
     pub(crate) fn resolve(
         &self,
         host: impl FnOnce() -> Result<HostState>,
-        make: impl Fn(IpAddr) -> Vip,
-        fits: impl FnOnce(&mut Role, &HostState) -> Result<()>,
+        new_vip: impl Fn(IpAddr) -> Vip,
+        adjust_role: impl FnOnce(&mut Role, &HostState) -> Result<()>,
     ) -> Result<Vec<Vip>> {
         if let Some(file) = self.file() {
             let (config, host) = (config_file::read(file, |_| {})?, host()?);
-            let mut role = role_in(&config, file, &host)?;
-            fits(&mut role, &host)?;
+            let mut role = require_role(&config, file, &host)?;
+            adjust_role(&mut role, &host)?;
             return Ok(role.vips());
         }
         if self.vips.is_empty() {
@@ -68,20 +68,20 @@ impl VipArgs {
                 format!("which VIP? name it, or give --config FILE: there is no {}", config::DEFAULT_PATH);
             return Err(UsageError(text).into());
         }
-        Ok(vip::dedup(&self.vips.iter().map(|addr| make(*addr)).collect::<Vec<_>>()))
+        Ok(vip::dedup(&self.vips.iter().map(|addr| new_vip(*addr)).collect::<Vec<_>>()))
     }
 }
 
 /// Skips VIPs whose tunnel is not configured and prints a warning. Fails if that leaves a service without a VIP.
 pub(crate) fn skip_unconfigured_tunnels(role: &mut Role, host: &HostState) -> Result<()> {
     // Listing sockets is slow on a busy host, so do it only if needed.
-    let listeners = if role.other_tunnels.is_empty() { Vec::new() } else { observe::listeners() };
+    let listeners = if role.manual_tunnels.is_empty() { Vec::new() } else { observe::listeners() };
     role.skip_unconfigured_tunnels(host, &listeners)?.iter().for_each(print_notice);
     Ok(())
 }
 
 /// Returns this host's role in `config`, and fails if it has none. `file` is used in the error message.
-pub(crate) fn role_in(config: &Config, file: &Path, host: &HostState) -> Result<Role> {
+pub(crate) fn require_role(config: &Config, file: &Path, host: &HostState) -> Result<Role> {
     let role = role::role(config, host);
     role.notices.iter().for_each(print_notice);
     if role.served.is_empty() {

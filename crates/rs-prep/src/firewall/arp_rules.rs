@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use crate::firewall::mark_rules::named;
+use crate::firewall::mark_rules::includes_address;
 
 /// A rule for ARP packets.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -34,13 +34,13 @@ impl ArpRule {
     /// Returns true if the rule drops ARP requests for `addr` or the replies to them.
     pub(crate) fn hides_answers(&self, addr: IpAddr) -> bool {
         let field = if self.incoming { TARGET } else { SENDER };
-        self.drops() && self.is_about(field, addr)
+        self.drops() && self.matches_field(field, addr)
     }
 
     /// Returns true if the rule stops this host from using `addr` as the sender of ARP requests.
     pub(crate) fn hides_sender(&self, addr: IpAddr) -> bool {
         let changes = self.rule.contains("arp saddr ip set ") || self.rule.contains("--mangle-ip-s ");
-        !self.incoming && (self.drops() || changes) && self.is_about(SENDER, addr)
+        !self.incoming && (self.drops() || changes) && self.matches_field(SENDER, addr)
     }
 
     fn drops(&self) -> bool {
@@ -48,12 +48,12 @@ impl ArpRule {
     }
 
     /// Returns true if the rule matches `addr` in the given field and has no further restriction.
-    fn is_about(&self, (field, option): Field, addr: IpAddr) -> bool {
+    fn matches_field(&self, (field, option): Field, addr: IpAddr) -> bool {
         let words = self.words();
         let nft = words.windows(4).position(|w| w[..3] == ["arp", field, "ip"] && w[3] != "set");
         let at = nft.map(|at| at + 3).or_else(|| words.iter().position(|w| *w == option).map(|at| at + 1));
         let narrow = words.iter().any(|word| RESTRICTING_TOKENS.contains(word) || *word == "!=");
-        !narrow && at.is_some_and(|at| named(&words[at..], addr))
+        !narrow && at.is_some_and(|at| includes_address(&words[at..], addr))
     }
 
     fn words(&self) -> Vec<&str> {

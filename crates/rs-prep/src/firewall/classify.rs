@@ -28,12 +28,12 @@ pub(crate) fn list_rules() -> Option<Rules> {
 
 impl Rules {
     #[cfg(test)]
-    pub(crate) fn of_nft(text: &str) -> Self {
+    pub(crate) fn from_nft(text: &str) -> Self {
         Self::classify(&Ruleset::from_nft(text))
     }
 
     #[cfg(test)]
-    pub(crate) fn of_saved(text: &str) -> Self {
+    pub(crate) fn from_iptables_save(text: &str) -> Self {
         Self::classify(&Ruleset::from_saved("ip", text))
     }
 
@@ -61,12 +61,12 @@ impl Rules {
                 .extend(DnatRule::read(&words, hook == "prerouting", &rule).filter(|_| hook != "output"));
             self.nat.push(rule);
         } else {
-            self.take(&words, &rule);
+            self.add_filter_rule(&words, &rule);
         }
     }
 
     /// Classifies a rule that is not a NAT or ARP rule.
-    fn take(&mut self, words: &[&str], rule: &str) {
+    fn add_filter_rule(&mut self, words: &[&str], rule: &str) {
         if drops_invalid(words) {
             self.invalid.push(rule.to_owned());
         }

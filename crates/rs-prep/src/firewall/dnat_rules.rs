@@ -5,7 +5,7 @@ use std::ops::RangeInclusive;
 
 use lvs_core::ipvs::table::Protocol;
 
-use crate::firewall::mark_rules::names_destination;
+use crate::firewall::mark_rules::destination_matches;
 
 /// A rule that rewrites the destination of incoming packets.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -17,7 +17,7 @@ pub(crate) struct DnatRule {
     /// The matched destination ports. Empty matches all.
     ports: Vec<RangeInclusive<u16>>,
     /// True if the rule sees all incoming packets, not only those for local addresses.
-    meets_all: bool,
+    sees_all_packets: bool,
     /// The rule text, as listed by nft or iptables.
     pub rule: String,
 }
@@ -25,8 +25,8 @@ pub(crate) struct DnatRule {
 impl DnatRule {
     /// Parses a DNAT or REDIRECT rule. `base` is true if the rule is in a prerouting base chain.
     pub(super) fn read(words: &[&str], base: bool, rule: &str) -> Option<Self> {
-        let leads = ["dnat", "redirect", "DNAT", "REDIRECT"];
-        if !words.iter().any(|word| leads.contains(word)) {
+        let targets = ["dnat", "redirect", "DNAT", "REDIRECT"];
+        if !words.iter().any(|word| targets.contains(word)) {
             return None;
         }
         let local = words.iter().any(|word| word.eq_ignore_ascii_case("local"));
@@ -38,29 +38,29 @@ impl DnatRule {
             redirect,
             protocols: protocols(words),
             ports: ports(words),
-            meets_all: base && !local,
+            sees_all_packets: base && !local,
             rule: rule.to_owned(),
         })
     }
 
     /// Returns the local port to which a REDIRECT rule sends traffic for `port`, or `None` for DNAT.
-    pub(crate) fn port_here(&self, port: u16) -> Option<u16> {
+    pub(crate) fn redirect_port(&self, port: u16) -> Option<u16> {
         self.redirect.map(|to| if to == 0 { port } else { to })
     }
 
     /// Returns true if the rule matches `protocol`. `None` matches any rule.
-    pub(crate) fn is_of(&self, protocol: Option<Protocol>) -> bool {
+    pub(crate) fn matches_protocol(&self, protocol: Option<Protocol>) -> bool {
         self.protocols.is_empty() || protocol.is_none_or(|protocol| self.protocols.contains(&protocol))
     }
 
     /// Returns true if the rule matches `addr` and `port` (`None` for any). `is_held` is true if `addr` is a local
     /// address.
-    pub(crate) fn takes(&self, addr: IpAddr, port: Option<u16>, is_held: bool) -> bool {
-        let named = names_destination(&self.rule, addr);
-        let concerns = named.unwrap_or(is_held || self.meets_all);
+    pub(crate) fn matches_destination(&self, addr: IpAddr, port: Option<u16>, is_held: bool) -> bool {
+        let named = destination_matches(&self.rule, addr);
+        let applies_to = named.unwrap_or(is_held || self.sees_all_packets);
         // In a user-defined chain, a rule without a port applies only to packets that an earlier rule selected.
-        let all = self.ports.is_empty() && (named.is_some() || self.meets_all);
-        concerns && (all || port.is_none_or(|port| self.ports.iter().any(|ports| ports.contains(&port))))
+        let all = self.ports.is_empty() && (named.is_some() || self.sees_all_packets);
+        applies_to && (all || port.is_none_or(|port| self.ports.iter().any(|ports| ports.contains(&port))))
     }
 }
 
@@ -100,8 +100,8 @@ mod tests {
 
     const VIP: IpAddr = IpAddr::V4(std::net::Ipv4Addr::new(192, 168, 15, 111));
 
-    fn takes(rules: &Rules, port: u16, is_held: bool) -> bool {
-        rules.dnat.iter().any(|rule| rule.takes(VIP, Some(port), is_held))
+    fn matches_destination(rules: &Rules, port: u16, is_held: bool) -> bool {
+        rules.dnat.iter().any(|rule| rule.matches_destination(VIP, Some(port), is_held))
     }
 
     #[test]
@@ -111,25 +111,28 @@ mod tests {
                       -A DOCKER ! -i docker0 -p tcp -m tcp --dport 8080 -j DNAT --to-destination 172.17.0.2:80\n";
         let nft = "table ip nat {\nchain DOCKER {\niifname != \"docker0\" tcp dport 8080 counter packets 0 bytes 0 dnat to \
                    172.17.0.2:80 # handle 4\n}\n}\n";
-        for rules in [Rules::of_saved(docker), Rules::of_nft(nft)] {
-            assert!(takes(&rules, 8080, true), "{rules:?}");
-            assert!(!takes(&rules, 80, true) && !takes(&rules, 8080, false), "{rules:?}");
+        for rules in [Rules::from_iptables_save(docker), Rules::from_nft(nft)] {
+            assert!(matches_destination(&rules, 8080, true), "{rules:?}");
+            assert!(
+                !matches_destination(&rules, 80, true) && !matches_destination(&rules, 8080, false),
+                "{rules:?}"
+            );
         }
     }
 
     #[test]
     fn prerouting_rules_match_foreign_addresses() {
-        let first = |rule: &str| Rules::of_saved(&format!("*nat\n{rule}\n"));
+        let first = |rule: &str| Rules::from_iptables_save(&format!("*nat\n{rule}\n"));
         let nft = "table ip nat {\nchain in {\ntype nat hook prerouting priority dstnat; policy accept;\n\
                    ip daddr 192.168.15.111 tcp dport { 80, 8000-8010 } redirect to :8080 # handle 9\n}\n}\n";
         for rules in [
             first("-A PREROUTING -d 192.168.15.111/32 -p tcp -m tcp --dport 80 -j REDIRECT --to-ports 8080"),
             first("-A PREROUTING -d 192.168.15.111/32 -j REDIRECT"),
             first("-A PREROUTING -p tcp -m multiport --dports 80,443 -j REDIRECT"),
-            Rules::of_nft(nft),
+            Rules::from_nft(nft),
         ] {
-            assert!(takes(&rules, 80, false), "{rules:?}");
-            assert!([80, 8080].map(Some).contains(&rules.dnat[0].port_here(80)), "{rules:?}");
+            assert!(matches_destination(&rules, 80, false), "{rules:?}");
+            assert!([80, 8080].map(Some).contains(&rules.dnat[0].redirect_port(80)), "{rules:?}");
         }
         for rules in [
             first("-A PREROUTING -d 192.168.15.112/32 -p tcp -m tcp --dport 80 -j REDIRECT"),
@@ -137,7 +140,7 @@ mod tests {
             first("-A OUTPUT -d 192.168.15.111/32 -p tcp -m tcp --dport 80 -j REDIRECT"),
             first("-A POSTROUTING -s 192.168.15.111/32 -j MASQUERADE"),
         ] {
-            assert!(!takes(&rules, 80, true), "{rules:?}");
+            assert!(!matches_destination(&rules, 80, true), "{rules:?}");
         }
     }
 }

@@ -31,21 +31,21 @@ impl MarkRule {
     }
 
     /// Returns true if the rule's destination includes `addr`, or if it has no destination match.
-    pub(crate) fn concerns(&self, addr: IpAddr) -> bool {
-        names_destination(&self.rule, addr).unwrap_or(true)
+    pub(crate) fn applies_to(&self, addr: IpAddr) -> bool {
+        destination_matches(&self.rule, addr).unwrap_or(true)
     }
 }
 
 /// Returns whether the rule's destination includes `addr`, or `None` if it has no destination match.
-pub(super) fn names_destination(rule: &str, addr: IpAddr) -> Option<bool> {
+pub(super) fn destination_matches(rule: &str, addr: IpAddr) -> Option<bool> {
     let words: Vec<_> = rule.split_whitespace().collect();
     let at = words.iter().position(|word| ["-d", "daddr"].contains(word))?;
     let negated = at > 0 && words[at - 1] == "!";
-    Some(!negated && named(&words[at + 1..], addr))
+    Some(!negated && includes_address(&words[at + 1..], addr))
 }
 
 /// Returns true if `words` starts with an address, prefix or set that includes `addr`.
-pub(super) fn named(words: &[&str], addr: IpAddr) -> bool {
+pub(super) fn includes_address(words: &[&str], addr: IpAddr) -> bool {
     let set = words.first() == Some(&"{");
     let named = words.iter().skip(usize::from(set));
     let mut named = named.take_while(|word| **word != "}").take(if set { usize::MAX } else { 1 });
@@ -83,7 +83,7 @@ mod tests {
 
     /// Returns the mark that a rule sets on packets for the VIP.
     fn mark(rule: &str) -> Option<u32> {
-        read(rule).filter(|m| m.concerns(VIP.parse().unwrap())).map(|m| m.mark)
+        read(rule).filter(|m| m.applies_to(VIP.parse().unwrap())).map(|m| m.mark)
     }
 
     #[test]
@@ -117,11 +117,11 @@ mod tests {
 
     #[test]
     fn detects_source_mac_match() {
-        let looks = |rule: &str| matches_source_mac(&rule.split_whitespace().collect::<Vec<_>>());
-        assert!(looks(
+        let matches_mac = |rule: &str| matches_source_mac(&rule.split_whitespace().collect::<Vec<_>>());
+        assert!(matches_mac(
             "-A PREROUTING -m mac ! --mac-source 02:00:00:00:00:01 -j MARK --set-xmark 0x7/0xffffffff"
         ));
-        assert!(looks("ip m p ether saddr != 02:00:00:00:00:01 meta mark set 0x7"));
-        assert!(!looks("ip m p ip saddr 10.0.0.1 meta mark set 0x7"));
+        assert!(matches_mac("ip m p ether saddr != 02:00:00:00:00:01 meta mark set 0x7"));
+        assert!(!matches_mac("ip m p ip saddr 10.0.0.1 meta mark set 0x7"));
     }
 }

@@ -29,12 +29,12 @@ pub(crate) enum Leak {
 /// Returns the problems with the effective arp_ignore and arp_announce of `nic`.
 pub(crate) fn leaks(host: &HostState, nic: &Nic) -> Vec<Leak> {
     let mut found = Vec::new();
-    match host.ignore_in_effect(nic) {
+    match host.effective_arp_ignore(nic) {
         1 | 2 => {}
         8 => found.push(Leak::Mute),
         other => found.push(Leak::Answers(other)),
     }
-    match host.announce_in_effect(nic) {
+    match host.effective_arp_announce(nic) {
         ARP_ANNOUNCE => {}
         other => found.push(Leak::Announces(other)),
     }
@@ -48,11 +48,11 @@ pub(crate) fn settings(host: &HostState) -> Vec<Step> {
     let mut steps = Vec::new();
     for nic in host.arp_nics() {
         let (own, has_ipv4) = (&nic.settings, host.has_ipv4(&nic.name));
-        if own.arp_announce > ARP_ANNOUNCE || (has_ipv4 && host.announce_in_effect(nic) != ARP_ANNOUNCE) {
+        if own.arp_announce > ARP_ANNOUNCE || (has_ipv4 && host.effective_arp_announce(nic) != ARP_ANNOUNCE) {
             set(&mut steps, &nic.name, "arp_announce", own.arp_announce, ARP_ANNOUNCE);
         }
-        let silent = matches!(host.ignore_in_effect(nic), 1 | 2);
-        if own.arp_ignore > 2 || (own.arp_ignore == 0 && has_ipv4 && !silent) {
+        let hides_vip = matches!(host.effective_arp_ignore(nic), 1 | 2);
+        if own.arp_ignore > 2 || (own.arp_ignore == 0 && has_ipv4 && !hides_vip) {
             set(&mut steps, &nic.name, "arp_ignore", own.arp_ignore, ARP_IGNORE);
         }
     }

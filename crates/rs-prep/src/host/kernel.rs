@@ -65,7 +65,7 @@ impl Kernel {
         Ok(HostState {
             all: settings("all")?,
             nics: links.iter().map(|link| nic(link, &links)).collect::<Result<_>>()?,
-            addresses: addresses.iter().map(|address| held(address, name(address.link))).collect(),
+            addresses: addresses.iter().map(|address| convert_address(address, name(address.link))).collect(),
             routes: routes
                 .iter()
                 .filter(is_main)
@@ -168,9 +168,9 @@ impl Kernel {
     /// Restores secondary addresses that the kernel removed with their primary because promote_secondaries is off.
     fn restore_secondaries(&mut self, others: impl Iterator<Item = rtnl::Address>) -> Result<()> {
         let now = self.rtnl.addresses()?;
-        let is_there =
+        let exists =
             |other: &rtnl::Address| now.iter().any(|a| a.link == other.link && a.prefix == other.prefix);
-        let lost: Vec<_> = others.filter(|other| other.prefix.addr.is_ipv4() && !is_there(other)).collect();
+        let lost: Vec<_> = others.filter(|other| other.prefix.addr.is_ipv4() && !exists(other)).collect();
         for other in &lost {
             self.rtnl.add_address(other).with_context(|| format!("{} went with it", other.prefix))?;
         }
@@ -203,10 +203,10 @@ impl Kernel {
     fn remove_route(&mut self, addr: IpAddr, device: &str) -> Result<()> {
         let index = self.index(device)?;
         let routes = self.rtnl.routes(Family::of(addr))?;
-        let is_it = |route: &&rtnl::Route| {
+        let is_host_route = |route: &&rtnl::Route| {
             route.to == Prefix::host(addr) && route.link == Some(index) && route.table == rtnl::Route::MAIN
         };
-        match routes.iter().find(is_it) {
+        match routes.iter().find(is_host_route) {
             Some(route) => Ok(self.rtnl.remove_route(route)?),
             None => Ok(()),
         }
@@ -224,11 +224,11 @@ pub(crate) fn sync_daemons() -> Vec<DaemonRole> {
 }
 
 /// Queries IPVS without loading the module. Returns the default value if it is not loaded or the query fails.
-fn query_ipvs<T: Default>(question: impl FnOnce(&mut Client) -> Result<T, IpvsError>) -> T {
+fn query_ipvs<T: Default>(query: impl FnOnce(&mut Client) -> Result<T, IpvsError>) -> T {
     if !Path::new("/proc/net/ip_vs").exists() {
         return T::default();
     }
-    Client::open().ok().and_then(|mut client| question(&mut client).ok()).unwrap_or_default()
+    Client::open().ok().and_then(|mut client| query(&mut client).ok()).unwrap_or_default()
 }
 
 /// Writes a sysctl and verifies it, because some containers accept the write but ignore it.
@@ -269,7 +269,7 @@ fn nic(link: &Link, links: &[Link]) -> Result<Nic> {
     })
 }
 
-fn held(address: &rtnl::Address, device: String) -> Address {
+fn convert_address(address: &rtnl::Address, device: String) -> Address {
     Address {
         prefix: address.prefix,
         device,

@@ -37,8 +37,8 @@ pub(crate) fn run(kernel: &mut Kernel, steps: &[Step], verify_arp: bool) -> Resu
 }
 
 /// Describes the host after a rollback. Removed addresses and routes are not restored.
-fn outcome(begun: &[Step]) -> &'static str {
-    if begun.iter().all(|step| step.is_setting() || step.inverse().is_some()) {
+fn outcome(attempted: &[Step]) -> &'static str {
+    if attempted.iter().all(|step| step.is_setting() || step.inverse().is_some()) {
         "not done, everything is as it was"
     } else {
         "not all done: misconfigured addresses and routes may be gone; all other changes were rolled back"

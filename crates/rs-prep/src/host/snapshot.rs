@@ -113,7 +113,7 @@ impl HostState {
     }
 
     /// Returns every occurrence of `addr` on this host, with any prefix length and on any device.
-    pub(crate) fn holding(&self, addr: IpAddr) -> impl Iterator<Item = &Address> {
+    pub(crate) fn addresses_of(&self, addr: IpAddr) -> impl Iterator<Item = &Address> {
         self.addresses.iter().filter(move |held| held.prefix.addr == addr)
     }
 
@@ -125,21 +125,22 @@ impl HostState {
 
     /// Returns true if `addr` is on an ARP-capable interface, where no sysctl can hide it.
     pub(crate) fn answers_for(&self, addr: IpAddr) -> bool {
-        self.holding(addr).any(|held| !self.lacks_arp(&held.device))
+        self.addresses_of(addr).any(|held| !self.lacks_arp(&held.device))
     }
 
     /// Returns true if a VRRP daemon runs and `vip` is on an ARP-capable interface. A primary address with a subnet
-    /// counts only if it is in `directed`, because it may be the interface's own address.
-    pub(crate) fn is_master_for(&self, vip: IpAddr, directed: &[IpAddr]) -> bool {
-        let is_vip =
-            |held: &Address| held.prefix.is_host() || held.secondary || directed.contains(&held.prefix.addr);
-        let mut held = self.holding(vip).filter(|held| !self.lacks_arp(&held.device));
+    /// counts only if it is in `director_vips`, because it may be the interface's own address.
+    pub(crate) fn is_master_for(&self, vip: IpAddr, director_vips: &[IpAddr]) -> bool {
+        let is_vip = |held: &Address| {
+            held.prefix.is_host() || held.secondary || director_vips.contains(&held.prefix.addr)
+        };
+        let mut held = self.addresses_of(vip).filter(|held| !self.lacks_arp(&held.device));
         !self.director_daemons.is_empty() && held.any(is_vip)
     }
 
     /// Returns true if `addr` is on a non-ARP device, as on a real server.
     pub(crate) fn has_on_non_arp_device(&self, addr: IpAddr) -> bool {
-        self.holding(addr).any(|held| self.lacks_arp(&held.device))
+        self.addresses_of(addr).any(|held| self.lacks_arp(&held.device))
     }
 
     /// Returns true if `device` is `lo` or another device that does not use ARP.
@@ -180,17 +181,17 @@ impl HostState {
     }
 
     /// Returns the effective arp_ignore of `nic`: the larger of `all` and the interface's value (see ip-sysctl.rst).
-    pub(crate) fn ignore_in_effect(&self, nic: &Nic) -> i32 {
+    pub(crate) fn effective_arp_ignore(&self, nic: &Nic) -> i32 {
         self.all.arp_ignore.max(nic.settings.arp_ignore)
     }
 
     /// Returns the effective arp_announce of `nic`.
-    pub(crate) fn announce_in_effect(&self, nic: &Nic) -> i32 {
+    pub(crate) fn effective_arp_announce(&self, nic: &Nic) -> i32 {
         self.all.arp_announce.max(nic.settings.arp_announce)
     }
 
     /// Returns the effective rp_filter of `nic`.
-    pub(crate) fn rp_filter_in_effect(&self, nic: &Nic) -> i32 {
+    pub(crate) fn effective_rp_filter(&self, nic: &Nic) -> i32 {
         self.all.rp_filter.max(nic.settings.rp_filter)
     }
 

@@ -12,7 +12,7 @@ use lvs_core::sys::file;
 
 /// The host's boot-time sysctl and network configuration.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Boot {
+pub(crate) struct BootConfig {
     /// The sysctl assignments in the order in which they are applied.
     lines: Vec<Line>,
     /// The path and contents of each network configuration file.
@@ -45,7 +45,7 @@ const NETWORK_FILES: [(&str, &str, &str); 6] = [
 const BACKUP_SUFFIXES: [&str; 8] = ["~", ".bak", ".old", ".orig", ".save", ".swp", ".rpmnew", ".rpmsave"];
 
 /// Reads the boot configuration below `root`.
-pub(crate) fn read_config(root: &Path) -> Boot {
+pub(crate) fn read_config(root: &Path) -> BootConfig {
     let mut settings = BTreeMap::new();
     for path in SYSCTL_DIRS.iter().flat_map(|directory| files(&root.join(directory))) {
         if path.extension().is_some_and(|end| end == "conf") {
@@ -58,7 +58,7 @@ pub(crate) fn read_config(root: &Path) -> Boot {
     if !systemd.iter().any(|program| root.join(program).exists()) {
         settings.push(root.join("etc/sysctl.conf"));
     }
-    let mut boot = Boot::default();
+    let mut boot = BootConfig::default();
     for path in settings {
         // Report the file that an administrator edits, not the symlink to it.
         let shown = fs::canonicalize(&path).unwrap_or_else(|_| path.clone());
@@ -68,8 +68,9 @@ pub(crate) fn read_config(root: &Path) -> Boot {
         let (begin, end) = (*begin, *end);
         files(&root.join(directory)).into_iter().filter(move |path| {
             let name = path.file_name().unwrap_or_default().to_string_lossy();
-            let is_left = name.starts_with('.') || BACKUP_SUFFIXES.iter().any(|end| name.ends_with(end));
-            name.starts_with(begin) && name.ends_with(end) && !is_left
+            let is_backup_file =
+                name.starts_with('.') || BACKUP_SUFFIXES.iter().any(|end| name.ends_with(end));
+            name.starts_with(begin) && name.ends_with(end) && !is_backup_file
         })
     };
     let mut network: Vec<_> = NETWORK_FILES.iter().flat_map(read).collect();
@@ -85,10 +86,10 @@ pub(crate) fn read_config(root: &Path) -> Boot {
 pub(super) fn announcing_ifcfg_files() -> Vec<String> {
     let dir = Path::new("/etc/sysconfig/network-scripts");
     let paths = file::list_dir(dir).into_iter().flatten().map(|name| dir.join(name));
-    let of_lo = paths.filter(|path| {
+    let lo_aliases = paths.filter(|path| {
         path.file_name().and_then(|name| name.to_str()).is_some_and(|name| name.starts_with("ifcfg-lo:"))
     });
-    let exposed = of_lo.filter(|path| {
+    let exposed = lo_aliases.filter(|path| {
         let text = config::text(path).unwrap_or_default();
         !text.lines().any(|line| line.trim().replace(['"', '\''], "") == "ARPUPDATE=no")
     });
@@ -115,7 +116,7 @@ fn path(key: &str) -> String {
     key.chars().map(swapped).collect()
 }
 
-impl Boot {
+impl BootConfig {
     /// Appends the assignments of a sysctl file, which override earlier ones.
     fn read(&mut self, file: &str, text: &str) {
         let lines = text.lines().zip(1..).filter_map(|(line, number)| {
@@ -130,26 +131,26 @@ impl Boot {
     /// Returns the line that sets a sysctl of an interface, `all` or `default`. An exact key overrides a glob.
     pub(crate) fn setting(&self, interface: &str, name: &str) -> Option<&Line> {
         let wanted = ["net", "ipv4", "conf", interface, name];
-        let fits = |line: &&Line| {
+        let matches_key = |line: &&Line| {
             let parts: Vec<_> = line.key.split('/').collect();
             parts.len() == wanted.len()
                 && parts.iter().zip(wanted).all(|(part, w)| *part == w || *part == "*")
         };
         let exact = |line: &&Line| !line.key.contains('*');
-        let mut last = self.lines.iter().rev().filter(fits);
+        let mut last = self.lines.iter().rev().filter(matches_key);
         last.clone().find(exact).or_else(|| last.next())
     }
 
     /// Returns the path and contents of each network file that mentions `addr` and so may configure it at boot.
     pub(crate) fn files_mentioning(&self, addr: IpAddr) -> impl Iterator<Item = (&str, &str)> {
         let word = addr.to_string();
-        let apart = |c: char| !(c.is_ascii_hexdigit() || c == '.' || c == ':');
-        let names = move |text: &str| {
+        let is_separator = |c: char| !(c.is_ascii_hexdigit() || c == '.' || c == ':');
+        let mentions_address = move |text: &str| {
             let lines = text.lines().filter(|line| !line.trim_start().starts_with('#'));
-            lines.flat_map(|line| line.split(apart)).any(|part| part == word)
+            lines.flat_map(|line| line.split(is_separator)).any(|part| part == word)
         };
         let network = self.network.iter().map(|(file, text)| (file.as_str(), text.as_str()));
-        network.filter(move |(_, text)| names(text))
+        network.filter(move |(_, text)| mentions_address(text))
     }
 
     #[cfg(test)]
@@ -168,7 +169,7 @@ mod tests {
     #[test]
     fn last_line_wins_and_exact_key_overrides_glob() {
         let all = |files: &[(&str, &str)]| {
-            let boot = Boot::of(files, &[]);
+            let boot = BootConfig::of(files, &[]);
             boot.setting("all", "arp_ignore").map(|line| (line.value, line.place.clone()))
         };
         let ours = ("90", "# ours\nnet.ipv4.conf.all.arp_ignore = 1\n");
@@ -183,7 +184,7 @@ mod tests {
     #[test]
     fn vlan_key_matches_in_both_notations() {
         for key in ["net.ipv4.conf.eth0/100.arp_ignore", "net/ipv4/conf/eth0.100/arp_ignore"] {
-            let boot = Boot::of(&[("90", &format!("{key} = 1"))], &[]);
+            let boot = BootConfig::of(&[("90", &format!("{key} = 1"))], &[]);
             assert_eq!(boot.setting("eth0.100", "arp_ignore").map(|line| line.value), Some(1), "{key}");
         }
     }
@@ -196,7 +197,7 @@ mod tests {
             fs::create_dir_all(path.parent().unwrap()).unwrap();
             fs::write(path, "address 10.0.0.1/32").unwrap();
         };
-        let brings = || {
+        let mentioning_file = || {
             read_config(&root)
                 .files_mentioning("10.0.0.1".parse().unwrap())
                 .next()
@@ -205,15 +206,16 @@ mod tests {
         write("etc/network/interfaces.new");
         write("etc/netplan/50.yaml.orig");
         write("etc/sysconfig/network-scripts/ifcfg-lo:0.bak");
-        assert_eq!(brings(), None);
+        assert_eq!(mentioning_file(), None);
         write("etc/network/interfaces");
-        assert!(brings().is_some_and(|file| file.ends_with("etc/network/interfaces")));
+        assert!(mentioning_file().is_some_and(|file| file.ends_with("etc/network/interfaces")));
         fs::remove_dir_all(root).unwrap();
     }
 
     #[test]
     fn address_matches_only_whole_tokens() {
-        let boot = Boot::of(&[], &[("a", "# 10.0.0.1\naddress 10.0.0.11/32"), ("b", "IPADDR=\"10.0.0.1\"")]);
+        let boot =
+            BootConfig::of(&[], &[("a", "# 10.0.0.1\naddress 10.0.0.11/32"), ("b", "IPADDR=\"10.0.0.1\"")]);
         let file = |addr: &str| boot.files_mentioning(addr.parse().unwrap()).next().map(|(file, _)| file);
         assert_eq!((file("10.0.0.1"), file("10.0.0.11"), file("10.0.0.2")), (Some("b"), Some("a"), None));
     }

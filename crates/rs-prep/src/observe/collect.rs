@@ -8,7 +8,7 @@ use lvs_core::ipvs::plan::DaemonRole;
 use lvs_core::ipvs::table::{Protocol, Table};
 use lvs_core::sys::file;
 
-use super::boot_config::{self, Boot};
+use super::boot_config::{self, BootConfig};
 use super::gateway_arp_query::{self, Gateways};
 use super::listeners::listeners;
 use super::nat_reply_path;
@@ -40,7 +40,7 @@ pub(crate) struct Observed {
     /// The roles of the running IPVS sync daemons.
     pub sync_daemons: Vec<DaemonRole>,
     /// The configuration that applies at the next boot.
-    pub boot: Boot,
+    pub boot: BootConfig,
 }
 
 impl Observed {
@@ -53,7 +53,7 @@ impl Observed {
         is_held: bool,
     ) -> Option<&DnatRule> {
         let mut rules = self.rules.iter().flat_map(|rules| &rules.dnat);
-        rules.find(|rule| rule.is_of(protocol) && rule.takes(addr, port, is_held))
+        rules.find(|rule| rule.matches_protocol(protocol) && rule.matches_destination(addr, port, is_held))
     }
 }
 

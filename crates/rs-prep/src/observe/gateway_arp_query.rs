@@ -50,7 +50,7 @@ pub(crate) fn query(host: &HostState, expected: &Expected, routing: &PacketRoute
             continue;
         }
         match query_router(host, router, &vips) {
-            Ok(claims) => found.take(router, &vips, &claims),
+            Ok(claims) => found.classify(router, &vips, &claims),
             Err(error) => found.unknown.push(format!("{error:#}")),
         }
     }
@@ -86,19 +86,19 @@ fn query_router(host: &HostState, router: Router<'_>, vips: &[IpAddr]) -> Result
 
 impl Gateways {
     /// Classifies a gateway by comparing its MAC address with those of the VIPs.
-    fn take(&mut self, router: Router<'_>, vips: &[IpAddr], claims: &[(IpAddr, Mac)]) {
+    fn classify(&mut self, router: Router<'_>, vips: &[IpAddr], claims: &[(IpAddr, Mac)]) {
         let Router { device, gateway } = router;
         let of = |wanted: IpAddr| claims.iter().filter(move |(addr, _)| *addr == wanted).map(|(_, mac)| *mac);
-        let holds = |vip: &&IpAddr| of(**vip).any(|mac| of(gateway).any(|its| its == mac));
-        let silent = |what: IpAddr| {
+        let holds = |vip: &&IpAddr| of(**vip).any(|mac| of(gateway).any(|gateway_mac| gateway_mac == mac));
+        let no_response = |what: IpAddr| {
             format!(
                 "no host answers for {what} on {device}, so whether the gateway {gateway} is the director is not known"
             )
         };
         match (vips.iter().find(holds), vips.iter().find(|vip| of(**vip).next().is_none())) {
             (Some(vip), _) => self.directors.push(DirectorGateway { gateway, vip: *vip }),
-            (None, _) if of(gateway).next().is_none() => self.unknown.push(silent(gateway)),
-            (None, Some(vip)) => self.unknown.push(silent(*vip)),
+            (None, _) if of(gateway).next().is_none() => self.unknown.push(no_response(gateway)),
+            (None, Some(vip)) => self.unknown.push(no_response(*vip)),
             (None, None) => {}
         }
     }
@@ -113,16 +113,16 @@ mod tests {
         let [gateway, one, two] = ["10.0.0.1", "10.0.0.111", "10.0.0.112"].map(|addr| addr.parse().unwrap());
         let router = Router { device: "ens192", gateway };
         let [a, b] = [1, 2].map(|n| Mac([2, 0, 0, 0, 0, n]));
-        let take = |claims: &[(IpAddr, Mac)]| {
+        let classify = |claims: &[(IpAddr, Mac)]| {
             let mut routers = Gateways::default();
-            routers.take(router, &[one, two], claims);
+            routers.classify(router, &[one, two], claims);
             (routers.directors.iter().map(|holder| holder.vip).collect::<Vec<_>>(), routers.unknown.len())
         };
-        assert_eq!(take(&[(gateway, a), (one, b), (two, a)]), (vec![two], 0));
-        assert_eq!(take(&[(gateway, a), (one, b), (two, b)]), (vec![], 0));
+        assert_eq!(classify(&[(gateway, a), (one, b), (two, a)]), (vec![two], 0));
+        assert_eq!(classify(&[(gateway, a), (one, b), (two, b)]), (vec![], 0));
         // Two hosts answer for the VIP: one of them is the router.
-        assert_eq!(take(&[(gateway, a), (one, b), (one, a)]), (vec![one], 0));
-        assert_eq!(take(&[(gateway, a), (one, b)]), (vec![], 1), "a VIP without a master");
-        assert_eq!(take(&[(one, b), (two, b)]), (vec![], 1), "a router that is silent");
+        assert_eq!(classify(&[(gateway, a), (one, b), (one, a)]), (vec![one], 0));
+        assert_eq!(classify(&[(gateway, a), (one, b)]), (vec![], 1), "a VIP without a master");
+        assert_eq!(classify(&[(one, b), (two, b)]), (vec![], 1), "a router that is silent");
     }
 }

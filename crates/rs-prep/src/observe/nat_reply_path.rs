@@ -62,7 +62,7 @@ fn next_hop(kernel: &mut Kernel, host: &HostState, role: &NatRole, rip: IpAddr) 
         return NextHop::Floating;
     }
     // The director is the host that answers ARP for a VIP or for the floating address on this network.
-    let is_on_link = |addr: &&IpAddr| host.holding(rip).any(|own| own.prefix.contains(**addr));
+    let is_on_link = |addr: &&IpAddr| host.addresses_of(rip).any(|own| own.prefix.contains(**addr));
     let marker = role.floating.iter().find(is_on_link).or(role.vips.first());
     let Some(marker) = marker.filter(|marker| marker.is_ipv4() && gateway.is_ipv4()) else {
         return NextHop::Unknown(gateway);

@@ -61,7 +61,7 @@ pub(crate) fn look_up(
     }
     for vip in expected.vips.iter().take(MAX_LOOKUPS) {
         // Policy rules may match on the source, but the kernel accepts only a local source address.
-        let from = Some(vip.addr).filter(|addr| host.holding(*addr).next().is_some());
+        let from = Some(vip.addr).filter(|addr| host.addresses_of(*addr).next().is_some());
         match route_lookup(&Flow { to: distant(host, vip.family()), from, on: None }) {
             RouteLookup::Routed { link, gateway } => {
                 let nic = host.nics.iter().find(|nic| Some(nic.index) == link);
@@ -104,9 +104,9 @@ pub(crate) fn routers<'a>(host: &'a HostState, routing: &'a PacketRoutes) -> Vec
 
 /// Returns sample client packets as a director would forward them, with those of distant clients first.
 fn incoming(host: &HostState, expected: &Expected) -> Vec<(FilteredClients, Flow)> {
-    let held = |vip: &&Vip| vip.addr.is_ipv4() && host.holding(vip.addr).next().is_some();
+    let held = |vip: &&Vip| vip.addr.is_ipv4() && host.addresses_of(vip.addr).next().is_some();
     let vips: Vec<_> = expected.vips.iter().filter(held).map(|vip| vip.addr).collect();
-    let strict = director_nics(host, expected).into_iter().filter(|nic| host.rp_filter_in_effect(nic) == 1);
+    let strict = director_nics(host, expected).into_iter().filter(|nic| host.effective_rp_filter(nic) == 1);
     let nics: Vec<_> = strict.collect();
     let mut flows = Vec::new();
     for (network, client) in clients(host).take(MAX_LOOKUPS) {
@@ -125,8 +125,8 @@ fn incoming(host: &HostState, expected: &Expected) -> Vec<(FilteredClients, Flow
 /// Returns the interfaces on which director traffic arrives: those with a RIP, else those in a VIP's subnet, else all.
 pub(crate) fn director_nics<'a>(host: &'a HostState, expected: &Expected) -> Vec<&'a Nic> {
     let usable = || host.arp_nics().filter(|nic| nic.up && host.has_ipv4(&nic.name));
-    let on = |nic: &Nic, fits: &dyn Fn(Prefix) -> bool| {
-        host.addresses.iter().any(|held| held.device == nic.name && fits(held.prefix))
+    let on = |nic: &Nic, predicate: &dyn Fn(Prefix) -> bool| {
+        host.addresses.iter().any(|held| held.device == nic.name && predicate(held.prefix))
     };
     let serves = |prefix: Prefix| expected.served.iter().any(|served| served.rip == prefix.addr);
     let near = |prefix: Prefix| expected.vips.iter().any(|vip| prefix.contains(vip.addr));
@@ -145,7 +145,7 @@ fn clients(host: &HostState) -> impl Iterator<Item = (Prefix, IpAddr)> {
         let IpAddr::V4(first) = route.to.addr else { return None };
         let client = IpAddr::V4(u32::from(first).saturating_add(u32::from(route.to.len < 31)).into());
         // A local address cannot be a client.
-        let is_new = known.insert(route.to) && host.holding(client).next().is_none();
+        let is_new = known.insert(route.to) && host.addresses_of(client).next().is_none();
         is_new.then_some((route.to, client))
     });
     iter::once((everything, distant(host, Family::Inet))).chain(found)
@@ -174,7 +174,7 @@ mod tests {
     use lvs_core::sys::clock;
 
     use super::*;
-    use crate::cluster::role::Served;
+    use crate::cluster::role::VipService;
     use crate::host::testing::{bare_host, held, nic};
     use crate::host::{Route, Settings};
 
@@ -220,15 +220,19 @@ mod tests {
         far.vips[0].addr = "10.9.9.9".parse().unwrap();
         let mut elsewhere = host();
         elsewhere.addresses.push(held("10.9.9.9/32", "lo", "lo:1"));
-        assert_eq!(lookups(&elsewhere, &far).len(), 4, "in no network: any interface may be it");
+        assert_eq!(
+            lookups(&elsewhere, &far).len(),
+            4,
+            "a VIP outside all networks may arrive on any interface"
+        );
         far.served =
-            vec![Served { vip: far.vips[0], protocol: None, port: 80, rip: "10.1.1.2".parse().unwrap() }];
+            vec![VipService { vip: far.vips[0], protocol: None, port: 80, rip: "10.1.1.2".parse().unwrap() }];
         assert_eq!(lookups(&elsewhere, &far), pairs(&[("23.0.0.1", 3), ("8.0.0.1", 3)]));
         elsewhere.addresses.push(held("8.0.0.1/32", "lo", ""));
         assert_eq!(
             lookups(&elsewhere, &far),
             pairs(&[("23.0.0.1", 3)]),
-            "an address of this host is no client's"
+            "a local address is not used as a client"
         );
         elsewhere.all.rp_filter = 2;
         assert_eq!(lookups(&elsewhere, &far), [], "loose rp_filter needs no lookups");
@@ -244,11 +248,11 @@ mod tests {
             ..route("8.0.0.0/8", Some("10.1.1.1"), "ens224")
         });
         host.other_routes = behind.flat_map(|route| [route.clone(), route]).collect();
-        let begun = clock::now();
+        let start = clock::now();
         let found = lookups(&host, &expected());
         assert_eq!(found.iter().collect::<HashSet<_>>().len(), MAX_LOOKUPS);
         assert_eq!(clients(&host).count(), 100_002);
-        assert!(clock::now() - begun < Duration::from_secs(10));
+        assert!(clock::now() - start < Duration::from_secs(10));
     }
 
     #[test]

@@ -22,8 +22,8 @@ pub(crate) fn parse(text: &str) -> Result<String> {
 /// Returns an error message if `label` does not start with the name of the VIP's device.
 pub(super) fn device_mismatch(vip: Vip, label: &str) -> Option<String> {
     let device = vip.device();
-    let fits = label.strip_prefix(device).is_some_and(|rest| rest.is_empty() || rest.starts_with(':'));
-    (!fits).then(|| {
+    let is_valid = label.strip_prefix(device).is_some_and(|rest| rest.is_empty() || rest.starts_with(':'));
+    (!is_valid).then(|| {
         format!(
             "--label {label}: the VIP is on {device}, so its label must start with that name, which ifconfig and ip read as the \
              interface; write {device}:0 or {device}:NAME"

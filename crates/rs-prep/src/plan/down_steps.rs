@@ -5,7 +5,7 @@ use lvs_core::sys::sysctl::Key;
 use crate::cluster::vip::{self, Vip};
 use crate::host::step::{Step, backup_only};
 use crate::host::{Address, HostState};
-use crate::plan::saved_state::{Saved, SavedSetting};
+use crate::plan::saved_state::{SavedSetting, SavedState};
 
 /// The plan for `down`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -13,7 +13,7 @@ pub(crate) struct Down {
     /// Removals of routes, then of addresses, then the restoration of settings.
     pub steps: Vec<Step>,
     /// The state to save after the steps.
-    pub saved: Saved,
+    pub saved: SavedState,
     /// The VIPs that the steps remove from this host.
     pub gone: Vec<Vip>,
     /// Messages about anything that is left unchanged.
@@ -23,7 +23,12 @@ pub(crate) struct Down {
 /// Plans the removal of `vips`. The original settings are restored with the last IPv4 VIP.
 ///
 /// `now` returns the current value of a sysctl, or `None` if its interface no longer exists.
-pub(crate) fn down(host: &HostState, vips: &[Vip], saved: &Saved, now: impl Fn(&Key) -> Option<i32>) -> Down {
+pub(crate) fn down(
+    host: &HostState,
+    vips: &[Vip],
+    saved: &SavedState,
+    now: impl Fn(&Key) -> Option<i32>,
+) -> Down {
     // State files of earlier versions may list a VIP twice, for lo and for the tunnel.
     let vips = &vip::dedup(vips);
     let mut down = Down { saved: saved.without(vips), ..Down::default() };
@@ -45,8 +50,9 @@ pub(crate) fn down(host: &HostState, vips: &[Vip], saved: &Saved, now: impl Fn(&
 
 impl Down {
     fn remove(&mut self, host: &HostState, vip: Vip, known: bool) {
-        let (quiet, exposed): (Vec<_>, Vec<_>) = host.holding(vip.addr).partition(|held| host.is_vip(held));
-        match (exposed.is_empty(), quiet.is_empty() && !known) {
+        let (hidden, exposed): (Vec<_>, Vec<_>) =
+            host.addresses_of(vip.addr).partition(|held| host.is_vip(held));
+        match (exposed.is_empty(), hidden.is_empty() && !known) {
             (true, true) => self.notices.push(format!("{vip}: not on this host, nothing to undo")),
             (true, false) => self.gone.push(vip),
             (false, _) => {}
@@ -57,7 +63,7 @@ impl Down {
         }
         let remove =
             |held: &Address| Step::RemoveAddress { prefix: held.prefix, device: held.device.clone() };
-        self.steps.extend(quiet.into_iter().map(remove));
+        self.steps.extend(hidden.into_iter().map(remove));
     }
 
     /// Takes down the tunnel devices that no longer have any VIP, because they accept packets from any sender.
@@ -75,9 +81,9 @@ impl Down {
     }
 
     fn restore(&mut self, host: &HostState, gone: &[Vip], now: impl Fn(&Key) -> Option<i32>) {
-        let needs_them =
+        let needs_settings =
             |held: &&Address| held.prefix.addr.is_ipv4() && !self.saved.foreign.contains(&held.prefix);
-        let other = others(host.non_arp_vips(), gone).find(needs_them);
+        let other = others(host.non_arp_vips(), gone).find(needs_settings);
         if let Some(held) = other.filter(|_| !self.saved.settings.is_empty()) {
             self.notices.push(format!(
                 "settings kept: {} is on {} too, and without them this host would answer ARP for it",
@@ -86,19 +92,20 @@ impl Down {
             return;
         }
         // backup_only is needed while any VIP remains, including IPv6 ones.
-        let is_due = |kept: &SavedSetting| kept.key != backup_only() || self.saved.vips.is_empty();
+        let is_due = |setting: &SavedSetting| setting.key != backup_only() || self.saved.vips.is_empty();
         let (due, later) = self.saved.settings.drain(..).partition::<Vec<_>, _>(is_due);
         self.saved.settings = later;
-        for mut kept in due.into_iter().rev() {
-            let renamed = host.nics.iter().find(|nic| nic.index == kept.link).filter(|_| kept.link != 0);
-            kept.key = renamed.map_or(kept.key.clone(), |nic| kept.key.of(&nic.name));
-            let value = now(&kept.key);
-            self.restore_setting(kept, value);
+        for mut setting in due.into_iter().rev() {
+            let renamed =
+                host.nics.iter().find(|nic| nic.index == setting.link).filter(|_| setting.link != 0);
+            setting.key = renamed.map_or(setting.key.clone(), |nic| setting.key.of(&nic.name));
+            let value = now(&setting.key);
+            self.restore_setting(setting, value);
         }
     }
 
-    fn restore_setting(&mut self, kept: SavedSetting, now: Option<i32>) {
-        let SavedSetting { key, before, given, .. } = kept;
+    fn restore_setting(&mut self, setting: SavedSetting, now: Option<i32>) {
+        let SavedSetting { key, before, given, .. } = setting;
         match now {
             Some(now) if now == before => {}
             Some(now) if now == given => self.steps.push(Step::Set { key, from: now, to: before }),

@@ -18,8 +18,9 @@ pub(crate) struct FixPlan {
 
 /// Plans the fixes for `findings`. A VIP that must stay on a NIC is not touched.
 pub(crate) fn plan(host: &HostState, vips: &[Vip], findings: &[Finding]) -> FixPlan {
-    let (mut settings, removals): (Vec<_>, Vec<_>) = once(findings).into_iter().partition(Step::is_setting);
-    let placing = findings.iter().any(|finding| finding.fixed_by_up || finding.code == "vip-on-nic");
+    let (mut settings, removals): (Vec<_>, Vec<_>) =
+        distinct_steps(findings).into_iter().partition(Step::is_setting);
+    let adds_vips = findings.iter().any(|finding| finding.fixed_by_up || finding.code == "vip-on-nic");
     let after = without(host, &removals);
     let mut vips = wanted(host, vips, &removals);
     // Skip VIPs that stay on a NIC, unless this host is a master that also needs them on lo.
@@ -27,7 +28,7 @@ pub(crate) fn plan(host: &HostState, vips: &[Vip], findings: &[Finding]) -> FixP
         |vip: &Vip| findings.iter().any(|f| f.code == "vip-missing" && f.subject == vip.to_string());
     vips.retain(|vip| !after.answers_for(vip.addr) || missing(vip));
     let mut rest = removals;
-    if placing {
+    if adds_vips {
         // Avoid duplicates: both a finding and `up` may bring the same tunnel up.
         for step in up_steps::settings_and_devices(&after, &vips) {
             if !settings.contains(&step) {
@@ -45,7 +46,7 @@ pub(crate) fn plan(host: &HostState, vips: &[Vip], findings: &[Finding]) -> FixP
 }
 
 /// Returns the distinct steps of the findings. Two interfaces may need the same change to `all`.
-fn once(findings: &[Finding]) -> Vec<Step> {
+fn distinct_steps(findings: &[Finding]) -> Vec<Step> {
     let mut steps = Vec::new();
     for step in findings.iter().flat_map(|finding| &finding.steps) {
         if !steps.contains(step) {

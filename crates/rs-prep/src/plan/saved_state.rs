@@ -11,7 +11,7 @@ use crate::host::{Address, HostState};
 /// The saved state of one network namespace. It is written before any change, so it covers every change after a crash.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct Saved {
+pub(crate) struct SavedState {
     /// The kernel's boot ID. State from another boot is discarded.
     pub boot: String,
     /// The VIPs that `up` added. The settings stay while any IPv4 VIP remains.
@@ -37,9 +37,9 @@ pub(crate) struct SavedSetting {
     pub link: u32,
 }
 
-impl Saved {
+impl SavedState {
     /// Returns this state if it belongs to `boot`, and an empty state otherwise.
-    pub(crate) fn of_boot(self, boot: &str) -> Self {
+    pub(crate) fn for_boot(self, boot: &str) -> Self {
         if self.boot == boot { self } else { Self { boot: boot.to_owned(), ..Self::default() } }
     }
 
@@ -50,8 +50,8 @@ impl Saved {
             // Exclude addresses on a tunnel that is being brought up: it may stay up for them, so they must stay
             // hidden.
             let opened: Vec<_> = steps.iter().filter_map(Step::brought_up).collect();
-            let stays = |held: &&Address| !opened.contains(&held.device.as_str());
-            next.foreign = host.non_arp_vips().filter(stays).map(|held| held.prefix).collect();
+            let is_unaffected = |held: &&Address| !opened.contains(&held.device.as_str());
+            next.foreign = host.non_arp_vips().filter(is_unaffected).map(|held| held.prefix).collect();
         }
         next.foreign.retain(|prefix| !vips.iter().any(|vip| vip.addr == prefix.addr));
         next.vips.retain(|known| !vips.iter().any(|vip| vip.addr == known.addr));
@@ -75,8 +75,9 @@ impl Saved {
     /// Records the change that `step` makes. A repeated change keeps the original value.
     fn record(&mut self, host: &HostState, step: &Step) {
         match step {
-            Step::Set { key, from, to } => match self.settings.iter_mut().find(|kept| kept.key == *key) {
-                Some(kept) => kept.given = *to,
+            Step::Set { key, from, to } => match self.settings.iter_mut().find(|setting| setting.key == *key)
+            {
+                Some(setting) => setting.given = *to,
                 None => {
                     let link = key.interface().and_then(|name| host.nic(name)).map_or(0, |nic| nic.index);
                     self.settings.push(SavedSetting { key: key.clone(), before: *from, given: *to, link });

@@ -4,7 +4,7 @@ use lvs_core::addr::Family;
 use lvs_core::sys::sysctl::Key;
 
 use super::address_labels::Labels;
-use super::up_validation::{self, Rejection, UpOptions, check_conflicts};
+use super::up_validation::{self, UpError, UpOptions, check_conflicts};
 use crate::cluster::role::SyncMode;
 use crate::cluster::vip::Vip;
 use crate::host::step::{Placement, Step, backup_only};
@@ -15,7 +15,7 @@ use crate::host::{HostState, arp_settings};
 ///
 /// # Errors
 /// Fails if the options are invalid or a VIP conflicts with an existing address.
-pub(crate) fn up(host: &HostState, vips: &[Vip], options: &UpOptions) -> Result<Vec<Step>, Rejection> {
+pub(crate) fn up(host: &HostState, vips: &[Vip], options: &UpOptions) -> Result<Vec<Step>, UpError> {
     up_validation::check_options(vips, options)?;
     vips.iter().try_for_each(|vip| check_conflicts(host, *vip, options))?;
     let mut steps = options.sync_mode.map(|sync_mode| set_backup_only(host, sync_mode)).unwrap_or_default();
@@ -62,14 +62,14 @@ pub(crate) fn settings_and_devices(host: &HostState, vips: &[Vip]) -> Vec<Step> 
         }
     }
     // IPv6 needs no settings, since neighbour solicitations are answered only for addresses of the receiving link.
-    let silence = if vips.iter().any(|vip| vip.family() == Family::Inet) {
+    let arp_steps = if vips.iter().any(|vip| vip.family() == Family::Inet) {
         arp_settings::settings(host)
     } else {
         vec![]
     };
     // Load modules first, because their devices have sysctls too.
     let after = steps.iter().position(|step| !matches!(step, Step::Load { .. })).unwrap_or(steps.len());
-    steps.splice(after..after, silence);
+    steps.splice(after..after, arp_steps);
     steps
 }
 
@@ -83,7 +83,7 @@ pub(crate) fn device_steps(host: &HostState, vip: Vip) -> Vec<Step> {
     if device == "tunl0" {
         // The inner source is the client, which is not routed through the tunnel, so strict rp_filter would drop it.
         let (own, effective) =
-            nic.map_or((0, 0), |nic| (nic.settings.rp_filter, host.rp_filter_in_effect(nic)));
+            nic.map_or((0, 0), |nic| (nic.settings.rp_filter, host.effective_rp_filter(nic)));
         if effective != 2 {
             arp_settings::set(&mut steps, device, "rp_filter", own, 2);
         }
@@ -104,9 +104,9 @@ fn placement(vip: Vip, options: &UpOptions, labels: &mut Labels<'_>) -> Placemen
 
 /// Returns a warning if `--scope host` is ignored for an IPv6 VIP.
 pub(crate) fn ignored_options(vips: &[Vip], options: &UpOptions) -> Option<String> {
-    let six = vips.iter().find(|vip| vip.family() == Family::Inet6)?;
+    let ipv6_vip = vips.iter().find(|vip| vip.family() == Family::Inet6)?;
     (options.host_scope == Some(true)).then(|| {
-        format!("{six}: IPv6 addresses have no scope host; --scope host applies only to the IPv4 VIPs")
+        format!("{ipv6_vip}: IPv6 addresses have no scope host; --scope host applies only to the IPv4 VIPs")
     })
 }
 
@@ -135,8 +135,9 @@ pub(crate) fn notices(host: &HostState, vips: &[Vip], steps: &[Step]) -> Vec<Str
         }));
     }
     let exposed = host.arp_nics().any(|nic| !arp_settings::leaks(host, nic).is_empty());
-    let early =
-        vips.iter().filter(|vip| exposed && vip.addr.is_ipv4() && host.holding(vip.addr).next().is_some());
+    let early = vips
+        .iter()
+        .filter(|vip| exposed && vip.addr.is_ipv4() && host.addresses_of(vip.addr).next().is_some());
     notices.extend(early.map(|vip| {
         format!(
             "{vip}: was here before the settings, so other hosts may have cached this host's MAC for it; on the director \

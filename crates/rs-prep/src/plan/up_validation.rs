@@ -21,20 +21,20 @@ pub(crate) struct UpOptions {
     /// The label for a single VIP. Defaults to the next free one of `lo:0`, `lo:1` and so on.
     pub label: Option<String>,
     /// VIPs for which this host is also a director.
-    pub directed: Vec<IpAddr>,
+    pub director_vips: Vec<IpAddr>,
     /// When this host receives synchronized connections, which determines `backup_only`.
     pub sync_mode: Option<SyncMode>,
 }
 
 impl Default for UpOptions {
     fn default() -> Self {
-        Self { route: true, host_scope: None, label: None, directed: Vec::new(), sync_mode: None }
+        Self { route: true, host_scope: None, label: None, director_vips: Vec::new(), sync_mode: None }
     }
 }
 
 /// Error returned when `up` rejects a VIP before changing anything.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum Rejection {
+pub(crate) enum UpError {
     /// The options are invalid on any host.
     #[error("{0}")]
     Usage(String),
@@ -44,38 +44,38 @@ pub(crate) enum Rejection {
 }
 
 /// Rejects `--label` and `--scope` values that cannot apply to these VIPs.
-pub(super) fn check_options(vips: &[Vip], options: &UpOptions) -> Result<(), Rejection> {
-    let six = vips.iter().find(|vip| vip.family() == Family::Inet6);
-    let only_six = vips.iter().all(|vip| vip.family() == Family::Inet6);
-    let wrong = match (&options.label, six) {
+pub(super) fn check_options(vips: &[Vip], options: &UpOptions) -> Result<(), UpError> {
+    let ipv6_vip = vips.iter().find(|vip| vip.family() == Family::Inet6);
+    let is_ipv6_only = vips.iter().all(|vip| vip.family() == Family::Inet6);
+    let error = match (&options.label, ipv6_vip) {
         (Some(_), Some(vip)) => Some(format!("{vip}: IPv6 addresses have no label")),
         (Some(_), None) if vips.len() > 1 => Some(format!(
             "--label names one VIP, but {} were given; without it each gets the next free label",
             vips.len()
         )),
         (Some(label), None) => vips.iter().find_map(|vip| address_labels::device_mismatch(*vip, label)),
-        (None, _) => six.filter(|_| only_six && options.host_scope == Some(true)).map(|vip| {
+        (None, _) => ipv6_vip.filter(|_| is_ipv6_only && options.host_scope == Some(true)).map(|vip| {
             format!(
                 "{vip}: IPv6 addresses have no scope host, so --scope host would do nothing: this host may use the VIP for its \
                  own connections; leave --scope out"
             )
         }),
     };
-    wrong.map_or(Ok(()), |why| Err(Rejection::Usage(why)))
+    error.map_or(Ok(()), |why| Err(UpError::Usage(why)))
 }
 
 /// Rejects a VIP that is a local broadcast address or is already configured incompatibly.
-pub(crate) fn check_conflicts(host: &HostState, vip: Vip, options: &UpOptions) -> Result<(), Rejection> {
+pub(crate) fn check_conflicts(host: &HostState, vip: Vip, options: &UpOptions) -> Result<(), UpError> {
     let network =
         |held: &&Address| !host.is_loopback(&held.device) && broadcast(held.prefix) == Some(vip.addr);
     if let Some(Address { prefix, device, .. }) = host.addresses.iter().find(network) {
-        return Err(Rejection::Host(format!(
+        return Err(UpError::Host(format!(
             "{vip}: it is the broadcast address of {prefix} on {device}, so it cannot be a VIP; choose a unicast \
              address"
         )));
     }
-    let mut held = host.holding(vip.addr);
-    held.find_map(|held| conflict(host, vip, held, options)).map_or(Ok(()), |why| Err(Rejection::Host(why)))
+    let mut held = host.addresses_of(vip.addr);
+    held.find_map(|held| conflict(host, vip, held, options)).map_or(Ok(()), |why| Err(UpError::Host(why)))
 }
 
 /// Returns why the existing address `held` conflicts with adding `vip`, if it does.
@@ -84,7 +84,7 @@ fn conflict(host: &HostState, vip: Vip, held: &Address, options: &UpOptions) -> 
     let wanted = vip.device();
     if !host.lacks_arp(device) {
         // On a master, the VRRP daemon added the address. As a real server, the host also needs it on lo.
-        return (!host.is_master_for(vip.addr, &options.directed)).then(|| {
+        return (!host.is_master_for(vip.addr, &options.director_vips)).then(|| {
             format!(
                 "{vip}: it is on {device} as {prefix}, where this host answers ARP for it regardless of the settings; rs-prep \
                  check {vip} shows whether it can be removed"

@@ -41,7 +41,7 @@ impl Survey {
 /// Returns true for an active-active director, which has the VIP on a dummy for a routing daemon and runs no VRRP.
 fn is_active_active(host: &HostState, vip: IpAddr, served: &[IpAddr]) -> bool {
     let on_dummy = |held: &Address| host.lacks_arp(&held.device) && !host.is_loopback(&held.device);
-    host.director_daemons.is_empty() && host.holding(vip).any(on_dummy) && served.contains(&vip)
+    host.director_daemons.is_empty() && host.addresses_of(vip).any(on_dummy) && served.contains(&vip)
 }
 
 /// Returns the entries of the kernel's neighbour table for the family of `vip`.
@@ -58,13 +58,14 @@ pub(crate) fn resolve(
     timeout: Duration,
 ) -> Result<()> {
     let start = clock::now();
-    let moments = RESEND_AFTER.iter().filter(|after| **after < timeout).map(|after| start + *after);
-    for until in moments.chain([start + timeout]) {
-        let open = survey.servers.iter().filter(|server| server.macs.is_empty()).map(|server| server.rip);
-        for target in open {
+    let deadlines = RESEND_AFTER.iter().filter(|after| **after < timeout).map(|after| start + *after);
+    for until in deadlines.chain([start + timeout]) {
+        let unresolved =
+            survey.servers.iter().filter(|server| server.macs.is_empty()).map(|server| server.rip);
+        for target in unresolved {
             wire.send(&ethernet::address_probe(wire.mac, target))?;
         }
-        wire.send(&question(wire.mac, host, survey))?;
+        wire.send(&vip_request(wire.mac, host, survey))?;
         wire.listen(until, |_, packet| {
             record_claim(host, survey, packet);
             Ok(false)
@@ -75,7 +76,7 @@ pub(crate) fn resolve(
 
 /// Builds a normal request for the VIP, because proxy ARP and `arp_filter` ignore ARP probes. Real servers get probes
 /// instead: one that had cached this host would send no request of its own, and so would not reveal its sender address.
-fn question(own: Mac, host: &HostState, survey: &Survey) -> Vec<u8> {
+fn vip_request(own: Mac, host: &HostState, survey: &Survey) -> Vec<u8> {
     match source(host, survey, survey.vip) {
         Some(from) if !survey.served.contains(&from) => ethernet::request(own, from, survey.vip),
         _ => ethernet::address_probe(own, survey.vip),
@@ -108,7 +109,7 @@ mod tests {
         let sender = |own: &str| {
             let host = HostState { addresses: vec![held(own, "ens192", "")], ..HostState::default() };
             let survey = Survey { served: vec!["192.168.15.112".parse().unwrap()], ..survey() };
-            question(mac(100), &host, &survey)[28..32].to_vec()
+            vip_request(mac(100), &host, &survey)[28..32].to_vec()
         };
         assert_eq!(sender("192.168.15.100/21"), [192, 168, 15, 100]);
         for vip in ["192.168.15.111/32", "192.168.15.112/32"] {

@@ -13,7 +13,7 @@ use crate::probe::survey::{PortResult, PortState, Server, Survey};
 pub(crate) fn evaluate(survey: &Survey) -> Vec<Finding> {
     let mut found = leaks(survey);
     found.extend(holders(survey));
-    found.extend(survey.selected().flat_map(|server| of_server(survey, server)));
+    found.extend(survey.selected().flat_map(|server| server_findings(survey, server)));
     found
 }
 
@@ -21,26 +21,26 @@ pub(crate) fn evaluate(survey: &Survey) -> Vec<Finding> {
 fn leaks(survey: &Survey) -> Vec<Finding> {
     let (vip, mut found) = (survey.vip, Vec::new());
     for mac in survey.answers.iter().filter(|mac| survey.is_server(**mac)) {
-        let who = survey.name(*mac);
+        let responder = survey.name(*mac);
         let sentence = match vip {
             IpAddr::V4(_) => format!(
-                "{who} answers ARP for the VIP: arp_ignore is not in effect there, or the VIP is on its NIC; clients that \
+                "{responder} answers ARP for the VIP: arp_ignore is not in effect there, or the VIP is on its NIC; clients that \
                  cache its MAC bypass the director"
             ),
             IpAddr::V6(_) => {
                 format!(
-                    "{who} answers neighbour solicitations for the VIP: it is on its NIC, or a proxy entry is there"
+                    "{responder} answers neighbour solicitations for the VIP: it is on its NIC, or a proxy entry is there"
                 )
             }
         };
-        found.push(with_leak_advice(Finding::error("leak", &who, sentence), survey, *mac));
+        found.push(with_leak_advice(Finding::error("leak", &responder, sentence), survey, *mac));
     }
     for mac in survey.announcers.iter().filter(|mac| survey.is_server(**mac)) {
-        let who = survey.name(*mac);
+        let responder = survey.name(*mac);
         let sentence = format!(
-            "{who} sends ARP requests with the VIP as the sender: arp_announce 2 is not in effect there"
+            "{responder} sends ARP requests with the VIP as the sender: arp_announce 2 is not in effect there"
         );
-        found.push(with_leak_advice(Finding::error("announces", &who, sentence), survey, *mac));
+        found.push(with_leak_advice(Finding::error("announces", &responder, sentence), survey, *mac));
     }
     found
 }
@@ -99,7 +99,7 @@ fn holders(survey: &Survey) -> Option<Finding> {
     }
 }
 
-fn of_server(survey: &Survey, server: &Server) -> Vec<Finding> {
+fn server_findings(survey: &Survey, server: &Server) -> Vec<Finding> {
     let (vip, rip) = (survey.vip, server.rip);
     if server.macs.is_empty() {
         let sentence = format!(
@@ -122,13 +122,14 @@ fn of_server(survey: &Survey, server: &Server) -> Vec<Finding> {
         |tested: &PortResult| is_master && tested.rip == PortState::Open && tested.vip == PortState::Silent;
     let conclusive =
         server.ports.iter().filter(|tested| !(announces && silent(tested) || is_scheduled(tested)));
-    let ports = conclusive
-        .filter_map(|tested| unknown_responder(survey, rip, tested).or_else(|| of_port(vip, rip, tested)));
-    two_servers(survey, server).into_iter().chain(ports).collect()
+    let ports = conclusive.filter_map(|tested| {
+        unknown_responder(survey, rip, tested).or_else(|| port_finding(vip, rip, tested))
+    });
+    duplicate_address(survey, server).into_iter().chain(ports).collect()
 }
 
 /// Reports a real server address with several MAC addresses. The director uses whichever answered last.
-fn two_servers(survey: &Survey, server: &Server) -> Option<Finding> {
+fn duplicate_address(survey: &Survey, server: &Server) -> Option<Finding> {
     let (vip, rip) = (survey.vip, server.rip);
     let macs: Vec<_> = server.macs.iter().map(ToString::to_string).collect();
     let sentence = format!(
@@ -144,9 +145,9 @@ fn two_servers(survey: &Survey, server: &Server) -> Option<Finding> {
 
 /// Warns if an unknown MAC address accepted the SYN. A server without the VIP may have routed it back to the director.
 fn unknown_responder(survey: &Survey, rip: IpAddr, tested: &PortResult) -> Option<Finding> {
-    let (at, who) = (Endpoint::new(rip, tested.port), survey.name(tested.unknown_mac?));
+    let (at, responder) = (Endpoint::new(rip, tested.port), survey.name(tested.unknown_mac?));
     let sentence = format!(
-        "{at}: RIP {}, VIP {}, but answered by {who}: a second port of {rip} or the router by which it replies, or, if the \
+        "{at}: RIP {}, VIP {}, but answered by {responder}: a second port of {rip} or the router by which it replies, or, if the \
          VIP is missing there, another real server",
         tested.rip.word(),
         tested.vip.word()
@@ -157,12 +158,12 @@ fn unknown_responder(survey: &Survey, rip: IpAddr, tested: &PortResult) -> Optio
     )
 }
 
-fn of_port(vip: IpAddr, rip: IpAddr, tested: &PortResult) -> Option<Finding> {
-    let everywhere = format!("let the service listen on {} or on both addresses", vip::unspecified(vip));
+fn port_finding(vip: IpAddr, rip: IpAddr, tested: &PortResult) -> Option<Finding> {
+    let listen_advice = format!("let the service listen on {} or on both addresses", vip::unspecified(vip));
     let (code, why, command) = match (tested.rip, tested.vip) {
         (PortState::Open, PortState::Open) => return None,
         (PortState::Open, PortState::Closed) => {
-            ("rip-only", "the service is bound to the RIP only", everywhere.as_str())
+            ("rip-only", "the service is bound to the RIP only", listen_advice.as_str())
         }
         (PortState::Open, PortState::Silent) => (
             "vip-missing",
@@ -172,7 +173,7 @@ fn of_port(vip: IpAddr, rip: IpAddr, tested: &PortResult) -> Option<Finding> {
         (_, PortState::Open) => (
             "vip-only",
             "the service is bound to the VIP only, so health checks of the RIP fail",
-            everywhere.as_str(),
+            listen_advice.as_str(),
         ),
         (PortState::Closed, PortState::Closed) => {
             ("no-service", "nothing listens on the port", "start the service")

@@ -25,7 +25,7 @@ pub(crate) fn run_survey(
 ) -> Result<Survey> {
     let mut survey = Survey::of(vip, wire, host, table)?;
     let targets = servers.targets.iter().map(|service| (service.rip, true));
-    let holders = servers.holders.iter().filter(|rip| host.holding(**rip).next().is_none());
+    let holders = servers.holders.iter().filter(|rip| host.addresses_of(**rip).next().is_none());
     for (rip, selected) in targets.chain(holders.map(|rip| (*rip, false))) {
         if survey.servers.iter().all(|server| server.rip != rip) {
             survey.servers.push(Server { rip, selected, macs: Vec::new(), ports: Vec::new() });
@@ -33,6 +33,6 @@ pub(crate) fn run_survey(
     }
     address_resolution::resolve(wire, host, &mut survey, timeout)?;
     vrrp_masters::find(wire, host, &mut survey, file, timeout)?;
-    syn_direct_routing::try_ports(wire, host, &mut survey, &servers.targets, timeout)?;
+    syn_direct_routing::test_ports(wire, host, &mut survey, &servers.targets, timeout)?;
     Ok(survey)
 }

@@ -22,7 +22,7 @@ struct SynProbe {
     answer: Option<(PortState, Mac)>,
 }
 
-pub(super) fn try_ports(
+pub(super) fn test_ports(
     wire: &mut PacketSocket,
     host: &HostState,
     survey: &mut Survey,
@@ -32,8 +32,8 @@ pub(super) fn try_ports(
     let mut probes = probes(wire.mac, host, survey, services)?;
     let start = clock::now();
     let sequence = start.as_nanos() as u32;
-    let moments = RESEND_AFTER.iter().filter(|after| **after < timeout).map(|after| start + *after);
-    for until in moments.chain([start + timeout]) {
+    let deadlines = RESEND_AFTER.iter().filter(|after| **after < timeout).map(|after| start + *after);
+    for until in deadlines.chain([start + timeout]) {
         let open: Vec<_> =
             probes.iter().filter(|probe| probe.answer.is_none()).map(|probe| probe.path).collect();
         if open.is_empty() {
@@ -46,7 +46,7 @@ pub(super) fn try_ports(
             // The real server may send an ARP request before it replies, which reveals whether it uses the VIP as the
             // sender.
             record_claim(host, survey, packet);
-            take(wire, &mut probes, packet, survey)?;
+            handle_response(wire, &mut probes, packet, survey)?;
             Ok(probes.iter().all(|probe| probe.answer.is_some()))
         })?;
     }
@@ -93,7 +93,12 @@ pub(super) fn source(host: &HostState, survey: &Survey, rip: IpAddr) -> Option<I
     found.map(|prefix| prefix.addr)
 }
 
-fn take(wire: &PacketSocket, probes: &mut [SynProbe], packet: ParsedFrame, survey: &Survey) -> Result<()> {
+fn handle_response(
+    wire: &PacketSocket,
+    probes: &mut [SynProbe],
+    packet: ParsedFrame,
+    survey: &Survey,
+) -> Result<()> {
     let ParsedFrame::Tcp { from, port, open, reset, ack, mac } = packet else { return Ok(()) };
     let Some(probe) = probes.iter_mut().find(|probe| probe.path.from.port == port && probe.path.to == from)
     else {
@@ -165,7 +170,11 @@ mod tests {
         };
         let own = ["fd00::112/64", "fd00::111/64", "fd00::101/64", "fe80::1/64"];
         assert_eq!(from(&["fd00::111", "fd00::112"], &own).as_deref(), Some("fd00::101"));
-        assert_eq!(from(&["fd00::112"], &own[..2]).as_deref(), Some("fd00::112"), "better than none");
+        assert_eq!(
+            from(&["fd00::112"], &own[..2]).as_deref(),
+            Some("fd00::112"),
+            "another VIP is the last resort"
+        );
         assert_eq!(from(&[], &own[1..2]), None);
     }
 

@@ -175,7 +175,7 @@ pub(crate) fn probe(
 /// NAT replies go to the master. With conntrack the director may apply SNAT, which needs no gateway on the server.
 fn expects_nat_replies(host: &HostState, vip: IpAddr) -> bool {
     let may_snat = matches!(sysctl::read(&Key::path("net/ipv4/vs/conntrack")), Ok(Some(value)) if value != 0);
-    host.holding(vip).next().is_some() && !may_snat
+    host.addresses_of(vip).next().is_some() && !may_snat
 }
 
 /// Returns a documentation address (RFC 5737, RFC 3849) outside this host's networks, so that no real host gets the reply.

@@ -52,16 +52,16 @@ pub(crate) fn find(
 ) -> Result<RealServers> {
     let (mut found, mut holders, routed) = match config {
         Some(file) => {
-            let config = read_for(file, vip)?;
+            let config = read_config_with_vip(file, vip)?;
             let routed = syn_nat_tunnel::servers(&desired::with_all_alive(&config), vip, port);
             (services(&config, vip, port), holders(&config, vip), routed)
         }
         None if named.is_empty() => (
-            of_table(table, vip, port),
+            targets_in_table(table, vip, port),
             holders_in_table(table, vip),
             syn_nat_tunnel::servers(table, vip, port),
         ),
-        None => (of_family(vip, port, named)?, holders_in_table(table, vip), Vec::new()),
+        None => (explicit_targets(vip, port, named)?, holders_in_table(table, vip), Vec::new()),
     };
     holders.retain(|rip| rip.is_ipv4() == vip.is_ipv4());
     found.retain(|service| service.rip.is_ipv4() == vip.is_ipv4());
@@ -99,14 +99,14 @@ fn holders_in_table(table: &Table, vip: IpAddr) -> Vec<IpAddr> {
 
 /// Returns the configured DR servers of `vip` with their TCP ports. With `port`, only the service for that port counts.
 fn services(config: &Config, vip: IpAddr, port: Option<u16>) -> Vec<ProbeTarget> {
-    let of_vip = |service| service_vips(config, service).found.into_iter().filter(|(addr, _)| *addr == vip);
+    let for_vip = |service| service_vips(config, service).found.into_iter().filter(|(addr, _)| *addr == vip);
     let listed = config.virtual_servers.iter();
     let mut listed: Vec<_> =
-        listed.flat_map(|service| of_vip(service).map(move |(_, at)| (service, at))).collect();
+        listed.flat_map(|service| for_vip(service).map(move |(_, at)| (service, at))).collect();
     let is_tcp = |service: &VirtualServer| *service.protocol == Protocol::Tcp;
     if let Some(port) = port {
-        let is_there = listed.iter().any(|(service, at)| is_tcp(service) && *at == port);
-        let wanted = if is_there { port } else { ANY_PORT };
+        let exists = listed.iter().any(|(service, at)| is_tcp(service) && *at == port);
+        let wanted = if exists { port } else { ANY_PORT };
         listed.retain(|(service, at)| is_tcp(service) && *at == wanted);
     }
     let mut found = Vec::new();
@@ -120,15 +120,15 @@ fn services(config: &Config, vip: IpAddr, port: Option<u16>) -> Vec<ProbeTarget>
 }
 
 /// Returns true if a virtual server of the configuration has `vip`.
-fn has(config: &Config, vip: IpAddr) -> bool {
+fn has_virtual_server(config: &Config, vip: IpAddr) -> bool {
     let mut found = config.virtual_servers.iter().flat_map(|service| service_vips(config, service).found);
     found.any(|(addr, _)| addr == vip)
 }
 
 /// Reads a configuration, which must have a virtual server for the VIP.
-fn read_for(file: &Path, vip: IpAddr) -> Result<Config> {
+fn read_config_with_vip(file: &Path, vip: IpAddr) -> Result<Config> {
     let config = config_file::read(file, |_| {})?;
-    if !has(&config, vip) {
+    if !has_virtual_server(&config, vip) {
         let file = file.display();
         return Err(UsageError(format!(
             "{file}: no virtual_server has the VIP {vip}; is it another file, or address?"
@@ -139,21 +139,21 @@ fn read_for(file: &Path, vip: IpAddr) -> Result<Config> {
 }
 
 /// Converts the `--real-server` addresses to targets. Fails if one is not of the VIP's address family.
-fn of_family(vip: IpAddr, port: Option<u16>, named: &[IpAddr]) -> Result<Vec<ProbeTarget>> {
+fn explicit_targets(vip: IpAddr, port: Option<u16>, named: &[IpAddr]) -> Result<Vec<ProbeTarget>> {
     let service = |rip: &IpAddr| {
-        let fits = rip.is_ipv4() == vip.is_ipv4();
+        let is_same_family = rip.is_ipv4() == vip.is_ipv4();
         let family = if vip.is_ipv4() { "IPv4" } else { "IPv6" };
-        let wrong = || {
+        let error = || {
             UsageError(format!("--real-server {rip}: the VIP {vip} needs the real server's {family} address"))
         };
-        fits.then_some(ProbeTarget { rip: *rip, port }).ok_or_else(wrong)
+        is_same_family.then_some(ProbeTarget { rip: *rip, port }).ok_or_else(error)
     };
     Ok(named.iter().map(service).collect::<Result<_, _>>()?)
 }
 
 /// Splits the targets into remote servers and local addresses, since a host cannot probe itself.
 pub(crate) fn others(host: &HostState, services: Vec<ProbeTarget>) -> (Vec<ProbeTarget>, Vec<IpAddr>) {
-    let is_own = |service: &ProbeTarget| host.holding(service.rip).next().is_some();
+    let is_own = |service: &ProbeTarget| host.addresses_of(service.rip).next().is_some();
     let (own, others): (Vec<_>, Vec<_>) = services.into_iter().partition(is_own);
     let mut own: Vec<_> = own.into_iter().map(|service| service.rip).collect();
     own.dedup();
@@ -161,9 +161,9 @@ pub(crate) fn others(host: &HostState, services: Vec<ProbeTarget>) -> (Vec<Probe
 }
 
 /// Returns the DR servers of `vip` in an IPVS table. With `port`, only the service for that port counts.
-fn of_table(table: &Table, vip: IpAddr, port: Option<u16>) -> Vec<ProbeTarget> {
-    let is_there = |port: &u16| entries(table, vip, Some(*port)).next().is_some();
-    let of = port.map(|port| Some(port).filter(is_there).unwrap_or(ANY_PORT));
+fn targets_in_table(table: &Table, vip: IpAddr, port: Option<u16>) -> Vec<ProbeTarget> {
+    let exists = |port: &u16| entries(table, vip, Some(*port)).next().is_some();
+    let of = port.map(|port| Some(port).filter(exists).unwrap_or(ANY_PORT));
     let servers = entries(table, vip, of).flat_map(|entry| &entry.servers);
     let direct = servers.filter(|(_, server)| server.forward == Forward::Route);
     direct.map(|(endpoint, _)| ProbeTarget { rip: endpoint.addr, port }).collect()
@@ -171,13 +171,13 @@ fn of_table(table: &Table, vip: IpAddr, port: Option<u16>) -> Vec<ProbeTarget> {
 
 /// Returns the IPVS services of `vip`, or only the TCP service on `port`.
 fn entries(table: &Table, vip: IpAddr, port: Option<u16>) -> impl Iterator<Item = &ServiceEntry> {
-    let of_vip = table.services.iter().filter(move |(key, _)| match **key {
+    let for_vip = table.services.iter().filter(move |(key, _)| match **key {
         ServiceKey::Addr { vip: at, protocol } => {
             at.addr == vip && port.is_none_or(|port| protocol == Protocol::Tcp && at.port == port)
         }
         ServiceKey::Mark { .. } => false,
     });
-    of_vip.map(|(_, entry)| entry)
+    for_vip.map(|(_, entry)| entry)
 }
 
 #[cfg(test)]
@@ -197,7 +197,7 @@ mod tests {
     }
 
     fn targets(table: &Table, port: Option<u16>) -> Vec<String> {
-        let found = of_table(table, VIP.parse().unwrap(), port);
+        let found = targets_in_table(table, VIP.parse().unwrap(), port);
         assert!(found.iter().all(|service| service.port == port));
         found.iter().map(|service| service.rip.to_string()).collect()
     }
@@ -235,7 +235,7 @@ mod tests {
         ]);
         assert_eq!(targets(&table, Some(7885)), ["192.168.15.102"]);
         assert_eq!(targets(&table, Some(80)), [""; 0]);
-        assert_eq!(targets(&table, None).len(), 3, "without a port: all that may leak");
+        assert_eq!(targets(&table, None).len(), 3, "without a port, all DR servers are probed");
         table.services.extend([entry(Protocol::Tcp, 0, &[("192.168.15.104:0", Forward::Route)])]);
         assert_eq!(targets(&table, Some(7885)), ["192.168.15.102"]);
         assert_eq!(targets(&table, Some(80)), ["192.168.15.104"]);
@@ -292,8 +292,11 @@ mod tests {
     #[test]
     fn unknown_vip_is_detected() {
         let config = config(MIXED);
-        assert!(has(&config, "192.168.15.120".parse().unwrap()));
-        assert!(!has(&config, "192.168.15.102".parse().unwrap()), "a real server is no VIP");
+        assert!(has_virtual_server(&config, "192.168.15.120".parse().unwrap()));
+        assert!(
+            !has_virtual_server(&config, "192.168.15.102".parse().unwrap()),
+            "a real server address is not a VIP"
+        );
     }
 
     #[test]

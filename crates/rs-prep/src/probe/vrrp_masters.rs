@@ -43,7 +43,7 @@ pub(super) fn find(
         return Ok(());
     }
     let config = config_file::read(file.unwrap_or(Path::new(conf::DEFAULT_PATH)), |_| {});
-    let unlisted = config.map(|config| excluding(&config, survey.vip)).unwrap_or_default();
+    let unlisted = config.map(|config| routers_with_excluded_vip(&config, survey.vip)).unwrap_or_default();
     let own = Family::of(survey.vip);
     let mut sockets = vec![(own, listen(wire, own)?)];
     // A virtual router of the other family may hold the VIP. It is ignored if this host lacks that family.
@@ -62,8 +62,9 @@ pub(super) fn find(
         poll.wait(Some(until), &mut events)?;
         for (family, socket) in &mut sockets {
             while let Some(advertisement) = socket.receive(&mut buffer)? {
-                let is_of_vip = is_of(&buffer[advertisement.payload], *family, survey.vip, &unlisted);
-                if is_of_vip && !senders.contains(&advertisement.src) {
+                let is_for_vip =
+                    advertises_vip(&buffer[advertisement.payload], *family, survey.vip, &unlisted);
+                if is_for_vip && !senders.contains(&advertisement.src) {
                     senders.push(advertisement.src);
                     survey.masters.extend(mac_of(wire, advertisement.src, &survey.answers)?);
                 }
@@ -85,13 +86,13 @@ fn listen(wire: &PacketSocket, family: Family) -> io::Result<RawIp> {
 }
 
 /// Returns the VRID and family of each instance that lists `vip` in `virtual_ipaddress_excluded`.
-fn excluding(config: &Config, vip: IpAddr) -> Vec<(u8, Family)> {
+fn routers_with_excluded_vip(config: &Config, vip: IpAddr) -> Vec<(u8, Family)> {
     let excludes = config.instances.iter().filter(|i| i.excluded.iter().any(|held| held.prefix.addr == vip));
     excludes.map(|instance| (*instance.vrid, *instance.family)).collect()
 }
 
 /// Returns true if a VRRPv2 or VRRPv3 advertisement lists `vip` or comes from one of the `unlisted` virtual routers.
-fn is_of(advertisement: &[u8], family: Family, vip: IpAddr, unlisted: &[(u8, Family)]) -> bool {
+fn advertises_vip(advertisement: &[u8], family: Family, vip: IpAddr, unlisted: &[(u8, Family)]) -> bool {
     let [_, number, _, count, _, _, _, _, addresses @ ..] = advertisement else { return false };
     let lists =
         |vip: &[u8]| addresses.chunks_exact(vip.len()).take(usize::from(*count)).any(|addr| addr == vip);
@@ -127,10 +128,18 @@ mod tests {
         let [vip, other, six] = ["10.0.0.100", "10.0.0.101", "fd00::100"].map(|vip| vip.parse().unwrap());
         let of = |vrid, count, rest: &[u8]| [&[0x31, vrid, 100, count, 0, 100, 0, 0], rest].concat();
         let four = of(52, 1, &[10, 0, 0, 101, 10, 0, 0, 100]);
-        assert!(is_of(&four, Inet, other, &[]));
-        assert!(!is_of(&four, Inet, vip, &[]), "what follows the addresses is a password");
-        assert!(!is_of(&four[..9], Inet, other, &[]) && !is_of(&[], Inet, other, &[]), "cut");
-        assert!(is_of(&of(52, 1, &Ipv6Addr::new(0xfd00, 0, 0, 0, 0, 0, 0, 0x100).octets()), Inet6, six, &[]));
+        assert!(advertises_vip(&four, Inet, other, &[]));
+        assert!(!advertises_vip(&four, Inet, vip, &[]), "what follows the addresses is a password");
+        assert!(
+            !advertises_vip(&four[..9], Inet, other, &[]) && !advertises_vip(&[], Inet, other, &[]),
+            "cut"
+        );
+        assert!(advertises_vip(
+            &of(52, 1, &Ipv6Addr::new(0xfd00, 0, 0, 0, 0, 0, 0, 0x100).octets()),
+            Inet6,
+            six,
+            &[]
+        ));
 
         let file = config(
             "vrrp_instance V {
@@ -139,10 +148,10 @@ mod tests {
              }",
         );
         for vip in [vip, six] {
-            let unlisted = excluding(&file, vip);
-            assert!(is_of(&four, Inet, vip, &unlisted), "{vip}");
-            assert!(!is_of(&four, Inet6, vip, &unlisted), "another router of the same number");
-            assert!(!is_of(&of(51, 0, &[]), Inet, vip, &unlisted));
+            let unlisted = routers_with_excluded_vip(&file, vip);
+            assert!(advertises_vip(&four, Inet, vip, &unlisted), "{vip}");
+            assert!(!advertises_vip(&four, Inet6, vip, &unlisted), "the same VRID in another family");
+            assert!(!advertises_vip(&of(51, 0, &[]), Inet, vip, &unlisted));
         }
     }
 }

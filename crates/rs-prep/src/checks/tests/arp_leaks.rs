@@ -74,7 +74,7 @@ fn arp_rules_yield_only_a_warning() {
         let text = rules.iter().map(|(hook, rule)| {
             format!("table arp f {{\n chain c {{\n type filter hook {hook} priority 0; policy accept;\n {rule}\n }}\n}}\n")
         });
-        Observed { rules: Some(Rules::of_nft(&text.collect::<String>())), ..Observed::default() }
+        Observed { rules: Some(Rules::from_nft(&text.collect::<String>())), ..Observed::default() }
     };
     let mut host = good();
     (host.all, host.nics[1].settings) = (Settings::default(), Settings::default());

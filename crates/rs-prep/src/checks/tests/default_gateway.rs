@@ -1,7 +1,7 @@
 use super::*;
 
 /// Returns observations in which replies to distant clients leave through this device and gateway.
-fn by(device: &str, gateway: &str) -> Observed {
+fn replies_via(device: &str, gateway: &str) -> Observed {
     let out = vec![ReplyRoute { device: device.to_owned(), gateway: Some(gateway.parse().unwrap()) }];
     Observed { routing: PacketRoutes { replies: out, ..PacketRoutes::default() }, ..Observed::default() }
 }
@@ -10,14 +10,14 @@ fn by(device: &str, gateway: &str) -> Observed {
 fn director_as_gateway_and_missing_gateway_are_reported() {
     let mut host = good();
     let with = Expected { directors: vec!["192.168.15.100".parse().unwrap()], ..expected() };
-    assert_eq!(codes(&host, &with, &by("ens192", "192.168.15.100")), ["gateway-director"]);
-    assert_eq!(codes(&host, &expected(), &by("ens192", "192.168.15.100")), [""; 0]);
-    assert_eq!(codes(&host, &expected(), &by("ens192", VIP)), ["gateway-director"]);
+    assert_eq!(codes(&host, &with, &replies_via("ens192", "192.168.15.100")), ["gateway-director"]);
+    assert_eq!(codes(&host, &expected(), &replies_via("ens192", "192.168.15.100")), [""; 0]);
+    assert_eq!(codes(&host, &expected(), &replies_via("ens192", VIP)), ["gateway-director"]);
     // The kernel reports one of two next hops, but half of the replies use the other.
     host.routes.push(default("192.168.15.100", "ens192"));
-    assert_eq!(codes(&host, &with, &by("ens192", "192.168.8.1")), ["gateway-director"]);
+    assert_eq!(codes(&host, &with, &replies_via("ens192", "192.168.8.1")), ["gateway-director"]);
     // If a policy rule selects another table, the main table's default route is irrelevant.
-    assert_eq!(codes(&host, &with, &by("ens192", "192.168.8.2")), [""; 0]);
+    assert_eq!(codes(&host, &with, &replies_via("ens192", "192.168.8.2")), [""; 0]);
     let no_route = |families: &[Family]| Observed {
         routing: PacketRoutes { no_route: families.to_vec(), ..PacketRoutes::default() },
         ..Observed::default()

@@ -22,7 +22,7 @@ fn service_must_listen_on_vip() {
 /// As with HTTP/3 beside HTTP/2, a TCP listener does not cover UDP. SCTP sockets are not inspected.
 #[test]
 fn listener_must_match_protocol() {
-    let served = |protocol| Served { protocol: Some(protocol), ..served(443) };
+    let served = |protocol| VipService { protocol: Some(protocol), ..served(443) };
     let expected =
         Expected { served: [Protocol::Tcp, Protocol::Udp, Protocol::Sctp].map(served).into(), ..expected() };
     let found = |observed: &Observed| {
@@ -45,7 +45,7 @@ fn ipv6_advice_uses_ipv6_wildcard() {
     host.addresses.extend([held("fd00::7/128", "lo", ""), held("fd00::2/64", "ens192", "")]);
     host.routes.push(Route { to: "::/0".parse().unwrap(), ..default("fd00::1", "ens192") });
     let vip = Vip::direct("fd00::7".parse().unwrap());
-    let served = vec![Served { vip, protocol: None, port: 443, rip: "fd00::2".parse().unwrap() }];
+    let served = vec![VipService { vip, protocol: None, port: 443, rip: "fd00::2".parse().unwrap() }];
     let found = run_all(&host, &Expected { vips: vec![vip], served, ..expected() }, &Observed::default());
     assert_eq!(
         found.iter().flat_map(|finding| &finding.advice).collect::<Vec<_>>(),
@@ -88,7 +88,11 @@ fn redirect_can_replace_the_vip() {
         assert_eq!((found.len(), found[0].code, found[0].commands.len()), (1, "redirected", 0), "{found:?}");
     }
     let both = Expected { served: vec![served(80), served(443)], ..expected() };
-    assert_eq!(codes(&host, &both, &translated(&[rule], &["0.0.0.0:80"]))[0], "vip-missing", "443 is not");
+    assert_eq!(
+        codes(&host, &both, &translated(&[rule], &["0.0.0.0:80"]))[0],
+        "vip-missing",
+        "port 443 is not redirected"
+    );
     let dead = Expected { served: vec![served(80)], ..expected() };
     assert_eq!(codes(&host, &dead, &translated(&[rule], &[])), ["redirected", "no-listener"]);
 }

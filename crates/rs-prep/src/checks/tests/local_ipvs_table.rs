@@ -50,7 +50,7 @@ fn local_ipvs_service_intercepts_forwarded_packets() {
 fn fwmark_service_loops_without_mac_match() {
     use crate::firewall::MarkRule;
     use lvs_core::ipvs::table::{Forward, Server, Service, ServiceEntry, ServiceKey};
-    let weighing = |weight, rule: &str, mark: u32, has_mac_match| {
+    let with_weight = |weight, rule: &str, mark: u32, has_mac_match| {
         let key = ServiceKey::Mark { mark: 7, family: Family::Inet };
         let servers = [("192.168.15.103:0".parse().unwrap(), Server::new(Forward::Route, weight))].into();
         let entry = ServiceEntry { service: Service::new("rr", key.family()), servers };
@@ -58,7 +58,7 @@ fn fwmark_service_loops_without_mac_match() {
         let rules = Some(Rules { marks, has_mac_match, ..Rules::default() });
         Observed { ipvs_table: Table { services: [(key, entry)].into() }, rules, ..Observed::default() }
     };
-    let observed = |rule: &str, mark, has_mac_match| weighing(1, rule, mark, has_mac_match);
+    let observed = |rule: &str, mark, has_mac_match| with_weight(1, rule, mark, has_mac_match);
     let rule = "-A PREROUTING -d 192.168.15.111/32 -j MARK --set-xmark 0x7/0xffffffff";
     let found = run_all(&good(), &expected(), &observed(rule, 7, false));
     let [finding] = &found[..] else { panic!("{found:?}") };
@@ -67,7 +67,7 @@ fn fwmark_service_loops_without_mac_match() {
     assert!(finding.commands.is_empty(), "no command: {:?}", finding.commands);
     assert_eq!(finding.advice, ["add to the rule: -m mac ! --mac-source MAC-OF-THE-OTHER-DIRECTOR"]);
 
-    let refusing = run_all(&good(), &expected(), &weighing(0, rule, 7, false));
+    let refusing = run_all(&good(), &expected(), &with_weight(0, rule, 7, false));
     assert!(refusing[0].sentence.contains("refuses every new connection"), "{refusing:?}");
     assert_eq!(refusing[0].commands, ["ipvsctl -D -f 7"]);
 

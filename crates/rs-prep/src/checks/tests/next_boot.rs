@@ -3,7 +3,7 @@ use super::*;
 #[test]
 fn settings_lost_at_reboot_are_reported() {
     let codes = |settings: &[(&str, &str)], network: &[(&str, &str)]| {
-        let observed = Observed { boot: Boot::of(settings, network), ..Observed::default() };
+        let observed = Observed { boot: BootConfig::of(settings, network), ..Observed::default() };
         let found = run_all(&good(), &expected(), &observed);
         assert!(ready(&found), "{found:?}");
         found.into_iter().map(|f| (f.code, f.subject)).collect::<Vec<_>>()
@@ -19,11 +19,19 @@ fn settings_lost_at_reboot_are_reported() {
     let unit = ("rs-prep.service", "ExecStart=/usr/sbin/rs-prep up 192.168.15.111\n");
     assert_eq!(codes(&[tuned], &[unit]), [], "the unit applies the settings");
     let netplan = ("50.yaml", "nameservers:\n  addresses: [192.168.15.111]\n");
-    assert_eq!(codes(&[tuned], &[netplan, unit]), [], "whatever else names the VIP");
+    assert_eq!(codes(&[tuned], &[netplan, unit]), [], "other files that mention the VIP do not matter");
     let (program, dir) = (Path::new("/usr/sbin/rs-prep"), Some(Path::new("/srv/lvs")));
     let program = Program { file: program, state_dir: dir };
     let (files, _) = boot_files::files(Format::Unit, &expected().vips, program, None).unwrap();
-    assert_eq!(codes(&[tuned], &[("rs-prep.service", &files[0].text)]), [], "with options, too");
+    assert_eq!(
+        codes(&[tuned], &[("rs-prep.service", &files[0].text)]),
+        [],
+        "a unit with options is recognized"
+    );
     let (files, _) = boot_files::files(Format::Networkd, &expected().vips, program, None).unwrap();
-    assert_eq!(codes(&[], &[("90.network", &files[1].text)]).len(), 2, "this one needs the other file");
+    assert_eq!(
+        codes(&[], &[("90.network", &files[1].text)]).len(),
+        2,
+        "the network file alone applies no settings"
+    );
 }

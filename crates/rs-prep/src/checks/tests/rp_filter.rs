@@ -13,7 +13,7 @@ fn strict_rp_filter_reports_affected_clients() {
         Observed { routing, rp_filter_drops: 7, listeners: tcp(&["0.0.0.0:80"]), ..Observed::default() }
     };
     let serving = Expected { served: vec![served(80)], ..expected() };
-    for (networks, whom, expected, severity) in [
+    for (networks, clients, expected, severity) in [
         (&["0.0.0.0/0", "8.0.0.0/8"][..], "distant clients", &expected(), Severity::Warning),
         (&["0.0.0.0/0"], "distant clients", &serving, Severity::Error),
         (&["8.0.0.0/8", "9.0.0.0/8"], "clients of 8.0.0.0/8, 9.0.0.0/8", &serving, Severity::Warning),
@@ -22,7 +22,7 @@ fn strict_rp_filter_reports_affected_clients() {
         let [finding] = &found[..] else { panic!("{found:?}") };
         assert_eq!((finding.code, finding.severity), ("rp-filter", severity), "{networks:?}");
         assert!(
-            finding.sentence.contains(whom) && finding.sentence.contains("7 dropped so far"),
+            finding.sentence.contains(clients) && finding.sentence.contains("7 dropped so far"),
             "{finding:?}"
         );
         assert_eq!(finding.commands, ["sysctl -qw net.ipv4.conf.ens192.rp_filter=2"]);

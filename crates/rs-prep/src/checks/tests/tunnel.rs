@@ -14,7 +14,7 @@ fn tunnel_vip_requires_tunnel_device() {
     assert_eq!(
         codes(&host, &expected, &Observed::default()),
         [""; 0],
-        "packets out of it find the VIP on lo"
+        "decapsulated packets reach the VIP on lo"
     );
 }
 
@@ -24,7 +24,7 @@ fn gue_finding_lists_only_missing_parts() {
     let (six, rip) = ("2001:db8::111".parse().unwrap(), RIP.parse().unwrap());
     let gue = Tunnel::Gue { port: 6081, checksum: TunnelChecksum::None };
     let expected =
-        Expected { other_tunnels: TunnelVip::of(six, rip, gue).into_iter().collect(), ..expected() };
+        Expected { manual_tunnels: TunnelVip::of(six, rip, gue).into_iter().collect(), ..expected() };
     let device = ["modprobe sit", "ip link set dev sit0 up"];
     let port = ["modprobe fou", "ip fou add port 6081 gue"];
     let open = vec![(Protocol::Udp, "0.0.0.0:6081".parse().unwrap())];

@@ -34,7 +34,7 @@ fn fwmark_in_group_keeps_other_vips() {
     assert_eq!(
         role.notices,
         ["file:3:5: firewall mark 7 does not identify a VIP; specify it: rs-prep up VIP"],
-        "only the mark has to be named"
+        "only the firewall mark causes a notice"
     );
 }
 

@@ -1,7 +1,7 @@
 use super::*;
 
 fn nft(text: &str) -> Rules {
-    Rules::of_nft(text)
+    Rules::from_nft(text)
 }
 
 #[test]
@@ -48,7 +48,8 @@ fn collects_mark_rules_and_mac_matches() {
     let plain = nft("table ip m {\nchain p {\nip daddr 10.0.0.1 meta mark set 0x7 # handle 2\n}\n}\n");
     let want = MarkRule { mark: 7, rule: "ip m p ip daddr 10.0.0.1 meta mark set 0x7 # handle 2".to_owned() };
     assert_eq!((plain.marks, plain.has_mac_match), (vec![want], false));
-    let saved = Rules::of_saved("*mangle\n-A PREROUTING -m mac --mac-source 02:00:00:00:00:01 -j ACCEPT\n");
+    let saved =
+        Rules::from_iptables_save("*mangle\n-A PREROUTING -m mac --mac-source 02:00:00:00:00:01 -j ACCEPT\n");
     assert_eq!((saved.marks, saved.has_mac_match), (Vec::new(), true));
 }
 
@@ -56,7 +57,9 @@ fn collects_mark_rules_and_mac_matches() {
 fn iptables_rules_are_classified_by_table() {
     let text = "*filter\n:INPUT ACCEPT [0:0]\n-A INPUT -m conntrack --ctstate INVALID -j DROP\n-A INPUT -j ACCEPT\nCOMMIT\n\
                 *nat\n-A POSTROUTING -s 192.168.15.111 -j MASQUERADE\nCOMMIT\n";
-    let rules = Rules::of_saved(&format!("{text}*raw\n-A PREROUTING -m state --state INVALID,NEW -j DROP\n"));
+    let rules = Rules::from_iptables_save(&format!(
+        "{text}*raw\n-A PREROUTING -m state --state INVALID,NEW -j DROP\n"
+    ));
     assert_eq!(rules.nat, ["-A POSTROUTING -s 192.168.15.111 -j MASQUERADE"]);
     let [first, second] = &rules.invalid[..] else { panic!("{rules:?}") };
     assert!(first.starts_with("-A INPUT") && second.starts_with("-A PREROUTING"), "{rules:?}");

@@ -76,7 +76,7 @@ fn steps(
     plan(&host, &expected.vips, &checks::run_all(&host, expected, observed))
 }
 
-const NOTHING: fn(&mut HostState) = |_| {};
+const NO_CHANGE: fn(&mut HostState) = |_| {};
 
 /// `--fix` must not remove an address if that would disconnect the host.
 #[test]
@@ -90,26 +90,26 @@ fn essential_addresses_are_not_removed() {
         (
             VIP,
             &[("192.168.15.102/21", false), ("192.168.15.111/21", true)],
-            NOTHING,
+            NO_CHANGE,
             Some("192.168.15.111/21"),
         ),
         (
             VIP,
             &[("192.168.15.102/21", false), ("192.168.15.111/32", false)],
-            NOTHING,
+            NO_CHANGE,
             Some("192.168.15.111/32"),
         ),
         // The host's own address, given as a VIP by mistake.
-        ("192.168.15.102", &[("192.168.15.102/21", false)], NOTHING, None),
-        ("192.168.15.102", &[("192.168.15.102/21", false), ("192.168.15.111/32", false)], NOTHING, None),
-        ("192.168.15.102", &[("192.168.15.102/32", false), ("192.168.15.111/32", false)], NOTHING, None),
+        ("192.168.15.102", &[("192.168.15.102/21", false)], NO_CHANGE, None),
+        ("192.168.15.102", &[("192.168.15.102/21", false), ("192.168.15.111/32", false)], NO_CHANGE, None),
+        ("192.168.15.102", &[("192.168.15.102/32", false), ("192.168.15.111/32", false)], NO_CHANGE, None),
         // The primary address of its subnet, with and without promote_secondaries.
-        (VIP, &[("192.168.15.111/21", false), ("192.168.15.102/21", true)], NOTHING, None),
+        (VIP, &[("192.168.15.111/21", false), ("192.168.15.102/21", true)], NO_CHANGE, None),
         (VIP, &[("192.168.15.111/21", false), ("192.168.15.102/21", true)], promote, None),
         (
             VIP,
             &[("10.1.0.2/24", false), ("192.168.15.111/21", false), ("192.168.15.102/21", true)],
-            NOTHING,
+            NO_CHANGE,
             None,
         ),
         (
@@ -126,18 +126,19 @@ fn essential_addresses_are_not_removed() {
         (
             v6,
             &[("2001:db8::111/128", false), ("2001:db8::102/64", false)],
-            NOTHING,
+            NO_CHANGE,
             Some("2001:db8::111/128"),
         ),
-        (v6, &[("2001:db8::111/64", false), ("fe80::1/64", false)], NOTHING, None),
+        (v6, &[("2001:db8::111/64", false), ("fe80::1/64", false)], NO_CHANGE, None),
     ];
-    for (vip, addresses, change, goes) in table {
+    for (vip, addresses, change, removed) in table {
         let fix = steps(addresses, &expected(vip), &Observed::default(), change);
         let gone: Vec<_> =
             fix.steps.iter().filter(|step| matches!(step, Step::RemoveAddress { .. })).collect();
-        let want: Vec<_> = goes.iter().map(|prefix| format!("ip address del {prefix} dev ens192")).collect();
+        let want: Vec<_> =
+            removed.iter().map(|prefix| format!("ip address del {prefix} dev ens192")).collect();
         assert_eq!(gone.iter().map(ToString::to_string).collect::<Vec<_>>(), want, "{vip} {addresses:?}");
-        if goes.is_none() {
+        if removed.is_none() {
             assert_eq!(fix, FixPlan::default(), "{vip} {addresses:?}");
         }
     }
@@ -158,9 +159,9 @@ fn director_keeps_its_vip() {
         Observed { ipvs_table: Table { services: [(key, entry)].into() }, ..Observed::default() };
     let daemon = |host: &mut HostState| host.director_daemons = vec!["vrrpd".to_owned()];
     let daemon: &dyn Fn(&mut HostState) = &daemon;
-    for (change, observed, sign) in [
+    for (change, observed, evidence) in [
         (daemon, &Observed::default(), "vrrpd runs here"),
-        (&NOTHING, &scheduling, "IPVS here has a service for 192.168.15.111"),
+        (&NO_CHANGE, &scheduling, "IPVS here has a service for 192.168.15.111"),
     ] {
         assert_eq!(steps(&addresses, &expected(VIP), observed, change), FixPlan::default());
         let mut host = bare_host();
@@ -168,10 +169,10 @@ fn director_keeps_its_vip() {
         host.addresses.push(held("192.168.15.111/32", "ens192", ""));
         let found = checks::run_all(&host, &expected(VIP), observed);
         assert_eq!(found[0].code, "vip-on-nic");
-        assert!(found[0].sentence.contains(sign), "{}", found[0].sentence);
-        let by_hand = ["ip address del 192.168.15.111/32 dev ens192", "rs-prep up 192.168.15.111"];
+        assert!(found[0].sentence.contains(evidence), "{}", found[0].sentence);
+        let manual_commands = ["ip address del 192.168.15.111/32 dev ens192", "rs-prep up 192.168.15.111"];
         // A master keeps the VIP on the NIC even if it is also a real server.
-        assert_eq!(found[0].commands, by_hand[usize::from(!host.director_daemons.is_empty())..]);
+        assert_eq!(found[0].commands, manual_commands[usize::from(!host.director_daemons.is_empty())..]);
     }
     // A local IPVS service does not protect the address if the VIP is also on lo.
     let both = |host: &mut HostState| host.addresses.push(held("192.168.15.111/32", "lo", "lo:0"));
@@ -182,12 +183,13 @@ fn director_keeps_its_vip() {
 #[test]
 fn fwmark_director_keeps_its_vip() {
     let addresses = [("192.168.15.102/21", false), ("192.168.15.111/32", false)];
-    let stays = |family, rules: Option<&str>| {
+    let is_kept = |family, rules: Option<&str>| {
         let entry = ServiceEntry { service: Service::new("rr", family), servers: [].into() };
         let services = [(ServiceKey::Mark { mark: 7, family }, entry)].into();
-        let rules = rules.map(|rule| Rules::of_nft(&format!("table ip m {{\nchain p {{\n{rule}\n}}\n}}\n")));
+        let rules =
+            rules.map(|rule| Rules::from_nft(&format!("table ip m {{\nchain p {{\n{rule}\n}}\n}}\n")));
         let observed = Observed { ipvs_table: Table { services }, rules, ..Observed::default() };
-        steps(&addresses, &expected(VIP), &observed, NOTHING).steps.is_empty()
+        steps(&addresses, &expected(VIP), &observed, NO_CHANGE).steps.is_empty()
     };
     for (rules, want) in [
         (None, true),
@@ -197,9 +199,9 @@ fn fwmark_director_keeps_its_vip() {
         (Some("ip daddr 192.168.15.112 meta mark set 0x7"), false),
         (Some(""), false),
     ] {
-        assert_eq!(stays(Family::Inet, rules), want, "{rules:?}");
+        assert_eq!(is_kept(Family::Inet, rules), want, "{rules:?}");
     }
-    assert!(!stays(Family::Inet6, None));
+    assert!(!is_kept(Family::Inet6, None));
 }
 
 /// A VIP that must stay on the NIC does not block the fixes for another VIP.
@@ -209,7 +211,7 @@ fn other_vips_are_still_fixed() {
         vips: [VIP, "10.0.0.1"].map(|a| Vip::direct(a.parse().unwrap())).to_vec(),
         ..expected(VIP)
     };
-    let fix = steps(&[("192.168.15.111/21", false)], &expected, &Observed::default(), NOTHING);
+    let fix = steps(&[("192.168.15.111/21", false)], &expected, &Observed::default(), NO_CHANGE);
     assert_eq!(fix.vips, expected.vips[1..]);
     assert!(fix.steps.iter().any(|step| step.to_string().contains("address add 10.0.0.1/32")), "{fix:?}");
 }

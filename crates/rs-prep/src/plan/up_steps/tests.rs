@@ -66,7 +66,7 @@ fn each_vip_gets_a_label() {
     assert_eq!(labels, ["lo:1", "lo:2"]);
     let options = UpOptions { label: Some("lo:vip".to_owned()), ..UpOptions::default() };
     let refused = up(&host, &[vip("10.0.0.2"), vip("10.0.0.3")], &options);
-    assert!(matches!(&refused, Err(Rejection::Usage(why)) if why.contains("2 were given")), "{refused:?}");
+    assert!(matches!(&refused, Err(UpError::Usage(why)) if why.contains("2 were given")), "{refused:?}");
 }
 
 /// A quadratic label search would take minutes for the maximum number of VIPs.
@@ -74,10 +74,10 @@ fn each_vip_gets_a_label() {
 fn planning_4096_vips_is_fast() {
     let vips: Vec<_> =
         (0x0a00_0001_u32..).take(4096).map(|addr| Vip::direct(IpAddr::V4(addr.into()))).collect();
-    let begun = clock::now();
+    let start = clock::now();
     let steps = text(&up(&bare_host(), &vips, &UpOptions::default()).unwrap());
     assert!(steps.iter().any(|step| step.ends_with("label lo:4095")), "{:?}", steps.last());
-    assert!(clock::now() - begun < Duration::from_secs(10));
+    assert!(clock::now() - start < Duration::from_secs(10));
 }
 
 #[test]
@@ -114,7 +114,7 @@ fn vip_on_nic_or_with_wide_mask_is_rejected() {
     host.addresses.push(held("192.168.15.111/24", "ens192", "ens192:0"));
     let error = up(&host, &[vip("192.168.15.111")], &UpOptions::default()).unwrap_err();
     assert!(error.to_string().contains("it is on ens192 as"), "{error}");
-    assert!(!error.to_string().contains("address del"), "it may be the host's own: {error}");
+    assert!(!error.to_string().contains("address del"), "the address may be the host's own: {error}");
     host.addresses = vec![held("192.168.15.111/24", "lo", "lo:0")];
     let error = up(&host, &[vip("192.168.15.111")], &UpOptions::default()).unwrap_err();
     assert!(error.to_string().contains("that whole network"), "{error}");
@@ -153,7 +153,7 @@ fn different_label_or_scope_is_rejected() {
         assert!(error.unwrap_or_default().contains(reason.unwrap_or_default()), "{reason:?}");
     }
     let error = up(&bare_host(), &[vip("2001:db8::1")], &label("lo:4"));
-    assert_eq!(error, Err(Rejection::Usage("2001:db8::1: IPv6 addresses have no label".to_owned())));
+    assert_eq!(error, Err(UpError::Usage("2001:db8::1: IPv6 addresses have no label".to_owned())));
 }
 
 #[test]
@@ -250,10 +250,10 @@ proptest! {
         for end in 0..=steps.len() {
             let now = with(host.clone(), &steps[..end]);
             let leaks = now.arp_nics().any(|nic| !arp_settings::leaks(&now, nic).is_empty());
-            prop_assert!(!leaks || now.holding("10.0.0.1".parse().unwrap()).next().is_none());
+            prop_assert!(!leaks || now.addresses_of("10.0.0.1".parse().unwrap()).next().is_none());
         }
         let done = with(host, &steps);
-        prop_assert!(done.holding("10.0.0.1".parse().unwrap()).next().is_some());
+        prop_assert!(done.addresses_of("10.0.0.1".parse().unwrap()).next().is_some());
     }
 }
 
@@ -262,7 +262,7 @@ fn host_scope_applies_only_to_ipv4() {
     let options = UpOptions { host_scope: Some(true), ..UpOptions::default() };
     let (v4, v6) = (vip("10.0.0.1"), vip("fd00::7"));
     assert!(
-        matches!(up(&bare_host(), &[v6], &options), Err(Rejection::Usage(why)) if why.contains("no scope host"))
+        matches!(up(&bare_host(), &[v6], &options), Err(UpError::Usage(why)) if why.contains("no scope host"))
     );
     let steps = up(&bare_host(), &[v4, v6], &options).unwrap();
     let scopes: Vec<_> = text(&steps).iter().filter(|step| step.ends_with("scope host")).cloned().collect();
@@ -278,7 +278,7 @@ fn host_scope_applies_only_to_ipv4() {
 #[test]
 fn label_must_start_with_device_name() {
     let (direct, tunnel) = (vip("10.0.0.1"), Vip::tunnel("10.0.0.1".parse().unwrap()));
-    for (vip, label, fits) in [
+    for (vip, label, is_valid) in [
         (direct, "lo", true),
         (direct, "lo:web", true),
         (direct, "lo1:web", false),
@@ -289,22 +289,19 @@ fn label_must_start_with_device_name() {
     ] {
         let options = UpOptions { label: Some(label.to_owned()), ..UpOptions::default() };
         let plan = up(&bare_host(), &[vip], &options);
-        assert_eq!(plan.is_ok(), fits, "{label}: {plan:?}");
-        assert!(plan.err().is_none_or(|rejection| matches!(rejection, Rejection::Usage(_))), "{label}");
+        assert_eq!(plan.is_ok(), is_valid, "{label}: {plan:?}");
+        assert!(plan.err().is_none_or(|rejection| matches!(rejection, UpError::Usage(_))), "{label}");
     }
 }
 
 #[test]
 fn broadcast_address_is_rejected() {
     let refused = up(&bare_host(), &[vip("192.168.15.255")], &UpOptions::default());
-    assert!(
-        matches!(&refused, Err(Rejection::Host(why)) if why.contains("broadcast address")),
-        "{refused:?}"
-    );
+    assert!(matches!(&refused, Err(UpError::Host(why)) if why.contains("broadcast address")), "{refused:?}");
     for fine in ["192.168.14.255", "127.255.255.1", "192.168.16.255"] {
         assert!(up(&bare_host(), &[vip(fine)], &UpOptions::default()).is_ok(), "{fine}");
     }
     let mut pair = bare_host();
     pair.addresses.push(held("10.0.0.0/31", "ens192", "ens192"));
-    assert!(up(&pair, &[vip("10.0.0.1")], &UpOptions::default()).is_ok(), "two hosts need no broadcast");
+    assert!(up(&pair, &[vip("10.0.0.1")], &UpOptions::default()).is_ok(), "a /31 has no broadcast address");
 }

@@ -53,7 +53,7 @@ fn master_that_is_also_a_real_server_is_no_leak() {
     assert_eq!(codes(&Survey { masters: vec![mac(102)], ..both.clone() }), [""; 0]);
     // A former master still has the VIP.
     let old = Survey { answers: vec![mac(101), mac(102)], ..both };
-    assert!(old.has_possible_leak(), "advertisements are worth waiting for");
+    assert!(old.has_possible_leak(), "the probe must wait for advertisements");
     let with_master = Survey { masters: vec![mac(102)], ..old };
     assert_eq!((with_master.has_possible_leak(), codes(&with_master)), (false, vec!["two-holders"]));
 }
