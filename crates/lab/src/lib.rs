@@ -28,15 +28,15 @@
 
 pub mod cluster;
 pub mod fixtures;
+pub mod harm_scenarios;
 pub mod machine;
-pub mod situations;
 pub mod storm;
 pub mod tools;
 
 pub use crate::machine::Host;
+pub use crate::machine::binary_paths::bin;
 pub use crate::machine::command::{CommandLine, Output};
 pub use crate::machine::daemon::{Daemon, Line, Signal};
-pub use crate::machine::kernel::has_inet_nftables;
-pub use crate::machine::programs::bin;
+pub use crate::machine::kernel_features::has_inet_nftables;
 pub use crate::machine::switch::Lab;
 pub use crate::machine::wait::{Deadline, SECONDS, pause, wait};

@@ -6,9 +6,9 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
-use lab::tools::knock::CheckType;
-use lab::tools::mailbox;
-use lab::tools::page::Behavior;
+use lab::tools::check_cpu_baseline::CheckType;
+use lab::tools::http_server::Behavior;
+use lab::tools::smtp_server;
 use lab::tools::traffic::Speech;
 use lvs_core::addr::Mac;
 
@@ -48,11 +48,11 @@ fn run(words: &[&str]) -> Result<()> {
         ["init", name] => lab::machine::init::run(name),
         ["server", name, ports @ ..] => {
             let services: Result<Vec<_>> = ports.iter().map(|p| service(p)).collect();
-            lab::tools::server::run(name, &services?)
+            lab::tools::tcp_server::run(name, &services?)
         }
         ["stand-in", name, ports @ ..] => {
             let ports = ports.iter().map(|port| port.parse()).collect::<Result<Vec<_>>>()?;
-            lab::tools::stand_in::run(name, &ports)
+            lab::tools::app_server::run(name, &ports)
         }
         ["get", service] => get(service, Speech::Listens),
         ["get", service, speech] => get(service, Speech::named(speech).context("SPEECH")?),
@@ -61,7 +61,7 @@ fn run(words: &[&str]) -> Result<()> {
         ["talk", service, from] => {
             lab::tools::echo::talk(address(service)?, Some(from.parse().context("FROM")?))
         }
-        ["flood", device, vrid, rate, seconds] => lab::tools::flood::run(
+        ["flood", device, vrid, rate, seconds] => lab::tools::vrrp_flood::run(
             device,
             vrid.parse().context("VRID")?,
             rate.parse().context("RATE")?,
@@ -73,7 +73,7 @@ fn run(words: &[&str]) -> Result<()> {
                 ["ping"] => CheckType::Ping,
                 hex => CheckType::Datagram(bytes(&hex.concat())?),
             };
-            lab::tools::knock::run(
+            lab::tools::check_cpu_baseline::run(
                 &check_type,
                 first.parse().context("ADDRESS")?,
                 port.parse()?,
@@ -81,19 +81,21 @@ fn run(words: &[&str]) -> Result<()> {
             )
         }
         ["ask", target, device, rate, syn @ ..] => ask(target, device, rate, syn),
-        ["page", port, status] => lab::tools::page::run(port.parse()?, status, Behavior::Plain),
-        ["page", port, status, "tls"] => lab::tools::page::run(port.parse()?, status, Behavior::Tls),
-        ["page", port, status, "cut"] => lab::tools::page::run(port.parse()?, status, Behavior::Cut),
-        ["page", port, status, "chunked"] => lab::tools::page::run(port.parse()?, status, Behavior::Chunked),
-        ["udp", port] => lab::tools::udp::run(port.parse()?, None),
-        ["udp", port, answer] => lab::tools::udp::run(port.parse()?, Some(answer)),
-        ["mailbox", port] => mailbox::run(port.parse()?, mailbox::Behavior::default()),
+        ["page", port, status] => lab::tools::http_server::run(port.parse()?, status, Behavior::Plain),
+        ["page", port, status, "tls"] => lab::tools::http_server::run(port.parse()?, status, Behavior::Tls),
+        ["page", port, status, "cut"] => lab::tools::http_server::run(port.parse()?, status, Behavior::Cut),
+        ["page", port, status, "chunked"] => {
+            lab::tools::http_server::run(port.parse()?, status, Behavior::Chunked)
+        }
+        ["udp", port] => lab::tools::udp_server::run(port.parse()?, None),
+        ["udp", port, answer] => lab::tools::udp_server::run(port.parse()?, Some(answer)),
+        ["mailbox", port] => smtp_server::run(port.parse()?, smtp_server::Behavior::default()),
         ["mailbox", port, greeting, hello, seconds] => {
             let pause = Duration::from_secs(seconds.parse().context("SECONDS")?);
-            mailbox::run(port.parse()?, mailbox::Behavior { greeting, hello, pause })
+            smtp_server::run(port.parse()?, smtp_server::Behavior { greeting, hello, pause })
         }
-        ["datagrams", path] => datagrams(path),
-        ["squat", names @ ..] => squat(names),
+        ["datagrams", path] => lab::tools::unix_sockets::print_datagrams(path),
+        ["squat", names @ ..] => lab::tools::unix_sockets::occupy_names(names),
         ["client", service, options @ ..] => client(service, options),
         _ => bail!(USAGE),
     }
@@ -103,30 +105,6 @@ fn run(words: &[&str]) -> Result<()> {
 fn bytes(hex: &str) -> Result<Vec<u8>> {
     let byte = |at| u8::from_str_radix(hex.get(at..at + 2).unwrap_or_default(), 16).context("HEX");
     (0..hex.len()).step_by(2).map(byte).collect()
-}
-
-/// Prints each message received on a Unix datagram socket, such as the `sd_notify` messages of a daemon.
-fn datagrams(path: &str) -> Result<()> {
-    let socket = std::os::unix::net::UnixDatagram::bind(path)?;
-    writeln!(std::io::stdout().lock(), "hears {path}")?;
-    let mut bytes = [0; 4096];
-    loop {
-        let n = socket.recv(&mut bytes)?;
-        writeln!(std::io::stdout().lock(), "{}", String::from_utf8_lossy(&bytes[..n]))?;
-    }
-}
-
-/// Binds abstract Unix socket names and never accepts a connection.
-fn squat(names: &[&str]) -> Result<()> {
-    use std::os::linux::net::SocketAddrExt;
-    use std::os::unix::net::{SocketAddr, UnixListener};
-
-    let take = |name: &&str| UnixListener::bind_addr(&SocketAddr::from_abstract_name(name)?);
-    let _held = names.iter().map(take).collect::<Result<Vec<_>, _>>()?;
-    writeln!(std::io::stdout().lock(), "holds {}", names.join(" "))?;
-    loop {
-        std::thread::park();
-    }
 }
 
 fn ask(target: &str, device: &str, rate: &str, syn: &[&str]) -> Result<()> {
@@ -139,7 +117,7 @@ fn ask(target: &str, device: &str, rate: &str, syn: &[&str]) -> Result<()> {
         _ => bail!("ask ADDRESS INTERFACE RATE [MAC FROM]"),
     };
     let (target, rate) = (target.parse().context("an address")?, rate.parse().context("a rate")?);
-    lab::tools::ask::run(&lab::tools::ask::ArpProbe { target, device, rate, syn })
+    lab::tools::arp_flood::run(&lab::tools::arp_flood::ArpProbe { target, device, rate, syn })
 }
 
 fn get(service: &str, speech: Speech) -> Result<()> {

@@ -3,7 +3,7 @@
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use lab::fixtures::seed::{CLIENTS, CONFIG, Director, FILE, RealServer, Seed, Side, VIP};
+use lab::fixtures::example_cluster::{CLIENTS, CONFIG, Director, FILE, RealServer, Seed, Side, VIP};
 use lab::tools::traffic::Traffic;
 use lab::{Daemon, Deadline, Lab, SECONDS, Signal, pause, wait};
 use lvs_core::sys::clock;

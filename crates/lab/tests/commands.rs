@@ -1,7 +1,7 @@
 //! Features that the commands share: dynamic shell completion and metrics over HTTP.
 
-use lab::fixtures::director::{Director, TCPCHECK, two_servers};
-use lab::fixtures::routers::{VRRPD, file, router};
+use lab::fixtures::tcpcheck_director::{Director, TCPCHECK, two_servers};
+use lab::fixtures::vrrp_routers::{VRRPD, file, router};
 use lab::{Host, SECONDS, wait};
 
 /// Returns the completions of bash, zsh and fish for `line`, one per line. Shell functions stub the line editors'

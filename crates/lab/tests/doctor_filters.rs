@@ -1,6 +1,6 @@
 //! `lvs-doctor` and `ipvsctl settings` on clusters that a firewall breaks. These tests need a kernel with iptables.
 
-use lab::fixtures::doctor::{DoctorCluster, Fault, Topology};
+use lab::fixtures::doctor_cluster::{DoctorCluster, Fault, Topology};
 
 /// Lets the printed fixes, which call `iptables`, reach the only backend that the lab's kernel has.
 const USE_LEGACY: &str = "ln -sf /usr/sbin/iptables-legacy /etc/alternatives/iptables";

@@ -1,7 +1,7 @@
 //! ipvsctl(8) documents every option and subcommand, and its examples work as printed.
 
 use lab::Lab;
-use lab::fixtures::seed;
+use lab::fixtures::example_cluster;
 use lvs_core::rule::options;
 
 const MANUAL: &str = include_str!("../../../man/ipvsctl.8");
@@ -21,7 +21,7 @@ fn every_example_works() {
     let lab = Lab::new();
     let host = lab.host("d", &["192.168.15.100/21"]);
     host.ok("mkdir -p /etc/keepalived /var/tmp");
-    host.write(seed::FILE, seed::CONFIG);
+    host.write(example_cluster::FILE, example_cluster::CONFIG);
     for example in &all {
         let answer = host.run(&["bash", "-euo", "pipefail", "-c", example]);
         assert_eq!(answer.status, 0, "{answer}");

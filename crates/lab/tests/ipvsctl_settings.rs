@@ -3,7 +3,7 @@
 use std::io::Read;
 use std::net::{SocketAddr, TcpStream};
 
-use lab::fixtures::site::{DirectorSetup, Site, VIP};
+use lab::fixtures::checker_pair_with_clients::{DirectorSetup, Site, VIP};
 use lab::{Host, SECONDS, wait};
 use socket2::{Domain, Socket, Type};
 

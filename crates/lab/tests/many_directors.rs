@@ -4,8 +4,8 @@
 use std::sync::Mutex;
 use std::time::Duration;
 
-use lab::fixtures::many::{Routing, ScaleOutCluster, guide};
-use lab::tools::crowd::ClientImpact;
+use lab::fixtures::scale_out::{Routing, ScaleOutCluster, guide};
+use lab::tools::failover_clients::ClientImpact;
 
 /// The BFD interval that is passed to [`guide`].
 const BFD_INTERVAL: u32 = 1000;

@@ -35,6 +35,6 @@ fn ipvsctl_reports_missing_ipvs() {
 #[test]
 fn tcpcheck_watch_reports_missing_ipvs() {
     let host = Lab::new().bare_host("d");
-    host.write("/run/keepalived.conf", lab::fixtures::seed::CONFIG);
+    host.write("/run/keepalived.conf", lab::fixtures::example_cluster::CONFIG);
     assert_reports_missing_ipvs(&host, "tcpcheck watch --config /run/keepalived.conf --ipvs", 1);
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use lab::fixtures::seed::{CONFIG, FILE};
+use lab::fixtures::example_cluster::{CONFIG, FILE};
 use lab::{Host, Lab, SECONDS, Signal, pause, wait};
 
 const VIP: &str = "192.168.15.111";

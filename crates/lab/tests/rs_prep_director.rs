@@ -1,6 +1,6 @@
 //! Two hosts that are both director and real server, set up with one configuration and `rs-prep up --config`.
 
-use lab::fixtures::checked::{codes, set};
+use lab::fixtures::rs_prep_hosts::{codes, set};
 use lab::{Daemon, Host, Lab, SECONDS, wait};
 
 const FILE: &str = "\

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeSet;
 
-use lab::fixtures::checked::{
+use lab::fixtures::rs_prep_hosts::{
     PROBE, Pair, assert_dropped, assert_found_and_fixed, codes, director_pair, report, set, two_nics,
     wait_for_codes,
 };

@@ -2,8 +2,8 @@
 
 use std::io::{Read, Write};
 
-use lab::fixtures::seed::{Director, FILE, Seed, Side, VIP};
-use lab::tools::crowd::ClientLoad;
+use lab::fixtures::example_cluster::{Director, FILE, Seed, Side, VIP};
+use lab::tools::failover_clients::ClientLoad;
 use lab::tools::traffic::connect;
 use lab::{Host, Lab, SECONDS, bin, wait};
 
@@ -99,7 +99,7 @@ fn vip_guide_fails_over_when_service_dies() {
 
 #[test]
 fn ipvsadm_guide_adds_health_checks() {
-    let director = lab::fixtures::director::Director::new("");
+    let director = lab::fixtures::tcpcheck_director::Director::new("");
     let [lives, dies] = [81, 82].map(|port| director.serve(port));
     let services = [81, 82].map(|port| {
         format!("-A -t 10.0.0.100:{port} -s rr\n-a -t 10.0.0.100:{port} -r 10.0.0.1:{port} -g -w 1\n")

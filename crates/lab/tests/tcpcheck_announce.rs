@@ -1,6 +1,6 @@
 //! `tcpcheck watch --announce`: the VIP is on the interface exactly while this director can serve it.
 
-use lab::fixtures::director::{Director, FILE, two_servers};
+use lab::fixtures::tcpcheck_director::{Director, FILE, two_servers};
 use lab::{Host, SECONDS, wait};
 
 const FLAGS: &str = "--announce vip0";

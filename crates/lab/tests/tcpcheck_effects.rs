@@ -1,7 +1,9 @@
 //! Side effects of health checks, compared with keepalived: logging, shutdown notifications, suspension and dynamic
 //! weights.
 
-use lab::fixtures::pair::{KEEPALIVED, Pair, TCPCHECK, check, clear_notes, expect, notes, server, service};
+use lab::fixtures::checker_pair::{
+    KEEPALIVED, Pair, TCPCHECK, check, clear_notes, expect, notes, server, service,
+};
 use lab::{Daemon, Deadline, SECONDS, pause, wait};
 
 fn connect(port: u16) -> String {

@@ -1,6 +1,6 @@
 //! FIFO and email notifications about real servers and quorums, compared with keepalived.
 
-use lab::fixtures::pair::{KEEPALIVED, TCPCHECK};
+use lab::fixtures::checker_pair::{KEEPALIVED, TCPCHECK};
 use lab::{Daemon, Host, Lab, SECONDS, wait};
 
 /// Returns `global_defs` with a notify FIFO, SMTP settings and the extra lines in `more`.

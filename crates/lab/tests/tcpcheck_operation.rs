@@ -1,8 +1,8 @@
 //! Operating tcpcheck: reloads, drains, missing files, full disks, permissions and the messages about them.
 
-use lab::fixtures::director::{Director, FILE, TCPCHECK};
-use lab::fixtures::pair::KEEPALIVED;
-use lab::fixtures::seed::{self, CONFIG, Seed, Side};
+use lab::fixtures::checker_pair::KEEPALIVED;
+use lab::fixtures::example_cluster::{self, CONFIG, Seed, Side};
+use lab::fixtures::tcpcheck_director::{Director, FILE, TCPCHECK};
 use lab::{Daemon, SECONDS, Signal, wait};
 
 /// Returns a virtual server with two real servers that have no health checks.
@@ -317,9 +317,10 @@ fn drain_wait_ends_with_last_connection() {
     // In a group with direct routing, the real server's port in the table differs from the configured one.
     let group = "virtual_server_group g {\n192.168.15.111 7885\n}\nvirtual_server group g {";
     let file = CONFIG.replace("virtual_server 192.168.15.111 7885 {", group);
-    director
-        .host
-        .write(seed::FILE, &file.replace("real_server 192.168.15.102 7885", "real_server 192.168.15.102 80"));
+    director.host.write(
+        example_cluster::FILE,
+        &file.replace("real_server 192.168.15.102 7885", "real_server 192.168.15.102 80"),
+    );
     director.start();
     director.wait_for_vip(20 * SECONDS);
     // Server .103 does not exist. It counts as up until its first check fails.

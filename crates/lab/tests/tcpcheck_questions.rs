@@ -1,7 +1,7 @@
 //! UDP, ping, BFD, DNS, SMTP and file checks, compared with keepalived on the same configuration and servers.
 
 use lab::fixtures::bird;
-use lab::fixtures::pair::{Pair, server, service};
+use lab::fixtures::checker_pair::{Pair, server, service};
 use lab::{Daemon, SECONDS, Signal, pause};
 
 /// A health check and the expected table at each of three stages: `a` with its weight, or empty.

@@ -3,8 +3,8 @@
 
 use std::collections::BTreeSet;
 
-use lab::fixtures::director::{Director, FILE, TCPCHECK, two_servers};
-use lab::fixtures::pair::{Pair, clear_notes, notes};
+use lab::fixtures::checker_pair::{Pair, clear_notes, notes};
+use lab::fixtures::tcpcheck_director::{Director, FILE, TCPCHECK, two_servers};
 use lab::{Lab, SECONDS, Signal, wait};
 
 /// Returns real server 10.0.0.`n` with notify scripts and, if `check` is set, a TCP check of port 1001.

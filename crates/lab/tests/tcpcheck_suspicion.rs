@@ -4,8 +4,8 @@
 use std::io::{BufRead, BufReader, Write};
 use std::net::TcpStream;
 
-use lab::fixtures::site::{Server, Site, VIP, service};
-use lab::situations::{Comparison, catalog, play};
+use lab::fixtures::checker_pair_with_clients::{Server, Site, VIP, service};
+use lab::harm_scenarios::{Comparison, catalog, play};
 use lab::tools::traffic::{Traffic, connect};
 use lab::{Daemon, SECONDS, pause, wait};
 use lvs_core::sys::clock;
@@ -277,9 +277,9 @@ fn short_faults_and_slow_servers_break_no_connection() {
     ];
     // These refuse some requests, with either program.
     let restarts = [catalog::BLIP, catalog::SH_RESTART];
-    let mut situations = [&harmless[..], &restarts].concat();
-    situations.iter_mut().for_each(|situation| situation.duration = 10 * SECONDS);
-    let results = play(&situations);
+    let mut scenarios = [&harmless[..], &restarts].concat();
+    scenarios.iter_mut().for_each(|scenario| scenario.duration = 10 * SECONDS);
+    let results = play(&scenarios);
     for (index, result) in results.iter().enumerate() {
         let impact = &result.tcpcheck;
         assert!(impact.requests >= 10, "{result:#?}");

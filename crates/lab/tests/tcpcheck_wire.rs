@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use lab::fixtures::pair::{KEEPALIVED, TCPCHECK, check, server, service};
+use lab::fixtures::checker_pair::{KEEPALIVED, TCPCHECK, check, server, service};
 use lab::{Daemon, Deadline, Host, Lab, SECONDS, pause, wait};
 
 /// A check, its real server's options, the expected source and destination for keepalived and tcpcheck (`*` is any

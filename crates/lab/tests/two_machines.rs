@@ -3,10 +3,10 @@
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use lab::fixtures::seed::Side;
-use lab::fixtures::two_boxes::{TwoBoxes, config, split_config};
-use lab::fixtures::two_faults::FAULTS;
-use lab::tools::crowd::ClientImpact;
+use lab::fixtures::example_cluster::Side;
+use lab::fixtures::two_machine_faults::FAULTS;
+use lab::fixtures::two_machines::{TwoBoxes, config, split_config};
+use lab::tools::failover_clients::ClientImpact;
 use lab::{SECONDS, wait};
 
 const VIPS: [&str; 2] = ["192.168.15.111", "192.168.15.112"];

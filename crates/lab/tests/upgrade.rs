@@ -4,8 +4,8 @@
 //! directory below target/ and run `LVS_LAB_RELEASED=$PWD/target/DIR cargo test -p lab --test upgrade COMMIT::`. The tests then
 //! start with those binaries and save their files in that directory. Recorded files are never edited.
 
-use lab::fixtures::director::{self, Director, TCPCHECK, two_servers};
-use lab::fixtures::routers::{FILE, VRRPD, file, holds, router};
+use lab::fixtures::tcpcheck_director::{self, Director, TCPCHECK, two_servers};
+use lab::fixtures::vrrp_routers::{FILE, VRRPD, file, holds, router};
 use lab::{Host, Lab, SECONDS, Signal, wait};
 
 /// Runs each listed scenario as a test against the files of one release.
@@ -113,7 +113,7 @@ fn tcpcheck_keeps_its_services_and_drains(release: &str) {
     watch.kill();
     left(release, &director.host, "tcpcheck.json", "/run/lvs/tcpcheck-*.json");
 
-    director.host.write(director::FILE, &stays);
+    director.host.write(tcpcheck_director::FILE, &stays);
     let watch = director.watch("");
     lines(6);
     let drained = || director.table().matches(" -g -w 0").count();

@@ -1,6 +1,6 @@
 //! `--follow-checks`: the VIP leaves a director that cannot reach any real server.
 
-use lab::fixtures::routers::{FILE, Program, VRRPD, file, holds, routers};
+use lab::fixtures::vrrp_routers::{FILE, Program, VRRPD, file, holds, routers};
 use lab::{Daemon, Deadline, Host, SECONDS, pause, wait};
 
 const SERVICE: &str = "virtual_server 192.168.15.111 80 {\n delay_loop 1\n lb_algo rr\n lb_kind NAT\n protocol TCP\n \

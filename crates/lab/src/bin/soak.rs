@@ -9,7 +9,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use lab::fixtures::seed::{Director, Seed, Side, VIP};
+use lab::fixtures::example_cluster::{Director, Seed, Side, VIP};
 use lab::{SECONDS, Signal, pause};
 use lvs_core::sys::clock;
 use lvs_core::time::Time;

@@ -10,10 +10,10 @@ use lvs_core::ipvs::Ipvs;
 use lvs_core::sys::netlink::ipvs::Client;
 use lvs_core::sys::rtnl::Rtnl;
 
-use super::adapt::{ALIVE, CHECK, FILES, PROGRAM};
+use super::adapt_config::{ALIVE, CHECK, FILES, PROGRAM};
 use super::{Machine, Marked, Plan, Service};
-use crate::fixtures::seed::{Director, FILE, Side};
-use crate::machine::programs::bin;
+use crate::fixtures::example_cluster::{Director, FILE, Side};
+use crate::machine::binary_paths::bin;
 use crate::{Daemon, Host, Lab};
 
 /// The clients' source prefixes. Every machine reaches them through its default gateway.

@@ -2,18 +2,18 @@
 //!
 //! Missing details are assumed, and features that the lab cannot provide are omitted. [`Plan::notes`] lists both.
 
-pub mod adapt;
+pub mod adapt_config;
+mod backup_config;
 pub mod build;
-pub mod hosts;
-pub mod limits;
+pub mod config_ids;
+pub mod downtime_limits;
+pub mod edit_user_config;
 mod model;
 mod networks;
-pub mod own_text;
-mod partner;
 mod plan;
-mod servers;
-mod services;
-mod statements;
+mod real_servers;
+mod statement_spans;
+mod tested_services;
 #[cfg(test)]
 mod tests;
 

@@ -7,7 +7,7 @@ use lvs_core::addr::{Endpoint, Prefix};
 use lvs_core::conf::Config;
 use lvs_core::ipvs::table::Protocol;
 
-use crate::tools::stand_in::Port;
+use crate::tools::app_server::Port;
 use crate::tools::traffic::Speech;
 
 /// The machines of a simulated cluster and the services that its clients test.

@@ -9,11 +9,11 @@ use lvs_core::conf::model::{Address, Config};
 use lvs_core::desired;
 use lvs_core::ipvs::table::ServiceKey;
 
-use super::adapt::{Notes, adapt};
+use super::adapt_config::{Notes, adapt};
+use super::backup_config::partner;
 use super::networks::{Networks, is_routable};
-use super::partner::partner;
-use super::servers::Servers;
-use super::services::services;
+use super::real_servers::Servers;
+use super::tested_services::services;
 use super::{Director, Machine, Marked, Plan};
 
 /// The maximum number of VIPs to configure statically.

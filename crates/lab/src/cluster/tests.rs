@@ -2,9 +2,9 @@ use std::net::IpAddr;
 
 use lvs_core::conf::{Env, NoFiles, parse};
 
-use super::limits::{Fault, limit};
+use super::downtime_limits::{Fault, limit};
 use super::*;
-use crate::fixtures::seed::CONFIG;
+use crate::fixtures::example_cluster::CONFIG;
 
 fn planned(text: &str) -> Plan {
     let (config, findings) = parse("f", text.as_bytes(), &mut NoFiles, &Env::default());

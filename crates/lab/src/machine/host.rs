@@ -196,7 +196,7 @@ impl Host {
     #[track_caller]
     fn start(&self, words: &[String], stdin: Stdio) -> Child {
         let mut words = words.iter();
-        let mut command = super::programs::command(words.next().map_or("true", String::as_str));
+        let mut command = super::binary_paths::command(words.next().map_or("true", String::as_str));
         command.args(words).stdin(stdin).stdout(Stdio::piped()).stderr(Stdio::piped());
         command.env("LC_ALL", "C").current_dir(env::current_dir().unwrap_or_default());
         let child = self.namespaces().start(&mut command);

@@ -2,13 +2,13 @@
 //!
 //! A host is a set of Linux namespaces with its own process 1 ([`init`]).
 
+pub(crate) mod binary_paths;
 pub(crate) mod command;
 pub(crate) mod daemon;
 mod host;
 pub mod init;
-pub(crate) mod kernel;
+pub(crate) mod kernel_features;
 mod namespaces;
-pub(crate) mod programs;
 pub(crate) mod switch;
 pub(crate) mod wait;
 

@@ -9,8 +9,8 @@ use std::process::{Child, Command, Stdio};
 use anyhow::{Context, Result, ensure};
 use nix::sched::{CloneFlags, setns, unshare};
 
+use crate::machine::binary_paths;
 use crate::machine::command::{COMMAND_TIMEOUT, finish};
-use crate::machine::programs;
 
 /// Handles to a host's namespaces. They can be entered while the host's process 1 is running.
 pub(crate) struct Namespaces {
@@ -24,7 +24,7 @@ pub(crate) struct Namespaces {
 impl Namespaces {
     /// Starts process 1 (`lab init NAME`) in new namespaces and waits until it has set them up.
     pub(crate) fn new(name: &str) -> Result<(Child, Self)> {
-        let program = programs::bin("lab");
+        let program = binary_paths::bin("lab");
         let mut init = in_thread(|| {
             let new = CloneFlags::CLONE_NEWNET
                 | CloneFlags::CLONE_NEWNS
@@ -96,7 +96,7 @@ impl Namespaces {
     /// Runs `ip -batch` with these lines on this host's interfaces.
     #[track_caller]
     pub(crate) fn ip(&self, lines: &str) {
-        let mut command = programs::command("ip");
+        let mut command = binary_paths::command("ip");
         command.args(["-batch", "-"]);
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
         let child = self.on_net(|| command.spawn()).expect("its network").expect("ip (package iproute2)");

@@ -1,14 +1,15 @@
 //! Test servers and clients that run on lab hosts. Most are subcommands of the `lab` program.
 
-pub mod ask;
-pub mod crowd;
+pub mod app_server;
+pub mod arp_flood;
+pub mod check_cpu_baseline;
 pub mod echo;
-pub mod flood;
-pub mod knock;
-pub mod mailbox;
-pub mod page;
-pub mod pulse;
-pub mod server;
-pub mod stand_in;
+pub mod failover_clients;
+pub mod http_server;
+pub mod smtp_server;
+pub mod stall_monitor;
+pub mod tcp_server;
 pub mod traffic;
-pub mod udp;
+pub mod udp_server;
+pub mod unix_sockets;
+pub mod vrrp_flood;

@@ -15,7 +15,7 @@ use socket2::{Domain, Socket, Type};
 
 use crate::machine::daemon::Line;
 use crate::machine::wait::pause;
-use crate::tools::stand_in;
+use crate::tools::app_server;
 
 /// The maximum number of concurrent requests. It exceeds the requests per timeout at the usual rate, so a request that
 /// times out delays no other.
@@ -137,7 +137,7 @@ pub fn request(
         }
         Speech::Asks => {
             let mut stream = connect(service, source, timeout)?;
-            stream.write_all(stand_in::QUESTION).context("question")?;
+            stream.write_all(app_server::QUESTION).context("question")?;
             stream.read_to_string(&mut name).context("answer")?;
         }
         Speech::Datagrams => {
@@ -146,13 +146,13 @@ pub fn request(
             let socket = UdpSocket::bind((source.unwrap_or(any), 0)).context("source")?;
             socket.set_read_timeout(Some(timeout))?;
             socket.connect(service)?;
-            socket.send(stand_in::QUESTION).context("question")?;
+            socket.send(app_server::QUESTION).context("question")?;
             let mut answer = [0; 64];
             let length = socket.recv(&mut answer).context("answer")?;
             name = String::from_utf8_lossy(&answer[..length]).into_owned();
         }
     }
-    stand_in::name(&name)
+    app_server::name(&name)
 }
 
 /// Connects to `service`, optionally from `source`. `timeout` applies to the connection attempt and to later reads.

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use lab::fixtures::routers::{self, Program, holds, routers};
-use lab::fixtures::seed::VIP;
+use lab::fixtures::example_cluster::VIP;
+use lab::fixtures::vrrp_routers::{self, Program, holds, routers};
 use lab::{Daemon, Host, SECONDS, wait};
 
 const PORT: u16 = 7885;
@@ -71,7 +71,7 @@ fn file(globals: &str, priority: u8) -> String {
     format!(
         "global_defs {{\n {globals}\n}}\n\
          {}virtual_server {VIP} {PORT} {{\n delay_loop 6\n lb_algo rr\n lb_kind DR\n persistence_timeout 600\n protocol TCP\n {}{}}}\n",
-        routers::file(priority, ""),
+        vrrp_routers::file(priority, ""),
         real(102),
         real(103)
     )
@@ -178,8 +178,8 @@ fn sync_daemons_follow_release_reload_and_stop() {
 /// keepalived 2.2.7 starts no sync daemon without an instance, contrary to its manual and that of 2.4.
 #[test]
 fn sync_daemons_start_without_instance_and_with_legacy_keyword() {
-    let global = format!("global_defs {{\n lvs_sync_daemon ens192 id 5\n}}\n{}", routers::file(100, ""));
-    let old = routers::file(100, "lvs_sync_daemon_interface ens192");
+    let global = format!("global_defs {{\n lvs_sync_daemon ens192 id 5\n}}\n{}", vrrp_routers::file(100, ""));
+    let old = vrrp_routers::file(100, "lvs_sync_daemon_interface ens192");
     let both = ["master sync daemon (mcast=ens192, syncid=5", "backup sync daemon (mcast=ens192, syncid=5"];
     let master = &["master sync daemon (mcast=ens192, syncid=0"][..];
     for (text, program, want) in [
@@ -187,7 +187,7 @@ fn sync_daemons_start_without_instance_and_with_legacy_keyword() {
         (&old, Program::Vrrpd, master),
         (&old, Program::Keepalived, master),
     ] {
-        let host = routers::router(text);
+        let host = vrrp_routers::router(text);
         let daemon = program.start(&host);
         let shown = || host.ok("ipvsctl -L --daemon");
         wait(20 * SECONDS, &format!("{program:?}: {want:?}"), || {

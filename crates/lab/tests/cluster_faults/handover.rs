@@ -6,7 +6,7 @@ use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream, UdpSocket};
 use std::time::Duration;
 
-use lab::fixtures::routers::{VRRPD, routers};
+use lab::fixtures::vrrp_routers::{VRRPD, routers};
 use lab::tools::traffic::connect;
 use lab::{Daemon, Host, SECONDS, Signal, pause, wait};
 

@@ -9,7 +9,7 @@ mod vlan;
 
 use std::time::Duration;
 
-use lab::fixtures::seed::{CONFIG, Director, FILE, Seed, Side, VIP};
+use lab::fixtures::example_cluster::{CONFIG, Director, FILE, Seed, Side, VIP};
 use lab::{Host, Lab, SECONDS, pause, wait};
 use lvs_core::sys::clock;
 

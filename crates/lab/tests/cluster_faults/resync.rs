@@ -6,7 +6,7 @@ use std::io::{Read, Write};
 use std::net::{TcpStream, UdpSocket};
 use std::time::Duration;
 
-use lab::fixtures::routers::{FILE, Program, VRRPD, holds, routers};
+use lab::fixtures::vrrp_routers::{FILE, Program, VRRPD, holds, routers};
 use lab::tools::traffic::connect;
 use lab::{Daemon, Host, SECONDS, pause, wait};
 use lvs_core::ipvs::wire::sync::{GROUP, PORT};

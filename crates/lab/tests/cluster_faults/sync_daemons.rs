@@ -1,6 +1,6 @@
 //! The kernel's sync daemons follow their interface, and only those that vrrpd started are stopped.
 
-use lab::fixtures::routers::{VRRPD, file, holds, router};
+use lab::fixtures::vrrp_routers::{VRRPD, file, holds, router};
 use lab::{SECONDS, Signal, wait};
 
 #[test]

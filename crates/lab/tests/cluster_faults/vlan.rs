@@ -2,7 +2,7 @@
 
 use std::thread;
 
-use lab::fixtures::routers::{Program, VRRPD, file, holds, routers};
+use lab::fixtures::vrrp_routers::{Program, VRRPD, file, holds, routers};
 use lab::{SECONDS, wait};
 
 /// The other router even has the same VIP, so only the VLAN tells it apart.

@@ -1,6 +1,6 @@
 //! Working clusters are broken in many ways, and `lvs-doctor` must report the true cause first.
 
-use lab::fixtures::doctor::{DoctorCluster, Fault, Topology, assert_healthy, wait_for_report};
+use lab::fixtures::doctor_cluster::{DoctorCluster, Fault, Topology, assert_healthy, wait_for_report};
 
 type Expected<'a> = &'a [(&'a str, &'a str)];
 

@@ -1,9 +1,9 @@
 //! `lvs-doctor` reports nothing on the clusters of the documentation and the examples.
 
-use lab::fixtures::doctor::assert_healthy;
-use lab::fixtures::many::{Routing, ScaleOutCluster, guide};
-use lab::fixtures::seed::{Director, FILE, Seed, Side};
-use lab::fixtures::two_boxes::{self, TwoBoxes};
+use lab::fixtures::doctor_cluster::assert_healthy;
+use lab::fixtures::example_cluster::{Director, FILE, Seed, Side};
+use lab::fixtures::scale_out::{Routing, ScaleOutCluster, guide};
+use lab::fixtures::two_machines::{self, TwoBoxes};
 use lab::{Lab, SECONDS, bin};
 
 #[test]
@@ -46,7 +46,9 @@ fn floating_ip_guide() {
 
 #[test]
 fn two_machines_guide() {
-    for (file, options) in [(two_boxes::config().to_owned(), ""), (two_boxes::split_config(), "--by-vip")] {
+    for (file, options) in
+        [(two_machines::config().to_owned(), ""), (two_machines::split_config(), "--by-vip")]
+    {
         let mut cluster = TwoBoxes::new(&file, [Side::Ours; 2]);
         for director in &mut cluster.boxes {
             director.options = options;

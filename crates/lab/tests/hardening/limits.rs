@@ -7,7 +7,7 @@ use crate::shell;
 #[test]
 fn endless_input_is_refused() {
     let host = Lab::new().host("d", &["10.0.0.101/24"]);
-    host.write("/run/checks.conf", &lab::fixtures::director::two_servers(""));
+    host.write("/run/checks.conf", &lab::fixtures::tcpcheck_director::two_servers(""));
     for (command, reason) in [
         ("tcpcheck - </dev/zero", "more than 16 MiB"),
         ("vrrpd snmp </dev/zero", "more than 64 KiB"),

@@ -1,7 +1,7 @@
 //! File modes, process names and printed commands do not depend on what other users control.
 
-use lab::fixtures::director::{Director, TCPCHECK, two_servers};
-use lab::fixtures::routers::{VRRPD, file, holds, router};
+use lab::fixtures::tcpcheck_director::{Director, TCPCHECK, two_servers};
+use lab::fixtures::vrrp_routers::{VRRPD, file, holds, router};
 use lab::{Lab, SECONDS, wait};
 
 use crate::{AS_USER, shell};

@@ -1,7 +1,7 @@
 //! Links and named pipes of other users, and paths that must keep working.
 
-use lab::fixtures::director::two_servers;
-use lab::fixtures::routers::{VRRPD, file, holds, router};
+use lab::fixtures::tcpcheck_director::two_servers;
+use lab::fixtures::vrrp_routers::{VRRPD, file, holds, router};
 use lab::{Host, Lab, SECONDS, wait};
 
 use crate::shell;

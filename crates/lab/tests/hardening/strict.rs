@@ -1,7 +1,7 @@
 //! `check --strict --accept CODE` in every command.
 
 use lab::Lab;
-use lab::fixtures::director::two_servers;
+use lab::fixtures::tcpcheck_director::two_servers;
 
 #[test]
 fn accepted_warnings_are_printed_but_do_not_fail_the_check() {

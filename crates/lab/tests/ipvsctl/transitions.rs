@@ -1,7 +1,7 @@
 //! Changing one table into another without dropping a real server or misrouting a client.
 
 use lab::SECONDS;
-use lab::fixtures::site::{Site, VIP};
+use lab::fixtures::checker_pair_with_clients::{Site, VIP};
 use lab::tools::traffic::{Speech, request};
 use lvs_core::ipvs::Ipvs;
 use lvs_core::ipvs::fake::Fake;

@@ -1,6 +1,6 @@
 //! Daemonizing: what the command releases, where its pid files are, and which capabilities it keeps.
 
-use lab::fixtures::routers::{file, holds};
+use lab::fixtures::vrrp_routers::{file, holds};
 use lab::{SECONDS, wait};
 
 use super::{BINARIES, CONF, host, pid, read_proc};

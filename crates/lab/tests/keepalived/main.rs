@@ -8,7 +8,7 @@ mod service;
 
 use std::thread;
 
-use lab::fixtures::routers::{file, holds, router, routers};
+use lab::fixtures::vrrp_routers::{file, holds, router, routers};
 use lab::{Host, SECONDS, bin, wait};
 
 /// The paths of keepalived and of the symlink to vrrpd that each test creates.

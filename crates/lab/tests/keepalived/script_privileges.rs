@@ -1,7 +1,7 @@
 //! A script can do under our units what it can do under keepalived's.
 
-use lab::fixtures::routers::file;
 use lab::fixtures::systemd;
+use lab::fixtures::vrrp_routers::file;
 use lab::{Host, SECONDS, bin, wait};
 
 use super::CONF;

@@ -2,8 +2,8 @@
 
 use std::fs;
 
-use lab::fixtures::routers::{file, holds, router};
 use lab::fixtures::systemd;
+use lab::fixtures::vrrp_routers::{file, holds, router};
 use lab::{Host, SECONDS, bin, wait};
 
 use super::CONF;

@@ -1,6 +1,6 @@
 //! VIPs and real server addresses that are missing, misplaced or duplicated.
 
-use lab::fixtures::checked::{PROBE, Pair, assert_found_and_fixed, codes, set, wait_for_codes};
+use lab::fixtures::rs_prep_hosts::{PROBE, Pair, assert_found_and_fixed, codes, set, wait_for_codes};
 use lab::{Lab, SECONDS, wait};
 
 use crate::VIP;

@@ -1,6 +1,6 @@
 //! ARP settings and other causes of a real server answering for the VIP.
 
-use lab::fixtures::checked::{
+use lab::fixtures::rs_prep_hosts::{
     PROBE, Pair, assert_found_and_fixed, assert_found_and_fixed_with, codes, report, set, wait_for_codes,
 };
 use lab::{Lab, SECONDS, wait};

@@ -1,6 +1,6 @@
 //! `rs-prep heal`: correcting stale neighbor caches.
 
-use lab::fixtures::checked::{PROBE, Pair};
+use lab::fixtures::rs_prep_hosts::{PROBE, Pair};
 use lab::{Lab, SECONDS, wait};
 
 /// A client keeps a real server's MAC address cached while it has traffic. The director's gratuitous ARP corrects it.

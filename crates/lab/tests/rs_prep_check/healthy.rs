@@ -1,6 +1,6 @@
 //! Correct setups, which must produce no findings.
 
-use lab::fixtures::checked::{PROBE, Pair, codes, set, wait_for_codes};
+use lab::fixtures::rs_prep_hosts::{PROBE, Pair, codes, set, wait_for_codes};
 
 #[test]
 fn prepared_server_has_no_findings() {

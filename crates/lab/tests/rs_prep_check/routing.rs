@@ -1,7 +1,7 @@
 //! Routes, gateways and reverse path filtering.
 
 use lab::Host;
-use lab::fixtures::checked::{
+use lab::fixtures::rs_prep_hosts::{
     Pair, assert_dropped, assert_found_and_fixed, assert_found_and_fixed_with, codes, report, set, two_nics,
 };
 

@@ -1,6 +1,6 @@
 //! Services that listen on the wrong address or are shadowed by a local IPVS table.
 
-use lab::fixtures::checked::{PROBE, Pair, codes, counter, director_pair, report, set};
+use lab::fixtures::rs_prep_hosts::{PROBE, Pair, codes, counter, director_pair, report, set};
 use lab::{Host, SECONDS, wait};
 
 #[test]

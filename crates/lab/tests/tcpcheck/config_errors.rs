@@ -1,6 +1,6 @@
 //! Invalid configurations at startup and on reload.
 
-use lab::fixtures::director::{Director, FILE, TCPCHECK, two_servers};
+use lab::fixtures::tcpcheck_director::{Director, FILE, TCPCHECK, two_servers};
 use lab::{SECONDS, Signal, wait};
 
 #[test]

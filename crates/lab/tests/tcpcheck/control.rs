@@ -1,6 +1,6 @@
 //! The commands that query and control a running daemon.
 
-use lab::fixtures::director::{Director, two_servers};
+use lab::fixtures::tcpcheck_director::{Director, two_servers};
 use lab::{SECONDS, wait};
 
 #[test]

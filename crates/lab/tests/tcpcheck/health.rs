@@ -1,7 +1,7 @@
 //! Removal and return of real servers: timing, hold-down, slow start and the brake.
 
-use lab::fixtures::director::{Director, FILE, two_servers};
-use lab::fixtures::seed::{self, RealServer, Seed, Side};
+use lab::fixtures::example_cluster::{self, RealServer, Seed, Side};
+use lab::fixtures::tcpcheck_director::{Director, FILE, two_servers};
 use lab::{SECONDS, Signal, wait};
 use lvs_core::sys::clock;
 
@@ -10,7 +10,7 @@ fn reference_config_removes_and_restores_server_on_schedule() {
     let seed = Seed::new(Side::Ours);
     let mut director = seed.director(100);
     let mut servers: Vec<RealServer> = [102, 103].map(|n| seed.real_server(n)).into();
-    director.host.ok(&["sed", "-i", "/192.168.15.111 443/,/^}/d", seed::FILE]);
+    director.host.ok(&["sed", "-i", "/192.168.15.111 443/,/^}/d", example_cluster::FILE]);
     director.restart("tcpcheck");
     let known = |n: u8| director.has_server(&format!("192.168.15.{n}:7885"));
     wait(5 * SECONDS, "both servers", || known(102) && known(103));
@@ -33,7 +33,7 @@ fn reference_config_removes_and_restores_server_on_schedule() {
     wait(30 * SECONDS, "the server to be restored", || known(103));
     let took = clock::now().since(lives);
     assert!(took < 7 * SECONDS, "later than delay_loop: {took:?}");
-    assert!(director.table().contains(seed::VIP));
+    assert!(director.table().contains(example_cluster::VIP));
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! Operation with a blocked log and few file descriptors.
 
-use lab::fixtures::director::{Director, FILE, TCPCHECK, two_servers};
+use lab::fixtures::tcpcheck_director::{Director, FILE, TCPCHECK, two_servers};
 use lab::{SECONDS, wait};
 
 use crate::Sampler;

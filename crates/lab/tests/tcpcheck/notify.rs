@@ -1,6 +1,6 @@
 //! Notify scripts, the notify FIFO, systemd notifications and rule events.
 
-use lab::fixtures::director::{Director, FILE, two_servers};
+use lab::fixtures::tcpcheck_director::{Director, FILE, two_servers};
 use lab::{SECONDS, Signal};
 use lvs_core::sys::clock;
 

@@ -1,6 +1,6 @@
 //! Ownership and repair of the IPVS table across restarts and external changes.
 
-use lab::fixtures::director::{Director, FILE, TCPCHECK, two_servers};
+use lab::fixtures::tcpcheck_director::{Director, FILE, TCPCHECK, two_servers};
 use lab::{SECONDS, Signal, wait};
 
 use crate::Sampler;

@@ -1,6 +1,6 @@
 //! Health checks that are addressed to the VIP (`--via vip`).
 
-use lab::fixtures::director::{Director, FILE, TCPCHECK, two_servers};
+use lab::fixtures::tcpcheck_director::{Director, FILE, TCPCHECK, two_servers};
 use lab::{Host, Lab, SECONDS, wait};
 
 /// Returns a virtual server with two real servers that are checked on port 80.

@@ -1,6 +1,6 @@
 //! Quorum, sorry servers, `alpha` and `inhibit_on_failure`.
 
-use lab::fixtures::pair::{Pair, notes};
+use lab::fixtures::checker_pair::{Pair, notes};
 use lab::{SECONDS, Signal, wait};
 
 /// Virtual server options, real server options, and the expected table at six stages: both servers down at start,

@@ -1,6 +1,6 @@
 //! `lvs_flush` and `lvs_flush_on_stop`.
 
-use lab::fixtures::pair::Pair;
+use lab::fixtures::checker_pair::Pair;
 use lab::{Host, SECONDS, wait};
 
 use crate::{check_case, services};

@@ -6,7 +6,7 @@ mod http;
 mod manual_changes;
 mod misc_check;
 
-use lab::fixtures::pair::Pair;
+use lab::fixtures::checker_pair::Pair;
 
 /// A named health check, its virtual server's options, and the expected table: `a` with its weight, or empty.
 struct CheckCase {

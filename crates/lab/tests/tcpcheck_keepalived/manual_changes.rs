@@ -1,6 +1,6 @@
 //! Changes that an administrator makes to the table while the daemon runs.
 
-use lab::fixtures::pair::{self, Pair};
+use lab::fixtures::checker_pair::{self, Pair};
 use lab::{SECONDS, Signal, wait};
 
 /// Manual changes to real servers: name, command and expected table. On the tcpcheck director each is made with
@@ -18,18 +18,18 @@ fn manual_changes_last_until_server_fails() {
     let check = "TCP_CHECK {\nconnect_port 1001\nconnect_timeout 1\nretry 0\nwarmup 0\n}";
     let file = |weight: &str| {
         let service = |n| {
-            pair::service(
+            checker_pair::service(
                 8000 + n,
                 "",
-                &[pair::server(1, 8000 + n, check), pair::server(2, 8000 + n, weight)],
+                &[checker_pair::server(1, 8000 + n, check), checker_pair::server(2, 8000 + n, weight)],
             )
         };
         (0..services).map(service).collect::<String>()
     };
     let pair = Pair::new(&file("weight 1"));
     let first = pair.farm.serve("lab server a 1001");
-    let _peer = pair.peer.spawn(pair::KEEPALIVED);
-    let start = || pair.ours.spawn(&format!("{} --resync 0.5", pair::TCPCHECK));
+    let _peer = pair.peer.spawn(checker_pair::KEEPALIVED);
+    let start = || pair.ours.spawn(&format!("{} --resync 0.5", checker_pair::TCPCHECK));
     let ours = start();
     let each = |show: &dyn Fn(&str) -> String| -> Vec<(String, String)> {
         let rows = MANUAL_CHANGES.iter().chain(&MANUAL_CHANGES);
@@ -66,8 +66,12 @@ fn manual_changes_last_until_server_fails() {
 
 #[test]
 fn manual_change_hint_is_printed_only_on_terminals() {
-    let pair = Pair::new(&pair::service(8000, "", &[1, 2].map(|n| pair::server(n, 8000, "weight 1"))));
-    let watch = pair.ours.spawn(&format!("{} --resync 2", pair::TCPCHECK));
+    let pair = Pair::new(&checker_pair::service(
+        8000,
+        "",
+        &[1, 2].map(|n| checker_pair::server(n, 8000, "weight 1")),
+    ));
+    let watch = pair.ours.spawn(&format!("{} --resync 2", checker_pair::TCPCHECK));
     watch.wait_for_line("watching", 10 * SECONDS);
     let terminal_output = |line: &str| {
         let script = pair.ours.run(line);

@@ -1,7 +1,7 @@
 //! `MISC_CHECK` scripts.
 
 use lab::SECONDS;
-use lab::fixtures::pair::Pair;
+use lab::fixtures::checker_pair::Pair;
 
 use crate::{CheckCase, check_case, expect_tables, services};
 

@@ -6,7 +6,7 @@ use std::io::Read;
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
-use lab::fixtures::routers::{FILE, VRRPD, file, holds, routers};
+use lab::fixtures::vrrp_routers::{FILE, VRRPD, file, holds, routers};
 use lab::{Host, SECONDS, wait};
 use serde_json::Value;
 use socket2::{Domain, Protocol, Socket, Type};

@@ -1,6 +1,6 @@
 //! `preempt_delay`, `dont_track_primary` and `dynamic_interfaces`, compared with keepalived.
 
-use lab::fixtures::routers::Program;
+use lab::fixtures::vrrp_routers::Program;
 use lab::{Host, Lab, SECONDS, wait};
 use lvs_core::sys::clock;
 

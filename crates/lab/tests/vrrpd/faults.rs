@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use lab::fixtures::routers::{Program, VIP, VRRPD, file, holds, router, routers};
+use lab::fixtures::vrrp_routers::{Program, VIP, VRRPD, file, holds, router, routers};
 use lab::{Host, SECONDS, Signal, pause, wait};
 
 #[test]

@@ -2,7 +2,7 @@
 
 use std::thread;
 
-use lab::fixtures::routers::{FILE, Program, VRRPD, file, holds, routers};
+use lab::fixtures::vrrp_routers::{FILE, Program, VRRPD, file, holds, routers};
 use lab::{Host, SECONDS, wait};
 use lvs_core::sys::clock;
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use lab::fixtures::routers::Program;
+use lab::fixtures::vrrp_routers::Program;
 use lab::{Daemon, Host, Lab, SECONDS, wait};
 use lvs_core::sys::clock;
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use lab::fixtures::routers::{Program, routers};
+use lab::fixtures::vrrp_routers::{Program, routers};
 use lab::{Daemon, Deadline, Host, SECONDS, Signal, wait};
 
 /// A configuration for both programs. PRIO stands for the priority, HERE and PEER for the last octets of the two

@@ -1,6 +1,6 @@
 //! Cleanup of routes and rules after a kill, among similar ones that belong to other software.
 
-use lab::fixtures::routers::{VRRPD, file, holds, router};
+use lab::fixtures::vrrp_routers::{VRRPD, file, holds, router};
 use lab::{Host, SECONDS, wait};
 
 const LINES: &str = "virtual_ipaddress_excluded {\n 192.168.15.112\n }\n virtual_routes {\n \

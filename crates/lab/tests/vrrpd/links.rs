@@ -1,6 +1,6 @@
 //! Interfaces that are deleted and recreated before the daemon notices.
 
-use lab::fixtures::routers::{VRRPD, file};
+use lab::fixtures::vrrp_routers::{VRRPD, file};
 use lab::{Lab, SECONDS, Signal, wait};
 
 #[test]

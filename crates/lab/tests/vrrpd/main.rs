@@ -32,7 +32,7 @@ mod vmac_handover;
 mod wire;
 
 use interop::Case;
-use lab::fixtures::routers::Program;
+use lab::fixtures::vrrp_routers::Program;
 
 /// Number of cases run in parallel. They spend most of their time waiting.
 const PARALLEL_CASES: usize = 6;

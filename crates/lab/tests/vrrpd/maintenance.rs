@@ -1,6 +1,6 @@
 //! Maintenance mode follows the operator's intent through restarts and changed configurations.
 
-use lab::fixtures::routers::{FILE, VRRPD, file, holds, router};
+use lab::fixtures::vrrp_routers::{FILE, VRRPD, file, holds, router};
 use lab::{Host, SECONDS, wait};
 
 fn instance(name: &str, vrid: u8) -> String {

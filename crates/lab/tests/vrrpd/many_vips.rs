@@ -5,7 +5,7 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
 use std::thread;
 use std::time::Duration;
 
-use lab::fixtures::routers::{VRRPD, routers};
+use lab::fixtures::vrrp_routers::{VRRPD, routers};
 use lab::{Daemon, Host, SECONDS, Signal, pause, wait};
 use lvs_core::sys::clock;
 use lvs_core::sys::rtnl::Rtnl;

@@ -4,7 +4,7 @@ use std::io::ErrorKind;
 use std::os::unix::net::UnixDatagram;
 use std::time::Duration;
 
-use lab::fixtures::routers::{Program, VIP, VRRPD, file, holds, router, routers};
+use lab::fixtures::vrrp_routers::{Program, VIP, VRRPD, file, holds, router, routers};
 use lab::tools::traffic::{Request, Traffic};
 use lab::{Daemon, Deadline, Host, Lab, SECONDS, Signal, pause, wait};
 use lvs_core::sys::clock;

@@ -4,7 +4,7 @@ use std::io::Read;
 use std::thread;
 use std::time::Duration;
 
-use lab::fixtures::routers::{Program, VRRPD, file, holds, router, routers};
+use lab::fixtures::vrrp_routers::{Program, VRRPD, file, holds, router, routers};
 use lab::{Host, SECONDS, wait};
 use lvs_core::sys::clock;
 use lvs_core::time::Time;

@@ -1,6 +1,6 @@
 //! The host converges on the desired state, and state that vrrpd did not create survives.
 
-use lab::fixtures::routers::{FILE, Program, VIP, VRRPD, file, holds, router};
+use lab::fixtures::vrrp_routers::{FILE, Program, VIP, VRRPD, file, holds, router};
 use lab::{Host, SECONDS, Signal, wait};
 use lvs_core::sys::clock;
 

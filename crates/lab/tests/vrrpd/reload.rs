@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use lab::fixtures::routers::{VRRPD, file, holds, router};
+use lab::fixtures::vrrp_routers::{VRRPD, file, holds, router};
 use lab::{Host, SECONDS, Signal, pause, wait};
 
 /// Timeout for any step, sized for a slow machine.

@@ -1,6 +1,6 @@
 //! Virtual routes and rules that are removed externally or cannot be installed.
 
-use lab::fixtures::routers::{VRRPD, file, holds, router};
+use lab::fixtures::vrrp_routers::{VRRPD, file, holds, router};
 use lab::{Host, SECONDS, wait};
 use lvs_core::sys::clock;
 

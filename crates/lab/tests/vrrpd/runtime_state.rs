@@ -1,7 +1,7 @@
 //! State that outlives the daemon: leftovers after a kill, released instances, runtime files and their protection
 //! from other users.
 
-use lab::fixtures::routers::{VRRPD, file, holds, router};
+use lab::fixtures::vrrp_routers::{VRRPD, file, holds, router};
 use lab::{Host, SECONDS, pause, wait};
 
 const BROKEN: &str = "vrrp_instance VI_1 {\n interface ens192\n virtual_router_id many\n}\n";

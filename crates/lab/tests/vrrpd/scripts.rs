@@ -1,6 +1,6 @@
 //! Script users, intervals and timeouts, compared with keepalived, and child and signal handling in both daemons.
 
-use lab::fixtures::routers::{FILE, Program, file, router};
+use lab::fixtures::vrrp_routers::{FILE, Program, file, router};
 use lab::{Host, SECONDS, wait};
 use lvs_core::sys::clock;
 

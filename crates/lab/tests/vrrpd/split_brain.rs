@@ -1,6 +1,6 @@
 //! Split brain: vrrpd reports the other master and the cause, and the suggested fix works.
 
-use lab::fixtures::routers::{Program, VIP, VRRPD, file, holds, routers};
+use lab::fixtures::vrrp_routers::{Program, VIP, VRRPD, file, holds, routers};
 use lab::{Host, SECONDS, wait};
 use lvs_core::sys::clock;
 

@@ -1,6 +1,6 @@
 //! Static addresses, routes and rules, startup and shutdown scripts, and `net_namespace`, compared with keepalived.
 
-use lab::fixtures::routers::{FILE, Program, VRRPD, router};
+use lab::fixtures::vrrp_routers::{FILE, Program, VRRPD, router};
 use lab::{Host, SECONDS, Signal, wait};
 
 /// All static entries that the configurations use.

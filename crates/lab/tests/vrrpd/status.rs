@@ -1,6 +1,6 @@
 //! The log messages, status output and commands that an administrator uses.
 
-use lab::fixtures::routers::{VIP, VRRPD, file, holds, router, routers};
+use lab::fixtures::vrrp_routers::{VIP, VRRPD, file, holds, router, routers};
 use lab::{Lab, SECONDS, wait};
 
 fn two(priority: u8) -> String {

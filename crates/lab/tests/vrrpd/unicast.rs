@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use lab::fixtures::routers::{Program, VRRPD, file, router};
+use lab::fixtures::vrrp_routers::{Program, VRRPD, file, router};
 use lab::{Host, Lab, SECONDS, pause, wait};
 
 /// Returns the value of a counter of the only instance.

@@ -1,7 +1,7 @@
 //! Unicast source and TTL validation: a higher-priority router sends advertisements that the other must accept or
 //! reject.
 
-use lab::fixtures::routers::{Program, VRRPD, file, holds, routers};
+use lab::fixtures::vrrp_routers::{Program, VRRPD, file, holds, routers};
 use lab::{Host, Lab, SECONDS, wait};
 
 use super::capture;

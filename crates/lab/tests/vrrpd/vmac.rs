@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv6Addr;
 
-use lab::fixtures::routers::{Program, VRRPD, file, routers};
+use lab::fixtures::vrrp_routers::{Program, VRRPD, file, routers};
 use lab::{Daemon, Host, Lab, SECONDS, Signal, pause, wait};
 use lvs_core::addr::Family;
 use lvs_core::sys::rtnl::Rtnl;

@@ -1,7 +1,7 @@
 //! Handover with virtual MAC addresses. A switch forwards to the port that last sent from the address, so only the
 //! master may use it.
 
-use lab::fixtures::routers::{Program, VRRPD, file, routers};
+use lab::fixtures::vrrp_routers::{Program, VRRPD, file, routers};
 use lab::{Daemon, Host, Lab, SECONDS, Signal, pause, wait};
 use lvs_core::sys::clock;
 

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use lab::fixtures::routers::Program;
+use lab::fixtures::vrrp_routers::Program;
 use lab::{Lab, SECONDS, Signal, pause, wait};
 
 /// Instances of every kind, distinguished by VRID. Some inherit their version from `global_defs`.

@@ -2,7 +2,7 @@
 
 use lab::SECONDS;
 use lab::fixtures::bird;
-use lab::fixtures::routers::Program;
+use lab::fixtures::vrrp_routers::Program;
 
 use crate::scenario::{GLOBALS, both, instance};
 

@@ -1,7 +1,7 @@
 //! Tracked interfaces, including those of VIPs, routes and static addresses.
 
 use lab::SECONDS;
-use lab::fixtures::routers::Program;
+use lab::fixtures::vrrp_routers::Program;
 
 use crate::scenario::{GLOBALS, both, instance};
 

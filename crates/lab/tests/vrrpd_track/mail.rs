@@ -1,6 +1,6 @@
 //! Email alerts: both programs send the same messages for the same state changes.
 
-use lab::fixtures::routers::Program;
+use lab::fixtures::vrrp_routers::Program;
 
 use super::scenario::{GLOBALS, Scenario, instance};
 

@@ -1,7 +1,7 @@
 //! Tracked processes.
 
 use lab::SECONDS;
-use lab::fixtures::routers::Program;
+use lab::fixtures::vrrp_routers::Program;
 
 use crate::scenario::{GLOBALS, Scenario, both, instance};
 

@@ -1,6 +1,6 @@
 //! Notifications and addresses when a reload removes or replaces an instance.
 
-use lab::fixtures::routers::Program;
+use lab::fixtures::vrrp_routers::Program;
 
 use crate::notify;
 use crate::scenario::{GLOBALS, both, instance};

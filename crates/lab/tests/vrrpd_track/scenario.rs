@@ -1,6 +1,6 @@
 //! A single router on a LAN, with its notify scripts logging to a file and its notify FIFO being read.
 
-use lab::fixtures::routers::{Program, router};
+use lab::fixtures::vrrp_routers::{Program, router};
 use lab::{Daemon, Deadline, Host, SECONDS, Signal, pause, wait};
 
 /// Timeout for any step, sized for a slow machine.

@@ -1,6 +1,6 @@
 //! A failing script appears in the log, the status and the metrics of both daemons.
 
-use lab::fixtures::routers::{FILE, VRRPD, file, router};
+use lab::fixtures::vrrp_routers::{FILE, VRRPD, file, router};
 use lab::{SECONDS, wait};
 
 const SCRIPTS: &str =

@@ -1,6 +1,6 @@
 //! Tracked scripts, and the users and arguments that scripts run with.
 
-use lab::fixtures::routers::Program;
+use lab::fixtures::vrrp_routers::Program;
 use lab::{SECONDS, pause};
 
 use crate::scenario::{GLOBALS, Scenario, instance};

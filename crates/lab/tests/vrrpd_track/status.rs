@@ -1,6 +1,6 @@
 //! `vrrpd status` and metrics of an instance with a tracked script.
 
-use lab::fixtures::routers::Program;
+use lab::fixtures::vrrp_routers::Program;
 
 use crate::scenario::{GLOBALS, Scenario, instance};
 

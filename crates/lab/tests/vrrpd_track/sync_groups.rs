@@ -1,6 +1,6 @@
 //! Sync groups: joint transitions, and the weights of tracked objects.
 
-use lab::fixtures::routers::Program;
+use lab::fixtures::vrrp_routers::Program;
 
 use crate::notify;
 use crate::scenario::{GLOBALS, Scenario, both, instance, instance_on};

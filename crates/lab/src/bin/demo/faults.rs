@@ -3,18 +3,18 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use lab::cluster::limits::{Fault, Limit, limit, no_preempt_reason};
+use lab::cluster::downtime_limits::{Fault, Limit, limit, no_preempt_reason};
 use lab::cluster::{Backend, Holder, Service};
-use lab::fixtures::seed::Side;
+use lab::fixtures::example_cluster::Side;
 use lab::tools::traffic::Traffic;
 use lab::{SECONDS, Signal};
 use lvs_core::sys::clock;
 use lvs_core::time::Time;
 
+use crate::connection_survival::OpenConnections;
 use crate::console::Paint;
 use crate::report::Span;
 use crate::simulation::{Clients, Simulation};
-use crate::survival::OpenConnections;
 
 /// The longest wait for a recovery. A configuration may allow hours.
 const MAX_WAIT: Duration = Duration::from_secs(40);

@@ -2,23 +2,23 @@
 //!
 //! Runs inside the kernel that `scripts/lab/kernel` starts. `--plan` alone needs no kernel.
 
+mod config_directory;
+mod config_files;
+mod connection_survival;
 mod console;
-mod directory;
 mod faults;
-mod files;
-mod many;
 mod report;
+mod scale_out;
 mod simulation;
-mod survival;
-mod two;
+mod two_machines;
 
 use std::fs::File;
 use std::process::ExitCode;
 
 use anyhow::{Context, Result, bail};
 use lab::cluster::Plan;
-use lab::fixtures::seed::{CONFIG, Side};
-use lab::tools::pulse::Pulse;
+use lab::fixtures::example_cluster::{CONFIG, Side};
+use lab::tools::stall_monitor::Pulse;
 
 use console::{Console, Paint, Verbosity};
 use simulation::Pace;
@@ -51,16 +51,16 @@ fn main() -> ExitCode {
     };
     let mut console = Console::new(options.colour, options.verbosity, options.log);
     if options.many || options.two {
-        return status(if options.many { many::run(console) } else { two::run(&console) });
+        return status(if options.many { scale_out::run(console) } else { two_machines::run(&console) });
     }
     if let [directory] = options.files.as_slice() {
         if std::path::Path::new(directory).is_dir() {
-            return status(directory::run(&console, directory, options.plan));
+            return status(config_directory::run(&console, directory, options.plan));
         }
     }
     let plan = match options.files.as_slice() {
-        [] => files::of_texts(&[(EXAMPLE, CONFIG.as_bytes().to_vec())]),
-        files => files::planned(files),
+        [] => config_files::of_texts(&[(EXAMPLE, CONFIG.as_bytes().to_vec())]),
+        files => config_files::planned(files),
     };
     let plan = match plan {
         Ok(plan) => plan,

@@ -4,12 +4,12 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use lab::cluster::Plan;
-use lab::cluster::limits::{Fault, vip_drop_reason};
+use lab::cluster::downtime_limits::{Fault, vip_drop_reason};
 
+use crate::connection_survival::Survival;
 use crate::console::{Console, Paint};
 use crate::faults::Row;
 use crate::simulation::Outcome;
-use crate::survival::Survival;
 
 /// The indent of the line below a row that explains its limit.
 pub(crate) const REASON_INDENT: &str = "        ";

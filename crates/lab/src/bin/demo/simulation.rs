@@ -4,19 +4,19 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use lab::cluster::build::Cluster;
-use lab::cluster::limits::{no_preempt_reason, vip_drop_reason};
+use lab::cluster::downtime_limits::{no_preempt_reason, vip_drop_reason};
 use lab::cluster::{Backend, Holder, Plan};
-use lab::fixtures::seed::Side;
-use lab::tools::pulse::Pulse;
+use lab::fixtures::example_cluster::Side;
+use lab::tools::stall_monitor::Pulse;
 use lab::tools::traffic::Traffic;
 use lab::{Daemon, SECONDS, pause};
 use lvs_core::sys::clock;
 use lvs_core::time::Time;
 
+use crate::connection_survival::Survival;
 use crate::console::{Console, Paint};
 use crate::faults::Row;
 use crate::report::Span;
-use crate::survival::Survival;
 
 /// Client request rates and the polling interval.
 #[derive(Clone, Copy)]

@@ -3,10 +3,11 @@
 //! Each result is the median wall time of interleaved runs. `ipvs-bench ready FILE` sends prebuilt batches, and
 //! `ipvs-bench hashed` implements `scripts/bench hashed`.
 
-mod hashed;
+mod hash_schedulers;
 mod measure;
 mod namespace;
-mod ready;
+mod prebuilt_batches;
+mod table_generator;
 
 use std::io::Write;
 use std::path::{Path, PathBuf};
@@ -14,15 +15,16 @@ use std::process::ExitCode;
 
 use anyhow::{Context, Result, ensure};
 use measure::{Run, median, pairs, system_calls};
-use namespace::{Namespace, Shape};
+use namespace::Namespace;
+use table_generator::Shape;
 
 fn main() -> ExitCode {
     let words: Vec<String> = std::env::args().skip(1).collect();
     let done = match words.iter().map(String::as_str).collect::<Vec<_>>().as_slice() {
-        ["ready", file] => ready::send_file(Path::new(file)),
-        ["hashed"] => {
-            in_temp_dir(|directory| hashed::ways(directory).and_then(|()| hashed::schedulers(directory)))
-        }
+        ["ready", file] => prebuilt_batches::send_file(Path::new(file)),
+        ["hashed"] => in_temp_dir(|directory| {
+            hash_schedulers::ways(directory).and_then(|()| hash_schedulers::schedulers(directory))
+        }),
         _ => in_temp_dir(measure_all),
     };
     match done {
@@ -73,7 +75,7 @@ impl Files {
             lines: text.lines().count(),
         };
         std::fs::write(&files.rules, &text)?;
-        std::fs::write(&files.ready, ready::make(&text)?)?;
+        std::fs::write(&files.ready, prebuilt_batches::make(&text)?)?;
         Ok(files)
     }
 
@@ -81,7 +83,7 @@ impl Files {
         Ok([
             Run::new("ipvsadm", &["-R"]).input(&self.rules),
             Run::new("ipvsctl", &["-R"]).input(&self.rules),
-            ready::sender(&self.ready)?,
+            prebuilt_batches::sender(&self.ready)?,
         ])
     }
 }

@@ -5,7 +5,7 @@ use std::net::{Ipv4Addr, SocketAddr, TcpStream, UdpSocket};
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use lab::fixtures::site::{Site, VIP};
+use lab::fixtures::checker_pair_with_clients::{Site, VIP};
 use lab::{Daemon, Host, Line, SECONDS, pause};
 use lvs_core::addr::{Endpoint, Mac};
 use lvs_core::sys::clock;

@@ -1,11 +1,11 @@
-//! Prints the impact of each situation of [`lab::situations`] with tcpcheck and with keepalived, as Markdown.
+//! Prints the impact of each scenario of [`lab::harm_scenarios`] with tcpcheck and with keepalived, as Markdown.
 
 use anyhow::Result;
-use lab::situations::{Comparison, Impact, catalog, play};
+use lab::harm_scenarios::{Comparison, Impact, catalog, play};
 
 use crate::print_line;
 
-/// Plays all situations.
+/// Plays all scenarios.
 pub(crate) fn measure() -> Result<()> {
     print_line(
         "Each cell is tcpcheck / keepalived. A client has moved if it changed server although its own neither refused nor was drained.\n",
@@ -24,16 +24,16 @@ pub(crate) fn measure() -> Result<()> {
                 cell(&result, |impact| impact.moved.map_or("-".to_owned(), |moved| moved.to_string())),
                 cell(&result, |impact| impact.probes.to_string()),
             ];
-            print_line(&format!("| {} | {} |", result.situation.name, cells.join(" | ")))?;
+            print_line(&format!("| {} | {} |", result.scenario.name, cells.join(" | ")))?;
             results.push(result);
         }
     }
     print_line("\n| outage | new clients fail for |\n|---|---|")?;
-    for result in results.iter().filter(|result| result.situation.is_outage()) {
+    for result in results.iter().filter(|result| result.scenario.is_outage()) {
         let time = cell(result, |impact| format!("{:.2} s", impact.failing_for.as_secs_f64()));
-        print_line(&format!("| {} | {time} |", result.situation.name))?;
+        print_line(&format!("| {} | {time} |", result.scenario.name))?;
     }
-    let worse: Vec<_> = results.iter().filter(|r| r.is_worse()).map(|r| r.situation.name).collect();
+    let worse: Vec<_> = results.iter().filter(|r| r.is_worse()).map(|r| r.scenario.name).collect();
     let worse = if worse.is_empty() { "none".to_owned() } else { worse.join("; ") };
     print_line(&format!(
         "\nSituations in which tcpcheck was worse in failed requests, broken connections or moved clients: {worse}"

@@ -12,7 +12,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
-use lab::fixtures::site;
+use lab::fixtures::checker_pair_with_clients;
 
 fn main() -> ExitCode {
     let words: Vec<String> = std::env::args().skip(1).collect();
@@ -54,5 +54,10 @@ fn row(what: &str, ours: &str, peer: &str, wanted: &str, met: bool) -> Result<()
 /// Returns a virtual server with four real servers, this check type, and the timing of examples/seed-keepalived.conf.
 fn service(port: u16, protocol: &str, check: &str, lines: &str) -> String {
     let check = format!("{check} {{\nconnect_timeout 10\nnb_get_retry 3\ndelay_before_retry 3\n{lines}}}");
-    site::service(port, &format!("delay_loop 6\nlb_algo rr\nprotocol {protocol}"), 4, &check)
+    checker_pair_with_clients::service(
+        port,
+        &format!("delay_loop 6\nlb_algo rr\nprotocol {protocol}"),
+        4,
+        &check,
+    )
 }

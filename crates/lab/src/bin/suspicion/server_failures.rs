@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use lab::fixtures::site::{Server, Site};
+use lab::fixtures::checker_pair_with_clients::{Server, Site};
 use lab::tools::traffic::Traffic;
 use lab::{Daemon, SECONDS, pause, wait};
 use lvs_core::sys::clock;

@@ -3,8 +3,8 @@
 use std::path::Path;
 
 use anyhow::{Context, Result, bail};
-use lab::cluster::own_text::{Source, adopt};
-use lab::cluster::{Plan, hosts, plan};
+use lab::cluster::edit_user_config::{Source, adopt};
+use lab::cluster::{Plan, config_ids, plan};
 use lvs_core::conf::model::Config;
 use lvs_core::conf::schema::Tool;
 use lvs_core::conf::{Env, parse};
@@ -33,7 +33,7 @@ pub(crate) fn of_texts(texts: &[(&str, Vec<u8>)]) -> Result<Plan> {
     };
     for (name, text) in texts {
         let ids = match texts {
-            [_] => hosts::ids(&String::from_utf8_lossy(text)),
+            [_] => config_ids::ids(&String::from_utf8_lossy(text)),
             _ => Vec::new(),
         };
         if ids.is_empty() {

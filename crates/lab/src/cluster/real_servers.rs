@@ -8,12 +8,12 @@ use lvs_core::conf::model::{CheckKind, Config, RealServer};
 use lvs_core::desired::{self, table_endpoint};
 use lvs_core::ipvs::table::Forward;
 
-use super::adapt::Notes;
+use super::adapt_config::Notes;
 use super::networks::{Networks, is_routable};
 use super::plan::client_endpoints;
-use super::services::{PORT, speech};
+use super::tested_services::{PORT, speech};
 use super::{Backend, Director, Machine, Server, Service};
-use crate::tools::stand_in::Port;
+use crate::tools::app_server::Port;
 use crate::tools::traffic::Speech;
 
 /// The number of real servers that get their own machine. The rest share one.

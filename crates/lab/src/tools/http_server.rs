@@ -10,7 +10,7 @@ use rustls::crypto::ring;
 use rustls::pki_types::PrivatePkcs8KeyDer;
 use rustls::{ServerConfig, ServerConnection, StreamOwned};
 
-use crate::tools::server::listen;
+use crate::tools::tcp_server::listen;
 
 const READ_TIMEOUT: Duration = Duration::from_secs(5);
 

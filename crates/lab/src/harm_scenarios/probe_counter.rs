@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use socket2::{Domain, Protocol, SockFilter, Socket, Type};
 
-use super::situation::Timeline;
+use super::scenario::Timeline;
 
 /// Accepts SYNs from 10.0.0.0/8, where the directors are and the clients are not.
 const DIRECTOR_SYNS: [SockFilter; 6] = [

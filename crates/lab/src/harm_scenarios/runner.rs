@@ -1,24 +1,24 @@
-//! Builds the site, and plays a group of situations on it.
+//! Builds the site, and plays a group of scenarios on it.
 
 use std::net::SocketAddr;
 use std::thread::{self, Scope};
 use std::time::Duration;
 
-use super::backend::Backend;
 use super::clients::{self, Impact, SPOOFED_NETWORK};
-use super::probes::ProbeCounter;
-use super::situation::{FAULT_START, Fault, Situation, Timeline};
-use crate::fixtures::site::{Site, VIP};
+use super::faulty_server::Backend;
+use super::probe_counter::ProbeCounter;
+use super::scenario::{FAULT_START, Fault, Scenario, Timeline};
+use crate::fixtures::checker_pair_with_clients::{Site, VIP};
 use crate::{Daemon, SECONDS, Signal, pause, wait};
 
-/// The port of the first situation; the others follow.
+/// The port of the first scenario; the others follow.
 const FIRST_PORT: u16 = 8000;
 
-/// The result of one situation.
+/// The result of one scenario.
 #[derive(Debug)]
 pub struct Comparison {
-    /// The situation that was played.
-    pub situation: Situation,
+    /// The scenario that was played.
+    pub scenario: Scenario,
     /// The impact behind tcpcheck.
     pub tcpcheck: Impact,
     /// The impact behind keepalived.
@@ -43,26 +43,26 @@ impl Drop for EndOnDrop<'_> {
 }
 
 struct Run<'a> {
-    situations: Vec<(u16, &'a Situation)>,
+    scenarios: Vec<(u16, &'a Scenario)>,
     site: Site,
     /// One per real server.
     counters: Vec<ProbeCounter>,
     timeline: Timeline,
 }
 
-/// Plays situations concurrently and returns their results in the same order.
+/// Plays scenarios concurrently and returns their results in the same order.
 ///
 /// Both directors have `expire_nodest_conn` and `expire_quiescent_template` set, so that a wrong removal or diversion shows.
 ///
 /// # Panics
 /// The lab fails, or one of the two programs ends.
-pub fn play(situations: &[Situation]) -> Vec<Comparison> {
-    let servers = situations.iter().map(|situation| situation.weights.len()).max().unwrap_or(0);
+pub fn play(scenarios: &[Scenario]) -> Vec<Comparison> {
+    let servers = scenarios.iter().map(|scenario| situation.weights.len()).max().unwrap_or(0);
     let site = Site::new(servers as u8);
     let counters =
         site.servers.iter().map(|s| s.host.on_net(ProbeCounter::new).expect("a raw socket")).collect();
     let run = Run {
-        situations: (FIRST_PORT..).zip(situations).collect(),
+        scenarios: (FIRST_PORT..).zip(scenarios).collect(),
         site,
         counters,
         timeline: Timeline::default(),
@@ -85,10 +85,10 @@ impl Run<'_> {
         for counter in &self.counters {
             scope.spawn(|| counter.run(&self.timeline));
         }
-        for &(port, situation) in &self.situations {
-            for (number, server) in (1..).zip(&self.site.servers).take(situation.weights.len()) {
+        for &(port, scenario) in &self.scenarios {
+            for (number, server) in (1..).zip(&self.site.servers).take(scenario.weights.len()) {
                 let backend =
-                    server.host.on_net(|| Backend::new(*situation, number, port)).expect("a listener");
+                    server.host.on_net(|| Backend::new(*scenario, number, port)).expect("a listener");
                 scope.spawn(|| server.host.on_net(|| backend.run(&self.timeline)).expect("a real server"));
             }
         }
@@ -96,16 +96,15 @@ impl Run<'_> {
 
     /// Starts both programs, and waits until each has checked every server.
     fn start_directors(&self) -> [Daemon; 2] {
-        let config: String =
-            self.situations.iter().map(|(port, situation)| situation.config(*port)).collect();
+        let config: String = self.scenarios.iter().map(|(port, scenario)| situation.config(*port)).collect();
         for way in self.site.setups() {
             way.clients.ok(&format!("ip route add local {SPOOFED_NETWORK} dev lo"));
             way.director
                 .ok("sysctl -qw net.ipv4.vs.expire_nodest_conn=1 net.ipv4.vs.expire_quiescent_template=1");
         }
         let daemons = self.site.setups().map(|way| way.start(&config, ""));
-        for &(port, situation) in &self.situations {
-            let counters = &self.counters[..situation.weights.len()];
+        for &(port, scenario) in &self.scenarios {
+            let counters = &self.counters[..scenario.weights.len()];
             let is_checked = || counters.iter().all(|c| c.count(0, port) > 0 && c.count(1, port) > 0);
             wait(30 * SECONDS, "the first health checks", is_checked);
         }
@@ -114,25 +113,25 @@ impl Run<'_> {
 
     fn play(&self, daemons: &[Daemon; 2]) -> Vec<Comparison> {
         thread::scope(|scope| {
-            let start = |&(port, situation): &(u16, &Situation)| {
-                let situation = *situation;
-                scope.spawn(move || self.administer(&situation, port, &daemons[0]));
+            let start = |&(port, scenario): &(u16, &Scenario)| {
+                let scenario = *scenario;
+                scope.spawn(move || self.administer(&scenario, port, &daemons[0]));
                 (
-                    situation,
-                    [0, 1].map(|director| scope.spawn(move || self.measure(&situation, port, director))),
+                    scenario,
+                    [0, 1].map(|director| scope.spawn(move || self.measure(&scenario, port, director))),
                 )
             };
-            let running: Vec<_> = self.situations.iter().map(start).collect();
-            let results = running.into_iter().map(|(situation, threads)| {
+            let running: Vec<_> = self.scenarios.iter().map(start).collect();
+            let results = running.into_iter().map(|(scenario, threads)| {
                 let [tcpcheck, keepalived] = threads.map(|thread| thread.join().expect("the clients"));
-                Comparison { situation, tcpcheck, keepalived }
+                Comparison { scenario, tcpcheck, keepalived }
             });
             results.collect()
         })
     }
 
     /// Runs the clients of one director. Probes are counted while new clients arrive.
-    fn measure(&self, situation: &Situation, port: u16, director: usize) -> Impact {
+    fn measure(&self, scenario: &Scenario, port: u16, director: usize) -> Impact {
         let way = self.site.setups()[director];
         let service = SocketAddr::new(VIP.parse().expect("an address"), port);
         let network = way.from.parse().expect("a network");
@@ -140,19 +139,19 @@ impl Run<'_> {
         let before = probes();
         thread::scope(|scope| {
             let counted = scope.spawn(|| {
-                self.wait_until(situation.duration);
+                self.wait_until(scenario.duration);
                 probes() - before
             });
-            let impact = way.clients.on_net(|| clients::run(situation, service, network, &self.timeline));
+            let impact = way.clients.on_net(|| clients::run(scenario, service, network, &self.timeline));
             Impact { probes: counted.join().expect("the probe count"), ..impact.expect("the clients") }
         })
     }
 
     /// Plays the faults that happen on the directors.
-    fn administer(&self, situation: &Situation, port: u16, tcpcheck: &Daemon) {
+    fn administer(&self, scenario: &Scenario, port: u16, tcpcheck: &Daemon) {
         let (ours, peer) = (&self.site.ours.director, &self.site.peer.director);
         self.wait_until(FAULT_START);
-        match situation.fault {
+        match scenario.fault {
             Fault::Drain => {
                 ours.ok(&format!("tcpcheck drain 10.0.0.1:{port}"));
                 peer.ok(&format!("ipvsadm -e -t {VIP}:{port} -r 10.0.0.1:{port} -g -w 0"));
@@ -163,7 +162,7 @@ impl Run<'_> {
                     peer.ok(&["sh", "-c", &format!("kill -{} $(cat /run/kc.pid)", signal as i32)]);
                 };
                 signal(Signal::SIGSTOP);
-                pause(situation.fault_duration);
+                pause(scenario.fault_duration);
                 signal(Signal::SIGCONT);
             }
             _ => {}

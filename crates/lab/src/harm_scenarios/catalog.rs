@@ -1,8 +1,8 @@
-//! The situations of the benchmark, which the tests use too.
+//! The scenarios of the benchmark, which the tests use too.
 
 use std::time::Duration;
 
-use super::situation::{Fault, Situation};
+use super::scenario::{Fault, Scenario};
 
 const TCP: &str = "TCP_CHECK {\nconnect_timeout 3\nretry 3\ndelay_before_retry 3\nwarmup 1\n}";
 const TCP_DEFAULT_RETRY: &str = "TCP_CHECK {\nconnect_timeout 3\nwarmup 1\n}";
@@ -15,7 +15,7 @@ const fn millis(count: u64) -> Duration {
     Duration::from_millis(count)
 }
 
-const BASE: Situation = Situation {
+const BASE: Scenario = Scenario {
     name: "",
     duration: millis(16_000),
     service: "delay_loop 6\nlb_algo rr",
@@ -31,7 +31,7 @@ const BASE: Situation = Situation {
 };
 
 /// Healthy servers with long-lived connections behind a rate limit.
-pub const RATE_LIMIT: Situation = Situation {
+pub const RATE_LIMIT: Scenario = Scenario {
     name: "rate limit of 6 connections in 30 s, long-lived clients",
     duration: millis(45_000),
     service: "delay_loop 10\nlb_algo rr",
@@ -43,7 +43,7 @@ pub const RATE_LIMIT: Situation = Situation {
 };
 
 /// Half-open connections at all servers.
-pub const SYN_FLOOD: Situation = Situation {
+pub const SYN_FLOOD: Scenario = Scenario {
     name: "SYN flood",
     duration: millis(45_000),
     rate: 2,
@@ -53,7 +53,7 @@ pub const SYN_FLOOD: Situation = Situation {
 };
 
 /// A listener closes between two regular checks while long connections are open.
-pub const BLIP: Situation = Situation {
+pub const BLIP: Scenario = Scenario {
     name: "listener closed for 2.5 s between checks, open connections",
     service: "delay_loop 20\nlb_algo rr",
     check: TCP_DEFAULT_RETRY,
@@ -61,10 +61,10 @@ pub const BLIP: Situation = Situation {
     ..BASE
 };
 
-const BLIP_NO_RETRY: Situation = Situation { name: "the same with `retry 0`", check: TCP_NO_RETRY, ..BLIP };
+const BLIP_NO_RETRY: Scenario = Scenario { name: "the same with `retry 0`", check: TCP_NO_RETRY, ..BLIP };
 
 /// One of three weighted `sh` servers restarts.
-pub const SH_RESTART: Situation = Situation {
+pub const SH_RESTART: Scenario = Scenario {
     name: "`sh`, weights 10, one server restarts",
     service: "delay_loop 6\nlb_algo sh",
     weights: &[10, 10, 10],
@@ -72,14 +72,14 @@ pub const SH_RESTART: Situation = Situation {
     ..BASE
 };
 
-const MH_RESTART: Situation = Situation {
+const MH_RESTART: Scenario = Scenario {
     name: "`mh`, weights 10, one server restarts",
     service: "delay_loop 6\nlb_algo mh",
     ..SH_RESTART
 };
 
 /// The network drops everything for one `sh` server for a moment.
-pub const SH_GAP: Situation = Situation {
+pub const SH_GAP: Scenario = Scenario {
     name: "`sh`, network gap of 2 s",
     weights: &[1, 1, 1],
     fault: Fault::Loss(100),
@@ -87,7 +87,7 @@ pub const SH_GAP: Situation = Situation {
     ..SH_RESTART
 };
 
-const FO_GAP: Situation = Situation {
+const FO_GAP: Scenario = Scenario {
     name: "`fo`, network gap of 2 s at the primary",
     service: "delay_loop 6\nlb_algo fo",
     weights: &[3, 2, 2],
@@ -96,11 +96,11 @@ const FO_GAP: Situation = Situation {
 
 const PERSISTENT: &str = "delay_loop 6\nlb_algo rr\npersistence_timeout 600";
 
-const PERSISTENT_GAP: Situation =
-    Situation { name: "persistence, network gap of 2 s", service: PERSISTENT, ..SH_GAP };
+const PERSISTENT_GAP: Scenario =
+    Scenario { name: "persistence, network gap of 2 s", service: PERSISTENT, ..SH_GAP };
 
 /// A server of a persistent service stalls.
-pub const PERSISTENT_PAUSE: Situation = Situation {
+pub const PERSISTENT_PAUSE: Scenario = Scenario {
     name: "persistence, one server pauses for 2.5 s",
     service: PERSISTENT,
     check: HTTP,
@@ -110,7 +110,7 @@ pub const PERSISTENT_PAUSE: Situation = Situation {
 };
 
 /// All pages are slow, but within the timeout of the check.
-pub const ALL_SLOW: Situation = Situation {
+pub const ALL_SLOW: Scenario = Scenario {
     name: "all pages take 2.5 s, timeout 5 s",
     check: HTTP,
     weights: &[1, 1, 1, 1],
@@ -120,10 +120,10 @@ pub const ALL_SLOW: Situation = Situation {
     ..BASE
 };
 
-const SLOW_SMTP: Situation = Situation { name: "SMTP greetings take 2.5 s", check: SMTP, ..ALL_SLOW };
+const SLOW_SMTP: Scenario = Scenario { name: "SMTP greetings take 2.5 s", check: SMTP, ..ALL_SLOW };
 
 /// The server that carries most of the load stalls, and the other one could not replace it.
-pub const LARGE_SERVER_PAUSE: Situation = Situation {
+pub const LARGE_SERVER_PAUSE: Scenario = Scenario {
     name: "weights 9 and 1, the large server pauses for 2.5 s",
     service: "delay_loop 6\nlb_algo wrr",
     check: HTTP,
@@ -134,23 +134,23 @@ pub const LARGE_SERVER_PAUSE: Situation = Situation {
     ..BASE
 };
 
-const LARGE_SERVER_GAP: Situation = Situation {
+const LARGE_SERVER_GAP: Scenario = Scenario {
     name: "weights 9 and 1, network gap of 2.5 s at the large server",
     fault: Fault::Loss(100),
     ..LARGE_SERVER_PAUSE
 };
 
-const FULL_ACCEPT_QUEUE: Situation =
-    Situation { name: "full accept queue for 2.5 s", fault: Fault::Pause(1), ..BASE };
+const FULL_ACCEPT_QUEUE: Scenario =
+    Scenario { name: "full accept queue for 2.5 s", fault: Fault::Pause(1), ..BASE };
 
-const PACKET_LOSS: Situation = Situation {
+const PACKET_LOSS: Scenario = Scenario {
     name: "`sh`, 10% packet loss at one server",
     fault: Fault::Loss(10),
     fault_duration: millis(10_000),
     ..SH_GAP
 };
 
-const STARVED_DIRECTOR: Situation = Situation {
+const STARVED_DIRECTOR: Scenario = Scenario {
     name: "`sh`, the health checker gets no CPU for 6 s",
     fault: Fault::StarvedDirector,
     fault_duration: millis(6000),
@@ -158,42 +158,39 @@ const STARVED_DIRECTOR: Situation = Situation {
 };
 
 /// One of three weighted `sh` servers is drained.
-pub const SH_DRAIN: Situation = Situation {
+pub const SH_DRAIN: Scenario = Scenario {
     name: "`sh`, weights 10, drain (keepalived: `ipvsadm -e -w 0`)",
     fault: Fault::Drain,
     fault_duration: Duration::MAX,
     ..SH_RESTART
 };
 
-const RR_REFUSES: Situation = Situation {
+const RR_REFUSES: Scenario = Scenario {
     name: "`rr`, a server refuses for good",
     duration: millis(22_000),
     rate: 20,
     fault_duration: Duration::MAX,
     ..BASE
 };
-const WLC_REFUSES: Situation = Situation {
-    name: "`wlc`, a server refuses for good",
-    service: "delay_loop 6\nlb_algo wlc",
-    ..RR_REFUSES
-};
-const SH_REFUSES: Situation =
-    Situation { name: "`sh`, a server refuses for good", service: "delay_loop 6\nlb_algo sh", ..RR_REFUSES };
-const WRR_VANISHES: Situation = Situation {
+const WLC_REFUSES: Scenario =
+    Scenario { name: "`wlc`, a server refuses for good", service: "delay_loop 6\nlb_algo wlc", ..RR_REFUSES };
+const SH_REFUSES: Scenario =
+    Scenario { name: "`sh`, a server refuses for good", service: "delay_loop 6\nlb_algo sh", ..RR_REFUSES };
+const WRR_VANISHES: Scenario = Scenario {
     name: "`wrr`, a server vanishes for good",
     duration: millis(34_000),
     service: "delay_loop 6\nlb_algo wrr",
     fault: Fault::Loss(100),
     ..RR_REFUSES
 };
-const LC_VANISHES: Situation = Situation {
+const LC_VANISHES: Scenario = Scenario {
     name: "`lc`, a server vanishes for good",
     service: "delay_loop 6\nlb_algo lc",
     ..WRR_VANISHES
 };
 
-/// All situations, in groups that are light enough to run concurrently on one CPU.
-pub const ROUNDS: &[&[Situation]] = &[
+/// All scenarios, in groups that are light enough to run concurrently on one CPU.
+pub const ROUNDS: &[&[Scenario]] = &[
     &[RATE_LIMIT, SYN_FLOOD, BLIP, BLIP_NO_RETRY, SH_RESTART, MH_RESTART],
     &[SH_GAP, FO_GAP, PERSISTENT_GAP, PERSISTENT_PAUSE, PACKET_LOSS, SH_DRAIN],
     &[ALL_SLOW, SLOW_SMTP, LARGE_SERVER_PAUSE, LARGE_SERVER_GAP, FULL_ACCEPT_QUEUE],

@@ -1,8 +1,8 @@
 //! `./scripts/demo --two`: runs every fault on two machines that are both director and real server.
 
-use lab::fixtures::seed::Side;
-use lab::fixtures::two_boxes::{TwoBoxes, config};
-use lab::fixtures::two_faults::FAULTS;
+use lab::fixtures::example_cluster::Side;
+use lab::fixtures::two_machine_faults::FAULTS;
+use lab::fixtures::two_machines::{TwoBoxes, config};
 
 use crate::console::{Console, Paint};
 

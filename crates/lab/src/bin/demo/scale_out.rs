@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use lab::fixtures::many::{OPEN_CONNECTIONS, Routing, ScaleOutCluster, VIP, guide};
-use lab::tools::crowd::ClientImpact;
+use lab::fixtures::scale_out::{OPEN_CONNECTIONS, Routing, ScaleOutCluster, VIP, guide};
+use lab::tools::failover_clients::ClientImpact;
 
 use crate::console::{Console, Paint};
 

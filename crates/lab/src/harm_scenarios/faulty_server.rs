@@ -1,4 +1,4 @@
-//! A real server that plays the fault of its situation.
+//! A real server that plays the fault of its scenario.
 //!
 //! It answers a client's line with its own number. Its capacity and rate limit apply to each director separately, so that
 //! neither program affects the other's result.
@@ -11,7 +11,7 @@ use std::time::Duration;
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use socket2::{Domain, SockFilter, Socket, Type};
 
-use super::situation::{Fault, Situation, Timeline};
+use super::scenario::{Fault, Scenario, Timeline};
 use crate::pause;
 
 const BACKLOG: i32 = 511;
@@ -20,7 +20,7 @@ const RATE_LIMIT_WINDOW: Duration = Duration::from_secs(30);
 const RATE_LIMIT_CONNECTIONS: usize = 6;
 
 pub(super) struct Backend {
-    situation: Situation,
+    scenario: Scenario,
     number: u8,
     port: u16,
     listener: Option<Socket>,
@@ -45,17 +45,10 @@ struct Response {
 
 impl Backend {
     /// Starts to listen, in the network namespace of the calling thread.
-    pub(super) fn new(situation: Situation, number: u8, port: u16) -> io::Result<Self> {
+    pub(super) fn new(scenario: Scenario, number: u8, port: u16) -> io::Result<Self> {
         let (connections, check_times) = Default::default();
-        let mut backend = Self {
-            situation,
-            number,
-            port,
-            listener: None,
-            connections,
-            is_fault_active: false,
-            check_times,
-        };
+        let mut backend =
+            Self { scenario, number, port, listener: None, connections, is_fault_active: false, check_times };
         backend.listen()?;
         Ok(backend)
     }
@@ -85,7 +78,7 @@ impl Backend {
     }
 
     fn fault(&self) -> Option<Fault> {
-        self.is_fault_active.then_some(self.situation.fault)
+        self.is_fault_active.then_some(self.scenario.fault)
     }
 
     fn listen(&mut self) -> io::Result<()> {
@@ -98,12 +91,12 @@ impl Backend {
     }
 
     fn update_fault(&mut self, now: Duration) -> io::Result<()> {
-        let is_affected = self.number == 1 || matches!(self.situation.fault, Fault::Slow(_));
-        let is_active = is_affected && self.situation.is_fault_active(now);
+        let is_affected = self.number == 1 || matches!(self.scenario.fault, Fault::Slow(_));
+        let is_active = is_affected && self.scenario.is_fault_active(now);
         if std::mem::replace(&mut self.is_fault_active, is_active) == is_active {
             return Ok(());
         }
-        match self.situation.fault {
+        match self.scenario.fault {
             Fault::Refusal if is_active => self.listener = None,
             Fault::Refusal => self.listen()?,
             Fault::Pause(queue) => {
@@ -140,7 +133,7 @@ impl Backend {
         if is_check {
             self.check_times[director].push(now);
         }
-        let greets = is_check && self.situation.check.starts_with("SMTP_CHECK");
+        let greets = is_check && self.scenario.check.starts_with("SMTP_CHECK");
         let response =
             greets.then(|| Response { due: now + self.slowdown(), text: "220 lab\r\n".to_owned() });
         self.connections.push(Connection { socket, director, is_check, response });
@@ -159,7 +152,7 @@ impl Backend {
         let (delay, text) = if !is_check && self.is_full(director) {
             (Duration::ZERO, "busy\n".to_owned())
         } else if !is_check {
-            (self.situation.service_time + self.slowdown(), format!("{}\n", self.number))
+            (self.scenario.service_time + self.slowdown(), format!("{}\n", self.number))
         } else if request.starts_with(b"GET") {
             let status = if self.is_rate_limited(director, now) { 429 } else { 200 };
             (self.slowdown(), format!("HTTP/1.0 {status} Status\r\nContent-Length: 0\r\n\r\n"))
@@ -180,13 +173,12 @@ impl Backend {
     fn is_full(&self, director: usize) -> bool {
         let busy =
             self.connections.iter().filter(|c| !c.is_check && c.director == director && c.response.is_some());
-        busy.count()
-            >= self.situation.capacity * self.situation.weights[usize::from(self.number) - 1] as usize
+        busy.count() >= self.scenario.capacity * self.scenario.weights[usize::from(self.number) - 1] as usize
     }
 
     fn is_rate_limited(&self, director: usize, now: Duration) -> bool {
         let recent = self.check_times[director].iter().filter(|time| **time + RATE_LIMIT_WINDOW > now);
-        self.situation.fault == Fault::RateLimit && recent.count() >= RATE_LIMIT_CONNECTIONS
+        self.scenario.fault == Fault::RateLimit && recent.count() >= RATE_LIMIT_CONNECTIONS
     }
 }
 

@@ -1,4 +1,4 @@
-//! The description of a situation: a service, its traffic and a fault.
+//! The description of a scenario: a service, its traffic and a fault.
 
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -8,14 +8,14 @@ use lvs_core::sys::clock;
 use lvs_core::time::Time;
 
 use crate::SECONDS;
-use crate::fixtures::site::VIP;
+use crate::fixtures::checker_pair_with_clients::VIP;
 
 /// When the fault begins, counted from the start of the traffic. Every returning client has been served once by then.
 pub(super) const FAULT_START: Duration = Duration::from_secs(4);
 
 /// One virtual server with its clients and a fault.
 #[derive(Clone, Copy, Debug)]
-pub struct Situation {
+pub struct Scenario {
     /// The row title in the benchmark.
     pub name: &'static str,
     /// How long new clients arrive.
@@ -56,11 +56,11 @@ pub(super) enum Fault {
     Slow(Duration),
     /// The administrator drains the server: with `tcpcheck drain`, and with weight 0 under keepalived.
     Drain,
-    /// Both health checkers get no CPU time. This affects all situations of the run.
+    /// Both health checkers get no CPU time. This affects all scenarios of the run.
     StarvedDirector,
 }
 
-impl Situation {
+impl Scenario {
     /// The `virtual_server` block for a port.
     pub(super) fn config(&self, port: u16) -> String {
         let server =

@@ -8,7 +8,7 @@ use lvs_core::conf::model::{CheckKind, Config, Instance, Target, VirtualServer};
 use lvs_core::desired;
 use lvs_core::ipvs::table::{Forward, Protocol, ServiceKey};
 
-use super::adapt::Notes;
+use super::adapt_config::Notes;
 use super::networks::{Networks, is_routable};
 use super::plan::client_endpoints;
 use super::{Backend, Director, Holder, Marked, Service};

@@ -7,7 +7,7 @@ use std::time::Duration;
 use anyhow::Result;
 
 use crate::machine::wait::pause;
-use crate::tools::server::listen;
+use crate::tools::tcp_server::listen;
 
 /// The responses of the test SMTP server.
 #[derive(Clone, Copy, Debug)]

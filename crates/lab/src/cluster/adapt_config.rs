@@ -7,7 +7,7 @@ use lvs_core::conf::model::{
     Address, Check, CheckKind, Command, Config, Http, Mail, Notify, Probe, Tracking,
 };
 
-use super::services::speech;
+use super::tested_services::speech;
 use crate::tools::traffic::Speech;
 
 /// A path that exists while the application on a director is running. Tracking scripts test for it.

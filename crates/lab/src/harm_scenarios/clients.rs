@@ -1,4 +1,4 @@
-//! The clients of one director in one situation, and the impact that they measure.
+//! The clients of one director in one scenario, and the impact that they measure.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Read, Write};
@@ -9,8 +9,8 @@ use lvs_core::addr::Prefix;
 use nix::poll::PollFlags;
 use socket2::{Domain, Socket, Type};
 
-use super::backend::wait_for;
-use super::situation::{FAULT_START, Fault, Situation, Timeline};
+use super::faulty_server::wait_for;
+use super::scenario::{FAULT_START, Fault, Scenario, Timeline};
 use crate::SECONDS;
 use crate::tools::traffic::nth;
 
@@ -66,33 +66,33 @@ struct Tally {
     moved: BTreeSet<IpAddr>,
 }
 
-/// Plays the clients of a situation from `network`, in the network namespace of the calling thread.
+/// Plays the clients of a scenario from `network`, in the network namespace of the calling thread.
 pub(super) fn run(
-    situation: &Situation,
+    scenario: &Scenario,
     service: SocketAddr,
     network: Prefix,
     timeline: &Timeline,
 ) -> io::Result<Impact> {
     let (mut clients, mut tally, mut next) =
         (Vec::<Client>::new(), Tally::default(), Duration::from_nanos(1));
-    let interval = SECONDS / situation.rate;
-    while !timeline.is_over() && (next < situation.duration || !clients.is_empty()) {
+    let interval = SECONDS / scenario.rate;
+    while !timeline.is_over() && (next < scenario.duration || !clients.is_empty()) {
         let now = timeline.elapsed();
-        if next < situation.duration && next <= now {
+        if next < scenario.duration && next <= now {
             // A late thread does not catch up, because the burst could overload a server.
             next = (next + interval).max(now + interval / 2);
             let address = nth(network, 1 + tally.impact.requests % ADDRESSES);
             tally.impact.requests += 1;
             let (socket, phase, deadline) = (connect(address, service)?, Phase::Connecting, now + TIMEOUT);
             clients.push(Client { socket, address, started: now, phase, deadline, is_second_request: false });
-            if situation.fault == Fault::SynFlood && situation.is_fault_active(now) {
+            if scenario.fault == Fault::SynFlood && scenario.is_fault_active(now) {
                 (1..=FLOOD_FACTOR).try_for_each(|n| {
                     connect(Ipv4Addr::new(198, 19, 0, n as u8).into(), service).map(drop)
                 })?;
             }
         }
         let until_next =
-            Some(next.saturating_sub(now)).filter(|_| next < situation.duration && !now.is_zero());
+            Some(next.saturating_sub(now)).filter(|_| next < scenario.duration && !now.is_zero());
         let events =
             |c: &Client| if c.phase == Phase::Connecting { PollFlags::POLLOUT } else { PollFlags::POLLIN };
         let timeout = until_next.map_or(MAX_WAIT, |time| time.min(MAX_WAIT));
@@ -100,10 +100,10 @@ pub(super) fn run(
         let now = timeline.elapsed();
         clients.retain_mut(|client| {
             let is_ready = ready.next() == Some(true);
-            (!is_ready && now < client.deadline) || client.advance(is_ready, now, situation, &mut tally)
+            (!is_ready && now < client.deadline) || client.advance(is_ready, now, scenario, &mut tally)
         });
     }
-    Ok(Impact { moved: situation.has_sessions.then_some(tally.moved.len()), ..tally.impact })
+    Ok(Impact { moved: scenario.has_sessions.then_some(tally.moved.len()), ..tally.impact })
 }
 
 fn connect(source: IpAddr, service: SocketAddr) -> io::Result<Socket> {
@@ -116,7 +116,7 @@ fn connect(source: IpAddr, service: SocketAddr) -> io::Result<Socket> {
 
 impl Client {
     /// Handles readiness or the deadline. Returns false when the client is done.
-    fn advance(&mut self, is_ready: bool, now: Duration, situation: &Situation, tally: &mut Tally) -> bool {
+    fn advance(&mut self, is_ready: bool, now: Duration, scenario: &Scenario, tally: &mut Tally) -> bool {
         match (self.phase, is_ready) {
             (Phase::Connecting, true) | (Phase::Holding, false) if self.socket.write_all(b"?\n").is_ok() => {
                 if self.is_second_request {
@@ -127,8 +127,8 @@ impl Client {
             }
             (Phase::Waiting, true) => {
                 if let Some(server) = self.read_server() {
-                    tally.served(self.address, server, situation.fault);
-                    let Some(hold) = situation.hold.filter(|_| !self.is_second_request) else { return false };
+                    tally.served(self.address, server, scenario.fault);
+                    let Some(hold) = scenario.hold.filter(|_| !self.is_second_request) else { return false };
                     (self.phase, self.deadline, self.is_second_request) = (Phase::Holding, now + hold, true);
                     return true;
                 }

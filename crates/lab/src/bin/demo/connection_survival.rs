@@ -5,7 +5,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, TcpStream};
 use std::time::Duration;
 
 use lab::cluster::{Backend, Holder, Plan};
-use lab::tools::stand_in::HOLD;
+use lab::tools::app_server::HOLD;
 use lab::tools::traffic::{Speech, connect};
 
 use crate::console::{Console, Paint};

@@ -10,7 +10,7 @@ use lvs_core::conf::print::print;
 use lvs_core::conf::{Config, Env, Loader, NoFiles, parse};
 
 use super::Plan;
-use super::statements::{Statement, statements};
+use super::statement_spans::{Statement, statements};
 
 const MAX_INCLUDE_DEPTH: usize = 16;
 
@@ -134,7 +134,7 @@ impl Editor<'_> {
 mod tests {
     use super::*;
     use crate::cluster::plan;
-    use crate::fixtures::seed::CONFIG;
+    use crate::fixtures::example_cluster::CONFIG;
 
     fn adopted(text: &str) -> Plan {
         let (config, _) = parse("f", text.as_bytes(), &mut NoFiles, &Env::default());

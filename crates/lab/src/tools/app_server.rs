@@ -14,8 +14,8 @@ use nix::sys::socket::{
 };
 use rustls::ServerConfig;
 
-use crate::tools::page::{self, Behavior};
-use crate::tools::server::listen;
+use crate::tools::http_server::{self, Behavior};
+use crate::tools::tcp_server::listen;
 
 /// The request to which the server responds with its name.
 pub const QUESTION: &[u8] = b"who\n";
@@ -129,9 +129,9 @@ fn stream(mut client: TcpStream, name: &str, status: u16, tls: &OnceLock<Arc<Ser
         _ if first[0] == HANDSHAKE => {
             if tls.get().is_none() {
                 // Another thread may have been faster.
-                let _ = tls.set(page::config()?);
+                let _ = tls.set(http_server::config()?);
             }
-            page::serve(client, &status.to_string(), Behavior::Tls, tls.get())
+            http_server::serve(client, &status.to_string(), Behavior::Tls, tls.get())
         }
         _ if first == *HOLD => {
             client.set_read_timeout(None)?;
@@ -142,7 +142,7 @@ fn stream(mut client: TcpStream, name: &str, status: u16, tls: &OnceLock<Arc<Ser
             client.read_exact(&mut first)?;
             Ok(client.write_all(name.as_bytes())?)
         }
-        _ => page::serve(client, &status.to_string(), Behavior::Plain, None),
+        _ => http_server::serve(client, &status.to_string(), Behavior::Plain, None),
     }
 }
 

@@ -20,8 +20,9 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
 use crate::measure::{Run, median};
-use crate::namespace::{Namespace, Shape};
-use crate::{print_line, ready};
+use crate::namespace::Namespace;
+use crate::table_generator::Shape;
+use crate::{prebuilt_batches, print_line};
 
 const ROUNDS: usize = 5;
 /// The polling interval while a table is being loaded.
@@ -41,7 +42,7 @@ pub(crate) fn ways(directory: &Path) -> Result<()> {
         ["rules", "ready", "conf", "watched"].map(|name| directory.join(name));
     fs::write(&rules, LARGE.rules(IN_RULES))?;
     let schedulers = Shape { servers: 0, ..LARGE }.rules(IN_RULES).replace("-A", "-E");
-    fs::write(&batches, ready::make(&(LARGE.rules("none") + &schedulers))?)?;
+    fs::write(&batches, prebuilt_batches::make(&(LARGE.rules("none") + &schedulers))?)?;
     fs::write(&conf, LARGE.conf(IN_CONF))?;
     let reload = || {
         fs::write(&watched, Shape { services: 1, ..LARGE }.conf(IN_CONF))?;
@@ -51,7 +52,7 @@ pub(crate) fn ways(directory: &Path) -> Result<()> {
     };
     let start = |flags, done| Watch::start(&conf, flags, done).map(|(_, took)| took);
     let ways: [(&str, LoadMethod<'_>); 7] = [
-        ("ready-made batches", &|| ready::sender(&batches)?.time()),
+        ("ready-made batches", &|| prebuilt_batches::sender(&batches)?.time()),
         ("ipvsctl -R", &|| Run::new("ipvsctl", &["-R"]).input(&rules).time()),
         ("ipvsctl apply", &|| Run::new("ipvsctl", &["apply", &rules.to_string_lossy()]).time()),
         ("ipvsctl apply of a keepalived.conf", &|| {

@@ -5,13 +5,13 @@ use std::sync::Mutex;
 
 use anyhow::{Result, anyhow, bail};
 use lab::cluster::Plan;
-use lab::cluster::limits::vip_drop_reason;
-use lab::fixtures::seed::Side;
-use lab::tools::pulse::Pulse;
+use lab::cluster::downtime_limits::vip_drop_reason;
+use lab::fixtures::example_cluster::Side;
+use lab::tools::stall_monitor::Pulse;
 
 use crate::console::{Console, Paint};
 use crate::simulation::{Outcome, Pace};
-use crate::{faults, files, report, simulation};
+use crate::{config_files, faults, report, simulation};
 
 /// Clusters spend most of their time waiting, so several can run at once.
 const CONCURRENT_CLUSTERS: usize = 8;
@@ -33,7 +33,7 @@ pub(crate) fn run(console: &Console, directory: &str, only_plan: bool) -> bool {
         let mut alive = 0;
         while let Some(file) = next() {
             let name = Path::new(&file).file_name().unwrap_or_default().to_string_lossy().into_owned();
-            let result = files::planned(std::slice::from_ref(&file))
+            let result = config_files::planned(std::slice::from_ref(&file))
                 .and_then(|plan| if only_plan { Ok(services(&plan)) } else { simulate(plan, &pulse) });
             alive += usize::from(result.is_ok());
             let (paint, text) =
