@@ -1,4 +1,4 @@
-//! `lvs-doctor` on real clusters. Faults that need a firewall are in `doctor_filters.rs`, which runs on another kernel.
+//! `lvs-doctor` on real clusters. Faults that need a firewall are in `doctor_firewall.rs`, which runs on another kernel.
 
 mod faults;
 mod healthy;

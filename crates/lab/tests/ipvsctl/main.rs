@@ -3,9 +3,9 @@
 mod apply;
 mod export;
 mod messages;
-mod poller;
-mod random;
+mod random_tables;
 mod restore;
+mod table_poller;
 mod transitions;
 
 use lab::{Host, Lab};

@@ -11,8 +11,8 @@ use lvs_core::ipvs::table::Table;
 use lvs_core::sys::netlink::ipvs::Client;
 
 use crate::host;
-use crate::poller::{StopGuard, Watch, missing};
-use crate::random::Random;
+use crate::random_tables::Random;
+use crate::table_poller::{StopGuard, Watch, missing};
 
 /// Applying the diff between random tables yields the target table without removing a common real server, and saved
 /// rules match it.

@@ -5,7 +5,7 @@ use lab::fixtures::vrrp_routers::file;
 use lab::{Host, SECONDS, bin, wait};
 
 use super::CONF;
-use super::service::{debian, installed};
+use super::systemd_service::{debian, installed};
 
 /// Records its privileges, mounts a file system, and leaves a service running. Only the daemon's PATH leads to it.
 const PROBE: &str = r#"

@@ -1,7 +1,8 @@
-//! Interfaces that are deleted and recreated before the daemon notices.
+//! Interfaces that appear, disappear, or are recreated before the daemon notices.
 
-use lab::fixtures::vrrp_routers::{VRRPD, file};
+use lab::fixtures::vrrp_routers::{VRRPD, file, holds};
 use lab::{Lab, SECONDS, Signal, wait};
+use lvs_core::sys::clock;
 
 #[test]
 fn recreated_interface_rejoins_multicast_group() {
@@ -34,5 +35,35 @@ fn recreated_interface_rejoins_multicast_group() {
     daemon.wait_for_line("taking no part in the election", 10 * SECONDS);
     host.write("/etc/vrrp.conf", &file(120, ""));
     host.ok("vrrpd reload");
+    assert_eq!(daemon.stop(10 * SECONDS), 0);
+}
+
+#[test]
+fn interface_can_appear_disappear_and_return() {
+    let lab = Lab::new();
+    let host = lab.bare_host("d100");
+    // A missing interface is temporary (status 1), while an invalid configuration is permanent (status 2).
+    host.write("/etc/vrrp.conf", &file(100, ""));
+    let missing = host.run(VRRPD);
+    assert!(missing.status == 1 && missing.stderr.contains("there is no interface 'ens192'"), "{missing}");
+    host.write("/etc/vrrp.conf", &file(100, "").replace("router_id 51", "router_id x"));
+    assert_eq!(host.run(VRRPD).status, 2);
+    host.write("/etc/vrrp.conf", &format!("global_defs {{\n dynamic_interfaces\n}}\n{}", file(100, "")));
+    let daemon = host.spawn(VRRPD);
+    daemon.wait_for_line("there is no interface ens192", 10 * SECONDS);
+    for round in 1..=2 {
+        host.nic("ens192", &["192.168.15.100/21"]);
+        wait(10 * SECONDS, "the VIP", || holds(&host));
+        wait(5 * SECONDS, "the transition to be logged", || {
+            daemon.log().matches("becoming master").count() == round
+        });
+        let gone = clock::now();
+        host.ok("ip link delete ens192");
+        daemon.wait_for_line_after(gone, "taking no part in the election", 5 * SECONDS);
+        wait(5 * SECONDS, "the reason", || {
+            let status = host.ok("vrrpd status");
+            status.contains("FAULT") && status.contains("link")
+        });
+    }
     assert_eq!(daemon.stop(10 * SECONDS), 0);
 }

@@ -3,30 +3,37 @@
 
 mod auth_hmac;
 mod capture;
-mod cases;
-mod coverage;
+mod conflict_probes;
 mod delays;
 mod dump;
-mod faults;
-mod foreign;
+mod election;
+mod foreign_routers;
 mod garp_timing;
+mod handover;
 mod interop;
+mod interop_cases;
+mod keyword_coverage;
 mod leftover_routes;
 mod links;
 mod maintenance;
 mod many_vips;
-mod operation;
-mod probes;
+mod no_accept;
+mod notifications;
+mod realtime;
 mod reconcile;
+mod record;
 mod reload;
+mod reload_instances;
 mod route_repair;
 mod runtime_state;
 mod scripts;
 mod split_brain;
+mod startup_errors;
 mod static_entries;
 mod status;
 mod unicast;
 mod unicast_validation;
+mod vip_repair;
 mod vmac;
 mod vmac_handover;
 mod wire;
@@ -52,20 +59,20 @@ fn both_roles(cases: &[Case]) {
 
 #[test]
 fn version_2() {
-    both_roles(&cases::version_2());
+    both_roles(&interop_cases::version_2());
 }
 
 #[test]
 fn protocol() {
-    both_roles(&cases::protocol());
+    both_roles(&interop_cases::protocol());
 }
 
 #[test]
 fn rules_and_daemon() {
-    both_roles(&cases::rules_and_daemon());
+    both_roles(&interop_cases::rules_and_daemon());
 }
 
 #[test]
 fn addresses_and_tracking() {
-    both_roles(&cases::addresses_and_tracking());
+    both_roles(&interop_cases::addresses_and_tracking());
 }

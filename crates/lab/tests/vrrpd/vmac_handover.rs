@@ -5,7 +5,7 @@ use lab::fixtures::vrrp_routers::{Program, VRRPD, file, routers};
 use lab::{Daemon, Host, Lab, SECONDS, Signal, pause, wait};
 use lvs_core::sys::clock;
 
-use super::operation::failed;
+use super::handover::failed;
 
 const MAC: &str = "00:00:5e:00:01:33";
 

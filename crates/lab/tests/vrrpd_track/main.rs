@@ -3,12 +3,12 @@
 mod bfd;
 mod files;
 mod interfaces;
-mod mail;
 mod processes;
 mod reload;
 mod scenario;
 mod script_failures;
 mod scripts;
+mod smtp_alert;
 mod status;
 mod sync_groups;
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use lvs_core::conf::schema::{self, Status, Tool};
 
-use super::cases;
+use super::interop_cases;
 
 /// Block, keyword and scenario. A scenario is the name of a case in `cases.rs`, or `file:test`.
 const TABLE: &str = "
@@ -191,7 +191,7 @@ const ELSEWHERE: [(&str, &str); 13] = [
     ("track_scripts", include_str!("../vrrpd_track/scripts.rs")),
     ("track_sync_groups", include_str!("../vrrpd_track/sync_groups.rs")),
     ("static_entries", include_str!("static_entries.rs")),
-    ("mail", include_str!("../vrrpd_track/mail.rs")),
+    ("mail", include_str!("../vrrpd_track/smtp_alert.rs")),
     ("faults", include_str!("../cluster_faults/connections.rs")),
 ];
 
@@ -203,7 +203,7 @@ fn scenario(name: &str) -> Option<String> {
         let end = body.find("#[test]").unwrap_or(body.len());
         return Some(body[..end].to_owned());
     }
-    cases::all().into_iter().find(|c| c.name == name).map(|c| c.file)
+    interop_cases::all().into_iter().find(|c| c.name == name).map(|c| c.file)
 }
 
 fn has_word(text: &str, word: &str) -> bool {

@@ -10,7 +10,7 @@ use lvs_core::sys::clock;
 use lvs_core::time::Time;
 use socket2::{Domain, Protocol, Socket, Type};
 
-use super::foreign::settles;
+use super::foreign_routers::settles;
 
 /// Records the ARP requests of d100 for `duration` after `start` returns: their times, and whether each is a probe.
 fn arp_requests<T>(observer: &Host, duration: Duration, start: impl FnOnce() -> T) -> Vec<(Time, bool)> {

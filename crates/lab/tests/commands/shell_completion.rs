@@ -1,6 +1,6 @@
-//! Features that the commands share: dynamic shell completion and metrics over HTTP.
+//! Dynamic completion in bash, zsh and fish.
 
-use lab::fixtures::tcpcheck_director::{Director, TCPCHECK, two_servers};
+use lab::fixtures::tcpcheck_director::{Director, two_servers};
 use lab::fixtures::vrrp_routers::{VRRPD, file, router};
 use lab::{Host, SECONDS, wait};
 
@@ -67,39 +67,4 @@ fn completion_offers_vrrp_instances() {
     wait(10 * SECONDS, "vrrpd's answer", || host.run("vrrpd status").status == 0);
     assert_completes(&host, "vrrpd release ", &["VI_1"]);
     assert_completes(&host, "vrrpd ", &["release", "status"]);
-}
-
-/// Returns the HTTP response to `GET /metrics` on a local port.
-fn scrape(host: &Host, port: u16) -> String {
-    let script = format!(
-        "exec 3<>/dev/tcp/127.0.0.1/{port}; printf 'GET /metrics HTTP/1.1\\r\\nHost: x\\r\\n\\r\\n' >&3; cat <&3"
-    );
-    host.run(&["bash", "-c", script.as_str()]).stdout
-}
-
-#[test]
-fn daemons_serve_metrics_over_http() {
-    let host = router(&(file(100, "") + &two_servers("")));
-    let _vrrpd = host.spawn(&format!("{VRRPD} --metrics-listen 9112"));
-    let watch = TCPCHECK.replace("/run/checks.conf", "/etc/vrrp.conf");
-    let _watch = host.spawn(&format!("{watch} --metrics-listen 127.0.0.1:9113"));
-    for (port, metric) in [(9112, "vrrpd_state{"), (9113, "tcpcheck_")] {
-        wait(10 * SECONDS, metric, || {
-            let answer = scrape(&host, port);
-            answer.starts_with("HTTP/1.1 200 OK\r\n") && answer.contains(metric)
-        });
-    }
-}
-
-#[test]
-fn empty_config_fails_and_invalid_instance_does_not_hide_services() {
-    let host = router("");
-    for command in ["vrrpd check", "tcpcheck check", "ipvsctl check"] {
-        let answer = host.run(&format!("{command} --strict /etc/vrrp.conf"));
-        assert_eq!(answer.status, 2, "{answer}");
-    }
-    let broken = file(100, "").replace("router_id 51", "router_id 999");
-    host.write("/etc/vrrp.conf", &(broken + &two_servers("")));
-    let answer = host.run("ipvsctl export -f rules /etc/vrrp.conf");
-    assert_eq!((answer.status, answer.stdout.lines().count()), (0, 3), "{answer}");
 }

@@ -1,21 +1,10 @@
-//! Changes that rs-prep refuses because they would disconnect a host, remove a director's VIP or leave a partial
-//! setup.
-#![allow(clippy::panic, clippy::unwrap_used)]
+//! `check --fix` never removes or restores an address that it must leave alone, and `check` reports only what concerns a
+//! real server.
 
-use lab::{Host, Lab, Output, SECONDS};
+use lab::{Lab, Output, SECONDS};
 use serde_json::Value;
 
-const VIP: &str = "192.168.15.111";
-
-fn real_server(lab: &Lab) -> Host {
-    let host = lab.host("r102", &["192.168.15.102/21"]);
-    host.ok("ip route add default via 192.168.8.1");
-    host
-}
-
-fn addresses(host: &Host) -> String {
-    host.ok("ip -o address show")
-}
+use crate::{VIP, addresses, real_server};
 
 /// Returns the suggested commands of the finding with the given code.
 fn commands(check: &Output, code: &str) -> Vec<String> {
@@ -139,79 +128,6 @@ fn fix_does_not_restore_concurrently_removed_vip() {
     assert_eq!(status, 1, "{}", fix.log());
 }
 
-/// The second address of a network on lo is a secondary of the first.
-#[test]
-fn down_keeps_secondary_addresses() {
-    let lab = Lab::new();
-    let host = real_server(&lab);
-    host.ok("sysctl -qw net.ipv4.conf.all.promote_secondaries=0 net.ipv4.conf.lo.promote_secondaries=0");
-    host.ok("ip address add 10.9.9.1/24 dev lo");
-    host.ok("ip address add 10.9.9.2/24 dev lo");
-    host.ok("rs-prep down 10.9.9.1");
-    let after = addresses(&host);
-    assert!(!after.contains("10.9.9.1/24") && after.contains("10.9.9.2/24"), "{after}");
-}
-
-/// Emulates a container whose sysctls are preset, so that nothing needs to be written.
-#[test]
-fn read_only_proc_is_fine_if_settings_match() {
-    let lab = Lab::new();
-    let host = real_server(&lab);
-    host.ok("sysctl -qw net.ipv4.conf.all.arp_ignore=1 net.ipv4.conf.all.arp_announce=2");
-    host.ok("mount -o bind,ro /proc/sys /proc/sys");
-    host.ok("mount -o remount,bind,ro /proc/sys");
-    host.ok("rs-prep up 192.168.15.111");
-    host.ok("rs-prep check 192.168.15.111");
-    host.ok("rs-prep down 192.168.15.111");
-    assert!(!addresses(&host).contains(VIP));
-}
-
-#[test]
-fn persist_adds_vips_but_refuses_second_format() {
-    let lab = Lab::new();
-    let host = real_server(&lab);
-    host.ok("rs-prep persist 192.168.15.111 --format unit --write");
-    let second = host.ok("rs-prep persist 192.168.15.112 --format unit --write");
-    assert!(second.contains("it holds: 192.168.15.111 192.168.15.112 "), "{second}");
-    let unit = host.read("/etc/systemd/system/rs-prep.service");
-    assert!(unit.contains("rs-prep up 192.168.15.111 192.168.15.112\n"), "{unit}");
-    let other = host.run("rs-prep persist 192.168.15.111 --format networkd --write");
-    assert_eq!(other.status, 1, "{other}");
-    assert!(other.stderr.contains("rs-prep unpersist first"), "{other}");
-    assert_eq!(host.run("ls /etc/systemd/network/90-lvs-real-server.network").status, 2);
-
-    let link = "test -L /etc/systemd/system/multi-user.target.wants/rs-prep.service";
-    host.ok(link);
-    let removed = host.ok("rs-prep unpersist");
-    assert_eq!(removed.lines().count(), 2, "{removed}");
-    assert_eq!(host.run(link).status, 1, "no dangling symlink");
-    let unread = host.run("rs-prep persist 192.168.15.111 --format networkd --write");
-    assert_eq!(unread.status, 0, "{unread}");
-    assert!(unread.stderr.contains("systemctl enable systemd-networkd.service"), "{unread}");
-}
-
-#[test]
-fn down_reports_only_actual_removals() {
-    let lab = Lab::new();
-    let host = real_server(&lab);
-    host.ok("ip address add 192.168.15.111/32 dev ens192");
-    for vip in ["192.168.15.111", "192.168.15.112"] {
-        assert_eq!(host.ok(&format!("rs-prep down {vip}")), "");
-    }
-}
-
-#[test]
-fn renamed_interface_gets_settings_restored() {
-    let lab = Lab::new();
-    let host = real_server(&lab);
-    host.ok("rs-prep up 192.168.15.111");
-    host.ok("ip link set dev ens192 down");
-    host.ok("ip link set dev ens192 name lan0");
-    host.ok("ip link set dev lan0 up");
-    host.ok("rs-prep down 192.168.15.111");
-    assert_eq!(host.ok("sysctl -n net.ipv4.conf.lan0.arp_ignore net.ipv4.conf.lan0.arp_announce"), "0\n0\n");
-}
-
 #[test]
 fn check_omits_director_only_findings() {
     let lab = Lab::new();
@@ -224,40 +140,4 @@ fn check_omits_director_only_findings() {
     let check = host.run("rs-prep check --config /etc/keepalived.conf");
     assert!(check.stderr.contains("no-checker"), "{check}");
     assert!(!check.stderr.contains("FAULT"), "{check}");
-}
-
-/// Follows the boot order: sysctls first, then systemd-networkd with the persisted files.
-#[test]
-fn networkd_reproduces_up() {
-    let lab = Lab::new();
-    let host = real_server(&lab);
-    // Compare address, scope and label. networkd sets no broadcast address on a /32, and none is needed.
-    let on_lo = || {
-        let list = host.ok("ip -o address show dev lo");
-        let words = list.lines().map(|line| line.split(['\\', ' ']).filter(|word| !word.is_empty()));
-        let words =
-            words.map(|words| words.skip(2).take_while(|word| *word != "valid_lft").collect::<Vec<_>>());
-        let plain = |line: String| line.replace(" brd 192.168.15.111", "").replace(" brd 192.168.15.112", "");
-        let mut lines: Vec<_> = words.map(|words| plain(words.join(" "))).collect();
-        lines.sort();
-        lines
-    };
-    let vips = "192.168.15.111 192.168.15.112 2001:db8::111";
-    host.ok(&format!("rs-prep up {vips}"));
-    let by_up = on_lo();
-    host.ok("rs-prep persist --format networkd --write");
-    host.ok("rs-prep down --all");
-    host.ok("sysctl -qp /etc/sysctl.d/90-lvs-real-server.conf");
-    // networkd keeps its state here under its own user. It waits for udev if /sys is writable.
-    host.ok("mkdir -p /run/systemd/netif/links /run/systemd/netif/leases /run/systemd/netif/lldp");
-    host.ok("chown -R systemd-network: /run/systemd/netif");
-    host.ok("mount -o bind,ro /sys /sys");
-    host.ok("mount -o remount,bind,ro /sys");
-    let networkd = host.spawn("/lib/systemd/systemd-networkd");
-    lab::wait(20 * SECONDS, "the VIPs of the file", || on_lo() == by_up);
-    let check = host.run(&format!("rs-prep check {vips} --json"));
-    assert_eq!(check.status, 0, "{check}");
-    let dry = host.ok(&format!("rs-prep up {vips} --dry-run"));
-    assert!(!dry.contains("ip address"), "nothing but host routes is missing: {dry}");
-    networkd.kill();
 }

@@ -1,0 +1,80 @@
+//! Each command recovers after SIGKILL.
+
+use std::time::Duration;
+
+use lab::fixtures::example_cluster::{Director, Seed, Side, VIP};
+use lab::{Lab, SECONDS, pause, wait};
+use lvs_core::sys::clock;
+
+use crate::{director, state};
+
+#[test]
+fn vrrpd_restart_after_kill_removes_stale_vip() {
+    let seed = Seed::new(Side::Ours);
+    let mut directors = [100, 101].map(|n| seed.director(n));
+    directors.iter_mut().for_each(Director::start);
+    wait(20 * SECONDS, "d100 alone to hold the VIP", || {
+        directors[0].holds_vip() && !directors[1].holds_vip()
+    });
+    directors[0].daemon("vrrpd").kill();
+    assert!(directors[0].holds_vip(), "SIGKILL leaves the VIP behind");
+    directors[1].wait_for_vip(10 * SECONDS);
+    directors[0].restart("vrrpd");
+    wait(SECONDS, "the stale VIP to go before anything else", || !directors[0].holds_vip());
+    wait(20 * SECONDS, "d100 alone to hold the VIP", || {
+        directors[0].holds_vip() && !directors[1].holds_vip()
+    });
+}
+
+#[test]
+fn tcpcheck_restart_after_kill_keeps_healthy_servers() {
+    let (seed, mut director) = director();
+    let mut servers: Vec<_> = [102, 103, 109, 110].map(|n| seed.real_server(n)).into();
+    director.start();
+    let all = ["192.168.15.102:7885", "192.168.15.103:7885", "192.168.15.109:443", "192.168.15.110:443"];
+    for server in all {
+        wait(20 * SECONDS, server, || director.has_server(server));
+    }
+    director.daemon("tcpcheck").kill();
+    let table = director.host.ok("ipvsctl -Sn");
+    servers[0].die();
+    director.restart("tcpcheck");
+    wait(30 * SECONDS, "the server that died meanwhile to go", || {
+        let now = director.host.ok("ipvsctl -Sn");
+        for server in &all[1..] {
+            assert!(now.contains(server), "{server} is alive and was taken out:\n{now}");
+        }
+        !now.contains(all[0])
+    });
+    servers[0].serve();
+    wait(10 * SECONDS, "the server to be restored", || director.host.ok("ipvsctl -Sn") == table);
+
+    // A restart without changes does not write to the table, so the counters are not reset either.
+    director.daemon("tcpcheck").stop(5 * SECONDS);
+    assert_eq!(director.host.ok("ipvsctl -Sn"), table, "it leaves the table in place");
+    director.restart("tcpcheck");
+    let end = clock::now() + Duration::from_secs(4);
+    while clock::now() < end {
+        assert_eq!(director.host.ok("ipvsctl -Sn"), table);
+        pause(Duration::from_millis(50));
+    }
+}
+
+#[test]
+fn rs_prep_recovers_after_kill() {
+    let lab = Lab::new();
+    let host = lab.host("r102", &["192.168.15.102/21"]);
+    let clean = state(&host);
+    host.ok(&format!("rs-prep up {VIP}"));
+    let prepared = state(&host);
+    host.ok(&format!("rs-prep down {VIP}"));
+    assert_eq!(state(&host), clean);
+    // Wherever the kill lands, the next `up` and `down` must reach the usual states.
+    for delay in [1, 3, 5, 8, 12, 20] {
+        host.sh(&format!("rs-prep up {VIP} & sleep 0.0{delay:02}; kill -9 $!"));
+        host.ok(&format!("rs-prep up {VIP}"));
+        assert_eq!(state(&host), prepared, "killed after {delay} ms");
+        host.ok(&format!("rs-prep down {VIP}"));
+        assert_eq!(state(&host), clean, "killed after {delay} ms");
+    }
+}

@@ -1,0 +1,17 @@
+//! Every command rejects an empty configuration, and an invalid block does not hide the others.
+
+use lab::fixtures::tcpcheck_director::two_servers;
+use lab::fixtures::vrrp_routers::{file, router};
+
+#[test]
+fn empty_config_fails_and_invalid_instance_does_not_hide_services() {
+    let host = router("");
+    for command in ["vrrpd check", "tcpcheck check", "ipvsctl check"] {
+        let answer = host.run(&format!("{command} --strict /etc/vrrp.conf"));
+        assert_eq!(answer.status, 2, "{answer}");
+    }
+    let broken = file(100, "").replace("router_id 51", "router_id 999");
+    host.write("/etc/vrrp.conf", &(broken + &two_servers("")));
+    let answer = host.run("ipvsctl export -f rules /etc/vrrp.conf");
+    assert_eq!((answer.status, answer.stdout.lines().count()), (0, 3), "{answer}");
+}

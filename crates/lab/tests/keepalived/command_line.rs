@@ -1,0 +1,146 @@
+//! keepalived's options, as the programs that start or query it use them.
+
+use std::thread;
+
+use lab::fixtures::vrrp_routers::{file, holds};
+use lab::{Host, SECONDS, wait};
+
+use crate::{BINARIES, CONF, PID, VRRP_PID, host, pid, read_proc};
+
+/// Command lines with their parent and child PID files, as used by Neutron, Octavia, kolla, kolla-ansible, cephadm,
+/// OpenShift and its ipfailover, keepalived-operator, kube-keepalived-vip, osixia, Metal3, VyOS, OpenWrt, Debian and
+/// Red Hat. Lines with `&` run in the foreground under a supervisor. The others daemonize.
+const COMMAND_LINES: [(&str, &str, &str); 15] = [
+    (
+        "env PROCESS_TAG=keepalived-u1 K -P -f /etc/keepalived/keepalived.conf -p /run/u1.pid.keepalived -r /run/u1.pid.keepalived-vrrp -D",
+        "/run/u1.pid.keepalived",
+        "/run/u1.pid.keepalived-vrrp",
+    ),
+    (
+        "K --log-facility=1 -f /etc/keepalived/keepalived.conf -p /run/octavia.pid",
+        "/run/octavia.pid",
+        VRRP_PID,
+    ),
+    ("K -nld -p /run/keepalived.pid &", PID, VRRP_PID),
+    (
+        "K -n -l -D -P -f /etc/keepalived/keepalived.conf -p /run/n.pid -r /run/n-vrrp.pid &",
+        "/run/n.pid",
+        "/run/n-vrrp.pid",
+    ),
+    ("K -n -l -f /etc/keepalived/keepalived.conf &", PID, VRRP_PID),
+    ("K -f /etc/keepalived/keepalived.conf --dont-fork --vrrp --log-detail --log-console &", PID, VRRP_PID),
+    ("K -n --log-console &", PID, VRRP_PID),
+    (
+        "K --log-console --log-detail --dont-fork --config-id=pod --use-file=/etc/keepalived/keepalived.conf --pid=/run/pod.pid &",
+        "/run/pod.pid",
+        VRRP_PID,
+    ),
+    ("K --dont-fork --log-console --log-detail --release-vips &", PID, VRRP_PID),
+    ("K -f /etc/keepalived/keepalived.conf --dont-fork --log-console &", PID, VRRP_PID),
+    ("K -n -l -p /run/metal.pid -r /run/metal-vrrp.pid &", "/run/metal.pid", "/run/metal-vrrp.pid"),
+    (
+        "K --use-file /etc/keepalived/keepalived.conf --pid /run/keepalived/keepalived.pid --dont-fork --snmp &",
+        "/run/keepalived/keepalived.pid",
+        VRRP_PID,
+    ),
+    ("K -n -f /etc/keepalived/keepalived.conf &", PID, VRRP_PID),
+    ("K --dont-fork &", PID, VRRP_PID),
+    ("K -D", PID, VRRP_PID),
+];
+
+#[test]
+fn known_command_lines_start_and_stop_cleanly() {
+    for keepalived in BINARIES {
+        thread::scope(|scope| {
+            for lines in COMMAND_LINES.chunks(4) {
+                scope.spawn(move || {
+                    let host = host();
+                    lines.iter().for_each(|line| start_and_stop(&host, keepalived, *line));
+                });
+            }
+        });
+    }
+}
+
+fn start_and_stop(host: &Host, keepalived: &str, (line, parent, child): (&str, &str, &str)) {
+    let line = line.replace("K ", &format!("{keepalived} "));
+    // `sh` reads the output until EOF, like a supervisor, so a daemonized process must close its streams.
+    let line = line.replace(" &", " >/run/log 2>&1 &");
+    let started = host.sh(&line);
+    assert_eq!((started.status, started.stdout.as_str()), (0, ""), "{started}");
+    wait(20 * SECONDS, &line, || holds(host) && pid(host, parent).is_some() && pid(host, child).is_some());
+    let [main, vrrp] = [parent, child].map(|path| pid(host, path).unwrap_or_default());
+    assert_eq!(read_proc(host, main, "comm"), "keepalived\n", "{line}");
+    assert!(read_proc(host, main, "cmdline").starts_with(keepalived), "{line}");
+    assert!(!line.contains(CONF) || read_proc(host, vrrp, "cmdline").contains(CONF), "{line}");
+    host.ok(&format!("kill {main}"));
+    let gone = || {
+        let files = host.run(&["ls", parent, child]).stdout;
+        !holds(host)
+            && files.is_empty()
+            && read_proc(host, vrrp, "comm").is_empty()
+            && read_proc(host, main, "comm").is_empty()
+    };
+    wait(20 * SECONDS, &format!("the end of {line}"), gone);
+}
+
+#[test]
+fn version_signum_and_config_test_match_keepalived() {
+    let host = host();
+    let good = file(100, "");
+    let files = [
+        (good.clone(), true),
+        (good.replace("priority", "priorty"), false),
+        (good.replace("ens192", "eth9"), false),
+        (
+            good.replace("version 3\n", "").replace("0.1", "1").replace(
+                "virtual_ipaddress",
+                "authentication {\n auth_type PASS\n auth_pass longer-than-8\n }\n virtual_ipaddress",
+            ),
+            false,
+        ),
+        (good.replace("virtual_router_id 51", ""), false),
+        (good.replace("51", "999"), false),
+        (good.clone() + &good.replace("VI_1", "VI_2"), false),
+        (
+            good.replace(
+                "priority 100\n",
+                "priority 100\n authentication {\n auth_type AH\n auth_pass secret\n }\n",
+            )
+            .replace("version 3\n", "")
+            .replace("0.1", "1"),
+            true,
+        ),
+        (format!("global_defs {{\n enable_snmp_vrrp\n enable_dbus\n }}\n{good}"), true),
+    ];
+    for keepalived in BINARIES {
+        let lines = [
+            "-t -f /run/tested.conf",
+            "--config-test -f /run/tested.conf",
+            "-l -t --use-file=/run/tested.conf",
+        ];
+        for ((text, is_good), line) in files.iter().zip(lines.iter().cycle()) {
+            host.write("/run/tested.conf", text);
+            let answer = host.run(&format!("{keepalived} {line}"));
+            assert_eq!((answer.status == 0, answer.stdout.as_str()), (*is_good, ""), "{answer}\n{text}");
+            assert!(*is_good || !answer.stderr.is_empty(), "{answer}");
+        }
+        assert_eq!(host.run(&format!("{keepalived} -n -l -f /none")).status, 6);
+        // Neutron, the Ansible role, the Puppet module and an exporter parse these parts of the version.
+        let version = host.run(&format!("{keepalived} --version"));
+        let first = version.stderr.lines().next().unwrap_or_default();
+        assert_eq!((version.status, version.stdout.as_str()), (0, ""));
+        assert_eq!(first.split_whitespace().nth(1), Some("v2.2.7"), "{first}");
+        assert_eq!(first.rsplit_once(' ').map(|(begin, _)| begin), Some("Keepalived v2.2.7"), "{first}");
+        assert!(version.stderr.contains("--enable-json"), "{version}");
+    }
+    let ask = |word: &str| {
+        BINARIES
+            .map(|keepalived| host.run(&format!("{keepalived} --signum={word}")))
+            .map(|a| (a.status, a.stdout))
+    };
+    for word in ["STOP", "RELOAD", "DATA", "STATS", "STATS_CLEAR", "JSON", "NONSENSE"] {
+        let [theirs, ours] = ask(word);
+        assert_eq!(theirs, ours, "{word}");
+    }
+}

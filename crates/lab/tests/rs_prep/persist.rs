@@ -1,0 +1,69 @@
+//! `persist` and `unpersist`.
+
+use lab::Lab;
+
+use crate::{arp, real_server, state};
+
+#[test]
+fn persisted_files_reproduce_state() {
+    let lab = Lab::new();
+    let host = real_server(&lab);
+    let before = state(&host);
+    host.ok("rs-prep up 192.168.15.111");
+    let prepared = state(&host);
+    let printed = host.ok("rs-prep persist --format unit");
+    assert!(printed.starts_with("# /etc/systemd/system/rs-prep.service\n"), "{printed}");
+    assert_eq!(host.run("ls /etc/systemd/system/rs-prep.service").status, 2, "printing writes nothing");
+    host.ok("rs-prep persist --format unit --write");
+    host.ok("rs-prep persist --format sysctl.d --write");
+    host.ok("rs-prep down --all");
+
+    // Follow the boot order: sysctls first, then the unit.
+    host.ok("sysctl -qp /etc/sysctl.d/90-lvs-real-server.conf");
+    assert_eq!(arp(&host), "1\n2\n");
+    let unit = host.read("/etc/systemd/system/rs-prep.service");
+    let command =
+        |key: &str| unit.lines().find_map(|line| line.strip_prefix(key)).unwrap_or_default().to_owned();
+    host.ok(&command("ExecStart="));
+    // Ignore the sysctls, because the per-interface values are redundant.
+    let held = |state: &str| {
+        state.lines().filter(|line| !line.starts_with("/proc/")).map(str::to_owned).collect::<Vec<_>>()
+    };
+    assert_eq!(held(&state(&host)), held(&prepared));
+    host.ok(&command("ExecStop="));
+    host.ok("sysctl -qw net.ipv4.conf.all.arp_ignore=0 net.ipv4.conf.all.arp_announce=0");
+    assert_eq!(state(&host), before);
+
+    let removed = host.ok("rs-prep unpersist");
+    assert_eq!(removed.lines().count(), 3, "the link of the unit too: {removed}");
+    assert_eq!(host.ok("rs-prep unpersist"), "");
+    host.write("/etc/sysctl.d/90-lvs-real-server.conf", "the admin's own\n");
+    let refused = host.run("rs-prep persist 192.168.15.111 --format networkd --write");
+    assert_eq!(refused.status, 1, "{refused}");
+    assert!(refused.stderr.contains("not written by rs-prep"), "{refused}");
+    assert_eq!(host.run("ls /etc/systemd/network/90-lvs-real-server.network").status, 2, "all or nothing");
+    let refused = host.run("rs-prep persist --format networkd");
+    assert_eq!(refused.status, 2, "no VIP is here: {refused}");
+}
+
+#[test]
+fn unpersist_continues_after_removal_error() {
+    let lab = Lab::new();
+    let host = real_server(&lab);
+    host.ok("rs-prep up 192.168.15.111");
+    host.ok("rs-prep persist --format networkd --write --root /");
+    host.write(
+        "/etc/systemd/system/rs-prep.service",
+        &host.sh("rs-prep persist --format unit | tail -n +2").stdout,
+    );
+    // A file that is a mount point cannot be removed.
+    let stuck = "/etc/systemd/network/90-lvs-real-server.network";
+    host.ok(&format!("mount --bind {stuck} {stuck}"));
+    let unpersist = host.run("rs-prep unpersist");
+    assert_eq!(unpersist.status, 1, "{unpersist}");
+    assert!(unpersist.stderr.contains(&format!("{stuck}: cannot be removed")), "{unpersist}");
+    assert_eq!(unpersist.stdout, "removed: /etc/systemd/system/rs-prep.service\n");
+    assert!(unpersist.stderr.contains("90-lvs-real-server.conf: kept, because the VIPs"), "{unpersist}");
+    host.ok(&format!("umount {stuck}"));
+    assert_eq!(host.ok("rs-prep unpersist").lines().count(), 2, "the address, then the settings");
+}

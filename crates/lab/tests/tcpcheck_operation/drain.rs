@@ -1,0 +1,112 @@
+//! `drain`, `resume` and the drain file.
+
+use lab::fixtures::example_cluster::{self, CONFIG, Seed, Side};
+use lab::fixtures::tcpcheck_director::Director;
+use lab::{SECONDS, wait};
+
+use crate::{assert_logged, has_weight, lines, service};
+
+#[test]
+fn drain_file_may_be_missing_or_partly_invalid() {
+    let director = Director::new(&service(80, ""));
+    let watch = director.watch("--drain-file /run/drained");
+    assert_logged(&watch, &["/run/drained: no such file: no server is drained"]);
+    wait(5 * SECONDS, "the service", || has_weight(&director, "10.0.0.1:80", 1));
+    director.host.write("/run/drained", "web1\n10.0.0.1:80\n10.0.0.7\n");
+    director.reload(&watch, &service(80, ""), "taken anew");
+    assert_logged(
+        &watch,
+        &[
+            "/run/drained:1: 'web1' is not a real server",
+            "/run/drained: 10.0.0.7: no configured virtual server has this real server",
+        ],
+    );
+    assert!(
+        has_weight(&director, "10.0.0.1:80", 0) && has_weight(&director, "10.0.0.2:80", 1),
+        "{}",
+        director.table()
+    );
+    director.host.ok("rm /run/drained");
+    director.reload(&watch, &service(80, ""), "taken anew");
+    assert!(has_weight(&director, "10.0.0.1:80", 1), "{}", director.table());
+}
+
+#[test]
+fn drain_is_refused_if_state_cannot_be_saved() {
+    let director = Director::new(&service(80, ""));
+    director.host.ok("mkdir -p /run/lvs");
+    director.host.ok("mount -t tmpfs -o size=64k tmpfs /run/lvs");
+    let watch = director.watch("");
+    wait(5 * SECONDS, "the service", || has_weight(&director, "10.0.0.1:80", 1));
+    director.host.ok("tcpcheck drain 10.0.0.2:80");
+    director.host.sh("cat /dev/zero >/run/lvs/full");
+    for (subcommand, server, weight) in [("drain", "10.0.0.1:80", 1), ("resume", "10.0.0.2:80", 0)] {
+        let refused = director.host.run(&format!("tcpcheck {subcommand} {server}"));
+        assert_eq!(refused.status, 1, "{refused}");
+        assert!(refused.stderr.contains("is not done") && refused.stdout.is_empty(), "{refused}");
+        assert!(has_weight(&director, server, weight), "{}", director.table());
+    }
+    director.host.ok("rm /run/lvs/full");
+    director.host.ok("tcpcheck drain 10.0.0.1:80");
+    watch.kill();
+    let _watch = director.watch("");
+    assert!(
+        has_weight(&director, "10.0.0.1:80", 0) && has_weight(&director, "10.0.0.2:80", 0),
+        "{}",
+        director.table()
+    );
+}
+
+#[test]
+fn drain_now_removes_server_until_resume() {
+    let director = Director::new(&service(80, "persistence_timeout 600"));
+    let watch = director.watch("");
+    wait(5 * SECONDS, "the service", || has_weight(&director, "10.0.0.1:80", 1));
+    director.host.ok("tcpcheck drain 10.0.0.1:80 --now");
+    // Persistence keeps clients on a server while it is in the table, whatever its weight.
+    let is_out = || lines(&director) == 2 && has_weight(&director, "10.0.0.2:80", 1);
+    assert!(is_out(), "{}", director.table());
+    watch.kill();
+    let _watch = director.watch("");
+    assert!(is_out(), "{}", director.table());
+    assert!(director.host.run("tcpcheck status").stdout.contains(" out "));
+    director.host.ok("tcpcheck resume 10.0.0.1:80");
+    assert!(has_weight(&director, "10.0.0.1:80", 1), "{}", director.table());
+}
+
+#[test]
+fn drain_wait_ends_with_last_connection() {
+    let seed = Seed::new(Side::Ours);
+    let (mut director, mut server) = (seed.director(100), seed.real_server(102));
+    seed.preparation().iter().for_each(|line| drop(server.host.ok(line.as_str())));
+    server.die();
+    let _echo = server.host.serve("lab echo r102 7885");
+    // In a group with direct routing, the real server's port in the table differs from the configured one.
+    let group = "virtual_server_group g {\n192.168.15.111 7885\n}\nvirtual_server group g {";
+    let file = CONFIG.replace("virtual_server 192.168.15.111 7885 {", group);
+    director.host.write(
+        example_cluster::FILE,
+        &file.replace("real_server 192.168.15.102 7885", "real_server 192.168.15.102 80"),
+    );
+    director.start();
+    director.wait_for_vip(20 * SECONDS);
+    // Server .103 does not exist. It counts as up until its first check fails.
+    let knows = |server| director.has_server(&format!("192.168.15.{server}:7885"));
+    wait(20 * SECONDS, "one real server alone", || knows(102) && !knows(103));
+    let held = seed.client.spawn("lab talk 192.168.15.111:7885");
+    held.wait_for_line("r102", 5 * SECONDS);
+    // Expire closed connections quickly.
+    director.host.ok("ipvsctl --set 0 2 0");
+
+    let drain = |time: &str| director.host.run(&format!("tcpcheck drain 192.168.15.102:80 --wait {time}"));
+    let early = drain("1s");
+    assert_eq!(early.status, 1, "{early}");
+    assert!(
+        early.stderr.contains("not drained within 0:01; left: 1 active, 0 inactive, 1 persistent"),
+        "{early}"
+    );
+    held.kill();
+    let done = drain("20s");
+    assert_eq!(done.status, 0, "{done}");
+    assert!(done.stdout.ends_with("no connection is left\n"), "{done}");
+}

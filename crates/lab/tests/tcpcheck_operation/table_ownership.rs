@@ -1,0 +1,36 @@
+//! A daemon that only observes, and another program that manages the same table.
+
+use lab::fixtures::tcpcheck_director::{Director, FILE};
+use lab::{SECONDS, Signal, wait};
+
+use crate::{has_weight, service};
+
+#[test]
+fn watch_without_ipvs_runs_no_notify_scripts() {
+    let director = Director::new("");
+    let scripts = "quorum_up /run/note\nquorum_down /run/note";
+    let pipe = "global_defs {\nlvs_notify_fifo /run/changes\nlvs_notify_fifo_script /run/note\n}\n";
+    director.host.write(FILE, &format!("{pipe}{}", service(80, scripts)));
+    director.host.script("/run/note", "touch /run/noted");
+    let there = |file: &str| director.host.run(&format!("test -e {file}")).status == 0;
+    let observer = director.host.spawn(&format!("tcpcheck watch --config {FILE}"));
+    observer.wait_for_line("quorum gained", 5 * SECONDS);
+    observer.signal(Signal::SIGHUP);
+    observer.wait_for_line("taken anew", 5 * SECONDS);
+    lab::pause(SECONDS / 2);
+    assert!(!there("/run/noted") && !there("/run/changes"), "{}", observer.log());
+    let _watch = director.watch("");
+    wait(5 * SECONDS, "the script of the director", || there("/run/noted") && there("/run/changes"));
+}
+
+#[test]
+fn competing_table_manager_is_reported() {
+    let director = Director::new(&service(80, ""));
+    let watch = director.watch("--resync 1s");
+    wait(5 * SECONDS, "the service", || has_weight(&director, "10.0.0.1:80", 1));
+    director.host.ok("cp /bin/sleep /run/ldirectord");
+    let _other = director.host.spawn("/run/ldirectord 60");
+    director.host.ok("ipvsadm -d -t 10.0.0.100:80 -r 10.0.0.1:80");
+    watch.wait_for_line("warning: ldirectord (process ", 10 * SECONDS);
+    wait(5 * SECONDS, "the server again", || has_weight(&director, "10.0.0.1:80", 1));
+}

@@ -1,0 +1,119 @@
+//! Planned handovers with `release`, `resume` and a stop.
+
+use std::time::Duration;
+
+use lab::fixtures::vrrp_routers::{Program, VRRPD, file, holds, router, routers};
+use lab::tools::traffic::{Request, Traffic};
+use lab::{Daemon, SECONDS, Signal, wait};
+use lvs_core::sys::clock;
+use lvs_core::time::Time;
+
+use crate::capture;
+
+/// Requests that are in flight together start within this window, even on a busy machine.
+const IN_FLIGHT_WINDOW: Duration = Duration::from_millis(100);
+
+/// Returns the failed requests between `from` and `to`. Requests that were in flight when the VIP moved and were
+/// reset by the new master are excluded, because that is unavoidable without shared connection state.
+pub(crate) fn failed(client: &Daemon, from: Time, to: Time) -> Vec<Request> {
+    let traffic = Traffic::read(&client.lines()).between(from, to);
+    assert!(traffic.ok() > 20, "{traffic}");
+    let reset = |r: &Request| r.answer.as_ref().is_err_and(|why| why.contains("reset"));
+    let bad: Vec<_> = traffic.0.into_iter().filter(|r| r.answer.is_err()).collect();
+    let at: Vec<Time> = bad.iter().filter(|r| reset(r)).map(|r| r.at).collect();
+    let moved =
+        at.iter().max().zip(at.iter().min()).is_none_or(|(last, first)| *last - *first < IN_FLIGHT_WINDOW);
+    bad.into_iter().filter(|r| !moved || !reset(r)).collect()
+}
+
+#[test]
+fn release_and_stop_to_keepalived_lose_no_request() {
+    let [a, b] = routers([&file(150, ""), &file(100, "")]);
+    let _servers = [&a, &b].map(|host| host.serve(&format!("lab server {} 80", host.name())));
+    let client = a.lab().host("client", &["192.168.8.50/21"]);
+    let (high, low) = (a.spawn(VRRPD), Program::Keepalived.start(&b));
+    wait(20 * SECONDS, "the first master", || holds(&a) && !holds(&b));
+    let asking = client.spawn("lab client 192.168.15.111:80 --rate 100 --timeout 500");
+    let some = |n: usize| {
+        let before = asking.lines().len();
+        wait(20 * SECONDS, "requests", || asking.lines().len() >= before + n);
+    };
+    some(30);
+
+    let begin = clock::now();
+    a.ok("vrrpd release");
+    wait(10 * SECONDS, "keepalived alone", || holds(&b) && !holds(&a));
+    some(60);
+    let bad = failed(&asking, begin, clock::now());
+    assert!(bad.is_empty(), "release: {bad:?}\n{}\n{}", high.log(), low.log());
+
+    a.ok("vrrpd resume");
+    wait(10 * SECONDS, "vrrpd alone", || holds(&a) && !holds(&b));
+    some(30);
+    let begin = clock::now();
+    assert_eq!(high.stop(10 * SECONDS), 0);
+    assert!(holds(&b) && !holds(&a), "the successor took over before the exit");
+    some(60);
+    let bad = failed(&asking, begin, clock::now());
+    assert!(bad.is_empty(), "stop: {bad:?}\n{}\n{}", high.log(), low.log());
+}
+
+/// The old master drops its VIPs soon after the successor's advertisement, so ARP caches must be updated first.
+#[test]
+fn takeover_sends_garp_before_advertisement() {
+    let [a, b] = routers([&file(150, ""), &file(100, "")]);
+    let fields = ["eth.src", "arp.src.proto_ipv4", "vrrp.prio"];
+    let tshark = capture::listen(a.lab(), &["br0"], "proto 112 or arp", &fields);
+    let _daemons = [&a, &b].map(|host| host.spawn(VRRPD));
+    wait(20 * SECONDS, "the first master", || holds(&a) && !holds(&b));
+    for (command, old, new) in [("release", &a, &b), ("resume", &b, &a)] {
+        a.ok(&format!("vrrpd {command}"));
+        wait(20 * SECONDS, command, || holds(new) && !holds(old));
+    }
+    let [a, b] = [&a, &b].map(|host| host.ok("cat /sys/class/net/ens192/address").trim().to_owned());
+    // tshark's output lags and may still show the startup, so begin at the priority-0 advertisement.
+    let mut begin = 0;
+    let mut after = |what: &str| {
+        let captured = || tshark.lines().into_iter().skip(begin).map(|line| line.text).collect::<Vec<_>>();
+        wait(10 * SECONDS, what, || captured().iter().any(|text| text == what));
+        let mut before = captured();
+        before.truncate(before.iter().position(|text| text == what).unwrap_or_default());
+        begin += before.len() + 1;
+        before
+    };
+    after(&format!("{a}\t\t0"));
+    for (mac, priority) in [(b, 100), (a, 150)] {
+        let before = after(&format!("{mac}\t\t{priority}"));
+        assert!(before.contains(&format!("{mac}\t192.168.15.111\t")), "{priority}: {before:#?}");
+    }
+}
+
+#[test]
+fn commands_target_configured_instance_not_leaving_one() {
+    let host = router(&file(100, ""));
+    let daemon = host.spawn(VRRPD);
+    wait(20 * SECONDS, "the VIP", || holds(&host));
+    // Without a successor, the old instance stays in LEAVING for two intervals.
+    host.write("/etc/vrrp.conf", &file(100, "").replace("advert_int 0.1", "advert_int 40"));
+    host.ok("vrrpd reload");
+    host.write("/etc/vrrp.conf", &file(100, "").replace("router_id 51", "router_id 52"));
+    host.ok("vrrpd reload");
+    let states = || {
+        let status: serde_json::Value = serde_json::from_str(&host.ok("vrrpd status --json")).expect("JSON");
+        let instances = status["instances"].as_array().map_or(&[][..], Vec::as_slice);
+        let states: Vec<String> = instances.iter().map(|i| format!("{} {}", i["vrid"], i["state"])).collect();
+        states.join(", ").replace('"', "")
+    };
+    wait(20 * SECONDS, "the new one", || states() == "51 LEAVING, 52 MASTER");
+    for (command, after) in [("release VI_1", "RELEASED"), ("resume VI_1", "MASTER"), ("release", "RELEASED")]
+    {
+        host.ok(&format!("vrrpd {command}"));
+        let wanted = format!("51 LEAVING, 52 {after}");
+        wait(20 * SECONDS, &format!("{wanted} after {command}"), || states() == wanted);
+    }
+    // A second SIGTERM stops the leaving instance at once. That would fail if the release had applied to it.
+    daemon.signal(Signal::SIGTERM);
+    wait(20 * SECONDS, "the end of the new one", || states() == "51 LEAVING, 52 STOP");
+    daemon.signal(Signal::SIGTERM);
+    assert_eq!(daemon.wait_for_exit(20 * SECONDS), 0);
+}

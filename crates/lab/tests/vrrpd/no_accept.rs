@@ -1,0 +1,54 @@
+//! `no_accept`: the VIP answers ARP but drops traffic.
+
+use lab::fixtures::vrrp_routers::{VRRPD, file, holds, router};
+use lab::{SECONDS, wait};
+
+#[test]
+fn no_accept_drops_traffic_but_answers_arp() {
+    let six = file(100, "no_accept")
+        .replace("VI_1", "VI_2")
+        .replace("192.168.15.111", "fe80::1:1\n 2001:db8::111/64");
+    let host = router(&[file(100, "no_accept"), six].concat());
+    let peer = host.lab().host("peer", &["192.168.15.101/21", "2001:db8::101/64"]);
+    let _server = host.serve("lab server d100 22");
+    let daemon = host.spawn(VRRPD);
+    wait(10 * SECONDS, "the VIPs", || holds(&host) && host.ok("ip -o address").contains("2001:db8::111/64"));
+    let ask = |address: &str| peer.run(&format!("lab get {address}:22")).stdout;
+    assert_eq!(ask("192.168.15.100"), "d100\n");
+    assert_eq!(ask("[2001:db8::100]"), "d100\n");
+    if !lab::has_inet_nftables() {
+        // Without nftables the daemon logs a warning and still holds the VIPs.
+        daemon.wait_for_line("no_accept: nftables: ", 5 * SECONDS);
+        return assert_eq!(ask("192.168.15.111"), "d100\n");
+    }
+    for vip in ["192.168.15.111", "[2001:db8::111]"] {
+        assert_eq!(ask(vip), "", "{}", daemon.log());
+        // ARP and neighbor discovery must still work, or nothing could be routed via the VIP.
+        let found = peer.ok(&format!("ip neigh show {}", vip.trim_matches(['[', ']'])));
+        assert!(found.contains("lladdr 02:00:c0:a8:0f:64"), "{found}");
+    }
+    // Reloads remove and reinstall the filter.
+    host.write("/etc/vrrp.conf", &file(100, ""));
+    host.ok("vrrpd reload");
+    wait(5 * SECONDS, "an answer", || ask("192.168.15.111") == "d100\n");
+    host.write("/etc/vrrp.conf", &file(100, "no_accept"));
+    host.ok("vrrpd reload");
+    assert_eq!(ask("192.168.15.111"), "");
+    // `flush` removes the filter after a kill. A normal stop removes it too.
+    daemon.kill();
+    assert!(host.ok("nft list ruleset").contains("192.168.15.111"));
+    host.ok("vrrpd flush --config /etc/vrrp.conf");
+    assert_eq!(host.ok("nft list ruleset"), "");
+    let daemon = host.spawn(VRRPD);
+    wait(10 * SECONDS, "the VIP", || holds(&host));
+    assert!(host.ok("nft list ruleset").contains("192.168.15.111"));
+    assert_eq!(daemon.stop(10 * SECONDS), 0);
+    assert_eq!(host.ok("nft list ruleset"), "");
+    // The next start also removes a leftover filter that is no longer configured.
+    let daemon = host.spawn(VRRPD);
+    wait(10 * SECONDS, "the filter", || host.ok("nft list ruleset").contains("192.168.15.111"));
+    daemon.kill();
+    host.write("/etc/vrrp.conf", &file(100, ""));
+    let _daemon = host.spawn(VRRPD);
+    wait(10 * SECONDS, "the filter to go", || host.ok("nft list ruleset").is_empty());
+}

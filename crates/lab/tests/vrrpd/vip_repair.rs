@@ -1,0 +1,78 @@
+//! VIPs that are deleted, left over from an earlier run, or cannot be added.
+
+use lab::fixtures::vrrp_routers::{VIP, VRRPD, file, holds, router, routers};
+use lab::{SECONDS, wait};
+
+#[test]
+fn deleted_vip_is_restored_without_election() {
+    let host = router(&file(100, ""));
+    let daemon = host.spawn(VRRPD);
+    daemon.wait_for_line("becoming master", 10 * SECONDS);
+    wait(5 * SECONDS, "the VIP", || holds(&host));
+    for _ in 0..3 {
+        host.ok(&format!("ip address del {VIP} dev ens192"));
+        wait(5 * SECONDS, "the VIP is put back", || holds(&host));
+    }
+    daemon.wait_for_line("was removed from ens192 by someone else: put back", 5 * SECONDS);
+    assert_eq!(daemon.log().matches("becoming master").count(), 1, "{}", daemon.log());
+    assert!(host.ok("vrrpd metrics").contains("restored"), "{}", host.ok("vrrpd metrics"));
+}
+
+#[test]
+fn failed_address_is_reported_and_retried() {
+    // With no_track, a missing interface does not keep the instance from becoming master.
+    let more = "192.168.15.111\n 192.168.32.111 dev later no_track";
+    let host = router(&file(100, "").replace("192.168.15.111", more));
+    let daemon = host.spawn(VRRPD);
+    wait(10 * SECONDS, "the other address", || holds(&host));
+    let line = "not set    192.168.32.111/32 on later: there is no interface later";
+    wait(5 * SECONDS, "the reason", || host.ok("vrrpd status").contains(line));
+    let unset = |n: u8| {
+        let gauge =
+            format!("vrrpd_addresses_unset{{instance=\"VI_1\",interface=\"ens192\",vrid=\"51\"}} {n}\n");
+        host.ok("vrrpd metrics").contains(&gauge)
+    };
+    assert!(unset(1), "{}", host.ok("vrrpd metrics"));
+    host.nic("later", &["192.168.32.100/24"]);
+    wait(5 * SECONDS, "it is set", || host.ok("ip -o address show dev later").contains("192.168.32.111/32"));
+    wait(5 * SECONDS, "nothing is missing", || !host.ok("vrrpd status").contains("not set"));
+    assert!(unset(0), "{}", host.ok("vrrpd metrics"));
+    daemon.wait_for_line("192.168.32.111/32 on later is set at last", 5 * SECONDS);
+    assert_eq!(daemon.log().matches("cannot set").count(), 1, "{}", daemon.log());
+    assert_eq!(daemon.stop(10 * SECONDS), 0);
+}
+
+#[test]
+fn leftover_vip_is_removed_by_start_or_flush() {
+    let host = router(&file(100, ""));
+    let daemon = host.spawn(VRRPD);
+    wait(10 * SECONDS, "the VIP", || holds(&host));
+    daemon.kill();
+    assert!(holds(&host), "SIGKILL leaves the VIP behind");
+    assert!(host.ok("vrrpd flush --config /etc/vrrp.conf").contains(VIP));
+    assert!(!holds(&host));
+    host.ok(&format!("ip address add {VIP} dev ens192"));
+    let daemon = host.spawn(VRRPD);
+    daemon.wait_for_line("left on ens192 by an earlier run: removed", 5 * SECONDS);
+    daemon.wait_for_line("becoming master", 10 * SECONDS);
+    assert_eq!(daemon.stop(10 * SECONDS), 0);
+    assert!(!holds(&host));
+}
+
+#[test]
+fn rejected_vip_causes_failover() {
+    let more = "virtual_ipaddress_excluded {\n 2001:db8::111\n}";
+    let [a, b] = routers([&file(150, more), &file(100, more)]);
+    a.ok("sysctl -w net.ipv6.conf.ens192.disable_ipv6=1");
+    let (high, low) = (a.spawn(VRRPD), b.spawn(VRRPD));
+    let reports_rejection = || a.run("vrrpd status").stdout.contains("the kernel refuses an address");
+    // The other router may have started first.
+    wait(20 * SECONDS, "the router with all VIPs to be master", || {
+        reports_rejection() && holds(&b) && !holds(&a)
+    });
+    assert_eq!(low.stop(10 * SECONDS), 0);
+    wait(10 * SECONDS, "takeover with a partial set of VIPs", || holds(&a));
+    a.ok("sysctl -w net.ipv6.conf.ens192.disable_ipv6=0");
+    wait(10 * SECONDS, "all VIPs", || !reports_rejection());
+    assert_eq!(high.stop(10 * SECONDS), 0);
+}
