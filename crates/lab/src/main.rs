@@ -9,27 +9,27 @@ use anyhow::{Context, Result, bail};
 use lab::tools::check_cpu_baseline::CheckType;
 use lab::tools::http_server::Behavior;
 use lab::tools::smtp_server;
-use lab::tools::traffic::Speech;
+use lab::tools::traffic::ClientProtocol;
 use lvs_core::addr::Mac;
 
 const USAGE: &str = "usage: lab SUBCOMMAND
-  init NAME                                run as process 1 of a host
-  server NAME PORT|ADDRESS:PORT...         send NAME to each client
-  stand-in NAME PORT[=WHAT]...             pass health checks of any type, and send NAME on request
-  echo NAME PORT                           echo each line, prefixed with NAME
-  page PORT STATUS [tls|cut|chunked]       serve one web page
-  mailbox PORT [GREETING HELLO SECONDS]    accept email and print it
-  udp PORT [ANSWER]                        receive datagrams and optionally reply
-  get ADDRESS:PORT [PROTOCOL]              send one request (timeout 1 s)
-  client ADDRESS:PORT [--from A,B..|NETWORK] [--rate N] [--timeout MS] [--speech PROTOCOL]
-                                           send requests at a steady rate
-  talk ADDRESS:PORT [FROM]                 keep one connection to 'lab echo' busy
-  flood INTERFACE VRID RATE SECONDS        send invalid VRRP packets
-  knock ADDRESS PORT COUNT [ping|HEX]      make only the system calls of health checks
-  ask ADDRESS INTERFACE RATE [MAC FROM]    send ARP requests or neighbor solicitations
-  datagrams PATH                           print sd_notify messages
-  squat NAME...                            occupy abstract Unix socket names
-PROTOCOL is 'listens' for 'lab server', and 'asks' (TCP) or 'datagrams' (UDP) for 'lab stand-in'.";
+  init NAME                                    run as process 1 of a host
+  server NAME PORT|ADDRESS:PORT...             send NAME to each client
+  app NAME PORT[=WHAT]...                      pass health checks of any type, and send NAME on request
+  echo NAME PORT                               echo each line, prefixed with NAME
+  http PORT STATUS [tls|cut|chunked]           serve one web page
+  smtp PORT [GREETING HELLO SECONDS]           accept email and print it
+  udp PORT [ANSWER]                            receive datagrams and optionally reply
+  get ADDRESS:PORT [PROTOCOL]                  send one request (timeout 1 s)
+  client ADDRESS:PORT [--from A,B..|NETWORK] [--rate N] [--timeout MS] [--protocol PROTOCOL]
+                                               send requests at a steady rate
+  echo-client ADDRESS:PORT [FROM]              keep one connection to 'lab echo' busy
+  vrrp-flood INTERFACE VRID RATE SECONDS       send invalid VRRP packets
+  arp-flood ADDRESS INTERFACE RATE [MAC FROM]  send ARP requests or neighbor solicitations
+  check-baseline ADDRESS PORT COUNT [ping|HEX] make only the system calls of health checks
+  print-datagrams PATH                         print sd_notify messages
+  occupy-sockets NAME...                       occupy abstract Unix socket names
+PROTOCOL is 'banner' for 'lab server', and 'tcp' or 'udp' for 'lab app'.";
 
 fn main() -> ExitCode {
     let words: Vec<String> = std::env::args().skip(1).collect();
@@ -50,24 +50,26 @@ fn run(words: &[&str]) -> Result<()> {
             let services: Result<Vec<_>> = ports.iter().map(|p| service(p)).collect();
             lab::tools::tcp_server::run(name, &services?)
         }
-        ["stand-in", name, ports @ ..] => {
+        ["app", name, ports @ ..] => {
             let ports = ports.iter().map(|port| port.parse()).collect::<Result<Vec<_>>>()?;
             lab::tools::app_server::run(name, &ports)
         }
-        ["get", service] => get(service, Speech::Listens),
-        ["get", service, speech] => get(service, Speech::named(speech).context("SPEECH")?),
+        ["get", service] => get(service, ClientProtocol::Banner),
+        ["get", service, client_protocol] => {
+            get(service, ClientProtocol::named(client_protocol).context("PROTOCOL")?)
+        }
         ["echo", name, port] => lab::tools::echo::serve(name, service(port)?),
-        ["talk", service] => lab::tools::echo::talk(address(service)?, None),
-        ["talk", service, from] => {
+        ["echo-client", service] => lab::tools::echo::talk(address(service)?, None),
+        ["echo-client", service, from] => {
             lab::tools::echo::talk(address(service)?, Some(from.parse().context("FROM")?))
         }
-        ["flood", device, vrid, rate, seconds] => lab::tools::vrrp_flood::run(
+        ["vrrp-flood", device, vrid, rate, seconds] => lab::tools::vrrp_flood::run(
             device,
             vrid.parse().context("VRID")?,
             rate.parse().context("RATE")?,
             Duration::from_secs(seconds.parse().context("SECONDS")?),
         ),
-        ["knock", first, port, count, check_type @ ..] => {
+        ["check-baseline", first, port, count, check_type @ ..] => {
             let check_type = match check_type {
                 [] => CheckType::Connection,
                 ["ping"] => CheckType::Ping,
@@ -80,22 +82,22 @@ fn run(words: &[&str]) -> Result<()> {
                 count.parse()?,
             )
         }
-        ["ask", target, device, rate, syn @ ..] => ask(target, device, rate, syn),
-        ["page", port, status] => lab::tools::http_server::run(port.parse()?, status, Behavior::Plain),
-        ["page", port, status, "tls"] => lab::tools::http_server::run(port.parse()?, status, Behavior::Tls),
-        ["page", port, status, "cut"] => lab::tools::http_server::run(port.parse()?, status, Behavior::Cut),
-        ["page", port, status, "chunked"] => {
+        ["arp-flood", target, device, rate, syn @ ..] => arp_flood(target, device, rate, syn),
+        ["http", port, status] => lab::tools::http_server::run(port.parse()?, status, Behavior::Plain),
+        ["http", port, status, "tls"] => lab::tools::http_server::run(port.parse()?, status, Behavior::Tls),
+        ["http", port, status, "cut"] => lab::tools::http_server::run(port.parse()?, status, Behavior::Cut),
+        ["http", port, status, "chunked"] => {
             lab::tools::http_server::run(port.parse()?, status, Behavior::Chunked)
         }
         ["udp", port] => lab::tools::udp_server::run(port.parse()?, None),
         ["udp", port, answer] => lab::tools::udp_server::run(port.parse()?, Some(answer)),
-        ["mailbox", port] => smtp_server::run(port.parse()?, smtp_server::Behavior::default()),
-        ["mailbox", port, greeting, hello, seconds] => {
+        ["smtp", port] => smtp_server::run(port.parse()?, smtp_server::Behavior::default()),
+        ["smtp", port, greeting, hello, seconds] => {
             let pause = Duration::from_secs(seconds.parse().context("SECONDS")?);
             smtp_server::run(port.parse()?, smtp_server::Behavior { greeting, hello, pause })
         }
-        ["datagrams", path] => lab::tools::unix_sockets::print_datagrams(path),
-        ["squat", names @ ..] => lab::tools::unix_sockets::occupy_names(names),
+        ["print-datagrams", path] => lab::tools::unix_sockets::print_datagrams(path),
+        ["occupy-sockets", names @ ..] => lab::tools::unix_sockets::occupy_names(names),
         ["client", service, options @ ..] => client(service, options),
         _ => bail!(USAGE),
     }
@@ -107,36 +109,38 @@ fn bytes(hex: &str) -> Result<Vec<u8>> {
     (0..hex.len()).step_by(2).map(byte).collect()
 }
 
-fn ask(target: &str, device: &str, rate: &str, syn: &[&str]) -> Result<()> {
+fn arp_flood(target: &str, device: &str, rate: &str, syn: &[&str]) -> Result<()> {
     let syn = match syn {
         [] => None,
         [mac, from] => {
             let bytes: Vec<u8> = mac.split(':').filter_map(|b| u8::from_str_radix(b, 16).ok()).collect();
             Some((Mac(bytes.try_into().ok().context("a MAC")?), from.parse().context("an address")?))
         }
-        _ => bail!("ask ADDRESS INTERFACE RATE [MAC FROM]"),
+        _ => bail!("arp-flood ADDRESS INTERFACE RATE [MAC FROM]"),
     };
     let (target, rate) = (target.parse().context("an address")?, rate.parse().context("a rate")?);
-    lab::tools::arp_flood::run(&lab::tools::arp_flood::ArpProbe { target, device, rate, syn })
+    lab::tools::arp_flood::run(&lab::tools::arp_flood::ArpFlood { target, device, rate, syn })
 }
 
-fn get(service: &str, speech: Speech) -> Result<()> {
-    let name = lab::tools::traffic::request(address(service)?, None, Duration::from_secs(1), speech)?;
+fn get(service: &str, client_protocol: ClientProtocol) -> Result<()> {
+    let name =
+        lab::tools::traffic::request(address(service)?, None, Duration::from_secs(1), client_protocol)?;
     Ok(writeln!(std::io::stdout().lock(), "{name}")?)
 }
 
 fn client(service: &str, options: &[&str]) -> Result<()> {
-    let (mut from, mut rate, mut timeout, mut speech) = (Vec::new(), 30, 200, Speech::Listens);
+    let (mut from, mut rate, mut timeout, mut client_protocol) =
+        (Vec::new(), 30, 200, ClientProtocol::Banner);
     for pair in options.chunks(2) {
         match pair {
             ["--from", list] => from = lab::tools::traffic::addresses(list).context("--from")?,
             ["--rate", number] => rate = number.parse().context("--rate")?,
             ["--timeout", millis] => timeout = millis.parse().context("--timeout")?,
-            ["--speech", word] => speech = Speech::named(word).context("--speech")?,
+            ["--protocol", word] => client_protocol = ClientProtocol::named(word).context("--protocol")?,
             _ => bail!("client: invalid option: {}", pair.join(" ")),
         }
     }
-    lab::tools::traffic::run(address(service)?, &from, rate, Duration::from_millis(timeout), speech)
+    lab::tools::traffic::run(address(service)?, &from, rate, Duration::from_millis(timeout), client_protocol)
 }
 
 /// Parses `PORT` (all addresses) or `ADDRESS:PORT`.

@@ -3,7 +3,9 @@
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use lab::fixtures::example_cluster::{CLIENTS, CONFIG, Director, FILE, RealServer, Seed, Side, VIP};
+use lab::fixtures::example_cluster::{
+    CLIENTS, CONFIG, Director, ExampleCluster, FILE, RealServer, Side, VIP,
+};
 use lab::tools::traffic::Traffic;
 use lab::{Daemon, Deadline, Lab, SECONDS, Signal, pause, wait};
 use lvs_core::sys::clock;
@@ -44,8 +46,8 @@ fn real_server_state_matches_manual_setup() {
 #[test]
 fn director_state_matches_keepalived() {
     let state = |side| {
-        let seed = Seed::new(side);
-        let mut director = seed.director(100);
+        let example = ExampleCluster::new(side);
+        let mut director = example.director(100);
         let before = (director.host.ok("ip a"), director.host.ok("route -n"));
         director.start();
         director.wait_for_vip(20 * SECONDS);
@@ -66,24 +68,24 @@ static SERIAL: Mutex<()> = Mutex::new(());
 
 /// A running cluster with its clients.
 struct Cluster {
-    seed: Seed,
+    example: ExampleCluster,
     directors: [Director; 2],
     servers: Vec<RealServer>,
     clients: [Daemon; 2],
-    _alone: MutexGuard<'static, ()>,
+    _serial: MutexGuard<'static, ()>,
 }
 
 impl Cluster {
     /// Starts the cluster and waits until the first director is master and both ports are served.
     fn start() -> Self {
-        let alone = SERIAL.lock().unwrap_or_else(PoisonError::into_inner);
-        let seed = Seed::new(Side::Ours);
-        let servers: Vec<_> = [102, 103, 109, 110].map(|n| seed.real_server(n)).into();
+        let serial = SERIAL.lock().unwrap_or_else(PoisonError::into_inner);
+        let example = ExampleCluster::new(Side::Ours);
+        let servers: Vec<_> = [102, 103, 109, 110].map(|n| example.real_server(n)).into();
         for server in &servers {
             server.host.ok(&format!("rs-prep up --config {FILE}"));
             server.host.ok("rs-prep check");
         }
-        let mut directors = [100, 101].map(|n| seed.director(n));
+        let mut directors = [100, 101].map(|n| example.director(n));
         directors.iter_mut().for_each(Director::start);
         wait(20 * SECONDS, "d100 alone to hold the VIP", || {
             directors[0].holds_vip() && !directors[1].holds_vip()
@@ -95,8 +97,8 @@ impl Cluster {
                 wait(20 * SECONDS, server, || director.has_server(server));
             }
         }
-        let clients = [443, 7885].map(|port| seed.start_client(port, 30));
-        let cluster = Self { seed, directors, servers, clients, _alone: alone };
+        let clients = [443, 7885].map(|port| example.start_client(port, 30));
+        let cluster = Self { example, directors, servers, clients, _serial: serial };
         cluster.settle();
         cluster
     }
@@ -143,7 +145,7 @@ fn failover_and_failback_meet_downtime_limits() {
     assert!(outage <= Duration::from_millis(3700), "{outage:?}");
 
     let back = clock::now();
-    cluster.directors[0] = cluster.seed.director(100);
+    cluster.directors[0] = cluster.example.director(100);
     cluster.directors[0].start();
     cluster.directors[0].wait_for_vip(20 * SECONDS);
     wait(5 * SECONDS, "d101 to give the VIP up", || !cluster.directors[1].holds_vip());
@@ -177,27 +179,28 @@ fn planned_failover_loses_no_request_or_connection() {
         director.host.ok("ipvsctl -a -t 192.168.15.111:7 -r 192.168.15.102");
         director.host.ok("ipvsctl -a -t 192.168.15.111:7 -r 192.168.15.103");
     }
-    let held: Vec<_> = (0..6).map(|_| cluster.seed.client.spawn("lab talk 192.168.15.111:7")).collect();
-    let all_talk = |held: &[Daemon]| {
+    let held: Vec<_> =
+        (0..6).map(|_| cluster.example.client.spawn("lab echo-client 192.168.15.111:7")).collect();
+    let all_connections_work = |held: &[Daemon]| {
         let now = clock::now();
         held.iter().for_each(|h| drop(h.wait_for_line_after(now, "r10", 2 * SECONDS)));
     };
     // The long timeout lets TCP retransmit on a busy guest. A reset or a lost connection still fails.
     let fast_client = format!("lab client {VIP}:7885 --from {CLIENTS} --rate 100 --timeout 2000");
-    let fast_client = cluster.seed.client.spawn(&fast_client);
-    all_talk(&held);
+    let fast_client = cluster.example.client.spawn(&fast_client);
+    all_connections_work(&held);
     for round in 0..2 {
         let begin = clock::now();
         cluster.directors[0].host.ok("vrrpd release VI_1");
         wait(5 * SECONDS, "d101 alone to hold the VIP", || {
             cluster.directors[1].holds_vip() && !cluster.directors[0].holds_vip()
         });
-        all_talk(&held);
+        all_connections_work(&held);
         cluster.directors[0].host.ok("vrrpd resume VI_1");
         wait(10 * SECONDS, "d100 alone to hold the VIP", || {
             cluster.directors[0].holds_vip() && !cluster.directors[1].holds_vip()
         });
-        all_talk(&held);
+        all_connections_work(&held);
         cluster.settle();
         let traffic = Traffic::read(&fast_client.lines()).between(begin, clock::now());
         let failed: Vec<_> = traffic.0.iter().filter(|r| r.answer.is_err()).collect();
@@ -219,15 +222,15 @@ fn failed_real_server_is_removed_and_restored_on_schedule() {
         let status = |d: &Director| d.host.ok("tcpcheck status");
         cluster.directors.iter().map(status).all(|s| s.contains(" passed, ") && !s.contains("  0 of "))
     });
-    let died = clock::now();
-    cluster.servers[1].die();
+    let killed_at = clock::now();
+    cluster.servers[1].kill_service();
     // delay_loop 6, then 3 retries of 3 s each, plus 0.5 s for a busy machine. The directors check independently, so
     // both deadlines count from the failure.
-    let late = died + Duration::from_millis(15_500);
+    let late = killed_at + Duration::from_millis(15_500);
     for director in &cluster.directors {
         let left = late.since(clock::now());
         wait(left, "the dead server to go", || !director.has_server(server));
-        let gone = clock::now().since(died);
+        let gone = clock::now().since(killed_at);
         assert!(gone >= Duration::from_secs(9), "{gone:?}: three retries 3 s apart are configured");
     }
     let begin = clock::now();
@@ -245,22 +248,22 @@ fn with_programs(file: &str) -> String {
     let tracked = "global_defs {\nscript_user root\n}\n\
                    vrrp_script well {\nscript \"/usr/bin/test ! -e /run/ill\"\ninterval 1\n}\n\
                    vrrp_track_process worker {\nprocess tail\n}\n";
-    let needs = "track_script {\nwell\n}\ntrack_process {\nworker\n}\n\
+    let tracking = "track_script {\nwell\n}\ntrack_process {\nworker\n}\n\
                  notify_master \"/usr/bin/touch /run/calls\"\n\
                  virtual_routes {\n10.9.0.0/16 dev ens192\n}\nadvert_int 1\n";
     let server = "real_server 192.168.15.103 7885 {\n";
     let with_check = format!("{server}MISC_CHECK {{\nmisc_path \"/usr/bin/test ! -e /run/bad\"\n}}\n");
-    let file = file.replace("advert_int 1\n", needs).replace(server, &with_check);
+    let file = file.replace("advert_int 1\n", tracking).replace(server, &with_check);
     tracked.to_owned() + &file.replace("delay_loop 6", "delay_loop 1")
 }
 
 /// scripts/test also runs this on the oldest and the newest kernel, which report a child's exit differently.
 #[test]
 fn scripts_and_processes_drive_failover_and_health() {
-    let seed = Seed::new(Side::Ours);
-    let servers = [102, 103].map(|n| seed.real_server(n));
+    let example = ExampleCluster::new(Side::Ours);
+    let servers = [102, 103].map(|n| example.real_server(n));
     servers.iter().for_each(|s| drop(s.host.ok(&format!("rs-prep up --config {FILE}"))));
-    let mut directors = [100, 101].map(|n| seed.director(n));
+    let mut directors = [100, 101].map(|n| example.director(n));
     let mut workers = directors.each_ref().map(|d| d.host.spawn("tail -f /dev/null")).into_iter();
     for director in &mut directors {
         director.host.write(FILE, &with_programs(&director.host.read(FILE)));
@@ -282,7 +285,7 @@ fn scripts_and_processes_drive_failover_and_health() {
     };
     holds(0);
     wait(5 * SECONDS, "the notify script", || directors[0].host.run("test -e /run/calls").status == 0);
-    let client = seed.start_client(7885, 30);
+    let client = example.start_client(7885, 30);
     let served_by = |names: &[&str]| {
         wait(60 * SECONDS, &format!("service by {names:?}"), || {
             let now = clock::now();

@@ -5,25 +5,25 @@ use lab::fixtures::doctor_cluster::{DoctorCluster, Fault, Topology};
 /// Lets the printed fixes, which call `iptables`, reach the only backend that the lab's kernel has.
 const USE_LEGACY: &str = "ln -sf /usr/sbin/iptables-legacy /etc/alternatives/iptables";
 
-fn suffer(topology: Topology, faults: &[(&str, &str, &str)]) {
-    let patient = DoctorCluster::new(topology);
-    patient.sh("d1 d2", USE_LEGACY);
+fn check_faults(topology: Topology, faults: &[(&str, &str, &str)]) {
+    let cluster = DoctorCluster::new(topology);
+    cluster.sh("d1 d2", USE_LEGACY);
     for &(on, rule, code) in faults {
         // The repair is the printed fix.
-        patient.check_faults(&[Fault {
+        cluster.check_faults(&[Fault {
             on,
             cause: &format!("iptables -A {rule}"),
             repair: "",
             expect: &[(on, code)],
         }]);
-        assert!(patient.serves(), "{rule}");
-        patient.sh(on, "iptables -F");
+        assert!(cluster.serves(), "{rule}");
+        cluster.sh(on, "iptables -F");
     }
 }
 
 #[test]
 fn printed_fix_repairs_the_firewall() {
-    suffer(
+    check_faults(
         Topology::Nat,
         &[
             ("d1", "INPUT -p tcp --dport 80 -j REJECT", "firewall"),

@@ -31,7 +31,7 @@ fn all_cases_match_ipvsadm() {
 /// Returns the differences in a group of cases with the same setup. The group shares namespaces, because creating one
 /// costs as much as its commands. The table is reset for each case.
 fn differences(group: &[Case], programs: &[Side; 2]) -> Vec<String> {
-    let look = |side: &Side, kernel: &mut Kernel, case: &Case| {
+    let capture = |side: &Side, kernel: &mut Kernel, case: &Case| {
         let answers: Vec<_> = case.commands.iter().map(|c| side.run(c)).collect();
         (answers, kernel.dump())
     };
@@ -39,7 +39,7 @@ fn differences(group: &[Case], programs: &[Side; 2]) -> Vec<String> {
         Kernel::fresh(|kernel| {
             let one = |case: &Case| {
                 kernel.set_up(&case.setup);
-                look(side, kernel, case)
+                capture(side, kernel, case)
             };
             group.iter().map(one).collect::<Vec<_>>()
         })
@@ -47,7 +47,7 @@ fn differences(group: &[Case], programs: &[Side; 2]) -> Vec<String> {
     let [original, ours] = if group[0].shared {
         Kernel::fresh(|kernel| {
             kernel.set_up(&group[0].setup);
-            let mut all = |side| group.iter().map(|case| look(side, kernel, case)).collect::<Vec<_>>();
+            let mut all = |side| group.iter().map(|case| capture(side, kernel, case)).collect::<Vec<_>>();
             let mut seen = Default::default();
             // Newer kernels rehash a grown table shortly afterwards, which changes its order.
             wait(10 * SECONDS, "the order of the table to stay", || {
@@ -148,10 +148,10 @@ fn connection_listing_matches_ipvsadm() {
 /// Asserts that both programs print the same listing. Retries until ipvsadm prints the same before and after, because
 /// connections expire and counters advance.
 fn assert_same_listing(host: &Host, ours: &Ours, options: &str) {
-    let look = |program: &str| without_times(&host.ok(&format!("{program} {options}")));
+    let capture = |program: &str| without_times(&host.ok(&format!("{program} {options}")));
     wait(60 * SECONDS, options, || {
-        let (before, mine, after) = (look("ipvsadm"), look(ours.program()), look("ipvsadm"));
-        assert!(before != after || before == mine, "ipvsadm {options}:\n{before}\nours:\n{mine}");
+        let (before, our_output, after) = (capture("ipvsadm"), capture(ours.program()), capture("ipvsadm"));
+        assert!(before != after || before == our_output, "ipvsadm {options}:\n{before}\nours:\n{our_output}");
         before == after
     });
 }
@@ -237,8 +237,12 @@ fn name_truncation_matches_ipvsadm() {
         "-L -t 10.0.0.8:https",
     ] {
         let original = host.run(&format!("ipvsadm {options}"));
-        let mine = host.run(&format!("{} {options}", ours.program()));
-        assert_eq!((original.stdout, original.status), (mine.stdout, mine.status), "ipvsadm {options}");
+        let our_output = host.run(&format!("{} {options}", ours.program()));
+        assert_eq!(
+            (original.stdout, original.status),
+            (our_output.stdout, our_output.status),
+            "ipvsadm {options}"
+        );
     }
 }
 

@@ -25,7 +25,7 @@ fn set(director: &Host, name: &str, value: u8) {
 }
 
 /// Returns the description that `ipvsctl settings` prints for a sysctl.
-fn meaning(director: &Host, name: &str) -> String {
+fn setting_description(director: &Host, name: &str) -> String {
     let text = director.ok("ipvsctl settings");
     let line = text.lines().skip_while(|l| !l.contains(name)).nth(1);
     line.expect("what it means").to_owned()
@@ -58,7 +58,7 @@ fn conn_reuse_mode_description_matches_behavior() {
         let case = format!("expire_nodest_conn {expire}, conn_reuse_mode {reuse}");
         assert_eq!(get(port) != first, is_moved, "{case}");
         weight(1);
-        let description = meaning(director, "conn_reuse_mode");
+        let description = setting_description(director, "conn_reuse_mode");
         assert_eq!(
             description.contains("is scheduled to an active real server"),
             is_moved,
@@ -76,16 +76,16 @@ fn sloppy_tcp_description_matches_behavior() {
     for (value, word) in [(0, "resets"), (1, "schedules")] {
         set(&next.director, "sloppy_tcp", value);
         clients.ok(&format!("ip route replace {VIP} via {}", site.ours.address));
-        let talk = clients.spawn(&format!("lab talk {VIP}:80 198.18.0.{}", value + 1));
-        talk.wait_for_line(" 3", 10 * SECONDS);
+        let connection = clients.spawn(&format!("lab echo-client {VIP}:80 198.18.0.{}", value + 1));
+        connection.wait_for_line(" 3", 10 * SECONDS);
         clients.ok(&format!("ip route replace {VIP} via {}", next.address));
         if value == 0 {
-            talk.wait_for_line("reset by peer", 10 * SECONDS);
+            connection.wait_for_line("reset by peer", 10 * SECONDS);
         } else {
-            let before = talk.lines().len();
-            wait(10 * SECONDS, "more answers", || talk.lines().len() > before + 20);
+            let before = connection.lines().len();
+            wait(10 * SECONDS, "more answers", || connection.lines().len() > before + 20);
         }
-        let description = meaning(&next.director, "sloppy_tcp");
+        let description = setting_description(&next.director, "sloppy_tcp");
         assert!(description.contains(word), "{description}");
     }
 }

@@ -79,14 +79,14 @@ fn client_counts_responses_and_failures() {
     let server = lab.host("s", &["10.0.0.1/24"]);
     let client = lab.host("c", &["10.0.0.2/24", "10.0.0.3/24"]);
     let serving = server.serve("lab server s1 80 81");
-    let asking = client.spawn("lab client 10.0.0.1:81 --from 10.0.0.2,10.0.0.3");
-    let traffic = || Traffic::read(&asking.lines());
+    let requests = client.spawn("lab client 10.0.0.1:81 --from 10.0.0.2,10.0.0.3");
+    let traffic = || Traffic::read(&requests.lines());
     wait(10 * SECONDS, "twenty answers", || traffic().by_server().get("s1").is_some_and(|n| *n >= 20));
     serving.kill();
     wait(10 * SECONDS, "a failure", || traffic().failed() > 3);
     let serving = server.spawn("lab server s2 81");
     wait(10 * SECONDS, "the new server", || traffic().by_server().contains_key("s2"));
-    assert!(!traffic().longest_outage().is_zero(), "{}", asking.log());
+    assert!(!traffic().longest_outage().is_zero(), "{}", requests.log());
     drop(serving);
 }
 

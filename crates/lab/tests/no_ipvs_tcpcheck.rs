@@ -21,7 +21,7 @@ fn load_ipvs() {
 
 #[test]
 fn table_is_restored_after_module_reload() {
-    let _alone = serialize();
+    let _serial = serialize();
     load_ipvs();
     let lab = Lab::new();
     let host = lab.host("director", &["10.0.0.1/24", "10.0.0.2/24"]);
@@ -75,7 +75,7 @@ fn unload_ipvs(host: &Host) {
 /// Up to Linux 5.10 an IPVS request does not load the module, and the unit's capabilities do not allow loading it.
 #[test]
 fn unit_loads_ipvs_before_start() {
-    let _alone = serialize();
+    let _serial = serialize();
     let host = Lab::new().host("director", &["10.0.0.1/24"]);
     assert_ne!(host.sh("test -e /proc/net/ip_vs").status, 0);
     let unit = include_str!("../../../systemd/tcpcheck.service");
@@ -94,7 +94,7 @@ fn unit_loads_ipvs_before_start() {
 
 #[test]
 fn only_table_updates_need_ipvs() {
-    let _alone = serialize();
+    let _serial = serialize();
     let lab = Lab::new();
     let host = lab.host("director", &["10.0.0.1/24"]);
     let server = host.serve("lab server a 1001");

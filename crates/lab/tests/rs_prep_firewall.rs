@@ -43,8 +43,8 @@ fn rule_drops_invalid_packets() {
     let client = pair.lab.host("c50", &["192.168.8.50/21"]);
     // Emulate direct routing: send to the real server's MAC address.
     client.ok("ip neighbour replace 192.168.15.111 lladdr 02:00:c0:a8:0f:66 dev ens192 nud permanent");
-    let talk = client.spawn("lab talk 192.168.15.111:7886");
-    talk.wait_for_line("r102 5", 5 * SECONDS);
+    let connection = client.spawn("lab echo-client 192.168.15.111:7886");
+    connection.wait_for_line("r102 5", 5 * SECONDS);
     server.ok("sysctl -qw net.netfilter.nf_conntrack_tcp_loose=0");
     server.ok("iptables-legacy -A INPUT -m conntrack --ctstate INVALID -j DROP");
     let check = server.run("rs-prep check --json");
@@ -59,12 +59,12 @@ fn rule_drops_invalid_packets() {
         server.ok(&command.as_str().unwrap().replace("iptables", "iptables-legacy"));
     }
     let fixed_at = clock::now();
-    talk.wait_for_line_after(fixed_at, "r102 ", 10 * SECONDS);
+    connection.wait_for_line_after(fixed_at, "r102 ", 10 * SECONDS);
 }
 
 #[test]
 fn strict_rp_filter_on_second_nic() {
-    let (pair, sender, _far) = two_nics();
+    let (pair, sender, _remote_hosts) = two_nics();
     let server = &pair.server;
     server.ok("ip route replace default via 10.1.1.1");
     assert_dropped(server, &sender, true);
@@ -94,8 +94,8 @@ fn fwmark_service_loops_between_directors() {
         host.ok("ipvsctl -a -f 7 -r 192.168.15.100 -g");
         host.ok("ipvsctl -a -f 7 -r 192.168.15.101 -g");
     }
-    let ask = || (0..4).filter(|_| client.run("lab get 192.168.15.111:7885").status == 0).count();
-    assert_eq!(ask(), 3, "one in four is lost");
+    let count_responses = || (0..4).filter(|_| client.run("lab get 192.168.15.111:7885").status == 0).count();
+    assert_eq!(count_responses(), 3, "one in four is lost");
     let check = backup.run("rs-prep check 192.168.15.111 -p 7885 --json");
     assert_eq!((check.status, codes(&check)), (1, set(&["own-table"])), "{check}");
     let advice = report(&check)["findings"][0]["advice"][0].as_str().unwrap().to_owned();
@@ -104,7 +104,7 @@ fn fwmark_service_loops_between_directors() {
     backup.ok("iptables-legacy -t mangle -F PREROUTING");
     backup.ok(&rule(&more));
     assert_eq!(backup.run("rs-prep check 192.168.15.111 -p 7885").status, 0);
-    assert_eq!(ask(), 4);
+    assert_eq!(count_responses(), 4);
 }
 
 /// Emulates a network that delivers only packets for a host's own address (cloud, port security). Every real server

@@ -16,25 +16,29 @@ fn only_the_wrong_order_leaks_arp() {
     let client = lab.host("c50", &["192.168.8.50/21"]);
     let server = lab.host("r102", &["192.168.15.102/21"]);
     // The client sends ARP requests for the VIP and makes the real server send packets from the VIP.
-    let asking = client.spawn("lab ask 192.168.15.111 ens192 1000 02:00:c0:a8:0f:66 192.168.8.50");
-    let count = |word: &str| asking.log().lines().filter(|line| line.starts_with(word)).count();
-    asking.wait_for_line("asked", 60 * SECONDS);
+    let arp_flood = client.spawn("lab arp-flood 192.168.15.111 ens192 1000 02:00:c0:a8:0f:66 192.168.8.50");
+    let count = |word: &str| arp_flood.log().lines().filter(|line| line.starts_with(word)).count();
+    arp_flood.wait_for_line("sent", 60 * SECONDS);
 
     // After a neighbor flush, a reply from the VIP needs an ARP request first, whose sender could leak the VIP.
-    let forget = "ip neighbour flush dev ens192; sleep 0.05";
-    cycles(&server, 20, &format!("rs-prep -q up 192.168.15.111; {forget}; rs-prep -q down 192.168.15.111"));
-    let before = count("asked");
-    wait(60 * SECONDS, "more ARP requests", || count("asked") > before);
-    assert_eq!((count("answer"), count("sender")), (0, 0), "{}", asking.log());
+    let flush_neighbors = "ip neighbour flush dev ens192; sleep 0.05";
+    cycles(
+        &server,
+        20,
+        &format!("rs-prep -q up 192.168.15.111; {flush_neighbors}; rs-prep -q down 192.168.15.111"),
+    );
+    let before = count("sent");
+    wait(60 * SECONDS, "more ARP requests", || count("sent") > before);
+    assert_eq!((count("answer"), count("sender")), (0, 0), "{}", arp_flood.log());
 
     let up = "ip address add 192.168.15.111/32 dev lo; \
               sysctl -qw net.ipv4.conf.all.arp_announce=2; sysctl -qw net.ipv4.conf.all.arp_ignore=1";
     let down = "sysctl -qw net.ipv4.conf.all.arp_ignore=0; sysctl -qw net.ipv4.conf.all.arp_announce=0; \
                 ip address del 192.168.15.111/32 dev lo";
     wait(120 * SECONDS, "a leaked ARP reply and a leaked ARP request", || {
-        cycles(&server, 1, &format!("{up}; {forget}; {down}"));
+        cycles(&server, 1, &format!("{up}; {flush_neighbors}; {down}"));
         // The second kind of leak is an ARP request with the VIP as its sender.
-        cycles(&server, 1, &format!("ip address add 192.168.15.111/32 dev lo; {forget}; {down}"));
+        cycles(&server, 1, &format!("ip address add 192.168.15.111/32 dev lo; {flush_neighbors}; {down}"));
         count("answer") > 0 && count("sender") > 0
     });
 }

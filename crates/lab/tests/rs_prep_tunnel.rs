@@ -109,14 +109,14 @@ fn other_tunnel_types_work_after_suggested_commands() {
     wait(10 * SECONDS, "duplicate address detection to finish", || {
         [&host, &director, &client].iter().all(|host| !host.ok("ip -6 address").contains("tentative"))
     });
-    let (four, six) = (("192.168.15.111", "192.168.15.102"), ("2001:db8::111", "2001:db8::102"));
+    let (ipv4, ipv6) = (("192.168.15.111", "192.168.15.102"), ("2001:db8::111", "2001:db8::102"));
     for (kind, vip, rip) in [
-        ("type gue port 6080", four.0, four.1),
-        ("type gre", four.0, four.1),
-        ("", six.0, four.1),
-        ("", four.0, six.1),
-        ("type gue port 6081", six.0, four.1),
-        ("type gre", four.0, six.1),
+        ("type gue port 6080", ipv4.0, ipv4.1),
+        ("type gre", ipv4.0, ipv4.1),
+        ("", ipv6.0, ipv4.1),
+        ("", ipv4.0, ipv6.1),
+        ("type gue port 6081", ipv6.0, ipv4.1),
+        ("type gre", ipv4.0, ipv6.1),
     ] {
         let file = format!(
             "virtual_server {vip} 7885 {{\n lb_algo rr\n lb_kind TUN {kind}\n protocol TCP\n \
@@ -132,7 +132,7 @@ fn other_tunnel_types_work_after_suggested_commands() {
         let printed = up.stderr.trim_end().split_once("set it up manually: ").map(|(_, commands)| commands);
         let commands: Vec<_> = printed.unwrap_or_default().split("; ").collect();
 
-        let at = if vip == six.0 { format!("[{vip}]:7885") } else { format!("{vip}:7885") };
+        let at = if vip == ipv6.0 { format!("[{vip}]:7885") } else { format!("{vip}:7885") };
         let get = || client.run(&format!("lab get {at}"));
 
         // With the VIP but no tunnel, `check` reports the tunnel and requests fail.

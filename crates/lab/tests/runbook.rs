@@ -2,7 +2,7 @@
 
 use std::io::{Read, Write};
 
-use lab::fixtures::example_cluster::{Director, FILE, Seed, Side, VIP};
+use lab::fixtures::example_cluster::{Director, ExampleCluster, FILE, Side, VIP};
 use lab::tools::failover_clients::ClientLoad;
 use lab::tools::traffic::connect;
 use lab::{Host, Lab, SECONDS, bin, wait};
@@ -41,7 +41,7 @@ fn run_on_director(director: &mut Director, line: &str) {
 
 #[test]
 fn runbook_sets_up_and_operates_cluster() {
-    let cluster = Seed::new(Side::Ours);
+    let cluster = ExampleCluster::new(Side::Ours);
     let servers = [102, 103, 109, 110].map(|last| cluster.real_server(last));
     for line in commands("Set up each real server") {
         servers.iter().for_each(|server| run_line(&server.host, line));
@@ -100,7 +100,7 @@ fn vip_guide_fails_over_when_service_dies() {
 #[test]
 fn ipvsadm_guide_adds_health_checks() {
     let director = lab::fixtures::tcpcheck_director::Director::new("");
-    let [lives, dies] = [81, 82].map(|port| director.serve(port));
+    let [surviving, failing] = [81, 82].map(|port| director.serve(port));
     let services = [81, 82].map(|port| {
         format!("-A -t 10.0.0.100:{port} -s rr\n-a -t 10.0.0.100:{port} -r 10.0.0.1:{port} -g -w 1\n")
     });
@@ -116,9 +116,9 @@ fn ipvsadm_guide_adds_health_checks() {
         }
     }
     assert_eq!(host.ok("ipvsctl -Sn"), services.concat(), "the table is as it was");
-    dies.kill();
+    failing.kill();
     wait(60 * SECONDS, "the dead one is out", || !host.ok("ipvsctl -Sn").contains("10.0.0.1:82"));
-    drop((lives, watch));
+    drop((surviving, watch));
 }
 
 /// A stand-in for systemctl, because these hosts run no systemd.
@@ -145,11 +145,11 @@ fn migration_and_rollback_break_no_connection() {
         let blocks = text.split("```bash\n").skip(1);
         blocks.map(|rest| rest.split("\n```").next().unwrap_or_default().lines().collect()).collect()
     };
-    let cluster = Seed::new(Side::Peer);
+    let cluster = ExampleCluster::new(Side::Peer);
     let others = [109, 110].map(|last| cluster.real_server(last));
     let echoes = [102, 103].map(|last| {
         let mut server = cluster.real_server(last);
-        server.die();
+        server.kill_service();
         server.host.ok(&format!("rs-prep up {VIP}"));
         (server.host.serve(&format!("lab echo r{last} 7885")), server)
     });
@@ -173,22 +173,22 @@ fn migration_and_rollback_break_no_connection() {
 
     let service = format!("{VIP}:7885").parse().expect("an address");
     let mut idle = cluster.client.on_net(|| connect(service, None, 10 * SECONDS)).expect("a connection");
-    let mut ask = move || {
+    let mut send_one_request = move || {
         let mut answer = [0; 64];
         idle.write_all(b"?\n").and_then(|()| idle.read(&mut answer)).is_ok_and(|bytes| bytes > 0)
     };
-    assert!(ask());
+    assert!(send_one_request());
     let clients = ClientLoad::start(&cluster.client, service, 20);
     run_lines(&backup, &blocks("Separate units: migrate the backup")[0]);
     run_lines(&master, &blocks("Separate units: migrate the master")[0]);
     master_alone();
-    assert!(ask(), "the idle connection survives the migration");
+    assert!(send_one_request(), "the idle connection survives the migration");
     let back = blocks("Separate units: roll back");
     for (director, lines) in [&backup, &master, &backup].into_iter().zip(&back) {
         run_lines(director, lines);
         master_alone();
     }
-    assert!(ask(), "the idle connection survives the rollback");
+    assert!(send_one_request(), "the idle connection survives the rollback");
     let impact = clients.finish();
     assert!(impact.broken.is_empty(), "{impact}");
     drop((others, echoes));

@@ -19,7 +19,7 @@ fn cycle_directors(cluster: &mut ScaleOutCluster, allowed: usize) {
     check("a director is lost", &cluster.measure_impact(|c| c.power_off(0)));
     check("it returns", &cluster.measure_impact(|c| c.boot(0)));
     let mut took = Duration::MAX;
-    check("one reaches no real server", &cluster.measure_impact(|c| took = c.cut_off(1)));
+    check("one reaches no real server", &cluster.measure_impact(|c| took = c.isolate_from_servers(1)));
     assert!(took < Duration::from_millis(200), "the router knows {took:.2?} after the VIP is withdrawn");
     check("it reaches them again", &cluster.measure_impact(|c| c.connect(1)));
     check("one is stopped for maintenance", &cluster.measure_impact(|c| c.stop(2)));
@@ -31,7 +31,7 @@ fn cycle_directors(cluster: &mut ScaleOutCluster, allowed: usize) {
 fn lose_while_drained(cluster: &mut ScaleOutCluster, synchronized: bool) -> ClientImpact {
     cluster.measure_impact(|c| {
         if synchronized {
-            c.wait_for_synchronisation();
+            c.wait_for_connection_sync();
         }
         c.drain("10.1.0.24");
         c.power_off(0);
@@ -43,7 +43,7 @@ static SERIAL: Mutex<()> = Mutex::new(());
 
 #[test]
 fn director_changes_break_no_connection() {
-    let _turn = SERIAL.lock();
+    let _serial = SERIAL.lock();
     let mut cluster = ScaleOutCluster::new(&[Routing::Bird; 3], &guide(BFD_INTERVAL));
     cycle_directors(&mut cluster, 0);
     let impact = lose_while_drained(&mut cluster, true);
@@ -52,7 +52,7 @@ fn director_changes_break_no_connection() {
 
 #[test]
 fn without_sync_at_most_one_connection_breaks() {
-    let _turn = SERIAL.lock();
+    let _serial = SERIAL.lock();
     let mut cluster =
         ScaleOutCluster::new(&[Routing::Bird; 3], &guide(BFD_INTERVAL).replace("lvs_sync_daemon ens192", ""));
     cycle_directors(&mut cluster, 1);
@@ -65,7 +65,7 @@ fn without_sync_at_most_one_connection_breaks() {
 
 #[test]
 fn frr_announces_like_bird() {
-    let _turn = SERIAL.lock();
+    let _serial = SERIAL.lock();
     cycle_directors(
         &mut ScaleOutCluster::new(&[Routing::Frr, Routing::Bird, Routing::Frr], &guide(BFD_INTERVAL)),
         0,

@@ -31,8 +31,8 @@ fn start(host: &Host, unit: &str, file: &str) -> Daemon {
 
 /// Waits until one of the daemon's scripts has written the line `what`.
 fn wait_for_script(host: &Host, daemon: &Daemon, what: &str) {
-    let what_for = format!("'{what}' from a script; the log until then:\n{}", daemon.log());
-    wait(10 * SECONDS, &what_for, || host.read(SCRIPT_LOG).lines().any(|l| l == what));
+    let description = format!("'{what}' from a script; the log until then:\n{}", daemon.log());
+    wait(10 * SECONDS, &description, || host.read(SCRIPT_LOG).lines().any(|l| l == what));
 }
 
 #[test]

@@ -65,7 +65,7 @@ fn vip_waits_for_all_first_results() {
     wait(10 * SECONDS, "no VIP", || !served(&director));
     director.expect(&[]);
     // One process serves both ports, so that they return together. Otherwise the later one would count as down.
-    let _servers = director.farm.spawn("lab server farm 1001 1002");
+    let _servers = director.backends.spawn("lab server farm 1001 1002");
     wait(10 * SECONDS, "the VIP again", || served(&director));
     assert_eq!(director.table().matches("-r ").count(), 2, "{}", watch.log());
 }

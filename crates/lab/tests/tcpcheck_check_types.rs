@@ -81,16 +81,16 @@ fn udp_checks_match_keepalived() {
         udp("until it answers", 1001, "require_reply\nalpha", WHILE_UP),
     ];
     let pair = Pair::new(&file(&rows));
-    let _silent = pair.farm.serve("lab udp 1002");
+    let _silent = pair.backends.serve("lab udp 1002");
     // The default of one ICMP port unreachable per second is too low for this many checks.
-    pair.farm.ok("sysctl -w net.ipv4.icmp_ratelimit=0");
+    pair.backends.ok("sysctl -w net.ipv4.icmp_ratelimit=0");
     let reasons = [
         "ICMP port unreachable",
         "no answer within 2 s",
         "a wrong answer: byte 1 is 70",
         "an answer of 7 bytes, not 8 to 255",
     ];
-    run(&pair, &rows, || pair.farm.serve(&["lab", "udp", "1001", "pong 17"]), &reasons);
+    run(&pair, &rows, || pair.backends.serve(&["lab", "udp", "1001", "pong 17"]), &reasons);
 }
 
 /// 10.0.0.1 is always up, 10.0.0.50 fails and recovers, and 10.0.0.77 does not exist.
@@ -111,11 +111,11 @@ fn ping_checks_match_keepalived() {
         host.write("/run/checks.conf", &file(&rows).replace("ADDRESS", address));
     }
     for (host, address) in
-        [(&pair.farm, "fd00::1/64"), (&pair.ours, "fd00::101/64"), (&pair.peer, "fd00::102/64")]
+        [(&pair.backends, "fd00::1/64"), (&pair.ours, "fd00::101/64"), (&pair.peer, "fd00::102/64")]
     {
         host.ok(&format!("ip -6 addr add {address} dev ens192 nodad"));
     }
-    let guest = pair.farm.lab().host("guest", &["10.0.0.50/24"]);
+    let guest = pair.backends.lab().host("guest", &["10.0.0.50/24"]);
     let (ours, peer) = pair.start();
     expect(&pair, "at the start", &rows, 0);
     guest.unplug();
@@ -140,7 +140,7 @@ fn bfd_checks_match_keepalived() {
         host.write("/run/checks.conf", &format!("bfd_instance farm {{\n{session}\n}}\n{}", file(&rows)));
     }
     let _own = bird::bfd(&pair.ours, &["10.0.0.1"]);
-    let serve = || bird::bfd(&pair.farm, &["10.0.0.101", "10.0.0.102"]);
+    let serve = || bird::bfd(&pair.backends, &["10.0.0.101", "10.0.0.102"]);
     run(&pair, &rows, serve, &["the BFD session is down"]);
 }
 
@@ -162,9 +162,10 @@ fn dns_checks_match_keepalived() {
         dns("refused", 1009, "", NEVER),
     ];
     let pair = Pair::new(&file(&rows));
-    let _odd = (pair.farm.serve(&["lab", "udp", "1001", "pong 17"]), pair.farm.serve("lab udp 1002"));
+    let _other_servers =
+        (pair.backends.serve(&["lab", "udp", "1001", "pong 17"]), pair.backends.serve("lab udp 1002"));
     let serve = || {
-        let server = pair.farm.spawn(
+        let server = pair.backends.spawn(
             "dnsmasq -k -C /dev/null -p 1053 -u root --no-resolv --no-hosts --log-facility=- \
              --host-record=www.example.com,10.0.0.1 --local=/example.com/",
         );
@@ -195,13 +196,13 @@ fn smtp_checks_match_keepalived() {
     ];
     let pair = Pair::new(&file(&rows));
     let mailbox =
-        |port, greeting, hello, pause| pair.farm.serve(&["lab", "mailbox", port, greeting, hello, pause]);
+        |port, greeting, hello, pause| pair.backends.serve(&["lab", "smtp", port, greeting, hello, pause]);
     let _others = [
         mailbox("1026", "554 no service", "250 good", "0"),
         mailbox("1027", "220 mailbox", "501 who?", "0"),
         mailbox("1029", "220 mailbox", "250 good", "2"),
         mailbox("1030", "SSH-2.0-OpenSSH_9.2", "", "0"),
-        pair.farm.serve(&["lab", "server", "", "1031"]),
+        pair.backends.serve(&["lab", "server", "", "1031"]),
     ];
     let reasons = [
         "greeting 554 no service",
@@ -211,7 +212,7 @@ fn smtp_checks_match_keepalived() {
         "no answer within 1 s",
         "connection refused",
     ];
-    run(&pair, &rows, || pair.farm.serve("lab mailbox 1025"), &reasons);
+    run(&pair, &rows, || pair.backends.serve("lab smtp 1025"), &reasons);
 }
 
 /// The tracked file on each director contains 0, then 5, then -3.

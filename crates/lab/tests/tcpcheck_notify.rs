@@ -30,7 +30,7 @@ impl Director {
     fn start(lab: &Lab, program: &str, n: u8, file: &str) -> Self {
         let host = lab.host(program, &[&format!("10.0.0.{n}/24")]);
         host.write("/run/checks.conf", file);
-        let mailbox = host.serve("lab mailbox 25");
+        let mailbox = host.serve("lab smtp 25");
         let pipe = host.pipe("/run/pipe");
         let daemon = host.spawn(if program == "tcpcheck" { TCPCHECK } else { KEEPALIVED });
         Self { _host: host, _daemon: daemon, mailbox, pipe }
@@ -89,12 +89,12 @@ fn fifo_and_email_names_match_keepalived() {
     let lab = Lab::new();
     for (program, n) in [("keepalived", 101), ("tcpcheck", 102)] {
         let director = Director::start(&lab, program, n, &file);
-        let whole = |what: &str, now: &dyn Fn() -> Vec<String>, wanted: &[String]| {
+        let wait_for_all = |what: &str, now: &dyn Fn() -> Vec<String>, wanted: &[String]| {
             wait(20 * SECONDS, &format!("{program}: {what}"), || now().len() >= wanted.len());
             assert_eq!(now(), wanted, "{program}: {what}");
         };
-        whole("lines of the pipe", &|| director.lines(), &lines);
-        whole("mails", &|| director.mails(), &mails);
+        wait_for_all("lines of the pipe", &|| director.lines(), &lines);
+        wait_for_all("mails", &|| director.mails(), &mails);
     }
 }
 
@@ -140,6 +140,10 @@ fn alerts(lab: &Lab, program: &str, n: u8, row: Row) {
     let wanted = 2 * usize::from(quorums) + usize::from(servers);
     wait(20 * SECONDS, &format!("{program}: {row:?}: mails"), || director.mails().len() == wanted);
     let mails = director.mails();
-    let about = |what: &str| mails.iter().any(|m| m.contains(what));
-    assert_eq!((about(" Virtualserver"), about(" Realserver")), (quorums, servers), "{program}: {row:?}");
+    let has_mail_about = |what: &str| mails.iter().any(|m| m.contains(what));
+    assert_eq!(
+        (has_mail_about(" Virtualserver"), has_mail_about(" Realserver")),
+        (quorums, servers),
+        "{program}: {row:?}"
+    );
 }

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use lab::fixtures::checker_pair::{Pair, clear_notes, notes};
+use lab::fixtures::checker_pair::{Pair, clear_script_calls, recorded_calls};
 use lab::fixtures::tcpcheck_director::{Director, FILE, TCPCHECK, two_servers};
 use lab::{Lab, SECONDS, Signal, wait};
 
@@ -43,17 +43,17 @@ fn reload_notifications_match_keepalived() {
         (without + &full(82), &["80 1 down"]),
     ];
     let pair = Pair::new(&steps[0].0);
-    let _live = pair.farm.serve("lab server one 10.0.0.1:1001");
+    let _live = pair.backends.serve("lab server one 10.0.0.1:1001");
     let (ours, peer) = pair.start();
     for (step, (file, wanted)) in steps.iter().enumerate() {
         let wanted: BTreeSet<_> = wanted.iter().map(|w| (*w).to_owned()).collect();
         if step > 0 {
-            pair.each().iter().for_each(|(_, host)| clear_notes(host));
+            pair.each().iter().for_each(|(_, host)| clear_script_calls(host));
             pair.write(file);
             [&ours, &peer].iter().for_each(|daemon| daemon.signal(Signal::SIGHUP));
         }
         for (program, host) in pair.each() {
-            let notified = || notes(host).into_iter().collect::<BTreeSet<_>>() == wanted;
+            let notified = || recorded_calls(host).into_iter().collect::<BTreeSet<_>>() == wanted;
             wait(10 * SECONDS, &format!("notifications of {program} at step {step}"), notified);
         }
     }

@@ -56,11 +56,11 @@ fn refusing_server_gets_no_new_clients_until_recovery() {
     let file = service(80, RR, 2, &slow_retry_check());
     let daemon = watch(&site, &file, "--events json");
     let _peer = site.peer.start(&file, "");
-    let clients = site.setups().map(|way| way.start_clients(80, 20));
-    for (way, clients) in site.setups().into_iter().zip(&clients) {
-        wait(20 * SECONDS, way.program, || way.all_clients_served(clients, 2));
+    let clients = site.setups().map(|setup| setup.start_clients(80, 20));
+    for (setup, clients) in site.setups().into_iter().zip(&clients) {
+        wait(20 * SECONDS, setup.program, || setup.all_clients_served(clients, 2));
     }
-    site.servers[0].die();
+    site.servers[0].kill_service();
     wait(15 * SECONDS, "the suspicion", || site.ours.servers(80) == "1=0 2");
     expect_service(&clients[0]);
     assert_eq!(
@@ -88,7 +88,7 @@ fn refusing_server_gets_no_new_clients_until_recovery() {
 
     daemon.stop(10 * SECONDS);
     let _daemon = watch(&site, &file, "--no-suspicion");
-    site.servers[0].die();
+    site.servers[0].kill_service();
     assert!(recent_traffic(&clients[0]).failed() > 10, "{}", site.ours.servers(80));
     assert_eq!(site.ours.servers(80), "1 2");
 }
@@ -110,8 +110,8 @@ fn suspicion_works_with_sh_and_mh() {
         ["sh-fallback", "mh-fallback"].map(|flag| table.contains(flag))
     };
     assert_eq!(flags(), [false; 2]);
-    let death = clock::now();
-    site.servers[0].die();
+    let failed_at = clock::now();
+    site.servers[0].kill_service();
     for server in ["10.0.0.1:80", "10.0.0.1:81"] {
         watch.wait_for_line(&format!("{server} is suspected"), 12 * SECONDS);
     }
@@ -119,7 +119,7 @@ fn suspicion_works_with_sh_and_mh() {
     assert_eq!(flags(), [true; 2]);
     clients.iter().for_each(expect_service);
     wait(30 * SECONDS, "the removal", || both() == ["2"; 2]);
-    assert!(clock::now() > death + 15 * SECONDS, "removed earlier than configured");
+    assert!(clock::now() > failed_at + 15 * SECONDS, "removed earlier than configured");
     assert_eq!(flags(), [false; 2]);
 }
 
@@ -153,11 +153,11 @@ fn suspicion_spares_last_server_and_respects_drains() {
         });
     });
 
-    site.servers[0].die();
+    site.servers[0].kill_service();
     let suspected = ["1=0 2", "1", "1 2=0", "1=0 2", "1=0 2"];
     wait(15 * SECONDS, "two suspicions", || tables() == suspected);
     watch.wait_for_line("10.0.0.100:84: real server 10.0.0.1:84 is down", 10 * SECONDS);
-    site.servers[1].die();
+    site.servers[1].kill_service();
     pause(4 * SECONDS);
     assert_eq!(tables()[..4], suspected[..4], "the last server is never suspected");
     assert!(site.ours.servers(84).starts_with("1=0 "), "an inhibited server keeps weight 0");
@@ -217,9 +217,9 @@ fn brake_limits_suspected_servers() {
     let _watch = watch(&site, &service(80, RR, 4, &slow_retry_check()), "--brake 25");
     let clients = site.ours.start_clients(80, 30);
     wait(20 * SECONDS, "clients", || site.ours.all_clients_served(&clients, 4));
-    site.servers[0].die();
+    site.servers[0].kill_service();
     wait(15 * SECONDS, "the suspicion", || site.ours.servers(80) == "1=0 2 3 4");
-    site.servers[1].die();
+    site.servers[1].kill_service();
     // Allow time for three fast probes.
     pause(3 * SECONDS);
     assert_eq!(site.ours.servers(80), "1=0 2 3 4");
@@ -276,7 +276,7 @@ fn short_faults_and_slow_servers_break_no_connection() {
         catalog::SH_DRAIN,
     ];
     // These refuse some requests, with either program.
-    let restarts = [catalog::BLIP, catalog::SH_RESTART];
+    let restarts = [catalog::BRIEF_REFUSAL, catalog::SH_RESTART];
     let mut scenarios = [&harmless[..], &restarts].concat();
     scenarios.iter_mut().for_each(|scenario| scenario.duration = 10 * SECONDS);
     let results = play(&scenarios);

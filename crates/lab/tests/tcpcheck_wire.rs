@@ -50,26 +50,26 @@ struct Setup {
 impl Setup {
     fn new(program: &str, text: &str) -> Self {
         let lab = Lab::new();
-        let farm = lab.host("farm", &["10.0.0.1/24", "10.0.0.2/24"]);
+        let backends = lab.host("farm", &["10.0.0.1/24", "10.0.0.2/24"]);
         let director = lab.host("director", &["10.0.0.101/24", "10.0.0.103/24"]);
         director.nic("ens224", &["10.0.0.105/24"]);
         director.ok("ip rule add fwmark 7 table 7");
         director.ok("ip route add 10.0.0.0/24 dev ens192 src 10.0.0.103 table 7");
         director.write("/run/checks.conf", text);
-        let quiet = ["1001", "1011", "1012"].map(|port| farm.serve(&["lab", "echo", "farm", port]));
-        let others = farm.serve("lab server farm 1002 1003 1004 1005 1006 1007 1009 1010");
-        let page = farm.serve(&["lab", "page", "1008", "200 OK"]);
+        let quiet = ["1001", "1011", "1012"].map(|port| backends.serve(&["lab", "echo", "farm", port]));
+        let others = backends.serve("lab server farm 1002 1003 1004 1005 1006 1007 1009 1010");
+        let page = backends.serve(&["lab", "http", "1008", "200 OK"]);
         let servers = quiet.into_iter().chain([others, page]).collect();
         let fields = "-e frame.time_epoch -e ip.src -e tcp.srcport -e ip.dst -e tcp.dstport -e tcp.flags";
         // Capture only SYN, FIN and RST, because decoding every packet is too slow.
         let filter = "src net 10.0.0.96/27 and tcp[tcpflags] & (tcp-syn|tcp-fin|tcp-rst) != 0";
         let capture = ["tshark", "-l", "-n", "-i", "ens192", "-f", filter, "-T", "fields"].into_iter();
-        let capture = farm.spawn(&capture.chain(fields.split(' ')).collect::<Vec<_>>());
+        let capture = backends.spawn(&capture.chain(fields.split(' ')).collect::<Vec<_>>());
         capture.wait_for_line("Capturing", 60 * SECONDS);
         // tshark prints this shortly before the capture starts.
         pause(SECONDS);
         let daemon = director.spawn(program);
-        Self { director, _farm: farm, capture, daemon, _servers: servers }
+        Self { director, _farm: backends, capture, daemon, _servers: servers }
     }
 
     /// Returns the captured packets to `port`, in order.
@@ -156,22 +156,29 @@ fn gap(packets: &[Packet]) -> f64 {
 #[test]
 fn check_source_interval_and_teardown() {
     let probes = probes();
-    let of = |(n, case): (usize, &Case)| {
+    let service_block = |(n, case): (usize, &Case)| {
         let check = check(case.kind, &format!("connect_port {}\n{}", 1001 + n, case.lines));
         service(8000 + n, "", &[server(1, 8000 + n, &format!("{}\n{check}", case.server))])
     };
-    let text: String = probes.iter().enumerate().map(of).collect();
+    let text: String = probes.iter().enumerate().map(service_block).collect();
     let setups = [KEEPALIVED, TCPCHECK].map(|program| Setup::new(program, &text));
     // Tolerance as a fraction of the interval: keepalived counts from the end of the previous attempt, and tcpcheck
     // is up to 5 percent early.
-    for (who, setup, part) in [("keepalived", &setups[0], 0.98..1.3), ("tcpcheck", &setups[1], 0.92..1.15)] {
+    for (program, setup, part) in
+        [("keepalived", &setups[0], 0.98..1.3), ("tcpcheck", &setups[1], 0.92..1.15)]
+    {
         for (port, case) in (1001..).zip(&probes) {
-            let seen = setup.probes(port, who);
+            let seen = setup.probes(port, program);
             let endpoints: BTreeSet<_> = seen.iter().map(Packet::way).collect();
-            let way = case.endpoints[usize::from(who == "tcpcheck")];
-            assert_eq!(endpoints, [way.to_owned()].into(), "{who}: {}", case.lines);
+            let way = case.endpoints[usize::from(program == "tcpcheck")];
+            assert_eq!(endpoints, [way.to_owned()].into(), "{program}: {}", case.lines);
             let gap = gap(&seen);
-            assert!(part.contains(&(gap / case.interval)), "{who}: {gap} s: {} {}", case.server, case.lines);
+            assert!(
+                part.contains(&(gap / case.interval)),
+                "{program}: {gap} s: {} {}",
+                case.server,
+                case.lines
+            );
         }
     }
     // This server sends nothing. Unread data would cause a RST.

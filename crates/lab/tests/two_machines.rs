@@ -5,7 +5,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use lab::fixtures::example_cluster::Side;
 use lab::fixtures::two_machine_faults::FAULTS;
-use lab::fixtures::two_machines::{TwoBoxes, config, split_config};
+use lab::fixtures::two_machines::{TwoMachines, config, split_config};
 use lab::tools::failover_clients::ClientImpact;
 use lab::{SECONDS, wait};
 
@@ -14,29 +14,29 @@ const VIPS: [&str; 2] = ["192.168.15.111", "192.168.15.112"];
 /// Serializes the tests, because the lab's single CPU cannot drive the clients of two clusters.
 static SERIAL: Mutex<()> = Mutex::new(());
 
-fn two(file: &str, sides: [Side; 2]) -> (MutexGuard<'static, ()>, TwoBoxes) {
-    let alone = SERIAL.lock().unwrap_or_else(PoisonError::into_inner);
-    let mut boxes = TwoBoxes::new(file, sides);
-    boxes.start();
-    (alone, boxes)
+fn start_cluster(file: &str, sides: [Side; 2]) -> (MutexGuard<'static, ()>, TwoMachines) {
+    let serial = SERIAL.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut machines = TwoMachines::new(file, sides);
+    machines.start();
+    (serial, machines)
 }
 
 /// Injects the named faults in order. After each, both hosts must serve and no packets may loop.
 #[track_caller]
-fn inject_faults(boxes: &mut TwoBoxes, names: &[&str]) {
+fn inject_faults(machines: &mut TwoMachines, names: &[&str]) {
     for name in ["nothing happens"].iter().chain(names) {
         let fault = FAULTS.iter().find(|f| f.name == *name).expect("a fault of this name");
-        let impact = fault.run(boxes);
-        let text = impact.as_ref().map_or_else(Clone::clone, ToString::to_string);
+        let impact = fault.run(machines);
+        let text = impact.as_ref().map_or_else(ToString::to_string, ToString::to_string);
         let serve = |impact: ClientImpact| impact.new.by_server().len() == 2;
-        assert!(impact.is_ok_and(serve), "{name}: {text}\n{}", boxes.log());
+        assert!(impact.is_ok_and(serve), "{name}: {text}\n{}", machines.log());
     }
 }
 
 #[test]
 fn documented_config_forms_cluster() {
-    let (_alone, mut boxes) = two(config(), [Side::Ours, Side::Ours]);
-    let [a, b] = boxes.run_status_commands();
+    let (_serial, mut machines) = start_cluster(config(), [Side::Ours, Side::Ours]);
+    let [a, b] = machines.run_status_commands();
     assert!(a.contains("MASTER") && b.contains("BACKUP"), "{a}\n{b}");
     for answer in [a, b] {
         assert!(answer.contains("\nready: 192.168.15.111\n"), "{answer}");
@@ -46,95 +46,95 @@ fn documented_config_forms_cluster() {
 
 #[test]
 fn maintenance_has_no_client_impact() {
-    let (_alone, mut boxes) = two(config(), [Side::Ours, Side::Ours]);
+    let (_serial, mut machines) = start_cluster(config(), [Side::Ours, Side::Ours]);
     let names = ["vrrpd release, vrrpd resume", "vrrpd is stopped, and started", "both daemons reload"];
-    inject_faults(&mut boxes, &names);
+    inject_faults(&mut machines, &names);
 }
 
 #[test]
 fn killed_daemon_has_no_client_impact() {
-    let (_alone, mut boxes) = two(config(), [Side::Ours, Side::Ours]);
-    inject_faults(&mut boxes, &["vrrpd is killed", "tcpcheck is killed"]);
+    let (_serial, mut machines) = start_cluster(config(), [Side::Ours, Side::Ours]);
+    inject_faults(&mut machines, &["vrrpd is killed", "tcpcheck is killed"]);
 }
 
 #[test]
 fn lost_master_costs_one_election() {
-    let (_alone, mut boxes) = two(config(), [Side::Ours, Side::Ours]);
-    inject_faults(&mut boxes, &["the master's link is lost for 4 s", "the master loses its power"]);
+    let (_serial, mut machines) = start_cluster(config(), [Side::Ours, Side::Ours]);
+    inject_faults(&mut machines, &["the master's link is lost for 4 s", "the master loses its power"]);
 }
 
 /// Each host is master of one VIP. Both VIPs are load-balanced, even when one host has both.
 #[test]
 fn split_vips_are_balanced() {
-    let alone = SERIAL.lock().unwrap_or_else(PoisonError::into_inner);
-    let mut boxes = TwoBoxes::new(&split_config(), [Side::Ours, Side::Ours]);
-    boxes.boxes.iter_mut().for_each(|director| director.options = "--by-vip");
-    boxes.start();
-    let servers = |boxes: &TwoBoxes, which: usize, vip: &str| {
-        boxes.boxes[which].host.ok("ipvsctl -Sn").matches(&format!("-a -t {vip}:80 ")).count()
+    let serial = SERIAL.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut machines = TwoMachines::new(&split_config(), [Side::Ours, Side::Ours]);
+    machines.machines.iter_mut().for_each(|director| director.options = "--by-vip");
+    machines.start();
+    let servers = |machines: &TwoMachines, which: usize, vip: &str| {
+        machines.machines[which].host.ok("ipvsctl -Sn").matches(&format!("-a -t {vip}:80 ")).count()
     };
-    let expect_servers = |boxes: &TwoBoxes, want: [usize; 4]| {
+    let expect_servers = |machines: &TwoMachines, want: [usize; 4]| {
         wait(20 * SECONDS, &format!("{want:?} real servers"), || {
-            let of = |which| VIPS.map(|vip| servers(boxes, which, vip));
-            [of(0), of(1)].concat() == want
+            let servers_on = |which| VIPS.map(|vip| servers(machines, which, vip));
+            [servers_on(0), servers_on(1)].concat() == want
         });
     };
-    expect_servers(&boxes, [2, 1, 1, 2]);
-    let both_serve = |boxes: &TwoBoxes, during: &dyn Fn()| {
+    expect_servers(&machines, [2, 1, 1, 2]);
+    let both_serve = |machines: &TwoMachines, during: &dyn Fn()| {
         for vip in VIPS {
-            let crowd = boxes.start_clients(vip);
+            let load = machines.start_clients(vip);
             during();
-            wait(20 * SECONDS, "clients", || crowd.completed_requests().0.len() > 150);
-            let impact = crowd.finish();
-            let log = boxes.log();
+            wait(20 * SECONDS, "clients", || load.completed_requests().0.len() > 150);
+            let impact = load.finish();
+            let log = machines.log();
             assert_eq!((impact.broken.len(), impact.new.failed()), (0, 0), "{vip}: {impact}\n{log}");
             let served = impact.new.by_server();
             assert!(served.values().all(|n| *n > 50) && served.len() == 2, "{vip}: {impact}\n{log}");
         }
     };
-    both_serve(&boxes, &|| ());
-    assert_eq!(boxes.looped_packets(), 0);
+    both_serve(&machines, &|| ());
+    assert_eq!(machines.looped_packets(), 0);
 
-    boxes.boxes[0].host.ok("vrrpd release");
-    expect_servers(&boxes, [1, 1, 2, 2]);
-    both_serve(&boxes, &|| ());
-    boxes.boxes[0].host.ok("vrrpd resume");
-    expect_servers(&boxes, [2, 1, 1, 2]);
+    machines.machines[0].host.ok("vrrpd release");
+    expect_servers(&machines, [1, 1, 2, 2]);
+    both_serve(&machines, &|| ());
+    machines.machines[0].host.ok("vrrpd resume");
+    expect_servers(&machines, [2, 1, 1, 2]);
 
     // A stopped tcpcheck leaves a table that schedules new clients only locally, because the VIP may move meanwhile.
-    boxes.boxes[0].daemon("tcpcheck").stop(10 * SECONDS);
-    let left = boxes.boxes[0].host.ok("ipvsctl -Sn");
+    machines.machines[0].daemon("tcpcheck").stop(10 * SECONDS);
+    let left = machines.machines[0].host.ok("ipvsctl -Sn");
     assert!(left.contains("-t 192.168.15.111:80 -r 192.168.15.102:80 -g -w 0"), "{left}");
-    drop((boxes, alone));
+    drop((machines, serial));
 }
 
 #[test]
 fn moving_split_vip_has_no_client_impact() {
-    let alone = SERIAL.lock().unwrap_or_else(PoisonError::into_inner);
-    let mut boxes = TwoBoxes::new(&split_config(), [Side::Ours, Side::Ours]);
-    boxes.boxes.iter_mut().for_each(|director| director.options = "--by-vip");
-    boxes.start();
+    let serial = SERIAL.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut machines = TwoMachines::new(&split_config(), [Side::Ours, Side::Ours]);
+    machines.machines.iter_mut().for_each(|director| director.options = "--by-vip");
+    machines.start();
     let names = ["vrrpd release, vrrpd resume", "vrrpd is stopped, and started", "tcpcheck is killed"];
-    inject_faults(&mut boxes, &names);
-    drop((boxes, alone));
+    inject_faults(&mut machines, &names);
+    drop((machines, serial));
 }
 
 /// keepalived does not protect a handover, so half of the new connections may loop for 0.3 s. No established
 /// connection breaks.
 #[test]
 fn interoperates_with_keepalived_peer() {
-    let (_alone, boxes) = two(config(), [Side::Ours, Side::Peer]);
-    let crowd = boxes.start_clients(VIPS[0]);
+    let (_serial, machines) = start_cluster(config(), [Side::Ours, Side::Peer]);
+    let load = machines.start_clients(VIPS[0]);
     let more = |count: usize| {
-        let first = crowd.completed_requests().0.len();
-        wait(20 * SECONDS, "clients", || crowd.completed_requests().0.len() >= first + count);
+        let first = load.completed_requests().0.len();
+        wait(20 * SECONDS, "clients", || load.completed_requests().0.len() >= first + count);
     };
     more(50);
-    boxes.boxes[0].host.ok("vrrpd release");
-    boxes.wait_for_master(1);
+    machines.machines[0].host.ok("vrrpd release");
+    machines.wait_for_master(1);
     more(200);
-    let impact = crowd.finish();
-    assert!(impact.broken.is_empty() && impact.new.failed() < 20, "{impact}\n{}", boxes.log());
+    let impact = load.finish();
+    assert!(impact.broken.is_empty() && impact.new.failed() < 20, "{impact}\n{}", machines.log());
     let served = impact.new.by_server();
     assert!(served["a"] > 80 && served["b"] > 80, "{impact}");
 }

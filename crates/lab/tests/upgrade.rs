@@ -44,17 +44,17 @@ fn earlier(line: &str) -> String {
     std::env::var("LVS_LAB_RELEASED").map_or(line.to_owned(), |dir| format!("{dir}/{line}"))
 }
 
-/// Replaces the file that the earlier run left at the shell pattern `place` with the release's file `name`.
+/// Replaces the file that the earlier run left at the shell pattern `location` with the release's file `name`.
 #[track_caller]
-fn left(release: &str, host: &Host, name: &str, place: &str) {
-    let place = host.ok(&["sh", "-c", &format!("ls {place}")]);
+fn left(release: &str, host: &Host, name: &str, location: &str) {
+    let location = host.ok(&["sh", "-c", &format!("ls {location}")]);
     let boot = host.read("/proc/sys/kernel/random/boot_id");
-    let (place, boot) = (place.trim_end(), boot.trim_end());
+    let (location, boot) = (location.trim_end(), boot.trim_end());
     if let Ok(dir) = std::env::var("LVS_LAB_RELEASED") {
-        let text = host.read(place).replace(boot, "BOOT").replace(&dir, "/usr/local/sbin");
+        let text = host.read(location).replace(boot, "BOOT").replace(&dir, "/usr/local/sbin");
         std::fs::write(format!("{dir}/{name}"), text).expect("a writable directory");
     } else {
-        host.write(place, &released(release, name).replace("BOOT", boot));
+        host.write(location, &released(release, name).replace("BOOT", boot));
     }
 }
 
@@ -103,8 +103,8 @@ fn vrrpd_record_replays(release: &str) {
 fn tcpcheck_keeps_its_services_and_drains(release: &str) {
     let service = |port: u16, line: &str| two_servers(line).replace("0.100 80", &format!("0.100 {port}"));
     // Without the VIP on this host the checks of the second one are suspended.
-    let stays = service(80, "") + &service(81, "ha_suspend");
-    let director = Director::new(&(service(82, "") + &stays));
+    let kept_services = service(80, "") + &service(81, "ha_suspend");
+    let director = Director::new(&(service(82, "") + &kept_services));
     let _servers = [1001, 1002].map(|port| director.serve(port));
     let watch = director.host.spawn(&earlier(TCPCHECK));
     let lines = |count: usize| wait(10 * SECONDS, "the table", || director.table().lines().count() == count);
@@ -113,7 +113,7 @@ fn tcpcheck_keeps_its_services_and_drains(release: &str) {
     watch.kill();
     left(release, &director.host, "tcpcheck.json", "/run/lvs/tcpcheck-*.json");
 
-    director.host.write(tcpcheck_director::FILE, &stays);
+    director.host.write(tcpcheck_director::FILE, &kept_services);
     let watch = director.watch("");
     lines(6);
     let drained = || director.table().matches(" -g -w 0").count();
@@ -144,7 +144,7 @@ fn rs_prep_restores_settings_and_extends_boot_files(release: &str) {
     assert_eq!(state(), before);
     assert!(!host.ok("ls /run/rs-prep").contains(".json"));
 
-    for (format, place) in [
+    for (format, location) in [
         ("networkd", "/etc/systemd/network/90-lvs-real-server.network"),
         ("ifupdown", "/etc/network/interfaces.d/lvs-real-server"),
         ("netplan", "/etc/netplan/90-lvs-real-server.yaml"),
@@ -153,13 +153,13 @@ fn rs_prep_restores_settings_and_extends_boot_files(release: &str) {
         ("sysctl.d", "/etc/sysctl.d/90-lvs-real-server.conf"),
     ] {
         host.ok(&earlier(&format!("rs-prep persist 192.168.15.111 2001:db8::111 --format {format} --write")));
-        left(release, &host, format, place);
+        left(release, &host, format, location);
         host.ok(&format!("rs-prep persist 192.168.15.112 --format {format} --write"));
-        let text = host.read(place);
+        let text = host.read(location);
         let held = ["192.168.15.111", "2001:db8::111", "192.168.15.112"].map(|vip| text.contains(vip));
         assert_eq!(held, [format != "sysctl.d"; 3], "{text}");
         host.ok("rs-prep unpersist");
-        assert_eq!(host.run(&["ls", place]).status, 2, "{place} is left");
+        assert_eq!(host.run(&["ls", location]).status, 2, "{location} is left");
     }
 }
 

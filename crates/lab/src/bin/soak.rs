@@ -9,7 +9,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use lab::fixtures::example_cluster::{Director, Seed, Side, VIP};
+use lab::fixtures::example_cluster::{Director, ExampleCluster, Side, VIP};
 use lab::{SECONDS, Signal, pause};
 use lvs_core::sys::clock;
 use lvs_core::time::Time;
@@ -20,16 +20,16 @@ const FAILOVER_TIMEOUT: Duration = Duration::from_millis(3_000 + 688 + 600);
 const REPAIR_TIMEOUT: Duration = Duration::from_secs(2).saturating_add(FAILOVER_TIMEOUT);
 /// Time from one fault to the next.
 const PERIOD: Duration = Duration::from_secs(10);
-/// The time after which the witness has seen every fault and its memory should stop growing.
+/// The time after which the long-running director has seen every fault and its memory should stop growing.
 const WARMUP_TIME: Duration = Duration::from_secs(300);
 /// The index of the director that is never restarted.
-const WITNESS: usize = 2;
+const LONG_RUNNING: usize = 2;
 
 /// A description, the function that causes the fault, the acceptable sets of VIP holders, and the timeout.
 type Fault = (&'static str, fn(&[Director]), &'static [&'static [usize]], Duration);
 
 const FAULTS: [Fault; 8] = [
-    ("the master is killed", |d| die(&d[0]), &[&[1]], FAILOVER_TIMEOUT),
+    ("the master is killed", |d| crash(&d[0]), &[&[1]], FAILOVER_TIMEOUT),
     ("the master is unplugged", |d| d[0].host.unplug(), &[&[1]], FAILOVER_TIMEOUT),
     (
         "the master is stopped",
@@ -43,14 +43,14 @@ const FAULTS: [Fault; 8] = [
         &[&[0, 1], &[1]],
         FAILOVER_TIMEOUT,
     ),
-    ("the first two are killed", |d| d[..2].iter().for_each(die), &[&[WITNESS]], FAILOVER_TIMEOUT),
-    ("the third is unplugged", |d| d[WITNESS].host.unplug(), &[&[0]], FAILOVER_TIMEOUT),
+    ("the first two are killed", |d| d[..2].iter().for_each(crash), &[&[LONG_RUNNING]], FAILOVER_TIMEOUT),
+    ("the third is unplugged", |d| d[LONG_RUNNING].host.unplug(), &[&[0]], FAILOVER_TIMEOUT),
     ("all are reloaded", reload, &[&[0]], Duration::ZERO),
-    ("the VIP is taken away", take_vip, &[&[0]], FAILOVER_TIMEOUT),
+    ("the VIP is deleted", delete_vip, &[&[0]], FAILOVER_TIMEOUT),
 ];
 
 /// Simulates a machine crash. SIGKILL leaves the VIP configured, so the link is disconnected too.
-fn die(director: &Director) {
+fn crash(director: &Director) {
     director.host.unplug();
     director.daemon("vrrpd").kill();
 }
@@ -60,15 +60,15 @@ fn reload(cluster: &[Director]) {
     pause(SECONDS);
 }
 
-fn take_vip(cluster: &[Director]) {
+fn delete_vip(cluster: &[Director]) {
     cluster[0].host.ok(&format!("ip address del {VIP}/32 dev ens192"));
 }
 
 fn main() -> Result<ExitCode> {
     let minutes: u64 = std::env::args().nth(1).context("soak MINUTES")?.parse().context("MINUTES")?;
     let (mut missed, mut warm, mut last) = (0u32, None, 0);
-    let seed = Seed::new(Side::Ours);
-    let mut cluster = [100, 101, 102].map(|n| seed.director(n));
+    let example = ExampleCluster::new(Side::Ours);
+    let mut cluster = [100, 101, 102].map(|n| example.director(n));
     cluster.iter_mut().for_each(|d| d.restart("vrrpd"));
     wait_for_holders(&cluster, &[&[0]], FAILOVER_TIMEOUT).context("the first election")?;
     let start = clock::now();
@@ -76,7 +76,7 @@ fn main() -> Result<ExitCode> {
     while clock::now() - start < Duration::from_secs(minutes * 60) {
         let (what, inject, holders, within) = FAULTS[count % FAULTS.len()];
         count += 1;
-        let begun = clock::now();
+        let started_at = clock::now();
         inject(&cluster);
         let elected = wait_for_holders(&cluster, holders, within);
         for (when, result) in [("after", elected), ("after the repair of", repair(&mut cluster))] {
@@ -85,20 +85,23 @@ fn main() -> Result<ExitCode> {
                 log(start, &format!("MISSED {when} fault {count}, {what}: {e:#}"))?;
             }
         }
-        last = resident(&cluster[WITNESS])?;
+        last = resident(&cluster[LONG_RUNNING])?;
         if clock::now() - start >= WARMUP_TIME {
             warm = warm.or(Some(last));
         }
         if count % 30 == 0 {
-            log(start, &format!("{count} faults, {missed} missed; the witness holds {last} KiB"))?;
+            log(
+                start,
+                &format!("{count} faults, {missed} missed; the long-running director uses {last} KiB"),
+            )?;
         }
-        pause(PERIOD.saturating_sub(clock::now() - begun));
+        pause(PERIOD.saturating_sub(clock::now() - started_at));
     }
     let warm = warm.unwrap_or(last);
     log(
         start,
         &format!(
-            "{count} faults, {missed} missed elections; the witness's memory: {warm} KiB after five minutes, {last} KiB at the end"
+            "{count} faults, {missed} missed elections; memory of the long-running director: {warm} KiB after five minutes, {last} KiB at the end"
         ),
     )?;
     // Allow 5% for allocator noise.

@@ -7,8 +7,8 @@ use lvs_core::conf::model::{
     Address, Check, CheckKind, Command, Config, Http, Mail, Notify, Probe, Tracking,
 };
 
-use super::tested_services::speech;
-use crate::tools::traffic::Speech;
+use super::tested_services::client_protocol;
+use crate::tools::traffic::ClientProtocol;
 
 /// A path that exists while the application on a director is running. Tracking scripts test for it.
 pub const ALIVE: &str = "/run/program.alive";
@@ -31,10 +31,10 @@ pub(super) fn adapt(config: &mut Config, notes: &mut Notes) {
     tracked(config, notes);
     for server in &mut config.virtual_servers {
         (server.quorum_up, server.quorum_down, server.mail) = (None, None, None);
-        let speech = speech(server);
+        let client_protocol = client_protocol(server);
         for real in &mut server.real_servers {
             (real.notify_up, real.notify_down, real.mail) = (None, None, None);
-            real.checks.retain_mut(|check| keep(check, speech, notes));
+            real.checks.retain_mut(|check| adapt_check(check, client_protocol, notes));
         }
     }
     notifiers.remove("");
@@ -74,11 +74,11 @@ fn remove_notify_scripts(notify: &mut Notify) {
 
 /// Points tracked scripts and processes at the test application, relocates tracked files, and removes BFD.
 fn tracked(config: &mut Config, notes: &mut Notes) {
-    let asked: BTreeSet<_> = config.tracked_scripts().map(|s| s.command.argv.join(" ")).collect();
-    if !asked.is_empty() {
+    let scripts: BTreeSet<_> = config.tracked_scripts().map(|s| s.command.argv.join(" ")).collect();
+    if !scripts.is_empty() {
         notes.insert(format!(
             "a check of the test application replaces the tracking scripts {}",
-            abbreviate(asked)
+            abbreviate(scripts)
         ));
     }
     for script in &mut config.scripts {
@@ -110,16 +110,16 @@ fn tracked(config: &mut Config, notes: &mut Notes) {
 }
 
 /// Adapts a health check so that the test servers pass it. Returns false if the check must be removed.
-fn keep(check: &mut Check, speech: Speech, notes: &mut Notes) -> bool {
+fn adapt_check(check: &mut Check, client_protocol: ClientProtocol, notes: &mut Notes) -> bool {
     let Probe { connect_to, bind_addr, bind_port, bind_if, mark, .. } = &mut check.probe;
     (*bind_addr, *bind_port, *bind_if, *mark) = (None, None, None, At::default());
     match &mut check.kind {
-        CheckKind::Http(http) | CheckKind::Ssl(http) => page(http, notes),
+        CheckKind::Http(http) | CheckKind::Ssl(http) => remove_content_match(http, notes),
         CheckKind::Misc(misc) => {
             notes.insert(format!("a client request replaces the MISC_CHECK {}", {
                 abbreviate([misc.command.argv.first().cloned().unwrap_or_default()].into())
             }));
-            misc.command = command([CHECK, &connect_to.to_string(), speech.word()]);
+            misc.command = command([CHECK, &connect_to.to_string(), client_protocol.word()]);
         }
         CheckKind::Bfd(_) => return false,
         _ => {}
@@ -128,7 +128,7 @@ fn keep(check: &mut Check, speech: Speech, notes: &mut Notes) -> bool {
 }
 
 /// Removes content matching from an HTTP check, since the real pages are unknown.
-fn page(http: &mut Http, notes: &mut Notes) {
+fn remove_content_match(http: &mut Http, notes: &mut Notes) {
     for url in &mut http.urls {
         let content = url.digest.take().map(|_| "digest").or(url.regex.take().map(|_| "regex"));
         if let Some(keyword) = content {
@@ -181,8 +181,8 @@ fn interfaces(config: &mut Config, notes: &mut Notes) {
 
 /// Replaces an invalid interface name. The same input always gets the same replacement.
 fn rename(name: &mut At<String>, names: &mut BTreeMap<String, String>) {
-    let good = |c: char| c.is_ascii_alphanumeric() || "._-".contains(c);
-    if name.is_empty() || name.len() > 15 || !name.chars().all(good) {
+    let is_valid = |c: char| c.is_ascii_alphanumeric() || "._-".contains(c);
+    if name.is_empty() || name.len() > 15 || !name.chars().all(is_valid) {
         let next = format!("lan{}", names.len() + 1);
         name.value = names.entry(name.value.clone()).or_insert(next).clone();
     }

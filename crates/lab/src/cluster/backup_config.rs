@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use lvs_core::conf::At;
 use lvs_core::conf::model::{Config, InitialState, Instance, Peer};
 
-const STEP: u8 = 10;
+const MAX_PRIORITY_GAP: u8 = 10;
 
 /// Returns the partner's configuration. `own` returns the original host's address on an interface, in the family of
 /// the given address.
@@ -14,23 +14,25 @@ pub(super) fn partner(config: &Config, own: impl Fn(&str, IpAddr) -> Option<IpAd
     let has_master = config.instances.iter().any(|i| *i.state == InitialState::Master);
     for instance in &mut config.instances {
         // With both MASTER and BACKUP instances, the partner is master of the BACKUP ones.
-        let leads = has_master && *instance.state == InitialState::Backup;
+        let is_master = has_master && *instance.state == InitialState::Backup;
         let step = step(instance);
-        let priority = if leads {
+        let priority = if is_master {
             instance.priority.saturating_add(step).min(254)
         } else {
             instance.priority.saturating_sub(step).max(1)
         };
         instance.priority = At::assumed(priority);
-        instance.state = At::assumed(if leads { InitialState::Master } else { InitialState::Backup });
+        instance.state = At::assumed(if is_master { InitialState::Master } else { InitialState::Backup });
         let interface = instance.interface.as_ref().map_or("", |i| i.as_str());
         let Some(unicast) = &mut instance.unicast else {
             instance.source = None;
             continue;
         };
         let Some(peer) = unicast.peers.first().copied() else { continue };
-        let there = instance.source.as_ref().map(|s| s.value).or_else(|| own(interface, *peer.addr));
-        unicast.peers = there.into_iter().map(|addr| Peer { addr: At::assumed(addr), ..peer }).collect();
+        let original_address =
+            instance.source.as_ref().map(|s| s.value).or_else(|| own(interface, *peer.addr));
+        unicast.peers =
+            original_address.into_iter().map(|addr| Peer { addr: At::assumed(addr), ..peer }).collect();
         instance.source = Some(At::assumed(*peer.addr));
     }
     config
@@ -41,8 +43,8 @@ fn step(instance: &Instance) -> u8 {
     let track = &instance.track;
     let all = [&track.scripts, &track.interfaces, &track.processes, &track.files].into_iter().flatten();
     let weights = all.map(|r| r.weight.value.value.unsigned_abs()).filter(|w| *w > 0);
-    let least = weights.min().map_or(STEP, |w| u8::try_from(w / 2).unwrap_or(STEP));
-    least.clamp(1, STEP)
+    let gap = weights.min().map_or(MAX_PRIORITY_GAP, |w| u8::try_from(w / 2).unwrap_or(MAX_PRIORITY_GAP));
+    gap.clamp(1, MAX_PRIORITY_GAP)
 }
 
 #[cfg(test)]

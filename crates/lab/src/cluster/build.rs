@@ -11,7 +11,7 @@ use lvs_core::sys::netlink::ipvs::Client;
 use lvs_core::sys::rtnl::Rtnl;
 
 use super::adapt_config::{ALIVE, CHECK, FILES, PROGRAM};
-use super::{Machine, Marked, Plan, Service};
+use super::{Machine, MarkRule, Plan, Service};
 use crate::fixtures::example_cluster::{Director, FILE, Side};
 use crate::machine::binary_paths::bin;
 use crate::{Daemon, Host, Lab};
@@ -24,7 +24,7 @@ pub struct Cluster {
     /// The plan from which the cluster was built.
     pub plan: Plan,
     /// The clients' machine.
-    pub world: Host,
+    pub client_host: Host,
     /// The directors, in the plan's order.
     pub directors: Vec<Director>,
     /// The real servers in the plan's order, each with its application if that is running.
@@ -42,11 +42,11 @@ impl Cluster {
     pub fn new(plan: Plan, side: Side) -> Self {
         let lab = Lab::new();
         let segments = create_segments(&lab, &plan);
-        let world = boot(&lab, &segments, &plan.world);
+        let client_host = boot(&lab, &segments, &plan.client_host);
         let local = CLIENTS.map(|net| format!("ip route add local {net} dev lo\n")).concat();
-        run(&world, &format!("sysctl -qw net.ipv4.ip_forward=1 net.ipv6.ip_nonlocal_bind=1\n{local}"));
+        run(&client_host, &format!("sysctl -qw net.ipv4.ip_forward=1 net.ipv6.ip_nonlocal_bind=1\n{local}"));
         let mut cluster = Self {
-            world,
+            client_host,
             directors: Vec::new(),
             servers: Vec::new(),
             programs: Vec::new(),
@@ -92,7 +92,7 @@ impl Cluster {
             let len = if vip.is_ipv4() { 32 } else { 128 };
             let _ = writeln!(script, "ip address add {vip}/{len} dev {interface}");
         }
-        for Marked { mark, vip, protocol } in &planned.marks {
+        for MarkRule { mark, vip, protocol } in &planned.marks {
             let tables = if vip.addr.is_ipv4() { "iptables-legacy" } else { "ip6tables-legacy" };
             let protocol = protocol.to_string().to_lowercase();
             let _ = writeln!(
@@ -119,7 +119,7 @@ impl Cluster {
     #[track_caller]
     pub fn serve(&mut self, number: usize) {
         let (host, program) = &mut self.servers[number];
-        *program = Some(host.serve(&stand_in(&self.plan.servers[number].machine)));
+        *program = Some(host.serve(&app_command(&self.plan.servers[number].machine)));
     }
 
     /// Connects or disconnects all interfaces of a real server.
@@ -138,7 +138,7 @@ impl Cluster {
         if machine.ports.is_empty() {
             return;
         }
-        let words = stand_in(machine);
+        let words = app_command(machine);
         let script =
             format!("ln -sfn /proc/$$ {ALIVE}; exec /run/{PROGRAM} {}", words.trim_start_matches("lab "));
         self.programs[number] = Some(self.directors[number].host.serve(&["sh", "-c", &script]));
@@ -174,7 +174,7 @@ impl Cluster {
     }
 
     /// Returns the commands that an admin runs to configure the VIPs on a real server.
-    pub fn preparation(&self, server: usize) -> Vec<String> {
+    pub fn vip_setup_commands(&self, server: usize) -> Vec<String> {
         let vips = &self.plan.servers[server].vips;
         let of = |tunnel: bool| vips.iter().filter(move |(_, t)| **t == tunnel).map(|(vip, _)| *vip);
         let mut lines = Vec::new();
@@ -214,24 +214,26 @@ impl Cluster {
     /// milliseconds.
     #[track_caller]
     pub fn start_client(&self, service: &Service, addresses: &str, rate: u32, timeout: u32) -> Daemon {
-        let Service { address, speech, .. } = service;
-        let speech = speech.word();
-        self.world.spawn(&format!(
-            "lab client {address} --from {addresses} --rate {rate} --timeout {timeout} --speech {speech}"
+        let Service { address, client_protocol, .. } = service;
+        let client_protocol = client_protocol.word();
+        self.client_host.spawn(&format!(
+            "lab client {address} --from {addresses} --rate {rate} --timeout {timeout} --protocol {client_protocol}"
         ))
     }
 }
 
 /// Creates the network segments and returns the segment of each interface name.
 fn create_segments(lab: &Lab, plan: &Plan) -> BTreeMap<String, String> {
-    let machines = plan.directors.iter().map(|d| &d.machine).chain([&plan.world]);
+    let machines = plan.directors.iter().map(|d| &d.machine).chain([&plan.client_host]);
     let names = machines.flat_map(|m| m.interfaces.keys()).filter(|name| *name != "lo");
     let mut segments = BTreeMap::new();
-    let wires: BTreeSet<&String> = names.clone().map(|name| plan.wires.get(name).unwrap_or(name)).collect();
-    for (n, wire) in wires.iter().enumerate() {
+    let canonical_names: BTreeSet<&String> =
+        names.clone().map(|name| plan.segment_aliases.get(name).unwrap_or(name)).collect();
+    for (n, segment) in canonical_names.iter().enumerate() {
         lab.segment(&format!("net{n}"));
-        let on_it = names.clone().filter(|name| plan.wires.get(*name).unwrap_or(*name) == *wire);
-        segments.extend(on_it.map(|name| (name.clone(), format!("net{n}"))));
+        let members =
+            names.clone().filter(|name| plan.segment_aliases.get(*name).unwrap_or(*name) == *segment);
+        segments.extend(members.map(|name| (name.clone(), format!("net{n}"))));
     }
     segments
 }
@@ -247,8 +249,8 @@ fn daemons(side: Side, has_services: bool, has_instances: bool) -> Vec<&'static 
     }
 }
 
-fn stand_in(machine: &Machine) -> String {
-    machine.ports.iter().fold(format!("lab stand-in {}", machine.name), |line, port| format!("{line} {port}"))
+fn app_command(machine: &Machine) -> String {
+    machine.ports.iter().fold(format!("lab app {}", machine.name), |line, port| format!("{line} {port}"))
 }
 
 /// Boots a machine with its interfaces and routes.

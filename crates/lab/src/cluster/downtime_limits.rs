@@ -7,7 +7,7 @@ use lvs_core::conf::model::{Check, CheckKind, Instance, RealServer, VirtualServe
 use lvs_core::ipvs::table::Forward;
 
 use super::{Backend, Director, Holder, Plan, Service};
-use crate::tools::traffic::Speech;
+use crate::tools::traffic::ClientProtocol;
 
 /// The allowance for the lab's own latency, added to the configured times.
 const SLACK: Duration = Duration::from_millis(500);
@@ -27,17 +27,17 @@ const MAX_PREEMPT_DELAY: Duration = Duration::from_secs(15);
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fault {
     /// A real server's application crashes, so new clients are refused.
-    ServerDies,
+    ServerCrashes,
     /// A real server's application crashes, measured for the clients that persistence binds to that server.
-    BoundClientsFail,
+    PersistentClientsFail,
     /// The crashed real server is removed from the IPVS table.
-    ServerLeaves,
+    ServerRemoved,
     /// The restarted real server is added back to the IPVS table.
     ServerReturns,
     /// A real server's host stops responding.
-    ServerVanishes,
+    ServerHostDown,
     /// The application that serves the VIP on the master crashes.
-    ProgramDies,
+    ApplicationCrashes,
     /// The master loses power and link.
     MasterLost,
     /// The former master boots again.
@@ -50,18 +50,18 @@ pub enum Fault {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Limit {
     /// The maximum downtime, or `None` if the cluster does not recover until the fault is repaired.
-    pub most: Option<Duration>,
+    pub max_time: Option<Duration>,
     /// The reason for the limit, such as `line 6: advert_int 1`.
     pub why: String,
 }
 
 impl Limit {
-    fn new(most: Duration, why: String) -> Self {
-        Self { most: Some(most), why }
+    fn new(max_time: Duration, why: String) -> Self {
+        Self { max_time: Some(max_time), why }
     }
 
     fn never(why: &str) -> Self {
-        Self { most: None, why: why.to_owned() }
+        Self { max_time: None, why: why.to_owned() }
     }
 }
 
@@ -98,58 +98,63 @@ pub fn no_preempt_reason(plan: &Plan, service: &Service) -> Option<String> {
 pub fn limit(plan: &Plan, service: &Service, server: Option<usize>, fault: Fault) -> Limit {
     let Some(director) = plan.directors.first() else { return Limit::never("there is no director") };
     match (fault, server, &service.backend) {
-        (Fault::ProgramDies, ..) => program(plan, service),
-        (Fault::BoundClientsFail, Some(index), Backend::Servers(n, servers)) => {
+        (Fault::ApplicationCrashes, ..) => application_limit(plan, service),
+        (Fault::PersistentClientsFail, Some(index), Backend::Servers(n, servers)) => {
             let all = &director.config.virtual_servers[*n];
             if *all.real_servers[index].inhibit_on_failure {
                 Limit::never("inhibit_on_failure keeps them on the dead server")
             } else if servers.len() < 2 && all.sorry.is_none() {
                 Limit::never("it is the only real server")
             } else {
-                limit(plan, service, server, Fault::ServerLeaves)
+                limit(plan, service, server, Fault::ServerRemoved)
             }
         }
         (
-            Fault::ServerDies | Fault::ServerLeaves | Fault::ServerVanishes | Fault::ServerReturns,
+            Fault::ServerCrashes | Fault::ServerRemoved | Fault::ServerHostDown | Fault::ServerReturns,
             Some(server),
             Backend::Servers(n, servers),
         ) => {
             let all = &director.config.virtual_servers[*n];
             let is_served = servers.len() > 1 || all.sorry.is_some();
-            if !is_served && matches!(fault, Fault::ServerDies | Fault::ServerVanishes) {
+            if !is_served && matches!(fault, Fault::ServerCrashes | Fault::ServerHostDown) {
                 return Limit::never("it is the only real server");
             }
-            checked(all, &all.real_servers[server], service.speech, fault)
+            health_check_limit(all, &all.real_servers[server], service.client_protocol, fault)
         }
-        _ => election(plan, service, fault),
+        _ => failover_limit(plan, service, fault),
     }
 }
 
 /// Returns the time that the health checks need to detect a real server's failure or recovery.
-fn checked(vs: &VirtualServer, server: &RealServer, speech: Speech, fault: Fault) -> Limit {
-    let sees = |check: &&Check| match check.kind {
-        CheckKind::Ping => fault == Fault::ServerVanishes,
+fn health_check_limit(
+    vs: &VirtualServer,
+    server: &RealServer,
+    client_protocol: ClientProtocol,
+    fault: Fault,
+) -> Limit {
+    let detects = |check: &&Check| match check.kind {
+        CheckKind::Ping => fault == Fault::ServerHostDown,
         CheckKind::File(_) => false,
         _ => true,
     };
     // Any one failing check removes the server, so the fastest one decides.
-    let Some(check) = server.checks.iter().filter(sees).min_by_key(|c| detection_time(c, fault)) else {
+    let Some(check) = server.checks.iter().filter(detects).min_by_key(|c| detection_time(c, fault)) else {
         return Limit::never("no health check detects this failure");
     };
     let loop_line = || line("delay_loop", check.interval.place, &seconds(*check.interval));
     if fault == Fault::ServerReturns {
         return Limit::new(*check.interval + SLACK, loop_line());
     }
-    let slow = detection_time(check, fault) + SLACK;
-    let soon = diverted_after(vs, server, check, fault).unwrap_or(slow);
+    let check_time = detection_time(check, fault) + SLACK;
+    let passive_time = diverted_after(vs, server, check, fault).unwrap_or(check_time);
     // With NAT, a refused connection looks like a short successful one.
-    let is_seen =
-        fault == Fault::ServerVanishes || fault == Fault::ServerDies && *server.forward != Forward::Masq;
-    if is_seen && speech != Speech::Datagrams && soon < slow {
-        return Limit::new(soon, "passive failure detection".to_owned());
+    let is_detectable =
+        fault == Fault::ServerHostDown || fault == Fault::ServerCrashes && *server.forward != Forward::Masq;
+    if is_detectable && client_protocol != ClientProtocol::Udp && passive_time < check_time {
+        return Limit::new(passive_time, "passive failure detection".to_owned());
     }
     let retries = if *check.retry == 0 { String::new() } else { format!(", {} retries", *check.retry) };
-    Limit::new(slow, loop_line() + &retries)
+    Limit::new(check_time, loop_line() + &retries)
 }
 
 /// When tcpcheck diverts new clients from a failed server, if it does. See PASSIVE FAILURE DETECTION in tcpcheck(8).
@@ -162,8 +167,8 @@ fn diverted_after(vs: &VirtualServer, server: &RealServer, check: &Check, fault:
         "sh" if *server.weight == 1 => true,
         _ => return None,
     };
-    if fault != Fault::ServerVanishes || !needs_strong_evidence {
-        return Some(SUSPICION_DELAYS[usize::from(fault == Fault::ServerVanishes)]);
+    if fault != Fault::ServerHostDown || !needs_strong_evidence {
+        return Some(SUSPICION_DELAYS[usize::from(fault == Fault::ServerHostDown)]);
     }
     let (timeout, delay) = (*check.probe.timeout, *check.retry_delay);
     let mut attempt_ends = (0..=*check.retry).map(|retries| timeout + (delay + timeout) * retries);
@@ -171,12 +176,12 @@ fn diverted_after(vs: &VirtualServer, server: &RealServer, check: &Check, fault:
 }
 
 fn detection_time(check: &Check, fault: Fault) -> Duration {
-    let timeout = if fault == Fault::ServerVanishes { *check.probe.timeout } else { Duration::ZERO };
+    let timeout = if fault == Fault::ServerHostDown { *check.probe.timeout } else { Duration::ZERO };
     *check.interval + (*check.retry_delay + timeout) * *check.retry + timeout
 }
 
 /// Returns the time until another host takes over after the master's application crashes.
-fn program(plan: &Plan, service: &Service) -> Limit {
+fn application_limit(plan: &Plan, service: &Service) -> Limit {
     let (Holder::Instance(number), [first, second, ..]) = (&service.holder, plan.directors.as_slice()) else {
         return Limit::never("no other host can take the address");
     };
@@ -195,15 +200,15 @@ fn program(plan: &Plan, service: &Service) -> Limit {
     let other = theirs.map_or(0, |i| i32::from(*i.priority));
     // A positive weight is added on both nodes while the script succeeds, so only its magnitude matters.
     if weight != 0 && i32::from(*instance.priority) - weight.abs() >= other {
-        let most = line("weight", reference.weight.place, &weight.to_string());
-        return Limit::never(&format!("{most} leaves the priority above the backup's {other}"));
+        let max_time = line("weight", reference.weight.place, &weight.to_string());
+        return Limit::never(&format!("{max_time} leaves the priority above the backup's {other}"));
     }
     if let Some(preempt) = theirs.map(|i| i.preempt).filter(|p| weight != 0 && !**p) {
         return Limit::never(&line("nopreempt:", preempt.place, "a lower priority does not move the VIP"));
     }
-    let most = *script.interval * (*script.fall + 1) + election_time(second, instance) + SLACK;
+    let max_time = *script.interval * (*script.fall + 1) + election_time(second, instance) + SLACK;
     Limit::new(
-        most,
+        max_time,
         line(
             "interval",
             script.interval.place,
@@ -212,18 +217,19 @@ fn program(plan: &Plan, service: &Service) -> Limit {
     )
 }
 
-fn election(plan: &Plan, service: &Service, fault: Fault) -> Limit {
+fn failover_limit(plan: &Plan, service: &Service, fault: Fault) -> Limit {
     let (Holder::Instance(number), [first, second, ..]) = (&service.holder, plan.directors.as_slice()) else {
         return Limit::never("no vrrp_instance manages the address, so it cannot fail over");
     };
     let Some(instance) = first.config.instances.get(*number) else { return Limit::never("no instance") };
     let own: Vec<_> = first.machine.interfaces.values().flatten().map(|p| p.addr).collect();
-    let homes = match &service.backend {
+    let machine_indices = match &service.backend {
         Backend::Servers(_, servers) => servers.as_slice(),
         Backend::Program => &[],
     };
-    let mut gateways =
-        homes.iter().filter_map(|(_, home)| Some(&plan.servers.get((*home)?)?.machine.gateways));
+    let mut gateways = machine_indices
+        .iter()
+        .filter_map(|(_, machine_index)| Some(&plan.servers.get((*machine_index)?)?.machine.gateways));
     if gateways.any(|g| g.iter().any(|g| own.contains(g))) {
         return Limit::never(
             "NAT: no VIP is the real servers' gateway, so replies go to the failed director",

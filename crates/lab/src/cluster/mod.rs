@@ -17,5 +17,5 @@ mod tested_services;
 #[cfg(test)]
 mod tests;
 
-pub use model::{Backend, Director, Holder, Machine, Marked, Plan, Server, Service};
+pub use model::{Backend, Director, Holder, Machine, MarkRule, Plan, Server, Service};
 pub use plan::plan;

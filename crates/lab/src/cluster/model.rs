@@ -8,7 +8,7 @@ use lvs_core::conf::Config;
 use lvs_core::ipvs::table::Protocol;
 
 use crate::tools::app_server::Port;
-use crate::tools::traffic::Speech;
+use crate::tools::traffic::ClientProtocol;
 
 /// The machines of a simulated cluster and the services that its clients test.
 #[derive(Clone, Debug)]
@@ -18,16 +18,16 @@ pub struct Plan {
     /// The real servers.
     pub servers: Vec<Server>,
     /// The machine that runs the clients. It is also the router of every network.
-    pub world: Machine,
+    pub client_host: Machine,
     /// Maps an interface name to the name that another host uses for the same network segment.
-    pub wires: BTreeMap<String, String>,
+    pub segment_aliases: BTreeMap<String, String>,
     /// One service of each kind in the configuration.
     pub services: Vec<Service>,
     /// Messages for the user about what was assumed or omitted.
     pub notes: Vec<String>,
 }
 
-/// A planned machine. Interfaces with the same name share a network segment. See also [`Plan::wires`].
+/// A planned machine. Interfaces with the same name share a network segment. See also [`Plan::segment_aliases`].
 #[derive(Clone, Debug, Default)]
 pub struct Machine {
     /// The host name.
@@ -61,12 +61,12 @@ pub struct Director {
     /// The VIPs that no VRRP instance manages, with the interfaces on which they are configured statically.
     pub static_vips: BTreeMap<IpAddr, String>,
     /// The director's firewall mark rules.
-    pub marks: Vec<Marked>,
+    pub marks: Vec<MarkRule>,
 }
 
 /// A firewall rule that marks packets to one port of a VIP.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Marked {
+pub struct MarkRule {
     /// The firewall mark to set.
     pub mark: u32,
     /// The destination address and port to match.
@@ -94,7 +94,7 @@ pub struct Service {
     /// The address that clients connect to.
     pub address: SocketAddr,
     /// The protocol that clients use.
-    pub speech: Speech,
+    pub client_protocol: ClientProtocol,
     /// The owner of the service's VIP.
     pub holder: Holder,
     /// The application or real servers that handle the requests.

@@ -13,7 +13,7 @@ pub(super) struct Networks {
     all: Vec<Network>,
     taken: BTreeSet<IpAddr>,
     /// Maps an interface name to the name that another host uses for the same network segment.
-    wires: BTreeMap<String, String>,
+    segment_aliases: BTreeMap<String, String>,
 }
 
 /// An IP network on one interface.
@@ -26,18 +26,18 @@ pub(super) struct Network {
 }
 
 impl Networks {
-    /// Derives the networks from a configuration's addresses and their interfaces. `spare` is the default interface.
-    pub(super) fn new(known: &[(Prefix, Option<&str>)], spare: &str) -> Self {
+    /// Derives the networks from a configuration's addresses and their interfaces. `default_interface` is the default interface.
+    pub(super) fn new(known: &[(Prefix, Option<&str>)], default_interface: &str) -> Self {
         let mut networks = Self::default();
         let explicit = known.iter().filter(|(prefix, _)| is_network(*prefix));
         for (prefix, interface) in explicit.chain(known) {
             networks.taken.insert(prefix.addr);
             if let Some(found) = networks.of(prefix.addr) {
-                let wire = networks.wire(&found.interface).to_owned();
+                let segment = networks.segment(&found.interface).to_owned();
                 let is_first =
-                    |name: &&str| networks.all.iter().all(|n| n.interface != *name) && **name != *wire;
+                    |name: &&str| networks.all.iter().all(|n| n.interface != *name) && **name != *segment;
                 if let Some(name) = interface.filter(is_first) {
-                    networks.wires.insert(name.to_owned(), wire);
+                    networks.segment_aliases.insert(name.to_owned(), segment);
                 }
             } else if is_routable(prefix.addr) {
                 let is_guessed = !is_network(*prefix);
@@ -46,7 +46,7 @@ impl Networks {
                     Family::Inet => 24,
                     Family::Inet6 => 64,
                 };
-                let interface = interface.unwrap_or(spare).to_owned();
+                let interface = interface.unwrap_or(default_interface).to_owned();
                 let prefix = Prefix { addr: nth(Prefix { len, ..*prefix }, 0), len };
                 networks.all.push(Network { interface, prefix, is_guessed });
             }
@@ -56,7 +56,7 @@ impl Networks {
 
     /// Invents a network for an interface that has none, since VRRP needs a source address there.
     pub(super) fn ensure(&mut self, interface: &str) {
-        if self.all.iter().all(|n| self.wire(&n.interface) != self.wire(interface)) {
+        if self.all.iter().all(|n| self.segment(&n.interface) != self.segment(interface)) {
             let number = u8::try_from(self.all.len()).unwrap_or(u8::MAX);
             let prefix = Prefix { addr: Ipv4Addr::new(10, 255, number, 0).into(), len: 24 };
             self.all.push(Network { interface: interface.to_owned(), prefix, is_guessed: true });
@@ -69,13 +69,13 @@ impl Networks {
     }
 
     /// Returns the canonical interface name of the segment that `interface` is on.
-    pub(super) fn wire<'n>(&'n self, interface: &'n str) -> &'n str {
-        self.wires.get(interface).map_or(interface, String::as_str)
+    pub(super) fn segment<'n>(&'n self, interface: &'n str) -> &'n str {
+        self.segment_aliases.get(interface).map_or(interface, String::as_str)
     }
 
     /// Returns the map from interface aliases to canonical names.
-    pub(super) fn wires(&self) -> &BTreeMap<String, String> {
-        &self.wires
+    pub(super) fn segment_aliases(&self) -> &BTreeMap<String, String> {
+        &self.segment_aliases
     }
 
     pub(super) fn iter(&self) -> impl Iterator<Item = &Network> {
@@ -140,7 +140,7 @@ mod tests {
         ];
         assert_eq!(shown, want);
         assert_eq!(
-            [networks.wire("br0"), networks.wire("eth1")],
+            [networks.segment("br0"), networks.segment("eth1")],
             ["eth0", "eth1"],
             "another host's name for eth0"
         );

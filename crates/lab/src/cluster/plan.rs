@@ -14,7 +14,7 @@ use super::backup_config::partner;
 use super::networks::{Networks, is_routable};
 use super::real_servers::Servers;
 use super::tested_services::services;
-use super::{Director, Machine, Marked, Plan};
+use super::{Director, Machine, MarkRule, Plan};
 
 /// The maximum number of VIPs to configure statically.
 const MAX_STATIC_VIPS: usize = 64;
@@ -34,9 +34,9 @@ pub fn plan(files: Vec<(String, Config)>) -> Result<Plan> {
     for left_out in &first.left_out {
         notes.insert(format!("ignored, as by the daemons: {left_out}"));
     }
-    let spare = spare(first, &mut notes);
+    let default_interface = default_interface(first, &mut notes);
     let known: Vec<_> = configs.iter().flat_map(known).collect();
-    let mut networks = Networks::new(&known, &spare);
+    let mut networks = Networks::new(&known, &default_interface);
     for interface in configs.iter().flat_map(|c| &c.instances).filter_map(|i| i.interface.as_ref()) {
         networks.ensure(interface);
     }
@@ -46,11 +46,11 @@ pub fn plan(files: Vec<(String, Config)>) -> Result<Plan> {
     }
     let mut own = vec![own(&configs[0], &mut networks)];
     if configs.len() == 1 && !configs[0].instances.is_empty() {
-        let there = |interface: &str, addr: IpAddr| {
+        let own_address = |interface: &str, addr: IpAddr| {
             let addresses = own[0].get(interface).into_iter().flatten().map(|p| p.addr);
             addresses.into_iter().find(|a| Family::of(*a) == Family::of(addr))
         };
-        let other = partner(&configs[0], there);
+        let other = partner(&configs[0], own_address);
         let priority =
             |c: &Config| c.instances.iter().map(|i| i.priority.to_string()).next().unwrap_or_default();
         notes.insert(format!(
@@ -63,8 +63,9 @@ pub fn plan(files: Vec<(String, Config)>) -> Result<Plan> {
     for config in &configs[1..] {
         own.push(self::own(config, &mut networks));
     }
-    let world = Machine { name: "clients".to_owned(), interfaces: all(&mut networks), ..Machine::default() };
-    let routers: Vec<_> = world.interfaces.values().flatten().map(|p| p.addr).collect();
+    let client_host =
+        Machine { name: "clients".to_owned(), interfaces: all(&mut networks), ..Machine::default() };
+    let routers: Vec<_> = client_host.interfaces.values().flatten().map(|p| p.addr).collect();
     let mut directors: Vec<Director> = (1..)
         .zip(configs.into_iter().zip(own))
         .map(|(n, (config, interfaces))| {
@@ -74,13 +75,13 @@ pub fn plan(files: Vec<(String, Config)>) -> Result<Plan> {
             Director { machine, config, text: None, static_vips: BTreeMap::new(), marks: Vec::new() }
         })
         .collect();
-    let services = services(&mut directors, &spare, &mut networks, &mut notes);
+    let services = services(&mut directors, &default_interface, &mut networks, &mut notes);
     assign_static_vips(&mut directors, &networks, &mut notes);
     let servers = Servers::new(&mut directors, &networks, &routers, &mut notes);
     let services = services.into_iter().map(|service| servers.find(service, &directors[0].config)).collect();
     let (servers, notes) = (servers.machines, notes.into_iter().collect());
-    let wires = networks.wires().clone();
-    Ok(Plan { directors, servers, world, wires, services, notes })
+    let segment_aliases = networks.segment_aliases().clone();
+    Ok(Plan { directors, servers, client_host, segment_aliases, services, notes })
 }
 
 /// Explains why a configuration has nothing to simulate.
@@ -93,7 +94,7 @@ fn reason(config: &Config) -> String {
 }
 
 /// Returns the default interface: the first one in the configuration, or eth0.
-fn spare(config: &Config, notes: &mut Notes) -> String {
+fn default_interface(config: &Config, notes: &mut Notes) -> String {
     let first = config.instances.iter().find_map(|i| i.interface.as_ref().map(|i| i.value.clone()));
     first.unwrap_or_else(|| {
         notes.insert("no interface is configured, so eth0 is used".to_owned());
@@ -129,7 +130,7 @@ fn known(config: &Config) -> Vec<(Prefix, Option<&str>)> {
 }
 
 /// Returns the endpoints that clients connect to: the services' own addresses, or those that get their firewall marks.
-pub(super) fn client_endpoints(keys: &[ServiceKey], marked: &[Marked]) -> impl Iterator<Item = Endpoint> {
+pub(super) fn client_endpoints(keys: &[ServiceKey], marked: &[MarkRule]) -> impl Iterator<Item = Endpoint> {
     let place = |key: &ServiceKey| match *key {
         ServiceKey::Addr { vip, .. } => Some(vip),
         ServiceKey::Mark { mark, .. } => marked.iter().find(|m| m.mark == mark).map(|m| m.vip),
@@ -152,10 +153,10 @@ fn own(config: &Config, networks: &mut Networks) -> BTreeMap<String, Vec<Prefix>
     let each: Vec<_> = networks.iter().cloned().collect();
     for network in each {
         // Use this host's name for the segment.
-        let is_here = |name: &&&str| networks.wire(name) == networks.wire(&network.interface);
-        let exactly = names.iter().find(|name| **name == network.interface);
+        let is_here = |name: &&&str| networks.segment(name) == networks.segment(&network.interface);
+        let exact_match = names.iter().find(|name| **name == network.interface);
         let interface =
-            exactly.or_else(|| names.iter().find(is_here)).map_or(&*network.interface, |name| *name);
+            exact_match.or_else(|| names.iter().find(is_here)).map_or(&*network.interface, |name| *name);
         let mut sources = config.instances.iter().filter_map(|i| i.source.as_ref());
         let named = sources.find(|s| network.prefix.contains(s.value));
         let addr = named.map(|s| Prefix { addr: s.value, len: network.prefix.len });

@@ -11,10 +11,10 @@ use lvs_core::ipvs::table::Forward;
 use super::adapt_config::Notes;
 use super::networks::{Networks, is_routable};
 use super::plan::client_endpoints;
-use super::tested_services::{PORT, speech};
+use super::tested_services::{PORT, client_protocol};
 use super::{Backend, Director, Machine, Server, Service};
 use crate::tools::app_server::Port;
-use crate::tools::traffic::Speech;
+use crate::tools::traffic::ClientProtocol;
 
 /// The number of real servers that get their own machine. The rest share one.
 const MAX_OWN_MACHINES: usize = 12;
@@ -22,7 +22,7 @@ const MAX_OWN_MACHINES: usize = 12;
 /// The real servers' machines, and the machine index of each address.
 pub(super) struct Servers {
     pub(super) machines: Vec<Server>,
-    homes: BTreeMap<IpAddr, usize>,
+    machine_indices: BTreeMap<IpAddr, usize>,
 }
 
 /// The ports to serve on one address, by [`Port::key`].
@@ -36,7 +36,7 @@ impl Servers {
         routers: &[IpAddr],
         notes: &mut Notes,
     ) -> Self {
-        let mut servers = Self { machines: Vec::new(), homes: BTreeMap::new() };
+        let mut servers = Self { machines: Vec::new(), machine_indices: BTreeMap::new() };
         let Some(first) = directors.first() else { return servers };
         let wanted = wanted(first);
         for (addr, ports) in &wanted {
@@ -49,9 +49,11 @@ impl Servers {
                 local.into_iter().for_each(|d| d.machine.ports.extend(ports.iter().cloned()));
             }
         }
-        if servers.homes.len() > MAX_OWN_MACHINES + 1 {
-            notes
-                .insert(format!("{} real servers share one machine", servers.homes.len() - MAX_OWN_MACHINES));
+        if servers.machine_indices.len() > MAX_OWN_MACHINES + 1 {
+            notes.insert(format!(
+                "{} real servers share one machine",
+                servers.machine_indices.len() - MAX_OWN_MACHINES
+            ));
         }
         // Every VRRP router runs the test application.
         let program = Port::Tcp(PORT, 200);
@@ -69,19 +71,19 @@ impl Servers {
     /// Assigns an address and its ports to a machine.
     fn add(&mut self, addr: IpAddr, ports: BTreeSet<Port>, networks: &Networks) {
         let Some(network) = networks.of(addr) else { return };
-        let home = self.machines.len().min(MAX_OWN_MACHINES);
-        if home == self.machines.len() {
-            let name = if home == MAX_OWN_MACHINES { "others".to_owned() } else { self.name(addr) };
+        let machine_index = self.machines.len().min(MAX_OWN_MACHINES);
+        if machine_index == self.machines.len() {
+            let name = if machine_index == MAX_OWN_MACHINES { "others".to_owned() } else { self.name(addr) };
             let machine = Machine { name, ..Machine::default() };
             self.machines.push(Server { machine, vips: BTreeMap::new() });
         }
-        let machine = &mut self.machines[home].machine;
+        let machine = &mut self.machines[machine_index].machine;
         let addresses = machine.interfaces.entry(network.interface.clone()).or_default();
         addresses.push(Prefix { addr, len: network.prefix.len });
         let free = |port: &Port| machine.ports.iter().all(|p| p.key() != port.key());
         let free: Vec<_> = ports.into_iter().filter(free).collect();
         machine.ports.extend(free);
-        self.homes.insert(addr, home);
+        self.machine_indices.insert(addr, machine_index);
     }
 
     /// Returns a unique host name, such as `r102` for 192.168.15.102.
@@ -100,30 +102,30 @@ impl Servers {
             let real = server.real_servers.iter().map(|r| (r.endpoint.addr, *r.forward));
             let sorry = server.sorry.iter().map(|s| (s.endpoint.addr, *s.forward));
             for (addr, forward) in real.chain(sorry) {
-                let Some(home) = self.homes.get(&addr) else { continue };
+                let Some(machine_index) = self.machine_indices.get(&addr) else { continue };
                 if forward == Forward::Masq {
-                    by_nat.insert((*home, addr));
+                    by_nat.insert((*machine_index, addr));
                 } else {
                     let tunnel = matches!(forward, Forward::Tunnel(_));
                     let vips = client_endpoints(&keys, &director.marks).map(|vip| (vip.addr, tunnel));
-                    self.machines[*home].vips.extend(vips);
+                    self.machines[*machine_index].vips.extend(vips);
                 }
             }
         }
         self.machines.iter_mut().for_each(|server| server.machine.set_gateways(routers));
-        for (home, addr) in by_nat {
-            let machine = &mut self.machines[home].machine;
+        for (machine_index, addr) in by_nat {
+            let machine = &mut self.machines[machine_index].machine;
             let prefix = machine.interfaces.values().flatten().find(|p| p.addr == addr);
             let Some(network) = prefix.copied() else { continue };
-            let (way, moves) = nat_gateway(director, network);
-            if !moves && is_pair {
+            let (gateway, fails_over) = nat_gateway(director, network);
+            if !fails_over && is_pair {
                 notes.insert(format!(
                     "no VIP is in {}'s network: with NAT its replies always go through {}, even after a failover",
                     addr, director.machine.name
                 ));
             }
             machine.gateways.retain(|g| g.is_ipv4() != addr.is_ipv4());
-            machine.gateways.extend(way);
+            machine.gateways.extend(gateway);
         }
     }
 
@@ -131,7 +133,9 @@ impl Servers {
     pub(super) fn find(&self, mut service: Service, config: &Config) -> Service {
         if let Backend::Servers(number, servers) = &mut service.backend {
             let all = &config.virtual_servers[*number].real_servers;
-            servers.iter_mut().for_each(|(n, home)| *home = self.homes.get(&all[*n].endpoint.addr).copied());
+            servers.iter_mut().for_each(|(n, machine_index)| {
+                *machine_index = self.machine_indices.get(&all[*n].endpoint.addr).copied();
+            });
         }
         service
     }
@@ -169,15 +173,15 @@ fn wanted(director: &Director) -> BTreeMap<IpAddr, Ports> {
             // Direct routing does not change the destination port.
             let port =
                 Some(table_endpoint(endpoint, forward, key).port).filter(|port| *port != 0).unwrap_or(port);
-            if speech(server) == Speech::Datagrams {
+            if client_protocol(server) == ClientProtocol::Udp {
                 Port::Udp(port, Vec::new())
             } else {
                 Port::Tcp(port, 200)
             }
         };
-        let mut want = |addr, port: Port, is_certain: bool| {
+        let mut want = |addr, port: Port, is_required: bool| {
             let ports = wanted.entry(addr).or_default();
-            if is_certain || !ports.contains_key(&port.key()) {
+            if is_required || !ports.contains_key(&port.key()) {
                 ports.insert(port.key(), port);
             }
         };
@@ -186,14 +190,14 @@ fn wanted(director: &Director) -> BTreeMap<IpAddr, Ports> {
         }
         for real in &server.real_servers {
             want(real.endpoint.addr, plain(*real.endpoint, *real.forward), false);
-            checked(real).into_iter().for_each(|(addr, port, is_certain)| want(addr, port, is_certain));
+            check_ports(real).into_iter().for_each(|(addr, port, is_required)| want(addr, port, is_required));
         }
     }
     wanted
 }
 
 /// Returns the ports that a real server's health checks need. The flag is true if the default port type would fail.
-fn checked(real: &RealServer) -> Vec<(IpAddr, Port, bool)> {
+fn check_ports(real: &RealServer) -> Vec<(IpAddr, Port, bool)> {
     let mut all = Vec::new();
     for check in &real.checks {
         let Endpoint { addr, port } = *check.probe.connect_to;

@@ -11,8 +11,8 @@ use lvs_core::ipvs::table::{Forward, Protocol, ServiceKey};
 use super::adapt_config::Notes;
 use super::networks::{Networks, is_routable};
 use super::plan::client_endpoints;
-use super::{Backend, Director, Holder, Marked, Service};
-use crate::tools::traffic::Speech;
+use super::{Backend, Director, Holder, MarkRule, Service};
+use crate::tools::traffic::ClientProtocol;
 
 /// The lab has one CPU, so the clients of more services would distort each other's results.
 const MAX_SERVICES: usize = 4;
@@ -22,18 +22,18 @@ pub(super) const PORT: u16 = 80;
 /// Chooses the services. A firewall mark gets a VIP of its own.
 pub(super) fn services(
     directors: &mut [Director],
-    spare: &str,
+    default_interface: &str,
     networks: &mut Networks,
     notes: &mut Notes,
 ) -> Vec<Service> {
     let config = directors.first().map(|d| d.config.clone()).unwrap_or_default();
     let (mut services, mut kinds) = (Vec::new(), BTreeSet::new());
-    let mut like = 0;
+    let mut untested = 0;
     let keys = desired::keys(&config);
     for (number, (server, keys)) in config.virtual_servers.iter().zip(&keys).enumerate() {
         let kind = kind(server);
         if server.real_servers.is_empty() || services.len() == MAX_SERVICES || !kinds.insert(kind.clone()) {
-            like += usize::from(!server.real_servers.is_empty());
+            untested += usize::from(!server.real_servers.is_empty());
             continue;
         }
         services.extend(match keys.first() {
@@ -41,7 +41,7 @@ pub(super) fn services(
                 Some(service(number, server, *vip, holder(&config, vip.addr)))
             }
             Some(ServiceKey::Mark { mark, family }) => {
-                marked(directors, (number, server), (*mark, *family), spare, networks, notes)
+                marked(directors, (number, server), (*mark, *family), default_interface, networks, notes)
             }
             None => None, // another virtual server already defines all of its services
         });
@@ -55,20 +55,20 @@ pub(super) fn services(
             continue;
         }
         if services.len() == MAX_SERVICES || !kinds.insert(instance_kind(instance)) {
-            like += 1;
+            untested += 1;
             continue;
         }
         services.push(Service {
             name: format!("{vip} of {}", *instance.name),
             kind: "an application on the host that holds the VIP".to_owned(),
             address: SocketAddr::new(vip, PORT),
-            speech: Speech::Asks,
+            client_protocol: ClientProtocol::Tcp,
             holder: Holder::Instance(number),
             backend: Backend::Program,
         });
     }
-    if like > 0 {
-        notes.insert(format!("{like} more services of the same kinds are configured but not tested"));
+    if untested > 0 {
+        notes.insert(format!("{untested} more services of the same kinds are configured but not tested"));
     }
     services
 }
@@ -82,9 +82,9 @@ fn instance_kind(instance: &Instance) -> String {
 
 /// Describes a virtual server, as in `TCP, direct routing, sh, persistent`.
 fn kind(server: &VirtualServer) -> String {
-    let protocol = match (*server.protocol, speech(server)) {
+    let protocol = match (*server.protocol, client_protocol(server)) {
         (Protocol::Sctp, _) => "SCTP",
-        (_, Speech::Datagrams) => "UDP",
+        (_, ClientProtocol::Udp) => "UDP",
         _ => "TCP",
     };
     let forward = match *server.forward {
@@ -102,21 +102,21 @@ fn service(number: usize, server: &VirtualServer, vip: Endpoint, holder: Holder)
         name: server.target.to_string(),
         kind: kind(server),
         address: SocketAddr::new(vip.addr, if vip.port == 0 { PORT } else { vip.port }),
-        speech: speech(server),
+        client_protocol: client_protocol(server),
         holder,
         backend: Backend::Servers(number, servers.map(|(n, _)| (n, None)).collect()),
     }
 }
 
 /// Returns the protocol for a virtual server's clients. Without `protocol TCP` it is UDP, whatever the checks use.
-pub(super) fn speech(server: &VirtualServer) -> Speech {
+pub(super) fn client_protocol(server: &VirtualServer) -> ClientProtocol {
     let checks = server.real_servers.iter().flat_map(|r| &r.checks);
     let is_udp = |kind: &CheckKind| matches!(kind, CheckKind::Udp(_) | CheckKind::Dns(_));
-    let is_datagrams = match *server.target {
+    let uses_udp = match *server.target {
         Target::Mark(_) => checks.clone().next().is_some() && checks.map(|c| &c.kind).all(is_udp),
         _ => *server.protocol == Protocol::Udp,
     };
-    if is_datagrams { Speech::Datagrams } else { Speech::Asks }
+    if uses_udp { ClientProtocol::Udp } else { ClientProtocol::Tcp }
 }
 
 fn holder(config: &Config, addr: IpAddr) -> Holder {
@@ -129,7 +129,7 @@ fn marked(
     directors: &mut [Director],
     (number, server): (usize, &VirtualServer),
     (mark, family): (u32, Family),
-    spare: &str,
+    default_interface: &str,
     networks: &mut Networks,
     notes: &mut Notes,
 ) -> Option<Service> {
@@ -139,14 +139,14 @@ fn marked(
     let held = vips.filter(|a| is_routable(*a)).find(is_of_family);
     let network = networks.iter().map(|n| n.prefix).find(|n: &Prefix| is_of_family(&n.addr))?;
     let vip = held.or_else(|| networks.take(network).map(|p| p.addr))?;
-    let interface = networks.of(vip).map_or(spare, |n| &n.interface).to_owned();
+    let interface = networks.of(vip).map_or(default_interface, |n| &n.interface).to_owned();
     // Use a separate port for each virtual server.
     let vip = Endpoint::new(vip, PORT + u16::try_from(number).ok()?);
     let service = service(number, server, vip, holder(config, vip.addr));
-    let protocol = if service.speech == Speech::Datagrams { Protocol::Udp } else { Protocol::Tcp };
+    let protocol = if service.client_protocol == ClientProtocol::Udp { Protocol::Udp } else { Protocol::Tcp };
     notes.insert(format!("the firewall sets mark {mark} on packets to {}", service.address));
     for director in directors.iter_mut() {
-        director.marks.push(Marked { mark, vip, protocol });
+        director.marks.push(MarkRule { mark, vip, protocol });
     }
     if held.is_none() {
         directors[0].static_vips.insert(vip.addr, interface);

@@ -11,8 +11,8 @@ fn planned(text: &str) -> Plan {
     plan(vec![(String::new(), config)]).unwrap_or_else(|why| unreachable!("{why}: {findings:?}"))
 }
 
-fn most(plan: &Plan, fault: Fault) -> Option<f64> {
-    limit(plan, &plan.services[0], Some(0), fault).most.map(|time| time.as_secs_f64())
+fn max_time(plan: &Plan, fault: Fault) -> Option<f64> {
+    limit(plan, &plan.services[0], Some(0), fault).max_time.map(|time| time.as_secs_f64())
 }
 
 /// Returns a configuration for the VIP 10.0.0.9 with the extra `lines` in its instance.
@@ -29,16 +29,16 @@ fn example_has_two_directors_and_four_servers() {
     let names: Vec<_> = plan.servers.iter().map(|s| s.machine.name.as_str()).collect();
     assert_eq!(names, ["r102", "r103", "r109", "r110"]);
     assert_eq!(plan.servers[0].vips, [("192.168.15.111".parse().unwrap(), false)].into());
-    assert_eq!(plan.servers[0].machine.gateways, [plan.world.interfaces["ens192"][0].addr]);
+    assert_eq!(plan.servers[0].machine.gateways, [plan.client_host.interfaces["ens192"][0].addr]);
     assert_eq!(*plan.directors[1].config.instances[0].priority, 90);
     assert!(plan.directors.iter().all(|d| d.static_vips.is_empty()));
     let services: Vec<_> = plan.services.iter().map(|s| s.address.to_string()).collect();
     assert_eq!(services, ["192.168.15.111:443", "192.168.15.111:7885"]);
-    let faults = [Fault::ServerDies, Fault::ServerLeaves, Fault::ServerReturns, Fault::ServerVanishes];
-    assert_eq!(faults.map(|f| most(&plan, f)), [Some(2.5), Some(15.5), Some(6.5), Some(16.5)]);
+    let faults = [Fault::ServerCrashes, Fault::ServerRemoved, Fault::ServerReturns, Fault::ServerHostDown];
+    assert_eq!(faults.map(|f| max_time(&plan, f)), [Some(2.5), Some(15.5), Some(6.5), Some(16.5)]);
     let faults = [Fault::MasterLost, Fault::MasterReturns, Fault::MasterStops];
     assert_eq!(
-        faults.map(|f| most(&plan, f).map(|s| (s * 10.0).round() / 10.0)),
+        faults.map(|f| max_time(&plan, f).map(|s| (s * 10.0).round() / 10.0)),
         [Some(3.7), Some(0.1), Some(0.0)]
     );
 }
@@ -47,8 +47,8 @@ fn example_has_two_directors_and_four_servers() {
 fn floating_ip_fails_over_only_with_track_script() {
     let plan = planned(&pair("track_script {\n chk\n }"));
     assert_eq!((plan.services[0].backend.clone(), plan.servers.len()), (Backend::Program, 0));
-    assert!(most(&plan, Fault::ProgramDies).is_some());
-    assert_eq!(most(&planned(&pair("")), Fault::ProgramDies), None, "no script is tracked");
+    assert!(max_time(&plan, Fault::ApplicationCrashes).is_some());
+    assert_eq!(max_time(&planned(&pair("")), Fault::ApplicationCrashes), None, "no script is tracked");
     assert!(limit(&plan, &plan.services[0], None, Fault::MasterReturns).why.ends_with("not carried over"));
 }
 
@@ -61,8 +61,8 @@ fn insufficient_weight_is_reported() {
         (String::new(), parse("f", text.as_bytes(), &mut NoFiles, &Env::default()).0)
     });
     let plan = plan(vec![a, b]).unwrap();
-    let limit = limit(&plan, &plan.services[0], None, Fault::ProgramDies);
-    assert_eq!((limit.most, limit.why.contains("above the backup's 90")), (None, true), "{limit:?}");
+    let limit = limit(&plan, &plan.services[0], None, Fault::ApplicationCrashes);
+    assert_eq!((limit.max_time, limit.why.contains("above the backup's 90")), (None, true), "{limit:?}");
 }
 
 #[test]
@@ -70,7 +70,7 @@ fn with_nopreempt_the_vip_stays_with_the_other_director() {
     let plan = planned(&pair("nopreempt\n track_script {\n chk weight -60\n }"));
     let of = |fault| limit(&plan, &plan.services[0], None, fault);
     assert!(of(Fault::MasterReturns).why.ends_with("nopreempt: the VIP does not move back"));
-    assert_eq!(of(Fault::ProgramDies).most, None, "a lower priority is not enough");
+    assert_eq!(of(Fault::ApplicationCrashes).max_time, None, "a lower priority is not enough");
 }
 
 #[test]
@@ -81,9 +81,9 @@ fn nat_fails_over_only_with_a_gateway_vip() {
     };
     let near = planned(&service("10.0.0.20"));
     assert_eq!(near.servers[0].machine.gateways, ["10.0.0.9".parse::<IpAddr>().unwrap()]);
-    assert!(most(&near, Fault::MasterLost).is_some());
+    assert!(max_time(&near, Fault::MasterLost).is_some());
     let far = planned(&service("10.1.0.20"));
-    assert_eq!(most(&far, Fault::MasterLost), None);
+    assert_eq!(max_time(&far, Fault::MasterLost), None);
     assert!(far.notes.iter().any(|n| n.contains("no VIP is in")), "{:?}", far.notes);
 }
 

@@ -53,7 +53,7 @@ pub const SYN_FLOOD: Scenario = Scenario {
 };
 
 /// A listener closes between two regular checks while long connections are open.
-pub const BLIP: Scenario = Scenario {
+pub const BRIEF_REFUSAL: Scenario = Scenario {
     name: "listener closed for 2.5 s between checks, open connections",
     service: "delay_loop 20\nlb_algo rr",
     check: TCP_DEFAULT_RETRY,
@@ -61,7 +61,8 @@ pub const BLIP: Scenario = Scenario {
     ..BASE
 };
 
-const BLIP_NO_RETRY: Scenario = Scenario { name: "the same with `retry 0`", check: TCP_NO_RETRY, ..BLIP };
+const BRIEF_REFUSAL_NO_RETRY: Scenario =
+    Scenario { name: "the same with `retry 0`", check: TCP_NO_RETRY, ..BRIEF_REFUSAL };
 
 /// One of three weighted `sh` servers restarts.
 pub const SH_RESTART: Scenario = Scenario {
@@ -152,7 +153,7 @@ const PACKET_LOSS: Scenario = Scenario {
 
 const STARVED_DIRECTOR: Scenario = Scenario {
     name: "`sh`, the health checker gets no CPU for 6 s",
-    fault: Fault::StarvedDirector,
+    fault: Fault::StalledDirector,
     fault_duration: millis(6000),
     ..SH_GAP
 };
@@ -191,7 +192,7 @@ const LC_VANISHES: Scenario = Scenario {
 
 /// All scenarios, in groups that are light enough to run concurrently on one CPU.
 pub const ROUNDS: &[&[Scenario]] = &[
-    &[RATE_LIMIT, SYN_FLOOD, BLIP, BLIP_NO_RETRY, SH_RESTART, MH_RESTART],
+    &[RATE_LIMIT, SYN_FLOOD, BRIEF_REFUSAL, BRIEF_REFUSAL_NO_RETRY, SH_RESTART, MH_RESTART],
     &[SH_GAP, FO_GAP, PERSISTENT_GAP, PERSISTENT_PAUSE, PACKET_LOSS, SH_DRAIN],
     &[ALL_SLOW, SLOW_SMTP, LARGE_SERVER_PAUSE, LARGE_SERVER_GAP, FULL_ACCEPT_QUEUE],
     &[STARVED_DIRECTOR],

@@ -66,7 +66,7 @@ struct Tally {
     moved: BTreeSet<IpAddr>,
 }
 
-/// Plays the clients of a scenario from `network`, in the network namespace of the calling thread.
+/// Runs the clients of a scenario from `network`, in the network namespace of the calling thread.
 pub(super) fn run(
     scenario: &Scenario,
     service: SocketAddr,

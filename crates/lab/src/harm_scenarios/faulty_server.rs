@@ -1,4 +1,4 @@
-//! A real server that plays the fault of its scenario.
+//! A real server that simulates the fault of its scenario.
 //!
 //! It answers a client's line with its own number. Its capacity and rate limit apply to each director separately, so that
 //! neither program affects the other's result.

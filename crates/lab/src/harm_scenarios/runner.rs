@@ -1,4 +1,4 @@
-//! Builds the site, and plays a group of scenarios on it.
+//! Builds the site, and runs a group of scenarios on it.
 
 use std::net::SocketAddr;
 use std::thread::{self, Scope};
@@ -17,7 +17,7 @@ const FIRST_PORT: u16 = 8000;
 /// The result of one scenario.
 #[derive(Debug)]
 pub struct Comparison {
-    /// The scenario that was played.
+    /// The scenario that was run.
     pub scenario: Scenario,
     /// The impact behind tcpcheck.
     pub tcpcheck: Impact,
@@ -57,7 +57,7 @@ struct Run<'a> {
 /// # Panics
 /// The lab fails, or one of the two programs ends.
 pub fn play(scenarios: &[Scenario]) -> Vec<Comparison> {
-    let servers = scenarios.iter().map(|scenario| situation.weights.len()).max().unwrap_or(0);
+    let servers = scenarios.iter().map(|scenario| scenario.weights.len()).max().unwrap_or(0);
     let site = Site::new(servers as u8);
     let counters =
         site.servers.iter().map(|s| s.host.on_net(ProbeCounter::new).expect("a raw socket")).collect();
@@ -96,13 +96,14 @@ impl Run<'_> {
 
     /// Starts both programs, and waits until each has checked every server.
     fn start_directors(&self) -> [Daemon; 2] {
-        let config: String = self.scenarios.iter().map(|(port, scenario)| situation.config(*port)).collect();
-        for way in self.site.setups() {
-            way.clients.ok(&format!("ip route add local {SPOOFED_NETWORK} dev lo"));
-            way.director
+        let config: String = self.scenarios.iter().map(|(port, scenario)| scenario.config(*port)).collect();
+        for setup in self.site.setups() {
+            setup.clients.ok(&format!("ip route add local {SPOOFED_NETWORK} dev lo"));
+            setup
+                .director
                 .ok("sysctl -qw net.ipv4.vs.expire_nodest_conn=1 net.ipv4.vs.expire_quiescent_template=1");
         }
-        let daemons = self.site.setups().map(|way| way.start(&config, ""));
+        let daemons = self.site.setups().map(|setup| setup.start(&config, ""));
         for &(port, scenario) in &self.scenarios {
             let counters = &self.counters[..scenario.weights.len()];
             let is_checked = || counters.iter().all(|c| c.count(0, port) > 0 && c.count(1, port) > 0);
@@ -132,9 +133,9 @@ impl Run<'_> {
 
     /// Runs the clients of one director. Probes are counted while new clients arrive.
     fn measure(&self, scenario: &Scenario, port: u16, director: usize) -> Impact {
-        let way = self.site.setups()[director];
+        let setup = self.site.setups()[director];
         let service = SocketAddr::new(VIP.parse().expect("an address"), port);
-        let network = way.from.parse().expect("a network");
+        let network = setup.from.parse().expect("a network");
         let probes = || self.counters.iter().map(|counter| counter.count(director, port)).sum::<usize>();
         let before = probes();
         thread::scope(|scope| {
@@ -142,12 +143,12 @@ impl Run<'_> {
                 self.wait_until(scenario.duration);
                 probes() - before
             });
-            let impact = way.clients.on_net(|| clients::run(scenario, service, network, &self.timeline));
+            let impact = setup.clients.on_net(|| clients::run(scenario, service, network, &self.timeline));
             Impact { probes: counted.join().expect("the probe count"), ..impact.expect("the clients") }
         })
     }
 
-    /// Plays the faults that happen on the directors.
+    /// Injects the faults that happen on the directors.
     fn administer(&self, scenario: &Scenario, port: u16, tcpcheck: &Daemon) {
         let (ours, peer) = (&self.site.ours.director, &self.site.peer.director);
         self.wait_until(FAULT_START);
@@ -156,7 +157,7 @@ impl Run<'_> {
                 ours.ok(&format!("tcpcheck drain 10.0.0.1:{port}"));
                 peer.ok(&format!("ipvsadm -e -t {VIP}:{port} -r 10.0.0.1:{port} -g -w 0"));
             }
-            Fault::StarvedDirector => {
+            Fault::StalledDirector => {
                 let signal = |signal: Signal| {
                     tcpcheck.signal(signal);
                     peer.ok(&["sh", "-c", &format!("kill -{} $(cat /run/kc.pid)", signal as i32)]);

@@ -57,7 +57,7 @@ pub(super) enum Fault {
     /// The administrator drains the server: with `tcpcheck drain`, and with weight 0 under keepalived.
     Drain,
     /// Both health checkers get no CPU time. This affects all scenarios of the run.
-    StarvedDirector,
+    StalledDirector,
 }
 
 impl Scenario {
@@ -69,7 +69,7 @@ impl Scenario {
         format!("virtual_server {VIP} {port} {{\nlb_kind DR\nprotocol TCP\n{}\n{servers}}}\n", self.service)
     }
 
-    /// Returns true if the first server fails for good.
+    /// Returns true if the first server fails permanently.
     pub fn is_outage(&self) -> bool {
         matches!(self.fault, Fault::Refusal | Fault::Loss(100)) && self.fault_duration >= self.duration
     }

@@ -85,7 +85,7 @@ impl Host {
         Daemon::new(self.shown(&words), self.start(&words, Stdio::null()))
     }
 
-    /// Starts a test server, such as `lab server` or `lab page`, and waits until it is listening.
+    /// Starts a test server, such as `lab server` or `lab http`, and waits until it is listening.
     #[track_caller]
     pub fn serve(&self, line: &(impl CommandLine + ?Sized)) -> Daemon {
         let server = self.spawn(line);

@@ -18,7 +18,7 @@ use crate::tools::http_server::{self, Behavior};
 use crate::tools::tcp_server::listen;
 
 /// The request to which the server responds with its name.
-pub const QUESTION: &[u8] = b"who\n";
+pub const NAME_REQUEST: &[u8] = b"who\n";
 /// A client that sends this keeps its connection, and everything it sends is echoed.
 pub const HOLD: &[u8] = b"hold";
 
@@ -33,7 +33,7 @@ pub enum Port {
     Tcp(u16, u16),
     /// An SMTP port.
     Mail(u16),
-    /// A UDP port that replies with these bytes, except to [`QUESTION`]. If they are empty, it acts as a DNS server
+    /// A UDP port that replies with these bytes, except to [`NAME_REQUEST`]. If they are empty, it acts as a DNS server
     /// without records.
     Udp(u16, Vec<u8>),
 }
@@ -104,15 +104,15 @@ pub fn run(name: &str, ports: &[Port]) -> Result<()> {
             Port::Udp(number, answer) => {
                 let socket = UdpSocket::bind((Ipv6Addr::UNSPECIFIED, *number))?;
                 let (name, answer) = (name.to_owned(), answer.clone());
-                std::thread::spawn(move || datagrams(&socket, &name, &answer));
+                std::thread::spawn(move || serve_udp(&socket, &name, &answer));
             }
         }
     }
-    listen(&streams, &format!("{name} stands in"), |client| {
+    listen(&streams, &format!("{name} is listening"), |client| {
         let port = client.local_addr()?.port();
         match statuses.iter().find(|(number, _)| *number == port) {
             Some((_, Some(status))) => stream(client, name, *status, &tls),
-            _ => mail(&client, name),
+            _ => serve_smtp(&client, name),
         }
     })?;
     loop {
@@ -122,7 +122,7 @@ pub fn run(name: &str, ports: &[Port]) -> Result<()> {
 
 fn stream(mut client: TcpStream, name: &str, status: u16, tls: &OnceLock<Arc<ServerConfig>>) -> Result<()> {
     client.set_read_timeout(Some(READ_TIMEOUT))?;
-    let mut first = [0; QUESTION.len()];
+    let mut first = [0; NAME_REQUEST.len()];
     match client.peek(&mut first)? {
         // A check that only connects.
         0 => Ok(()),
@@ -137,7 +137,7 @@ fn stream(mut client: TcpStream, name: &str, status: u16, tls: &OnceLock<Arc<Ser
             client.set_read_timeout(None)?;
             Ok(std::io::copy(&mut &client, &mut &client).map(drop)?)
         }
-        _ if first == *QUESTION => {
+        _ if first == *NAME_REQUEST => {
             // Unread data would turn the close into a reset.
             client.read_exact(&mut first)?;
             Ok(client.write_all(name.as_bytes())?)
@@ -146,7 +146,7 @@ fn stream(mut client: TcpStream, name: &str, status: u16, tls: &OnceLock<Arc<Ser
     }
 }
 
-fn mail(client: &TcpStream, name: &str) -> Result<()> {
+fn serve_smtp(client: &TcpStream, name: &str) -> Result<()> {
     client.set_read_timeout(Some(READ_TIMEOUT))?;
     let mut out = client.try_clone()?;
     write!(out, "220 {name}\r\n")?;
@@ -161,31 +161,31 @@ fn mail(client: &TcpStream, name: &str) -> Result<()> {
 }
 
 /// Replies from the request's destination address. With direct routing that is the VIP, not the primary address.
-fn datagrams(socket: &UdpSocket, name: &str, answer: &[u8]) -> Result<()> {
+fn serve_udp(socket: &UdpSocket, name: &str, answer: &[u8]) -> Result<()> {
     setsockopt(socket, sockopt::Ipv6RecvPacketInfo, &true)?;
     let mut control = nix::cmsg_space!(libc::in6_pktinfo);
-    let mut question = [0; 2048];
+    let mut request = [0; 2048];
     loop {
-        let mut into = [IoSliceMut::new(&mut question)];
+        let mut into = [IoSliceMut::new(&mut request)];
         let got =
             recvmsg::<SockaddrIn6>(socket.as_raw_fd(), &mut into, Some(&mut control), MsgFlags::empty());
         // An ICMP error for an earlier reply is reported here and can be ignored.
         let Ok(got) = got else { continue };
         let (length, client) = (got.bytes, got.address);
-        let asked = got.cmsgs()?.find_map(|message| match message {
+        let destination = got.cmsgs()?.find_map(|message| match message {
             ControlMessageOwned::Ipv6PacketInfo(info) => Some(libc::in6_pktinfo { ipi6_ifindex: 0, ..info }),
             _ => None,
         });
-        let reply = match &mut question[..length] {
-            asked if asked == QUESTION => name.as_bytes(),
+        let reply = match &mut request[..length] {
+            query if query == NAME_REQUEST => name.as_bytes(),
             // Setting the QR bit turns a DNS query into a response without records.
-            asked if answer.is_empty() && asked.len() > 12 => {
-                asked[2] |= 0x80;
-                asked
+            query if answer.is_empty() && query.len() > 12 => {
+                query[2] |= 0x80;
+                query
             }
             _ => answer,
         };
-        let from: Vec<_> = asked.iter().map(ControlMessage::Ipv6PacketInfo).collect();
+        let from: Vec<_> = destination.iter().map(ControlMessage::Ipv6PacketInfo).collect();
         let _ =
             sendmsg(socket.as_raw_fd(), &[IoSlice::new(reply)], &from, MsgFlags::empty(), client.as_ref());
     }

@@ -18,9 +18,9 @@ const MAX_BURST_TIME: Duration = Duration::from_millis(50);
 /// The number of bursts between two progress lines.
 const BURSTS_PER_REPORT: u32 = 20;
 
-/// The parameters of `lab ask`.
+/// The parameters of `lab arp-flood`.
 #[derive(Clone, Copy, Debug)]
-pub struct ArpProbe<'a> {
+pub struct ArpFlood<'a> {
     /// The address to resolve.
     pub target: IpAddr,
     /// The interface to send on.
@@ -35,33 +35,33 @@ pub struct ArpProbe<'a> {
 /// Sends requests until the process is killed.
 ///
 /// Prints `answer MAC` for each reply, and `sender MAC` for each ARP request or announcement with the target as sender.
-/// Periodically prints `asked N SECONDS` with the number of requests and the elapsed time.
+/// Periodically prints `sent N SECONDS` with the number of requests and the elapsed time.
 ///
 /// # Errors
 /// Fails if the interface cannot be used or stdout is closed.
-pub fn run(probe: &ArpProbe<'_>) -> Result<()> {
+pub fn run(probe: &ArpFlood<'_>) -> Result<()> {
     let link = Rtnl::open()?.link(probe.device)?.context("no such interface")?;
-    let mut wire = PacketSocket::open(&link)?;
-    let own = wire.mac;
-    let question = ethernet::address_probe(own, probe.target);
-    let (start, mut asked) = (clock::now(), 0);
+    let mut socket = PacketSocket::open(&link)?;
+    let own = socket.mac;
+    let request = ethernet::address_probe(own, probe.target);
+    let (start, mut sent) = (clock::now(), 0);
     for burst in 0.. {
-        let due = due(probe.rate, clock::now().since(start)).min(asked + due(probe.rate, MAX_BURST_TIME));
-        while asked < due {
-            wire.send(&question)?;
-            asked += 1;
+        let due = due(probe.rate, clock::now().since(start)).min(sent + due(probe.rate, MAX_BURST_TIME));
+        while sent < due {
+            socket.send(&request)?;
+            sent += 1;
         }
         if let Some((mac, from)) = probe.syn.filter(|_| burst % 4 == 0) {
             let port = 20_000 + u16::try_from(burst / 4 % 40_000)?;
             let path = Path { own, mac, from: Endpoint::new(from, port), to: Endpoint::new(probe.target, 9) };
-            wire.send(&ethernet::syn(&path, 1))?;
+            socket.send(&ethernet::syn(&path, 1))?;
         }
-        wire.listen(clock::now() + LISTEN_TIME, |_, heard| {
-            print_claim(own, probe.target, heard)?;
+        socket.listen(clock::now() + LISTEN_TIME, |_, frame| {
+            print_claim(own, probe.target, frame)?;
             Ok(false)
         })?;
         if burst % BURSTS_PER_REPORT == BURSTS_PER_REPORT - 1 {
-            print_line(&format!("asked {asked} {:.3}", clock::now().since(start).as_secs_f64()))?;
+            print_line(&format!("sent {sent} {:.3}", clock::now().since(start).as_secs_f64()))?;
         }
     }
     Ok(())
@@ -72,8 +72,8 @@ fn due(rate: u32, elapsed: Duration) -> u64 {
     elapsed.as_micros() as u64 * u64::from(rate) / 1_000_000
 }
 
-fn print_claim(own: Mac, target: IpAddr, heard: ParsedFrame) -> Result<()> {
-    match heard {
+fn print_claim(own: Mac, target: IpAddr, frame: ParsedFrame) -> Result<()> {
+    match frame {
         ParsedFrame::Claim { addr, mac, answer } if addr == target && mac != own => {
             print_line(&format!("{} {mac}", if answer { "answer" } else { "sender" }))
         }

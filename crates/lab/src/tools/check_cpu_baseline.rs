@@ -64,14 +64,14 @@ pub fn run(check_type: &CheckType, first: Ipv4Addr, port: u16, count: u32) -> Re
     Ok(())
 }
 
-fn connect(together: &[Dial]) -> Result<()> {
-    let begun: Vec<Connecting> = together
+fn connect(batch: &[Dial]) -> Result<()> {
+    let started_at: Vec<Connecting> = batch
         .iter()
         .map(|dial| {
             Connecting::start_with_delayed_ack(dial)
                 .map(|(ConnectProgress::Done(c) | ConnectProgress::Pending(c))| c)
         })
         .collect::<std::io::Result<_>>()?;
-    poll::poll_now(begun.iter().map(AsFd::as_fd), Interest::Write)?;
+    poll::poll_now(started_at.iter().map(AsFd::as_fd), Interest::Write)?;
     Ok(())
 }

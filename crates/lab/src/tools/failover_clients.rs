@@ -75,17 +75,22 @@ impl ClientLoad {
     /// Stops the clients and returns their results.
     pub fn finish(self) -> ClientImpact {
         self.over.store(true, Ordering::Relaxed);
-        let mut felt = self.thread.join().expect("the clients' thread");
-        felt.new = self.new.lock().unwrap_or_else(PoisonError::into_inner).clone();
-        felt.new.0.sort_by_key(|r| r.at);
-        felt
+        let mut impact = self.thread.join().expect("the clients' thread");
+        impact.new = self.new.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        impact.new.0.sort_by_key(|r| r.at);
+        impact
     }
 }
 
 impl fmt::Display for ClientImpact {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let living: usize = self.surviving.values().sum();
-        write!(f, "running: {living} live, {} broken, longest wait {:.2?}", self.broken.len(), self.longest)?;
+        let surviving: usize = self.surviving.values().sum();
+        write!(
+            f,
+            "running: {surviving} live, {} broken, longest wait {:.2?}",
+            self.broken.len(),
+            self.longest
+        )?;
         write!(f, "; new: {}, longest wait {:.2?}", self.new, self.slowest)?;
         self.broken.iter().try_for_each(|(server, why)| write!(f, "\nrunning on {server}: {why}"))?;
         let begin = self.new.0.first().map(|r| r.at).unwrap_or_default();
@@ -113,13 +118,13 @@ struct Clients {
     service: SocketAddr,
     poll: Poll,
     all: BTreeMap<u64, Client>,
-    felt: ClientImpact,
+    impact: ClientImpact,
 }
 
 impl Clients {
     fn begin(service: SocketAddr, running: u64) -> io::Result<Self> {
         let (poll, all) = (Poll::new()?, BTreeMap::new());
-        let mut clients = Self { service, poll, all, felt: ClientImpact::default() };
+        let mut clients = Self { service, poll, all, impact: ClientImpact::default() };
         for token in 0..running {
             let mut stream = TcpStream::connect_timeout(&service, CONNECT_TIMEOUT)?;
             stream.set_read_timeout(Some(CONNECT_TIMEOUT))?;
@@ -155,7 +160,7 @@ impl Clients {
             }
             self.poll.wait(Some(now + POLL_INTERVAL), &mut events)?;
             for event in &events {
-                self.turn(event.token, event.writable && !event.closed, new)?;
+                self.handle_event(event.token, event.writable && !event.closed, new)?;
             }
             let late = |c: &Client| {
                 c.pending_since.is_some_and(|at| {
@@ -166,9 +171,9 @@ impl Clients {
             late.into_iter().for_each(|token| self.end(token, Err("no answer".to_owned()), new));
         }
         for client in self.all.values() {
-            *self.felt.surviving.entry(client.server.clone()).or_default() += 1;
+            *self.impact.surviving.entry(client.server.clone()).or_default() += 1;
         }
-        Ok(std::mem::take(&mut self.felt))
+        Ok(std::mem::take(&mut self.impact))
     }
 
     /// Starts a non-blocking connection attempt.
@@ -191,9 +196,9 @@ impl Clients {
     }
 
     /// Handles a poll event: the connection is established, has a response, or is broken.
-    fn turn(&mut self, token: u64, is_made: bool, new: &Mutex<Traffic>) -> io::Result<()> {
+    fn handle_event(&mut self, token: u64, is_connected: bool, new: &Mutex<Traffic>) -> io::Result<()> {
         let Some(client) = self.all.get_mut(&token) else { return Ok(()) };
-        if is_made {
+        if is_connected {
             let _ = client.stream.write_all(b"x\n");
             return self.poll.modify(&client.stream, token, Interest::Read);
         }
@@ -206,7 +211,7 @@ impl Clients {
             Some(pending_since) => {
                 let now = clock::now();
                 client.due = now + THINK_TIME;
-                self.felt.longest = self.felt.longest.max(now - pending_since);
+                self.impact.longest = self.impact.longest.max(now - pending_since);
             }
             None => self.end(token, answer, new),
         }
@@ -217,12 +222,12 @@ impl Clients {
     fn end(&mut self, token: u64, answer: Result<String, String>, new: &Mutex<Traffic>) {
         let Some(client) = self.all.remove(&token) else { return };
         if client.is_long_lived {
-            self.felt.broken.push((client.server, answer.err().unwrap_or_default()));
+            self.impact.broken.push((client.server, answer.err().unwrap_or_default()));
             return;
         }
         // For a new connection, `due` is its start time.
         if answer.is_ok() {
-            self.felt.slowest = self.felt.slowest.max(clock::now() - client.due);
+            self.impact.slowest = self.impact.slowest.max(clock::now() - client.due);
         }
         new.lock().unwrap_or_else(PoisonError::into_inner).0.push(Request { at: client.due, answer });
     }

@@ -32,11 +32,11 @@ impl Default for Behavior<'_> {
 /// # Errors
 /// Fails if the port cannot be bound.
 pub fn run(port: u16, behavior: Behavior<'_>) -> Result<()> {
-    let ready = format!("takes mails on {port}");
-    listen(&[(Ipv6Addr::UNSPECIFIED, port).into()], &ready, |client| take(&client, behavior))
+    let ready = format!("listening on {port}");
+    listen(&[(Ipv6Addr::UNSPECIFIED, port).into()], &ready, |client| handle_session(&client, behavior))
 }
 
-fn take(client: &TcpStream, behavior: Behavior<'_>) -> Result<()> {
+fn handle_session(client: &TcpStream, behavior: Behavior<'_>) -> Result<()> {
     let mut out = client.try_clone()?;
     let mut envelope = Vec::new();
     pause(behavior.pause);
@@ -56,7 +56,7 @@ fn take(client: &TcpStream, behavior: Behavior<'_>) -> Result<()> {
         out.write_all(format!("{answer}\r\n").as_bytes())?;
         if line == "DATA" {
             let text: Vec<String> = lines.by_ref().map_while(Result::ok).take_while(|l| l != ".").collect();
-            writeln!(std::io::stdout().lock(), "{}: {}", envelope.join(" "), in_short(&text.join("\n")))?;
+            writeln!(std::io::stdout().lock(), "{}: {}", envelope.join(" "), summarize(&text.join("\n")))?;
             out.write_all(b"250 taken\r\n")?;
         }
     }
@@ -64,7 +64,7 @@ fn take(client: &TcpStream, behavior: Behavior<'_>) -> Result<()> {
 }
 
 /// Returns the subject and body of a message. A folded subject is unfolded (RFC 5322, section 2.2.3).
-fn in_short(mail: &str) -> String {
+fn summarize(mail: &str) -> String {
     let (head, body) = mail.split_once("\n\n").unwrap_or((mail, ""));
     let head = head.replace("\n ", " ");
     let subject = head.lines().find_map(|l| l.strip_prefix("Subject: ")).unwrap_or_default();

@@ -14,16 +14,16 @@ const NORMAL_LATENESS: Duration = Duration::from_millis(5);
 
 /// A thread that wakes every few milliseconds and records late wakeups. It exits when the last clone is dropped.
 #[derive(Clone, Default)]
-pub struct Pulse(Arc<Mutex<Vec<Gap>>>);
+pub struct StallMonitor(Arc<Mutex<Vec<Gap>>>);
 
 /// The scheduled and the actual time of a late wakeup.
 type Gap = (Time, Time);
 
-impl Pulse {
+impl StallMonitor {
     /// Starts the measuring thread.
     pub fn start() -> Self {
-        let pulse = Self::default();
-        let gaps = Arc::downgrade(&pulse.0);
+        let stalls = Self::default();
+        let gaps = Arc::downgrade(&stalls.0);
         std::thread::spawn(move || {
             let mut due = clock::now();
             while let Some(gaps) = gaps.upgrade() {
@@ -35,12 +35,12 @@ impl Pulse {
                 pause(WAKEUP_INTERVAL);
             }
         });
-        pulse
+        stalls
     }
 
     /// Returns the total time for which the machine was stalled between `from` and `to`.
     pub fn late(&self, from: Time, to: Time) -> Duration {
-        lock(&self.0).iter().map(|(due, came)| (*came).min(to).since((*due).max(from))).sum()
+        lock(&self.0).iter().map(|(due, woke_at)| (*woke_at).min(to).since((*due).max(from))).sum()
     }
 }
 
@@ -55,8 +55,8 @@ mod tests {
     #[test]
     fn stalls_are_clipped_to_the_period() {
         let at = |ms: u64| Time::from_nanos(ms * 1_000_000);
-        let pulse = Pulse(Arc::new(Mutex::new(vec![(at(10), at(30)), (at(50), at(100))])));
-        let late = |from, to| pulse.late(at(from), at(to)).as_millis();
+        let stalls = StallMonitor(Arc::new(Mutex::new(vec![(at(10), at(30)), (at(50), at(100))])));
+        let late = |from, to| stalls.late(at(from), at(to)).as_millis();
         assert_eq!([late(0, 200), late(20, 60), late(30, 50), late(60, 70)], [70, 20, 0, 10]);
     }
 }

@@ -55,29 +55,29 @@ pub fn nth(network: Prefix, number: u32) -> IpAddr {
 
 /// The protocol that a test client uses to get the server's name.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Speech {
+pub enum ClientProtocol {
     /// TCP to `lab server`, which sends its name without a request.
     #[default]
-    Listens,
-    /// A TCP request to `lab stand-in`.
-    Asks,
-    /// A UDP request to `lab stand-in`.
-    Datagrams,
+    Banner,
+    /// A TCP request to `lab app`.
+    Tcp,
+    /// A UDP request to `lab app`.
+    Udp,
 }
 
-impl Speech {
+impl ClientProtocol {
     /// Returns the protocol's name on the `lab` command line.
     pub fn word(self) -> &'static str {
         match self {
-            Self::Listens => "listens",
-            Self::Asks => "asks",
-            Self::Datagrams => "datagrams",
+            Self::Banner => "banner",
+            Self::Tcp => "tcp",
+            Self::Udp => "udp",
         }
     }
 
     /// Parses a protocol name from the `lab` command line.
     pub fn named(word: &str) -> Option<Self> {
-        [Self::Listens, Self::Asks, Self::Datagrams].into_iter().find(|s| s.word() == word)
+        [Self::Banner, Self::Tcp, Self::Udp].into_iter().find(|s| s.word() == word)
     }
 }
 
@@ -88,24 +88,30 @@ impl Speech {
 ///
 /// # Errors
 /// Fails if stdout is closed.
-pub fn run(service: SocketAddr, from: &[IpAddr], rate: u32, timeout: Duration, speech: Speech) -> Result<()> {
+pub fn run(
+    service: SocketAddr,
+    from: &[IpAddr],
+    rate: u32,
+    timeout: Duration,
+    client_protocol: ClientProtocol,
+) -> Result<()> {
     let step = Duration::from_secs(1) / rate.max(1);
     let start = clock::now();
-    let turns = AtomicU32::new(0);
+    let counter = AtomicU32::new(0);
     let work = || -> Result<()> {
         loop {
-            let turn = turns.fetch_add(1, Ordering::Relaxed);
+            let index = counter.fetch_add(1, Ordering::Relaxed);
             // Add jitter for one-time clients. Interleaved with another steady client, round robin would otherwise
             // send them all to the same server.
-            let late = if from.len() > JITTER.len() {
-                step * JITTER[turn as usize % JITTER.len()] / 8
+            let jitter = if from.len() > JITTER.len() {
+                step * JITTER[index as usize % JITTER.len()] / 8
             } else {
                 Duration::ZERO
             };
-            pause((start + step * turn + late).since(clock::now()));
-            let source = (!from.is_empty()).then(|| from[turn as usize % from.len()]);
+            pause((start + step * index + jitter).since(clock::now()));
+            let source = (!from.is_empty()).then(|| from[index as usize % from.len()]);
             let begin = clock::now();
-            let answer = request(service, source, timeout, speech);
+            let answer = request(service, source, timeout, client_protocol);
             let took = clock::now().since(begin).as_millis();
             let (word, text) = match answer {
                 Ok(name) => ("ok", name),
@@ -128,25 +134,25 @@ pub fn request(
     service: SocketAddr,
     source: Option<IpAddr>,
     timeout: Duration,
-    speech: Speech,
+    client_protocol: ClientProtocol,
 ) -> Result<String> {
     let mut name = String::new();
-    match speech {
-        Speech::Listens => {
+    match client_protocol {
+        ClientProtocol::Banner => {
             connect(service, source, timeout)?.read_to_string(&mut name).context("answer")?;
         }
-        Speech::Asks => {
+        ClientProtocol::Tcp => {
             let mut stream = connect(service, source, timeout)?;
-            stream.write_all(app_server::QUESTION).context("question")?;
+            stream.write_all(app_server::NAME_REQUEST).context("request")?;
             stream.read_to_string(&mut name).context("answer")?;
         }
-        Speech::Datagrams => {
+        ClientProtocol::Udp => {
             let any =
                 if service.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() };
             let socket = UdpSocket::bind((source.unwrap_or(any), 0)).context("source")?;
             socket.set_read_timeout(Some(timeout))?;
             socket.connect(service)?;
-            socket.send(app_server::QUESTION).context("question")?;
+            socket.send(app_server::NAME_REQUEST).context("request")?;
             let mut answer = [0; 64];
             let length = socket.recv(&mut answer).context("answer")?;
             name = String::from_utf8_lossy(&answer[..length]).into_owned();
@@ -224,14 +230,14 @@ impl Traffic {
         all
     }
 
-    /// Returns the time from `death` to the last failure that is followed by three seconds without one. Later failures
+    /// Returns the time from `failed_at` to the last failure that is followed by three seconds without one. Later failures
     /// have other causes. Returns `None` if the outage may still continue at `end`, the end of the recorded requests.
-    pub fn failed_for(&self, death: Time, end: Time) -> Option<Duration> {
-        let failures = self.0.iter().filter(|r| r.answer.is_err() && r.at > death).map(|r| r.at);
-        let mut last = death;
+    pub fn failed_for(&self, failed_at: Time, end: Time) -> Option<Duration> {
+        let failures = self.0.iter().filter(|r| r.answer.is_err() && r.at > failed_at).map(|r| r.at);
+        let mut last = failed_at;
         for at in failures.chain([end]) {
             if at > last + RECOVERY_WINDOW {
-                return Some(last.since(death));
+                return Some(last.since(failed_at));
             }
             last = at;
         }

@@ -11,7 +11,7 @@ use anyhow::Result;
 /// Fails if the port cannot be bound.
 pub fn run(port: u16, answer: Option<&str>) -> Result<()> {
     let socket = UdpSocket::bind((Ipv6Addr::UNSPECIFIED, port))?;
-    writeln!(std::io::stdout().lock(), "hears {port}")?;
+    writeln!(std::io::stdout().lock(), "listening on {port}")?;
     let mut question = [0; 2048];
     loop {
         // An ICMP error for an earlier reply is reported here and can be ignored.

@@ -1,7 +1,6 @@
 //! Unix socket helpers: a receiver for `sd_notify` messages, and a process that occupies abstract socket names.
 
 use std::io::Write;
-use std::net::SocketAddr;
 
 use anyhow::Result;
 

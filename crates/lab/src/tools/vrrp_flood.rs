@@ -23,16 +23,16 @@ fn advertisement(vrid: u8) -> [u8; 12] {
 }
 
 /// Returns a TTL and an invalid packet. The defect rotates through checksum, TTL, version, type and length.
-fn wrong(vrid: u8, turn: u32) -> (u8, Vec<u8>) {
+fn invalid_packet(vrid: u8, index: u32) -> (u8, Vec<u8>) {
     let mut packet = advertisement(vrid).to_vec();
-    let kind = turn % 5;
+    let kind = index % 5;
     let ttl = if kind == 1 { 64 } else { 255 };
     match kind {
         2 => packet[0] = 0x51,
         3 => packet[0] = 0x37,
         4 => packet.truncate(5),
         // The other variants have a wrong checksum as well.
-        _ => packet[6] = turn.to_le_bytes()[0],
+        _ => packet[6] = index.to_le_bytes()[0],
     }
     (ttl, packet)
 }
@@ -61,7 +61,7 @@ pub fn run(device: &str, vrid: u8, rate: u32, length: Duration) -> Result<()> {
         pause(due.since(clock::now()));
         // Below 500 packets per second, some bursts are empty and the remainder carries over.
         while sent < packets_due(rate, burst + 1) {
-            let (ttl, packet) = wrong(vrid, sent);
+            let (ttl, packet) = invalid_packet(vrid, sent);
             let route = Route { src, dst: IpAddr::V4(GROUP), ttl, id: 1 };
             socket.send(route, &packet, &mut scratch)?;
             sent += 1;

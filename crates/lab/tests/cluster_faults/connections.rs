@@ -42,18 +42,20 @@ impl Cluster {
     /// Connects the clients in the given order and returns the real server of each.
     fn served<'a>(&self, order: impl Iterator<Item = &'a u8>) -> BTreeMap<u8, String> {
         let begin = |n: &u8| {
-            let talk = self.talk(*n);
-            let answer = talk.wait_for_line(" 0", 10 * SECONDS).text;
-            (*n, talk, answer.split(' ').next().unwrap_or_default().to_owned())
+            let open_connection = self.open_connection(*n);
+            let answer = open_connection.wait_for_line(" 0", 10 * SECONDS).text;
+            (*n, open_connection, answer.split(' ').next().unwrap_or_default().to_owned())
         };
-        let talks: Vec<_> = order.map(begin).collect();
+        let connections: Vec<_> = order.map(begin).collect();
         // The kernel synchronizes a connection only from its third packet on.
-        talks.iter().for_each(|(_, talk, _)| drop(talk.wait_for_line(" 3", 10 * SECONDS)));
-        talks.into_iter().map(|(n, _, server)| (n, server)).collect()
+        connections
+            .iter()
+            .for_each(|(_, open_connection, _)| drop(open_connection.wait_for_line(" 3", 10 * SECONDS)));
+        connections.into_iter().map(|(n, _, server)| (n, server)).collect()
     }
 
-    fn talk(&self, client: u8) -> Daemon {
-        self.client.spawn(&format!("lab talk {VIP}:{PORT} 192.168.8.{client}"))
+    fn open_connection(&self, client: u8) -> Daemon {
+        self.client.spawn(&format!("lab echo-client {VIP}:{PORT} 192.168.8.{client}"))
     }
 
     /// Returns a director's connection entries and persistence templates.
@@ -97,7 +99,7 @@ fn crash(cluster: &Cluster) {
     for (director, role) in [(0, "master"), (1, "backup")] {
         wait(10 * SECONDS, role, || cluster.daemons(director).contains(&format!("{role} sync daemon")));
     }
-    let talk = cluster.talk(LONG_LIVED_CLIENT);
+    let open_connection = cluster.open_connection(LONG_LIVED_CLIENT);
     let before = cluster.served(CLIENTS.iter());
     assert!(before.values().any(|s| s != &before[&LONG_LIVED_CLIENT]), "both real servers serve: {before:?}");
     wait(20 * SECONDS, "all connections to be synchronized", || {
@@ -111,14 +113,14 @@ fn crash(cluster: &Cluster) {
     let crash = lvs_core::sys::clock::now();
     wait(10 * SECONDS, "the sender", || cluster.daemons(1).contains("master sync daemon"));
     assert!(!cluster.daemons(1).contains("backup sync daemon"), "{}", cluster.daemons(1));
-    let next = talk.lines().len() + 3;
+    let next = open_connection.lines().len() + 3;
     wait(10 * SECONDS, "three answers on the old connection", || {
-        talk.lines().len() > next || !talk.running()
+        open_connection.lines().len() > next || !open_connection.running()
     });
-    assert!(talk.running(), "the connection broke: {}", talk.log());
+    assert!(open_connection.running(), "the connection broke: {}", open_connection.log());
     let server = &before[&LONG_LIVED_CLIENT];
-    assert!(talk.lines().iter().all(|l| l.text.starts_with(server)), "{}", talk.log());
-    talk.wait_for_line_after(crash, server, 10 * SECONDS);
+    assert!(open_connection.lines().iter().all(|l| l.text.starts_with(server)), "{}", open_connection.log());
+    open_connection.wait_for_line_after(crash, server, 10 * SECONDS);
     assert_eq!(cluster.served(CLIENTS.iter().rev()), before, "each client has the real server it had");
 }
 
@@ -134,12 +136,12 @@ fn failover_without_sync_loses_connections_and_persistence() {
     }
     // The winner of the initial election briefly runs a sync daemon to receive its peer's connections.
     wait(10 * SECONDS, "the end of the handover", || (0..2).all(|d| !cluster.daemons(d).contains("daemon")));
-    let talk = cluster.talk(LONG_LIVED_CLIENT);
+    let open_connection = cluster.open_connection(LONG_LIVED_CLIENT);
     let before = cluster.served(CLIENTS.iter());
     cluster.directors[0].power_off();
     wait(10 * SECONDS, "the second director", || holds(&cluster.directors[1]));
     // A lab thread reads the output, so the last line can arrive after the process has exited.
-    talk.wait_for_line("the connection is broken", 15 * SECONDS);
+    open_connection.wait_for_line("the connection is broken", 15 * SECONDS);
     assert_ne!(cluster.served(CLIENTS.iter().rev()), before);
 }
 

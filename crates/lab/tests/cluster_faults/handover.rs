@@ -103,7 +103,7 @@ impl Cluster {
 
     /// Returns the real server that responds to each client's UDP request.
     fn datagrams(&self, clients: &[u8]) -> BTreeMap<u8, String> {
-        let ask = |client: &u8| {
+        let request_name = |client: &u8| {
             let socket = UdpSocket::bind(SocketAddr::from(([192, 168, 8, *client], 5353))).expect("a port");
             socket.set_read_timeout(Some(CLIENT_TIMEOUT)).expect("a timeout");
             socket.send_to(b"?", DATAGRAMS).expect("a question");
@@ -111,7 +111,7 @@ impl Cluster {
             let length = socket.recv(&mut answer).expect("an answer");
             (*client, String::from_utf8_lossy(&answer[..length]).into_owned())
         };
-        self.client.on_net(|| clients.iter().map(ask).collect())
+        self.client.on_net(|| clients.iter().map(request_name).collect())
     }
 
     fn logs(&self) -> String {
@@ -133,12 +133,12 @@ impl Client {
         let stream =
             connect(service, Some([192, 168, 8, client].into()), CLIENT_TIMEOUT).expect("a connection");
         let mut new = Self { name: (client, vip, port), stream, server: String::new() };
-        new.server = new.ask();
+        new.server = new.request_name();
         new
     }
 
     /// Sends a request and returns the responding server's name, or the error text.
-    fn ask(&mut self) -> String {
+    fn request_name(&mut self) -> String {
         self.send_request();
         self.read_response()
     }
@@ -178,7 +178,13 @@ fn handover_keeps_connections_and_persistence_of_all_service_types() {
         cluster.directors[0].ok(order);
         cluster.wait_for_master(master);
         for client in &mut open {
-            assert_eq!(client.ask(), client.server, "{order}: {:?}\n{}", client.name, cluster.logs());
+            assert_eq!(
+                client.request_name(),
+                client.server,
+                "{order}: {:?}\n{}",
+                client.name,
+                cluster.logs()
+            );
         }
         // Use another order, so that the scheduler cannot reproduce the assignment by chance.
         let others = [CLIENTS[0], CLIENTS[2], CLIENTS[1], CLIENTS[3]];
@@ -245,11 +251,11 @@ fn handover_works_over_ipv6_and_warns_about_mixed_families() {
     let vip = SocketAddr::new("2001:db8::111".parse().expect("an address"), 80);
     let stream = client.on_net(|| connect(vip, None, CLIENT_TIMEOUT).expect("a connection"));
     let mut open = Client { name: (50, "2001:db8::111", 80), stream, server: String::new() };
-    open.server = open.ask();
+    open.server = open.request_name();
     assert!(open.server.starts_with("r102"), "{}", open.server);
     directors[0].ok("vrrpd release");
     wait_for(1);
-    assert_eq!(open.ask(), open.server, "{}", daemons.each_ref().map(Daemon::log).join("\n"));
+    assert_eq!(open.request_name(), open.server, "{}", daemons.each_ref().map(Daemon::log).join("\n"));
 
     directors[0].ok("ipvsctl -a -t [2001:db8::111]:80 -r 192.168.15.102:80 -i -w 0");
     directors[0].ok("vrrpd resume");

@@ -11,7 +11,7 @@ mod sync_daemons;
 mod vlan;
 
 use lab::Host;
-use lab::fixtures::example_cluster::{Director, Seed, Side};
+use lab::fixtures::example_cluster::{Director, ExampleCluster, Side};
 
 /// Returns all host state that the commands could change.
 fn state(host: &Host) -> String {
@@ -19,8 +19,8 @@ fn state(host: &Host) -> String {
     host.sh(&format!("ip -o address; ip route; sysctl {keys}; ipvsadm -Sn")).stdout
 }
 
-fn director() -> (Seed, Director) {
-    let seed = Seed::new(Side::Ours);
-    let director = seed.director(100);
-    (seed, director)
+fn director() -> (ExampleCluster, Director) {
+    let example = ExampleCluster::new(Side::Ours);
+    let director = example.director(100);
+    (example, director)
 }

@@ -8,7 +8,7 @@ use crate::director;
 
 #[test]
 fn deleted_vip_is_restored_and_logged() {
-    let (_seed, mut director) = director();
+    let (_example, mut director) = director();
     director.start();
     director.wait_for_vip(20 * SECONDS);
     let deleted = clock::now();
@@ -19,8 +19,8 @@ fn deleted_vip_is_restored_and_logged() {
 
 #[test]
 fn modified_service_is_restored_and_logged() {
-    let (seed, mut director) = director();
-    let _servers: Vec<_> = [102, 103, 109, 110].map(|n| seed.real_server(n)).into();
+    let (example, mut director) = director();
+    let _servers: Vec<_> = [102, 103, 109, 110].map(|n| example.real_server(n)).into();
     director.start();
     for server in ["192.168.15.102:7885", "192.168.15.110:443"] {
         wait(20 * SECONDS, server, || director.has_server(server));

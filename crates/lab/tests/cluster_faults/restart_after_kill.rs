@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use lab::fixtures::example_cluster::{Director, Seed, Side, VIP};
+use lab::fixtures::example_cluster::{Director, ExampleCluster, Side, VIP};
 use lab::{Lab, SECONDS, pause, wait};
 use lvs_core::sys::clock;
 
@@ -10,8 +10,8 @@ use crate::{director, state};
 
 #[test]
 fn vrrpd_restart_after_kill_removes_stale_vip() {
-    let seed = Seed::new(Side::Ours);
-    let mut directors = [100, 101].map(|n| seed.director(n));
+    let example = ExampleCluster::new(Side::Ours);
+    let mut directors = [100, 101].map(|n| example.director(n));
     directors.iter_mut().for_each(Director::start);
     wait(20 * SECONDS, "d100 alone to hold the VIP", || {
         directors[0].holds_vip() && !directors[1].holds_vip()
@@ -28,8 +28,8 @@ fn vrrpd_restart_after_kill_removes_stale_vip() {
 
 #[test]
 fn tcpcheck_restart_after_kill_keeps_healthy_servers() {
-    let (seed, mut director) = director();
-    let mut servers: Vec<_> = [102, 103, 109, 110].map(|n| seed.real_server(n)).into();
+    let (example, mut director) = director();
+    let mut servers: Vec<_> = [102, 103, 109, 110].map(|n| example.real_server(n)).into();
     director.start();
     let all = ["192.168.15.102:7885", "192.168.15.103:7885", "192.168.15.109:443", "192.168.15.110:443"];
     for server in all {
@@ -37,7 +37,7 @@ fn tcpcheck_restart_after_kill_keeps_healthy_servers() {
     }
     director.daemon("tcpcheck").kill();
     let table = director.host.ok("ipvsctl -Sn");
-    servers[0].die();
+    servers[0].kill_service();
     director.restart("tcpcheck");
     wait(30 * SECONDS, "the server that died meanwhile to go", || {
         let now = director.host.ok("ipvsctl -Sn");

@@ -10,7 +10,7 @@ const WITHOUT_NET_ADMIN: &str = "setpriv --bounding-set=-net_admin --inh-caps=-n
 
 #[test]
 fn commands_report_missing_capability() {
-    let (_seed, Director { host, .. }) = director();
+    let (_example, Director { host, .. }) = director();
     let before = state(&host);
     let lines = [
         "ipvsctl list".to_owned(),
@@ -41,7 +41,7 @@ fn missing_interface_is_reported() {
 
 #[test]
 fn invalid_config_reports_all_errors_and_changes_nothing() {
-    let (_seed, Director { host, .. }) = director();
+    let (_example, Director { host, .. }) = director();
     let broken = CONFIG.replace("        192.168.15.111\n", "        192.168.15.911\n");
     let broken = broken.replace("real_server 192.168.15.110", "real_server 192.168.15.910");
     let broken = broken.replace("real_server 192.168.15.103", "real_server 192.168.15.903");

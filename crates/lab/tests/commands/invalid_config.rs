@@ -7,11 +7,11 @@ use lab::fixtures::vrrp_routers::{file, router};
 fn empty_config_fails_and_invalid_instance_does_not_hide_services() {
     let host = router("");
     for command in ["vrrpd check", "tcpcheck check", "ipvsctl check"] {
-        let answer = host.run(&format!("{command} --strict /etc/vrrp.conf"));
-        assert_eq!(answer.status, 2, "{answer}");
+        let output = host.run(&format!("{command} --strict /etc/vrrp.conf"));
+        assert_eq!(output.status, 2, "{output}");
     }
     let broken = file(100, "").replace("router_id 51", "router_id 999");
     host.write("/etc/vrrp.conf", &(broken + &two_servers("")));
-    let answer = host.run("ipvsctl export -f rules /etc/vrrp.conf");
-    assert_eq!((answer.status, answer.stdout.lines().count()), (0, 3), "{answer}");
+    let output = host.run("ipvsctl export -f rules /etc/vrrp.conf");
+    assert_eq!((output.status, output.stdout.lines().count()), (0, 3), "{output}");
 }

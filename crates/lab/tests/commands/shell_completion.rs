@@ -10,11 +10,11 @@ use lab::{Host, SECONDS, wait};
 fn completions(host: &Host, line: &str) -> [String; 3] {
     let tool = line.split(' ').next().unwrap_or_default();
     let function = format!("_{tool}");
-    let ask = |shell: &str, script: &str| {
+    let complete = |shell: &str, script: &str| {
         // fish needs a writable home directory.
-        let answer = host.run(&["env", "HOME=/run", shell, "-c", script]);
-        assert_eq!((answer.status, answer.stderr.as_str()), (0, ""), "{shell}: {script}: {answer}");
-        answer.stdout.replace("\\:", ":")
+        let output = host.run(&["env", "HOME=/run", shell, "-c", script]);
+        assert_eq!((output.status, output.stderr.as_str()), (0, ""), "{shell}: {script}: {output}");
+        output.stdout.replace("\\:", ":")
     };
     let words = line.split(' ').map(|word| format!("'{word}'")).collect::<Vec<_>>().join(" ");
     let bash = format!(
@@ -26,7 +26,7 @@ fn completions(host: &Host, line: &str) -> [String; 3] {
          eval \"$({tool} completions zsh)\"; words=({words}); CURRENT=$#words; {function}"
     );
     let fish = format!("{tool} completions fish | source; complete -C '{line}'");
-    [ask("bash", &bash), ask("zsh", &zsh), ask("fish", &fish)]
+    [complete("bash", &bash), complete("zsh", &zsh), complete("fish", &fish)]
 }
 
 #[track_caller]

@@ -92,14 +92,14 @@ fn direct_routing_director_faults() {
 
 #[test]
 fn nat_faults() {
-    let patient = DoctorCluster::new(Topology::Nat);
-    patient.check_faults(NAT_FAULTS);
+    let cluster = DoctorCluster::new(Topology::Nat);
+    cluster.check_faults(NAT_FAULTS);
 
-    patient.sh("d1", "sysctl -qw net.ipv4.ip_forward=0");
-    assert!(!patient.serves());
-    patient.sh("d1", "ipvsctl settings --fix --persist");
-    assert!(patient.serves());
-    let director = patient.host("d1");
+    cluster.sh("d1", "sysctl -qw net.ipv4.ip_forward=0");
+    assert!(!cluster.serves());
+    cluster.sh("d1", "ipvsctl settings --fix --persist");
+    assert!(cluster.serves());
+    let director = cluster.host("d1");
     assert_eq!(
         director.ok("sysctl -n net.ipv4.ip_forward"),
         "0\n",
@@ -127,8 +127,8 @@ fn floating_ip_faults() {
 
 #[test]
 fn planned_work_is_named_and_compared() {
-    let patient = DoctorCluster::new(Topology::Direct);
-    let (d1, d2) = (patient.host("d1"), patient.host("d2"));
+    let cluster = DoctorCluster::new(Topology::Direct);
+    let (d1, d2) = (cluster.host("d1"), cluster.host("d2"));
     let compare = || {
         d1.write("/run/d2.json", &d2.run("lvs-doctor --json").stdout);
         d1.run(&["bash", "-c", "lvs-doctor compare <(lvs-doctor --json) /run/d2.json"])
@@ -136,11 +136,11 @@ fn planned_work_is_named_and_compared() {
     assert_eq!(compare().stdout, "d1, d2: healthy\n");
     assert!(d1.ok("lvs-doctor --nagios").starts_with("LVS OK - healthy | problems=0"));
 
-    patient.sh("d1", "tcpcheck drain 10.0.0.11");
+    cluster.sh("d1", "tcpcheck drain 10.0.0.11");
     assert_healthy(d1, &["drained"]);
     let differs = compare();
     assert!(differs.status == 1 && differs.stdout.contains("[drain-differs]"), "{differs}");
-    patient.sh("d1", "tcpcheck resume 10.0.0.11; vrrpd release");
+    cluster.sh("d1", "tcpcheck resume 10.0.0.11; vrrpd release");
     assert_healthy(d1, &["released"]);
     assert_healthy(d2, &[]);
     let forgotten = d1.run("lvs-doctor --max-release 1ms --nagios");
@@ -150,11 +150,11 @@ fn planned_work_is_named_and_compared() {
     assert!(unprivileged.status == 3 && unprivileged.stdout.contains("VI MASTER"), "{unprivileged}");
 
     // The same cluster, now run by keepalived.
-    patient.sh("d1 d2", "stop vrrpd; stop tcpcheck");
-    patient.sh("d1", "start keepalived keepalived -n -l -f $F");
+    cluster.sh("d1 d2", "stop vrrpd; stop tcpcheck");
+    cluster.sh("d1", "start keepalived keepalived -n -l -f $F");
     wait_for_report(d1, "keepalived as master", |report| {
         report["director"]["states"]["VI"] == "MASTER" && report["status"] == "unknown"
     });
-    patient.sh("r1", "stop server");
+    cluster.sh("r1", "stop server");
     wait_for_report(d1, "the dead server", |report| report["problems"][0]["code"] == "server-down");
 }

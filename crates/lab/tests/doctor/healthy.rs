@@ -1,14 +1,14 @@
 //! `lvs-doctor` reports nothing on the clusters of the documentation and the examples.
 
 use lab::fixtures::doctor_cluster::assert_healthy;
-use lab::fixtures::example_cluster::{Director, FILE, Seed, Side};
+use lab::fixtures::example_cluster::{Director, ExampleCluster, FILE, Side};
 use lab::fixtures::scale_out::{Routing, ScaleOutCluster, guide};
-use lab::fixtures::two_machines::{self, TwoBoxes};
+use lab::fixtures::two_machines::{self, TwoMachines};
 use lab::{Lab, SECONDS, bin};
 
 #[test]
 fn example_configurations() {
-    let cluster = Seed::new(Side::Ours);
+    let cluster = ExampleCluster::new(Side::Ours);
     let _router = cluster.client.lab().host("router", &["192.168.8.1/21"]);
     let servers = [102, 103, 109, 110].map(|last| cluster.real_server(last));
     servers.iter().for_each(|server| drop(server.host.ok("rs-prep up")));
@@ -49,13 +49,13 @@ fn two_machines_guide() {
     for (file, options) in
         [(two_machines::config().to_owned(), ""), (two_machines::split_config(), "--by-vip")]
     {
-        let mut cluster = TwoBoxes::new(&file, [Side::Ours; 2]);
-        for director in &mut cluster.boxes {
+        let mut cluster = TwoMachines::new(&file, [Side::Ours; 2]);
+        for director in &mut cluster.machines {
             director.options = options;
             director.host.ok("ip route add default via 192.168.15.9");
         }
         cluster.start();
-        cluster.boxes.iter().for_each(|director| assert_healthy(&director.host, &[]));
+        cluster.machines.iter().for_each(|director| assert_healthy(&director.host, &[]));
     }
 }
 

@@ -3,7 +3,7 @@
 use crate::{FILE, host};
 
 /// Rules that use every feature that both IPVS and keepalived.conf can express.
-const VARIED: &str = "\
+const MIXED_TABLE: &str = "\
     -A -t 10.0.0.9:80 -s wrr -p 600 -M 255.255.255.0\n\
     -a -t 10.0.0.9:80 -r 10.0.0.7:80 -g -w 3 -x 200 -y 150\n\
     -a -t 10.0.0.9:80 -r 10.0.0.8:80 -i -w 0 --tun-type ipip\n\
@@ -29,25 +29,25 @@ const FORMATS: [&str; 3] = ["keepalived", "rules", "json"];
 #[test]
 fn export_round_trips_in_every_format() {
     let host = host();
-    let answer = host.input("ipvsctl -R", VARIED);
+    let answer = host.input("ipvsctl -R", MIXED_TABLE);
     assert_eq!((answer.status, answer.stderr.as_str()), (0, ""), "{answer}");
     let saved = || sorted(&host.ok("ipvsctl -Sn"));
-    assert_eq!(saved(), sorted(VARIED), "the kernel took everything");
+    assert_eq!(saved(), sorted(MIXED_TABLE), "the kernel took everything");
     let texts = FORMATS.map(|f| host.ok(&format!("ipvsctl export --format {f}")));
     for (at, (format, text)) in FORMATS.iter().zip(&texts).enumerate() {
         let same = host.input("ipvsctl diff --prune -", text);
         assert_eq!((same.status, same.stdout.as_str()), (0, ""), "{same}\n{text}");
         let next = (at + 1) % FORMATS.len();
-        let turned = host.input(&format!("ipvsctl export -f {} -", FORMATS[next]), text);
-        assert_eq!((turned.status, &turned.stdout), (0, &texts[next]), "{format}: {turned}");
+        let converted = host.input(&format!("ipvsctl export -f {} -", FORMATS[next]), text);
+        assert_eq!((converted.status, &converted.stdout), (0, &texts[next]), "{format}: {converted}");
         host.ok("ipvsctl -C");
         let load = if *format == "rules" { "ipvsctl -R" } else { "ipvsctl apply -" };
         assert_eq!(host.input(load, text).status, 0, "{format}");
-        assert_eq!(saved(), sorted(VARIED), "{format} into an empty table");
+        assert_eq!(saved(), sorted(MIXED_TABLE), "{format} into an empty table");
     }
     host.ok("ipvsctl -C");
     assert_eq!(host.input("ipvsadm -R", &texts[1]).status, 0, "ipvsadm takes the rules too");
-    assert_eq!(saved(), sorted(VARIED));
+    assert_eq!(saved(), sorted(MIXED_TABLE));
 }
 
 fn sorted(rules: &str) -> Vec<String> {

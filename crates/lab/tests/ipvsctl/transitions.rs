@@ -2,7 +2,7 @@
 
 use lab::SECONDS;
 use lab::fixtures::checker_pair_with_clients::{Site, VIP};
-use lab::tools::traffic::{Speech, request};
+use lab::tools::traffic::{ClientProtocol, request};
 use lvs_core::ipvs::Ipvs;
 use lvs_core::ipvs::fake::Fake;
 use lvs_core::ipvs::load::Loaded;
@@ -47,7 +47,7 @@ fn apply_never_drops_a_common_server() {
     host.on_net(|| {
         let [mut writer, mut reader] = [(); 2].map(|()| Client::open().expect("IPVS"));
         std::thread::scope(|s| {
-            let _ends = StopGuard(&watch);
+            let _stop_guard = StopGuard(&watch);
             s.spawn(|| watch.run(&mut reader));
             watch.expect(&tables[0], &tables[0], || {
                 assert_eq!(host.input("ipvsctl apply -", &rules(&tables[0])).status, 0);
@@ -84,21 +84,24 @@ fn table_load_never_misroutes_hashed_clients() {
     };
     // ipvsadm adds real servers one by one to services whose scheduler is already set.
     assert_eq!(director.input("ipvsadm -R", &(1..=200).map(service).collect::<String>()).status, 0);
-    let ask = |port: u16, client: u8| {
+    let server_for = |port: u16, client: u8| {
         let service = format!("{VIP}:{port}").parse().expect("an address");
         let from = Some([198, 18, 0, client].into());
-        site.ours.clients.on_net(|| request(service, from, SECONDS, Speech::default()).ok())
+        site.ours.clients.on_net(|| request(service, from, SECONDS, ClientProtocol::default()).ok())
     };
     let clients = || [80, 81].into_iter().flat_map(|port| (1..=20).map(move |client| (port, client)));
-    let home: Vec<_> = clients().map(|(port, client)| ask(port, client).expect("an answer")).collect();
+    let expected_servers: Vec<_> =
+        clients().map(|(port, client)| server_for(port, client).expect("an answer")).collect();
     let checksum = director.ok("ipvsctl hash-check");
     let (mut refused, mut served) = (0, 0);
-    let mut look = || {
-        for ((port, client), home) in clients().zip(&home) {
-            match ask(port, client) {
+    let mut poll_table = || {
+        for ((port, client), expected_servers) in clients().zip(&expected_servers) {
+            match server_for(port, client) {
                 None => refused += 1,
-                Some(server) if server == *home => served += 1,
-                Some(other) => panic!("port {port}: client {client} of {home} was routed to {other}"),
+                Some(server) if server == *expected_servers => served += 1,
+                Some(other) => {
+                    panic!("port {port}: client {client} of {expected_servers} was routed to {other}")
+                }
             }
         }
         None
@@ -108,8 +111,8 @@ fn table_load_never_misroutes_hashed_clients() {
         let want = client.read().expect("the table");
         assert_eq!(client.apply(&[Op::Flush]), [Ok(())]);
         let ops = diff(&Table::default(), &want, &Scope::Everything);
-        assert_eq!(client.load(&ops, &mut look), Loaded::default());
-        look();
+        assert_eq!(client.load(&ops, &mut poll_table), Loaded::default());
+        poll_table();
     });
     assert!(refused >= 40 && served >= 40, "{refused} refused, {served} served");
     assert_eq!(director.ok("ipvsctl hash-check"), checksum);

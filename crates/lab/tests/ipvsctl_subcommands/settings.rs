@@ -44,14 +44,14 @@ fn settings_advice_matches_client_impact() {
         director.ok(&format!("ipvsctl -A -t {VIP}:81 -s rr"));
         director.ok(&format!("ipvsctl -a -t {VIP}:81 -r 192.168.15.102"));
         set("expire_nodest_conn", value);
-        let talk = cluster.client.spawn(&format!("lab talk {VIP}:81"));
-        talk.wait_for_line("r 3", 10 * SECONDS);
+        let connection = cluster.client.spawn(&format!("lab echo-client {VIP}:81"));
+        connection.wait_for_line("r 3", 10 * SECONDS);
         director.ok(&format!("ipvsctl -D -t {VIP}:81"));
         if disconnected {
-            assert_eq!(talk.wait_for_exit(5 * SECONDS), 1, "{}", talk.log());
+            assert_eq!(connection.wait_for_exit(5 * SECONDS), 1, "{}", connection.log());
         } else {
             pause(3 * SECONDS);
-            assert!(talk.running(), "{}", talk.log());
+            assert!(connection.running(), "{}", connection.log());
         }
     }
     assert_eq!(advised(), [""; 0]);

@@ -19,6 +19,6 @@ fn ah_authentication_interoperates_in_both_roles() {
     assert_eq!(keepalived.stop(20 * SECONDS), 0);
     wait(20 * SECONDS, "takeover after the priority-0 advertisement", || holds(&ours));
     theirs.write("/etc/vrrp.conf", &ah(150, "other"));
-    let _stranger = theirs.spawn(peer);
+    let _wrong_password = theirs.spawn(peer);
     vrrpd.wait_for_line("its authentication header is invalid", 20 * SECONDS);
 }

@@ -121,9 +121,9 @@ fn version_signum_and_config_test_match_keepalived() {
         ];
         for ((text, is_good), line) in files.iter().zip(lines.iter().cycle()) {
             host.write("/run/tested.conf", text);
-            let answer = host.run(&format!("{keepalived} {line}"));
-            assert_eq!((answer.status == 0, answer.stdout.as_str()), (*is_good, ""), "{answer}\n{text}");
-            assert!(*is_good || !answer.stderr.is_empty(), "{answer}");
+            let output = host.run(&format!("{keepalived} {line}"));
+            assert_eq!((output.status == 0, output.stdout.as_str()), (*is_good, ""), "{output}\n{text}");
+            assert!(*is_good || !output.stderr.is_empty(), "{output}");
         }
         assert_eq!(host.run(&format!("{keepalived} -n -l -f /none")).status, 6);
         // Neutron, the Ansible role, the Puppet module and an exporter parse these parts of the version.
@@ -134,13 +134,13 @@ fn version_signum_and_config_test_match_keepalived() {
         assert_eq!(first.rsplit_once(' ').map(|(begin, _)| begin), Some("Keepalived v2.2.7"), "{first}");
         assert!(version.stderr.contains("--enable-json"), "{version}");
     }
-    let ask = |word: &str| {
+    let signum = |word: &str| {
         BINARIES
             .map(|keepalived| host.run(&format!("{keepalived} --signum={word}")))
             .map(|a| (a.status, a.stdout))
     };
     for word in ["STOP", "RELOAD", "DATA", "STATS", "STATS_CLEAR", "JSON", "NONSENSE"] {
-        let [theirs, ours] = ask(word);
+        let [theirs, ours] = signum(word);
         assert_eq!(theirs, ours, "{word}");
     }
 }

@@ -10,7 +10,7 @@ use serde_json::Value;
 
 /// Signals the process in `pid_file`, then reads and removes the dump file `name`. The file must be complete when
 /// inotify reports that it was closed after writing.
-pub(crate) fn ask(host: &Host, signal: &str, pid_file: &str, name: &str) -> String {
+pub(crate) fn request_dump(host: &Host, signal: &str, pid_file: &str, name: &str) -> String {
     let dir = PathBuf::from(format!("/proc/{}/root/tmp", host.pid()));
     let inotify = Inotify::init(InitFlags::IN_NONBLOCK).expect("inotify");
     inotify.add_watch(&dir, AddWatchFlags::IN_CLOSE_WRITE).expect("its /tmp");

@@ -16,11 +16,11 @@ fn handover_with_vip_on_lo_leaves_no_rule() {
     wait(20 * SECONDS, "keepalived", || holds(&host));
     host.write("/run/end", "while ! test -e /run/go; do sleep 0.1; done; kill $(cat /run/keepalived.pid)");
     let handover = host.spawn("vrrpd handover sh /run/end");
-    let is_silent = || host.ok("ip rule").contains("from 192.168.15.111 ");
-    wait(20 * SECONDS, "the rule", is_silent);
+    let has_rule = || host.ok("ip rule").contains("from 192.168.15.111 ");
+    wait(20 * SECONDS, "the rule", has_rule);
     handover.signal(lab::Signal::SIGHUP);
     host.write("/run/go", "");
     assert_eq!(handover.wait_for_exit(20 * SECONDS), 0, "{}", handover.log());
-    assert!(!is_silent() && !holds(&host), "{}", handover.log());
+    assert!(!has_rule() && !holds(&host), "{}", handover.log());
     assert_eq!(keepalived.wait_for_exit(20 * SECONDS), 0);
 }

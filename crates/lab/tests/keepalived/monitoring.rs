@@ -16,13 +16,14 @@ fn dump_files_match_keepalived() {
         let _running = host.spawn(&format!("{keepalived} -n -l"));
         wait(20 * SECONDS, keepalived, || holds(&host));
         let number = |word: &str| host.ok(&format!("{keepalived} --signum={word}")).trim().to_owned();
-        let ask = |word: &str, name: &str| {
+        let dump = |word: &str, name: &str| {
             // Some callers signal the child instead of the parent.
-            let answers = [PID, VRRP_PID].map(|to| dump_parsers::ask(&host, &number(word), to, name));
+            let answers =
+                [PID, VRRP_PID].map(|to| dump_parsers::request_dump(&host, &number(word), to, name));
             let [first, _] = answers;
             first
         };
-        let data = dump_parsers::data(&ask("DATA", "keepalived.data"));
+        let data = dump_parsers::data(&dump("DATA", "keepalived.data"));
         let fields = [
             "State",
             "Wantstate",
@@ -35,8 +36,8 @@ fn dump_files_match_keepalived() {
         let fields = fields.map(|field| data["VRRP Instance VI_1"].get(field).cloned());
         assert!(fields.iter().all(Option::is_some), "{data:?}");
         let script = data["VRRP Script ok"]["Status"].clone();
-        let json = dump_parsers::json(&ask("JSON", "keepalived.json"));
-        (json, fields, script, dump_parsers::stats(&ask("STATS", "keepalived.stats")))
+        let json = dump_parsers::json(&dump("JSON", "keepalived.json"));
+        (json, fields, script, dump_parsers::stats(&dump("STATS", "keepalived.stats")))
     });
     assert_eq!(seen[0], seen[1]);
 }

@@ -47,8 +47,8 @@ fn kill_child_and_parent(keepalived: &str, child: Child) {
     let before = elections();
     host.ok(&format!("kill -9 {first}"));
     wait(20 * SECONDS, "another child", || {
-        let is_there = pid(&host, VRRP_PID).is_some_and(|new| new != first);
-        is_there && (child == Child::Starts || elections() > before && holds(&host))
+        let has_respawned = pid(&host, VRRP_PID).is_some_and(|new| new != first);
+        has_respawned && (child == Child::Starts || elections() > before && holds(&host))
     });
     let second = pid(&host, VRRP_PID).unwrap_or_default();
     if child == Child::Hangs {

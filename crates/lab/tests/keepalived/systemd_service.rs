@@ -68,12 +68,12 @@ fn systemd_starts_reloads_and_stops_with_each_unit() {
     let linked = |unit: &str| unit.replace("/usr/sbin/", &format!("{BIN_DIR}/"));
     for unit in [debian(), linked(&debian()), ours(), linked(OCTAVIA)] {
         host.write("/etc/systemd/system/keepalived.service", &unit);
-        drive(&host, &unit);
+        exercise_unit(&host, &unit);
     }
     super::script_privileges::check_units(&host, BIN_DIR);
 }
 
-fn drive(host: &Host, which: &str) {
+fn exercise_unit(host: &Host, which: &str) {
     let run = |line: &str| systemd::run(host, line);
     let log = || run("journalctl --no-pager -n 60 -u keepalived").stdout;
     let ok = |line: &str| {

@@ -50,22 +50,22 @@ virtual_server 192.168.15.115 80 {
     host.ok("rs-prep down --config /etc/keepalived.conf");
     assert_eq!(host.ok("ls /run/rs-prep"), "lock\n");
 
-    let stranger = lab.host("r1", &["192.168.15.1/21"]);
-    stranger.write("/etc/keepalived.conf", file);
-    let up = stranger.run("rs-prep up --config /etc/keepalived.conf");
+    let unlisted = lab.host("r1", &["192.168.15.1/21"]);
+    unlisted.write("/etc/keepalived.conf", file);
+    let up = unlisted.run("rs-prep up --config /etc/keepalived.conf");
     assert_eq!(up.status, 1, "{up}");
     assert!(up.stderr.contains("this host has no address of a real server"), "{up}");
-    stranger.write("/etc/broken.conf", "virtual_server 192.168.15.111 443 {\n lb_kind DR\n");
-    let up = stranger.run("rs-prep up --config /etc/broken.conf");
+    unlisted.write("/etc/broken.conf", "virtual_server 192.168.15.111 443 {\n lb_kind DR\n");
+    let up = unlisted.run("rs-prep up --config /etc/broken.conf");
     assert_eq!(up.status, 2, "{up}");
     assert!(up.stderr.contains("/etc/broken.conf:1:"), "{up}");
-    let check = stranger.run("rs-prep check --config /etc/broken.conf");
+    let check = unlisted.run("rs-prep check --config /etc/broken.conf");
     assert_eq!(check.status, 2, "{check}");
     assert_eq!(check.stderr.matches("is never closed").count(), 1, "each error once: {check}");
-    let missing = stranger.run("rs-prep check --config /etc/none.conf");
+    let missing = unlisted.run("rs-prep check --config /etc/none.conf");
     assert_eq!((missing.status, missing.stderr.as_str()), (2, "rs-prep: /etc/none.conf: no such file\n"));
-    assert_eq!(stranger.run("rs-prep up --config /etc/none.conf").status, 2);
-    let probe = stranger.run("rs-prep probe 192.168.15.99 --dev ens192 --config /etc/keepalived.conf");
+    assert_eq!(unlisted.run("rs-prep up --config /etc/none.conf").status, 2);
+    let probe = unlisted.run("rs-prep probe 192.168.15.99 --dev ens192 --config /etc/keepalived.conf");
     assert_eq!(probe.status, 2, "{probe}");
     assert!(probe.stderr.contains("no virtual_server has the VIP 192.168.15.99"), "{probe}");
 }

@@ -15,7 +15,7 @@ fn interrupt_at_various_times(signal: Signal) {
     host.ok("rs-prep up 192.168.15.111");
     let prepared = state(&host);
     host.ok("rs-prep down 192.168.15.111");
-    let safe = |host: &Host, when: &str| {
+    let assert_no_leak = |host: &Host, when: &str| {
         assert!(
             !has_vip(host) || arp(host) == "1\n2\n",
             "{when}: the VIP without the settings:\n{}",
@@ -28,7 +28,7 @@ fn interrupt_at_various_times(signal: Signal) {
             pause(delay);
             run.signal(signal);
             run.wait_for_exit(5 * SECONDS);
-            safe(&host, &format!("{subcommand} ended by {signal} after {delay:?}"));
+            assert_no_leak(&host, &format!("{subcommand} ended by {signal} after {delay:?}"));
             if subcommand == "up" {
                 host.ok("rs-prep up 192.168.15.111");
                 assert_eq!(state(&host), prepared, "completed after {delay:?}");

@@ -7,29 +7,29 @@ use crate::{arp, has_vip, real_server, state};
 #[test]
 fn up_matches_manual_setup() {
     let lab = Lab::new();
-    let (ours, seeds) = (real_server(&lab), lab.host("seed", &["192.168.15.103/21"]));
+    let (ours, manual) = (real_server(&lab), lab.host("seed", &["192.168.15.103/21"]));
     for line in [
         "sysctl -qw net.ipv4.conf.all.arp_ignore=1 net.ipv4.conf.all.arp_announce=2",
         "sysctl -qw net.ipv4.conf.ens192.arp_ignore=1 net.ipv4.conf.ens192.arp_announce=2",
         "ifconfig lo:0 192.168.15.111 broadcast 192.168.15.111 netmask 255.255.255.255 up",
         "route add -host 192.168.15.111 dev lo:0",
     ] {
-        seeds.ok(line);
+        manual.ok(line);
     }
     ours.ok("rs-prep up 192.168.15.111");
     let lo = ours.ok("ip a show dev lo");
     assert!(lo.contains("\n    inet 192.168.15.111/32 brd 192.168.15.111 scope global lo:0\n"), "{lo}");
-    assert_eq!(lo, seeds.ok("ip a show dev lo"));
+    assert_eq!(lo, manual.ok("ip a show dev lo"));
     let routes = ours.ok("route -n");
     let row = "192.168.15.111  0.0.0.0         255.255.255.255 UH    0      0        0 lo\n";
     assert!(routes.contains(row), "{routes}");
-    assert_eq!(routes, seeds.ok("route -n"));
+    assert_eq!(routes, manual.ok("route -n"));
     for command in [
         "ip route show dev lo",
         "ip route show table local dev lo",
         "sysctl -a --pattern arp_(ignore|announce)",
     ] {
-        assert_eq!(ours.ok(command), seeds.ok(command));
+        assert_eq!(ours.ok(command), manual.ok(command));
     }
 }
 

@@ -117,7 +117,7 @@ fn vip_on_two_directors_or_none() {
         host.ok("ip link add vrrp.51 link ens192 address 00:00:5e:00:01:33 up type macvlan mode private");
     }
     // A master must not mistake its own ARP replies to other hosts for a conflict.
-    let _asking = client.spawn("lab ask 192.168.15.111 ens192 200");
+    let _arp_flood = client.spawn("lab arp-flood 192.168.15.111 ens192 200");
     let found = || [&client, &one, &two].map(|host| codes(&host.run(probe)));
     one.ok("ip address add 192.168.15.111/32 dev vrrp.51");
     assert_eq!(found(), [set(&[]), set(&[]), set(&[])]);

@@ -10,7 +10,7 @@ use crate::VIP;
 /// The default route uses the director's interface, and one client network is routed through another.
 #[test]
 fn strict_rp_filter_drops_one_client_network() {
-    let (pair, sender, _far) = two_nics();
+    let (pair, sender, _remote_hosts) = two_nics();
     let server = &pair.server;
     server.ok("ip route add 10.9.0.0/16 via 10.1.1.1");
     assert_dropped(server, &sender, true);
@@ -28,7 +28,7 @@ fn strict_rp_filter_drops_one_client_network() {
 /// A rule sends replies from the VIP to a separate table, so the main table's default route does not apply.
 #[test]
 fn policy_routing_is_respected() {
-    let (pair, sender, _far) = two_nics();
+    let (pair, sender, _remote_hosts) = two_nics();
     let server = &pair.server;
     server.ok("ip route replace default via 10.1.1.1");
     server.ok("ip route add default via 192.168.8.1 dev ens192 table 100");
@@ -131,8 +131,8 @@ fn replies_via_director_are_martians() {
     let finding = &report(&check)["findings"][0];
     let (here, elsewhere) =
         (finding["commands"][0].as_str().unwrap(), finding["advice"][0].as_str().unwrap());
-    let there = elsewhere.split_once("router: ").unwrap().1;
-    director.ok(there);
+    let remote_command = elsewhere.split_once("router: ").unwrap().1;
+    director.ok(remote_command);
     for strict in [0, 1] {
         director.ok(&format!("sysctl -qw net.ipv4.conf.all.rp_filter={strict}"));
         assert_eq!(client.ok("lab get 192.168.15.111:7885"), "r102\n", "accept_local, rp_filter {strict}");

@@ -51,8 +51,8 @@ fn packets_loop_between_colocated_directors() {
     }
     let sent = || counter(&client, "Tcp", "OutSegs") + counter(&client, "Tcp", "RetransSegs");
     // The master forwards two of four connections to the backup, which sends one of them back.
-    let ask = || (0..4).filter(|_| client.run("lab get 192.168.15.111:7885").status == 0).count();
-    assert_eq!(ask(), 3, "one in four is lost");
+    let count_responses = || (0..4).filter(|_| client.run("lab get 192.168.15.111:7885").status == 0).count();
+    assert_eq!(count_responses(), 3, "one in four is lost");
     for host in [&master, &backup] {
         let what = format!("{} to have taken in more than the client's {}", host.name(), sent());
         wait(5 * SECONDS, &what, || ipvs_packets_in(host) > sent() + 5);
@@ -64,7 +64,7 @@ fn packets_loop_between_colocated_directors() {
     assert_eq!(backup.run("rs-prep check 192.168.15.111 -p 7885").status, 0);
     let received = || counter(&master, "Ip", "InReceives");
     let (before, sent_before) = (received(), sent());
-    assert_eq!(ask(), 4);
+    assert_eq!(count_responses(), 4);
     let taken = received() - before;
     assert!(taken <= sent() - sent_before, "something came back: {taken}");
 }
@@ -76,19 +76,19 @@ fn local_service_without_servers_refuses_clients() {
     let _service = backup.serve("lab server d101 7885");
     // Emulate direct routing: send to the VIP with the real server's MAC address.
     client.ok("ip neighbour replace 192.168.15.111 lladdr 02:00:c0:a8:0f:65 dev ens192");
-    let asks = || client.run("lab get 192.168.15.111:7885").status;
-    assert_eq!(asks(), 0);
+    let request_status = || client.run("lab get 192.168.15.111:7885").status;
+    assert_eq!(request_status(), 0);
     backup.ok("ipvsctl -A -t 192.168.15.111:7885 -s rr");
-    assert_ne!(asks(), 0, "no server at all");
+    assert_ne!(request_status(), 0, "no server at all");
     backup.ok("ipvsctl -a -t 192.168.15.111:7885 -r 192.168.15.101:7885 -g -w 0");
-    assert_ne!(asks(), 0, "a server without weight");
+    assert_ne!(request_status(), 0, "a server without weight");
     let check = backup.run("rs-prep check 192.168.15.111 -p 7885 --json");
     assert_eq!((check.status, codes(&check)), (1, set(&["own-table"])), "{check}");
     backup.ok("ipvsctl -e -t 192.168.15.111:7885 -r 192.168.15.101:7885 -g -w 1");
-    assert_eq!((asks(), backup.run("rs-prep check 192.168.15.111 -p 7885").status), (0, 0));
+    assert_eq!((request_status(), backup.run("rs-prep check 192.168.15.111 -p 7885").status), (0, 0));
     backup.ok("ipvsctl -e -t 192.168.15.111:7885 -r 192.168.15.101:7885 -g -w 0");
     backup.ok(report(&check)["findings"][0]["commands"][0].as_str().unwrap());
-    assert_eq!((asks(), backup.run("rs-prep check 192.168.15.111 -p 7885").status), (0, 0));
+    assert_eq!((request_status(), backup.run("rs-prep check 192.168.15.111 -p 7885").status), (0, 0));
 }
 
 /// Returns InPkts of the host's only IPVS service. The kernel updates it every two seconds.

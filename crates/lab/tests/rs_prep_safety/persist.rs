@@ -23,9 +23,9 @@ fn persist_adds_vips_but_refuses_second_format() {
     let removed = host.ok("rs-prep unpersist");
     assert_eq!(removed.lines().count(), 2, "{removed}");
     assert_eq!(host.run(link).status, 1, "no dangling symlink");
-    let unread = host.run("rs-prep persist 192.168.15.111 --format networkd --write");
-    assert_eq!(unread.status, 0, "{unread}");
-    assert!(unread.stderr.contains("systemctl enable systemd-networkd.service"), "{unread}");
+    let inactive = host.run("rs-prep persist 192.168.15.111 --format networkd --write");
+    assert_eq!(inactive.status, 0, "{inactive}");
+    assert!(inactive.stderr.contains("systemctl enable systemd-networkd.service"), "{inactive}");
 }
 
 /// Follows the boot order: sysctls first, then systemd-networkd with the persisted files.
@@ -39,14 +39,15 @@ fn networkd_reproduces_up() {
         let words = list.lines().map(|line| line.split(['\\', ' ']).filter(|word| !word.is_empty()));
         let words =
             words.map(|words| words.skip(2).take_while(|word| *word != "valid_lft").collect::<Vec<_>>());
-        let plain = |line: String| line.replace(" brd 192.168.15.111", "").replace(" brd 192.168.15.112", "");
-        let mut lines: Vec<_> = words.map(|words| plain(words.join(" "))).collect();
+        let without_broadcast =
+            |line: String| line.replace(" brd 192.168.15.111", "").replace(" brd 192.168.15.112", "");
+        let mut lines: Vec<_> = words.map(|words| without_broadcast(words.join(" "))).collect();
         lines.sort();
         lines
     };
     let vips = "192.168.15.111 192.168.15.112 2001:db8::111";
     host.ok(&format!("rs-prep up {vips}"));
-    let by_up = on_lo();
+    let after_up = on_lo();
     host.ok("rs-prep persist --format networkd --write");
     host.ok("rs-prep down --all");
     host.ok("sysctl -qp /etc/sysctl.d/90-lvs-real-server.conf");
@@ -56,7 +57,7 @@ fn networkd_reproduces_up() {
     host.ok("mount -o bind,ro /sys /sys");
     host.ok("mount -o remount,bind,ro /sys");
     let networkd = host.spawn("/lib/systemd/systemd-networkd");
-    lab::wait(20 * SECONDS, "the VIPs of the file", || on_lo() == by_up);
+    lab::wait(20 * SECONDS, "the VIPs of the file", || on_lo() == after_up);
     let check = host.run(&format!("rs-prep check {vips} --json"));
     assert_eq!(check.status, 0, "{check}");
     let dry = host.ok(&format!("rs-prep up {vips} --dry-run"));

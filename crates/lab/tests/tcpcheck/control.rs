@@ -19,9 +19,12 @@ fn status_drain_resume_and_metrics() {
         "10.0.0.1:80 drained in 1 service; its connections go on\n"
     );
     assert!(director.table().contains("-r 10.0.0.1:80 -g -w 0"));
-    let stranger = director.host.run("tcpcheck drain 10.0.0.7");
-    assert_eq!(stranger.status, 1);
-    assert!(stranger.stderr.contains("no configured virtual server has this real server"), "{stranger}");
+    let unknown_server = director.host.run("tcpcheck drain 10.0.0.7");
+    assert_eq!(unknown_server.status, 1);
+    assert!(
+        unknown_server.stderr.contains("no configured virtual server has this real server"),
+        "{unknown_server}"
+    );
 
     // The drain survives a crash and later resyncs.
     watch.kill();

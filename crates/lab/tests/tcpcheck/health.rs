@@ -1,15 +1,15 @@
 //! Removal and return of real servers: timing, hold-down, slow start and the brake.
 
-use lab::fixtures::example_cluster::{self, RealServer, Seed, Side};
+use lab::fixtures::example_cluster::{self, ExampleCluster, RealServer, Side};
 use lab::fixtures::tcpcheck_director::{Director, FILE, two_servers};
 use lab::{SECONDS, Signal, wait};
 use lvs_core::sys::clock;
 
 #[test]
 fn reference_config_removes_and_restores_server_on_schedule() {
-    let seed = Seed::new(Side::Ours);
-    let mut director = seed.director(100);
-    let mut servers: Vec<RealServer> = [102, 103].map(|n| seed.real_server(n)).into();
+    let example = ExampleCluster::new(Side::Ours);
+    let mut director = example.director(100);
+    let mut servers: Vec<RealServer> = [102, 103].map(|n| example.real_server(n)).into();
     director.host.ok(&["sed", "-i", "/192.168.15.111 443/,/^}/d", example_cluster::FILE]);
     director.restart("tcpcheck");
     let known = |n: u8| director.has_server(&format!("192.168.15.{n}:7885"));
@@ -21,17 +21,17 @@ fn reference_config_removes_and_restores_server_on_schedule() {
         let servers = status["services"][0]["servers"].as_array().cloned().unwrap_or_default();
         servers.len() == 2 && servers.iter().all(|s| s["checks"][0]["passed"].as_u64() > Some(0))
     });
-    let died = clock::now();
-    servers[1].die();
+    let killed_at = clock::now();
+    servers[1].kill_service();
     wait(30 * SECONDS, "the dead server to leave", || !known(103));
-    let took = clock::now().since(died);
+    let took = clock::now().since(killed_at);
     assert!(took > 9 * SECONDS, "before its three retries: {took:?}");
     assert!(took < 16 * SECONDS, "after delay_loop 6 + 3 retries of 3 s: {took:?}");
     assert!(known(102));
-    let lives = clock::now();
+    let restarted_at = clock::now();
     servers[1].serve();
     wait(30 * SECONDS, "the server to be restored", || known(103));
-    let took = clock::now().since(lives);
+    let took = clock::now().since(restarted_at);
     assert!(took < 7 * SECONDS, "later than delay_loop: {took:?}");
     assert!(director.table().contains(example_cluster::VIP));
 }

@@ -22,10 +22,12 @@ fn blocked_log_and_low_fd_limit_stall_nothing() {
     let director = Director::new(&two_servers(""));
     let host = &director.host;
     let (_a, b) = (director.serve(1001), director.serve(1002));
-    let wordy = "notify_down \"/run/note down\"\nMISC_CHECK {\nmisc_path \"/bin/echo well\"\nmisc_timeout 2\n\
+    let noisy_config = "notify_down \"/run/note down\"\nMISC_CHECK {\nmisc_path \"/bin/echo well\"\nmisc_timeout 2\n\
                  warmup 0\n}\nTCP_CHECK {";
-    let text =
-        format!("global_defs {{\nscript_user root\n}}\n{}", two_servers("").replace("TCP_CHECK {", wordy));
+    let text = format!(
+        "global_defs {{\nscript_user root\n}}\n{}",
+        two_servers("").replace("TCP_CHECK {", noisy_config)
+    );
     host.write(FILE, &(text + &unresponsive_servers(20)));
     host.script("/run/note", "echo \"it is $1\"\necho \"$1\" >>/run/notes");
     // The log pipe is full and unread, and 70 descriptors allow only a few concurrent attempts.

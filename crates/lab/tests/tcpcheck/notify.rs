@@ -28,7 +28,7 @@ fn systemd_and_fifo_are_notified() {
     let text = format!("global_defs {{\nlvs_notify_fifo /run/changes\n}}\n{}", two_servers("quorum 2"));
     director.host.write(FILE, &text);
     let host = &director.host;
-    let manager = host.serve("lab datagrams /run/notify");
+    let manager = host.serve("lab print-datagrams /run/notify");
     let watch = host.spawn(&[
         "env",
         "NOTIFY_SOCKET=/run/notify",
@@ -43,12 +43,12 @@ fn systemd_and_fifo_are_notified() {
     manager.wait_for_line("STATUS=2 of 2 real servers up, 1 virtual server", 5 * SECONDS);
     manager.wait_for_line("WATCHDOG=1", 5 * SECONDS);
     let pipe = host.spawn("cat /run/changes");
-    let death = clock::now();
+    let failed_at = clock::now();
     b.kill();
-    pipe.wait_for_line_after(death, "RS [10.0.0.2]:tcp:80 [10.0.0.100]:tcp:80 DOWN", 10 * SECONDS);
-    pipe.wait_for_line_after(death, "VS [10.0.0.100]:tcp:80 DOWN", 5 * SECONDS);
+    pipe.wait_for_line_after(failed_at, "RS [10.0.0.2]:tcp:80 [10.0.0.100]:tcp:80 DOWN", 10 * SECONDS);
+    pipe.wait_for_line_after(failed_at, "VS [10.0.0.100]:tcp:80 DOWN", 5 * SECONDS);
     let notified = "STATUS=1 of 2 real servers up, 1 virtual server, 1 without quorum";
-    manager.wait_for_line_after(death, notified, 5 * SECONDS);
+    manager.wait_for_line_after(failed_at, notified, 5 * SECONDS);
     let back = clock::now();
     let _b = director.serve(1002);
     pipe.wait_for_line_after(back, "VS [10.0.0.100]:tcp:80 UP", 10 * SECONDS);

@@ -131,10 +131,10 @@ fn unconfigured_service_is_removed_on_reload_and_restart() {
 fn table_needs_capability_and_has_one_owner() {
     let director = Director::new(&two_servers(""));
     let _servers = (director.serve(1001), director.serve(1002));
-    let unable =
+    let without_capability =
         director.host.run(&format!("setpriv --bounding-set=-net_admin --inh-caps=-net_admin {TCPCHECK}"));
-    assert_eq!(unable.status, 1, "{unable}");
-    assert!(unable.stderr.contains("CAP_NET_ADMIN"), "{unable}");
+    assert_eq!(without_capability.status, 1, "{without_capability}");
+    assert!(without_capability.stderr.contains("CAP_NET_ADMIN"), "{without_capability}");
     assert_eq!(director.table(), "");
 
     let watch = director.watch("");

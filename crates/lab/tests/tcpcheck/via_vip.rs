@@ -60,16 +60,20 @@ fn detects_service_bound_to_rip_only() {
 
     // Without CAP_NET_RAW the daemon refuses to start, because every check would fail.
     let command = format!("{TCPCHECK} --via vip");
-    let unable = director.run(&format!("setpriv --bounding-set=-net_raw --inh-caps=-net_raw {command}"));
-    assert_eq!(unable.status, 1, "{unable}");
-    assert!(unable.stderr.contains("CAP_NET_RAW") && unable.stderr.contains("--via vip"), "{unable}");
+    let without_capability =
+        director.run(&format!("setpriv --bounding-set=-net_raw --inh-caps=-net_raw {command}"));
+    assert_eq!(without_capability.status, 1, "{without_capability}");
+    assert!(
+        without_capability.stderr.contains("CAP_NET_RAW") && without_capability.stderr.contains("--via vip"),
+        "{without_capability}"
+    );
     expect("what was there before", &[1, 2]);
 
     let watch = director.spawn(&command);
     watch.wait_for_line("real server 10.0.0.1:80 is down: connection refused", 10 * SECONDS);
     expect("only the server of the VIP", &[2]);
     own_only.kill();
-    let _everywhere = serve(&first, "80");
+    let _wildcard_server = serve(&first, "80");
     expect("both serve the VIP", &[1, 2]);
     second.ok(&format!("rs-prep down {vip}"));
     watch.wait_for_line("real server 10.0.0.2:80 is down: timed out", 10 * SECONDS);
@@ -119,7 +123,7 @@ fn follows_mac_address_change() {
     // Real servers now learn the director's MAC address only from the checks' ARP requests.
     director.host.ok("sysctl -qw net.ipv4.conf.all.arp_ignore=8");
     let _watch = director.watch("--via vip");
-    let known = |mac: &str| director.farm.ok("ip neighbour show 10.0.0.101").contains(mac);
+    let known = |mac: &str| director.backends.ok("ip neighbour show 10.0.0.101").contains(mac);
     let first = director.host.ok("cat /sys/class/net/ens192/address");
     wait(10 * SECONDS, "an ARP request", || known(first.trim()));
     director.host.ok("ip link set ens192 address 02:00:00:00:99:01");
@@ -130,7 +134,7 @@ fn follows_mac_address_change() {
 #[test]
 fn routed_server_falls_back_to_rip() {
     let director = Director::new(&two_servers(""));
-    director.farm.ok("ip address add 10.9.0.1/32 dev lo");
+    director.backends.ok("ip address add 10.9.0.1/32 dev lo");
     director.host.ok("ip route add 10.9.0.1/32 via 10.0.0.9");
     assert_falls_back_to_rip(&director, "it is not on a LAN of this host");
 }
@@ -141,7 +145,7 @@ fn tunneled_server_falls_back_to_rip() {
     let director = Director::new(&two_servers(""));
     for (host, own, other, addr) in [
         (&director.host, "10.0.0.101", "10.0.0.1", "10.9.0.101/24"),
-        (&director.farm, "10.0.0.1", "10.0.0.101", "10.9.0.1/24"),
+        (&director.backends, "10.0.0.1", "10.0.0.101", "10.9.0.1/24"),
     ] {
         host.ok(&format!("ip link add t1 type ipip local {own} remote {other}"));
         host.ok(&format!("ip address add {addr} dev t1"));
@@ -176,21 +180,21 @@ fn scripts_are_validated_once_and_resolved_from_start_directory() {
     // A FIFO script that exits after each line is restarted for the next one.
     director.host.write("/run/here/reader", "#!/bin/sh\nhead -n 1 \"$1\" >>/run/read\n");
     director.host.ok("chmod 777 /run/here/note /run/here/reader");
-    let notes = "notify_down \"./note down\"\nnotify_up \"./note up\"\nTCP_CHECK {";
+    let recorded_calls = "notify_down \"./note down\"\nnotify_up \"./note up\"\nTCP_CHECK {";
     let more = "MISC_CHECK {\nmisc_path /run/here/gone\n}\nTCP_CHECK {";
-    let text = two_servers("").replace("TCP_CHECK {", notes).replacen("TCP_CHECK {", more, 1);
+    let text = two_servers("").replace("TCP_CHECK {", recorded_calls).replacen("TCP_CHECK {", more, 1);
     let pipe = "lvs_notify_fifo /run/changes\nlvs_notify_fifo_script ./reader";
     director.host.write(FILE, &format!("global_defs {{\nscript_user root\n{pipe}\n}}\n{text}"));
     let watch = director.host.spawn(&["sh", "-c", &format!("cd /run/here && exec {TCPCHECK}")]);
     watch.wait_for_line("watching", 5 * SECONDS);
     director.expect(&[1, 2]);
-    let notes = |want: &str| {
+    let recorded_calls = |want: &str| {
         wait(10 * SECONDS, want, || director.host.run("cat /run/notes").stdout.lines().last() == Some(want));
     };
     b.kill();
-    notes("down in /run/here");
+    recorded_calls("down in /run/here");
     let _b = director.serve(1002);
-    notes("up in /run/here");
+    recorded_calls("up in /run/here");
     wait(10 * SECONDS, "the reader, twice", || {
         let read = director.host.run("cat /run/read").stdout;
         read.contains("RS [10.0.0.2]:tcp:80 [10.0.0.100]:tcp:80 DOWN") && read.contains(":80 UP")

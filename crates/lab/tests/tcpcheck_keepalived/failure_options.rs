@@ -1,6 +1,6 @@
 //! Quorum, sorry servers, `alpha` and `inhibit_on_failure`.
 
-use lab::fixtures::checker_pair::{Pair, notes};
+use lab::fixtures::checker_pair::{Pair, recorded_calls};
 use lab::{SECONDS, Signal, wait};
 
 /// Virtual server options, real server options, and the expected table at six stages: both servers down at start,
@@ -96,7 +96,7 @@ fn expect(pair: &Pair, when: &str, rows: &[Row], moment: usize) {
 fn failure_options_match_keepalived() {
     let rows = rows();
     let pair = Pair::new(&config(&rows));
-    let serve = |name: &str, port: u16| pair.farm.serve(&format!("lab server {name} {port}"));
+    let serve = |name: &str, port: u16| pair.backends.serve(&format!("lab server {name} {port}"));
 
     let (ours, peer) = pair.start();
     expect(&pair, "both dead at the start", &rows, 0);
@@ -111,7 +111,7 @@ fn failure_options_match_keepalived() {
     let _b = serve("b", 1002);
     expect(&pair, "both back", &rows, 5);
 
-    let reported = || (notes(&pair.ours), notes(&pair.peer));
+    let reported = || (recorded_calls(&pair.ours), recorded_calls(&pair.peer));
     wait(5 * SECONDS, "the same notifications", || {
         let (ours, peer) = reported();
         ours == peer
@@ -130,7 +130,7 @@ fn rs_init_notifies_reports_initial_state() {
     let pair = Pair::new(&format!("global_defs {{\nrs_init_notifies\n}}\n{service}"));
     let (ours, peer) = pair.start();
     wait(10 * SECONDS, "the same notifications", || {
-        let (ours, peer) = (notes(&pair.ours), notes(&pair.peer));
+        let (ours, peer) = (recorded_calls(&pair.ours), recorded_calls(&pair.peer));
         ours == peer && format!("{ours:?}").matches("up").count() == 2
     });
     assert_eq!((ours.stop(5 * SECONDS), peer.stop(10 * SECONDS)), (0, 0));
@@ -150,15 +150,15 @@ fn alpha_applies_until_first_result() {
         row("inhibit_on_failure", "", "a b"),
     ];
     let pair = Pair::new(&config(&rows).replace("connect_timeout 1", "connect_timeout 60"));
-    pair.farm.ok("tc qdisc add dev ens192 clsact");
-    pair.farm.ok("tc filter add dev ens192 ingress protocol ip flower ip_proto tcp action drop");
-    let _servers =
-        [("a", 1001), ("b", 1002)].map(|(name, port)| pair.farm.serve(&format!("lab server {name} {port}")));
+    pair.backends.ok("tc qdisc add dev ens192 clsact");
+    pair.backends.ok("tc filter add dev ens192 ingress protocol ip flower ip_proto tcp action drop");
+    let _servers = [("a", 1001), ("b", 1002)]
+        .map(|(name, port)| pair.backends.serve(&format!("lab server {name} {port}")));
     let (ours, peer) = pair.start();
     expect(&pair, "at the start", &rows, 0);
     lab::pause(2 * SECONDS);
     expect(&pair, "while the first check is under way", &rows, 0);
-    pair.farm.ok("tc qdisc del dev ens192 clsact");
+    pair.backends.ok("tc qdisc del dev ens192 clsact");
     expect(&pair, "the first success", &rows, 1);
     for daemon in [&ours, &peer] {
         daemon.signal(Signal::SIGHUP);

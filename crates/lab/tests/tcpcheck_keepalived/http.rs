@@ -32,8 +32,8 @@ fn http_cases() -> Vec<CheckCase> {
         tls("TLS, 200, expired certificate", 1003, "path /", "a"),
         tls("TLS, 503", 1004, "path /", ""),
         tls("TLS, 503 wanted", 1004, "path /\nstatus_code 503", "a"),
-        tls("TLS asked of a plain server", 1001, "path /", ""),
-        plain("plain asked of a TLS server", 1003, "path /", ""),
+        tls("TLS request to a plain server", 1001, "path /", ""),
+        plain("plain request to a TLS server", 1003, "path /", ""),
         tls("TLS, closed port", 1009, "path /", ""),
         tls("TLS, its digest", 1003, digest, "a"),
         tls("TLS, another digest", 1003, other, ""),
@@ -83,14 +83,15 @@ fn http_and_https_checks_match_keepalived() {
     let checks = http_cases();
     let pair = Pair::new(&services(&checks));
     let serve = |port: u16, status: &str, manner: &str| {
-        let mut words = vec!["lab".to_owned(), "page".to_owned(), port.to_string(), status.to_owned()];
+        let mut words = vec!["lab".to_owned(), "http".to_owned(), port.to_string(), status.to_owned()];
         words.extend((!manner.is_empty()).then(|| manner.to_owned()));
-        pair.farm.serve(words.iter().map(String::as_str).collect::<Vec<_>>().as_slice())
+        pair.backends.serve(words.iter().map(String::as_str).collect::<Vec<_>>().as_slice())
     };
     let many = format!("200 OK{}", "\r\nX: a".repeat(300));
     let _plain = (serve(1001, "200 OK", ""), serve(1002, "404 Not Found", ""));
-    let _odd = (serve(1005, "503 Busy", ""), serve(1006, "302 Found", ""), serve(1007, "200 OK", "cut"));
-    let odd = [
+    let _failing_servers =
+        (serve(1005, "503 Busy", ""), serve(1006, "302 Found", ""), serve(1007, "200 OK", "cut"));
+    let unusual_heads = [
         "200 OK\r\nX: a\r\n b",
         "200 OK\r\nX : a",
         &many,
@@ -98,14 +99,15 @@ fn http_and_https_checks_match_keepalived() {
         "200 OK\r\nno header",
         " 200 OK",
     ];
-    let _odd_heads: Vec<_> = (1010..).zip(odd).map(|(port, head)| serve(port, head, "")).collect();
+    let _unusual_servers: Vec<_> =
+        (1010..).zip(unusual_heads).map(|(port, head)| serve(port, head, "")).collect();
     let (healthy, _busy) = (serve(1003, "200 OK", "tls"), serve(1004, "503 Busy", "tls"));
     let (ours, peer) = pair.start();
     expect_tables(&pair, "all servers up", &checks, &[]);
     healthy.kill();
     let tls = ["TLS, 200, expired certificate", "TLS, its digest"];
     expect_tables(&pair, "the TLS server dead", &checks, &tls.map(|name| (name, "")));
-    let _well = serve(1003, "200 OK", "tls");
+    let _healthy_server = serve(1003, "200 OK", "tls");
     // Wait until even the slowest check has run twice.
     lab::pause(6 * SECONDS);
     expect_tables(&pair, "the TLS server back", &checks, &[]);
@@ -145,22 +147,22 @@ fn legacy_and_unusual_tls_servers_pass() {
         ("own", "rsa:2048"),
     ] {
         let files = format!("-keyout /run/{name}.key -out /run/{name}.pem");
-        pair.farm.ok(&format!("openssl req -x509 -nodes -subj /CN=lab -newkey {key} {files}"));
+        pair.backends.ok(&format!("openssl req -x509 -nodes -subj /CN=lab -newkey {key} {files}"));
     }
     for file in ["/run/own.pem", "/run/own.key"] {
-        let text = pair.farm.read(file);
+        let text = pair.backends.read(file);
         pair.each().iter().for_each(|(_, host)| host.write(file, &text));
     }
     let serve = |(port, (_, key, more)): (usize, &(&str, &str, &str))| {
         let files = format!("-key /run/{key}.key -cert /run/{key}.pem");
-        pair.farm.spawn(&format!("openssl s_server -accept {port} {files} -www {more}"))
+        pair.backends.spawn(&format!("openssl s_server -accept {port} {files} -www {more}"))
     };
     let _servers: Vec<_> = (1020..).zip(&HTTPS).map(serve).collect();
     let (ours, peer) = pair.start();
     expect_tables(&pair, "all are served", &checks, &[]);
     for (port, (name, ..)) in (1020..).zip(&HTTPS).skip(5) {
-        let asked = pair.ours.run(&format!("tcpcheck https://10.0.0.1:{port}"));
-        assert_eq!(asked.status, 0, "{name}: {asked}");
+        let output = pair.ours.run(&format!("tcpcheck https://10.0.0.1:{port}"));
+        assert_eq!(output.status, 0, "{name}: {output}");
     }
     assert_eq!((ours.stop(5 * SECONDS), peer.stop(10 * SECONDS)), (0, 0));
 }

@@ -27,7 +27,7 @@ fn manual_changes_last_until_server_fails() {
         (0..services).map(service).collect::<String>()
     };
     let pair = Pair::new(&file("weight 1"));
-    let first = pair.farm.serve("lab server a 1001");
+    let first = pair.backends.serve("lab server a 1001");
     let _peer = pair.peer.spawn(checker_pair::KEEPALIVED);
     let start = || pair.ours.spawn(&format!("{} --resync 0.5", checker_pair::TCPCHECK));
     let ours = start();
@@ -60,7 +60,7 @@ fn manual_changes_last_until_server_fails() {
 
     first.kill();
     expect("a dead", &each(&|then| if then.ends_with('s') { "b=3 s" } else { "b=3" }.to_owned()));
-    let _first = pair.farm.serve("lab server a 1001");
+    let _first = pair.backends.serve("lab server a 1001");
     expect("a back", &each(&|then| if then.ends_with('s') { "a b=3 s" } else { "a b=3" }.to_owned()));
 }
 

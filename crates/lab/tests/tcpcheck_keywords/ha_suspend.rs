@@ -15,14 +15,14 @@ fn ha_suspend_pauses_checks_without_vip() {
             host.ok(&format!("ip address {action} 10.0.0.100/32 dev ens192"));
         });
     };
-    let expect = |when: &str, resting: &str, other: &str| {
-        pair.expect(when, &[("rests", resting), ("goes on", other)]);
+    let expect = |when: &str, suspended: &str, other: &str| {
+        pair.expect(when, &[("with ha_suspend", suspended), ("without it", other)]);
     };
     let (ours, peer) = pair.start();
     expect("servers down, VIP absent", "a", "");
     address("add");
     expect("VIP present", "", "");
-    let servers = pair.farm.serve(&["lab", "server", "farm", "1001"]);
+    let servers = pair.backends.serve(&["lab", "server", "farm", "1001"]);
     expect("servers up", "a", "b");
     address("del");
     peer.wait_for_line("Suspending healthchecker for service [10.0.0.1]:tcp:8000", 5 * SECONDS);

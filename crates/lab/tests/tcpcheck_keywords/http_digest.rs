@@ -13,12 +13,12 @@ fn chunked_page_matches_genhash_digest() {
         "2adf521149526dde524f030851c7f903",
         "00000000000000000000000000000000",
     ];
-    let of = |(n, digest): (usize, &&str)| {
+    let service_block = |(n, digest): (usize, &&str)| {
         let lines = format!("http_protocol 1.1\nconnect_port 1001\nurl {{\npath /\ndigest {digest}\n}}");
         service(8000 + n, "", &[server(1, 8000 + n, &check("HTTP_GET", &lines))])
     };
-    let pair = Pair::new(&digests.iter().enumerate().map(of).collect::<String>());
-    let _page = pair.farm.serve(&["lab", "page", "1001", "200 OK", "chunked"]);
+    let pair = Pair::new(&digests.iter().enumerate().map(service_block).collect::<String>());
+    let _page = pair.backends.serve(&["lab", "http", "1001", "200 OK", "chunked"]);
     assert_eq!(pair.peer.ok("genhash -P 1.1 -s 10.0.0.1 -p 1001 -u /").trim(), digests[0]);
     let (ours, peer) = pair.start();
     let want = |page| [("raw body", "a"), ("the page", page), ("neither", "")];

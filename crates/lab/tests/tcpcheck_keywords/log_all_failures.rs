@@ -14,24 +14,24 @@ fn log_all_failures_logs_each_attempt() {
             KINDS.iter().flat_map(|kind| LOG_OPTIONS.iter().zip(logged).map(move |option| (kind, option)));
         let rows: Vec<_> =
             (8000..).zip(rows).map(|(port, (kind, option))| (port, *kind, *option.0, option.1)).collect();
-        let of = |(port, (kind, more), option, _): &(usize, (&str, &str), &str, usize)| {
+        let service_block = |(port, (kind, more), option, _): &(usize, (&str, &str), &str, usize)| {
             let lines = format!("connect_port 1001\n{more}\n{option}");
             // Use distinct timeouts, because tcpcheck merges identical checks.
             let schedule = format!("retry 2\ndelay_before_retry 0.3\nconnect_timeout {}", port - 7990);
             let check = check(kind, &lines).replace("connect_timeout 5\nretry 0", &schedule);
             service(*port, "", &[server(1, *port, &check)])
         };
-        let text: String = rows.iter().map(of).collect();
+        let text: String = rows.iter().map(service_block).collect();
         pair.write(&format!("global_defs {{\n{global}\n}}\n{text}"));
-        let page = pair.farm.serve(&["lab", "page", "1001", "200 OK"]);
+        let page = pair.backends.serve(&["lab", "http", "1001", "200 OK"]);
         let (ours, peer) = pair.start();
         let all = |shown| rows.iter().map(|_| (global, shown)).collect::<Vec<_>>();
         peer.wait_for_line("Startup complete", 20 * SECONDS);
-        passed(&pair, &peer, rows.len());
+        wait_for_first_pass(&pair, &peer, rows.len());
         page.kill();
         pair.expect("dead", &all(""));
         pause(2 * SECONDS);
-        let _page = pair.farm.serve(&["lab", "page", "1001", "200 OK"]);
+        let _page = pair.backends.serve(&["lab", "http", "1001", "200 OK"]);
         pair.expect("back", &all("a"));
         for (port, (kind, _), option, logged) in &rows {
             let theirs = peer.log().lines().filter(|l| is_failure(l, *port)).count();
@@ -45,7 +45,7 @@ fn log_all_failures_logs_each_attempt() {
 }
 
 /// Waits until every check has passed once, after which retries apply.
-fn passed(pair: &Pair, peer: &Daemon, checks: usize) {
+fn wait_for_first_pass(pair: &Pair, peer: &Daemon, checks: usize) {
     let good = |l: &str| l.contains(" success.") || l.contains("succeed on service");
     wait(20 * SECONDS, "keepalived's first checks", || {
         peer.log().lines().filter(|l| good(l)).count() >= checks
@@ -58,6 +58,6 @@ fn passed(pair: &Pair, peer: &Daemon, checks: usize) {
 
 /// Returns true if this keepalived log line reports a failed attempt for `port`.
 fn is_failure(line: &str, port: usize) -> bool {
-    let of = line.contains(&format!("[10.0.0.1]:tcp:{port}")) && !line.contains("_CHECK on service");
-    of && ["fail", "rror", "refused"].iter().any(|word| line.contains(word))
+    let is_for_port = line.contains(&format!("[10.0.0.1]:tcp:{port}")) && !line.contains("_CHECK on service");
+    is_for_port && ["fail", "rror", "refused"].iter().any(|word| line.contains(word))
 }

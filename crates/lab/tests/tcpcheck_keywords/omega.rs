@@ -1,13 +1,15 @@
 //! `omega`: down notifications on shutdown.
 
-use lab::fixtures::checker_pair::{KEEPALIVED, Pair, TCPCHECK, clear_notes, expect, notes, server, service};
+use lab::fixtures::checker_pair::{
+    KEEPALIVED, Pair, TCPCHECK, clear_script_calls, expect, recorded_calls, server, service,
+};
 use lab::{Deadline, SECONDS, pause};
 
 use crate::connect;
 
 /// Cases: virtual server options, check ports of a and b, real server options, expected table, and notifications on
 /// shutdown.
-const STOPS: [(&str, [u16; 2], &str, &str, &str); 9] = [
+const SHUTDOWN_CASES: [(&str, [u16; 2], &str, &str, &str); 9] = [
     ("", [1001, 1001], "", "a b", ""),
     ("omega", [1001, 1001], "", "a b", "a down, b down, quorum down"),
     ("omega", [1001, 1009], "", "a", "a down, quorum down"),
@@ -20,35 +22,35 @@ const STOPS: [(&str, [u16; 2], &str, &str, &str); 9] = [
 ];
 
 fn stops() -> String {
-    let of = |(n, (lines, ports, more, _, _)): (usize, &(&str, [u16; 2], &str, &str, &str))| {
+    let service_block = |(n, (lines, ports, more, _, _)): (usize, &(&str, [u16; 2], &str, &str, &str))| {
         let port = 8000 + n;
         let notification = |what: &str, up: bool| {
-            let way = if up { "up" } else { "down" };
-            format!("{what}_{way} \"/run/note {n} NAME {way}\"\n")
+            let direction = if up { "up" } else { "down" };
+            format!("{what}_{direction} \"/run/note {n} NAME {direction}\"\n")
         };
         let lines = format!("{lines}\n{}", notification("quorum", false).replace("NAME", "quorum"));
-        let servers = [("a", 1, ports[0]), ("b", 2, ports[1])].map(|(name, last, asked)| {
+        let servers = [("a", 1, ports[0]), ("b", 2, ports[1])].map(|(name, last, check_port)| {
             let notify = notification("notify", false).replace("NAME", name);
-            server(last, port, &format!("{more}\n{notify}{}", connect(asked)))
+            server(last, port, &format!("{more}\n{notify}{}", connect(check_port)))
         });
         service(port, &lines, &servers)
     };
-    STOPS.iter().enumerate().map(of).collect()
+    SHUTDOWN_CASES.iter().enumerate().map(service_block).collect()
 }
 
 #[test]
 fn omega_notifies_on_shutdown() {
     let pair = Pair::new(&format!("global_defs {{\nscript_user root\n}}\n{}", stops()));
-    let _servers = pair.farm.serve(&["lab", "server", "farm", "1001"]);
+    let _servers = pair.backends.serve(&["lab", "server", "farm", "1001"]);
     let peer = pair.peer.spawn(KEEPALIVED);
     let ours = pair.ours.spawn(&format!("{TCPCHECK} --clear-on-exit"));
-    let shown: Vec<_> = STOPS.iter().map(|(lines, _, _, shown, _)| (*lines, *shown)).collect();
+    let shown: Vec<_> = SHUTDOWN_CASES.iter().map(|(lines, _, _, shown, _)| (*lines, *shown)).collect();
     pair.expect("all known", &shown);
     pause(SECONDS);
-    pair.each().iter().for_each(|(_, host)| clear_notes(host));
+    pair.each().iter().for_each(|(_, host)| clear_script_calls(host));
     assert_eq!((ours.stop(5 * SECONDS), peer.stop(10 * SECONDS)), (0, 0));
     let mut want: Vec<_> = (0..)
-        .zip(&STOPS)
+        .zip(&SHUTDOWN_CASES)
         .flat_map(|(n, stop)| {
             stop.4
                 .split(", ")
@@ -57,20 +59,20 @@ fn omega_notifies_on_shutdown() {
         })
         .collect();
     want.sort();
-    for (who, host) in pair.each() {
+    for (program, host) in pair.each() {
         let mut end = Deadline::new(10 * SECONDS);
-        while notes(host) != want && !end.is_over() {
+        while recorded_calls(host) != want && !end.is_over() {
             pause(SECONDS / 20);
         }
-        assert_eq!(notes(host), want, "{who}");
-        assert_eq!(host.ok("ipvsadm -Sn"), "", "{who}");
+        assert_eq!(recorded_calls(host), want, "{program}");
+        assert_eq!(host.ok("ipvsadm -Sn"), "", "{program}");
     }
     // Unlike keepalived, tcpcheck by default leaves the table in place on exit, so it sends no down notifications.
     let ours = pair.ours.spawn(TCPCHECK);
     expect("tcpcheck", &pair.ours, "all known", &shown);
     pause(SECONDS);
-    clear_notes(&pair.ours);
+    clear_script_calls(&pair.ours);
     assert_eq!(ours.stop(5 * SECONDS), 0);
     pause(SECONDS);
-    assert_eq!(notes(&pair.ours), [""; 0]);
+    assert_eq!(recorded_calls(&pair.ours), [""; 0]);
 }

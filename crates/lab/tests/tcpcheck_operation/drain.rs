@@ -1,6 +1,6 @@
 //! `drain`, `resume` and the drain file.
 
-use lab::fixtures::example_cluster::{self, CONFIG, Seed, Side};
+use lab::fixtures::example_cluster::{self, CONFIG, ExampleCluster, Side};
 use lab::fixtures::tcpcheck_director::Director;
 use lab::{SECONDS, wait};
 
@@ -64,11 +64,11 @@ fn drain_now_removes_server_until_resume() {
     wait(5 * SECONDS, "the service", || has_weight(&director, "10.0.0.1:80", 1));
     director.host.ok("tcpcheck drain 10.0.0.1:80 --now");
     // Persistence keeps clients on a server while it is in the table, whatever its weight.
-    let is_out = || lines(&director) == 2 && has_weight(&director, "10.0.0.2:80", 1);
-    assert!(is_out(), "{}", director.table());
+    let is_removed = || lines(&director) == 2 && has_weight(&director, "10.0.0.2:80", 1);
+    assert!(is_removed(), "{}", director.table());
     watch.kill();
     let _watch = director.watch("");
-    assert!(is_out(), "{}", director.table());
+    assert!(is_removed(), "{}", director.table());
     assert!(director.host.run("tcpcheck status").stdout.contains(" out "));
     director.host.ok("tcpcheck resume 10.0.0.1:80");
     assert!(has_weight(&director, "10.0.0.1:80", 1), "{}", director.table());
@@ -76,10 +76,10 @@ fn drain_now_removes_server_until_resume() {
 
 #[test]
 fn drain_wait_ends_with_last_connection() {
-    let seed = Seed::new(Side::Ours);
-    let (mut director, mut server) = (seed.director(100), seed.real_server(102));
-    seed.preparation().iter().for_each(|line| drop(server.host.ok(line.as_str())));
-    server.die();
+    let example = ExampleCluster::new(Side::Ours);
+    let (mut director, mut server) = (example.director(100), example.real_server(102));
+    example.vip_setup_commands().iter().for_each(|line| drop(server.host.ok(line.as_str())));
+    server.kill_service();
     let _echo = server.host.serve("lab echo r102 7885");
     // In a group with direct routing, the real server's port in the table differs from the configured one.
     let group = "virtual_server_group g {\n192.168.15.111 7885\n}\nvirtual_server group g {";
@@ -91,9 +91,9 @@ fn drain_wait_ends_with_last_connection() {
     director.start();
     director.wait_for_vip(20 * SECONDS);
     // Server .103 does not exist. It counts as up until its first check fails.
-    let knows = |server| director.has_server(&format!("192.168.15.{server}:7885"));
-    wait(20 * SECONDS, "one real server alone", || knows(102) && !knows(103));
-    let held = seed.client.spawn("lab talk 192.168.15.111:7885");
+    let in_table = |server| director.has_server(&format!("192.168.15.{server}:7885"));
+    wait(20 * SECONDS, "one real server alone", || in_table(102) && !in_table(103));
+    let held = example.client.spawn("lab echo-client 192.168.15.111:7885");
     held.wait_for_line("r102", 5 * SECONDS);
     // Expire closed connections quickly.
     director.host.ok("ipvsctl --set 0 2 0");

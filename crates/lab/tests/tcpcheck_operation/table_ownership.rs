@@ -12,15 +12,15 @@ fn watch_without_ipvs_runs_no_notify_scripts() {
     let pipe = "global_defs {\nlvs_notify_fifo /run/changes\nlvs_notify_fifo_script /run/note\n}\n";
     director.host.write(FILE, &format!("{pipe}{}", service(80, scripts)));
     director.host.script("/run/note", "touch /run/noted");
-    let there = |file: &str| director.host.run(&format!("test -e {file}")).status == 0;
+    let exists = |file: &str| director.host.run(&format!("test -e {file}")).status == 0;
     let observer = director.host.spawn(&format!("tcpcheck watch --config {FILE}"));
     observer.wait_for_line("quorum gained", 5 * SECONDS);
     observer.signal(Signal::SIGHUP);
     observer.wait_for_line("taken anew", 5 * SECONDS);
     lab::pause(SECONDS / 2);
-    assert!(!there("/run/noted") && !there("/run/changes"), "{}", observer.log());
+    assert!(!exists("/run/noted") && !exists("/run/changes"), "{}", observer.log());
     let _watch = director.watch("");
-    wait(5 * SECONDS, "the script of the director", || there("/run/noted") && there("/run/changes"));
+    wait(5 * SECONDS, "the script of the director", || exists("/run/noted") && exists("/run/changes"));
 }
 
 #[test]

@@ -33,7 +33,7 @@ fn notified_states(host: &Host, n: u8) -> Vec<String> {
     notified_states.lines().filter_map(|l| l.strip_prefix(&format!("{n} ")).map(str::to_owned)).collect()
 }
 
-fn becomes(host: &Host, n: u8, states: &[&str], what: &str) {
+fn wait_for_state(host: &Host, n: u8, states: &[&str], what: &str) {
     wait(20 * SECONDS, &format!("{n} to go through {states:?}: {what}"), || {
         notified_states(host, n) == states
     });
@@ -65,10 +65,10 @@ fn check_preemption(high: Program, low: Program) {
     let started = clock::now();
     let higher = high.start(&above);
     wait(20 * SECONDS, "the higher-priority router to start", || !notified_states(&above, 1).is_empty());
-    let begun = clock::now();
+    let started_at = clock::now();
     let took = [1, 2].map(|n| {
         wait(20 * SECONDS, "the higher-priority router to take over", || holds(&above, n));
-        [started, begun].map(|since| (clock::now() - since).as_secs_f64())
+        [started, started_at].map(|since| (clock::now() - since).as_secs_f64())
     });
     let logs = || format!("{high:?} above {low:?}: {took:?}\n{}\n{}", higher.log(), lower.log());
     // A takeover needs three intervals plus skew, plus any preempt_delay.
@@ -105,30 +105,30 @@ fn check_interface_changes(program: Program) {
 
     let host = host(&lab, "d100", 100, &file("dynamic_interfaces"));
     let daemon = program.start(&host);
-    let who = || format!("{program:?}\n{}", daemon.log());
+    let context = || format!("{program:?}\n{}", daemon.log());
     for n in [1, 2] {
-        becomes(&host, n, &["BACKUP", "MASTER"], &who());
+        wait_for_state(&host, n, &["BACKUP", "MASTER"], &context());
     }
-    becomes(&host, 3, &["FAULT"], &who());
+    wait_for_state(&host, 3, &["FAULT"], &context());
     host.nic("later", &["10.1.0.1/24"]);
-    becomes(&host, 3, &["FAULT", "BACKUP", "MASTER"], &who());
+    wait_for_state(&host, 3, &["FAULT", "BACKUP", "MASTER"], &context());
     host.ok("ip link delete later");
-    becomes(&host, 3, &["FAULT", "BACKUP", "MASTER", "FAULT"], &who());
+    wait_for_state(&host, 3, &["FAULT", "BACKUP", "MASTER", "FAULT"], &context());
     host.nic("later", &["10.1.0.1/24"]);
-    becomes(&host, 3, &["FAULT", "BACKUP", "MASTER", "FAULT", "BACKUP", "MASTER"], &who());
+    wait_for_state(&host, 3, &["FAULT", "BACKUP", "MASTER", "FAULT", "BACKUP", "MASTER"], &context());
 
     let mut states = vec!["BACKUP", "MASTER"];
     let (unplug, plug) = (|| host.unplug(), || host.plug());
     let (down, up) = (|| drop(host.ok("ip link set ens192 down")), || drop(host.ok("ip link set ens192 up")));
-    for (away, back) in [(&unplug as &dyn Fn(), &plug as &dyn Fn()), (&down, &up)] {
-        away();
+    for (disconnect, reconnect) in [(&unplug as &dyn Fn(), &plug as &dyn Fn()), (&down, &up)] {
+        disconnect();
         states.push("FAULT");
-        becomes(&host, 1, &states, &who());
-        assert!(holds(&host, 2) && !holds(&host, 1), "{}", who());
-        back();
+        wait_for_state(&host, 1, &states, &context());
+        assert!(holds(&host, 2) && !holds(&host, 1), "{}", context());
+        reconnect();
         states.extend(["BACKUP", "MASTER"]);
-        becomes(&host, 1, &states, &who());
+        wait_for_state(&host, 1, &states, &context());
     }
-    assert_eq!(notified_states(&host, 2), ["BACKUP", "MASTER"], "{}", who());
-    assert!((1..=3).all(|n| holds(&host, n)), "{}", who());
+    assert_eq!(notified_states(&host, 2), ["BACKUP", "MASTER"], "{}", context());
+    assert!((1..=3).all(|n| holds(&host, n)), "{}", context());
 }

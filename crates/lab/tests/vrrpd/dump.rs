@@ -30,9 +30,9 @@ const KNOWN_DIFFERENCES: [(&str, &str, &str); 16] = [
     ("030.conf", "", UNTRACKED),
     ("034.conf", "Tracked files", NO_DIRECTORY),
     ("041.conf", "", UNTRACKED),
-    ("041.conf", "Interface", FREED),
-    ("041.conf", "VMAC", FREED),
-    ("041.conf", "addresses", FREED),
+    ("041.conf", "Interface", VMAC_NAME_FREED),
+    ("041.conf", "VMAC", VMAC_NAME_FREED),
+    ("041.conf", "addresses", VMAC_NAME_FREED),
     ("042.conf", "", UNTRACKED),
     (
         "050.conf",
@@ -47,7 +47,7 @@ const KNOWN_DIFFERENCES: [(&str, &str, &str); 16] = [
 const UNTRACKED: &str =
     "a tracked object has an error, so the instance is skipped instead of running untracked";
 const NO_DIRECTORY: &str = "the files' directory is missing: vrrpd waits for them, keepalived ignores them";
-const FREED: &str = "the instance that had the name of this VMAC is left out";
+const VMAC_NAME_FREED: &str = "the instance that had the name of this VMAC is left out";
 /// Pseudo field for a configuration that keepalived refuses to run.
 const START: &str = "start";
 /// Maximum number of files per thousand that keepalived may refuse.
@@ -101,8 +101,14 @@ fn interfaces(config: &Config) -> BTreeSet<String> {
         let own = i.interface.iter().map(|n| n.value.clone());
         own.chain(vips).chain(tracked).filter(move |n| Some(n) != vmac.as_ref()).collect::<Vec<_>>()
     };
-    let usual = ["eth0", "eth1", "eth2", "eth3"].map(str::to_owned);
-    config.instances.iter().flat_map(of).filter(|n| !n.is_empty() && n != "lo").chain(usual).collect()
+    let common_interfaces = ["eth0", "eth1", "eth2", "eth3"].map(str::to_owned);
+    config
+        .instances
+        .iter()
+        .flat_map(of)
+        .filter(|n| !n.is_empty() && n != "lo")
+        .chain(common_interfaces)
+        .collect()
 }
 
 /// A field that differs. An empty field name stands for a whole instance or file.
@@ -132,7 +138,7 @@ fn differences(file: &Path) -> Vec<Difference> {
         Err(log) => return vec![Difference::of(&name, "", format!("keepalived does not start:\n{log}"))],
     };
     let (theirs, missing) = (theirs::routers(&dump), theirs::missing_scripts(&dump));
-    ours.values_mut().for_each(|fields| leave_out(fields, &missing));
+    ours.values_mut().for_each(|fields| omit_missing(fields, &missing));
     compare(&name, &ours, &theirs)
 }
 
@@ -173,7 +179,7 @@ fn unexpected(found: &[Difference], listed: &[(&str, &str, &str)]) -> String {
 }
 
 /// Removes scripts that are missing on this host. vrrpd tracks them as failed, while keepalived ignores them.
-fn leave_out(ours: &mut Fields, missing: &BTreeSet<&str>) {
+fn omit_missing(ours: &mut Fields, missing: &BTreeSet<&str>) {
     let all = ours.remove("Tracked scripts").unwrap_or_default();
     let gone = |item: &&str| item.split(' ').next().is_none_or(|name| missing.contains(name));
     let left: Vec<&str> = all.split("; ").filter(|i| !i.is_empty() && !gone(i)).collect();

@@ -105,7 +105,7 @@ fn bursts(times: &[f64]) -> Vec<(f64, usize)> {
     let mut bursts: Vec<(f64, usize)> = Vec::new();
     for time in times.iter().map(|t| t - times[0]).filter(|t| *t < OBSERVATION_SECS) {
         match bursts.last_mut() {
-            Some((begun, n)) if time - *begun < 0.5 => *n += 1,
+            Some((started_at, n)) if time - *started_at < 0.5 => *n += 1,
             _ => bursts.push((time, 1)),
         }
     }

@@ -33,28 +33,28 @@ fn release_and_stop_to_keepalived_lose_no_request() {
     let client = a.lab().host("client", &["192.168.8.50/21"]);
     let (high, low) = (a.spawn(VRRPD), Program::Keepalived.start(&b));
     wait(20 * SECONDS, "the first master", || holds(&a) && !holds(&b));
-    let asking = client.spawn("lab client 192.168.15.111:80 --rate 100 --timeout 500");
-    let some = |n: usize| {
-        let before = asking.lines().len();
-        wait(20 * SECONDS, "requests", || asking.lines().len() >= before + n);
+    let requests = client.spawn("lab client 192.168.15.111:80 --rate 100 --timeout 500");
+    let wait_for_requests = |n: usize| {
+        let before = requests.lines().len();
+        wait(20 * SECONDS, "requests", || requests.lines().len() >= before + n);
     };
-    some(30);
+    wait_for_requests(30);
 
     let begin = clock::now();
     a.ok("vrrpd release");
     wait(10 * SECONDS, "keepalived alone", || holds(&b) && !holds(&a));
-    some(60);
-    let bad = failed(&asking, begin, clock::now());
+    wait_for_requests(60);
+    let bad = failed(&requests, begin, clock::now());
     assert!(bad.is_empty(), "release: {bad:?}\n{}\n{}", high.log(), low.log());
 
     a.ok("vrrpd resume");
     wait(10 * SECONDS, "vrrpd alone", || holds(&a) && !holds(&b));
-    some(30);
+    wait_for_requests(30);
     let begin = clock::now();
     assert_eq!(high.stop(10 * SECONDS), 0);
     assert!(holds(&b) && !holds(&a), "the successor took over before the exit");
-    some(60);
-    let bad = failed(&asking, begin, clock::now());
+    wait_for_requests(60);
+    let bad = failed(&requests, begin, clock::now());
     assert!(bad.is_empty(), "stop: {bad:?}\n{}\n{}", high.log(), low.log());
 }
 

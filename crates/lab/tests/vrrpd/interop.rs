@@ -84,7 +84,7 @@ struct RouterPair<'a> {
     case: &'a Case,
     hosts: [Host; 2],
     programs: [Program; 2],
-    who: String,
+    context: String,
 }
 
 impl<'a> RouterPair<'a> {
@@ -94,8 +94,8 @@ impl<'a> RouterPair<'a> {
         });
         let hosts = routers(files.each_ref().map(String::as_str));
         hosts.iter().for_each(|host| host.script("/etc/reader", "exec cat \"$1\" >/dev/null"));
-        let who = format!("{}: {high:?} above {low:?}", case.name);
-        Self { case, hosts, programs: [high, low], who }
+        let context = format!("{}: {high:?} above {low:?}", case.name);
+        Self { case, hosts, programs: [high, low], context }
     }
 
     fn start(&self, i: usize) -> Daemon {
@@ -104,7 +104,7 @@ impl<'a> RouterPair<'a> {
 
     /// Waits until only host `i` has the master's state.
     fn master_is(&self, i: usize, daemons: &[&Daemon]) {
-        let what = format!("{}: {} is master", self.who, self.hosts[i].name());
+        let what = format!("{}: {} is master", self.context, self.hosts[i].name());
         let mut deadline = Deadline::new(self.case.timeout());
         while !(self.holds(i, true) && self.holds(1 - i, false)) {
             let logs: Vec<String> = daemons.iter().map(|d| d.log()).collect();

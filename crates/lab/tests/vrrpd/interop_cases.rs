@@ -5,18 +5,18 @@ use lab::SECONDS;
 use super::interop::{Case, instance};
 
 /// Returns an IPv6 case. IPv6 instances send from a link-local address and list one as their first VIP.
-fn six(name: &'static str, lines: &str) -> Case {
+fn ipv6(name: &'static str, lines: &str) -> Case {
     let vips = "virtual_ipaddress {\n fe80::1:1\n 2001:db8::111\n }";
     let file = instance(&format!("advert_int 0.1\n {vips}\n {lines}"));
     Case::whole(name, &file, &["fe80::1:1/128", "2001:db8::111/128"])
 }
 
-fn six_of_version_2(name: &'static str) -> Case {
+fn ipv6_version_2(name: &'static str) -> Case {
     let Case { file, interval, .. } = Case::slow(name, "");
     let file = file
         .replace("advert_int", "version 2\n advert_int")
         .replace("192.168.15.111", "fe80::1:1\n 2001:db8::111");
-    Case { file, interval, ..six(name, "") }
+    Case { file, interval, ..ipv6(name, "") }
 }
 
 fn with_globals(globals: &str, case: Case) -> Case {
@@ -59,9 +59,9 @@ pub(crate) fn version_2() -> Vec<Case> {
         Case::slow("v2, PASS", "authentication {\n auth_type PASS\n auth_pass secret\n }"),
         Case::slow("v2, long PASS", "authentication {\n auth_type PASS\n auth_pass your_password\n }"),
         // keepalived's manual allows only version 3 for IPv6, but it uses version 2 if that precedes the addresses.
-        Case { interval: SECONDS, ..six("IPv6, late version 2", "version 2\n advert_int 1") },
+        Case { interval: SECONDS, ..ipv6("IPv6, late version 2", "version 2\n advert_int 1") },
         // No password: keepalived 2.2.7 crashes on the first such advertisement, even from another keepalived.
-        six_of_version_2("v2, IPv6"),
+        ipv6_version_2("v2, IPv6"),
         Case::slow("v2, unicast", PEER),
         Case::slow(
             "v2, unicast, PASS",
@@ -98,8 +98,8 @@ pub(crate) fn version_2() -> Vec<Case> {
 pub(crate) fn protocol() -> Vec<Case> {
     vec![
         Case::quick("v3", ""),
-        six("v3, IPv6", ""),
-        six("native_ipv6", "version 2\n native_ipv6"),
+        ipv6("v3, IPv6", ""),
+        ipv6("native_ipv6", "version 2\n native_ipv6"),
         Case::quick("unicast", PEER),
         Case::quick("unicast, check_unicast_src", &format!("{PEER}\n check_unicast_src")),
         Case::quick(
@@ -111,7 +111,7 @@ pub(crate) fn protocol() -> Vec<Case> {
         Case::quick("mcast_src_ip", "mcast_src_ip 192.168.15.HERE"),
         Case::quick("mcast_dst_ip", "mcast_dst_ip 224.0.0.99"),
         with_globals("vrrp_mcast_group4 224.0.0.77", Case::quick("vrrp_mcast_group4", "")),
-        with_globals("vrrp_mcast_group6 ff02::77", six("vrrp_mcast_group6", "")),
+        with_globals("vrrp_mcast_group6 ff02::77", ipv6("vrrp_mcast_group6", "")),
         with_globals("vrrp_version 3", Case::quick("vrrp_version 3", "")),
         Case::quick("nopreempt", "nopreempt").stays(),
         Case::quick("preempt_delay", "preempt_delay 1"),
@@ -167,7 +167,7 @@ pub(crate) fn addresses_and_tracking() -> Vec<Case> {
         Case::quick("use_vmac", "use_vmac").marks(&["vrrp.51    inet 192.168.15.111/32"]),
         Case::quick("vmac_xmit_base", "use_vmac vmac51\n vmac_xmit_base")
             .marks(&["vmac51    inet 192.168.15.111/32"]),
-        six("use_vmac, IPv6", "use_vmac")
+        ipv6("use_vmac, IPv6", "use_vmac")
             .marks(&["vrrp.51    inet6 2001:db8::111/128", "vrrp.51    inet6 fe80::1:1/128"]),
         address_vmacs(),
         Case::quick("virtual_routes", "virtual_routes {\n 10.9.0.0/16 via 192.168.15.1 dev ens192\n }")
@@ -207,7 +207,7 @@ pub(crate) fn rules_and_daemon() -> Vec<Case> {
         refused("no_accept", "no_accept"),
         with_globals("vrrp_strict", refused("vrrp_strict", "")),
         with_globals("vrrp_strict", Case::quick("vrrp_strict, accept", "accept")),
-        filtered(six("no_accept, IPv6", "no_accept"), &["2001:db8::111", "fe80::1:1"]),
+        filtered(ipv6("no_accept, IPv6", "no_accept"), &["2001:db8::111", "fe80::1:1"]),
         with_globals("vrrp_skip_check_adv_addr", Case::quick("vrrp_skip_check_adv_addr", "")),
         with_globals("vrrp_check_unicast_src", Case::quick("vrrp_check_unicast_src", PEER)),
         with_globals(
@@ -236,7 +236,7 @@ fn rare_keywords() -> Case {
                    vrrp_notify_priority_changes on\n script_user root";
     let notify = "notify_master /bin/true\n notify_backup /bin/true\n notify_fault /bin/true\n notify_stop /bin/true\n \
                   notify_deleted /bin/true\n notify /bin/true\n notify_priority_changes on";
-    let things = "vrrp_script chk {\n script /bin/true\n interval 1\n weight 3\n user nobody\n init_fail\n}\n\
+    let trackers = "vrrp_script chk {\n script /bin/true\n interval 1\n weight 3\n user nobody\n init_fail\n}\n\
                   track_file f {\n file /etc/vrrp.number\n weight 1\n init_file 3 overwrite\n}\n\
                   vrrp_track_process p {\n process cat /etc/motd\n param_match initial\n weight 1\n quorum 2\n quorum_max 3\n \
                   delay 0.1\n}\n\
@@ -251,6 +251,6 @@ fn rare_keywords() -> Case {
     let other = "vrrp_instance VI_2 {\n interface ens192\n virtual_router_id 52\n priority PRIO\n version 3\n advert_int 0.1\n \
                  virtual_ipaddress {\n 192.168.15.112\n }\n}\n";
     let case =
-        with_globals(globals, before(&format!("{things}{group}"), Case::quick("rare keywords", &lines)));
+        with_globals(globals, before(&format!("{trackers}{group}"), Case::quick("rare keywords", &lines)));
     Case { file: format!("{}{other}", case.file), ..case }.marks(&["192.168.15.111/32", "192.168.15.112/32"])
 }

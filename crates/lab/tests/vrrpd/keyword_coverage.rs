@@ -6,7 +6,7 @@ use lvs_core::conf::schema::{self, Status, Tool};
 
 use super::interop_cases;
 
-/// Block, keyword and scenario. A scenario is the name of a case in `cases.rs`, or `file:test`.
+/// Block, keyword and scenario. A scenario is the name of a case in `interop_cases.rs`, or `file:test`.
 const TABLE: &str = "
 top global_defs = vrrp_version 3
 top vrrp_instance = v2
@@ -175,11 +175,11 @@ bfd_instance weight = track_bfd:bfd_session_adjusts_priority_or_faults
 ";
 
 /// Keywords that Debian 12's keepalived does not know.
-const NEWER: [&str; 4] =
+const NEWER_THAN_PEER: [&str; 4] =
     ["auth_hmac", "set_supplementary_groups", "v3_checksum_as_v2", "vrrp_delay_after_boot"];
 
 /// The other files whose tests run one configuration with both programs.
-const ELSEWHERE: [(&str, &str); 13] = [
+const SCENARIO_FILES: [(&str, &str); 13] = [
     ("garp_timing", include_str!("garp_timing.rs")),
     ("unicast_validation", include_str!("unicast_validation.rs")),
     ("scripts", include_str!("scripts.rs")),
@@ -198,7 +198,7 @@ const ELSEWHERE: [(&str, &str); 13] = [
 /// Returns the configuration of a case, or the source text of a test.
 fn scenario(name: &str) -> Option<String> {
     if let Some((file, test)) = name.split_once(':') {
-        let (_, text) = ELSEWHERE.iter().find(|(f, _)| *f == file)?;
+        let (_, text) = SCENARIO_FILES.iter().find(|(f, _)| *f == file)?;
         let body = text.split_once(&format!("fn {test}("))?.1;
         let end = body.find("#[test]").unwrap_or(body.len());
         return Some(body[..end].to_owned());
@@ -230,8 +230,9 @@ fn used() -> Vec<(String, &'static str)> {
 fn every_used_keyword_is_compared_with_keepalived() {
     let rows = TABLE.lines().filter_map(|l| l.split_once(" = "));
     let mut table: BTreeMap<&str, &str> = rows.collect();
-    for (block, keyword) in
-        used().into_iter().filter(|(b, k)| !NEWER.contains(k) && !NEWER.contains(&b.as_str()))
+    for (block, keyword) in used()
+        .into_iter()
+        .filter(|(b, k)| !NEWER_THAN_PEER.contains(k) && !NEWER_THAN_PEER.contains(&b.as_str()))
     {
         let name = table.remove(format!("{block} {keyword}").as_str());
         let name = name.unwrap_or_else(|| panic!("'{block} {keyword}' is used and has no scenario"));

@@ -48,9 +48,9 @@ const PARALLEL_CASES: usize = 6;
 fn both_roles(cases: &[Case]) {
     let roles = [(Program::Vrrpd, Program::Keepalived), (Program::Keepalived, Program::Vrrpd)];
     let all: Vec<_> = cases.iter().flat_map(|c| roles.map(|(high, low)| (c, high, low))).collect();
-    for some in all.chunks(PARALLEL_CASES) {
+    for batch in all.chunks(PARALLEL_CASES) {
         std::thread::scope(|scope| {
-            for (case, high, low) in some {
+            for (case, high, low) in batch {
                 scope.spawn(|| case.run(*high, *low));
             }
         });

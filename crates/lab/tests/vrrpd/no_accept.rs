@@ -5,24 +5,24 @@ use lab::{SECONDS, wait};
 
 #[test]
 fn no_accept_drops_traffic_but_answers_arp() {
-    let six = file(100, "no_accept")
+    let ipv6_instance = file(100, "no_accept")
         .replace("VI_1", "VI_2")
         .replace("192.168.15.111", "fe80::1:1\n 2001:db8::111/64");
-    let host = router(&[file(100, "no_accept"), six].concat());
+    let host = router(&[file(100, "no_accept"), ipv6_instance].concat());
     let peer = host.lab().host("peer", &["192.168.15.101/21", "2001:db8::101/64"]);
     let _server = host.serve("lab server d100 22");
     let daemon = host.spawn(VRRPD);
     wait(10 * SECONDS, "the VIPs", || holds(&host) && host.ok("ip -o address").contains("2001:db8::111/64"));
-    let ask = |address: &str| peer.run(&format!("lab get {address}:22")).stdout;
-    assert_eq!(ask("192.168.15.100"), "d100\n");
-    assert_eq!(ask("[2001:db8::100]"), "d100\n");
+    let request = |address: &str| peer.run(&format!("lab get {address}:22")).stdout;
+    assert_eq!(request("192.168.15.100"), "d100\n");
+    assert_eq!(request("[2001:db8::100]"), "d100\n");
     if !lab::has_inet_nftables() {
         // Without nftables the daemon logs a warning and still holds the VIPs.
         daemon.wait_for_line("no_accept: nftables: ", 5 * SECONDS);
-        return assert_eq!(ask("192.168.15.111"), "d100\n");
+        return assert_eq!(request("192.168.15.111"), "d100\n");
     }
     for vip in ["192.168.15.111", "[2001:db8::111]"] {
-        assert_eq!(ask(vip), "", "{}", daemon.log());
+        assert_eq!(request(vip), "", "{}", daemon.log());
         // ARP and neighbor discovery must still work, or nothing could be routed via the VIP.
         let found = peer.ok(&format!("ip neigh show {}", vip.trim_matches(['[', ']'])));
         assert!(found.contains("lladdr 02:00:c0:a8:0f:64"), "{found}");
@@ -30,10 +30,10 @@ fn no_accept_drops_traffic_but_answers_arp() {
     // Reloads remove and reinstall the filter.
     host.write("/etc/vrrp.conf", &file(100, ""));
     host.ok("vrrpd reload");
-    wait(5 * SECONDS, "an answer", || ask("192.168.15.111") == "d100\n");
+    wait(5 * SECONDS, "an answer", || request("192.168.15.111") == "d100\n");
     host.write("/etc/vrrp.conf", &file(100, "no_accept"));
     host.ok("vrrpd reload");
-    assert_eq!(ask("192.168.15.111"), "");
+    assert_eq!(request("192.168.15.111"), "");
     // `flush` removes the filter after a kill. A normal stop removes it too.
     daemon.kill();
     assert!(host.ok("nft list ruleset").contains("192.168.15.111"));

@@ -9,7 +9,7 @@ use lab::{Host, SECONDS, Signal, pause, wait};
 const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Returns instances A (VRID 51, ens192) and B (VRID 52, ens224), with `members` in a sync group.
-fn two(members: &str) -> String {
+fn two_instances(members: &str) -> String {
     let a = file(100, "").replace("VI_1", "A");
     let b = file(100, "").replace("VI_1", "B").replace("ens192", "ens224");
     let b = b.replace("router_id 51", "router_id 52").replace("15.111", "15.112");
@@ -19,7 +19,7 @@ fn two(members: &str) -> String {
 
 /// Creates a host that runs both instances on separate networks.
 fn host() -> Host {
-    let host = router(&two("A\n B"));
+    let host = router(&two_instances("A\n B"));
     host.lab().segment("br1");
     host.nic_on("br1", "ens224", &["10.1.0.1/24"]);
     host
@@ -49,11 +49,11 @@ fn sync_group_ignores_removed_member() {
     until(&host, ["A MASTER", "B MASTER"]);
     host.ok("ip link set ens224 down");
     until(&host, ["A FAULT", "B FAULT"]);
-    reload(&host, &two("A"));
+    reload(&host, &two_instances("A"));
     until(&host, ["A MASTER", "B FAULT"]);
     assert!(holds(&host));
     // When B rejoins the group, its fault applies to A again.
-    reload(&host, &two("A\n B"));
+    reload(&host, &two_instances("A\n B"));
     until(&host, ["A FAULT", "B FAULT"]);
     host.ok("ip link set ens224 up");
     until(&host, ["A MASTER", "B MASTER"]);
@@ -70,7 +70,7 @@ fn sync_group_ignores_removed_member() {
     // Wait longer than an election takes.
     pause(SECONDS);
     assert!(!holds(&host), "{}\n{}", daemon.log(), other.log());
-    reload(&host, &two("A"));
+    reload(&host, &two_instances("A"));
     until(&host, ["A MASTER", "B BACKUP"]);
     assert_eq!(daemon.stop(TIMEOUT), 0);
 }
@@ -85,7 +85,7 @@ fn reload_keeps_group_in_fault() {
     daemon.wait_for_line("A: failed on ens192: group", TIMEOUT);
     let entered = || daemon.log().matches(" A: ").count();
     let before = entered();
-    reload(&host, &two("A\n B").replace("priority 100", "priority 90"));
+    reload(&host, &two_instances("A\n B").replace("priority 100", "priority 90"));
     daemon.wait_for_line("configuration reloaded", TIMEOUT);
     assert_eq!((entered(), &states(&host)[..]), (before, &wanted.map(str::to_owned)[..]), "{}", daemon.log());
 }
@@ -126,11 +126,11 @@ fn slow_reload_delays_no_advertisement() {
         let status: serde_json::Value = serde_json::from_str(&host.ok("vrrpd status --json")).expect("JSON");
         status["instances"][0]["counters"]["sent"].as_u64().expect("a number")
     };
-    let goes_on = || {
+    let keeps_advertising = || {
         let before = sent();
         wait(TIMEOUT, "advertisements meanwhile", || sent() > before + 10);
     };
-    goes_on();
+    keeps_advertising();
     // Further requests cause a second read afterwards, because the file may have changed by then.
     daemon.signal(Signal::SIGHUP);
     let again = host.spawn("vrrpd reload");
@@ -151,7 +151,7 @@ fn slow_reload_delays_no_advertisement() {
     host.ok("mkfifo /etc/slow");
     host.ok(&["sh", "-c", "mv /etc/passwd /etc/users && mv /etc/slow /etc/passwd"]);
     let reloading = host.spawn("vrrpd reload");
-    goes_on();
+    keeps_advertising();
     assert!(reloading.running(), "{}", reloading.log());
     host.ok(&["sh", "-c", "mv /etc/passwd /etc/slow && mv /etc/users /etc/passwd && : > /etc/slow"]);
     assert_eq!(reloading.wait_for_exit(TIMEOUT), 0);

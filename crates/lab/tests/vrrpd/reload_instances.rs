@@ -9,9 +9,9 @@ fn reload_keeps_master_with_valid_or_invalid_config() {
     let daemon = host.spawn(VRRPD);
     daemon.wait_for_line("becoming master", 10 * SECONDS);
     host.write("/etc/vrrp.conf", "vrrp_instance VI_1 {\n interface ens192\n");
-    let answer = host.run("vrrpd reload");
-    assert_eq!(answer.status, 1, "{answer}");
-    assert!(answer.stderr.contains("the old configuration stays active"), "{answer}");
+    let output = host.run("vrrpd reload");
+    assert_eq!(output.status, 1, "{output}");
+    assert!(output.stderr.contains("the old configuration stays active"), "{output}");
     assert!(holds(&host));
     let more = file(120, "").replace("192.168.15.111\n", "192.168.15.111\n 192.168.15.112\n");
     host.write("/etc/vrrp.conf", &more);
@@ -40,7 +40,7 @@ fn renamed_instance_stays_master() {
 
 #[test]
 fn vip_moves_between_instances_without_removal() {
-    let two = |first: &str, second: &str| {
+    let two_instances = |first: &str, second: &str| {
         let instance = |n: u8, more: &str| {
             let text = file(100, "").replace("VI_1", &format!("VI_{n}"));
             text.replace("router_id 51", &format!("router_id 5{n}"))
@@ -49,14 +49,14 @@ fn vip_moves_between_instances_without_removal() {
         instance(1, first) + &instance(2, second)
     };
     let third = "192.168.15.113";
-    let host = router(&two(third, ""));
+    let host = router(&two_instances(third, ""));
     let daemon = host.spawn(VRRPD);
     let has = |last: &str| host.ok("ip -o address").contains(&format!("192.168.15.{last}/32"));
     wait(10 * SECONDS, "all addresses", || ["111", "112", "113"].into_iter().all(has));
     let monitor = host.spawn("ip -o monitor address");
     pause(SECONDS / 2);
     for (first, second) in [("", third), (third, "")] {
-        host.write("/etc/vrrp.conf", &two(first, second));
+        host.write("/etc/vrrp.conf", &two_instances(first, second));
         host.ok("vrrpd reload");
         assert!(has("113"));
     }

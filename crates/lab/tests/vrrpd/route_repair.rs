@@ -22,10 +22,10 @@ const LINES: &str = "virtual_routes {\n 10.8.0.0/16 via 10.1.0.9 dev ens224\n 10
 #[test]
 fn deleted_routes_and_rules_are_restored() {
     let host = director(LINES);
-    let begun = clock::now();
+    let started_at = clock::now();
     let daemon = host.spawn(VRRPD);
-    let there = |part: &str| shown(&host).matches(part).count();
-    wait(10 * SECONDS, "the last line", || there("from fd08::/64 lookup main") == 1);
+    let in_table = |part: &str| shown(&host).matches(part).count();
+    wait(10 * SECONDS, "the last line", || in_table("from fd08::/64 lookup main") == 1);
     for (family, removal, part) in [
         ("-4", "route del 10.8.0.0/16", "10.8.0.0/16 via 10.1.0.9 dev ens224 proto 18"),
         ("-4", "route del 10.9.0.0/16", "10.9.0.0/16 via 192.168.15.9 dev ens192 proto 18"),
@@ -35,13 +35,13 @@ fn deleted_routes_and_rules_are_restored() {
         ("-6", "rule del from fd08::/64", "from fd08::/64 lookup main"),
     ] {
         host.ok(&format!("ip {family} {removal}"));
-        wait(30 * SECONDS, &format!("{part} after {removal}\n{}", daemon.log()), || there(part) == 1);
+        wait(30 * SECONDS, &format!("{part} after {removal}\n{}", daemon.log()), || in_table(part) == 1);
     }
     daemon.wait_for_line(
         "route 10.8.0.0/16 via 10.1.0.9 dev ens224 protocol 18 was gone: put back",
         5 * SECONDS,
     );
-    let minutes = (clock::now() - begun).as_secs() / 60;
+    let minutes = (clock::now() - started_at).as_secs() / 60;
     let logged = daemon.log().matches("put back").count() as u64;
     assert!((1..=1 + minutes).contains(&logged), "one line a minute: {}", daemon.log());
     assert_eq!(daemon.log().matches("becoming master").count(), 1, "{}", daemon.log());
@@ -50,11 +50,16 @@ fn deleted_routes_and_rules_are_restored() {
     // A no_track route is not restored, even when another route triggers a repair.
     host.ok("ip route del 10.10.0.0/16");
     host.ok("ip route del 10.8.0.0/16");
-    wait(30 * SECONDS, "the tracked one", || there("10.8.0.0/16 via") == 1);
-    assert_eq!(there("10.10.0.0/16"), 0);
+    wait(30 * SECONDS, "the tracked one", || in_table("10.8.0.0/16 via") == 1);
+    assert_eq!(in_table("10.10.0.0/16"), 0);
     assert_eq!(daemon.stop(10 * SECONDS), 0);
-    assert_eq!(there("proto 18"), 0, "{}", shown(&host));
-    assert_eq!(there("from 10.9.0.0/16") + there("from fd08::/64") + there("77:"), 0, "{}", shown(&host));
+    assert_eq!(in_table("proto 18"), 0, "{}", shown(&host));
+    assert_eq!(
+        in_table("from 10.9.0.0/16") + in_table("from fd08::/64") + in_table("77:"),
+        0,
+        "{}",
+        shown(&host)
+    );
 }
 
 /// The kernel removes the route without a netlink notification.
@@ -62,12 +67,12 @@ fn deleted_routes_and_rules_are_restored() {
 fn route_returns_with_its_interface() {
     let host = director("virtual_routes {\n 10.8.0.0/16 via 10.1.0.9\n }");
     let daemon = host.spawn(VRRPD);
-    let there = || shown(&host).contains("10.8.0.0/16 via 10.1.0.9 dev ens224 proto 18");
-    wait(10 * SECONDS, "the route", there);
+    let in_table = || shown(&host).contains("10.8.0.0/16 via 10.1.0.9 dev ens224 proto 18");
+    wait(10 * SECONDS, "the route", in_table);
     host.ok("ip link set ens224 down");
-    assert!(!there());
+    assert!(!in_table());
     host.ok("ip link set ens224 up");
-    wait(5 * SECONDS, "the route again", there);
+    wait(5 * SECONDS, "the route again", in_table);
     assert!(holds(&host));
     assert_eq!(daemon.log().matches("becoming master").count(), 1, "{}", daemon.log());
     // A reload that causes a fault installs nothing new and removes the route that is no longer configured.

@@ -170,7 +170,7 @@ fn release_survives_reload_restart_and_kill() {
 fn unprivileged_user_cannot_block_or_impersonate_daemon() {
     let host = router(&file(100, ""));
     let names = "vrrpd vrrpd-router/51/ens192/4";
-    let _squatter = host.serve(&format!("setpriv --reuid nobody --clear-groups lab squat {names}"));
+    let _squatter = host.serve(&format!("setpriv --reuid nobody --clear-groups lab occupy-sockets {names}"));
     let none = host.run("vrrpd status");
     assert!(none.status == 1 && none.stderr.contains("no vrrpd runs"), "{none}");
     host.ok("vrrpd flush --config /etc/vrrp.conf");
@@ -180,9 +180,9 @@ fn unprivileged_user_cannot_block_or_impersonate_daemon() {
         "uid 65534, holds the name @vrrpd-router/51/ens192/4 and is not a trusted vrrpd",
         5 * SECONDS,
     );
-    let ask = "setpriv --reuid nobody --clear-groups vrrpd";
-    assert!(host.ok(&format!("{ask} status")).contains("VI_1: MASTER"));
-    let release = host.run(&format!("{ask} release"));
+    let unprivileged_vrrpd = "setpriv --reuid nobody --clear-groups vrrpd";
+    assert!(host.ok(&format!("{unprivileged_vrrpd} status")).contains("VI_1: MASTER"));
+    let release = host.run(&format!("{unprivileged_vrrpd} release"));
     assert!(release.status == 1 && release.stderr.contains("only root"), "{release}");
     let lock = host.sh("setpriv --reuid nobody --clear-groups flock /run/vrrpd/*.lock true");
     assert_ne!(lock.status, 0, "{lock}");

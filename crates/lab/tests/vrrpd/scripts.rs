@@ -105,12 +105,12 @@ fn run(program: Program) {
     };
     assert!(steady("often", 1.0) && steady("rarely", 2.0), "{}", all());
     // A busy machine can delay either the start or the end.
-    let near = |time: f64, due: f64| time > due - 0.5 && time < due + 0.9;
-    assert!(near(hung.between("often.hangs", "often.asked"), 3.0), "{}", all());
-    assert!(near(hung.between("rarely.hangs", "rarely.asked"), 1.0), "{}", all());
+    let is_on_time = |time: f64, due: f64| time > due - 0.5 && time < due + 0.9;
+    assert!(is_on_time(hung.between("often.hangs", "often.asked"), 3.0), "{}", all());
+    assert!(is_on_time(hung.between("rarely.hangs", "rarely.asked"), 1.0), "{}", all());
     // The timeout defaults to the interval, and `fall` timeouts cause a fault.
-    assert!(near(hung.between("stuck.hangs", "stuck.asked"), 2.0), "{}", all());
-    assert!(near(hung.between("stuck.hangs", "fault"), 4.0), "{}", all());
+    assert!(is_on_time(hung.between("stuck.hangs", "stuck.asked"), 2.0), "{}", all());
+    assert!(is_on_time(hung.between("stuck.hangs", "fault"), 4.0), "{}", all());
     let runners = [
         ("often", "1:2"),
         ("any", "1:2"),
@@ -156,8 +156,8 @@ fn daemons_survive_signals_that_keepalived_survives() {
     let service = "virtual_server 10.0.0.100 80 {\n protocol TCP\n real_server 10.0.0.1 80 {\n }\n}\n";
     let host = router(&format!("{}{service}", file(100, "")));
     for (name, subcommand, ready) in [("vrrpd", "", "becoming master"), ("tcpcheck", " watch", "watching")] {
-        for around in ["", "unshare -pf --mount-proc "] {
-            let daemon = host.spawn(&format!("{around}{name}{subcommand} --config {FILE}"));
+        for wrapper in ["", "unshare -pf --mount-proc "] {
+            let daemon = host.spawn(&format!("{wrapper}{name}{subcommand} --config {FILE}"));
             daemon.wait_for_line(ready, 20 * SECONDS);
             // Signal the oldest process. In a container that is PID 1, which forwards the signal.
             let send = |signal: &str| host.ok(&format!("pkill -{signal} -o -x {name}"));

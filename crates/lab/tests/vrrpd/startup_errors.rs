@@ -60,12 +60,12 @@ fn failed_start_changes_nothing() {
             vec!["CAP_NET_ADMIN"],
         ),
     ] {
-        let answer = host.run(command);
+        let output = host.run(command);
         // A missing interface may appear later, so it is not a configuration error.
         let status = if command.contains("missing.conf") { 1 } else { 2 };
-        assert_eq!(answer.status, status, "{command}: {answer}");
+        assert_eq!(output.status, status, "{command}: {output}");
         for word in words {
-            assert!(answer.stderr.contains(word), "{command}: no {word}: {answer}");
+            assert!(output.stderr.contains(word), "{command}: no {word}: {output}");
         }
         assert!(holds(&host), "{command}: the address is as it was");
     }
@@ -85,8 +85,8 @@ fn second_daemon_for_same_vrid_is_refused() {
     assert!(flush.status == 1 && flush.stderr.contains("runs VRID 51 on ens192"), "{flush}");
     assert!(holds(&host) && !first.log().contains("someone else"), "{}", first.log());
     // A second daemon may run another VRID, but cannot switch to this one by reloading.
-    let apart = file(100, "").replace("router_id 51", "router_id 52").replace("15.111", "15.112");
-    host.write("/etc/other.conf", &apart);
+    let other_vrid = file(100, "").replace("router_id 51", "router_id 52").replace("15.111", "15.112");
+    host.write("/etc/other.conf", &other_vrid);
     let other = host.spawn("vrrpd --config /etc/other.conf --socket other");
     wait(10 * SECONDS, "the other's VIP", || host.ok("ip -o address").contains("192.168.15.112/32"));
     host.write("/etc/other.conf", &file(100, ""));

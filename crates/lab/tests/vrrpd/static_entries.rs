@@ -100,10 +100,10 @@ fn net_namespace_is_honored() {
         host.ok("ip netns add web");
         host.ok("ip netns exec web ip link set lo up");
         let daemon = program.start(&host);
-        let is_there = || host.ok("ip netns exec web ip -o address").contains("10.9.0.1/24");
-        wait(10 * SECONDS, &format!("{program:?}: the address in there"), is_there);
+        let has_address = || host.ok("ip netns exec web ip -o address").contains("10.9.0.1/24");
+        wait(10 * SECONDS, &format!("{program:?}: the address in there"), has_address);
         assert!(!host.ok("ip -o address").contains("10.9.0.1/24"), "{program:?}");
         assert_eq!(daemon.stop(10 * SECONDS), 0, "{program:?}");
-        assert!(!is_there(), "{program:?}");
+        assert!(!has_address(), "{program:?}");
     }
 }

@@ -3,7 +3,7 @@
 use lab::fixtures::vrrp_routers::{VIP, VRRPD, file, holds, router, routers};
 use lab::{Lab, SECONDS, wait};
 
-fn two(priority: u8) -> String {
+fn two_instances(priority: u8) -> String {
     let second = file(priority, "").replace("VI_1", "VI_2").replace("router_id 51", "router_id 52");
     let second = second.replace("ens192", "ens224").replace("192.168.15.111", "10.1.0.111");
     let group = "vrrp_sync_group G {\n group {\n VI_1\n VI_2\n }\n}\n";
@@ -12,7 +12,7 @@ fn two(priority: u8) -> String {
 
 #[test]
 fn sync_group_transition_logs_member_and_reason() {
-    let [a, b] = routers([&two(100), &two(150)]);
+    let [a, b] = routers([&two_instances(100), &two_instances(150)]);
     a.nic("ens224", &["10.1.0.100/24"]);
     b.nic("ens224", &["10.1.0.101/24"]);
     let low = a.spawn(VRRPD);

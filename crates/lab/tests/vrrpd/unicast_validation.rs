@@ -101,12 +101,12 @@ fn run_cases(receives: Program, sends: Program, globals: &str, rows: &[Row]) {
         let lines = tshark.lines();
         all.iter().all(|n| lines.iter().filter(|l| l.text == n.to_string()).count() > 10)
     });
-    let (obeys, stays): (Vec<_>, Vec<_>) = rows.iter().partition(|(_, row)| row.accepted);
+    let (accepting, rejecting): (Vec<_>, Vec<_>) = rows.iter().partition(|(_, row)| row.accepted);
     wait(20 * SECONDS, "the receiver to yield", || {
-        !held(&low).iter().any(|n| obeys.iter().any(|(o, _)| o == n))
+        !held(&low).iter().any(|n| accepting.iter().any(|(o, _)| o == n))
     });
-    let stays: Vec<usize> = stays.iter().map(|(n, _)| *n).collect();
-    assert_eq!(held(&low), stays, "{receives:?}: {}\n{}", below.log(), above.log());
+    let rejecting: Vec<usize> = rejecting.iter().map(|(n, _)| *n).collect();
+    assert_eq!(held(&low), rejecting, "{receives:?}: {}\n{}", below.log(), above.log());
 }
 
 #[test]

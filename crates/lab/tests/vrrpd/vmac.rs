@@ -89,10 +89,10 @@ impl Setup {
 
     /// Returns all MAC addresses that reply when the neighbour resolves `address`.
     fn answers(&self, address: &str, nic: &str) -> BTreeSet<String> {
-        let asking = self.neighbour.spawn(&format!("lab ask {address} {nic} 200"));
-        asking.wait_for_line("asked", 20 * SECONDS);
-        asking.kill();
-        asking.log().lines().filter_map(|l| l.strip_prefix("answer ")).map(str::to_owned).collect()
+        let arp_flood = self.neighbour.spawn(&format!("lab arp-flood {address} {nic} 200"));
+        arp_flood.wait_for_line("sent", 20 * SECONDS);
+        arp_flood.kill();
+        arp_flood.log().lines().filter_map(|l| l.strip_prefix("answer ")).map(str::to_owned).collect()
     }
 
     /// Starts capturing announcements on both segments.
@@ -152,13 +152,13 @@ fn observe(program: Program, lines: &str) -> (Vec<String>, Vec<String>) {
 /// Asserts that exactly one MAC address replies for each address. keepalived fails this, because its IPv6 VMAC has
 /// arp_ignore 0 and replies for all IPv4 addresses.
 fn assert_single_responder(setup: &Setup, lines: &str) {
-    let (four, six) = ("00:00:5e:00:01:33", "00:00:5e:00:02:33");
+    let (ipv4_mac, six) = ("00:00:5e:00:01:33", "00:00:5e:00:02:33");
     let (own, elsewhere) = (lines.starts_with("use_vmac"), lines.contains("use_vmac_addr"));
     for (address, nic, mac) in [
-        ("192.168.15.111", "ens192", if own { four } else { "02:00:c0:a8:0f:64" }),
+        ("192.168.15.111", "ens192", if own { ipv4_mac } else { "02:00:c0:a8:0f:64" }),
         ("192.168.15.100", "ens192", "02:00:c0:a8:0f:64"),
-        ("192.168.32.112", "ens224", four),
-        ("192.168.32.113", "ens224", if elsewhere { four } else { "02:00:c0:a8:20:64" }),
+        ("192.168.32.112", "ens224", ipv4_mac),
+        ("192.168.32.113", "ens224", if elsewhere { ipv4_mac } else { "02:00:c0:a8:20:64" }),
         ("2001:db8:1::111", "ens224", six),
         ("2001:db8::111", "ens192", six),
     ] {
@@ -225,7 +225,7 @@ fn reload_moves_vips_to_and_from_vmacs() {
     let daemon = setup.router.spawn(VRRPD);
     wait(20 * SECONDS, "all addresses", || setup.state().len() == 6);
     let before = setup.state();
-    let asked = || setup.answers("2001:db8:1::111", "ens224");
+    let responders = || setup.answers("2001:db8:1::111", "ens224");
     setup.neighbour.ok(&["bash", "-c", "echo x >/dev/udp/192.168.32.111/9"]);
     wait(5 * SECONDS, "the neighbour has asked", || {
         setup.cached_mac("192.168.32.111") == "02:00:c0:a8:20:64"
@@ -241,7 +241,7 @@ fn reload_moves_vips_to_and_from_vmacs() {
         wait(5 * SECONDS, "the neighbour's cache to be updated", || {
             setup.cached_mac("192.168.32.111") == mac
         });
-        assert_eq!(asked(), BTreeSet::from([six.to_owned()]));
+        assert_eq!(responders(), BTreeSet::from([six.to_owned()]));
     }
     assert_eq!(setup.state(), before);
     assert!(!setup.router.ok("ip link").contains("vrrp"), "unused VMACs are removed");

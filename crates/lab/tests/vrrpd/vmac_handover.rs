@@ -49,13 +49,13 @@ fn assert_lossless_handover([vip, network]: [&str; 2], successor: Program, lines
     // keepalived sends from the virtual MAC address before it adds the VIP. A SYN in between is lost, and its
     // retransmission a second later succeeds.
     let timeout_ms = if successor == Program::Keepalived { 3000 } else { 500 };
-    let asking = client.spawn(&format!("lab client {at}:80 --rate 100 --timeout {timeout_ms}"));
-    let some = |asking: &Daemon, n: usize| {
-        let before = asking.lines().len();
-        wait(20 * SECONDS, "requests", || asking.lines().len() >= before + n);
+    let requests = client.spawn(&format!("lab client {at}:80 --rate 100 --timeout {timeout_ms}"));
+    let wait_for_requests = |requests: &Daemon, n: usize| {
+        let before = requests.lines().len();
+        wait(20 * SECONDS, "requests", || requests.lines().len() >= before + n);
     };
     for action in ["release", "stop"] {
-        some(&asking, 30);
+        wait_for_requests(&requests, 30);
         let begin = clock::now();
         if action == "release" {
             a.ok("vrrpd release");
@@ -63,8 +63,8 @@ fn assert_lossless_handover([vip, network]: [&str; 2], successor: Program, lines
             high.signal(Signal::SIGTERM);
         }
         wait(10 * SECONDS, "the successor alone", || holds(&b) && !holds(&a));
-        some(&asking, 120);
-        let bad = failed(&asking, begin, clock::now());
+        wait_for_requests(&requests, 120);
+        let bad = failed(&requests, begin, clock::now());
         assert!(bad.is_empty(), "{action}, {successor:?}, {lines}: {bad:?}\n{}\n{}", high.log(), low.log());
         if action == "release" {
             assert_eq!(is_silent(&a), lines.contains("use_vmac"));

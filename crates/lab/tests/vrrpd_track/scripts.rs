@@ -172,10 +172,10 @@ fn script_arguments_match_keepalived() {
         });
         s.wait("every script", || s.host.ok("ls /run/args").lines().count() >= valid.len());
         for (line, args) in &valid {
-            let given = s.host.read(&format!("/run/args/{}", number(args)));
-            let given: String =
-                given.split_terminator('\0').map(|a| format!("<{}>", a.escape_default())).collect();
-            assert_eq!(given, *args, "{program:?}: {line}");
+            let received_args = s.host.read(&format!("/run/args/{}", number(args)));
+            let received_args: String =
+                received_args.split_terminator('\0').map(|a| format!("<{}>", a.escape_default())).collect();
+            assert_eq!(received_args, *args, "{program:?}: {line}");
         }
     };
     std::thread::scope(|scope| {

@@ -29,7 +29,7 @@ fn file(globals: &str, own: &str, other: &str) -> String {
 
 /// Asserts that both programs send emails for exactly these states.
 fn both(file: &str, states: &[&str]) {
-    let wanted = sorted(states.iter().flat_map(|s| about(s)).collect());
+    let wanted = sorted(states.iter().flat_map(|s| subjects(s)).collect());
     let faults = 2 * states.iter().filter(|s| **s == "FAULT").count();
     std::thread::scope(|scope| {
         for program in [Program::Keepalived, Program::Vrrpd] {
@@ -44,7 +44,7 @@ fn both(file: &str, states: &[&str]) {
 fn mails(program: Program, file: &str, faults: usize) -> Vec<String> {
     let mut mailbox = None;
     let scenario = Scenario::start(program, file, |host| {
-        let server = host.serve("lab mailbox 2525");
+        let server = host.serve("lab smtp 2525");
         mailbox = Some(server);
     });
     let lines = || mailbox.iter().flat_map(lab::Daemon::lines).map(|l| l.text).skip(1).collect::<Vec<_>>();
@@ -59,7 +59,7 @@ fn mails(program: Program, file: &str, faults: usize) -> Vec<String> {
 }
 
 /// Returns the expected emails for the group and its member entering `state`.
-fn about(state: &str) -> [String; 2] {
+fn subjects(state: &str) -> [String; 2] {
     let to = "d100.example.org director@example.org admin@example.org root@localhost: [LVS_A] VRRP";
     let owns = if state == "MASTER" { "now" } else { "no longer" };
     [

@@ -100,7 +100,7 @@ pub(crate) fn persist(dir: &Path, args: &Args, out: &mut Output) -> Result<u8> {
     match inactive_service_warning(&args.root, args.format) {
         Some(why) => out.notice(format_args!("{why}; otherwise the VIPs are lost at the next boot")),
         None => {
-            out.done(format_args!("takes effect at the next boot, or immediately with: {apply_command}"))?
+            out.done(format_args!("takes effect at the next boot, or immediately with: {apply_command}"))?;
         }
     }
     Ok(SUCCESS)

@@ -16,17 +16,17 @@ pub(crate) fn planned(files: &[String]) -> Result<Plan> {
     for file in files {
         texts.push((file.as_str(), read(Path::new(file)).map_err(|why| anyhow::anyhow!("{file}: {why}"))?));
     }
-    of_texts(&texts)
+    plan_from_texts(&texts)
 }
 
 /// Plans a cluster from pairs of a file name and its contents.
-pub(crate) fn of_texts(texts: &[(&str, Vec<u8>)]) -> Result<Plan> {
-    let (mut configs, mut missing, mut refused) = (Vec::new(), Vec::new(), Vec::new());
+pub(crate) fn plan_from_texts(texts: &[(&str, Vec<u8>)]) -> Result<Plan> {
+    let (mut configs, mut missing, mut errors) = (Vec::new(), Vec::new(), Vec::new());
     let mut config = |name, text: &[u8], id: &str| {
         let env = Env { id: id.to_owned(), seed: 1, ..Env::default() };
         let (config, findings) = parse(name, text, &mut Disk::default(), &env);
         // These errors would prevent the daemons from starting.
-        refused.extend(findings.iter().filter(|f| f.stops(Tool::Vrrpd, true)).map(ToString::to_string));
+        errors.extend(findings.iter().filter(|f| f.stops(Tool::Vrrpd, true)).map(ToString::to_string));
         missing.extend(findings.into_iter().filter(|f| f.code == "include-missing").map(|f| f.message));
         let source = Source::new(name, text, id, &config, &mut Disk::default());
         (config, source)
@@ -41,10 +41,10 @@ pub(crate) fn of_texts(texts: &[(&str, Vec<u8>)]) -> Result<Plan> {
         }
         configs.extend(ids.into_iter().map(|id| (id.clone(), config(name, text, &id))));
     }
-    refused.sort();
-    refused.dedup();
-    if !refused.is_empty() {
-        bail!(refused.join("\n"));
+    errors.sort();
+    errors.dedup();
+    if !errors.is_empty() {
+        bail!(errors.join("\n"));
     }
     // Put the intended master first, and drop hosts whose configuration is empty.
     let rank = |config: &Config| config.instances.first().map_or(0, |i| *i.priority);

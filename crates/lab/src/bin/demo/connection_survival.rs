@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use lab::cluster::{Backend, Holder, Plan};
 use lab::tools::app_server::HOLD;
-use lab::tools::traffic::{Speech, connect};
+use lab::tools::traffic::{ClientProtocol, connect};
 
 use crate::console::{Console, Paint};
 use crate::report::REASON_INDENT;
@@ -33,15 +33,19 @@ impl OpenConnections {
         let open = |number: &usize| {
             let service = &sim.cluster.plan.services[*number];
             let Backend::Servers(_, servers) = &service.backend else { return None };
-            if service.speech != Speech::Asks || servers.iter().any(|(_, machine)| machine.is_none()) {
+            if service.client_protocol != ClientProtocol::Tcp
+                || servers.iter().any(|(_, machine)| machine.is_none())
+            {
                 return None;
             }
             let open_one = |n| {
                 let stream = connect(service.address, Some(client(service.address.ip(), n)), TIMEOUT).ok()?;
                 (echoes(&stream) && echoes(&stream)).then_some(stream)
             };
-            let streams: Vec<_> =
-                sim.cluster.world.on_net(|| (1..=CONNECTIONS_PER_SERVICE).map_while(open_one).collect());
+            let streams: Vec<_> = sim
+                .cluster
+                .client_host
+                .on_net(|| (1..=CONNECTIONS_PER_SERVICE).map_while(open_one).collect());
             (!streams.is_empty()).then_some((*number, streams))
         };
         let connections: Vec<_> = services.iter().filter_map(open).collect();

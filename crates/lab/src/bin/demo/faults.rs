@@ -40,138 +40,168 @@ struct Victim {
     /// The indices of the virtual server and the real server in the configuration.
     server: (usize, usize),
     /// The index of the real server's machine.
-    home: usize,
+    machine_index: usize,
 }
 
 /// Runs all faults that apply to the cluster.
 pub(crate) fn all(sim: &mut Simulation<'_>, alive: &[bool]) -> Vec<Row> {
-    let mut rows = servers_die(sim, alive);
-    rows.extend(programs_die(sim, alive));
-    rows.extend(servers_vanish(sim, alive));
-    servers_return(sim, alive);
-    let of = moving(sim, alive);
-    if !of.is_empty() {
-        let connections = OpenConnections::open(sim, &of);
-        rows.extend(master_lost(sim, &of));
+    let mut rows = crash_servers(sim, alive);
+    rows.extend(crash_application(sim, alive));
+    rows.extend(disconnect_servers(sim, alive));
+    reconnect_servers(sim, alive);
+    let selected = failover_services(sim, alive);
+    if !selected.is_empty() {
+        let connections = OpenConnections::open(sim, &selected);
+        rows.extend(master_lost(sim, &selected));
         sim.survivals = connections.count_survivors();
-        rows.extend(master_returns(sim, &of));
-        rows.extend(master_stops(sim, &of));
+        rows.extend(master_returns(sim, &selected));
+        rows.extend(master_stops(sim, &selected));
     }
     rows
 }
 
 /// Runs one fault: the loss of the master if there is a backup, otherwise the loss of a real server.
 pub(crate) fn one(sim: &mut Simulation<'_>, alive: &[bool]) -> Vec<Row> {
-    match moving(sim, alive) {
-        of if of.is_empty() => servers_vanish(sim, alive),
-        of => master_lost(sim, &of),
+    match failover_services(sim, alive) {
+        selected if selected.is_empty() => disconnect_servers(sim, alive),
+        selected => master_lost(sim, &selected),
     }
 }
 
 /// The start and end of a fault injection, which can take a while on a busy machine.
-type Moment = (Time, Time);
+type InjectionTime = (Time, Time);
 
 /// Selects one real server per service. A service with several servers always keeps at least one.
-fn victims(services: &[Service], alive: &[bool], turn: usize) -> Vec<Victim> {
-    let of = |service: &Service| match &service.backend {
+fn victims(services: &[Service], alive: &[bool], offset: usize) -> Vec<Victim> {
+    let servers_of = |service: &Service| match &service.backend {
         Backend::Servers(number, servers) => {
-            servers.iter().filter_map(|(n, home)| Some(((*number, *n), (*home)?))).collect()
+            servers.iter().filter_map(|(n, machine_index)| Some(((*number, *n), (*machine_index)?))).collect()
         }
         Backend::Program => Vec::new(),
     };
-    let all: Vec<BTreeSet<usize>> =
-        services.iter().map(|s| of(s).into_iter().map(|(_, home)| home).collect()).collect();
+    let all: Vec<BTreeSet<usize>> = services
+        .iter()
+        .map(|s| servers_of(s).into_iter().map(|(_, machine_index)| machine_index).collect())
+        .collect();
     let mut dead = BTreeSet::new();
     let mut victims = Vec::new();
     for (service, _) in alive.iter().enumerate().filter(|(_, alive)| **alive) {
         let count = all[service].len();
-        let spares = |home: &usize| {
-            count == 1 || all.iter().all(|a| a.len() < 2 || a.iter().any(|h| h != home && !dead.contains(h)))
+        let leaves_a_server = |machine_index: &usize| {
+            count == 1
+                || all
+                    .iter()
+                    .all(|a| a.len() < 2 || a.iter().any(|h| h != machine_index && !dead.contains(h)))
         };
         let known = all[service].iter().copied().find(|h| dead.contains(h));
-        let home = known.or_else(|| all[service].iter().copied().cycle().skip(turn).take(count).find(spares));
-        let Some(home) = home else { continue };
-        dead.insert(home);
-        let here = of(&services[service]).into_iter().find(|(_, h)| *h == home);
-        victims.extend(here.map(|(server, _)| Victim { service, server, home }));
+        let machine_index = known
+            .or_else(|| all[service].iter().copied().cycle().skip(offset).take(count).find(leaves_a_server));
+        let Some(machine_index) = machine_index else { continue };
+        dead.insert(machine_index);
+        let here = servers_of(&services[service]).into_iter().find(|(_, h)| *h == machine_index);
+        victims.extend(here.map(|(server, _)| Victim { service, server, machine_index }));
     }
     victims
 }
 
-fn servers_die(sim: &mut Simulation<'_>, alive: &[bool]) -> Vec<Row> {
+fn crash_servers(sim: &mut Simulation<'_>, alive: &[bool]) -> Vec<Row> {
     let victims = victims(&sim.cluster.plan.services, alive, 0);
     if victims.is_empty() {
         return Vec::new();
     }
     sim.console.step("The application on a real server crashes and is restarted");
     let mut clients = start_new_clients(sim, &victims);
-    let begin = change(sim, &victims, false, "application killed, ports refuse connections", |sim, home| {
-        sim.cluster.servers[home].1 = None;
+    let begin = apply_to_victims(
+        sim,
+        &victims,
+        false,
+        "application killed, ports refuse connections",
+        |sim, machine_index| {
+            sim.cluster.servers[machine_index].1 = None;
+        },
+    );
+    let mut removed_at = vec![None; victims.len()];
+    let is_never_removed =
+        victims.iter().all(|v| victim_limit(sim, v, Fault::ServerRemoved).max_time.is_none());
+    let mut rows = measure_new_clients(sim, &victims, &mut clients, Fault::ServerCrashes, begin, |sim| {
+        record_table_changes(sim, &victims, &mut removed_at, false) || is_never_removed
     });
-    let mut gone = vec![None; victims.len()];
-    let stay = victims.iter().all(|v| allowed(sim, v, Fault::ServerLeaves).most.is_none());
-    let mut rows = measure_new_clients(sim, &victims, &mut clients, Fault::ServerDies, begin, |sim| {
-        record_table_changes(sim, &victims, &mut gone, false) || stay
-    });
-    rows.extend(bound_clients(sim, &victims, begin));
-    rows.extend(rows_of_table(sim, &victims, Fault::ServerLeaves, begin.0, &gone));
+    rows.extend(persistent_client_rows(sim, &victims, begin));
+    rows.extend(table_update_rows(sim, &victims, Fault::ServerRemoved, begin.0, &removed_at));
     sim.show_table();
     sim.show_diagnosis();
-    let begin = change(sim, &victims, true, "application restarted", |sim, home| sim.cluster.serve(home));
-    let mut back = vec![None; victims.len()];
-    sim.watch(MAX_WAIT, |sim| record_table_changes(sim, &victims, &mut back, true));
+    let begin = apply_to_victims(sim, &victims, true, "application restarted", |sim, machine_index| {
+        sim.cluster.serve(machine_index);
+    });
+    let mut restored_at = vec![None; victims.len()];
+    sim.watch(MAX_WAIT, |sim| record_table_changes(sim, &victims, &mut restored_at, true));
     // A server that was never removed has no recovery time.
     rows.extend(
-        rows_of_table(sim, &victims, Fault::ServerReturns, begin.0, &back).into_iter().filter(|row| {
-            victims.iter().zip(&gone).any(|(v, gone)| v.service == row.service && gone.is_some())
-        }),
+        table_update_rows(sim, &victims, Fault::ServerReturns, begin.0, &restored_at).into_iter().filter(
+            |row| {
+                victims
+                    .iter()
+                    .zip(&removed_at)
+                    .any(|(v, removed_at)| v.service == row.service && removed_at.is_some())
+            },
+        ),
     );
     rows
 }
 
 /// Measures how long the steady clients fail that persistence binds to a dead server. They fail until it is removed.
-fn bound_clients(sim: &mut Simulation<'_>, victims: &[Victim], (begin, death): Moment) -> Vec<Row> {
+fn persistent_client_rows(
+    sim: &mut Simulation<'_>,
+    victims: &[Victim],
+    (begin, failed_at): InjectionTime,
+) -> Vec<Row> {
     let mut rows = Vec::new();
     for victim in victims {
         if sim.cluster.plan.directors[0].config.virtual_servers[victim.server.0].persistence.is_none() {
             continue;
         }
-        let limit = allowed(sim, victim, Fault::BoundClientsFail);
-        if limit.most.is_some() {
-            sim.watch(OBSERVATION_TIME, |sim| lost(&mut sim.clients[victim.service], death).1.is_some());
+        let limit = victim_limit(sim, victim, Fault::PersistentClientsFail);
+        if limit.max_time.is_some() {
+            sim.watch(OBSERVATION_TIME, |sim| {
+                outage_since(&mut sim.clients[victim.service], failed_at).1.is_some()
+            });
         }
-        let (traffic, time) = lost(&mut sim.clients[victim.service], death);
+        let (traffic, time) = outage_since(&mut sim.clients[victim.service], failed_at);
         // Without a failure, none of the steady clients was bound to this server.
-        if traffic.failed() > 0 && (time.is_some() || limit.most.is_none_or(|most| most < MAX_WAIT)) {
-            let span = time.map(|time| sim.span(begin, death + time));
-            rows.push(row(victim.service, Fault::BoundClientsFail, limit, span, &traffic));
+        if traffic.failed() > 0
+            && (time.is_some() || limit.max_time.is_none_or(|max_time| max_time < MAX_WAIT))
+        {
+            let span = time.map(|time| sim.span(begin, failed_at + time));
+            rows.push(row(victim.service, Fault::PersistentClientsFail, limit, span, &traffic));
         }
     }
     rows
 }
 
-fn servers_vanish(sim: &mut Simulation<'_>, alive: &[bool]) -> Vec<Row> {
+fn disconnect_servers(sim: &mut Simulation<'_>, alive: &[bool]) -> Vec<Row> {
     let victims = victims(&sim.cluster.plan.services, alive, 1);
     if victims.is_empty() {
         return Vec::new();
     }
     sim.console.step("A real server's host goes down and comes back");
     let mut clients = start_new_clients(sim, &victims);
-    let begin = change(sim, &victims, false, "link down", |sim, home| {
-        sim.cluster.connect(home, false);
+    let begin = apply_to_victims(sim, &victims, false, "link down", |sim, machine_index| {
+        sim.cluster.connect(machine_index, false);
     });
-    measure_new_clients(sim, &victims, &mut clients, Fault::ServerVanishes, begin, |_| true)
+    measure_new_clients(sim, &victims, &mut clients, Fault::ServerHostDown, begin, |_| true)
 }
 
-/// Reconnects the real servers that [`servers_vanish`] disconnected.
-fn servers_return(sim: &mut Simulation<'_>, alive: &[bool]) {
+/// Reconnects the real servers that [`disconnect_servers`] disconnected.
+fn reconnect_servers(sim: &mut Simulation<'_>, alive: &[bool]) {
     let victims = victims(&sim.cluster.plan.services, alive, 1);
     if victims.is_empty() {
         return;
     }
-    change(sim, &victims, true, "link up", |sim, home| sim.cluster.connect(home, true));
-    let mut back = vec![None; victims.len()];
-    sim.watch(MAX_WAIT, |sim| record_table_changes(sim, &victims, &mut back, true));
+    apply_to_victims(sim, &victims, true, "link up", |sim, machine_index| {
+        sim.cluster.connect(machine_index, true);
+    });
+    let mut restored_at = vec![None; victims.len()];
+    sim.watch(MAX_WAIT, |sim| record_table_changes(sim, &victims, &mut restored_at, true));
     settle(sim, alive);
 }
 
@@ -186,19 +216,22 @@ fn start_new_clients(sim: &mut Simulation<'_>, victims: &[Victim]) -> Vec<Client
 }
 
 /// Logs a fault or a repair and applies it to the victims' machines.
-fn change(
+fn apply_to_victims(
     sim: &mut Simulation<'_>,
     victims: &[Victim],
     is_repair: bool,
     what: &str,
     act: impl Fn(&mut Simulation<'_>, usize),
-) -> Moment {
+) -> InjectionTime {
     let (paint, word) = if is_repair { (Paint::Good, "REPAIR ") } else { (Paint::Bad, "FAULT  ") };
-    let homes: BTreeSet<usize> = victims.iter().map(|v| v.home).collect();
-    let names: Vec<_> = homes.iter().map(|home| sim.cluster.servers[*home].0.name().to_owned()).collect();
+    let machine_indices: BTreeSet<usize> = victims.iter().map(|v| v.machine_index).collect();
+    let names: Vec<_> = machine_indices
+        .iter()
+        .map(|machine_index| sim.cluster.servers[*machine_index].0.name().to_owned())
+        .collect();
     sim.console.detail(paint, &format!("{word} {}: {what}", names.join(", ")));
     let begin = clock::now();
-    homes.into_iter().for_each(|home| act(sim, home));
+    machine_indices.into_iter().for_each(|machine_index| act(sim, machine_index));
     (begin, clock::now())
 }
 
@@ -222,7 +255,7 @@ fn record_table_changes(
 }
 
 /// Returns the maximum downtime of a victim's service for this fault.
-fn allowed(sim: &Simulation<'_>, victim: &Victim, fault: Fault) -> Limit {
+fn victim_limit(sim: &Simulation<'_>, victim: &Victim, fault: Fault) -> Limit {
     let plan = &sim.cluster.plan;
     limit(plan, &plan.services[victim.service], Some(victim.server.1), fault)
 }
@@ -234,42 +267,43 @@ fn measure_new_clients(
     victims: &[Victim],
     clients: &mut [Clients],
     fault: Fault,
-    (begin, death): Moment,
+    (begin, failed_at): InjectionTime,
     mut more: impl FnMut(&mut Simulation<'_>) -> bool,
 ) -> Vec<Row> {
-    let lasts = victims.iter().all(|v| allowed(sim, v, fault).most.is_none());
+    let never_recovers = victims.iter().all(|v| victim_limit(sim, v, fault).max_time.is_none());
     let mut done = false;
     sim.watch(MAX_WAIT, |sim| {
         done = done || more(sim);
-        let is_over = |c: &mut Clients| c.known() > death && lost(c, death).1.is_some();
-        done && (lasts && clock::now() > death + OBSERVATION_TIME || clients.iter_mut().all(is_over))
+        let is_over = |c: &mut Clients| c.known() > failed_at && outage_since(c, failed_at).1.is_some();
+        done && (never_recovers && clock::now() > failed_at + OBSERVATION_TIME
+            || clients.iter_mut().all(is_over))
     });
     let mut rows = Vec::new();
     for (victim, clients) in victims.iter().zip(clients) {
-        let (traffic, time) = lost(clients, death);
+        let (traffic, time) = outage_since(clients, failed_at);
         let name = &sim.cluster.plan.services[victim.service].name;
         let text = match time {
             Some(time) => format!("{name}: new clients failed for {time:.2?}"),
             None => format!("{name}: new clients still fail"),
         };
         sim.console.detail(Paint::Bad, &text);
-        let since = if traffic.failed() == 0 { death } else { begin };
-        let span = time.map(|time| sim.span(since, death + time));
-        rows.push(row(victim.service, fault, allowed(sim, victim, fault), span, &traffic));
+        let since = if traffic.failed() == 0 { failed_at } else { begin };
+        let span = time.map(|time| sim.span(since, failed_at + time));
+        rows.push(row(victim.service, fault, victim_limit(sim, victim, fault), span, &traffic));
     }
     rows
 }
 
-/// Returns the requests since `death` and the duration of the outage, which is `None` while it continues.
-fn lost(clients: &mut Clients, death: Time) -> (Traffic, Option<Duration>) {
+/// Returns the requests since `failed_at` and the duration of the outage, which is `None` while it continues.
+fn outage_since(clients: &mut Clients, failed_at: Time) -> (Traffic, Option<Duration>) {
     let end = clients.known();
-    let traffic = clients.between(death, end);
-    let time = traffic.failed_for(death, end);
+    let traffic = clients.between(failed_at, end);
+    let time = traffic.failed_for(failed_at, end);
     (traffic, time)
 }
 
 /// Builds the rows for table updates. Omits updates that the configuration allows to take longer than the demo waits.
-fn rows_of_table(
+fn table_update_rows(
     sim: &Simulation<'_>,
     victims: &[Victim],
     fault: Fault,
@@ -278,9 +312,10 @@ fn rows_of_table(
 ) -> Vec<Row> {
     let rows = victims.iter().zip(times).map(|(victim, time)| {
         let span = time.map(|time| sim.span(begin, time));
-        row(victim.service, fault, allowed(sim, victim, fault), span, &Traffic::default())
+        row(victim.service, fault, victim_limit(sim, victim, fault), span, &Traffic::default())
     });
-    rows.filter(|row| row.span.is_some() || row.limit.most.is_some_and(|most| most < MAX_WAIT)).collect()
+    rows.filter(|row| row.span.is_some() || row.limit.max_time.is_some_and(|max_time| max_time < MAX_WAIT))
+        .collect()
 }
 
 fn row(service: usize, fault: Fault, limit: Limit, span: Option<Span>, traffic: &Traffic) -> Row {
@@ -293,47 +328,50 @@ fn settle(sim: &mut Simulation<'_>, alive: &[bool]) {
 }
 
 /// Kills the application on the host that holds the VIP.
-fn programs_die(sim: &mut Simulation<'_>, alive: &[bool]) -> Vec<Row> {
-    let of: Vec<usize> = (0..alive.len()).filter(|n| alive[*n] && !sim.has_servers(*n)).collect();
-    let Some(first) = of.first().copied() else { return Vec::new() };
+fn crash_application(sim: &mut Simulation<'_>, alive: &[bool]) -> Vec<Row> {
+    let selected: Vec<usize> = (0..alive.len()).filter(|n| alive[*n] && !sim.has_servers(*n)).collect();
+    let Some(first) = selected.first().copied() else { return Vec::new() };
     sim.console.step("The application on the master crashes and is restarted");
     let holder = sim.holder(first);
     let name = sim.cluster.directors[holder].host.name().to_owned();
     sim.console.detail(Paint::Bad, &format!("FAULT    {name}: application killed"));
     let begin = clock::now();
     sim.cluster.kill_program(holder);
-    let of: Vec<usize> = of.into_iter().filter(|n| sim.holder(*n) == holder).collect();
+    let selected: Vec<usize> = selected.into_iter().filter(|n| sim.holder(*n) == holder).collect();
     let plan = &sim.cluster.plan;
-    let most =
-        of.iter().map(|n| limit(plan, &plan.services[*n], None, Fault::ProgramDies).most).max().flatten();
+    let max_time = selected
+        .iter()
+        .map(|n| limit(plan, &plan.services[*n], None, Fault::ApplicationCrashes).max_time)
+        .max()
+        .flatten();
     sim.pass(SECONDS);
-    sim.watch(most.unwrap_or_default().min(MAX_WAIT) + OBSERVATION_TIME, |s| {
-        of.iter().all(|n| s.is_served(*n))
+    sim.watch(max_time.unwrap_or_default().min(MAX_WAIT) + OBSERVATION_TIME, |s| {
+        selected.iter().all(|n| s.is_served(*n))
     });
-    let rows = outages(sim, &of, Fault::ProgramDies, begin);
+    let rows = outages(sim, &selected, Fault::ApplicationCrashes, begin);
     sim.console.detail(Paint::Good, &format!("REPAIR   {name}: application restarted"));
     sim.cluster.run_program(holder);
-    hand_back(sim, first, holder);
+    restore_vip_holder(sim, first, holder);
     settle(sim, alive);
     rows
 }
 
 /// Waits until the director `to` holds the VIP again. If it does not preempt, restarts the other director's daemon.
-fn hand_back(sim: &mut Simulation<'_>, service: usize, to: usize) {
+fn restore_vip_holder(sim: &mut Simulation<'_>, service: usize, to: usize) {
     let other = sim.holder(service);
     let plan = &sim.cluster.plan;
-    let is_left = other != to && no_preempt_reason(plan, &plan.services[service]).is_some();
-    let sound = plan.directors[to].config.scripts.iter().map(|s| *s.interval * (*s.rise + 1)).max();
+    let needs_restart = other != to && no_preempt_reason(plan, &plan.services[service]).is_some();
+    let rise_time = plan.directors[to].config.scripts.iter().map(|s| *s.interval * (*s.rise + 1)).max();
     let daemon = vrrp_daemon(sim);
-    if is_left {
-        sim.pass(sound.unwrap_or_default().min(MAX_WAIT));
+    if needs_restart {
+        sim.pass(rise_time.unwrap_or_default().min(MAX_WAIT));
         let name = sim.cluster.directors[other].host.name().to_owned();
         sim.console
             .detail(Paint::Good, &format!("REPAIR   {name}: {daemon} is restarted to release the VIP"));
         sim.cluster.directors[other].daemon(daemon).signal(Signal::SIGTERM);
     }
     sim.watch(MAX_WAIT, |sim| sim.holder(service) == to);
-    if is_left {
+    if needs_restart {
         sim.cluster.directors[other].restart(daemon);
         sim.pass(2 * SECONDS);
     }
@@ -345,13 +383,13 @@ fn vrrp_daemon(sim: &Simulation<'_>) -> &'static str {
 }
 
 /// Returns the services whose VIP fails over when the first director is lost.
-fn moving(sim: &Simulation<'_>, alive: &[bool]) -> Vec<usize> {
+fn failover_services(sim: &Simulation<'_>, alive: &[bool]) -> Vec<usize> {
     let moves = |n: &usize| sim.cluster.plan.services[*n].holder != Holder::First && sim.holder(*n) == 0;
     let all = if sim.cluster.directors.len() > 1 { alive.len() } else { 0 };
     (0..all).filter(|n| alive[*n]).filter(moves).collect()
 }
 
-fn master_lost(sim: &mut Simulation<'_>, of: &[usize]) -> Vec<Row> {
+fn master_lost(sim: &mut Simulation<'_>, selected: &[usize]) -> Vec<Row> {
     let name = sim.cluster.directors[0].host.name().to_owned();
     sim.console.step("The master loses power");
     sim.console.detail(Paint::Bad, &format!("FAULT    {name}: no link, no power"));
@@ -361,11 +399,11 @@ fn master_lost(sim: &mut Simulation<'_>, of: &[usize]) -> Vec<Row> {
         sim.cluster.directors[0].host.sh("kill -STOP -1");
     }
     sim.cluster.directors[0].host.power_off();
-    end(sim, of, Fault::MasterLost, begin, |sim, n| sim.holder(n) != 0)
+    end(sim, selected, Fault::MasterLost, begin, |sim, n| sim.holder(n) != 0)
 }
 
 /// Boots the first director again. It preempts the backup unless the configuration prevents that.
-fn master_returns(sim: &mut Simulation<'_>, of: &[usize]) -> Vec<Row> {
+fn master_returns(sim: &mut Simulation<'_>, selected: &[usize]) -> Vec<Row> {
     let name = sim.cluster.directors[0].host.name().to_owned();
     sim.console.step("The former master boots again");
     sim.console.detail(Paint::Good, &format!("REPAIR   {name}: boots and starts its daemons"));
@@ -373,22 +411,22 @@ fn master_returns(sim: &mut Simulation<'_>, of: &[usize]) -> Vec<Row> {
     sim.cluster.directors[0] = sim.cluster.boot_director(0);
     sim.cluster.run_program(0);
     sim.cluster.start(0);
-    end(sim, of, Fault::MasterReturns, begin, |sim, n| {
+    end(sim, selected, Fault::MasterReturns, begin, |sim, n| {
         let plan = &sim.cluster.plan;
         sim.holder(n) == 0
             || no_preempt_reason(plan, &plan.services[n]).is_some() && clock::now() > begin + OBSERVATION_TIME
     })
 }
 
-fn master_stops(sim: &mut Simulation<'_>, of: &[usize]) -> Vec<Row> {
+fn master_stops(sim: &mut Simulation<'_>, selected: &[usize]) -> Vec<Row> {
     sim.console.step("The master is stopped for maintenance");
-    let master = sim.holder(of[0]);
+    let master = sim.holder(selected[0]);
     let daemon = vrrp_daemon(sim);
     let name = sim.cluster.directors[master].host.name().to_owned();
     sim.console.detail(Paint::Bad, &format!("FAULT    {name}: {daemon} gets SIGTERM"));
     let begin = clock::now();
     sim.cluster.directors[master].daemon(daemon).signal(Signal::SIGTERM);
-    end(sim, of, Fault::MasterStops, begin, |sim, n| {
+    end(sim, selected, Fault::MasterStops, begin, |sim, n| {
         !sim.cluster.directors[master].daemon(daemon).running() && sim.holder(n) != master
     })
 }
@@ -396,25 +434,28 @@ fn master_stops(sim: &mut Simulation<'_>, of: &[usize]) -> Vec<Row> {
 /// Waits until the VIPs have moved and clients are served again, then measures the outages.
 fn end(
     sim: &mut Simulation<'_>,
-    of: &[usize],
+    selected: &[usize],
     fault: Fault,
     begin: Time,
     moved: impl Fn(&mut Simulation<'_>, usize) -> bool,
 ) -> Vec<Row> {
     let plan = &sim.cluster.plan;
-    let most =
-        of.iter().filter_map(|n| limit(plan, &plan.services[*n], None, fault).most).max().unwrap_or_default();
-    sim.watch(most + 20 * SECONDS, |sim| of.iter().all(|n| moved(sim, *n)));
-    sim.watch(15 * SECONDS, |sim| of.iter().all(|n| sim.is_served(*n)));
+    let max_time = selected
+        .iter()
+        .filter_map(|n| limit(plan, &plan.services[*n], None, fault).max_time)
+        .max()
+        .unwrap_or_default();
+    sim.watch(max_time + 20 * SECONDS, |sim| selected.iter().all(|n| moved(sim, *n)));
+    sim.watch(15 * SECONDS, |sim| selected.iter().all(|n| sim.is_served(*n)));
     sim.pass(SECONDS);
-    outages(sim, of, fault, begin)
+    outages(sim, selected, fault, begin)
 }
 
 /// Measures the longest outage of each service's steady clients since `begin`.
-fn outages(sim: &mut Simulation<'_>, of: &[usize], fault: Fault, begin: Time) -> Vec<Row> {
+fn outages(sim: &mut Simulation<'_>, selected: &[usize], fault: Fault, begin: Time) -> Vec<Row> {
     let now = clock::now();
     let mut rows = Vec::new();
-    for service in of {
+    for service in selected {
         let traffic = sim.clients[*service].between(begin, now);
         let is_over = traffic.0.last().is_some_and(|last| last.answer.is_ok());
         let worst = traffic.worst().map_or(Span::default(), |(from, to)| sim.span(from, to));

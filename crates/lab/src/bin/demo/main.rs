@@ -18,10 +18,10 @@ use std::process::ExitCode;
 use anyhow::{Context, Result, bail};
 use lab::cluster::Plan;
 use lab::fixtures::example_cluster::{CONFIG, Side};
-use lab::tools::stall_monitor::Pulse;
+use lab::tools::stall_monitor::StallMonitor;
 
 use console::{Console, Paint, Verbosity};
-use simulation::Pace;
+use simulation::ClientRates;
 
 const USAGE: &str =
     "demo [--config FILE]... [--peer] [--plan] [--two|--many] [--verbose] [--log FILE] [--colour]";
@@ -59,7 +59,7 @@ fn main() -> ExitCode {
         }
     }
     let plan = match options.files.as_slice() {
-        [] => config_files::of_texts(&[(EXAMPLE, CONFIG.as_bytes().to_vec())]),
+        [] => config_files::plan_from_texts(&[(EXAMPLE, CONFIG.as_bytes().to_vec())]),
         files => config_files::planned(files),
     };
     let plan = match plan {
@@ -71,21 +71,22 @@ fn main() -> ExitCode {
     };
     let name = options.files.first().map_or(EXAMPLE, String::as_str);
     console.heading(&format!("The cluster of {name}"));
-    introduce(&console, &plan);
+    print_plan(&console, &plan);
     if options.plan {
         return ExitCode::SUCCESS;
     }
-    let pulse = Pulse::start();
-    let ours = simulation::play(plan.clone(), Side::Ours, &mut console, Pace::ALONE, &pulse, faults::all);
+    let stalls = StallMonitor::start();
+    let ours =
+        simulation::play(plan.clone(), Side::Ours, &mut console, ClientRates::SINGLE, &stalls, faults::all);
     let peer = options.peer.then(|| {
         console.heading("The same faults with keepalived, ipvsadm and sysctl");
-        simulation::play(plan.clone(), Side::Peer, &mut console, Pace::ALONE, &pulse, faults::all)
+        simulation::play(plan.clone(), Side::Peer, &mut console, ClientRates::SINGLE, &stalls, faults::all)
     });
     report::print(&console, &plan, &ours, peer.as_ref())
 }
 
-fn status(well: bool) -> ExitCode {
-    if well { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+fn status(passed: bool) -> ExitCode {
+    if passed { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
 fn options(words: impl Iterator<Item = String>) -> Result<Options> {
@@ -110,14 +111,14 @@ fn options(words: impl Iterator<Item = String>) -> Result<Options> {
 }
 
 /// Prints the cluster's machines and services, and what was assumed or omitted.
-fn introduce(console: &Console, plan: &Plan) {
+fn print_plan(console: &Console, plan: &Plan) {
     let machines = plan.directors.iter().map(|d| &d.machine).chain(plan.servers.iter().map(|s| &s.machine));
-    for machine in machines.chain([&plan.world]).take(12) {
-        let of = |(name, addresses): (&String, &Vec<_>)| {
+    for machine in machines.chain([&plan.client_host]).take(12) {
+        let describe = |(name, addresses): (&String, &Vec<_>)| {
             let addresses: Vec<String> = addresses.iter().take(3).map(ToString::to_string).collect();
             format!("{name} {}", addresses.join(" "))
         };
-        let interfaces: Vec<_> = machine.interfaces.iter().map(of).collect();
+        let interfaces: Vec<_> = machine.interfaces.iter().map(describe).collect();
         console.line(format_args!("  {:<10} {}", machine.name, interfaces.join(", ")));
     }
     for service in &plan.services {

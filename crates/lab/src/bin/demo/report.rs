@@ -44,10 +44,12 @@ enum Verdict {
 
 impl Row {
     fn verdict(&self) -> Verdict {
-        match (self.limit.most, self.span) {
+        match (self.limit.max_time, self.span) {
             (None, _) => Verdict::Unlimited,
-            (Some(most), Some(span)) if span.length <= most => Verdict::Pass,
-            (Some(most), Some(span)) if span.length.saturating_sub(span.late) <= most => Verdict::Busy,
+            (Some(max_time), Some(span)) if span.length <= max_time => Verdict::Pass,
+            (Some(max_time), Some(span)) if span.length.saturating_sub(span.late) <= max_time => {
+                Verdict::Busy
+            }
             // On an overloaded machine, requests time out regardless of the cluster.
             (_, Some(span)) if span.share() > MAX_STALL_FRACTION => Verdict::Busy,
             _ => Verdict::Fail,
@@ -56,12 +58,12 @@ impl Row {
 
     fn what(&self) -> &'static str {
         match self.fault {
-            Fault::ServerDies => "real server crash: new clients fail for",
-            Fault::BoundClientsFail => "  persistent clients fail for",
-            Fault::ServerLeaves => "  server removed from the table after",
+            Fault::ServerCrashes => "real server crash: new clients fail for",
+            Fault::PersistentClientsFail => "  persistent clients fail for",
+            Fault::ServerRemoved => "  server removed from the table after",
             Fault::ServerReturns => "  server restarted: back in the table after",
-            Fault::ServerVanishes => "real server host down: new clients fail for",
-            Fault::ProgramDies => "application crash: service down for",
+            Fault::ServerHostDown => "real server host down: new clients fail for",
+            Fault::ApplicationCrashes => "application crash: service down for",
             Fault::MasterLost => "master fails: service down for",
             Fault::MasterReturns => "master returns: service down for",
             Fault::MasterStops => "master is stopped: service down for",
@@ -70,7 +72,7 @@ impl Row {
 }
 
 /// The exit status if the machine was too busy for any measurement (`EX_TEMPFAIL` in sysexits.h).
-const TRY_AGAIN: u8 = 75;
+const EX_TEMPFAIL: u8 = 75;
 
 /// Prints the report and returns the exit status. keepalived's results are shown but do not affect the status.
 pub(crate) fn print(console: &Console, plan: &Plan, ours: &Outcome, peer: Option<&Outcome>) -> ExitCode {
@@ -88,8 +90,12 @@ pub(crate) fn print(console: &Console, plan: &Plan, ours: &Outcome, peer: Option
         for row in ours.rows.iter().filter(|row| row.service == number) {
             let theirs =
                 peer.and_then(|p| p.rows.iter().find(|r| r.service == number && r.fault == row.fault));
-            let limit = row.limit.most.map_or_else(|| "-".to_owned(), seconds);
-            let times = format!("{:>8} {limit:>8}{}", shown(Some(row)), with_peer(&shown(theirs)));
+            let limit = row.limit.max_time.map_or_else(|| "-".to_owned(), seconds);
+            let times = format!(
+                "{:>8} {limit:>8}{}",
+                format_duration(Some(row)),
+                with_peer(&format_duration(theirs))
+            );
             let failed = match row.requests {
                 (0, 0) => String::new(),
                 (ok, failed) => format!("{failed} of {}", ok + failed),
@@ -120,8 +126,8 @@ fn conclude(console: &Console, plan: &Plan, ours: &Outcome) -> ExitCode {
     console.line("");
     let (ok, failed) = ours.requests;
     console.line(format_args!("  total requests: {ok} ok, {failed} failed"));
-    let is = |verdict| ours.rows.iter().filter(move |row| row.verdict() == verdict);
-    let late = is(Verdict::Busy).filter_map(|row| row.span).map(|span| span.late).max();
+    let with_verdict = |verdict| ours.rows.iter().filter(move |row| row.verdict() == verdict);
+    let late = with_verdict(Verdict::Busy).filter_map(|row| row.span).map(|span| span.late).max();
     if let Some(late) = late {
         let late = seconds(late);
         console.line(format_args!(
@@ -133,9 +139,9 @@ fn conclude(console: &Console, plan: &Plan, ours: &Outcome) -> ExitCode {
         console.line(format_args!(
             "  busy: this machine stalled for {share}% of the time. Try again when it is idle."
         ));
-        return ExitCode::from(TRY_AGAIN);
+        return ExitCode::from(EX_TEMPFAIL);
     }
-    let good = is(Verdict::Fail).next().is_none()
+    let good = with_verdict(Verdict::Fail).next().is_none()
         && !ours.alive.contains(&false)
         && !ours.alive.is_empty()
         && !ours.survivals.iter().any(|survival| survival.has_failed(plan));
@@ -159,7 +165,7 @@ pub(crate) fn summary(row: &Row) -> String {
     }
 }
 
-fn shown(row: Option<&Row>) -> String {
+fn format_duration(row: Option<&Row>) -> String {
     let last = |row: &Row| row.span.map_or_else(|| "ongoing".to_owned(), |span| seconds(span.length));
     row.map_or_else(|| "-".to_owned(), last)
 }

@@ -13,7 +13,7 @@ const MAX_WITHDRAWAL_TIME: Duration = Duration::from_millis(200);
 /// An event and its impact on clients.
 struct Event {
     what: &'static str,
-    felt: ClientImpact,
+    impact: ClientImpact,
 }
 
 /// Runs the scenario and returns true if it passed.
@@ -32,14 +32,14 @@ pub(crate) fn run(mut console: Console) -> bool {
     let mut took = Duration::MAX;
     let mut during = |what, fault: bool, act: &mut dyn FnMut(&mut ScaleOutCluster)| {
         let event =
-            Event { what, felt: cluster.measure_impact(|c| during(&mut console, c, what, fault, act)) };
+            Event { what, impact: cluster.measure_impact(|c| during(&mut console, c, what, fault, act)) };
         console.detail(if event.is_good() { Paint::Good } else { Paint::Bad }, &event.summary());
         event
     };
     let events = [
         during("a director loses power", true, &mut |c| c.power_off(0)),
         during("it boots with an empty table", false, &mut |c| c.boot(0)),
-        during("a director loses its real servers", true, &mut |c| took = c.cut_off(1)),
+        during("a director loses its real servers", true, &mut |c| took = c.isolate_from_servers(1)),
         during("it reaches them again", false, &mut |c| c.connect(1)),
         during("a director is shut down", true, &mut |c| c.stop(2)),
         during("it is started again", false, &mut |c| c.start(2)),
@@ -93,11 +93,11 @@ fn log_daemons(console: &mut Console, cluster: &ScaleOutCluster) {
 
 impl Event {
     fn is_good(&self) -> bool {
-        self.felt.broken.is_empty() && self.felt.new.ok() > 0
+        self.impact.broken.is_empty() && self.impact.new.ok() > 0
     }
 
     fn summary(&self) -> String {
-        let ClientImpact { broken, new, .. } = &self.felt;
+        let ClientImpact { broken, new, .. } = &self.impact;
         let (broken, ok, failed) = (broken.len(), new.ok(), new.failed());
         format!("{broken} of {OPEN_CONNECTIONS} connections broke; new: {ok} ok, {failed} failed")
     }

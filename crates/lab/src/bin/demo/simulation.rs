@@ -7,7 +7,7 @@ use lab::cluster::build::Cluster;
 use lab::cluster::downtime_limits::{no_preempt_reason, vip_drop_reason};
 use lab::cluster::{Backend, Holder, Plan};
 use lab::fixtures::example_cluster::Side;
-use lab::tools::stall_monitor::Pulse;
+use lab::tools::stall_monitor::StallMonitor;
 use lab::tools::traffic::Traffic;
 use lab::{Daemon, SECONDS, pause};
 use lvs_core::sys::clock;
@@ -20,7 +20,7 @@ use crate::report::Span;
 
 /// Client request rates and the polling interval.
 #[derive(Clone, Copy)]
-pub(crate) struct Pace {
+pub(crate) struct ClientRates {
     /// Requests per second of the steady clients: the total, and the maximum per service.
     pub(crate) steady: [u32; 2],
     /// New clients per second while a real server is down.
@@ -31,12 +31,12 @@ pub(crate) struct Pace {
     pub(crate) slow: f64,
 }
 
-impl Pace {
+impl ClientRates {
     /// The rates for a single cluster on the lab's CPU.
-    pub(crate) const ALONE: Self =
+    pub(crate) const SINGLE: Self =
         Self { steady: [60, 30], new: 10, poll_interval: Duration::from_millis(100), slow: 1.0 };
     /// The rates for one of several concurrent clusters.
-    pub(crate) const AMONG_OTHERS: Self =
+    pub(crate) const CONCURRENT: Self =
         Self { steady: [8, 8], new: 3, poll_interval: Duration::from_millis(300), slow: 4.0 };
 }
 
@@ -53,9 +53,9 @@ pub(crate) struct Simulation<'s> {
     pub(crate) side: Side,
     pub(crate) console: &'s mut Console,
     pub(crate) clients: Vec<Clients>,
-    pub(crate) pace: Pace,
+    pub(crate) pace: ClientRates,
     pub(crate) survivals: Vec<Survival>,
-    pulse: Pulse,
+    stalls: StallMonitor,
     begin: Time,
     /// The slowdown factor of this machine, measured during startup.
     slow: f64,
@@ -90,8 +90,8 @@ pub(crate) fn play(
     plan: Plan,
     side: Side,
     console: &mut Console,
-    pace: Pace,
-    pulse: &Pulse,
+    pace: ClientRates,
+    stalls: &StallMonitor,
     faults: fn(&mut Simulation<'_>, &[bool]) -> Vec<Row>,
 ) -> Outcome {
     let mut sim = Simulation {
@@ -101,7 +101,7 @@ pub(crate) fn play(
         clients: Vec::new(),
         pace,
         survivals: Vec::new(),
-        pulse: pulse.clone(),
+        stalls: stalls.clone(),
         begin: clock::now(),
         slow: 1.0,
         next_count: Time::ZERO,
@@ -112,7 +112,8 @@ pub(crate) fn play(
     let alive = sim.serve();
     let rows = if alive.contains(&true) { faults(&mut sim, &alive) } else { Vec::new() };
     let traffic = sim.clients.iter_mut().map(|c| (c.update().ok(), c.traffic.failed()));
-    let requests = traffic.fold((0, 0), |(ok, failed), (more, worse)| (ok + more, failed + worse));
+    let requests =
+        traffic.fold((0, 0), |(ok, failed), (more_ok, more_failed)| (ok + more_ok, failed + more_failed));
     let all = sim.span(sim.begin, clock::now());
     Outcome { alive, rows, survivals: sim.survivals, requests, all }
 }
@@ -145,12 +146,12 @@ impl Simulation<'_> {
     /// Configures the VIPs on every real server, as an admin would. Logs the commands for the first server.
     fn prepare(&mut self) {
         let all: Vec<usize> = (0..self.cluster.servers.len()).collect();
-        let shown = all.iter().find(|n| !self.cluster.preparation(**n).is_empty()).copied();
+        let shown = all.iter().find(|n| !self.cluster.vip_setup_commands(**n).is_empty()).copied();
         if shown.is_some() {
             self.console.step("The VIPs are configured on the real servers");
         }
         for number in all {
-            for line in self.cluster.preparation(number) {
+            for line in self.cluster.vip_setup_commands(number) {
                 let host = &self.cluster.servers[number].0;
                 if Some(number) == shown {
                     self.console.command(host, &line);
@@ -165,21 +166,22 @@ impl Simulation<'_> {
         self.console.step("The directors start");
         // Without preemption the first director must hold the VIP before the next one starts.
         let plan = &self.cluster.plan;
-        let left = plan.services.iter().filter(|service| no_preempt_reason(plan, service).is_some());
-        let left: Vec<IpAddr> = left.map(|service| service.address.ip()).collect();
+        let non_preempting =
+            plan.services.iter().filter(|service| no_preempt_reason(plan, service).is_some());
+        let non_preempting: Vec<IpAddr> = non_preempting.map(|service| service.address.ip()).collect();
         for number in 0..self.cluster.directors.len() {
             self.cluster.start(number);
-            self.watch(START_TIMEOUT, |sim| left.iter().all(|vip| sim.cluster.holds(0, *vip)));
+            self.watch(START_TIMEOUT, |sim| non_preempting.iter().all(|vip| sim.cluster.holds(0, *vip)));
         }
     }
 
     /// Starts the steady clients and returns whether each service responds.
     fn serve(&mut self) -> Vec<bool> {
         let services = self.cluster.plan.services.clone();
-        let [all, most] = self.pace.steady;
-        let so_far = self.span(self.begin, clock::now());
-        self.slow = (self.pace.slow / (1.0 - so_far.share())).clamp(1.0, MAX_SLOWDOWN);
-        let rate = (all / services.len().max(1) as u32).min(most);
+        let [all, max_time] = self.pace.steady;
+        let startup = self.span(self.begin, clock::now());
+        self.slow = (self.pace.slow / (1.0 - startup.share())).clamp(1.0, MAX_SLOWDOWN);
+        let rate = (all / services.len().max(1) as u32).min(max_time);
         let rate = (f64::from(rate) / self.slow).ceil() as u32;
         let timeout = self.timeout().as_millis() as u32;
         for service in &services {
@@ -278,7 +280,7 @@ impl Simulation<'_> {
 
     /// Returns a measured period with the stall time that may have inflated it, including the last request's timeout.
     pub(crate) fn span(&self, from: Time, to: Time) -> Span {
-        Span { length: to.since(from), late: self.pulse.late(from, to + self.timeout()) }
+        Span { length: to.since(from), late: self.stalls.late(from, to + self.timeout()) }
     }
 
     /// Logs daemon output and client statistics until `done` returns true. Returns `None` on timeout. Stalls of this
@@ -297,7 +299,7 @@ impl Simulation<'_> {
                 return Some(now);
             }
             let now = clock::now();
-            if now >= begin + deadline + self.pulse.late(begin, now) {
+            if now >= begin + deadline + self.stalls.late(begin, now) {
                 return None;
             }
             pause(self.pace.poll_interval);

@@ -37,7 +37,7 @@ const IN_CONF: &str = "mh\nmh-fallback";
 type LoadMethod<'a> = &'a (dyn Fn() -> Result<f64> + Sync);
 
 /// Times each method of loading the large table with `mh`. The prebuilt batches set the scheduler last, as the tools do.
-pub(crate) fn ways(directory: &Path) -> Result<()> {
+pub(crate) fn load_methods(directory: &Path) -> Result<()> {
     let [rules, batches, conf, watched] =
         ["rules", "ready", "conf", "watched"].map(|name| directory.join(name));
     fs::write(&rules, LARGE.rules(IN_RULES))?;
@@ -51,7 +51,7 @@ pub(crate) fn ways(directory: &Path) -> Result<()> {
         watch.reload()
     };
     let start = |flags, done| Watch::start(&conf, flags, done).map(|(_, took)| took);
-    let ways: [(&str, LoadMethod<'_>); 7] = [
+    let methods: [(&str, LoadMethod<'_>); 7] = [
         ("ready-made batches", &|| prebuilt_batches::sender(&batches)?.time()),
         ("ipvsctl -R", &|| Run::new("ipvsctl", &["-R"]).input(&rules).time()),
         ("ipvsctl apply", &|| Run::new("ipvsctl", &["apply", &rules.to_string_lossy()]).time()),
@@ -65,43 +65,47 @@ pub(crate) fn ways(directory: &Path) -> Result<()> {
         }),
         ("tcpcheck watch, a reload that adds them", &reload),
     ];
-    let mut times = ways.map(|_| [Vec::new(), Vec::new()]);
+    let mut times = methods.map(|_| [Vec::new(), Vec::new()]);
     let mut first = None;
     for _ in 0..ROUNDS {
-        for ((name, way), [whole, writes]) in ways.iter().zip(&mut times) {
-            let sum = Namespace::fresh(|| {
+        for ((name, method), [total, writes]) in methods.iter().zip(&mut times) {
+            let checksum = Namespace::fresh(|| {
                 // One listener acts as all real servers. Its backlog has room for one check of each.
                 let _servers = TcpListener::bind((Ipv4Addr::UNSPECIFIED, 80))?;
-                let observer = thread::spawn(loading);
-                whole.push(way()?);
+                let observer = thread::spawn(time_without_scheduler);
+                total.push(method()?);
                 writes.push(observer.join().unwrap_or_else(|e| std::panic::resume_unwind(e))?);
                 Run::new("ipvsctl", &["hash-check"]).output()
             })?;
-            ensure!(*first.get_or_insert_with(|| sum.clone()) == sum, "{name}: the resulting table differs");
+            ensure!(
+                *first.get_or_insert_with(|| checksum.clone()) == checksum,
+                "{name}: the resulting table differs"
+            );
         }
     }
-    for ((name, _), times) in ways.iter().zip(times) {
-        let [whole, writes] = times.map(median);
+    for ((name, _), times) in methods.iter().zip(times) {
+        let [total, writes] = times.map(median);
         print_line(&format!(
-            "{LARGE} with mh, {name}: the table is loaded in {writes:.2} s of {whole:.2} s (medians of {ROUNDS})"
+            "{LARGE} with mh, {name}: the table is loaded in {writes:.2} s of {total:.2} s (medians of {ROUNDS})"
         ))?;
     }
     Ok(())
 }
 
 /// Waits for a load and returns the seconds during which any service had no scheduler and so refused clients.
-fn loading() -> Result<f64> {
+fn time_without_scheduler() -> Result<f64> {
     let mut client = Client::open()?;
-    let is_bare = |state: &ServiceState| state.service.scheduler == "none";
+    let lacks_scheduler = |state: &ServiceState| state.service.scheduler == "none";
     let (deadline, mut start) = (clock::now() + 300 * SECONDS, None);
     loop {
-        let (mut bare, now) = (None, clock::now());
-        client.services(|state| bare = bare.or(is_bare(&state).then_some(state.key)))?;
-        match (bare, start) {
+        let (mut unscheduled, now) = (None, clock::now());
+        client
+            .services(|state| unscheduled = unscheduled.or(lacks_scheduler(&state).then_some(state.key)))?;
+        match (unscheduled, start) {
             // Poll a single service, because listing all of them repeatedly would slow the load down.
             (Some(key), _) => {
                 start.get_or_insert(now);
-                while client.service(&key)?.as_ref().is_some_and(is_bare) && clock::now() < deadline {
+                while client.service(&key)?.as_ref().is_some_and(lacks_scheduler) && clock::now() < deadline {
                     pause(POLL_INTERVAL);
                 }
             }

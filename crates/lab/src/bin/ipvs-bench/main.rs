@@ -23,7 +23,7 @@ fn main() -> ExitCode {
     let done = match words.iter().map(String::as_str).collect::<Vec<_>>().as_slice() {
         ["ready", file] => prebuilt_batches::send_file(Path::new(file)),
         ["hashed"] => in_temp_dir(|directory| {
-            hash_schedulers::ways(directory).and_then(|()| hash_schedulers::schedulers(directory))
+            hash_schedulers::load_methods(directory).and_then(|()| hash_schedulers::schedulers(directory))
         }),
         _ => in_temp_dir(measure_all),
     };
@@ -106,13 +106,13 @@ fn loads(files: &Files) -> Result<()> {
                 })?);
             }
         }
-        let [old, new, least] = times.map(median);
+        let [old, new, baseline] = times.map(median);
         print_line(&format!(
-            "load {} rules {what}: ipvsadm -R {old:.3} s, ipvsctl -R {new:.4} s, ready-made batches {least:.4} s \
+            "load {} rules {what}: ipvsadm -R {old:.3} s, ipvsctl -R {new:.4} s, ready-made batches {baseline:.4} s \
              (medians of {rounds}): {:.1} times faster than ipvsadm, {:.2} times ready-made batches",
             files.lines,
             old / new,
-            new / least
+            new / baseline
         ))?;
     }
     Ok(())
@@ -146,9 +146,9 @@ fn start_up(directory: &Path) -> Result<()> {
     for line in ["-Ln", "-e -t 127.0.0.1:80 -r 127.0.0.1:80 -g -w 2", "-C"] {
         let words: Vec<&str> = line.split(' ').collect();
         let runs = [Run::new("ipvsadm", &words), Run::new("ipvsctl", &words), Run::new("true", &[])];
-        let [old, new, least] = pairs(&runs, 101)?.map(|seconds| seconds * 1e3);
+        let [old, new, baseline] = pairs(&runs, 101)?.map(|seconds| seconds * 1e3);
         print_line(&format!(
-            "one command, {}: ipvsadm {old:.2} ms, ipvsctl {new:.2} ms, true(1) {least:.2} ms (medians of 101): {:.2} times ipvsadm",
+            "one command, {}: ipvsadm {old:.2} ms, ipvsctl {new:.2} ms, true(1) {baseline:.2} ms (medians of 101): {:.2} times ipvsadm",
             words[0],
             new / old
         ))?;
@@ -173,9 +173,9 @@ fn memory(directory: &Path) -> Result<()> {
     }
     for (line, p) in ["-R", "-Ln", "-Sn", "-Ln --stats", "list --json"].into_iter().zip(&peaks) {
         let [small, middle, large] = p.as_slice() else { anyhow::bail!("three sizes") };
-        let a_rule = (large.saturating_sub(*small)) as f64 * 1024.0 / 99_000.0;
+        let bytes_per_rule = (large.saturating_sub(*small)) as f64 * 1024.0 / 99_000.0;
         print_line(&format!(
-            "ipvsctl {line}: {small} KiB with 1,000 real servers, {middle} with 50,000, {large} with 100,000: {a_rule:.0} bytes each"
+            "ipvsctl {line}: {small} KiB with 1,000 real servers, {middle} with 50,000, {large} with 100,000: {bytes_per_rule:.0} bytes each"
         ))?;
     }
     Ok(())

@@ -17,17 +17,17 @@ use lab::fixtures::checker_pair_with_clients;
 fn main() -> ExitCode {
     let words: Vec<String> = std::env::args().skip(1).collect();
     let done = match words.iter().map(String::as_str).collect::<Vec<_>>().as_slice() {
-        ["deaths", rounds] => rounds.parse().context("ROUNDS").and_then(server_failures::measure),
+        ["failures", rounds] => rounds.parse().context("ROUNDS").and_then(server_failures::measure),
         ["harm"] => harm::measure(),
         ["mixed", minutes] => {
             let span = minutes.parse().context("MINUTES").map(|m: u64| Duration::from_secs(60 * m));
             span.and_then(false_positives::measure)
         }
-        ["everywhere", first, services] => first
+        ["clients", first, services] => first
             .parse()
             .context("ADDRESS")
             .and_then(|first| many_services::run(first, services.parse().context("SERVICES")?)),
-        _ => Err(anyhow::anyhow!("deaths ROUNDS, harm, mixed MINUTES, or everywhere ADDRESS SERVICES")),
+        _ => Err(anyhow::anyhow!("failures ROUNDS, harm, mixed MINUTES, or clients ADDRESS SERVICES")),
     };
     match done {
         Ok(()) => ExitCode::SUCCESS,

@@ -47,14 +47,14 @@ fn switch(on: bool, yes: &str, no: &str) -> String {
 /// Returns the fields that every dump contains.
 fn required_fields(instance: &Instance, spec: &Spec) -> Vec<(&'static str, String)> {
     let p = &spec.params;
-    let three = p.version == Version::V3;
-    let interval = if three { p.advert_interval.as_millis() } else { p.advert_interval.as_secs().into() };
+    let is_v3 = p.version == Version::V3;
+    let interval = if is_v3 { p.advert_interval.as_millis() } else { p.advert_interval.as_secs().into() };
     vec![
-        ("VRRP Version", switch(three, "3", "2")),
+        ("VRRP Version", switch(is_v3, "3", "2")),
         ("Interface", spec.vmac.as_ref().map_or(&spec.interface, |v| &v.name).clone()),
         ("Virtual Router ID", spec.vrid.to_string()),
         ("Priority", p.priority.to_string()),
-        ("Advert interval", format!("{interval} {}", if three { "milli-sec" } else { "sec" })),
+        ("Advert interval", format!("{interval} {}", if is_v3 { "milli-sec" } else { "sec" })),
         ("Down timer adverts", p.down_timer_adverts.to_string()),
         ("Send advert after receive lower priority advert", (!p.lower_prio_no_advert).to_string()),
         ("Send advert after receive higher priority advert", instance.higher_prio_send_advert.to_string()),
@@ -105,7 +105,7 @@ fn optional_fields(instance: &Instance, spec: &Spec) -> Vec<(&'static str, Strin
         (_, Version::V2) => ("none", String::new()),
         (_, Version::V3) => ("", String::new()),
     };
-    let some = |text: Option<String>| text.unwrap_or_default();
+    let or_empty = |text: Option<String>| text.unwrap_or_default();
     let only = |condition: bool, text: &str| switch(condition, text, "");
     let state = if *instance.state == InitialState::Master { "MASTER" } else { "BACKUP" };
     vec![
@@ -116,16 +116,16 @@ fn optional_fields(instance: &Instance, spec: &Spec) -> Vec<(&'static str, Strin
         ("Unicast checksum compatibility", only(unicast, checksum)),
         ("Authentication type", kind.to_owned()),
         ("Password", password),
-        ("source", some(spec.source.map(|s| s.to_string()))),
+        ("source", or_empty(spec.source.map(|s| s.to_string()))),
         ("group", if unicast { String::new() } else { spec.mcast_group.to_string() }),
-        ("Sync group", some(spec.sync_group.clone())),
+        ("Sync group", or_empty(spec.sync_group.clone())),
         ("Using Native IPv6", only(spec.family == Family::Inet6, "yes")),
         ("Enforcing strict VRRP compliance", only(*instance.strict, "yes")),
         ("Skip checking advert IP addresses", only(*instance.skip_check_adv_addr, "yes")),
         ("Unicast TTL", if unicast { spec.unicast_ttl.to_string() } else { String::new() }),
         ("Check unicast src", if unicast { switch(own_check, "yes", "no") } else { String::new() }),
-        ("VMAC", some(spec.vmac.as_ref().map(|v| v.name.clone()))),
-        ("xmit_base", some(spec.vmac.as_ref().map(|_| spec.xmit_base.to_string()))),
+        ("VMAC", or_empty(spec.vmac.as_ref().map(|v| v.name.clone()))),
+        ("xmit_base", or_empty(spec.vmac.as_ref().map(|_| spec.xmit_base.to_string()))),
         ("Use VMAC for VIPs on other interfaces", only(*instance.vmac_addresses, "yes")),
         ("Preempt delay", only(!p.preempt_delay.is_zero(), &format!("{} secs", p.preempt_delay.as_secs()))),
     ]

@@ -79,9 +79,9 @@ fn quoting_matches_keepalived() {
                 different += &format!("{line}: {ours:?}, keepalived {theirs:?}\n");
             }
         };
-        let ours_of =
+        let parse_with_ours =
             |a: &lvs_core::conf::model::Authentication| String::from_utf8_lossy(&a.password).into_owned();
-        compare(password, instance.authentication.as_ref().map(ours_of), "Password = ", "\n");
+        compare(password, instance.authentication.as_ref().map(parse_with_ours), "Password = ", "\n");
         for ((line, command), (_, name)) in commands.iter().zip(ours(instance)).zip(LINES) {
             // A second token is a user name, and no such user exists here.
             let known = command.filter(|c| c.user.is_none());
