@@ -14,13 +14,13 @@ fn main() -> io::Result<()> {
         return Err(io::Error::other("usage: prepare DIRECTORY"));
     };
     fs::create_dir_all(&to)?;
-    let words = seeds::words()
+    let words = seeds::dictionary()
         .iter()
         .map(|w| format!("\"{}\"\n", w.replace('"', "\\\"").replace('\n', "\\x0a")))
         .collect::<String>();
     fs::write(to.join("words.dict"), words)?;
     seed(&to, "auth_hmac", &fuzzed::auth_hmac_seeds())?;
-    seed(&to, "netlink", &seeds::messages())?;
+    seed(&to, "netlink", &seeds::netlink_messages())?;
     seed(&to, "replay", &seeds::recordings())?;
     seed(&to, "vrrp_packet", &seeds::advertisements())
 }

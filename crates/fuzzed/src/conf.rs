@@ -37,11 +37,11 @@ fn measure(suspicious: Duration, mut action: impl FnMut()) -> Duration {
 /// Parses, validates and prints a configuration within the CPU time limit.
 pub fn conf(text: &[u8]) {
     let bound = BASE_TIME_LIMIT + TIME_LIMIT_PER_BYTE * u32::try_from(text.len()).unwrap_or(u32::MAX);
-    let took = measure(bound, || once(text));
+    let took = measure(bound, || check_invariants(text));
     assert!(took < bound, "{took:?} for {} bytes", text.len());
 }
 
-fn once(text: &[u8]) {
+fn check_invariants(text: &[u8]) {
     let (config, findings) = read(text);
     let lines = text.iter().filter(|b| **b == b'\n').count() + 1;
     for d in &findings {
@@ -62,15 +62,15 @@ fn once(text: &[u8]) {
 
 fn assert_round_trip(config: &Config) {
     let printed = print(config);
-    let (again, findings) = read(printed.as_bytes());
+    let (reparsed, findings) = read(printed.as_bytes());
     let errors: Vec<&Diag> = findings.iter().filter(|d| d.severity == Severity::Error).collect();
     assert!(errors.is_empty(), "the printed configuration is invalid: {errors:?}\n{printed}");
     // The outline differs, because printing omits statements without effect.
-    let again = Config { outline: config.outline.clone(), ..again };
+    let reparsed = Config { outline: config.outline.clone(), ..reparsed };
     assert!(
-        *config == again,
+        *config == reparsed,
         "the configuration does not round-trip:\n{printed}\n--- became\n{}",
-        print(&again)
+        print(&reparsed)
     );
 }
 
@@ -79,9 +79,9 @@ pub fn conf_growth(text: &[u8]) {
     if text.is_empty() {
         return;
     }
-    let times = |n: usize| text.iter().copied().cycle().take(n).collect::<Vec<u8>>();
-    let (few, many) = (times(4 << 10), times(32 << 10));
-    let short = measure(Duration::ZERO, || drop(read(&few))).max(Duration::from_millis(10));
-    let long = measure(16 * short, || drop(read(&many)));
-    assert!(long < 16 * short, "{short:?} for {} bytes, {long:?} for {}", few.len(), many.len());
+    let repeat_to = |n: usize| text.iter().copied().cycle().take(n).collect::<Vec<u8>>();
+    let (small, large) = (repeat_to(4 << 10), repeat_to(32 << 10));
+    let short = measure(Duration::ZERO, || drop(read(&small))).max(Duration::from_millis(10));
+    let long = measure(16 * short, || drop(read(&large)));
+    assert!(long < 16 * short, "{short:?} for {} bytes, {long:?} for {}", small.len(), large.len());
 }

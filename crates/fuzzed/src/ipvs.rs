@@ -41,14 +41,14 @@ pub fn rule_lines(text: &[u8]) {
     let text = String::from_utf8_lossy(text);
     for line in text.lines() {
         match parse(line.split_ascii_whitespace(), &NoNames) {
-            Ok(Command::Op(op)) => again(&op),
+            Ok(Command::Op(op)) => assert_round_trip(&op),
             Ok(_) => (),
-            Err(refusal) => assert!(!refusal.text.is_empty() && refusal.status > 0),
+            Err(error) => assert!(!error.text.is_empty() && error.status > 0),
         }
     }
 }
 
-fn again(op: &Op) {
+fn assert_round_trip(op: &Op) {
     let line = op.to_string();
     match parse(line.split_ascii_whitespace(), &NoNames) {
         // Compare as text, because a netmask without persistence has no effect and is not printed.

@@ -1,20 +1,22 @@
 //! The fuzz targets. Each function takes arbitrary bytes and panics if an invariant is violated.
 //!
-//! `scripts/fuzz TARGET SECONDS` runs a target under libFuzzer, and `tests/short.rs` runs a short deterministic sample.
+//! `scripts/fuzz TARGET SECONDS` runs a target under libFuzzer, and `tests/smoke.rs` runs a short deterministic sample.
 //! Each fix for a fuzzing failure gets a regression test next to the fixed code.
 
 // Fuzz targets report failures by panicking.
 #![allow(clippy::panic)]
 
 mod auth_hmac;
+mod check_responses;
 mod conf;
+mod control_input;
 mod ipvs;
-mod messages;
 pub mod seeds;
 mod vrrp;
 
 pub use auth_hmac::{auth_hmac, auth_hmac_seeds};
+pub use check_responses::{check_responses, http};
 pub use conf::{conf, conf_growth};
+pub use control_input::control_input;
 pub use ipvs::{ip_vs_conn, netlink, rule_lines};
-pub use messages::{answers, http, questions};
 pub use vrrp::{replay, vrrp_packet};

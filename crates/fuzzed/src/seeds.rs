@@ -10,7 +10,7 @@ use lvs_core::ipvs::wire::encode;
 use lvs_core::rule::{Command, NoNames, options, parse};
 use vrrpd::protocol::packet::{Auth, Packet, Version};
 
-const PIECES: [&str; 19] = [
+const SYNTAX_FRAGMENTS: [&str; 19] = [
     "$A=",
     "${A}",
     "$A",
@@ -33,15 +33,15 @@ const PIECES: [&str; 19] = [
 ];
 
 /// Returns the dictionary of keepalived.conf keywords and ipvsadm options, which the fuzzer would be slow to guess.
-pub fn words() -> BTreeSet<String> {
-    let mut words: BTreeSet<String> = PIECES.map(str::to_owned).into();
+pub fn dictionary() -> BTreeSet<String> {
+    let mut words: BTreeSet<String> = SYNTAX_FRAGMENTS.map(str::to_owned).into();
     blocks(&mut |_, block| words.extend(block.iter().map(|k| k.name.to_owned())));
     words.extend(options().iter().flat_map(|o| [format!("-{}", o.short), format!("--{}", o.long)]));
     words
 }
 
 /// Returns the seed rules encoded as netlink requests. The kernel's responses use the same attributes.
-pub fn messages() -> Vec<Vec<u8>> {
+pub fn netlink_messages() -> Vec<Vec<u8>> {
     let lines = [
         include_str!("../../../fuzz/seeds/rule_lines/table"),
         include_str!("../../../fuzz/seeds/rule_lines/others"),

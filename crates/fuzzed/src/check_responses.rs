@@ -1,4 +1,4 @@
-//! Fuzzes health check responses, control socket requests and ipvsctl's JSON documents.
+//! Fuzzes the parsers of health check responses: HTTP, DNS, SMTP and UDP.
 
 use std::net::Ipv4Addr;
 
@@ -13,31 +13,31 @@ use tcpcheck::checks::smtp;
 
 /// Parses an HTTP response, both complete and truncated.
 pub fn http(bytes: &[u8]) {
-    let whole = Response::read(bytes, true);
-    assert!(!matches!(whole, Ok(None)), "a response at EOF is complete or invalid");
-    if let Ok(Some(answer)) = &whole {
-        assert!(answer.body.len() <= bytes.len().min(MAX_RESPONSE_BYTES));
+    let at_eof = Response::read(bytes, true);
+    assert!(!matches!(at_eof, Ok(None)), "a response at EOF is complete or invalid");
+    if let Ok(Some(response)) = &at_eof {
+        assert!(response.body.len() <= bytes.len().min(MAX_RESPONSE_BYTES));
     }
     // A response that is already complete must keep its status when more bytes follow.
     let early =
         (0..bytes.len()).rev().take(64).filter_map(|n| Response::read(&bytes[..n], false).ok().flatten());
-    for answer in early {
-        assert_eq!(Response::read(bytes, false).ok().flatten().map(|a| a.status), Some(answer.status));
+    for response in early {
+        assert_eq!(Response::read(bytes, false).ok().flatten().map(|a| a.status), Some(response.status));
     }
 }
 
 /// Parses the input as a response to DNS_CHECK, SMTP_CHECK and UDP_CHECK.
-pub fn answers(bytes: &[u8]) {
+pub fn check_responses(bytes: &[u8]) {
     let dns = Dns { kind: At::assumed(DnsType::A), name: At::assumed("www.example.com".to_owned()) };
     let dns = DnsCheck::new(Dial::to(Endpoint::new(Ipv4Addr::LOCALHOST, 53)), &dns);
     if let Ok(dns) = dns {
-        let number = bytes.first_chunk().map_or(0, |n| u16::from_be_bytes(*n));
+        let query_id = bytes.first_chunk().map_or(0, |n| u16::from_be_bytes(*n));
         assert_eq!(
-            dns.validate(number.wrapping_add(1), bytes),
+            dns.validate(query_id.wrapping_add(1), bytes),
             None,
             "a response with another query ID is ignored"
         );
-        if let Some(Err(why)) = dns.validate(number, bytes) {
+        if let Some(Err(why)) = dns.validate(query_id, bytes) {
             assert!(bytes.len() >= 12 && why.to_string().ends_with(" for www.example.com"));
         }
     }
@@ -51,22 +51,4 @@ pub fn answers(bytes: &[u8]) {
     let wanted = Reply { begins, length: (0, bytes.len()) };
     assert_eq!(wanted.validate(bytes, bytes.len()), Ok(()), "a reply matches its own prefix");
     assert!(wanted.validate(bytes, bytes.len() + 1).is_err());
-}
-
-/// Parses the input as a control socket request, a drain list entry, an ipvsctl JSON document and a duration.
-pub fn questions(bytes: &[u8]) {
-    let Ok(text) = std::str::from_utf8(bytes) else { return };
-    let _ = serde_json::from_str::<vrrpd::report::control::Command>(text);
-    let _ = text.parse::<tcpcheck::overrides::drain_list::Drained>();
-    if let Ok(document) = serde_json::from_str::<ipvsctl::formats::json::Document>(text) {
-        if let Ok(table) = document.table() {
-            let ops = lvs_core::ipvs::plan::diff(
-                &lvs_core::ipvs::table::Table::default(),
-                &table,
-                &lvs_core::ipvs::plan::Scope::Everything,
-            );
-            assert_eq!(ops.is_empty(), table.services.is_empty());
-        }
-    }
-    let _ = lvs_core::time::parse_duration(text);
 }

@@ -20,14 +20,14 @@ impl Rng {
         usize::try_from(self.0 % n.max(1) as u64).unwrap()
     }
 
-    fn of<'l, T>(&mut self, list: &'l [T]) -> &'l T {
+    fn choose<'l, T>(&mut self, list: &'l [T]) -> &'l T {
         &list[self.below(list.len())]
     }
 }
 
 /// Returns a random seed with one to eight mutations.
 fn mutant(rng: &mut Rng, seeds: &[Vec<u8>], words: &[String]) -> Vec<u8> {
-    let mut out = rng.of(seeds).clone();
+    let mut out = rng.choose(seeds).clone();
     for _ in 0..=rng.below(8) {
         let (a, b) = (rng.below(out.len() + 1), rng.below(out.len() + 1));
         let (from, to) = (a.min(b), a.max(b).min(a.min(b) + 64));
@@ -38,10 +38,10 @@ fn mutant(rng: &mut Rng, seeds: &[Vec<u8>], words: &[String]) -> Vec<u8> {
             }
             1 => drop(out.drain(from..to)),
             2 => drop(out.splice(a..a, out[from..to].to_vec())),
-            3 => drop(out.splice(a..a, format!(" {} ", rng.of(words)).into_bytes())),
+            3 => drop(out.splice(a..a, format!(" {} ", rng.choose(words)).into_bytes())),
             4 => drop(out.splice(from..to, vec![rng.below(256) as u8])),
             _ => {
-                let other = rng.of(seeds);
+                let other = rng.choose(seeds);
                 let piece = rng.below(other.len() + 1);
                 drop(out.splice(a..a, other[piece..].iter().take(256).copied()));
             }
@@ -56,12 +56,12 @@ fn run(name: &str, target: fn(&[u8]), mut seeds: Vec<Vec<u8>>, rounds: usize) {
     let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../fuzz/seeds").join(name);
     seeds.extend(files(&directory));
     assert!(!seeds.is_empty(), "{name} has no seeds");
-    let words: Vec<String> = seeds::words().into_iter().collect();
+    let words: Vec<String> = seeds::dictionary().into_iter().collect();
     let mut rng = Rng(0x9e37_79b9_7f4a_7c15);
     let mutants: Vec<_> = (0..rounds).map(|_| mutant(&mut rng, &seeds, &words)).collect();
     for (i, bytes) in seeds.iter().chain(&mutants).enumerate() {
-        let kept = catch_unwind(|| target(bytes));
-        assert!(kept.is_ok(), "{name}: input {i} violates an invariant: b\"{}\"", bytes.escape_ascii());
+        let result = catch_unwind(|| target(bytes));
+        assert!(result.is_ok(), "{name}: input {i} violates an invariant: b\"{}\"", bytes.escape_ascii());
     }
 }
 
@@ -106,7 +106,7 @@ fn replay() {
 
 #[test]
 fn netlink() {
-    run("netlink", fuzzed::netlink, seeds::messages(), 10_000);
+    run("netlink", fuzzed::netlink, seeds::netlink_messages(), 10_000);
 }
 
 #[test]
@@ -120,13 +120,13 @@ fn http() {
 }
 
 #[test]
-fn answers() {
-    run("answers", fuzzed::answers, Vec::new(), 5_000);
+fn check_responses() {
+    run("check_responses", fuzzed::check_responses, Vec::new(), 5_000);
 }
 
 #[test]
-fn questions() {
-    run("questions", fuzzed::questions, Vec::new(), 5_000);
+fn control_input() {
+    run("control_input", fuzzed::control_input, Vec::new(), 5_000);
 }
 
 #[test]
