@@ -1,4 +1,4 @@
-/* Runs a command with the system calls of Linux 4.18 (RHEL 8): `old-calls COMMAND...`. scripts/lab/kernel uses it for LVS_LAB_KERNEL=4.18.
+/* Runs a command with the system calls of Linux 4.18 (RHEL 8): `linux-4.18-syscalls COMMAND...`. scripts/lab/kernel uses it for LVS_LAB_KERNEL=4.18.
  *
  * A seccomp filter makes newer system calls fail with ENOSYS and newer socket options with ENOPROTOOPT, for the command
  * and its children. No other difference between the kernels is emulated. */
@@ -23,37 +23,37 @@
 #define LOAD(field) BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, field))
 /* Conditional jumps: skip the given number of instructions depending on the loaded value. */
 #define TEST(how, number, skip, skip_else) BPF_JUMP(BPF_JMP | how | BPF_K, number, skip, skip_else)
-#define ANSWER(what) BPF_STMT(BPF_RET | BPF_K, what)
+#define RETURN(what) BPF_STMT(BPF_RET | BPF_K, what)
 
 static struct sock_filter filter[] = {
     LOAD(nr),
     TEST(BPF_JGE, FIRST_NEW_CALL, 0, 1),
-    ANSWER(SECCOMP_RET_ERRNO | ENOSYS),
+    RETURN(SECCOMP_RET_ERRNO | ENOSYS),
     TEST(BPF_JEQ, __NR_setsockopt, 2, 0),
     TEST(BPF_JEQ, __NR_getsockopt, 1, 0),
-    ANSWER(SECCOMP_RET_ALLOW),
-    LOAD(args[1]), /* the level; both machines that run this are little-endian */
+    RETURN(SECCOMP_RET_ALLOW),
+    LOAD(args[1]), /* the level; both supported architectures are little-endian */
     TEST(BPF_JEQ, SOL_SOCKET, 0, 2),
     LOAD(args[2]),
     TEST(BPF_JGE, FIRST_NEW_OPTION, 3, 4),
     TEST(BPF_JEQ, IPPROTO_IPV6, 0, 3),
     LOAD(args[2]),
     TEST(BPF_JEQ, NEW_IPV6_OPTION, 0, 1),
-    ANSWER(SECCOMP_RET_ERRNO | ENOPROTOOPT),
-    ANSWER(SECCOMP_RET_ALLOW),
+    RETURN(SECCOMP_RET_ERRNO | ENOPROTOOPT),
+    RETURN(SECCOMP_RET_ALLOW),
 };
 
-int main(int count, char **words) {
+int main(int argc, char **argv) {
     struct sock_fprog program = {sizeof filter / sizeof *filter, filter};
-    if (count < 2) {
-        fputs("old-calls: COMMAND...\n", stderr);
+    if (argc < 2) {
+        fputs("linux-4.18-syscalls: COMMAND...\n", stderr);
         return 2;
     }
     if (prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) != 0 || prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &program) != 0) {
-        perror("old-calls: seccomp");
+        perror("linux-4.18-syscalls: seccomp");
         return 125;
     }
-    execvp(words[1], words + 1);
-    perror(words[1]);
+    execvp(argv[1], argv + 1);
+    perror(argv[1]);
     return 127;
 }

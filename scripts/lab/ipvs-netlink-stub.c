@@ -9,7 +9,7 @@ static struct { callback *call; void *argument; } callbacks[ACK + 1];
 
 int genl_ctrl_resolve(void *socket, const char *family) {
     (void)socket, (void)family;
-    return 42; /* any number of a family */
+    return 42; /* an arbitrary family ID */
 }
 
 int nl_socket_modify_cb(void *socket, unsigned type, int kind, callback *call, void *argument) {
