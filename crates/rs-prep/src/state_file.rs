@@ -26,7 +26,7 @@ impl StateFile {
     /// Locks the state file. If another rs-prep holds the lock, prints a notice and waits.
     pub(crate) fn lock(dir: &Path) -> Result<Self> {
         let context =
-            || format!("{}: cannot be made ({}, or give --state-dir)", dir.display(), permission_hint());
+            || format!("{}: cannot be created ({}, or give --state-dir)", dir.display(), permission_hint());
         file::create_run_dir(dir).with_context(context)?;
         let file = file(dir)?;
         let lock = dir.join("lock");
@@ -80,7 +80,7 @@ fn load(file: &Path, boot: &str) -> Result<SavedState> {
     };
     let saved: SavedState = serde_json::from_slice(&text).with_context(|| {
         format!(
-            "{}: not what rs-prep wrote, so the earlier settings are unknown; move it away to continue (down then leaves the \
+            "{}: the state file is corrupt, so the original settings are unknown; move it away to continue (down then leaves the \
              settings as they are)",
             file.display()
         )

@@ -10,12 +10,12 @@ fn invalid_input_is_reported_and_changes_nothing() {
     let host = real_server(&lab);
     let before = state(&host);
     for (args, status, reason) in [
-        ("up", 2, "which VIP?"),
+        ("up", 2, "no VIP was given"),
         ("up 192.168.15.111/24", 2, "must be /32"),
         ("up 2001:db8::111/64", 2, "must be /128"),
         ("up 192.168.15", 2, "is not an address"),
         ("up 127.0.0.1", 2, "a loopback address cannot be a VIP"),
-        ("up 192.168.15.111 --label 0123456789abcdef", 2, "the kernel takes 15"),
+        ("up 192.168.15.111 --label 0123456789abcdef", 2, "the kernel allows at most 15"),
         ("up 10.0.0.1 10.0.0.2 --label lo:7", 2, "--label names one VIP"),
         ("up 2001:db8::111 --label lo:7", 2, "IPv6 addresses have no label"),
         ("up fd00::7 --scope host", 2, "IPv6 addresses have no scope host"),
@@ -23,7 +23,7 @@ fn invalid_input_is_reported_and_changes_nothing() {
         ("up ::ffff:10.0.0.1", 2, "an IPv4-mapped (write the IPv4 one) address cannot be a VIP"),
         ("up 192.168.15.255", 1, "it is the broadcast address of 192.168.15.102/21 on ens192"),
         ("up 192.168.15.102", 1, "it is on ens192"),
-        ("down", 2, "which VIP?"),
+        ("down", 2, "no VIP was given"),
         ("frobnicate", 2, "unrecognized subcommand"),
         ("probe 192.168.15.111 --dev nope", 1, "there is no interface nope"),
         ("probe 192.168.15.111 --dev lo", 1, "not an Ethernet interface"),
@@ -64,7 +64,7 @@ fn corrupt_state_file_changes_nothing() {
     for subcommand in ["up 192.168.15.112", "down 192.168.15.111"] {
         let output = host.run(&format!("rs-prep {subcommand}"));
         assert_eq!(output.status, 1, "{output}");
-        assert!(output.stderr.contains("not what rs-prep wrote"), "{output}");
+        assert!(output.stderr.contains("the state file is corrupt"), "{output}");
         assert_eq!(state(&host), before);
     }
 }

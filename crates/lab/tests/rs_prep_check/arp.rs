@@ -16,7 +16,7 @@ fn arp_settings_on_lo_are_ineffective() {
     assert_eq!(probe.status, 1, "{probe}");
     assert!(probe.stdout.contains("192.168.15.102 (02:00:c0:a8:0f:66) answers ARP for the VIP"), "{probe}");
     let check = server.run("rs-prep check");
-    assert!(check.stdout.contains("the value of lo does nothing, set all"), "{check}");
+    assert!(check.stdout.contains("the value of lo has no effect, so set it for all"), "{check}");
     assert_found_and_fixed(server, "", &["arp-ignore", "arp-announce"]);
     pair.wait_for_probe_codes(&[]);
 }

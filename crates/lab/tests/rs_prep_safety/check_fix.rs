@@ -72,7 +72,7 @@ fn primary_vip_is_not_removed_automatically() {
     let before = addresses(&host);
     let fix = host.run("rs-prep check --fix 192.168.15.111 --json");
     assert_eq!((fix.status, addresses(&host)), (1, before), "{fix}");
-    assert!(fix.stdout.contains("192.168.15.102/21 would go with it"), "{fix}");
+    assert!(fix.stdout.contains("192.168.15.102/21 would be removed with it"), "{fix}");
     commands(&fix, "vip-on-nic").iter().for_each(|command| {
         host.ok(command);
     });

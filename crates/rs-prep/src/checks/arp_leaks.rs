@@ -116,7 +116,7 @@ fn finding(host: &HostState, nic: &Nic, leak: Leak) -> Finding {
     );
     let on_lo = host.nic("lo").map_or(0, |lo| read(&lo.settings));
     if on_lo > 0 && all == 0 {
-        sentence.push_str("; the value of lo does nothing, set all");
+        sentence.push_str("; the value of lo has no effect, so set it for all");
     }
     let required = if code == "arp-announce" { arp_settings::ARP_ANNOUNCE } else { arp_settings::ARP_IGNORE };
     let mut found = Finding::error(code, name, sentence);

@@ -35,7 +35,7 @@ fn no_gateway(family: Family) -> Finding {
 
 fn gateway_director(gateway: IpAddr, what: &str) -> Finding {
     let sentence = format!(
-        "the default gateway {gateway} {what}; with DR it drops replies, as their sender is its own VIP (a habit from NAT)"
+        "the default gateway {gateway} {what}; with DR it drops replies, as their sender is its own VIP (only NAT needs the director as gateway)"
     );
     Finding::error("gateway-director", &gateway, sentence)
         .command("ip route replace default via ROUTER".to_owned())

@@ -38,7 +38,10 @@ pub(super) fn reason(
     let keep = |why, before| Some(KeepReason { why, before, master: false });
     let nic_address = NicAddress::of(host, expected, held);
     if let Some(other) = nic_address.dependent_secondary() {
-        let why = format!("{} would go with it, as promote_secondaries is 0 for {device}", other.prefix);
+        let why = format!(
+            "{} would be removed with it, because promote_secondaries is 0 for {device}",
+            other.prefix
+        );
         let set = word(&format!("{}=1", Key::conf(Family::Inet, device, "promote_secondaries"))).into_owned();
         return keep(why, Some(format!("sysctl -w {set}")));
     }
@@ -49,7 +52,10 @@ pub(super) fn reason(
         return keep(why, Some(format!("ip address add RIP/{} dev {}", prefix.len, word(device))));
     }
     if let Some(route) = nic_address.dependent_route() {
-        let why = format!("the route to {} by {device} would go with it, so first replace that", route.to);
+        let why = format!(
+            "the route to {} through {device} would be removed with it, so replace that route first",
+            route.to
+        );
         let replace = format!("ip route replace {} via ROUTER dev {} src RIP", route.to, word(device));
         return keep(why, Some(replace));
     }

@@ -51,8 +51,7 @@ fn set_loose_mode(interface: &str, from: i32) -> Step {
 /// Reports strict rp_filter on a tunnel device. It drops all packets, since no route to the client uses the tunnel.
 pub(super) fn on_tunnel(host: &HostState, device: &str) -> Option<Finding> {
     let nic = host.nic(device).filter(|nic| host.effective_rp_filter(nic) == 1)?;
-    let sentence =
-        format!("rp_filter 1 is in effect on {device}, so every packet out of the tunnel is dropped");
+    let sentence = format!("rp_filter 1 is in effect on {device}, so every decapsulated packet is dropped");
     let step = set_loose_mode(device, nic.settings.rp_filter);
     Some(Finding::error("tunnel-rp-filter", device, sentence).steps(vec![step]))
 }

@@ -35,10 +35,10 @@ fn unconfigured_tunnel(host: &HostState, observed: &Observed, tunnel: TunnelVip)
     }
     let (subject, what) = match tunnel.encapsulation {
         Encapsulation::Gue { port } if !has_port => (format!("UDP port {port}"), "the port is not open"),
-        _ => (device.unwrap_or_default().to_owned(), "it is not there, is down or has no address"),
+        _ => (device.unwrap_or_default().to_owned(), "the device is missing, down or without an address"),
     };
     let sentence = format!(
-        "packets for {} come by {} to {subject}, and {what}, so they are dropped; rs-prep does not configure this tunnel type",
+        "packets for {} arrive through {} at {subject}, and {what}, so they are dropped; rs-prep does not configure this tunnel type",
         tunnel.vip,
         tunnel.name()
     );

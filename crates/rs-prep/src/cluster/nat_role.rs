@@ -37,7 +37,7 @@ impl NatRole {
         role
     }
 
-    /// Returns the VIPs as the summary of `check` lists them. Firewall marks have none, so this host's ports stand in.
+    /// Returns the VIPs as the summary of `check` lists them. For firewall mark services, returns this host's endpoints.
     pub(crate) fn names(&self) -> Vec<String> {
         if self.vips.is_empty() {
             return self.services.iter().map(|(_, endpoint)| endpoint.to_string()).collect();

@@ -113,8 +113,9 @@ fn enable(root: &Path, out: &mut Output) -> Result<()> {
     match result.and_then(|()| file::symlink(Path::new("/").join(Format::Unit.path()), &link)) {
         Err(e) if e.kind() == ErrorKind::AlreadyExists => Ok(()),
         result => {
-            result
-                .with_context(|| format!("{}: cannot be made, so the unit is not enabled", link.display()))?;
+            result.with_context(|| {
+                format!("{}: cannot create the symlink, so the unit is not enabled", link.display())
+            })?;
             Ok(out.done(format_args!("enabled: {}", link.display()))?)
         }
     }
@@ -167,8 +168,8 @@ fn reject_second_format(args: &Args) -> Result<()> {
         others.map(|path| args.root.join(path)).filter(|path| is_generated(path).unwrap_or(false));
     match others.next().filter(|_| args.format != Format::Sysctl) {
         Some(other) => bail!(
-            "{}: holds VIPs of this host already, in another format; rs-prep unpersist first (this host keeps its VIPs \
-             meanwhile), and then persist them all in the new one",
+            "{}: already persists VIPs in another format; run rs-prep unpersist first (this host keeps its VIPs \
+             meanwhile), then persist all of them in the new format",
             other.display()
         ),
         None => Ok(()),
@@ -179,7 +180,7 @@ fn reject_second_format(args: &Args) -> Result<()> {
 pub(super) fn is_generated(path: &Path) -> Result<bool> {
     match config::text(path) {
         Ok(text) if text.starts_with(FILE_HEADER) => Ok(true),
-        Ok(_) => bail!("{}: it is there already, and not written by rs-prep", path.display()),
+        Ok(_) => bail!("{}: the file already exists and was not written by rs-prep", path.display()),
         Err(e) if e.kind() == ErrorKind::NotFound => Ok(false),
         Err(e) => Err(e).with_context(|| path.display().to_string()),
     }

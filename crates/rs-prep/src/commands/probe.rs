@@ -54,7 +54,9 @@ const MAX_TIMEOUT: Duration = Duration::from_secs(3600);
 fn duration(text: &str) -> Result<Duration> {
     let duration = lvs_core::time::parse_duration(text).map_err(|e| anyhow!("{e}"))?;
     let is_in_range = (MIN_TIMEOUT..=MAX_TIMEOUT).contains(&duration);
-    is_in_range.then_some(duration).with_context(|| format!("a time is {MIN_TIMEOUT:?} to {MAX_TIMEOUT:?}"))
+    is_in_range
+        .then_some(duration)
+        .with_context(|| format!("the timeout must be {MIN_TIMEOUT:?} to {MAX_TIMEOUT:?}"))
 }
 
 /// The `--json` output. Its format is stable and documented in rs-prep(8).
@@ -125,7 +127,7 @@ fn default_device(host: &HostState, vip: IpAddr, servers: &RealServers) -> Resul
     connected
         .or(default_route)
         .cloned()
-        .with_context(|| format!("{vip}: no interface leads to it; name one with --dev"))
+        .with_context(|| format!("{vip}: no interface has a route to it; specify one with --dev"))
 }
 
 fn report<'a>(
@@ -203,7 +205,7 @@ mod tests {
         for out_of_range in ["100000", "0.1ms", "2h", "0"] {
             assert_eq!(
                 duration(out_of_range).unwrap_err().to_string(),
-                "a time is 1ms to 3600s",
+                "the timeout must be 1ms to 3600s",
                 "{out_of_range}"
             );
         }

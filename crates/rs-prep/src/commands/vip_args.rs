@@ -64,8 +64,10 @@ impl VipArgs {
             return Ok(role.vips());
         }
         if self.vips.is_empty() {
-            let text =
-                format!("which VIP? name it, or give --config FILE: there is no {}", config::DEFAULT_PATH);
+            let text = format!(
+                "no VIP was given and {} does not exist; specify a VIP or --config FILE",
+                config::DEFAULT_PATH
+            );
             return Err(UsageError(text).into());
         }
         Ok(vip::dedup(&self.vips.iter().map(|addr| new_vip(*addr)).collect::<Vec<_>>()))

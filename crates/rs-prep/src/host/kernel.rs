@@ -48,7 +48,10 @@ pub(crate) enum RouteLookup {
 impl Kernel {
     /// Opens a netlink socket. Reading the host state needs no privileges.
     pub(crate) fn open() -> Result<Self> {
-        Ok(Self { rtnl: Rtnl::open().context("no netlink socket")?, director_daemons: OnceCell::new() })
+        Ok(Self {
+            rtnl: Rtnl::open().context("cannot open a netlink socket")?,
+            director_daemons: OnceCell::new(),
+        })
     }
 
     /// Reads the current host state.
@@ -130,7 +133,7 @@ impl Kernel {
         match self.rtnl.add_link(device, kind) {
             // Loading the module already created the device.
             Err(e) if e.errno == Errno::EEXIST => Ok(()),
-            Err(e) if e.errno == Errno::EOPNOTSUPP => bail!("this kernel has no tunnels of the kind {kind}"),
+            Err(e) if e.errno == Errno::EOPNOTSUPP => bail!("this kernel does not support {kind} tunnels"),
             done => Ok(done?),
         }
     }
@@ -172,12 +175,17 @@ impl Kernel {
             |other: &rtnl::Address| now.iter().any(|a| a.link == other.link && a.prefix == other.prefix);
         let lost: Vec<_> = others.filter(|other| other.prefix.addr.is_ipv4() && !exists(other)).collect();
         for other in &lost {
-            self.rtnl.add_address(other).with_context(|| format!("{} went with it", other.prefix))?;
+            self.rtnl
+                .add_address(other)
+                .with_context(|| format!("{} was removed with it and cannot be restored", other.prefix))?;
         }
         // Only a NIC can have lost routes. Those of `lo` come back with its addresses.
         let nic = lost.first().filter(|other| other.link != LOOPBACK);
         nic.map_or(Ok(()), |other| {
-            bail!("{} went with it and was put back, but its routes may be lost: see ip route", other.prefix)
+            bail!(
+                "{} was removed with it and has been restored, but its routes may be lost: see ip route",
+                other.prefix
+            )
         })
     }
 

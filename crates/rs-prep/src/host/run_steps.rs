@@ -88,7 +88,7 @@ pub(crate) fn ensure_no_leaks(host: &HostState) -> Result<()> {
                 bail!("{}: arp_ignore 8 is in effect, the host answers no ARP at all", nic.name)
             }
             Some(Leak::Answers(value)) => {
-                bail!("{}: arp_ignore {value} is in effect, the VIP would be answered for", nic.name)
+                bail!("{}: arp_ignore {value} is in effect, this host would answer ARP for the VIP", nic.name)
             }
             Some(Leak::Announces(value)) => {
                 bail!("{}: arp_announce {value} is in effect, the VIP would be announced", nic.name)

@@ -15,7 +15,7 @@ pub(crate) fn parse(text: &str) -> Result<String> {
     match text.len() {
         0 => bail!("the label is empty"),
         1..=MAX_LABEL_BYTES => Ok(text.to_owned()),
-        len => bail!("{len} characters; the kernel takes {MAX_LABEL_BYTES}"),
+        len => bail!("{len} characters; the kernel allows at most {MAX_LABEL_BYTES}"),
     }
 }
 

@@ -168,7 +168,7 @@ pub(crate) fn files(
     let tunnel = vips.iter().find(|vip| vip.forwarding == Forwarding::Tunnel);
     if let Some(vip) = tunnel.filter(|_| format != Format::Unit) {
         return Err(UsageError(format!(
-            "{vip}: a tunnel needs --format unit, which loads its module and sets its filter"
+            "{vip}: a tunnel needs --format unit, which loads its module and sets rp_filter"
         )));
     }
     let mut settings = vec![File { path: SYSCTL, mode: 0o644, text: sysctl(sync_mode) }];

@@ -129,7 +129,7 @@ pub(crate) fn notices(host: &HostState, vips: &[Vip], steps: &[Step]) -> Vec<Str
         let other = host.host_routes(vip.addr).find(|route| !host.lacks_arp(&route.device));
         notices.extend(other.map(|route| {
             format!(
-                "{vip}: a route by {} is there for it already, so the host route is left out; the kernel does not need it",
+                "{vip}: a route to it through {} already exists, so no host route is added; the kernel does not need it",
                 route.device
             )
         }));

@@ -29,7 +29,7 @@ fn leaks(survey: &Survey) -> Vec<Finding> {
             ),
             IpAddr::V6(_) => {
                 format!(
-                    "{responder} answers neighbour solicitations for the VIP: it is on its NIC, or a proxy entry is there"
+                    "{responder} answers neighbour solicitations for the VIP: it is on its NIC, or a proxy entry exists"
                 )
             }
         };

@@ -76,7 +76,7 @@ impl PacketSocket {
         let mut events = Vec::new();
         while clock::now() < until {
             self.poll.wait(Some(until), &mut events)?;
-            for packet in self.channel.receive().context("the interface went down or away")? {
+            for packet in self.channel.receive().context("the interface went down or was removed")? {
                 if each(self, packet)? {
                     return Ok(());
                 }
@@ -93,5 +93,5 @@ fn explain(error: io::Error, name: &str) -> anyhow::Error {
     } else {
         String::new()
     };
-    anyhow::Error::new(error).context(format!("{name}: no layer-2 channel{hint}"))
+    anyhow::Error::new(error).context(format!("{name}: cannot open a packet socket{hint}"))
 }

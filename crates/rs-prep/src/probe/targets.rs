@@ -72,7 +72,7 @@ pub(crate) fn find(
     match config {
         Some(file) if is_empty => bail!("{at}: it has no real server in {}", file.display()),
         None if is_empty && port.is_some() => {
-            bail!("{at}: which real servers? name them with --real-server RIP, or give --config FILE")
+            bail!("{at}: no real server is known; specify --real-server RIP or --config FILE")
         }
         _ => Ok(RealServers { targets: found, holders, routed }),
     }
@@ -131,7 +131,7 @@ fn read_config_with_vip(file: &Path, vip: IpAddr) -> Result<Config> {
     if !has_virtual_server(&config, vip) {
         let file = file.display();
         return Err(UsageError(format!(
-            "{file}: no virtual_server has the VIP {vip}; is it another file, or address?"
+            "{file}: no virtual_server has the VIP {vip}; check the file name and the address"
         ))
         .into());
     }

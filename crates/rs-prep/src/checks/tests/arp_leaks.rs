@@ -62,7 +62,7 @@ fn message_explains_effective_value() {
     assert_eq!(
         found[0].sentence,
         "ens192 answers ARP for the VIP: arp_ignore in effect is 0 (the larger of all 0 and ens192 0); the value of lo \
-         does nothing, set all"
+         has no effect, so set it for all"
     );
     assert_eq!(found[0].commands, ["sysctl -w net.ipv4.conf.all.arp_ignore=1"]);
 }

@@ -222,7 +222,7 @@ fn existing_route_is_kept_and_reported() {
     let steps = up(&host, &vips, &UpOptions::default()).unwrap();
     assert!(matches!(steps.last(), Some(Step::AddAddress { .. })));
     let messages = notices(&host, &vips, &steps);
-    assert!(messages[0].contains("a route by ens192 is there for it already"), "{messages:?}");
+    assert!(messages[0].contains("a route to it through ens192 already exists"), "{messages:?}");
 }
 
 fn values() -> impl Strategy<Value = Settings> {

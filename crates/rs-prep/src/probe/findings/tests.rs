@@ -80,11 +80,11 @@ fn zero_or_two_holders_are_errors() {
 
 #[test]
 fn active_active_directors_may_all_answer() {
-    let row = Survey { held_here: false, active_active: true, ..survey() };
-    assert_eq!(codes(&row), [""; 0], "nobody else answers on the LAN");
-    let row = Survey { answers: vec![mac(100), mac(101)], ..row };
-    assert_eq!(codes(&row), [""; 0]);
-    assert_eq!(codes(&Survey { answers: vec![mac(101), mac(103)], ..row }), ["leak"]);
+    let active = Survey { held_here: false, active_active: true, ..survey() };
+    assert_eq!(codes(&active), [""; 0], "no other host answers on the LAN");
+    let active = Survey { answers: vec![mac(100), mac(101)], ..active };
+    assert_eq!(codes(&active), [""; 0]);
+    assert_eq!(codes(&Survey { answers: vec![mac(101), mac(103)], ..active }), ["leak"]);
 }
 
 #[test]
