@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::fs;
 
+use lvs_core::sys::rtnl::Rtnl;
 use nix::mount::{MsFlags, mount};
 
 use super::journal::Journal;
@@ -11,7 +12,7 @@ use super::responder::Responder;
 use crate::Host;
 use crate::storm::check::Outcome;
 use crate::storm::plan::config::{self, SCRIPT_FAILS_FILE};
-use crate::storm::plan::topology::{ANNOUNCE_INTERFACE, IDENTITY_PORT};
+use crate::storm::plan::topology::{ANNOUNCE_INTERFACE, IDENTITY_PORT, NIC};
 use crate::storm::plan::{Corruption, DaemonOp, Director, Layout, Program, Settings};
 
 /// A file system of its own, which stays writable while /run is full.
@@ -131,8 +132,16 @@ impl DirectorHost {
         process.exit.started_with_corrupt_file = self.is_corrupt;
         if is_keepalived {
             process.wait_until_logged("Startup complete");
+            // If keepalived 2.2.7 starts without a link, an IPv6 instance with a VMAC can stay in FAULT until it is restarted.
+            if !self.has_link() {
+                process.loaded = Loaded::Outdated;
+            }
         }
         self.processes.insert(program, process);
+    }
+
+    fn has_link(&self) -> bool {
+        self.host.on_net(|| Rtnl::open().ok()?.link(NIC).ok()?).is_some_and(|link| link.usable())
     }
 
     /// Reaps a daemon that has exited or was asked to exit, and returns whether it still runs.
