@@ -4,7 +4,7 @@ use std::fmt;
 
 use super::{Invariant, Violation};
 
-/// How much a daemon may grow during one schedule, which can add instances and services.
+/// How much a daemon may grow during one schedule or round, which can add instances and services.
 const SCHEDULE_ALLOWANCE: Usage = Usage { memory_kib: 1024, descriptors: 12 };
 /// How much the median may rise between the last two thirds of a long run: four pages, and no descriptor.
 const TREND_TOLERANCE: Usage = Usage { memory_kib: 16, descriptors: 0 };
@@ -41,9 +41,9 @@ impl fmt::Display for Usage {
     }
 }
 
-pub(crate) fn check_growth(name: &str, first: Usage, now: Usage) -> Option<Violation> {
+pub(crate) fn check_growth(name: &str, before: Usage, now: Usage) -> Option<Violation> {
     Invariant::Growth
-        .require(now.is_within(first, SCHEDULE_ALLOWANCE), || format!("{name} grew from {first} to {now}"))
+        .require(now.is_within(before, SCHEDULE_ALLOWANCE), || format!("{name} grew from {before} to {now}"))
 }
 
 /// The median usage in each third of a long run.

@@ -34,7 +34,7 @@ pub(super) struct Process {
     daemon: Daemon,
     journal: Journal,
     journaled_lines: usize,
-    first_usage: Option<Usage>,
+    last_usage: Option<Usage>,
     /// True once the daemon has answered, which shows that it handles signals.
     pub(super) is_ready: bool,
     pub(super) is_frozen: bool,
@@ -51,7 +51,7 @@ impl Process {
             daemon: host.spawn(command),
             journal: journal.clone(),
             journaled_lines: 0,
-            first_usage: None,
+            last_usage: None,
             is_ready: false,
             is_frozen: false,
             loaded: Loaded::Current,
@@ -142,7 +142,7 @@ impl Process {
         self.journal.report(check_exit(&self.name, self.exit, status, &self.daemon.log()));
     }
 
-    /// Returns the current usage, and reports excessive growth since the first call.
+    /// Returns the current usage, and reports excessive growth since the previous call.
     pub(super) fn measure(&mut self) -> Option<Usage> {
         let directory = format!("/proc/{}", self.daemon.pid());
         let status = fs::read_to_string(format!("{directory}/status")).ok()?;
@@ -150,7 +150,7 @@ impl Process {
         let memory_kib = memory.trim_end_matches("kB").trim().parse().ok()?;
         let descriptors = fs::read_dir(format!("{directory}/fd")).ok()?.count() as u64;
         let usage = Usage { memory_kib, descriptors };
-        self.journal.report(check_growth(&self.name, *self.first_usage.get_or_insert(usage), usage));
+        self.journal.report(check_growth(&self.name, self.last_usage.replace(usage).unwrap_or(usage), usage));
         Some(usage)
     }
 
