@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use lvs_core::conf::model::{AuthHmac, HmacKey, HmacMode};
 use lvs_core::time::Time;
-use vrrpd::protocol::auth::{Authenticator, Clocks, without_trailer};
+use vrrpd::protocol::auth_hmac::{Authenticator, Clocks, without_trailer};
 use vrrpd::protocol::packet::{Auth, Packet, Version};
 use vrrpd::protocol::validate::IpHeader;
 

@@ -9,8 +9,8 @@ use lvs_core::runtime::daemon::metrics_server;
 
 use super::single_router::RouterArgs;
 use super::{client, handover};
-use crate::config::split_brain::Mode;
-use crate::report::control;
+use crate::config::split_brain_mode::Mode;
+use crate::report::control_protocol;
 
 /// Fail over virtual IP addresses between hosts with VRRP version 2 or 3, configured by keepalived.conf.
 ///
@@ -84,7 +84,7 @@ pub(super) enum Subcommands {
 #[derive(Debug, Args)]
 pub(super) struct SocketArgs {
     /// The name of the daemon's control socket
-    #[arg(long, value_name = "NAME", default_value = control::NAME, value_parser = name)]
+    #[arg(long, value_name = "NAME", default_value = control_protocol::NAME, value_parser = name)]
     pub(super) socket: String,
 }
 

@@ -18,8 +18,8 @@ use lvs_core::time::Time;
 use super::output::{complain, print};
 use crate::process::run_dir::{self, RUN};
 use crate::protocol::event::State;
-use crate::report::control::{self, Command, Response};
-use crate::report::{Report, Router, metrics, terminal};
+use crate::report::control_protocol::{self, Command, Response};
+use crate::report::{Report, Router, metrics, status_terminal};
 
 /// Moves the cursor to the top left corner and clears the screen.
 const CLEAR: &[u8] = b"\x1b[H\x1b[J";
@@ -30,7 +30,7 @@ const RELEASE_TIMEOUT: Duration = Duration::from_secs(10);
 
 fn send(name: &str, command: &Command) -> Result<Response> {
     let socket = run_dir::socket(Path::new(RUN), name).context("cannot locate the control socket")?;
-    control::send(&socket, command)
+    control_protocol::send(&socket, command)
 }
 
 /// Queries the status of the daemon with this socket name.
@@ -60,7 +60,7 @@ fn fail(error: &anyhow::Error) -> ExitCode {
 
 /// Returns the instance names for shell completion, or nothing if the daemon does not respond.
 pub(super) fn instances() -> Vec<Candidate> {
-    let socket = typed_option_value("--socket").unwrap_or_else(|| control::NAME.to_owned());
+    let socket = typed_option_value("--socket").unwrap_or_else(|| control_protocol::NAME.to_owned());
     let instances = read(&socket).map(|report| report.instances).unwrap_or_default();
     instances.into_iter().map(|router| (router.name, router.state)).collect()
 }
@@ -72,7 +72,7 @@ pub(super) fn status(socket: &str, json: bool, watch: bool) -> ExitCode {
 
 fn show_status(socket: &str, json: bool, watch: bool) -> Result<()> {
     let is_terminal = stdout().as_fd().is_terminal();
-    let color = terminal::use_color(|name| std::env::var_os(name));
+    let color = status_terminal::use_color(|name| std::env::var_os(name));
     let mut poll = watch.then(Poll::new).transpose().context("cannot create a timer")?;
     let clear = if watch { CLEAR } else { b"" };
     let mut next = clock::now();
@@ -83,7 +83,7 @@ fn show_status(socket: &str, json: bool, watch: bool) -> Result<()> {
             print(&(serde_json::to_string(&report)? + "\n"))
         } else if is_terminal {
             // `print` would escape the color codes. The renderer has escaped everything else.
-            Screen::write(&[clear, terminal::render(&report, color).as_bytes()].concat())
+            Screen::write(&[clear, status_terminal::render(&report, color).as_bytes()].concat())
         } else {
             print(&report.to_string())
         };

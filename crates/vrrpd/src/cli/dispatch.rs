@@ -10,13 +10,13 @@ use lvs_core::runtime::cli::parse;
 use super::args::{Cli, Subcommands};
 use super::output::complain;
 use super::start_daemon::daemon;
-use super::{client, flush, handover, hints, snmp};
-use crate::report::control::Command;
+use super::{client, flush, handover, snmp_pass_persist, usage_hints};
+use crate::report::control_protocol::Command;
 
 /// Runs the command line and returns the exit status: 0 for success, 1 for failure, 2 for invalid arguments or configuration.
 pub fn run(args: impl IntoIterator<Item = OsString>) -> ExitCode {
     let args: Vec<OsString> = args.into_iter().collect();
-    if let Some(line) = hints::hint(&args) {
+    if let Some(line) = usage_hints::hint(&args) {
         complain(&line);
         return ExitCode::from(2);
     }
@@ -27,7 +27,7 @@ pub fn run(args: impl IntoIterator<Item = OsString>) -> ExitCode {
     match cli.subcommand {
         Some(Subcommands::Status { json, watch, target }) => client::status(&target.socket, json, watch),
         Some(Subcommands::Metrics(target)) => client::metrics(&target.socket),
-        Some(Subcommands::Snmp(target)) => snmp::serve(&target.socket),
+        Some(Subcommands::Snmp(target)) => snmp_pass_persist::serve(&target.socket),
         Some(Subcommands::Release(w)) => client::release(&w.target.socket, w.instance),
         Some(Subcommands::Resume(w)) => client::execute(&w.target.socket, &Command::Resume(w.instance)),
         Some(Subcommands::Garp(w)) => client::execute(&w.target.socket, &Command::Garp(w.instance)),

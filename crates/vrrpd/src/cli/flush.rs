@@ -9,17 +9,17 @@ use anyhow::anyhow;
 use lvs_core::sys::clock;
 
 use super::output::{complain, print};
-use crate::config::file::File;
+use crate::config::load_file::File;
 use crate::config::{Gaps, Setup, Source, Spec};
 use crate::daemon::StartError;
 use crate::handover::{self, Handover};
 use crate::host::error::HostError;
+use crate::host::interface_sysctls::Sysctls;
 use crate::host::leftovers::{self, Leftover};
-use crate::host::network::Network;
+use crate::host::network_io::Network;
 use crate::host::no_accept::AcceptFilter;
 use crate::host::state_file::{SavedState, StateFile};
 use crate::host::sync_daemons;
-use crate::host::sysctls::Sysctls;
 use crate::process::run_dir::{RUN, RunDir};
 use crate::process::vrid_lock::VridLocks;
 

@@ -23,7 +23,7 @@ use lvs_core::text::pluralize;
 use nix::sys::signal::Signal;
 
 use super::output::{complain, print};
-use crate::config::file::File;
+use crate::config::load_file::File;
 use crate::config::{Setup, Source, Spec, Vip};
 use crate::handover::{IPVS, KeepalivedHandover};
 use crate::host::snapshot::Host;

@@ -5,11 +5,11 @@ mod client;
 mod dispatch;
 mod flush;
 mod handover;
-mod hints;
 mod output;
 mod single_router;
-mod snmp;
+mod snmp_pass_persist;
 mod start_daemon;
+mod usage_hints;
 
 pub use dispatch::run;
 

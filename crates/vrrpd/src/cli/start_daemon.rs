@@ -12,8 +12,8 @@ use lvs_core::sys::process::init;
 use super::args::DaemonArgs;
 use super::output::complain;
 use super::single_router::RouterArgs;
-use crate::config::file::File;
-use crate::config::split_brain::Mode;
+use crate::config::load_file::File;
+use crate::config::split_brain_mode::Mode;
 use crate::config::{Setup, Source};
 use crate::daemon::{Daemon, StartError};
 

@@ -1,15 +1,15 @@
 //! Compatibility with programs that start, signal and monitor keepalived.
 //!
-//! Under the name `keepalived`, the binary supervises `vrrpd` and `tcpcheck` as child processes. [`dumps`] and [`snmp`] present
+//! Under the name `keepalived`, the binary supervises `vrrpd` and `tcpcheck` as child processes. [`dump_formats`] and [`snmp_mib`] present
 //! the state of vrrpd in keepalived's formats.
 
 mod command;
 mod config_test;
-pub(crate) mod dump_files;
-pub mod dumps;
+pub mod dump_formats;
+pub(crate) mod dump_writer;
 pub(crate) mod options;
 mod pid_file;
-pub mod snmp;
+pub mod snmp_mib;
 mod supervisor;
 mod syslog;
 

@@ -8,7 +8,7 @@ use clap::parser::ValueSource;
 use clap::{Arg, ArgAction, CommandFactory, FromArgMatches, Parser};
 use lvs_core::runtime::config::DEFAULT_PATH;
 
-use crate::report::control;
+use crate::report::control_protocol;
 
 /// The program name that selects keepalived's command line.
 pub(super) const NAME: &str = "keepalived";
@@ -183,7 +183,7 @@ impl Options {
 /// one with the default file answers `vrrpd status`.
 fn socket(pid_file: &Path) -> String {
     if pid_file == Path::new(VRRP_PID_FILE) {
-        return control::NAME.to_owned();
+        return control_protocol::NAME.to_owned();
     }
     pid_file.file_name().unwrap_or_default().to_string_lossy().chars().take(MAX_SOCKET_NAME).collect()
 }

@@ -14,7 +14,7 @@ use super::{Gaps, IpLine, LinkDelay, Setup, Spec, StaticConfig, Vip, Vmac};
 use crate::config::notify::Scripts;
 use crate::config::notify::SubjectKind;
 use crate::config::realtime::RealtimeConfig;
-use crate::config::split_brain;
+use crate::config::split_brain_mode;
 use crate::protocol::packet::{AUTH_DATA, Auth, Version};
 use crate::protocol::params::{Garp, Params};
 use crate::protocol::validate::{AdvertFilter, Peer};
@@ -46,7 +46,7 @@ pub fn setup(config: &Config, auth_hmac: &model::AuthHmacBlocks) -> Setup {
             usual: [*global.garp_interval, *global.gna_interval],
             groups: config.garp_groups.iter().map(gaps).collect(),
         },
-        split_brain: split_brain::Mode::default(),
+        split_brain: split_brain_mode::Mode::default(),
         no_connection_handover: false,
     }
 }

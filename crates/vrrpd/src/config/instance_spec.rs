@@ -8,7 +8,7 @@ use lvs_core::conf::model::{AuthHmac, SyncDaemon, Tracking};
 use super::{IpLine, Vip, Vmac};
 use crate::protocol::params::Params;
 use crate::protocol::validate::{AdvertFilter, IpHeader};
-use crate::protocol::{ah, packet};
+use crate::protocol::{auth_ah, packet};
 
 /// The configuration of one VRRP instance.
 #[derive(Clone, Debug, PartialEq)]
@@ -169,7 +169,7 @@ impl Spec {
 
     /// Returns the IP protocol number of the advertisements: AH or VRRP.
     pub fn protocol(&self) -> u8 {
-        if self.ah_key.is_some() { ah::PROTOCOL } else { packet::PROTOCOL }
+        if self.ah_key.is_some() { auth_ah::PROTOCOL } else { packet::PROTOCOL }
     }
 
     /// Returns true if `addr` is one of the instance's VIPs.

@@ -1,20 +1,20 @@
 //! The daemon's configuration, with all defaults applied.
 
-mod daemon_setup;
-pub mod file;
+mod daemon_config;
 mod from_conf;
 mod instance_spec;
-mod ip_line;
+pub mod load_file;
 pub mod notify;
 pub mod realtime;
-pub mod split_brain;
+mod routes_and_rules;
+pub mod split_brain_mode;
 mod timing;
 mod vip;
 
-pub use daemon_setup::{Setup, Source, StaticConfig};
+pub use daemon_config::{Setup, Source, StaticConfig};
 pub use from_conf::setup;
 pub use instance_spec::Spec;
-pub use ip_line::IpLine;
+pub use routes_and_rules::IpLine;
 pub use timing::{Gaps, LinkDelay};
 pub use vip::{Vip, Vmac};
 

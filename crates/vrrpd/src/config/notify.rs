@@ -4,7 +4,7 @@ use std::fmt;
 
 use lvs_core::conf::model::{Command, Global, Notify};
 
-use crate::programs::{Programs, pipes};
+use crate::script_lookup::{Programs, pipes};
 
 /// Whether a notification is about an instance or a sync group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -14,15 +14,15 @@ use lvs_core::sys::poll::Poll;
 use lvs_core::sys::signals::{ReceivedSignal, SignalCommand};
 use lvs_core::time::{Time, earliest};
 
-use crate::compat::dump_files;
+use crate::compat::dump_writer;
 use crate::config::{Setup, Source};
-use crate::daemon::sync_groups::GroupChanges;
+use crate::daemon::sync_group_events::GroupChanges;
 use crate::handover::Handover;
-use crate::host::network::Network;
+use crate::host::network_io::Network;
 use crate::host::reconciler::Reconciler;
-use crate::instance::{Deadlines, Instance, messages};
+use crate::instance::{Deadlines, Instance, log_messages};
 use crate::maintenance::Maintenance;
-use crate::notify::pending::Notices;
+use crate::notify::delivery_queue::Notices;
 use crate::process::realtime::Realtime;
 use crate::process::vrid_lock::VridLocks;
 use crate::protocol::event::{Input, State};
@@ -92,7 +92,7 @@ pub(super) enum Wakeup {
     Handover,
     SplitBrain,
     Routes,
-    /// A packet on the socket with this [key](crate::host::network::VrrpSocket::key).
+    /// A packet on the socket with this [key](crate::host::network_io::VrrpSocket::key).
     Packet(u64),
 }
 
@@ -260,12 +260,12 @@ impl<S: Source> Daemon<S> {
             SignalCommand::Reload => self.frame.request_reload(None),
             SignalCommand::Data => {
                 // The dump comes first, because a program may be waiting for it.
-                dump_files::write(signal, &self.report());
-                self.instances.iter().for_each(messages::summary);
+                dump_writer::write(signal, &self.report());
+                self.instances.iter().for_each(log_messages::summary);
             }
-            SignalCommand::Stats | SignalCommand::Json => dump_files::write(signal, &self.report()),
+            SignalCommand::Stats | SignalCommand::Json => dump_writer::write(signal, &self.report()),
             SignalCommand::StatsClear => {
-                dump_files::write(signal, &self.report());
+                dump_writer::write(signal, &self.report());
                 self.instances.iter_mut().for_each(|i| i.stats.reset_counters());
             }
             SignalCommand::Nothing => {

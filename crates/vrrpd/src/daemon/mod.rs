@@ -1,14 +1,14 @@
 //! The single-threaded event loop. [`Daemon`] only routes events: each feature keeps its state and logic in its own module.
 
+mod control_requests;
 mod event_loop;
-mod host_events;
-mod packets;
+mod host_steps;
+mod receive_adverts;
 mod reload;
-mod requests;
 mod router_actions;
 mod start;
 mod start_error;
-mod sync_groups;
+mod sync_group_events;
 mod track_events;
 
 pub use event_loop::Daemon;

@@ -9,8 +9,8 @@ use super::Daemon;
 use crate::config::Source;
 use crate::handover::HandoverEvent;
 use crate::instance::stats::Transition;
-use crate::instance::work::Step;
-use crate::instance::{Instance, messages};
+use crate::instance::step_queue::Step;
+use crate::instance::{Instance, log_messages};
 use crate::notify::Event;
 use crate::protocol::event::{Action, Cause, Input, Note, State};
 use crate::protocol::router::Router;
@@ -121,7 +121,7 @@ impl<S: Source> Daemon<S> {
             Action::SeekPeers => self.network.garp.seek_peers(&self.network.host, instance, now),
             Action::Enter { from, to, cause } => self.enter_state(at, from, to, cause, now),
             Action::Note(note) => {
-                messages::note(instance, &note, now);
+                log_messages::note(instance, &note, now);
                 if matches!(note, Note::LowerMaster { .. }) {
                     self.notices.push(&self.instances[at], Event::LowerPriority);
                 }
@@ -133,7 +133,7 @@ impl<S: Source> Daemon<S> {
         let group = self.group_cause(at, to, cause);
         let instance = &mut self.instances[at];
         let transition = Transition { at: now, from, to, cause, group };
-        messages::entered(instance, &transition);
+        log_messages::entered(instance, &transition);
         instance.stats.remember_transition(transition);
         self.process.state_changed = true;
         if instance.spec.sync_group.is_some() {
@@ -193,7 +193,7 @@ impl<S: Source> Daemon<S> {
         }
         let direct_targets = self.split_brain.state(instance).map_or(&[][..], ConflictState::direct_targets);
         let result = self.network.advertise(instance, priority, direct_targets);
-        messages::advertised(instance, priority, &result, now);
+        log_messages::advertised(instance, priority, &result, now);
     }
 
     /// Drops the instances that a reload has removed, once they have stopped.

@@ -16,13 +16,13 @@ use lvs_core::time::Time;
 use crate::config::{Spec, Vip};
 use crate::handover::quiesce::QuiescedHost;
 use crate::handover::send::{Selection, addresses, start};
-use crate::handover::sync_daemon::{ARP_SETTLE_TIME, is_backup_only};
-use crate::handover::target::SyncTarget;
-use crate::host::network::Network;
+use crate::handover::sync_daemon_roles::{ARP_SETTLE_TIME, is_backup_only};
+use crate::handover::sync_target::SyncTarget;
+use crate::host::network_io::Network;
 use crate::host::snapshot::Host;
 use crate::host::sync_daemons;
 use crate::instance::Instance;
-use crate::instance::admission::Incoming;
+use crate::instance::advert_admission::Incoming;
 use crate::protocol::params::OWNER;
 use crate::protocol::timers::handover;
 

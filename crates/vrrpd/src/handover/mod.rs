@@ -14,18 +14,18 @@
 //! Nothing happens if IPVS is not loaded or has no service on the VIPs. The daemon uses all of this through [`Handover`].
 
 mod coordinator;
-mod ipvs;
-mod keepalived;
+mod from_keepalived;
+mod ipvs_table;
 mod killed_master;
-mod packet;
 mod quiesce;
 mod receive;
 mod resync;
 mod send;
-mod sync_daemon;
-mod target;
+mod sync_daemon_roles;
+mod sync_target;
+mod tcp_packet;
 
 pub use coordinator::{Handover, HandoverEvent};
-pub(crate) use ipvs::IPVS;
-pub use keepalived::KeepalivedHandover;
+pub use from_keepalived::KeepalivedHandover;
+pub(crate) use ipvs_table::IPVS;
 pub use killed_master::settle;

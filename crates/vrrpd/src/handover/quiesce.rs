@@ -14,7 +14,7 @@ use lvs_core::sys::clock;
 use lvs_core::sys::sysctl::{self, Key, SysctlError};
 use lvs_core::time::Time;
 
-use crate::handover::ipvs::{READ_PAUSE_FACTOR, TableError, apply, open};
+use crate::handover::ipvs_table::{READ_PAUSE_FACTOR, TableError, apply, open};
 
 /// The minimum interval between checks that a quiesced host's real servers still have weight 0.
 const RECHECK_INTERVAL: Duration = Duration::from_millis(50);

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::config::{Vip, Vmac};
 use crate::host::error::HostError;
-use crate::host::network::Network;
+use crate::host::network_io::Network;
 use crate::host::snapshot::Host;
 use crate::host::vmac;
 

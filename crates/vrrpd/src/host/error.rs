@@ -5,7 +5,7 @@ use std::fmt::Display;
 use lvs_core::sys::netlink::NetlinkError;
 use nix::errno::Errno;
 
-use crate::host::routes::ip::IpError;
+use crate::host::routes::ip_command::IpError;
 
 /// A change to the host failed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

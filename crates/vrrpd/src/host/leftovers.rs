@@ -11,8 +11,8 @@ use nix::errno::Errno;
 use crate::config::Spec;
 use crate::host::addresses::AddressId;
 use crate::host::error::HostError;
-use crate::host::network::Network;
-use crate::host::routes::ip;
+use crate::host::network_io::Network;
+use crate::host::routes::ip_command;
 use crate::host::state_file::SavedState;
 use crate::host::vmac;
 use crate::process::vrid_lock::VridLocks;
@@ -135,7 +135,7 @@ fn remove_links_and_lines(
             Err(e) => errors.push(e),
         }
     }
-    match ip::remove_leftovers(lines) {
+    match ip_command::remove_leftovers(lines) {
         Ok(removed) => removed.into_iter().map(Leftover::Other).for_each(report),
         Err(e) => errors.push(HostError::during("remove routes and rules", e)),
     }

@@ -15,8 +15,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::config::Spec;
 use crate::host::addresses::AddressId;
+use crate::host::interface_sysctls::ChangedSysctl;
 use crate::host::sync_daemons::OwnedDaemon;
-use crate::host::sysctls::ChangedSysctl;
 use crate::maintenance::Maintenance;
 use crate::process::run_dir::RunDir;
 

@@ -3,10 +3,10 @@
 //! A sync group is reported after its members, with priority 0. The scripts of each instance or group run in order, but none waits
 //! more than a second for its predecessors.
 
+pub(crate) mod delivery_queue;
 mod event;
-mod mail;
-pub(crate) mod pending;
-pub mod runner;
+mod mail_text;
+pub mod notifier;
 mod script_args;
 
 pub use event::Event;

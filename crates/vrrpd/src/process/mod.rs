@@ -2,5 +2,5 @@
 
 pub mod realtime;
 pub mod run_dir;
-pub mod socket_owner;
 pub mod vrid_lock;
+pub mod vrid_lock_owner;

@@ -13,7 +13,7 @@ use lvs_core::addr::Family;
 use lvs_core::sys::process::fd_limit::raise_descriptors;
 
 use crate::config::Spec;
-use crate::process::socket_owner::SocketOwner;
+use crate::process::vrid_lock_owner::SocketOwner;
 
 /// The number of file descriptors that the daemon needs in addition to the locks.
 const RESERVED_FDS: u64 = 512;

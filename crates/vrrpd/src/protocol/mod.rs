@@ -2,10 +2,10 @@
 //!
 //! RFC 9568 calls the master the Active Router. This crate says "master", as keepalived's configuration and logs do.
 
-pub mod ah;
-pub mod auth;
+pub mod auth_ah;
+pub mod auth_hmac;
 pub mod event;
-pub mod membership;
+pub mod foreign_routers;
 pub mod packet;
 pub mod params;
 pub mod router;

@@ -15,7 +15,7 @@
 mod backup;
 mod leaving;
 mod master;
-mod track_reload;
+mod reload;
 
 use std::net::IpAddr;
 use std::time::Duration;

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::protocol::auth::AuthError;
+use crate::protocol::auth_hmac::AuthError;
 use crate::protocol::packet::{Addresses, Auth, Malformed, Packet, Version};
 
 /// The required TTL of multicast advertisements (RFC 9568 5.1.1.3). Any other value means that the packet was routed.

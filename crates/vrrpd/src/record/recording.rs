@@ -8,7 +8,7 @@ use lvs_core::time::Time;
 use super::writer::Recorder;
 use super::{Event, RecordedPacket, name};
 use crate::instance::Instance;
-use crate::protocol::auth::without_trailer;
+use crate::protocol::auth_hmac::without_trailer;
 use crate::protocol::event::{Action, Input};
 use crate::protocol::validate::{Advert, IpHeader, Reject};
 

@@ -38,7 +38,7 @@ pub struct TransferSummary {
 
 impl TransferSummary {
     pub(crate) fn new(connections: u32, duration: Duration) -> Self {
-        Self { connections, seconds: super::status::round(duration.as_secs_f64()) }
+        Self { connections, seconds: super::status_json::round(duration.as_secs_f64()) }
     }
 }
 

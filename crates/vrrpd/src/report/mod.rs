@@ -3,16 +3,16 @@
 //! The text output and the metrics are derived from [`Report`], so they always agree with `vrrpd status --json`. Ages are in
 //! seconds. Timestamps are Unix times computed from the monotonic clock, so they stay consistent when the wall clock is set.
 
-mod build;
 pub(crate) mod connection_sync;
-pub mod control;
+pub mod control_protocol;
 pub mod metrics;
-mod status;
-pub mod terminal;
-pub mod text;
+mod status_builder;
+mod status_json;
+pub mod status_terminal;
+pub mod status_text;
 
 pub use connection_sync::{ConnectionSync, TransferSummary};
-pub use status::{
+pub use status_json::{
     Address, AddressConflict, Group, Moment, Peer, Report, Router, Signing, Tracker, Transition, summary,
 };
 

@@ -64,7 +64,7 @@ fn advertisement_counts_as_sent_or_as_send_error() {
     let mut i = instance();
     let failed = || Err(std::io::ErrorKind::NetworkDown.into());
     for (priority, result) in [(100, Ok(())), (100, failed()), (0, failed()), (0, Ok(()))] {
-        crate::instance::messages::advertised(&mut i, priority, &result, at(0));
+        crate::instance::log_messages::advertised(&mut i, priority, &result, at(0));
     }
     let counters = report(&i).instances[0].counters;
     assert_eq!((counters.sent, counters.send_errors), (2, 2));
@@ -159,7 +159,7 @@ fn ages_have_two_units() {
     for (seconds, text) in
         [(0.412, "0.41s"), (42.0, "42s"), (725.0, "12m 5s"), (11_520.0, "3h 12m"), (273_600.0, "3d 4h")]
     {
-        assert_eq!(text::age(seconds), text);
+        assert_eq!(status_text::age(seconds), text);
     }
 }
 

@@ -8,19 +8,19 @@ use std::time::Duration;
 use lvs_core::addr::Family;
 use lvs_core::time::{Time, earliest};
 
+use super::advert_evidence::{Fate, MAX_DELIVERY_DELAY};
+use super::capture_sockets::{CapturedAdvert, Observation, Sockets};
+use super::conflict_state::{ConflictState, GatewayCheck};
 use super::diagnosis::Conflict;
-use super::monitored::{Monitored, States};
+use super::instance_view::{Monitored, States};
+use super::probe_schedule::Claim;
 use super::probes;
-use super::schedule::Claim;
-use super::senders::{Fate, MAX_DELIVERY_DELAY};
-use super::sockets::{CapturedAdvert, Observation, Sockets};
-use super::state::{ConflictState, GatewayCheck};
-use crate::config::split_brain::Mode;
-use crate::host::network::Network;
+use crate::config::split_brain_mode::Mode;
+use crate::host::network_io::Network;
 use crate::instance::Instance;
-use crate::protocol::auth::without_trailer;
+use crate::protocol::auth_hmac::without_trailer;
 use crate::protocol::event::{Cause, State};
-use crate::protocol::membership::Overlap;
+use crate::protocol::foreign_routers::Overlap;
 use crate::protocol::packet::Packet;
 use crate::protocol::validate::Reject;
 

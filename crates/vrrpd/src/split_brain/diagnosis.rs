@@ -6,8 +6,8 @@ use std::net::IpAddr;
 use lvs_core::runtime::firewall;
 use lvs_core::time::Time;
 
-use super::schedule::Claim;
-use super::senders::Fate;
+use super::advert_evidence::Fate;
+use super::probe_schedule::Claim;
 use crate::config::Spec;
 
 /// Another host that answers for an address of this router.

@@ -4,19 +4,19 @@
 //! which shows why two of them do not receive each other. [`Detector`] owns the sockets, the timer and a
 //! [`ConflictState`] for each instance.
 //!
-//! Detection affects the election in two ways, both listed in [`Effect`] and both limited to [repair mode](crate::config::split_brain::Mode::Repair). ARP and neighbor
+//! Detection affects the election in two ways, both listed in [`Effect`] and both limited to [repair mode](crate::config::split_brain_mode::Mode::Repair). ARP and neighbor
 //! discovery are unauthenticated, so they never change the state of a router. They only add recipients for its own advertisements.
 
+mod advert_evidence;
+mod capture_sockets;
+mod conflict_state;
 mod detector;
 mod diagnosis;
-mod monitored;
+mod instance_view;
+mod probe_schedule;
 mod probes;
-mod schedule;
-mod senders;
-mod sockets;
-mod state;
 
+pub use capture_sockets::{CapturedAdvert, Observation};
+pub use conflict_state::ConflictState;
 pub use detector::{Detector, Effect};
 pub use diagnosis::Conflict;
-pub use sockets::{CapturedAdvert, Observation};
-pub use state::ConflictState;

@@ -8,11 +8,11 @@ use lvs_core::sys::ethernet;
 use lvs_core::sys::rtnl::{Link, Rtnl};
 use lvs_core::time::Time;
 
-use super::monitored::Monitored;
-use super::state::GatewayCheck;
+use super::conflict_state::GatewayCheck;
+use super::instance_view::Monitored;
 use crate::config::{Spec, Vip};
 use crate::host::arp_rate_limit::Request;
-use crate::host::network::Network;
+use crate::host::network_io::Network;
 use crate::host::snapshot::Host;
 
 /// Documentation addresses (RFC 5737, RFC 3849), used to look up the default route of each family.

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use lvs_core::time::Time;
 use vrrpd::config::{Spec, Vip};
-use vrrpd::instance::work::{Step, next_step};
+use vrrpd::instance::step_queue::{Step, next_step};
 use vrrpd::instance::{Deadlines, Instance};
 use vrrpd::protocol::event::{Action, Input, State};
 use vrrpd::protocol::packet::{Auth, Version};

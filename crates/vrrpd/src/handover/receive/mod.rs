@@ -1,11 +1,11 @@
 //! Receives connection state on the new master, and suppresses TCP resets until the old master has sent all of it.
 
-mod buffer;
-mod capture;
-mod ftp;
-mod mute;
+mod capture_replay;
+mod ftp_templates;
+mod packet_buffer;
 mod receiver;
-mod takeover;
+mod suppress_resets;
+mod takeover_timeouts;
 
-pub(super) use mute::{ReplyMute, clean};
 pub(super) use receiver::StateReceiver;
+pub(super) use suppress_resets::{ReplyMute, clean};

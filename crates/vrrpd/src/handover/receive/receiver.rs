@@ -15,14 +15,14 @@ use lvs_core::sys::socket::multicast::Listener;
 use lvs_core::time::Time;
 use nix::errno::Errno;
 
-use super::capture::{Capture, Directors};
-use super::ftp::FtpServices;
-use super::mute::ReplyMute;
-use super::takeover::{FIRST_NOTICE_TIMEOUT, Takeover};
+use super::capture_replay::{Capture, Directors};
+use super::ftp_templates::FtpServices;
+use super::suppress_resets::ReplyMute;
+use super::takeover_timeouts::{FIRST_NOTICE_TIMEOUT, Takeover};
 use crate::config::Spec;
-use crate::handover::sync_daemon::is_backup_only;
-use crate::handover::target::SyncTarget;
-use crate::host::network::Network;
+use crate::handover::sync_daemon_roles::is_backup_only;
+use crate::handover::sync_target::SyncTarget;
+use crate::host::network_io::Network;
 use crate::host::sync_daemons::HANDOVER_RECEIVER_TTL;
 use crate::instance::Instance;
 

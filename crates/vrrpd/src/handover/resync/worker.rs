@@ -13,12 +13,12 @@ use lvs_core::sys::poll::readable_within;
 use lvs_core::sys::socket::multicast::{Listener, MulticastSender};
 use lvs_core::time::Time;
 
-use super::backup::Backup;
-use super::master::{Master, refresh_interval};
+use super::backup_progress::Backup;
+use super::master_schedule::{Master, refresh_interval};
 use super::message::{HEARTBEAT_INTERVAL, Message, Progress};
-use super::plan::{Plan, Scope};
-use super::probe::{Problem, ReceiverProbe};
-use super::transfer::Transfer;
+use super::receiver_check::{Problem, ReceiverProbe};
+use super::role::{Plan, Scope};
+use super::table_batches::Transfer;
 use crate::report::connection_sync::{Condition, SyncStatus, TransferSummary};
 
 /// Datagrams that are read before timers are checked again.

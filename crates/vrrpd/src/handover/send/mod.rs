@@ -1,8 +1,8 @@
 //! Sends connection state from the old master to its successor, and forwards the packets that the successor relays.
 
-mod relay;
+mod packet_relay;
 mod sender;
-mod transfer;
+mod table_dump;
 
 pub(super) use sender::{RELAY_DURATION, StateSender};
-pub(super) use transfer::{Pending, Selection, addresses, known_servers, send_connections, start};
+pub(super) use table_dump::{Pending, Selection, addresses, known_servers, send_connections, start};

@@ -7,10 +7,10 @@ use lvs_core::addr::Family;
 use lvs_core::sys::poll::{Interest, Poll};
 use lvs_core::time::Time;
 
-use super::relay::Relay;
-use super::transfer::{Pending, Selection, addresses, announce_transfer, start};
+use super::packet_relay::Relay;
+use super::table_dump::{Pending, Selection, addresses, announce_transfer, start};
 use crate::config::Spec;
-use crate::handover::target::SyncTarget;
+use crate::handover::sync_target::SyncTarget;
 use crate::instance::Instance;
 
 /// The delay between priority 0 and the first transfer, in which the successor starts its kernel's receiver.

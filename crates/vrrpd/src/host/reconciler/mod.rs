@@ -5,7 +5,7 @@
 //! the desired state changes, when the kernel reports a change, after a failure, and periodically.
 
 mod operations;
-mod persistence;
+mod save_and_recover;
 mod scheduler;
 
 pub use scheduler::{Event, Reconciler};

@@ -12,14 +12,14 @@ use lvs_core::time::{Time, earliest};
 
 use crate::config::{StaticConfig, Vip};
 use crate::host::addresses::AddressId;
-use crate::host::desired::{Desired, Presence};
-use crate::host::network::Network;
+use crate::host::desired_state::{Desired, Presence};
+use crate::host::interface_sysctls::Sysctls;
+use crate::host::network_io::Network;
 use crate::host::no_accept::AcceptFilter;
-use crate::host::owner::Owner;
-use crate::host::routes::table::Routes;
+use crate::host::owner_state::Owner;
+use crate::host::routes::tracker::Routes;
 use crate::host::state_file::StateFile;
 use crate::host::sync_daemons::SyncDaemons;
-use crate::host::sysctls::Sysctls;
 use crate::instance::{Instance, OwnerId};
 use crate::protocol::params::OWNER;
 

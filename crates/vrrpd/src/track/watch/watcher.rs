@@ -16,7 +16,7 @@ use super::follow_checks::{Checks, Follower};
 use super::process_monitor::Processes;
 use super::script_runner::Scripts;
 use super::{bfd, files};
-use crate::programs::Programs;
+use crate::script_lookup::Programs;
 use crate::track::{Kind, TrackState};
 
 /// The configuration blocks that at least one instance tracks.

@@ -1,0 +1,87 @@
+//! The complete configuration of the daemon, and the trait that provides it.
+
+use lvs_core::conf::model::SyncDaemon;
+use lvs_core::runtime::loaded_config::LoadedConfig;
+use lvs_core::runtime::notify::lifecycle::LifecycleScripts;
+
+use super::notify::Scripts;
+use super::realtime::RealtimeConfig;
+use super::{Gaps, IpLine, LinkDelay, Spec, Vip};
+use crate::config::split_brain_mode;
+use crate::script_lookup::Programs;
+use crate::track::watch::{Follower, TrackedBlocks};
+
+/// Provides the configuration at startup and on every reload, from a file or from command-line options.
+pub trait Source: Clone + Send + 'static {
+    /// Reads and validates the configuration.
+    ///
+    /// # Errors
+    /// The configuration cannot be read or is invalid.
+    fn read(&mut self) -> anyhow::Result<Setup>;
+}
+
+/// The complete configuration of the daemon, with all defaults applied.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Setup {
+    /// The virtual routers, in the file's order.
+    pub instances: Vec<Spec>,
+    /// Static addresses, routes and rules.
+    pub fixed: StaticConfig,
+    /// The startup and shutdown scripts.
+    pub around: LifecycleScripts,
+    /// The `lvs_sync_daemon` setting, if it is not tied to an instance.
+    pub sync_daemon: Option<SyncDaemon>,
+    /// If true, interfaces may be missing at startup.
+    pub dynamic_interfaces: bool,
+    /// Scripts, files and processes that some instance tracks.
+    pub tracked: TrackedBlocks,
+    /// The notify scripts and FIFOs.
+    pub notify: Scripts,
+    /// Real-time scheduling and memory locking.
+    pub realtime: RealtimeConfig,
+    /// The debounce delays for link state changes.
+    pub link_delays: Vec<LinkDelay>,
+    /// The minimum intervals between gratuitous ARP messages and between neighbor advertisements.
+    pub announcement_gaps: Gaps,
+    /// The mode of split-brain detection.
+    pub split_brain: split_brain_mode::Mode,
+    /// If true, a planned failover does not transfer IPVS connections.
+    pub no_connection_handover: bool,
+    /// The file that this was read from; `None` for command-line options.
+    pub origin: Option<LoadedConfig>,
+}
+
+impl Setup {
+    /// Resolves all script paths and users. This may block, so a reload calls it outside the event loop.
+    #[must_use]
+    pub fn with_programs(mut self) -> Self {
+        let tracked = self.tracked.scripts.iter().map(|script| &script.command);
+        let programs = Programs::find(self.notify.commands().chain(tracked), &self.notify.global);
+        self.tracked.programs = programs.clone();
+        self.notify.programs = programs;
+        self
+    }
+
+    /// Makes each instance's priority depend on the health checks behind its VIPs (`--follow-checks`). Members of a sync
+    /// group use the VIPs of the whole group.
+    pub fn follow_checks(&mut self) {
+        let follower = |spec: &Spec| {
+            let other = |o: &&Spec| {
+                o.name == spec.name || spec.sync_group.is_some() && o.sync_group == spec.sync_group
+            };
+            let vips = self.instances.iter().filter(other).flat_map(|o| &o.vips).map(|v| v.prefix.addr);
+            Follower { instance: spec.name.clone(), vips: vips.collect() }
+        };
+        self.tracked.followers = self.instances.iter().map(follower).collect();
+        self.instances.iter_mut().for_each(|spec| spec.follows_checks = true);
+    }
+}
+
+/// `static_ipaddress`, `static_routes` and `static_rules`: set for as long as the daemon runs.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct StaticConfig {
+    /// The entries of `static_ipaddress`.
+    pub addresses: Vec<Vip>,
+    /// The entries of `static_routes` and `static_rules`.
+    pub ip_lines: Vec<IpLine>,
+}

@@ -1,0 +1,153 @@
+//! Routes requests from outside: signals, control socket commands, metrics scrapes and maintenance mode.
+
+use lvs_core::runtime::daemon::control_socket::Request;
+use lvs_core::runtime::daemon::events::DaemonEvent;
+use lvs_core::sys::clock;
+use lvs_core::time::Time;
+
+use super::Daemon;
+use crate::config::{Setup, Source};
+use crate::host::state_file::SaveError;
+use crate::host::sync_daemons;
+use crate::instance::{configured_specs, select};
+use crate::maintenance::Maintenance;
+use crate::protocol::event::{Input, State};
+use crate::report::control_protocol::{self, Command, Response};
+use crate::report::{Moment, Report, metrics};
+
+impl<S: Source> Daemon<S> {
+    /// Handles all pending signals and requests.
+    pub(super) fn handle_calls(&mut self) {
+        while let Some(call) = self.frame.next(clock::now()) {
+            match call {
+                DaemonEvent::Signal(signal) => self.handle_signal(signal),
+                DaemonEvent::Request(request) => self.serve(&request),
+                DaemonEvent::Metrics => {
+                    let text = metrics::render(&self.report());
+                    self.frame.send_metrics(clock::now(), text);
+                }
+                DaemonEvent::Read => {
+                    let mut source = self.source.clone();
+                    self.frame.load_config(clock::now(), move || {
+                        let setup = source.read().map_err(|e| format!("{e:#}"));
+                        setup.inspect(sync_daemons::load_module).map(Setup::with_programs)
+                    });
+                }
+                DaemonEvent::Config(read) => {
+                    self.recording.cause(&"the configuration was read");
+                    self.process.reload_result = Some(self.reload(read.map_err(anyhow::Error::msg)));
+                }
+                DaemonEvent::Deleted => self.reconciler.restore_files(),
+            }
+        }
+    }
+
+    /// Responds to a control socket request. The response to a reload is sent when the reload has finished.
+    fn serve(&mut self, request: &Request) {
+        let answer = control_protocol::parse(request)
+            .map_or_else(|e| Some(Response::Refused(e.to_string())), |command| self.execute_command(command));
+        match answer {
+            Some(Response::Status(mut report)) => {
+                report.config = self.loaded_config.as_ref().map(|config| config.for_client(request.trusted));
+                self.frame.respond(request.client, Response::Status(report).line());
+            }
+            Some(answer) => self.frame.respond(request.client, answer.line()),
+            None => self.frame.request_reload(Some(request.client)),
+        }
+    }
+
+    /// Executes a command. Returns `None` for a reload, whose response is deferred.
+    fn execute_command(&mut self, command: Command) -> Option<Response> {
+        if command != Command::Status {
+            self.recording.cause(&command);
+        }
+        Some(match command {
+            Command::Status => Response::Status(Box::new(self.report())),
+            Command::Release(name) => self.apply_to_instances(
+                name,
+                &Input::Release,
+                "is released and stays out of the election until 'vrrpd resume'",
+            ),
+            Command::Resume(name) => {
+                self.apply_to_instances(name, &Input::Resume, "has rejoined the election")
+            }
+            Command::Garp(name) => {
+                self.apply_to_instances(name, &Input::Garp, "sends gratuitous ARP for the VIPs that it holds")
+            }
+            Command::Reload => return None,
+        })
+    }
+
+    pub(super) fn report(&self) -> Report {
+        let moment = Moment { now: clock::now(), unix: clock::unix().as_secs_f64() };
+        let instances = self.instances.iter().map(|i| (i, self.split_brain.state(i)));
+        let report = Report::new(instances, |script| self.watch.last_result(script), moment);
+        Report {
+            connection_sync: self.handover.connection_sync(),
+            host_released: self.maintenance.is_host_released(),
+            notify: self.notices.notifier.status(),
+            ..report
+        }
+    }
+
+    fn apply_to_instances(&mut self, name: Option<String>, input: &Input, what: &str) -> Response {
+        let now = clock::now();
+        let which = select(&self.instances, name.as_deref());
+        if which.is_empty() && (name.is_some() || *input == Input::Garp) {
+            let all = select(&self.instances, None);
+            let names: Vec<&str> = all.iter().map(|at| self.instances[*at].spec.name.as_str()).collect();
+            let (name, names) = (name.unwrap_or_default(), names.join(" "));
+            return Response::Refused(format!("there is no instance {name}; there are: {names}"));
+        }
+        if *input == Input::Garp {
+            which.into_iter().for_each(|at| self.handle_input(at, Input::Garp, now));
+        } else if let Err(why) = self.set_released(name.as_deref(), *input == Input::Release, now) {
+            return Response::Refused(format!(
+                "nothing is changed, because the maintenance state cannot be saved: {why}"
+            ));
+        }
+        Response::Done(format!("{} {what}", name.as_deref().unwrap_or("every instance")))
+    }
+
+    /// Releases or resumes the named instance, or the host. The intent is saved first, so a successful command survives a restart.
+    fn set_released(&mut self, name: Option<&str>, released: bool, now: Time) -> Result<(), SaveError> {
+        let specs = configured_specs(&self.instances);
+        let mut maintenance = self.maintenance.clone();
+        match specs.iter().find(|spec| Some(spec.name.as_str()) == name) {
+            Some(target) => maintenance.set(target, released, &specs),
+            None => maintenance = Maintenance::whole_host(released),
+        }
+        self.reconciler.save_maintenance(&maintenance, &specs, &self.network.host)?;
+        self.maintenance = maintenance;
+        self.apply_maintenance(None, now);
+        Ok(())
+    }
+
+    /// Derives the released instances again after `event`, which is "start" or "reload".
+    pub(super) fn restore_maintenance(&mut self, event: &str, now: Time) {
+        let specs = configured_specs(&self.instances);
+        self.maintenance.follow_config(&specs);
+        self.reconciler.update_maintenance(&self.maintenance, &specs);
+        self.apply_maintenance(Some(event), now);
+    }
+
+    fn apply_maintenance(&mut self, event: Option<&str>, now: Time) {
+        let released = self.maintenance.released(&configured_specs(&self.instances));
+        for at in select(&self.instances, None) {
+            let (name, router) = (&self.instances[at].spec.name, &self.instances[at].router);
+            let release = released.contains(name);
+            if release == router.is_released() || router.state() == State::Stopped {
+                continue;
+            }
+            if let Some(event) = event.filter(|_| release) {
+                log::warn!(
+                    "{name} was released before this {event}: it takes no part until 'vrrpd resume {}'",
+                    lvs_core::shell::word(name)
+                );
+            }
+            self.handle_one(at, if release { Input::Release } else { Input::Resume }, now);
+        }
+        // Only now, so that no sync group reacts to a half-applied intent.
+        self.propagate_groups(now);
+    }
+}

@@ -1,0 +1,218 @@
+//! Routes events between the routers and the host: link changes, reconciler results, and each instance's queue of steps.
+
+use std::time::Duration;
+
+use lvs_core::sys::clock;
+use lvs_core::sys::poll::Interest;
+use lvs_core::sys::rtnl::Change;
+use lvs_core::time::{Time, earliest};
+
+use crate::config::Source;
+use crate::daemon::{Daemon, Wakeup};
+use crate::handover::HandoverEvent;
+use crate::host::network_io::VrrpSocket;
+use crate::host::reconciler::Event;
+use crate::host::{ipv6_ready, vmac};
+use crate::instance::step_queue::{self, Step};
+use crate::instance::{Instance, log_messages};
+use crate::protocol::event::Input;
+
+/// How long work on the host continues before sockets are polled again.
+const TIME_SLICE: Duration = Duration::from_millis(1);
+/// The polling interval while a step waits for IPv6 addresses to become usable. Most take a fraction of this.
+const ADDRESS_POLL_INTERVAL: Duration = Duration::from_micros(100);
+const ROUTE_POLL_INTERVAL: Duration = Duration::from_micros(500);
+/// A new master delays gratuitous ARP for at most this long to have its routes in place when the traffic arrives.
+const MAX_ROUTE_WAIT: Duration = Duration::from_millis(50);
+
+impl<S: Source> Daemon<S> {
+    /// Returns when [`Self::work`] has something to do.
+    pub(super) fn next_step(&self) -> Option<Time> {
+        let is_ready = self.network.has_changed_addresses
+            || self.notices.is_deliverable(&self.instances, &self.reconciler);
+        let step = step_queue::next_step(&self.deadlines).map(|(due, _)| due);
+        earliest([is_ready.then_some(Time::ZERO), step, self.reconciler.deadline()])
+    }
+
+    /// Works on the host for one time slice, or until a timer is due. State changes come before background reconciliation.
+    pub(super) fn work(&mut self) {
+        let slice = clock::now() + TIME_SLICE;
+        let end = self.deadline().map_or(slice, |deadline| deadline.min(slice));
+        loop {
+            let now = clock::now();
+            if let Some((_, at)) = step_queue::next_step(&self.deadlines).filter(|(due, _)| *due <= now) {
+                self.do_step(at, now);
+                self.update_deadlines(at);
+            } else if std::mem::take(&mut self.network.has_changed_addresses) {
+                self.find_interfaces();
+            } else if !self.reconciler.step(&mut self.network, now) {
+                return self.notices.deliver(&self.instances, &self.reconciler, end);
+            }
+            self.take_host_events(now);
+            if clock::now() >= end {
+                return;
+            }
+        }
+    }
+
+    fn do_step(&mut self, at: usize, now: Time) {
+        let instance = &mut self.instances[at];
+        let Some(step) = instance.work.take() else { return };
+        let (garp, host) = (&mut self.network.garp, &self.network.host);
+        match step {
+            Step::PrepareTake => self.hand_over(at, HandoverEvent::AddingVips, now),
+            Step::Acquire | Step::Release => {
+                if !self.reconciler.advance(instance.id, &mut self.network, now) {
+                    instance.work.put_back(step, None);
+                } else if step == Step::Acquire {
+                    instance.work.put_back(Step::AwaitRoutes(now + MAX_ROUTE_WAIT), None);
+                }
+            }
+            Step::AwaitRoutes(until) => {
+                if now < until && self.reconciler.is_busy(instance.id) {
+                    instance.work.put_back(step, Some(now + ROUTE_POLL_INTERVAL));
+                }
+            }
+            Step::Synchronise => self.hand_over(at, HandoverEvent::VipsAdded, now),
+            Step::AwaitVips(until) => {
+                let set = instance
+                    .spec
+                    .vips
+                    .iter()
+                    .filter(|vip| !instance.is_unset(vip))
+                    .map(|vip| vip.prefix.addr);
+                if now < until && !ipv6_ready::are_in_use(&mut self.network.rtnl, set) {
+                    instance.work.put_back(step, Some(now + ADDRESS_POLL_INTERVAL));
+                }
+            }
+            Step::Advertise => self.send_deferred_advert(at, None),
+            Step::Garp(count) => {
+                instance.stats.counters.garps += garp.announce(host, &instance.spec, now);
+                if count > 1 {
+                    instance.work.put_back(Step::Garp(count - 1), None);
+                }
+            }
+            Step::ExtraGarp => {
+                instance.stats.counters.garps += garp.announce_extra(host, &instance.spec, now);
+            }
+            Step::EndDrop => self.hand_over(at, HandoverEvent::VipsRemoved, now),
+        }
+    }
+
+    /// Passes the reconciler's events on to their instances.
+    pub(super) fn take_host_events(&mut self, now: Time) {
+        for event in self.reconciler.take_events() {
+            let (Event::AddressesAdded(id) | Event::Restored(id, _) | Event::Settled(id)) = event;
+            // New instances are appended, so the list is sorted by ID.
+            match (event, self.instances.binary_search_by_key(&id, |instance| instance.id).ok()) {
+                (Event::AddressesAdded(_), Some(at)) if !self.instances[at].work.has_garp() => {
+                    self.handle_input(at, Input::Restored, now);
+                }
+                (Event::Restored(_, what), Some(at)) => {
+                    log_messages::restored(&mut self.instances[at], &what, now);
+                }
+                (Event::Restored(_, what), None) => {
+                    what.iter().for_each(|what| log::warn!("static: {what}: set again"));
+                }
+                (Event::Settled(_), Some(at)) => self.update_failures(at, now),
+                _ => {}
+            }
+        }
+    }
+
+    /// Updates what an instance could not set. A master whose VIP the kernel rejects lowers its priority in favour of a router
+    /// that can set it. It recovers once it has set all VIPs, after a reload, or when one of its interfaces is replaced.
+    fn update_failures(&mut self, at: usize, now: Time) {
+        let Instance { id, spec, router, tracking, unset_vips, unset_ip_lines, .. } = &mut self.instances[at];
+        *unset_vips = self.reconciler.failed_addresses(*id);
+        *unset_ip_lines = self.reconciler.failed_ip_lines(*id);
+        let rejected = self.reconciler.has_rejected_address(*id);
+        let has_all = router.may_transmit() && unset_vips.iter().all(|(vip, _)| vip.no_track);
+        if (rejected || has_all) && tracking.refuse_addresses(&spec.name, rejected) {
+            let then =
+                if rejected { "another router may have its addresses" } else { "it has its addresses" };
+            log::warn!("{}: {then}: {tracking}", spec.name);
+            self.update_all_tracked(now);
+        }
+    }
+
+    /// Resolves each instance's interface and source address, opens missing sockets, and updates the tracked state.
+    pub(super) fn find_interfaces(&mut self) {
+        self.network.has_changed_addresses = false;
+        let now = clock::now();
+        for at in 0..self.instances.len() {
+            let moved = self.instances[at].find_interface(&self.network.host);
+            self.handle_input(at, Input::Source(self.instances[at].source), now);
+            if moved || !self.network.is_listening(&self.instances[at]) {
+                self.open_sockets(at);
+                self.split_brain.wake_by(now);
+            }
+            self.instances[at].track_host(&self.network.host);
+        }
+        self.index_vrids();
+        self.update_all_tracked(now);
+    }
+
+    pub(super) fn open_sockets(&mut self, at: usize) {
+        let instance = &self.instances[at];
+        let Some(link) = instance.link else { return };
+        let spec = &instance.spec;
+        let watched = self.network.open_sockets(spec, link).and_then(|new| {
+            self.network.sockets[new]
+                .iter()
+                .try_for_each(|s| self.poll.add(&s.socket, Wakeup::Packet(s.key()).token(), Interest::Read))
+        });
+        self.instances[at].rx_link = Some(self.network.rx_link(&self.instances[at].spec, link));
+        let instance = &self.instances[at];
+        if let Err(e) = watched {
+            log::error!("{}: cannot listen on {}: {e}", instance.spec.name, instance.spec.interface);
+        }
+    }
+
+    /// Rebuilds each socket's table from VRID to instance.
+    pub(super) fn index_vrids(&mut self) {
+        for socket in &mut self.network.sockets {
+            let VrrpSocket { link, family, protocol, .. } = *socket;
+            socket.instances = [None; 256];
+            socket.others.clear();
+            for (at, instance) in (0..).zip(&self.instances).filter(|(_, i)| i.is_on(link, family, protocol))
+            {
+                // A reload appends new instances, so an earlier one with the same VRID may be retiring.
+                socket.others.extend(socket.instances[usize::from(instance.spec.vrid)].replace(at));
+            }
+        }
+    }
+
+    /// Reads the kernel's notifications about links and addresses.
+    pub(super) fn read_link_changes(&mut self) {
+        let changes = self.network.read_changes(clock::now());
+        self.apply_changes(changes);
+    }
+
+    /// Sends paced gratuitous ARP and applies link changes whose delay has expired.
+    pub(super) fn tick_network(&mut self, now: Time) {
+        self.network.garp.announce_due(&self.network.host, now);
+        let links = self.network.link_delays.take_due(now);
+        self.apply_changes(links.into_iter().map(Change::Link).collect());
+    }
+
+    fn apply_changes(&mut self, mut changes: Vec<Change>) {
+        changes.retain(|change| {
+            self.recording.cause(change);
+            if let Change::LinkGone(link) = change {
+                self.instances.iter_mut().for_each(|instance| instance.forget_link(link));
+            }
+            match change {
+                Change::ReversePath(link) => {
+                    link.is_none_or(|link| self.network.host.link_at(link).is_some_and(vmac::is_macvlan))
+                }
+                change => self.network.host.apply(change),
+            }
+        });
+        if !changes.is_empty() {
+            self.handover.on_link_change();
+            self.reconciler.observe(&changes, clock::now());
+            self.find_interfaces();
+        }
+    }
+}

@@ -1,0 +1,71 @@
+//! Sends connection state on behalf of keepalived, which has no handover of its own (`vrrpd handover`).
+//!
+//! keepalived's checkers clear the IPVS table before its VIPs are removed. The kernel would reset connections in
+//! between, so local TCP replies are dropped during that time.
+
+use std::collections::BTreeSet;
+use std::io;
+use std::net::IpAddr;
+
+use lvs_core::conf::model::SyncDaemon;
+use lvs_core::ipvs::wire::sync::Servers;
+use lvs_core::sys::clock;
+use lvs_core::sys::rtnl::Rtnl;
+
+use crate::config::Spec;
+use crate::handover::receive::ReplyMute;
+use crate::handover::send::{Pending, addresses, known_servers, send_connections};
+use crate::handover::sync_target::SyncTarget;
+use crate::host::snapshot::Host;
+
+/// A connection handover on behalf of a keepalived that is about to stop.
+pub struct KeepalivedHandover {
+    /// A snapshot of the real servers, taken before keepalived clears the table.
+    servers: Servers,
+    pending: Pending,
+    /// The addresses of all instances.
+    instances: BTreeSet<IpAddr>,
+    reply_mute: ReplyMute,
+    rtnl: Rtnl,
+}
+
+impl KeepalivedHandover {
+    /// Takes a snapshot of the IPVS table and suppresses TCP resets from `vips` until the value is dropped. `always` is
+    /// the `lvs_sync_daemon` setting if it names no instance.
+    ///
+    /// # Errors
+    /// Fails if the IPVS table or the network interfaces cannot be read.
+    pub fn prepare(specs: &[Spec], always: Option<&SyncDaemon>, vips: &BTreeSet<IpAddr>) -> io::Result<Self> {
+        // Do everything that can fail before adding the first policy rule.
+        let (servers, mut rtnl) = (known_servers()?, Rtnl::open().map_err(io::Error::other)?);
+        let host = Host::read(&mut rtnl).map_err(io::Error::other)?;
+        let (mut pending, mut reply_mute) = (Pending::new(), ReplyMute::default());
+        let daemon = specs.iter().find_map(|spec| spec.sync_daemon.as_ref()).or(always);
+        for spec in specs {
+            let own: Vec<_> =
+                spec.vips.iter().map(|vip| vip.prefix.addr).filter(|vip| vips.contains(vip)).collect();
+            if !own.is_empty() {
+                reply_mute.mute(spec, clock::now(), &mut rtnl);
+                pending.entry(SyncTarget::of(spec, daemon, &host)).or_default().vips.extend(own);
+            }
+        }
+        Ok(Self { servers, pending, instances: addresses(specs), reply_mute, rtnl })
+    }
+
+    /// Sends all connections to the next master and returns their number. `is_last` adds the final notice.
+    ///
+    /// # Errors
+    /// Fails if the connections cannot be read or sent.
+    pub fn send(&mut self, is_last: bool) -> io::Result<usize> {
+        for selection in self.pending.values_mut().filter(|_| is_last) {
+            selection.given_up.clone_from(&selection.vips);
+        }
+        send_connections(&self.pending, &self.instances, &self.servers)
+    }
+}
+
+impl Drop for KeepalivedHandover {
+    fn drop(&mut self) {
+        self.reply_mute.end(&mut self.rtnl);
+    }
+}

@@ -1,0 +1,123 @@
+//! Keeps FTP clients on their real server across a handover, so that their next data connection works.
+//!
+//! An FTP persistence template covers all ports, so the kernel's sync receiver cannot match it to a single-port service.
+//! It can match a firewall mark service. The new master therefore creates a helper service with the FTP real servers
+//! and a mark that no packet carries, and keeps it while any connection or template uses it.
+
+use std::path::Path;
+use std::time::Duration;
+
+use lvs_core::addr::{Endpoint, Family};
+use lvs_core::ipvs::Ipvs;
+use lvs_core::ipvs::plan::{Scope, diff};
+use lvs_core::ipvs::table::{Protocol, Server, Service, ServiceEntry, ServiceKey, Table};
+use lvs_core::ipvs::wire::sync::{FTP, FTP_MARK};
+use lvs_core::sys::clock;
+use lvs_core::sys::netlink::ipvs::Client;
+use lvs_core::time::Time;
+
+use crate::handover::ipvs_table::{IPVS, READ_PAUSE_FACTOR, TableError, apply, open};
+
+/// The minimum interval between updates of the helper services, which must drop a failed real server too.
+const UPDATE_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The firewall mark helper services for FTP, one per address family.
+pub(super) struct FtpServices {
+    /// When the next update is due, or `None` if no helper service exists.
+    pub(super) due: Option<Time>,
+    /// The time until which templates may still arrive.
+    until: Time,
+}
+
+impl FtpServices {
+    /// Schedules an immediate update, because an earlier run may have left helper services behind.
+    pub(super) fn new() -> Self {
+        Self { due: Some(Time::ZERO), until: Time::ZERO }
+    }
+
+    /// Ensures that the helper services exist for templates that arrive before `until`.
+    pub(super) fn expect(&mut self, until: Time) {
+        self.until = until;
+        if self.due.is_none() {
+            self.update();
+        }
+    }
+
+    /// Updates the helper services and schedules the next update.
+    pub(super) fn update(&mut self) {
+        let begun = clock::now();
+        let exists = Path::new(IPVS).exists()
+            && reconcile(begun < self.until).unwrap_or_else(|e| {
+                log::warn!("transfers of FTP clients may fail after the handover: {e}");
+                false
+            });
+        let end = clock::now();
+        self.due = exists.then(|| end + ((end - begun) * READ_PAUSE_FACTOR).max(UPDATE_INTERVAL));
+    }
+}
+
+/// Creates, updates or removes the helper services. Returns true if any exist afterwards.
+fn reconcile(is_expecting: bool) -> Result<bool, TableError> {
+    let mut client = open()?;
+    let table = client.read()?;
+    let (mut now, mut want) = (Table::default(), Table::default());
+    for family in [Family::Inet, Family::Inet6] {
+        let key = ServiceKey::Mark { mark: FTP_MARK, family };
+        let entry = table.services.get(&key);
+        now.services.extend(entry.map(|entry| (key, entry.clone())));
+        if is_expecting || entry.is_some() && is_used(&mut client, &key)? {
+            want.services.extend(wanted(&table, family).map(|entry| (key, entry)));
+        }
+    }
+    apply(&mut client, &diff(&now, &want, &Scope::Everything))?;
+    Ok(!want.services.is_empty())
+}
+
+fn is_used(client: &mut Client, key: &ServiceKey) -> Result<bool, TableError> {
+    let mut is_used = false;
+    let servers = client.servers(key, |s| is_used |= s.active + s.inactive + s.persistent > 0);
+    Ok(servers.map(|()| is_used)?)
+}
+
+/// Builds the helper service from the real servers of all persistent FTP services, with port 0. Returns `None` if
+/// there are no such servers.
+fn wanted(table: &Table, family: Family) -> Option<ServiceEntry> {
+    let is_ftp = |key: &ServiceKey| {
+        matches!(key, ServiceKey::Addr { protocol: Protocol::Tcp, vip } if vip.port == FTP)
+            && key.family() == family
+    };
+    let services =
+        table.services.iter().filter(|(key, entry)| is_ftp(key) && entry.service.persistence.is_some());
+    let servers = services.flat_map(|(_, entry)| &entry.servers).filter(|(at, _)| at.port == FTP);
+    let mut wanted = ServiceEntry::new(Service::new("rr", family));
+    wanted.servers.extend(
+        servers.map(|(at, server)| (Endpoint { port: 0, ..*at }, Server { upper: 0, lower: 0, ..*server })),
+    );
+    (!wanted.servers.is_empty()).then_some(wanted)
+}
+
+#[cfg(test)]
+mod tests {
+    use lvs_core::ipvs::table::Forward;
+
+    use super::*;
+
+    #[test]
+    fn helper_service_has_only_persistent_ftp_servers() {
+        let mut table = Table::default();
+        for (vip, port, persistence) in
+            [(1, 21, Some(300)), (2, 21, Some(300)), (3, 21, None), (4, 80, Some(300))]
+        {
+            let service = Service { persistence, ..Service::new("rr", Family::Inet) };
+            let mut entry = ServiceEntry::new(service);
+            let server = Server { upper: 9, ..Server::new(Forward::Route, u32::from(vip)) };
+            entry.servers.insert(Endpoint::new([10, 0, 1, vip], port), server);
+            table.services.insert(ServiceKey::tcp([10, 0, 0, vip], port), entry);
+        }
+        let servers = wanted(&table, Family::Inet).unwrap().servers;
+        let server =
+            |last: u8| (Endpoint::new([10, 0, 1, last], 0), Server::new(Forward::Route, u32::from(last)));
+        assert_eq!(servers, [server(1), server(2)].into());
+        assert!(wanted(&table, Family::Inet6).is_none());
+    }
+}

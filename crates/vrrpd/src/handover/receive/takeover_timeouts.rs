@@ -1,0 +1,123 @@
+//! Decides how long a new master waits for the connection state of one instance.
+//!
+//! The wait may start before the VIPs move. It ends shortly after the old master's final notice rather than at a fixed
+//! time, because either host may be busy. Timeouts cover an old master that sends nothing or never finishes.
+
+use std::net::IpAddr;
+use std::time::Duration;
+
+use lvs_core::ipvs::wire::sync::Notice;
+use lvs_core::time::Time;
+
+use super::capture_replay::Capture;
+use crate::config::Spec;
+
+/// How long a takeover continues after the final notice. The kernel needs time to process the sync messages, and
+/// clients retransmit lost packets after 200 ms.
+pub(super) const SETTLE_TIME: Duration = Duration::from_millis(400);
+/// How long to wait for the first notice. A busy vrrpd sends it late, and keepalived never does.
+pub(super) const FIRST_NOTICE_TIMEOUT: Duration = Duration::from_secs(2);
+/// The shorter wait for the first notice on a host that is also a real server, whose replies are muted meanwhile.
+const REAL_SERVER_NOTICE_TIMEOUT: Duration = Duration::from_millis(400);
+/// How long to wait for each further notice.
+const NEXT_NOTICE_TIMEOUT: Duration = Duration::from_secs(3);
+/// Limits a takeover whose notices never end, which no real handover causes.
+const MAX_DURATION: Duration = Duration::from_secs(10);
+
+/// The takeover of one instance, from the moment it is expected until shortly after the VIPs have moved.
+pub(super) struct Takeover {
+    vips: Vec<IpAddr>,
+    /// When the takeover ends unless a further notice arrives.
+    pub(super) until: Time,
+    /// The limit up to which notices can extend the takeover.
+    latest: Time,
+    /// The client packets that arrived before their connection state.
+    pub(super) capture: Option<Capture>,
+    last_notice: Option<Notice>,
+}
+
+impl Takeover {
+    /// Creates an expected takeover that expires at `until` if it has not begun.
+    pub(super) fn new(spec: &Spec, until: Time) -> Self {
+        let vips = spec.vips.iter().map(|v| v.prefix.addr).collect();
+        Self { vips, until, latest: until, capture: None, last_notice: None }
+    }
+
+    /// Returns true if this takeover has exactly the VIPs of `spec`.
+    pub(super) fn belongs_to(&self, spec: &Spec) -> bool {
+        self.vips.iter().copied().eq(spec.vips.iter().map(|v| v.prefix.addr))
+    }
+
+    /// Returns true if `vip` is part of this takeover.
+    pub(super) fn concerns(&self, vip: IpAddr) -> bool {
+        self.vips.contains(&vip)
+    }
+
+    /// Returns the times of the next packet replay and of the takeover's end.
+    pub(super) fn deadlines(&self) -> impl Iterator<Item = Time> {
+        let replay = self.capture.as_ref().and_then(Capture::deadline);
+        replay.into_iter().chain([self.until])
+    }
+
+    /// Starts the timeouts when the VIPs are added. `is_real_server` is true if this host is also a real server.
+    pub(super) fn begin(&mut self, is_real_server: bool, now: Time) {
+        let timeout = match (self.last_notice, is_real_server) {
+            (Some(_), _) => NEXT_NOTICE_TIMEOUT,
+            (None, true) => REAL_SERVER_NOTICE_TIMEOUT,
+            (None, false) => FIRST_NOTICE_TIMEOUT,
+        };
+        (self.until, self.latest) = (now + timeout, now + MAX_DURATION);
+    }
+
+    /// Handles the old master's notice about `vip`. Returns true if it is the final notice of this takeover.
+    pub(super) fn on_notice(&mut self, notice: Notice, vip: IpAddr, now: Time) -> bool {
+        if !self.concerns(vip) || self.last_notice == Some(Notice::GivenUp) {
+            return false;
+        }
+        self.last_notice = Some(notice);
+        match notice {
+            Notice::Telling => self.until = self.until.max(now + NEXT_NOTICE_TIMEOUT).min(self.latest),
+            Notice::GivenUp => {
+                self.until = now + SETTLE_TIME;
+                self.capture.iter_mut().for_each(|capture| capture.restart_replay(now));
+            }
+        }
+        notice == Notice::GivenUp
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn takeover_ends_after_final_notice_or_timeout() {
+        let vip: IpAddr = "10.0.0.200".parse().unwrap();
+        let at = |millis| Time::ZERO + Duration::from_millis(millis);
+        let new = || Takeover {
+            vips: vec![vip],
+            until: at(600),
+            latest: at(600),
+            capture: None,
+            last_notice: None,
+        };
+        for (has_notice, is_real_server, until) in
+            [(false, false, 2500), (false, true, 900), (true, true, 3500)]
+        {
+            let mut takeover = new();
+            assert!(!has_notice || !takeover.on_notice(Notice::Telling, vip, at(100)));
+            takeover.begin(is_real_server, at(500));
+            assert_eq!(takeover.until, at(until), "{has_notice} {is_real_server}");
+            assert!(!takeover.on_notice(Notice::Telling, vip, at(900)));
+            assert_eq!(takeover.until, at(3900));
+            assert!(!takeover.on_notice(Notice::GivenUp, "10.0.0.201".parse().unwrap(), at(1000)));
+            assert!(takeover.on_notice(Notice::GivenUp, vip, at(1000)), "the final notice is accepted");
+            assert!(!takeover.on_notice(Notice::Telling, vip, at(1100)), "later notices are ignored");
+            assert_eq!(takeover.until, at(1400));
+        }
+        let mut endless = new();
+        endless.begin(false, at(0));
+        assert!((0..100).all(|second| !endless.on_notice(Notice::Telling, vip, at(second * 1000))));
+        assert_eq!(endless.until, at(10_000));
+    }
+}

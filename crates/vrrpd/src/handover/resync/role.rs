@@ -1,0 +1,105 @@
+//! Derives this node's role in the resynchronization from the state of its instances.
+
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+
+use lvs_core::conf::model::SyncDaemon;
+use lvs_core::ipvs::wire::sync::Servers;
+
+use super::message::Cluster;
+use crate::handover::send::addresses;
+use crate::handover::sync_target::SyncTarget;
+use crate::host::snapshot::Host;
+use crate::instance::Instance;
+use crate::protocol::event::State;
+
+/// Everything that a worker needs. A changed plan replaces the worker.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(in crate::handover) struct Plan {
+    pub(super) target: SyncTarget,
+    pub(super) cluster: Cluster,
+    /// The index of the sync interface while it is up.
+    pub(super) link: Option<u32>,
+    /// The connections to send, if this node is a master.
+    pub(super) scope: Option<Scope>,
+    pub(super) is_backup: bool,
+}
+
+/// The connections that this node forwards itself.
+///
+/// Its table also holds copies of other directors' connections. Sending those would overwrite the originals with stale data.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Scope {
+    vips: BTreeSet<IpAddr>,
+    is_master_of_all: bool,
+    /// `lvs_sync_daemon` names an instance, so only this node sends and it does not receive.
+    pub(super) is_sole_sender: bool,
+}
+
+impl Scope {
+    /// Returns true if connections to `address` are sent. The address of a firewall mark's template is the mark.
+    pub(super) fn includes(&self, address: IpAddr, servers: &Servers) -> bool {
+        // Without a sole sender, a service outside all instances may be served by several directors at once.
+        self.vips.contains(&address)
+            || self.is_master_of_all && (self.is_sole_sender || !servers.has_vip(address))
+    }
+}
+
+impl Plan {
+    /// Returns `None` without `lvs_sync_daemon`. `always` is that setting if it names no instance.
+    pub(in crate::handover) fn new(
+        always: Option<&SyncDaemon>,
+        instances: &[Instance],
+        is_taking_over: impl Fn(&Instance) -> bool,
+        has_conflict: impl Fn(&Instance) -> bool,
+        host: &Host,
+    ) -> Option<Self> {
+        let current = || instances.iter().filter(|i| !i.retired);
+        let named = current().find(|i| i.spec.sync_daemon.is_some());
+        let config = named.and_then(|i| i.spec.sync_daemon.as_ref()).or(always)?;
+        let target = SyncTarget::of(&named.or_else(|| current().next())?.spec, Some(config), host);
+
+        // During a takeover or a split brain, the other director may have the newer state.
+        let is_master =
+            |i: &Instance| i.router.state() == State::Master && !is_taking_over(i) && !has_conflict(i);
+        let is_backup =
+            |i: &Instance| matches!(i.router.state(), State::Backup | State::Fault | State::Released);
+        let has_role = |role: &dyn Fn(&Instance) -> bool| named.map_or_else(|| current().any(role), role);
+        let scope = has_role(&is_master).then(|| Scope {
+            vips: addresses(current().filter(|i| is_master(i)).map(|i| &i.spec)),
+            is_master_of_all: current().all(is_master),
+            is_sole_sender: named.is_some(),
+        });
+        Some(Self {
+            cluster: Cluster { sync_id: target.id(), vrid: named.map_or(0, |i| i.spec.vrid) },
+            link: host.link(target.interface()).filter(|link| link.running).map(|link| link.index),
+            is_backup: has_role(&is_backup),
+            scope,
+            target,
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use lvs_core::addr::{Endpoint, Family};
+    use lvs_core::ipvs::table::{Forward, Server, Service, ServiceEntry, ServiceKey, Table};
+
+    use super::*;
+
+    #[test]
+    fn connections_that_another_director_may_forward_are_not_sent() {
+        let [own, service, marked] = [1, 2, 3].map(|last| IpAddr::from([10, 0, 0, last]));
+        let mut entry = ServiceEntry::new(Service::new("rr", Family::Inet));
+        entry.servers.insert(Endpoint::new([10, 1, 0, 1], 80), Server::new(Forward::Route, 1));
+        let servers = Servers::new(&Table { services: [(ServiceKey::tcp(service, 80), entry)].into() });
+        let sent = |is_master_of_all, is_sole_sender| {
+            let scope = Scope { vips: [own].into(), is_master_of_all, is_sole_sender };
+            [own, service, marked].map(|address| scope.includes(address, &servers))
+        };
+        assert_eq!(sent(true, true), [true, true, true]);
+        assert_eq!(sent(true, false), [true, false, true]);
+        assert_eq!(sent(false, true), [true, false, false]);
+        assert_eq!(sent(false, false), [true, false, false]);
+    }
+}

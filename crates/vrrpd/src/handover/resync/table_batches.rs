@@ -1,0 +1,62 @@
+//! Streams the kernel's connection table in small batches, so that memory use does not depend on its size.
+
+use std::fs::File;
+use std::io::{self, BufReader};
+use std::time::Duration;
+
+use lvs_core::ipvs::connection::{PATH, next_line, parse};
+use lvs_core::ipvs::wire::sync::{Packer, Refresh, Servers};
+use lvs_core::sys::file;
+use lvs_core::sys::sysctl::{self, Key};
+
+use super::role::Scope;
+use crate::handover::send::known_servers;
+
+/// Table entries per batch. With IPv4 they fill 7 datagrams; the kernel's receive queue holds about 90 by default.
+const BATCH_ENTRIES: usize = 256;
+
+/// One pass over the connection table.
+pub(super) struct Transfer {
+    table: BufReader<File>,
+    servers: Servers,
+    refresh: Refresh,
+    /// The number of connections and templates sent so far.
+    pub(super) connections: u32,
+}
+
+impl Transfer {
+    /// Starts a pass. `horizon` is the longest time until the next one.
+    pub(super) fn open(scope: &Scope, horizon: Duration) -> io::Result<Self> {
+        let persist_mode = sysctl::read(&Key::path("net/ipv4/vs/sync_persist_mode"));
+        let refresh = Refresh::new(horizon)
+            .extend_established(scope.is_sole_sender)
+            .templates_only(matches!(persist_mode, Ok(Some(mode)) if mode != 0));
+        let servers = known_servers()?;
+        Ok(Self { table: BufReader::new(file::open(PATH)?), servers, refresh, connections: 0 })
+    }
+
+    /// Sends the next batch. Returns true at the end of the table.
+    ///
+    /// No record is kept for the next batch: it could then arrive after the kernel's message that the connection has closed.
+    pub(super) fn send_batch(
+        &mut self,
+        scope: &Scope,
+        mut packer: Packer,
+        mut send: impl FnMut(&[u8]),
+    ) -> io::Result<bool> {
+        let (mut buffer, mut is_done) = (Vec::new(), false);
+        for _ in 0..BATCH_ENTRIES {
+            let Some(line) = next_line(&mut self.table, &mut buffer)? else {
+                is_done = true;
+                break;
+            };
+            let entry = parse(&line).filter(|c| scope.includes(c.virtual_service.addr, &self.servers));
+            let Some(entry) = entry else { continue };
+            let mut records = self.refresh.records(&entry, &self.servers).peekable();
+            self.connections = self.connections.saturating_add(records.peek().is_some().into());
+            records.filter_map(|record| packer.push(&record)).for_each(|datagram| send(&datagram));
+        }
+        packer.finish().iter().for_each(|datagram| send(datagram));
+        Ok(is_done)
+    }
+}

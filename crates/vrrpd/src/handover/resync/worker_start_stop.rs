@@ -1,0 +1,95 @@
+//! Starts and stops the worker thread from the event loop.
+
+use std::io;
+use std::sync::mpsc::{self, Sender};
+use std::thread::{self, JoinHandle};
+use std::time::Duration;
+
+use lvs_core::rate_limit::RateLimiter;
+use lvs_core::time::Time;
+
+use super::role::Plan;
+use super::worker::{SharedStatus, Worker};
+use crate::report::connection_sync::{Condition, ConnectionSync};
+
+/// How often the plan is recomputed without a known change.
+const REVIEW_INTERVAL: Duration = Duration::from_secs(1);
+/// A plan must last this long before a worker starts, because many instances often change state together.
+const SETTLE_TIME: Duration = Duration::from_millis(100);
+/// Small, because `vrrp_no_swap` locks the whole stack.
+const STACK_BYTES: usize = 128 * 1024;
+
+/// The resynchronization as the event loop sees it. No method waits for the worker.
+#[derive(Default)]
+pub(in crate::handover) struct Resync {
+    plan: Option<Plan>,
+    settled_at: Time,
+    /// Dropping the sender stops the thread.
+    worker: Option<(Sender<()>, JoinHandle<()>)>,
+    status: SharedStatus,
+    next_review: Option<Time>,
+    error_log: RateLimiter,
+}
+
+impl Resync {
+    /// Returns the time at which [`Self::apply`] must be called.
+    pub(in crate::handover) fn deadline(&self) -> Option<Time> {
+        self.next_review
+    }
+
+    /// Requests a call of [`Self::apply`] because the configuration has changed.
+    pub(in crate::handover) fn on_configure(&mut self) {
+        self.next_review = Some(Time::ZERO);
+    }
+
+    /// Requests a call of [`Self::apply`] because an instance or a link has changed.
+    pub(in crate::handover) fn on_change(&mut self) {
+        self.next_review = self.next_review.and(Some(Time::ZERO));
+    }
+
+    /// Stops the worker if the plan has changed, and starts one if the plan needs it.
+    pub(in crate::handover) fn apply(&mut self, plan: Option<Plan>, now: Time) {
+        if plan != self.plan {
+            (self.plan, self.worker, self.settled_at) = (plan, None, now + SETTLE_TIME);
+            let is_down = self.plan.as_ref().is_some_and(|plan| plan.link.is_none());
+            let down = || Condition::Down("the interface is down or missing".to_owned());
+            self.set_condition(if is_down { down() } else { Condition::Syncing });
+        }
+        let is_settled = now >= self.settled_at;
+        let next_review = if is_settled { now + REVIEW_INTERVAL } else { self.settled_at };
+        self.next_review = self.plan.as_ref().map(|_| next_review);
+        if !is_settled || self.worker.as_ref().is_some_and(|(_, thread)| !thread.is_finished()) {
+            return;
+        }
+        if let Err(e) = self.start_worker() {
+            let error = format!("cannot start the resynchronization: {e}");
+            if self.error_log.pass(now).is_some() {
+                log::warn!("lvs_sync_daemon: {error}; idle connections may not survive a failover");
+            }
+            self.set_condition(Condition::Down(error));
+        }
+    }
+
+    fn start_worker(&mut self) -> io::Result<()> {
+        let Some(plan) = self.plan.as_ref().filter(|p| p.scope.is_some() || p.is_backup) else {
+            return Ok(());
+        };
+        let Some(link) = plan.link else { return Ok(()) };
+        let (stop_sender, stop) = mpsc::channel();
+        let worker = Worker::open(plan.clone(), link, self.status.clone(), stop)?;
+        let builder = thread::Builder::new().name("resync".to_owned()).stack_size(STACK_BYTES);
+        self.worker = Some((stop_sender, builder.spawn(|| worker.run())?));
+        Ok(())
+    }
+
+    fn set_condition(&self, condition: Condition) {
+        let mut status = self.status.lock();
+        status.condition = condition;
+        status.peers.clear();
+    }
+
+    /// Returns `None` without `lvs_sync_daemon`.
+    pub(in crate::handover) fn report(&self) -> Option<ConnectionSync> {
+        Some(self.status.lock().report(self.plan.as_ref()?.target.interface()))
+    }
+}

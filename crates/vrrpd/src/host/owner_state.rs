@@ -1,0 +1,156 @@
+//! The reconciler's bookkeeping for one instance or for the static configuration.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::time::Duration;
+
+use lvs_core::time::Time;
+
+use crate::host::addresses::AddressId;
+use crate::host::change_order::{Operation, Owned, plan};
+use crate::host::desired_state::{Desired, Presence};
+use crate::host::error::HostError;
+use crate::host::snapshot::Host;
+
+/// This many repairs are made without delay. After that there is one per [`REPAIR_INTERVAL`], so that vrrpd does not spin
+/// against a program that keeps undoing them.
+const REPAIR_BURST: u32 = 20;
+const REPAIR_INTERVAL: Duration = Duration::from_secs(1);
+
+#[derive(Default)]
+pub(super) struct Owner {
+    pub(super) desired: Desired,
+    pub(super) owned: Owned,
+    /// The desired addresses that could not be added.
+    pub(super) failures: BTreeMap<AddressId, HostError>,
+    pub(super) vmac_error: Option<HostError>,
+    /// The remaining operations of the current pass.
+    pub(super) pass: Option<VecDeque<Operation>>,
+    /// What was done since the last pass ended.
+    pub(super) outcome: Outcome,
+    /// When the next pass starts, or the current one was due.
+    pub(super) due: Option<Time>,
+    /// No pass has finished since `desired` changed.
+    pub(super) is_changed: bool,
+    /// The host may have changed since the current pass was planned.
+    pub(super) is_outdated: bool,
+    /// The state file lists everything in `desired`.
+    pub(super) is_recorded: bool,
+    /// The next pass also verifies the sysctls of the VMACs.
+    pub(super) checks_vmac_settings: bool,
+    /// The instance is gone. The owner is dropped once it owns nothing.
+    pub(super) is_removed: bool,
+    /// True if the owner's VMACs may transmit.
+    pub(super) transmits: bool,
+    /// The request to the route worker that applies the last change of its routes and rules.
+    pub(super) route_request: u64,
+    pub(super) repairs: RepairLimit,
+}
+
+#[derive(Default)]
+pub(super) struct Outcome {
+    pub(super) added_address: bool,
+    pub(super) created_vmac: bool,
+    /// Log messages for addresses that someone else had removed.
+    pub(super) restored: Vec<String>,
+    /// The desired routes and rules have changed.
+    pub(super) changed_ip_lines: bool,
+}
+
+impl Owner {
+    /// Replaces the desired state and abandons the current pass.
+    pub(super) fn set_desired(&mut self, new: Desired) {
+        let old = std::mem::replace(&mut self.desired, new);
+        let new = &self.desired;
+        self.is_recorded &=
+            (&old.addresses, &old.ip_lines, &old.vmacs) == (&new.addresses, &new.ip_lines, &new.vmacs);
+        self.outcome.changed_ip_lines |= !old.ip_lines.is_empty() || !new.ip_lines.is_empty();
+        self.failures.retain(|id, _| new.kept_addresses().iter().any(|vip| id.is(vip)));
+        for vmac in &new.vmacs {
+            if !self.owned.vmacs.contains(vmac) {
+                self.owned.vmacs.push(vmac.clone());
+            }
+        }
+        (self.pass, self.is_changed) = (None, true);
+    }
+
+    /// Returns the next operation of the current pass, or of a new one. `None` ends the pass.
+    pub(super) fn next_operation(&mut self, host: &Host) -> Option<Operation> {
+        if self.pass.is_none() {
+            let pass = plan(&self.desired, &self.owned, host);
+            // A failure that needs no retry has been resolved by someone else.
+            let added = |op: &Operation| {
+                if let Operation::AddAddress(index) = op { self.desired.addresses.get(*index) } else { None }
+            };
+            if !self.failures.is_empty() {
+                let retried: BTreeSet<AddressId> = pass.iter().filter_map(added).map(AddressId::of).collect();
+                self.failures.retain(|address, _| retried.contains(address));
+            }
+            self.vmac_error.take_if(|_| !pass.contains(&Operation::CreateVmacs));
+            (self.pass, self.is_outdated) = (Some(pass), false);
+        }
+        self.pass.as_mut()?.pop_front()
+    }
+
+    /// Returns true once the owner's addresses are set, which its routes may depend on.
+    pub(super) fn is_ready_for_routes(&self) -> bool {
+        self.desired.presence == Presence::Present && !self.is_changed
+    }
+
+    /// Returns true if the kernel rejects a tracked address or the VMAC that it belongs on.
+    pub(super) fn has_rejected_address(&self) -> bool {
+        let vmac_rejected = self.vmac_error.as_ref().is_some_and(HostError::is_rejection);
+        let mut rejected = self.failures.iter().filter(|(_, error)| vmac_rejected || error.is_rejection());
+        rejected.any(|(id, _)| self.desired.addresses.iter().any(|vip| !vip.no_track && id.is(vip)))
+    }
+}
+
+/// A token bucket for repairs.
+#[derive(Default)]
+pub(super) struct RepairLimit {
+    /// When the bucket is full again.
+    full_at: Time,
+}
+
+impl RepairLimit {
+    pub(super) fn count(&mut self, now: Time) {
+        self.full_at = self.full_at.max(now) + REPAIR_INTERVAL;
+    }
+
+    /// Returns the earliest time of the next repair.
+    pub(super) fn next_allowed(&self, now: Time) -> Time {
+        now + (self.full_at - now).saturating_sub(REPAIR_INTERVAL * (REPAIR_BURST - 1))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::config::Vip;
+
+    #[test]
+    fn repairs_slow_down_after_a_burst_and_recover() {
+        let (mut limit, mut now) = (RepairLimit::default(), Time::ZERO);
+        for _ in 0..REPAIR_BURST + 10 {
+            now = limit.next_allowed(now);
+            limit.count(now);
+        }
+        assert_eq!(now - Time::ZERO, 10 * REPAIR_INTERVAL);
+        let later = now + 2 * REPAIR_INTERVAL;
+        assert_eq!(limit.next_allowed(later), later);
+    }
+
+    #[test]
+    fn a_failed_address_that_is_no_longer_desired_is_not_retried() {
+        let vip = Vip::plain("eth0", "10.0.0.100/32".parse().unwrap());
+        let mut owner = Owner::default();
+        owner.failures.insert(AddressId::of(&vip), HostError::NoInterface("eth0".to_owned()));
+        owner.set_desired(Desired {
+            presence: Presence::Present,
+            addresses: vec![vip],
+            ..Desired::default()
+        });
+        assert_eq!(owner.failures.len(), 1);
+        owner.set_desired(Desired::default());
+        assert!(owner.failures.is_empty());
+    }
+}

@@ -1,0 +1,144 @@
+//! Holds back each event until the host reflects it, so that a notify script finds the VIPs already added or removed.
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use lvs_core::sys::clock;
+use lvs_core::time::{Time, earliest};
+
+use super::Event;
+use super::notifier::Notifier;
+use crate::config::notify::SubjectKind;
+use crate::host::reconciler::Reconciler;
+use crate::instance::Instance;
+use crate::protocol::event::State;
+
+/// How long shutdown waits for notify scripts. Scripts that take longer keep running after the daemon has exited.
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// The events that wait for delivery, and the notifier that delivers them.
+pub(crate) struct Notices {
+    pub(crate) notifier: Notifier,
+    waiting: VecDeque<Notice>,
+    /// Set once all instances have stopped.
+    shutdown_deadline: Option<Time>,
+}
+
+struct Notice {
+    kind: SubjectKind,
+    name: String,
+    event: Event,
+    priority: u8,
+}
+
+impl Notice {
+    fn of_instance(instance: &Instance, event: Event) -> Self {
+        let priority = instance.router.tracked().priority;
+        Self { kind: SubjectKind::Instance, name: instance.spec.name.clone(), event, priority }
+    }
+
+    /// Returns the state of a sync group, if all of its members are in the same state.
+    fn of_group(instances: &[Instance], group: &str) -> Option<Self> {
+        let mut states = instances.iter().filter(|i| is_member(i, group)).map(|i| i.router.state());
+        let first = states.next()?;
+        let event = Event::of(first).filter(|_| states.all(|state| state == first))?;
+        // A group has no priority; keepalived passes 0.
+        Some(Self { kind: SubjectKind::Group, name: group.to_owned(), event, priority: 0 })
+    }
+
+    fn is_about(&self, instance: &Instance) -> bool {
+        match self.kind {
+            SubjectKind::Instance => instance.spec.name == self.name,
+            SubjectKind::Group => instance.spec.sync_group.as_ref() == Some(&self.name),
+        }
+    }
+}
+
+fn is_member(instance: &Instance, group: &str) -> bool {
+    !instance.retired && instance.spec.sync_group.as_deref() == Some(group)
+}
+
+impl Notices {
+    pub(crate) fn new(notifier: Notifier) -> Self {
+        Self { notifier, waiting: VecDeque::new(), shutdown_deadline: None }
+    }
+
+    /// Returns when the notifier or the shutdown timeout next needs attention.
+    pub(crate) fn deadline(&self) -> Option<Time> {
+        earliest([self.notifier.deadline(), self.shutdown_deadline])
+    }
+
+    /// Returns true if an event has not been delivered yet.
+    pub(crate) fn is_waiting(&self) -> bool {
+        !self.waiting.is_empty()
+    }
+
+    /// Queues the transition of `instances[at]` to the state `to`.
+    pub(crate) fn push_state(&mut self, instances: &[Instance], at: usize, to: State) {
+        let instance = &instances[at];
+        let has_its_name = |i: &Instance| !i.retired && i.spec.name == instance.spec.name;
+        let event = match to {
+            // A new instance has taken the name, and the reload has already reported the deletion.
+            _ if instance.retired && instances.iter().any(has_its_name) => None,
+            State::Stopped if instance.retired => Some(Event::Deleted),
+            to => Event::of(to),
+        };
+        self.waiting.extend(event.map(|event| Notice::of_instance(instance, event)));
+    }
+
+    /// Queues an event of an instance.
+    pub(crate) fn push(&mut self, instance: &Instance, event: Event) {
+        self.waiting.push_back(Notice::of_instance(instance, event));
+    }
+
+    /// Queues the state of the sync group of `instances[at]`, if all of its members agree.
+    pub(crate) fn push_group(&mut self, instances: &[Instance], at: usize) {
+        let group = instances.get(at).and_then(|i| i.spec.sync_group.as_deref());
+        self.waiting.extend(group.and_then(|group| Notice::of_group(instances, group)));
+    }
+
+    /// Writes the state of every instance and group to the FIFOs again, without running scripts.
+    pub(crate) fn repeat_states(&mut self, instances: &[Instance]) {
+        for (at, instance) in instances.iter().enumerate().filter(|(_, i)| !i.retired) {
+            let Some(event) = Event::of(instance.router.state()) else { continue };
+            // A group follows its last member.
+            let is_last = |group: &&str| !instances[at + 1..].iter().any(|i| is_member(i, group));
+            let group = instance.spec.sync_group.as_deref().filter(is_last);
+            let group = group.and_then(|group| Notice::of_group(instances, group));
+            for notice in [Notice::of_instance(instance, event)].into_iter().chain(group) {
+                self.notifier.write(notice.kind, &notice.name, notice.event, notice.priority);
+            }
+        }
+    }
+
+    /// Returns true if the next event can be delivered, because the host already has the state that it reports.
+    pub(crate) fn is_deliverable(&self, instances: &[Instance], host: &Reconciler) -> bool {
+        let is_busy = |i: &Instance| !i.work.is_empty() || host.is_busy(i.id);
+        self.waiting.front().is_some_and(|next| !instances.iter().any(|i| next.is_about(i) && is_busy(i)))
+    }
+
+    /// Delivers events in order. Stops at `end`, or at an event whose instance still has work to do on the host.
+    pub(crate) fn deliver(&mut self, instances: &[Instance], host: &Reconciler, end: Time) {
+        while self.is_deliverable(instances, host) {
+            let now = clock::now();
+            if now >= end {
+                return;
+            }
+            if let Some(Notice { kind, name, event, priority }) = self.waiting.pop_front() {
+                self.notifier.notify(kind, &name, event, priority, now);
+            }
+        }
+    }
+
+    /// Returns true once all scripts have exited, or [`SHUTDOWN_TIMEOUT`] after the first call.
+    pub(crate) fn is_ready_for_shutdown(&mut self, now: Time) -> bool {
+        let deadline = *self.shutdown_deadline.get_or_insert(now + SHUTDOWN_TIMEOUT);
+        if !self.is_waiting() && self.notifier.is_idle() {
+            return true;
+        }
+        if now >= deadline {
+            log::warn!("notify scripts are still running: exiting without waiting for them");
+        }
+        now >= deadline
+    }
+}

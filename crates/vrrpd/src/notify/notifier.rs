@@ -1,0 +1,197 @@
+//! Delivers events: runs notify scripts, writes to the FIFOs and sends email.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::io;
+use std::os::fd::{AsFd, BorrowedFd};
+use std::rc::Rc;
+
+use lvs_core::conf::model::{Command, Fifo, Mail, Notify};
+use lvs_core::runtime::notify::mail::Mailer;
+use lvs_core::runtime::notify::{NotifyPipes, NotifyScripts, NotifyStatus};
+use lvs_core::runtime::scripts::job::Job;
+use lvs_core::sys::poll::{Interest, Poll};
+use lvs_core::time::Time;
+use nix::sys::signal::Signal;
+
+use super::event::{Event, fifo_line};
+use super::mail_text::letter;
+use super::script_args::{Call, calls};
+use crate::config::notify::{Scripts, SubjectKind};
+use crate::script_lookup::pipes;
+
+/// Limits the number of concurrent scripts, because each holds two file descriptors.
+const MAX_CONCURRENT_SCRIPTS: usize = 256;
+
+/// An instance or sync group. Displays as its name.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Subject(SubjectKind, String);
+
+impl fmt::Display for Subject {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.1)
+    }
+}
+
+#[derive(Default)]
+struct SubjectState {
+    /// The configured scripts. Subjects without scripts share one value, because there can be hundreds of them.
+    notify: Rc<Notify>,
+    /// The scripts that passed validation.
+    jobs: Vec<(Command, Job)>,
+    /// The last reported state, to suppress duplicates.
+    last: Option<Event>,
+}
+
+/// Delivers events to notify scripts, FIFOs and email.
+pub struct Notifier {
+    /// Watches the scripts and the FIFO readers.
+    poll: Poll,
+    scripts: NotifyScripts<Subject>,
+    pipes: NotifyPipes,
+    subjects: BTreeMap<Subject, SubjectState>,
+    mail: Mail,
+    post: Mailer,
+}
+
+impl Notifier {
+    /// Creates a notifier without any subjects.
+    ///
+    /// # Errors
+    /// The process is out of file descriptors.
+    pub fn new() -> io::Result<Self> {
+        let (poll, scripts) = (Poll::new()?, NotifyScripts::new(MAX_CONCURRENT_SCRIPTS)?);
+        let pipes = NotifyPipes::new(Signal::SIGTERM)?;
+        poll.add(&scripts, 0, Interest::Read)?;
+        poll.add(&pipes, 1, Interest::Read)?;
+        Ok(Self {
+            poll,
+            scripts,
+            pipes,
+            subjects: BTreeMap::new(),
+            mail: Mail::default(),
+            post: Mailer::default(),
+        })
+    }
+
+    /// Applies a configuration at startup or reload, and logs rejected scripts. Queued scripts stay queued.
+    pub fn configure(&mut self, scripts: &Scripts) {
+        let wanted = |key: &Subject| scripts.notify.iter().any(|(w, n, _)| (*w, n) == (key.0, &key.1));
+        // A removed instance is kept during its handover, so that its final event still runs its scripts.
+        self.subjects.retain(|key, entry| wanted(key) || entry.awaits_final_event());
+        self.scripts.retain_failures(|subject| scripts.notify.iter().any(|(_, name, _)| name == subject));
+        let none = Rc::new(Notify::default());
+        for (kind, name, notify) in &scripts.notify {
+            let jobs = prepare_jobs(name, notify, scripts);
+            let entry = self.subjects.entry(Subject(*kind, name.clone())).or_default();
+            let notify = if *notify == *none { Rc::clone(&none) } else { Rc::new(notify.clone()) };
+            (entry.notify, entry.jobs) = (notify, jobs);
+        }
+        self.mail = scripts.global.mail.clone();
+        self.post.configure(&scripts.global);
+        let pipes = pipes(&scripts.global).map(|fifo| (fifo.clone(), reader(fifo, scripts)));
+        for why in self.pipes.configure_with_accounts(pipes, &mut scripts.programs.accounts()) {
+            log::error!("cannot write state changes to a notify FIFO: {why}");
+        }
+    }
+
+    /// Delivers an event, unless it repeats the subject's last reported state.
+    pub fn notify(&mut self, kind: SubjectKind, name: &str, event: Event, priority: u8, now: Time) {
+        let subject = Subject(kind, name.to_owned());
+        let Some(entry) = self.subjects.get_mut(&subject) else { return };
+        let event = match event {
+            Event::Deleted if !*entry.notify.says_deleted => Event::Removed,
+            event => event,
+        };
+        let state = !matches!(event, Event::LowerPriority | Event::Priority(_));
+        if state && entry.last == Some(event) {
+            return;
+        }
+        if state {
+            entry.last = Some(event);
+            self.scripts.clear_failures(&subject);
+        }
+        if matches!(event, Event::Priority(_)) && !*entry.notify.priority_changes {
+            return;
+        }
+        for Call { keyword, command, arguments } in calls(&entry.notify, kind, name, event, priority) {
+            match entry.jobs.iter().find(|(known, _)| known == command) {
+                Some((_, job)) => self.scripts.push_as(subject.clone(), keyword, job.with(arguments), now),
+                None => self.scripts.skip(&subject, keyword, command, now),
+            }
+        }
+        let mails =
+            self.mail.alerts_on_vrrp(entry.notify.mail) && !(event == Event::Fault && *self.mail.no_faults);
+        if let Some(letter) = letter(kind, name, event).filter(|_| mails) {
+            self.post.send(letter);
+        }
+        self.write(kind, name, event, priority);
+    }
+
+    /// Writes an event to the FIFOs without running scripts or sending email.
+    pub fn write(&mut self, kind: SubjectKind, name: &str, event: Event, priority: u8) {
+        self.pipes.write(&fifo_line(kind, name, event, priority));
+    }
+
+    /// Returns when [`Notifier::turn`] must next be called.
+    pub fn deadline(&self) -> Option<Time> {
+        self.scripts.deadline()
+    }
+
+    /// Reaps exited scripts and FIFO readers, and starts the scripts that are due.
+    pub fn turn(&mut self, now: Time) {
+        self.scripts.process_events(now);
+        self.pipes.process_events();
+    }
+
+    /// Returns the scripts that have failed.
+    pub fn status(&self) -> NotifyStatus {
+        self.scripts.status()
+    }
+
+    /// Returns true if no script is queued or being waited for.
+    pub fn is_idle(&self) -> bool {
+        self.scripts.is_idle()
+    }
+}
+
+/// The descriptor is readable when [`Notifier::turn`] has work to do.
+impl AsFd for Notifier {
+    fn as_fd(&self) -> BorrowedFd<'_> {
+        self.poll.as_fd()
+    }
+}
+
+impl SubjectState {
+    /// Returns true if a state has been reported, but not yet the subject's stop or removal.
+    fn awaits_final_event(&self) -> bool {
+        !matches!(self.last, None | Some(Event::Stop | Event::Deleted | Event::Removed))
+    }
+}
+
+/// Returns the reader script of a FIFO. Logs the reason if it is rejected.
+fn reader(fifo: &Fifo, scripts: &Scripts) -> Option<Job> {
+    let prepared = scripts.programs.get(fifo.script.as_ref()?, &scripts.global);
+    let refused = |why| log::error!("{}: its script will not be run: {why}", fifo.path.value);
+    prepared.map_err(refused).ok().map(|(job, _)| job)
+}
+
+/// Returns the scripts that pass validation, and logs the others.
+fn prepare_jobs(name: &str, notify: &Notify, scripts: &Scripts) -> Vec<(Command, Job)> {
+    let mut jobs = Vec::new();
+    for command in notify.commands() {
+        match scripts.programs.get(command, &scripts.global) {
+            Ok((job, warning)) => {
+                if let Some(warning) = warning {
+                    log::warn!("{name}: {warning} (enable_script_security would refuse it)");
+                }
+                jobs.push((command.clone(), job));
+            }
+            Err(why) => log::error!("{name}: a notify script will not be run: {why}"),
+        }
+    }
+    jobs
+}
+
+#[cfg(test)]
+mod tests;

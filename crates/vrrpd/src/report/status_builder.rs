@@ -1,0 +1,148 @@
+//! Builds the parts of a report from the instances.
+
+use super::{Address, AddressConflict, Group, Moment, Peer, Router, Signing, Tracker, Transition};
+use crate::config::Vip;
+use crate::instance::Instance;
+use crate::instance::log_messages::checksum_advice;
+use crate::instance::stats::{PeerStats, Stats};
+use crate::protocol::event::State;
+use crate::protocol::packet::Version;
+use crate::protocol::validate::Reject;
+use crate::split_brain::{Conflict, ConflictState};
+use crate::track::{Effect, Entry, Kind, TrackState};
+
+pub(super) fn router(
+    i: &Instance,
+    split_brain: Option<&ConflictState>,
+    last_result: impl Fn(&str) -> Option<String>,
+    moment: Moment,
+) -> Router {
+    let (spec, tracked, since) = (&i.spec, i.router.tracked(), i.router.since());
+    let faulty = |k: &Kind| tracked.faults & k.bit() != 0;
+    Router {
+        name: spec.name.clone(),
+        state: i.router.state().name().to_owned(),
+        since: moment.unix_at(since),
+        age: moment.age(since),
+        priority: tracked.priority,
+        base_priority: spec.params.priority,
+        why: i.tracking.to_string(),
+        faults: Kind::ALL.iter().filter(|k| faulty(k)).map(|k| k.name().to_owned()).collect(),
+        tracked: i.tracking.entries().iter().map(|e| tracker(e, &last_result)).collect(),
+        interface: spec.interface.clone(),
+        vrid: spec.vrid,
+        protocol: if spec.params.version == Version::V2 { 2 } else { 3 },
+        interval: spec.params.advert_interval.as_secs_f64(),
+        garp_delay: spec.params.garp.master_delay.as_secs_f64(),
+        source: i.source,
+        master: if i.router.state() == State::Master { i.source } else { i.router.master() },
+        group: spec.sync_group.clone(),
+        vips: spec.vips.iter().map(|v| v.prefix.to_string()).collect(),
+        addresses: spec.vips.iter().map(|v| address(i, v)).collect(),
+        unset: i.unset_vips.iter().map(|(vip, why)| format!("{vip}: {why}")).collect(),
+        unset_routes: i.unset_ip_lines.clone(),
+        rivals: conflicts(i, split_brain),
+        trouble: split_brain.and_then(|state| state.trouble(spec)),
+        auth_hmac: signing(i),
+        peers: peers(i, moment),
+        counters: i.stats.counters,
+        rejected: Reject::KINDS.iter().map(|k| (*k).to_owned()).zip(i.stats.rejected).collect(),
+        transitions: transitions(&i.stats, moment),
+    }
+}
+
+fn signing(i: &Instance) -> Option<Signing> {
+    let settings = i.spec.auth_hmac.as_ref()?;
+    Some(Signing {
+        mode: settings.mode.name().to_owned(),
+        active_key: settings.active_key,
+        key_ids: settings.keys.keys().copied().collect(),
+        unsigned_accepted: i.auth.unsigned_accepted(),
+    })
+}
+
+fn address(i: &Instance, vip: &Vip) -> Address {
+    Address {
+        address: vip.prefix.to_string(),
+        interface: vip.dev.clone(),
+        label: vip.label.clone(),
+        advertised: i.spec.advert_filter.vips.contains(&vip.prefix.addr),
+        set: i.router.holds_vips() && !i.is_unset(vip),
+    }
+}
+
+fn tracker(e: &Entry, last_result: impl Fn(&str) -> Option<String>) -> Tracker {
+    Tracker {
+        kind: e.kind.name().to_owned(),
+        name: e.name.clone(),
+        state: match e.state() {
+            TrackState::Unknown | TrackState::Presumed => "unknown".to_owned(),
+            TrackState::Off => "off".to_owned(),
+            TrackState::Up => "up".to_owned(),
+            TrackState::Down => "down".to_owned(),
+            TrackState::Value(n) => n.to_string(),
+        },
+        effect: match e.effect() {
+            Effect::None => "none".to_owned(),
+            Effect::Pending => "pending".to_owned(),
+            Effect::Fault => "fault".to_owned(),
+            Effect::Weight(w) => format!("{w:+}"),
+            Effect::Last => "last".to_owned(),
+        },
+        last_result: if e.kind == Kind::Script { last_result(&e.name) } else { None },
+    }
+}
+
+fn conflicts(i: &Instance, split_brain: Option<&ConflictState>) -> Vec<AddressConflict> {
+    let conflict = |r: &Conflict| AddressConflict {
+        address: r.claim.vip,
+        mac: r.claim.mac.to_string(),
+        host: r.host,
+        advice: r.advice(&i.spec, i.source),
+    };
+    split_brain.into_iter().flat_map(ConflictState::conflicts).map(conflict).collect()
+}
+
+fn peers(i: &Instance, moment: Moment) -> Vec<Peer> {
+    let peer = |p: &PeerStats| Peer {
+        address: p.addr,
+        priority: p.priority,
+        age: moment.age(p.at),
+        adverts: p.adverts,
+        checksum: p.other_checksum.then(|| checksum_advice(&i.spec).1.to_owned()),
+    };
+    i.stats.peers.iter().map(peer).collect()
+}
+
+fn transitions(stats: &Stats, moment: Moment) -> Vec<Transition> {
+    let history = stats.history.iter();
+    history
+        .map(|t| Transition {
+            at: moment.unix_at(t.at),
+            age: moment.age(t.at),
+            from: t.from.name().to_owned(),
+            to: t.to.name().to_owned(),
+            cause: t.why(),
+        })
+        .collect()
+}
+
+pub(super) fn groups(instances: &[Router]) -> Vec<Group> {
+    let mut groups: Vec<Group> = Vec::new();
+    for i in instances {
+        let Some(name) = &i.group else { continue };
+        match groups.iter_mut().find(|g| g.name == *name) {
+            Some(group) => {
+                if group.state != i.state {
+                    "MIXED".clone_into(&mut group.state);
+                }
+                group.members.push(i.name.clone());
+            }
+            None => {
+                let (name, state) = (name.clone(), i.state.clone());
+                groups.push(Group { name, state, members: vec![i.name.clone()] });
+            }
+        }
+    }
+    groups
+}
