@@ -26,7 +26,9 @@ pub(crate) mod rule {
 
 #[cfg(feature = "sys")]
 pub(crate) mod sys {
-    pub use super::process::{children, limit, neighbours, rights, script};
+    pub use super::process::{
+        background, children, detach, init, limit, neighbours, realtime, rights, script, start,
+    };
     #[cfg(feature = "cli")]
     pub use crate::runtime::cli as command_line;
     pub use crate::runtime::config::{self as conf, table_facts as table_findings};
@@ -37,7 +39,7 @@ pub(crate) mod sys {
     pub use crate::sys::ethernet::{self as frame, channel as wire, listener, sender as frames};
     pub use crate::sys::file::{replace_file, replace_run_file};
     pub use crate::sys::netlink::ipvs;
-    pub use crate::sys::process::{background, capabilities, child, detach, init, memory, realtime, start};
+    pub use crate::sys::process::{capabilities, child, memory};
     pub use crate::sys::socket::{echo, multicast, raw, tcp, udp};
     pub use daemon::{line_server, log, metrics_server, outbox, systemd};
     pub use ownership::{keeper, owner};
@@ -58,7 +60,7 @@ pub(crate) mod sys {
 
     #[doc(hidden)]
     pub mod notify {
-        pub use crate::runtime::notify::{lifecycle as around, *};
+        pub use crate::runtime::notify::{startup_shutdown as around, *};
     }
 
     #[doc(hidden)]
@@ -71,9 +73,13 @@ pub(crate) mod sys {
 #[cfg(feature = "sys")]
 pub(crate) mod process {
     pub use crate::runtime::scripts::{
-        accounts, audit as script_audit, job as script, runner as children, security as script_security,
+        accounts, job as script, runner as children, script_warnings as script_audit,
+        security as script_security,
     };
-    pub use crate::sys::process::{discovery as neighbours, fd_limit as limit, permission_hint as rights};
+    pub use crate::sys::process::{
+        background_task as background, c_main as start, daemonize as detach, discovery as neighbours,
+        fd_limit as limit, permission_hint as rights, pid1_init as init, sched_mlock as realtime,
+    };
 }
 
 #[cfg(feature = "sys")]
@@ -172,9 +178,9 @@ pub(crate) mod in_runtime_daemon_line_queue {
 }
 
 #[cfg(feature = "sys")]
-pub(crate) mod in_runtime_notify_lifecycle {
+pub(crate) mod in_runtime_notify_startup_shutdown {
     #[deprecated]
-    pub use crate::runtime::notify::lifecycle::LifecycleScripts as Around;
+    pub use crate::runtime::notify::startup_shutdown::LifecycleScripts as Around;
 }
 
 #[cfg(feature = "mail")]
@@ -522,7 +528,7 @@ impl crate::runtime::notify::fifo::Pipe {
 
 #[cfg(feature = "sys")]
 #[doc(hidden)]
-impl crate::runtime::notify::lifecycle::LifecycleScripts {
+impl crate::runtime::notify::startup_shutdown::LifecycleScripts {
     #[deprecated(note = "renamed to `run_startup`")]
     pub fn begin(&self) {
         self.run_startup();
@@ -612,7 +618,7 @@ impl crate::sys::poll::Signals {
 
 #[cfg(feature = "sys")]
 #[doc(hidden)]
-impl<T: Send + 'static> crate::sys::process::background::Background<T> {
+impl<T: Send + 'static> crate::sys::process::background_task::Background<T> {
     #[deprecated(note = "renamed to `spawn`")]
     pub fn begin(
         name: &str,

@@ -34,7 +34,7 @@ use clap::CommandFactory;
 use lvs_core::conf::schema::Tool;
 use lvs_core::runtime::cli::parse;
 use lvs_core::sys::output::{print_error, usage};
-use lvs_core::sys::process::init;
+use lvs_core::sys::process::pid1_init;
 
 use crate::checks::http;
 use crate::cli::{Action, Cli};
@@ -66,7 +66,7 @@ fn run(cli: Cli) -> anyhow::Result<u8> {
     match cli.action {
         None => once::run(cli.once),
         Some(Action::Watch(args)) => {
-            if let Some(status) = init::start() {
+            if let Some(status) = pid1_init::start() {
                 return Ok(status);
             }
             args.id.apply();

@@ -7,8 +7,8 @@ use lvs_core::conf::model::{CheckKind, Command, Fifo};
 use lvs_core::conf::schema::Tool;
 use lvs_core::conf::{At, Config};
 use lvs_core::runtime::scripts::accounts::Accounts;
-use lvs_core::runtime::scripts::audit;
 use lvs_core::runtime::scripts::job::{Job, ScriptPolicy};
+use lvs_core::runtime::scripts::script_warnings;
 
 use crate::notes::Notes;
 
@@ -47,8 +47,9 @@ impl Programs {
         let place = |messages: PlacedNote| {
             (messages.level, format!("{}: {}", config.files.show(messages.place), messages.text))
         };
-        let audit =
-            audit::startup_warnings(config, Tool::Tcpcheck).into_iter().map(|line| (Level::Warn, line));
+        let audit = script_warnings::startup_warnings(config, Tool::Tcpcheck)
+            .into_iter()
+            .map(|line| (Level::Warn, line));
         (
             Self { allowed: review.allowed, accounts: review.accounts },
             review.messages.into_iter().map(place).chain(audit).collect(),

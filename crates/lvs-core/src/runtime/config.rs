@@ -1,7 +1,7 @@
 //! Loads keepalived.conf from disk and validates it against this host.
 
-mod glob;
-mod keys;
+mod hmac_key_files;
+mod include_glob;
 pub mod table_facts;
 
 use std::borrow::Cow;
@@ -15,7 +15,7 @@ use std::sync::OnceLock;
 
 use nix::sys::socket::SockaddrStorage;
 
-use self::glob::Glob;
+use self::include_glob::Glob;
 #[doc(hidden)]
 pub use crate::compat::in_runtime_config::*;
 use crate::conf::findings::report::{self, Format, Report};
@@ -25,8 +25,8 @@ use crate::conf::{self, Config, Diag, Env, Host, IncludeError, Loader, MAX_FILE_
 use crate::runtime::config::table_facts::{RecordingLoader, host};
 use crate::runtime::firewall;
 use crate::runtime::scripts::accounts::Accounts;
-use crate::runtime::scripts::audit;
 use crate::runtime::scripts::job::ScriptPolicy;
+use crate::runtime::scripts::script_warnings;
 use crate::sys::clock;
 use crate::sys::file;
 use crate::sys::netns;
@@ -35,7 +35,7 @@ use crate::sys::sysctl::{self, Key};
 use crate::table_findings::{Located, warnings};
 use crate::text::lossy;
 
-pub use keys::load_with_keys;
+pub use hmac_key_files::load_with_keys;
 
 /// The prefix of all include keywords.
 const INCLUDE: &str = "include";
@@ -143,7 +143,7 @@ fn validate(
     let backup_only = matches!(backup_only, Ok(Some(value)) if value != 0);
     let host = Host { interfaces, exposed, refused, addresses: addresses(), backup_only, dropped_vrrp };
     let (config, mut findings) = conf::parse_with(
-        Some(keys::read_key_file),
+        Some(hmac_key_files::read_key_file),
         name,
         text,
         loader,
@@ -152,7 +152,7 @@ fn validate(
     .into();
     let source =
         |file: &str| if file == name { text.to_vec() } else { loader.read(file).unwrap_or_default() };
-    findings.extend(audit::findings(&config, source));
+    findings.extend(script_warnings::findings(&config, source));
     (config, findings)
 }
 

@@ -6,7 +6,7 @@ use lvs_core::conf::{Config, Diag, Severity};
 use lvs_core::runtime::loaded_config::LoadedConfig;
 use lvs_core::runtime::ownership::service_owner::ServiceOwnerError;
 use lvs_core::sys::clock;
-use lvs_core::sys::process::background::Background;
+use lvs_core::sys::process::background_task::Background;
 use lvs_core::sys::process::memory;
 use lvs_core::time::Time;
 

@@ -15,14 +15,14 @@ use lvs_core::ipvs::table::Table;
 use lvs_core::runtime::config;
 use lvs_core::runtime::daemon::events;
 use lvs_core::runtime::loaded_config::LoadedConfig;
-use lvs_core::runtime::notify::lifecycle::LifecycleScripts;
+use lvs_core::runtime::notify::startup_shutdown::LifecycleScripts;
 use lvs_core::runtime::ownership::service_owner::{ServiceOwner, ServiceOwnerError};
 use lvs_core::runtime::ownership::table_owner::OwnerError;
 use lvs_core::sys::clock;
 use lvs_core::sys::netlink::ipvs::Client;
 use lvs_core::sys::output::{print_error, stdout};
 use lvs_core::sys::poll::Poll;
-use lvs_core::sys::process::realtime;
+use lvs_core::sys::process::sched_mlock;
 
 use super::{Daemon, dry_run, log_all};
 use crate::checks::via_vip;
@@ -140,11 +140,11 @@ fn watch(
 
 /// Applies `checker_rt_priority` and `checker_no_swap`. A failure is only a warning.
 fn apply_realtime_settings(global: &Global) {
-    let priority = global.checker_rt_priority.map_or(Ok(()), |priority| realtime::schedule(*priority));
+    let priority = global.checker_rt_priority.map_or(Ok(()), |priority| sched_mlock::schedule(*priority));
     if let Err(e) = priority {
         log::warn!("checker_rt_priority: {e}: it needs CAP_SYS_NICE");
     }
-    let locked = if *global.checker_no_swap { realtime::lock_memory() } else { Ok(()) };
+    let locked = if *global.checker_no_swap { sched_mlock::lock_memory() } else { Ok(()) };
     if let Err(e) = locked {
         log::warn!("checker_no_swap: {e}: it needs CAP_IPC_LOCK");
     }

@@ -7,7 +7,7 @@ use std::process::ExitCode;
 use log::LevelFilter;
 use lvs_core::runtime::config::enter_namespace;
 use lvs_core::runtime::daemon::events;
-use lvs_core::sys::process::init;
+use lvs_core::sys::process::pid1_init;
 
 use super::args::DaemonArgs;
 use super::output::complain;
@@ -51,7 +51,7 @@ impl Source for Config {
 }
 
 pub(super) fn daemon(run: DaemonArgs) -> ExitCode {
-    if let Some(status) = init::start() {
+    if let Some(status) = pid1_init::start() {
         return ExitCode::from(status);
     }
     run.id.apply();

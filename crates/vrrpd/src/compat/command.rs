@@ -11,8 +11,8 @@ use lvs_core::runtime::daemon::log as logger;
 use lvs_core::sys::file::{self, Open};
 use lvs_core::sys::netns;
 use lvs_core::sys::output::{print, print_error, stderr, usage};
-use lvs_core::sys::process::detach::{Detached, Starter, detach};
-use lvs_core::sys::process::{capabilities, init};
+use lvs_core::sys::process::daemonize::{Detached, Starter, detach};
+use lvs_core::sys::process::{capabilities, pid1_init};
 use nix::libc;
 
 use super::config_test;
@@ -86,7 +86,7 @@ fn execute(mut options: Options) -> io::Result<u8> {
             Detached::Daemon(starter) => Some(starter),
         }
     };
-    if let Some(status) = init::start() {
+    if let Some(status) = pid1_init::start() {
         return Ok(status);
     }
     capabilities::keep_for_supervisor()

@@ -2,7 +2,7 @@
 
 use lvs_core::conf::model::SyncDaemon;
 use lvs_core::runtime::loaded_config::LoadedConfig;
-use lvs_core::runtime::notify::lifecycle::LifecycleScripts;
+use lvs_core::runtime::notify::startup_shutdown::LifecycleScripts;
 
 use super::notify::Scripts;
 use super::realtime::RealtimeConfig;

@@ -7,7 +7,7 @@ use lvs_core::addr::Family;
 use lvs_core::conf::model::{self, Broadcast, Reference, Tracking, VrrpVersion};
 use lvs_core::conf::schema::Tool;
 use lvs_core::conf::{At, Config};
-use lvs_core::runtime::notify::lifecycle::LifecycleScripts;
+use lvs_core::runtime::notify::startup_shutdown::LifecycleScripts;
 use lvs_core::sys::rtnl::Address;
 
 use super::{Gaps, IpLine, LinkDelay, Setup, Spec, StaticConfig, Vip, Vmac};

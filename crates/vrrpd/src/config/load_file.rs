@@ -8,7 +8,7 @@ use lvs_core::conf::schema::{TOP, Tool};
 use lvs_core::conf::{Diag, Parsed, Severity};
 use lvs_core::runtime::config as conf;
 use lvs_core::runtime::loaded_config::LoadedConfig;
-use lvs_core::runtime::scripts::audit;
+use lvs_core::runtime::scripts::script_warnings;
 
 use crate::config::{self, Setup, Source, StaticConfig};
 
@@ -42,7 +42,7 @@ impl File {
         {
             bail!("{path}: there is no vrrp_instance in it: nothing to do");
         }
-        audit::startup_warnings(&config, Tool::Vrrpd).iter().for_each(|line| log::warn!("{line}"));
+        script_warnings::startup_warnings(&config, Tool::Vrrpd).iter().for_each(|line| log::warn!("{line}"));
         let ours = |l: &LeftOut| TOP.find(l.block).is_some_and(|k| k.status.is_used_by(Tool::Vrrpd));
         let left_out = config.left_out.iter().filter(|l| ours(l)).cloned().collect();
         Ok((setup, findings, left_out))

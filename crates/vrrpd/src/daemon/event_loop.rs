@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use lvs_core::runtime::daemon::events::DaemonRuntime;
 use lvs_core::runtime::loaded_config::LoadedConfig;
-use lvs_core::runtime::notify::lifecycle::LifecycleScripts;
+use lvs_core::runtime::notify::startup_shutdown::LifecycleScripts;
 use lvs_core::sys::clock;
 use lvs_core::sys::poll::Poll;
 use lvs_core::sys::signals::{ReceivedSignal, SignalCommand};

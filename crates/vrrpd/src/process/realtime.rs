@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use lvs_core::sys::process::realtime;
+use lvs_core::sys::process::sched_mlock;
 
 use crate::config::realtime::RealtimeConfig;
 
@@ -27,7 +27,7 @@ impl Realtime {
             self.schedule(priority, "vrrp_rt_priority");
         }
         if config.no_swap {
-            if let Err(e) = realtime::lock_memory() {
+            if let Err(e) = sched_mlock::lock_memory() {
                 log::warn!("vrrp_no_swap: {e}: it needs CAP_IPC_LOCK");
             }
         }
@@ -65,7 +65,7 @@ impl Realtime {
     }
 
     fn schedule(&mut self, priority: u32, keyword: &str) {
-        match realtime::schedule(priority) {
+        match sched_mlock::schedule(priority) {
             Ok(()) => self.priority = priority,
             Err(e) => log::warn!("{keyword}: {e}: it needs CAP_SYS_NICE"),
         }

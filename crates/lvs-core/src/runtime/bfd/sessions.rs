@@ -7,8 +7,8 @@ use std::path::{Path, PathBuf};
 
 use crate::addr::Family;
 use crate::conf::model::BfdSession;
-use crate::runtime::bfd::bird::{BirdPoller, BirdStatus, SOCKETS};
-use crate::runtime::bfd::reply::SessionReport;
+use crate::runtime::bfd::bird_poller::{BirdPoller, BirdStatus, SOCKETS};
+use crate::runtime::bfd::bird_reply::SessionReport;
 use crate::sys::rtnl::{Link, Rtnl};
 
 /// The state of a BFD session.

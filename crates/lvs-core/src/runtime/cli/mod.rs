@@ -1,16 +1,16 @@
 //! The command-line parts that all commands share: usage errors, `--config-id`, `check` and `completions`.
 
-mod arguments;
 mod check;
 mod completions;
 mod config_id;
 mod doc_checks;
+mod usage_errors;
 
-pub use arguments::parse;
 pub use check::{CheckArgs, formats};
 pub use completions::{Candidate, CompletionsArgs, dynamic_candidates, interfaces, typed_option_value};
 pub use config_id::ConfigId;
 pub use doc_checks::{bad_examples, missing_in_manual};
+pub use usage_errors::parse;
 
 #[doc(hidden)]
 pub use crate::compat::in_runtime_cli::*;

@@ -17,7 +17,7 @@ use nix::sys::socket::{
 use nix::sys::time::TimeVal;
 use nix::unistd::geteuid;
 
-use super::connections::{Clients, Framing};
+use super::client_connections::{Clients, Framing};
 
 #[doc(hidden)]
 pub use crate::compat::in_runtime_daemon_control_socket::*;

@@ -10,8 +10,8 @@ use std::time::Duration;
 
 use socket2::{Domain, Socket, Type};
 
-use super::connections::{Clients, Framing};
-use super::http;
+use super::client_connections::{Clients, Framing};
+use super::metrics_http;
 use crate::sys::clock;
 use crate::sys::process::memory;
 use crate::time::Time;
@@ -54,8 +54,8 @@ impl MetricsServer {
         }
         socket.bind(&address.into())?;
         socket.listen(BACKLOG)?;
-        // `http::head` enforces the size limit.
-        let framing = Framing { complete: http::head, max_request_bytes: usize::MAX };
+        // `metrics_http::head` enforces the size limit.
+        let framing = Framing { complete: metrics_http::head, max_request_bytes: usize::MAX };
         Ok(Self {
             clients: Clients::new(socket.into(), MAX_CLIENTS, framing)?,
             waiting: Vec::new(),
@@ -83,7 +83,7 @@ impl MetricsServer {
     /// Responds to all waiting requests with `text`, and caches it.
     pub(super) fn answer(&mut self, rendered: Time, text: String) {
         for (number, head) in self.waiting.drain(..) {
-            self.clients.answer(number, http::answer(&head, &text, clock::unix()).into_bytes());
+            self.clients.answer(number, metrics_http::answer(&head, &text, clock::unix()).into_bytes());
         }
         self.last = Some((rendered, text));
     }

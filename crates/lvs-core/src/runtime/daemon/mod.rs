@@ -1,10 +1,10 @@
 //! The services of a daemon: its event sources, control socket, metrics endpoint, log and systemd notifications.
 
-mod connections;
+mod client_connections;
 pub mod control_socket;
 pub mod events;
-mod http;
 pub mod line_queue;
 pub mod log;
+mod metrics_http;
 pub mod metrics_server;
 pub mod systemd;

@@ -2,14 +2,14 @@
 
 mod failures;
 pub mod fifo;
-pub mod lifecycle;
+mod fifo_readers;
 #[cfg(feature = "mail")]
 pub mod mail;
-mod pipes;
 mod scripts;
 #[cfg(feature = "mail")]
 mod smtp;
+pub mod startup_shutdown;
 
 pub use failures::{NotifyFailure, NotifyStatus};
-pub use pipes::NotifyPipes;
+pub use fifo_readers::NotifyPipes;
 pub use scripts::NotifyScripts;

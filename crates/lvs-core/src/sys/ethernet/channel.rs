@@ -13,7 +13,7 @@ use crate::addr::Mac;
 #[doc(hidden)]
 pub use crate::compat::in_sys_ethernet_channel::*;
 use crate::sys::ethernet::sender::{FrameSender, link_address};
-use crate::sys::ethernet::{self, ParsedFrame, same_lan};
+use crate::sys::ethernet::{self, ParsedFrame, vlan_filter};
 use crate::sys::rtnl::Link;
 
 /// Only the headers of a frame are read.
@@ -54,7 +54,7 @@ impl ProbeChannel {
         let flags = SockFlag::SOCK_CLOEXEC | SockFlag::SOCK_NONBLOCK;
         // With protocol 0, nothing is received before the filter is attached.
         let receiver = Socket::from(socket(AddressFamily::Packet, SockType::Raw, flags, None)?);
-        receiver.attach_filter(&same_lan::restrict(link.index, filter(&PORTS, arp)))?;
+        receiver.attach_filter(&vlan_filter::restrict(link.index, filter(&PORTS, arp)))?;
         let every = u16::try_from(libc::ETH_P_ALL).map_err(io::Error::other)?.to_be();
         bind(receiver.as_raw_fd(), &link_address(link.index, every)?)?;
         Ok(Some(Self { receiver, transmitter: FrameSender::open()?, link: link.index, mac }))

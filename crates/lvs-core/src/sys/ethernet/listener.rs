@@ -10,8 +10,8 @@ use nix::sys::socket::{AddressFamily, MsgFlags, SockFlag, SockType, bind, recv, 
 use socket2::{SockFilter, Socket};
 
 use crate::addr::Family;
-use crate::sys::ethernet::same_lan;
 use crate::sys::ethernet::sender::link_address;
+use crate::sys::ethernet::vlan_filter;
 use crate::sys::socket::raw::Received;
 
 /// Frames are truncated to this length. An advertisement with 50 addresses fits, but one with 255 does not.
@@ -48,7 +48,7 @@ impl Listener {
         let socket = Socket::from(socket(AddressFamily::Packet, SockType::Raw, flags, None)?);
         let program =
             filter(kind).into_iter().map(|Op { code, k, yes, no }| SockFilter::new(code, yes, no, k));
-        socket.attach_filter(&same_lan::restrict(link, program))?;
+        socket.attach_filter(&vlan_filter::restrict(link, program))?;
         let protocol = match kind {
             Kind::Claims(_) => libc::ETH_P_ARP,
             Kind::Protocol(Family::Inet, _) => libc::ETH_P_IP,

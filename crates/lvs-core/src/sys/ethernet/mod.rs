@@ -3,17 +3,17 @@
 mod arp_ndp;
 pub mod channel;
 mod header;
+mod ip_frames;
 pub mod listener;
-mod received;
-mod same_lan;
-mod segment;
+mod parse_frame;
 pub mod sender;
+mod vlan_filter;
 
 pub use arp_ndp::{
     address_probe, announcement, announcements, cache_update_request, request, router_announcement,
 };
-pub use received::{ParsedFrame, parse};
-pub use segment::{Path, direct, rst, single_hop_syn, syn};
+pub use ip_frames::{Path, direct, rst, single_hop_syn, syn};
+pub use parse_frame::{ParsedFrame, parse};
 
 #[doc(hidden)]
 pub use crate::compat::in_sys_ethernet::*;

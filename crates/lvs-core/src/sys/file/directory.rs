@@ -9,9 +9,9 @@ use nix::fcntl::renameat;
 use nix::libc;
 use nix::unistd::{UnlinkatFlags, geteuid, symlinkat, unlinkat};
 
-use super::policy::Access;
+use super::fifo_and_socket::Pinned;
 use super::resolve::{Location, Resolve, change_dir_mode};
-use super::special::Pinned;
+use super::trust_policy::Access;
 
 /// Creates a directory and its missing parents with mode 0755.
 ///

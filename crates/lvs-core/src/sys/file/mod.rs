@@ -8,19 +8,19 @@
 //! instead of `std::fs`.
 
 mod directory;
+mod fifo_and_socket;
 mod open;
-mod policy;
 mod read;
 mod replace;
 mod resolve;
-mod special;
+mod trust_policy;
 
 pub use directory::{create_dirs, create_run_dir, list_dir, remove, remove_dir, rename, symlink};
+pub(crate) use fifo_and_socket::{bind_socket, create_fifo, pin_file, pin_socket};
 pub use open::{Open, open};
-pub use policy::UnsafePath;
 pub use read::{read, read_input, read_limited, read_state, read_to_string};
 pub use replace::{replace_file, replace_run_file, write_output};
-pub(crate) use special::{bind_socket, create_fifo, pin_file, pin_socket};
+pub use trust_policy::UnsafePath;
 
 #[cfg(test)]
 mod tests;

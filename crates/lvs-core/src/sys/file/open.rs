@@ -9,8 +9,8 @@ use nix::fcntl::{OFlag, openat};
 use nix::libc;
 use nix::sys::stat::Mode;
 
-use super::policy::{Access, Inode, UnsafePath};
 use super::resolve::{Location, Resolve};
+use super::trust_policy::{Access, Inode, UnsafePath};
 
 /// Opens a regular file for reading.
 ///

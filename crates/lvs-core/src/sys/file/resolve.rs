@@ -15,7 +15,7 @@ use nix::sys::stat::{Mode, mkdirat};
 use nix::sys::statfs::{PROC_SUPER_MAGIC, fstatfs};
 use nix::unistd::geteuid;
 
-use super::policy::{Inode, Trust};
+use super::trust_policy::{Inode, Trust};
 
 /// The kernel's limit for symbolic links in one path.
 const MAX_LINKS: usize = 40;

@@ -7,7 +7,7 @@ use std::sync::OnceLock;
 
 use nix::errno::Errno;
 
-use super::filter::{CHAIN, header};
+use super::drop_table::{CHAIN, header};
 use super::uapi::{self, chain, message};
 use crate::addr::Family;
 use crate::nlattr::attrs;

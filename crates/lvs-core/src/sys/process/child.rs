@@ -19,7 +19,7 @@ use nix::unistd::{Pid, getppid};
 pub use crate::compat::in_sys_process_child::*;
 use crate::sys::clock;
 use crate::sys::poll::{Event, Interest, Poll};
-use crate::sys::process::background::Background;
+use crate::sys::process::background_task::Background;
 use crate::time::Time;
 
 /// The environment variable in which [`terminate_with_parent`] passes the parent's pid to a daemon.
@@ -61,7 +61,7 @@ pub(crate) fn run_as(command: &mut Command, uid: u32, gid: u32, groups: &[u32]) 
 /// Makes the child receive SIGTERM when the spawning thread dies, so that no daemon outlives a killed supervisor.
 ///
 /// Call this after [`reset_sigmask_and_scheduler`]. It blocks SIGTERM until the child is ready for it in
-/// [`init::start`](crate::sys::process::init::start).
+/// [`init::start`](crate::sys::process::pid1_init::start).
 pub fn terminate_with_parent(command: &mut Command) {
     let parent = Pid::this();
     let mut term = SigSet::empty();

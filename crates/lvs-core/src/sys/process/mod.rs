@@ -1,18 +1,18 @@
 //! Child processes and threads, and this process's own limits, memory, priority and capabilities.
 
-pub mod background;
+pub mod background_task;
+pub mod c_main;
 pub mod capabilities;
 pub mod child;
-pub mod detach;
+pub mod daemonize;
 pub mod discovery;
 pub mod fd_limit;
-pub mod init;
-pub(crate) mod launcher;
 pub mod memory;
 pub(crate) mod memory_budget;
 pub mod permission_hint;
-pub mod realtime;
-pub mod start;
+pub mod pid1_init;
+pub mod sched_mlock;
+pub(crate) mod script_launcher;
 pub(crate) mod thread;
 
 #[doc(hidden)]

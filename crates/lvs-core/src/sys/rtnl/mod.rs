@@ -1,25 +1,25 @@
 //! Links, addresses, routes, rules and neighbours over rtnetlink.
 
 mod address;
+mod blackhole_rule;
 mod client;
-mod deletions;
 mod header;
 mod link;
-mod monitor;
+mod link_monitor;
 mod neighbour;
 mod neighbour_table;
 mod route;
-mod rule;
+mod route_monitor;
 
 pub use address::Address;
+pub use blackhole_rule::Mute;
 pub use client::Rtnl;
-pub use deletions::DeletionMonitor;
 pub use link::Link;
-pub use monitor::{Change, Monitor};
+pub use link_monitor::{Change, Monitor};
 pub use neighbour::{Neighbour, Proxy};
 pub use neighbour_table::NeighbourTable;
 pub use route::{Flow, Route, RouteKind};
-pub use rule::Mute;
+pub use route_monitor::DeletionMonitor;
 
 #[doc(hidden)]
 pub use crate::compat::in_sys_rtnl::*;

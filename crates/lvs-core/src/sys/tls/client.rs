@@ -13,7 +13,7 @@ use std::sync::Arc;
 
 use nix::errno::Errno;
 
-use super::library::{self, Library, Pointer, library, text_at};
+use super::openssl_loader::{self, Library, Pointer, library, text_at};
 use crate::sys::file::pin_file;
 use crate::sys::poll::Interest;
 
@@ -165,7 +165,7 @@ unsafe fn load_identity(lib: &Library, context: Pointer, identity: &Identity) ->
             return Err(named(&identity.certificate));
         }
         (lib.SSL_CTX_set_default_passwd_cb_userdata)(context, password.as_ptr().cast_mut().cast());
-        let taken = (lib.SSL_CTX_use_PrivateKey_file)(context, key.as_ptr(), library::PEM);
+        let taken = (lib.SSL_CTX_use_PrivateKey_file)(context, key.as_ptr(), openssl_loader::PEM);
         (lib.SSL_CTX_set_default_passwd_cb_userdata)(context, null_mut());
         if taken == 1 { Ok(()) } else { Err(named(&identity.key)) }
     }
@@ -207,7 +207,7 @@ impl Stream {
             let created = Self { lib, ssl, stream, writes: true };
             (lib.SSL_set_connect_state)(ssl);
             if let Some(name) = &name {
-                (lib.SSL_ctrl)(ssl, library::SET_HOST_NAME, 0, name.as_ptr().cast_mut().cast());
+                (lib.SSL_ctrl)(ssl, openssl_loader::SET_HOST_NAME, 0, name.as_ptr().cast_mut().cast());
             }
             if (lib.SSL_set_fd)(ssl, created.stream.as_raw_fd()) != 1 {
                 return Err(last_error_of(lib));
@@ -264,14 +264,14 @@ impl Stream {
         // SAFETY: `ssl` lives, and this was its last call.
         let why = unsafe { (self.lib.SSL_get_error)(self.ssl, result) };
         match why {
-            library::WANT_READ | library::WANT_WRITE => {
-                self.writes = why == library::WANT_WRITE;
+            openssl_loader::WANT_READ | openssl_loader::WANT_WRITE => {
+                self.writes = why == openssl_loader::WANT_WRITE;
                 Err(ErrorKind::WouldBlock.into())
             }
-            library::CLOSED => Ok(0),
+            openssl_loader::CLOSED => Ok(0),
             // Without an errno, this means that the server closed the connection.
-            library::SYSTEM_CALL if system.raw_os_error() == Some(0) => Ok(0),
-            library::SYSTEM_CALL => Err(system),
+            openssl_loader::SYSTEM_CALL if system.raw_os_error() == Some(0) => Ok(0),
+            openssl_loader::SYSTEM_CALL => Err(system),
             _ => Err(last_error_of(self.lib)),
         }
     }

@@ -1,7 +1,7 @@
 //! TLS for health checks, through the host's OpenSSL.
 
 mod client;
-mod library;
+mod openssl_loader;
 
 pub use client::{Context, Identity, Negotiated, Stream};
 

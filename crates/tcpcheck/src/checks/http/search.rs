@@ -5,7 +5,7 @@ use std::os::fd::{AsFd, BorrowedFd};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 
-use lvs_core::sys::process::background::Background;
+use lvs_core::sys::process::background_task::Background;
 
 use super::{HttpCheck, HttpError, Response};
 

@@ -7,7 +7,7 @@ use std::sync::mpsc::TryRecvError;
 use std::time::Duration;
 
 use lvs_core::sys::poll::{Interest, Poll, readable_within};
-use lvs_core::sys::process::background::Background;
+use lvs_core::sys::process::background_task::Background;
 use lvs_core::sys::rtnl::DeletionMonitor;
 use lvs_core::time::{Time, earliest};
 

@@ -22,7 +22,7 @@ use super::TrackChange;
 use crate::track::Kind;
 use crate::track::process_rules::{Pattern, ProcessCount};
 use crate::track::watch::proc_fs::{self, ScanScope};
-use lvs_core::sys::process::background::Background;
+use lvs_core::sys::process::background_task::Background;
 
 /// The time between full scans of /proc.
 const SCAN_INTERVAL: Duration = Duration::from_millis(500);

@@ -5,7 +5,7 @@ use std::mem::take;
 use std::sync::mpsc::TryRecvError;
 use std::time::Duration;
 
-use crate::sys::process::background::Background;
+use crate::sys::process::background_task::Background;
 use crate::sys::process::memory_budget;
 use crate::time::Time;
 

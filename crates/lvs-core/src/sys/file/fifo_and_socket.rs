@@ -12,8 +12,8 @@ use nix::libc;
 use nix::sys::stat::Mode;
 use nix::unistd::mkfifoat;
 
-use super::policy::{Access, UnsafePath};
 use super::resolve::{Handle, Location, Resolve};
+use super::trust_policy::{Access, UnsafePath};
 
 /// A checked file, with a path that no other user can redirect while this value exists.
 pub(crate) struct Pinned {

@@ -27,7 +27,7 @@ macro_rules! start {
             _count: ::std::ffi::c_int,
             _words: *const *const ::std::ffi::c_char,
         ) -> ::std::ffi::c_int {
-            $crate::sys::process::start::run($main)
+            $crate::sys::process::c_main::run($main)
         }
     };
 }

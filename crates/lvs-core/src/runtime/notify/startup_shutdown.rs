@@ -6,7 +6,7 @@ use std::time::Duration;
 use nix::sys::signal::Signal;
 
 #[doc(hidden)]
-pub use crate::compat::in_runtime_notify_lifecycle::*;
+pub use crate::compat::in_runtime_notify_startup_shutdown::*;
 use crate::conf::Config;
 use crate::conf::model::{Command, Global};
 use crate::conf::schema::Tool;

@@ -14,7 +14,7 @@ use crate::conf::schema::Tool;
 use crate::conf::{Config, Diag, Excerpt, Place, Severity};
 use crate::script_scan::find_keepalived_use;
 use crate::sys::file;
-use crate::sys::process::{discovery, init};
+use crate::sys::process::{discovery, pid1_init};
 use crate::text::lossy;
 
 const CODE: &str = "script-uses-keepalived";
@@ -37,7 +37,7 @@ pub fn startup_warnings(config: &Config, daemon: Tool) -> Vec<String> {
         .into_iter()
         .map(|found| line(found, SHEBANG_CODE, SHEBANG_HELP))
         .collect();
-    if !init::is_supervised() {
+    if !pid1_init::is_supervised() {
         lines.extend(audit(config, daemon).into_iter().map(|found| line(found, CODE, HELP)));
     }
     lines

@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use caps::{CapSet, Capability};
 
-use super::reply::{SessionReport, is_complete, is_syntax_error, sessions};
+use super::bird_reply::{SessionReport, is_complete, is_syntax_error, sessions};
 use crate::sys::file;
 use crate::sys::process::thread;
 
