@@ -13,8 +13,11 @@
 //!   successor step down and leave no master for three intervals.
 
 mod backup;
+mod fault;
+mod garp_schedule;
 mod leaving;
 mod master;
+mod preempt;
 mod reload;
 
 use std::net::IpAddr;
@@ -215,9 +218,7 @@ impl Router {
             Input::Resume if self.state == State::Leaving && self.leave_to == State::Released => {
                 self.resume_while_leaving(now, out);
             }
-            Input::Restored | Input::Garp if self.state.holds_vips() => {
-                out.push(Action::Garp(self.params.garp.master_repeat));
-            }
+            Input::Restored | Input::Garp if self.state.holds_vips() => self.send_garp_burst(out),
             Input::GiveWay if self.state == State::Master => self.offer_takeover(now, out),
             Input::Reached if self.state == State::Master => self.reassert_master(now, out),
             Input::GroupMaster if self.state == State::Backup => self.become_master(Cause::Group, now, out),

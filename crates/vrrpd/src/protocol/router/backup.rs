@@ -5,7 +5,7 @@ use std::time::Duration;
 use lvs_core::time::Time;
 
 use super::{MasterStatus, Router};
-use crate::protocol::event::{Action, Cause, Note, State};
+use crate::protocol::event::{Action, Cause, State};
 use crate::protocol::packet::Version;
 use crate::protocol::timers::skew;
 use crate::protocol::validate::Advert;
@@ -51,26 +51,6 @@ impl Router {
         self.timers.master_down = Some(self.master_down_at(now));
     }
 
-    fn may_preempt(&mut self, advert: Advert, now: Time, out: &mut Vec<Action>) -> bool {
-        let delay = self.params.preempt_delay;
-        let known = matches!(self.master_seen, MasterStatus::Master(addr, _) if addr == advert.src);
-        let wait = if !self.params.preempt {
-            None
-        } else if delay == Duration::ZERO {
-            return true;
-        } else {
-            let until = *self.timers.preempt_delay.get_or_insert(now + delay);
-            if now >= until {
-                return true;
-            }
-            Some(until - now)
-        };
-        if !known {
-            out.push(Action::Note(Note::Tolerated { master: advert.src, theirs: advert.priority, wait }));
-        }
-        false
-    }
-
     /// Returns the time at which a backup should prepare for a takeover: one interval before its master down timer
     /// expires. Returns `None` if a single late advertisement would be enough to reach that time.
     pub fn prepare_takeover_at(&self) -> Option<Time> {
@@ -99,17 +79,6 @@ impl Router {
         let new = skew(self.params.version, self.tracked.priority, self.master_interval);
         if let Some(down) = &mut self.timers.master_down {
             *down = *down + new - old;
-        }
-    }
-
-    /// Cancels a pending preemption if the reloaded parameters have `nopreempt` or a `preempt_delay`.
-    pub(super) fn keep_lower_master(&mut self, now: Time) {
-        let is_blocked = !self.params.preempt || self.params.preempt_delay > Duration::ZERO;
-        if let (State::Backup, MasterStatus::Lower(master, _), true) =
-            (self.state, self.master_seen, is_blocked)
-        {
-            self.master_seen = MasterStatus::Master(master, now);
-            self.timers.master_down = self.timers.master_down.map(|_| self.master_down_at(now));
         }
     }
 }

@@ -1,7 +1,5 @@
 //! The Master state (Active in RFC 9568 6.4.3).
 
-use std::time::Duration;
-
 use lvs_core::time::Time;
 
 use super::{MIN_RESPONSE_GAP, Router, VIP_LINGER_TIME};
@@ -9,18 +7,8 @@ use crate::protocol::event::{Action, Cause, Note, State};
 use crate::protocol::timers::Timers;
 use crate::protocol::validate::Advert;
 
-/// The delay of the final gratuitous ARP after a takeover or a response to a second master. The other router may answer
-/// ARP for the VIPs until it receives this router's advertisement, and keeps them a little longer.
-const FINAL_GARP_DELAY: Duration = Duration::from_millis(100);
-/// The delay of the first follow-up gratuitous ARP after a takeover. Each further delay is four times as long.
-///
-/// While a keepalived host still has the VIPs, its kernel replies to the first burst from the same virtual MAC address,
-/// and the switch learns the wrong port. That host removes the VIPs a moment later.
-const FOLLOW_UP_GARP_DELAY: Duration = Duration::from_micros(6250);
-
 impl Router {
     pub(super) fn become_master(&mut self, cause: Cause, now: Time, out: &mut Vec<Action>) {
-        let garp = self.params.garp;
         match self.predecessor() {
             // The advertisement moves the virtual MAC address here, so add the VIPs first. The old master still serves.
             Some(_) if self.params.use_vmac => {
@@ -38,23 +26,10 @@ impl Router {
                 out.push(Action::TakeVips);
             }
         }
-        let (burst, first_follow_up) = match (self.predecessor(), garp.master_repeat) {
-            (None, all) => (all, None),
-            (Some(_), all) if !garp.spread => (all, Some(FOLLOW_UP_GARP_DELAY)),
-            // The last follow-up is always sent, because the old master answers ARP for a moment after the burst.
-            (Some(_), all @ 0..=2) => (all.min(1), Some(FINAL_GARP_DELAY)),
-            (Some(_), 3) => (1, Some(FOLLOW_UP_GARP_DELAY * 4)),
-            (Some(_), all) => (all - 3, Some(FOLLOW_UP_GARP_DELAY)),
-        };
-        out.push(Action::Garp(burst));
+        let first_follow_up = self.send_takeover_garp(out);
         self.enter(State::Master, cause, now, out);
         self.timers.advert = Some(now + self.params.advert_interval);
-        self.timers.garp_delay = (!garp.master_delay.is_zero()).then(|| now + garp.master_delay);
-        self.timers.garp_refresh = (!garp.refresh.is_zero()).then(|| now + garp.refresh);
-        self.timers.extra_garp = (!garp.extra_if.is_zero()).then(|| now + garp.extra_if);
-        // The follow-ups also answer the old master's last advertisement.
-        self.lower_garp_until = first_follow_up.filter(|_| garp.spread).map(|_| now + FINAL_GARP_DELAY);
-        self.timers.final_garp = first_follow_up.map(|delay| now + delay);
+        self.start_garp_timers(first_follow_up, now);
     }
 
     fn advertise_now(&self, out: &mut Vec<Action>) {
@@ -65,25 +40,7 @@ impl Router {
         if let Some(due) = Timers::take(&mut self.timers.advert, now) {
             self.advertise(due, now, out);
         }
-        if Timers::take(&mut self.timers.garp_delay, now).is_some() {
-            out.push(Action::Garp(self.params.garp.master_repeat));
-        }
-        if Timers::take(&mut self.timers.final_garp, now).is_some() {
-            out.push(Action::Garp(1));
-            let passed = now - self.since;
-            self.timers.final_garp =
-                (passed < FINAL_GARP_DELAY).then(|| self.since + FINAL_GARP_DELAY.min(passed * 4));
-        }
-        if Timers::take(&mut self.timers.garp_refresh, now).is_some() {
-            let garp = self.params.garp;
-            out.push(Action::Garp(garp.refresh_repeat));
-            self.timers.garp_refresh = (!garp.refresh.is_zero()).then(|| now + garp.refresh);
-        }
-        if Timers::take(&mut self.timers.extra_garp, now).is_some() {
-            out.push(Action::ExtraGarp);
-            let extra = self.params.garp.extra_if;
-            self.timers.extra_garp = (!extra.is_zero()).then(|| now + extra);
-        }
+        self.run_garp_timers(now, out);
     }
 
     fn advertise(&mut self, due: Time, now: Time, out: &mut Vec<Action>) {
@@ -94,7 +51,7 @@ impl Router {
         if now - due > self.master_down_interval() {
             // Another router may have been master during the stall and changed the neighbors' ARP caches.
             out.push(Action::Note(Note::Overslept { late: now - due }));
-            out.push(Action::Garp(self.params.garp.master_repeat));
+            self.send_garp_burst(out);
         }
     }
 
@@ -146,26 +103,18 @@ impl Router {
         if !self.params.lower_prio_no_advert {
             self.advertise_at_once(now, out);
         }
-        let garp = self.params.garp;
         // A master that was just preempted sends one last advertisement. That is not split brain.
         if now - self.since > self.params.advert_interval {
             out.push(Action::Note(Note::LowerMaster { from: loser.src, theirs: loser.priority }));
         }
-        self.timers.final_garp.get_or_insert(now + FINAL_GARP_DELAY);
-        if self.lower_garp_until.is_some_and(|end| now < end) {
-            // The running burst's second half and the final gratuitous ARP also cover this advertisement.
-            return;
-        }
-        self.lower_garp_until = Some(now + garp.lower_prio_delay.max(FINAL_GARP_DELAY));
-        out.push(Action::Garp(garp.lower_prio_repeat));
-        self.timers.garp_delay = (!garp.lower_prio_delay.is_zero()).then(|| now + garp.lower_prio_delay);
+        self.send_lower_prio_garp(now, out);
     }
 
     /// Advertises immediately and schedules one gratuitous ARP. Another router may have announced the VIPs, so the ARP
     /// is delayed until that router has removed them.
     pub(super) fn reassert_master(&mut self, now: Time, out: &mut Vec<Action>) {
         self.advertise_at_once(now, out);
-        self.timers.final_garp.get_or_insert(now + FINAL_GARP_DELAY);
+        self.schedule_final_garp(now);
     }
 
     fn advertise_at_once(&mut self, now: Time, out: &mut Vec<Action>) {

@@ -1,34 +1,13 @@
-//! Handles changes of a router's tracked objects and configuration.
+//! Applies reloaded parameters to a running router.
 
 use lvs_core::time::Time;
 
 use super::{MasterStatus, Router};
-use crate::protocol::event::{Action, Cause, State, Tracked};
+use crate::protocol::event::State;
 use crate::protocol::packet::Version;
 use crate::protocol::params::Params;
 
 impl Router {
-    pub(super) fn track(&mut self, tracked: Tracked, now: Time, out: &mut Vec<Action>) {
-        let before = std::mem::replace(&mut self.tracked, tracked);
-        match self.state {
-            State::Backup | State::Master if tracked.faults != 0 => self.fail(now, out),
-            State::Fault if tracked.faults == 0 => self.elect(Cause::Recovered, now, out),
-            // Without its interface, a leaving router can neither receive its successor's advertisement nor serve.
-            State::Leaving if tracked.faults != 0 => self.handed_over(None, now, out),
-            State::Backup if tracked.priority != before.priority => self.shift_down_timer(before.priority),
-            _ => (),
-        }
-    }
-
-    fn fail(&mut self, now: Time, out: &mut Vec<Action>) {
-        if self.state == State::Master {
-            // If the interface is still up, this saves the backup from waiting for its master down timer.
-            out.push(Action::Advertise(0));
-            out.push(Action::DropVips);
-        }
-        self.enter(State::Fault, Cause::Failed { faults: self.tracked.faults }, now, out);
-    }
-
     pub(super) fn reload(&mut self, params: Params, now: Time) {
         let before = std::mem::replace(&mut self.params, params);
         if self.election_won && !self.params.in_sync_group {
@@ -39,14 +18,7 @@ impl Router {
         self.follows_master = false;
         let (was, is) = (before.preempt_delay, self.params.preempt_delay);
         self.timers.preempt_delay = self.timers.preempt_delay.map(|t| t + is - was);
-        let refresh = self.params.garp.refresh;
-        if self.state == State::Master && before.garp.refresh != refresh {
-            self.timers.garp_refresh = (!refresh.is_zero()).then(|| now + refresh);
-        }
-        let extra = self.params.garp.extra_if;
-        if self.state == State::Master && before.garp.extra_if != extra {
-            self.timers.extra_garp = (!extra.is_zero()).then(|| now + extra);
-        }
+        self.reload_garp_timers(before.garp, now);
         if before.advert_interval == self.params.advert_interval {
             return;
         }

@@ -1,7 +1,7 @@
 //! The test fixture for the router state machine.
 
 mod election;
-mod garp;
+mod garp_schedule;
 mod handover;
 mod reload;
 mod sync_group;

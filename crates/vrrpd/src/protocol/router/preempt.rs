@@ -1,0 +1,42 @@
+//! Decides whether a backup preempts a master with a lower priority (`nopreempt`, `preempt_delay`).
+
+use std::time::Duration;
+
+use lvs_core::time::Time;
+
+use super::{MasterStatus, Router};
+use crate::protocol::event::{Action, Note, State};
+use crate::protocol::validate::Advert;
+
+impl Router {
+    pub(super) fn may_preempt(&mut self, advert: Advert, now: Time, out: &mut Vec<Action>) -> bool {
+        let delay = self.params.preempt_delay;
+        let known = matches!(self.master_seen, MasterStatus::Master(addr, _) if addr == advert.src);
+        let wait = if !self.params.preempt {
+            None
+        } else if delay == Duration::ZERO {
+            return true;
+        } else {
+            let until = *self.timers.preempt_delay.get_or_insert(now + delay);
+            if now >= until {
+                return true;
+            }
+            Some(until - now)
+        };
+        if !known {
+            out.push(Action::Note(Note::Tolerated { master: advert.src, theirs: advert.priority, wait }));
+        }
+        false
+    }
+
+    /// Cancels a pending preemption if the reloaded parameters have `nopreempt` or a `preempt_delay`.
+    pub(super) fn keep_lower_master(&mut self, now: Time) {
+        let is_blocked = !self.params.preempt || self.params.preempt_delay > Duration::ZERO;
+        if let (State::Backup, MasterStatus::Lower(master, _), true) =
+            (self.state, self.master_seen, is_blocked)
+        {
+            self.master_seen = MasterStatus::Master(master, now);
+            self.timers.master_down = self.timers.master_down.map(|_| self.master_down_at(now));
+        }
+    }
+}
