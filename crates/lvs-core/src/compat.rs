@@ -632,6 +632,17 @@ impl<T: Send + 'static> crate::sys::process::background_task::Background<T> {
 #[cfg(feature = "sys")]
 #[doc(hidden)]
 impl crate::sys::rtnl::Rtnl {
+    #[deprecated(note = "use `create_macvlan`")]
+    pub fn add_macvlan(
+        &mut self,
+        name: &str,
+        on: u32,
+        mac: crate::addr::Mac,
+        group: u32,
+    ) -> Result<(), crate::sys::netlink::NetlinkError> {
+        self.create_macvlan(name, on, mac, group, crate::sys::rtnl::MacvlanMode::Private)
+    }
+
     #[deprecated(note = "renamed to `lookup_route`")]
     pub fn way(
         &mut self,

@@ -92,7 +92,7 @@ pub(super) enum Wakeup {
     Handover,
     SplitBrain,
     Routes,
-    /// A packet on the socket with this [key](crate::host::network_io::VrrpSocket::key).
+    /// A packet on the socket with this [key](crate::host::vrrp_sockets::VrrpSocket::key).
     Packet(u64),
 }
 

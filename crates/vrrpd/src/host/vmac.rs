@@ -3,12 +3,15 @@
 
 use lvs_core::addr::{Family, Mac};
 use lvs_core::sys::file;
-use lvs_core::sys::rtnl::{Link, Rtnl};
+use lvs_core::sys::rtnl::{Link, MacvlanMode, Rtnl};
 use nix::errno::Errno;
 
 use crate::config::{Spec, Vip, Vmac};
 use crate::host::error::HostError;
 use crate::host::snapshot::Host;
+
+/// The VMACs of one host never need to exchange frames.
+const MACVLAN_MODE: MacvlanMode = MacvlanMode::Private;
 
 /// Returns the interface of an address whose instance has these VMACs. An interface that only has a VMAC's name does not count.
 pub fn vip_link<'v, 'h>(
@@ -98,7 +101,8 @@ impl Vmac {
             );
             base.group
         });
-        rtnl.add_macvlan(&self.name, base.index, self.mac, group).map_err(|e| self.cannot(e))?;
+        rtnl.create_macvlan(&self.name, base.index, self.mac, group, MACVLAN_MODE)
+            .map_err(|e| self.cannot(e))?;
         let made = rtnl.link(&self.name).map_err(|e| self.cannot(e))?;
         let index = made.map(|l| l.index).ok_or_else(|| HostError::NoInterface(self.name.clone()))?;
         self.keep_settings(index, true, rtnl);

@@ -4,7 +4,7 @@ use std::io;
 
 use neli::consts::rtnl::Rtm;
 
-use super::{Address, Flow, Link, Mute, Neighbour, Proxy, Route};
+use super::{Address, Flow, Link, MacvlanMode, Mute, Neighbour, Proxy, Route};
 use crate::addr::{Family, Mac};
 use crate::sys::netlink::{Batch, CREATE, DumpEnd, EXCL, Message, Netlink, NetlinkError, REPLACE};
 
@@ -54,9 +54,16 @@ impl Rtnl {
         self.change(Rtm::Newlink, CREATE | EXCL, &Link::create(name, kind))
     }
 
-    /// Creates a macvlan with this MAC address on the interface `on`.
-    pub fn add_macvlan(&mut self, name: &str, on: u32, mac: Mac, group: u32) -> Result<(), NetlinkError> {
-        self.change(Rtm::Newlink, CREATE | EXCL, &Link::macvlan(name, on, mac, group))
+    /// Creates a macvlan with this MAC address, link group and mode on the interface `parent`.
+    pub fn create_macvlan(
+        &mut self,
+        name: &str,
+        parent: u32,
+        mac: Mac,
+        group: u32,
+        mode: MacvlanMode,
+    ) -> Result<(), NetlinkError> {
+        self.change(Rtm::Newlink, CREATE | EXCL, &Link::macvlan(name, parent, mac, group, mode))
     }
 
     /// Drops all outgoing packets of an interface, including the kernel's own replies and reports. It still receives.

@@ -8,6 +8,18 @@ use crate::addr::Mac;
 use crate::nlattr;
 use crate::nlattr::Attr;
 
+/// How a macvlan exchanges frames with the other macvlans of its parent (`MACVLAN_MODE_*`).
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum MacvlanMode {
+    /// It exchanges no frames with them.
+    Private = 1,
+    /// Frames between them pass through the external switch.
+    Vepa = 2,
+    /// Frames between them are delivered directly.
+    Bridge = 4,
+}
+
 /// A network interface.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Link {
@@ -57,11 +69,9 @@ impl Link {
         b
     }
 
-    /// Encodes an RTM_NEWLINK that creates a macvlan. It uses private mode, because a host's VMACs never talk to each
-    /// other.
-    pub(super) fn macvlan(name: &str, on: u32, mac: Mac, group: u32) -> Vec<u8> {
-        const MODE: u16 = 1;
-        const PRIVATE: u32 = 1;
+    /// Encodes an RTM_NEWLINK that creates a macvlan.
+    pub(super) fn macvlan(name: &str, on: u32, mac: Mac, group: u32, mode: MacvlanMode) -> Vec<u8> {
+        const IFLA_MACVLAN_MODE: u16 = 1;
         let mut b = Self::at(0);
         nlattr::put_str(&mut b, u16::from(Ifla::Ifname), name);
         nlattr::put(&mut b, u16::from(Ifla::Address), &mac.0);
@@ -69,7 +79,9 @@ impl Link {
         nlattr::put_u32(&mut b, u16::from(Ifla::Group), group);
         nlattr::nest(&mut b, u16::from(Ifla::Linkinfo), |b| {
             nlattr::put_str(b, u16::from(IflaInfo::Kind), "macvlan");
-            nlattr::nest(b, u16::from(IflaInfo::Data), |b| nlattr::put_u32(b, MODE, PRIVATE));
+            nlattr::nest(b, u16::from(IflaInfo::Data), |b| {
+                nlattr::put_u32(b, IFLA_MACVLAN_MODE, mode as u32);
+            });
         });
         b
     }

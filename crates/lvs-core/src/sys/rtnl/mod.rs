@@ -14,7 +14,7 @@ mod route_monitor;
 pub use address::Address;
 pub use blackhole_rule::Mute;
 pub use client::Rtnl;
-pub use link::Link;
+pub use link::{Link, MacvlanMode};
 pub use link_monitor::{Change, Monitor};
 pub use neighbour::{Neighbour, Proxy};
 pub use neighbour_table::NeighbourTable;

@@ -19,8 +19,8 @@ use crate::addr::Family;
 
 /// TC_PRIO_CONTROL: advertisements overtake other traffic in the local queue.
 const PRIORITY: u32 = 7;
-/// Internetwork control, as routing protocols mark their packets.
-const TRAFFIC_CLASS: u32 = 0xc0;
+/// DSCP CS6, with which routing protocols mark their packets.
+const DEFAULT_TRAFFIC_CLASS: u8 = 0xc0;
 const IPV4_HEADER: usize = 20;
 
 /// A raw socket bound to one interface. It never blocks.
@@ -29,6 +29,7 @@ pub struct RawIp {
     family: Family,
     protocol: u8,
     link: u32,
+    traffic_class: u8,
     control: Vec<u8>,
 }
 
@@ -76,6 +77,20 @@ impl RawIp {
     /// # Errors
     /// `EPERM` without CAP_NET_RAW; `ENODEV` when there is no such interface.
     pub fn open(family: Family, protocol: u8, name: &str, link: u32) -> io::Result<Self> {
+        Self::open_with_traffic_class(family, protocol, name, link, DEFAULT_TRAFFIC_CLASS)
+    }
+
+    /// Like [`Self::open`], with the IPv4 type of service or IPv6 traffic class of outgoing packets.
+    ///
+    /// # Errors
+    /// As [`Self::open`].
+    pub fn open_with_traffic_class(
+        family: Family,
+        protocol: u8,
+        name: &str,
+        link: u32,
+        traffic_class: u8,
+    ) -> io::Result<Self> {
         let domain = match family {
             Family::Inet => Domain::IPV4,
             Family::Inet6 => Domain::IPV6,
@@ -86,9 +101,16 @@ impl RawIp {
         socket.set_priority(PRIORITY)?;
         match family {
             Family::Inet => prepare_v4(&socket)?,
-            Family::Inet6 => prepare_v6(&socket, link)?,
+            Family::Inet6 => prepare_v6(&socket, link, traffic_class)?,
         }
-        Ok(Self { socket, family, protocol, link, control: nix::cmsg_space!(i32, libc::in6_pktinfo) })
+        Ok(Self {
+            socket,
+            family,
+            protocol,
+            link,
+            traffic_class,
+            control: nix::cmsg_space!(i32, libc::in6_pktinfo),
+        })
     }
 
     /// Joins a multicast group on the interface. Joining twice is not an error.
@@ -185,7 +207,8 @@ impl RawIp {
         scratch.clear();
         // With IP_HDRINCL the kernel fills in the length and checksum. As in keepalived, Don't Fragment is not set.
         let [id_high, id_low] = route.id.to_be_bytes();
-        scratch.extend_from_slice(&[0x45, 0xc0, 0, 0, id_high, id_low, 0, 0, route.ttl, self.protocol, 0, 0]);
+        scratch.extend_from_slice(&[0x45, self.traffic_class, 0, 0, id_high, id_low]);
+        scratch.extend_from_slice(&[0, 0, route.ttl, self.protocol, 0, 0]);
         scratch.extend_from_slice(&src.octets());
         scratch.extend_from_slice(&dst.octets());
         scratch.extend_from_slice(payload);
@@ -219,11 +242,11 @@ fn prepare_v4(socket: &Socket) -> io::Result<()> {
     socket.set_multicast_all_v4(false)
 }
 
-fn prepare_v6(socket: &Socket, link: u32) -> io::Result<()> {
+fn prepare_v6(socket: &Socket, link: u32, traffic_class: u8) -> io::Result<()> {
     socket.set_multicast_loop_v6(false)?;
     socket.set_multicast_if_v6(link)?;
     ignore_unsupported(socket.set_multicast_all_v6(false))?;
-    socket.set_tclass_v6(TRAFFIC_CLASS)?;
+    socket.set_tclass_v6(traffic_class.into())?;
     socket.set_recv_hoplimit_v6(true)?;
     Ok(setsockopt(socket, sockopt::Ipv6RecvPacketInfo, &true)?)
 }
