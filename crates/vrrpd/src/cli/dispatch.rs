@@ -10,7 +10,7 @@ use lvs_core::runtime::cli::parse;
 use super::args::{Cli, Subcommands};
 use super::output::complain;
 use super::start_daemon::daemon;
-use super::{client, flush, handover, snmp_pass_persist, usage_hints};
+use super::{client, flush, handover, release, snmp_pass_persist, status, usage_hints};
 use crate::report::control_protocol::Command;
 
 /// Runs the command line and returns the exit status: 0 for success, 1 for failure, 2 for invalid arguments or configuration.
@@ -25,10 +25,10 @@ pub fn run(args: impl IntoIterator<Item = OsString>) -> ExitCode {
         Err(status) => return ExitCode::from(status),
     };
     match cli.subcommand {
-        Some(Subcommands::Status { json, watch, target }) => client::status(&target.socket, json, watch),
+        Some(Subcommands::Status { json, watch, target }) => status::status(&target.socket, json, watch),
         Some(Subcommands::Metrics(target)) => client::metrics(&target.socket),
         Some(Subcommands::Snmp(target)) => snmp_pass_persist::serve(&target.socket),
-        Some(Subcommands::Release(w)) => client::release(&w.target.socket, w.instance),
+        Some(Subcommands::Release(w)) => release::release(&w.target.socket, w.instance),
         Some(Subcommands::Resume(w)) => client::execute(&w.target.socket, &Command::Resume(w.instance)),
         Some(Subcommands::Garp(w)) => client::execute(&w.target.socket, &Command::Garp(w.instance)),
         Some(Subcommands::Reload(target)) => client::execute(&target.socket, &Command::Reload),

@@ -6,9 +6,11 @@ mod dispatch;
 mod flush;
 mod handover;
 mod output;
+mod release;
 mod single_router;
 mod snmp_pass_persist;
 mod start_daemon;
+mod status;
 mod usage_hints;
 
 pub use dispatch::run;

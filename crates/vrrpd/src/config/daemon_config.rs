@@ -1,12 +1,13 @@
 //! The complete configuration of the daemon, and the trait that provides it.
 
+use std::time::Duration;
+
 use lvs_core::conf::model::SyncDaemon;
 use lvs_core::runtime::loaded_config::LoadedConfig;
 use lvs_core::runtime::notify::startup_shutdown::LifecycleScripts;
 
 use super::notify::Scripts;
-use super::realtime::RealtimeConfig;
-use super::{Gaps, IpLine, LinkDelay, Spec, Vip};
+use super::{IpLine, Spec, Vip};
 use crate::config::split_brain_mode;
 use crate::script_lookup::Programs;
 use crate::track::watch::{Follower, TrackedBlocks};
@@ -84,4 +85,37 @@ pub struct StaticConfig {
     pub addresses: Vec<Vip>,
     /// The entries of `static_routes` and `static_rules`.
     pub ip_lines: Vec<IpLine>,
+}
+
+/// The configured real-time priority and memory locking.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct RealtimeConfig {
+    /// `vrrp_rt_priority`: the real-time priority, or `None` for normal scheduling.
+    pub priority: Option<u32>,
+    /// `max_auto_priority`: the limit for raising the priority when timers fire late. 0 disables raising.
+    pub max_auto_priority: u32,
+    /// `min_auto_priority_delay`: how late a timer must fire to raise the priority.
+    pub min_auto_priority_delay: Duration,
+    /// `vrrp_no_swap`: whether memory is locked.
+    pub no_swap: bool,
+}
+
+/// The minimum intervals between address announcements (`garp_interval`, `gna_interval`).
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Gaps {
+    /// The intervals for gratuitous ARP and for neighbor advertisements on each interface outside a `garp_group`.
+    pub usual: [Duration; 2],
+    /// The interfaces of each `garp_group`, with the two intervals that they share.
+    pub groups: Vec<(Vec<String>, [Duration; 2])>,
+}
+
+/// The debounce delays of one interface (`interface_up_down_delays`).
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct LinkDelay {
+    /// The interface name.
+    pub interface: String,
+    /// How long the link must be down before it is treated as down.
+    pub down: Duration,
+    /// How long the link must be up before it is treated as up.
+    pub up: Duration,
 }

@@ -11,9 +11,9 @@ use lvs_core::runtime::notify::startup_shutdown::LifecycleScripts;
 use lvs_core::sys::rtnl::Address;
 
 use super::{Gaps, IpLine, LinkDelay, Setup, Spec, StaticConfig, Vip, Vmac};
+use crate::config::RealtimeConfig;
 use crate::config::notify::Scripts;
 use crate::config::notify::SubjectKind;
-use crate::config::realtime::RealtimeConfig;
 use crate::config::split_brain_mode;
 use crate::protocol::packet::{AUTH_DATA, Auth, Version};
 use crate::protocol::params::{Garp, Params};

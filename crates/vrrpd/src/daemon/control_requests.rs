@@ -1,4 +1,4 @@
-//! Routes requests from outside: signals, control socket commands, metrics scrapes and maintenance mode.
+//! Executes control socket commands, including `release` and `resume`, and serves metrics scrapes.
 
 use lvs_core::runtime::daemon::control_socket::Request;
 use lvs_core::runtime::daemon::events::DaemonEvent;

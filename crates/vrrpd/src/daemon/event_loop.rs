@@ -11,16 +11,14 @@ use lvs_core::runtime::loaded_config::LoadedConfig;
 use lvs_core::runtime::notify::startup_shutdown::LifecycleScripts;
 use lvs_core::sys::clock;
 use lvs_core::sys::poll::Poll;
-use lvs_core::sys::signals::{ReceivedSignal, SignalCommand};
 use lvs_core::time::{Time, earliest};
 
-use crate::compat::dump_writer;
 use crate::config::{Setup, Source};
 use crate::daemon::sync_group_events::GroupChanges;
 use crate::handover::Handover;
 use crate::host::network_io::Network;
 use crate::host::reconciler::Reconciler;
-use crate::instance::{Deadlines, Instance, log_messages};
+use crate::instance::{Deadlines, Instance};
 use crate::maintenance::Maintenance;
 use crate::notify::delivery_queue::Notices;
 use crate::process::realtime::Realtime;
@@ -33,10 +31,6 @@ use crate::track::watch::Watch;
 
 /// Missing a router's deadline by more than this means that the process was stalled.
 const STALL_THRESHOLD: Duration = Duration::from_millis(2);
-
-/// A signal to the process group arrives twice: directly, and forwarded by the parent. Stop requests from both within
-/// this window count as one.
-const STOP_DEDUP_WINDOW: Duration = Duration::from_secs(1);
 
 /// The VRRP daemon. It owns the instances and the state of each feature, and routes events between them.
 pub struct Daemon<S> {
@@ -246,77 +240,6 @@ impl<S: Source> Daemon<S> {
         }
         if self.notices.notifier.deadline().is_some_and(|due| due <= now) {
             self.notices.notifier.turn(now);
-        }
-    }
-
-    pub(super) fn handle_signal(&mut self, signal: ReceivedSignal) {
-        match signal.command() {
-            SignalCommand::Stop
-                if is_duplicate_stop(self.process.last_stop, clock::now(), signal.by_parent) => {}
-            SignalCommand::Stop => {
-                self.process.last_stop = Some((clock::now(), signal.by_parent));
-                self.stop();
-            }
-            SignalCommand::Reload => self.frame.request_reload(None),
-            SignalCommand::Data => {
-                // The dump comes first, because a program may be waiting for it.
-                dump_writer::write(signal, &self.report());
-                self.instances.iter().for_each(log_messages::summary);
-            }
-            SignalCommand::Stats | SignalCommand::Json => dump_writer::write(signal, &self.report()),
-            SignalCommand::StatsClear => {
-                dump_writer::write(signal, &self.report());
-                self.instances.iter_mut().for_each(|i| i.stats.reset_counters());
-            }
-            SignalCommand::Nothing => {
-                log::info!("{signal}: nothing to do; 'vrrpd status' shows the state");
-            }
-        }
-    }
-
-    /// Starts a graceful shutdown. A second request stops without waiting for a successor.
-    fn stop(&mut self) {
-        let now = clock::now();
-        if let Some(result) = self.process.reload_result.take() {
-            self.frame.reloaded(&result.map_err(|e| e.to_string()));
-        }
-        let again = std::mem::replace(&mut self.process.stopping, true);
-        if again {
-            log::warn!("asked to stop again: not waiting for a successor");
-        }
-        for at in 0..self.instances.len() {
-            // A retired instance is already stopping.
-            if again || !self.instances[at].retired {
-                self.handle_one(at, Input::Stop, now);
-            }
-        }
-        self.propagate_groups(now);
-        self.frame.begin_shutdown("vrrpd is shutting down and cannot reload its configuration");
-        if again {
-            self.handover.end(&mut self.network.rtnl);
-            self.update_sync_daemons();
-        }
-    }
-}
-
-/// Returns true if a stop request is a copy of the previous one that arrived by the other path.
-fn is_duplicate_stop(last_stop: Option<(Time, bool)>, now: Time, by_parent: bool) -> bool {
-    last_stop.is_some_and(|(at, parent)| parent != by_parent && now - at < STOP_DEDUP_WINDOW)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn forwarded_stop_signal_is_deduplicated() {
-        let at = |tenths: u32| Time::ZERO + Duration::from_millis(100) * tenths;
-        let last_stop = |by_parent| Some((at(1), by_parent));
-        assert!(!is_duplicate_stop(None, at(1), true), "first request");
-        for parent in [true, false] {
-            assert!(is_duplicate_stop(last_stop(parent), at(2), !parent));
-            assert!(!is_duplicate_stop(last_stop(parent), at(2), parent), "Ctrl-C twice");
-            assert!(!is_duplicate_stop(last_stop(parent), at(20), !parent), "a later request");
         }
     }
 }

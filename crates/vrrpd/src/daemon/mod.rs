@@ -3,9 +3,11 @@
 mod control_requests;
 mod event_loop;
 mod host_steps;
+mod link_events;
 mod receive_adverts;
 mod reload;
 mod router_actions;
+mod signals;
 mod start;
 mod start_error;
 mod sync_group_events;

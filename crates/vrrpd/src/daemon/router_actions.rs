@@ -12,8 +12,9 @@ use crate::instance::stats::Transition;
 use crate::instance::step_queue::Step;
 use crate::instance::{Instance, log_messages};
 use crate::notify::Event;
-use crate::protocol::event::{Action, Cause, Input, Note, State};
+use crate::protocol::event::{Action, Input, State};
 use crate::protocol::router::Router;
+use crate::protocol::transition_reason::{Cause, Note};
 use crate::split_brain::ConflictState;
 
 /// The longest delay of a neighbor advertisement while a new IPv6 address becomes usable. The kernel activates it from a

@@ -7,8 +7,9 @@ use lvs_core::time::Time;
 use super::Daemon;
 use crate::config::Source;
 use crate::instance::Instance;
-use crate::protocol::event::{Cause, Input, State};
+use crate::protocol::event::{Input, State};
 use crate::protocol::sync_group::{self, Member, Order};
+use crate::protocol::transition_reason::Cause;
 use crate::track::Kind;
 
 /// Changes of sync group members that are waiting to be propagated.

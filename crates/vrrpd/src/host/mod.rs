@@ -18,6 +18,7 @@ pub mod network_io;
 pub mod no_accept;
 mod owner_state;
 pub mod reconciler;
+mod repair_limit;
 pub mod routes;
 mod send_advert;
 pub mod snapshot;

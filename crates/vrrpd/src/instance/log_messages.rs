@@ -7,8 +7,9 @@ use lvs_core::time::Time;
 use super::Instance;
 use crate::config::Spec;
 use crate::instance::stats::Transition;
-use crate::protocol::event::{Cause, Note, State};
+use crate::protocol::event::State;
 use crate::protocol::packet::{Addresses, Packet};
+use crate::protocol::transition_reason::{Cause, Note};
 use crate::protocol::validate::{IpHeader, Reject};
 
 /// Logs a state change with its reason.

@@ -7,7 +7,8 @@ use lvs_core::rate_limit::RateLimiter;
 use lvs_core::time::Time;
 use serde::{Deserialize, Serialize};
 
-use crate::protocol::event::{Cause, State};
+use crate::protocol::event::State;
+use crate::protocol::transition_reason::Cause;
 use crate::protocol::validate::{Advert, Reject};
 
 /// Limits the peer list, because any host on the LAN can send advertisements.

@@ -14,7 +14,8 @@ use lvs_core::sys::poll::{Interest, Poll};
 use lvs_core::time::Time;
 use nix::sys::signal::Signal;
 
-use super::event::{Event, fifo_line};
+use super::event::Event;
+use super::fifo_line::fifo_line;
 use super::mail_text::letter;
 use super::script_args::{Call, calls};
 use crate::config::notify::{Scripts, SubjectKind};

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use lvs_core::sys::process::sched_mlock;
 
-use crate::config::realtime::RealtimeConfig;
+use crate::config::RealtimeConfig;
 
 /// The real-time settings that are applied to this process.
 #[derive(Debug, Default)]

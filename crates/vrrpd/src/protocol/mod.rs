@@ -11,4 +11,5 @@ pub mod params;
 pub mod router;
 pub mod sync_group;
 pub mod timers;
+pub mod transition_reason;
 pub mod validate;

@@ -25,9 +25,10 @@ use std::time::Duration;
 
 use lvs_core::time::Time;
 
-use crate::protocol::event::{Action, Cause, Input, State, Tracked};
+use crate::protocol::event::{Action, Input, State, Tracked};
 use crate::protocol::params::{OWNER, Params};
 use crate::protocol::timers::{Timers, master_down};
+use crate::protocol::transition_reason::Cause;
 use crate::protocol::validate::Advert;
 
 /// The minimum time between two responses to lower-priority advertisements, and separately to priority 0. It keeps a

@@ -5,9 +5,10 @@ use lvs_core::time::Time;
 use super::*;
 use crate::config::{Spec, Vip};
 use crate::instance::Instance;
-use crate::protocol::event::{Cause, Input, State};
+use crate::protocol::event::{Input, State};
 use crate::protocol::packet::{Auth, Version};
 use crate::protocol::params::Params;
+use crate::protocol::transition_reason::Cause;
 use crate::protocol::validate::{Advert, AdvertFilter, Reject};
 
 fn at(seconds: u64) -> Time {

@@ -8,6 +8,7 @@ use lvs_core::time::Time;
 
 use super::advert_evidence::Senders;
 use super::diagnosis::{Certainty, Conflict, firewall_advice};
+use super::gateway_check::GatewayCheck;
 use super::probe_schedule::{Claim, ProbeSchedule};
 use crate::config::Spec;
 
@@ -32,27 +33,6 @@ pub struct ConflictState {
     pub(super) vmac_announced: Option<Time>,
     pub(super) gateway: GatewayCheck,
     direct_targets: Vec<Mac>,
-}
-
-/// After a takeover by timeout, a master checks whether it is itself the isolated host.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) enum GatewayCheck {
-    #[default]
-    Done,
-    Due,
-    /// The gateway has not answered this many requests.
-    Waiting(IpAddr, u8),
-    Isolated(IpAddr),
-}
-
-impl GatewayCheck {
-    /// The gateway from which a reply is outstanding.
-    pub(super) fn address(self) -> Option<IpAddr> {
-        match self {
-            Self::Waiting(gateway, _) | Self::Isolated(gateway) => Some(gateway),
-            Self::Done | Self::Due => None,
-        }
-    }
 }
 
 impl ConflictState {

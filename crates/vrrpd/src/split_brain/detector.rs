@@ -10,8 +10,9 @@ use lvs_core::time::{Time, earliest};
 
 use super::advert_evidence::{Fate, MAX_DELIVERY_DELAY};
 use super::capture_sockets::{CapturedAdvert, Observation, Sockets};
-use super::conflict_state::{ConflictState, GatewayCheck};
-use super::diagnosis::Conflict;
+use super::conflict_state::ConflictState;
+use super::diagnosis::{Conflict, log_conflict};
+use super::gateway_check::{GatewayCheck, check_gateway, find_gateway, observe_gateway};
 use super::instance_view::{Monitored, States};
 use super::probe_schedule::Claim;
 use super::probes;
@@ -19,9 +20,10 @@ use crate::config::split_brain_mode::Mode;
 use crate::host::network_io::Network;
 use crate::instance::Instance;
 use crate::protocol::auth_hmac::without_trailer;
-use crate::protocol::event::{Cause, State};
+use crate::protocol::event::State;
 use crate::protocol::foreign_routers::Overlap;
 use crate::protocol::packet::Packet;
+use crate::protocol::transition_reason::Cause;
 use crate::protocol::validate::Reject;
 
 /// Minimum duration of a capture that a suspicious event starts.
@@ -196,7 +198,7 @@ impl Detector {
             return false;
         }
         if instance.split_brain.gateway == GatewayCheck::Due {
-            let gateway = probes::find_gateway(instance, &mut network.rtnl);
+            let gateway = find_gateway(instance, &mut network.rtnl);
             instance.split_brain.gateway =
                 gateway.map_or(GatewayCheck::Done, |addr| GatewayCheck::Waiting(addr, 0));
             self.start_capture(instance, now);
@@ -219,7 +221,7 @@ impl Detector {
             self.start_capture(instance, now);
         }
         probes::probe_vips(instance, &round.targets, network, now);
-        probes::check_gateway(instance, network, now);
+        check_gateway(instance, network, now);
 
         let may_repair = self.mode == Mode::Repair && instance.spec.advert_filter.peers.is_empty();
         let mut has_new_target = false;
@@ -274,13 +276,6 @@ fn is_competing(instance: &Monitored<'_>, link: u32, claim: Claim, network: &Net
             || host.links().iter().all(|own| own.mac != Some(claim.mac)))
 }
 
-fn observe_gateway(instance: &mut Monitored<'_>, claim: Claim) {
-    let gateway = &mut instance.split_brain.gateway;
-    if gateway.address() == Some(claim.vip) && matches!(std::mem::take(gateway), GatewayCheck::Isolated(_)) {
-        log::info!("{}: the gateway {} answers", instance.spec.name, claim.vip);
-    }
-}
-
 /// Records a captured advertisement. Returns true if it is addressed to the instance and the firewall drops it.
 fn observe_advert(instance: &mut Monitored<'_>, advert: &CapturedAdvert, now: Time) -> bool {
     let Monitored { spec, split_brain: state, rx_link, source, .. } = instance;
@@ -330,19 +325,6 @@ fn open_conflict(
     let is_on_link = vips.any(|vip| probes::probe_link(spec, vip, &network.host).map(|l| l.index) == *link);
     let conflict = state.open(claim, host, is_on_link, spec, now).clone();
     (!conflict.is_ambiguous() || state.count_with(claim.mac) == 1).then_some(conflict)
-}
-
-fn log_conflict(instance: &Monitored<'_>, conflict: &Conflict) {
-    let (name, advice) = (&instance.spec.name, conflict.advice(instance.spec, instance.source));
-    if conflict.is_ambiguous() {
-        let Claim { vip, mac } = conflict.claim;
-        log::info!(
-            "{name}: the network replies that {vip} is at {mac}, this router's own virtual MAC address. That is harmless if a switch \
-             or access point replies on its behalf. If a second master replies, {advice}"
-        );
-    } else {
-        log::error!("{name}: {conflict}: two hosts answer for it: {advice}");
-    }
 }
 
 /// Returns true if the instance captures advertisements continuously. At very short intervals a backup could not detect a firewall

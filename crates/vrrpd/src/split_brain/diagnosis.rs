@@ -7,6 +7,7 @@ use lvs_core::runtime::firewall;
 use lvs_core::time::Time;
 
 use super::advert_evidence::Fate;
+use super::instance_view::Monitored;
 use super::probe_schedule::Claim;
 use crate::config::Spec;
 
@@ -103,4 +104,18 @@ pub(super) fn firewall_advice(spec: &Spec) -> String {
         "a packet filter of this host drops its advertisements on {}; let them in: {command}",
         spec.interface
     )
+}
+
+/// Logs a conflict with its advice. An ambiguous one is logged as information only.
+pub(super) fn log_conflict(instance: &Monitored<'_>, conflict: &Conflict) {
+    let (name, advice) = (&instance.spec.name, conflict.advice(instance.spec, instance.source));
+    if conflict.is_ambiguous() {
+        let Claim { vip, mac } = conflict.claim;
+        log::info!(
+            "{name}: the network replies that {vip} is at {mac}, this router's own virtual MAC address. That is harmless if a switch \
+             or access point replies on its behalf. If a second master replies, {advice}"
+        );
+    } else {
+        log::error!("{name}: {conflict}: two hosts answer for it: {advice}");
+    }
 }

@@ -12,6 +12,7 @@ mod capture_sockets;
 mod conflict_state;
 mod detector;
 mod diagnosis;
+mod gateway_check;
 mod instance_view;
 mod probe_schedule;
 mod probes;

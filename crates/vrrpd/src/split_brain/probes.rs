@@ -5,20 +5,14 @@ use std::net::IpAddr;
 
 use lvs_core::addr::Family;
 use lvs_core::sys::ethernet;
-use lvs_core::sys::rtnl::{Link, Rtnl};
+use lvs_core::sys::rtnl::Link;
 use lvs_core::time::Time;
 
-use super::conflict_state::GatewayCheck;
 use super::instance_view::Monitored;
 use crate::config::{Spec, Vip};
 use crate::host::arp_rate_limit::Request;
 use crate::host::network_io::Network;
 use crate::host::snapshot::Host;
-
-/// Documentation addresses (RFC 5737, RFC 3849), used to look up the default route of each family.
-const REMOTE_ADDRESSES: [&str; 2] = ["203.0.113.1", "2001:db8:ffff::1"];
-/// Unanswered requests after which the gateway counts as unreachable.
-const GATEWAY_ATTEMPTS: u8 = 2;
 
 /// Queues a probe for each of the instance's addresses that is among `targets`.
 pub(super) fn probe_vips(instance: &Monitored<'_>, targets: &[IpAddr], network: &mut Network, now: Time) {
@@ -49,42 +43,6 @@ pub(super) fn are_queued(instance: &Monitored<'_>, network: &Network) -> bool {
     probes
         .chain(instance.link.zip(state.gateway.address()))
         .any(|(link, target)| network.garp.is_requesting(link, target))
-}
-
-/// Looks up the default gateway, if it is on the instance's interface.
-pub(super) fn find_gateway(instance: &Monitored<'_>, rtnl: &mut Rtnl) -> Option<IpAddr> {
-    let remote = REMOTE_ADDRESSES[usize::from(instance.spec.family == Family::Inet6)].parse().ok()?;
-    let route = rtnl.route_to(remote).ok().flatten()?;
-    route.gateway.filter(|_| route.link == instance.link)
-}
-
-/// Advances the gateway check by one round, and reports a host that reaches nobody.
-pub(super) fn check_gateway(instance: &mut Monitored<'_>, network: &mut Network, now: Time) {
-    let Monitored { spec, split_brain: state, link, source, .. } = instance;
-    if let GatewayCheck::Waiting(gateway, attempts) = state.gateway {
-        if state.senders.any_since(state.since)
-            || spec.vips.iter().any(|vip| state.schedule.is_claimed(vip.prefix.addr))
-        {
-            state.gateway = GatewayCheck::Done;
-        } else if attempts < GATEWAY_ATTEMPTS {
-            state.gateway = GatewayCheck::Waiting(gateway, attempts + 1);
-        } else {
-            state.gateway = GatewayCheck::Isolated(gateway);
-            log::warn!("{}: {}", spec.name, state.trouble(spec).unwrap_or_default());
-        }
-    }
-    if matches!(state.gateway, GatewayCheck::Waiting(_, GATEWAY_ATTEMPTS)) {
-        state.schedule.postpone(now);
-    }
-    let Network { host, garp, .. } = network;
-    let (Some(target), Some(link)) = (state.gateway.address(), *link) else { return };
-    let Some(mac) = host.mac(link) else { return };
-    // A source address of another host would redirect that host's traffic.
-    let frame = match source.filter(|source| host.owns(*source)) {
-        Some(source) => ethernet::cache_update_request(mac, source, target),
-        None => ethernet::address_probe(mac, target),
-    };
-    garp.request(host, Request { link, target, frame, is_urgent: true }, now);
 }
 
 /// The interface on which an address is probed: its own, or the parent of its VMAC.

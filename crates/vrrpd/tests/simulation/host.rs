@@ -4,11 +4,12 @@ use std::net::IpAddr;
 use std::rc::Rc;
 
 use lvs_core::time::Time;
-use vrrpd::protocol::event::{Action, Cause, Input, State, Tracked};
+use vrrpd::protocol::event::{Action, Input, State, Tracked};
 use vrrpd::protocol::packet::{Auth, Version};
 use vrrpd::protocol::params::{OWNER, Params};
 use vrrpd::protocol::router::Router;
 use vrrpd::protocol::sync_group::{self, GroupMembers, Member, Order};
+use vrrpd::protocol::transition_reason::Cause;
 use vrrpd::protocol::validate::AdvertFilter;
 
 use crate::rng::Rng;

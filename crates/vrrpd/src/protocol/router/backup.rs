@@ -5,9 +5,10 @@ use std::time::Duration;
 use lvs_core::time::Time;
 
 use super::{MasterStatus, Router};
-use crate::protocol::event::{Action, Cause, State};
+use crate::protocol::event::{Action, State};
 use crate::protocol::packet::Version;
 use crate::protocol::timers::skew;
+use crate::protocol::transition_reason::Cause;
 use crate::protocol::validate::Advert;
 
 impl Router {

@@ -3,7 +3,8 @@
 use lvs_core::time::Time;
 
 use super::Router;
-use crate::protocol::event::{Action, Cause, State, Tracked};
+use crate::protocol::event::{Action, State, Tracked};
+use crate::protocol::transition_reason::Cause;
 
 impl Router {
     pub(super) fn track(&mut self, tracked: Tracked, now: Time, out: &mut Vec<Action>) {

@@ -5,9 +5,10 @@ use std::net::IpAddr;
 use lvs_core::time::Time;
 
 use super::{Router, VIP_LINGER_TIME};
-use crate::protocol::event::{Action, Cause, State};
+use crate::protocol::event::{Action, State};
 use crate::protocol::params::OWNER;
 use crate::protocol::timers::{handover, skew};
+use crate::protocol::transition_reason::Cause;
 use crate::protocol::validate::Advert;
 
 impl Router {

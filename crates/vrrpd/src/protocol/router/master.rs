@@ -3,8 +3,9 @@
 use lvs_core::time::Time;
 
 use super::{MIN_RESPONSE_GAP, Router, VIP_LINGER_TIME};
-use crate::protocol::event::{Action, Cause, Note, State};
+use crate::protocol::event::{Action, State};
 use crate::protocol::timers::Timers;
+use crate::protocol::transition_reason::{Cause, Note};
 use crate::protocol::validate::Advert;
 
 impl Router {

@@ -5,7 +5,8 @@ use std::time::Duration;
 use lvs_core::time::Time;
 
 use super::{MasterStatus, Router};
-use crate::protocol::event::{Action, Note, State};
+use crate::protocol::event::{Action, State};
+use crate::protocol::transition_reason::Note;
 use crate::protocol::validate::Advert;
 
 impl Router {

@@ -7,9 +7,9 @@ mod reload;
 mod sync_group;
 
 use super::*;
-use crate::protocol::event::Note;
 use crate::protocol::packet::Version;
 use crate::protocol::params::Garp;
+use crate::protocol::transition_reason::Note;
 
 const SECOND: Duration = Duration::from_secs(1);
 

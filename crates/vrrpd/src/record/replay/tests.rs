@@ -74,7 +74,7 @@ fn recording_replays() {
     let master = Action::Enter {
         from: State::Backup,
         to: State::Master,
-        cause: crate::protocol::event::Cause::MasterLost {
+        cause: crate::protocol::transition_reason::Cause::MasterLost {
             master: [192, 168, 15, 101].into(),
             silent: Duration::from_millis(3610),
         },

@@ -1,7 +1,5 @@
 //! Observes the tracked objects: runs scripts, reads files, counts processes, and follows BIRD and tcpcheck.
 
-mod bfd;
-mod files;
 mod follow_checks;
 mod proc_fs;
 mod process_monitor;

@@ -7,7 +7,7 @@ use std::os::fd::{AsFd, BorrowedFd};
 use std::path::PathBuf;
 
 use lvs_core::conf::model::{BfdSession, Global, Script, TrackFile, TrackProcess};
-use lvs_core::runtime::bfd::BfdSessions;
+use lvs_core::runtime::bfd::{BfdSessions, State};
 use lvs_core::runtime::track_file::TrackedFiles;
 use lvs_core::sys::poll::{Event, Interest, Poll};
 use lvs_core::time::{Time, earliest};
@@ -15,7 +15,6 @@ use lvs_core::time::{Time, earliest};
 use super::follow_checks::{Checks, Follower};
 use super::process_monitor::Processes;
 use super::script_runner::Scripts;
-use super::{bfd, files};
 use crate::script_lookup::Programs;
 use crate::track::{Kind, TrackState};
 
@@ -102,19 +101,19 @@ impl Watch {
         // The events are not needed, because each source polls its own descriptors.
         let _ = self.poll.ready(&mut self.events);
         self.scripts.turn(now, changes);
-        changes.extend(self.files.process_events(now).into_iter().map(files::change));
+        changes.extend(self.files.process_events(now).into_iter().map(file_change));
         self.processes.turn(now, changes);
         self.checks.turn(changes);
-        changes.extend(self.bfd.process_events().into_iter().map(bfd::change));
+        changes.extend(self.bfd.process_events().into_iter().map(bfd_change));
     }
 
     /// Returns the current state of every tracked object, to initialize new instances.
     pub fn all(&self) -> Vec<TrackChange> {
         let mut all = self.scripts.all();
-        all.extend(files::all(&self.files));
+        all.extend(self.files.all().map(|(name, value)| file_change((name.to_owned(), value))));
         all.extend(self.processes.all());
         all.extend(self.checks.all());
-        all.extend(bfd::all(&self.bfd));
+        all.extend(self.bfd.all().map(|(name, state)| bfd_change((name.to_owned(), state))));
         all
     }
 
@@ -129,4 +128,18 @@ impl AsFd for Watch {
     fn as_fd(&self) -> BorrowedFd<'_> {
         self.poll.as_fd()
     }
+}
+
+fn file_change((name, value): (String, i64)) -> TrackChange {
+    TrackChange { kind: Kind::File, name, state: TrackState::Value(value) }
+}
+
+fn bfd_change((name, state): (String, State)) -> TrackChange {
+    let state = match state {
+        State::Unknown => TrackState::Unknown,
+        State::Up => TrackState::Up,
+        State::Down => TrackState::Down,
+        State::Untold => TrackState::Off,
+    };
+    TrackChange { kind: Kind::Bfd, name, state }
 }

@@ -1,0 +1,94 @@
+//! Reacts to changes of interfaces and addresses: resolves the interface of each instance and reopens its sockets.
+
+use lvs_core::sys::clock;
+use lvs_core::sys::poll::Interest;
+use lvs_core::sys::rtnl::Change;
+use lvs_core::time::Time;
+
+use crate::config::Source;
+use crate::daemon::{Daemon, Wakeup};
+use crate::host::vmac;
+use crate::host::vrrp_sockets::VrrpSocket;
+use crate::protocol::event::Input;
+
+impl<S: Source> Daemon<S> {
+    /// Resolves each instance's interface and source address, opens missing sockets, and updates the tracked state.
+    pub(super) fn find_interfaces(&mut self) {
+        self.network.has_changed_addresses = false;
+        let now = clock::now();
+        for at in 0..self.instances.len() {
+            let moved = self.instances[at].find_interface(&self.network.host);
+            self.handle_input(at, Input::Source(self.instances[at].source), now);
+            if moved || !self.network.is_listening(&self.instances[at]) {
+                self.open_sockets(at);
+                self.split_brain.wake_by(now);
+            }
+            self.instances[at].track_host(&self.network.host);
+        }
+        self.index_vrids();
+        self.update_all_tracked(now);
+    }
+
+    pub(super) fn open_sockets(&mut self, at: usize) {
+        let instance = &self.instances[at];
+        let Some(link) = instance.link else { return };
+        let spec = &instance.spec;
+        let watched = self.network.open_sockets(spec, link).and_then(|new| {
+            self.network.sockets[new]
+                .iter()
+                .try_for_each(|s| self.poll.add(&s.socket, Wakeup::Packet(s.key()).token(), Interest::Read))
+        });
+        self.instances[at].rx_link = Some(self.network.rx_link(&self.instances[at].spec, link));
+        let instance = &self.instances[at];
+        if let Err(e) = watched {
+            log::error!("{}: cannot listen on {}: {e}", instance.spec.name, instance.spec.interface);
+        }
+    }
+
+    /// Rebuilds each socket's table from VRID to instance.
+    pub(super) fn index_vrids(&mut self) {
+        for socket in &mut self.network.sockets {
+            let VrrpSocket { link, family, protocol, .. } = *socket;
+            socket.instances = [None; 256];
+            socket.others.clear();
+            for (at, instance) in (0..).zip(&self.instances).filter(|(_, i)| i.is_on(link, family, protocol))
+            {
+                // A reload appends new instances, so an earlier one with the same VRID may be retiring.
+                socket.others.extend(socket.instances[usize::from(instance.spec.vrid)].replace(at));
+            }
+        }
+    }
+
+    /// Reads the kernel's notifications about links and addresses.
+    pub(super) fn read_link_changes(&mut self) {
+        let changes = self.network.read_changes(clock::now());
+        self.apply_changes(changes);
+    }
+
+    /// Sends paced gratuitous ARP and applies link changes whose delay has expired.
+    pub(super) fn tick_network(&mut self, now: Time) {
+        self.network.garp.announce_due(&self.network.host, now);
+        let links = self.network.link_delays.take_due(now);
+        self.apply_changes(links.into_iter().map(Change::Link).collect());
+    }
+
+    fn apply_changes(&mut self, mut changes: Vec<Change>) {
+        changes.retain(|change| {
+            self.recording.cause(change);
+            if let Change::LinkGone(link) = change {
+                self.instances.iter_mut().for_each(|instance| instance.forget_link(link));
+            }
+            match change {
+                Change::ReversePath(link) => {
+                    link.is_none_or(|link| self.network.host.link_at(link).is_some_and(vmac::is_macvlan))
+                }
+                change => self.network.host.apply(change),
+            }
+        });
+        if !changes.is_empty() {
+            self.handover.on_link_change();
+            self.reconciler.observe(&changes, clock::now());
+            self.find_interfaces();
+        }
+    }
+}

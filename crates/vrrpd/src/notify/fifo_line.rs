@@ -1,0 +1,27 @@
+//! The line that each event writes to `notify_fifo` and `vrrp_notify_fifo`.
+
+use super::Event;
+use crate::config::notify::SubjectKind;
+
+/// Formats an event for the notify FIFOs: `INSTANCE "VI_1" MASTER 100`.
+pub(super) fn fifo_line(kind: SubjectKind, name: &str, event: Event, priority: u8) -> String {
+    format!("{kind} \"{name}\" {} {priority}\n", event.name())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn fifo_line_quotes_the_name() {
+        assert_eq!(
+            fifo_line(SubjectKind::Instance, "VI_1", Event::Master, 100),
+            "INSTANCE \"VI_1\" MASTER 100\n"
+        );
+        assert_eq!(fifo_line(SubjectKind::Group, "G", Event::Fault, 0), "GROUP \"G\" FAULT 0\n");
+        assert_eq!(
+            fifo_line(SubjectKind::Instance, "C", Event::Priority(false), 130),
+            "INSTANCE \"C\" BACKUP_PRIORITY 130\n"
+        );
+    }
+}
