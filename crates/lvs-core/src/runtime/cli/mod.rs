@@ -1,12 +1,12 @@
 //! The command-line parts that all commands share: usage errors, `--config-id`, `check` and `completions`.
 
-mod check;
+mod check_args;
 mod completions;
 mod config_id;
 mod doc_checks;
 mod usage_errors;
 
-pub use check::{CheckArgs, formats};
+pub use check_args::{CheckArgs, formats};
 pub use completions::{Candidate, CompletionsArgs, dynamic_candidates, interfaces, typed_option_value};
 pub use config_id::ConfigId;
 pub use doc_checks::{bad_examples, missing_in_manual};

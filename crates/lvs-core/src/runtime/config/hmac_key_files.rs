@@ -4,7 +4,8 @@ use std::io;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
-use super::{Disk, env, read_up_to};
+use super::disk::{Disk, read_up_to};
+use super::host_id::env;
 use crate::conf::{self, KeyFile, MAX_FILE_BYTES, Parsed};
 use crate::sys::file;
 

@@ -1,4 +1,11 @@
+use std::fs;
+use std::os::unix::fs::PermissionsExt;
+use std::path::PathBuf;
+
+use super::disk::path_to_string;
 use super::*;
+use crate::conf::schema::Tool;
+use crate::conf::{Loader, MAX_FILE_BYTES};
 
 struct TempDir(PathBuf);
 

@@ -4,8 +4,7 @@
 //! which succeeds if the file can be opened.
 //!
 //! If root would run a program that another user can modify, `enable_script_security` rejects it; otherwise it causes a
-//! warning. The user is chosen as in keepalived: the command's own, then `script_user`, then `keepalived_script` if it
-//! exists, and finally root unless `enable_script_security` is set.
+//! warning.
 
 use std::io;
 use std::os::fd::OwnedFd;
@@ -14,7 +13,7 @@ use std::path::PathBuf;
 use std::process::{Child, Command as Process, Stdio};
 
 use nix::sys::signal::{Signal, killpg};
-use nix::unistd::{Pid, getegid, geteuid};
+use nix::unistd::{Pid, geteuid};
 
 #[doc(hidden)]
 pub use crate::compat::in_runtime_scripts_job::*;
@@ -23,12 +22,11 @@ pub use crate::compat::job::*;
 
 use crate::conf::model::{Command, Global};
 use crate::runtime::scripts::accounts::Accounts;
+use crate::runtime::scripts::script_user::{DEFAULT_USER, RunAs};
 use crate::runtime::scripts::security::{self as script_security, ProgramError, ResolvedProgram};
+use crate::runtime::scripts::shebang::check_interpreter;
 use crate::shell;
 use crate::sys::process::child;
-
-/// The user who runs scripts when the configuration names none; keepalived has the same.
-const DEFAULT_USER: &str = "keepalived_script";
 
 /// The reason why a program is rejected.
 #[derive(Debug, thiserror::Error)]
@@ -52,10 +50,10 @@ pub enum ScriptError {
 /// The policy for running scripts, from `script_user` and `enable_script_security`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct ScriptPolicy {
-    user: Option<String>,
-    group: Option<String>,
-    security: bool,
-    all_groups: bool,
+    pub(super) user: Option<String>,
+    pub(super) group: Option<String>,
+    pub(super) security: bool,
+    pub(super) all_groups: bool,
 }
 
 impl ScriptPolicy {
@@ -94,7 +92,7 @@ impl ScriptPolicy {
             std::path::absolute(&written).map_err(|error| ProgramError::Missing { path: written, error })?;
         let ResolvedProgram { program, parts } = script_security::resolve(&written)?;
         script_security::check_executable(&parts)?;
-        let bad_shebang = script_security::check_interpreter(&program).is_err();
+        let bad_shebang = check_interpreter(&program).is_err();
         let root = run_as.as_ref().map_or_else(|| geteuid().is_root(), |user| user.uid == 0);
         let hole = script_security::first_writable(&parts).filter(|_| root);
         if let Some(first) = argv.first_mut() {
@@ -105,42 +103,6 @@ impl ScriptPolicy {
             hole => Ok((Job { program, argv, run_as, bad_shebang }, hole.map(|h| h.to_string()))),
         }
     }
-
-    /// Returns the credentials for a command, or `None` if it runs with the daemon's own.
-    fn resolve_user(&self, command: &Command, accounts: &mut Accounts) -> Result<Option<RunAs>, ScriptError> {
-        let written = command.user.as_ref().map(|u| u.value.as_str());
-        let user = match written.or(self.user.as_deref()) {
-            Some(user) => accounts.user(user)?,
-            None => match accounts.user(DEFAULT_USER) {
-                Ok(user) if geteuid().is_root() => user,
-                Err(_) if self.security && geteuid().is_root() => return Err(ScriptError::NoDefaultUser),
-                _ => return Ok(None),
-            },
-        };
-        let group = match written {
-            Some(_) => command.group.as_ref().map(|g| g.value.as_str()),
-            None => self.group.as_deref(),
-        };
-        // With `:GROUP`, the user also keeps their supplementary groups.
-        let (group, keeps_groups) = match group.and_then(|g| g.strip_prefix(':')) {
-            Some(named) => (Some(named).filter(|g| !g.is_empty()), true),
-            None => (group, false),
-        };
-        let gid = group.map_or(Ok(user.gid), |name| accounts.group(name))?;
-        let is_current_user = user.uid == geteuid() && gid == getegid() && !keeps_groups;
-        let groups =
-            if keeps_groups || self.all_groups { accounts.groups_of(&user, gid) } else { Vec::new() };
-        Ok((!is_current_user).then_some(RunAs { uid: user.uid.as_raw(), gid: gid.as_raw(), groups }))
-    }
-}
-
-/// The credentials that a program runs with.
-#[derive(Clone, Debug, PartialEq, Eq)]
-struct RunAs {
-    uid: u32,
-    gid: u32,
-    /// The supplementary groups, which replace root's.
-    groups: Vec<u32>,
 }
 
 /// Wraps a command that starts with `</` in `sh -c`, and leaves others unchanged. Like keepalived 2.2.7, it quotes the

@@ -2,7 +2,10 @@
 
 pub mod accounts;
 pub mod job;
+mod path_search;
 pub mod runner;
+mod script_user;
 pub mod script_warnings;
 pub mod security;
+mod shebang;
 mod stderr;

@@ -12,6 +12,7 @@ use super::security;
 use crate::conf::model::{CheckKind, Command, Notify};
 use crate::conf::schema::Tool;
 use crate::conf::{Config, Diag, Excerpt, Place, Severity};
+use crate::runtime::scripts::shebang::check_interpreter;
 use crate::script_scan::find_keepalived_use;
 use crate::sys::file;
 use crate::sys::process::{discovery, pid1_init};
@@ -76,7 +77,7 @@ fn bad_shebangs(config: &Config, daemon: Tool) -> Vec<(Place, String)> {
     for command in commands(config, daemon) {
         let Some(program) = command.argv.first().filter(|program| seen.insert(*program)) else { continue };
         let Ok(path) = security::find(program) else { continue };
-        if let Err(problem) = security::check_interpreter(&path) {
+        if let Err(problem) = check_interpreter(&path) {
             found.push((command.argv.place, problem.to_string()));
         }
     }

@@ -3,27 +3,23 @@
 //! A user who owns or can write to a script, or to a directory on its path, controls what it does. If root runs the
 //! script, that is a privilege escalation. [`resolve`] reads the components of the path, and pure functions evaluate them.
 
-use std::ffi::OsStr;
 use std::fmt;
-use std::io::Read;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Component, Path, PathBuf};
-use std::{env, fs, io};
+use std::{fs, io};
 
+use super::path_search::PATH;
+pub use super::path_search::find;
 #[doc(hidden)]
 pub use crate::compat::in_runtime_scripts_security::*;
 use crate::shell;
-use crate::sys::file;
 
 /// Permission bits of a file's mode.
 const GROUP_WRITES: u32 = 0o020;
 const OTHERS_WRITE: u32 = 0o002;
-const ANYONE_EXECUTES: u32 = 0o111;
+pub(super) const ANYONE_EXECUTES: u32 = 0o111;
 /// In a directory with this bit only the owner of an entry can replace it.
 const STICKY: u32 = 0o1000;
-
-/// The directories that are searched after those in `$PATH`.
-const PATH: [&str; 6] = ["/usr/local/sbin", "/usr/local/bin", "/usr/sbin", "/usr/bin", "/sbin", "/bin"];
 
 /// One component of a path, with its owner and mode.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -123,33 +119,6 @@ impl fmt::Display for WritableComponent {
     }
 }
 
-/// Returns the path of a program. A name without a slash is searched in `$PATH`, then in the standard directories.
-///
-/// # Errors
-/// No such program.
-pub fn find(program: &str) -> Result<PathBuf, ProgramError> {
-    if program.contains('/') {
-        return Ok(PathBuf::from(program));
-    }
-    search(program, &env::var_os("PATH").unwrap_or_default())
-        .ok_or_else(|| ProgramError::NotFound(program.to_owned()))
-}
-
-/// Searches only the standard directories.
-pub(super) fn find_standard(program: &str) -> Option<PathBuf> {
-    search(program, OsStr::new(""))
-}
-
-/// Returns the first executable match, as a shell does. Failing that, returns a match that is not executable, so that the caller
-/// can report the real problem.
-fn search(program: &str, path: &OsStr) -> Option<PathBuf> {
-    let own = env::split_paths(path).filter(|dir| !dir.as_os_str().is_empty());
-    let candidates = own.chain(PATH.iter().map(PathBuf::from)).map(|dir| dir.join(program));
-    let files: Vec<PathBuf> = candidates.filter(|file| file.is_file()).collect();
-    let is_executable = |file: &&PathBuf| file.metadata().is_ok_and(|m| m.mode() & ANYONE_EXECUTES != 0);
-    files.iter().find(is_executable).or(files.first()).cloned()
-}
-
 /// A resolved program path, and all components that the resolution passed through.
 #[derive(Debug)]
 pub struct ResolvedProgram {
@@ -239,37 +208,6 @@ pub(crate) fn check_executable(parts: &[Part]) -> Result<(), ProgramError> {
             Err(ProgramError::NotAFile(p.path.clone()))
         }
         Some(p) if p.mode & ANYONE_EXECUTES == 0 => Err(ProgramError::NotExecutable(p.path.clone())),
-        _ => Ok(()),
-    }
-}
-
-/// Checks that the interpreter in a script's `#!` line exists.
-///
-/// # Errors
-/// The interpreter is missing, or the line ends in CRLF.
-pub(crate) fn check_interpreter(program: &Path) -> Result<(), ProgramError> {
-    // The kernel reads only 256 bytes (linux/binfmts.h). A file that cannot be read here is left to fail when it runs.
-    let mut head = Vec::new();
-    let read = file::open(program).and_then(|file| file.take(256).read_to_end(&mut head));
-    let Some(line) = read.ok().and_then(|_| head.strip_prefix(b"#!")) else { return Ok(()) };
-    let line = String::from_utf8_lossy(line.split(|b| *b == b'\n').next().unwrap_or_default());
-    if line.ends_with('\r') {
-        return Err(ProgramError::WindowsLines(program.to_path_buf()));
-    }
-    let mut words = line.split([' ', '\t']).filter(|word| !word.is_empty());
-    let Some(interpreter) = words.next() else { return Ok(()) };
-    let is_env_argument = |name: &str| name.starts_with('-') || name.contains(['=', '/']);
-    let missing = |interpreter: &str| {
-        Err(ProgramError::NoInterpreter { path: program.to_path_buf(), interpreter: interpreter.to_owned() })
-    };
-    if !Path::new(interpreter).exists() {
-        return missing(interpreter);
-    }
-    match words.next() {
-        // `env NAME` searches $PATH. Options and assignments of env are not interpreted here.
-        Some(name) if interpreter.ends_with("/env") && !is_env_argument(name) && find(name).is_err() => {
-            missing(name)
-        }
         _ => Ok(()),
     }
 }

@@ -13,7 +13,7 @@ use std::process::{Command, Stdio};
 use nix::fcntl::{FcntlArg, OFlag, fcntl};
 use nix::unistd::pipe2;
 
-use super::security;
+use crate::runtime::scripts::path_search::find_standard;
 use crate::sys::process::{child, thread};
 use crate::text::{lossy, printable};
 
@@ -62,7 +62,7 @@ impl StderrPipe {
 
     fn start_cat(&self) -> io::Result<()> {
         fcntl(&self.0, FcntlArg::F_SETFL(OFlag::empty()))?;
-        let mut cat = Command::new(security::find_standard("cat").ok_or(ErrorKind::NotFound)?);
+        let mut cat = Command::new(find_standard("cat").ok_or(ErrorKind::NotFound)?);
         cat.stdin(self.0.try_clone()?).stdout(Stdio::null()).stderr(Stdio::null());
         cat.current_dir("/").process_group(0);
         child::reset_sigmask_and_scheduler(&mut cat);

@@ -156,7 +156,7 @@ fn bad_shebang_is_detected_but_not_rejected() {
         fs::write(&path, text).unwrap();
         fs::set_permissions(&path, fs::Permissions::from_mode(0o755)).unwrap();
         assert_eq!(own().prepare(&c).unwrap().0.has_bad_shebang(), cause.is_some(), "{text}");
-        let error = script_security::check_interpreter(&path).map_err(|why| why.to_string()).err();
+        let error = check_interpreter(&path).map_err(|why| why.to_string()).err();
         assert_eq!(error.is_some(), cause.is_some(), "{text}: {error:?}");
         assert!(
             cause.is_none_or(|cause| error.as_ref().is_some_and(|s| s.contains(cause))),
@@ -186,7 +186,7 @@ fn fifo_is_rejected_without_blocking() {
     let path = std::env::temp_dir().join(format!("lvs-script-fifo-{}", std::process::id()));
     nix::unistd::mkfifo(&path, nix::sys::stat::Mode::S_IRWXU).unwrap();
     let prepared = own().prepare(&command(&[&path.display().to_string()]));
-    script_security::check_interpreter(&path).unwrap();
+    check_interpreter(&path).unwrap();
     fs::remove_file(path).unwrap();
     assert!(matches!(prepared, Err(ScriptError::Program(ProgramError::NotAFile(_)))), "{prepared:?}");
 }

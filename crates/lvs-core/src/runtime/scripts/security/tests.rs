@@ -1,6 +1,8 @@
+use std::env;
 use std::os::unix::fs::{PermissionsExt, symlink};
 
 use super::*;
+use crate::runtime::scripts::path_search::{find_standard, search};
 
 fn part(path: &str, uid: u32, gid: u32, mode: u32) -> Part {
     Part { path: path.into(), uid, gid, mode, directory: mode & 0o170_000 == 0o040_000 }

@@ -1,4 +1,4 @@
-//! The daemons' `check` subcommand.
+//! The options of the daemons' `check` subcommand.
 
 use std::path::Path;
 

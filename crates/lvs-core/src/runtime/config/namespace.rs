@@ -1,0 +1,34 @@
+//! Enters the network namespace that `net_namespace` names.
+
+use std::path::Path;
+
+use super::disk::read_up_to;
+use super::load_file::{INCLUDE, load, mentions};
+use crate::conf::{Config, MAX_FILE_BYTES};
+use crate::sys::netns;
+
+/// Enters the network namespace that the configuration names in `net_namespace`, if any.
+///
+/// # Errors
+/// Returns a message with a hint. The process stays in its current namespace.
+pub fn enter_namespace(path: &str) -> Result<(), String> {
+    // The caller reports an unreadable file when it loads the configuration.
+    let Ok(text) = read_up_to(MAX_FILE_BYTES, Path::new(path)) else { return Ok(()) };
+    if !mentions(&text, &["net_namespace", INCLUDE]) {
+        return Ok(());
+    }
+    load(path).map_or(Ok(()), |(config, _)| enter_namespace_of(&config))
+}
+
+/// Like [`enter_namespace`], for a configuration that is already loaded.
+///
+/// # Errors
+/// See [`enter_namespace`].
+pub fn enter_namespace_of(config: &Config) -> Result<(), String> {
+    let Some(name) = config.global.net_namespace.as_deref() else { return Ok(()) };
+    netns::enter(name).map_err(|e| {
+        let help =
+            format!("write NetworkNamespacePath=/run/netns/{name} into the unit, or use 'ip netns exec'");
+        format!("net_namespace {name}: {e}: staying in the current namespace; {help}")
+    })
+}
