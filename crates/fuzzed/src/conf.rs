@@ -57,7 +57,7 @@ fn check_invariants(text: &[u8]) {
         assert_round_trip(&config);
     }
     // Building vrrpd's setup must not panic either.
-    let _ = vrrpd::config::setup(&config, &Default::default());
+    let _ = vrrpd::config::from_keepalived_conf(&config, &Default::default());
 }
 
 fn assert_round_trip(config: &Config) {

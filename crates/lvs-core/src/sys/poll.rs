@@ -171,10 +171,10 @@ pub fn readable_within(fd: impl AsFd, timeout: Duration) -> bool {
 pub fn poll_now<'a>(fds: impl Iterator<Item = BorrowedFd<'a>>, interest: Interest) -> io::Result<Vec<Event>> {
     let mut all: Vec<_> = fds.map(|fd| PollFd::new(fd, interest.poll_flags())).collect();
     poll(&mut all, PollTimeout::ZERO)?;
-    Ok((0..).zip(&all).map(|(index, fd)| seen(index, fd)).collect())
+    Ok((0..).zip(&all).map(|(index, fd)| polled_event(index, fd)).collect())
 }
 
-fn seen(index: u64, fd: &PollFd<'_>) -> Event {
+fn polled_event(index: u64, fd: &PollFd<'_>) -> Event {
     let flags = fd.revents().unwrap_or(PollFlags::empty());
     Event {
         token: index,
@@ -293,9 +293,10 @@ mod tests {
         a.write_all(b"x").unwrap();
         let (gone, peer) = UnixStream::pair().unwrap();
         drop(peer);
-        let seen = poll_now([idle.as_fd(), b.as_fd(), gone.as_fd()].into_iter(), Interest::Read).unwrap();
-        assert_eq!(seen.iter().map(|e| e.token).collect::<Vec<_>>(), [0, 1, 2]);
-        assert_eq!(seen.iter().map(|e| e.is_any()).collect::<Vec<_>>(), [false, true, true]);
-        assert_eq!(seen.iter().map(|e| e.closed).collect::<Vec<_>>(), [false, false, true]);
+        let polled_event =
+            poll_now([idle.as_fd(), b.as_fd(), gone.as_fd()].into_iter(), Interest::Read).unwrap();
+        assert_eq!(polled_event.iter().map(|e| e.token).collect::<Vec<_>>(), [0, 1, 2]);
+        assert_eq!(polled_event.iter().map(|e| e.is_any()).collect::<Vec<_>>(), [false, true, true]);
+        assert_eq!(polled_event.iter().map(|e| e.closed).collect::<Vec<_>>(), [false, false, true]);
     }
 }

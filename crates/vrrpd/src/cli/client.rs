@@ -6,7 +6,7 @@ use std::process::ExitCode;
 use anyhow::{Context, Result, bail};
 use lvs_core::runtime::cli::{Candidate, typed_option_value};
 
-use super::output::{complain, print};
+use super::output::{print, print_error};
 use crate::process::run_dir::{self, RUN};
 use crate::report::control_protocol::{self, Command, Response};
 use crate::report::{Report, metrics};
@@ -37,7 +37,7 @@ pub(super) fn finish(result: Result<String>) -> ExitCode {
 }
 
 pub(super) fn fail(error: &anyhow::Error) -> ExitCode {
-    complain(error);
+    print_error(error);
     ExitCode::FAILURE
 }
 

@@ -8,7 +8,7 @@ use lvs_core::conf::schema::Tool;
 use lvs_core::runtime::cli::parse;
 
 use super::args::{Cli, Subcommands};
-use super::output::complain;
+use super::output::print_error;
 use super::start_daemon::daemon;
 use super::{client, flush, handover, release, snmp_pass_persist, status, usage_hints};
 use crate::report::control_protocol::Command;
@@ -17,7 +17,7 @@ use crate::report::control_protocol::Command;
 pub fn run(args: impl IntoIterator<Item = OsString>) -> ExitCode {
     let args: Vec<OsString> = args.into_iter().collect();
     if let Some(line) = usage_hints::hint(&args) {
-        complain(&line);
+        print_error(&line);
         return ExitCode::from(2);
     }
     let cli: Cli = match parse("vrrpd", args) {
@@ -28,9 +28,11 @@ pub fn run(args: impl IntoIterator<Item = OsString>) -> ExitCode {
         Some(Subcommands::Status { json, watch, target }) => status::status(&target.socket, json, watch),
         Some(Subcommands::Metrics(target)) => client::metrics(&target.socket),
         Some(Subcommands::Snmp(target)) => snmp_pass_persist::serve(&target.socket),
-        Some(Subcommands::Release(w)) => release::release(&w.target.socket, w.instance),
-        Some(Subcommands::Resume(w)) => client::execute(&w.target.socket, &Command::Resume(w.instance)),
-        Some(Subcommands::Garp(w)) => client::execute(&w.target.socket, &Command::Garp(w.instance)),
+        Some(Subcommands::Release(args)) => release::release(&args.target.socket, args.instance),
+        Some(Subcommands::Resume(args)) => {
+            client::execute(&args.target.socket, &Command::Resume(args.instance))
+        }
+        Some(Subcommands::Garp(args)) => client::execute(&args.target.socket, &Command::Garp(args.instance)),
         Some(Subcommands::Reload(target)) => client::execute(&target.socket, &Command::Reload),
         Some(Subcommands::Flush { config, id, target }) => {
             id.apply();

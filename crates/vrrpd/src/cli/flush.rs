@@ -8,15 +8,15 @@ use std::process::ExitCode;
 use anyhow::anyhow;
 use lvs_core::sys::clock;
 
-use super::output::{complain, print};
-use crate::config::load_file::File;
-use crate::config::{Gaps, Setup, Source, Spec};
+use super::output::{print, print_error};
+use crate::config::load_file::ConfigFile;
+use crate::config::{ConfigSource, DaemonConfig, GarpIntervals, Spec};
 use crate::daemon::StartError;
 use crate::handover::{self, Handover};
 use crate::host::error::HostError;
 use crate::host::interface_sysctls::Sysctls;
 use crate::host::leftovers::{self, Leftover};
-use crate::host::network_io::Network;
+use crate::host::network_io::NetworkIo;
 use crate::host::no_accept::AcceptFilter;
 use crate::host::state_file::{SavedState, StateFile};
 use crate::host::sync_daemons;
@@ -24,13 +24,13 @@ use crate::process::run_dir::{RUN, RunDir};
 use crate::process::vrid_lock::VridLocks;
 
 /// Runs `vrrpd flush`. It fails while a daemon is running, which would restore the addresses.
-pub(super) fn flush(config: Option<PathBuf>, socket: &str) -> ExitCode {
+pub(super) fn flush(path: Option<PathBuf>, socket: &str) -> ExitCode {
     let mut removed = String::new();
-    let result = flush_all(config, socket, &mut removed);
+    let result = flush_all(path, socket, &mut removed);
     // What was removed before an error is reported too.
     let _ = print(&removed);
     let Err(e) = result else { return ExitCode::SUCCESS };
-    complain(&e);
+    print_error(&e);
     ExitCode::from(if e.is::<InvalidConfig>() { 2 } else { 1 })
 }
 
@@ -39,20 +39,21 @@ pub(super) fn flush(config: Option<PathBuf>, socket: &str) -> ExitCode {
 #[error("{0:#}")]
 struct InvalidConfig(anyhow::Error);
 
-fn flush_all(config: Option<PathBuf>, socket: &str, removed: &mut String) -> anyhow::Result<()> {
+fn flush_all(path: Option<PathBuf>, socket: &str, removed: &mut String) -> anyhow::Result<()> {
     // The lock is held until the end, so that no daemon starts meanwhile.
     let run_dir = RunDir::take(Path::new(RUN), socket).map_err(|e| match e.kind() {
         io::ErrorKind::AddrInUse => anyhow!("a vrrpd runs here ({e}) and keeps its addresses: stop it first"),
         _ => anyhow!("{e}"),
     })?;
-    let mut network = Network::open(Gaps::default()).map_err(|e| StartError::io("open sockets", &e))?;
-    let setup = config.map(|config| File::new(config).read());
+    let mut network =
+        NetworkIo::open(GarpIntervals::default()).map_err(|e| StartError::io("open sockets", &e))?;
+    let config = path.map(|path| ConfigFile::new(path).read());
     // These locks are held too, because a daemon with another name may run the same virtual routers.
     let mut vrid_locks = VridLocks::default();
-    if let Some(Ok(setup)) = &setup {
-        if vrid_locks.take(setup.instances.iter()).is_ok() {
-            sync_daemons::load_module(setup);
-            let gone = handover::settle(&setup.instances, &mut network);
+    if let Some(Ok(config)) = &config {
+        if vrid_locks.take(config.instances.iter()).is_ok() {
+            sync_daemons::load_module(config);
+            let gone = handover::settle(&config.instances, &mut network);
             gone.iter().for_each(|vip| *removed += &format!("removed {vip}\n"));
         }
     }
@@ -60,10 +61,10 @@ fn flush_all(config: Option<PathBuf>, socket: &str, removed: &mut String) -> any
     // What the state file lists is removed even if the configuration is invalid.
     let _lock =
         remove_recorded(run_dir, &mut network, &mut vrid_locks, &mut report).map_err(StartError::from)?;
-    if let Some(setup) = setup {
-        let setup = setup.map_err(InvalidConfig)?;
-        vrid_locks.take(setup.instances.iter())?;
-        remove_configured(&setup, &mut network, &mut report).map_err(StartError::from)?;
+    if let Some(config) = config {
+        let config = config.map_err(InvalidConfig)?;
+        vrid_locks.take(config.instances.iter())?;
+        remove_configured(&config, &mut network, &mut report).map_err(StartError::from)?;
         if Handover::clean(&mut network.rtnl)? > 0 {
             *removed += "removed the rules of a handover that was not finished\n";
         }
@@ -74,7 +75,7 @@ fn flush_all(config: Option<PathBuf>, socket: &str, removed: &mut String) -> any
 /// Removes what the state file lists. The maintenance intent stays in the file.
 fn remove_recorded(
     run_dir: RunDir,
-    network: &mut Network,
+    network: &mut NetworkIo,
     vrid_locks: &mut VridLocks,
     report: &mut dyn FnMut(Leftover),
 ) -> Result<StateFile, HostError> {
@@ -90,11 +91,11 @@ fn remove_recorded(
 }
 
 fn remove_configured(
-    setup: &Setup,
-    network: &mut Network,
+    config: &DaemonConfig,
+    network: &mut NetworkIo,
     report: &mut dyn FnMut(Leftover),
 ) -> Result<(), HostError> {
-    let specs: Vec<&Spec> = setup.instances.iter().collect();
+    let specs: Vec<&Spec> = config.instances.iter().collect();
     leftovers::remove_vips(&specs, network, |_| false, report)?;
     leftovers::remove_vmacs_and_routes(&specs, network, report).into_iter().try_for_each(Err)
 }

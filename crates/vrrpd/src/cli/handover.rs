@@ -22,11 +22,11 @@ use lvs_core::sys::signals::ReceivedSignal;
 use lvs_core::text::pluralize;
 use nix::sys::signal::Signal;
 
-use super::output::{complain, print};
-use crate::config::load_file::File;
-use crate::config::{Setup, Source, Spec, Vip};
+use super::output::{print, print_error};
+use crate::config::load_file::ConfigFile;
+use crate::config::{ConfigSource, DaemonConfig, Spec, Vip};
 use crate::handover::{IPVS, KeepalivedHandover};
-use crate::host::snapshot::Host;
+use crate::host::snapshot::HostSnapshot;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 /// When the connection table is sent, in milliseconds after the VIPs were removed. The next master starts its sync
@@ -52,7 +52,7 @@ pub(super) struct HandoverArgs {
 pub(super) fn run(args: HandoverArgs) -> ExitCode {
     args.id.apply();
     if let Err(e) = args.config.to_str().map_or(Ok(()), enter_namespace) {
-        complain(&e);
+        print_error(&e);
     }
     // The handover works without a logger.
     let _ = logger::init("vrrpd", LevelFilter::Warn);
@@ -64,29 +64,29 @@ pub(super) fn run(args: HandoverArgs) -> ExitCode {
 fn load_and_hand_over(args: HandoverArgs) -> ExitCode {
     // Warnings about the configuration are left to `vrrpd check`.
     log::set_max_level(LevelFilter::Error);
-    let setup = match File::new(args.config).read() {
-        Ok(setup) => setup,
+    let config = match ConfigFile::new(args.config).read() {
+        Ok(config) => config,
         Err(e) => {
-            complain(&e);
+            print_error(&e);
             return ExitCode::from(2);
         }
     };
     log::set_max_level(LevelFilter::Warn);
-    match hand_over(&setup, &args.command) {
+    match hand_over(&config, &args.command) {
         Ok((status, sent)) => {
             let _ = print(&format!("{} sent to the next master\n", pluralize(sent, "connection")));
             ExitCode::from(u8::try_from(status.code().unwrap_or(1)).unwrap_or(1))
         }
         Err(e) => {
-            complain(e.context("cannot hand over"));
+            print_error(e.context("cannot hand over"));
             ExitCode::FAILURE
         }
     }
 }
 
 /// Runs the command. Returns its exit status and the number of connections sent.
-fn hand_over(setup: &Setup, args: &[OsString]) -> Result<(ExitStatus, usize)> {
-    let specs = &setup.instances;
+fn hand_over(config: &DaemonConfig, args: &[OsString]) -> Result<(ExitStatus, usize)> {
+    let specs = &config.instances;
     let (program, args) = args.split_first().context("no command given")?;
     let program_name = || program.to_string_lossy().into_owned();
     let mut command = Command::new(program);
@@ -100,7 +100,7 @@ fn hand_over(setup: &Setup, args: &[OsString]) -> Result<(ExitStatus, usize)> {
     // that silence this host and report the result.
     let signals = Signals::new(&[Signal::SIGHUP, Signal::SIGINT, Signal::SIGTERM])?;
     reset_sigmask_and_scheduler(&mut command);
-    let mut transfer = KeepalivedHandover::prepare(specs, setup.sync_daemon.as_ref(), &vips)?;
+    let mut transfer = KeepalivedHandover::prepare(specs, config.sync_daemon.as_ref(), &vips)?;
     let mut child = command.spawn().with_context(program_name)?;
     let sent =
         wait_until_gone(specs, &mut child, &signals).and_then(|()| Ok(send_connections(&mut transfer)?));
@@ -112,7 +112,7 @@ fn hand_over(setup: &Setup, args: &[OsString]) -> Result<(ExitStatus, usize)> {
 /// Returns the VIPs that are on their configured interfaces. A director that is also a real server has them
 /// permanently on another interface.
 fn held(specs: &[Spec]) -> io::Result<BTreeSet<IpAddr>> {
-    let host = Host::read(&mut Rtnl::open()?).map_err(io::Error::other)?;
+    let host = HostSnapshot::read(&mut Rtnl::open()?).map_err(io::Error::other)?;
     let is_held = |vip: &&Vip| host.link(&vip.dev).is_some_and(|l| host.has(l.index, vip.prefix.addr));
     Ok(specs.iter().flat_map(|spec| &spec.vips).filter(is_held).map(|vip| vip.prefix.addr).collect())
 }

@@ -8,7 +8,7 @@ use lvs_core::sys::poll::Poll;
 use lvs_core::time::Time;
 
 use super::client::{change, finish, read};
-use super::output::complain;
+use super::output::print_error;
 use crate::protocol::event::State;
 use crate::report::Router;
 use crate::report::control_protocol::Command;
@@ -23,9 +23,9 @@ pub(super) fn release(socket: &str, instance: Option<String>) -> ExitCode {
     let started = clock::now();
     let result = change(socket, &Command::Release(instance));
     if result.is_ok() {
-        for router in abandoned(socket, started) {
+        for router in without_successor(socket, started) {
             let (name, vips) = (router.name, router.vips.join(" "));
-            complain(format!(
+            print_error(format!(
                 "{name}: no other router takes over: {vips} is on no host now; 'vrrpd resume' takes it back"
             ));
         }
@@ -34,13 +34,13 @@ pub(super) fn release(socket: &str, instance: Option<String>) -> ExitCode {
 }
 
 /// Waits for the instances that began to leave after `started`. Returns those that received no advertisement from a successor.
-fn abandoned(socket: &str, started: Time) -> Vec<Router> {
-    let mut abandoned = Vec::new();
-    let Ok(mut poll) = Poll::new() else { return abandoned };
+fn without_successor(socket: &str, started: Time) -> Vec<Router> {
+    let mut without_successor = Vec::new();
+    let Ok(mut poll) = Poll::new() else { return without_successor };
     let mut leaving: Vec<String> = Vec::new();
     loop {
         // If the daemon was stopped meanwhile, there is nothing to report.
-        let Ok(report) = read(socket) else { return abandoned };
+        let Ok(report) = read(socket) else { return without_successor };
         let now = clock::now();
         let waited = now.since(started).as_secs_f64();
         let is_leaving = |router: &Router| router.state == State::Leaving.name();
@@ -49,10 +49,10 @@ fn abandoned(socket: &str, started: Time) -> Vec<Router> {
         let ours = report.instances.into_iter().filter(|r| !is_leaving(r) || r.age <= waited);
         let (still, others): (Vec<_>, Vec<_>) = ours.partition(is_leaving);
         let is_abandoned = |r: &Router| leaving.contains(&r.name) && !r.vips.is_empty() && !has_successor(r);
-        abandoned.extend(others.into_iter().filter(is_abandoned));
+        without_successor.extend(others.into_iter().filter(is_abandoned));
         let is_over = still.is_empty() || now >= started + RELEASE_TIMEOUT;
         if is_over || poll.wait(Some(now + RELEASE_POLL_INTERVAL), &mut Vec::new()).is_err() {
-            return abandoned;
+            return without_successor;
         }
         leaving = still.into_iter().map(|r| r.name).collect();
     }

@@ -9,7 +9,7 @@ use lvs_core::addr::{Family, Prefix};
 use lvs_core::runtime::cli::{dynamic_candidates, interfaces};
 use lvs_core::time::parse_duration;
 
-use crate::config::{Setup, Spec, Vip};
+use crate::config::{DaemonConfig, Spec, Vip};
 use crate::protocol::packet::{Auth, Version};
 use crate::protocol::params::Params;
 use crate::protocol::validate::AdvertFilter;
@@ -52,7 +52,7 @@ fn interval(text: &str) -> Result<Duration> {
 }
 
 impl RouterArgs {
-    pub(super) fn setup(&self) -> Result<Setup> {
+    pub(super) fn config(&self) -> Result<DaemonConfig> {
         let (Some(interface), Some(vrid)) = (&self.interface, self.vrid) else {
             bail!("--interface, --vrid and --vip are needed without --config");
         };
@@ -67,7 +67,10 @@ impl RouterArgs {
         if version == Version::V2 && self.interval.subsec_nanos() != 0 {
             bail!("--interval: version 2 supports whole seconds only; use --v3");
         }
-        Ok(Setup { instances: vec![self.spec(interface, vrid, family, version)], ..Setup::default() })
+        Ok(DaemonConfig {
+            instances: vec![self.spec(interface, vrid, family, version)],
+            ..DaemonConfig::default()
+        })
     }
 
     fn spec(&self, interface: &str, vrid: u8, family: Family, version: Version) -> Spec {

@@ -8,7 +8,7 @@ use lvs_core::sys::clock;
 use nix::net::if_::if_nametoindex;
 
 use super::client::read;
-use super::output::{complain, print};
+use super::output::{print, print_error};
 use crate::compat;
 use crate::compat::snmp_mib::{self, Objects};
 
@@ -19,7 +19,7 @@ fn snmp_line(status: &mut ExitCode) -> Option<String> {
     let mut line = String::new();
     let length = io::stdin().lock().take(MAX_LINE_BYTES as u64 + 1).read_line(&mut line).ok()?;
     if length > MAX_LINE_BYTES {
-        complain(
+        print_error(
             "standard input: a line has more than 64 KiB; 'vrrpd snmp' expects snmpd's pass_persist requests",
         );
         *status = ExitCode::from(2);

@@ -10,16 +10,16 @@ use lvs_core::runtime::daemon::events;
 use lvs_core::sys::process::pid1_init;
 
 use super::args::DaemonArgs;
-use super::output::complain;
+use super::output::print_error;
 use super::single_router::RouterArgs;
-use crate::config::load_file::File;
+use crate::config::load_file::ConfigFile;
 use crate::config::split_brain_mode::Mode;
-use crate::config::{Setup, Source};
+use crate::config::{ConfigSource, DaemonConfig};
 use crate::daemon::{Daemon, StartError};
 
 /// The source of the configuration, with the options that override it.
 #[derive(Clone)]
-struct Config {
+struct CliConfigSource {
     origin: Origin,
     follow_checks: bool,
     split_brain: Option<Mode>,
@@ -29,24 +29,24 @@ struct Config {
 
 #[derive(Clone)]
 enum Origin {
-    File(File),
+    ConfigFile(ConfigFile),
     Options(Box<RouterArgs>),
 }
 
-impl Source for Config {
-    fn read(&mut self) -> anyhow::Result<Setup> {
-        let mut setup = match &mut self.origin {
-            Origin::File(file) => file.read(),
-            Origin::Options(options) => options.setup(),
+impl ConfigSource for CliConfigSource {
+    fn read(&mut self) -> anyhow::Result<DaemonConfig> {
+        let mut config = match &mut self.origin {
+            Origin::ConfigFile(file) => file.read(),
+            Origin::Options(options) => options.config(),
         }?;
         if self.follow_checks {
-            setup.follow_checks();
+            config.follow_checks();
         }
-        setup.split_brain = self.split_brain.map_or_else(Mode::from_env, Ok)?;
-        setup.no_connection_handover = self.no_connection_handover
+        config.split_brain = self.split_brain.map_or_else(Mode::from_env, Ok)?;
+        config.no_connection_handover = self.no_connection_handover
             || std::env::var_os("VRRPD_NO_CONNECTION_HANDOVER").is_some_and(|value| value == "1");
-        setup.tracked.bird_socket.clone_from(&self.bird_socket);
-        Ok(setup)
+        config.tracked.bird_socket.clone_from(&self.bird_socket);
+        Ok(config)
     }
 }
 
@@ -59,38 +59,43 @@ pub(super) fn daemon(run: DaemonArgs) -> ExitCode {
     let entered = run.config.as_deref().and_then(Path::to_str).map_or(Ok(()), enter_namespace);
     let level = if run.verbose > 0 { LevelFilter::Debug } else { LevelFilter::Info };
     if let Err(e) = events::init_process("vrrpd", level) {
-        complain(&e);
+        print_error(&e);
         return ExitCode::FAILURE;
     }
     if let Err(e) = entered {
         log::error!("{e}");
     }
     let origin = match run.config {
-        Some(path) => Origin::File(File::new(path)),
+        Some(path) => Origin::ConfigFile(ConfigFile::new(path)),
         None => Origin::Options(Box::new(run.router)),
     };
-    let config = Config {
+    let source = CliConfigSource {
         origin,
         follow_checks: run.follow_checks,
         split_brain: run.split_brain,
         no_connection_handover: run.no_connection_handover,
         bird_socket: run.bird_socket,
     };
-    let status = serve(config, &run.target.socket, run.record.as_deref(), run.metrics_listen);
+    let status = serve(source, &run.target.socket, run.record.as_deref(), run.metrics_listen);
     log::logger().flush();
     status
 }
 
-fn serve(config: Config, name: &str, record: Option<&Path>, metrics: Option<SocketAddr>) -> ExitCode {
-    let mut daemon = match Daemon::start(config, name, record) {
+fn serve(
+    source: CliConfigSource,
+    name: &str,
+    record: Option<&Path>,
+    metrics: Option<SocketAddr>,
+) -> ExitCode {
+    let mut daemon = match Daemon::start(source, name, record) {
         Ok(daemon) => daemon,
         Err(e) => {
-            complain(&e);
+            print_error(&e);
             // The systemd unit does not restart the daemon after exit status 2.
             return ExitCode::from(if matches!(e, StartError::Transient(_)) { 1 } else { 2 });
         }
     };
-    metrics.into_iter().for_each(|address| daemon.frame.listen_for_metrics(address));
+    metrics.into_iter().for_each(|address| daemon.runtime.listen_for_metrics(address));
     match daemon.run() {
         Ok(()) => ExitCode::SUCCESS,
         Err(e) => {

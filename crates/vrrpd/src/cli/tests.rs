@@ -3,13 +3,13 @@ use std::net::IpAddr;
 use clap::Parser;
 
 use super::args::Cli;
-use crate::config::{Setup, Vip};
+use crate::config::{DaemonConfig, Vip};
 use crate::protocol::packet::{Auth, Version};
 
-fn one(args: &str) -> anyhow::Result<Setup> {
+fn one(args: &str) -> anyhow::Result<DaemonConfig> {
     let args = ["vrrpd"].into_iter().chain(args.split_whitespace());
     let cli = Cli::try_parse_from(args)?;
-    cli.run.router.setup()
+    cli.run.router.config()
 }
 
 #[test]

@@ -40,8 +40,8 @@ const CONFLICT_LOG_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Returns the path of `name` in this executable's directory if it exists there, or else `name` for a PATH search.
 pub(super) fn program(name: &str) -> PathBuf {
-    let beside = env::current_exe().ok().and_then(|own| Some(own.parent()?.join(name)));
-    beside.filter(|path| path.is_file()).unwrap_or_else(|| name.into())
+    let sibling = env::current_exe().ok().and_then(|own| Some(own.parent()?.join(name)));
+    sibling.filter(|path| path.is_file()).unwrap_or_else(|| name.into())
 }
 
 /// Returns the pid file of a child that another running keepalived has started with the same configuration.

@@ -6,30 +6,30 @@ use lvs_core::conf::model::SyncDaemon;
 use lvs_core::runtime::loaded_config::LoadedConfig;
 use lvs_core::runtime::notify::startup_shutdown::LifecycleScripts;
 
-use super::notify::Scripts;
+use super::notify::NotifyConfig;
 use super::{IpLine, Spec, Vip};
 use crate::config::split_brain_mode;
 use crate::script_lookup::Programs;
 use crate::track::watch::{Follower, TrackedBlocks};
 
 /// Provides the configuration at startup and on every reload, from a file or from command-line options.
-pub trait Source: Clone + Send + 'static {
+pub trait ConfigSource: Clone + Send + 'static {
     /// Reads and validates the configuration.
     ///
     /// # Errors
     /// The configuration cannot be read or is invalid.
-    fn read(&mut self) -> anyhow::Result<Setup>;
+    fn read(&mut self) -> anyhow::Result<DaemonConfig>;
 }
 
 /// The complete configuration of the daemon, with all defaults applied.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Setup {
+pub struct DaemonConfig {
     /// The virtual routers, in the file's order.
     pub instances: Vec<Spec>,
     /// Static addresses, routes and rules.
-    pub fixed: StaticConfig,
+    pub static_config: StaticConfig,
     /// The startup and shutdown scripts.
-    pub around: LifecycleScripts,
+    pub lifecycle_scripts: LifecycleScripts,
     /// The `lvs_sync_daemon` setting, if it is not tied to an instance.
     pub sync_daemon: Option<SyncDaemon>,
     /// If true, interfaces may be missing at startup.
@@ -37,13 +37,13 @@ pub struct Setup {
     /// Scripts, files and processes that some instance tracks.
     pub tracked: TrackedBlocks,
     /// The notify scripts and FIFOs.
-    pub notify: Scripts,
+    pub notify: NotifyConfig,
     /// Real-time scheduling and memory locking.
     pub realtime: RealtimeConfig,
     /// The debounce delays for link state changes.
     pub link_delays: Vec<LinkDelay>,
     /// The minimum intervals between gratuitous ARP messages and between neighbor advertisements.
-    pub announcement_gaps: Gaps,
+    pub garp_intervals: GarpIntervals,
     /// The mode of split-brain detection.
     pub split_brain: split_brain_mode::Mode,
     /// If true, a planned failover does not transfer IPVS connections.
@@ -52,7 +52,7 @@ pub struct Setup {
     pub origin: Option<LoadedConfig>,
 }
 
-impl Setup {
+impl DaemonConfig {
     /// Resolves all script paths and users. This may block, so a reload calls it outside the event loop.
     #[must_use]
     pub fn with_programs(mut self) -> Self {
@@ -102,9 +102,9 @@ pub struct RealtimeConfig {
 
 /// The minimum intervals between address announcements (`garp_interval`, `gna_interval`).
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Gaps {
+pub struct GarpIntervals {
     /// The intervals for gratuitous ARP and for neighbor advertisements on each interface outside a `garp_group`.
-    pub usual: [Duration; 2],
+    pub default: [Duration; 2],
     /// The interfaces of each `garp_group`, with the two intervals that they share.
     pub groups: Vec<(Vec<String>, [Duration; 2])>,
 }

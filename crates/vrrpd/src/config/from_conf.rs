@@ -1,4 +1,4 @@
-//! Converts a parsed keepalived.conf into a [`Setup`].
+//! Converts a parsed keepalived.conf into a [`DaemonConfig`].
 
 use std::net::{IpAddr, Ipv4Addr};
 use std::time::Duration;
@@ -10,9 +10,9 @@ use lvs_core::conf::{At, Config};
 use lvs_core::runtime::notify::startup_shutdown::LifecycleScripts;
 use lvs_core::sys::rtnl::Address;
 
-use super::{Gaps, IpLine, LinkDelay, Setup, Spec, StaticConfig, Vip, Vmac};
+use super::{DaemonConfig, GarpIntervals, IpLine, LinkDelay, Spec, StaticConfig, Vip, Vmac};
 use crate::config::RealtimeConfig;
-use crate::config::notify::Scripts;
+use crate::config::notify::NotifyConfig;
 use crate::config::notify::SubjectKind;
 use crate::config::split_brain_mode;
 use crate::protocol::packet::{AUTH_DATA, Auth, Version};
@@ -21,16 +21,16 @@ use crate::protocol::validate::{AdvertFilter, Peer};
 use crate::track::watch::TrackedBlocks;
 
 /// Extracts the settings that vrrpd uses from a parsed configuration.
-pub fn setup(config: &Config, auth_hmac: &model::AuthHmacBlocks) -> Setup {
+pub fn from_keepalived_conf(config: &Config, auth_hmac: &model::AuthHmacBlocks) -> DaemonConfig {
     let global = &config.global;
-    Setup {
+    DaemonConfig {
         origin: None,
         instances: config.instances.iter().map(|i| spec(config, i, auth_hmac.get(&*i.name))).collect(),
-        fixed: StaticConfig {
+        static_config: StaticConfig {
             addresses: config.static_addresses.iter().map(|s| vip_on(&s.address, &s.address.dev)).collect(),
             ip_lines: IpLine::all(&config.static_routes, &config.static_rules),
         },
-        around: LifecycleScripts::new(config, Tool::Vrrpd),
+        lifecycle_scripts: LifecycleScripts::new(config, Tool::Vrrpd),
         tracked: tracked_blocks(config),
         notify: scripts(config),
         realtime: RealtimeConfig {
@@ -42,9 +42,9 @@ pub fn setup(config: &Config, auth_hmac: &model::AuthHmacBlocks) -> Setup {
         sync_daemon: global.sync_daemon.clone().filter(|d| d.instance.is_empty()),
         dynamic_interfaces: *global.dynamic_interfaces,
         link_delays: config.link_delays.iter().map(link_delay).collect(),
-        announcement_gaps: Gaps {
-            usual: [*global.garp_interval, *global.gna_interval],
-            groups: config.garp_groups.iter().map(gaps).collect(),
+        garp_intervals: GarpIntervals {
+            default: [*global.garp_interval, *global.gna_interval],
+            groups: config.garp_groups.iter().map(garp_group).collect(),
         },
         split_brain: split_brain_mode::Mode::default(),
         no_connection_handover: false,
@@ -55,17 +55,21 @@ fn link_delay(delay: &model::LinkDelay) -> LinkDelay {
     LinkDelay { interface: delay.interface.value.clone(), down: *delay.down, up: *delay.up }
 }
 
-fn gaps(group: &model::GarpGroup) -> (Vec<String>, [Duration; 2]) {
+fn garp_group(group: &model::GarpGroup) -> (Vec<String>, [Duration; 2]) {
     let names = group.interfaces.iter().map(|name| name.value.clone());
     (names.collect(), [*group.garp_interval, *group.gna_interval])
 }
 
-fn scripts(config: &Config) -> Scripts {
+fn scripts(config: &Config) -> NotifyConfig {
     let instances =
         config.instances.iter().map(|i| (SubjectKind::Instance, i.name.value.clone(), i.notify.clone()));
     let groups =
         config.sync_groups.iter().map(|g| (SubjectKind::Group, g.name.value.clone(), g.notify.clone()));
-    Scripts { notify: instances.chain(groups).collect(), global: config.global.clone(), ..Scripts::default() }
+    NotifyConfig {
+        notify: instances.chain(groups).collect(),
+        global: config.global.clone(),
+        ..NotifyConfig::default()
+    }
 }
 
 /// Returns the tracker blocks that at least one instance or sync group references.
@@ -157,7 +161,7 @@ fn version(version: VrrpVersion) -> Version {
     }
 }
 
-fn garp(garp: &model::Garp, only_one: bool) -> Garp {
+fn garp(garp: &model::Garp, is_minimal: bool) -> Garp {
     let zero = Duration::ZERO;
     let full = Garp {
         master_repeat: *garp.master_repeat,
@@ -169,7 +173,7 @@ fn garp(garp: &model::Garp, only_one: bool) -> Garp {
         extra_if: *garp.extra_if,
         spread: true,
     };
-    if only_one {
+    if is_minimal {
         Garp { master_repeat: 1, master_delay: zero, lower_prio_repeat: 1, lower_prio_delay: zero, ..full }
     } else {
         full
@@ -254,16 +258,18 @@ fn other_links(config: &Config, instance: &model::Instance, own: &str) -> Vec<St
         let group = config.track_groups.iter().find(|group| Some(&group.name) == name.as_ref());
         group.is_some_and(|group| group.members.contains(&instance.name))
     };
-    let fixed = config.static_addresses.iter().filter(|a| is_tracked(&a.track_group)).map(|a| &a.address);
-    let fixed_routes = config.static_routes.iter().filter(|r| is_tracked(&r.track_group));
-    let fixed_rules = config.static_rules.iter().filter(|r| is_tracked(&r.track_group));
-    let addresses = instance.addresses.iter().chain(&instance.excluded).chain(fixed).filter(|a| !a.no_track);
+    let static_addresses =
+        config.static_addresses.iter().filter(|a| is_tracked(&a.track_group)).map(|a| &a.address);
+    let static_routes = config.static_routes.iter().filter(|r| is_tracked(&r.track_group));
+    let static_rules = config.static_rules.iter().filter(|r| is_tracked(&r.track_group));
+    let addresses =
+        instance.addresses.iter().chain(&instance.excluded).chain(static_addresses).filter(|a| !a.no_track);
     let routes = instance
         .routes
         .iter()
-        .chain(fixed_routes)
+        .chain(static_routes)
         .filter(|r| !r.no_track && !r.words.iter().any(|w| w.value == "nexthop"));
-    let rules = instance.rules.iter().chain(fixed_rules).filter(|r| !r.no_track);
+    let rules = instance.rules.iter().chain(static_rules).filter(|r| !r.no_track);
     let vmac = instance.vmac.as_ref().map(|v| v.name.as_str());
     let mut other_links: Vec<String> = addresses
         .map(|a| a.dev.as_str())

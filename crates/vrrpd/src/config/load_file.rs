@@ -10,49 +10,51 @@ use lvs_core::runtime::config as conf;
 use lvs_core::runtime::loaded_config::LoadedConfig;
 use lvs_core::runtime::scripts::script_warnings;
 
-use crate::config::{self, Setup, Source, StaticConfig};
+use crate::config::{self, ConfigSource, DaemonConfig, StaticConfig};
 
 /// The configuration file, which is read again on every reload.
 #[derive(Clone, Debug)]
-pub struct File {
+pub struct ConfigFile {
     path: PathBuf,
     /// True after the first successful read. From then on any error rejects the whole file.
     running: bool,
 }
 
-impl File {
+impl ConfigFile {
     /// Creates a source for `path` without reading it.
     pub fn new(path: PathBuf) -> Self {
         Self { path, running: false }
     }
 
-    fn load(&self) -> Result<(Setup, Vec<Diag>, Vec<LeftOut>)> {
+    fn load(&self) -> Result<(DaemonConfig, Vec<Diag>, Vec<LeftOut>)> {
         let path = self.path.to_str().context("the file's name is not UTF-8")?;
         let Parsed { config, auth_hmac, findings, .. } =
             conf::load_with_keys(path).map_err(|e| anyhow!("{path}: {e}"))?;
         // At startup, invalid blocks are skipped as long as one valid instance remains.
-        let begin = !self.running && !config.instances.is_empty();
-        if findings.iter().any(|f| f.stops(Tool::Vrrpd, begin)) {
+        let is_startup = !self.running && !config.instances.is_empty();
+        if findings.iter().any(|f| f.stops(Tool::Vrrpd, is_startup)) {
             let ours = findings.iter().filter(|f| f.concerns(Tool::Vrrpd));
             let lines: Vec<String> = ours.map(ToString::to_string).collect();
             bail!("{}", lines.join("\n"));
         }
-        let setup = config::setup(&config, &auth_hmac);
-        if setup.instances.is_empty() && setup.sync_daemon.is_none() && setup.fixed == StaticConfig::default()
+        let daemon_config = config::from_keepalived_conf(&config, &auth_hmac);
+        if daemon_config.instances.is_empty()
+            && daemon_config.sync_daemon.is_none()
+            && daemon_config.static_config == StaticConfig::default()
         {
             bail!("{path}: there is no vrrp_instance in it: nothing to do");
         }
         script_warnings::startup_warnings(&config, Tool::Vrrpd).iter().for_each(|line| log::warn!("{line}"));
         let ours = |l: &LeftOut| TOP.find(l.block).is_some_and(|k| k.status.is_used_by(Tool::Vrrpd));
         let left_out = config.left_out.iter().filter(|l| ours(l)).cloned().collect();
-        Ok((setup, findings, left_out))
+        Ok((daemon_config, findings, left_out))
     }
 }
 
-impl Source for File {
-    fn read(&mut self) -> Result<Setup> {
+impl ConfigSource for ConfigFile {
+    fn read(&mut self) -> Result<DaemonConfig> {
         let origin = Some(LoadedConfig::read(&self.path, Tool::Vrrpd));
-        let (setup, findings, left_out) = self.load()?;
+        let (daemon_config, findings, left_out) = self.load()?;
         // Findings about virtual_server and the like are for tcpcheck and ipvsctl to report.
         for finding in findings.iter().filter(|f| f.concerns(Tool::Vrrpd)) {
             // The log gets one line per finding. `vrrpd check` also shows the source excerpt.
@@ -67,6 +69,6 @@ impl Source for File {
             log::error!("started without {left}");
         }
         self.running = true;
-        Ok(Setup { origin, ..setup })
+        Ok(DaemonConfig { origin, ..daemon_config })
     }
 }

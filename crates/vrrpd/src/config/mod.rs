@@ -9,8 +9,8 @@ mod routes_and_rules;
 pub mod split_brain_mode;
 mod vip;
 
-pub use daemon_config::{Gaps, LinkDelay, RealtimeConfig, Setup, Source, StaticConfig};
-pub use from_conf::setup;
+pub use daemon_config::{ConfigSource, DaemonConfig, GarpIntervals, LinkDelay, RealtimeConfig, StaticConfig};
+pub use from_conf::from_keepalived_conf;
 pub use instance_spec::Spec;
 pub use routes_and_rules::IpLine;
 pub use vip::{Vip, Vmac};

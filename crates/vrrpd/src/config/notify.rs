@@ -26,7 +26,7 @@ impl fmt::Display for SubjectKind {
 
 /// The notification settings of a configuration.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Scripts {
+pub struct NotifyConfig {
     /// The notify scripts of each instance and sync group, with its name.
     pub notify: Vec<(SubjectKind, String, Notify)>,
     /// `global_defs`, for the script user, script security, FIFOs and email.
@@ -35,7 +35,7 @@ pub struct Scripts {
     pub programs: Programs,
 }
 
-impl Scripts {
+impl NotifyConfig {
     /// Returns the commands of all notify scripts and FIFO readers.
     pub fn commands(&self) -> impl Iterator<Item = &Command> {
         let readers = pipes(&self.global).filter_map(|fifo| fifo.script.as_ref());

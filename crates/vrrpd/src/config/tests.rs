@@ -27,7 +27,7 @@ fn spec(lines: &str) -> Spec {
     );
     let (config, findings) = parse("t.conf", text.as_bytes(), &mut NoFiles, &Env::default());
     assert!(findings.is_empty(), "{findings:?}");
-    setup(&config, &Default::default()).instances.remove(0)
+    from_keepalived_conf(&config, &Default::default()).instances.remove(0)
 }
 
 const ADDRESSES: &str = "virtual_ipaddress {\n10.0.0.9\n10.0.1.9 dev eth1\n10.0.1.8 dev eth1\n10.0.1.7 dev eth1 use_vmac\n\

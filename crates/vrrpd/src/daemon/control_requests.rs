@@ -6,7 +6,7 @@ use lvs_core::sys::clock;
 use lvs_core::time::Time;
 
 use super::Daemon;
-use crate::config::{Setup, Source};
+use crate::config::{ConfigSource, DaemonConfig};
 use crate::host::state_file::SaveError;
 use crate::host::sync_daemons;
 use crate::instance::{configured_specs, select};
@@ -15,22 +15,22 @@ use crate::protocol::event::{Input, State};
 use crate::report::control_protocol::{self, Command, Response};
 use crate::report::{Moment, Report, metrics};
 
-impl<S: Source> Daemon<S> {
+impl<S: ConfigSource> Daemon<S> {
     /// Handles all pending signals and requests.
-    pub(super) fn handle_calls(&mut self) {
-        while let Some(call) = self.frame.next(clock::now()) {
-            match call {
+    pub(super) fn handle_runtime_events(&mut self) {
+        while let Some(event) = self.runtime.next(clock::now()) {
+            match event {
                 DaemonEvent::Signal(signal) => self.handle_signal(signal),
                 DaemonEvent::Request(request) => self.serve(&request),
                 DaemonEvent::Metrics => {
                     let text = metrics::render(&self.report());
-                    self.frame.send_metrics(clock::now(), text);
+                    self.runtime.send_metrics(clock::now(), text);
                 }
                 DaemonEvent::Read => {
                     let mut source = self.source.clone();
-                    self.frame.load_config(clock::now(), move || {
-                        let setup = source.read().map_err(|e| format!("{e:#}"));
-                        setup.inspect(sync_daemons::load_module).map(Setup::with_programs)
+                    self.runtime.load_config(clock::now(), move || {
+                        let config = source.read().map_err(|e| format!("{e:#}"));
+                        config.inspect(sync_daemons::load_module).map(DaemonConfig::with_programs)
                     });
                 }
                 DaemonEvent::Config(read) => {
@@ -44,15 +44,15 @@ impl<S: Source> Daemon<S> {
 
     /// Responds to a control socket request. The response to a reload is sent when the reload has finished.
     fn serve(&mut self, request: &Request) {
-        let answer = control_protocol::parse(request)
+        let response = control_protocol::parse(request)
             .map_or_else(|e| Some(Response::Refused(e.to_string())), |command| self.execute_command(command));
-        match answer {
+        match response {
             Some(Response::Status(mut report)) => {
                 report.config = self.loaded_config.as_ref().map(|config| config.for_client(request.trusted));
-                self.frame.respond(request.client, Response::Status(report).line());
+                self.runtime.respond(request.client, Response::Status(report).line());
             }
-            Some(answer) => self.frame.respond(request.client, answer.line()),
-            None => self.frame.request_reload(Some(request.client)),
+            Some(response) => self.runtime.respond(request.client, response.line()),
+            None => self.runtime.request_reload(Some(request.client)),
         }
     }
 
@@ -85,22 +85,22 @@ impl<S: Source> Daemon<S> {
         Report {
             connection_sync: self.handover.connection_sync(),
             host_released: self.maintenance.is_host_released(),
-            notify: self.notices.notifier.status(),
+            notify: self.notify_queue.notifier.status(),
             ..report
         }
     }
 
     fn apply_to_instances(&mut self, name: Option<String>, input: &Input, what: &str) -> Response {
         let now = clock::now();
-        let which = select(&self.instances, name.as_deref());
-        if which.is_empty() && (name.is_some() || *input == Input::Garp) {
+        let selected = select(&self.instances, name.as_deref());
+        if selected.is_empty() && (name.is_some() || *input == Input::Garp) {
             let all = select(&self.instances, None);
             let names: Vec<&str> = all.iter().map(|at| self.instances[*at].spec.name.as_str()).collect();
             let (name, names) = (name.unwrap_or_default(), names.join(" "));
             return Response::Refused(format!("there is no instance {name}; there are: {names}"));
         }
         if *input == Input::Garp {
-            which.into_iter().for_each(|at| self.handle_input(at, Input::Garp, now));
+            selected.into_iter().for_each(|at| self.handle_input(at, Input::Garp, now));
         } else if let Err(why) = self.set_released(name.as_deref(), *input == Input::Release, now) {
             return Response::Refused(format!(
                 "nothing is changed, because the maintenance state cannot be saved: {why}"

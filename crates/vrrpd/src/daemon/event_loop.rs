@@ -13,21 +13,21 @@ use lvs_core::sys::clock;
 use lvs_core::sys::poll::Poll;
 use lvs_core::time::{Time, earliest};
 
-use crate::config::{Setup, Source};
+use crate::config::{ConfigSource, DaemonConfig};
 use crate::daemon::sync_group_events::GroupChanges;
 use crate::handover::Handover;
-use crate::host::network_io::Network;
+use crate::host::network_io::NetworkIo;
 use crate::host::reconciler::Reconciler;
 use crate::instance::{Deadlines, Instance};
 use crate::maintenance::Maintenance;
-use crate::notify::delivery_queue::Notices;
+use crate::notify::delivery_queue::NotifyQueue;
 use crate::process::realtime::Realtime;
 use crate::process::vrid_lock::VridLocks;
 use crate::protocol::event::{Input, State};
 use crate::record::Recording;
 use crate::report;
 use crate::split_brain::Detector;
-use crate::track::watch::Watch;
+use crate::track::watch::TrackWatcher;
 
 /// Missing a router's deadline by more than this means that the process was stalled.
 const STALL_THRESHOLD: Duration = Duration::from_millis(2);
@@ -37,29 +37,29 @@ pub struct Daemon<S> {
     pub(super) source: S,
     pub(super) loaded_config: Option<LoadedConfig>,
     pub(super) poll: Poll,
-    pub(super) process: Process,
+    pub(super) process: ProcessState,
     pub(super) instances: Vec<Instance>,
     /// The deadlines of `instances`, at the same indices.
     pub(super) deadlines: Vec<Deadlines>,
     pub(super) groups: GroupChanges,
-    pub(super) network: Network,
+    pub(super) network: NetworkIo,
     pub(super) reconciler: Reconciler,
     pub(super) maintenance: Maintenance,
-    pub(super) watch: Watch,
+    pub(super) watch: TrackWatcher,
     pub(super) handover: Handover,
     pub(super) split_brain: Detector,
     /// Signals, control socket, metrics listener, systemd notifications and the thread that reads the configuration.
-    pub(crate) frame: DaemonRuntime<Setup>,
-    pub(super) notices: Notices,
+    pub(crate) runtime: DaemonRuntime<DaemonConfig>,
+    pub(super) notify_queue: NotifyQueue,
     pub(super) recording: Recording,
     pub(super) vrid_locks: VridLocks,
 }
 
 /// The lifecycle state of the process.
-pub(super) struct Process {
+pub(super) struct ProcessState {
     pub(super) realtime: Realtime,
     /// The startup and shutdown scripts.
-    pub(super) around: LifecycleScripts,
+    pub(super) lifecycle_scripts: LifecycleScripts,
     /// True if a router has changed state since the last status update to systemd.
     pub(super) state_changed: bool,
     /// The result of a reload. It is reported once the host is in the new state.
@@ -69,9 +69,16 @@ pub(super) struct Process {
     pub(super) last_stop: Option<(Time, bool)>,
 }
 
-impl Process {
-    pub(super) fn new(around: LifecycleScripts, realtime: Realtime) -> Self {
-        Self { around, realtime, state_changed: true, reload_result: None, stopping: false, last_stop: None }
+impl ProcessState {
+    pub(super) fn new(lifecycle_scripts: LifecycleScripts, realtime: Realtime) -> Self {
+        Self {
+            lifecycle_scripts,
+            realtime,
+            state_changed: true,
+            reload_result: None,
+            stopping: false,
+            last_stop: None,
+        }
     }
 }
 
@@ -79,7 +86,7 @@ impl Process {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Wakeup {
     /// A signal, control request, metrics request or finished configuration read.
-    Call,
+    Runtime,
     HostChange,
     TrackChange,
     ScriptEnd,
@@ -92,8 +99,8 @@ pub(super) enum Wakeup {
 
 impl Wakeup {
     /// All sources except packets. The index is the poll token.
-    const FIXED: [Self; 7] = [
-        Self::Call,
+    const NON_PACKET: [Self; 7] = [
+        Self::Runtime,
         Self::HostChange,
         Self::TrackChange,
         Self::ScriptEnd,
@@ -102,22 +109,22 @@ impl Wakeup {
         Self::Routes,
     ];
     /// The first poll token of the VRRP sockets.
-    const SOCKETS: u64 = 7;
+    const FIRST_SOCKET_TOKEN: u64 = 7;
 
     pub(super) fn token(self) -> u64 {
         match self {
-            Self::Packet(key) => Self::SOCKETS + key,
-            fixed => (0..).zip(Self::FIXED).find(|(_, w)| *w == fixed).map_or(0, |(token, _)| token),
+            Self::Packet(key) => Self::FIRST_SOCKET_TOKEN + key,
+            other => (0..).zip(Self::NON_PACKET).find(|(_, w)| *w == other).map_or(0, |(token, _)| token),
         }
     }
 
     fn of(token: u64) -> Self {
-        let fixed = (0..).zip(Self::FIXED).find(|(at, _)| *at == token);
-        fixed.map_or(Self::Packet(token.saturating_sub(Self::SOCKETS)), |(_, wakeup)| wakeup)
+        let other = (0..).zip(Self::NON_PACKET).find(|(at, _)| *at == token);
+        other.map_or(Self::Packet(token.saturating_sub(Self::FIRST_SOCKET_TOKEN)), |(_, wakeup)| wakeup)
     }
 }
 
-impl<S: Source> Daemon<S> {
+impl<S: ConfigSource> Daemon<S> {
     /// Runs the event loop until a stop was requested and all instances have stopped.
     ///
     /// # Errors
@@ -140,14 +147,14 @@ impl<S: Source> Daemon<S> {
         self.handover.end(&mut self.network.rtnl);
         self.update_sync_daemons();
         self.reconciler.shut_down(&mut self.network);
-        self.process.around.run_shutdown();
+        self.process.lifecycle_scripts.run_shutdown();
         Ok(())
     }
 
     fn finished(&mut self) -> bool {
         let has_ended = |i: &Instance| i.router.state() == State::Stopped && i.work.is_empty();
         let ended = self.process.stopping && self.instances.iter().all(has_ended);
-        ended && !self.handover.is_handing_over() && self.notices.is_ready_for_shutdown(clock::now())
+        ended && !self.handover.is_handing_over() && self.notify_queue.is_ready_for_shutdown(clock::now())
     }
 
     /// If the process was stalled past a router's deadline, reads all queued advertisements before any timer fires. A backup
@@ -187,8 +194,8 @@ impl<S: Source> Daemon<S> {
             self.handover.deadline(),
             self.split_brain.deadline(),
             self.watch.deadline(),
-            self.notices.deadline(),
-            self.frame.deadline(),
+            self.notify_queue.deadline(),
+            self.runtime.deadline(),
         ])
     }
 
@@ -203,10 +210,10 @@ impl<S: Source> Daemon<S> {
 
     fn wake(&mut self, wakeup: Wakeup) {
         match wakeup {
-            Wakeup::Call => self.handle_calls(),
+            Wakeup::Runtime => self.handle_runtime_events(),
             Wakeup::HostChange => self.read_link_changes(),
             Wakeup::TrackChange => self.take_track_changes(),
-            Wakeup::ScriptEnd => self.notices.notifier.turn(clock::now()),
+            Wakeup::ScriptEnd => self.notify_queue.notifier.process_events(clock::now()),
             Wakeup::Handover => self.receive_handover(clock::now()),
             Wakeup::SplitBrain => self.receive_split_brain(),
             Wakeup::Routes => {
@@ -228,18 +235,18 @@ impl<S: Source> Daemon<S> {
         if self.split_brain.deadline().is_some_and(|due| due <= now) {
             self.tick_split_brain(now);
         }
-        if self.frame.deadline().is_some_and(|due| due <= now) {
-            self.handle_calls();
+        if self.runtime.deadline().is_some_and(|due| due <= now) {
+            self.handle_runtime_events();
         }
         if std::mem::take(&mut self.process.state_changed) {
             let states = self.instances.iter().map(|i| i.router.state().name());
-            self.frame.systemd.status(|| report::summary(states));
+            self.runtime.systemd.status(|| report::summary(states));
         }
         if self.watch.deadline().is_some_and(|due| due <= now) {
             self.take_track_changes();
         }
-        if self.notices.notifier.deadline().is_some_and(|due| due <= now) {
-            self.notices.notifier.turn(now);
+        if self.notify_queue.notifier.deadline().is_some_and(|due| due <= now) {
+            self.notify_queue.notifier.process_events(now);
         }
     }
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use lvs_core::sys::clock;
 use lvs_core::time::{Time, earliest};
 
-use crate::config::Source;
+use crate::config::ConfigSource;
 use crate::daemon::Daemon;
 use crate::handover::HandoverEvent;
 use crate::host::ipv6_ready;
@@ -22,11 +22,11 @@ const ROUTE_POLL_INTERVAL: Duration = Duration::from_micros(500);
 /// A new master delays gratuitous ARP for at most this long to have its routes in place when the traffic arrives.
 const MAX_ROUTE_WAIT: Duration = Duration::from_millis(50);
 
-impl<S: Source> Daemon<S> {
+impl<S: ConfigSource> Daemon<S> {
     /// Returns when [`Self::work`] has something to do.
     pub(super) fn next_step(&self) -> Option<Time> {
         let is_ready = self.network.has_changed_addresses
-            || self.notices.is_deliverable(&self.instances, &self.reconciler);
+            || self.notify_queue.is_deliverable(&self.instances, &self.reconciler);
         let step = step_queue::next_step(&self.deadlines).map(|(due, _)| due);
         earliest([is_ready.then_some(Time::ZERO), step, self.reconciler.deadline()])
     }
@@ -43,7 +43,7 @@ impl<S: Source> Daemon<S> {
             } else if std::mem::take(&mut self.network.has_changed_addresses) {
                 self.find_interfaces();
             } else if !self.reconciler.step(&mut self.network, now) {
-                return self.notices.deliver(&self.instances, &self.reconciler, end);
+                return self.notify_queue.deliver(&self.instances, &self.reconciler, end);
             }
             self.take_host_events(now);
             if clock::now() >= end {
@@ -57,7 +57,7 @@ impl<S: Source> Daemon<S> {
         let Some(step) = instance.work.take() else { return };
         let (garp, host) = (&mut self.network.garp, &self.network.host);
         match step {
-            Step::PrepareTake => self.hand_over(at, HandoverEvent::AddingVips, now),
+            Step::PrepareHandover => self.hand_over(at, HandoverEvent::AddingVips, now),
             Step::Acquire | Step::Release => {
                 if !self.reconciler.advance(instance.id, &mut self.network, now) {
                     instance.work.put_back(step, None);
@@ -70,7 +70,7 @@ impl<S: Source> Daemon<S> {
                     instance.work.put_back(step, Some(now + ROUTE_POLL_INTERVAL));
                 }
             }
-            Step::Synchronise => self.hand_over(at, HandoverEvent::VipsAdded, now),
+            Step::StartConnectionSync => self.hand_over(at, HandoverEvent::VipsAdded, now),
             Step::AwaitVips(until) => {
                 let set = instance
                     .spec
@@ -78,7 +78,7 @@ impl<S: Source> Daemon<S> {
                     .iter()
                     .filter(|vip| !instance.is_unset(vip))
                     .map(|vip| vip.prefix.addr);
-                if now < until && !ipv6_ready::are_in_use(&mut self.network.rtnl, set) {
+                if now < until && !ipv6_ready::are_usable(&mut self.network.rtnl, set) {
                     instance.work.put_back(step, Some(now + ADDRESS_POLL_INTERVAL));
                 }
             }
@@ -92,7 +92,7 @@ impl<S: Source> Daemon<S> {
             Step::ExtraGarp => {
                 instance.stats.counters.garps += garp.announce_extra(host, &instance.spec, now);
             }
-            Step::EndDrop => self.hand_over(at, HandoverEvent::VipsRemoved, now),
+            Step::FinishHandover => self.hand_over(at, HandoverEvent::VipsRemoved, now),
         }
     }
 
@@ -125,7 +125,7 @@ impl<S: Source> Daemon<S> {
         *unset_ip_lines = self.reconciler.failed_ip_lines(*id);
         let rejected = self.reconciler.has_rejected_address(*id);
         let has_all = router.may_transmit() && unset_vips.iter().all(|(vip, _)| vip.no_track);
-        if (rejected || has_all) && tracking.refuse_addresses(&spec.name, rejected) {
+        if (rejected || has_all) && tracking.set_addresses_rejected(&spec.name, rejected) {
             let then =
                 if rejected { "another router may have its addresses" } else { "it has its addresses" };
             log::warn!("{}: {then}: {tracking}", spec.name);

@@ -5,13 +5,13 @@ use lvs_core::sys::poll::Interest;
 use lvs_core::sys::rtnl::Change;
 use lvs_core::time::Time;
 
-use crate::config::Source;
+use crate::config::ConfigSource;
 use crate::daemon::{Daemon, Wakeup};
 use crate::host::vmac;
 use crate::host::vrrp_sockets::VrrpSocket;
 use crate::protocol::event::Input;
 
-impl<S: Source> Daemon<S> {
+impl<S: ConfigSource> Daemon<S> {
     /// Resolves each instance's interface and source address, opens missing sockets, and updates the tracked state.
     pub(super) fn find_interfaces(&mut self) {
         self.network.has_changed_addresses = false;

@@ -14,5 +14,5 @@ mod sync_group_events;
 mod track_events;
 
 pub use event_loop::Daemon;
-use event_loop::{Process, Wakeup};
+use event_loop::{ProcessState, Wakeup};
 pub use start_error::StartError;

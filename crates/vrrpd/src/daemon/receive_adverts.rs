@@ -5,7 +5,7 @@ use lvs_core::sys::socket::raw::Received;
 use lvs_core::time::Time;
 
 use super::Daemon;
-use crate::config::Source;
+use crate::config::ConfigSource;
 use crate::host::vrrp_sockets::VrrpSocket;
 use crate::instance::advert_admission::Incoming;
 use crate::instance::log_messages;
@@ -20,7 +20,7 @@ const MAX_PACKETS_AFTER_STALL: usize = 4096;
 /// The size of an advertisement with 255 IPv6 addresses, plus headers.
 const MAX_PACKET_BYTES: usize = 8 + 255 * 16 + 60;
 
-impl<S: Source> Daemon<S> {
+impl<S: ConfigSource> Daemon<S> {
     /// Reads a batch of packets from the socket with this [key](crate::host::vrrp_sockets::VrrpSocket::key).
     pub(super) fn receive(&mut self, key: u64) {
         if let Some(index) = self.network.sockets.iter().position(|s| s.key() == key) {

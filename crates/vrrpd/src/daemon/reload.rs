@@ -7,25 +7,25 @@ use lvs_core::sys::process::memory;
 use lvs_core::time::Time;
 
 use super::Daemon;
-use crate::config::{Setup, Source, Spec};
+use crate::config::{ConfigSource, DaemonConfig, Spec};
 use crate::daemon::start_error::check_interfaces;
 use crate::instance::{Deadlines, Instance};
 use crate::notify::Event;
 use crate::protocol::event::{Input, State};
 
-impl<S: Source> Daemon<S> {
+impl<S: ConfigSource> Daemon<S> {
     /// Applies a new configuration. If it is invalid, the current one stays in effect.
-    pub(super) fn reload(&mut self, read: Result<Setup>) -> Result<String> {
-        let checked = read.and_then(|setup| {
+    pub(super) fn reload(&mut self, read: Result<DaemonConfig>) -> Result<String> {
+        let checked = read.and_then(|config| {
             let is_running =
                 |new: &Spec| self.instances.iter().any(|i| !i.retired && same_vrid(&i.spec, new));
-            check_interfaces(&setup, &self.network.host, is_running)?;
-            self.vrid_locks.take(setup.instances.iter())?;
-            Ok(setup)
+            check_interfaces(&config, &self.network.host, is_running)?;
+            self.vrid_locks.take(config.instances.iter())?;
+            Ok(config)
         });
-        let setup = checked
+        let config = checked
             .map_err(|e| anyhow!("the old configuration stays active, the new one is wrong:\n{e:#}"))?;
-        self.apply_setup(setup);
+        self.apply_config(config);
         let text = format!(
             "configuration reloaded: {}",
             pluralize(self.instances.iter().filter(|i| !i.retired).count(), "instance")
@@ -37,32 +37,32 @@ impl<S: Source> Daemon<S> {
     /// Reports the result of a reload once its changes to the host are complete.
     pub(super) fn finish_reload(&mut self) {
         if let Some(result) = self.process.reload_result.take_if(|_| self.reconciler.is_settled()) {
-            self.frame.reloaded(&result.map_err(|e| e.to_string()));
+            self.runtime.reloaded(&result.map_err(|e| e.to_string()));
             // Another reload may have been requested meanwhile.
-            self.handle_calls();
+            self.handle_runtime_events();
         }
     }
 
-    fn apply_setup(&mut self, setup: Setup) {
-        self.network.garp.set_gaps(setup.announcement_gaps);
-        self.network.link_delays.set(setup.link_delays);
-        self.process.realtime.change(setup.realtime);
-        self.process.around = setup.around;
-        self.loaded_config = setup.origin;
+    fn apply_config(&mut self, config: DaemonConfig) {
+        self.network.garp.set_intervals(config.garp_intervals);
+        self.network.link_delays.set(config.link_delays);
+        self.process.realtime.change(config.realtime);
+        self.process.lifecycle_scripts = config.lifecycle_scripts;
+        self.loaded_config = config.origin;
         let now = clock::now();
         for Instance { spec, tracking, .. } in &mut self.instances {
             // A reload retries rejected addresses, because the admin may have fixed the cause.
-            tracking.refuse_addresses(&spec.name, false);
+            tracking.set_addresses_rejected(&spec.name, false);
         }
-        self.follow_renames(&setup.instances);
+        self.follow_renames(&config.instances);
         for at in 0..self.instances.len() {
-            let keep = setup.instances.iter().any(|new| same_router(&self.instances[at].spec, new));
+            let keep = config.instances.iter().any(|new| same_router(&self.instances[at].spec, new));
             if !keep && !self.instances[at].retired {
-                self.retire(at, &setup.instances, now);
+                self.retire(at, &config.instances, now);
             }
         }
         let (mut changed, mut added) = (Vec::new(), Vec::new());
-        for new in setup.instances {
+        for new in config.instances {
             match self.instances.iter().position(|i| !i.retired && same_router(&i.spec, &new)) {
                 Some(at) if self.instances[at].spec == new => {}
                 Some(at) => {
@@ -74,20 +74,20 @@ impl<S: Source> Daemon<S> {
         }
         let first_new = self.instances.len();
         added.into_iter().for_each(|new| self.add(new, now));
-        self.reconciler.configure(&setup.fixed, &self.instances, &mut self.network, now);
+        self.reconciler.configure(&config.static_config, &self.instances, &mut self.network, now);
         let added: Vec<&Spec> = self.instances[first_new..].iter().map(|i| &i.spec).collect();
         self.reconciler.remove_stray_vips(&added, &mut self.network);
         changed.into_iter().for_each(|at| self.change(at, now));
-        self.handover.configure(setup.sync_daemon, &self.instances);
+        self.handover.configure(config.sync_daemon, &self.instances);
         self.update_sync_daemons();
-        self.watch.configure(&setup.tracked, now);
-        self.notices.notifier.configure(&setup.notify);
+        self.watch.configure(&config.tracked, now);
+        self.notify_queue.notifier.configure(&config.notify);
         self.restore_maintenance("reload", now);
         self.load_track_states();
         self.find_interfaces();
         self.recheck_groups(now);
-        if *setup.notify.global.states_on_reload {
-            self.notices.repeat_states(&self.instances);
+        if *config.notify.global.states_on_reload {
+            self.notify_queue.repeat_states(&self.instances);
         }
         self.remove_stopped();
         memory::trim();
@@ -111,7 +111,7 @@ impl<S: Source> Daemon<S> {
             instance.spec.name.clone_from(&new.name);
             instance.renew_tracking();
             // Notify scripts and FIFO readers know instances by name.
-            self.notices.push_state(&self.instances, at, self.instances[at].router.state());
+            self.notify_queue.push_state(&self.instances, at, self.instances[at].router.state());
         }
     }
 
@@ -129,7 +129,7 @@ impl<S: Source> Daemon<S> {
         self.handle_input(at, Input::Stop, now);
         // Scripts identify instances by name, so the old one is reported as deleted before the new one starts.
         if has_successor && self.instances[at].router.state() != State::Stopped {
-            self.notices.push(&self.instances[at], Event::Deleted);
+            self.notify_queue.push(&self.instances[at], Event::Deleted);
         }
     }
 

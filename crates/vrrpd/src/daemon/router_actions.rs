@@ -6,7 +6,7 @@ use lvs_core::sys::clock;
 use lvs_core::time::Time;
 
 use super::Daemon;
-use crate::config::Source;
+use crate::config::ConfigSource;
 use crate::handover::HandoverEvent;
 use crate::instance::stats::Transition;
 use crate::instance::step_queue::Step;
@@ -37,7 +37,7 @@ impl RouterSnapshot {
     }
 }
 
-impl<S: Source> Daemon<S> {
+impl<S: ConfigSource> Daemon<S> {
     /// Passes an input to a router, performs its actions, and updates its sync group.
     pub(super) fn handle_input(&mut self, at: usize, input: Input, now: Time) {
         self.handle_one(at, input, now);
@@ -124,7 +124,7 @@ impl<S: Source> Daemon<S> {
             Action::Note(note) => {
                 log_messages::note(instance, &note, now);
                 if matches!(note, Note::LowerMaster { .. }) {
-                    self.notices.push(&self.instances[at], Event::LowerPriority);
+                    self.notify_queue.push(&self.instances[at], Event::LowerPriority);
                 }
             }
         }
@@ -142,7 +142,7 @@ impl<S: Source> Daemon<S> {
         }
         self.hand_over(at, HandoverEvent::Transition(from, to), now);
         self.split_brain.state_changed(&self.instances[at], to, cause, now);
-        self.notices.push_state(&self.instances, at, to);
+        self.notify_queue.push_state(&self.instances, at, to);
     }
 
     /// Passes an event of an instance to the connection handover.

@@ -8,7 +8,7 @@ use lvs_core::time::Time;
 
 use super::Daemon;
 use crate::compat::dump_writer;
-use crate::config::Source;
+use crate::config::ConfigSource;
 use crate::instance::log_messages;
 use crate::protocol::event::Input;
 
@@ -16,7 +16,7 @@ use crate::protocol::event::Input;
 /// this window count as one.
 const STOP_DEDUP_WINDOW: Duration = Duration::from_secs(1);
 
-impl<S: Source> Daemon<S> {
+impl<S: ConfigSource> Daemon<S> {
     pub(super) fn handle_signal(&mut self, signal: ReceivedSignal) {
         match signal.command() {
             SignalCommand::Stop
@@ -25,7 +25,7 @@ impl<S: Source> Daemon<S> {
                 self.process.last_stop = Some((clock::now(), signal.by_parent));
                 self.stop();
             }
-            SignalCommand::Reload => self.frame.request_reload(None),
+            SignalCommand::Reload => self.runtime.request_reload(None),
             SignalCommand::Data => {
                 // The dump comes first, because a program may be waiting for it.
                 dump_writer::write(signal, &self.report());
@@ -46,7 +46,7 @@ impl<S: Source> Daemon<S> {
     fn stop(&mut self) {
         let now = clock::now();
         if let Some(result) = self.process.reload_result.take() {
-            self.frame.reloaded(&result.map_err(|e| e.to_string()));
+            self.runtime.reloaded(&result.map_err(|e| e.to_string()));
         }
         let again = std::mem::replace(&mut self.process.stopping, true);
         if again {
@@ -59,7 +59,7 @@ impl<S: Source> Daemon<S> {
             }
         }
         self.propagate_groups(now);
-        self.frame.begin_shutdown("vrrpd is shutting down and cannot reload its configuration");
+        self.runtime.begin_shutdown("vrrpd is shutting down and cannot reload its configuration");
         if again {
             self.handover.end(&mut self.network.rtnl);
             self.update_sync_daemons();

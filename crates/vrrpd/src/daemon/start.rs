@@ -11,18 +11,18 @@ use lvs_core::sys::clock;
 use lvs_core::sys::poll::{Interest, Poll};
 use lvs_core::sys::process::memory;
 
-use super::{Daemon, Process, Wakeup};
-use crate::config::notify::Scripts;
-use crate::config::{Source, StaticConfig};
+use super::{Daemon, ProcessState, Wakeup};
+use crate::config::notify::NotifyConfig;
+use crate::config::{ConfigSource, StaticConfig};
 use crate::daemon::start_error::{StartError, check_interfaces};
 use crate::daemon::sync_group_events::GroupChanges;
 use crate::handover::{self, Handover};
-use crate::host::network_io::Network;
+use crate::host::network_io::NetworkIo;
 use crate::host::reconciler::Reconciler;
 use crate::host::state_file::{SavedState, StateFile};
 use crate::host::sync_daemons;
 use crate::instance::{Deadlines, Instance, configured_specs};
-use crate::notify::delivery_queue::Notices;
+use crate::notify::delivery_queue::NotifyQueue;
 use crate::notify::notifier::Notifier;
 use crate::process::realtime::Realtime;
 use crate::process::run_dir::{RUN, RunDir};
@@ -31,47 +31,47 @@ use crate::record::Recording;
 use crate::record::writer::Recorder;
 use crate::report::control_protocol::Response;
 use crate::split_brain::Detector;
-use crate::track::watch::{TrackedBlocks, Watch};
+use crate::track::watch::{TrackWatcher, TrackedBlocks};
 
-impl<S: Source> Daemon<S> {
+impl<S: ConfigSource> Daemon<S> {
     /// Reads the configuration, opens everything, removes what an earlier run left behind, and starts the routers.
     ///
     /// # Errors
     /// The daemon cannot start. The host is unchanged, except that leftovers of an earlier run may have been removed.
     pub fn start(mut source: S, name: &str, record: Option<&Path>) -> Result<Self, StartError> {
-        let setup = source.read()?;
+        let config = source.read()?;
         // The lock comes first: two daemons would remove each other's addresses.
         let (control, state_file, saved) = lock_run_dir(name)?;
-        setup.around.run_startup();
-        sync_daemons::load_module(&setup);
+        config.lifecycle_scripts.run_startup();
+        sync_daemons::load_module(&config);
         let mut network =
-            Network::open(setup.announcement_gaps.clone()).map_err(|e| StartError::io("open sockets", &e))?;
-        check_interfaces(&setup, &network.host, |_| false)?;
-        network.link_delays.set(setup.link_delays);
+            NetworkIo::open(config.garp_intervals.clone()).map_err(|e| StartError::io("open sockets", &e))?;
+        check_interfaces(&config, &network.host, |_| false)?;
+        network.link_delays.set(config.link_delays);
         let mut vrid_locks = VridLocks::default();
-        vrid_locks.take(setup.instances.iter())?;
-        handover::settle(&setup.instances, &mut network);
+        vrid_locks.take(config.instances.iter())?;
+        handover::settle(&config.instances, &mut network);
         let reconciler =
             Reconciler::new(name, state_file).map_err(|e| StartError::io("open the event loop", &e))?;
         let opened = (|| {
-            let frame = DaemonRuntime::new(Some(control), Response::of, clock::now())?;
-            let (poll, handover) = (Poll::new()?, Handover::new(setup.no_connection_handover)?);
-            let split_brain = Detector::new(setup.split_brain)?;
+            let runtime = DaemonRuntime::new(Some(control), Response::of, clock::now())?;
+            let (poll, handover) = (Poll::new()?, Handover::new(config.no_connection_handover)?);
+            let split_brain = Detector::new(config.split_brain)?;
             poll.add(&split_brain, Wakeup::SplitBrain.token(), Interest::Read)?;
-            poll.add(&frame, Wakeup::Call.token(), Interest::Read)?;
+            poll.add(&runtime, Wakeup::Runtime.token(), Interest::Read)?;
             poll.add(&handover, Wakeup::Handover.token(), Interest::Read)?;
             poll.add(&reconciler, Wakeup::Routes.token(), Interest::Read)?;
             poll.add(&network.monitor, Wakeup::HostChange.token(), Interest::Read)?;
-            Ok::<_, io::Error>((poll, frame, handover, split_brain, Watch::new()?, Notifier::new()?))
+            Ok::<_, io::Error>((poll, runtime, handover, split_brain, TrackWatcher::new()?, Notifier::new()?))
         })();
-        let (poll, frame, handover, split_brain, watch, notifier) =
+        let (poll, runtime, handover, split_brain, watch, notifier) =
             opened.map_err(|e| StartError::io("open the event loop", &e))?;
-        let instances: Vec<Instance> = setup.instances.into_iter().map(Instance::new).collect();
+        let instances: Vec<Instance> = config.instances.into_iter().map(Instance::new).collect();
         let mut daemon = Self {
             source,
-            loaded_config: setup.origin,
+            loaded_config: config.origin,
             poll,
-            process: Process::new(setup.around, Realtime::new(setup.realtime)),
+            process: ProcessState::new(config.lifecycle_scripts, Realtime::new(config.realtime)),
             deadlines: vec![Deadlines::default(); instances.len()],
             instances,
             groups: GroupChanges::default(),
@@ -80,38 +80,38 @@ impl<S: Source> Daemon<S> {
             maintenance: saved.intent.maintenance(),
             watch,
             handover,
-            frame,
+            runtime,
             split_brain,
-            notices: Notices::new(notifier),
+            notify_queue: NotifyQueue::new(notifier),
             recording: Recording::new(record.map(record_to).transpose()?),
             vrid_locks,
         };
-        daemon.prepare_host(saved, &setup.fixed)?;
-        daemon.begin(&setup.tracked, &setup.notify, setup.sync_daemon)?;
-        daemon.frame.systemd.ready();
+        daemon.prepare_host(saved, &config.static_config)?;
+        daemon.start_instances(&config.tracked, &config.notify, config.sync_daemon)?;
+        daemon.runtime.systemd.ready();
         // Frees the memory used for parsing and for the link dump. Code that a takeover needs stays in the page cache.
-        drop((setup.tracked, setup.notify));
+        drop((config.tracked, config.notify));
         memory::trim();
         memory::drop_code_pages();
         Ok(daemon)
     }
 
     /// Removes what the previous run left behind, and sets the VMACs and the static addresses, routes and rules.
-    fn prepare_host(&mut self, saved: SavedState, fixed: &StaticConfig) -> Result<(), StartError> {
+    fn prepare_host(&mut self, saved: SavedState, static_config: &StaticConfig) -> Result<(), StartError> {
         let specs = configured_specs(&self.instances);
-        self.reconciler.recover(saved, fixed, &specs, &mut self.network, &mut self.vrid_locks)?;
+        self.reconciler.recover(saved, static_config, &specs, &mut self.network, &mut self.vrid_locks)?;
         if Handover::clean(&mut self.network.rtnl).map_err(anyhow::Error::msg)? > 0 {
             log::warn!("removed the policy rules of a handover that an earlier run did not finish");
         }
-        self.reconciler.configure(fixed, &self.instances, &mut self.network, clock::now());
+        self.reconciler.configure(static_config, &self.instances, &mut self.network, clock::now());
         self.reconciler.settle(&mut self.network);
         Ok(())
     }
 
-    fn begin(
+    fn start_instances(
         &mut self,
         tracked: &TrackedBlocks,
-        scripts: &Scripts,
+        scripts: &NotifyConfig,
         sync_daemon: Option<SyncDaemon>,
     ) -> Result<(), StartError> {
         let now = clock::now();
@@ -120,9 +120,9 @@ impl<S: Source> Daemon<S> {
         self.poll
             .add(&self.watch, Wakeup::TrackChange.token(), Interest::Read)
             .map_err(|e| StartError::io("watch what is tracked", &e))?;
-        self.notices.notifier.configure(scripts);
+        self.notify_queue.notifier.configure(scripts);
         self.poll
-            .add(&self.notices.notifier, Wakeup::ScriptEnd.token(), Interest::Read)
+            .add(&self.notify_queue.notifier, Wakeup::ScriptEnd.token(), Interest::Read)
             .map_err(|e| StartError::io("watch scripts", &e))?;
         self.restore_maintenance("start", now);
         self.load_track_states();

@@ -7,9 +7,9 @@ use lvs_core::sys::process::permission_hint::permission_hint;
 use lvs_core::sys::rtnl::Link;
 use nix::errno::Errno;
 
-use crate::config::{Setup, Spec};
+use crate::config::{DaemonConfig, Spec};
 use crate::host::error::HostError;
-use crate::host::snapshot::Host;
+use crate::host::snapshot::HostSnapshot;
 use crate::host::vmac;
 use crate::process::vrid_lock::LockError;
 
@@ -72,13 +72,13 @@ impl From<HostError> for StartError {
 /// Reports all missing interfaces and all VMAC names that are taken. A missing interface is a transient error, because tunnels
 /// and bonds often appear after network-online.target. It is no error for an instance that `is_running` already.
 pub(super) fn check_interfaces(
-    setup: &Setup,
-    host: &Host,
+    config: &DaemonConfig,
+    host: &HostSnapshot,
     is_running: impl Fn(&Spec) -> bool,
 ) -> Result<(), StartError> {
     let is_missing =
-        |s: &&Spec| !setup.dynamic_interfaces && host.link(&s.interface).is_none() && !is_running(s);
-    let missing = setup.instances.iter().filter(is_missing).map(|Spec { name, interface, .. }| {
+        |s: &&Spec| !config.dynamic_interfaces && host.link(&s.interface).is_none() && !is_running(s);
+    let missing = config.instances.iter().filter(is_missing).map(|Spec { name, interface, .. }| {
         format!("{name}: there is no interface '{interface}' ('ip link' lists them; with dynamic_interfaces vrrpd waits for it)")
     });
     let name_conflict = |s: &Spec| {
@@ -88,7 +88,7 @@ pub(super) fn check_interfaces(
             "{name}: the interface '{link}' already exists and is not a macvlan: give use_vmac another name"
         ))
     };
-    let conflicts: Vec<String> = setup.instances.iter().filter_map(name_conflict).collect();
+    let conflicts: Vec<String> = config.instances.iter().filter_map(name_conflict).collect();
     let kind = if conflicts.is_empty() { StartError::Transient } else { StartError::Permanent };
     let lines: Vec<String> = missing.chain(conflicts).collect();
     if lines.is_empty() { Ok(()) } else { Err(kind(anyhow!("{}", lines.join("\n")))) }

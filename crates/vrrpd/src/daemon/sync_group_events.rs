@@ -5,10 +5,10 @@ use std::collections::VecDeque;
 use lvs_core::time::Time;
 
 use super::Daemon;
-use crate::config::Source;
+use crate::config::ConfigSource;
 use crate::instance::Instance;
 use crate::protocol::event::{Input, State};
-use crate::protocol::sync_group::{self, Member, Order};
+use crate::protocol::sync_group::{self, GroupCommand, Member};
 use crate::protocol::transition_reason::Cause;
 use crate::track::Kind;
 
@@ -28,17 +28,17 @@ struct Members<'a, S> {
     now: Time,
 }
 
-impl<S: Source> sync_group::GroupMembers for Members<'_, S> {
+impl<S: ConfigSource> sync_group::GroupMembers for Members<'_, S> {
     fn members(&self) -> Vec<Member> {
         self.members.iter().map(|m| self.daemon.member(*m)).collect()
     }
 
-    fn execute(&mut self, member: usize, order: Order) {
-        self.daemon.execute(self.members[member], order, self.now);
+    fn execute(&mut self, member: usize, command: GroupCommand) {
+        self.daemon.execute(self.members[member], command, self.now);
     }
 }
 
-impl<S: Source> Daemon<S> {
+impl<S: ConfigSource> Daemon<S> {
     /// Propagates pending changes through the sync groups until no state changes any more.
     pub(super) fn propagate_groups(&mut self, now: Time) {
         while let Some((at, from, to)) = self.groups.pending.pop_front() {
@@ -52,7 +52,7 @@ impl<S: Source> Daemon<S> {
             self.groups.trigger = self.describe_change(at, from == to, now);
             sync_group::follow(&mut Members { daemon: self, members: &members, now }, changed, from, to);
             self.groups.trigger = None;
-            self.notices.push_group(&self.instances, at);
+            self.notify_queue.push_group(&self.instances, at);
         }
     }
 
@@ -99,17 +99,17 @@ impl<S: Source> Daemon<S> {
         self.propagate_groups(now);
     }
 
-    fn execute(&mut self, at: usize, order: Order, now: Time) {
-        match order {
-            Order::Fault(fault) => {
+    fn execute(&mut self, at: usize, command: GroupCommand, now: Time) {
+        match command {
+            GroupCommand::Fault(fault) => {
                 if self.instances[at].tracking.fail(Kind::Group, fault) {
                     self.update_tracked(at, now);
                 }
             }
-            Order::Master => self.handle_one(at, Input::GroupMaster, now),
-            Order::Backup => self.handle_one(at, Input::GroupBackup, now),
-            Order::Release => self.handle_one(at, Input::Release, now),
-            Order::Resume => self.handle_one(at, Input::Resume, now),
+            GroupCommand::Master => self.handle_one(at, Input::GroupMaster, now),
+            GroupCommand::Backup => self.handle_one(at, Input::GroupBackup, now),
+            GroupCommand::Release => self.handle_one(at, Input::Release, now),
+            GroupCommand::Resume => self.handle_one(at, Input::Resume, now),
         }
     }
 

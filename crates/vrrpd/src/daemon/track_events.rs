@@ -4,12 +4,12 @@ use lvs_core::sys::clock;
 use lvs_core::time::Time;
 
 use super::Daemon;
-use crate::config::Source;
+use crate::config::ConfigSource;
 use crate::instance::Instance;
 use crate::notify::Event;
 use crate::protocol::event::{Input, State};
 
-impl<S: Source> Daemon<S> {
+impl<S: ConfigSource> Daemon<S> {
     /// Passes the tracked priority and faults to a router, and starts it once all its trackers have a result.
     pub(super) fn update_tracked(&mut self, at: usize, now: Time) {
         let instance = &self.instances[at];
@@ -26,7 +26,7 @@ impl<S: Source> Daemon<S> {
         }
         let state = self.instances[at].router.state();
         if tracked.priority != before.priority && matches!(state, State::Backup | State::Master) {
-            self.notices.push(&self.instances[at], Event::Priority(state == State::Master));
+            self.notify_queue.push(&self.instances[at], Event::Priority(state == State::Master));
         }
         if begins && !self.instances[at].started {
             self.instances[at].started = true;
@@ -38,7 +38,7 @@ impl<S: Source> Daemon<S> {
     pub(super) fn take_track_changes(&mut self) {
         let now = clock::now();
         let mut changes = Vec::new();
-        self.watch.turn(now, &mut changes);
+        self.watch.process_events(now, &mut changes);
         for change in &changes {
             // This text is part of the `--record` format and must not change.
             self.recording.cause(&format_args!(

@@ -19,7 +19,7 @@ use crate::handover::resync::{Plan, Resync};
 use crate::handover::send::StateSender;
 use crate::handover::sync_daemon_roles::SyncDaemons;
 use crate::handover::{IPVS, receive, send};
-use crate::host::network_io::Network;
+use crate::host::network_io::NetworkIo;
 use crate::instance::Instance;
 use crate::protocol::event::State;
 use crate::protocol::timers::handover;
@@ -108,16 +108,18 @@ impl Handover {
         event: HandoverEvent,
         at: usize,
         instances: &[Instance],
-        network: &mut Network,
+        network: &mut NetworkIo,
         now: Time,
     ) {
         let instance = &instances[at];
         self.resync.on_change();
         match event {
             HandoverEvent::TakeoverExpected(wait) => self.expect(instance, instances, wait, network, now),
-            HandoverEvent::AddingVips => self.take(instance, network, now),
+            HandoverEvent::AddingVips => self.begin_takeover(instance, network, now),
             HandoverEvent::VipsAdded => self.update_sync_daemons(at, instances),
-            HandoverEvent::Transition(from, to) => self.enter(at, instances, (from, to), network, now),
+            HandoverEvent::Transition(from, to) => {
+                self.on_transition(at, instances, (from, to), network, now);
+            }
             HandoverEvent::VipsRemoved => {
                 if self.is_enabled() {
                     let target = self.daemons.target(instance, instances, &network.host);
@@ -143,7 +145,7 @@ impl Handover {
         instance: &Instance,
         instances: &[Instance],
         wait: Duration,
-        network: &mut Network,
+        network: &mut NetworkIo,
         now: Time,
     ) {
         if self.is_enabled() {
@@ -152,23 +154,23 @@ impl Handover {
         }
     }
 
-    fn take(&mut self, instance: &Instance, network: &mut Network, now: Time) {
+    fn begin_takeover(&mut self, instance: &Instance, network: &mut NetworkIo, now: Time) {
         if self.daemons.allows_dual_role(&instance.spec) {
             let time =
                 if instance.router.predecessor().is_some() { QUIESCE_TIME } else { QUIESCE_TIME_AFTER_CRASH };
             self.quiescer.quiesce(instance.router.last_master(), now + time);
         }
-        let answers = self.daemons.runs_always();
-        self.receiver.begin(instance, answers, &self.poll, network, now);
+        let keeps_replies = self.daemons.runs_always();
+        self.receiver.begin(instance, keeps_replies, &self.poll, network, now);
     }
 
     /// Starts sending connections or switches the sync daemons, as a state transition requires.
-    fn enter(
+    fn on_transition(
         &mut self,
         at: usize,
         instances: &[Instance],
         (from, to): (State, State),
-        network: &Network,
+        network: &NetworkIo,
         now: Time,
     ) {
         let instance = &instances[at];
@@ -240,7 +242,7 @@ impl Handover {
         &mut self,
         instances: &[Instance],
         has_conflict: impl Fn(&Instance) -> bool,
-        network: &mut Network,
+        network: &mut NetworkIo,
         now: Time,
     ) {
         if self.daemons.stop_forwarding_at.take_if(|at| *at <= now).is_some() {

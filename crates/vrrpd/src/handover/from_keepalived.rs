@@ -14,15 +14,15 @@ use lvs_core::sys::rtnl::Rtnl;
 
 use crate::config::Spec;
 use crate::handover::receive::ReplyMute;
-use crate::handover::send::{Pending, addresses, known_servers, send_connections};
+use crate::handover::send::{PendingTransfers, addresses, known_servers, send_connections};
 use crate::handover::sync_target::SyncTarget;
-use crate::host::snapshot::Host;
+use crate::host::snapshot::HostSnapshot;
 
 /// A connection handover on behalf of a keepalived that is about to stop.
 pub struct KeepalivedHandover {
     /// A snapshot of the real servers, taken before keepalived clears the table.
     servers: Servers,
-    pending: Pending,
+    pending: PendingTransfers,
     /// The addresses of all instances.
     instances: BTreeSet<IpAddr>,
     reply_mute: ReplyMute,
@@ -38,8 +38,8 @@ impl KeepalivedHandover {
     pub fn prepare(specs: &[Spec], always: Option<&SyncDaemon>, vips: &BTreeSet<IpAddr>) -> io::Result<Self> {
         // Do everything that can fail before adding the first policy rule.
         let (servers, mut rtnl) = (known_servers()?, Rtnl::open().map_err(io::Error::other)?);
-        let host = Host::read(&mut rtnl).map_err(io::Error::other)?;
-        let (mut pending, mut reply_mute) = (Pending::new(), ReplyMute::default());
+        let host = HostSnapshot::read(&mut rtnl).map_err(io::Error::other)?;
+        let (mut pending, mut reply_mute) = (PendingTransfers::new(), ReplyMute::default());
         let daemon = specs.iter().find_map(|spec| spec.sync_daemon.as_ref()).or(always);
         for spec in specs {
             let own: Vec<_> =

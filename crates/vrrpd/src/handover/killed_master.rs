@@ -18,8 +18,8 @@ use crate::handover::quiesce::QuiescedHost;
 use crate::handover::send::{Selection, addresses, start};
 use crate::handover::sync_daemon_roles::{ARP_SETTLE_TIME, is_backup_only};
 use crate::handover::sync_target::SyncTarget;
-use crate::host::network_io::Network;
-use crate::host::snapshot::Host;
+use crate::host::network_io::NetworkIo;
+use crate::host::snapshot::HostSnapshot;
 use crate::host::sync_daemons;
 use crate::instance::Instance;
 use crate::instance::advert_admission::Incoming;
@@ -33,23 +33,23 @@ const MAX_ADVERT_BYTES: usize = 8 + 255 * 16 + 60;
 
 /// Stops IPVS forwarding by starting the backup sync daemon, if `lvs_sync_daemon` and `net.ipv4.vs.backup_only` are set.
 /// VIPs that a killed master left behind are handed over first. Returns the VIPs that were removed.
-pub fn settle(specs: &[Spec], network: &mut Network) -> Vec<Vip> {
+pub fn settle(specs: &[Spec], network: &mut NetworkIo) -> Vec<Vip> {
     let Some(daemon) = specs.iter().find_map(|s| s.sync_daemon.as_ref()) else { return Vec::new() };
     if !is_backup_only() {
         return Vec::new();
     }
-    let is_left = |s: &&Spec| s.params.priority < OWNER && s.vips.iter().any(|v| network.has_vip(v));
-    let mut left: Vec<Instance> = specs.iter().filter(is_left).cloned().map(Instance::new).collect();
+    let was_master = |s: &&Spec| s.params.priority < OWNER && s.vips.iter().any(|v| network.has_vip(v));
+    let mut instances: Vec<Instance> = specs.iter().filter(was_master).cloned().map(Instance::new).collect();
     let (mut removed, mut quiesced) = (Vec::new(), Vec::new());
-    if !left.is_empty() {
-        let names: Vec<_> = left.iter().map(|i| i.spec.name.clone()).collect();
+    if !instances.is_empty() {
+        let names: Vec<_> = instances.iter().map(|i| i.spec.name.clone()).collect();
         log::warn!("an earlier run was killed as master of {}: handing over in its place", names.join(", "));
-        for instance in &mut left {
+        for instance in &mut instances {
             instance.find_interface(&network.host);
         }
-        quiesced.extend(left.iter().find_map(|i| QuiescedHost::new(i.source?, Time::ZERO).ok()?));
-        send_to_successor(&left, specs, daemon, &network.host);
-        removed = hand_over(&mut left, network).unwrap_or_else(|e| {
+        quiesced.extend(instances.iter().find_map(|i| QuiescedHost::new(i.source?, Time::ZERO).ok()?));
+        send_to_successor(&instances, specs, daemon, &network.host);
+        removed = hand_over(&mut instances, network).unwrap_or_else(|e| {
             log::error!("cannot hand over for the run that was killed: {e}");
             Vec::new()
         });
@@ -65,33 +65,33 @@ pub fn settle(specs: &[Spec], network: &mut Network) -> Vec<Vip> {
 }
 
 /// Sends the connections to the successor, whose receiver is already running. The kernel's own sync lags by up to 2 s.
-fn send_to_successor(left: &[Instance], specs: &[Spec], daemon: &SyncDaemon, host: &Host) {
-    let vips = addresses(left.iter().map(|i| &i.spec));
+fn send_to_successor(instances: &[Instance], specs: &[Spec], daemon: &SyncDaemon, host: &HostSnapshot) {
+    let vips = addresses(instances.iter().map(|i| &i.spec));
     let selection = Selection { vips, ..Selection::default() };
-    let to = left.first().map(|i| SyncTarget::of(&i.spec, Some(daemon), host));
+    let to = instances.first().map(|i| SyncTarget::of(&i.spec, Some(daemon), host));
     let thread = to.map(|to| start([(to, selection)].into(), addresses(specs)));
     // The thread logs its own errors.
     let _ = thread.map(|thread| thread.map(JoinHandle::join));
 }
 
 /// Sends priority 0 for each instance, waits for successors until the handover timeout, and removes the VIPs.
-fn hand_over(left: &mut [Instance], network: &mut Network) -> io::Result<Vec<Vip>> {
+fn hand_over(instances: &mut [Instance], network: &mut NetworkIo) -> io::Result<Vec<Vip>> {
     let mut poll = Poll::new()?;
     let mut end = clock::now();
-    for instance in left.iter_mut() {
+    for instance in instances.iter_mut() {
         let Some(link) = instance.link else { continue };
         let new = network.open_sockets(&instance.spec, link)?;
         network.sockets[new].iter().try_for_each(|s| poll.add(&s.socket, s.key(), Interest::Read))?;
         network.advertise(instance, 0, &[])?;
         end = end.max(clock::now() + handover(&instance.spec.params));
     }
-    let (mut waiting, mut events): (Vec<&Instance>, _) = (left.iter().collect(), Vec::new());
+    let (mut waiting, mut events): (Vec<&Instance>, _) = (instances.iter().collect(), Vec::new());
     while !waiting.is_empty() && clock::now() < end {
         poll.wait(Some(end), &mut events)?;
         receive_adverts(network, |incoming| waiting.retain(|instance| !is_successor(instance, incoming)));
     }
     sleep(VIP_LINGER_TIME)?;
-    let vips = left.iter().flat_map(|i| &i.spec.vips);
+    let vips = instances.iter().flat_map(|i| &i.spec.vips);
     let removed = vips.filter(|vip| network.remove_vip(vip) == Ok(true)).cloned().collect();
     sleep(ARP_SETTLE_TIME)?;
     Ok(removed)
@@ -106,7 +106,7 @@ fn sleep(time: Duration) -> io::Result<()> {
 }
 
 /// Calls `each` for every pending advertisement.
-fn receive_adverts(network: &mut Network, mut each: impl FnMut(&Incoming<'_>)) {
+fn receive_adverts(network: &mut NetworkIo, mut each: impl FnMut(&Incoming<'_>)) {
     let mut buffer = [0; MAX_ADVERT_BYTES];
     for socket in &mut network.sockets {
         while let Ok(Some(received)) = socket.socket.receive(&mut buffer) {

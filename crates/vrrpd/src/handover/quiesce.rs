@@ -80,14 +80,14 @@ impl Quiescer {
     }
 
     fn add(&mut self, host: IpAddr, until: Time) {
-        let begun = clock::now();
+        let started = clock::now();
         match QuiescedHost::new(host, until) {
             Ok(quiesced) => self.hosts.extend(quiesced),
             Err(e) => log::warn!("new connections may fail in the handover: {e}"),
         }
         let end = clock::now();
         // Reading a large table is slow and must leave time for advertisements.
-        self.next_check = end + ((end - begun) * READ_PAUSE_FACTOR).max(RECHECK_INTERVAL);
+        self.next_check = end + ((end - started) * READ_PAUSE_FACTOR).max(RECHECK_INTERVAL);
     }
 
     /// Ends the quiescing of `host` at `then` at the latest.

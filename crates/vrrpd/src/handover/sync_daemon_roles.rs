@@ -14,7 +14,7 @@ use lvs_core::time::Time;
 
 use crate::config::Spec;
 use crate::handover::sync_target::SyncTarget;
-use crate::host::snapshot::Host;
+use crate::host::snapshot::HostSnapshot;
 pub(super) use crate::host::sync_daemons::is_backup_only;
 use crate::instance::Instance;
 use crate::protocol::event::State;
@@ -83,7 +83,12 @@ impl SyncDaemons {
     }
 
     /// Returns the destination to which the instance's connections are sent.
-    pub(super) fn target(&self, instance: &Instance, instances: &[Instance], host: &Host) -> SyncTarget {
+    pub(super) fn target(
+        &self,
+        instance: &Instance,
+        instances: &[Instance],
+        host: &HostSnapshot,
+    ) -> SyncTarget {
         let config = instances.iter().find_map(|i| i.spec.sync_daemon.as_ref());
         SyncTarget::of(&instance.spec, config.or(self.always.as_ref()), host)
     }

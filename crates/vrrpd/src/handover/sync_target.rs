@@ -13,7 +13,7 @@ use lvs_core::sys::socket::raw::Route;
 use nix::libc;
 
 use crate::config::Spec;
-use crate::host::snapshot::Host;
+use crate::host::snapshot::HostSnapshot;
 
 /// The protocol number of UDP.
 const UDP: u8 = 17;
@@ -50,7 +50,7 @@ impl SyncSocket {
     /// Sends one sync message.
     pub(super) fn send(&self, message: &[u8]) -> io::Result<()> {
         match self {
-            Self::Socket(speaker) => speaker.send(message),
+            Self::Socket(sender) => sender.send(message),
             Self::Unnumbered(frames, link, own) => match frames.send(*link, &unnumbered(*own, message)) {
                 // Treat a full queue as packet loss and continue with the remaining messages.
                 Err(e) if is_full(&e) => Ok(()),
@@ -76,7 +76,7 @@ fn unnumbered(own: Mac, message: &[u8]) -> Vec<u8> {
 
 impl SyncTarget {
     /// Returns the target of `lvs_sync_daemon` if it is configured, or else the default group on the instance's interface.
-    pub(super) fn of(spec: &Spec, config: Option<&SyncDaemon>, host: &Host) -> Self {
+    pub(super) fn of(spec: &Spec, config: Option<&SyncDaemon>, host: &HostSnapshot) -> Self {
         let given = |n: u16| if n == 0 { PORT } else { n };
         let Some(c) = config else {
             let to = SocketAddr::new(GROUP.into(), PORT);
@@ -97,24 +97,24 @@ impl SyncTarget {
     }
 
     /// Opens a socket that sends to this target.
-    pub(super) fn speaker(&self) -> io::Result<SyncSocket> {
+    pub(super) fn sender(&self) -> io::Result<SyncSocket> {
         if let Some((link, own)) = self.unnumbered {
             return Ok(SyncSocket::Unnumbered(FrameSender::open()?, link, own));
         }
-        self.udp_speaker().map(SyncSocket::Socket)
+        self.udp_sender().map(SyncSocket::Socket)
     }
 
-    fn udp_speaker(&self) -> io::Result<MulticastSender> {
-        let speaker = MulticastSender::open(&self.interface, self.to)?;
-        self.hops.map_or(Ok(()), |hops| speaker.set_hops(hops))?;
-        Ok(speaker)
+    fn udp_sender(&self) -> io::Result<MulticastSender> {
+        let sender = MulticastSender::open(&self.interface, self.to)?;
+        self.hops.map_or(Ok(()), |hops| sender.set_hops(hops))?;
+        Ok(sender)
     }
 
     /// Opens a socket that sends to other hosts only. A local receiver would overwrite live connections with their copies.
-    pub(super) fn remote_speaker(&self) -> io::Result<MulticastSender> {
-        let speaker = self.udp_speaker()?;
-        speaker.disable_loopback()?;
-        Ok(speaker)
+    pub(super) fn remote_sender(&self) -> io::Result<MulticastSender> {
+        let sender = self.udp_sender()?;
+        sender.disable_loopback()?;
+        Ok(sender)
     }
 
     pub(super) fn id(&self) -> u8 {
@@ -135,9 +135,9 @@ impl SyncTarget {
         &self,
         notice: Notice,
         vips: impl IntoIterator<Item = IpAddr>,
-        speaker: &SyncSocket,
+        sender: &SyncSocket,
     ) -> io::Result<()> {
-        notice.messages(self.id, vips).iter().try_for_each(|message| speaker.send(message))
+        notice.messages(self.id, vips).iter().try_for_each(|message| sender.send(message))
     }
 
     pub(super) fn interface(&self) -> &str {
@@ -145,7 +145,7 @@ impl SyncTarget {
     }
 
     /// Opens a socket that receives the messages sent to this target.
-    pub(super) fn listener(&self, host: &Host) -> io::Result<Listener> {
+    pub(super) fn listener(&self, host: &HostSnapshot) -> io::Result<Listener> {
         let link = host.link(&self.interface).ok_or_else(|| io::Error::from(io::ErrorKind::NotFound))?;
         Listener::open(&self.interface, link.index, self.to)
     }
@@ -162,7 +162,7 @@ mod tests {
 
     #[test]
     fn defaults_to_kernel_group_and_vrid() {
-        let default = SyncTarget::of(&plain("ens192", 51, Vec::new()), None, &Host::default());
+        let default = SyncTarget::of(&plain("ens192", 51, Vec::new()), None, &HostSnapshot::default());
         assert_eq!((default.interface.as_str(), default.id), ("ens192", 51));
         assert_eq!(default.to, "224.0.0.81:8848".parse().unwrap());
         let mut daemon = SyncDaemon {
@@ -175,17 +175,17 @@ mod tests {
             group: None,
         };
         assert_eq!(
-            SyncTarget::of(&plain("ens192", 51, Vec::new()), Some(&daemon), &Host::default()).to,
+            SyncTarget::of(&plain("ens192", 51, Vec::new()), Some(&daemon), &HostSnapshot::default()).to,
             default.to
         );
         daemon.port = At::assumed(9000);
         daemon.group = Some(At::assumed("224.0.0.90".parse().unwrap()));
-        let other = SyncTarget::of(&plain("ens192", 51, Vec::new()), Some(&daemon), &Host::default());
+        let other = SyncTarget::of(&plain("ens192", 51, Vec::new()), Some(&daemon), &HostSnapshot::default());
         assert_eq!((other.interface.as_str(), other.id), ("eth1", 7));
         assert_eq!(other.to, "224.0.0.90:9000".parse().unwrap());
         assert_eq!((other.hops, other.max_bytes), (None, None), "as the kernel chooses");
         (daemon.ttl, daemon.max_len) = (At::assumed(3), At::assumed(1024));
-        let other = SyncTarget::of(&plain("ens192", 51, Vec::new()), Some(&daemon), &Host::default());
+        let other = SyncTarget::of(&plain("ens192", 51, Vec::new()), Some(&daemon), &HostSnapshot::default());
         assert_eq!((other.hops, other.max_bytes), (Some(3), Some(1024)));
     }
 
@@ -198,7 +198,7 @@ mod tests {
             mac: Some(Mac([2; 6])),
             ..Link::default()
         };
-        let mut host = Host::default();
+        let mut host = HostSnapshot::default();
         host.apply(&Change::Link(link));
         let mut of = |index, address: &str| {
             host.apply(&Change::Address(Address::new(index, address.parse().unwrap())));

@@ -11,8 +11,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::config::{Vip, Vmac};
 use crate::host::error::HostError;
-use crate::host::network_io::Network;
-use crate::host::snapshot::Host;
+use crate::host::network_io::NetworkIo;
+use crate::host::snapshot::HostSnapshot;
 use crate::host::vmac;
 
 /// Identifies an address, whatever its options. It is part of the state file.
@@ -38,7 +38,7 @@ impl AddressId {
     }
 
     /// Returns true if the address is on its interface.
-    pub fn exists(&self, host: &Host) -> bool {
+    pub fn exists(&self, host: &HostSnapshot) -> bool {
         host.link(&self.dev).is_some_and(|link| host.address(link.index, self.prefix, self.peer).is_some())
     }
 }
@@ -50,7 +50,7 @@ impl fmt::Display for AddressId {
     }
 }
 
-impl Network {
+impl NetworkIo {
     /// Adds an address for an instance that has these VMACs. Returns false if it existed already.
     ///
     /// # Errors

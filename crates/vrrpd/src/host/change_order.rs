@@ -4,8 +4,8 @@ use std::collections::{BTreeSet, VecDeque};
 
 use crate::config::{Vip, Vmac};
 use crate::host::addresses::AddressId;
-use crate::host::desired_state::{Desired, Presence};
-use crate::host::snapshot::Host;
+use crate::host::desired_state::{DesiredState, Presence};
+use crate::host::snapshot::HostSnapshot;
 use crate::host::vmac;
 
 /// The addresses and VMACs that vrrpd has created or adopted for one owner. It removes nothing else.
@@ -17,7 +17,7 @@ pub struct Owned {
     pub vmacs: Vec<Vmac>,
 }
 
-/// One short operation on the host. Indices refer to the lists in [`Desired`].
+/// One short operation on the host. Indices refer to the lists in [`DesiredState`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Operation {
     /// Create or bring up the VMACs.
@@ -34,7 +34,7 @@ pub enum Operation {
 
 /// Returns the operations in execution order. New addresses are added before old ones are removed wherever the kernel allows
 /// both at once.
-pub fn plan(desired: &Desired, owned: &Owned, host: &Host) -> VecDeque<Operation> {
+pub fn plan(desired: &DesiredState, owned: &Owned, host: &HostSnapshot) -> VecDeque<Operation> {
     let mut operations = VecDeque::new();
     if !desired.retired && desired.vmacs.iter().any(|vmac| vmac.needs_setup(host)) {
         operations.push_back(Operation::CreateVmacs);
@@ -62,7 +62,7 @@ pub fn plan(desired: &Desired, owned: &Owned, host: &Host) -> VecDeque<Operation
     operations
 }
 
-fn needs_adding(vip: &Vip, desired: &Desired, owned: &Owned, host: &Host) -> bool {
+fn needs_adding(vip: &Vip, desired: &DesiredState, owned: &Owned, host: &HostSnapshot) -> bool {
     let link = vmac::vip_link(vip, &desired.vmacs, host);
     let exists = link.is_some_and(|link| host.address(link.index, vip.prefix, vip.peer).is_some());
     if owned.addresses.contains(&AddressId::of(vip)) {
@@ -117,13 +117,13 @@ mod tests {
     }
 
     fn operations(instance: &Instance, owned: &[&str], existing: &[&str]) -> Vec<Operation> {
-        let mut host = Host::default();
+        let mut host = HostSnapshot::default();
         host.apply(&Change::Link(Link { index: 2, name: "eth0".to_owned(), ..Link::default() }));
         for prefix in existing {
             host.apply(&Change::Address(Address::new(2, prefix.parse().unwrap())));
         }
         let addresses = owned.iter().map(|prefix| AddressId::of(&vip(prefix))).collect();
-        plan(&Desired::of(instance), &Owned { addresses, vmacs: Vec::new() }, &host).into()
+        plan(&DesiredState::of(instance), &Owned { addresses, vmacs: Vec::new() }, &host).into()
     }
 
     #[test]

@@ -41,7 +41,7 @@ impl Presence {
 
 /// What one instance, or the static configuration, needs on the host. The default needs nothing.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Desired {
+pub struct DesiredState {
     /// The name used in log messages.
     pub name: String,
     /// The name of the instance's VRID lock. Empty for the static configuration.
@@ -65,7 +65,7 @@ pub struct Desired {
     pub retired: bool,
 }
 
-impl Desired {
+impl DesiredState {
     /// Returns what an instance needs in its current state.
     pub fn of(instance: &Instance) -> Self {
         let (spec, presence) = (&instance.spec, Presence::of(instance));

@@ -1,15 +1,15 @@
-//! Resolves the interfaces of an instance in the [`Host`] snapshot.
+//! Resolves the interfaces of an instance in the [`HostSnapshot`] snapshot.
 
 use lvs_core::sys::rtnl::Link;
 use lvs_core::sys::sysctl::{self, Key};
 
-use crate::host::snapshot::Host;
+use crate::host::snapshot::HostSnapshot;
 use crate::instance::Instance;
 use crate::track::{Kind, TrackState};
 
 impl Instance {
     /// Updates the instance's interface index and source address. Returns true if the index has changed.
-    pub fn find_interface(&mut self, host: &Host) -> bool {
+    pub fn find_interface(&mut self, host: &HostSnapshot) -> bool {
         let link = host.link(&self.spec.interface).map(|l| l.index);
         let own = link.and_then(|l| host.primary(l, self.spec.family, |a| self.spec.has_vip(a)));
         // An address owner may have no address besides its VIPs (RFC 9568 6.4.1).
@@ -19,7 +19,7 @@ impl Instance {
     }
 
     /// Updates the instance's link, source address and interface trackers from the host snapshot.
-    pub fn track_host(&mut self, host: &Host) {
+    pub fn track_host(&mut self, host: &HostSnapshot) {
         let link = host.link(&self.spec.interface);
         let dead = link.is_none_or(|l| self.spec.track_primary && !l.usable());
         self.tracking.fail(Kind::Link, dead);
@@ -39,7 +39,7 @@ impl Instance {
     /// Returns false while `unicast_src_ip` is not an address of this host. Peers would then send their advertisements elsewhere, and
     /// this router would become a second master. As with keepalived, `ip_nonlocal_bind` lifts the requirement, and only
     /// `track_src_ip` makes the later loss of the address a fault.
-    fn check_unicast_source(&mut self, host: &Host) -> bool {
+    fn check_unicast_source(&mut self, host: &HostSnapshot) -> bool {
         let Some(source) = self.spec.source.filter(|_| self.spec.params.unicast) else { return true };
         let allows_nonlocal = || {
             let path =
@@ -58,7 +58,7 @@ impl Instance {
         }
         let is_base = self.spec.vmacs().any(|vmac| vmac.base == link.name);
         if is_base || self.spec.vips.iter().any(|vip| vip.dev == link.name) {
-            self.tracking.refuse_addresses(&self.spec.name, false);
+            self.tracking.set_addresses_rejected(&self.spec.name, false);
         }
     }
 }

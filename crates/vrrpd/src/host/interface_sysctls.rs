@@ -8,7 +8,7 @@ use lvs_core::sys::sysctl::{self, Key};
 use lvs_core::time::Time;
 use serde::{Deserialize, Serialize};
 
-use crate::host::snapshot::Host;
+use crate::host::snapshot::HostSnapshot;
 
 /// A setting is written again only within this time, in which udev or a network manager may still be configuring a new
 /// interface. A later change is the administrator's and stays.
@@ -48,7 +48,7 @@ pub struct ChangedSysctl {
 
 impl ChangedSysctl {
     /// Returns true if this host may be a real server that relies on the setting not to answer ARP requests for its VIPs.
-    fn hides_vips(&self, host: &Host) -> bool {
+    fn hides_vips(&self, host: &HostSnapshot) -> bool {
         self.key.interface().is_some_and(|name| Requirement::arp_ignore(name).key == self.key)
             && host.has_hidden_ipv4()
     }
@@ -75,7 +75,12 @@ impl Sysctls {
 
     /// Restores the settings that are no longer required, unless someone else has changed them since. Then records and returns
     /// the necessary writes, so that the caller can save the state file before [`Sysctls::apply`].
-    pub fn prepare(&mut self, required: &BTreeSet<&Requirement>, host: &Host, now: Time) -> Vec<(Key, i32)> {
+    pub fn prepare(
+        &mut self,
+        required: &BTreeSet<&Requirement>,
+        host: &HostSnapshot,
+        now: Time,
+    ) -> Vec<(Key, i32)> {
         let index = |key: &Key| Some(host.link(key.interface()?)?.index);
         let current = |key: &Key| sysctl::read(key).ok().flatten();
         self.changed.retain(|setting| {

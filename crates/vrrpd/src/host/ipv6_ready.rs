@@ -8,17 +8,17 @@ use std::net::IpAddr;
 use lvs_core::sys::rtnl::{RouteKind, Rtnl};
 
 /// Returns true if the kernel has activated all these addresses. IPv4 and link-local addresses are not checked.
-pub fn are_in_use(rtnl: &mut Rtnl, addresses: impl Iterator<Item = IpAddr>) -> bool {
-    addresses.filter(is_waited_for).all(|addr| is_in_use(rtnl, addr))
+pub fn are_usable(rtnl: &mut Rtnl, addresses: impl Iterator<Item = IpAddr>) -> bool {
+    addresses.filter(needs_activation).all(|addr| is_usable(rtnl, addr))
 }
 
 /// Returns false for IPv4, and for link-local addresses, whose route lookup would need an interface.
-fn is_waited_for(addr: &IpAddr) -> bool {
+fn needs_activation(addr: &IpAddr) -> bool {
     matches!(addr, IpAddr::V6(six) if !six.is_unicast_link_local())
 }
 
 /// Returns true if the address has its local route. Before that, the lookup may fail altogether.
-fn is_in_use(rtnl: &mut Rtnl, addr: IpAddr) -> bool {
+fn is_usable(rtnl: &mut Rtnl, addr: IpAddr) -> bool {
     matches!(rtnl.route_to(addr), Ok(Some(route)) if route.kind == RouteKind::Local)
 }
 
@@ -31,7 +31,7 @@ mod tests {
         for (addr, waited) in
             [("192.0.2.1", false), ("fe80::1", false), ("2001:db8::1", true), ("fd00::1", true)]
         {
-            assert_eq!(is_waited_for(&addr.parse().unwrap()), waited, "{addr}");
+            assert_eq!(needs_activation(&addr.parse().unwrap()), waited, "{addr}");
         }
     }
 }

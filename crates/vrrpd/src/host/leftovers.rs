@@ -11,7 +11,7 @@ use nix::errno::Errno;
 use crate::config::Spec;
 use crate::host::addresses::AddressId;
 use crate::host::error::HostError;
-use crate::host::network_io::Network;
+use crate::host::network_io::NetworkIo;
 use crate::host::routes::ip_command;
 use crate::host::state_file::SavedState;
 use crate::host::vmac;
@@ -53,7 +53,7 @@ impl fmt::Display for Leftover {
 /// An existing VIP cannot be removed, or the process may not change addresses.
 pub fn remove_vips(
     specs: &[&Spec],
-    network: &mut Network,
+    network: &mut NetworkIo,
     keep: impl Fn(&AddressId) -> bool,
     report: &mut dyn FnMut(Leftover),
 ) -> Result<(), HostError> {
@@ -84,7 +84,7 @@ pub fn remove_vips(
 /// Removes the VMACs of these instances, and those of their routes and rules that carry vrrpd's protocol number. Returns the errors.
 pub fn remove_vmacs_and_routes(
     specs: &[&Spec],
-    network: &mut Network,
+    network: &mut NetworkIo,
     report: &mut dyn FnMut(Leftover),
 ) -> Vec<HostError> {
     let links = vmac::leftovers(&network.host, specs).into_iter().cloned().collect();
@@ -96,13 +96,13 @@ pub fn remove_vmacs_and_routes(
 /// Returns the errors.
 pub fn remove_recorded(
     saved: &SavedState,
-    network: &mut Network,
+    network: &mut NetworkIo,
     locks: &mut VridLocks,
     report: &mut dyn FnMut(Leftover),
 ) -> Vec<HostError> {
     let routers = saved.routers.iter().filter(|record| locks.take_leftover(&record.claim));
     let (mut errors, mut links, mut lines) = (Vec::new(), Vec::new(), Vec::new());
-    for record in routers.chain(&saved.fixed) {
+    for record in routers.chain(&saved.static_objects) {
         for address in &record.addresses {
             match address.exists(&network.host).then(|| network.remove_address(address)) {
                 Some(Ok(true)) => report(Leftover::Other(address.to_string())),
@@ -122,7 +122,7 @@ pub fn remove_recorded(
 fn remove_links_and_lines(
     links: Vec<Link>,
     lines: Vec<&str>,
-    network: &mut Network,
+    network: &mut NetworkIo,
     report: &mut dyn FnMut(Leftover),
 ) -> Vec<HostError> {
     let mut errors = Vec::new();

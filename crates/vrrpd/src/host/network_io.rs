@@ -5,18 +5,18 @@ use std::io;
 use lvs_core::sys::rtnl::{Change, Monitor, Rtnl};
 use lvs_core::time::{Time, earliest};
 
-use crate::config::{Gaps, Vmac};
+use crate::config::{GarpIntervals, Vmac};
 use crate::host::error::HostError;
 use crate::host::garp_sender::GarpSender;
-use crate::host::snapshot::Host;
+use crate::host::snapshot::HostSnapshot;
 use crate::host::up_down_delays::LinkDelays;
 use crate::host::vmac;
 use crate::host::vrrp_sockets::VrrpSocket;
 
 /// The daemon's VRRP, packet and netlink sockets, and its snapshot of the host.
-pub struct Network {
+pub struct NetworkIo {
     /// The snapshot of the host's links and addresses.
-    pub host: Host,
+    pub host: HostSnapshot,
     /// The netlink socket for requests.
     pub rtnl: Rtnl,
     /// The VRRP sockets, one per interface, family and protocol in use.
@@ -26,7 +26,7 @@ pub struct Network {
     /// Buffers that are reused for each advertisement: the VRRP message and the IP packet.
     pub(super) packet: Vec<u8>,
     pub(super) scratch: Vec<u8>,
-    /// Readable when [`Network::read_changes`] has something to read.
+    /// Readable when [`NetworkIo::read_changes`] has something to read.
     pub monitor: Monitor,
     /// The link changes that are being debounced.
     pub link_delays: LinkDelays,
@@ -34,21 +34,21 @@ pub struct Network {
     pub has_changed_addresses: bool,
 }
 
-impl Network {
+impl NetworkIo {
     /// Opens the sockets that do not depend on an interface.
     ///
     /// # Errors
     /// `EPERM` without CAP_NET_RAW.
-    pub fn open(gaps: Gaps) -> io::Result<Self> {
+    pub fn open(garp_intervals: GarpIntervals) -> io::Result<Self> {
         // Subscribe before reading, or a change in between would be missed.
         let monitor = Monitor::open()?;
         // The dump uses a temporary socket, so that its large buffers are freed.
-        let host = Host::read(&mut Rtnl::open()?).map_err(io::Error::other)?;
+        let host = HostSnapshot::read(&mut Rtnl::open()?).map_err(io::Error::other)?;
         Ok(Self {
             host,
             rtnl: Rtnl::open()?,
             sockets: Vec::new(),
-            garp: GarpSender::open(gaps)?,
+            garp: GarpSender::open(garp_intervals)?,
             packet: Vec::new(),
             scratch: Vec::new(),
             monitor,
@@ -75,7 +75,7 @@ impl Network {
             }
         }
         if changes.contains(&Change::Lost) {
-            match Host::read(&mut self.rtnl) {
+            match HostSnapshot::read(&mut self.rtnl) {
                 Ok(host) => {
                     self.host.renew(host, &mut changes);
                     self.link_delays.forget_all();
@@ -91,9 +91,9 @@ impl Network {
         match change {
             Change::Link(new) => {
                 let known = self.host.link_at(new.index);
-                let below = new.parent.filter(|_| vmac::is_macvlan(&new)).and_then(|p| self.host.link_at(p));
-                let base = below.map(|l| l.name.as_str());
-                Change::Link(self.link_delays.pass(new, known, base, now))
+                let parent = new.parent.filter(|_| vmac::is_macvlan(&new)).and_then(|p| self.host.link_at(p));
+                let base = parent.map(|l| l.name.as_str());
+                Change::Link(self.link_delays.debounce(new, known, base, now))
             }
             Change::LinkGone(link) => {
                 self.link_delays.forget(link.index);
@@ -111,7 +111,7 @@ impl Network {
         let mut done = false;
         for vmac in vmacs {
             if vmac.create(&self.host, &mut self.rtnl)? {
-                self.host = Host::read(&mut self.rtnl)?;
+                self.host = HostSnapshot::read(&mut self.rtnl)?;
                 done = true;
             }
         }

@@ -6,14 +6,14 @@ use lvs_core::time::Time;
 
 use crate::host::addresses::AddressId;
 use crate::host::change_order::{Operation, Owned, plan};
-use crate::host::desired_state::{Desired, Presence};
+use crate::host::desired_state::{DesiredState, Presence};
 use crate::host::error::HostError;
 use crate::host::repair_limit::RepairLimit;
-use crate::host::snapshot::Host;
+use crate::host::snapshot::HostSnapshot;
 
 #[derive(Default)]
 pub(super) struct Owner {
-    pub(super) desired: Desired,
+    pub(super) desired: DesiredState,
     pub(super) owned: Owned,
     /// The desired addresses that could not be added.
     pub(super) failures: BTreeMap<AddressId, HostError>,
@@ -53,7 +53,7 @@ pub(super) struct Outcome {
 
 impl Owner {
     /// Replaces the desired state and abandons the current pass.
-    pub(super) fn set_desired(&mut self, new: Desired) {
+    pub(super) fn set_desired(&mut self, new: DesiredState) {
         let old = std::mem::replace(&mut self.desired, new);
         let new = &self.desired;
         self.is_recorded &=
@@ -69,7 +69,7 @@ impl Owner {
     }
 
     /// Returns the next operation of the current pass, or of a new one. `None` ends the pass.
-    pub(super) fn next_operation(&mut self, host: &Host) -> Option<Operation> {
+    pub(super) fn next_operation(&mut self, host: &HostSnapshot) -> Option<Operation> {
         if self.pass.is_none() {
             let pass = plan(&self.desired, &self.owned, host);
             // A failure that needs no retry has been resolved by someone else.
@@ -109,13 +109,13 @@ mod tests {
         let vip = Vip::plain("eth0", "10.0.0.100/32".parse().unwrap());
         let mut owner = Owner::default();
         owner.failures.insert(AddressId::of(&vip), HostError::NoInterface("eth0".to_owned()));
-        owner.set_desired(Desired {
+        owner.set_desired(DesiredState {
             presence: Presence::Present,
             addresses: vec![vip],
-            ..Desired::default()
+            ..DesiredState::default()
         });
         assert_eq!(owner.failures.len(), 1);
-        owner.set_desired(Desired::default());
+        owner.set_desired(DesiredState::default());
         assert!(owner.failures.is_empty());
     }
 }

@@ -8,7 +8,7 @@ use lvs_core::addr::Mac;
 use lvs_core::sys::ethernet::direct;
 use lvs_core::sys::socket::raw::Route;
 
-use crate::host::network_io::Network;
+use crate::host::network_io::NetworkIo;
 use crate::instance::Instance;
 use crate::protocol::auth_ah::{self, Ipv4Header};
 use crate::protocol::auth_hmac::Clocks;
@@ -19,7 +19,7 @@ const TTL: u8 = 255;
 /// The IPv4 type of service and IPv6 traffic class of advertisements: DSCP CS6 (network control).
 pub(super) const TRAFFIC_CLASS: u8 = 0xc0;
 
-impl Network {
+impl NetworkIo {
     /// Sends an advertisement, to every unicast peer or to the multicast group. A multicast advertisement is also
     /// copied to the MAC addresses in `direct_targets`.
     ///
@@ -36,7 +36,7 @@ impl Network {
         };
         let spec = &instance.spec;
         let link = self.tx_link(spec, link);
-        let Some(own) = self.sockets.iter().find(|socket| socket.is_for(spec, link)) else {
+        let Some(vrrp) = self.sockets.iter().find(|socket| socket.is_for(spec, link)) else {
             return Err(io::ErrorKind::NotConnected.into());
         };
         let packet = Packet {
@@ -48,15 +48,15 @@ impl Network {
             pseudo_header: spec.pseudo_header,
             vips: &spec.advert_filter.vips[..],
         };
-        let old_sum =
+        let checksum_group =
             spec.advert_filter.old_checksum_group.filter(|_| spec.old_checksum || instance.old_checksum);
         let peers = &spec.advert_filter.peers;
         // A frame to a virtual MAC address that both hosts share would not leave the switch, so it is broadcast.
-        let reached = direct_targets.iter().map(|mac| {
+        let direct_macs = direct_targets.iter().map(|mac| {
             let is_shared = spec.vmacs().any(|vmac| vmac.mac == *mac);
             Some(if is_shared { Mac::BROADCAST } else { *mac })
         });
-        let group = iter::once(None).chain(reached).map(|mac| (spec.mcast_group, TTL, mac));
+        let group = iter::once(None).chain(direct_macs).map(|mac| (spec.mcast_group, TTL, mac));
         let group = group.filter(|_| peers.is_empty());
         let targets = group.chain(peers.iter().map(|p| (p.addr, spec.unicast_ttl, None)));
         let mut result = Ok(());
@@ -72,7 +72,7 @@ impl Network {
             // The kernel would replace an ID of 0.
             instance.ip_id = instance.ip_id.wrapping_add(1).max(1);
             self.packet.clear();
-            packet.emit(src, old_sum.unwrap_or(dst), &mut self.packet);
+            packet.emit(src, checksum_group.unwrap_or(dst), &mut self.packet);
             sign(&mut self.packet, dst);
             if let (Some(key), IpAddr::V4(src), IpAddr::V4(dst)) = (&spec.ah_key, src, dst) {
                 let header = Ipv4Header { src, dst, ttl, id: instance.ip_id };
@@ -84,7 +84,7 @@ impl Network {
                     self.host.mac(link).map(|own| direct(own, mac, spec.protocol(), route, &self.packet));
                 // A lost copy is repeated with the next advertisement.
                 let _ = frame.map(|frame| self.garp.frames.send(link, &frame));
-            } else if let Err(e) = own.socket.send(route, &self.packet, &mut self.scratch) {
+            } else if let Err(e) = vrrp.socket.send(route, &self.packet, &mut self.scratch) {
                 result = Err(io::Error::new(e.kind(), format!("to {dst}: {e}")));
             }
         }

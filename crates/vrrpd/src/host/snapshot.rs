@@ -9,7 +9,7 @@ use lvs_core::sys::rtnl::{Address, Change, Link, Rtnl};
 
 /// A snapshot of the host's links and addresses.
 #[derive(Clone, Debug, Default)]
-pub struct Host {
+pub struct HostSnapshot {
     links: Vec<Link>,
     /// The addresses, keyed by a sequence number that preserves their order of arrival.
     addresses: BTreeMap<u64, Address>,
@@ -20,7 +20,7 @@ pub struct Host {
 /// Identifies an address by interface index, prefix and peer.
 type AddressKey = (u32, Prefix, Option<IpAddr>);
 
-impl Host {
+impl HostSnapshot {
     /// Reads all links and addresses.
     ///
     /// # Errors
@@ -183,7 +183,7 @@ mod tests {
 
     #[test]
     fn primary_address_is_never_a_vip() {
-        let mut host = Host::default();
+        let mut host = HostSnapshot::default();
         for (link, text) in [
             (2, "192.168.15.111/32"),
             (3, "10.0.0.1/8"),
@@ -203,7 +203,7 @@ mod tests {
 
     #[test]
     fn deleting_a_link_deletes_its_addresses() {
-        let mut host = Host::default();
+        let mut host = HostSnapshot::default();
         let link = Link { index: 2, name: "ens192".to_owned(), ..Link::default() };
         host.apply(&Change::Link(link.clone()));
         host.apply(&Change::Address(address(2, "192.168.15.100/21")));
@@ -217,7 +217,8 @@ mod tests {
     fn fresh_dump_supersedes_queued_changes() {
         let link =
             |running| Link { index: 2, name: "ens192".to_owned(), up: true, running, ..Link::default() };
-        let (read, mut host) = (Host { links: vec![link(true)], ..Host::default() }, Host::default());
+        let (read, mut host) =
+            (HostSnapshot { links: vec![link(true)], ..HostSnapshot::default() }, HostSnapshot::default());
         let mut changes = vec![Change::Lost, Change::Link(link(false)), Change::LinkGone(link(false))];
         host.renew(read, &mut changes);
         assert!(changes.iter().all(|change| host.apply(change)), "the loss is reported as a change");

@@ -36,8 +36,8 @@ pub struct SavedState {
     #[serde(flatten)]
     pub intent: SavedIntent,
     /// The static addresses, routes and rules.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub fixed: Option<Record>,
+    #[serde(rename = "fixed", skip_serializing_if = "Option::is_none")]
+    pub static_objects: Option<Record>,
     /// Changed sysctls with their original values.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub sysctls: Vec<ChangedSysctl>,
@@ -96,7 +96,7 @@ impl SavedState {
             record.lines.sort();
             record.lines.dedup();
             if claim.is_empty() {
-                state.fixed = Some(record);
+                state.static_objects = Some(record);
             } else {
                 state.routers.push(record);
             }
@@ -161,7 +161,7 @@ impl StateFile {
     /// The file is unchanged. Only the first failure in a row is logged.
     pub fn save(&mut self, state: SavedState, started: Time) -> Result<(), SaveError> {
         let state = SavedState { intent: self.intent.clone(), ..state };
-        let entries = state.routers.iter().chain(&state.fixed).map(Record::len).sum();
+        let entries = state.routers.iter().chain(&state.static_objects).map(Record::len).sum();
         let path = &self.run_dir.state_file;
         if state == self.written {
             self.is_stale = false;

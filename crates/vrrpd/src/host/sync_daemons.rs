@@ -10,9 +10,9 @@ use lvs_core::sys::netlink::ipvs::Client;
 use lvs_core::sys::sysctl::{self, Key};
 use serde::{Deserialize, Serialize};
 
-use crate::config::Setup;
+use crate::config::DaemonConfig;
 use crate::host::leftovers::Leftover;
-use crate::host::snapshot::Host;
+use crate::host::snapshot::HostSnapshot;
 
 /// Marks the temporary receiver of a planned handover as vrrpd's. The kernel reports a receiver's TTL but does not use it.
 pub const HANDOVER_RECEIVER_TTL: u8 = 112;
@@ -29,7 +29,7 @@ pub struct OwnedDaemon {
 
 impl OwnedDaemon {
     /// Returns the binding that `daemon` would get now, or `None` if its interface is missing.
-    fn bind(daemon: &Daemon, host: &Host) -> Option<Self> {
+    fn bind(daemon: &Daemon, host: &HostSnapshot) -> Option<Self> {
         let link = host.link(&daemon.interface)?.index;
         let is_ipv4_sender =
             daemon.role == DaemonRole::Master && daemon.group.is_none_or(|group| group.is_ipv4());
@@ -78,7 +78,7 @@ impl SyncDaemons {
 
     /// Returns the necessary operations. Daemons that they start count as owned from now on, so that the caller can save the
     /// state file before [`SyncDaemons::apply`].
-    pub fn prepare(&mut self, host: &Host) -> Vec<Op> {
+    pub fn prepare(&mut self, host: &HostSnapshot) -> Vec<Op> {
         let Some(desired) = &self.desired else { return Vec::new() };
         // While its interface is missing, a daemon stays as it is: with `backup_only`, stopping a receiver resumes forwarding.
         let current = |daemon: &Daemon| self.owned.iter().find(|owned| owned.daemon == *daemon).cloned();
@@ -148,7 +148,7 @@ fn matches(configured: &Daemon, running: &Daemon) -> bool {
 
 /// Loads the IPVS module if the configuration has `lvs_sync_daemon`. That may run `modprobe`, so it must not be left to the
 /// event loop.
-pub fn load_module(setup: &Setup) {
+pub fn load_module(setup: &DaemonConfig) {
     if setup.sync_daemon.is_some() || setup.instances.iter().any(|spec| spec.sync_daemon.is_some()) {
         if let Err(e) = Client::open() {
             log::error!("lvs_sync_daemon: {e}");
@@ -181,7 +181,7 @@ pub fn is_backup_only() -> bool {
 }
 
 /// Makes the kernel run exactly these daemons, without recording them.
-pub fn replace_all(desired: Vec<Daemon>, host: &Host) {
+pub fn replace_all(desired: Vec<Daemon>, host: &HostSnapshot) {
     let mut daemons = SyncDaemons::default();
     daemons.set_desired(desired);
     let operations = daemons.prepare(host);

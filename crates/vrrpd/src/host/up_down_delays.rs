@@ -23,7 +23,7 @@ impl LinkDelays {
 
     /// Returns the debounced state of a link. `new` is the kernel's report and `known` the previous debounced state.
     /// A VMAC uses the delays of its parent interface, whose name is `base`.
-    pub fn pass(&mut self, new: Link, known: Option<&Link>, base: Option<&str>, now: Time) -> Link {
+    pub fn debounce(&mut self, new: Link, known: Option<&Link>, base: Option<&str>, now: Time) -> Link {
         let before =
             self.held.iter().position(|(_, l)| l.index == new.index).map(|at| self.held.remove(at).0);
         let Some(known) = known.filter(|k| k.usable() != new.usable()) else {
@@ -42,9 +42,9 @@ impl LinkDelays {
         if wait.is_zero() {
             return new;
         }
-        let counted = Link { up: known.up, running: known.running, ..new.clone() };
+        let debounced = Link { up: known.up, running: known.running, ..new.clone() };
         self.held.push((before.unwrap_or(now + wait), new));
-        counted
+        debounced
     }
 
     /// Discards the pending change of a deleted link.
@@ -91,16 +91,16 @@ mod tests {
     fn short_link_loss_is_ignored_and_long_one_is_reported_once() {
         let (mut delays, now) = (delays(), Time::ZERO);
         let (up, down) = (link(3, "eth1", true), link(3, "eth1", false));
-        assert!(delays.pass(down.clone(), Some(&up), None, now).usable());
-        assert_eq!(delays.pass(up.clone(), Some(&up), None, now + SECOND), up);
+        assert!(delays.debounce(down.clone(), Some(&up), None, now).usable());
+        assert_eq!(delays.debounce(up.clone(), Some(&up), None, now + SECOND), up);
         assert_eq!(delays.deadline(), None);
 
-        assert!(delays.pass(down.clone(), Some(&up), None, now).usable());
+        assert!(delays.debounce(down.clone(), Some(&up), None, now).usable());
         // A repeated notification does not restart the delay.
-        assert!(delays.pass(down.clone(), Some(&up), None, now + SECOND).usable());
+        assert!(delays.debounce(down.clone(), Some(&up), None, now + SECOND).usable());
         assert_eq!((delays.deadline(), delays.take_due(now + 2 * SECOND)), (Some(now + 3 * SECOND), vec![]));
         assert_eq!((delays.take_due(now + 3 * SECOND), delays.deadline()), (vec![down.clone()], None));
-        assert!(!delays.pass(up, Some(&down), None, now).usable());
+        assert!(!delays.debounce(up, Some(&down), None, now).usable());
         assert_eq!(delays.deadline(), Some(now + 2 * SECOND));
     }
 
@@ -108,9 +108,9 @@ mod tests {
     fn vmac_uses_the_delays_of_its_parent() {
         let (mut delays, now) = (delays(), Time::ZERO);
         let (up, down) = (link(9, "vrrp.51", true), link(9, "vrrp.51", false));
-        assert!(delays.pass(down.clone(), Some(&up), Some("eth1"), now).usable());
+        assert!(delays.debounce(down.clone(), Some(&up), Some("eth1"), now).usable());
         delays.forget(9);
         assert_eq!(delays.deadline(), None);
-        assert!(!delays.pass(down, Some(&up), Some("eth0"), now).usable());
+        assert!(!delays.debounce(down, Some(&up), Some("eth0"), now).usable());
     }
 }

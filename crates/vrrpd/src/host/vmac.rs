@@ -8,7 +8,7 @@ use nix::errno::Errno;
 
 use crate::config::{Spec, Vip, Vmac};
 use crate::host::error::HostError;
-use crate::host::snapshot::Host;
+use crate::host::snapshot::HostSnapshot;
 
 /// The VMACs of one host never need to exchange frames.
 const MACVLAN_MODE: MacvlanMode = MacvlanMode::Private;
@@ -17,7 +17,7 @@ const MACVLAN_MODE: MacvlanMode = MacvlanMode::Private;
 pub fn vip_link<'v, 'h>(
     vip: &Vip,
     vmacs: impl IntoIterator<Item = &'v Vmac>,
-    host: &'h Host,
+    host: &'h HostSnapshot,
 ) -> Option<&'h Link> {
     let vmac = vmacs.into_iter().find(|vmac| vmac.name == vip.dev);
     vmac.map_or_else(|| host.link(&vip.dev), |vmac| vmac.link(host))
@@ -25,19 +25,19 @@ pub fn vip_link<'v, 'h>(
 
 impl Spec {
     /// Returns the interface of one of the instance's VIPs, if it exists.
-    pub fn vip_link<'h>(&self, vip: &Vip, host: &'h Host) -> Option<&'h Link> {
+    pub fn vip_link<'h>(&self, vip: &Vip, host: &'h HostSnapshot) -> Option<&'h Link> {
         vip_link(vip, self.vmacs(), host)
     }
 }
 
 /// Returns the macvlan with this name and MAC address.
-pub fn find<'h>(host: &'h Host, name: &str, mac: Mac) -> Option<&'h Link> {
+pub fn find<'h>(host: &'h HostSnapshot, name: &str, mac: Mac) -> Option<&'h Link> {
     host.link(name).filter(|link| is_macvlan(link) && link.mac == Some(mac))
 }
 
 impl Vmac {
     /// Returns true if [`Vmac::create`] would create the interface or bring it up.
-    pub fn needs_setup(&self, host: &Host) -> bool {
+    pub fn needs_setup(&self, host: &HostSnapshot) -> bool {
         self.parent_link(host).is_some_and(|base| self.link(host).is_none_or(|link| base.up && !link.up))
     }
 
@@ -45,7 +45,7 @@ impl Vmac {
     ///
     /// # Errors
     /// A netlink request fails.
-    pub fn create(&self, host: &Host, rtnl: &mut Rtnl) -> Result<bool, HostError> {
+    pub fn create(&self, host: &HostSnapshot, rtnl: &mut Rtnl) -> Result<bool, HostError> {
         let Some(base) = self.parent_link(host) else { return Ok(false) };
         let fits = |l: &Link| l.parent == Some(base.index) && l.mac == Some(self.mac);
         let index = match self.link(host) {
@@ -54,13 +54,13 @@ impl Vmac {
             Some(link) => link.index,
             None => {
                 // Left by another configuration. Two macvlans with one MAC address cannot both be up.
-                let in_the_way = |l: &&Link| self.has_taken_name(l) || is_macvlan(l) && fits(l);
-                host.links().iter().filter(in_the_way).try_for_each(|l| remove(l, rtnl))?;
+                let conflicts = |l: &&Link| self.has_taken_name(l) || is_macvlan(l) && fits(l);
+                host.links().iter().filter(conflicts).try_for_each(|l| remove(l, rtnl))?;
                 self.add(base, rtnl)?
             }
         };
         if base.up {
-            rtnl.set_up(index, true).map_err(|e| self.cannot(e))?;
+            rtnl.set_up(index, true).map_err(|e| self.creation_error(e))?;
         }
         Ok(true)
     }
@@ -75,13 +75,13 @@ impl Vmac {
     }
 
     /// Returns the parent interface. If `base` is itself a macvlan, the kernel attaches the VMAC to that one's parent.
-    fn parent_link<'h>(&self, host: &'h Host) -> Option<&'h Link> {
+    fn parent_link<'h>(&self, host: &'h HostSnapshot) -> Option<&'h Link> {
         let base = host.link(&self.base)?;
         base.parent.filter(|_| is_macvlan(base)).and_then(|p| host.link_at(p)).or(Some(base))
     }
 
     /// Returns the VMAC's interface, if it exists. The VMAC of a retiring instance may have the same name and is ignored.
-    pub fn link<'h>(&self, host: &'h Host) -> Option<&'h Link> {
+    pub fn link<'h>(&self, host: &'h HostSnapshot) -> Option<&'h Link> {
         let base = self.parent_link(host)?.index;
         host.link(&self.name).filter(|l| l.parent == Some(base) && l.mac == Some(self.mac))
     }
@@ -102,10 +102,10 @@ impl Vmac {
             base.group
         });
         rtnl.create_macvlan(&self.name, base.index, self.mac, group, MACVLAN_MODE)
-            .map_err(|e| self.cannot(e))?;
-        let made = rtnl.link(&self.name).map_err(|e| self.cannot(e))?;
-        let index = made.map(|l| l.index).ok_or_else(|| HostError::NoInterface(self.name.clone()))?;
-        self.keep_settings(index, true, rtnl);
+            .map_err(|e| self.creation_error(e))?;
+        let created = rtnl.link(&self.name).map_err(|e| self.creation_error(e))?;
+        let index = created.map(|l| l.index).ok_or_else(|| HostError::NoInterface(self.name.clone()))?;
+        self.enforce_sysctls(index, true, rtnl);
         // This must precede link-up, when the kernel starts sending multicast membership reports.
         if let Err(e) = rtnl.silence(index) {
             log::warn!("{} may transmit while its instance is not master: cannot silence it: {e}", self.name);
@@ -113,7 +113,7 @@ impl Vmac {
         Ok(index)
     }
 
-    fn cannot(&self, e: impl Into<HostError>) -> HostError {
+    fn creation_error(&self, e: impl Into<HostError>) -> HostError {
         HostError::during(format_args!("make {} on {}", self.name, self.base), e)
     }
 
@@ -121,7 +121,7 @@ impl Vmac {
     ///
     /// # Errors
     /// A netlink request fails.
-    pub fn allow_transmit(&self, on: bool, host: &Host, rtnl: &mut Rtnl) -> Result<(), HostError> {
+    pub fn allow_transmit(&self, on: bool, host: &HostSnapshot, rtnl: &mut Rtnl) -> Result<(), HostError> {
         let Some(link) = self.link(host).map(|l| l.index) else { return Ok(()) };
         match if on { rtnl.unsilence(link) } else { rtnl.silence(link) } {
             // EINVAL: the interface was not silenced. ENODEV: it has been deleted.
@@ -162,7 +162,7 @@ pub fn remove(link: &Link, rtnl: &mut Rtnl) -> Result<(), HostError> {
 
 /// Returns the VMACs that a killed run may have left: those of this configuration, and macvlans with the default name and the
 /// MAC address of one of its virtual routers on one of that router's interfaces.
-pub fn leftovers<'h>(host: &'h Host, specs: &[&Spec]) -> Vec<&'h Link> {
+pub fn leftovers<'h>(host: &'h HostSnapshot, specs: &[&Spec]) -> Vec<&'h Link> {
     let of = |l: &Link, s: &Spec| {
         let macs = [Family::Inet, Family::Inet6].map(|f| Mac::virtual_router(f, s.vrid));
         let base = l.parent.and_then(|p| host.link_at(p));
@@ -192,7 +192,7 @@ mod tests {
     #[test]
     fn leftover_vmacs_are_identified_by_mac_and_parent() {
         let mac = |family, vrid| Mac::virtual_router(family, vrid);
-        let mut host = Host::default();
+        let mut host = HostSnapshot::default();
         for l in [
             link(2, "eth0", None, Mac([2, 0, 0, 0, 0, 2])),
             link(3, "eth1", None, Mac([2, 0, 0, 0, 0, 3])),
@@ -220,7 +220,7 @@ mod tests {
 
     #[test]
     fn vip_is_not_set_on_the_vmac_of_a_retiring_instance() {
-        let (mut host, mac) = (Host::default(), Mac::virtual_router(Family::Inet, 51));
+        let (mut host, mac) = (HostSnapshot::default(), Mac::virtual_router(Family::Inet, 51));
         let other = |n| Mac([2, 0, 0, 0, 0, n]);
         for l in [link(2, "eth0", None, other(2)), link(3, "eth1", None, other(3))] {
             host.apply(&Change::Link(l));

@@ -11,10 +11,10 @@ use crate::config::Vmac;
 
 impl Vmac {
     /// Corrects the sysctls of the VMAC with index `link`. Corrections are logged unless the interface `is_new`.
-    pub fn keep_settings(&self, link: u32, is_new: bool, rtnl: &mut Rtnl) {
+    pub fn enforce_sysctls(&self, link: u32, is_new: bool, rtnl: &mut Rtnl) {
         let all = sysctl::read(&Key::conf(Family::Inet, "all", "rp_filter")).ok().flatten().unwrap_or(0);
         if all != 0 && !self.is_for_v6() {
-            self.pass_loose_filter(link, rtnl);
+            self.add_address_for_rp_filter(link, rtnl);
         }
         for (key, good) in settings(self, all) {
             let was = match sysctl::read(&key) {
@@ -43,7 +43,7 @@ impl Vmac {
 
     /// Adds a host-scoped address. With loose `rp_filter`, an interface without any address, like a backup's VMAC,
     /// receives nothing.
-    fn pass_loose_filter(&self, link: u32, rtnl: &mut Rtnl) {
+    fn add_address_for_rp_filter(&self, link: u32, rtnl: &mut Rtnl) {
         let own = Prefix::host(IpAddr::from([127, 112, 0, self.mac.0[5]]));
         let address =
             Address { scope: Address::HOST, flags: Address::NOPREFIXROUTE, ..Address::new(link, own) };

@@ -6,7 +6,7 @@ use lvs_core::addr::Family;
 use lvs_core::sys::socket::raw::RawIp;
 
 use crate::config::Spec;
-use crate::host::network_io::Network;
+use crate::host::network_io::NetworkIo;
 use crate::host::send_advert::TRAFFIC_CLASS;
 use crate::instance::Instance;
 use crate::protocol::auth_ah;
@@ -44,7 +44,7 @@ impl VrrpSocket {
     }
 }
 
-impl Network {
+impl NetworkIo {
     /// Returns false if the socket that an instance receives on is closed or is not the right one any more.
     pub fn is_listening(&self, instance: &Instance) -> bool {
         let Some(link) = instance.link.map(|base| self.rx_link(&instance.spec, base)) else { return true };

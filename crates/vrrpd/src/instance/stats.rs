@@ -27,7 +27,7 @@ pub struct Stats {
     /// The most recent state changes, oldest first.
     pub history: VecDeque<Transition>,
     /// Log rate limits, keyed by [`Reject::kind`] or by the constants below. Most instances need at most one.
-    gates: Vec<(usize, RateLimiter)>,
+    log_limits: Vec<(usize, RateLimiter)>,
 }
 
 /// The packet and event counters of one instance.
@@ -109,14 +109,14 @@ impl Stats {
         self.counters.received_zero += u64::from(advert.priority == 0);
         let seen = match self.peers.iter_mut().find(|p| p.addr == advert.src) {
             Some(seen) => seen,
-            None => self.remember(advert, now),
+            None => self.add_peer(advert, now),
         };
         (seen.priority, seen.at, seen.adverts) = (advert.priority, now, seen.adverts + 1);
         let is_new = !std::mem::replace(&mut seen.other_checksum, other_checksum) && other_checksum;
-        is_new && self.gate(CHECKSUM).pass(now).is_some()
+        is_new && self.log_limit(CHECKSUM).pass(now).is_some()
     }
 
-    fn remember(&mut self, advert: Advert, now: Time) -> &mut PeerStats {
+    fn add_peer(&mut self, advert: Advert, now: Time) -> &mut PeerStats {
         let new = PeerStats {
             addr: advert.src,
             priority: advert.priority,
@@ -137,35 +137,35 @@ impl Stats {
     /// Counts a rejected packet. If a message may be logged, returns the number of messages suppressed before it.
     pub fn count_rejected(&mut self, why: Reject, now: Time) -> Option<u64> {
         self.rejected[why.kind()] += 1;
-        self.gate(why.kind()).pass(now)
+        self.log_limit(why.kind()).pass(now)
     }
 
     /// Applies the rate limit for clock skew warnings. The result is as for [`Stats::count_rejected`].
     pub fn count_clock_skew(&mut self, now: Time) -> Option<u64> {
-        self.gate(CLOCK_SKEW).pass(now)
+        self.log_limit(CLOCK_SKEW).pass(now)
     }
 
     /// Counts an advertisement with a different address list. The result is as for [`Stats::count_rejected`].
     pub fn count_other_vips(&mut self, now: Time) -> Option<u64> {
         self.counters.other_vips += 1;
-        self.gate(OTHER_VIPS).pass(now)
+        self.log_limit(OTHER_VIPS).pass(now)
     }
 
     /// Counts an advertisement that could not be sent. The result is as for [`Stats::count_rejected`].
     pub fn count_send_error(&mut self, now: Time) -> Option<u64> {
         self.counters.send_errors += 1;
-        self.gate(SEND_ERROR).pass(now)
+        self.log_limit(SEND_ERROR).pass(now)
     }
 
     /// Counts `count` restored addresses, routes and rules. The result is as for [`Stats::count_rejected`].
     pub fn count_restored(&mut self, count: usize, now: Time) -> Option<u64> {
         self.counters.restored += count as u64;
-        self.gate(RESTORED).pass_all(count as u64, now)
+        self.log_limit(RESTORED).pass_all(count as u64, now)
     }
 
     /// Applies the rate limit for warnings about a lower-priority master. The result is as for [`Stats::count_rejected`].
     pub fn count_lower_master(&mut self, now: Time) -> Option<u64> {
-        self.gate(LOWER_MASTER).pass(now)
+        self.log_limit(LOWER_MASTER).pass(now)
     }
 
     /// Resets the counters to zero. The peers and the history are kept.
@@ -173,12 +173,12 @@ impl Stats {
         (self.counters, self.rejected) = Default::default();
     }
 
-    fn gate(&mut self, number: usize) -> &mut RateLimiter {
-        let at = self.gates.iter().position(|g| g.0 == number).unwrap_or_else(|| {
-            self.gates.push((number, RateLimiter::default()));
-            self.gates.len() - 1
+    fn log_limit(&mut self, number: usize) -> &mut RateLimiter {
+        let at = self.log_limits.iter().position(|g| g.0 == number).unwrap_or_else(|| {
+            self.log_limits.push((number, RateLimiter::default()));
+            self.log_limits.len() - 1
         });
-        &mut self.gates[at].1
+        &mut self.log_limits[at].1
     }
 
     /// Counts a state change and adds it to the history.

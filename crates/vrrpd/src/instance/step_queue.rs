@@ -19,13 +19,13 @@ const MAX_FIRST_ADVERT_DELAY: Duration = Duration::from_millis(100);
 #[derive(Clone, Debug, PartialEq)]
 pub enum Step {
     /// Prepare the connection handover for traffic to the VIPs, which are added next.
-    PrepareTake,
+    PrepareHandover,
     /// Let the reconciler set the addresses. The step repeats for each operation.
     Acquire,
     /// Wait for the routes and rules, at most until this time.
     AwaitRoutes(Time),
     /// Switch the kernel's connection sync to the master role, now that the VIPs are set.
-    Synchronise,
+    StartConnectionSync,
     /// Wait until the IPv6 VIPs are usable, at most until this time.
     AwaitVips(Time),
     /// Send the advertisement that was deferred until the VIPs are set.
@@ -37,13 +37,13 @@ pub enum Step {
     /// Let the reconciler remove the addresses. The step repeats for each operation.
     Release,
     /// Send the last connections to the next master, now that the VIPs are removed.
-    EndDrop,
+    FinishHandover,
 }
 
 impl Step {
     /// Returns true for cleanup steps, which must run even after the router has left the master state.
     fn is_cleanup(&self) -> bool {
-        matches!(self, Self::Release | Self::EndDrop)
+        matches!(self, Self::Release | Self::FinishHandover)
     }
 }
 
@@ -77,21 +77,21 @@ impl HostWork {
 
     /// Queues the steps that set a master's addresses, routes and rules.
     pub fn take_vips(&mut self, spec: &Spec) {
-        self.steps.extend([Step::PrepareTake, Step::Acquire]);
+        self.steps.extend([Step::PrepareHandover, Step::Acquire]);
         if spec.sync_daemon.is_some() {
-            self.push(Step::Synchronise);
+            self.push(Step::StartConnectionSync);
         }
     }
 
     /// Cancels a master's pending steps and queues the removal of its addresses, routes and rules.
     pub fn drop_vips(&mut self) {
         self.cancel();
-        self.steps.extend([Step::Release, Step::EndDrop]);
+        self.steps.extend([Step::Release, Step::FinishHandover]);
     }
 
     /// Returns true while the removal of the VIPs is unfinished.
     pub fn is_dropping(&self) -> bool {
-        self.steps.contains(&Step::EndDrop)
+        self.steps.contains(&Step::FinishHandover)
     }
 
     /// Defers an advertisement until the queued steps are done, for a limited time.

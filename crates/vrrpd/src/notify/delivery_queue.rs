@@ -17,21 +17,21 @@ use crate::protocol::event::State;
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The events that wait for delivery, and the notifier that delivers them.
-pub(crate) struct Notices {
+pub(crate) struct NotifyQueue {
     pub(crate) notifier: Notifier,
-    waiting: VecDeque<Notice>,
+    waiting: VecDeque<QueuedEvent>,
     /// Set once all instances have stopped.
     shutdown_deadline: Option<Time>,
 }
 
-struct Notice {
+struct QueuedEvent {
     kind: SubjectKind,
     name: String,
     event: Event,
     priority: u8,
 }
 
-impl Notice {
+impl QueuedEvent {
     fn of_instance(instance: &Instance, event: Event) -> Self {
         let priority = instance.router.tracked().priority;
         Self { kind: SubjectKind::Instance, name: instance.spec.name.clone(), event, priority }
@@ -58,7 +58,7 @@ fn is_member(instance: &Instance, group: &str) -> bool {
     !instance.retired && instance.spec.sync_group.as_deref() == Some(group)
 }
 
-impl Notices {
+impl NotifyQueue {
     pub(crate) fn new(notifier: Notifier) -> Self {
         Self { notifier, waiting: VecDeque::new(), shutdown_deadline: None }
     }
@@ -76,25 +76,25 @@ impl Notices {
     /// Queues the transition of `instances[at]` to the state `to`.
     pub(crate) fn push_state(&mut self, instances: &[Instance], at: usize, to: State) {
         let instance = &instances[at];
-        let has_its_name = |i: &Instance| !i.retired && i.spec.name == instance.spec.name;
+        let has_same_name = |i: &Instance| !i.retired && i.spec.name == instance.spec.name;
         let event = match to {
             // A new instance has taken the name, and the reload has already reported the deletion.
-            _ if instance.retired && instances.iter().any(has_its_name) => None,
+            _ if instance.retired && instances.iter().any(has_same_name) => None,
             State::Stopped if instance.retired => Some(Event::Deleted),
             to => Event::of(to),
         };
-        self.waiting.extend(event.map(|event| Notice::of_instance(instance, event)));
+        self.waiting.extend(event.map(|event| QueuedEvent::of_instance(instance, event)));
     }
 
     /// Queues an event of an instance.
     pub(crate) fn push(&mut self, instance: &Instance, event: Event) {
-        self.waiting.push_back(Notice::of_instance(instance, event));
+        self.waiting.push_back(QueuedEvent::of_instance(instance, event));
     }
 
     /// Queues the state of the sync group of `instances[at]`, if all of its members agree.
     pub(crate) fn push_group(&mut self, instances: &[Instance], at: usize) {
         let group = instances.get(at).and_then(|i| i.spec.sync_group.as_deref());
-        self.waiting.extend(group.and_then(|group| Notice::of_group(instances, group)));
+        self.waiting.extend(group.and_then(|group| QueuedEvent::of_group(instances, group)));
     }
 
     /// Writes the state of every instance and group to the FIFOs again, without running scripts.
@@ -104,9 +104,9 @@ impl Notices {
             // A group follows its last member.
             let is_last = |group: &&str| !instances[at + 1..].iter().any(|i| is_member(i, group));
             let group = instance.spec.sync_group.as_deref().filter(is_last);
-            let group = group.and_then(|group| Notice::of_group(instances, group));
-            for notice in [Notice::of_instance(instance, event)].into_iter().chain(group) {
-                self.notifier.write(notice.kind, &notice.name, notice.event, notice.priority);
+            let group = group.and_then(|group| QueuedEvent::of_group(instances, group));
+            for queued in [QueuedEvent::of_instance(instance, event)].into_iter().chain(group) {
+                self.notifier.write(queued.kind, &queued.name, queued.event, queued.priority);
             }
         }
     }
@@ -124,7 +124,7 @@ impl Notices {
             if now >= end {
                 return;
             }
-            if let Some(Notice { kind, name, event, priority }) = self.waiting.pop_front() {
+            if let Some(QueuedEvent { kind, name, event, priority }) = self.waiting.pop_front() {
                 self.notifier.notify(kind, &name, event, priority, now);
             }
         }

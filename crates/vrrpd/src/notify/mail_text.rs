@@ -6,7 +6,7 @@ use super::Event;
 use crate::config::notify::SubjectKind;
 
 /// Returns the email for a state change. Shutdown and removal send none, because the administrator caused them.
-pub(super) fn letter(kind: SubjectKind, name: &str, event: Event) -> Option<Email> {
+pub(super) fn email(kind: SubjectKind, name: &str, event: Event) -> Option<Email> {
     if !matches!(event, Event::Master | Event::Backup | Event::Fault) {
         return None;
     }
@@ -27,7 +27,7 @@ mod tests {
     use super::*;
 
     fn subject(kind: SubjectKind, event: Event) -> Option<String> {
-        letter(kind, "V", event).map(|l| format!("{} {}", l.subject, l.body))
+        email(kind, "V", event).map(|l| format!("{} {}", l.subject, l.body))
     }
 
     #[test]

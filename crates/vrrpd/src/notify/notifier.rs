@@ -16,9 +16,9 @@ use nix::sys::signal::Signal;
 
 use super::event::Event;
 use super::fifo_line::fifo_line;
-use super::mail_text::letter;
-use super::script_args::{Call, calls};
-use crate::config::notify::{Scripts, SubjectKind};
+use super::mail_text::email;
+use super::script_args::{ScriptCall, script_calls};
+use crate::config::notify::{NotifyConfig, SubjectKind};
 use crate::script_lookup::pipes;
 
 /// Limits the number of concurrent scripts, because each holds two file descriptors.
@@ -52,7 +52,7 @@ pub struct Notifier {
     pipes: NotifyPipes,
     subjects: BTreeMap<Subject, SubjectState>,
     mail: Mail,
-    post: Mailer,
+    mailer: Mailer,
 }
 
 impl Notifier {
@@ -71,12 +71,12 @@ impl Notifier {
             pipes,
             subjects: BTreeMap::new(),
             mail: Mail::default(),
-            post: Mailer::default(),
+            mailer: Mailer::default(),
         })
     }
 
     /// Applies a configuration at startup or reload, and logs rejected scripts. Queued scripts stay queued.
-    pub fn configure(&mut self, scripts: &Scripts) {
+    pub fn configure(&mut self, scripts: &NotifyConfig) {
         let wanted = |key: &Subject| scripts.notify.iter().any(|(w, n, _)| (*w, n) == (key.0, &key.1));
         // A removed instance is kept during its handover, so that its final event still runs its scripts.
         self.subjects.retain(|key, entry| wanted(key) || entry.awaits_final_event());
@@ -89,7 +89,7 @@ impl Notifier {
             (entry.notify, entry.jobs) = (notify, jobs);
         }
         self.mail = scripts.global.mail.clone();
-        self.post.configure(&scripts.global);
+        self.mailer.configure(&scripts.global);
         let pipes = pipes(&scripts.global).map(|fifo| (fifo.clone(), reader(fifo, scripts)));
         for why in self.pipes.configure_with_accounts(pipes, &mut scripts.programs.accounts()) {
             log::error!("cannot write state changes to a notify FIFO: {why}");
@@ -115,7 +115,9 @@ impl Notifier {
         if matches!(event, Event::Priority(_)) && !*entry.notify.priority_changes {
             return;
         }
-        for Call { keyword, command, arguments } in calls(&entry.notify, kind, name, event, priority) {
+        for ScriptCall { keyword, command, arguments } in
+            script_calls(&entry.notify, kind, name, event, priority)
+        {
             match entry.jobs.iter().find(|(known, _)| known == command) {
                 Some((_, job)) => self.scripts.push_as(subject.clone(), keyword, job.with(arguments), now),
                 None => self.scripts.skip(&subject, keyword, command, now),
@@ -123,8 +125,8 @@ impl Notifier {
         }
         let mails =
             self.mail.alerts_on_vrrp(entry.notify.mail) && !(event == Event::Fault && *self.mail.no_faults);
-        if let Some(letter) = letter(kind, name, event).filter(|_| mails) {
-            self.post.send(letter);
+        if let Some(email) = email(kind, name, event).filter(|_| mails) {
+            self.mailer.send(email);
         }
         self.write(kind, name, event, priority);
     }
@@ -134,13 +136,13 @@ impl Notifier {
         self.pipes.write(&fifo_line(kind, name, event, priority));
     }
 
-    /// Returns when [`Notifier::turn`] must next be called.
+    /// Returns when [`Notifier::process_events`] must next be called.
     pub fn deadline(&self) -> Option<Time> {
         self.scripts.deadline()
     }
 
     /// Reaps exited scripts and FIFO readers, and starts the scripts that are due.
-    pub fn turn(&mut self, now: Time) {
+    pub fn process_events(&mut self, now: Time) {
         self.scripts.process_events(now);
         self.pipes.process_events();
     }
@@ -156,7 +158,7 @@ impl Notifier {
     }
 }
 
-/// The descriptor is readable when [`Notifier::turn`] has work to do.
+/// The descriptor is readable when [`Notifier::process_events`] has work to do.
 impl AsFd for Notifier {
     fn as_fd(&self) -> BorrowedFd<'_> {
         self.poll.as_fd()
@@ -171,14 +173,14 @@ impl SubjectState {
 }
 
 /// Returns the reader script of a FIFO. Logs the reason if it is rejected.
-fn reader(fifo: &Fifo, scripts: &Scripts) -> Option<Job> {
+fn reader(fifo: &Fifo, scripts: &NotifyConfig) -> Option<Job> {
     let prepared = scripts.programs.get(fifo.script.as_ref()?, &scripts.global);
     let refused = |why| log::error!("{}: its script will not be run: {why}", fifo.path.value);
     prepared.map_err(refused).ok().map(|(job, _)| job)
 }
 
 /// Returns the scripts that pass validation, and logs the others.
-fn prepare_jobs(name: &str, notify: &Notify, scripts: &Scripts) -> Vec<(Command, Job)> {
+fn prepare_jobs(name: &str, notify: &Notify, scripts: &NotifyConfig) -> Vec<(Command, Job)> {
     let mut jobs = Vec::new();
     for command in notify.commands() {
         match scripts.programs.get(command, &scripts.global) {

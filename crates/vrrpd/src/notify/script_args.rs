@@ -10,7 +10,7 @@ use crate::config::notify::SubjectKind;
 
 /// A script that an event triggers.
 #[derive(Debug)]
-pub(super) struct Call<'a> {
+pub(super) struct ScriptCall<'a> {
     /// The configuration keyword of the script, such as `notify_master`.
     pub keyword: &'static str,
     /// The configured command.
@@ -20,13 +20,13 @@ pub(super) struct Call<'a> {
 }
 
 /// Returns the scripts of an event in the order in which they run.
-pub(super) fn calls<'a>(
+pub(super) fn script_calls<'a>(
     notify: &'a Notify,
     kind: SubjectKind,
     name: &str,
     event: Event,
     priority: u8,
-) -> Vec<Call<'a>> {
+) -> Vec<ScriptCall<'a>> {
     let (keyword, specific) = match event {
         Event::Master => ("notify_master", &notify.master),
         Event::Backup => ("notify_backup", &notify.backup),
@@ -39,8 +39,8 @@ pub(super) fn calls<'a>(
     // `notify` runs only for state changes.
     let any = notify.any.as_ref().filter(|_| !matches!(event, Event::LowerPriority | Event::Priority(_)));
     let arguments = vec![kind.to_string(), name.to_owned(), event.name().to_owned(), priority.to_string()];
-    let specific = specific.iter().map(|command| Call { keyword, command, arguments: Vec::new() });
-    specific.chain(any.map(|command| Call { keyword: "notify", command, arguments })).collect()
+    let specific = specific.iter().map(|command| ScriptCall { keyword, command, arguments: Vec::new() });
+    specific.chain(any.map(|command| ScriptCall { keyword: "notify", command, arguments })).collect()
 }
 
 #[cfg(test)]

@@ -23,7 +23,7 @@ pub struct Member {
 
 /// A command from a sync group to one of its members.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-pub enum Order {
+pub enum GroupCommand {
     /// Sets whether any other member has a fault.
     Fault(bool),
     /// Become master.
@@ -41,41 +41,46 @@ pub trait GroupMembers {
     /// Returns a snapshot of the members, in an order that is the same on all directors.
     fn members(&self) -> Vec<Member>;
     /// Applies a command to the member with this index. A command that changes nothing is ignored.
-    fn execute(&mut self, member: usize, order: Order);
+    fn execute(&mut self, member: usize, command: GroupCommand);
 }
 
 /// Brings a sync group in line after the member `moved` went from state `from` to state `to`.
 ///
 /// Also call this, with equal states, when a member wins its election, accepts a master or has its faults changed.
 /// Changes that result from this call need a call of their own.
-pub fn follow(group: &mut impl GroupMembers, moved: Option<usize>, from: State, to: State) {
-    if let Some(moved) = moved {
-        for (member, order) in after_transition(&group.members(), moved, from, to) {
-            group.execute(member, order);
+pub fn follow(group: &mut impl GroupMembers, changed: Option<usize>, from: State, to: State) {
+    if let Some(changed) = changed {
+        for (member, command) in after_transition(&group.members(), changed, from, to) {
+            group.execute(member, command);
         }
     }
     for member in misplaced_masters(&group.members()) {
-        group.execute(member, Order::Backup);
+        group.execute(member, GroupCommand::Backup);
     }
-    for (member, order) in faults(&group.members()).into_iter().enumerate() {
-        group.execute(member, order);
+    for (member, command) in faults(&group.members()).into_iter().enumerate() {
+        group.execute(member, command);
     }
     for member in masters(&group.members()) {
-        group.execute(member, Order::Master);
+        group.execute(member, GroupCommand::Master);
     }
 }
 
 /// Returns the commands for the other members after a transition of `moved`, as (index, command) in execution order.
-pub fn after_transition(members: &[Member], moved: usize, from: State, to: State) -> Vec<(usize, Order)> {
-    let others = (0..members.len()).filter(|i| *i != moved);
-    let given = |order| others.clone().map(move |i| (i, order));
+pub fn after_transition(
+    members: &[Member],
+    changed: usize,
+    from: State,
+    to: State,
+) -> Vec<(usize, GroupCommand)> {
+    let others = (0..members.len()).filter(|i| *i != changed);
+    let given = |command| others.clone().map(move |i| (i, command));
     match (from, to) {
         _ if from == to => Vec::new(),
         (State::Master, State::Backup) => {
-            given(Order::Backup).filter(|(i, _)| members[*i].state == State::Master).collect()
+            given(GroupCommand::Backup).filter(|(i, _)| members[*i].state == State::Master).collect()
         }
         (State::Backup | State::Master, State::Released) | (State::Master, State::Leaving) => {
-            given(Order::Release)
+            given(GroupCommand::Release)
                 .filter(|(i, _)| {
                     !matches!(members[*i].state, State::Released | State::Leaving | State::Stopped)
                 })
@@ -83,7 +88,7 @@ pub fn after_transition(members: &[Member], moved: usize, from: State, to: State
         }
         (State::Released, _) => {
             let away = |s| matches!(s, State::Released | State::Leaving);
-            given(Order::Resume).filter(|(i, _)| away(members[*i].state)).collect()
+            given(GroupCommand::Resume).filter(|(i, _)| away(members[*i].state)).collect()
         }
         _ => Vec::new(),
     }
@@ -98,10 +103,10 @@ pub fn misplaced_masters(members: &[Member]) -> Vec<usize> {
     masters.map(|(i, _)| i).collect()
 }
 
-/// Returns one [`Order::Fault`] per member, which is true if any other member has a fault.
-pub fn faults(members: &[Member]) -> Vec<Order> {
+/// Returns one [`GroupCommand::Fault`] per member, which is true if any other member has a fault.
+pub fn faults(members: &[Member]) -> Vec<GroupCommand> {
     let count = members.iter().filter(|m| m.faulty).count();
-    members.iter().map(|m| Order::Fault(count > usize::from(m.faulty))).collect()
+    members.iter().map(|m| GroupCommand::Fault(count > usize::from(m.faulty))).collect()
 }
 
 /// Returns the backup members that must become master now. The list is empty until all have won their election.

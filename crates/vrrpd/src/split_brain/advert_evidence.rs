@@ -15,7 +15,7 @@ const MAX_SENDERS: usize = 16;
 
 /// What happened to the latest advertisement of a sender.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Fate {
+pub(super) enum AdvertOutcome {
     Accepted,
     Rejected(Reject),
     /// It reached the interface but not the VRRP socket.
@@ -30,7 +30,7 @@ pub(super) enum Fate {
 struct Sender {
     addr: IpAddr,
     mac: Option<Mac>,
-    fate: Option<Fate>,
+    outcome: Option<AdvertOutcome>,
     last_seen: Time,
     /// Advertisements captured since the last delivery, and the time of the last one counted.
     captured: u8,
@@ -46,7 +46,7 @@ impl Senders {
     pub(super) fn delivered(&mut self, addr: IpAddr, verdict: Result<(), Reject>, now: Time) {
         let sender = self.touch(addr, now);
         sender.captured = 0;
-        sender.fate = Some(verdict.map_or_else(Fate::Rejected, |()| Fate::Accepted));
+        sender.outcome = Some(verdict.map_or_else(AdvertOutcome::Rejected, |()| AdvertOutcome::Accepted));
     }
 
     /// Records a captured advertisement that should reach the VRRP socket. Returns true if it is certain that such
@@ -62,9 +62,9 @@ impl Senders {
     }
 
     /// Records a conclusion drawn from a captured advertisement.
-    pub(super) fn set_fate(&mut self, addr: IpAddr, mac: Mac, fate: Fate, now: Time) {
+    pub(super) fn set_outcome(&mut self, addr: IpAddr, mac: Mac, outcome: AdvertOutcome, now: Time) {
         let sender = self.touch(addr, now);
-        (sender.mac, sender.fate) = (Some(mac), Some(fate));
+        (sender.mac, sender.outcome) = (Some(mac), Some(outcome));
     }
 
     /// The address of the sender with this MAC address.
@@ -84,19 +84,21 @@ impl Senders {
 
     /// The latest router that has advertised since `since` and may be a peer. With `mac`, routers known to have another MAC
     /// address are skipped.
-    pub(super) fn latest(&self, since: Time, mac: Option<Mac>) -> Option<(IpAddr, Fate)> {
-        let is_unrelated = |fate| {
+    pub(super) fn latest(&self, since: Time, mac: Option<Mac>) -> Option<(IpAddr, AdvertOutcome)> {
+        let is_unrelated = |outcome| {
             matches!(
-                fate,
-                Fate::Rejected(Reject::Foreign | Reject::OwnAddress | Reject::Malformed(Malformed::Carp(_)))
+                outcome,
+                AdvertOutcome::Rejected(
+                    Reject::Foreign | Reject::OwnAddress | Reject::Malformed(Malformed::Carp(_))
+                )
             )
         };
         let matching =
             self.0.iter().filter(|s| s.last_seen >= since && s.mac.zip(mac).is_none_or(|(a, b)| a == b));
         let latest = matching
-            .filter(|s| s.fate.is_some_and(|fate| !is_unrelated(fate)))
+            .filter(|s| s.outcome.is_some_and(|outcome| !is_unrelated(outcome)))
             .max_by_key(|s| s.last_seen)?;
-        Some((latest.addr, latest.fate?))
+        Some((latest.addr, latest.outcome?))
     }
 
     fn touch(&mut self, addr: IpAddr, now: Time) -> &mut Sender {
@@ -105,7 +107,14 @@ impl Senders {
                 self.0.sort_unstable_by_key(|s| s.last_seen);
                 self.0.remove(0);
             }
-            self.0.push(Sender { addr, mac: None, fate: None, last_seen: now, captured: 0, counted_at: now });
+            self.0.push(Sender {
+                addr,
+                mac: None,
+                outcome: None,
+                last_seen: now,
+                captured: 0,
+                counted_at: now,
+            });
             self.0.len() - 1
         });
         self.0[at].last_seen = now;
@@ -148,9 +157,9 @@ mod tests {
     #[test]
     fn stale_foreign_and_other_hosts_are_no_evidence() {
         let mut senders = Senders::default();
-        senders.set_fate(addr(7), MAC, Fate::OtherVrid(52), at(1));
+        senders.set_outcome(addr(7), MAC, AdvertOutcome::OtherVrid(52), at(1));
         senders.delivered(addr(8), Err(Reject::Foreign), at(2));
-        assert_eq!(senders.latest(at(1), Some(MAC)), Some((addr(7), Fate::OtherVrid(52))));
+        assert_eq!(senders.latest(at(1), Some(MAC)), Some((addr(7), AdvertOutcome::OtherVrid(52))));
         assert_eq!(senders.latest(at(2), None), None);
         assert_eq!(senders.latest(at(1), Some(Mac([2, 0, 0, 0, 0, 9]))), None);
     }

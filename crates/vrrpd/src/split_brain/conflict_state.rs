@@ -83,7 +83,7 @@ impl ConflictState {
         let mut conflicts = std::mem::take(&mut self.conflicts);
         let mut changed = Vec::new();
         for conflict in &mut conflicts {
-            let cause = |c: &Conflict| c.evidence.map(|(_, fate)| std::mem::discriminant(&fate));
+            let cause = |c: &Conflict| c.evidence.map(|(_, outcome)| std::mem::discriminant(&outcome));
             let (was_ambiguous, old_cause) = (conflict.is_ambiguous(), cause(conflict));
             conflict.certainty = match (conflict.certainty, self.diagnose(conflict, spec, now)) {
                 (Certainty::Ambiguous { .. }, true) => Certainty::Corroborated,
@@ -178,7 +178,7 @@ mod tests {
     }
 
     /// A master whose probe is answered with its own virtual MAC address.
-    fn echoed() -> (ConflictState, Spec, Claim) {
+    fn answered_with_own_vmac() -> (ConflictState, Spec, Claim) {
         let vmac = Vmac { name: "vrrp.51".to_owned(), mac: VMAC, base: "ens192".to_owned(), group: None };
         let spec = Spec { vmac: Some(vmac), ..plain("ens192", 51, Vec::new()) };
         let claim = Claim { vip: [10, 0, 0, 1].into(), mac: VMAC };
@@ -189,7 +189,7 @@ mod tests {
 
     #[test]
     fn own_vmac_is_a_conflict_only_while_there_is_other_evidence() {
-        let (mut state, spec, _) = echoed();
+        let (mut state, spec, _) = answered_with_own_vmac();
         assert_eq!(state.conflicts().count(), 0);
         state.senders.delivered([10, 0, 0, 7].into(), Ok(()), at(5));
         assert_eq!(state.review(&spec, at(5)).len(), 1);
@@ -201,7 +201,7 @@ mod tests {
 
     #[test]
     fn copies_stop_if_an_ambiguous_reply_outlasts_the_trial() {
-        let (mut state, spec, claim) = echoed();
+        let (mut state, spec, claim) = answered_with_own_vmac();
         assert!(state.start_repair(claim, &spec, at(4)));
         state.end_failed_trial(claim, at(5));
         assert_eq!(state.direct_targets(), [VMAC]);

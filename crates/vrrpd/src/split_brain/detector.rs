@@ -8,7 +8,7 @@ use std::time::Duration;
 use lvs_core::addr::Family;
 use lvs_core::time::{Time, earliest};
 
-use super::advert_evidence::{Fate, MAX_DELIVERY_DELAY};
+use super::advert_evidence::{AdvertOutcome, MAX_DELIVERY_DELAY};
 use super::capture_sockets::{CapturedAdvert, Observation, Sockets};
 use super::conflict_state::ConflictState;
 use super::diagnosis::{Conflict, log_conflict};
@@ -17,7 +17,7 @@ use super::instance_view::{Monitored, States};
 use super::probe_schedule::Claim;
 use super::probes;
 use crate::config::split_brain_mode::Mode;
-use crate::host::network_io::Network;
+use crate::host::network_io::NetworkIo;
 use crate::instance::Instance;
 use crate::protocol::auth_hmac::without_trailer;
 use crate::protocol::event::State;
@@ -123,7 +123,12 @@ impl Detector {
     }
 
     /// Opens and closes sockets, and runs the probe rounds that are due. Returns effects by instance index.
-    pub fn tick(&mut self, instances: &[Instance], network: &mut Network, now: Time) -> Vec<(usize, Effect)> {
+    pub fn tick(
+        &mut self,
+        instances: &[Instance],
+        network: &mut NetworkIo,
+        now: Time,
+    ) -> Vec<(usize, Effect)> {
         let mut effects = Vec::new();
         let mut states = std::mem::take(&mut self.states);
         let instances = &mut states.pair_all(instances);
@@ -154,7 +159,7 @@ impl Detector {
         &mut self,
         observation: &Observation,
         instances: &[Instance],
-        network: &Network,
+        network: &NetworkIo,
         now: Time,
     ) -> Vec<(usize, Effect)> {
         let mut effects = Vec::new();
@@ -192,7 +197,7 @@ impl Detector {
     }
 
     /// Evaluates the last probes and queues the next ones. Returns true if the instance has a new direct target.
-    fn run_round(&mut self, instance: &mut Monitored<'_>, network: &mut Network, now: Time) -> bool {
+    fn run_round(&mut self, instance: &mut Monitored<'_>, network: &mut NetworkIo, now: Time) -> bool {
         if probes::are_queued(instance, network) {
             instance.split_brain.schedule.postpone(now);
             return false;
@@ -239,7 +244,7 @@ impl Detector {
         instance: &mut Monitored<'_>,
         claim: Claim,
         is_announcement: bool,
-        network: &Network,
+        network: &NetworkIo,
         now: Time,
     ) {
         let state = &mut instance.split_brain;
@@ -268,7 +273,7 @@ impl AsFd for Detector {
 
 /// Returns true if a claim concerns an address of the instance and may come from another host. Of this host's own MAC addresses,
 /// only the instance's virtual ones are shared with another master (RFC 5227, 2.4).
-fn is_competing(instance: &Monitored<'_>, link: u32, claim: Claim, network: &Network) -> bool {
+fn is_competing(instance: &Monitored<'_>, link: u32, claim: Claim, network: &NetworkIo) -> bool {
     let (spec, host) = (&instance.spec, &network.host);
     let mut vips = spec.vips.iter().filter(|vip| vip.prefix.addr == claim.vip);
     vips.any(|vip| probes::claim_links(spec, vip, host).any(|index| index == link))
@@ -291,9 +296,9 @@ fn observe_advert(instance: &mut Monitored<'_>, advert: &CapturedAdvert, now: Ti
     if vrid != spec.vrid || !spec.is_recipient(header) {
         let is_diagnosing = state.schedule.deadline().is_some();
         if is_diagnosing && vrid != spec.vrid && shares_address() {
-            state.senders.set_fate(header.src, mac, Fate::OtherVrid(vrid), now);
+            state.senders.set_outcome(header.src, mac, AdvertOutcome::OtherVrid(vrid), now);
         } else if is_diagnosing && header.dst.is_multicast() && shares_address() {
-            state.senders.set_fate(header.src, mac, Fate::OtherGroup(header.dst), now);
+            state.senders.set_outcome(header.src, mac, AdvertOutcome::OtherGroup(header.dst), now);
         }
         return false;
     }
@@ -302,7 +307,7 @@ fn observe_advert(instance: &mut Monitored<'_>, advert: &CapturedAdvert, now: Ti
         return false;
     }
     if shares_address() {
-        state.senders.set_fate(header.src, mac, Fate::Dropped, now);
+        state.senders.set_outcome(header.src, mac, AdvertOutcome::Dropped, now);
         if state.dropped_peer.is_none() {
             state.dropped_peer = Some(header.src);
             log::error!("{}: {}", spec.name, state.trouble(spec).unwrap_or_default());
@@ -315,7 +320,7 @@ fn observe_advert(instance: &mut Monitored<'_>, advert: &CapturedAdvert, now: Ti
 fn open_conflict(
     instance: &mut Monitored<'_>,
     claim: Claim,
-    network: &mut Network,
+    network: &mut NetworkIo,
     now: Time,
 ) -> Option<Conflict> {
     let Monitored { spec, split_brain: state, link, .. } = instance;

@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use lvs_core::runtime::firewall;
 use lvs_core::time::Time;
 
-use super::advert_evidence::Fate;
+use super::advert_evidence::AdvertOutcome;
 use super::instance_view::Monitored;
 use super::probe_schedule::Claim;
 use crate::config::Spec;
@@ -21,7 +21,7 @@ pub struct Conflict {
     /// The claim came from the network that carries the advertisements.
     pub(super) is_on_link: bool,
     /// The other master and the fate of its advertisements, if any have arrived.
-    pub(super) evidence: Option<(IpAddr, Fate)>,
+    pub(super) evidence: Option<(IpAddr, AdvertOutcome)>,
     pub(super) certainty: Certainty,
 }
 
@@ -44,25 +44,27 @@ impl Conflict {
 
     /// States the cause if it is known, and otherwise lists the candidates. `own` is the router's source address.
     pub fn advice(&self, spec: &Spec, own: Option<IpAddr>) -> String {
-        let Some((from, fate)) = self.evidence else { return self.candidates(spec, own) };
+        let Some((from, outcome)) = self.evidence else { return self.candidates(spec, own) };
         let peers = &spec.advert_filter.peers;
-        match fate {
-            Fate::Dropped => firewall_advice(spec),
-            Fate::Rejected(why) => format!("advertisements from {from} arrive but are rejected: {why}"),
-            Fate::OtherVrid(vrid) => format!(
+        match outcome {
+            AdvertOutcome::Dropped => firewall_advice(spec),
+            AdvertOutcome::Rejected(why) => {
+                format!("advertisements from {from} arrive but are rejected: {why}")
+            }
+            AdvertOutcome::OtherVrid(vrid) => format!(
                 "{from} advertises it with virtual_router_id {vrid}, this host with {}; use the same on both",
                 spec.vrid
             ),
-            Fate::OtherGroup(group) => format!(
+            AdvertOutcome::OtherGroup(group) => format!(
                 "{from} advertises to the multicast group {group}, which this instance does not use; configure the same group or \
                  unicast_peer on both"
             ),
-            Fate::Accepted if !peers.is_empty() && peers.iter().all(|peer| peer.addr != from) => {
+            AdvertOutcome::Accepted if !peers.is_empty() && peers.iter().all(|peer| peer.addr != from) => {
                 format!(
                     "advertisements from {from} arrive, but unicast_peer on this host does not list that address; add it"
                 )
             }
-            Fate::Accepted => format!(
+            AdvertOutcome::Accepted => format!(
                 "advertisements from {from} arrive, so it does not hear this host. Possible causes: its firewall drops IP protocol {}, \
                  it rejects the advertisements, or the network loses them; read its log and run 'vrrpd check FILE' there",
                 spec.protocol()

@@ -10,7 +10,7 @@ use lvs_core::time::Time;
 use super::instance_view::Monitored;
 use super::probe_schedule::Claim;
 use crate::host::arp_rate_limit::Request;
-use crate::host::network_io::Network;
+use crate::host::network_io::NetworkIo;
 
 /// Documentation addresses (RFC 5737, RFC 3849), used to look up the default route of each family.
 const REMOTE_ADDRESSES: [&str; 2] = ["203.0.113.1", "2001:db8:ffff::1"];
@@ -47,7 +47,7 @@ pub(super) fn find_gateway(instance: &Monitored<'_>, rtnl: &mut Rtnl) -> Option<
 }
 
 /// Advances the gateway check by one round, and reports a host that reaches nobody.
-pub(super) fn check_gateway(instance: &mut Monitored<'_>, network: &mut Network, now: Time) {
+pub(super) fn check_gateway(instance: &mut Monitored<'_>, network: &mut NetworkIo, now: Time) {
     let Monitored { spec, split_brain: state, link, source, .. } = instance;
     if let GatewayCheck::Waiting(gateway, attempts) = state.gateway {
         if state.senders.any_since(state.since)
@@ -64,7 +64,7 @@ pub(super) fn check_gateway(instance: &mut Monitored<'_>, network: &mut Network,
     if matches!(state.gateway, GatewayCheck::Waiting(_, GATEWAY_ATTEMPTS)) {
         state.schedule.postpone(now);
     }
-    let Network { host, garp, .. } = network;
+    let NetworkIo { host, garp, .. } = network;
     let (Some(target), Some(link)) = (state.gateway.address(), *link) else { return };
     let Some(mac) = host.mac(link) else { return };
     // A source address of another host would redirect that host's traffic.

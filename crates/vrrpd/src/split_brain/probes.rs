@@ -11,13 +11,13 @@ use lvs_core::time::Time;
 use super::instance_view::Monitored;
 use crate::config::{Spec, Vip};
 use crate::host::arp_rate_limit::Request;
-use crate::host::network_io::Network;
-use crate::host::snapshot::Host;
+use crate::host::network_io::NetworkIo;
+use crate::host::snapshot::HostSnapshot;
 
 /// Queues a probe for each of the instance's addresses that is among `targets`.
-pub(super) fn probe_vips(instance: &Monitored<'_>, targets: &[IpAddr], network: &mut Network, now: Time) {
+pub(super) fn probe_vips(instance: &Monitored<'_>, targets: &[IpAddr], network: &mut NetworkIo, now: Time) {
     let Monitored { spec, split_brain: state, .. } = instance;
-    let Network { host, garp, .. } = network;
+    let NetworkIo { host, garp, .. } = network;
     for vip in spec.vips.iter().filter(|vip| targets.contains(&vip.prefix.addr)) {
         let Some(&Link { index: link, mac: Some(mac), .. }) = probe_link(spec, vip, host) else { continue };
         let target = vip.prefix.addr;
@@ -35,7 +35,7 @@ pub(super) fn probe_vips(instance: &Monitored<'_>, targets: &[IpAddr], network: 
 }
 
 /// Returns true if the rate limit still holds back a probe whose result the next round would evaluate.
-pub(super) fn are_queued(instance: &Monitored<'_>, network: &Network) -> bool {
+pub(super) fn are_queued(instance: &Monitored<'_>, network: &NetworkIo) -> bool {
     let Monitored { spec, split_brain: state, .. } = instance;
     let claimed = spec.vips.iter().filter(|vip| state.schedule.is_claimed(vip.prefix.addr));
     let probes =
@@ -46,21 +46,24 @@ pub(super) fn are_queued(instance: &Monitored<'_>, network: &Network) -> bool {
 }
 
 /// The interface on which an address is probed: its own, or the parent of its VMAC.
-pub(super) fn probe_link<'h>(spec: &Spec, vip: &Vip, host: &'h Host) -> Option<&'h Link> {
+pub(super) fn probe_link<'h>(spec: &Spec, vip: &Vip, host: &'h HostSnapshot) -> Option<&'h Link> {
     let name = spec.vmacs().find(|vmac| vmac.name == vip.dev).map_or(&vip.dev, |vmac| &vmac.base);
     host.link(name).filter(|link| link.arp)
 }
 
 /// The interfaces on which claims to an address arrive. The kernel passes broadcasts from a virtual MAC address only to the VMAC
 /// with that address, while replies to probes arrive on its parent.
-pub(super) fn claim_links(spec: &Spec, vip: &Vip, host: &Host) -> impl Iterator<Item = u32> {
+pub(super) fn claim_links(spec: &Spec, vip: &Vip, host: &HostSnapshot) -> impl Iterator<Item = u32> {
     let links = probe_link(spec, vip, host)
         .map(|link| [Some(link.index), spec.vip_link(vip, host).map(|own| own.index)]);
     links.into_iter().flatten().flatten()
 }
 
 /// The addresses of all masters and the gateways being probed, by interface.
-pub(super) fn watched_addresses(instances: &[Monitored<'_>], host: &Host) -> BTreeMap<u32, BTreeSet<IpAddr>> {
+pub(super) fn watched_addresses(
+    instances: &[Monitored<'_>],
+    host: &HostSnapshot,
+) -> BTreeMap<u32, BTreeSet<IpAddr>> {
     let mut watched: BTreeMap<u32, BTreeSet<IpAddr>> = BTreeMap::new();
     for Monitored { spec, split_brain: state, link, .. } in
         instances.iter().filter(|i| i.split_brain.schedule.deadline().is_some())

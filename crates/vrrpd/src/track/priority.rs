@@ -138,7 +138,7 @@ impl TrackedPriority {
     }
 
     /// Records whether the kernel rejects a VIP of this instance. Returns true if that changed.
-    pub fn refuse_addresses(&mut self, instance: &str, refused: bool) -> bool {
+    pub fn set_addresses_rejected(&mut self, instance: &str, refused: bool) -> bool {
         if refused && !self.entries.iter().any(|e| e.kind == Kind::Addresses) {
             self.push(Kind::Addresses, instance.to_owned(), Weight { value: 0, reverse: false });
         }

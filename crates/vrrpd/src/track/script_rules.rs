@@ -71,7 +71,7 @@ impl fmt::Display for Outcome {
     }
 }
 
-/// An action that [`Check`] asks its caller to perform.
+/// An action that [`ScriptCheck`] asks its caller to perform.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Action {
     /// Run the script.
@@ -86,7 +86,7 @@ pub enum Action {
 
 /// The timing and thresholds of a script.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Rules {
+pub struct ScriptRules {
     /// The time from one start to the next.
     pub interval: Duration,
     /// The longest time that a run may take.
@@ -99,7 +99,7 @@ pub struct Rules {
     pub init_fail: bool,
 }
 
-impl From<&Script> for Rules {
+impl From<&Script> for ScriptRules {
     fn from(s: &Script) -> Self {
         Self {
             interval: s.interval.value,
@@ -124,8 +124,8 @@ enum Run {
 
 /// Schedules the runs of one script and derives its state from their results.
 #[derive(Clone, Debug)]
-pub struct Check {
-    rules: Rules,
+pub struct ScriptCheck {
+    rules: ScriptRules,
     next: Time,
     run: Run,
     /// A run must start as soon as the previous one has exited.
@@ -138,9 +138,9 @@ pub struct Check {
     last: Option<Outcome>,
 }
 
-impl Check {
+impl ScriptCheck {
     /// Creates a check whose first run is due at `now`.
-    pub fn new(rules: Rules, now: Time) -> Self {
+    pub fn new(rules: ScriptRules, now: Time) -> Self {
         let state = if rules.init_fail { TrackState::Presumed } else { TrackState::Unknown };
         Self {
             rules,
@@ -165,7 +165,7 @@ impl Check {
     }
 
     /// Applies new rules after a reload and keeps the state.
-    pub fn reload(&mut self, rules: Rules, now: Time) {
+    pub fn reload(&mut self, rules: ScriptRules, now: Time) {
         if self.rules.interval != rules.interval {
             self.next = self.next.min(now + rules.interval);
         }
@@ -180,7 +180,7 @@ impl Check {
         (self.opposing_results, self.has_result) = (0, false);
     }
 
-    /// Returns when [`Check::tick`] must next be called.
+    /// Returns when [`ScriptCheck::tick`] must next be called.
     pub fn deadline(&self) -> Time {
         match self.run {
             Run::Idle | Run::Killed => self.next,
@@ -220,7 +220,7 @@ impl Check {
         self.due = true;
     }
 
-    /// Records that the run has exited or failed to start. The next [`Check::tick`] starts another run if one is due.
+    /// Records that the run has exited or failed to start. The next [`ScriptCheck::tick`] starts another run if one is due.
     pub fn ended(&mut self, outcome: Outcome, out: &mut Vec<Action>) {
         let counted = matches!(self.run, Run::Running(_));
         self.run = Run::Idle;

@@ -8,7 +8,7 @@ use vrrpd::protocol::event::{Action, Input, State, Tracked};
 use vrrpd::protocol::packet::{Auth, Version};
 use vrrpd::protocol::params::{OWNER, Params};
 use vrrpd::protocol::router::Router;
-use vrrpd::protocol::sync_group::{self, GroupMembers, Member, Order};
+use vrrpd::protocol::sync_group::{self, GroupCommand, GroupMembers, Member};
 use vrrpd::protocol::transition_reason::Cause;
 use vrrpd::protocol::validate::AdvertFilter;
 
@@ -156,16 +156,16 @@ impl GroupMembers for Group<'_> {
         self.host.legs.iter().map(member).collect()
     }
 
-    fn execute(&mut self, member: usize, order: Order) {
+    fn execute(&mut self, member: usize, order: GroupCommand) {
         let input = match order {
-            Order::Fault(fault) => {
+            GroupCommand::Fault(fault) => {
                 self.host.legs[member].group_fault = fault;
                 return self.host.update_tracking(member, self.now);
             }
-            Order::Master => Input::GroupMaster,
-            Order::Backup => Input::GroupBackup,
-            Order::Release => Input::Release,
-            Order::Resume => Input::Resume,
+            GroupCommand::Master => Input::GroupMaster,
+            GroupCommand::Backup => Input::GroupBackup,
+            GroupCommand::Release => Input::Release,
+            GroupCommand::Resume => Input::Resume,
         };
         self.host.handle_input(member, input, self.now);
     }

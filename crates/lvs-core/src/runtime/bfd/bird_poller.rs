@@ -37,7 +37,7 @@ pub(super) enum BirdStatus {
 
 /// Handle of the polling thread, which exits when the handle is dropped.
 pub(super) struct BirdPoller {
-    /// Receives each status that differs from the previous one. A restart of BIRD always yields [`Answer::Unreachable`].
+    /// Receives each status that differs from the previous one. A restart of BIRD always yields [`BirdStatus::Unreachable`].
     pub(super) updates: Receiver<BirdStatus>,
     /// Receives one byte for each update.
     pub(super) wakeup: UnixStream,

@@ -13,7 +13,7 @@ pub(super) enum SessionReport {
     /// The session was up and is now down.
     Ended,
     /// The neighbour has disabled BFD (AdminDown).
-    SwitchedOff,
+    AdminDown,
     Up,
 }
 
@@ -45,7 +45,7 @@ pub(super) fn sessions(reply: &str) -> BTreeMap<IpAddr, SessionReport> {
             }
             Some(("Session state", value)) => paragraph.up = value == "Up",
             Some(("Remote state", "AdminDown") | ("Remote diagnostic", "Admin down")) => {
-                paragraph.switched_off = true;
+                paragraph.admin_down = true;
             }
             Some(("Local diagnostic", value)) => paragraph.ended = value != "None",
             _ => {
@@ -66,7 +66,7 @@ pub(super) fn sessions(reply: &str) -> BTreeMap<IpAddr, SessionReport> {
 struct Paragraph {
     neighbour: Option<IpAddr>,
     up: bool,
-    switched_off: bool,
+    admin_down: bool,
     /// The local diagnostic is set, which happens only after the session has gone down (RFC 5880 6.8.1).
     ended: bool,
 }
@@ -75,7 +75,7 @@ impl Paragraph {
     fn end(self, record: &mut impl FnMut(IpAddr, SessionReport)) {
         let seen = match self {
             Self { up: true, .. } => SessionReport::Up,
-            Self { switched_off: true, .. } => SessionReport::SwitchedOff,
+            Self { admin_down: true, .. } => SessionReport::AdminDown,
             Self { ended: true, .. } => SessionReport::Ended,
             _ => SessionReport::NeverUp,
         };
@@ -114,7 +114,7 @@ mod tests {
         assert_eq!(read(TABLE, "fe80::1"), Some(SessionReport::Up), "one of its sessions is up");
         assert_eq!(read(TABLE, "10.9.0.3"), Some(SessionReport::NotUp));
         assert_eq!(read(TABLE, "10.9.0.4"), None);
-        assert_eq!(read(PARAGRAPHS, "192.0.2.3"), Some(SessionReport::SwitchedOff));
+        assert_eq!(read(PARAGRAPHS, "192.0.2.3"), Some(SessionReport::AdminDown));
         assert_eq!(read(PARAGRAPHS, "fe80::1"), Some(SessionReport::Ended));
         assert_eq!(read(PARAGRAPHS, "192.0.2.4"), Some(SessionReport::Up));
         assert_eq!(read(PARAGRAPHS, "192.0.2.5"), Some(SessionReport::NeverUp));

@@ -33,7 +33,7 @@ enum History {
     Fresh,
     WasUp,
     /// The neighbour has disabled BFD, so a later timeout is not a failure.
-    SwitchedOff,
+    AdminDown,
 }
 
 /// A configured `bfd_instance`.
@@ -148,7 +148,7 @@ fn next_state(known: State, history: History, report: Option<SessionReport>) -> 
     let kept = if known == State::Untold { State::Unknown } else { known };
     match (report, history) {
         (Some(SessionReport::Up), _) => (State::Up, History::WasUp),
-        (Some(SessionReport::SwitchedOff), _) => (State::Up, History::SwitchedOff),
+        (Some(SessionReport::AdminDown), _) => (State::Up, History::AdminDown),
         (Some(SessionReport::NeverUp), _) => (kept, History::Fresh),
         // BIRD drops the sessions of a local interface that goes down.
         (_, History::WasUp) | (Some(SessionReport::Ended), History::Fresh) => (State::Down, history),
@@ -160,17 +160,17 @@ impl Session {
     fn update(&mut self, report: Option<SessionReport>) {
         let before = self.state;
         (self.state, self.history) = next_state(before, self.history, report);
-        let lacks_line = report.is_none() && self.state == State::Unknown;
-        if self.state != before || (lacks_line && !self.has_logged_hint) {
+        let is_missing_in_bird = report.is_none() && self.state == State::Unknown;
+        if self.state != before || (is_missing_in_bird && !self.has_logged_hint) {
             self.log(report);
         }
-        self.has_logged_hint = lacks_line;
+        self.has_logged_hint = is_missing_in_bird;
     }
 
     fn log(&self, report: Option<SessionReport>) {
         let Self { name, neighbour, .. } = self;
         match (self.state, report) {
-            (State::Up, Some(SessionReport::SwitchedOff)) => {
+            (State::Up, Some(SessionReport::AdminDown)) => {
                 log::warn!("bfd_instance {name}: {neighbour} has switched BFD off: that is no failure");
             }
             (State::Up, _) => log::info!("bfd_instance {name}: the session with {neighbour} is up"),
@@ -221,7 +221,7 @@ mod tests {
                 "not up" => Some(SessionReport::NotUp),
                 "never up" => Some(SessionReport::NeverUp),
                 "ended" => Some(SessionReport::Ended),
-                "switched off" => Some(SessionReport::SwitchedOff),
+                "switched off" => Some(SessionReport::AdminDown),
                 _ => None,
             };
             (state, history) = next_state(state, history, report);

@@ -23,7 +23,7 @@ use crate::sys::sysctl::{self, Key};
 use crate::table_findings::{Located, warnings};
 
 /// The prefixes of the keywords that name a program.
-const PROGRAMS: [&str; 4] = ["misc_path", "notify", "quorum_", "script"];
+const PROGRAM_KEYWORDS: [&str; 4] = ["misc_path", "notify", "quorum_", "script"];
 
 /// Like [`load_with_regex`](super::load_with_regex), and also validates the configuration against this host's interfaces, programs and firewall.
 ///
@@ -64,7 +64,7 @@ fn validate(
     let mut refused = BTreeMap::new();
     let interfaces = interfaces();
     let mut dropped_vrrp = Vec::new();
-    if mentions(text, &[INCLUDE, "vrrp_instance"]) || mentions(text, &PROGRAMS) {
+    if mentions(text, &[INCLUDE, "vrrp_instance"]) || mentions(text, &PROGRAM_KEYWORDS) {
         let (config, _) = conf::parse(name, text, &mut disk, &env());
         refused = rejected_programs(&config);
         dropped_vrrp = firewall::dropped_advertisements(&config, &interfaces);

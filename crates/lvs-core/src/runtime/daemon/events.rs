@@ -55,7 +55,7 @@ pub struct DaemonRuntime<C> {
     requests: VecDeque<Request>,
     metrics: Option<MetricsServer>,
     reload: Reload<C>,
-    watch_deletions: DeletionWatch,
+    deletion_watch: DeletionWatch,
     /// Formats the result of a reload for clients of the control socket.
     format_reload: fn(&Result<String, String>) -> Vec<u8>,
     /// Set during shutdown, when reloads are rejected with this message.
@@ -91,11 +91,13 @@ impl<C: Send + 'static> DaemonRuntime<C> {
         format_reload: fn(&Result<String, String>) -> Vec<u8>,
         now: Time,
     ) -> io::Result<Self> {
-        let (poll, signals, guard) = (Poll::new()?, Signals::take()?, DeletionWatch::new()?);
-        for part in [signals.as_fd(), guard.as_fd()].into_iter().chain(control.iter().map(AsFd::as_fd)) {
+        let (poll, signals, deletion_watch) = (Poll::new()?, Signals::take()?, DeletionWatch::new()?);
+        for part in
+            [signals.as_fd(), deletion_watch.as_fd()].into_iter().chain(control.iter().map(AsFd::as_fd))
+        {
             poll.add(part, 0, Interest::Read)?;
         }
-        let mut frame = Self {
+        let mut runtime = Self {
             poll,
             signals,
             systemd: Systemd::from_env(now),
@@ -103,19 +105,19 @@ impl<C: Send + 'static> DaemonRuntime<C> {
             requests: VecDeque::new(),
             metrics: None,
             reload: Reload::default(),
-            watch_deletions: guard,
+            deletion_watch,
             format_reload,
             stop_reason: None,
         };
-        if let Some(dir) = frame.control.as_ref().and_then(|control| control.path().parent()) {
-            frame.watch_deletions.add(dir);
+        if let Some(dir) = runtime.control.as_ref().and_then(|control| control.path().parent()) {
+            runtime.deletion_watch.add(dir);
         }
-        Ok(frame)
+        Ok(runtime)
     }
 
     /// Watches a directory and reports deletions in it as [`DaemonEvent::Deleted`].
     pub fn watch_deletions(&mut self, dir: &Path) {
-        self.watch_deletions.add(dir);
+        self.deletion_watch.add(dir);
     }
 
     /// Starts serving Prometheus metrics at `address`. A failure is only logged, because the daemon works without them.
@@ -163,7 +165,7 @@ impl<C: Send + 'static> DaemonRuntime<C> {
         if self.metrics.as_mut().is_some_and(|server| server.needs_text(now)) {
             return Some(DaemonEvent::Metrics);
         }
-        if self.watch_deletions.take_deletions() {
+        if self.deletion_watch.take_deletions() {
             self.restore_socket();
             return Some(DaemonEvent::Deleted);
         }
@@ -189,7 +191,7 @@ impl<C: Send + 'static> DaemonRuntime<C> {
     pub fn request_reload(&mut self, client: Option<u64>) {
         match self.stop_reason.clone() {
             Some(why) => self.report_reload(&[client], &Err(why)),
-            None => self.reload.ask(client),
+            None => self.reload.request(client),
         }
     }
 

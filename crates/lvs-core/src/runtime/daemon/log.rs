@@ -37,7 +37,7 @@ struct Logger {
     tool: &'static str,
     level: LevelFilter,
     style: Style,
-    outbox: LineQueue,
+    queue: LineQueue,
     /// Lines dropped since the last report.
     dropped: Arc<AtomicU64>,
 }
@@ -68,10 +68,10 @@ impl Logger {
     ) -> io::Result<Self> {
         let dropped = Arc::new(AtomicU64::new(0));
         let lost = Arc::clone(&dropped);
-        let outbox = LineQueue::start("log", MAX_QUEUED_LINES, true, out, move |out| {
+        let queue = LineQueue::start("log", MAX_QUEUED_LINES, true, out, move |out| {
             report_dropped_lines(out, &lost, style, tool);
         })?;
-        Ok(Self { tool, level, style, outbox, dropped })
+        Ok(Self { tool, level, style, queue, dropped })
     }
 }
 
@@ -88,13 +88,13 @@ impl Log for Logger {
         let start = line.len();
         line.push_str(&record.args().to_string());
         sanitize(&mut line, start);
-        if self.outbox.send(line).is_err() {
+        if self.queue.send(line).is_err() {
             self.dropped.fetch_add(1, Ordering::Relaxed);
         }
     }
 
     fn flush(&self) {
-        self.outbox.flush();
+        self.queue.flush();
     }
 }
 
@@ -152,14 +152,14 @@ pub fn wall_clock() -> String {
 /// Formats a Unix time as `2026-11-22T18:22:13.123Z`.
 fn utc(seconds: i64, millis: i64) -> String {
     let (days, rest) = (seconds.div_euclid(86_400), seconds.rem_euclid(86_400));
-    let (year, month, day) = civil(days);
+    let (year, month, day) = civil_date(days);
     let (hour, minute, second) = (rest / 3600, rest / 60 % 60, rest % 60);
     format!("{year:04}-{month:02}-{day:02}T{hour:02}:{minute:02}:{second:02}.{millis:03}Z")
 }
 
 /// Converts days since 1970 to a Gregorian year, month and day. Internally, years start in March, which puts the leap
 /// day last.
-fn civil(days: i64) -> (i64, i64, i64) {
+fn civil_date(days: i64) -> (i64, i64, i64) {
     const DAYS_IN_400_YEARS: i64 = 146_097;
     let days = days + 719_468; // from 0000-03-01
     let era = days.div_euclid(DAYS_IN_400_YEARS);

@@ -24,7 +24,7 @@ pub struct NotifyScripts<K> {
     /// Includes the scripts that their queue no longer waits for.
     running: BTreeMap<u64, Run>,
     failures: Failures,
-    at_once: usize,
+    max_concurrent: usize,
 }
 
 /// Identifies a run of a script in the log and in the status.
@@ -47,43 +47,43 @@ impl Run {
 }
 
 impl<K: Ord + Display> NotifyScripts<K> {
-    /// Creates a runner for at most `at_once` concurrent scripts. Each script holds two descriptors.
+    /// Creates a runner for at most `max_concurrent` concurrent scripts. Each script holds two descriptors.
     ///
     /// # Errors
     /// Out of descriptors.
-    pub fn new(at_once: usize) -> io::Result<Self> {
+    pub fn new(max_concurrent: usize) -> io::Result<Self> {
         Ok(Self {
             children: Children::new()?,
             queues: BTreeMap::new(),
             running: BTreeMap::new(),
             failures: Failures::default(),
-            at_once,
+            max_concurrent,
         })
     }
 
     /// Queues a script behind the earlier ones for the same subject.
-    pub fn push(&mut self, about: K, job: Job, now: Time) {
-        self.push_as(about, "notify", job, now);
+    pub fn push(&mut self, subject: K, job: Job, now: Time) {
+        self.push_as(subject, "notify", job, now);
     }
 
     /// Like [`NotifyScripts::push`], and reports a failure under the configuration keyword `keyword`.
-    pub fn push_as(&mut self, about: K, keyword: &'static str, job: Job, now: Time) {
-        let run = Run { subject: about.to_string(), keyword, script: job.name().to_owned() };
-        self.queues.entry(about).or_default().push((run, job));
+    pub fn push_as(&mut self, subject: K, keyword: &'static str, job: Job, now: Time) {
+        let run = Run { subject: subject.to_string(), keyword, script: job.name().to_owned() };
+        self.queues.entry(subject).or_default().push((run, job));
         self.start_waiting(now);
     }
 
     /// Records as a failure that a script is due but was rejected when the configuration was loaded.
-    pub fn skip(&mut self, about: &K, keyword: &'static str, command: &Command, now: Time) {
+    pub fn skip(&mut self, subject: &K, keyword: &'static str, command: &Command, now: Time) {
         let script = command.argv.first().cloned().unwrap_or_default();
         let result =
             "not started: it was rejected when the configuration was loaded; run 'check' for the reason";
-        Run { subject: about.to_string(), keyword, script }.fail(&mut self.failures, result, None, now);
+        Run { subject: subject.to_string(), keyword, script }.fail(&mut self.failures, result, None, now);
     }
 
     /// Forgets the failures of a subject. Call this when its state changes.
-    pub fn clear_failures(&mut self, about: &K) {
-        self.failures.clear(&about.to_string());
+    pub fn clear_failures(&mut self, subject: &K) {
+        self.failures.clear(&subject.to_string());
     }
 
     /// Forgets the failures of the subjects whose names `keep` rejects. Call this after a reload.
@@ -98,10 +98,10 @@ impl<K: Ord + Display> NotifyScripts<K> {
 
     fn start_waiting(&mut self, now: Time) {
         let running = self.queues.values().filter(|q| q.deadline().is_some()).count();
-        let mut room = self.at_once.saturating_sub(running);
-        for (about, queue) in &mut self.queues {
+        let mut room = self.max_concurrent.saturating_sub(running);
+        for (subject, queue) in &mut self.queues {
             if queue.overtake(now) {
-                log::info!("{about}: a notify script is still running; starting the next one");
+                log::info!("{subject}: a notify script is still running; starting the next one");
                 // The next script inherits the slot.
                 room += 1;
             } else if room == 0 && queue.deadline().is_none() {
@@ -110,7 +110,7 @@ impl<K: Ord + Display> NotifyScripts<K> {
             }
             queue.start_delay_timers(now);
             let Some((run, job)) = queue.take() else { continue };
-            log::debug!("{about}: {}", job.line());
+            log::debug!("{subject}: {}", job.line());
             match self.children.start_captured(job) {
                 Ok(number) => {
                     queue.started(number, now);
@@ -139,13 +139,13 @@ impl<K: Ord + Display> NotifyScripts<K> {
                 None => {}
             }
         }
-        for (about, queue) in &mut self.queues {
+        for (subject, queue) in &mut self.queues {
             if queue.expire_running(now) {
-                log::warn!("{about}: a notify script is still running after {SCRIPT_TIMEOUT:?}");
+                log::warn!("{subject}: a notify script is still running after {SCRIPT_TIMEOUT:?}");
             }
             match queue.take_lost() {
                 0 => {}
-                n => log::error!("{about}: {n} notify scripts were left out, too many were waiting"),
+                n => log::error!("{subject}: {n} notify scripts were left out, too many were waiting"),
             }
         }
         self.start_waiting(now);
@@ -153,8 +153,8 @@ impl<K: Ord + Display> NotifyScripts<K> {
     }
 
     /// Returns true if a script for this subject is waiting or running.
-    pub fn is_busy(&self, about: &K) -> bool {
-        self.queues.contains_key(about)
+    pub fn is_busy(&self, subject: &K) -> bool {
+        self.queues.contains_key(subject)
     }
 
     /// Returns true if no script is waiting or running.

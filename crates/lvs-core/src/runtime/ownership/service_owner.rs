@@ -67,26 +67,26 @@ impl ServiceOwner {
         };
         let _guard = lock_slots()?;
         let mut free = None;
-        for place in 1.. {
-            let path = file(place)?;
+        for slot in 1.. {
+            let path = file(slot)?;
             // Slots are taken in order, so there are no files after the first missing one.
             let is_last = !path.exists();
             if is_last && free.is_some() {
                 break;
             }
             let lock = Lock::try_take(&path).map_err(|error| OwnerError::File { path, error })?;
-            if let Some(lock) = lock.filter(|_| free.is_none() || is_own(place)) {
-                free = Some((place, lock));
+            if let Some(lock) = lock.filter(|_| free.is_none() || is_own(slot)) {
+                free = Some((slot, lock));
             }
-            if is_last || free.as_ref().is_some_and(|(place, _)| is_own(*place)) {
+            if is_last || free.as_ref().is_some_and(|(slot, _)| is_own(*slot)) {
                 break;
             }
         }
-        let Some((place, lock)) = free else {
+        let Some((slot, lock)) = free else {
             return Err(OwnerError::Taken("another program".to_owned()).into());
         };
         let owner =
-            Self { place, who: format!("{who} (process {})", std::process::id()), table: shared, lock };
+            Self { place: slot, who: format!("{who} (process {})", std::process::id()), table: shared, lock };
         owner.write(services)?;
         Ok(owner)
     }
@@ -105,10 +105,10 @@ impl ServiceOwner {
     /// # Errors
     /// Another process has claimed the table or a service in the meantime, or the files cannot be created.
     pub fn renew(&mut self, services: BTreeSet<ServiceKey>) -> Result<(), ServiceOwnerError> {
-        let (table, place) = (table_owner::path()?, file(self.place)?);
+        let (table, slot) = (table_owner::path()?, file(self.place)?);
         let fail = |path: &Path, error| OwnerError::File { path: path.to_owned(), error };
         self.table.renew(&table).map_err(|error| fail(&table, error))?;
-        if self.lock.renew(&place).map_err(|error| fail(&place, error))? {
+        if self.lock.renew(&slot).map_err(|error| fail(&slot, error))? {
             self.change(services)?;
         }
         Ok(())
@@ -133,20 +133,20 @@ impl ServiceOwner {
     }
 }
 
-/// Returns the path in /run/lvs of a file of the `tcpcheck watch` in slot `place`. `ending` is `.json` for its state
+/// Returns the path in /run/lvs of a file of the `tcpcheck watch` in slot `slot`. `ending` is `.json` for its state
 /// and `.sock` for its control socket.
 ///
 /// # Errors
 /// The network namespace cannot be identified.
-pub fn watch_file(place: usize, ending: &str) -> io::Result<PathBuf> {
-    let place = if place == 1 { String::new() } else { format!("-{place}") };
-    Ok(Path::new(RUN_DIR).join(format!("tcpcheck-{}{place}{ending}", netns::name()?)))
+pub fn watch_file(slot: usize, ending: &str) -> io::Result<PathBuf> {
+    let slot = if slot == 1 { String::new() } else { format!("-{slot}") };
+    Ok(Path::new(RUN_DIR).join(format!("tcpcheck-{}{slot}{ending}", netns::name()?)))
 }
 
 /// Returns the existing control sockets of all slots in this network namespace.
 pub fn sockets() -> impl Iterator<Item = PathBuf> {
-    let places = (1..).take_while(|place| file(*place).is_ok_and(|path| path.exists()));
-    places.filter_map(|place| watch_file(place, ".sock").ok().filter(|path| path.exists()))
+    let slots = (1..).take_while(|slot| file(*slot).is_ok_and(|path| path.exists()));
+    slots.filter_map(|slot| watch_file(slot, ".sock").ok().filter(|path| path.exists()))
 }
 
 /// Returns the name of the process in the first occupied slot.
@@ -157,8 +157,8 @@ pub(super) fn first() -> Option<String> {
 
 /// Returns the claims of the live processes in all slots except `own`.
 fn others(own: usize) -> impl Iterator<Item = Claim> {
-    let files = (1..).map_while(|place| Some((place, file(place).ok().filter(|path| path.exists())?)));
-    let taken = files.filter(move |(place, path)| *place != own && matches!(Lock::try_take(path), Ok(None)));
+    let files = (1..).map_while(|slot| Some((slot, file(slot).ok().filter(|path| path.exists())?)));
+    let taken = files.filter(move |(slot, path)| *slot != own && matches!(Lock::try_take(path), Ok(None)));
     taken.map(|(_, path)| {
         read_state(path).ok().and_then(|text| serde_json::from_slice(&text).ok()).unwrap_or_default()
     })
@@ -170,7 +170,7 @@ fn lock_slots() -> Result<Lock, OwnerError> {
     Lock::take(&path).map_err(|error| OwnerError::File { path, error })
 }
 
-fn file(place: usize) -> Result<PathBuf, OwnerError> {
+fn file(slot: usize) -> Result<PathBuf, OwnerError> {
     let name = netns::name().map_err(|error| OwnerError::File { path: "/proc/self/ns/net".into(), error })?;
-    Ok(Path::new(RUN_DIR).join(format!("keeper-{name}-{place}.lock")))
+    Ok(Path::new(RUN_DIR).join(format!("keeper-{name}-{slot}.lock")))
 }

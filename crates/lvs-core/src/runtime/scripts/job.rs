@@ -94,13 +94,13 @@ impl ScriptPolicy {
         script_security::check_executable(&parts)?;
         let bad_shebang = check_interpreter(&program).is_err();
         let root = run_as.as_ref().map_or_else(|| geteuid().is_root(), |user| user.uid == 0);
-        let hole = script_security::first_writable(&parts).filter(|_| root);
+        let writable = script_security::first_writable(&parts).filter(|_| root);
         if let Some(first) = argv.first_mut() {
             *first = written.display().to_string();
         }
-        match hole {
-            Some(hole) if self.security => Err(ProgramError::Writable(hole).into()),
-            hole => Ok((Job { program, argv, run_as, bad_shebang }, hole.map(|h| h.to_string()))),
+        match writable {
+            Some(writable) if self.security => Err(ProgramError::Writable(writable).into()),
+            writable => Ok((Job { program, argv, run_as, bad_shebang }, writable.map(|h| h.to_string()))),
         }
     }
 }

@@ -90,7 +90,7 @@ enum Task {
     Discard(StderrPipe),
 }
 
-/// The starter thread's reply to [`Order::Start`].
+/// The starter thread's reply to [`Task::Start`].
 type Started = (u64, io::Result<(Child, Option<StderrPipe>)>);
 
 struct Running {
@@ -303,7 +303,7 @@ impl Drop for Children {
             self.forget(number);
         }
         let Some(Starter { tasks, started, .. }) = self.starter.take() else { return };
-        // The thread exits when it has carried out the remaining orders.
+        // The thread exits when it has carried out the remaining tasks.
         drop(tasks);
         while let Ok((number, result)) = started.recv_timeout(DROP_TIMEOUT) {
             let Ok((child, stderr)) = result else { continue };
@@ -362,8 +362,8 @@ impl Starter {
 }
 
 fn start_all(tasks: &Receiver<Task>, done: &Sender<Started>, mut waker: UnixStream) {
-    for submit in tasks {
-        match submit {
+    for task in tasks {
+        match task {
             Task::Discard(pipe) => pipe.discard(),
             Task::Start { number, job, capture } => {
                 // This fails only when the daemon is exiting.

@@ -75,15 +75,15 @@ impl ProbeChannel {
     /// `ENETDOWN` once when the link went down.
     pub fn receive(&self) -> io::Result<Vec<ParsedFrame>> {
         let mut buffer = [0; SNAP_BYTES];
-        let mut heard = Vec::new();
+        let mut frames = Vec::new();
         for _ in 0..MAX_FRAMES_PER_CALL {
             match recv(self.receiver.as_raw_fd(), &mut buffer, MsgFlags::MSG_DONTWAIT) {
                 Err(nix::errno::Errno::EAGAIN) => break,
                 Err(e) => return Err(e.into()),
-                Ok(n) => heard.extend(ethernet::parse(&buffer[..n])),
+                Ok(n) => frames.extend(ethernet::parse(&buffer[..n])),
             }
         }
-        Ok(heard)
+        Ok(frames)
     }
 }
 

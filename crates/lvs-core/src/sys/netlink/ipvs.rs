@@ -128,8 +128,9 @@ impl Client {
                 encode::op(b, op);
             });
         }
-        let report =
-            |i: usize, e: NetlinkError| on_error(i, with_remedy(IpvsError::of(&ops[i], e.errno as i32)));
+        let report = |i: usize, e: NetlinkError| {
+            on_error(i, with_permission_hint(IpvsError::of(&ops[i], e.errno as i32)));
+        };
         self.netlink.send_batch(&mut self.batch, report).map_err(|e| read_error(&e))
     }
 
@@ -268,11 +269,11 @@ fn read_error(e: &NetlinkError) -> IpvsError {
         Errno::EPERM => "permission denied: the IPVS table needs CAP_NET_ADMIN".to_owned(),
         _ => format!("netlink: {e}"),
     };
-    with_remedy(IpvsError { errno: e.errno as i32, text })
+    with_permission_hint(IpvsError { errno: e.errno as i32, text })
 }
 
 /// Appends a hint to a permission error.
-fn with_remedy(error: IpvsError) -> IpvsError {
+fn with_permission_hint(error: IpvsError) -> IpvsError {
     if error.errno != Errno::EPERM as i32 {
         return error;
     }

@@ -7,10 +7,10 @@ pub use crate::compat::in_sys_process_permission_hint::*;
 
 /// Returns a hint to append to a permission error. Root in a container or user namespace is not advised to become root.
 pub fn permission_hint() -> &'static str {
-    remedy_for(geteuid().is_root())
+    hint_for(geteuid().is_root())
 }
 
-fn remedy_for(root: bool) -> &'static str {
+fn hint_for(root: bool) -> &'static str {
     if root {
         "root lacks this capability here: run it outside of this container or user namespace, or grant the capability"
     } else {
@@ -24,7 +24,7 @@ mod tests {
 
     #[test]
     fn root_is_not_advised_to_become_root() {
-        assert_eq!(remedy_for(false), "run this as root");
-        assert!(!remedy_for(true).contains("as root"));
+        assert_eq!(hint_for(false), "run this as root");
+        assert!(!hint_for(true).contains("as root"));
     }
 }

@@ -45,14 +45,14 @@ impl FtpServices {
 
     /// Updates the helper services and schedules the next update.
     pub(super) fn update(&mut self) {
-        let begun = clock::now();
+        let started = clock::now();
         let exists = Path::new(IPVS).exists()
-            && reconcile(begun < self.until).unwrap_or_else(|e| {
+            && reconcile(started < self.until).unwrap_or_else(|e| {
                 log::warn!("transfers of FTP clients may fail after the handover: {e}");
                 false
             });
         let end = clock::now();
-        self.due = exists.then(|| end + ((end - begun) * READ_PAUSE_FACTOR).max(UPDATE_INTERVAL));
+        self.due = exists.then(|| end + ((end - started) * READ_PAUSE_FACTOR).max(UPDATE_INTERVAL));
     }
 }
 

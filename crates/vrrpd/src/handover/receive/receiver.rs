@@ -22,7 +22,7 @@ use super::takeover_timeouts::{FIRST_NOTICE_TIMEOUT, Takeover};
 use crate::config::Spec;
 use crate::handover::sync_daemon_roles::is_backup_only;
 use crate::handover::sync_target::SyncTarget;
-use crate::host::network_io::Network;
+use crate::host::network_io::NetworkIo;
 use crate::host::sync_daemons::HANDOVER_RECEIVER_TTL;
 use crate::instance::Instance;
 
@@ -63,7 +63,7 @@ impl StateReceiver {
         target: SyncTarget,
         begin: Time,
         poll: &Poll,
-        network: &mut Network,
+        network: &mut NetworkIo,
         now: Time,
     ) {
         let spec = &instance.spec;
@@ -96,7 +96,7 @@ impl StateReceiver {
         instance: &Instance,
         keeps_replies: bool,
         poll: &Poll,
-        network: &mut Network,
+        network: &mut NetworkIo,
         now: Time,
     ) {
         let spec = &instance.spec;
@@ -208,7 +208,7 @@ impl StateReceiver {
 }
 
 /// Returns true if this host is also a real server for one of the instance's VIPs.
-fn serves(spec: &Spec, network: &Network) -> bool {
+fn serves(spec: &Spec, network: &NetworkIo) -> bool {
     spec.vips.iter().any(|v| network.host.serves(v.prefix.addr))
 }
 

@@ -14,7 +14,7 @@ struct Stream {
     expected: u32,
     progress: Progress,
     /// The start of the running transfer.
-    begun: Option<Time>,
+    started: Option<Time>,
     last_seen: Time,
 }
 
@@ -50,7 +50,8 @@ impl Backup {
         if self.masters.len() >= MAX_PEERS && !self.masters.contains_key(&from) {
             return None;
         }
-        let new = Stream { expected: sequence, progress: Progress::Incomplete, begun: None, last_seen: now };
+        let new =
+            Stream { expected: sequence, progress: Progress::Incomplete, started: None, last_seen: now };
         let stream = self.masters.entry(from).or_insert(new);
         if stream.expected != sequence {
             self.failures = self.failures.saturating_add(stream.invalidate().into());
@@ -58,21 +59,21 @@ impl Backup {
         (stream.expected, stream.last_seen) = (sequence.wrapping_add(1), now);
         match message {
             Message::Begin { .. } => {
-                stream.begun = Some(now);
+                stream.started = Some(now);
                 stream.progress = stream.progress.max(Progress::Receiving);
                 None
             }
             Message::End { connections, .. } => {
-                let begun = stream.begun.take()?;
+                let started = stream.started.take()?;
                 stream.progress = Progress::Complete;
-                Some(TransferSummary::new(connections, now.since(begun)))
+                Some(TransferSummary::new(connections, now.since(started)))
             }
             Message::Heartbeat { .. } | Message::Report { .. } => None,
         }
     }
 
     pub(super) fn is_receiving_from(&self, master: SocketAddr) -> bool {
-        self.masters.get(&master).is_some_and(|stream| stream.begun.is_some())
+        self.masters.get(&master).is_some_and(|stream| stream.started.is_some())
     }
 
     /// Requests the table again because the kernel dropped datagrams that reached this host.
@@ -106,7 +107,7 @@ impl Stream {
     /// Marks the table as incomplete. Returns true if this fails a running transfer.
     fn invalidate(&mut self) -> bool {
         self.progress = Progress::Incomplete;
-        self.begun.take().is_some()
+        self.started.take().is_some()
     }
 }
 

@@ -9,7 +9,7 @@ use lvs_core::ipvs::wire::sync::Servers;
 use super::message::Cluster;
 use crate::handover::send::addresses;
 use crate::handover::sync_target::SyncTarget;
-use crate::host::snapshot::Host;
+use crate::host::snapshot::HostSnapshot;
 use crate::instance::Instance;
 use crate::protocol::event::State;
 
@@ -52,7 +52,7 @@ impl Plan {
         instances: &[Instance],
         is_taking_over: impl Fn(&Instance) -> bool,
         has_conflict: impl Fn(&Instance) -> bool,
-        host: &Host,
+        host: &HostSnapshot,
     ) -> Option<Self> {
         let current = || instances.iter().filter(|i| !i.retired);
         let named = current().find(|i| i.spec.sync_daemon.is_some());

@@ -42,9 +42,9 @@ impl SharedStatus {
 pub(super) struct Worker {
     plan: Plan,
     listener: Listener,
-    speaker: MulticastSender,
+    sender: MulticastSender,
     /// Separate from `speaker`, whose datagrams are counted by the backups.
-    report_speaker: MulticastSender,
+    report_sender: MulticastSender,
     status: SharedStatus,
     stop: Receiver<()>,
     error_log: RateLimiter,
@@ -73,9 +73,9 @@ struct Receiving {
 impl Worker {
     pub(super) fn open(plan: Plan, link: u32, status: SharedStatus, stop: Receiver<()>) -> io::Result<Self> {
         let listener = Listener::open(plan.target.interface(), link, plan.target.group())?;
-        let speaker = plan.target.remote_speaker()?;
-        let report_speaker = plan.target.remote_speaker()?;
-        Ok(Self { plan, listener, speaker, report_speaker, status, stop, error_log: RateLimiter::default() })
+        let sender = plan.target.remote_sender()?;
+        let report_sender = plan.target.remote_sender()?;
+        Ok(Self { plan, listener, sender, report_sender, status, stop, error_log: RateLimiter::default() })
     }
 
     pub(super) fn run(mut self) {
@@ -146,7 +146,7 @@ impl Worker {
         if is_heartbeat_due || has_changed && now.since(receiving.last_report_at) >= MIN_REPORT_INTERVAL {
             (receiving.last_report, receiving.last_report_at) = (Some(report), now);
             // A lost report is repeated with the next heartbeat.
-            let _ = self.report_speaker.send(&self.plan.cluster.encode(report));
+            let _ = self.report_sender.send(&self.plan.cluster.encode(report));
         }
     }
 
@@ -170,7 +170,7 @@ impl Worker {
 
     /// Sends one batch, starting a transfer if none is running.
     fn advance_transfer(&self, sending: &mut Sending, now: Time) -> io::Result<()> {
-        let (mut transfer, begun) = match sending.transfer.take() {
+        let (mut transfer, started) = match sending.transfer.take() {
             Some(running) => running,
             None => {
                 let mut client = Client::open().map_err(io::Error::other)?;
@@ -182,14 +182,14 @@ impl Worker {
         };
         let send = |datagram: &[u8]| self.send(datagram, &mut sending.sequence);
         if !transfer.send_batch(&sending.scope, self.plan.target.packer(), send)? {
-            sending.transfer = Some((transfer, begun));
+            sending.transfer = Some((transfer, started));
             return Ok(());
         }
         let (connections, end) = (transfer.connections, clock::now());
         self.send_control(Message::End { sequence: sending.sequence, connections }, &mut sending.sequence);
-        sending.master.on_transfer_end(end.since(begun), sending.interval, end);
+        sending.master.on_transfer_end(end.since(started), sending.interval, end);
         sending.error = None;
-        self.status.lock().record_transfer(TransferSummary::new(connections, end.since(begun)));
+        self.status.lock().record_transfer(TransferSummary::new(connections, end.since(started)));
         Ok(())
     }
 
@@ -200,7 +200,7 @@ impl Worker {
     /// A datagram that cannot be sent still uses a sequence number, so the backup detects the loss.
     fn send(&self, datagram: &[u8], sequence: &mut u32) {
         if !self.is_stopped() {
-            let _ = self.speaker.send(datagram);
+            let _ = self.sender.send(datagram);
         }
         *sequence = sequence.wrapping_add(1);
     }

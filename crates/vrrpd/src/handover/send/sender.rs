@@ -8,7 +8,7 @@ use lvs_core::sys::poll::{Interest, Poll};
 use lvs_core::time::Time;
 
 use super::packet_relay::Relay;
-use super::table_dump::{Pending, Selection, addresses, announce_transfer, start};
+use super::table_dump::{PendingTransfers, Selection, addresses, announce_transfer, start};
 use crate::config::Spec;
 use crate::handover::sync_target::SyncTarget;
 use crate::instance::Instance;
@@ -26,7 +26,7 @@ pub(in crate::handover) const RELAY_DURATION: Duration = Duration::from_millis(4
 #[derive(Default)]
 pub(in crate::handover) struct StateSender {
     relays: Vec<Relay>,
-    pending: Pending,
+    pending: PendingTransfers,
     due: Option<Time>,
     last_transfer: Option<Time>,
     thread: Option<JoinHandle<()>>,
@@ -135,13 +135,14 @@ mod tests {
     use super::*;
     use crate::config::Vip;
     use crate::config::tests::plain;
-    use crate::host::snapshot::Host;
+    use crate::host::snapshot::HostSnapshot;
 
     #[test]
     fn final_notice_covers_only_removed_vips() {
         let with = |vip: &str| plain("ens192", 51, vec![Vip::plain("ens192", vip.parse().unwrap())]);
         let (leaving, gone) = (with("10.0.0.100/32"), Instance::new(with("10.0.0.101/32")));
-        let (mut sender, target) = (StateSender::default(), SyncTarget::of(&leaving, None, &Host::default()));
+        let (mut sender, target) =
+            (StateSender::default(), SyncTarget::of(&leaving, None, &HostSnapshot::default()));
         sender.schedule(&leaving, target.clone(), Time::ZERO);
         sender.on_vips_removed(&gone, target.clone(), Time::ZERO);
         let selection = &sender.pending[&target];

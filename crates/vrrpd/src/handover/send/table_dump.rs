@@ -44,7 +44,7 @@ impl Selection {
 }
 
 /// The connections that are waiting to be sent, by target.
-pub(in crate::handover) type Pending = BTreeMap<SyncTarget, Selection>;
+pub(in crate::handover) type PendingTransfers = BTreeMap<SyncTarget, Selection>;
 
 /// Returns the VIPs of all given instances.
 pub(in crate::handover) fn addresses<'a>(specs: impl IntoIterator<Item = &'a Spec>) -> BTreeSet<IpAddr> {
@@ -53,7 +53,7 @@ pub(in crate::handover) fn addresses<'a>(specs: impl IntoIterator<Item = &'a Spe
 
 /// Notifies the successor that the connections of `vips` will follow, which extends its wait.
 pub(super) fn announce_transfer(target: &SyncTarget, vips: impl Iterator<Item = IpAddr>) -> io::Result<()> {
-    target.notify(Notice::Telling, vips, &target.speaker()?)
+    target.notify(Notice::Telling, vips, &target.sender()?)
 }
 
 /// Starts a thread that sends each target its connections. `instances` holds the VIPs of all instances.
@@ -61,7 +61,7 @@ pub(super) fn announce_transfer(target: &SyncTarget, vips: impl Iterator<Item = 
 /// # Errors
 /// Fails if the thread cannot be started.
 pub(in crate::handover) fn start(
-    selection: Pending,
+    selection: PendingTransfers,
     instances: BTreeSet<IpAddr>,
 ) -> io::Result<JoinHandle<()>> {
     thread::Builder::new().name("handover".to_owned()).stack_size(STACK_BYTES).spawn(move || {
@@ -77,7 +77,7 @@ struct Transfer<'a> {
     target: &'a SyncTarget,
     selection: &'a Selection,
     instances: &'a BTreeSet<IpAddr>,
-    speaker: SyncSocket,
+    sender: SyncSocket,
     packer: Packer,
     sent: usize,
 }
@@ -96,7 +96,7 @@ pub(in crate::handover) fn known_servers() -> io::Result<Servers> {
 /// # Errors
 /// Fails if the connections cannot be read or sent.
 pub(in crate::handover) fn send_connections(
-    selection: &Pending,
+    selection: &PendingTransfers,
     instances: &BTreeSet<IpAddr>,
     servers: &Servers,
 ) -> io::Result<usize> {
@@ -127,9 +127,9 @@ impl<'a> Transfer<'a> {
         selection: &'a Selection,
         instances: &'a BTreeSet<IpAddr>,
     ) -> io::Result<Self> {
-        let speaker = target.speaker()?;
-        target.notify(Notice::Telling, selection.vips.iter().copied(), &speaker)?;
-        Ok(Self { target, selection, instances, speaker, packer: target.packer(), sent: 0 })
+        let sender = target.sender()?;
+        target.notify(Notice::Telling, selection.vips.iter().copied(), &sender)?;
+        Ok(Self { target, selection, instances, sender, packer: target.packer(), sent: 0 })
     }
 
     fn push(&mut self, c: &Connection<'_>, servers: &Servers) -> io::Result<()> {
@@ -139,14 +139,14 @@ impl<'a> Transfer<'a> {
         }
         let mut records = records(c, servers).peekable();
         self.sent += usize::from(records.peek().is_some());
-        records.filter_map(|record| self.packer.push(&record)).try_for_each(|full| self.speaker.send(&full))
+        records.filter_map(|record| self.packer.push(&record)).try_for_each(|full| self.sender.send(&full))
     }
 
     fn finish(mut self) -> io::Result<usize> {
-        self.packer.finish().map_or(Ok(()), |last| self.speaker.send(&last))?;
+        self.packer.finish().map_or(Ok(()), |last| self.sender.send(&last))?;
         let vips = &self.selection.given_up;
         if !vips.is_empty() {
-            self.target.notify(Notice::GivenUp, vips.iter().copied(), &self.speaker)?;
+            self.target.notify(Notice::GivenUp, vips.iter().copied(), &self.sender)?;
         }
         if self.sent > 0 {
             log::info!("{} connections sent to the successor on {}", self.sent, self.target.interface());

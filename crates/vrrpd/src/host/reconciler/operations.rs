@@ -12,10 +12,10 @@ use crate::config::Vmac;
 use crate::host::addresses::AddressId;
 use crate::host::change_order::Operation;
 use crate::host::error::log_attempt;
-use crate::host::network_io::Network;
+use crate::host::network_io::NetworkIo;
 use crate::host::owner_state::Owner;
 use crate::host::routes::tracker::WantedLine;
-use crate::host::snapshot::Host;
+use crate::host::snapshot::HostSnapshot;
 use crate::host::vmac;
 use crate::instance::OwnerId;
 
@@ -25,7 +25,7 @@ const UDEV_DELAY: Duration = Duration::from_secs(1);
 
 impl Reconciler {
     /// Executes the next operation of an owner's pass, starting one if necessary. Returns true when the pass is complete.
-    pub fn advance(&mut self, id: OwnerId, network: &mut Network, now: Time) -> bool {
+    pub fn advance(&mut self, id: OwnerId, network: &mut NetworkIo, now: Time) -> bool {
         let Some(owner) = self.owners.get_mut(&id) else { return true };
         match owner.next_operation(&network.host) {
             Some(Operation::CreateVmacs) => self.create_vmacs(id, network, now),
@@ -45,7 +45,7 @@ impl Reconciler {
         false
     }
 
-    fn finish_pass(&mut self, id: OwnerId, network: &mut Network, now: Time) {
+    fn finish_pass(&mut self, id: OwnerId, network: &mut NetworkIo, now: Time) {
         self.schedule(id, None);
         let Some(owner) = self.owners.get_mut(&id) else { return };
         let (outcome, was_changed) =
@@ -54,7 +54,7 @@ impl Reconciler {
         if std::mem::take(&mut owner.checks_vmac_settings) {
             for vmac in &owner.desired.vmacs {
                 if let Some(link) = vmac.link(&network.host) {
-                    vmac.keep_settings(link.index, false, &mut network.rtnl);
+                    vmac.enforce_sysctls(link.index, false, &mut network.rtnl);
                 }
             }
         }
@@ -83,7 +83,7 @@ impl Reconciler {
         }
     }
 
-    fn add_address(&mut self, id: OwnerId, index: usize, network: &mut Network) {
+    fn add_address(&mut self, id: OwnerId, index: usize, network: &mut NetworkIo) {
         // An address that belonged to the host when the file was written is not listed in it.
         let may_be_unlisted =
             |owner: &Owner| !owner.desired.adopts_addresses && !owner.is_changed && owner.failures.is_empty();
@@ -97,13 +97,13 @@ impl Reconciler {
         log_attempt(&owner.desired.name, vip, previous.as_ref(), result.as_ref().err());
         match result {
             Ok(added) => {
-                let is_hosts = self.host_addresses.contains(&vip.prefix.addr);
-                let existed = is_hosts || owner.owned.addresses.contains(&address);
+                let belongs_to_host = self.host_addresses.contains(&vip.prefix.addr);
+                let existed = belongs_to_host || owner.owned.addresses.contains(&address);
                 if added && existed && previous.is_none() {
                     let message = format!("{} was removed from {} by someone else", vip.prefix, vip.dev);
                     owner.outcome.restored.push(message);
                 }
-                if !is_hosts && (added || owner.desired.adopts_addresses) {
+                if !belongs_to_host && (added || owner.desired.adopts_addresses) {
                     owner.owned.addresses.insert(address);
                 }
                 owner.outcome.added_address |= added;
@@ -112,13 +112,13 @@ impl Reconciler {
         }
     }
 
-    fn remove_address(&mut self, id: OwnerId, address: AddressId, network: &mut Network) {
+    fn remove_address(&mut self, id: OwnerId, address: AddressId, network: &mut NetworkIo) {
         let Some(owner) = self.owners.get_mut(&id) else { return };
         owner.owned.addresses.remove(&address);
         let name = owner.desired.name.clone();
         let needs_it = |other: &&mut Owner| other.desired.kept_addresses().iter().any(|vip| address.is(vip));
-        if let Some(heir) = self.owners.values_mut().find(needs_it) {
-            heir.owned.addresses.insert(address);
+        if let Some(new_owner) = self.owners.values_mut().find(needs_it) {
+            new_owner.owned.addresses.insert(address);
             return;
         }
         network.garp.forget(address.prefix.addr);
@@ -128,7 +128,7 @@ impl Reconciler {
     }
 
     /// Creates the missing VMACs of an owner, unless a retired instance still uses a conflicting one.
-    pub(super) fn create_vmacs(&mut self, id: OwnerId, network: &mut Network, now: Time) {
+    pub(super) fn create_vmacs(&mut self, id: OwnerId, network: &mut NetworkIo, now: Time) {
         let Some(Owner { desired, owned, .. }) = self.owners.get(&id) else { return };
         let retiring = || self.owners.values().filter(|o| o.desired.retired).flat_map(|o| &o.owned.vmacs);
         if desired.retired || desired.vmacs.iter().any(|new| retiring().any(|old| new.excludes(old))) {
@@ -156,7 +156,7 @@ impl Reconciler {
         }
     }
 
-    fn remove_vmac(&mut self, id: OwnerId, old: &Vmac, network: &mut Network) {
+    fn remove_vmac(&mut self, id: OwnerId, old: &Vmac, network: &mut NetworkIo) {
         if let Some(owner) = self.owners.get_mut(&id) {
             owner.owned.vmacs.retain(|vmac| vmac != old);
         }
@@ -171,7 +171,7 @@ impl Reconciler {
 
     /// Lets the VMACs of an owner transmit, or silences those that no other transmitting owner shares. This takes effect at once,
     /// because its order relative to an advertisement matters.
-    pub fn allow_transmit(&mut self, id: OwnerId, allow: bool, network: &mut Network) {
+    pub fn allow_transmit(&mut self, id: OwnerId, allow: bool, network: &mut NetworkIo) {
         let Some(owner) = self.owners.get_mut(&id) else { return };
         owner.transmits = allow;
         let Some(Owner { desired, .. }) = self.owners.get(&id) else { return };
@@ -184,13 +184,13 @@ impl Reconciler {
     }
 
     /// Sets the sync daemons that should run and applies a change at once. `None` leaves the kernel's daemons as they are.
-    pub fn set_sync_daemons(&mut self, desired: Option<Vec<Daemon>>, host: &Host) {
+    pub fn set_sync_daemons(&mut self, desired: Option<Vec<Daemon>>, host: &HostSnapshot) {
         if desired.is_some_and(|desired| self.sync_daemons.set_desired(desired)) {
             self.reconcile_sync_daemons(host);
         }
     }
 
-    fn reconcile_sync_daemons(&mut self, host: &Host) {
+    fn reconcile_sync_daemons(&mut self, host: &HostSnapshot) {
         let operations = self.sync_daemons.prepare(host);
         if !operations.is_empty() {
             self.save(host);
@@ -201,7 +201,7 @@ impl Reconciler {
     }
 
     /// Reconciles the sysctls, the `no_accept` filter and the sync daemons, and forgets owners that are completely removed.
-    pub(super) fn reconcile_shared(&mut self, network: &mut Network, now: Time) {
+    pub(super) fn reconcile_shared(&mut self, network: &mut NetworkIo, now: Time) {
         self.shared_is_outdated = false;
         self.owners
             .retain(|_, o| !o.is_removed || o.due.is_some() || !self.routes.has_completed(o.route_request));
@@ -221,7 +221,7 @@ impl Reconciler {
     }
 
     /// Hands the pending work on routes and rules to the worker thread, unless it is busy.
-    pub(super) fn start_route_job(&mut self, host: &Host, now: Time) {
+    pub(super) fn start_route_job(&mut self, host: &HostSnapshot, now: Time) {
         if self.routes.deadline().is_none_or(|due| due > now) {
             return;
         }
@@ -242,7 +242,7 @@ impl Reconciler {
     }
 
     /// Reads the kernel's reports of deleted routes and rules, and the result of the worker thread.
-    pub fn poll_routes(&mut self, host: &Host, now: Time) {
+    pub fn poll_routes(&mut self, host: &HostSnapshot, now: Time) {
         let Some(restored) = self.routes.poll(now) else { return };
         self.events.extend(restored.into_iter().map(|(id, message)| Event::Restored(id, vec![message])));
         let with_lines = self.owners.iter().filter(|(_, owner)| !owner.desired.ip_lines.is_empty());

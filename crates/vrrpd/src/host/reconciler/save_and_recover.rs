@@ -10,9 +10,9 @@ use crate::host::addresses::AddressId;
 use crate::host::error::HostError;
 use crate::host::interface_sysctls::Sysctls;
 use crate::host::leftovers::{self, Leftover};
-use crate::host::network_io::Network;
+use crate::host::network_io::NetworkIo;
 use crate::host::owner_state::Owner;
-use crate::host::snapshot::Host;
+use crate::host::snapshot::HostSnapshot;
 use crate::host::state_file::{Record, SaveError, SavedState};
 use crate::host::sync_daemons::{self, SyncDaemons};
 use crate::instance::OwnerId;
@@ -28,24 +28,27 @@ impl Reconciler {
     pub fn recover(
         &mut self,
         mut saved: SavedState,
-        fixed: &StaticConfig,
+        static_config: &StaticConfig,
         specs: &[&Spec],
-        network: &mut Network,
+        network: &mut NetworkIo,
         locks: &mut VridLocks,
     ) -> Result<(), HostError> {
-        if let Some(record) = &mut saved.fixed {
-            let is_configured = |address: &AddressId| fixed.addresses.iter().any(|vip| address.is(vip));
+        if let Some(record) = &mut saved.static_objects {
+            let is_configured =
+                |address: &AddressId| static_config.addresses.iter().any(|vip| address.is(vip));
             let (inherited, obsolete) = record.addresses.drain(..).partition(is_configured);
             record.addresses = obsolete;
             self.owners.entry(OwnerId::STATIC).or_default().owned.addresses.extend::<Vec<_>>(inherited);
-            fixed
+            static_config
                 .ip_lines
                 .iter()
                 .filter(|line| record.lines.contains(&line.remove))
                 .for_each(|l| self.routes.inherit(l));
-            record.lines.retain(|recorded| !fixed.ip_lines.iter().any(|line| line.remove == *recorded));
+            record
+                .lines
+                .retain(|recorded| !static_config.ip_lines.iter().any(|line| line.remove == *recorded));
         }
-        let is_static = |address: &AddressId| fixed.addresses.iter().any(|vip| address.is(vip));
+        let is_static = |address: &AddressId| static_config.addresses.iter().any(|vip| address.is(vip));
         leftovers::remove_vips(specs, network, is_static, &mut Leftover::log)?;
         let mut errors = leftovers::remove_vmacs_and_routes(specs, network, &mut Leftover::log);
         errors.extend(leftovers::remove_recorded(&saved, network, locks, &mut |what| {
@@ -60,7 +63,7 @@ impl Reconciler {
     }
 
     /// Removes the VIPs of instances that a reload has added, which start as backup, unless another owner has them.
-    pub fn remove_stray_vips(&self, specs: &[&Spec], network: &mut Network) {
+    pub fn remove_stray_vips(&self, specs: &[&Spec], network: &mut NetworkIo) {
         let is_desired = |address: &AddressId| {
             self.owners.values().flat_map(|owner| owner.desired.kept_addresses()).any(|vip| address.is(vip))
         };
@@ -80,7 +83,7 @@ impl Reconciler {
         &mut self,
         maintenance: &Maintenance,
         specs: &[&Spec],
-        host: &Host,
+        host: &HostSnapshot,
     ) -> Result<(), SaveError> {
         let previous = std::mem::replace(&mut self.state_file.intent, (maintenance, specs).into());
         self.try_save(host).inspect_err(|_| self.state_file.intent = previous)
@@ -98,11 +101,11 @@ impl Reconciler {
     }
 
     /// Brings the state file up to date. A failure is logged and retried, but must not hold up a failover.
-    pub fn save(&mut self, host: &Host) {
+    pub fn save(&mut self, host: &HostSnapshot) {
         let _ = self.try_save(host);
     }
 
-    fn try_save(&mut self, host: &Host) -> Result<(), SaveError> {
+    fn try_save(&mut self, host: &HostSnapshot) -> Result<(), SaveError> {
         let started = clock::now();
         let mut records: BTreeMap<&str, Record> = BTreeMap::new();
         for owner in self.owners.values() {
@@ -121,7 +124,7 @@ impl Reconciler {
     }
 
     /// Lists what an owner has, and what it is about to create.
-    fn add_to_record(&self, record: &mut Record, owner: &Owner, host: &Host) {
+    fn add_to_record(&self, record: &mut Record, owner: &Owner, host: &HostSnapshot) {
         let will_own = |address: &AddressId| {
             let is_foreign = !owner.desired.adopts_addresses && address.exists(host);
             !is_foreign && !self.host_addresses.contains(&address.prefix.addr)

@@ -12,9 +12,9 @@ use lvs_core::time::{Time, earliest};
 
 use crate::config::{StaticConfig, Vip};
 use crate::host::addresses::AddressId;
-use crate::host::desired_state::{Desired, Presence};
+use crate::host::desired_state::{DesiredState, Presence};
 use crate::host::interface_sysctls::Sysctls;
-use crate::host::network_io::Network;
+use crate::host::network_io::NetworkIo;
 use crate::host::no_accept::AcceptFilter;
 use crate::host::owner_state::Owner;
 use crate::host::routes::tracker::Routes;
@@ -79,15 +79,15 @@ impl Reconciler {
     /// Applies a configuration. VMACs are created at once, because the instances open their sockets on them.
     pub fn configure(
         &mut self,
-        fixed: &StaticConfig,
+        static_config: &StaticConfig,
         instances: &[Instance],
-        network: &mut Network,
+        network: &mut NetworkIo,
         now: Time,
     ) {
         self.find_host_addresses(instances, network);
-        self.set_desired(OwnerId::STATIC, Desired::of_static(fixed), now);
-        instances.iter().for_each(|instance| self.set_desired(instance.id, Desired::of(instance), now));
-        self.routes.watch(instances.iter().flat_map(|i| &i.spec.ip_lines).chain(&fixed.ip_lines));
+        self.set_desired(OwnerId::STATIC, DesiredState::of_static(static_config), now);
+        instances.iter().for_each(|instance| self.set_desired(instance.id, DesiredState::of(instance), now));
+        self.routes.watch(instances.iter().flat_map(|i| &i.spec.ip_lines).chain(&static_config.ip_lines));
         if let Err(e) = self.filter.prepare(self.owners.values().any(|owner| owner.desired.drops_packets)) {
             log::error!("{e}");
         }
@@ -96,7 +96,7 @@ impl Reconciler {
         self.reconcile_shared(network, now);
     }
 
-    fn find_host_addresses(&mut self, instances: &[Instance], network: &Network) {
+    fn find_host_addresses(&mut self, instances: &[Instance], network: &NetworkIo) {
         self.host_addresses.retain(|addr| instances.iter().any(|i| i.spec.has_vip(*addr)));
         for vip in instances.iter().filter(|i| i.spec.params.priority == OWNER).flat_map(|i| &i.spec.vips) {
             if network.has_vip(vip) && !self.owns(&AddressId::of(vip)) {
@@ -113,7 +113,7 @@ impl Reconciler {
     pub fn follow(&mut self, instance: &Instance, now: Time) {
         if self.owners.get(&instance.id).is_some_and(|owner| owner.desired.presence != Presence::of(instance))
         {
-            self.set_desired(instance.id, Desired::of(instance), now);
+            self.set_desired(instance.id, DesiredState::of(instance), now);
         }
     }
 
@@ -122,10 +122,10 @@ impl Reconciler {
         let Some(owner) = self.owners.get_mut(&id) else { return };
         owner.is_removed = true;
         let (name, claim) = (owner.desired.name.clone(), owner.desired.claim.clone());
-        self.set_desired(id, Desired { name, claim, retired: true, ..Desired::default() }, now);
+        self.set_desired(id, DesiredState { name, claim, retired: true, ..DesiredState::default() }, now);
     }
 
-    pub(super) fn set_desired(&mut self, id: OwnerId, desired: Desired, now: Time) {
+    pub(super) fn set_desired(&mut self, id: OwnerId, desired: DesiredState, now: Time) {
         let owner = self.owners.entry(id).or_default();
         if owner.desired != desired {
             owner.set_desired(desired);
@@ -182,7 +182,7 @@ impl Reconciler {
     }
 
     /// Does one short piece of work. Returns false if nothing was due.
-    pub fn step(&mut self, network: &mut Network, now: Time) -> bool {
+    pub fn step(&mut self, network: &mut NetworkIo, now: Time) -> bool {
         let is_due = |deadline: Option<Time>| deadline.is_some_and(|due| due <= now);
         if let Some((_, id)) = self.queue.first().copied().filter(|(due, _)| *due <= now) {
             self.advance(id, network, now);
@@ -203,7 +203,7 @@ impl Reconciler {
     }
 
     /// Blocks until the desired state is applied. Only for use while no router runs.
-    pub fn settle(&mut self, network: &mut Network) {
+    pub fn settle(&mut self, network: &mut NetworkIo) {
         while !self.is_settled() {
             if !self.step(network, clock::now()) {
                 self.routes.wait_for_job();
@@ -213,7 +213,7 @@ impl Reconciler {
     }
 
     /// Removes everything that vrrpd has set. Blocks until that is done.
-    pub fn shut_down(&mut self, network: &mut Network) {
+    pub fn shut_down(&mut self, network: &mut NetworkIo) {
         let ids: Vec<OwnerId> = self.owners.keys().copied().collect();
         ids.into_iter().for_each(|id| self.remove(id, clock::now()));
         self.settle(network);

@@ -88,7 +88,7 @@ const RULE_KEYS: [&str; 20] = [
 ];
 
 /// A removal command for a route or rule, with the query and the criteria that identify its target.
-pub(super) struct LeftoverQuery<'a> {
+pub(super) struct ExactMatchQuery<'a> {
     pub(super) line: &'a str,
     family: &'a str,
     route: bool,
@@ -102,7 +102,7 @@ pub(super) struct LeftoverQuery<'a> {
     has_table: bool,
 }
 
-impl<'a> LeftoverQuery<'a> {
+impl<'a> ExactMatchQuery<'a> {
     /// Builds the query for an [`IpLine::remove`] command such as `-4 route del ...`. Returns `None` if it is too short.
     pub(super) fn new(line: &'a str) -> Option<Self> {
         let mut words = line.split_whitespace();
@@ -172,7 +172,7 @@ impl<'a> LeftoverQuery<'a> {
                     self.add_filter(&["exact", text]);
                 }
                 text => {
-                    self.valued(text, value, &route_keyword(text));
+                    self.add_option(text, value, &route_keyword(text));
                     n += 1;
                 }
             }
@@ -194,7 +194,7 @@ impl<'a> LeftoverQuery<'a> {
                 // Not a selector: `ip` prints "all" for every rule without one.
                 "from" | "to" if matches!(value, "all" | "any" | "default") => n += 1,
                 text => {
-                    self.valued(text, value, &rule_keyword(text));
+                    self.add_option(text, value, &rule_keyword(text));
                     n += 1;
                 }
             }
@@ -202,7 +202,7 @@ impl<'a> LeftoverQuery<'a> {
         }
     }
 
-    fn valued(&mut self, word: &str, value: &'a str, kind: &Keyword) {
+    fn add_option(&mut self, word: &str, value: &'a str, kind: &Keyword) {
         self.has_table |= matches!(word, "table" | "lookup");
         match *kind {
             Keyword::Filter(keys) => {
@@ -233,8 +233,8 @@ impl<'a> LeftoverQuery<'a> {
     /// Returns true if the route or rule exists. Adding a rule without a preference again would duplicate it, so such a
     /// rule counts as present if any candidate has our protocol number, or if `ip` rejected the query.
     pub(super) fn exists(&self, found: &Value) -> bool {
-        let placed = self.route || self.rank.is_some();
-        let Some(found) = found.as_array() else { return !placed };
+        let has_rank = self.route || self.rank.is_some();
+        let Some(found) = found.as_array() else { return !has_rank };
         let shown = |f: &Value| self.shown.iter().all(|(key, value)| value_matches(f, key, *value));
         let marked = |f: &Value| {
             self.shown
@@ -242,7 +242,7 @@ impl<'a> LeftoverQuery<'a> {
                 .filter(|(key, _)| *key == "protocol")
                 .all(|(key, value)| value_matches(f, key, *value))
         };
-        found.iter().any(|f| if placed { self.is_rank(self.rank_of(f)) && shown(f) } else { marked(f) })
+        found.iter().any(|f| if has_rank { self.is_rank(self.rank_of(f)) && shown(f) } else { marked(f) })
     }
 
     fn rank_of(&self, found: &Value) -> u64 {
@@ -277,8 +277,8 @@ impl<'a> LeftoverQuery<'a> {
 
     /// Returns the removal command, with the preference that the kernel chose if none is configured.
     fn removal(&self, rank: u64) -> String {
-        let placed = self.route || self.rank.is_some();
-        if placed { self.line.to_owned() } else { format!("{} preference {rank}", self.line) }
+        let has_rank = self.route || self.rank.is_some();
+        if has_rank { self.line.to_owned() } else { format!("{} preference {rank}", self.line) }
     }
 }
 

@@ -10,7 +10,7 @@ use lvs_core::sys::process::child;
 use serde_json::{Deserializer, Value};
 
 use crate::config::IpLine;
-use crate::host::routes::exact_match::LeftoverQuery;
+use crate::host::routes::exact_match::ExactMatchQuery;
 
 const FAMILIES: [&str; 2] = ["-4", "-6"];
 const TIMEOUT: Duration = Duration::from_secs(3);
@@ -72,7 +72,7 @@ pub(super) fn exist(removals: Vec<&str>) -> Result<Vec<bool>, IpError> {
 /// kernel would remove one of those instead.
 pub(super) fn remove_installed(removals: Vec<&str>) -> Result<(), IpError> {
     // An IPv6 route that the kernel merged into the host's multipath route is not listed, but can be removed.
-    let is_safe = |(query, found): &&(LeftoverQuery<'_>, Value)| {
+    let is_safe = |(query, found): &&(ExactMatchQuery<'_>, Value)| {
         found.as_array().is_none_or(Vec::is_empty) || query.exists(found)
     };
     let safe =
@@ -94,9 +94,9 @@ pub fn remove_leftovers(removals: Vec<&str>) -> Result<Vec<String>, IpError> {
 }
 
 /// Lists the candidates for each removal command. The value is `Null` if `ip` rejects the query, as for a missing interface.
-fn show(removals: Vec<&str>) -> Result<Vec<(LeftoverQuery<'_>, Value)>, IpError> {
+fn show(removals: Vec<&str>) -> Result<Vec<(ExactMatchQuery<'_>, Value)>, IpError> {
     let mut all: Vec<_> =
-        removals.into_iter().filter_map(LeftoverQuery::new).map(|query| (query, Value::Null)).collect();
+        removals.into_iter().filter_map(ExactMatchQuery::new).map(|query| (query, Value::Null)).collect();
     for family in FAMILIES {
         let own = all.iter_mut().filter(|(query, _)| query.family() == family);
         let (queries, results): (Vec<&str>, Vec<&mut Value>) =

@@ -12,7 +12,7 @@ use lvs_core::sys::rtnl::DeletionMonitor;
 use lvs_core::time::{Time, earliest};
 
 use crate::config::IpLine;
-use crate::host::desired_state::Desired;
+use crate::host::desired_state::DesiredState;
 use crate::host::error::log_attempt;
 use crate::host::routes::install_remove::{Job, Results, Status};
 use crate::host::routes::ip_command::IpError;
@@ -30,7 +30,7 @@ pub struct WantedLine<'a> {
     /// The owner that wants it.
     pub owner: OwnerId,
     /// The desired state of the owner.
-    pub desired: &'a Desired,
+    pub desired: &'a DesiredState,
     /// If true, the line is installed when it is missing. Otherwise it is only kept.
     pub install: bool,
 }
@@ -97,9 +97,9 @@ impl Routes {
             self.monitor = None;
         } else if self.monitor.as_ref().is_none_or(|(_, watched)| *watched != mark) {
             match DeletionMonitor::open(mark)
-                .and_then(|losses| self.poll.add(&losses, 0, Interest::Read).map(|()| losses))
+                .and_then(|monitor| self.poll.add(&monitor, 0, Interest::Read).map(|()| monitor))
             {
-                Ok(losses) => self.monitor = Some((losses, mark)),
+                Ok(monitor) => self.monitor = Some((monitor, mark)),
                 Err(e) => log::error!(
                     "cannot watch routes and rules: {e}: deleted ones are restored within a minute"
                 ),
@@ -199,7 +199,7 @@ impl Routes {
     /// Reads deletion reports and the worker's result. If a job has finished, returns a log message for each restored line.
     pub fn poll(&mut self, now: Time) -> Option<Vec<(OwnerId, String)>> {
         // After an error, reports may have been lost.
-        if self.monitor.as_mut().is_some_and(|(losses, _)| losses.any().unwrap_or(true)) {
+        if self.monitor.as_mut().is_some_and(|(monitor, _)| monitor.any().unwrap_or(true)) {
             self.request_check(now);
         }
         let Results { installed, removal } = match self.job.as_ref()?.worker.value() {
@@ -288,7 +288,7 @@ mod tests {
 
     /// Returns how many lines a job installs and removes.
     fn plan(routes: &mut Routes, wanted: &[(&IpLine, bool)], is_check: bool) -> (usize, usize) {
-        let desired = &Desired::default();
+        let desired = &DesiredState::default();
         let wanted = wanted.iter().map(|(line, install)| WantedLine {
             line,
             owner: OwnerId::STATIC,

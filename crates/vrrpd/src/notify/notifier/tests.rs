@@ -53,7 +53,7 @@ fn run(notifier: &mut Notifier, now: Time) {
     while !notifier.is_idle() {
         assert!(clock::now() < end, "not done");
         poll.wait(Some(end), &mut Vec::new()).unwrap();
-        notifier.turn(now);
+        notifier.process_events(now);
     }
 }
 
@@ -66,10 +66,10 @@ fn scripts_run_in_order_and_duplicates_are_suppressed() {
         any: Some(dir.command("any")),
         ..Notify::default()
     };
-    let scripts = Scripts {
+    let scripts = NotifyConfig {
         notify: vec![(SubjectKind::Instance, "VI_1".to_owned(), notify)],
         global: global(),
-        ..Scripts::default()
+        ..NotifyConfig::default()
     };
     let mut notifier = Notifier::new().unwrap();
     notifier.configure(&scripts);
@@ -98,8 +98,11 @@ fn fifo_reader_receives_its_path_and_every_line() {
     let mut global = global();
     global.vrrp_fifo = Some(Fifo { path: At::assumed(path.clone()), user: None, group: None, script });
     let notify = Notify { priority_changes: At::assumed(true), ..Notify::default() };
-    let scripts =
-        Scripts { notify: vec![(SubjectKind::Group, "G".to_owned(), notify)], global, ..Scripts::default() };
+    let scripts = NotifyConfig {
+        notify: vec![(SubjectKind::Group, "G".to_owned(), notify)],
+        global,
+        ..NotifyConfig::default()
+    };
     let mut notifier = Notifier::new().unwrap();
     notifier.configure(&scripts);
     notifier.configure(&scripts);
@@ -110,7 +113,7 @@ fn fifo_reader_receives_its_path_and_every_line() {
     let wanted = "got GROUP \"G\" BACKUP 0\ngot GROUP \"G\" BACKUP_PRIORITY 90\n";
     while dir.log() != wanted {
         assert!(clock::now() < end, "{}", dir.log());
-        notifier.turn(clock::now());
+        notifier.process_events(clock::now());
     }
     drop(notifier);
     assert!(fs::metadata(path).is_ok(), "the FIFO must stay, because tcpcheck may share it");

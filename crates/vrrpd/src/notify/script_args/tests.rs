@@ -23,9 +23,9 @@ fn all() -> Notify {
 
 fn command_lines(kind: SubjectKind, event: Event) -> Vec<String> {
     let notify = all();
-    let calls = calls(&notify, kind, "VI_1", event, 157);
-    let line = |call: Call<'_>| [call.command.argv.value.clone(), call.arguments].concat().join(" ");
-    calls.into_iter().map(line).collect()
+    let script_calls = script_calls(&notify, kind, "VI_1", event, 157);
+    let line = |call: ScriptCall<'_>| [call.command.argv.value.clone(), call.arguments].concat().join(" ");
+    script_calls.into_iter().map(line).collect()
 }
 
 #[test]

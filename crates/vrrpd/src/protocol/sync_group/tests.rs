@@ -27,7 +27,7 @@ fn no_member_is_promoted_until_all_have_won() {
 fn all_step_down_when_one_is_preempted() {
     let members = [backup(false), master(), master()];
     let orders = after_transition(&members, 0, State::Master, State::Backup);
-    assert_eq!(orders, [(1, Order::Backup), (2, Order::Backup)]);
+    assert_eq!(orders, [(1, GroupCommand::Backup), (2, GroupCommand::Backup)]);
     let members = [backup(false), backup(false)];
     assert_eq!(after_transition(&members, 0, State::Master, State::Backup), []);
 }
@@ -43,18 +43,18 @@ fn new_member_does_not_demote_the_others() {
 fn fault_propagates_to_other_members_only() {
     let healthy = backup(false);
     let faulty = member(State::Fault, false, true);
-    assert_eq!(faults(&[healthy, healthy]), [Order::Fault(false); 2]);
-    assert_eq!(faults(&[faulty, healthy]), [Order::Fault(false), Order::Fault(true)]);
-    assert_eq!(faults(&[faulty, faulty]), [Order::Fault(true); 2]);
+    assert_eq!(faults(&[healthy, healthy]), [GroupCommand::Fault(false); 2]);
+    assert_eq!(faults(&[faulty, healthy]), [GroupCommand::Fault(false), GroupCommand::Fault(true)]);
+    assert_eq!(faults(&[faulty, faulty]), [GroupCommand::Fault(true); 2]);
 }
 
 #[test]
 fn a_group_is_released_and_resumed_as_a_whole() {
     let members = [member(State::Leaving, false, false), master(), backup(false)];
     let orders = after_transition(&members, 0, State::Master, State::Leaving);
-    assert_eq!(orders, [(1, Order::Release), (2, Order::Release)]);
+    assert_eq!(orders, [(1, GroupCommand::Release), (2, GroupCommand::Release)]);
     let members = [backup(false), member(State::Released, false, false)];
-    assert_eq!(after_transition(&members, 0, State::Released, State::Backup), [(1, Order::Resume)]);
+    assert_eq!(after_transition(&members, 0, State::Released, State::Backup), [(1, GroupCommand::Resume)]);
 }
 
 #[test]
@@ -72,10 +72,10 @@ impl GroupMembers for FakeGroup {
         self.0.clone()
     }
 
-    fn execute(&mut self, member: usize, order: Order) {
-        match order {
-            Order::Fault(fault) => self.1[member] = fault,
-            Order::Master => self.0[member].state = State::Master,
+    fn execute(&mut self, member: usize, command: GroupCommand) {
+        match command {
+            GroupCommand::Fault(fault) => self.1[member] = fault,
+            GroupCommand::Master => self.0[member].state = State::Master,
             _ => (),
         }
     }
@@ -103,7 +103,7 @@ fn unchanged_state_produces_no_commands() {
     let resumed =
         [backup(false), member(State::Leaving, false, false), member(State::Released, false, false)];
     let orders = after_transition(&resumed, 0, State::Released, State::Backup);
-    assert_eq!(orders, [(1, Order::Resume), (2, Order::Resume)]);
+    assert_eq!(orders, [(1, GroupCommand::Resume), (2, GroupCommand::Resume)]);
 }
 
 fn any_member() -> impl Strategy<Value = Member> {
@@ -129,9 +129,9 @@ proptest! {
     #[test]
     fn member_never_inherits_its_own_fault(members in proptest::collection::vec(any_member(), 1..6)) {
         let commands = faults(&members);
-        for (m, order) in members.iter().zip(&commands) {
+        for (m, command) in members.iter().zip(&commands) {
             let others = members.iter().filter(|o| o.faulty).count() - usize::from(m.faulty);
-            prop_assert_eq!(*order, Order::Fault(others > 0));
+            prop_assert_eq!(*command, GroupCommand::Fault(others > 0));
         }
     }
 }

@@ -5,28 +5,28 @@ use super::*;
 
 const SECOND: Duration = Duration::from_secs(1);
 
-fn rules() -> Rules {
-    Rules { interval: 2 * SECOND, timeout: 3 * SECOND, rise: 1, fall: 1, init_fail: false }
+fn rules() -> ScriptRules {
+    ScriptRules { interval: 2 * SECOND, timeout: 3 * SECOND, rise: 1, fall: 1, init_fail: false }
 }
 
 fn at(millis: u64) -> Time {
     Time::from_nanos(millis * 1_000_000)
 }
 
-fn tick(check: &mut Check, millis: u64) -> Vec<Action> {
+fn tick(check: &mut ScriptCheck, millis: u64) -> Vec<Action> {
     let mut out = Vec::new();
     check.tick(at(millis), &mut out);
     out
 }
 
-fn end(check: &mut Check, outcome: Outcome) -> Vec<Action> {
+fn end(check: &mut ScriptCheck, outcome: Outcome) -> Vec<Action> {
     let mut out = Vec::new();
     check.ended(outcome, &mut out);
     out
 }
 
 /// Starts the next run when it is due and ends it with `status`.
-fn run(check: &mut Check, status: i32) -> Vec<Action> {
+fn run(check: &mut ScriptCheck, status: i32) -> Vec<Action> {
     let mut out = Vec::new();
     check.tick(check.deadline(), &mut out);
     assert_eq!(out, [Action::Start]);
@@ -35,7 +35,7 @@ fn run(check: &mut Check, status: i32) -> Vec<Action> {
 
 #[test]
 fn runs_immediately_and_then_at_a_fixed_interval() {
-    let mut c = Check::new(rules(), at(0));
+    let mut c = ScriptCheck::new(rules(), at(0));
     assert_eq!(tick(&mut c, 0), [Action::Start]);
     assert_eq!(end(&mut c, Outcome::Status(0)), [Action::Changed(TrackState::Up)]);
     assert_eq!(c.deadline(), at(2000));
@@ -49,7 +49,7 @@ fn runs_immediately_and_then_at_a_fixed_interval() {
 
 #[test]
 fn overdue_run_starts_when_the_previous_one_exits() {
-    let mut c = Check::new(rules(), at(0));
+    let mut c = ScriptCheck::new(rules(), at(0));
     tick(&mut c, 0);
     assert_eq!(tick(&mut c, 2000), []);
     assert_eq!(end(&mut c, Outcome::Status(0)), [Action::Changed(TrackState::Up)]);
@@ -61,7 +61,7 @@ fn overdue_run_starts_when_the_previous_one_exits() {
 
 #[test]
 fn hanging_script_fails_once_per_interval() {
-    let mut c = Check::new(Rules { timeout: 2 * SECOND, fall: 3, ..rules() }, at(0));
+    let mut c = ScriptCheck::new(ScriptRules { timeout: 2 * SECOND, fall: 3, ..rules() }, at(0));
     run(&mut c, 0);
     assert_eq!(tick(&mut c, 2000), [Action::Start]);
     for (begin, actions) in [
@@ -77,7 +77,7 @@ fn hanging_script_fails_once_per_interval() {
 
 #[test]
 fn timeout_fails_the_run_and_sends_sigterm_then_sigkill() {
-    let mut c = Check::new(rules(), at(0));
+    let mut c = ScriptCheck::new(rules(), at(0));
     tick(&mut c, 0);
     tick(&mut c, 2000);
     assert_eq!(c.deadline(), at(3000));
@@ -91,9 +91,9 @@ fn timeout_fails_the_run_and_sends_sigterm_then_sigkill() {
 
 #[test]
 fn rise_and_fall_apply_after_the_first_result() {
-    let rules = Rules { rise: 2, fall: 3, timeout: SECOND, ..rules() };
+    let rules = ScriptRules { rise: 2, fall: 3, timeout: SECOND, ..rules() };
     for init_fail in [false, true] {
-        let mut c = Check::new(Rules { init_fail, ..rules }, at(0));
+        let mut c = ScriptCheck::new(ScriptRules { init_fail, ..rules }, at(0));
         assert_eq!(run(&mut c, 0), [Action::Changed(TrackState::Up)]);
         assert_eq!(run(&mut c, 1), []);
         assert_eq!(run(&mut c, 1), []);
@@ -104,13 +104,13 @@ fn rise_and_fall_apply_after_the_first_result() {
         assert_eq!(run(&mut c, 0), []);
         assert_eq!(run(&mut c, 0), [Action::Changed(TrackState::Up)]);
     }
-    let mut c = Check::new(rules, at(0));
+    let mut c = ScriptCheck::new(rules, at(0));
     assert_eq!(run(&mut c, 1), [Action::Changed(TrackState::Down)]);
 }
 
 #[test]
 fn init_fail_presumes_failure() {
-    let mut c = Check::new(Rules { init_fail: true, ..rules() }, at(0));
+    let mut c = ScriptCheck::new(ScriptRules { init_fail: true, ..rules() }, at(0));
     assert_eq!(c.state(), TrackState::Presumed);
     assert_eq!(run(&mut c, 1), [Action::Changed(TrackState::Down)]);
     assert_eq!(run(&mut c, 0), [Action::Changed(TrackState::Up)]);
@@ -118,7 +118,7 @@ fn init_fail_presumes_failure() {
 
 #[test]
 fn start_failure_counts_as_a_failed_run() {
-    let mut c = Check::new(rules(), at(0));
+    let mut c = ScriptCheck::new(rules(), at(0));
     tick(&mut c, 0);
     let why = Outcome::NotStarted("No such file".to_owned());
     assert_eq!(end(&mut c, why.clone()), [Action::Changed(TrackState::Down)]);
@@ -127,7 +127,7 @@ fn start_failure_counts_as_a_failed_run() {
 
 #[test]
 fn resource_shortage_does_not_count_as_a_failed_run() {
-    let mut c = Check::new(rules(), at(0));
+    let mut c = ScriptCheck::new(rules(), at(0));
     let no_resources = || Outcome::from(RunResult::NotStarted(Errno::ENOSYS as i32));
     tick(&mut c, 0);
     assert_eq!(end(&mut c, no_resources()), [Action::Changed(TrackState::Off)], "instances must not wait");
@@ -142,7 +142,7 @@ fn resource_shortage_does_not_count_as_a_failed_run() {
 
 #[test]
 fn reload_keeps_the_state_and_applies_a_shorter_interval() {
-    let mut c = Check::new(Rules { interval: 60 * SECOND, ..rules() }, at(0));
+    let mut c = ScriptCheck::new(ScriptRules { interval: 60 * SECOND, ..rules() }, at(0));
     run(&mut c, 0);
     c.reload(rules(), at(10_000));
     assert_eq!((c.state(), c.deadline()), (TrackState::Up, at(12_000)));
@@ -150,7 +150,7 @@ fn reload_keeps_the_state_and_applies_a_shorter_interval() {
 
 #[test]
 fn first_result_of_a_new_command_ignores_fall() {
-    let mut c = Check::new(Rules { fall: 3, ..rules() }, at(0));
+    let mut c = ScriptCheck::new(ScriptRules { fall: 3, ..rules() }, at(0));
     run(&mut c, 0);
     tick(&mut c, 2000);
     c.restart(at(2500));
@@ -173,7 +173,7 @@ proptest! {
     fn runs_never_overlap_and_only_real_changes_are_reported(
         rise in 1u32..4, fall in 1u32..4, events in proptest::collection::vec(event(), 0..80),
     ) {
-        let mut c = Check::new(Rules { rise, fall, ..rules() }, at(0));
+        let mut c = ScriptCheck::new(ScriptRules { rise, fall, ..rules() }, at(0));
         let (mut now, mut running) = (0, false);
         let mut state = c.state();
         for e in std::iter::once(Event::Wait(0)).chain(events) {

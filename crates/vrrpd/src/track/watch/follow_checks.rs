@@ -28,14 +28,14 @@ pub struct Follower {
 }
 
 #[derive(Default)]
-pub(super) struct Checks {
+pub(super) struct HealthCheckMonitor {
     followers: Vec<Follower>,
     /// The inotify handle and the path of the primary state file. Created with the first follower.
     open: Option<(Inotify, PathBuf)>,
     served: Served,
 }
 
-impl Checks {
+impl HealthCheckMonitor {
     pub(super) fn configure(
         &mut self,
         followers: &[Follower],
@@ -54,7 +54,7 @@ impl Checks {
         self.read();
     }
 
-    pub(super) fn turn(&mut self, changes: &mut Vec<TrackChange>) {
+    pub(super) fn process_events(&mut self, changes: &mut Vec<TrackChange>) {
         let mut changed = false;
         while let Some(Ok(events)) = self.open.as_ref().map(|(inotify, _)| inotify.read_events()) {
             if events.is_empty() {

@@ -7,7 +7,7 @@ mod script_runner;
 mod watcher;
 
 pub use follow_checks::Follower;
-pub use watcher::{TrackChange, TrackedBlocks, Watch};
+pub use watcher::{TrackChange, TrackWatcher, TrackedBlocks};
 
 #[cfg(test)]
 mod tests;

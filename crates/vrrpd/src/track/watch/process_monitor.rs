@@ -49,7 +49,7 @@ struct Scan {
     scope: ScanScope,
 }
 
-pub(super) struct Processes {
+pub(super) struct ProcessMonitor {
     /// The mount point of procfs.
     proc: PathBuf,
     entries: Vec<Entry>,
@@ -61,7 +61,7 @@ pub(super) struct Processes {
     verify: Option<Time>,
 }
 
-impl Processes {
+impl ProcessMonitor {
     pub(super) fn new(proc: impl Into<PathBuf>) -> Self {
         let (entries, events) = (Vec::new(), Vec::new());
         Self { proc: proc.into(), entries, poll: None, events, scan: None, next: None, verify: None }
@@ -98,7 +98,7 @@ impl Processes {
         delays.chain(scans).min()
     }
 
-    pub(super) fn turn(&mut self, now: Time, changes: &mut Vec<TrackChange>) {
+    pub(super) fn process_events(&mut self, now: Time, changes: &mut Vec<TrackChange>) {
         self.remove_exited(now);
         let before: Vec<_> = self.entries.iter().map(|e| e.count.state()).collect();
         self.finish_scan(now);

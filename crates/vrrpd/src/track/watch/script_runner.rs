@@ -11,14 +11,14 @@ use lvs_core::time::Time;
 use nix::sys::signal::Signal;
 
 use super::{TrackChange, TrackedBlocks};
-use crate::track::script_rules::{Action, Check, Outcome, Rules};
+use crate::track::script_rules::{Action, Outcome, ScriptCheck, ScriptRules};
 use crate::track::{Kind, TrackState};
 
 /// One tracked script. `job` is `None` if the script was rejected.
 struct Entry {
     script: Script,
     job: Option<Job>,
-    check: Check,
+    check: ScriptCheck,
     /// The ID of the current run in [`Children`].
     run: Option<u64>,
     /// The last line of standard error of the last run, if that run failed.
@@ -28,14 +28,14 @@ struct Entry {
 }
 
 #[derive(Default)]
-pub(super) struct Scripts {
+pub(super) struct ScriptRunner {
     entries: Vec<Entry>,
     /// Created with the first script.
     children: Option<Children>,
     actions: Vec<Action>,
 }
 
-impl Scripts {
+impl ScriptRunner {
     pub(super) fn configure(
         &mut self,
         blocks: &TrackedBlocks,
@@ -74,7 +74,7 @@ impl Scripts {
         self.entries.iter().filter(|e| e.job.is_some()).map(|e| e.check.deadline()).min()
     }
 
-    pub(super) fn turn(&mut self, now: Time, changes: &mut Vec<TrackChange>) {
+    pub(super) fn process_events(&mut self, now: Time, changes: &mut Vec<TrackChange>) {
         let Some(children) = &mut self.children else { return };
         for exit in children.exits() {
             if let Some(entry) = self.entries.iter_mut().find(|e| e.run == Some(exit.number)) {
@@ -106,7 +106,7 @@ impl Scripts {
 }
 
 /// Kills running scripts, so that none outlives the daemon.
-impl Drop for Scripts {
+impl Drop for ScriptRunner {
     fn drop(&mut self) {
         let runs: Vec<u64> = self.entries.iter().filter_map(|e| e.run).collect();
         for run in runs {
@@ -117,7 +117,7 @@ impl Drop for Scripts {
 
 /// Updates an existing entry and keeps its state, or creates a new one.
 fn updated_entry(entry: Option<Entry>, script: &Script, job: Option<Job>, now: Time) -> Entry {
-    let rules = Rules::from(script);
+    let rules = ScriptRules::from(script);
     match entry {
         Some(mut entry) => {
             entry.check.reload(rules, now);
@@ -126,7 +126,7 @@ fn updated_entry(entry: Option<Entry>, script: &Script, job: Option<Job>, now: T
         None => Entry {
             script: script.clone(),
             job,
-            check: Check::new(rules, now),
+            check: ScriptCheck::new(rules, now),
             run: None,
             stderr: None,
             logged: None,

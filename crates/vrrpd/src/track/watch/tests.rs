@@ -52,7 +52,7 @@ fn at<T>(value: T) -> At<T> {
 }
 
 /// Drives the watch until the object `name` has `state`. Panics after ten seconds.
-fn until(watch: &mut Watch, name: &str, state: TrackState) {
+fn until(watch: &mut TrackWatcher, name: &str, state: TrackState) {
     let end = clock::now() + 10 * SECOND;
     let mut poll = Poll::new().unwrap();
     poll.add(&*watch, 1, Interest::Read).unwrap();
@@ -65,6 +65,6 @@ fn until(watch: &mut Watch, name: &str, state: TrackState) {
         assert!(clock::now() < end, "{all:?}");
         let deadline = watch.deadline().map_or(end, |t| t.min(end));
         poll.wait(Some(deadline), &mut Vec::new()).unwrap();
-        watch.turn(clock::now(), &mut Vec::new());
+        watch.process_events(clock::now(), &mut Vec::new());
     }
 }

@@ -1,6 +1,6 @@
 //! Combines all tracked objects except interfaces behind one file descriptor and one deadline.
 //!
-//! The daemon calls [`Watch::turn`] when either fires, and applies each [`TrackChange`] to its instances.
+//! The daemon calls [`TrackWatcher::process_events`] when either fires, and applies each [`TrackChange`] to its instances.
 
 use std::io;
 use std::os::fd::{AsFd, BorrowedFd};
@@ -12,9 +12,9 @@ use lvs_core::runtime::track_file::TrackedFiles;
 use lvs_core::sys::poll::{Event, Interest, Poll};
 use lvs_core::time::{Time, earliest};
 
-use super::follow_checks::{Checks, Follower};
-use super::process_monitor::Processes;
-use super::script_runner::Scripts;
+use super::follow_checks::{Follower, HealthCheckMonitor};
+use super::process_monitor::ProcessMonitor;
+use super::script_runner::ScriptRunner;
 use crate::script_lookup::Programs;
 use crate::track::{Kind, TrackState};
 
@@ -51,17 +51,17 @@ pub struct TrackChange {
 }
 
 /// Observes all tracked scripts, files, processes, BFD sessions and health check results.
-pub struct Watch {
+pub struct TrackWatcher {
     poll: Poll,
     events: Vec<Event>,
-    scripts: Scripts,
+    scripts: ScriptRunner,
     files: TrackedFiles,
-    pub(super) processes: Processes,
-    checks: Checks,
+    pub(super) processes: ProcessMonitor,
+    checks: HealthCheckMonitor,
     bfd: BfdSessions,
 }
 
-impl Watch {
+impl TrackWatcher {
     /// Creates a watch that tracks nothing.
     ///
     /// # Errors
@@ -70,10 +70,10 @@ impl Watch {
         Ok(Self {
             poll: Poll::new()?,
             events: Vec::new(),
-            scripts: Scripts::default(),
+            scripts: ScriptRunner::default(),
             files: TrackedFiles::default(),
-            processes: Processes::new("/proc"),
-            checks: Checks::default(),
+            processes: ProcessMonitor::new("/proc"),
+            checks: HealthCheckMonitor::default(),
             bfd: BfdSessions::default(),
         })
     }
@@ -91,19 +91,19 @@ impl Watch {
         self.bfd.configure(&blocks.bfd, |fd| poll.add(fd, 4, Interest::Read));
     }
 
-    /// Returns when [`Watch::turn`] must next be called.
+    /// Returns when [`TrackWatcher::process_events`] must next be called.
     pub fn deadline(&self) -> Option<Time> {
         earliest([self.scripts.deadline(), self.files.deadline(), self.processes.deadline()])
     }
 
     /// Handles pending events and timers, and appends the state changes to `changes`.
-    pub fn turn(&mut self, now: Time, changes: &mut Vec<TrackChange>) {
+    pub fn process_events(&mut self, now: Time, changes: &mut Vec<TrackChange>) {
         // The events are not needed, because each source polls its own descriptors.
         let _ = self.poll.ready(&mut self.events);
-        self.scripts.turn(now, changes);
+        self.scripts.process_events(now, changes);
         changes.extend(self.files.process_events(now).into_iter().map(file_change));
-        self.processes.turn(now, changes);
-        self.checks.turn(changes);
+        self.processes.process_events(now, changes);
+        self.checks.process_events(changes);
         changes.extend(self.bfd.process_events().into_iter().map(bfd_change));
     }
 
@@ -123,8 +123,8 @@ impl Watch {
     }
 }
 
-/// The descriptor is readable when [`Watch::turn`] has work to do.
-impl AsFd for Watch {
+/// The descriptor is readable when [`TrackWatcher::process_events`] has work to do.
+impl AsFd for TrackWatcher {
     fn as_fd(&self) -> BorrowedFd<'_> {
         self.poll.as_fd()
     }

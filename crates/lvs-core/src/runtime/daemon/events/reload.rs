@@ -36,7 +36,7 @@ impl<C> Default for Reload<C> {
 }
 
 impl<C: Send + 'static> Reload<C> {
-    pub(super) fn ask(&mut self, requester: Requester) {
+    pub(super) fn request(&mut self, requester: Requester) {
         self.queued.push(requester);
     }
 

@@ -10,7 +10,7 @@ use crate::sys::clock;
 
 /// A daemon runtime with its control socket in a temporary directory.
 struct Fixture {
-    frame: DaemonRuntime<u32>,
+    runtime: DaemonRuntime<u32>,
     dir: PathBuf,
 }
 
@@ -20,7 +20,7 @@ impl Fixture {
         fs::create_dir_all(&dir).unwrap();
         let control = listen(&dir.join("sock")).unwrap();
         let format_reload = |result: &Result<String, String>| format!("{result:?}").into_bytes();
-        Self { frame: DaemonRuntime::new(Some(control), format_reload, clock::now()).unwrap(), dir }
+        Self { runtime: DaemonRuntime::new(Some(control), format_reload, clock::now()).unwrap(), dir }
     }
 
     fn ask(&self, request: &'static str) -> JoinHandle<String> {
@@ -32,9 +32,9 @@ impl Fixture {
     #[track_caller]
     fn next(&mut self) -> DaemonEvent<u32> {
         let (mut poll, end) = (Poll::new().unwrap(), clock::now() + Duration::from_secs(20));
-        poll.add(&self.frame, 0, Interest::Read).unwrap();
+        poll.add(&self.runtime, 0, Interest::Read).unwrap();
         loop {
-            if let Some(call) = self.frame.next(clock::now()) {
+            if let Some(call) = self.runtime.next(clock::now()) {
                 return call;
             }
             assert!(clock::now() < end, "no event arrived");
@@ -46,7 +46,7 @@ impl Fixture {
     #[track_caller]
     fn accept_reload_request(&mut self) {
         let DaemonEvent::Request(request) = self.next() else { panic!("no request") };
-        self.frame.request_reload(Some(request.client));
+        self.runtime.request_reload(Some(request.client));
     }
 }
 
@@ -63,32 +63,32 @@ fn request_during_reload_waits_for_the_next_reload() {
     fixture.accept_reload_request();
     assert!(matches!(fixture.next(), DaemonEvent::Read));
     let (go, wait) = channel();
-    fixture.frame.load_config(clock::now(), move || Ok(wait.recv().unwrap_or_default()));
+    fixture.runtime.load_config(clock::now(), move || Ok(wait.recv().unwrap_or_default()));
     let second = fixture.ask("reload");
     fixture.accept_reload_request();
     go.send(7).unwrap();
     assert!(matches!(fixture.next(), DaemonEvent::Config(Ok(7))));
-    fixture.frame.reloaded(&Ok("seven".to_owned()));
+    fixture.runtime.reloaded(&Ok("seven".to_owned()));
     assert_eq!(first.join().unwrap(), "Ok(\"seven\")");
     assert!(matches!(fixture.next(), DaemonEvent::Read));
-    fixture.frame.load_config(clock::now(), || Err("wrong".to_owned()));
+    fixture.runtime.load_config(clock::now(), || Err("wrong".to_owned()));
     assert!(matches!(fixture.next(), DaemonEvent::Config(Err(why)) if why == "wrong"));
-    fixture.frame.begin_shutdown("it ends");
+    fixture.runtime.begin_shutdown("it ends");
     assert_eq!(second.join().unwrap(), "Err(\"it ends\")");
 }
 
 #[test]
 fn hanging_load_times_out() {
     let mut fixture = Fixture::new("timeout");
-    fixture.frame.request_reload(None);
+    fixture.runtime.request_reload(None);
     assert!(matches!(fixture.next(), DaemonEvent::Read));
     let (_never, wait) = channel();
     let now = clock::now();
-    fixture.frame.load_config(now, move || wait.recv().map_err(|e| e.to_string()));
-    let due = fixture.frame.deadline().unwrap();
-    assert!(fixture.frame.next(now).is_none() && due > now);
+    fixture.runtime.load_config(now, move || wait.recv().map_err(|e| e.to_string()));
+    let due = fixture.runtime.deadline().unwrap();
+    assert!(fixture.runtime.next(now).is_none() && due > now);
     assert!(
-        matches!(fixture.frame.next(due), Some(DaemonEvent::Config(Err(why))) if why.contains("does not answer"))
+        matches!(fixture.runtime.next(due), Some(DaemonEvent::Config(Err(why))) if why.contains("does not answer"))
     );
 }
 
@@ -104,7 +104,7 @@ fn deleted_socket_and_directory_are_recreated() {
     loop {
         // The deletion of the directory may arrive as a second event.
         if let DaemonEvent::Request(request) = fixture.next() {
-            fixture.frame.respond(request.client, "well");
+            fixture.runtime.respond(request.client, "well");
             break;
         }
     }

@@ -3,7 +3,7 @@ use serde_json::json;
 use super::*;
 
 fn removals(line: &str, found: &Value) -> Vec<String> {
-    LeftoverQuery::new(line).unwrap().removals(found)
+    ExactMatchQuery::new(line).unwrap().removals(found)
 }
 
 #[test]
@@ -23,7 +23,7 @@ fn route_query_has_the_identifying_selectors() {
         ),
         ("-6 route del src fd00::1 to fd00::/64 dev x table 7 proto static", ""),
     ] {
-        let actual = LeftoverQuery::new(line).unwrap().query;
+        let actual = ExactMatchQuery::new(line).unwrap().query;
         let wanted = if query.is_empty() {
             "src fd00::1 exact fd00::/64 dev x table 7 proto static".to_owned()
         } else {
@@ -31,7 +31,7 @@ fn route_query_has_the_identifying_selectors() {
         };
         assert_eq!(actual, format!("route show {wanted}"), "{line}");
     }
-    let actual = LeftoverQuery::new("-4 route del blackhole 10.7.0.0/16 protocol 18").unwrap().query;
+    let actual = ExactMatchQuery::new("-4 route del blackhole 10.7.0.0/16 protocol 18").unwrap().query;
     assert_eq!(actual, "route show type blackhole exact 10.7.0.0/16 protocol 18");
 }
 
@@ -64,7 +64,7 @@ fn routes_are_matched_by_metric_and_next_hops() {
 #[test]
 fn rule_with_extra_selectors_or_other_preference_is_not_removed() {
     let line = "-4 rule del from 10.8.0.0/16 table 7 protocol 18";
-    let search = LeftoverQuery::new(line).unwrap();
+    let search = ExactMatchQuery::new(line).unwrap();
     assert_eq!(search.query, "rule show from 10.8.0.0/16 table 7");
     let found = json!([
         {"priority": 100, "src": "10.8.0.0", "srclen": 16, "iif": "ens192", "table": "7", "protocol": "keepalived"},
@@ -74,13 +74,13 @@ fn rule_with_extra_selectors_or_other_preference_is_not_removed() {
     assert_eq!(search.removals(&found), [format!("{line} preference 32765")]);
     let placed = "-4 rule del from 10.8.0.0/16 table 7 preference 90 protocol 18";
     assert_eq!(removals(placed, &found), [""; 0]);
-    assert_eq!(LeftoverQuery::new(placed).unwrap().query, "rule show from 10.8.0.0/16 table 7");
+    assert_eq!(ExactMatchQuery::new(placed).unwrap().query, "rule show from 10.8.0.0/16 table 7");
 }
 
 #[test]
 fn rules_without_query_filters_are_matched_exactly() {
     let all = "-4 rule del from all goto 100 preference 50 protocol 18";
-    assert_eq!(LeftoverQuery::new(all).unwrap().query, "rule show");
+    assert_eq!(ExactMatchQuery::new(all).unwrap().query, "rule show");
     let found = json!([
         {"priority": 50, "src": "all", "goto": 100, "protocol": "keepalived"},
         {"priority": 51, "src": "10.0.0.1", "table": "main", "protocol": "keepalived"},
@@ -95,7 +95,7 @@ fn rules_without_query_filters_are_matched_exactly() {
 /// A missing entry is added again, which would duplicate a rule without a preference.
 #[test]
 fn existing_routes_and_rules_are_recognized() {
-    let exists = |line: &str, found: Value| LeftoverQuery::new(line).is_some_and(|s| s.exists(&found));
+    let exists = |line: &str, found: Value| ExactMatchQuery::new(line).is_some_and(|s| s.exists(&found));
     let route = "-4 route del 10.9.0.0/16 via 10.0.0.1 metric 5 protocol 18";
     assert!(exists(route, json!([{"dst": "10.9.0.0/16", "metric": 5}])));
     assert!(!exists(route, json!([{"dst": "10.9.0.0/16", "metric": 6}])));

@@ -13,7 +13,7 @@ fn file_is_tracked_through_writes_renames_and_missing_directories() {
     let mut made = file("made", dir.path("made"));
     made.init = Some(at((7, false)));
     let files = vec![file("f", f.clone()), file("late", late.clone()), made];
-    let mut watch = Watch::new().unwrap();
+    let mut watch = TrackWatcher::new().unwrap();
     watch.configure(&TrackedBlocks { files, ..TrackedBlocks::default() }, clock::now());
     until(&mut watch, "f", TrackState::Value(0));
     until(&mut watch, "made", TrackState::Value(7));

@@ -35,7 +35,7 @@ fn process_starts_and_exits_are_counted() {
         full_command: at(false),
     };
     let first = run(&program);
-    let mut watch = Watch::new().unwrap();
+    let mut watch = TrackWatcher::new().unwrap();
     watch.configure(&TrackedBlocks { processes: vec![process], ..TrackedBlocks::default() }, clock::now());
     until(&mut watch, "p", TrackState::Down);
     let second = run(&program);
@@ -69,10 +69,10 @@ fn blocked_cmdline_read_does_not_block_the_watch() {
         terminate_delay: at(Duration::ZERO),
         full_command: at(true),
     };
-    let mut watch = Watch::new().unwrap();
-    watch.processes = process_monitor::Processes::new(&dir.0);
+    let mut watch = TrackWatcher::new().unwrap();
+    watch.processes = process_monitor::ProcessMonitor::new(&dir.0);
     watch.configure(&TrackedBlocks { processes: vec![process], ..TrackedBlocks::default() }, clock::now());
-    watch.turn(clock::now(), &mut Vec::new());
+    watch.process_events(clock::now(), &mut Vec::new());
     assert_eq!(watch.deadline(), None, "no second scan may be scheduled");
     assert_eq!(watch.all()[0].state, TrackState::Unknown);
     fs::write(&line, "/usr/bin/stuck\0").unwrap();
@@ -81,7 +81,7 @@ fn blocked_cmdline_read_does_not_block_the_watch() {
 
 #[test]
 fn met_quorum_needs_only_infrequent_verification() {
-    let mut watch = Watch::new().unwrap();
+    let mut watch = TrackWatcher::new().unwrap();
     assert_eq!(watch.deadline(), None);
     let now = clock::now();
     let myself = fs::read_to_string("/proc/self/comm").unwrap();
@@ -98,6 +98,6 @@ fn met_quorum_needs_only_infrequent_verification() {
     };
     watch.configure(&TrackedBlocks { processes: vec![process], ..TrackedBlocks::default() }, now);
     until(&mut watch, "p", TrackState::Up);
-    watch.turn(now, &mut Vec::new());
+    watch.process_events(now, &mut Vec::new());
     assert!(watch.deadline().unwrap() - now >= 4 * SECOND);
 }

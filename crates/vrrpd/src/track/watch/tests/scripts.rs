@@ -23,7 +23,7 @@ fn script_state_follows_its_exit_status_and_a_rejected_script_is_off() {
     let chk = script("chk", &[&dir.script("chk", &format!("test -e {flag}"))]);
     let blocks =
         TrackedBlocks { scripts: vec![chk, script("none", &["/no/such"])], ..TrackedBlocks::default() };
-    let mut watch = Watch::new().unwrap();
+    let mut watch = TrackWatcher::new().unwrap();
     watch.configure(&blocks, clock::now());
     until(&mut watch, "chk", TrackState::Down);
     until(&mut watch, "none", TrackState::Off);
@@ -42,7 +42,7 @@ fn changed_command_keeps_the_state_until_its_first_result() {
         scripts: vec![script("chk", &[&dir.script(file, text)])],
         ..TrackedBlocks::default()
     };
-    let mut watch = Watch::new().unwrap();
+    let mut watch = TrackWatcher::new().unwrap();
     watch.configure(&chk("good", "exit 0"), clock::now());
     until(&mut watch, "chk", TrackState::Up);
     let bad = format!("while ! test -e {flag}; do sleep 0.01; done\nexit 1");
@@ -66,14 +66,14 @@ fn timeout_kills_the_process_group() {
     let text = format!("sh -c 'trap \"\" TERM; echo $$ > {pid}.new; mv {pid}.new {pid}; sleep 1000' &\nwait");
     let mut chk = script("chk", &[&dir.script("chk", &text)]);
     (chk.timeout, chk.interval) = (at(SECOND), at(60 * SECOND));
-    let mut watch = Watch::new().unwrap();
+    let mut watch = TrackWatcher::new().unwrap();
     watch.configure(&TrackedBlocks { scripts: vec![chk], ..TrackedBlocks::default() }, clock::now());
     until(&mut watch, "chk", TrackState::Down);
     let end = clock::now() + 10 * SECOND;
     let stat = format!("/proc/{}/stat", fs::read_to_string(pid).unwrap().trim());
     while fs::read_to_string(&stat).is_ok_and(|s| !s.contains(") Z ")) {
         assert!(clock::now() < end, "the grandchild is still running");
-        watch.turn(clock::now(), &mut Vec::new());
+        watch.process_events(clock::now(), &mut Vec::new());
     }
     assert_eq!(watch.last_result("chk").as_deref(), Some("not done in time"));
 }
@@ -92,7 +92,7 @@ fn script_with_a_bad_shebang_is_run_as_in_keepalived() {
         let path = dir.script(name, "");
         fs::write(&path, text).unwrap();
         let blocks = TrackedBlocks { scripts: vec![script(name, &[&path])], ..TrackedBlocks::default() };
-        let mut watch = Watch::new().unwrap();
+        let mut watch = TrackWatcher::new().unwrap();
         watch.configure(&blocks, clock::now());
         until(&mut watch, name, state);
         // A repaired script takes effect without a reload.
