@@ -187,7 +187,7 @@ impl<S: ConfigSource> Daemon<S> {
         earliest([self.router_deadline(), self.tick_deadline()])
     }
 
-    /// Returns when [`Self::tick`] has work.
+    /// Returns the time at which [`Self::tick`] is due.
     fn tick_deadline(&self) -> Option<Time> {
         earliest([
             self.network.deadline(),

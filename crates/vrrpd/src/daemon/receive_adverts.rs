@@ -137,7 +137,7 @@ impl<S: ConfigSource> Daemon<S> {
         for (at, effect) in effects {
             match effect {
                 Effect::DroppedAdvert(CapturedAdvert { header, payload, .. }) => {
-                    // The firewall was select to keep an invalid packet out, so it is neither counted nor logged.
+                    // The firewall may have dropped an invalid packet on purpose, so a rejection is neither counted nor logged.
                     let _ = self.process_advert(at, &Incoming::captured(header, &payload), now);
                 }
                 Effect::Advertise => self.handle_input(at, Input::Reached, now),

@@ -48,7 +48,7 @@ struct PacedQueue {
     next_send: Time,
     /// The addresses to announce, each with its interface.
     waiting: VecDeque<(u32, IpAddr)>,
-    /// Requests share the gap with announcements and are sent only when no announcement is waiting.
+    /// Requests share the interval with announcements and are sent only when no announcement is waiting.
     requests: RequestQueue,
 }
 
@@ -169,7 +169,7 @@ impl GarpSender {
         }
     }
 
-    /// Queues a request. It observes both the configured gap and the [rate limit](super::arp_rate_limit).
+    /// Queues a request. It observes both the configured interval and the [rate limit](super::arp_rate_limit).
     pub fn request(&mut self, host: &HostSnapshot, request: Request, now: Time) {
         let family = Family::of(request.target);
         let (scope, interval) = self.scope(host, request.link, family);

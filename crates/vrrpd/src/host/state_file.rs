@@ -20,8 +20,8 @@ use crate::host::sync_daemons::OwnedDaemon;
 use crate::maintenance::Maintenance;
 use crate::process::run_dir::RunDir;
 
-/// Writes that can wait take at most one part in this many of the time.
-const DUTY_CYCLE: u32 = 50;
+/// After a write, the next deferrable one waits this multiple of its duration.
+const WRITE_PAUSE_FACTOR: u32 = 50;
 /// The expected cost of writing one entry. Time beyond that is attributed to a busy host.
 const TIME_PER_ENTRY: Duration = Duration::from_micros(20);
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
@@ -195,7 +195,7 @@ impl StateFile {
 
 /// Returns the pause after a write. A small file that was slow to write does not cause a long one.
 fn pause_after(took: Duration, entries: usize) -> Duration {
-    took.min(TIME_PER_ENTRY * u32::try_from(entries).unwrap_or(u32::MAX)) * DUTY_CYCLE
+    took.min(TIME_PER_ENTRY * u32::try_from(entries).unwrap_or(u32::MAX)) * WRITE_PAUSE_FACTOR
 }
 
 fn write(path: &Path, state: &SavedState) -> io::Result<()> {

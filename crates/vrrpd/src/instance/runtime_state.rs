@@ -53,7 +53,7 @@ pub struct Instance {
     pub ip_id: u16,
     /// The highest AH sequence number sent or accepted.
     pub ah: auth_ah::Sequence,
-    /// Senders whose advertised VIPs recently matched ours. For a grace period they are obeyed even if the VIPs differ.
+    /// Senders whose advertised VIPs recently matched ours. For a grace period their advertisements are accepted even if the VIPs differ.
     pub(super) recent_peers: RecentPeers,
     /// The `unicast_src_ip` that has been usable at least once.
     pub(crate) usable_source: Option<IpAddr>,

@@ -26,7 +26,7 @@ pub struct Stats {
     pub peers: Vec<PeerStats>,
     /// The most recent state changes, oldest first.
     pub history: VecDeque<Transition>,
-    /// Log rate limits, keyed by [`Reject::kind`] or by the constants below. Most instances need at most one.
+    /// Log rate limits, keyed by [`Reject::kind`] or by a constant such as [`SEND_ERROR`]. Most instances need at most one.
     log_limits: Vec<(usize, RateLimiter)>,
 }
 

@@ -1,4 +1,4 @@
-//! Holds back each event until the host reflects it, so that a notify script finds the VIPs already added or removed.
+//! Delays each event until the host reflects it, so that a notify script finds the VIPs already added or removed.
 
 use std::collections::VecDeque;
 use std::time::Duration;

@@ -114,7 +114,7 @@ impl Sockets {
         }
     }
 
-    /// The capture on this interface, opened if there is none; none if the interface is gone.
+    /// Returns the capture on this interface, opening it if necessary. Returns `None` if the interface is gone.
     fn capture(&mut self, link: u32, family: Family) -> Option<&mut Capture> {
         if !self.captures.iter().any(|s| (s.link, s.family) == (link, family)) {
             let listener = self.listen(link, Kind::Protocol(family, PROTOCOL)).ok()?;
@@ -129,7 +129,7 @@ impl Sockets {
         Ok(listener)
     }
 
-    /// When [`Sockets::close_expired`] must be called.
+    /// Returns when [`Sockets::close_expired`] must be called.
     pub(super) fn deadline(&self) -> Option<Time> {
         self.captures.iter().filter(|s| !s.is_continuous).map(|s| s.until).min()
     }

@@ -41,7 +41,7 @@ impl ConflictState {
         self.conflicts.iter().filter(|conflict| !conflict.is_ambiguous())
     }
 
-    /// Describes any other network problem.
+    /// Describes a local firewall that drops advertisements, or the isolation of this host.
     pub fn trouble(&self, spec: &Spec) -> Option<String> {
         match (self.dropped_peer, self.gateway) {
             (Some(peer), _) => Some(format!("{peer} does not come through: {}", firewall_advice(spec))),

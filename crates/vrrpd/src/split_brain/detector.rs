@@ -116,7 +116,7 @@ impl Detector {
         };
         state.dropped_peer = state.dropped_peer.filter(|peer| *peer != from && !is_gone(*peer));
         if verdict.is_ok() && state.schedule.deadline().is_some() {
-            // Another master exists. If it does not receive this one, a probe finds its MAC address.
+            // Another master exists. If it does not receive our advertisements, a probe finds its MAC address.
             state.schedule.expedite(now);
             self.next = earliest([self.next, state.schedule.deadline()]);
         }
@@ -288,7 +288,7 @@ fn observe_advert(instance: &mut Monitored<'_>, advert: &CapturedAdvert, now: Ti
     let Some(&vrid) = payload.get(1).filter(|_| *rx_link == Some(link) && *source != Some(header.src)) else {
         return false;
     };
-    // This only selects what to report. Validation decides what is obeyed.
+    // This only selects what to report. Validation decides what affects the election.
     let shares_address = || {
         Packet::parse(&without_trailer(payload, header.src, header.dst), header.src, header.dst)
             .is_ok_and(|packet| !packet.vips.is_empty() && spec.overlap(&packet) != Overlap::None)

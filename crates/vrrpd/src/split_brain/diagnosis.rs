@@ -20,7 +20,7 @@ pub struct Conflict {
     pub host: Option<IpAddr>,
     /// The claim came from the network that carries the advertisements.
     pub(super) is_on_link: bool,
-    /// The other master and the fate of its advertisements, if any have arrived.
+    /// The other master and what happened to its advertisements, if any have arrived.
     pub(super) evidence: Option<(IpAddr, AdvertOutcome)>,
     pub(super) certainty: Certainty,
 }
@@ -91,7 +91,7 @@ impl Conflict {
     }
 }
 
-/// `192.168.15.111 is at 02:00:c0:a8:0f:65 (192.168.15.101), too`.
+/// Formats the conflict as `192.168.15.111 is at 02:00:c0:a8:0f:65 (192.168.15.101), too`.
 impl fmt::Display for Conflict {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let host = self.host.map(|h| format!(" ({h})")).unwrap_or_default();

@@ -46,7 +46,7 @@ pub(super) fn find_gateway(instance: &Monitored<'_>, rtnl: &mut Rtnl) -> Option<
     route.gateway.filter(|_| route.link == instance.link)
 }
 
-/// Advances the gateway check by one round, and reports a host that reaches nobody.
+/// Advances the gateway check by one round, and warns if neither the gateway nor another router responds.
 pub(super) fn check_gateway(instance: &mut Monitored<'_>, network: &mut NetworkIo, now: Time) {
     let Monitored { spec, split_brain: state, link, source, .. } = instance;
     if let GatewayCheck::Waiting(gateway, attempts) = state.gateway {

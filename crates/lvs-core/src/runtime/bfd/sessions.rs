@@ -43,7 +43,7 @@ struct Session {
     neighbour: IpAddr,
     state: State,
     history: History,
-    /// The line that bird.conf lacks has been logged.
+    /// True once the line that is missing from bird.conf has been logged.
     has_logged_hint: bool,
 }
 

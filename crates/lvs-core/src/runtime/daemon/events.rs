@@ -195,7 +195,7 @@ impl<C: Send + 'static> DaemonRuntime<C> {
         }
     }
 
-    /// Runs `load_config` on a background thread. Its result arrives as [`DaemonEvent::Config`].
+    /// Runs `read` on a background thread. Its result arrives as [`DaemonEvent::Config`].
     pub fn load_config(&mut self, now: Time, read: impl FnOnce() -> Result<C, String> + Send + 'static) {
         let poll = &self.poll;
         self.reload.read(now, read, |work| poll.add(work, 0, Interest::Read));

@@ -60,7 +60,7 @@ enum Outcome<'a> {
     Returned,
 }
 
-/// One packet's way through one table.
+/// The traversal of one table by one packet.
 struct Traversal<'a, 'p> {
     chains: HashMap<&'a str, &'a Chain>,
     packet: &'p Inbound<'p>,

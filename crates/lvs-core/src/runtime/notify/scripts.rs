@@ -21,7 +21,7 @@ pub struct NotifyScripts<K> {
     children: Children,
     /// One queue for each subject with a running or waiting script.
     queues: BTreeMap<K, Queue<(Run, Job)>>,
-    /// Includes the scripts that their queue no longer waits for.
+    /// All running scripts, including those that their queue no longer waits for.
     running: BTreeMap<u64, Run>,
     failures: Failures,
     max_concurrent: usize,

@@ -84,7 +84,7 @@ fn bad_shebangs(config: &Config, daemon: Tool) -> Vec<(Place, String)> {
     found
 }
 
-/// Decides by the running processes, or else by what is installed.
+/// Returns true if the daemons run under the `keepalived` command, judging by the running processes or else by what is installed.
 fn host_uses_keepalived_name() -> bool {
     let is_ours = |path: &str| fs::canonicalize(path).is_ok_and(|path| path.ends_with("vrrpd"));
     // Our `keepalived` process has no CAP_NET_ADMIN, so discovery ignores it. It is found as the parent of a daemon.

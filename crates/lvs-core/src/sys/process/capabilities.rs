@@ -63,7 +63,7 @@ pub(super) fn drop_all() -> Result<(), CapsError> {
     restrict(&CapsHashSet::new(), Some(&CapsHashSet::new()))
 }
 
-/// Drops the capabilities that no daemon needs for good: executing a program does not bring them back.
+/// Permanently drops the capabilities that no daemon needs: executing a program does not bring them back.
 pub(crate) fn confine() -> io::Result<()> {
     let kept = for_daemon().map_err(io::Error::other)?;
     for capability in caps::all().difference(&kept) {

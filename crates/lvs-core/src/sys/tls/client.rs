@@ -83,7 +83,7 @@ pub struct Negotiated {
     pub certificate: Option<String>,
 }
 
-/// The error is `Unsupported`, because it says nothing about the server's health.
+/// Returns the error for a missing library. Its kind is `Unsupported`, because it says nothing about the server's health.
 fn no_openssl() -> io::Error {
     let why =
         "TLS needs OpenSSL, and this host has no libssl.so: install it (Debian: libssl3, RHEL: openssl-libs)";
@@ -108,7 +108,7 @@ impl Context {
         const MODES: c_long = 1 | 2 | 0x10;
 
         let lib = library().ok_or_else(no_openssl)?;
-        // SAFETY: the context is checked and then used as OpenSSL's manual has it; all texts end with a NUL and are copied.
+        // SAFETY: the context is checked and then used as OpenSSL's manual specifies; all strings are NUL-terminated and copied.
         unsafe {
             (lib.ERR_clear_error)();
             let context = (lib.SSL_CTX_new)(lib.method);
@@ -132,7 +132,7 @@ impl Context {
     }
 }
 
-/// Sets a list to the most leading `parts` that the library accepts. If it accepts none, its default stays.
+/// Sets a list to the longest prefix of `parts` that the library accepts. If it accepts none, its default stays.
 ///
 /// # Safety
 /// `context` must point to a context, and `command` must take a string.
@@ -148,7 +148,7 @@ unsafe fn set_longest_list(lib: &Library, context: Pointer, command: c_int, part
 /// Loads a client certificate and its key into a context.
 ///
 /// # Safety
-/// The pointer must lead to a context.
+/// The pointer must point to a context.
 unsafe fn load_identity(lib: &Library, context: Pointer, identity: &Identity) -> io::Result<()> {
     let text = |text: &str| CString::new(text).map_err(io::Error::from);
     let pin = |path: &str| pin_file(path.as_ref()).map_err(|e| io::Error::other(format!("{path}: {e}")));

@@ -96,7 +96,7 @@ functions! {
     ERR_reason_error_string: fn(c_ulong) -> *const c_char;
 }
 
-// SAFETY: the pointer leads to a constant of the library.
+// SAFETY: the pointer refers to a constant of the library.
 unsafe impl Send for Library {}
 // SAFETY: as above.
 unsafe impl Sync for Library {}
@@ -165,11 +165,11 @@ impl Library {
     /// Sets options of a context.
     ///
     /// # Safety
-    /// The pointer must lead to a context.
+    /// The pointer must point to a context.
     pub(super) unsafe fn add_options(&self, context: Pointer, options: c_ulong) {
         /// `SSL_CTRL_OPTIONS`.
         const OPTIONS: c_int = 32;
-        // SAFETY: the caller's pointer leads to a context.
+        // SAFETY: the caller's pointer refers to a context.
         unsafe {
             match self.set_options {
                 Some(set) => drop(set(context, options)),
@@ -180,7 +180,7 @@ impl Library {
 
     /// Takes the oldest error from OpenSSL's error queue and returns its description.
     pub(super) fn last_error(&self) -> Option<String> {
-        // SAFETY: both functions may be called at any time; a reason is a constant text.
+        // SAFETY: both functions may be called at any time; a reason is a static string.
         let text = unsafe {
             match (self.ERR_get_error)() {
                 0 => null(),

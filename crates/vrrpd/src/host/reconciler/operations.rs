@@ -150,7 +150,7 @@ impl Reconciler {
             owner.outcome.created_vmac = true;
             self.next_audit = self.next_audit.min(now + UDEV_DELAY);
         }
-        // A new VMAC is silent, and so may be one that a reload has passed on from another instance.
+        // Transmission is disabled on a new VMAC, and possibly on one that a reload has moved from another instance.
         if owner.transmits {
             self.allow_transmit(id, true, network);
         }

@@ -23,9 +23,9 @@ pub(super) struct Reload<C> {
     work: Option<(Background<Result<C, String>>, Time)>,
     /// The reason why the last load could not start.
     failed: Option<String>,
-    /// Receive the result of the running reload.
+    /// The requesters that receive the result of the running reload.
     requesters: Vec<Requester>,
-    /// Arrived after the running reload started.
+    /// The requesters that arrived after the running reload started.
     queued: Vec<Requester>,
 }
 
