@@ -141,7 +141,7 @@ fn report_mode_leaves_the_election_alone() {
     wait(20 * SECONDS, "the master", || holds(&high));
     let daemon = low.spawn(&format!("{VRRPD} --split-brain report"));
     let line = daemon.wait_for_line("two hosts answer for it", 20 * SECONDS);
-    assert!(line.text.contains("a packet filter of this host drops"), "{}", line.text);
+    assert!(line.text.contains("this host's firewall (packet filter) drops"), "{}", line.text);
     settles("two masters, as with keepalived", || holds(&high) && holds(&low));
 }
 

@@ -13,7 +13,7 @@ fn password_mismatch_is_logged_and_master_keeps_sending() {
     };
     let [a, b] = routers([&v2(150, "right"), &v2(100, "wrong")]);
     let (high, low) = (a.spawn(VRRPD), Program::Keepalived.start(&b));
-    high.wait_for_line("rejected: wrong password: both of you may now be master", 20 * SECONDS);
+    high.wait_for_line("rejected: wrong password: both routers may now be master", 20 * SECONDS);
     wait(20 * SECONDS, "both are master", || holds(&a) && holds(&b));
     let metrics = a.ok("vrrpd metrics");
     assert!(metrics.contains("password"), "{metrics}");

@@ -68,7 +68,7 @@ impl Network {
                 [0, 1, 2, 3].map(|n| network.start_router(first + n, *program, &files[usize::from(n)]))
             });
             started_routers.iter().flatten().for_each(|router| drop(network.sent_at_the_end(router)));
-            let stalled = |router: &Router| router.daemon.log().contains("stood still");
+            let stalled = |router: &Router| router.daemon.log().contains("was stalled");
             if runs == 5 || !started_routers.iter().flatten().any(stalled) {
                 return (network, started_routers);
             }

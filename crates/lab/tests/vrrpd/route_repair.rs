@@ -98,6 +98,6 @@ fn failed_route_is_reported_and_retried() {
     host.ok("ip address add 10.77.0.1/24 dev ens224");
     wait(5 * SECONDS, "the route", || shown(&host).contains("10.8.0.0/16 via 10.77.0.9 dev ens224"));
     wait(5 * SECONDS, "nothing is missing", || !host.ok("vrrpd status").contains("not set") && unset(0));
-    daemon.wait_for_line("protocol 18 is set at last", 5 * SECONDS);
+    daemon.wait_for_line("protocol 18 is now set", 5 * SECONDS);
     assert_eq!(daemon.log().matches("cannot set").count(), 1, "{}", daemon.log());
 }

@@ -45,13 +45,13 @@ fn blocking_firewall_is_reported_and_causes_no_split_brain() {
                 let _high = other.start(&high);
                 wait(10 * SECONDS, "the higher-priority router to be master", || holds(&high));
                 let daemon = low.spawn(VRRPD);
-                let line = daemon
-                    .wait_for_line("a packet filter of this host drops its advertisements", 10 * SECONDS);
-                let command = line.text.split_once("let them in: ").map_or("", |(_, command)| command);
+                let line =
+                    daemon.wait_for_line("this host's firewall (packet filter) drops VRRP", 10 * SECONDS);
+                let command = line.text.split_once("to allow it, run: ").map_or("", |(_, command)| command);
                 assert!(command.starts_with(advice), "{}", line.text);
                 // On a busy machine it may have been master for a moment.
                 wait(10 * SECONDS, "one master", || {
-                    let trouble = "  trouble    192.168.15.100 does not come through";
+                    let trouble = "  trouble    advertisements from 192.168.15.100 are blocked";
                     holds(&high) && !holds(&low) && low.ok("vrrpd status").contains(trouble)
                 });
                 if advice.starts_with("firewall-cmd") {
@@ -81,8 +81,7 @@ fn firewall_enabled_later_causes_no_split_brain() {
         wait(10 * SECONDS, "the backup to see its master", sees_master);
         let known = daemon.lines().len();
         low.ok(&["bash", "-ec", FILTERS[0].0]);
-        let is_logged =
-            || daemon.lines_after(known).iter().any(|l| l.text.contains("drops its advertisements"));
+        let is_logged = || daemon.lines_after(known).iter().any(|l| l.text.contains("drops VRRP"));
         wait(20 * SECONDS, "the backup to see its master below the firewall", is_logged);
         low.ok("nft flush ruleset");
         wait(10 * SECONDS, "the warning to clear", || !low.ok("vrrpd status").contains("trouble"));

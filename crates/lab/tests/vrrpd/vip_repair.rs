@@ -37,7 +37,7 @@ fn failed_address_is_reported_and_retried() {
     wait(5 * SECONDS, "it is set", || host.ok("ip -o address show dev later").contains("192.168.32.111/32"));
     wait(5 * SECONDS, "nothing is missing", || !host.ok("vrrpd status").contains("not set"));
     assert!(unset(0), "{}", host.ok("vrrpd metrics"));
-    daemon.wait_for_line("192.168.32.111/32 on later is set at last", 5 * SECONDS);
+    daemon.wait_for_line("192.168.32.111/32 on later is now set", 5 * SECONDS);
     assert_eq!(daemon.log().matches("cannot set").count(), 1, "{}", daemon.log());
     assert_eq!(daemon.stop(10 * SECONDS), 0);
 }

@@ -126,8 +126,11 @@ impl<S: ConfigSource> Daemon<S> {
         let rejected = self.reconciler.has_rejected_address(*id);
         let has_all = router.may_transmit() && unset_vips.iter().all(|(vip, _)| vip.no_track);
         if (rejected || has_all) && tracking.set_addresses_rejected(&spec.name, rejected) {
-            let then =
-                if rejected { "another router may have its addresses" } else { "it has its addresses" };
+            let then = if rejected {
+                "the kernel rejects a VIP, so another router may take over"
+            } else {
+                "all VIPs are set"
+            };
             log::warn!("{}: {then}: {tracking}", spec.name);
             self.update_all_tracked(now);
         }

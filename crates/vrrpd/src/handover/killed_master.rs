@@ -43,7 +43,7 @@ pub fn settle(specs: &[Spec], network: &mut NetworkIo) -> Vec<Vip> {
     let (mut removed, mut quiesced) = (Vec::new(), Vec::new());
     if !instances.is_empty() {
         let names: Vec<_> = instances.iter().map(|i| i.spec.name.clone()).collect();
-        log::warn!("an earlier run was killed as master of {}: handing over in its place", names.join(", "));
+        log::warn!("an earlier run was killed as master of {}: completing its handover", names.join(", "));
         for instance in &mut instances {
             instance.find_interface(&network.host);
         }
@@ -59,7 +59,7 @@ pub fn settle(specs: &[Spec], network: &mut NetworkIo) -> Vec<Vip> {
     }
     sync_daemons::replace_all(vec![daemon.in_role(DaemonRole::Backup)], &network.host);
     if let Some(Err(e)) = quiesced.pop().map(QuiescedHost::end) {
-        log::error!("some weights are 0 until tcpcheck sees it: {e}");
+        log::error!("some weights stay 0 until tcpcheck restores them: {e}");
     }
     removed
 }

@@ -124,7 +124,7 @@ impl Quiescer {
         }
         for quiesced in over {
             if let Err(e) = quiesced.end() {
-                log::error!("after the handover some weights are 0 until tcpcheck sees it: {e}");
+                log::error!("after the handover some weights stay 0 until tcpcheck restores them: {e}");
             }
         }
     }

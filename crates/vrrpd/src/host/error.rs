@@ -77,7 +77,7 @@ fn attempt_message<E: Display + PartialEq>(
 ) -> Option<String> {
     (previous != error).then(|| match error {
         Some(error) => format!("cannot set {what}: {error}: trying again every second"),
-        None => format!("{what} is set at last"),
+        None => format!("{what} is now set"),
     })
 }
 
@@ -94,7 +94,7 @@ mod tests {
         assert_eq!(message(None, Some(&"a")).unwrap(), "cannot set X: a: trying again every second");
         assert_eq!(message(Some(&"a"), Some(&"a")), None);
         assert!(message(Some(&"a"), Some(&"b")).is_some());
-        assert_eq!(message(Some(&"b"), None).unwrap(), "X is set at last");
+        assert_eq!(message(Some(&"b"), None).unwrap(), "X is now set");
     }
 
     #[test]

@@ -29,7 +29,7 @@ impl LinkDelays {
         let Some(known) = known.filter(|k| k.usable() != new.usable()) else {
             if before.is_some() {
                 log::info!(
-                    "{}: it was {} for a moment only",
+                    "{}: the link was {} for less than its configured delay: ignored",
                     new.name,
                     if new.usable() { "down" } else { "up" }
                 );

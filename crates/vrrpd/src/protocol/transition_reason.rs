@@ -138,7 +138,7 @@ impl fmt::Display for Note {
                 write!(f, "{from} claims to be master with the lower priority {theirs}: answered")
             }
             Self::Overslept { late } => {
-                write!(f, "this process stood still, the advertisement is {:.2} s late", late.as_secs_f64())
+                write!(f, "this process was stalled: the advertisement is {:.2} s late", late.as_secs_f64())
             }
             Self::Tolerated { master, theirs, wait: None } => {
                 write!(f, "{master} stays master with the lower priority {theirs}: nopreempt")

@@ -75,7 +75,7 @@ pub enum Reject {
     #[error("TTL {0} instead of 255: it did not come from this network")]
     Ttl(u8),
     /// A unicast packet has a TTL outside the peer's `min_ttl` and `max_ttl`.
-    #[error("TTL {0} outside the bounds of this peer")]
+    #[error("TTL {0} outside this peer's min_ttl and max_ttl")]
     PeerTtl(u8),
     /// The sender of a unicast packet is not a configured peer.
     #[error("the sender is not in unicast_peer")]
@@ -95,7 +95,7 @@ pub enum Reject {
         ours: Version,
     },
     /// Version 2 routers must agree on the interval.
-    #[error("advertisement interval {}, here it is {} (version 2 demands the same)", theirs.as_secs(), ours.as_secs())]
+    #[error("advertisement interval {}, here it is {} (version 2 requires equal intervals)", theirs.as_secs(), ours.as_secs())]
     Interval {
         /// The interval in the packet.
         theirs: Duration,
@@ -111,13 +111,13 @@ pub enum Reject {
         ours: u8,
     },
     /// The VRRPv2 password does not match.
-    #[error("wrong password: both of you may now be master")]
+    #[error("wrong password: both routers may now be master")]
     Password,
     /// The integrity check of the authentication header (AH) failed.
     #[error("its authentication header is invalid: auth_pass differs, or the packet was modified in transit")]
     Forged,
     /// The AH sequence number is not above the last one, so the packet is a replay.
-    #[error("a repeated packet: number {number} after {last}")]
+    #[error("a replayed packet: AH sequence number {number} after {last}")]
     Repeated {
         /// The sequence number in the packet.
         number: u32,

@@ -44,9 +44,11 @@ impl ConflictState {
     /// Describes a local firewall that drops advertisements, or the isolation of this host.
     pub fn trouble(&self, spec: &Spec) -> Option<String> {
         match (self.dropped_peer, self.gateway) {
-            (Some(peer), _) => Some(format!("{peer} does not come through: {}", firewall_advice(spec))),
+            (Some(peer), _) => {
+                Some(format!("advertisements from {peer} are blocked: {}", firewall_advice(spec)))
+            }
             (None, GatewayCheck::Isolated(gateway)) => Some(format!(
-                "this host reaches neither its gateway {gateway} nor another router on {}: it is probably the one that is cut off",
+                "no response from the gateway {gateway} or any other router on {}: this host is probably cut off from the network",
                 spec.interface
             )),
             _ => None,

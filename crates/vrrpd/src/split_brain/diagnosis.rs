@@ -65,7 +65,7 @@ impl Conflict {
                 )
             }
             AdvertOutcome::Accepted => format!(
-                "advertisements from {from} arrive, so it does not hear this host. Possible causes: its firewall drops IP protocol {}, \
+                "advertisements from {from} arrive, but that router stays master, so it does not hear this host. Possible causes: its firewall drops IP protocol {}, \
                  it rejects the advertisements, or the network loses them; read its log and run 'vrrpd check FILE' there",
                 spec.protocol()
             ),
@@ -76,7 +76,7 @@ impl Conflict {
         let transport = if spec.advert_filter.peers.is_empty() {
             let [own, other] = [own, self.host].map(|a| a.map_or("ADDRESS".to_owned(), |a| a.to_string()));
             format!(
-                "the network passes no multicast (write unicast_peer {{ {other} }} here and unicast_peer {{ {own} }} there)"
+                "the network blocks multicast (write unicast_peer {{ {other} }} here and unicast_peer {{ {own} }} there)"
             )
         } else {
             "unicast_peer or unicast_src_ip is wrong on either host".to_owned()
@@ -103,7 +103,7 @@ impl fmt::Display for Conflict {
 pub(super) fn firewall_advice(spec: &Spec) -> String {
     let command = firewall::allow_vrrp(spec.family);
     format!(
-        "a packet filter of this host drops its advertisements on {}; let them in: {command}",
+        "this host's firewall (packet filter) drops VRRP on {}; to allow it, run: {command}",
         spec.interface
     )
 }

@@ -79,6 +79,6 @@ pub(super) fn check_gateway(instance: &mut Monitored<'_>, network: &mut NetworkI
 pub(super) fn observe_gateway(instance: &mut Monitored<'_>, claim: Claim) {
     let gateway = &mut instance.split_brain.gateway;
     if gateway.address() == Some(claim.vip) && matches!(std::mem::take(gateway), GatewayCheck::Isolated(_)) {
-        log::info!("{}: the gateway {} answers", instance.spec.name, claim.vip);
+        log::info!("{}: the gateway {} responds now", instance.spec.name, claim.vip);
     }
 }

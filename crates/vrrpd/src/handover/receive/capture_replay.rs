@@ -117,7 +117,10 @@ impl Capture {
 impl Drop for Capture {
     fn drop(&mut self) {
         if self.packets.len() > 0 {
-            log::info!("{} packets came before their connections were known here", self.packets.len());
+            log::info!(
+                "{} packets arrived before their connection state during the handover",
+                self.packets.len()
+            );
         }
     }
 }

@@ -85,7 +85,7 @@ impl<C: Send + 'static> Reload<C> {
                 return None;
             }
             Err(TryRecvError::Empty) => Err(format!(
-                "not read within {READ_TIMEOUT:?}: the file, or one that it includes, does not answer"
+                "not read within {READ_TIMEOUT:?}: reading the file, or one that it includes, is blocked"
             )),
             Err(TryRecvError::Disconnected) => {
                 Err("the configuration loader crashed: please report this bug".to_owned())

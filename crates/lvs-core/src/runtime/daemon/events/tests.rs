@@ -88,7 +88,7 @@ fn hanging_load_times_out() {
     let due = fixture.runtime.deadline().unwrap();
     assert!(fixture.runtime.next(now).is_none() && due > now);
     assert!(
-        matches!(fixture.runtime.next(due), Some(DaemonEvent::Config(Err(why))) if why.contains("does not answer"))
+        matches!(fixture.runtime.next(due), Some(DaemonEvent::Config(Err(why))) if why.contains("is blocked"))
     );
 }
 
