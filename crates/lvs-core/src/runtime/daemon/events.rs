@@ -19,7 +19,7 @@ use crate::runtime::daemon::control_socket::{LineServer, Request};
 use crate::runtime::daemon::metrics_server::MetricsServer;
 use crate::runtime::daemon::systemd::Systemd;
 use crate::sys::poll::{Interest, Poll};
-use crate::sys::process::{capabilities, memory, script_launcher};
+use crate::sys::process::{capabilities, memory, privileged_launcher};
 use crate::sys::signals::{ReceivedSignal, Signals};
 use crate::time::{Time, earliest};
 use deletion_watch::DeletionWatch;
@@ -68,7 +68,7 @@ pub struct DaemonRuntime<C> {
 /// # Errors
 /// Returns a message that names the step that failed.
 pub fn init_process(tool: &'static str, level: LevelFilter) -> Result<(), String> {
-    script_launcher::init().map_err(|e| format!("cannot start the script launcher: {e}"))?;
+    privileged_launcher::init().map_err(|e| format!("cannot start the script launcher: {e}"))?;
     capabilities::confine().map_err(|e| format!("cannot drop capabilities: {e}"))?;
     crate::runtime::daemon::log::init(tool, level).map_err(|e| format!("cannot start the log: {e}"))
 }

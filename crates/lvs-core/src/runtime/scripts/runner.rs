@@ -22,7 +22,7 @@ pub use crate::compat::in_runtime_scripts_runner::*;
 use crate::runtime::scripts::job::{self, Job};
 use crate::runtime::scripts::stderr::{LastLine, StderrPipe};
 use crate::sys::poll::{Event, Interest, Poll};
-use crate::sys::process::{child, script_launcher, thread};
+use crate::sys::process::{child, privileged_launcher, thread};
 
 /// The poll token of the starter thread. Programs use their numbers as tokens.
 const WAKE_TOKEN: u64 = u64::MAX - 1;
@@ -346,7 +346,7 @@ impl Starter {
         let (wake, waker) = UnixStream::pair()?;
         wake.set_nonblocking(true)?;
         waker.set_nonblocking(true)?;
-        script_launcher::run(move || {
+        privileged_launcher::run(move || {
             thread::start("scripts", STACK_BYTES, move || start_all(&jobs, &done, waker))
         })?;
         poll.add(&wake, WAKE_TOKEN, Interest::Read)?;

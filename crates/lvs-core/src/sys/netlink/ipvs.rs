@@ -19,7 +19,7 @@ use crate::ipvs::{Info, Ipvs, IpvsError, ServerState, ServiceState, count};
 use crate::nlattr;
 use crate::sys::file;
 use crate::sys::process::permission_hint::permission_hint;
-use crate::sys::process::script_launcher;
+use crate::sys::process::privileged_launcher;
 
 /// The message type of the generic netlink controller, which resolves family names to IDs.
 const CONTROLLER: u16 = 16;
@@ -249,7 +249,7 @@ enum ModprobeError {
 /// Runs `modprobe ip_vs`.
 fn load_module() -> Result<(), ModprobeError> {
     // A daemon's own threads may not load modules.
-    let run = script_launcher::run(|| {
+    let run = privileged_launcher::run(|| {
         Command::new("/sbin/modprobe").args(["--", "ip_vs"]).stdin(Stdio::null()).output()
     });
     let output = run.map_err(ModprobeError::Spawn)?;

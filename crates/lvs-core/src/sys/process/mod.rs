@@ -11,8 +11,8 @@ pub mod memory;
 pub(crate) mod memory_budget;
 pub mod permission_hint;
 pub mod pid1_init;
+pub(crate) mod privileged_launcher;
 pub mod sched_mlock;
-pub(crate) mod script_launcher;
 pub(crate) mod thread;
 
 #[doc(hidden)]
