@@ -1,7 +1,7 @@
 //! Compatibility with programs that start, signal and monitor keepalived.
 //!
-//! Under the name `keepalived`, the binary supervises `vrrpd` and `tcpcheck` as child processes. [`dump_formats`] and [`snmp_mib`] present
-//! the state of vrrpd in keepalived's formats.
+//! Under the name `keepalived`, the binary supervises `vrrpd` and `tcpcheck` as child processes. [`dump_formats`] and
+//! [`snmp_mib`] present the state of vrrpd in keepalived's formats.
 
 mod command;
 mod config_test;

@@ -6,7 +6,7 @@
 //! state has arrived, it drops its own TCP replies from the service ports, relays client packets to the old master, and
 //! later replays them into its own IPVS.
 //!
-//! Two hosts that are both director and real server also need the backup to stop forwarding (`sync_daemon`), and new
+//! Two hosts that are both director and real server also need the backup to stop forwarding (`sync_daemon_roles`), and new
 //! connections must not loop between them (`quiesce`).
 //!
 //! A crash leaves no time for a handover. With `lvs_sync_daemon`, `resync` keeps the backup's table complete in advance.

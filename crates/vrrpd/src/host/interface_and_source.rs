@@ -1,4 +1,4 @@
-//! Resolves the interfaces of an instance in the [`HostSnapshot`] snapshot.
+//! Finds an instance's interface and source address in the [`HostSnapshot`], and sets a fault if either is unusable.
 
 use lvs_core::sys::rtnl::Link;
 use lvs_core::sys::sysctl::{self, Key};

@@ -1,8 +1,8 @@
 //! The host's network state: addresses, VMACs, routes, rules, sysctls and sync daemons, and the sockets that vrrpd uses.
 //!
-//! [`desired_state`] derives what the host should have from an instance, [`change_order`] compares that with the [`snapshot`] of the kernel's
-//! state, and the [`reconciler`] applies the difference after every event and periodically. What vrrpd is about to create is
-//! first written to the [`state_file`], so that [`leftovers`] can remove it after a crash.
+//! [`desired_state`] derives what the host should have from an instance, [`change_order`] compares that with the [`snapshot`] of
+//! the kernel's state, and the [`reconciler`] applies the difference after every event and periodically. What vrrpd is about to
+//! create is first written to the [`state_file`], so that [`leftovers`] can remove it after a crash.
 
 pub mod addresses;
 pub mod arp_rate_limit;
