@@ -61,12 +61,12 @@ impl ServerHealth {
 
     /// Returns the weight to set in the table while the server is in use.
     pub fn effective(&self, server: &RealServer) -> u32 {
-        let whole = self.weight.unwrap_or(*server.weight);
-        if self.drained || self.suspected || whole == 0 {
+        let full_weight = self.weight.unwrap_or(*server.weight);
+        if self.drained || self.suspected || full_weight == 0 {
             return 0;
         }
-        let part = u64::from(whole) * u64::from(self.share.min(1000)) / 1000;
-        u32::try_from(part).unwrap_or(whole).max(1)
+        let part = u64::from(full_weight) * u64::from(self.share.min(1000)) / 1000;
+        u32::try_from(part).unwrap_or(full_weight).max(1)
     }
 }
 
@@ -93,8 +93,8 @@ impl ServiceHealth {
     /// quorum + hysteresis.
     pub fn update_quorum(&mut self, vs: &VirtualServer) -> Option<bool> {
         let sum = self.live_weight(vs);
-        let (quorum, slack) = (u64::from(*vs.quorum), u64::from(*vs.hysteresis));
-        let need = if self.quorum { quorum.saturating_sub(slack) } else { quorum + slack };
+        let (quorum, hysteresis) = (u64::from(*vs.quorum), u64::from(*vs.hysteresis));
+        let need = if self.quorum { quorum.saturating_sub(hysteresis) } else { quorum + hysteresis };
         let now = sum > 0 && sum >= need;
         let changed = now != self.quorum;
         self.quorum = now;
@@ -218,12 +218,16 @@ pub fn entries<'a>(
     health: &ServiceHealth,
     keys: &'a [ServiceKey],
 ) -> impl Iterator<Item = (ServiceKey, ServiceEntry)> + use<'a> {
-    let open = health.quorum || vs.sorry.is_none();
+    let uses_real_servers = health.quorum || vs.sorry.is_none();
     let real = vs.real_servers.iter().zip(&health.servers);
     let mut wanted: Vec<(Endpoint, Server)> = real
         .filter_map(|(server, h)| {
             let (upper, lower) = (*server.upper, *server.lower);
-            let value = Server { upper, lower, ..Server::new(*server.forward, weight(server, *h, open)?) };
+            let value = Server {
+                upper,
+                lower,
+                ..Server::new(*server.forward, weight(server, *h, uses_real_servers)?)
+            };
             Some((*server.endpoint, value))
         })
         .collect();
@@ -280,8 +284,8 @@ fn sorry(sorry: &Sorry, quorum: bool) -> Option<(Endpoint, Server)> {
 }
 
 /// Returns a real server's weight in the table, or `None` if it must not be in the table.
-fn weight(server: &RealServer, h: ServerHealth, open: bool) -> Option<u32> {
-    match (h.up || h.kept, open) {
+fn weight(server: &RealServer, h: ServerHealth, uses_real_servers: bool) -> Option<u32> {
+    match (h.up || h.kept, uses_real_servers) {
         _ if h.removed => None,
         (true, true) => Some(h.effective(server)),
         // The sorry server takes over. A drained server stays at weight 0 to keep its connections. So does a server
@@ -315,8 +319,9 @@ pub fn table_weights(vs: &VirtualServer, keys: &[ServiceKey], table: &Table) -> 
         return None;
     }
     let found = |s: &RealServer| {
-        let led = found.iter().find(|(key, _)| s.forward.reaches(key.family(), s.endpoint.addr));
-        led.and_then(|(key, entry)| entry.servers.get(&table_endpoint(*s.endpoint, *s.forward, key)))
+        let reaching = found.iter().find(|(key, _)| s.forward.reaches(key.family(), s.endpoint.addr));
+        reaching
+            .and_then(|(key, entry)| entry.servers.get(&table_endpoint(*s.endpoint, *s.forward, key)))
             .map(|f| f.weight)
     };
     Some(vs.real_servers.iter().map(found).collect())

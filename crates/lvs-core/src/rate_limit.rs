@@ -9,8 +9,8 @@ use crate::time::Time;
 /// A rate limiter that allows one event per interval and counts the suppressed ones.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct RateLimiter {
-    open: Option<Time>,
-    held: u64,
+    next_allowed: Option<Time>,
+    suppressed: u64,
 }
 
 impl RateLimiter {
@@ -24,12 +24,12 @@ impl RateLimiter {
 
     /// [`RateLimiter::pass`] for `count` events at once.
     pub fn pass_all(&mut self, count: u64, now: Time) -> Option<u64> {
-        if self.open.is_some_and(|open| now < open) {
-            self.held += count;
+        if self.next_allowed.is_some_and(|next_allowed| now < next_allowed) {
+            self.suppressed += count;
             return None;
         }
-        self.open = Some(now + Self::INTERVAL);
-        Some(std::mem::take(&mut self.held))
+        self.next_allowed = Some(now + Self::INTERVAL);
+        Some(std::mem::take(&mut self.suppressed))
     }
 }
 
@@ -39,12 +39,12 @@ mod tests {
 
     #[test]
     fn allows_one_event_per_interval_and_counts_the_rest() {
-        let mut gate = RateLimiter::default();
+        let mut limiter = RateLimiter::default();
         let at = |s: u64| Time::ZERO + Duration::from_secs(s);
-        assert_eq!(gate.pass(at(0)), Some(0));
-        assert_eq!((1..60).filter_map(|s| gate.pass(at(s))).count(), 0);
-        assert_eq!(gate.pass(at(60)), Some(59));
-        assert_eq!(gate.pass_all(3, at(61)), None);
-        assert_eq!(gate.pass_all(2, at(120)), Some(3));
+        assert_eq!(limiter.pass(at(0)), Some(0));
+        assert_eq!((1..60).filter_map(|s| limiter.pass(at(s))).count(), 0);
+        assert_eq!(limiter.pass(at(60)), Some(59));
+        assert_eq!(limiter.pass_all(3, at(61)), None);
+        assert_eq!(limiter.pass_all(2, at(120)), Some(3));
     }
 }

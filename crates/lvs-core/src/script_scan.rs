@@ -50,8 +50,9 @@ fn uses_keepalived(words: &[&str], lists_processes: bool, variables: &HashSet<St
         let is_search = lists_processes && program(word).ends_with("grep") && !words.contains(&"-v");
         is_search || PROCESS_TOOLS.contains(&program(word))
     };
-    let names_it = |word: &&str| is_name(word) || variables.contains(word.trim_end_matches(".service"));
-    words.iter().any(is_file) || words.iter().skip_while(|word| !is_tool(word)).any(names_it)
+    let names_keepalived =
+        |word: &&str| is_name(word) || variables.contains(word.trim_end_matches(".service"));
+    words.iter().any(is_file) || words.iter().skip_while(|word| !is_tool(word)).any(names_keepalived)
 }
 
 /// Returns `$SERVICE` for `SERVICE=keepalived`.

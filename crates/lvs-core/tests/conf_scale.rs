@@ -33,13 +33,13 @@ fn file(services: u32) -> String {
 }
 
 /// Returns this thread's CPU time, which is independent of other load on the machine.
-fn busy() -> Duration {
+fn cpu_time() -> Duration {
     let stat = std::fs::read_to_string("/proc/thread-self/schedstat").unwrap();
     Duration::from_nanos(stat.split(' ').next().unwrap().parse().unwrap())
 }
 
 /// Largest resident set so far, in KiB.
-fn peak() -> u64 {
+fn peak_rss_kib() -> u64 {
     let status = std::fs::read_to_string("/proc/self/status").unwrap();
     let line = status.lines().find(|l| l.starts_with("VmHWM:")).unwrap();
     line.split_ascii_whitespace().nth(1).unwrap().parse().unwrap()
@@ -48,20 +48,20 @@ fn peak() -> u64 {
 /// Seconds to parse a file of this many services.
 fn measure(services: u32) -> f64 {
     let text = file(services);
-    let (before, start) = (peak(), busy());
+    let (before, start) = (peak_rss_kib(), cpu_time());
     let (config, findings) = parse("large.conf", text.as_bytes(), &mut NoFiles, &Env::default());
-    let seconds = (busy() - start).as_secs_f64();
+    let seconds = (cpu_time() - start).as_secs_f64();
     assert_eq!(config.virtual_servers.len(), services as usize);
     assert_eq!(
         config.virtual_servers.iter().map(|vs| vs.real_servers.len()).sum::<usize>(),
         services as usize * 10
     );
-    assert_eq!(findings.len(), 1, "the schedule, once");
+    assert_eq!(findings.len(), 1, "only the check-schedule note is expected");
     println!(
         "{services:>6} virtual servers, {:>6} real servers, {:>5} KiB: {seconds:.3} s, {} MiB more",
         services * 10,
         text.len() >> 10,
-        peak().saturating_sub(before) >> 10
+        peak_rss_kib().saturating_sub(before) >> 10
     );
     seconds
 }
@@ -74,7 +74,7 @@ fn time_grows_linearly() {
 }
 
 #[test]
-fn a_quarter_megabyte_on_one_line_or_in_one_block_ends_soon() {
+fn huge_lines_and_blocks_parse_quickly() {
     let words = "word ".repeat(50_000);
     let quotes = "\"".repeat(1 << 18);
     let braces = "{ ".repeat(1 << 17);
@@ -82,9 +82,9 @@ fn a_quarter_megabyte_on_one_line_or_in_one_block_ends_soon() {
     let lines = "x\n".repeat(25_000);
     let dollars = "$A ".repeat(25_000);
     for text in [words, quotes, braces, closing, lines, dollars] {
-        let start = busy();
+        let start = cpu_time();
         let _ = parse("odd.conf", text.as_bytes(), &mut NoFiles, &Env::default());
-        let took = busy() - start;
+        let took = cpu_time() - start;
         println!("{text:.20}...: {took:?}");
         assert!(took < Duration::from_secs(5), "{text:.20}...: {took:?}");
     }
@@ -117,10 +117,10 @@ proptest! {
         let time = |rounds: usize| {
             let rounds = (1..=rounds).flat_map(|n| kinds.iter().map(move |k| LINES[*k].replace('#', &n.to_string())));
             let text = rounds.collect::<Vec<_>>().join("\n");
-            let start = busy();
+            let start = cpu_time();
             let (config, _) = parse("odd.conf", text.as_bytes(), &mut NoFiles, &Env::default());
             let _ = lvs_core::desired::keys(&config);
-            busy() - start
+            cpu_time() - start
         };
         let (few, many) = (time(400), time(3200));
         prop_assert!(many < few * 24 + Duration::from_millis(300), "{kinds:?}: {few:?}, then {many:?}");
@@ -140,15 +140,15 @@ fn doubled(first: &str, line: &str, times: usize) -> String {
 #[test]
 fn nested_expansion_stops_at_its_limit() {
     // A tenth of the limit on generated lines.
-    let start = busy();
+    let start = cpu_time();
     parse("lines.conf", "x $A\n".repeat(100_000).as_bytes(), &mut NoFiles, &Env::default());
-    let written = busy() - start;
+    let written = cpu_time() - start;
     println!("100,000 lines: {written:?}");
     let rounds = "~SEQ(a, 1000) ".repeat(10);
     let cases = [
-        ("empty ones, doubled", doubled("", "{}{}", 40), "too-large"),
-        ("full ones, doubled", doubled("text", "{}{}", 40), "too-large"),
-        ("of several lines, doubled", doubled("\\\n", "{}\\\n{}", 30), "too-large"),
+        ("empty definitions, doubled", doubled("", "{}{}", 40), "too-large"),
+        ("nonempty definitions, doubled", doubled("text", "{}{}", 40), "too-large"),
+        ("multi-line definitions, doubled", doubled("\\\n", "{}\\\n{}", 30), "too-large"),
         ("a long chain", doubled("", "{}", 100_000), "too-deep"),
         (
             "one long value, often",
@@ -178,10 +178,10 @@ fn nested_expansion_stops_at_its_limit() {
         ),
     ];
     for (name, text, code) in cases {
-        let start = busy();
+        let start = cpu_time();
         let (_, findings) = parse("odd.conf", text.as_bytes(), &mut NoFiles, &Env::default());
-        let took = busy() - start;
-        println!("{name}: {took:?}, {} MiB at most", peak() >> 10);
+        let took = cpu_time() - start;
+        println!("{name}: {took:?}, {} MiB at most", peak_rss_kib() >> 10);
         assert!(findings.iter().any(|f| f.code == code), "{name}: {findings:.300?}");
         assert!(took < written * 10, "{name}: {took:?}, 100,000 written lines {written:?}");
     }

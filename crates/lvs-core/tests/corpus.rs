@@ -18,7 +18,7 @@ use lvs_core::conf::{Config, Diag, Env, NoFiles, Severity, parse};
 const KEEPALIVED: &str = include_str!("corpus/keepalived.tsv");
 
 /// Lines that keepalived complains about and we do not, with the reason.
-const ELSEWHERE: [(&str, &[u32], &str); 9] = [
+const KNOWN_DIFFERENCES: [(&str, &[u32], &str); 9] = [
     ("032.conf", &[], UNDEFINED),
     ("039.conf", &[39], UNDEFINED),
     ("047.conf", &[], UNDEFINED),
@@ -30,7 +30,7 @@ const ELSEWHERE: [(&str, &[u32], &str); 9] = [
     ("066.conf", &[45], AFTER_BLOCK),
 ];
 const UNDEFINED: &str =
-    "${NAME} is not defined; we say so there, and its braces do not take the block apart as in keepalived";
+    "${NAME} is not defined; we report it at its use, whereas keepalived parses its braces as a block";
 const NO_USER: &str = "the script's user does not exist on the host that keepalived ran on";
 const AFTER_BLOCK: &str = "we skip the unknown block as a whole, keepalived loses count of its braces";
 
@@ -86,7 +86,7 @@ fn worst(findings: &[Diag]) -> &'static str {
 }
 
 #[test]
-fn a_file_that_keepalived_takes_has_no_error() {
+fn files_valid_for_keepalived_have_no_errors() {
     let Some(directory) = directory() else { return };
     let ours = findings(&directory);
     let wrong: Vec<&str> = keepalived()
@@ -97,29 +97,30 @@ fn a_file_that_keepalived_takes_has_no_error() {
 }
 
 #[test]
-fn where_keepalived_complains_we_do() {
+fn lines_reported_by_keepalived_have_findings() {
     let Some(directory) = directory() else { return };
     let ours = findings(&directory);
-    let mut silent = Vec::new();
+    let mut unreported = Vec::new();
     for (name, _, lines) in keepalived() {
-        let said = |line: u32| ours[name].iter().any(|d| (d.line()..=d.until).contains(&line));
-        silent.extend(lines.into_iter().filter(|l| !said(*l)).map(|line| (name, line)));
+        let is_reported = |line: u32| ours[name].iter().any(|d| (d.line()..=d.until).contains(&line));
+        unreported.extend(lines.into_iter().filter(|l| !is_reported(*l)).map(|line| (name, line)));
     }
-    let excuses = |(name, lines, _): &(&str, &[u32], _), at: &(&str, u32)| {
+    let covers = |(name, lines, _): &(&str, &[u32], _), at: &(&str, u32)| {
         *name == at.0 && (lines.is_empty() || lines.contains(&at.1))
     };
-    let new: Vec<_> = silent.iter().filter(|at| !ELSEWHERE.iter().any(|e| excuses(e, at))).collect();
+    let new: Vec<_> =
+        unreported.iter().filter(|at| !KNOWN_DIFFERENCES.iter().any(|e| covers(e, at))).collect();
     assert!(new.is_empty(), "keepalived complains about these lines and we do not: {new:?}");
     // An unused exception could hide a future regression.
-    let needless = ELSEWHERE.iter().filter(|(name, lines, _)| {
-        let of_file: Vec<u32> = silent.iter().filter(|at| at.0 == *name).map(|at| at.1).collect();
+    let unused = KNOWN_DIFFERENCES.iter().filter(|(name, lines, _)| {
+        let of_file: Vec<u32> = unreported.iter().filter(|at| at.0 == *name).map(|at| at.1).collect();
         of_file.is_empty() || !lines.iter().all(|l| of_file.contains(l))
     });
-    assert_eq!(needless.map(|e| e.0).collect::<Vec<_>>(), [""; 0], "we complain about these lines, too");
+    assert_eq!(unused.map(|e| e.0).collect::<Vec<_>>(), [""; 0], "these known differences no longer occur");
 }
 
 #[test]
-fn what_is_read_can_be_printed_and_read_again() {
+fn corpus_round_trips() {
     let Some(directory) = directory() else { return };
     let env = Env { id: "idhost".to_owned(), ..Env::default() };
     for (name, ..) in keepalived() {
@@ -129,12 +130,12 @@ fn what_is_read_can_be_printed_and_read_again() {
         let printed = print(&config);
         let (again, _) = parse(name, printed.as_bytes(), &mut NoFiles, &env);
         let again = Config { outline: config.outline.clone(), ..again };
-        assert!(config == again, "{name} is another file after printing:\n{printed}");
+        assert!(config == again, "{name} changes when printed and parsed again:\n{printed}");
     }
 }
 
 #[test]
-fn the_table_of_verdicts_is_current() {
+fn golden_results_are_current() {
     let Some(directory) = directory() else { return };
     let ours = findings(&directory);
     let table: String =

@@ -22,7 +22,7 @@ const UNREAD: [(&str, &[&str]); 4] = [
 /// Fields that the tools use indirectly: those that the parser converts into others, parts of the fields above, the
 /// FIFO that tcpcheck opens with the common one, the error count of a left-out block, and the settings for this crate's
 /// email alerts. `is_folded` exists only for compatibility.
-const INHERITED: [&str; 21] = [
+const USED_INDIRECTLY: [&str; 21] = [
     "checker",
     "check_unicast_src",
     "default_interface",
@@ -87,15 +87,15 @@ fn every_field_of_the_model_is_read_by_a_tool() {
     };
     let unread: BTreeSet<String> = fields().into_iter().filter(|f| !read(f)).collect();
     let known: BTreeSet<String> =
-        UNREAD.iter().map(|(field, _)| *field).chain(INHERITED).map(str::to_owned).collect();
-    let surprising: Vec<&String> = unread.difference(&known).collect();
-    assert!(surprising.is_empty(), "no tool reads {surprising:?}");
+        UNREAD.iter().map(|(field, _)| *field).chain(USED_INDIRECTLY).map(str::to_owned).collect();
+    let unexpected: Vec<&String> = unread.difference(&known).collect();
+    assert!(unexpected.is_empty(), "no tool reads {unexpected:?}");
     let read_now: Vec<&str> = UNREAD.iter().map(|(f, _)| *f).filter(|f| !unread.contains(*f)).collect();
     assert!(read_now.is_empty(), "a tool reads {read_now:?}: their keywords are used now");
 }
 
 #[test]
-fn what_no_tool_reads_is_not_called_used() {
+fn unread_keywords_are_not_declared_as_used() {
     let unread: BTreeSet<&str> = UNREAD.iter().flat_map(|(_, keywords)| *keywords).copied().collect();
     let mut wrong = Vec::new();
     blocks(&mut |path, block| {

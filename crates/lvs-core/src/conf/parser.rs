@@ -49,9 +49,9 @@ pub(crate) fn parse_with(
     let (mut config, auth_hmac) = read::config(&sources, &tree, read_key_file, &mut findings);
     env.host.iter().for_each(|host| auth_hmac.warn_exposed(&config.files, host, &mut findings));
     findings::advise(&config, env, &mut findings);
-    let whole = if config.instances.is_empty() { Tool::Tcpcheck } else { Tool::Vrrpd };
+    let fallback_tool = if config.instances.is_empty() { Tool::Tcpcheck } else { Tool::Vrrpd };
     read::leave_out(&mut config, &mut findings);
-    Parsed { config, auth_hmac: auth_hmac.blocks, findings: findings.finish(&sources, whole) }
+    Parsed { config, auth_hmac: auth_hmac.blocks, findings: findings.finish(&sources, fallback_tool) }
 }
 
 #[doc(hidden)]

@@ -82,8 +82,8 @@ fn group(lines: &str) -> (Vec<String>, Vec<&'static str>) {
         GroupEntry::Range { first, last, .. } => format!("{first} {last}"),
         GroupEntry::Mark { mark, .. } => mark.to_string(),
     };
-    let said = findings.iter().filter(|d| d.severity > Severity::Note).map(|d| d.code).collect();
-    (entries.map(|e| range(e)).collect(), said)
+    let reported = findings.iter().filter(|d| d.severity > Severity::Note).map(|d| d.code).collect();
+    (entries.map(|e| range(e)).collect(), reported)
 }
 
 /// Returns the real servers of the only virtual server, and the codes of warnings and errors.
@@ -93,8 +93,8 @@ fn servers(text: &str, lines: &str) -> (String, Vec<&'static str>) {
     let (config, findings) = parse("f", text.as_bytes(), &mut NoFiles, &env);
     let all = config.virtual_servers.iter().flat_map(|vs| &vs.real_servers);
     let last = all.map(|rs| rs.endpoint.addr.to_string().replace("192.0.2.", "")).collect::<Vec<_>>();
-    let said = findings
+    let reported = findings
         .iter()
         .filter(|d| d.severity > Severity::Note && !["no-checker", "no-real-server"].contains(&d.code));
-    (last.join(" "), said.map(|d| d.code).collect())
+    (last.join(" "), reported.map(|d| d.code).collect())
 }

@@ -15,7 +15,7 @@ fn at<T>(value: T) -> At<T> {
     At::assumed(value)
 }
 
-fn end(last: u8) -> Endpoint {
+fn endpoint(last: u8) -> Endpoint {
     Endpoint::new(Ipv4Addr::new(10, 0, 0, last), 80)
 }
 
@@ -43,7 +43,7 @@ fn check(to: Endpoint) -> Check {
 
 fn real(last: u8) -> RealServer {
     RealServer {
-        endpoint: at(end(last)),
+        endpoint: at(endpoint(last)),
         written_port: 80,
         weight: at(1),
         forward: at(Forward::Route),
@@ -54,14 +54,14 @@ fn real(last: u8) -> RealServer {
         notify_up: None,
         notify_down: None,
         mail: None,
-        checks: vec![check(end(last))],
+        checks: vec![check(endpoint(last))],
     }
 }
 
 /// A virtual server with real servers .1 and .2 and quorum 1.
 fn pair() -> VirtualServer {
     VirtualServer {
-        target: at(Target::Addr(end(100))),
+        target: at(Target::Addr(endpoint(100))),
         family: Family::Inet,
         mark_family: Family::Inet,
         protocol: at(Protocol::Tcp),
@@ -89,7 +89,7 @@ fn pair() -> VirtualServer {
 
 /// [`pair`] with the sorry server .9.
 fn sorry(inhibit: bool) -> VirtualServer {
-    let sorry = Sorry { endpoint: at(end(9)), forward: at(Forward::Route), inhibit: at(inhibit) };
+    let sorry = Sorry { endpoint: at(endpoint(9)), forward: at(Forward::Route), inhibit: at(inhibit) };
     VirtualServer { sorry: Some(sorry), ..pair() }
 }
 
@@ -99,7 +99,7 @@ fn config(vs: VirtualServer) -> Config {
 
 /// The servers under the only service.
 fn servers(vs: &VirtualServer, health: &ServiceHealth) -> BTreeMap<Endpoint, Server> {
-    let keys = [ServiceKey::Addr { protocol: Protocol::Tcp, vip: end(100) }];
+    let keys = [ServiceKey::Addr { protocol: Protocol::Tcp, vip: endpoint(100) }];
     let mut all = entries(vs, health, &keys).map(|(_, entry)| entry.servers);
     all.next().unwrap_or_default()
 }
@@ -149,7 +149,7 @@ fn server_port_follows_service_without_nat() {
 }
 
 /// Returns the table in five states: initial, both up, a down, both down, a recovered.
-fn row(vs: &VirtualServer) -> [String; 5] {
+fn table_history(vs: &VirtualServer) -> [String; 5] {
     let mut health = ServiceHealth::assumed(vs);
     let start = shown(vs, &health);
     let mut then = |a, b| {
@@ -170,18 +170,18 @@ fn table_matches_keepalived_for_each_option() {
     };
     let quorum = |q, h, vs| VirtualServer { quorum: at(q), hysteresis: at(h), ..vs };
     let alpha = |vs| VirtualServer { alpha: at(true), ..vs };
-    assert_eq!(row(&pair()), ["a b", "a b", "b", "", "a"]);
-    assert_eq!(row(&inhibited()), ["a b", "a b", "a=0 b", "a=0 b=0", "a b=0"]);
-    assert_eq!(row(&alpha(pair())), ["", "a b", "b", "", "a"]);
-    assert_eq!(row(&sorry(false)), ["a b", "a b", "b", "s", "a"]);
-    assert_eq!(row(&sorry(true)), ["a b s=0", "a b s=0", "b s=0", "s", "a s=0"]);
-    assert_eq!(row(&quorum(2, 0, sorry(false))), ["a b", "a b", "s", "s", "s"]);
-    assert_eq!(row(&quorum(2, 0, pair())), ["a b", "a b", "b", "", "a"]);
-    assert_eq!(row(&quorum(2, 1, sorry(false))), ["s", "s", "s", "s", "s"]);
+    assert_eq!(table_history(&pair()), ["a b", "a b", "b", "", "a"]);
+    assert_eq!(table_history(&inhibited()), ["a b", "a b", "a=0 b", "a=0 b=0", "a b=0"]);
+    assert_eq!(table_history(&alpha(pair())), ["", "a b", "b", "", "a"]);
+    assert_eq!(table_history(&sorry(false)), ["a b", "a b", "b", "s", "a"]);
+    assert_eq!(table_history(&sorry(true)), ["a b s=0", "a b s=0", "b s=0", "s", "a s=0"]);
+    assert_eq!(table_history(&quorum(2, 0, sorry(false))), ["a b", "a b", "s", "s", "s"]);
+    assert_eq!(table_history(&quorum(2, 0, pair())), ["a b", "a b", "b", "", "a"]);
+    assert_eq!(table_history(&quorum(2, 1, sorry(false))), ["s", "s", "s", "s", "s"]);
     // Without quorum, a healthy server with `inhibit_on_failure` gets weight 0 and is not removed.
     let both = VirtualServer { real_servers: inhibited().real_servers, ..quorum(2, 0, sorry(false)) };
-    assert_eq!(row(&both), ["a b", "a b", "a=0 b=0 s", "a=0 b=0 s", "a=0 b=0 s"]);
-    assert_eq!(row(&alpha(sorry(false))), ["s", "a b", "b", "s", "a"]);
+    assert_eq!(table_history(&both), ["a b", "a b", "a=0 b=0 s", "a=0 b=0 s", "a=0 b=0 s"]);
+    assert_eq!(table_history(&alpha(sorry(false))), ["s", "a b", "b", "s", "a"]);
 }
 
 #[test]
@@ -190,7 +190,7 @@ fn a_real_server_can_be_the_sorry_server_too() {
         [(false, ["a=5 b=5", "b=5", "a", "a=5"]), (true, ["a=5 b=5", "a=0 b=5", "a b=0", "a=5 b=0"])]
     {
         let mut vs = sorry(false);
-        vs.sorry.as_mut().unwrap().endpoint = at(end(1));
+        vs.sorry.as_mut().unwrap().endpoint = at(endpoint(1));
         for server in &mut vs.real_servers {
             (server.weight, server.inhibit_on_failure) = (at(5), at(inhibited));
         }
@@ -350,7 +350,7 @@ fn health_is_inferred_from_table() {
     vs.real_servers[1].inhibit_on_failure = at(true);
     let keys = [ServiceKey::tcp(Ipv4Addr::new(10, 0, 0, 100), 80)];
     let of = |servers: &[(u8, u32)]| {
-        let servers = servers.iter().map(|(n, w)| (end(*n), Server::new(Forward::Route, *w))).collect();
+        let servers = servers.iter().map(|(n, w)| (endpoint(*n), Server::new(Forward::Route, *w))).collect();
         let entry = ServiceEntry { service: Service::new("rr", Family::Inet), servers };
         Table { services: [(keys[0], entry)].into() }
     };

@@ -88,7 +88,7 @@ fn unknown_module(service: &Service) -> String {
 fn invalid(op: &Op) -> String {
     match op {
         Op::AddServer(key, endpoint, _) | Op::EditServer(key, endpoint, _) => {
-            mixed(key.family(), endpoint.addr).unwrap_or_else(|| bad_server(endpoint.addr))
+            mixed_families(key.family(), endpoint.addr).unwrap_or_else(|| bad_server(endpoint.addr))
         }
         Op::AddService(_, s) | Op::EditService(_, s) => {
             let mut text = "the kernel finds a value of the service invalid".to_owned();
@@ -111,7 +111,7 @@ fn invalid(op: &Op) -> String {
 
 /// Explains the rejection of a server whose family differs from its service's. A sync message has one family per
 /// connection, so the kernel (`ip_vs_genl_set_cmd`) never allows such a server together with a sync daemon.
-fn mixed(service: Family, addr: IpAddr) -> Option<String> {
+fn mixed_families(service: Family, addr: IpAddr) -> Option<String> {
     let server = Family::of(addr);
     (server != service).then(|| {
         format!(
@@ -124,11 +124,11 @@ fn mixed(service: Family, addr: IpAddr) -> Option<String> {
 }
 
 fn bad_server(addr: IpAddr) -> String {
-    let unfit = match addr {
+    let is_not_unicast = match addr {
         IpAddr::V4(a) => a.is_multicast() || a.is_broadcast() || a.is_unspecified(),
         IpAddr::V6(a) => a.is_multicast() || a.is_unspecified(),
     };
-    if unfit {
+    if is_not_unicast {
         format!("{addr} is not a unicast address")
     } else {
         format!(

@@ -91,21 +91,21 @@ enum Step {
     /// The operation, unchanged.
     Same(usize),
     /// Adds the operation's service without a scheduler.
-    Bare(usize),
+    WithoutScheduler(usize),
     /// Sets the scheduler of a service that was added without one.
     Schedule(usize),
 }
 
 impl Step {
     fn index(self) -> usize {
-        let (Self::Same(i) | Self::Bare(i) | Self::Schedule(i)) = self;
+        let (Self::Same(i) | Self::WithoutScheduler(i) | Self::Schedule(i)) = self;
         i
     }
 
     fn op(self, ops: &dyn Ops) -> Op {
         let bare = |service| Service { scheduler: NO_SCHEDULER.to_owned(), ..service };
         match (self, ops.at(self.index())) {
-            (Self::Bare(_), Op::AddService(key, service)) => Op::AddService(key, bare(service)),
+            (Self::WithoutScheduler(_), Op::AddService(key, service)) => Op::AddService(key, bare(service)),
             (Self::Schedule(_), Op::AddService(key, service)) => Op::EditService(key, service),
             (_, op) => op,
         }
@@ -139,14 +139,14 @@ impl<'a, I: Ipvs + ?Sized> Loader<'a, I> {
             let batch: Vec<Step> = match &mut self.loaded.stopped {
                 None => steps.by_ref().take(BATCH).collect(),
                 Some((left, _)) => {
-                    let mut is_end = |step: &Step| match step {
-                        Step::Same(i) | Step::Bare(i) => {
+                    let mut must_send = |step: &Step| match step {
+                        Step::Same(i) | Step::WithoutScheduler(i) => {
                             left.push(*i);
                             false
                         }
                         Step::Schedule(_) => true,
                     };
-                    steps.by_ref().filter(|step| is_end(step)).take(BATCH).collect()
+                    steps.by_ref().filter(|step| must_send(step)).take(BATCH).collect()
                 }
             };
             self.write(&batch);
@@ -157,11 +157,11 @@ impl<'a, I: Ipvs + ?Sized> Loader<'a, I> {
         let ops: Vec<Op> = steps.iter().map(|step| step.op(self.ops)).collect();
         for (step, result) in steps.iter().zip(self.ipvs.apply(&ops)) {
             match (*step, result) {
-                (Step::Bare(i), Ok(())) => {
+                (Step::WithoutScheduler(i), Ok(())) => {
                     self.bare.insert(i);
                 }
                 (_, Ok(())) => {}
-                (Step::Same(i) | Step::Bare(i), Err(e)) => self.loaded.refused.push((i, e)),
+                (Step::Same(i) | Step::WithoutScheduler(i), Err(e)) => self.loaded.refused.push((i, e)),
                 (Step::Schedule(i), Err(e)) => self.unscheduled.push((i, e.errno)),
             }
         }

@@ -69,7 +69,7 @@ impl OpList {
         (0..self.count()).map(|index| self.at(index))
     }
 
-    /// The operations that were not [`refused`](crate::ipvs::load::Loaded::refused), in their order.
+    /// Returns the operations that are not in [`refused`](crate::ipvs::load::Loaded::refused), in their original order.
     pub fn without(&self, refused: &[(usize, IpvsError)]) -> Vec<Op> {
         let is_done = |index: &usize| refused.binary_search_by_key(index, |(i, _)| *i).is_err();
         (0..self.count()).filter(is_done).map(|index| self.at(index)).collect()

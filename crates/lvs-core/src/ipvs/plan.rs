@@ -137,10 +137,10 @@ pub fn changes<'t>(now: &'t Table, want: &'t Table, scope: &'t Scope) -> impl It
     let both = want.services.iter().map(|(key, new)| (*key, now.services.get(key), new));
     // Most services are unchanged, and comparing them whole is faster than looking up each server.
     let changed = both.filter(|(_, old, new)| *old != Some(new));
-    let coming = changed.clone().flat_map(|(key, old, new)| add_or_edit(key, old, new));
-    let leaving = changed.filter_map(|(key, old, new)| Some(remove_or_idle(key, old?, new))).flatten();
+    let additions = changed.clone().flat_map(|(key, old, new)| add_or_edit(key, old, new));
+    let removals = changed.filter_map(|(key, old, new)| Some(remove_or_quiesce(key, old?, new))).flatten();
     let gone = scope.of(now).filter(|key| !want.services.contains_key(key));
-    coming.chain(leaving).chain(gone.map(|key| Op::DelService(*key)))
+    additions.chain(removals).chain(gone.map(|key| Op::DelService(*key)))
 }
 
 fn add_or_edit(key: ServiceKey, old: Option<&ServiceEntry>, new: &ServiceEntry) -> impl Iterator<Item = Op> {
@@ -152,16 +152,18 @@ fn add_or_edit(key: ServiceKey, old: Option<&ServiceEntry>, new: &ServiceEntry) 
     let server =
         move |(endpoint, server): (&Endpoint, &Server)| match old.and_then(|o| o.servers.get(endpoint)) {
             None => Some(Op::AddServer(key, *endpoint, *server)),
-            Some(found) if same_server(found, server) || idles(found, server) => None,
+            Some(found) if same_server(found, server) || drops_to_zero_weight(found, server) => None,
             Some(_) => Some(Op::EditServer(key, *endpoint, *server)),
         };
     service.into_iter().chain(new.servers.iter().filter_map(server))
 }
 
-fn remove_or_idle(key: ServiceKey, old: &ServiceEntry, new: &ServiceEntry) -> impl Iterator<Item = Op> {
+fn remove_or_quiesce(key: ServiceKey, old: &ServiceEntry, new: &ServiceEntry) -> impl Iterator<Item = Op> {
     old.servers.iter().filter_map(move |(endpoint, found)| match new.servers.get(endpoint) {
         None => Some(Op::DelServer(key, *endpoint)),
-        Some(wanted) => idles(found, wanted).then_some(Op::EditServer(key, *endpoint, *wanted)),
+        Some(wanted) => {
+            drops_to_zero_weight(found, wanted).then_some(Op::EditServer(key, *endpoint, *wanted))
+        }
     })
 }
 
@@ -173,7 +175,7 @@ fn same_server(found: &Server, wanted: &Server) -> bool {
 }
 
 /// Returns true if the server's weight drops to 0.
-fn idles(found: &Server, wanted: &Server) -> bool {
+fn drops_to_zero_weight(found: &Server, wanted: &Server) -> bool {
     found.weight > 0 && wanted.weight == 0
 }
 

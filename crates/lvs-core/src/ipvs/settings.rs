@@ -37,11 +37,16 @@ impl Setting {
 
 /// Evaluates the settings for a table. `read` returns the value of a sysctl; those that the kernel lacks are skipped.
 ///
-/// `dead_stay` is true if failed real servers stay in the table with weight 0 (`inhibit_on_failure`).
-pub fn evaluate(table: &Table, dead_stay: bool, read: impl Fn(&str) -> Option<i32>) -> Vec<Setting> {
+/// `inhibits_on_failure` is true if failed real servers stay in the table with weight 0 (`inhibit_on_failure`).
+pub fn evaluate(
+    table: &Table,
+    inhibits_on_failure: bool,
+    read: impl Fn(&str) -> Option<i32>,
+) -> Vec<Setting> {
     let persistent = table.services.values().filter(|e| e.service.persistence.is_some());
-    let bound = persistent.clone().count();
-    let idle = persistent.filter(|e| dead_stay || e.servers.values().any(|s| s.weight == 0)).count();
+    let persistent_count = persistent.clone().count();
+    let quiesced_count =
+        persistent.filter(|e| inhibits_on_failure || e.servers.values().any(|s| s.weight == 0)).count();
     let is_hashed = table.services.values().any(|e| e.service.is_consistent());
     let evaluated = NAMES.into_iter().filter_map(|name| {
         let value = read(name)?;
@@ -54,11 +59,11 @@ pub fn evaluate(table: &Table, dead_stay: bool, read: impl Fn(&str) -> Option<i3
             ("expire_nodest_conn", _) => {
                 ("clients of a removed real server are reset at once, and connect to another one".to_owned(), None)
             }
-            ("expire_quiescent_template", _) if bound == 0 => {
+            ("expire_quiescent_template", _) if persistent_count == 0 => {
                 ("nothing: no service is persistent".to_owned(), None)
             }
-            ("expire_quiescent_template", 0) if idle > 0 => (
-                format!("{} with a real server at weight 0 still send it their persistent clients", pluralize(idle, "persistent service")),
+            ("expire_quiescent_template", 0) if quiesced_count > 0 => (
+                format!("{} with a real server at weight 0 still send it their persistent clients", pluralize(quiesced_count, "persistent service")),
                 Some(1),
             ),
             ("expire_quiescent_template", 0) => (
@@ -89,7 +94,7 @@ pub fn evaluate(table: &Table, dead_stay: bool, read: impl Fn(&str) -> Option<i3
             (_, 0) => ("counters and rates are frozen, in listings, metrics and for tcpcheck's fast probes".to_owned(), Some(1)),
             _ => ("counters and rates are updated every 2 seconds".to_owned(), None),
         };
-        let meaning = if name == "expire_nodest_conn" { meaning + &udp_note(table, dead_stay) } else { meaning };
+        let meaning = if name == "expire_nodest_conn" { meaning + &udp_note(table, inhibits_on_failure) } else { meaning };
         Some(Setting { name, value, meaning, advised })
     });
     evaluated.collect()
@@ -123,10 +128,10 @@ fn port_reuse(mode: i32, read: &impl Fn(&str) -> Option<i32>) -> (String, Option
 }
 
 /// Returns a note about UDP flows, which stay on a server with weight 0 as long as the client keeps sending.
-fn udp_note(table: &Table, dead_stay: bool) -> String {
+fn udp_note(table: &Table, inhibits_on_failure: bool) -> String {
     let stays = |(key, entry): &(&ServiceKey, &ServiceEntry)| {
-        let rests = dead_stay || entry.servers.values().any(|s| s.weight == 0);
-        is_udp(key) && rests && !entry.service.flags.has(ServiceFlags::ONE_PACKET)
+        let has_zero_weight = inhibits_on_failure || entry.servers.values().any(|s| s.weight == 0);
+        is_udp(key) && has_zero_weight && !entry.service.flags.has(ServiceFlags::ONE_PACKET)
     };
     match table.services.iter().filter(stays).count() {
         0 => String::new(),
@@ -144,21 +149,25 @@ mod tests {
     use crate::ipvs::table::{Forward, Server};
 
     /// Returns the default settings that should be changed for one service with a server of this weight.
-    fn advised(persistence: Option<u32>, weight: u32, dead_stay: bool) -> Vec<&'static str> {
+    fn advised(persistence: Option<u32>, weight: u32, inhibits_on_failure: bool) -> Vec<&'static str> {
         let mut entry = ServiceEntry::new(Service { persistence, ..Service::new("rr", Family::Inet) });
         entry.servers.insert(Endpoint::new([10, 0, 0, 2], 80), Server::new(Forward::Route, weight));
         let table = Table { services: [(ServiceKey::tcp([10, 0, 0, 1], 80), entry)].into() };
         let default = |name: &str| Some(i32::from(["conn_reuse_mode", "run_estimation"].contains(&name)));
-        evaluate(&table, dead_stay, default).iter().filter(|s| s.advised.is_some()).map(|s| s.name).collect()
+        evaluate(&table, inhibits_on_failure, default)
+            .iter()
+            .filter(|s| s.advised.is_some())
+            .map(|s| s.name)
+            .collect()
     }
 
     #[test]
     fn advice_depends_on_table() {
         assert_eq!(advised(None, 0, true), ["expire_nodest_conn"]);
         assert_eq!(advised(Some(60), 1, false), ["expire_nodest_conn"]);
-        for (weight, dead_stay) in [(0, false), (1, true)] {
+        for (weight, inhibits_on_failure) in [(0, false), (1, true)] {
             assert_eq!(
-                advised(Some(60), weight, dead_stay),
+                advised(Some(60), weight, inhibits_on_failure),
                 ["expire_nodest_conn", "expire_quiescent_template"]
             );
         }

@@ -101,7 +101,7 @@ pub struct ParseError {
 
 impl ParseError {
     /// Creates the error for an invalid value or combination of options.
-    pub(super) fn wrong(text: impl Into<String>) -> Self {
+    pub(super) fn invalid(text: impl Into<String>) -> Self {
         Self { status: 2, ends_restore: true, text: plain(text.into()) }
     }
 

@@ -10,16 +10,16 @@ pub(super) struct OptionReader<'a, I> {
     /// The unread part of a bundle of short options.
     bundle: &'a str,
     /// An argument that was peeked at but not consumed.
-    pending: Option<&'a str>,
+    peeked: Option<&'a str>,
     /// `--` has been seen.
     ended: bool,
     /// The positional arguments, in order.
-    pub(super) plain: Vec<&'a str>,
+    pub(super) positional: Vec<&'a str>,
 }
 
 impl<'a, I: Iterator<Item = &'a str>> OptionReader<'a, I> {
     pub(super) fn new(words: I) -> Self {
-        Self { words, bundle: "", pending: None, ended: false, plain: Vec::new() }
+        Self { words, bundle: "", peeked: None, ended: false, positional: Vec::new() }
     }
 
     /// Returns the next option with its value, or `None` at the end.
@@ -29,8 +29,8 @@ impl<'a, I: Iterator<Item = &'a str>> OptionReader<'a, I> {
         }
         while let Some(word) = self.word() {
             match word.strip_prefix('-') {
-                _ if self.ended => self.plain.push(word),
-                None | Some("") => self.plain.push(word),
+                _ if self.ended => self.positional.push(word),
+                None | Some("") => self.positional.push(word),
                 Some("-") => self.ended = true,
                 Some(rest) => {
                     return match rest.strip_prefix('-') {
@@ -47,7 +47,7 @@ impl<'a, I: Iterator<Item = &'a str>> OptionReader<'a, I> {
     }
 
     fn word(&mut self) -> Option<&'a str> {
-        self.pending.take().or_else(|| self.words.next())
+        self.peeked.take().or_else(|| self.words.next())
     }
 
     fn name(&mut self, text: &'a str) -> Result<(&'static OptionInfo, Option<&'a str>), ParseError> {
@@ -87,9 +87,9 @@ impl<'a, I: Iterator<Item = &'a str>> OptionReader<'a, I> {
                 Some(self.word().ok_or_else(missing)?)
             }
             Takes::Perhaps => {
-                self.pending = self.word();
-                match self.pending {
-                    Some(word) if !word.starts_with('-') => self.pending.take(),
+                self.peeked = self.word();
+                match self.peeked {
+                    Some(word) if !word.starts_with('-') => self.peeked.take(),
                     _ => None,
                 }
             }
@@ -99,12 +99,12 @@ impl<'a, I: Iterator<Item = &'a str>> OptionReader<'a, I> {
 }
 
 /// The options seen so far on a line.
-pub(super) struct Given {
+pub(super) struct SeenOptions {
     options: Vec<&'static OptionInfo>,
     groups: u64,
 }
 
-impl Given {
+impl SeenOptions {
     pub(super) fn new() -> Self {
         Self { options: Vec::with_capacity(8), groups: 0 }
     }
@@ -118,7 +118,7 @@ impl Given {
         if self.groups & option.group_bit() != 0 {
             let other = self.options.iter().find(|o| o.group == option.group).map_or(option, |o| o);
             let text = format!("option {} is given twice, or besides {}", option.name(), other.name());
-            return Err(ParseError::wrong(text));
+            return Err(ParseError::invalid(text));
         }
         self.groups |= option.group_bit();
         self.options.push(option);
@@ -126,7 +126,7 @@ impl Given {
     }
 
     /// Returns the first option that is not valid with `command`.
-    pub(super) fn unfit(&self, command: CommandKind) -> Option<&'static OptionInfo> {
+    pub(super) fn first_invalid_for(&self, command: CommandKind) -> Option<&'static OptionInfo> {
         self.options.iter().find(|o| !o.is_valid_with(command)).copied()
     }
 }

@@ -110,7 +110,7 @@ pub struct OptionInfo {
     /// Whether the option takes a value.
     pub takes: Takes,
     /// A bit mask of the commands that accept the option.
-    legal: u16,
+    valid_commands: u16,
     /// The mutual exclusion group: a line may have one option of each group. Options in group 0 may be repeated.
     pub group: u8,
 }
@@ -118,7 +118,7 @@ pub struct OptionInfo {
 impl OptionInfo {
     /// Returns true if `command` accepts this option.
     pub fn is_valid_with(&self, command: CommandKind) -> bool {
-        self.legal & bit(command) != 0
+        self.valid_commands & bit(command) != 0
     }
 
     /// Returns the bit of the option's exclusion group, or 0 if it has none.
@@ -155,10 +155,10 @@ const fn row(
     short: &'static str,
     long: &'static str,
     takes: Takes,
-    legal: u16,
+    valid_commands: u16,
     group: u8,
 ) -> OptionInfo {
-    OptionInfo { opt, short, long, takes, legal, group }
+    OptionInfo { opt, short, long, takes, valid_commands, group }
 }
 
 const fn command(kind: CommandKind, short: &'static str, long: &'static str) -> OptionInfo {

@@ -3,7 +3,7 @@
 use crate::ipvs::plan::{Daemon, DaemonRole, Op, Timeouts};
 use crate::ipvs::table::{Forward, Protocol, Tunnel, TunnelChecksum};
 use crate::rule::command::{Command, IgnoredOption, List, ParseError};
-use crate::rule::getopt::{Given, OptionReader};
+use crate::rule::getopt::{OptionReader, SeenOptions};
 use crate::rule::names::Names;
 use crate::rule::options::{CommandKind, Opt, OptionInfo, options};
 use crate::rule::server::ServerOptions;
@@ -30,7 +30,7 @@ pub fn parse_with_dropped<'a>(
     // `ipvsadm -R` stops at a line whose first option is unknown, but continues if a later option is.
     let first = reader.next().map_err(|e| ParseError { ends_restore: true, ..e })?;
     let Some((first, value)) = first else {
-        return Err(ParseError::no_command(reader.plain.first().copied()));
+        return Err(ParseError::no_command(reader.positional.first().copied()));
     };
     let Opt::Command(command) = first.opt else {
         return Err(ParseError::no_command(Some(&first.name())));
@@ -48,7 +48,7 @@ pub fn parse_with_dropped<'a>(
     while let Some((option, value)) = reader.next()? {
         line.take(option, value)?;
     }
-    let command = line.finish(&reader.plain)?;
+    let command = line.finish(&reader.positional)?;
     Ok((command, line.service.dropped))
 }
 
@@ -56,7 +56,7 @@ fn role(state: &str) -> Result<DaemonRole, ParseError> {
     match state {
         "master" => Ok(DaemonRole::Master),
         "backup" => Ok(DaemonRole::Backup),
-        other => Err(ParseError::wrong(format!("'{other}' is neither master nor backup"))),
+        other => Err(ParseError::invalid(format!("'{other}' is neither master nor backup"))),
     }
 }
 
@@ -64,7 +64,7 @@ fn role(state: &str) -> Result<DaemonRole, ParseError> {
 struct Line<'a> {
     command: CommandKind,
     names: &'a dyn Names,
-    given: Given,
+    seen: SeenOptions,
     service: ServiceOptions<'a>,
     server: ServerOptions,
     role: Option<DaemonRole>,
@@ -76,7 +76,7 @@ impl<'a> Line<'a> {
         Self {
             command,
             names,
-            given: Given::new(),
+            seen: SeenOptions::new(),
             service: ServiceOptions::default(),
             server: ServerOptions::default(),
             role: None,
@@ -87,12 +87,12 @@ impl<'a> Line<'a> {
     fn take(&mut self, option: &'static OptionInfo, value: Option<&'a str>) -> Result<(), ParseError> {
         if matches!(option.opt, Opt::Command(_)) {
             let text = format!("{} is a second command; one line does one thing", option.name());
-            return Err(ParseError::wrong(text));
+            return Err(ParseError::invalid(text));
         }
-        self.given.add(option)?;
+        self.seen.add(option)?;
         if value.is_some_and(|v| v.contains('\0')) {
             // The kernel would truncate the string at the NUL and apply a different rule.
-            return Err(ParseError::wrong(format!("the value of {} has a NUL byte in it", option.name())));
+            return Err(ParseError::invalid(format!("the value of {} has a NUL byte in it", option.name())));
         }
         if option.opt == Opt::Persistent {
             return self.service.persistent(value);
@@ -118,7 +118,7 @@ impl<'a> Line<'a> {
     }
 
     fn value(&mut self, option: &OptionInfo, value: &'a str) -> Result<(), ParseError> {
-        let bad = |what: &str| ParseError::wrong(format!("{} '{value}': {what}", option.name()));
+        let bad = |what: &str| ParseError::invalid(format!("{} '{value}': {what}", option.name()));
         match option.opt {
             Opt::Tcp => self.service.endpoint(Protocol::Tcp, value, self.names),
             Opt::Udp => self.service.endpoint(Protocol::Udp, value, self.names),
@@ -139,7 +139,7 @@ impl<'a> Line<'a> {
     }
 
     fn daemon_value(&mut self, option: &OptionInfo, value: &str) -> Result<(), ParseError> {
-        let bad = |what: &str| ParseError::wrong(format!("{} '{value}': {what}", option.name()));
+        let bad = |what: &str| ParseError::invalid(format!("{} '{value}': {what}", option.name()));
         let d = &mut self.daemon;
         match option.opt {
             Opt::Interface => {
@@ -163,17 +163,17 @@ impl<'a> Line<'a> {
         }
     }
 
-    fn finish(&mut self, plain: &[&str]) -> Result<Command, ParseError> {
+    fn finish(&mut self, positional: &[&str]) -> Result<Command, ParseError> {
         if self.command == CommandKind::Set {
-            self.legal()?;
-            return Ok(Command::Op(Op::SetTimeouts(timeouts(plain)?)));
+            self.check_options_match_command()?;
+            return Ok(Command::Op(Op::SetTimeouts(timeouts(positional)?)));
         }
-        if let Some(word) = plain.first() {
-            return Err(ParseError::wrong(format!("unexpected word '{word}'")));
+        if let Some(word) = positional.first() {
+            return Err(ParseError::invalid(format!("unexpected word '{word}'")));
         }
-        self.legal()?;
-        let numeric = self.given.has(Opt::Numeric);
-        let one_packet = self.given.has(Opt::Ops);
+        self.check_options_match_command()?;
+        let numeric = self.seen.has(Opt::Numeric);
+        let one_packet = self.seen.has(Opt::Ops);
         Ok(match self.command {
             CommandKind::AddService => {
                 let (key, service) = self.service.definition(one_packet)?;
@@ -188,7 +188,7 @@ impl<'a> Line<'a> {
             CommandKind::List => Command::List(self.list()?),
             CommandKind::AddServer | CommandKind::EditServer | CommandKind::DelServer => {
                 let key = self.service.required_key()?;
-                Command::Op(self.server.op(self.command, key, &self.given, &mut self.service.dropped)?)
+                Command::Op(self.server.op(self.command, key, &self.seen, &mut self.service.dropped)?)
             }
             CommandKind::Zero => Command::Op(Op::Zero(self.service.key())),
             CommandKind::Start | CommandKind::Stop => Command::Op(self.sync_daemon()),
@@ -199,13 +199,13 @@ impl<'a> Line<'a> {
         })
     }
 
-    fn legal(&self) -> Result<(), ParseError> {
-        match self.given.unfit(self.command) {
+    fn check_options_match_command(&self) -> Result<(), ParseError> {
+        match self.seen.first_invalid_for(self.command) {
             None => Ok(()),
             Some(o) => {
                 let command = options().iter().find(|c| c.opt == Opt::Command(self.command));
                 let command = command.map_or_else(String::new, OptionInfo::name);
-                Err(ParseError::wrong(format!("option {} does not go with {command}", o.name())))
+                Err(ParseError::invalid(format!("option {} does not go with {command}", o.name())))
             }
         }
     }
@@ -213,26 +213,26 @@ impl<'a> Line<'a> {
     fn list(&self) -> Result<List, ParseError> {
         let list = List {
             service: self.service.key(),
-            numeric: self.given.has(Opt::Numeric),
-            connections: self.given.has(Opt::Connection),
-            timeouts: self.given.has(Opt::Timeout),
-            daemons: self.given.has(Opt::Daemon),
-            stats: self.given.has(Opt::Stats),
-            rate: self.given.has(Opt::Rate),
-            exact: self.given.has(Opt::Exact),
-            thresholds: self.given.has(Opt::Thresholds),
-            persistent_conn: self.given.has(Opt::PersistentConn),
-            tun_info: self.given.has(Opt::TunInfo),
-            no_sort: self.given.has(Opt::NoSort),
+            numeric: self.seen.has(Opt::Numeric),
+            connections: self.seen.has(Opt::Connection),
+            timeouts: self.seen.has(Opt::Timeout),
+            daemons: self.seen.has(Opt::Daemon),
+            stats: self.seen.has(Opt::Stats),
+            rate: self.seen.has(Opt::Rate),
+            exact: self.seen.has(Opt::Exact),
+            thresholds: self.seen.has(Opt::Thresholds),
+            persistent_conn: self.seen.has(Opt::PersistentConn),
+            tun_info: self.seen.has(Opt::TunInfo),
+            no_sort: self.seen.has(Opt::NoSort),
         };
         let what = [list.service.is_some(), list.connections, list.timeouts, list.daemons];
         if what.iter().filter(|w| **w).count() > 1 {
-            return Err(ParseError::wrong("list one thing: a service, -c, --timeout or --daemon"));
+            return Err(ParseError::invalid("list one thing: a service, -c, --timeout or --daemon"));
         }
         let counters = list.stats || list.rate || list.thresholds;
         let other = list.connections || list.timeouts || list.daemons;
         if other && counters || (list.timeouts || list.daemons) && list.persistent_conn {
-            return Err(ParseError::wrong("this listing has no such columns"));
+            return Err(ParseError::invalid("this listing has no such columns"));
         }
         Ok(list)
     }
@@ -261,12 +261,12 @@ fn set<T>(field: &mut T, value: Option<T>, bad: impl FnOnce() -> ParseError) -> 
 
 fn timeouts(words: &[&str]) -> Result<Timeouts, ParseError> {
     let [tcp, tcp_fin, udp] = words else {
-        return Err(ParseError::wrong(
+        return Err(ParseError::invalid(
             "--set takes three numbers: TCP, TCP after FIN, UDP (seconds; 0 keeps one)",
         ));
     };
     let seconds = |text: &str| {
-        let bad = || ParseError::wrong(format!("--set '{text}': not 0 to {MAX_TIMEOUT_SECS} seconds"));
+        let bad = || ParseError::invalid(format!("--set '{text}': not 0 to {MAX_TIMEOUT_SECS} seconds"));
         number32(text, 0, MAX_TIMEOUT_SECS).ok_or_else(bad)
     };
     Ok(Timeouts { tcp: seconds(tcp)?, tcp_fin: seconds(tcp_fin)?, udp: seconds(udp)? })

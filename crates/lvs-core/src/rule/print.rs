@@ -26,7 +26,7 @@ pub struct Style<'a> {
     pub spell: &'a dyn Spelling,
 }
 
-const OURS: Style<'static> = Style { dialect: Dialect::Ours, spell: &Numeric };
+const IPVSCTL_STYLE: Style<'static> = Style { dialect: Dialect::Ours, spell: &Numeric };
 
 /// A [`Spelling`] that prints addresses and ports numerically.
 #[derive(Clone, Copy, Debug, Default)]
@@ -195,21 +195,21 @@ pub fn role(role: DaemonRole) -> &'static str {
 impl fmt::Display for Op {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::AddService(key, service) => add_service(f, OURS, key, service),
+            Self::AddService(key, service) => add_service(f, IPVSCTL_STYLE, key, service),
             Self::EditService(key, service) => {
                 write!(f, "-E {key}")?;
                 service_options(f, Dialect::Ours, key.family(), service)
             }
             Self::DelService(key) => write!(f, "-D {key}"),
-            Self::AddServer(key, endpoint, server) => add_server(f, OURS, key, *endpoint, server),
+            Self::AddServer(key, endpoint, server) => add_server(f, IPVSCTL_STYLE, key, *endpoint, server),
             Self::EditServer(key, endpoint, server) => {
                 f.write_str("-e ")?;
-                server_target(f, OURS, key, *endpoint)?;
+                server_target(f, IPVSCTL_STYLE, key, *endpoint)?;
                 server_options(f, Dialect::Ours, server)
             }
             Self::DelServer(key, endpoint) => {
                 f.write_str("-d ")?;
-                server_target(f, OURS, key, *endpoint)
+                server_target(f, IPVSCTL_STYLE, key, *endpoint)
             }
             Self::Flush => f.write_str("-C"),
             Self::Zero(None) => f.write_str("-Z"),
@@ -229,6 +229,6 @@ impl fmt::Display for Op {
 /// A service prints as the option that names it: `-t 10.0.0.1:80`.
 impl fmt::Display for ServiceKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        target(f, OURS, self)
+        target(f, IPVSCTL_STYLE, self)
     }
 }

@@ -4,7 +4,7 @@ use crate::addr::{Endpoint, Family};
 use crate::ipvs::plan::Op;
 use crate::ipvs::table::{Forward, Server, ServiceKey, Tunnel, TunnelChecksum};
 use crate::rule::command::{IgnoredOption, ParseError};
-use crate::rule::getopt::Given;
+use crate::rule::getopt::SeenOptions;
 use crate::rule::names::Names;
 use crate::rule::options::{CommandKind, Opt};
 use crate::rule::service::ServiceOptions;
@@ -55,7 +55,7 @@ impl ServerOptions {
         text: &str,
         names: &dyn Names,
     ) -> Result<(), ParseError> {
-        let read = host_port(text, service.naming(), names);
+        let read = host_port(text, service.port_name_protocol(), names);
         let (addr, port) = read.map_err(|part| bad_address(text, part))?;
         if addr.is_ipv4() && text.starts_with('[') {
             service.dropped.push(IgnoredOption::bracketed(text));
@@ -71,7 +71,7 @@ impl ServerOptions {
             "ipip" => TunnelType::Ipip,
             "gue" => TunnelType::Gue,
             "gre" => TunnelType::Gre,
-            _ => return Err(ParseError::wrong(format!("--tun-type '{text}': not ipip, gue or gre"))),
+            _ => return Err(ParseError::invalid(format!("--tun-type '{text}': not ipip, gue or gre"))),
         };
         Ok(())
     }
@@ -81,17 +81,17 @@ impl ServerOptions {
         &self,
         command: CommandKind,
         key: ServiceKey,
-        given: &Given,
+        seen: &SeenOptions,
         dropped: &mut Vec<IgnoredOption>,
     ) -> Result<Op, ParseError> {
-        let mut endpoint = self.endpoint.ok_or_else(|| ParseError::wrong("which real server? give -r"))?;
+        let mut endpoint = self.endpoint.ok_or_else(|| ParseError::invalid("which real server? give -r"))?;
         if command == CommandKind::DelServer {
             return Ok(Op::DelServer(key, endpoint));
         }
-        let forward = self.forward(given)?;
+        let forward = self.forward(seen)?;
         let tunnel = matches!(forward, Forward::Tunnel(_));
         if Family::of(endpoint.addr) != key.family() && !tunnel {
-            return Err(ParseError::wrong("a server of the other address family needs a tunnel (-i)"));
+            return Err(ParseError::invalid("a server of the other address family needs a tunnel (-i)"));
         }
         // Only NAT translates ports. With other methods the server uses the service's port.
         if let (ServiceKey::Addr { vip, .. }, false) = (key, forward == Forward::Masq) {
@@ -107,26 +107,26 @@ impl ServerOptions {
         })
     }
 
-    fn forward(&self, given: &Given) -> Result<Forward, ParseError> {
-        let checksums = [Opt::TunNoCsum, Opt::TunCsum, Opt::TunRemCsum].map(|o| given.has(o));
+    fn forward(&self, seen: &SeenOptions) -> Result<Forward, ParseError> {
+        let checksums = [Opt::TunNoCsum, Opt::TunCsum, Opt::TunRemCsum].map(|o| seen.has(o));
         let count = checksums.iter().filter(|c| **c).count();
-        let port = given.has(Opt::TunPort);
-        let wrong = |text: &str| Err(ParseError::wrong(text));
+        let port = seen.has(Opt::TunPort);
+        let invalid = |text: &str| Err(ParseError::invalid(text));
         if !matches!(self.forward, Forward::Tunnel(_)) {
-            let any = port || count > 0 || given.has(Opt::TunType);
-            return if any { wrong("tunnel options need -i") } else { Ok(self.forward) };
+            let any = port || count > 0 || seen.has(Opt::TunType);
+            return if any { invalid("tunnel options need -i") } else { Ok(self.forward) };
         }
         let checksum = self.checksum;
         Ok(Forward::Tunnel(match self.tunnel_type {
             TunnelType::Ipip if port || count > 0 => {
-                return wrong("an ipip tunnel has neither port nor checksum");
+                return invalid("an ipip tunnel has neither port nor checksum");
             }
             TunnelType::Ipip => Tunnel::Ipip,
-            TunnelType::Gue if !port => return wrong("a gue tunnel needs --tun-port"),
+            TunnelType::Gue if !port => return invalid("a gue tunnel needs --tun-port"),
             TunnelType::Gre if port || checksums[2] => {
-                return wrong("a gre tunnel has neither port nor remote checksum");
+                return invalid("a gre tunnel has neither port nor remote checksum");
             }
-            _ if count > 1 => return wrong("one of --tun-nocsum, --tun-csum, --tun-remcsum"),
+            _ if count > 1 => return invalid("one of --tun-nocsum, --tun-csum, --tun-remcsum"),
             TunnelType::Gue => Tunnel::Gue { port: self.tunnel_port, checksum },
             TunnelType::Gre => Tunnel::Gre { checksum },
         }))

@@ -49,14 +49,14 @@ impl ServiceOptions<'_> {
     }
 
     pub(super) fn mark(&mut self, text: &str) -> Result<(), ParseError> {
-        let bad = || ParseError::wrong(format!("-f '{text}': not a firewall mark (1 to 4294967295)"));
+        let bad = || ParseError::invalid(format!("-f '{text}': not a firewall mark (1 to 4294967295)"));
         self.mark = Some(number32(text, 1, u32::MAX).ok_or_else(bad)?);
         Ok(())
     }
 
     pub(super) fn ipv6(&mut self) -> Result<(), ParseError> {
         if self.mark.is_none() {
-            return Err(ParseError::wrong("-6 belongs to a firewall mark and stands after its -f"));
+            return Err(ParseError::invalid("-6 belongs to a firewall mark and stands after its -f"));
         }
         self.ipv6 = true;
         self.reset_mask();
@@ -77,14 +77,14 @@ impl ServiceOptions<'_> {
         };
         let bad = || {
             let text = text.unwrap_or_default();
-            ParseError::wrong(format!("-p '{text}': not 1 to {MAX_TIMEOUT_SECS} seconds"))
+            ParseError::invalid(format!("-p '{text}': not 1 to {MAX_TIMEOUT_SECS} seconds"))
         };
         self.persistence = Some(seconds.ok_or_else(bad)?);
         Ok(())
     }
 
     /// Returns the protocol for resolving port names. For a firewall mark, ipvsadm uses TCP.
-    pub(super) fn naming(&self) -> Option<Protocol> {
+    pub(super) fn port_name_protocol(&self) -> Option<Protocol> {
         self.protocol.or(self.mark.map(|_| Protocol::Tcp))
     }
 
@@ -103,7 +103,7 @@ impl ServiceOptions<'_> {
                 Family::Inet => "an IPv4 mask (255.255.255.0)",
                 Family::Inet6 => "an IPv6 prefix length (1 to 128)",
             };
-            ParseError::wrong(format!("-M '{text}': not {form}"))
+            ParseError::invalid(format!("-M '{text}': not {form}"))
         };
         self.mask = Some(netmask(text, self.family(), names).ok_or_else(bad)?);
         Ok(())
@@ -124,7 +124,7 @@ impl ServiceOptions<'_> {
         let mut service = Service::new(kernel_name(scheduler), self.family());
         if let Some(list) = self.flags {
             service.flags = parse_flags(list, scheduler).map_err(|word| {
-                ParseError::wrong(format!("-b '{word}': scheduler {scheduler} has no such flag"))
+                ParseError::invalid(format!("-b '{word}': scheduler {scheduler} has no such flag"))
             })?;
         }
         if one_packet {
@@ -138,7 +138,7 @@ impl ServiceOptions<'_> {
 
     /// Returns the service's key, or an error if the line has none.
     pub(super) fn required_key(&self) -> Result<ServiceKey, ParseError> {
-        self.key().ok_or_else(|| ParseError::wrong("which service? give -t, -u, --sctp-service or -f"))
+        self.key().ok_or_else(|| ParseError::invalid("which service? give -t, -u, --sctp-service or -f"))
     }
 
     /// Validates and returns the service that `-A` or `-E` defines.
@@ -146,10 +146,10 @@ impl ServiceOptions<'_> {
         let key = self.required_key()?;
         match key {
             ServiceKey::Addr { vip, .. } if vip.port == 0 && self.persistence.is_none() => {
-                Err(ParseError::wrong("port 0 (or none) means every port and needs persistence (-p)"))
+                Err(ParseError::invalid("port 0 (or none) means every port and needs persistence (-p)"))
             }
             ServiceKey::Addr { protocol: Protocol::Tcp | Protocol::Sctp, .. } if one_packet => {
-                Err(ParseError::wrong("-o (one packet a connection) is for UDP and firewall marks"))
+                Err(ParseError::invalid("-o (one packet a connection) is for UDP and firewall marks"))
             }
             _ => Ok((key, self.service(one_packet)?)),
         }

@@ -127,7 +127,7 @@ fn errors_identify_the_invalid_part() {
 
 #[test]
 fn errors_have_ipvsadm_exit_status() {
-    let wrong = [
+    let invalid = [
         "-A",
         "-A -t 10.0.0.1",
         "-A -t 10.0.0.1:80 -o",
@@ -154,7 +154,7 @@ fn errors_have_ipvsadm_exit_status() {
         "--start-daemon leader",
         "--start-daemon master --mcast-group 10.0.0.1",
     ];
-    for line in wrong {
+    for line in invalid {
         assert_eq!(status(line), 2, "{line}");
     }
     for line in ["", "foo", "-n -L", "-nL", "-A -Q", "-A -t", "--list=x", "-A --tcp 10.0.0.1:80"] {

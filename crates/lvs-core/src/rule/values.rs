@@ -178,5 +178,5 @@ pub(super) fn bad_address(text: &str, part: InvalidPart) -> ParseError {
             format!("has the port '{port}', which is no number nor the name of a service (/etc/services)")
         }
     };
-    ParseError::wrong(format!("'{text}' {why}"))
+    ParseError::invalid(format!("'{text}' {why}"))
 }

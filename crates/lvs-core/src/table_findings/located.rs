@@ -39,24 +39,24 @@ impl Located {
     pub fn of_config(config: &Config, findings: Vec<Diag>, texts: Texts) -> Self {
         let excerpts = Excerpts::new(&config.files, texts);
         let table = desired::with_all_alive(config);
-        let mut it = Self { table, findings, contents: contents(config), excerpts, ..Self::default() };
-        it.timeouts = config.global.timeouts.as_ref().map(|t| t.value);
+        let mut located = Self { table, findings, contents: contents(config), excerpts, ..Self::default() };
+        located.timeouts = config.global.timeouts.as_ref().map(|t| t.value);
         for (vs, keys) in config.virtual_servers.iter().zip(desired::keys(config)) {
             for key in keys {
-                it.places.push(((key, None), vs.target.place));
+                located.places.push(((key, None), vs.target.place));
                 for server in &vs.real_servers {
                     let endpoint = desired::table_endpoint(*server.endpoint, *server.forward, &key);
-                    it.places.push(((key, Some(endpoint)), server.endpoint.place));
+                    located.places.push(((key, Some(endpoint)), server.endpoint.place));
                     if *server.inhibit_on_failure {
-                        it.inhibited.entry(key).or_default().push(endpoint);
+                        located.inhibited.entry(key).or_default().push(endpoint);
                     }
                 }
                 if vs.real_servers.iter().any(|s| !s.checks.is_empty()) {
-                    it.watched.insert(key);
+                    located.watched.insert(key);
                 }
             }
         }
-        it.ordered()
+        located.ordered()
     }
 
     /// Sorts `places` for lookup. The sort is stable, so the first of two duplicates stays first.

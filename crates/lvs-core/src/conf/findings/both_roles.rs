@@ -13,10 +13,11 @@ use crate::ipvs::table::Forward;
 /// exclude packets from the other director.
 pub fn both_roles(config: &Config, is_own: impl Fn(IpAddr) -> bool) -> Vec<(IpAddr, &Instance)> {
     let mut found = Vec::new();
-    for service in config.virtual_servers.iter().filter(|service| serves(service, &is_own)) {
+    for service in config.virtual_servers.iter().filter(|service| is_one_of_several_servers(service, &is_own))
+    {
         for instance in &config.instances {
             let vips = instance.addresses.iter().chain(&instance.excluded).map(|a| a.prefix.addr);
-            found.extend(vips.filter(|vip| has(config, service, *vip)).map(|vip| (vip, instance)));
+            found.extend(vips.filter(|vip| contains_vip(config, service, *vip)).map(|vip| (vip, instance)));
         }
     }
     found.sort_by_key(|(vip, _)| *vip);
@@ -24,13 +25,13 @@ pub fn both_roles(config: &Config, is_own: impl Fn(IpAddr) -> bool) -> Vec<(IpAd
     found
 }
 
-fn serves(service: &VirtualServer, is_own: impl Fn(IpAddr) -> bool) -> bool {
+fn is_one_of_several_servers(service: &VirtualServer, is_own: impl Fn(IpAddr) -> bool) -> bool {
     let mut servers = service.real_servers.iter().map(|real| (is_own(real.endpoint.addr), *real.forward));
     let direct = |forward| matches!(forward, Forward::Route | Forward::Tunnel(_));
     servers.clone().any(|(own, forward)| own && direct(forward)) && servers.any(|(own, _)| !own)
 }
 
-fn has(config: &Config, service: &VirtualServer, vip: IpAddr) -> bool {
+fn contains_vip(config: &Config, service: &VirtualServer, vip: IpAddr) -> bool {
     match &service.target.value {
         Target::Addr(endpoint) => endpoint.addr == vip,
         Target::Mark(_) => false,
@@ -53,7 +54,7 @@ pub(super) fn warn(config: &Config, host: &Host, findings: &mut Findings) {
                        time, and net.ipv4.vs.backup_only=1 disables IPVS while it does";
         findings
             .warning("ipvs-off", daemon.interface.place, message.to_owned())
-            .by_all()
+            .for_all_tools()
             .help("sysctl -w net.ipv4.vs.backup_only=0 (rs-prep up --config FILE sets it, rs-prep persist keeps it)");
     }
     let both = both_roles(config, |addr| host.addresses.contains(&addr));
@@ -88,7 +89,7 @@ mod tests {
         virtual_server group g {\nlb_kind DR\nprotocol TCP\n\
         real_server 10.0.0.1 80 {\nTCP_CHECK {\n}\n}\nreal_server 10.0.0.2 80 {\nTCP_CHECK {\n}\n}\n}\n";
 
-    fn circles(text: &str, own: &str, backup_only: bool) -> usize {
+    fn loop_warnings(text: &str, own: &str, backup_only: bool) -> usize {
         count("circle", text, own, backup_only)
     }
 
@@ -100,7 +101,7 @@ mod tests {
     }
 
     #[test]
-    fn the_vips_of_both_roles_are_found_in_groups_too() {
+    fn vips_are_found_in_virtual_server_groups() {
         let (config, _) = parse("f", FILE.as_bytes(), &mut NoFiles, &Env::default());
         let vips = |own: [u8; 4]| {
             let both = both_roles(&config, |addr| addr == IpAddr::from(own));
@@ -121,10 +122,10 @@ mod tests {
     #[test]
     fn forwarding_loop_warns_without_sync_and_backup_only() {
         let fixed = format!("global_defs {{\nlvs_sync_daemon eth0 V\n}}\n{FILE}");
-        assert_eq!(circles(FILE, "10.0.0.1", true), 1);
-        assert_eq!(circles(&fixed, "10.0.0.1", false), 1);
-        assert_eq!(circles(&fixed, "10.0.0.1", true), 0);
-        assert_eq!(circles(FILE, "10.0.0.9", false), 0, "a director alone");
-        assert_eq!(circles(&FILE.replace("lb_kind DR", "lb_kind NAT"), "10.0.0.1", false), 0);
+        assert_eq!(loop_warnings(FILE, "10.0.0.1", true), 1);
+        assert_eq!(loop_warnings(&fixed, "10.0.0.1", false), 1);
+        assert_eq!(loop_warnings(&fixed, "10.0.0.1", true), 0);
+        assert_eq!(loop_warnings(FILE, "10.0.0.9", false), 0, "the host is not a real server");
+        assert_eq!(loop_warnings(&FILE.replace("lb_kind DR", "lb_kind NAT"), "10.0.0.1", false), 0);
     }
 }

@@ -19,7 +19,7 @@ pub(in crate::conf) struct Finding {
     help: Option<String>,
     related: Vec<(String, Place)>,
     /// Whether every tool explains this finding, not only the tool that uses its block.
-    by_all: bool,
+    for_all_tools: bool,
 }
 
 impl Finding {
@@ -32,7 +32,7 @@ impl Finding {
     ) -> Self {
         let message = plain(message);
         let related = Vec::new();
-        Self { severity, code, place, until: 0, block, message, help: None, related, by_all: false }
+        Self { severity, code, place, until: 0, block, message, help: None, related, for_all_tools: false }
     }
 
     /// Adds a hint on how to fix the problem.
@@ -42,8 +42,8 @@ impl Finding {
     }
 
     /// Makes every tool explain this finding, because it affects all of them.
-    pub(in crate::conf) fn by_all(&mut self) -> &mut Self {
-        self.by_all = true;
+    pub(in crate::conf) fn for_all_tools(&mut self) -> &mut Self {
+        self.for_all_tools = true;
         self
     }
 
@@ -54,7 +54,7 @@ impl Finding {
     }
 
     /// Adds a related location with the label `why`.
-    pub(in crate::conf) fn see(&mut self, why: &str, place: Place) -> &mut Self {
+    pub(in crate::conf) fn related_location(&mut self, why: &str, place: Place) -> &mut Self {
         self.related.push((why.to_owned(), place));
         self
     }
@@ -76,9 +76,9 @@ pub(in crate::conf) struct Findings {
     /// The keyword of the top-level block that is being read.
     block: Option<&'static str>,
     errors: usize,
-    /// The number of findings beyond [`MAX_FINDINGS`]. `worst` is their highest severity.
-    more: usize,
-    worst: Option<Severity>,
+    /// The number of findings beyond [`MAX_FINDINGS`]. `worst_omitted` is their highest severity.
+    omitted: usize,
+    worst_omitted: Option<Severity>,
     unknown_keywords: usize,
     /// The keys of findings that are reported only once.
     reported: HashSet<(&'static str, String)>,
@@ -89,9 +89,9 @@ pub(in crate::conf) struct Findings {
 impl Findings {
     fn add(&mut self, severity: Severity, code: &'static str, place: Place, message: String) -> &mut Finding {
         self.errors += usize::from(severity == Severity::Error);
-        if self.full() {
-            self.more += 1;
-            self.worst = self.worst.max(Some(severity));
+        if self.is_full() {
+            self.omitted += 1;
+            self.worst_omitted = self.worst_omitted.max(Some(severity));
             self.list.truncate(MAX_FINDINGS);
         }
         let at = self.list.len();
@@ -100,7 +100,7 @@ impl Findings {
     }
 
     /// Attributes subsequent findings to a kind of top-level block, or with `None` to the whole file.
-    pub(in crate::conf) fn within(&mut self, block: Option<&'static str>) {
+    pub(in crate::conf) fn set_block(&mut self, block: Option<&'static str>) {
         self.block = block;
     }
 
@@ -109,7 +109,7 @@ impl Findings {
     }
 
     /// Returns true if further findings are only counted, not stored.
-    fn full(&self) -> bool {
+    fn is_full(&self) -> bool {
         self.list.len() >= MAX_FINDINGS
     }
 
@@ -134,7 +134,7 @@ impl Findings {
     }
 
     /// Adds an error that skips one line but keeps its block. A daemon starts without the line, but refuses a reload.
-    pub(in crate::conf) fn lost_line(
+    pub(in crate::conf) fn line_error(
         &mut self,
         code: &'static str,
         place: Place,
@@ -157,7 +157,7 @@ impl Findings {
         let finding = self.error(code, place, message);
         // `Diag::stops` treats errors in a block this way, and every tool uses this block.
         finding.block = Some("global_defs");
-        finding.by_all()
+        finding.for_all_tools()
     }
 
     pub(in crate::conf) fn warning(
@@ -188,9 +188,9 @@ impl Findings {
         self.reported.insert((code, key.to_owned()))
     }
 
-    /// Returns the findings in file order, with source excerpts. The tool `whole` explains those that belong to no
+    /// Returns the findings in file order, with source excerpts. The tool `fallback_tool` explains those that belong to no
     /// daemon's block.
-    pub(in crate::conf) fn finish(mut self, sources: &Sources<'_>, whole: Tool) -> Vec<Diag> {
+    pub(in crate::conf) fn finish(mut self, sources: &Sources<'_>, fallback_tool: Tool) -> Vec<Diag> {
         self.list.truncate(MAX_FINDINGS);
         self.list.sort_by_key(|f| (!f.place.is_written(), f.place.file, f.place.line, f.place.col));
         // A line in a repetition produces the same finding in every iteration.
@@ -202,12 +202,15 @@ impl Findings {
             );
             self.list.push(Finding::new(Severity::Error, "too-large", Place::NONE, None, message));
         }
-        if let Some(severity) = self.worst {
-            let message = format!("{} more findings are not shown", self.more);
+        if let Some(severity) = self.worst_omitted {
+            let message = format!("{} more findings are not shown", self.omitted);
             self.list.push(Finding::new(severity, "too-many", Place::NONE, None, message));
         }
         let mut lines = LineIndex::new(sources);
-        self.list.into_iter().map(|f| diag(f, sources, &mut lines, &self.hidden_lines, whole)).collect()
+        self.list
+            .into_iter()
+            .map(|f| diag(f, sources, &mut lines, &self.hidden_lines, fallback_tool))
+            .collect()
     }
 }
 
@@ -216,13 +219,13 @@ pub(super) fn diag(
     sources: &Sources<'_>,
     lines: &mut LineIndex<'_>,
     hidden_lines: &HashSet<(u16, u32)>,
-    whole: Tool,
+    fallback_tool: Tool,
 ) -> Diag {
     if let Some(origin) = sources.origins.get(&finding.place) {
-        finding.see("it comes from this definition", *origin);
+        finding.related_location("it comes from this definition", *origin);
     }
     for place in sources.includes(finding.place) {
-        finding.see("included here", place);
+        finding.related_location("included here", place);
     }
     let hide_key =
         |e: &mut Excerpt| redact::redact_key(e, hidden_lines.contains(&(e.place.file, e.place.line)));
@@ -240,7 +243,8 @@ pub(super) fn diag(
     Diag {
         until: finding.until.max(finding.place.line),
         block: finding.block,
-        teller: (!finding.by_all).then(|| finding.block.and_then(schema::daemon_of).unwrap_or(whole)),
+        teller: (!finding.for_all_tools)
+            .then(|| finding.block.and_then(schema::daemon_of).unwrap_or(fallback_tool)),
         help: finding.help,
         related,
         ..Diag::new(finding.severity, finding.code, at, finding.message)

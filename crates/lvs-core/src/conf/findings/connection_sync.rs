@@ -21,6 +21,8 @@ pub(super) fn note_missing_sync(config: &Config, findings: &mut Findings) {
     findings.note("no-connection-sync", instance.name.place, message.to_owned()).help(help);
 }
 
+/// Returns true if a failover would break connections without synchronization.
+///
 /// A hashing scheduler finds the same real server on every director, and one-packet scheduling has no connections.
 fn needs_sync(server: &VirtualServer) -> bool {
     let is_hashed = Scheduler::named(&server.scheduler).is_some_and(|s| s.hashing.is_some());

@@ -97,15 +97,15 @@ impl Diag {
         format!("{place}{} [{}]", self.message, self.code)
     }
 
-    /// Returns true if this finding prevents `tool` from using the configuration. `begin` is true if the tool is
+    /// Returns true if this finding prevents `tool` from using the configuration. `is_starting` is true if the tool is
     /// starting and can run without the affected block.
     ///
     /// An error in `global_defs` or outside all blocks stops every tool. An error in another tool's block never does.
-    /// An error in one of the tool's own blocks stops it unless `begin` is true: a reload is refused, because it would
+    /// An error in one of the tool's own blocks stops it unless `is_starting` is true: a reload is refused, because it would
     /// take down whatever was left out.
-    pub fn stops(&self, tool: Tool, begin: bool) -> bool {
+    pub fn stops(&self, tool: Tool, is_starting: bool) -> bool {
         let of_tool = |name| TOP.find(name).is_some_and(|k| k.status.is_used_by(tool));
-        self.severity == Severity::Error && self.block.is_none_or(|name| !begin && of_tool(name))
+        self.severity == Severity::Error && self.block.is_none_or(|name| !is_starting && of_tool(name))
     }
 
     /// Returns false if the finding is in a block that only other tools use.
@@ -166,14 +166,14 @@ impl Excerpt {
     /// Returns the line with any password masked, and the word's zero-based column and length in it.
     fn masked(&self) -> (Cow<'_, str>, usize, usize) {
         let (col, len) = ((self.place.col.max(1) - 1) as usize, usize::from(self.place.len));
-        let Some(start) = self.secret() else { return (Cow::Borrowed(&self.text), col, len) };
+        let Some(start) = self.password_offset() else { return (Cow::Borrowed(&self.text), col, len) };
         let before = chars(&self.text.as_bytes()[..start]) as usize;
         let (col, len) = if col < before { (col, len) } else { (before, MASK.len()) };
         (Cow::Owned(self.text[..start].to_owned() + MASK), col, len)
     }
 
     /// Returns the byte offset of a password in the line. Findings end up in logs and terminals that others can read.
-    fn secret(&self) -> Option<usize> {
+    fn password_offset(&self) -> Option<usize> {
         // Also matches misspellings such as auth_pas and auth_password.
         let keyword = self.text.find("auth_pa")?;
         let after = keyword + self.text[keyword..].find([' ', '\t'])?;
@@ -190,7 +190,7 @@ impl Excerpt {
 
     /// Returns true if the line contains a password.
     pub(crate) fn has_password(&self) -> bool {
-        self.secret().is_some()
+        self.password_offset().is_some()
     }
 }
 

@@ -49,7 +49,7 @@ mod tests {
     use crate::conf::{Env, NoFiles, parse};
 
     #[test]
-    fn each_interface_is_named_once_for_its_kind_of_advertisements() {
+    fn dropped_advertisements_are_reported_once_per_interface() {
         let instance = |name: &str, lines: &str| {
             format!(
                 "vrrp_instance {name} {{\ninterface eth0\nvirtual_router_id 5{name}\npriority 9\n{lines}\n\

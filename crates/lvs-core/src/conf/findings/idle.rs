@@ -4,20 +4,20 @@ use crate::conf::model::{Config, Instance, Notify, VirtualServer};
 use crate::conf::schema::Tool;
 
 /// Returns a message that names the blocks of `tool` that have no effect, if there are any.
-pub(super) fn idle(config: &Config, tool: Tool) -> Option<String> {
+pub(super) fn describe_blocks_without_effect(config: &Config, tool: Tool) -> Option<String> {
     let (why, names): (_, Vec<String>) = match tool {
         Tool::Vrrpd => {
-            let idle = config.instances.iter().filter(|i| moves_nothing(config, i));
+            let useless = config.instances.iter().filter(|i| has_no_effect(config, i));
             (
                 "no address, route or script depends on vrrp_instance",
-                idle.map(|i| i.name.value.clone()).collect(),
+                useless.map(|i| i.name.value.clone()).collect(),
             )
         }
         Tool::Tcpcheck => {
-            let idle = config.virtual_servers.iter().filter(|vs| is_unchecked(vs));
+            let useless = config.virtual_servers.iter().filter(|vs| is_unchecked(vs));
             (
                 "no health check covers the real servers of virtual_server",
-                idle.map(|vs| vs.target.to_string()).collect(),
+                useless.map(|vs| vs.target.to_string()).collect(),
             )
         }
         Tool::Ipvsctl | Tool::RsPrep => return None,
@@ -27,11 +27,11 @@ pub(super) fn idle(config: &Config, tool: Tool) -> Option<String> {
 }
 
 /// Returns true if no address, route, rule or notification depends on the state of this instance.
-pub(super) fn moves_nothing(config: &Config, i: &Instance) -> bool {
+pub(super) fn has_no_effect(config: &Config, i: &Instance) -> bool {
     let global = &config.global;
-    let things = i.addresses.len() + i.excluded.len() + i.routes.len() + i.rules.len();
+    let resources = i.addresses.len() + i.excluded.len() + i.routes.len() + i.rules.len();
     let pipes = global.notify_fifo.iter().chain(&global.vrrp_fifo).count();
-    if things + pipes > 0 || global.sync_daemon.as_ref().is_some_and(|d| d.instance == i.name) {
+    if resources + pipes > 0 || global.sync_daemon.as_ref().is_some_and(|d| d.instance == i.name) {
         return false;
     }
     let groups = config.sync_groups.iter().filter(|g| g.members.contains(&i.name)).map(|g| &g.notify);

@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::fmt::Write as _;
 use std::str::FromStr;
 
-use super::idle::idle;
+use super::idle::describe_blocks_without_effect;
 #[doc(hidden)]
 pub use crate::compat::in_conf_findings_report::*;
 use crate::conf::model::Config;
@@ -64,10 +64,10 @@ pub fn run_for(
 ) -> Report {
     let (config, findings) = read.unwrap_or_else(|why| (Config::default(), vec![unreadable(name, &why)]));
     let mut contents = contents(&config);
-    let failed = tool.and_then(|tool| idle(&config, tool));
+    let failed = tool.and_then(|tool| describe_blocks_without_effect(&config, tool));
     failed.iter().for_each(|why| contents.extend(["; failed: ", &plain(why.clone())]));
     // An instance without effect is mentioned here, but fails only vrrpd's check.
-    let other = (tool == Some(ALL)).then(|| idle(&config, Tool::Vrrpd)).flatten();
+    let other = (tool == Some(ALL)).then(|| describe_blocks_without_effect(&config, Tool::Vrrpd)).flatten();
     other.into_iter().for_each(|why| contents.extend(["; vrrpd: ", &plain(why)]));
     let mut report = report(tool, name, &findings, &contents, format, strict);
     report.status = report.status.max(u8::from(failed.is_some()));
@@ -116,7 +116,7 @@ fn text(tool: Option<Tool>, name: &str, contents: &str, findings: &[Diag]) -> St
     for d in findings {
         let Some(lines) = repeated.remove(&group_key(d)) else { continue };
         let _ = match teller(d) {
-            None => writeln!(out, "{d}{}\n", also(&lines)),
+            None => writeln!(out, "{d}{}\n", format_repetitions(&lines)),
             Some(_) if tool.is_some_and(|tool| d.stops(tool, false)) => writeln!(out, "{d:#}\n"),
             Some(_) => Ok(()),
         };
@@ -162,13 +162,15 @@ fn repeated(findings: &[Diag]) -> HashMap<(&str, Option<&str>), Vec<u32>> {
 }
 
 /// Formats the "also in lines" suffix of a repeated finding.
-fn also(lines: &[u32]) -> String {
-    const SHOWN: usize = 10;
-    let shown: Vec<String> = lines.iter().take(SHOWN).map(u32::to_string).collect();
+fn format_repetitions(lines: &[u32]) -> String {
+    const MAX_LINES_SHOWN: usize = 10;
+    let shown: Vec<String> = lines.iter().take(MAX_LINES_SHOWN).map(u32::to_string).collect();
     match lines.len() {
         0 => String::new(),
         1 => format!("\n  also in line {}", shown[0]),
-        n if n > SHOWN => format!("\n  also in lines {} and {} more", shown.join(", "), n - SHOWN),
+        n if n > MAX_LINES_SHOWN => {
+            format!("\n  also in lines {} and {} more", shown.join(", "), n - MAX_LINES_SHOWN)
+        }
         _ => format!("\n  also in lines {}", shown.join(", ")),
     }
 }

@@ -9,11 +9,11 @@ pub(crate) fn suggest(name: &str, block: &Block) -> Option<String> {
     if let Some(k) = block.iter().find(|k| k.name.eq_ignore_ascii_case(name)) {
         return Some(format!("keywords are case sensitive: write '{}'", k.name));
     }
-    let homes = schema::homes(name);
-    if !homes.is_empty() {
+    let allowed_in = schema::blocks_allowing(name);
+    if !allowed_in.is_empty() {
         return Some(format!(
             "'{name}' belongs in {}; check for a missing or extra brace before this line",
-            or(&homes)
+            join_alternatives(&allowed_in)
         ));
     }
     let known = block.iter().filter(|k| !matches!(k.status, Status::Foreign(_))).map(|k| k.name);
@@ -23,11 +23,14 @@ pub(crate) fn suggest(name: &str, block: &Block) -> Option<String> {
     let mut everywhere = Vec::new();
     schema::blocks(&mut |_, b| everywhere.extend(b.iter().map(|k| k.name)));
     let near = nearest(&lower, everywhere.into_iter())?;
-    Some(format!("did you mean '{near}'? It belongs in {}", or(&schema::homes(near))))
+    Some(format!(
+        "did you mean '{near}'? It belongs in {}",
+        join_alternatives(&schema::blocks_allowing(near))
+    ))
 }
 
 /// Joins words as `a, b or c`, abbreviating long lists.
-fn or(words: &[String]) -> String {
+fn join_alternatives(words: &[String]) -> String {
     match words {
         [] => String::new(),
         [one] => one.clone(),

@@ -73,7 +73,7 @@ impl Check {
     }
 
     /// Applies the defaults that depend on the check's type and interval.
-    pub(crate) fn fill(&mut self) {
+    pub(crate) fn apply_defaults(&mut self) {
         let second = Duration::from_secs(1);
         let (retry, delay) = match self.kind {
             CheckKind::Misc(_) | CheckKind::File(_) | CheckKind::Bfd(_) => (0, second),
@@ -82,18 +82,18 @@ impl Check {
             _ => (1, second),
         };
         let interval = *self.interval;
-        let usual = |at: &mut At<Duration>, value| {
+        let defaults = |at: &mut At<Duration>, value| {
             if !at.is_written() {
                 *at = At::assumed(value);
             }
         };
-        usual(&mut self.retry_delay, delay);
-        usual(&mut self.warmup, interval);
+        defaults(&mut self.retry_delay, delay);
+        defaults(&mut self.warmup, interval);
         if !self.retry.is_written() {
             self.retry = At::assumed(retry);
         }
         if let CheckKind::Misc(misc) = &mut self.kind {
-            usual(&mut misc.timeout, interval);
+            defaults(&mut misc.timeout, interval);
         }
     }
 }

@@ -2,13 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use super::{Out, quote};
+use super::{Writer, quote};
 use crate::conf::model::AuthHmac;
 
 /// Replaces a key that is written in the configuration. It is too short to be accepted as one.
 const PLACEHOLDER: &str = "REDACTED";
 
-pub(super) fn print(out: &mut Out, auth: &AuthHmac) {
+pub(super) fn print(out: &mut Writer, auth: &AuthHmac) {
     out.block("auth_hmac", |out| {
         for id in auth.keys.keys().chain(auth.key_files.keys()).collect::<BTreeSet<_>>() {
             let file = auth.key_files.get(id).map(|path| quote(&format!("file:{path}")));

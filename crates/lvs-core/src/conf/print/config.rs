@@ -1,7 +1,7 @@
 //! Prints a whole configuration or one virtual server.
 
 use super::track::{bfd_session, script, track_file, track_process};
-use super::writer::Out;
+use super::writer::Writer;
 use super::{global, service, vrrp};
 use crate::conf::model::{AuthHmacBlocks, Config, Global, Ssl, VirtualServer};
 use crate::conf::schema::check::SSL_ROWS;
@@ -13,7 +13,7 @@ pub fn print(config: &Config) -> String {
 
 /// Prints the configuration with its `auth_hmac` blocks. Keys that are not in a file are replaced by an invalid placeholder.
 pub fn print_with_auth(config: &Config, auth_hmac: &AuthHmacBlocks) -> String {
-    let mut out = Out::default();
+    let mut out = Writer::default();
     out.optional("net_namespace", config.global.net_namespace.as_ref());
     global::print(&mut out, &config.global);
     config.scripts.iter().for_each(|s| script(&mut out, s));
@@ -34,7 +34,7 @@ pub fn print_with_auth(config: &Config, auth_hmac: &AuthHmacBlocks) -> String {
 
 /// Prints one `virtual_server` block in the same form as [`print()`].
 pub fn virtual_server(server: &VirtualServer) -> String {
-    let mut out = Out::default();
+    let mut out = Writer::default();
     service::virtual_server(&mut out, server, &Global::default());
     out.text
 }

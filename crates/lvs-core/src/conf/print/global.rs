@@ -2,24 +2,24 @@
 
 use std::fmt::Write as _;
 
-use super::{Out, owner, quote, vrrp};
+use super::{Writer, owner, quote, vrrp};
 use crate::conf::model::{FlushOnStop, Garp, Global, SyncDaemon, VrrpVersion};
 use crate::conf::schema::global::ROWS;
 
-pub(super) fn print(out: &mut Out, g: &Global) {
+pub(super) fn print(out: &mut Writer, g: &Global) {
     // The lower-priority settings default to the master's.
     let Garp { master_delay: lower_prio_delay, master_repeat: lower_prio_repeat, .. } = g.garp;
     let garp = Garp { lower_prio_delay, lower_prio_repeat, ..Garp::default() };
-    let usual = Global { garp, ..Global::default() };
-    let mut inside = Out { depth: 1, ..Out::default() };
-    inside.rows(ROWS, g, &usual, |out, key| own(out, key, g, &usual));
+    let defaults = Global { garp, ..Global::default() };
+    let mut inside = Writer { depth: 1, ..Writer::default() };
+    inside.rows(ROWS, g, &defaults, |out, key| custom_keyword(out, key, g, &defaults));
     if !inside.text.is_empty() {
         out.block("global_defs", |out| out.text.push_str(&inside.text));
     }
 }
 
 /// Prints a keyword that has custom syntax.
-fn own(out: &mut Out, key: &'static str, g: &Global, usual: &Global) {
+fn custom_keyword(out: &mut Writer, key: &'static str, g: &Global, defaults: &Global) {
     match key {
         "script_user" if g.script_user.is_some() => {
             out.line(format_args!("{key}{}", owner(g.script_user.as_ref(), g.script_group.as_ref())));
@@ -33,14 +33,14 @@ fn own(out: &mut Out, key: &'static str, g: &Global, usual: &Global) {
                 out.line(format_args!("{key} {} {}", quote(server), *g.mail.port));
             }
         }
-        "vrrp_version" => out.value(key, version(*g.version), version(*usual.version)),
-        "vrrp_mcast_group4" => out.value(key, *g.mcast_group4, *usual.mcast_group4),
-        "vrrp_mcast_group6" => out.value(key, *g.mcast_group6, *usual.mcast_group6),
-        "vrrp_garp_extra_if" => vrrp::extra_if(out, key, &g.garp, &usual.garp),
-        "max_auto_priority" => out.value(key, *g.max_auto_priority, *usual.max_auto_priority),
+        "vrrp_version" => out.value(key, version(*g.version), version(*defaults.version)),
+        "vrrp_mcast_group4" => out.value(key, *g.mcast_group4, *defaults.mcast_group4),
+        "vrrp_mcast_group6" => out.value(key, *g.mcast_group6, *defaults.mcast_group6),
+        "vrrp_garp_extra_if" => vrrp::extra_if(out, key, &g.garp, &defaults.garp),
+        "max_auto_priority" => out.value(key, *g.max_auto_priority, *defaults.max_auto_priority),
         "min_auto_priority_delay" => {
             let delay = |g: &Global| g.min_auto_priority_delay.as_micros();
-            out.value(key, delay(g), delay(usual));
+            out.value(key, delay(g), delay(defaults));
         }
         "lvs_sync_daemon" => g.sync_daemon.iter().for_each(|d| out.line(sync_daemon(d))),
         "lvs_timeouts" => {

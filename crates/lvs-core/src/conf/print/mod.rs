@@ -15,7 +15,7 @@ mod writer;
 
 pub use config::{print, print_with_auth, virtual_server};
 use quoting::{command_line, escape, owner, quote, seconds};
-use writer::Out;
+use writer::Writer;
 
 #[cfg(test)]
 mod tests;

@@ -1,42 +1,42 @@
 //! Prints keywords whose table row names a field.
 
 use super::vrrp::weight;
-use super::{Out, escape, owner, quote};
+use super::{Writer, escape, owner, quote};
 use crate::conf::schema::row::{Row, Rows, Value};
 
-impl Out {
-    /// Prints a block's non-default values in row order. Calls `own` for each keyword with custom syntax.
+impl Writer {
+    /// Prints a block's non-default values in row order. Calls `custom_keyword` for each keyword with custom syntax.
     pub(super) fn rows<B>(
         &mut self,
         rows: Rows<B>,
         block: &B,
-        usual: &B,
-        mut own: impl FnMut(&mut Self, &'static str),
+        defaults: &B,
+        mut custom_keyword: impl FnMut(&mut Self, &'static str),
     ) {
         for row in rows.iter().copied().flatten() {
             match row.value {
-                Value::Own(_) => own(self, row.keyword.name),
-                _ => self.row(row, block, usual),
+                Value::Custom(_) => custom_keyword(self, row.keyword.name),
+                _ => self.row(row, block, defaults),
             }
         }
     }
 
-    fn row<B>(&mut self, Row { keyword, value }: &Row<B>, block: &B, usual: &B) {
+    fn row<B>(&mut self, Row { keyword, value }: &Row<B>, block: &B, defaults: &B) {
         let key = keyword.name;
         match value {
-            Value::Switch(field) => self.switch(key, **(field.get)(block), **(field.get)(usual)),
-            Value::Choice(field) => self.nearest(key, *(field.get)(block)),
-            Value::Flag(field) => self.flag(key, **(field.get)(block) && !**(field.get)(usual)),
-            Value::Not(field) => self.flag(key, !**(field.get)(block) && **(field.get)(usual)),
+            Value::Switch(field) => self.switch(key, **(field.get)(block), **(field.get)(defaults)),
+            Value::Choice(field) => self.optional_switch(key, *(field.get)(block)),
+            Value::Flag(field) => self.flag(key, **(field.get)(block) && !**(field.get)(defaults)),
+            Value::Not(field) => self.flag(key, !**(field.get)(block) && **(field.get)(defaults)),
             Value::Seconds(field, _) => {
                 let value = **(field.get)(block);
-                if value != **(field.get)(usual) {
+                if value != **(field.get)(defaults) {
                     self.line(format_args!("{key} {}", super::seconds(value)));
                 }
             }
             Value::Count(field, _) | Value::Burst(field) => {
                 let value = **(field.get)(block);
-                if value != **(field.get)(usual) {
+                if value != **(field.get)(defaults) {
                     self.line(format_args!("{key} {value}"));
                 }
             }
@@ -44,8 +44,8 @@ impl Out {
                 (field.get)(block).iter().for_each(|n| self.line(format_args!("{key} {}", **n)));
             }
             Value::Text(field, _) => {
-                let (value, usual) = ((field.get)(block), (field.get)(usual));
-                self.optional(key, value.as_ref().filter(|_| value != usual));
+                let (value, defaults) = ((field.get)(block), (field.get)(defaults));
+                self.optional(key, value.as_ref().filter(|_| value != defaults));
             }
             Value::Address(field) => {
                 (field.get)(block).iter().for_each(|a| self.line(format_args!("{key} {}", **a)));
@@ -57,7 +57,7 @@ impl Out {
             Value::Command(field) => self.command(key, (field.get)(block).as_ref()),
             Value::Weight(field, _) => {
                 let value = **(field.get)(block);
-                if value != **(field.get)(usual) {
+                if value != **(field.get)(defaults) {
                     self.line(format_args!("{key} {}", weight(value)));
                 }
             }
@@ -70,7 +70,7 @@ impl Out {
             Value::PipeReader(field) => {
                 self.command(key, (field.get)(block).as_ref().and_then(|pipe| pipe.script.as_ref()));
             }
-            Value::Own(_) | Value::Unread(_) => {}
+            Value::Custom(_) | Value::Discarded(_) => {}
         }
     }
 }

@@ -3,7 +3,7 @@
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
-use super::{Out, command_line, owner, quote};
+use super::{Writer, command_line, owner, quote};
 use crate::addr::{Endpoint, Family};
 use crate::conf::At;
 use crate::conf::model::{
@@ -17,7 +17,7 @@ use crate::ipvs::scheduler::{FLAGS, Scheduler};
 use crate::ipvs::table::{Forward, Service, ServiceFlags, Tunnel, TunnelChecksum};
 
 /// Prints all IPVS blocks.
-pub(super) fn print(out: &mut Out, config: &Config) {
+pub(super) fn print(out: &mut Writer, config: &Config) {
     for g in &config.server_groups {
         out.block(format_args!("virtual_server_group {}", quote(&g.name)), |out| {
             g.entries.iter().for_each(|e| out.line(entry(&e.value)));
@@ -48,7 +48,7 @@ fn entry(e: &GroupEntry) -> String {
 }
 
 /// Prints a `virtual_server` block and its contents.
-pub(super) fn virtual_server(out: &mut Out, vs: &VirtualServer, global: &Global) {
+pub(super) fn virtual_server(out: &mut Writer, vs: &VirtualServer, global: &Global) {
     let title = match &vs.target.value {
         Target::Addr(e) => format!("{}{}", e.addr, port(e.port)),
         Target::Mark(mark) => format!("fwmark {mark}"),
@@ -56,17 +56,17 @@ pub(super) fn virtual_server(out: &mut Out, vs: &VirtualServer, global: &Global)
     };
     out.block(format_args!("virtual_server {title}"), |out| {
         // The keywords that identify the service come before the scheduling options.
-        ["protocol", "ip_family"].iter().for_each(|key| balancing(out, key, vs));
+        ["protocol", "ip_family"].iter().for_each(|key| scheduling_keyword(out, key, vs));
         out.rows(VIRTUAL_SERVER_ROWS, vs, &VirtualServer::new(vs.target.clone()), |out, key| match key {
             "protocol" | "ip_family" => {}
             "real_server" => vs.real_servers.iter().for_each(|rs| real_server(out, rs, vs, global)),
             "sorry_server" => vs.sorry.iter().for_each(|s| sorry(out, s, *vs.forward)),
-            _ => balancing(out, key, vs),
+            _ => scheduling_keyword(out, key, vs),
         });
     });
 }
 
-fn balancing(out: &mut Out, key: &'static str, vs: &VirtualServer) {
+fn scheduling_keyword(out: &mut Writer, key: &'static str, vs: &VirtualServer) {
     match key {
         "lb_algo" => out.word(key, &vs.scheduler),
         "lb_kind" => out.line(format_args!("{key} {}", forward(*vs.forward))),
@@ -75,12 +75,12 @@ fn balancing(out: &mut Out, key: &'static str, vs: &VirtualServer) {
         }
         "ip_family" => {
             let servers = vs.real_servers.first().map_or(Family::Inet, |s| Family::of(s.endpoint.addr));
-            let said = match *vs.target {
+            let is_needed = match *vs.target {
                 Target::Addr(_) => false,
                 Target::Mark(_) => true,
                 Target::Group(_) => vs.mark_family != servers,
             };
-            if said {
+            if is_needed {
                 out.word(key, family(vs.mark_family));
             }
         }
@@ -100,15 +100,15 @@ fn balancing(out: &mut Out, key: &'static str, vs: &VirtualServer) {
     }
 }
 
-fn sorry(out: &mut Out, s: &Sorry, usual: Forward) {
+fn sorry(out: &mut Writer, s: &Sorry, defaults: Forward) {
     out.line(format_args!("sorry_server {}{}", s.endpoint.addr, port(s.endpoint.port)));
-    method(out, "sorry_server_lvs_method", *s.forward, usual);
+    method(out, "sorry_server_lvs_method", *s.forward, defaults);
     out.flag("sorry_server_inhibit", s.inhibit.value);
 }
 
 /// Prints a forwarding method that differs from the virtual server's.
-fn method(out: &mut Out, key: &str, f: Forward, usual: Forward) {
-    if f != usual {
+fn method(out: &mut Writer, key: &str, f: Forward, defaults: Forward) {
+    if f != defaults {
         out.line(format_args!("{key} {}", forward(f)));
     }
 }
@@ -131,17 +131,17 @@ fn forward(f: Forward) -> String {
     }
 }
 
-fn real_server(out: &mut Out, rs: &RealServer, vs: &VirtualServer, global: &Global) {
+fn real_server(out: &mut Writer, rs: &RealServer, vs: &VirtualServer, global: &Global) {
     let target = Endpoint { addr: rs.endpoint.addr, port: rs.written_port };
-    let usual = RealServer { alpha: vs.alpha, ..RealServer::new(target, *vs.forward) };
+    let defaults = RealServer { alpha: vs.alpha, ..RealServer::new(target, *vs.forward) };
     // The defaults for checks. Those without a connection have no timeout keyword, so they inherit it from here.
     let mut check = Check::new(target);
     (check.interval, check.alpha, check.log_all_failures) =
         (vs.delay_loop, rs.alpha, global.log_all_failures);
-    let common = rs.checks.iter().find(|c| !connects(&c.kind)).map(|c| c.probe.timeout);
+    let common = rs.checks.iter().find(|c| !opens_connection(&c.kind)).map(|c| c.probe.timeout);
     check.probe.timeout = common.unwrap_or(check.probe.timeout);
     out.block(format_args!("real_server {}{}", target.addr, port(target.port)), |out| {
-        out.rows(REAL_SERVER_ROWS, rs, &usual, |out, key| match key {
+        out.rows(REAL_SERVER_ROWS, rs, &defaults, |out, key| match key {
             "weight" => {
                 out.line(format_args!("{key} {}", rs.weight.value));
                 method(out, "lvs_method", *rs.forward, *vs.forward);
@@ -155,12 +155,12 @@ fn real_server(out: &mut Out, rs: &RealServer, vs: &VirtualServer, global: &Glob
     });
 }
 
-fn connects(kind: &CheckKind) -> bool {
+fn opens_connection(kind: &CheckKind) -> bool {
     !matches!(kind, CheckKind::Misc(_) | CheckKind::File(_) | CheckKind::Bfd(_))
 }
 
-/// Prints a health check, omitting the values that `usual` and `host` supply.
-fn check(out: &mut Out, c: &Check, usual: &Check, host: Option<&At<String>>) {
+/// Prints a health check, omitting the values that `defaults` and `host` supply.
+fn check(out: &mut Writer, c: &Check, defaults: &Check, host: Option<&At<String>>) {
     let title = match &c.kind {
         CheckKind::Tcp => "TCP_CHECK",
         CheckKind::Http(_) => "HTTP_GET",
@@ -174,9 +174,9 @@ fn check(out: &mut Out, c: &Check, usual: &Check, host: Option<&At<String>>) {
         CheckKind::File(_) => "FILE_CHECK",
         CheckKind::Other(_) => return,
     };
-    let mut filled = Check { kind: c.kind.clone(), interval: c.interval, ..usual.clone() };
-    filled.fill();
-    let usual = Check { interval: usual.interval, ..filled };
+    let mut filled = Check { kind: c.kind.clone(), interval: c.interval, ..defaults.clone() };
+    filled.apply_defaults();
+    let defaults = Check { interval: defaults.interval, ..filled };
     out.block(title, |out| {
         match &c.kind {
             CheckKind::Http(h) | CheckKind::Ssl(h) => http(out, h, host),
@@ -188,8 +188,8 @@ fn check(out: &mut Out, c: &Check, usual: &Check, host: Option<&At<String>>) {
             CheckKind::Smtp(helo) => out.optional("helo_name", helo.as_ref()),
             CheckKind::Tcp | CheckKind::Ping | CheckKind::Other(_) => {}
         }
-        let (to, from) = (*c.probe.connect_to, *usual.probe.connect_to);
-        out.rows(CHECK_ROWS, c, &usual, |out, key| match key {
+        let (to, from) = (*c.probe.connect_to, *defaults.probe.connect_to);
+        out.rows(CHECK_ROWS, c, &defaults, |out, key| match key {
             "connect_ip" => out.value(key, to.addr, from.addr),
             "connect_port" => out.value(key, to.port, from.port),
             _ => c.probe.bind_port.iter().for_each(|port| out.line(format_args!("{key} {}", **port))),
@@ -197,7 +197,7 @@ fn check(out: &mut Out, c: &Check, usual: &Check, host: Option<&At<String>>) {
     });
 }
 
-fn misc(out: &mut Out, m: &Misc, timeout: At<Duration>) {
+fn misc(out: &mut Writer, m: &Misc, timeout: At<Duration>) {
     out.rows(MISC_ROWS, m, &Misc { timeout, ..Misc::default() }, |out, key| match (key, &m.command.user) {
         ("misc_path", _) => out.line(format_args!("{key} {}", command_line(&m.command.argv))),
         (_, Some(user)) => out.line(format_args!("{key}{}", owner(Some(user), m.command.group.as_ref()))),
@@ -205,7 +205,7 @@ fn misc(out: &mut Out, m: &Misc, timeout: At<Duration>) {
     });
 }
 
-fn udp(out: &mut Out, u: &Udp) {
+fn udp(out: &mut Writer, u: &Udp) {
     out.rows(UDP_ROWS, u, &Udp::default(), |out, key| match (key, &u.payload, &u.reply) {
         ("payload", Some(payload), _) => out.line(format_args!("{key} {}", hex(payload))),
         ("require_reply", _, Some(reply)) => {
@@ -216,15 +216,15 @@ fn udp(out: &mut Out, u: &Udp) {
     });
 }
 
-fn file(out: &mut Out, f: &FileCheck) {
+fn file(out: &mut Writer, f: &FileCheck) {
     out.word("track_file", &f.file);
     f.weight.iter().for_each(|w| out.line(format_args!("weight {}", weight(**w))));
 }
 
-fn dns(out: &mut Out, d: &Dns) {
-    let usual = Dns::default();
-    out.value("type", d.kind.name(), usual.kind.name());
-    if d.name != usual.name {
+fn dns(out: &mut Writer, d: &Dns) {
+    let defaults = Dns::default();
+    out.value("type", d.kind.name(), defaults.kind.name());
+    if d.name != defaults.name {
         out.word("name", &d.name);
     }
 }
@@ -242,7 +242,7 @@ fn reply_byte(byte: &ReplyByte) -> String {
     digit(4) + &digit(0)
 }
 
-fn http(out: &mut Out, h: &Http, host: Option<&At<String>>) {
+fn http(out: &mut Writer, h: &Http, host: Option<&At<String>>) {
     out.rows(HTTP_ROWS, h, &Http::new(host.cloned()), |out, key| match (key, *h.version) {
         ("url", _) => h.urls.iter().for_each(|u| url(out, u)),
         ("http_protocol", HttpVersion::V1_0Close) => out.word(key, "1.0C"),
@@ -251,7 +251,7 @@ fn http(out: &mut Out, h: &Http, host: Option<&At<String>>) {
     });
 }
 
-fn url(out: &mut Out, u: &Url) {
+fn url(out: &mut Writer, u: &Url) {
     let words = |key, words: Vec<String>| match words.is_empty() {
         true => String::new(),
         false => format!("{key} {}", words.join(" ")),

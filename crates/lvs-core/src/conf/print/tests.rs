@@ -98,7 +98,7 @@ virtual_server 10.0.0.1 80 {
 }
 
 #[test]
-fn words_are_quoted_where_they_would_be_cut() {
+fn special_characters_are_quoted() {
     for word in ["a", "a b", "a#b", "{", "", "@x", "$x", "a\\b"] {
         let text = format!("global_defs {{\nrouter_id {}\n}}\n", quote(word));
         assert_eq!(read(&text).global.router_id.map(|r| r.value).as_deref(), Some(word), "{text}");
@@ -134,7 +134,7 @@ fn text(instances: &[Vec<usize>], services: &[ServiceChoice], settings: &[usize]
     let lines = |pool: &[&str], chosen: &[usize]| {
         chosen.iter().map(|n| pool[*n].to_owned() + "\n").collect::<String>()
     };
-    let mut text = format!("global_defs {{\n{}}}\n{THINGS}", lines(&GLOBAL, settings));
+    let mut text = format!("global_defs {{\n{}}}\n{SHARED_BLOCKS}", lines(&GLOBAL, settings));
     for (n, chosen) in instances.iter().enumerate() {
         text += &format!(
             "vrrp_instance I{n} {{\ninterface eth{n}\nvirtual_router_id 7\n{}}}\n",
@@ -153,7 +153,7 @@ fn text(instances: &[Vec<usize>], services: &[ServiceChoice], settings: &[usize]
     text
 }
 
-const THINGS: &str = "vrrp_script s1 {\nscript \"/bin/true 'a b' c\" nobody\nweight -5 reverse\nrise 2\ntimeout 3\n}\n\
+const SHARED_BLOCKS: &str = "vrrp_script s1 {\nscript \"/bin/true 'a b' c\" nobody\nweight -5 reverse\nrise 2\ntimeout 3\n}\n\
     track_file f1 {\nfile /tmp/x\ninit_file 3 overwrite\n}\n\
     vrrp_track_process p1 {\nprocess \"sshd -D\"\nparam_match initial\nquorum 2\ndelay 1.5\n}\n\
     bfd_instance b {\nneighbor_ip 10.0.0.9\nweight 4 reverse\n}\n\

@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 use std::net::IpAddr;
 
-use super::{Out, auth_hmac, quote, seconds};
+use super::{Writer, auth_hmac, quote, seconds};
 use crate::addr::Family;
 use crate::conf::At;
 use crate::conf::model::{
@@ -12,10 +12,10 @@ use crate::conf::model::{
 };
 use crate::conf::print::global::version;
 use crate::conf::schema::track::GARP_GROUP_ROWS;
-use crate::conf::schema::vrrp::{INSTANCE_ROWS, NOTIFY_ROWS, RARE_ROWS};
+use crate::conf::schema::vrrp::{INSTANCE_ROWS, MISC_INSTANCE_ROWS, NOTIFY_ROWS};
 
 /// Prints the VRRP blocks that follow the tracked items.
-pub(super) fn print(out: &mut Out, config: &Config, auth: &AuthHmacBlocks) {
+pub(super) fn print(out: &mut Writer, config: &Config, auth: &AuthHmacBlocks) {
     config.instances.iter().for_each(|i| instance(out, i, auth.get(&*i.name), config));
     config.sync_groups.iter().for_each(|g| sync_group(out, g, config));
     let delay = |d: &LinkDelay| format!("{} {} {}", quote(&d.interface), seconds(*d.down), seconds(*d.up));
@@ -36,26 +36,26 @@ pub(super) fn print(out: &mut Out, config: &Config, auth: &AuthHmacBlocks) {
         let dev = config.global.default_interface.as_ref().map_or("eth0", |d| d.as_str());
         out.block("static_ipaddress", |out| {
             for a in &config.static_addresses {
-                out.line(address(&a.address, dev) + &group(a.track_group.as_ref()));
+                out.line(address(&a.address, dev) + &track_group_suffix(a.track_group.as_ref()));
             }
         });
     }
     let routes: Vec<_> = config
         .static_routes
         .iter()
-        .map(|r| ip(&r.words, r.family, r.no_track, r.track_group.as_ref()))
+        .map(|r| route_or_rule(&r.words, r.family, r.no_track, r.track_group.as_ref()))
         .collect();
     list(out, "static_routes", &routes);
     let rules: Vec<_> = config
         .static_rules
         .iter()
-        .map(|r| ip(&r.words, r.family, r.no_track, r.track_group.as_ref()))
+        .map(|r| route_or_rule(&r.words, r.family, r.no_track, r.track_group.as_ref()))
         .collect();
     list(out, "static_rules", &rules);
 }
 
 /// Prints a block of lines; an empty block is not printed.
-fn list(out: &mut Out, title: &str, lines: &[String]) {
+fn list(out: &mut Writer, title: &str, lines: &[String]) {
     if !lines.is_empty() {
         out.block(title, |out| lines.iter().for_each(|l| out.line(l)));
     }
@@ -67,38 +67,38 @@ pub(super) fn weight(w: Weight) -> String {
 }
 
 /// Prints the `[all] SECONDS` of `garp_extra_if`.
-pub(super) fn extra_if(out: &mut Out, key: &str, g: &Garp, usual: &Garp) {
-    if (*g.extra_if, g.extra_all) != (*usual.extra_if, usual.extra_all) {
+pub(super) fn extra_if(out: &mut Writer, key: &str, g: &Garp, defaults: &Garp) {
+    if (*g.extra_if, g.extra_all) != (*defaults.extra_if, defaults.extra_all) {
         let all = if g.extra_all { "all " } else { "" };
         out.line(format_args!("{key} {all}{}", seconds(*g.extra_if)));
     }
 }
 
-fn instance(out: &mut Out, i: &Instance, auth: Option<&AuthHmac>, config: &Config) {
+fn instance(out: &mut Writer, i: &Instance, auth: Option<&AuthHmac>, config: &Config) {
     let global = &config.global;
-    let mut usual = Instance::new(i.name.clone(), global);
+    let mut defaults = Instance::new(i.name.clone(), global);
     if i.strict.value {
         // These instances never reply to a lower-priority advertisement, regardless of the setting.
-        usual.lower_prio_no_advert = At::assumed(true);
-        usual.garp.lower_prio_delay = i.garp.lower_prio_delay;
-        usual.garp.lower_prio_repeat = i.garp.lower_prio_repeat;
+        defaults.lower_prio_no_advert = At::assumed(true);
+        defaults.garp.lower_prio_delay = i.garp.lower_prio_delay;
+        defaults.garp.lower_prio_repeat = i.garp.lower_prio_repeat;
     }
     out.block(format_args!("vrrp_instance {}", quote(&i.name)), |out| {
-        out.rows(INSTANCE_ROWS, i, &usual, |out, key| {
-            election(out, key, i, global);
-            network(out, key, i, global);
+        out.rows(INSTANCE_ROWS, i, &defaults, |out, key| {
+            election_keyword(out, key, i, global);
+            transport_keyword(out, key, i, global);
         });
         if let Some(auth) = auth {
             auth_hmac::print(out, auth);
         }
         tracking(out, &i.track, config);
         notify(out, &i.notify, global);
-        out.rows(RARE_ROWS, i, &usual, |_, _| ());
+        out.rows(MISC_INSTANCE_ROWS, i, &defaults, |_, _| ());
     });
 }
 
 /// Prints the election and address keywords that have custom syntax.
-fn election(out: &mut Out, key: &'static str, i: &Instance, global: &Global) {
+fn election_keyword(out: &mut Writer, key: &'static str, i: &Instance, global: &Global) {
     let dev = i.interface.as_ref().map_or("", |d| d.as_str());
     let addresses = |list: &[Address]| list.iter().map(|a| address(a, dev)).collect::<Vec<_>>();
     match key {
@@ -107,13 +107,13 @@ fn election(out: &mut Out, key: &'static str, i: &Instance, global: &Global) {
         "priority" => out.line(format_args!("{key} {}", i.priority.value)),
         "advert_int" => out.line(format_args!("{key} {}", seconds(*i.advert_interval))),
         "native_ipv6" => {
-            let said = i.addresses.len() + i.unicast.as_ref().map_or(0, |u| u.peers.len()) > 0;
-            out.flag(key, *i.family == Family::Inet6 && !said);
+            let is_needed = i.addresses.len() + i.unicast.as_ref().map_or(0, |u| u.peers.len()) > 0;
+            out.flag(key, *i.family == Family::Inet6 && !is_needed);
         }
         "version" => {
             // IPv6 defaults to version 3.
-            let usual = if *i.family == Family::Inet6 { VrrpVersion::V3 } else { *global.version };
-            out.value(key, version(*i.version), version(usual));
+            let defaults = if *i.family == Family::Inet6 { VrrpVersion::V3 } else { *global.version };
+            out.value(key, version(*i.version), version(defaults));
         }
         "authentication" => {
             if let Some(auth) = &i.authentication {
@@ -129,11 +129,11 @@ fn election(out: &mut Out, key: &'static str, i: &Instance, global: &Global) {
         "virtual_ipaddress" => list(out, key, &addresses(&i.addresses)),
         "virtual_ipaddress_excluded" => list(out, key, &addresses(&i.excluded)),
         "virtual_routes" => {
-            let routes = i.routes.iter().map(|r| ip(&r.words, r.family, r.no_track, None));
+            let routes = i.routes.iter().map(|r| route_or_rule(&r.words, r.family, r.no_track, None));
             list(out, key, &routes.collect::<Vec<_>>());
         }
         "virtual_rules" => {
-            let rules = i.rules.iter().map(|r| ip(&r.words, r.family, r.no_track, None));
+            let rules = i.rules.iter().map(|r| route_or_rule(&r.words, r.family, r.no_track, None));
             list(out, key, &rules.collect::<Vec<_>>());
         }
         _ => {}
@@ -141,7 +141,7 @@ fn election(out: &mut Out, key: &'static str, i: &Instance, global: &Global) {
 }
 
 /// Prints the transport keywords that have custom syntax.
-fn network(out: &mut Out, key: &'static str, i: &Instance, global: &Global) {
+fn transport_keyword(out: &mut Writer, key: &'static str, i: &Instance, global: &Global) {
     match (key, &i.unicast) {
         ("unicast_src_ip", Some(_)) | ("mcast_src_ip", None) => {
             i.source.iter().for_each(|source| out.line(format_args!("{key} {}", source.value)));
@@ -161,7 +161,7 @@ fn network(out: &mut Out, key: &'static str, i: &Instance, global: &Global) {
     }
 }
 
-fn vmac(out: &mut Out, v: &Vmac) {
+fn vmac(out: &mut Writer, v: &Vmac) {
     // A generated name is derived again on parsing, but a MAC address can be printed only after a name.
     let mac = v.mac.is_written().then(|| v.mac.value.to_string());
     let name = (mac.is_some() || v.name.is_written()).then(|| quote(&v.name).to_string());
@@ -170,7 +170,7 @@ fn vmac(out: &mut Out, v: &Vmac) {
     out.line(words.collect::<Vec<String>>().join(" "));
 }
 
-fn unicast(out: &mut Out, key: &'static str, u: &Unicast, check_src: bool) {
+fn unicast(out: &mut Writer, key: &'static str, u: &Unicast, check_src: bool) {
     match key {
         "unicast_peer" => list(out, key, &u.peers.iter().map(peer).collect::<Vec<_>>()),
         "unicast_ttl" => out.value(key, *u.ttl, 255),
@@ -233,19 +233,19 @@ fn address(a: &Address, dev: &str) -> String {
     line
 }
 
-fn group(name: Option<&At<String>>) -> String {
+fn track_group_suffix(name: Option<&At<String>>) -> String {
     name.map_or(String::new(), |g| format!(" track_group {}", quote(g)))
 }
 
 /// Formats a route or rule.
-fn ip(words: &Extra, family: Family, no_track: bool, track_group: Option<&At<String>>) -> String {
+fn route_or_rule(words: &Extra, family: Family, no_track: bool, track_group: Option<&At<String>>) -> String {
     let mut line = words.iter().map(|w| quote(w)).collect::<Vec<_>>().join(" ");
     line.push_str(if family == Family::Inet6 { " inet6" } else { "" });
     line.push_str(if no_track { " no_track" } else { "" });
-    line + &group(track_group)
+    line + &track_group_suffix(track_group)
 }
 
-fn tracking(out: &mut Out, t: &Tracking, config: &Config) {
+fn tracking(out: &mut Writer, t: &Tracking, config: &Config) {
     let script = |name: &str| config.scripts.iter().find(|s| *s.name == name).map(|s| *s.weight);
     let file = |name: &str| config.track_files.iter().find(|f| *f.name == name).map(|f| *f.weight);
     let process = |name: &str| config.track_processes.iter().find(|p| *p.name == name).map(|p| *p.weight);
@@ -258,7 +258,7 @@ fn tracking(out: &mut Out, t: &Tracking, config: &Config) {
 }
 
 /// Prints the tracking blocks. A weight is omitted if it equals the item's own.
-fn references(out: &mut Out, title: &str, refs: &[Reference], own: impl Fn(&str) -> Option<Weight>) {
+fn references(out: &mut Writer, title: &str, refs: &[Reference], own: impl Fn(&str) -> Option<Weight>) {
     let line = |r: &Reference| match own(&r.name) {
         Some(own) if own == *r.weight => quote(&r.name),
         Some(own) if own.reverse && !r.weight.reverse => {
@@ -269,18 +269,18 @@ fn references(out: &mut Out, title: &str, refs: &[Reference], own: impl Fn(&str)
     list(out, title, &refs.iter().map(line).collect::<Vec<_>>());
 }
 
-fn notify(out: &mut Out, n: &Notify, global: &Global) {
+fn notify(out: &mut Writer, n: &Notify, global: &Global) {
     out.rows(NOTIFY_ROWS, n, &Notify::new(global), |out, key| match &n.deleted {
         Some(script) => out.command(key, Some(script)),
         None => out.flag(key, *n.says_deleted),
     });
 }
 
-fn members(out: &mut Out, names: &[At<String>]) {
+fn members(out: &mut Writer, names: &[At<String>]) {
     list(out, "group", &names.iter().map(|n| quote(n)).collect::<Vec<_>>());
 }
 
-fn sync_group(out: &mut Out, g: &SyncGroup, config: &Config) {
+fn sync_group(out: &mut Writer, g: &SyncGroup, config: &Config) {
     out.block(format_args!("vrrp_sync_group {}", quote(&g.name)), |out| {
         members(out, &g.members);
         out.flag("sync_group_tracking_weight", *g.tracking_weight);

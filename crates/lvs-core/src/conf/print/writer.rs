@@ -9,12 +9,12 @@ use crate::conf::model::Command;
 
 /// An output buffer that indents nested blocks.
 #[derive(Default)]
-pub(super) struct Out {
+pub(super) struct Writer {
     pub(super) text: String,
     pub(super) depth: usize,
 }
 
-impl Out {
+impl Writer {
     /// Writes a line without quoting.
     pub(super) fn line(&mut self, words: impl Display) {
         let _ = writeln!(self.text, "{:1$}{words}", "", self.depth * 4);
@@ -52,7 +52,7 @@ impl Out {
     }
 
     /// Writes a switch that has no default of its own, if it is set.
-    pub(super) fn nearest(&mut self, key: &str, value: Option<At<bool>>) {
+    pub(super) fn optional_switch(&mut self, key: &str, value: Option<At<bool>>) {
         if let Some(value) = value {
             self.switch(key, *value, !*value);
         }

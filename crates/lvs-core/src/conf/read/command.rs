@@ -12,15 +12,15 @@ impl Context<'_> {
     /// into arguments. Quotes meant for the second pass must be escaped from the first.
     pub(super) fn command(&mut self, s: Stmt<'_>, n: usize) -> Option<Command> {
         let place = s.place(n);
-        let outer = self.cut(s.rest(n), place)?;
+        let outer = self.split_quoted(s.rest(n), place)?;
         let (_, line) = outer.first()?;
-        let argv: Vec<String> = self.cut(line, place)?.into_iter().map(|(_, word)| word).collect();
+        let argv: Vec<String> = self.split_quoted(line, place)?.into_iter().map(|(_, word)| word).collect();
         let Some(program) = argv.first() else {
             let message = format!("{} is empty; the line is skipped", s.key());
             self.findings.warning("missing-value", place, message).help("write the path of a program");
             return None;
         };
-        self.looks_like_shell(&argv, line, place);
+        self.warn_shell_syntax(&argv, line, place);
         if program.starts_with("</dev/tcp/") || program.starts_with("</dev/udp/") {
             let message = "only bash supports /dev/tcp: where /bin/sh is another shell (Debian, Ubuntu), this always fails";
             let help = format!("write {} \"/bin/bash -c '{line}'\"", s.key());
@@ -41,7 +41,7 @@ impl Context<'_> {
     }
 
     /// Splits text into words, honoring quotes and backslashes. Reports invalid quoting and returns `None`.
-    pub(super) fn cut(&mut self, text: &str, place: Place) -> Option<Vec<(usize, String)>> {
+    pub(super) fn split_quoted(&mut self, text: &str, place: Place) -> Option<Vec<(usize, String)>> {
         let words = quoted_words(text);
         if let Err(why) = &words {
             let message = format!("{why}; the line is skipped");
@@ -53,7 +53,7 @@ impl Context<'_> {
     /// Parses a line's single argument, honoring quotes and backslashes.
     pub(super) fn quoted(&mut self, s: Stmt<'_>) -> Option<At<String>> {
         let (place, key) = (s.place(1), s.key());
-        let mut words = self.cut(s.rest(1), place)?.into_iter();
+        let mut words = self.split_quoted(s.rest(1), place)?.into_iter();
         let (Some((_, word)), None) = (words.next(), words.next()) else {
             let message = format!("{key} takes one word; the line is skipped");
             let help =
@@ -65,7 +65,7 @@ impl Context<'_> {
     }
 
     /// Warns about shell syntax such as pipes, which the program would receive as plain arguments.
-    fn looks_like_shell(&mut self, argv: &[String], line: &str, place: Place) {
+    fn warn_shell_syntax(&mut self, argv: &[String], line: &str, place: Place) {
         let shell = |w: &String| {
             matches!(w.as_str(), "|" | "||" | "&&" | ";" | ">" | ">>" | "<" | "&") || w.starts_with("2>")
         };

@@ -16,11 +16,11 @@ pub(super) fn read(cx: &mut Context<'_>, stmt: Stmt<'_>) {
     let mut global = std::mem::take(&mut cx.global);
     for s in cx.statements(stmt, block) {
         let read = cx.row(ROWS, s.key, s.stmt, &mut global)
-            || vrrp(cx, s.key, s.stmt, &mut global)
-            || process(cx, s.key, s.stmt, &mut global)
+            || vrrp_or_lvs_keyword(cx, s.key, s.stmt, &mut global)
+            || process_keyword(cx, s.key, s.stmt, &mut global)
             || cx.mail(s.key, s.stmt, &mut global.mail);
         if !read {
-            cx.unread(s.key, block);
+            cx.assert_unused(s.key, block);
         }
     }
     cx.global = global;
@@ -37,7 +37,7 @@ pub(super) fn finish(cx: &mut Context<'_>) {
     }
 }
 
-fn vrrp(cx: &mut Context<'_>, key: &str, s: Stmt<'_>, g: &mut Global) -> bool {
+fn vrrp_or_lvs_keyword(cx: &mut Context<'_>, key: &str, s: Stmt<'_>, g: &mut Global) -> bool {
     match key {
         "vrrp_version" => {
             let versions = [("2", VrrpVersion::V2), ("3", VrrpVersion::V3)];
@@ -78,7 +78,7 @@ pub(super) fn garp_group(cx: &mut Context<'_>, stmt: Stmt<'_>) -> Option<GarpGro
             "interface" => out.interfaces.extend(Context::text(s.stmt, 1)),
             "interfaces" => out.interfaces.extend(names(s.stmt)),
             key if cx.row(GARP_GROUP_ROWS, key, s.stmt, &mut out) => {}
-            other => cx.unread(other, keywords),
+            other => cx.assert_unused(other, keywords),
         }
     }
     if out.interfaces.is_empty() {
@@ -99,7 +99,7 @@ fn multicast(cx: &mut Context<'_>, s: Stmt<'_>) -> Option<At<IpAddr>> {
     None
 }
 
-fn process(cx: &mut Context<'_>, key: &str, s: Stmt<'_>, g: &mut Global) -> bool {
+fn process_keyword(cx: &mut Context<'_>, key: &str, s: Stmt<'_>, g: &mut Global) -> bool {
     match key {
         "script_user" => (g.script_user, g.script_group) = (Context::text(s, 1), Context::text(s, 2)),
         "max_auto_priority" => auto_priority(cx, s, &mut g.max_auto_priority),
@@ -120,13 +120,13 @@ fn process(cx: &mut Context<'_>, key: &str, s: Stmt<'_>, g: &mut Global) -> bool
     true
 }
 
-/// Without a number, the maximum applies. In keepalived, a negative value only suppresses a log message.
+/// Parses `max_auto_priority`. Without a number, the maximum applies. In keepalived, a negative value only suppresses a log message.
 fn auto_priority(cx: &mut Context<'_>, s: Stmt<'_>, to: &mut At<u32>) {
-    let most = match s.get(1) {
+    let max = match s.get(1) {
         None => Some(At::new(99, s.place(0))),
         Some(_) => cx.number(s, 1, -1..=99).map(|n| At::new(u32::try_from(n.value).unwrap_or(0), n.place)),
     };
-    *to = most.unwrap_or(*to);
+    *to = max.unwrap_or(*to);
 }
 
 fn sync_daemon(cx: &mut Context<'_>, s: Stmt<'_>) -> Option<SyncDaemon> {
@@ -179,7 +179,7 @@ impl Context<'_> {
         };
         let message = format!("{} has no effect: a sync daemon is already configured", s.key());
         let finding = self.findings.warning("no-effect", s.place(0), message);
-        finding.help("remove one of the lines").see("this one is used", first.interface.place);
+        finding.help("remove one of the lines").related_location("this one is used", first.interface.place);
     }
 }
 

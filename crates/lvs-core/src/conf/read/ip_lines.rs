@@ -40,14 +40,14 @@ pub(super) fn track_group(cx: &mut Context<'_>, stmt: Stmt<'_>) -> Option<TrackG
     for s in cx.statements(stmt, keywords) {
         match s.key {
             "group" => members.extend(names(s.stmt)),
-            other => cx.unread(other, keywords),
+            other => cx.assert_unused(other, keywords),
         }
     }
     Some(TrackGroup { name: name(stmt), members })
 }
 
 /// The `ip route` options that take a value.
-const VALUES: [&str; 33] = [
+const ROUTE_OPTIONS: [&str; 33] = [
     "via",
     "src",
     "from",
@@ -84,13 +84,13 @@ const VALUES: [&str; 33] = [
 ];
 
 /// The `ip route` options that take no value.
-const FLAGS: [&str; 5] = ["onlink", "inet", "inet6", "fastopen_no_cookie", "ttl-propagate"];
+const ROUTE_FLAGS: [&str; 5] = ["onlink", "inet", "inet6", "fastopen_no_cookie", "ttl-propagate"];
 
 /// The preference of the first rule that specifies none.
-pub(super) const PREFERENCE: u32 = 16384;
+pub(super) const FIRST_RULE_PREFERENCE: u32 = 16384;
 
 /// The `ip rule` options that take a value.
-const RULE_VALUES: [&str; 31] = [
+const RULE_OPTIONS: [&str; 31] = [
     "from",
     "to",
     "tos",
@@ -155,7 +155,7 @@ impl Context<'_> {
             return None;
         }
         self.route_words(&words, named)?;
-        self.possible(&words, refused::route(family, &words))?;
+        self.check_kernel_accepts(&words, refused::route_error(family, &words))?;
         let has_dev = words.iter().any(|w| matches!(w.as_str(), "dev" | "oif" | "nexthop"));
         if !has_dev && !no_track {
             let message =
@@ -164,7 +164,7 @@ impl Context<'_> {
                 .warning("untracked-route", first.place, message)
                 .help("add dev INTERFACE, or no_track");
         }
-        Some(Route { family, words: self.networks(words), no_track, track_group })
+        Some(Route { family, words: self.clear_host_bits(words), no_track, track_group })
     }
 
     /// Returns `None` if a word after the destination is not an `ip route` option.
@@ -174,20 +174,20 @@ impl Context<'_> {
             return Some(());
         }
         // The destination comes first, after the route type, or after options.
-        let (mut n, mut destined) = match words[0].as_str() {
+        let (mut n, mut has_destination) = match words[0].as_str() {
             "to" | "src" | "via" => (0, false),
             _ if !named || words[0].as_str() == "default" => (1, true),
             _ => (2, true),
         };
         while let Some(word) = words.get(n) {
-            n += if VALUES.contains(&word.as_str()) {
+            n += if ROUTE_OPTIONS.contains(&word.as_str()) {
                 // Two-word values: `mtu lock N` and `via inet6 ADDRESS`.
                 let longer = |w: &At<String>| matches!(w.as_str(), "lock" | "inet" | "inet6");
                 if words.get(n + 1).is_some_and(longer) { 3 } else { 2 }
-            } else if FLAGS.contains(&word.as_str()) {
+            } else if ROUTE_FLAGS.contains(&word.as_str()) {
                 1
-            } else if !destined && (word.as_str() == "default" || word.parse::<Prefix>().is_ok()) {
-                destined = true;
+            } else if !has_destination && (word.as_str() == "default" || word.parse::<Prefix>().is_ok()) {
+                has_destination = true;
                 1
             } else {
                 let message = format!("'{}' is not a route option; the line is skipped", word.value);
@@ -200,12 +200,14 @@ impl Context<'_> {
     }
 
     /// Clears the host bits of the route's destination.
-    fn networks(&mut self, mut words: Vec<At<String>>) -> Vec<At<String>> {
+    fn clear_host_bits(&mut self, mut words: Vec<At<String>>) -> Vec<At<String>> {
         let mut value = false;
         for word in &mut words {
             // The value of an option is not a destination.
-            let destination =
-                !std::mem::replace(&mut value, *word.value != *"to" && VALUES.contains(&word.as_str()));
+            let destination = !std::mem::replace(
+                &mut value,
+                *word.value != *"to" && ROUTE_OPTIONS.contains(&word.as_str()),
+            );
             let Some(network) = refused::network(word).filter(|_| destination) else { continue };
             let message = format!("{} has host bits set: {network} is used as the destination", word.value);
             self.findings.warning("host-bits", word.place, message).help(format!("write {network}"));
@@ -214,13 +216,13 @@ impl Context<'_> {
         words
     }
 
-    /// Reports the line and returns `None` if the kernel would always reject it. `against` is a reason that the caller
+    /// Reports the line and returns `None` if the kernel would always reject it. `known_error` is a reason that the caller
     /// has already found.
-    fn possible(&mut self, words: &[At<String>], against: Option<&str>) -> Option<()> {
+    fn check_kernel_accepts(&mut self, words: &[At<String>], known_error: Option<&str>) -> Option<()> {
         let mixed = refused::mixes_families(words).then_some("the line mixes IPv4 and IPv6 addresses");
-        let line = against.or(mixed).map(|why| (words[0].place, why.to_owned()));
+        let line = known_error.or(mixed).map(|why| (words[0].place, why.to_owned()));
         let value = |pair: &[At<String>]| {
-            let why = refused::value(&pair[0], &pair[1])?;
+            let why = refused::value_error(&pair[0], &pair[1])?;
             Some((pair[1].place, format!("'{}' after {} is {why}", pair[1].value, pair[0].value)))
         };
         let Some((place, why)) = line.or_else(|| words.windows(2).find_map(value)) else { return Some(()) };
@@ -237,7 +239,7 @@ impl Context<'_> {
         let first = words.first()?;
         self.check_addresses(&words, &["from", "to"])?;
         self.rule_words(&words)?;
-        self.possible(&words, None)?;
+        self.check_kernel_accepts(&words, None)?;
         let first = At::new((), first.place);
         let given = words.iter().any(|w| matches!(w.as_str(), "preference" | "priority" | "order" | "pref"));
         if !given && words.iter().any(|w| w.as_str() == "goto") {
@@ -265,7 +267,7 @@ impl Context<'_> {
     fn rule_words(&mut self, words: &[At<String>]) -> Option<()> {
         let mut n = 0;
         while let Some(word) = words.get(n) {
-            let valued = RULE_VALUES.contains(&word.as_str());
+            let valued = RULE_OPTIONS.contains(&word.as_str());
             if valued && words.get(n + 1).is_none() {
                 let message = format!("{} has no value; the line is skipped", word.value);
                 self.findings.warning("missing-value", word.place, message);
@@ -273,7 +275,7 @@ impl Context<'_> {
             }
             if !valued && !RULE_FLAGS.contains(&word.as_str()) {
                 let message = format!("'{}' is not a rule option; the line is skipped", word.value);
-                let near = crate::text::nearest(word, RULE_VALUES.into_iter());
+                let near = crate::text::nearest(word, RULE_OPTIONS.into_iter());
                 let finding = self.findings.warning("unknown-option", word.place, message);
                 finding.help(
                     near.map_or("'man ip-rule' lists them".to_owned(), |n| format!("did you mean '{n}'?")),

@@ -25,7 +25,7 @@ impl Context<'_> {
     }
 
     /// Reads the `smtp_alert` of one block.
-    pub(super) fn set_alert(&mut self, s: Stmt<'_>, to: &mut Option<At<bool>>) {
+    pub(super) fn set_optional_switch(&mut self, s: Stmt<'_>, to: &mut Option<At<bool>>) {
         *to = self.switch(s).or(*to);
     }
 
@@ -71,7 +71,7 @@ mod tests {
     }
 
     #[test]
-    fn the_server_has_a_port_of_its_own_or_that_of_smtp() {
+    fn smtp_port_defaults_to_25() {
         let server = |line: &str| mail(line).server.zip(Some(*mail(line).port)).map(|(s, p)| (s.value, p));
         assert_eq!(server("smtp_server mx.example.org"), Some(("mx.example.org".to_owned(), 25)));
         assert_eq!(server("smtp_server 10.0.0.9 2525"), Some(("10.0.0.9".to_owned(), 2525)));

@@ -3,7 +3,7 @@
 use super::{Context, blocks, service};
 use crate::conf::Place;
 use crate::conf::findings::suggest;
-use crate::conf::schema::{Block, Keyword, Status, homes};
+use crate::conf::schema::{Block, Keyword, Status, blocks_allowing};
 use crate::conf::syntax::Stmt;
 
 /// A statement with a recognized keyword.
@@ -17,11 +17,11 @@ pub(super) struct Known<'t> {
 impl Context<'_> {
     /// Returns the recognized statements of a block, and reports the others.
     pub(super) fn statements<'t>(&mut self, stmt: Stmt<'t>, block: &'static Block) -> Vec<Known<'t>> {
-        stmt.children().filter_map(|s| self.recognise(s, block)).collect()
+        stmt.children().filter_map(|s| self.recognize(s, block)).collect()
     }
 
     /// Looks up a statement's keyword. Reports it and returns `None` if the statement is skipped.
-    pub(super) fn recognise<'t>(&mut self, stmt: Stmt<'t>, block: &'static Block) -> Option<Known<'t>> {
+    pub(super) fn recognize<'t>(&mut self, stmt: Stmt<'t>, block: &'static Block) -> Option<Known<'t>> {
         if stmt.len() == 0 || self.findings.has_given_up() {
             return None;
         }
@@ -30,7 +30,7 @@ impl Context<'_> {
             return None;
         };
         self.status(stmt, keyword, block);
-        if !self.shape(stmt, keyword) {
+        if !self.check_arguments(stmt, keyword) {
             return None;
         }
         match keyword.status {
@@ -45,7 +45,7 @@ impl Context<'_> {
         let place = stmt.place(0);
         let name = keyword.name;
         match keyword.status {
-            Status::Unsupported(differs) if self.worth_saying(stmt, differs, block) => {
+            Status::Unsupported(differs) if self.should_report_unsupported(stmt, differs, block) => {
                 let message = format!("{name} is not supported: {differs}");
                 self.findings.warning("not-supported", place, message).until(stmt.last_line());
             }
@@ -72,30 +72,30 @@ impl Context<'_> {
     }
 
     /// Features such as SNMP have many keywords, but are reported as unsupported only once.
-    fn worth_saying(&mut self, stmt: Stmt<'_>, differs: &str, block: &Block) -> bool {
+    fn should_report_unsupported(&mut self, stmt: Stmt<'_>, differs: &str, block: &Block) -> bool {
         block.name != "global_defs" || stmt.has_block() || self.findings.first_time("not-supported", differs)
     }
 
     /// Returns true if the statement has the arguments and the block that its keyword requires.
-    fn shape(&mut self, stmt: Stmt<'_>, keyword: &Keyword) -> bool {
-        let (least, most) = keyword.words();
+    fn check_arguments(&mut self, stmt: Stmt<'_>, keyword: &Keyword) -> bool {
+        let (min, max) = keyword.words();
         let given = stmt.len() - 1;
         let name = keyword.name;
         // An incomplete virtual_server or real_server is an error, reported by its own reader: its service cannot be
         // identified and must not be removed.
         let skips = name != blocks::SERVER && name != service::REAL_SERVER;
-        if given < least && skips {
+        if given < min && skips {
             let message = format!("{name} needs {}", keyword.takes);
             self.findings.warning("missing-value", stmt.place(0), format!("{message}; the line is skipped"));
             return false;
         }
-        if given > most {
+        if given > max {
             let takes = if keyword.takes.is_empty() { "nothing" } else { keyword.takes };
             // A word after a password is probably its second half, so it is not quoted.
-            let rest = if name == "auth_pass" { "the second word" } else { stmt.get(most + 1).unwrap_or("") };
+            let rest = if name == "auth_pass" { "the second word" } else { stmt.get(max + 1).unwrap_or("") };
             let message = format!("{name} takes {takes}; the rest of the line, from '{rest}', is ignored");
             self.findings
-                .warning("extra-words", stmt.place(most + 1), message)
+                .warning("extra-words", stmt.place(max + 1), message)
                 .help("write one statement per line");
         }
         if stmt.has_block() && keyword.block.is_none() {
@@ -115,7 +115,7 @@ impl Context<'_> {
         let end = stmt.last_line();
         let wants_suggestion = self.findings.count_unknown_keyword();
         // Probably from a newer keepalived. Its routers and this one would reject each other's advertisements.
-        if block.name == blocks::INSTANCE && name.starts_with("auth_") && homes(name).is_empty() {
+        if block.name == blocks::INSTANCE && name.starts_with("auth_") && blocks_allowing(name).is_empty() {
             let message = format!(
                 "unknown keyword '{name}': ignoring this authentication would cause a split brain (two masters); the instance is left out"
             );
@@ -136,7 +136,7 @@ impl Context<'_> {
     }
 
     /// Asserts that a keyword without a handler is not declared as used.
-    pub(super) fn unread(&self, key: &str, block: &Block) {
+    pub(super) fn assert_unused(&self, key: &str, block: &Block) {
         debug_assert!(
             !matches!(block.find(key).map(|k| k.status), Some(Status::Used(_))),
             "{key} of {} is used but not read",

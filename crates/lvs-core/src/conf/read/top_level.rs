@@ -21,7 +21,7 @@ pub(in crate::conf) fn config(
     let mut cx = Context {
         findings,
         global: Global::default(),
-        preferences: [ip_lines::PREFERENCE; 2],
+        preferences: [ip_lines::FIRST_RULE_PREFERENCE; 2],
         auth_hmac: AuthHmacReader::default(),
     };
     cx.auth_hmac.read_key_file = read_key_file;
@@ -43,7 +43,7 @@ pub(in crate::conf) fn config(
     // Only a limited number of findings is kept, and thousands of virtual servers must not crowd out those of other blocks.
     statements.sort_by_key(|s| s.key == blocks::SERVER);
     for s in &statements {
-        cx.findings.within(Some(s.key));
+        cx.findings.set_block(Some(s.key));
         let before = (cx.findings.errors(), leave_out::count(&config));
         block(&mut cx, &mut config, *s);
         let errors = cx.findings.errors() - before.0;
@@ -53,7 +53,7 @@ pub(in crate::conf) fn config(
     }
     config.global = std::mem::take(&mut cx.global);
     resolve::resolve(&mut cx, &mut config);
-    cx.findings.within(None);
+    cx.findings.set_block(None);
     (config, cx.auth_hmac)
 }
 
@@ -62,7 +62,7 @@ fn outline<'t>(cx: &mut Context<'_>, top: impl Iterator<Item = Stmt<'t>>) -> (Ve
     let mut outline = Outline::default();
     let mut known = Vec::new();
     for stmt in top.filter(|s| s.len() > 0) {
-        match cx.recognise(stmt, &schema::TOP) {
+        match cx.recognize(stmt, &schema::TOP) {
             Some(s) => known.push(s),
             None => outline.skipped.push(stmt.place(0)),
         }
@@ -91,7 +91,7 @@ fn block(cx: &mut Context<'_>, config: &mut Config, s: Known<'_>) {
         "SSL" => ssl(cx, stmt, &mut config.ssl),
         "global_defs" => {}
         "net_namespace" => cx.global.net_namespace = Context::text(stmt, 1),
-        other => cx.unread(other, &schema::TOP),
+        other => cx.assert_unused(other, &schema::TOP),
     }
 }
 
@@ -99,7 +99,7 @@ fn ssl(cx: &mut Context<'_>, stmt: Stmt<'_>, to: &mut Ssl) {
     let Some(block) = schema::TOP.find("SSL").and_then(|k| k.block) else { return };
     for s in cx.statements(stmt, block) {
         if !cx.row(SSL_ROWS, s.key, s.stmt, to) {
-            cx.unread(s.key, block);
+            cx.assert_unused(s.key, block);
         }
     }
 }

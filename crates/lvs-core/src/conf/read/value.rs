@@ -11,7 +11,7 @@ use crate::conf::syntax::Stmt;
 /// The largest weight that keepalived and the kernel accept.
 pub(super) const MAX_WEIGHT: u32 = i32::MAX as u32;
 /// The range of `retry` in a virtual or real server. Only a check itself may set 0.
-pub(super) const RETRIES: RangeInclusive<u32> = 1..=u32::MAX;
+pub(super) const DEFAULT_RETRY_RANGE: RangeInclusive<u32> = 1..=u32::MAX;
 /// The longest accepted duration: what fits into keepalived's 32-bit microseconds.
 const MAX_DURATION: Duration = Duration::from_micros(4_294_967_295);
 
@@ -19,16 +19,16 @@ impl Context<'_> {
     /// Parses word `n` as an integer within a range.
     pub(super) fn number(&mut self, s: Stmt<'_>, n: usize, range: RangeInclusive<i64>) -> Option<At<i64>> {
         let text = s.get(n)?;
-        match whole(text) {
+        match parse_integer(text) {
             Some(value) if range.contains(&value) => Some(At::new(value, s.place(n))),
             Some(_) => {
-                let message = format!("{} {text} is out of range; {}", s.key(), instead(s.key()));
+                let message = format!("{} {text} is out of range; {}", s.key(), consequence(s.key()));
                 let help = format!("write a number from {} to {}", range.start(), range.end());
                 self.findings.warning("out-of-range", s.place(n), message).help(help);
                 None
             }
             None => {
-                let message = format!("{} needs a number, not '{text}'; {}", s.key(), instead(s.key()));
+                let message = format!("{} needs a number, not '{text}'; {}", s.key(), consequence(s.key()));
                 let help = format!("write a number from {} to {}", range.start(), range.end());
                 self.findings.warning("bad-number", s.place(n), message).help(help);
                 None
@@ -49,20 +49,19 @@ impl Context<'_> {
         }
     }
 
-    /// Parses the first argument as decimal seconds. `least` is the minimum.
+    /// Parses word `n` as decimal seconds from `min` to `max`.
     pub(super) fn seconds(
         &mut self,
         s: Stmt<'_>,
         n: usize,
-        least: Duration,
-        most: Duration,
+        min: Duration,
+        max: Duration,
     ) -> Option<At<Duration>> {
         let text = s.get(n)?;
-        let range = || {
-            format!("write seconds from {} to {}", least.as_secs_f64(), most.min(MAX_DURATION).as_secs_f64())
-        };
-        match time(text) {
-            Some(value) if (least..=most.min(MAX_DURATION)).contains(&value) => {
+        let range =
+            || format!("write seconds from {} to {}", min.as_secs_f64(), max.min(MAX_DURATION).as_secs_f64());
+        match parse_seconds(text) {
+            Some(value) if (min..=max.min(MAX_DURATION)).contains(&value) => {
                 self.fraction(s, n, value);
                 Some(At::new(value, s.place(n)))
             }
@@ -164,7 +163,7 @@ impl Context<'_> {
     /// An invalid port is an error, because the default would match every port. keepalived skips such a block too.
     pub(super) fn service_port(&mut self, s: Stmt<'_>, n: usize, skipped: &str) -> Option<u16> {
         let Some(text) = s.get(n) else { return Some(0) };
-        let port = whole(text).and_then(|p| u16::try_from(p).ok());
+        let port = parse_integer(text).and_then(|p| u16::try_from(p).ok());
         if port.is_none() {
             let message =
                 format!("{} {text} is not a valid port; {skipped}", s.get(n - 1).unwrap_or_default());
@@ -212,12 +211,12 @@ pub(super) fn names(stmt: Stmt<'_>) -> Vec<At<String>> {
 }
 
 /// Describes the consequence of rejecting a value of `key`.
-fn instead(key: &str) -> &'static str {
+fn consequence(key: &str) -> &'static str {
     if key == "virtual_router_id" { "it has no default" } else { "the default is used" }
 }
 
 /// Parses a decimal integer with an optional sign, or a hexadecimal one after `0x`.
-fn whole(text: &str) -> Option<i64> {
+fn parse_integer(text: &str) -> Option<i64> {
     match text.strip_prefix("0x") {
         Some(hex) => i64::from_str_radix(hex, 16).ok(),
         None => text.parse().ok(),
@@ -225,7 +224,7 @@ fn whole(text: &str) -> Option<i64> {
 }
 
 /// Parses seconds with at most six decimal places.
-fn time(text: &str) -> Option<Duration> {
+fn parse_seconds(text: &str) -> Option<Duration> {
     let (secs, fraction) = text.split_once('.').unwrap_or((text, ""));
     let digits = |t: &str| t.bytes().all(|b| b.is_ascii_digit());
     if !digits(secs)

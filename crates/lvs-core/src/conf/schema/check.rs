@@ -1,6 +1,6 @@
 //! Keywords of health checks.
 
-use super::row::{ABOVE_ZERO, ANY, Row, Rows, Value::*, field, keywords};
+use super::row::{ANY_DURATION, NONZERO_DURATION, Row, Rows, Value::*, field, keywords};
 use super::{Block, CHECK, Keyword};
 use crate::conf::model::{Check, Http, Misc, Ssl, Udp, Url};
 
@@ -21,21 +21,21 @@ pub(super) const CHECKERS: &[Keyword] = &[
 
 #[rustfmt::skip]
 const CONNECT: &[Row<Check>] = &[
-    Row::used(CHECK, "connect_ip", Own("IP"), "address to connect to; default: the real server"),
-    Row::used(CHECK, "connect_port", Own("PORT"), "port to connect to; default: the port configured for the real server"),
+    Row::used(CHECK, "connect_ip", Custom("IP"), "address to connect to; default: the real server"),
+    Row::used(CHECK, "connect_port", Custom("PORT"), "port to connect to; default: the port configured for the real server"),
     Row::used(CHECK, "bindto", Address(field!(probe.bind_addr)), "source address; default: the kernel's choice"),
     Row::used(CHECK, "bind_if", Text(field!(probe.bind_if), "IF"), "source interface"),
-    Row::used(CHECK, "bind_port", Own("PORT"), "source port; keepalived accepts it only with bindto"),
+    Row::used(CHECK, "bind_port", Custom("PORT"), "source port; keepalived accepts it only with bindto"),
     Row::used(CHECK, "fwmark", Count(field!(probe.mark), 0..=u32::MAX), "firewall mark of the socket"),
-    Row::used(CHECK, "connect_timeout", Seconds(field!(probe.timeout), ABOVE_ZERO), "the attempt fails without a response in this time; default 5"),
+    Row::used(CHECK, "connect_timeout", Seconds(field!(probe.timeout), NONZERO_DURATION), "the attempt fails without a response in this time; default 5"),
 ];
 
 #[rustfmt::skip]
 const SCHEDULE: &[Row<Check>] = &[
     Row::used(CHECK, "retry", Count(field!(retry), 0..=u32::MAX), "retries after the first failed attempt; default 1 (MISC_CHECK, FILE_CHECK and BFD_CHECK 0, DNS_CHECK 3)"),
-    Row::used(CHECK, "delay_before_retry", Seconds(field!(retry_delay), ABOVE_ZERO), "delay between a failed attempt and the retry; default 1 (HTTP 3, DNS delay_loop)"),
-    Row::used(CHECK, "warmup", Seconds(field!(warmup), ANY), "maximum random delay before the first check; default: delay_loop"),
-    Row::used(CHECK, "delay_loop", Seconds(field!(interval), ABOVE_ZERO), "interval between checks; default: the virtual server's"),
+    Row::used(CHECK, "delay_before_retry", Seconds(field!(retry_delay), NONZERO_DURATION), "delay between a failed attempt and the retry; default 1 (HTTP 3, DNS delay_loop)"),
+    Row::used(CHECK, "warmup", Seconds(field!(warmup), ANY_DURATION), "maximum random delay before the first check; default: delay_loop"),
+    Row::used(CHECK, "delay_loop", Seconds(field!(interval), NONZERO_DURATION), "interval between checks; default: the virtual server's"),
     Row::used(CHECK, "alpha", Switch(field!(alpha)), "treat the server as down until the check first succeeds"),
     Row::used(CHECK, "log_all_failures", Switch(field!(log_all_failures)), "log every failed attempt until the server is marked down; always on with checker_log_all_failures"),
 ];
@@ -48,29 +48,29 @@ pub(crate) const HTTP_ROWS: Rows<Http> = &[HTTP, SSL_ONLY];
 pub(crate) const MISC_ROWS: Rows<Misc> = &[MISC];
 pub(crate) const UDP_ROWS: Rows<Udp> = &[UDP];
 
-const BOTH: &[Keyword] = keywords!(CHECK_ROWS);
-const WHEN: &[Keyword] = keywords!(&[SCHEDULE]);
-const PAGES: &[Keyword] = keywords!(&[HTTP]);
+const COMMON_KEYWORDS: &[Keyword] = keywords!(CHECK_ROWS);
+const SCHEDULE_KEYWORDS: &[Keyword] = keywords!(&[SCHEDULE]);
+const HTTP_KEYWORDS: &[Keyword] = keywords!(&[HTTP]);
 
-static TCP_CHECK: Block = Block { name: "TCP_CHECK", keywords: &[BOTH, OLD_RETRY] };
-static HTTP_GET: Block = Block { name: "HTTP_GET", keywords: &[BOTH, OLD_RETRY, PAGES] };
+static TCP_CHECK: Block = Block { name: "TCP_CHECK", keywords: &[COMMON_KEYWORDS, OLD_RETRY] };
+static HTTP_GET: Block = Block { name: "HTTP_GET", keywords: &[COMMON_KEYWORDS, OLD_RETRY, HTTP_KEYWORDS] };
 static SSL_GET: Block =
-    Block { name: "SSL_GET", keywords: &[BOTH, OLD_RETRY, PAGES, keywords!(&[SSL_ONLY])] };
-static MISC_CHECK: Block = Block { name: "MISC_CHECK", keywords: &[WHEN, keywords!(MISC_ROWS)] };
-static SMTP_CHECK: Block = Block { name: "SMTP_CHECK", keywords: &[BOTH, SMTP] };
-static DNS_CHECK: Block = Block { name: "DNS_CHECK", keywords: &[BOTH, DNS] };
-static UDP_CHECK: Block = Block { name: "UDP_CHECK", keywords: &[BOTH, keywords!(UDP_ROWS)] };
-static PING_CHECK: Block = Block { name: "PING_CHECK", keywords: &[BOTH] };
+    Block { name: "SSL_GET", keywords: &[COMMON_KEYWORDS, OLD_RETRY, HTTP_KEYWORDS, keywords!(&[SSL_ONLY])] };
+static MISC_CHECK: Block = Block { name: "MISC_CHECK", keywords: &[SCHEDULE_KEYWORDS, keywords!(MISC_ROWS)] };
+static SMTP_CHECK: Block = Block { name: "SMTP_CHECK", keywords: &[COMMON_KEYWORDS, SMTP] };
+static DNS_CHECK: Block = Block { name: "DNS_CHECK", keywords: &[COMMON_KEYWORDS, DNS] };
+static UDP_CHECK: Block = Block { name: "UDP_CHECK", keywords: &[COMMON_KEYWORDS, keywords!(UDP_ROWS)] };
+static PING_CHECK: Block = Block { name: "PING_CHECK", keywords: &[COMMON_KEYWORDS] };
 static BFD_CHECK: Block = Block {
     name: "BFD_CHECK",
-    keywords: &[&[Keyword::used(CHECK, "name", "NAME", "the bfd_instance to follow")], WHEN],
+    keywords: &[&[Keyword::used(CHECK, "name", "NAME", "the bfd_instance to follow")], SCHEDULE_KEYWORDS],
 };
-static FILE_CHECK: Block = Block { name: "FILE_CHECK", keywords: &[FILE, WHEN] };
+static FILE_CHECK: Block = Block { name: "FILE_CHECK", keywords: &[FILE, SCHEDULE_KEYWORDS] };
 
 #[rustfmt::skip]
 const HTTP: &[Row<Http>] = &[
-    Row::used(CHECK, "url", Own(""), "a page to fetch").with(&URL),
-    Row::used(CHECK, "http_protocol", Own("1.0|1.0C|1.1"), "HTTP version of the request; default 1.0"),
+    Row::used(CHECK, "url", Custom(""), "a page to fetch").with(&URL),
+    Row::used(CHECK, "http_protocol", Custom("1.0|1.0C|1.1"), "HTTP version of the request; default 1.0"),
     Row::used(CHECK, "virtualhost", Text(field!(virtualhost), "NAME"), "value of the Host header; default: the real server's"),
     Row::ignored("fast_recovery", Switch(field!(fast_recovery)), "no pause between URLs, which is always the case"),
 ];
@@ -79,32 +79,32 @@ const HTTP: &[Row<Http>] = &[
 const SSL_ONLY: &[Row<Http>] = &[
     Row::used(CHECK, "enable_sni", Switch(field!(sni)), "send virtualhost as the TLS server name (SNI)"),
     Row::used(CHECK, "sni_name", Text(field!(sni_name), "NAME"), "TLS server name (SNI) to send, regardless of virtualhost"),
-    Row::ignored("tls_compliant", Unread("[on|off]"), "close TLS connections with close_notify"),
+    Row::ignored("tls_compliant", Discarded("[on|off]"), "close TLS connections with close_notify"),
 ];
 
 static URL: Block = Block { name: "url", keywords: &[keywords!(URL_ROWS)] };
 
 #[rustfmt::skip]
 pub(crate) const URL_ROWS: Rows<Url> = &[&[
-    Row::used(CHECK, "path", Own("PATH"), "path of the URL; default /"),
-    Row::used(CHECK, "digest", Own("MD5"), "expected MD5 digest of the body, 32 hexadecimal digits; for a chunked body, the digest that genhash prints is also accepted"),
-    Row::used(CHECK, "status_code", Own("N[-N] ..."), "accepted HTTP status codes; default 200-299"),
+    Row::used(CHECK, "path", Custom("PATH"), "path of the URL; default /"),
+    Row::used(CHECK, "digest", Custom("MD5"), "expected MD5 digest of the body, 32 hexadecimal digits; for a chunked body, the digest that genhash prints is also accepted"),
+    Row::used(CHECK, "status_code", Custom("N[-N] ..."), "accepted HTTP status codes; default 200-299"),
     Row::used(CHECK, "virtualhost", Text(field!(virtualhost), "NAME"), "value of the Host header; default: the check's"),
     Row::used(CHECK, "regex", Escaped(field!(regex), "PATTERN"), "regular expression that must match the body"),
     Row::used(CHECK, "regex_no_match", Flag(field!(regex_no_match)), "invert regex: the body must not match"),
-    Row::used(CHECK, "regex_options", Own("OPTION ..."), "options for matching regex"),
-    Row::ignored("regex_stack", Unread("START MAX"), "stack size for matching regex"),
-    Row::ignored("tls_compliant", Unread("[on|off]"), "close TLS connections with close_notify"),
+    Row::used(CHECK, "regex_options", Custom("OPTION ..."), "options for matching regex"),
+    Row::ignored("regex_stack", Discarded("START MAX"), "stack size for matching regex"),
+    Row::ignored("tls_compliant", Discarded("[on|off]"), "close TLS connections with close_notify"),
     Row::used(CHECK, "regex_min_offset", Count(field!(regex_min_offset), 0..=i32::MAX as u32), "offset of the first byte to search; default 0"),
     Row::used(CHECK, "regex_max_offset", Number(field!(regex_max_offset), 1..=i32::MAX as u32), "offset after the last byte to search"),
 ]];
 
 #[rustfmt::skip]
 const MISC: &[Row<Misc>] = &[
-    Row::used(CHECK, "misc_path", Own("COMMAND ..."), "command to run; exit status 0 is success"),
-    Row::used(CHECK, "misc_timeout", Seconds(field!(timeout), ABOVE_ZERO), "the command is killed and the check fails after this time; default: delay_loop"),
+    Row::used(CHECK, "misc_path", Custom("COMMAND ..."), "command to run; exit status 0 is success"),
+    Row::used(CHECK, "misc_timeout", Seconds(field!(timeout), NONZERO_DURATION), "the command is killed and the check fails after this time; default: delay_loop"),
     Row::used(CHECK, "misc_dynamic", Flag(field!(dynamic)), "exit status 2 to 255 sets the weight to the status minus 2, and 0 restores the configured weight; with several checks, their differences from the configured weight are added up"),
-    Row::used(CHECK, "user", Own("USER [GROUP]"), "user that runs the command; default: script_user"),
+    Row::used(CHECK, "user", Custom("USER [GROUP]"), "user that runs the command; default: script_user"),
 ];
 
 #[rustfmt::skip]
@@ -122,8 +122,8 @@ const DNS: &[Keyword] = &[
 
 #[rustfmt::skip]
 const UDP: &[Row<Udp>] = &[
-    Row::used(CHECK, "payload", Own("HEX ..."), "bytes to send; default: random bytes"),
-    Row::used(CHECK, "require_reply", Own("[HEX ...]"), "require a reply that starts with these bytes; x matches any digit"),
+    Row::used(CHECK, "payload", Custom("HEX ..."), "bytes to send; default: random bytes"),
+    Row::used(CHECK, "require_reply", Custom("[HEX ...]"), "require a reply that starts with these bytes; x matches any digit"),
     Row::used(CHECK, "min_reply_length", Count(field!(min_reply), 0..=65_535), "minimum length of the reply in bytes, if require_reply specifies bytes; default 0"),
     Row::used(CHECK, "max_reply_length", Count(field!(max_reply), 0..=65_535), "maximum length of the reply in bytes, if require_reply specifies bytes; default 255"),
 ];
@@ -143,5 +143,5 @@ pub(crate) const SSL_ROWS: Rows<Ssl> = &[&[
     Row::used(CHECK, "key", Text(field!(key), "PATH"), "private key (PEM); default: read from the certificate file"),
     Row::old("keyfile", "key", "PATH"),
     Row::used(CHECK, "password", Text(field!(password), "PASSWORD"), "password of the private key"),
-    Row::ignored("ca", Unread("PATH"), "trusted CA certificates; server certificates are never verified"),
+    Row::ignored("ca", Discarded("PATH"), "trusted CA certificates; server certificates are never verified"),
 ]];

@@ -17,7 +17,7 @@ pub use keyword::{Block, Keyword, Status, Tool};
 use keyword::{CHECK, DAEMONS, LVS, TABLE, VRRP, keyword};
 pub use man::page;
 pub use top_level::{TOP, blocks};
-pub(crate) use top_level::{daemon_of, homes};
+pub(crate) use top_level::{blocks_allowing, daemon_of};
 
 #[cfg(test)]
 mod tests;

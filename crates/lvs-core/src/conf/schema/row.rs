@@ -26,9 +26,9 @@ macro_rules! field {
 pub(crate) use field;
 
 /// The range of all durations.
-pub(crate) const ANY: RangeInclusive<Duration> = Duration::ZERO..=Duration::MAX;
+pub(crate) const ANY_DURATION: RangeInclusive<Duration> = Duration::ZERO..=Duration::MAX;
 /// The range of all nonzero durations.
-pub(crate) const ABOVE_ZERO: RangeInclusive<Duration> = Duration::from_micros(1)..=Duration::MAX;
+pub(crate) const NONZERO_DURATION: RangeInclusive<Duration> = Duration::from_micros(1)..=Duration::MAX;
 
 /// The argument type of a keyword, and the field that stores it.
 pub(crate) enum Value<B: 'static> {
@@ -63,9 +63,9 @@ pub(crate) enum Value<B: 'static> {
     /// The command that reads a notification FIFO.
     PipeReader(Field<B, Option<Fifo>>),
     /// Custom syntax that the block's own code parses and prints, with its synopsis.
-    Own(&'static str),
+    Custom(&'static str),
     /// Arguments that are accepted but not stored, with their synopsis.
-    Unread(&'static str),
+    Discarded(&'static str),
 }
 
 /// A keyword with its value.
@@ -85,9 +85,10 @@ impl<B> Row<B> {
             Value::Command(_) | Value::PipeReader(_) => "COMMAND ...",
             Value::Weight(..) => "N [reverse]",
             Value::Pipe(_) => "PATH [USER [GROUP]]",
-            Value::Text(_, takes) | Value::Escaped(_, takes) | Value::Own(takes) | Value::Unread(takes) => {
-                takes
-            }
+            Value::Text(_, takes)
+            | Value::Escaped(_, takes)
+            | Value::Custom(takes)
+            | Value::Discarded(takes) => takes,
         };
         Self { keyword: Keyword { name, takes, about, status, block: None }, value }
     }
@@ -119,12 +120,12 @@ impl<B> Row<B> {
 
     /// Declares an old name for the keyword `of`.
     pub(super) const fn old(name: &'static str, of: &'static str, takes: &'static str) -> Self {
-        Self::new(name, Value::Unread(takes), "", Status::Old(of))
+        Self::new(name, Value::Discarded(takes), "", Status::Old(of))
     }
 
     /// Declares a keyword that current keepalived does not accept.
     pub(super) const fn foreign(name: &'static str, about: &'static str, instead: &'static str) -> Self {
-        Self::new(name, Value::Unread("..."), about, Status::Foreign(instead))
+        Self::new(name, Value::Discarded("..."), about, Status::Foreign(instead))
     }
 
     /// Overrides the argument synopsis that the value type implies.

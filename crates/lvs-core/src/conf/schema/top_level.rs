@@ -4,7 +4,8 @@ use super::keyword::{ALL, Block, CHECK, DAEMONS, Keyword, LVS, Status, Tool, VRR
 use super::{check, global, service, track, vrrp};
 
 /// The keywords that are allowed at the top level.
-pub static TOP: Block = Block { name: "the top level", keywords: &[TOP_KEYWORDS, global::OUTSIDE] };
+pub static TOP: Block =
+    Block { name: "the top level", keywords: &[TOP_KEYWORDS, global::TOP_LEVEL_SETTINGS] };
 
 #[rustfmt::skip]
 const TOP_KEYWORDS: &[Keyword] = &[
@@ -61,7 +62,7 @@ pub fn blocks(each: &mut dyn FnMut(&[&'static str], &'static Block)) {
 }
 
 /// Returns the paths of all blocks that allow the keyword `name`.
-pub(crate) fn homes(name: &str) -> Vec<String> {
+pub(crate) fn blocks_allowing(name: &str) -> Vec<String> {
     let mut found = Vec::new();
     blocks(&mut |path, block| {
         if block.find(name).is_some() {

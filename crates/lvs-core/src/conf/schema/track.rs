@@ -1,6 +1,6 @@
-//! Keywords of scripts, tracked things and static items.
+//! Keywords of tracked scripts, files, processes and BFD sessions.
 
-use super::row::{ABOVE_ZERO, ANY, Row, Rows, Value::*, field, keywords, used};
+use super::row::{ANY_DURATION, NONZERO_DURATION, Row, Rows, Value::*, field, keywords, used};
 use super::{Block, DAEMONS, Keyword, VRRP};
 use crate::conf::model::{BfdSession, GarpGroup, Script, TrackFile, TrackProcess};
 
@@ -8,13 +8,13 @@ pub(super) static SCRIPT: Block = Block { name: "vrrp_script", keywords: &[keywo
 
 #[rustfmt::skip]
 pub(crate) const SCRIPT_ROWS: Rows<Script> = &[&[
-    used("script", Own("COMMAND ..."), "command to run; exit status 0 is success"),
-    used("interval", Seconds(field!(interval), ABOVE_ZERO), "time between two runs; default 1"),
-    used("timeout", Seconds(field!(timeout), ABOVE_ZERO), "the script is killed and fails after this time; default: interval"),
+    used("script", Custom("COMMAND ..."), "command to run; exit status 0 is success"),
+    used("interval", Seconds(field!(interval), NONZERO_DURATION), "time between two runs; default 1"),
+    used("timeout", Seconds(field!(timeout), NONZERO_DURATION), "the script is killed and fails after this time; default: interval"),
     used("weight", Weight(field!(weight), 253), "priority adjustment, -253 to 253; default 0, with which a failure causes FAULT"),
     used("rise", Count(field!(rise), 1..=i32::MAX as u32), "consecutive successes before the script counts as up; default 1"),
     used("fall", Count(field!(fall), 1..=i32::MAX as u32), "consecutive failures before the script counts as down; default 1"),
-    used("user", Own("USER [GROUP]"), "user that runs the script; default: script_user"),
+    used("user", Custom("USER [GROUP]"), "user that runs the script; default: script_user"),
     used("init_fail", Switch(field!(init_fail)), "treat the script as failed until it first succeeds; default off"),
 ]];
 
@@ -22,9 +22,9 @@ pub(super) static TRACK_FILE: Block = Block { name: "track_file", keywords: &[ke
 
 #[rustfmt::skip]
 pub(crate) const FILE_ROWS: Rows<TrackFile> = &[&[
-    used("file", Own("PATH"), "the file that holds the number"),
+    used("file", Custom("PATH"), "the file that holds the number"),
     used("weight", Weight(field!(weight), 254), "multiplier for the file's value, -254 to 254; default 1; with 0, any nonzero value causes FAULT"),
-    used("init_file", Own("[N [overwrite]]"), "create the file at startup with this value"),
+    used("init_file", Custom("[N [overwrite]]"), "create the file at startup with this value"),
 ]];
 
 pub(super) static TRACK_PROCESS: Block =
@@ -32,14 +32,14 @@ pub(super) static TRACK_PROCESS: Block =
 
 #[rustfmt::skip]
 pub(crate) const PROCESS_ROWS: Rows<TrackProcess> = &[&[
-    used("process", Own("COMMAND ..."), "the program's name, and arguments to compare"),
-    used("param_match", Own("initial|partial"), "how arguments are compared; default: exactly"),
+    used("process", Custom("COMMAND ..."), "the program's name, and arguments to compare"),
+    used("param_match", Custom("initial|partial"), "how arguments are compared; default: exactly"),
     used("weight", Weight(field!(weight), 254), "priority adjustment, -254 to 254; default 0, with which a failure causes FAULT"),
     used("quorum", Count(field!(quorum), 1..=u32::MAX), "minimum number of running processes; default 1"),
     used("quorum_max", Number(field!(quorum_max), 0..=u32::MAX), "maximum number of running processes; default: no limit"),
-    used("delay", Own("SECONDS"), "sets fork_delay and terminate_delay"),
-    used("fork_delay", Seconds(field!(fork_delay), ANY), "delay before a new process is counted; default 0"),
-    used("terminate_delay", Seconds(field!(terminate_delay), ANY), "delay before the exit of a process is counted; default 0"),
+    used("delay", Custom("SECONDS"), "sets fork_delay and terminate_delay"),
+    used("fork_delay", Seconds(field!(fork_delay), ANY_DURATION), "delay before a new process is counted; default 0"),
+    used("terminate_delay", Seconds(field!(terminate_delay), ANY_DURATION), "delay before the exit of a process is counted; default 0"),
     used("full_command", Flag(field!(full_command)), "compare the whole command line; default off"),
 ]];
 
@@ -59,30 +59,30 @@ pub(super) static BFD: Block = Block { name: "bfd_instance", keywords: &[keyword
 
 #[rustfmt::skip]
 pub(crate) const BFD_ROWS: Rows<BfdSession> = &[&[
-    Row::used(DAEMONS, "neighbor_ip", Own("IP"), "address of the BFD neighbor"),
+    Row::used(DAEMONS, "neighbor_ip", Custom("IP"), "address of the BFD neighbor"),
     Row::old("neighbour_ip", "neighbor_ip", "IP"),
     used::<BfdSession>("weight", Weight(field!(weight), 253), "priority adjustment, -253 to 253; default 0, with which a session that is down causes FAULT").takes("N [reverse|noreverse]"),
-    Row::ignored("source_ip", Unread("IP"), "local address; set this and the other session parameters in BIRD's configuration"),
-    Row::ignored("min_rx", Unread("MS"), "minimum receive interval"),
-    Row::ignored("min_tx", Unread("MS"), "minimum transmit interval"),
-    Row::ignored("idle_tx", Unread("MS"), "transmit interval while the session is down"),
-    Row::ignored("multiplier", Unread("N"), "lost packets before the session is down"),
-    Row::ignored("passive", Unread(""), "wait for the neighbor to start the session"),
-    Row::ignored("ttl", Unread("N"), "TTL of packets"),
-    Row::ignored("hoplimit", Unread("N"), "hop limit of packets"),
-    Row::ignored("max_hops", Unread("N"), "maximum number of hops to the neighbor"),
-    Row::ignored("vrrp", Unread(""), "notify only VRRP instances; here every block that names the session follows it"),
-    Row::ignored("checker", Unread(""), "notify only health checks; here every block that names the session follows it"),
+    Row::ignored("source_ip", Discarded("IP"), "local address; set this and the other session parameters in BIRD's configuration"),
+    Row::ignored("min_rx", Discarded("MS"), "minimum receive interval"),
+    Row::ignored("min_tx", Discarded("MS"), "minimum transmit interval"),
+    Row::ignored("idle_tx", Discarded("MS"), "transmit interval while the session is down"),
+    Row::ignored("multiplier", Discarded("N"), "lost packets before the session is down"),
+    Row::ignored("passive", Discarded(""), "wait for the neighbor to start the session"),
+    Row::ignored("ttl", Discarded("N"), "TTL of packets"),
+    Row::ignored("hoplimit", Discarded("N"), "hop limit of packets"),
+    Row::ignored("max_hops", Discarded("N"), "maximum number of hops to the neighbor"),
+    Row::ignored("vrrp", Discarded(""), "notify only VRRP instances; here every block that names the session follows it"),
+    Row::ignored("checker", Discarded(""), "notify only health checks; here every block that names the session follows it"),
 ]];
 
 pub(super) static GARP_GROUP: Block = Block { name: "garp_group", keywords: &[keywords!(GARP_GROUP_ROWS)] };
 
 #[rustfmt::skip]
 pub(crate) const GARP_GROUP_ROWS: Rows<GarpGroup> = &[&[
-    used("garp_interval", Seconds(field!(garp_interval), ABOVE_ZERO), "minimum interval between gratuitous ARP packets; default 0"),
-    used("gna_interval", Seconds(field!(gna_interval), ABOVE_ZERO), "minimum interval between neighbor advertisements; default 0"),
-    used("interface", Own("IF"), "one interface"),
-    used("interfaces", Own(""), "several interfaces").with(&GARP_INTERFACES),
+    used("garp_interval", Seconds(field!(garp_interval), NONZERO_DURATION), "minimum interval between gratuitous ARP packets; default 0"),
+    used("gna_interval", Seconds(field!(gna_interval), NONZERO_DURATION), "minimum interval between neighbor advertisements; default 0"),
+    used("interface", Custom("IF"), "one interface"),
+    used("interfaces", Custom(""), "several interfaces").with(&GARP_INTERFACES),
 ]];
 
 static GARP_INTERFACES: Block = Block::list("interfaces");

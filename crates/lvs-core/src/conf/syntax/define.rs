@@ -68,9 +68,9 @@ pub(crate) struct Spliced {
 
 /// The maximum number of substitutions per line. Definitions that use another one twice grow exponentially, and a
 /// length limit does not stop that if their values are empty.
-const MOST: usize = 10_000;
+const MAX_SUBSTITUTIONS_PER_LINE: usize = 10_000;
 /// The maximum nesting depth of definitions.
-const MAX_NESTING: usize = 256;
+const MAX_DEFINITION_DEPTH: usize = 256;
 
 /// A use of a definition found in a text.
 struct Use<'t> {
@@ -124,7 +124,8 @@ impl Definitions {
         let indent = line.len() - line.trim_start().len();
         for used in uses(line) {
             let first = used.from == indent;
-            let own_line = |d: &&Definition| d.value.contains('\n') || first && self.decides(&d.value, 0);
+            let own_line =
+                |d: &&Definition| d.value.contains('\n') || first && self.controls_line(&d.value, 0);
             if let Some(d) = self.named.get(used.name).filter(own_line) {
                 let place = used.place(line, 0, start);
                 let text = [&line[..used.from], &d.value, &line[used.to..]].concat();
@@ -136,20 +137,20 @@ impl Definitions {
 
     /// Returns true if a value at the start of a line controls the rest of it: the value is empty or starts with a
     /// condition, repetition or definition. That definition may itself do so, or have several lines.
-    fn decides(&self, value: &str, depth: usize) -> bool {
+    fn controls_line(&self, value: &str, depth: usize) -> bool {
         let value = value.trim_start();
-        let first = uses(value).next().filter(|used| used.from == 0 && depth < MAX_NESTING);
+        let first = uses(value).next().filter(|used| used.from == 0 && depth < MAX_DEFINITION_DEPTH);
         let inner = first.and_then(|used| self.named.get(used.name));
         value.is_empty()
             || value.starts_with(['@', '~'])
             || Self::parse(value).is_some()
-            || inner.is_some_and(|d| d.value.contains('\n') || self.decides(&d.value, depth + 1))
+            || inner.is_some_and(|d| d.value.contains('\n') || self.controls_line(&d.value, depth + 1))
     }
 
     /// Expands the definitions in a text without tracking locations.
     pub(crate) fn plain(&mut self, text: &str, dir: &str) -> Result<String, ExpandError> {
-        let made = self.expand(text, Place::NONE, dir)?;
-        Ok(made.map_or_else(|| text.to_owned(), |m| m.text))
+        let expanded = self.expand(text, Place::NONE, dir)?;
+        Ok(expanded.map_or_else(|| text.to_owned(), |m| m.text))
     }
 
     /// Expands the definitions in a line that starts at `start`, with `dir` as `${_PWD}`. Returns `None` if it uses
@@ -208,13 +209,13 @@ impl Definitions {
                 [&path[..], &[name.to_owned()]].concat().join(" -> $")
             )));
         }
-        if path.len() >= MAX_NESTING {
+        if path.len() >= MAX_DEFINITION_DEPTH {
             return Err(ExpandError::Deep);
         }
         self.in_line += 1;
         self.replaced += 1;
         self.substituted_bytes += definition.value.len();
-        if self.in_line > MOST || self.substituted_bytes > MAX_TOTAL_BYTES {
+        if self.in_line > MAX_SUBSTITUTIONS_PER_LINE || self.substituted_bytes > MAX_TOTAL_BYTES {
             return Err(ExpandError::Size);
         }
         let text = definition.value.clone();
@@ -245,7 +246,7 @@ impl Definitions {
             Some("_RANDOM") => {
                 let number = |w: Option<&str>, otherwise| w.and_then(|w| w.parse().ok()).unwrap_or(otherwise);
                 let (low, high) = (number(words.next(), 0u32), number(words.next(), 32767));
-                out.push_str(&self.draw(low, high).to_string());
+                out.push_str(&self.random_in(low, high).to_string());
             }
             Some("_ENV") => match words.next().and_then(|name| self.variables.get(name)) {
                 Some(value) => out.push_str(value),
@@ -257,7 +258,7 @@ impl Definitions {
     }
 
     /// Returns a pseudo-random number in `low..=high` (xorshift64*).
-    fn draw(&mut self, low: u32, high: u32) -> u32 {
+    fn random_in(&mut self, low: u32, high: u32) -> u32 {
         self.random ^= self.random >> 12;
         self.random ^= self.random << 25;
         self.random ^= self.random >> 27;

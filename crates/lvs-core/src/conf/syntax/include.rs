@@ -44,7 +44,7 @@ impl Reader<'_, '_> {
             self.report_include(keyword, pattern, &IncludeError::Missing("no such file".to_owned()), place);
         }
         for path in found {
-            if self.full {
+            if self.stopped {
                 break;
             }
             if self.path.contains(&path) {
@@ -67,7 +67,7 @@ impl Reader<'_, '_> {
         let message = format!("{keyword} {}: {error}", plain(what.to_owned()));
         match error {
             IncludeError::TooLarge(_) => {
-                self.full = true;
+                self.stopped = true;
                 self.findings.error("too-large", place, message)
             }
             _ if keyword != "include" => self.findings.error("include-missing", place, message),

@@ -84,7 +84,7 @@ pub(crate) fn lookalike(line: &str) -> Option<(usize, &'static str)> {
     })
 }
 
-/// C's `isspace()`, like keepalived: U+00A0 is not white space.
+/// Returns true for white space as defined by C's `isspace()`, which keepalived uses. U+00A0 is not included.
 pub(crate) fn is_blank(b: u8) -> bool {
     matches!(b, b' ' | b'\t' | b'\r' | b'\n' | 0x0b | 0x0c)
 }

@@ -34,16 +34,16 @@ pub(in crate::conf) fn read<'t>(
         active: Vec::new(),
         nested: 0,
         bytes: 0,
-        made: 0,
+        generated_lines: 0,
         expanded_bytes: 0,
         rounds: 1,
-        full: false,
+        stopped: false,
     };
     reader.file(name, text.into(), Place::NONE);
     let Reader { sources, builder, .. } = reader;
-    let (tree, faults) = builder.end();
-    for fault in faults {
-        report(fault, findings);
+    let (tree, errors) = builder.end();
+    for error in errors {
+        report(error, findings);
     }
     (sources, tree)
 }
@@ -61,16 +61,18 @@ pub(super) struct Reader<'a, 't> {
     pub(super) directory: Rc<str>,
     /// The multi-line definitions whose lines are being read, outermost first.
     pub(super) active: Vec<String>,
+    /// The current nesting depth of repetitions and multi-line definitions.
     pub(super) nested: usize,
+    /// The total size of all files and expanded lines so far.
     pub(super) bytes: usize,
     /// The number of lines that involved a definition or repetition.
-    pub(super) made: usize,
+    pub(super) generated_lines: usize,
     /// The total length of those lines before substitution.
     pub(super) expanded_bytes: usize,
     /// How often the line that is being read is repeated.
     pub(super) rounds: usize,
     /// A limit was exceeded and reported; the rest is not read.
-    pub(super) full: bool,
+    pub(super) stopped: bool,
 }
 
 impl<'t> Reader<'_, 't> {
@@ -87,14 +89,14 @@ impl<'t> Reader<'_, 't> {
         self.path.push(name.to_owned());
         let outer = std::mem::replace(&mut self.directory, self.loader.folder(name).into());
         let text = self.sources.text_of(file);
-        let mut pending = None;
+        let mut open_definition = None;
         let mut start = 0;
         for (n, line) in text.split_inclusive('\n').enumerate() {
             let place = Place { line: n as u32 + 1, col: 1, file, len: 0 };
             let body = line.strip_suffix('\n').unwrap_or(line);
-            self.line(body, start, place, &mut pending);
+            self.line(body, start, place, &mut open_definition);
             start += line.len();
-            if self.full {
+            if self.stopped {
                 break;
             }
         }
@@ -104,8 +106,8 @@ impl<'t> Reader<'_, 't> {
 
     /// Reports that `limit` is exceeded, and stops reading.
     pub(super) fn stop(&mut self, place: Place, limit: &str) {
-        if !self.full {
-            self.full = true;
+        if !self.stopped {
+            self.stopped = true;
             let message = format!("the configuration exceeds the limit of {limit}: the rest is not read");
             let help =
                 "check for files that are included repeatedly, and for nested repetitions or definitions";
@@ -114,17 +116,17 @@ impl<'t> Reader<'_, 't> {
     }
 
     /// Processes one source line.
-    fn line(&mut self, line: &str, start: usize, place: Place, pending: &mut Option<String>) {
+    fn line(&mut self, line: &str, start: usize, place: Place, open_definition: &mut Option<String>) {
         if line.len() > MAX_LINE_BYTES {
             return self.stop(place, &format!("{} MiB in one line", MAX_LINE_BYTES >> 20));
         }
-        if pending.is_none()
+        if open_definition.is_none()
             && line.bytes().all(|b| b.is_ascii() && !matches!(b, b'#' | b'!' | b'$' | b'@' | b'~'))
         {
             return self.tokenize_source(line, start, place);
         }
         let body = &line[..lexer::without_comment(line)];
-        self.cut_password(line, body, place);
+        self.warn_truncated_password(line, body, place);
         if let Some((at, name)) = lexer::lookalike(body) {
             let place = Place { len: 1, ..place.after(&body[..at]) };
             let message = format!(
@@ -132,12 +134,12 @@ impl<'t> Reader<'_, 't> {
             );
             self.findings.warning("odd-character", place, message).help("retype the character");
         }
-        if let Some(name) = pending {
+        if let Some(name) = open_definition {
             // A line with only a comment neither continues a definition nor ends it.
             if !body.trim().is_empty() || body.len() == line.len() {
                 let (text, more) = continued(body);
                 self.definitions.add_line(name, text);
-                pending.take_if(|_| !more);
+                open_definition.take_if(|_| !more);
             }
             return;
         }
@@ -152,7 +154,7 @@ impl<'t> Reader<'_, 't> {
             let (text, more) = continued(&body[value..]);
             let place = Place { col: place.col + blanks as u32, len, ..place };
             self.definitions.set(name, text.trim().to_owned(), place);
-            *pending = more.then(|| name.to_owned());
+            *open_definition = more.then(|| name.to_owned());
             return;
         }
         if body.contains('$') || body.trim_start().starts_with('~') {
@@ -171,9 +173,9 @@ impl<'t> Reader<'_, 't> {
     }
 
     /// Warns if an unquoted `#` or `!` truncates a password. That works until someone adds quotes on only one router.
-    fn cut_password(&mut self, line: &str, body: &str, place: Place) {
-        let glued = body.len() < line.len() && body.bytes().last().is_some_and(|b| !is_blank(b));
-        if glued && body.trim_start().starts_with("auth_pass") {
+    fn warn_truncated_password(&mut self, line: &str, body: &str, place: Place) {
+        let is_attached = body.len() < line.len() && body.bytes().last().is_some_and(|b| !is_blank(b));
+        if is_attached && body.trim_start().starts_with("auth_pass") {
             let sign = &line[body.len()..=body.len()];
             let place = Place { len: 1, ..place.after(body) };
             let message = format!("this {sign} begins a comment: the password ends before it");
@@ -189,11 +191,11 @@ impl<'t> Reader<'_, 't> {
         let Some(tag) = body.strip_prefix('@') else { return Some((line, "")) };
         let end = tag.find(|c: char| c.is_whitespace()).unwrap_or(tag.len());
         let (id, rest) = tag.split_at(end);
-        let ours = match id.strip_prefix('^') {
+        let matches_host = match id.strip_prefix('^') {
             Some(other) => other != self.id,
             None => id == self.id,
         };
-        ours.then(|| (rest, &line[..line.len() - rest.len()]))
+        matches_host.then(|| (rest, &line[..line.len() - rest.len()]))
     }
 
     /// Tokenizes a line that needs no expansion.
@@ -203,7 +205,7 @@ impl<'t> Reader<'_, 't> {
         }
         let spans = [Span { at: 0, place, fixed: false }];
         let line = Line { buf: place.file, start: start as u32, text: line, spans: &spans };
-        cut(&line, &mut self.builder);
+        tokenize(&line, &mut self.builder);
         self.check_limits(place);
     }
 
@@ -216,7 +218,7 @@ impl<'t> Reader<'_, 't> {
         }
         if !self.include(line, spans[0].place) {
             let start = self.sources.expanded.len() as u32;
-            cut(&Line { buf: EXPANDED, start, text: line, spans }, &mut self.builder);
+            tokenize(&Line { buf: EXPANDED, start, text: line, spans }, &mut self.builder);
             self.sources.expanded.push_str(line);
             self.check_limits(spans[0].place);
         }
@@ -229,13 +231,13 @@ fn continued(line: &str) -> (&str, bool) {
     body.strip_suffix('\\').map_or((body, false), |text| (text, true))
 }
 
-fn cut(line: &Line<'_>, builder: &mut Builder) {
+fn tokenize(line: &Line<'_>, builder: &mut Builder) {
     lexer::words(line, |word, closed| {
         if builder.error_count() > MAX_SYNTAX_ERRORS {
             return;
         }
         if !closed {
-            builder.faults.push(SyntaxError::Quote(word.place));
+            builder.errors.push(SyntaxError::Quote(word.place));
         }
         let from = (word.start - line.start) as usize;
         builder.word(word, &line.text[from..from + word.len as usize]);

@@ -51,7 +51,7 @@ pub(crate) enum SyntaxError {
 }
 
 /// The maximum nesting depth of blocks, which bounds recursion over the tree.
-const DEPTH: usize = 32;
+const MAX_BLOCK_DEPTH: usize = 32;
 
 /// Builds a tree word by word.
 #[derive(Debug, Default)]
@@ -63,7 +63,7 @@ pub(crate) struct Builder {
     current: Option<u32>,
     /// The last complete statement without a block: a `{` on the next line belongs to it.
     last: Option<u32>,
-    pub(crate) faults: Vec<SyntaxError>,
+    pub(crate) errors: Vec<SyntaxError>,
 }
 
 impl Builder {
@@ -92,7 +92,7 @@ impl Builder {
 
     /// Returns the number of syntax errors if the text ended here.
     pub(crate) fn error_count(&self) -> usize {
-        self.faults.len() + self.open.len()
+        self.errors.len() + self.open.len()
     }
 
     /// Ends the current line and its statement.
@@ -114,12 +114,12 @@ impl Builder {
     pub(crate) fn open(&mut self, place: Place) {
         self.finish();
         let owner = self.last.take().unwrap_or_else(|| {
-            self.faults.push(SyntaxError::Open(place));
+            self.errors.push(SyntaxError::Open(place));
             self.tree.begin()
         });
         self.tree.nodes[owner as usize].block = true;
-        if self.open.len() == DEPTH {
-            self.faults.push(SyntaxError::Deep(place));
+        if self.open.len() == MAX_BLOCK_DEPTH {
+            self.errors.push(SyntaxError::Deep(place));
         }
         self.open.push((owner, place));
     }
@@ -133,12 +133,12 @@ impl Builder {
                 self.tree.nodes[node as usize].close = place.line;
                 self.end_block(node);
             }
-            None => self.faults.push(SyntaxError::Close(place)),
+            None => self.errors.push(SyntaxError::Close(place)),
         }
     }
 
     fn end_block(&mut self, node: u32) {
-        if self.open.len() >= DEPTH {
+        if self.open.len() >= MAX_BLOCK_DEPTH {
             // Drop the contents of a block that is nested too deeply.
             self.tree.nodes.truncate(node as usize + 1);
         }
@@ -149,10 +149,10 @@ impl Builder {
     pub(crate) fn end(mut self) -> (Tree, Vec<SyntaxError>) {
         self.end_line();
         while let Some((node, place)) = self.open.pop() {
-            self.faults.push(SyntaxError::Unclosed(place));
+            self.errors.push(SyntaxError::Unclosed(place));
             self.end_block(node);
         }
-        (self.tree, self.faults)
+        (self.tree, self.errors)
     }
 }
 

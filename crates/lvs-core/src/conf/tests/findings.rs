@@ -45,8 +45,8 @@ fn finding_records_its_top_level_block() {
         "global_defs {\n bogus\n}\nvrrp_instance V {\n interface e\n virtual_router_id 5\n priorty 7\n}\n\
          virtual_server 10.0.0.1 80 {\n protocol TCP\n real_server 10.0.0.2 80 {\n bogus\n }\n}\nVI_2\n",
     );
-    let whose = |d: &Diag| (d.line(), d.concerns(Tool::Vrrpd), d.concerns(Tool::Tcpcheck));
-    let mut found: Vec<_> = findings.iter().map(whose).collect();
+    let affected_tools = |d: &Diag| (d.line(), d.concerns(Tool::Vrrpd), d.concerns(Tool::Tcpcheck));
+    let mut found: Vec<_> = findings.iter().map(affected_tools).collect();
     found.sort();
     found.dedup();
     assert_eq!(
@@ -79,13 +79,13 @@ fn unrecognized_file_stops_every_tool() {
 
 #[test]
 fn keepalived_version_differences_cause_a_note() {
-    let said = |value: &str| {
+    let reported = |value: &str| {
         let text = format!("vrrp_script s {{\nscript /bin/true\ninterval {value}\n}}\n");
         let (config, findings) = parse("f", text.as_bytes(), &mut NoFiles, &Env::default());
         let differs = findings.iter().any(|d| d.code == "version-differs" && d.severity == Severity::Note);
         (config.scripts[0].interval.as_millis(), differs)
     };
-    assert_eq!([said(".2"), said("2"), said("2.0")], [(200, true), (2000, false), (2000, false)]);
+    assert_eq!([reported(".2"), reported("2"), reported("2.0")], [(200, true), (2000, false), (2000, false)]);
 }
 
 #[test]

@@ -25,8 +25,8 @@ fn missing_values_and_unknown_ip_options_are_reported() {
     for option in ["label", "dev", "scope", "brd", "peer", "preferred_lft"] {
         let (config, findings) = read(&router(&format!("virtual_ipaddress {{\n10.0.0.6 {option}\n}}")));
         assert!(config.instances.is_empty(), "{option}");
-        let said: Vec<_> = findings.iter().map(|d| (d.code, d.line())).collect();
-        assert_eq!(said, [("no-address", 6), ("missing-value", 6)]);
+        let reported: Vec<_> = findings.iter().map(|d| (d.code, d.line())).collect();
+        assert_eq!(reported, [("no-address", 6), ("missing-value", 6)]);
     }
     let script = "vrrp_script chk {\nscript /bin/true\nweight 7\n}\n".to_owned();
     let (config, findings) = read(&(script + &router(&format!("{VIP}\ntrack_script {{\nchk weight\n}}"))));

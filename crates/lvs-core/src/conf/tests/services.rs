@@ -151,8 +151,12 @@ fn group_address_with_host_bits_is_not_a_network() {
     assert_eq!(taken("192.0.2.34/32"), "192.0.2.34 192.0.2.34");
     assert_eq!(taken("2001:db8::40/126"), "2001:db8::40 2001:db8::43");
     for line in ["192.0.2.34/24", "192.0.2.9/30", "2001:db8::41/64"] {
-        let (entries, said) = group(&format!("{line} 80\n192.0.2.99 80"));
-        assert_eq!((entries, said), (vec!["192.0.2.99 192.0.2.99".to_owned()], vec!["host-bits"]), "{line}");
+        let (entries, reported) = group(&format!("{line} 80\n192.0.2.99 80"));
+        assert_eq!(
+            (entries, reported),
+            (vec!["192.0.2.99 192.0.2.99".to_owned()], vec!["host-bits"]),
+            "{line}"
+        );
     }
     for line in ["10.0.0.0-10.255.255.255", "10.0.0.0/8", "2001:db8::/64", "::/0"] {
         assert!(group(line).1.contains(&"too-large"), "{line}");

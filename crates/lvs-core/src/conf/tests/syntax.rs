@@ -37,8 +37,8 @@ fn only_double_quotes_protect_comment_characters() {
         ("a\"b c\"d", "a"),
         ("'x y'", "'x"),
     ];
-    for (written, meant) in cases {
-        assert_eq!(pass(written).as_deref(), Some(meant), "{written}");
+    for (written, expected) in cases {
+        assert_eq!(pass(written).as_deref(), Some(expected), "{written}");
     }
 }
 

@@ -3,8 +3,9 @@ use super::*;
 #[test]
 fn seed_example_instance() {
     let (config, findings) = read(SEED);
-    let worth: Vec<&str> = findings.iter().filter(|d| d.severity > Severity::Note).map(|d| d.code).collect();
-    assert_eq!(worth, ["long-password"]);
+    let warnings: Vec<&str> =
+        findings.iter().filter(|d| d.severity > Severity::Note).map(|d| d.code).collect();
+    assert_eq!(warnings, ["long-password"]);
     let [i] = &config.instances[..] else { panic!("{:?}", config.instances) };
     assert_eq!((i.name.as_str(), i.vrid.value, i.priority.value), ("VI_1", 51, 100));
     assert_eq!(i.interface.as_ref().map(|i| i.as_str()), Some("ens192"));
@@ -32,20 +33,20 @@ fn vips_select_the_family_and_other_peers_are_skipped() {
 
 #[test]
 fn strict_mode_overrides_forbidden_settings() {
-    let (i, said) = first_instance("strict_mode\nauthentication {\nauth_type PASS\nauth_pass x\n}");
-    assert_eq!((i.unwrap().authentication, said), (None, vec!["strict-no-accept", "strict-auth"]));
-    let (i, said) =
+    let (i, reported) = first_instance("strict_mode\nauthentication {\nauth_type PASS\nauth_pass x\n}");
+    assert_eq!((i.unwrap().authentication, reported), (None, vec!["strict-no-accept", "strict-auth"]));
+    let (i, reported) =
         first_instance("strict_mode\naccept\nversion 3\nstate MASTER\nnopreempt\npreempt_delay 5");
     let i = i.unwrap();
     assert_eq!((i.state.value, i.preempt.value, i.preempt_delay.value), Default::default());
-    assert_eq!(said, ["strict-state", "strict-preempt-delay"]);
-    let (i, said) = first_instance("strict_mode\naccept");
-    assert_eq!((i.unwrap().accept.value, said), (false, vec!["strict-no-accept", "strict-accept"]));
-    let (i, said) = first_instance(
+    assert_eq!(reported, ["strict-state", "strict-preempt-delay"]);
+    let (i, reported) = first_instance("strict_mode\naccept");
+    assert_eq!((i.unwrap().accept.value, reported), (false, vec!["strict-no-accept", "strict-accept"]));
+    let (i, reported) = first_instance(
         "strict_mode\naccept\nversion 3\nuse_vmac\nvmac_xmit_base\nunicast_peer {\n10.0.0.9\n}",
     );
     assert!(!i.unwrap().vmac.unwrap().xmit_base.value);
-    assert_eq!(said, ["strict-xmit-base"]);
+    assert_eq!(reported, ["strict-xmit-base"]);
 }
 
 #[test]
@@ -61,7 +62,7 @@ fn v3_checksum_defaults_to_the_global_setting() {
 /// Matches the packets of keepalived 2.2.7 and 2.3.3, although their manuals say that IPv6 always uses version 3.
 #[test]
 fn ipv6_uses_version_2_only_if_it_comes_first() {
-    for (lines, version, said) in [
+    for (lines, version, reported) in [
         ("", VrrpVersion::V3, 0),
         ("version 2", VrrpVersion::V2, 1),
         ("mcast_src_ip fe80::1\nversion 2", VrrpVersion::V3, 1),
@@ -71,16 +72,16 @@ fn ipv6_uses_version_2_only_if_it_comes_first() {
         let global = "global_defs {\nvrrp_version 2\n}\n";
         let (config, findings) =
             read(&(global.to_owned() + &router(&format!("{lines}\nvirtual_ipaddress {{\nfe80::5\n}}"))));
-        assert_eq!((config.instances[0].version.value, findings.len()), (version, said), "{lines}");
+        assert_eq!((config.instances[0].version.value, findings.len()), (version, reported), "{lines}");
     }
 }
 
 #[test]
 fn address_owner_always_preempts() {
-    let (i, said) = first_instance("priority 255\nnopreempt");
-    assert_eq!((i.unwrap().preempt.value, said), (true, vec!["master-nopreempt"]));
-    let (i, said) = first_instance("nopreempt\npreempt_delay 4");
-    assert_eq!((i.unwrap().preempt_delay.is_zero(), said), (true, vec!["no-effect"]));
+    let (i, reported) = first_instance("priority 255\nnopreempt");
+    assert_eq!((i.unwrap().preempt.value, reported), (true, vec!["master-nopreempt"]));
+    let (i, reported) = first_instance("nopreempt\npreempt_delay 4");
+    assert_eq!((i.unwrap().preempt_delay.is_zero(), reported), (true, vec!["no-effect"]));
 }
 
 #[test]
@@ -92,15 +93,15 @@ fn password_requires_auth_type() {
         ("", false),
         ("auth_type PASS\nauth_type simple", true),
     ] {
-        let (i, said) = first_instance(&format!("authentication {{\nauth_pass x\n{written}\n}}"));
+        let (i, reported) = first_instance(&format!("authentication {{\nauth_pass x\n{written}\n}}"));
         assert_eq!(i.unwrap().authentication.is_some(), kept, "{written}");
-        assert_eq!(said.contains(&"missing-value"), !kept, "{written}: {said:?}");
+        assert_eq!(reported.contains(&"missing-value"), !kept, "{written}: {reported:?}");
     }
 }
 
 #[test]
 fn peer_prefix_is_ignored_and_unicast_never_falls_back_to_multicast() {
-    let (i, said) =
+    let (i, reported) =
         first_instance("unicast_src_ip 10.0.0.2/24\nunicast_peer {\n10.0.0.3/24\n10.0.0.4/x min_ttl 3\n}");
     let i = i.unwrap();
     let unicast = i.unicast.unwrap();
@@ -109,11 +110,11 @@ fn peer_prefix_is_ignored_and_unicast_never_falls_back_to_multicast() {
         (i.source.unwrap().to_string(), peers.join(" ")),
         ("10.0.0.2".into(), "10.0.0.3 10.0.0.4".into())
     );
-    assert!(unicast.check_src.value, "who bounds one peer lets in no stranger");
-    assert_eq!(said, ["prefix-length"; 3]);
-    let (i, said) = first_instance("unicast_peer {\nhost.example\n}");
+    assert!(unicast.check_src.value, "a TTL limit on one peer enables check_unicast_src");
+    assert_eq!(reported, ["prefix-length"; 3]);
+    let (i, reported) = first_instance("unicast_peer {\nhost.example\n}");
     assert!(i.is_none());
-    assert_eq!(said, ["bad-address", "no-unicast-peer"]);
+    assert_eq!(reported, ["bad-address", "no-unicast-peer"]);
 }
 
 #[test]
@@ -133,8 +134,8 @@ fn inapplicable_address_options_are_dropped() {
     let of = |n: usize| &config.instances[0].addresses[n];
     assert!((0..4).all(|n| of(n).preferred_lft.is_none()));
     assert_eq!([0, 1, 2, 3].map(|n| of(n).broadcast.is_some()), [false, false, true, true]);
-    let said: Vec<_> = findings.iter().filter(|d| d.code == "no-effect").map(Diag::line).collect();
-    assert_eq!(said, [6, 7]);
+    let reported: Vec<_> = findings.iter().filter(|d| d.code == "no-effect").map(Diag::line).collect();
+    assert_eq!(reported, [6, 7]);
 }
 
 #[test]
@@ -156,21 +157,23 @@ fn sync_group_ignores_weights_by_default() {
     assert_eq!((track.scripts.len(), track.processes.len()), (0, 0));
     assert_eq!(all(&track.files), [("f".to_owned(), 0, false), ("g".to_owned(), 0, true)]);
     assert_eq!(all(&track.interfaces), [("eth2".to_owned(), 0, false)]);
-    let said: Vec<_> = findings.iter().filter(|d| d.code == "weight-in-group").collect();
-    assert_eq!(said.len(), 5, "{said:?}");
+    let reported: Vec<_> = findings.iter().filter(|d| d.code == "weight-in-group").collect();
+    assert_eq!(reported.len(), 5, "{reported:?}");
     for words in ["V is in vrrp_sync_group G", "weights are ignored"] {
-        assert!(said.iter().all(|d| d.message.contains(words)), "{said:?}");
+        assert!(reported.iter().all(|d| d.message.contains(words)), "{reported:?}");
     }
-    assert!(said.iter().all(|d| d.help.as_ref().is_some_and(|h| h.contains("sync_group_tracking_weight"))));
+    assert!(
+        reported.iter().all(|d| d.help.as_ref().is_some_and(|h| h.contains("sync_group_tracking_weight")))
+    );
 }
 
 #[test]
 fn garp_repeat_is_at_least_one() {
-    let (i, said) =
+    let (i, reported) =
         first_instance("garp_master_repeat 0\ngarp_master_refresh_repeat 0\ngarp_lower_prio_repeat 0");
     let garp = i.unwrap().garp;
     let counts = (garp.master_repeat.value, garp.refresh_repeat.value, garp.lower_prio_repeat.value);
-    assert_eq!((counts, said), ((1, 1, 0), vec!["out-of-range"; 2]));
+    assert_eq!((counts, reported), ((1, 1, 0), vec!["out-of-range"; 2]));
 }
 
 #[test]

@@ -108,7 +108,11 @@ impl Groups {
     pub(super) fn services(&self) -> impl Iterator<Item = Step> {
         self.runs.iter().filter(|run| self.comes_first(run)).map(|run| {
             let i = run.indices.start;
-            if self.all[run.group as usize].defers_scheduler() { Step::Bare(i) } else { Step::Same(i) }
+            if self.all[run.group as usize].defers_scheduler() {
+                Step::WithoutScheduler(i)
+            } else {
+                Step::Same(i)
+            }
         })
     }
 

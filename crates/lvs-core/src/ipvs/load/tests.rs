@@ -76,7 +76,7 @@ impl Ipvs for Kernel {
 }
 
 /// Loads `ops` sequentially and optimized, asserts equal results, and returns the kernel of the optimized load.
-fn both(now: &Table, ops: &dyn Ops, schedulers: &'static [&'static str]) -> Kernel {
+fn load_both_ways(now: &Table, ops: &dyn Ops, schedulers: &'static [&'static str]) -> Kernel {
     let [mut slow, mut quick] = [0; 2].map(|_| Kernel(Fake::new(now.clone()), schedulers));
     let expected = in_order(&mut slow, ops, &mut || None);
     assert_eq!(fast(&mut quick, ops, &mut || None), expected);
@@ -90,7 +90,7 @@ proptest! {
         let ops: Vec<Op> = ops.into_iter().filter(|op| !matches!(op, Op::EditService(..))).collect();
         let mut fake = Fake::default();
         fake.apply(&now);
-        both(&fake.table, &ops, &["mh", "rr", "none"]);
+        load_both_ways(&fake.table, &ops, &["mh", "rr", "none"]);
     }
 }
 
@@ -98,8 +98,11 @@ proptest! {
 fn mh_table_is_built_once() {
     for services in [1, 100] {
         let want = table("mh", services, 3);
-        let kernel =
-            both(&Table::default(), &diff(&Table::default(), &want, &Scope::wanted()), &["mh", "none"]);
+        let kernel = load_both_ways(
+            &Table::default(),
+            &diff(&Table::default(), &want, &Scope::wanted()),
+            &["mh", "none"],
+        );
         assert_eq!(kernel.0.table, want);
         let log = &kernel.0.log;
         let full = |op: &&Op| matches!(op, Op::AddService(_, s) if s.scheduler == "mh");
@@ -115,16 +118,16 @@ fn mh_table_is_built_once() {
 fn existing_service_keeps_scheduler() {
     let (now, want) = (table("mh", 1, 1), table("mh", 2, 3));
     let mut ops = diff(&Table::default(), &want, &Scope::wanted());
-    let kernel = both(&now, &ops, &["mh", "none"]);
+    let kernel = load_both_ways(&now, &ops, &["mh", "none"]);
     assert_eq!(kernel.0.table, want);
     ops.retain(|op| !matches!(op, Op::AddService(..)));
-    both(&now, &ops, &["mh", "none"]);
+    load_both_ways(&now, &ops, &["mh", "none"]);
 }
 
 #[test]
 fn unknown_scheduler_leaves_no_service() {
     let ops = diff(&Table::default(), &table("mh", 100, 3), &Scope::wanted());
-    let kernel = both(&Table::default(), &ops, &["rr", "none"]);
+    let kernel = load_both_ways(&Table::default(), &ops, &["rr", "none"]);
     assert_eq!(kernel.0.table, Table::default());
     assert!(kernel.0.log.iter().all(|op| matches!(op, Op::AddServer(..))), "no service is created");
 }
@@ -132,7 +135,7 @@ fn unknown_scheduler_leaves_no_service() {
 #[test]
 fn servers_are_added_in_reverse_listing_order() {
     let ops = diff(&Table::default(), &table("rr", 100, 3), &Scope::wanted());
-    let log = both(&Table::default(), &ops, &["rr"]).0.log;
+    let log = load_both_ways(&Table::default(), &ops, &["rr"]).0.log;
     let servers = log.iter().filter(|op| matches!(op, Op::AddServer(..)));
     let ports: Vec<u16> = servers.map(|op| op.service().unwrap().port()).collect();
     assert!(ports.len() == 300 && ports.is_sorted_by(|a, b| a >= b), "{ports:?}");
@@ -163,9 +166,9 @@ fn stopped_load_leaves_no_service_without_scheduler() {
 #[test]
 fn out_of_memory_service_is_removed_and_reported() {
     /// A kernel that has no memory for the table of port 1.
-    struct Short(Fake);
+    struct OutOfMemory(Fake);
 
-    impl Ipvs for Short {
+    impl Ipvs for OutOfMemory {
         fn read(&mut self) -> Result<Table, IpvsError> {
             self.0.read()
         }
@@ -180,7 +183,7 @@ fn out_of_memory_service_is_removed_and_reported() {
     }
 
     const ENOMEM: i32 = 12;
-    let (mut want, mut kernel) = (table("mh", 3, 2), Short(Fake::default()));
+    let (mut want, mut kernel) = (table("mh", 3, 2), OutOfMemory(Fake::default()));
     let loaded = fast(&mut kernel, &diff(&Table::default(), &want, &Scope::wanted()), &mut || None);
     let refused: Vec<_> = loaded.refused.iter().map(|(i, e)| (*i, e.errno)).collect();
     assert_eq!(refused, [(3, ENOMEM), (4, ESRCH), (5, ESRCH)]);

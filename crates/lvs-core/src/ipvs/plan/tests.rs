@@ -44,7 +44,7 @@ proptest! {
     }
 
     #[test]
-    fn equal_tables_give_nothing(t in table()) {
+    fn equal_tables_need_no_operations(t in table()) {
         prop_assert_eq!(diff(&t, &t, &Scope::Everything), vec![]);
     }
 
@@ -88,7 +88,7 @@ proptest! {
 }
 
 #[test]
-fn a_mask_without_persistence_is_no_difference() {
+fn diff_ignores_netmask_without_persistence() {
     let key = ServiceKey::tcp(Ipv4Addr::new(10, 0, 0, 1), 80);
     let of = |service| Table { services: [(key, ServiceEntry::new(service))].into() };
     let plain = Service::new("rr", Family::Inet);
@@ -97,7 +97,7 @@ fn a_mask_without_persistence_is_no_difference() {
 }
 
 #[test]
-fn a_server_on_the_director_itself_is_no_difference() {
+fn diff_ignores_local_forwarding() {
     let key = ServiceKey::tcp(Ipv4Addr::new(10, 0, 0, 1), 80);
     let of = |forward, weight| {
         let mut entry = ServiceEntry::new(Service::new("rr", Family::Inet));

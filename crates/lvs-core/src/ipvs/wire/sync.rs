@@ -82,23 +82,23 @@ struct Forwarding {
 impl Servers {
     /// Builds the index from a table.
     pub fn new(table: &Table) -> Self {
-        let mut it = Self::default();
+        let mut index = Self::default();
         for (key, entry) in &table.services {
-            for (server, how) in &entry.servers {
-                let (forward, persistence) = (how.forward, entry.service.persistence);
+            for (server, settings) in &entry.servers {
+                let (forward, persistence) = (settings.forward, entry.service.persistence);
                 let forwarding = Forwarding { port: server.port, forward, persistence };
                 match *key {
                     ServiceKey::Addr { protocol, vip } => {
-                        it.vips.insert(vip.addr);
-                        it.of.insert((Some(protocol), vip, *server), forwarding);
+                        index.vips.insert(vip.addr);
+                        index.of.insert((Some(protocol), vip, *server), forwarding);
                     }
                     ServiceKey::Mark { mark, .. } => {
-                        it.marked.entry(*server).or_default().insert(mark, forwarding);
+                        index.marked.entry(*server).or_default().insert(mark, forwarding);
                     }
                 }
             }
         }
-        it
+        index
     }
 
     /// Returns true if `addr` is the VIP of a service. Firewall mark services are not considered.
@@ -236,7 +236,7 @@ fn method(forward: Forward) -> Option<u32> {
 /// Packs sync records into messages for one sync ID.
 pub struct Packer {
     message: Vec<u8>,
-    largest: usize,
+    max_bytes: usize,
 }
 
 impl Packer {
@@ -250,12 +250,12 @@ impl Packer {
         let mut message = vec![0; HEADER_BYTES];
         message[1] = id;
         message[5] = VERSION;
-        Self { message, largest: bytes.min(MAX_MESSAGE_BYTES) }
+        Self { message, max_bytes: bytes.min(MAX_MESSAGE_BYTES) }
     }
 
     /// Adds a record. If it does not fit, starts a new message and returns the completed one.
     pub fn push(&mut self, record: &[u8]) -> Option<Vec<u8>> {
-        let full = self.message.len() + record.len() > self.largest || self.message[4] == u8::MAX;
+        let full = self.message.len() + record.len() > self.max_bytes || self.message[4] == u8::MAX;
         let done = if full { self.finish() } else { None };
         self.message.extend(record);
         self.message[4] += 1;
@@ -264,7 +264,7 @@ impl Packer {
 
     /// Returns the current message, or `None` if it has no records, and starts a new one.
     pub fn finish(&mut self) -> Option<Vec<u8>> {
-        let next = Self::with_max_bytes(self.message[1], self.largest);
+        let next = Self::with_max_bytes(self.message[1], self.max_bytes);
         let mut message = std::mem::replace(self, next).message;
         let size = u16::try_from(message.len()).unwrap_or(u16::MAX);
         message[2..4].copy_from_slice(&size.to_be_bytes());

@@ -18,7 +18,7 @@ impl Warnings<'_> {
         reach: Option<Reach>,
     ) -> bool {
         let addr = endpoint.addr;
-        if let Some(what) = unfit(addr, reach) {
+        if let Some(what) = rejection_reason(addr, reach) {
             let text = format!("{addr} is {what}: the kernel refuses it");
             self.add(
                 Severity::Error,
@@ -53,7 +53,7 @@ impl Warnings<'_> {
 
 /// Returns why the kernel rejects an address for a real server (`ip_vs_new_dest`, `ip_vs_genl_set_cmd`). A link-local
 /// IPv6 address is allowed only if it is the director's own.
-fn unfit(addr: IpAddr, reach: Option<Reach>) -> Option<&'static str> {
+fn rejection_reason(addr: IpAddr, reach: Option<Reach>) -> Option<&'static str> {
     match addr {
         _ if addr.is_multicast() => Some("a multicast address"),
         _ if addr.is_unspecified() => Some("the unspecified address"),

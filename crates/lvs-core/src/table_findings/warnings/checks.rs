@@ -97,10 +97,10 @@ impl Warnings<'_> {
             let text = "every real server has weight 0: new clients are refused".to_owned();
             self.add(warn, "all-weights-zero", key, None, &text, "");
         }
-        self.known(key, &entry.service);
+        self.unknown_modules(key, &entry.service);
         self.persistence(key, entry);
         self.hashing(key, entry);
-        self.slots(key, entry);
+        self.hash_slots(key, entry);
     }
 
     fn persistence(&mut self, key: ServiceKey, entry: &ServiceEntry) {
@@ -108,13 +108,17 @@ impl Warnings<'_> {
         let idle = own.unwrap_or(self.host.timeouts.unwrap_or(DEFAULT_TIMEOUTS).tcp);
         // An idle UDP client has no connection to lose.
         let tcp = matches!(key, ServiceKey::Addr { protocol: Protocol::Tcp, .. } | ServiceKey::Mark { .. });
-        let Some(bound) = entry.service.persistence.filter(|bound| tcp && *bound > idle) else { return };
+        let Some(persistence) = entry.service.persistence.filter(|persistence| tcp && *persistence > idle)
+        else {
+            return;
+        };
         let text = format!(
-            "persistence ({bound} s) outlives the TCP connection timeout ({idle} s): a client that is refusing for \
+            "persistence ({persistence} s) outlives the TCP connection timeout ({idle} s): a client that is idle for \
              {idle} s is still bound to its real server, but its TCP connection is forgotten and hangs"
         );
-        let help =
-            format!("raise the TCP timeout (ipvsctl --set {bound} 0 0), or use keepalives below {idle} s");
+        let help = format!(
+            "raise the TCP timeout (ipvsctl --set {persistence} 0 0), or use keepalives below {idle} s"
+        );
         self.add(Severity::Warning, "persistence-timeout", key, None, &text, &help);
     }
 

@@ -7,8 +7,8 @@ use crate::text::nearest;
 use super::checks::Warnings;
 
 impl Warnings<'_> {
-    /// An unknown name is only a warning: another kernel may have a module for it.
-    pub(super) fn known(&mut self, key: ServiceKey, s: &Service) {
+    /// Reports an unknown scheduler or persistence engine. This is only a warning: another kernel may have a module for it.
+    pub(super) fn unknown_modules(&mut self, key: ServiceKey, s: &Service) {
         self.name(key, ("scheduler", "unknown-scheduler", "ip_vs_"), &s.scheduler, &SCHEDULERS);
         if let Some(engine) = &s.engine {
             self.name(key, ("persistence engine", "unknown-engine", "ip_vs_pe_"), engine, &ENGINES);

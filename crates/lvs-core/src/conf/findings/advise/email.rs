@@ -13,13 +13,13 @@ pub(super) fn undeliverable_email(config: &Config, findings: &mut Findings) {
     let mut alerts = [mail.any, mail.vrrp, mail.checker].into_iter().chain(vrrp).chain(groups).chain(own);
     let alert = alerts.find_map(|a| a.filter(|on| **on)).map(|on| on.place);
     let recipient = mail.to.first().map(|to| to.place);
-    let (Some(place), lacks, help) = (match (recipient, &mail.server) {
+    let (Some(place), missing, help) = (match (recipient, &mail.server) {
         (None, _) => (alert, "notification_email", "notification_email { ADDRESS }"),
         (_, None) => (recipient, "smtp_server", "smtp_server 127.0.0.1"),
         _ => return,
     }) else {
         return;
     };
-    let message = format!("no email is sent: global_defs has no {lacks}");
+    let message = format!("no email is sent: global_defs has no {missing}");
     findings.warning("no-mail", place, message).help(format!("add {help} to global_defs"));
 }

@@ -8,7 +8,7 @@ use crate::conf::model::{Check, CheckKind, Config, RealServer, VirtualServer};
 use crate::conf::syntax::RegexValidator;
 use crate::ipvs::table::Protocol;
 
-pub(super) fn unchecked(vs: &VirtualServer, findings: &mut Findings) {
+pub(super) fn missing_health_check(vs: &VirtualServer, findings: &mut Findings) {
     for rs in vs.real_servers.iter().filter(|rs| rs.checks.is_empty()) {
         let message = format!(
             "real_server {} has no health check: it gets connections even when it is down",
@@ -73,7 +73,7 @@ pub(super) fn invalid_regexes(config: &Config, validate: RegexValidator, finding
 const MAX_SCHEDULE_NOTES: usize = 20;
 
 /// Adds one note per distinct check schedule, at the first check that uses it.
-pub(super) fn schedules(config: &Config, findings: &mut Findings) {
+pub(super) fn note_detection_times(config: &Config, findings: &mut Findings) {
     let mut reported = HashSet::new();
     let servers = config.virtual_servers.iter().flat_map(|vs| &vs.real_servers);
     for check in servers.flat_map(|rs: &RealServer| &rs.checks) {
@@ -87,22 +87,23 @@ pub(super) fn schedules(config: &Config, findings: &mut Findings) {
                 check.probe.timeout.value,
             ))
         {
-            findings.note("check-schedule", check.place.place, schedule(check));
+            findings.note("check-schedule", check.place.place, detection_times(check));
         }
     }
 }
 
 /// Describes how long a check takes to detect a failure and a recovery.
-pub(crate) fn schedule(c: &Check) -> String {
+pub(crate) fn detection_times(c: &Check) -> String {
     let retries = c.retry.value;
     let refused = c.retry_delay.value.saturating_mul(retries);
-    let silent = refused.saturating_add(c.probe.timeout.value.saturating_mul(retries.saturating_add(1)));
+    let unresponsive =
+        refused.saturating_add(c.probe.timeout.value.saturating_mul(retries.saturating_add(1)));
     let seconds = |d: Duration| d.as_secs_f64();
     let range = |d: Duration| format!("{} to {} s", seconds(d), seconds(d.saturating_add(c.interval.value)));
     format!(
         "a server is marked down after {} if it refuses connections or {} if it does not respond, and up within {} s of recovering",
         range(refused),
-        range(silent),
+        range(unresponsive),
         seconds(c.interval.value)
     )
 }

@@ -8,7 +8,7 @@ use crate::conf::syntax::Host;
 
 const PROGRAM_HELP: &str = "install the program, or fix its path or permissions";
 
-pub(super) fn programs(config: &Config, host: &Host, findings: &mut Findings) {
+pub(super) fn unrunnable_check_programs(config: &Config, host: &Host, findings: &mut Findings) {
     let servers = config.virtual_servers.iter().flat_map(|vs| &vs.real_servers);
     for rs in servers {
         for check in &rs.checks {
@@ -24,7 +24,7 @@ pub(super) fn programs(config: &Config, host: &Host, findings: &mut Findings) {
 }
 
 /// Warns about tracked scripts that cannot be run. Untracked scripts never run anyway.
-pub(super) fn scripts(config: &Config, host: &Host, findings: &mut Findings) {
+pub(super) fn unrunnable_tracked_scripts(config: &Config, host: &Host, findings: &mut Findings) {
     for script in config.tracked_scripts() {
         let Some(why) = host.refused.get(&script.command.program_and_user()) else { continue };
         let message = format!(
@@ -36,7 +36,7 @@ pub(super) fn scripts(config: &Config, host: &Host, findings: &mut Findings) {
 }
 
 /// Warns once per program about notify scripts that cannot be run.
-pub(super) fn notifiers(config: &Config, host: &Host, findings: &mut Findings) {
+pub(super) fn unrunnable_notify_scripts(config: &Config, host: &Host, findings: &mut Findings) {
     let mut reported = HashSet::new();
     for command in config.notifiers() {
         let Some((program, why)) = host.refused.get_key_value(&command.program_and_user()) else { continue };

@@ -4,14 +4,14 @@ use crate::conf::findings::Findings;
 use crate::conf::model::{Config, RealServer, Target, VirtualServer};
 use crate::ipvs::table::{Protocol, ServiceFlags};
 
-fn weights(vs: &VirtualServer) -> u64 {
+fn total_weight(vs: &VirtualServer) -> u64 {
     vs.real_servers.iter().map(|rs| u64::from(rs.weight.value)).sum()
 }
 
 /// Warns if the total weight is below `quorum + hysteresis`, the level at which a lost quorum is regained.
-pub(super) fn quorum(vs: &VirtualServer, findings: &mut Findings) {
+pub(super) fn unreachable_quorum(vs: &VirtualServer, findings: &mut Findings) {
     let needed = u64::from(vs.quorum.value) + u64::from(vs.hysteresis.value);
-    let sum = weights(vs);
+    let sum = total_weight(vs);
     if vs.hysteresis.value > 0 && needed > sum {
         let message = format!(
             "once lost, the quorum is never regained: it requires a total weight of {needed}, but the real servers have only {sum}"
@@ -24,7 +24,7 @@ pub(super) fn quorum(vs: &VirtualServer, findings: &mut Findings) {
     }
 }
 
-pub(super) fn mark(vs: &VirtualServer, findings: &mut Findings) {
+pub(super) fn fwmark_persistence(vs: &VirtualServer, findings: &mut Findings) {
     if let (Target::Mark(mark), Some(persistence)) = (&vs.target.value, &vs.persistence) {
         let message = format!(
             "persistence on firewall mark {mark} sends a client to the same real server on all marked ports"
@@ -41,8 +41,8 @@ pub(super) fn udp_inhibit(vs: &VirtualServer, findings: &mut Findings) {
     if *vs.protocol != Protocol::Udp || vs.flags.has(ServiceFlags::ONE_PACKET) {
         return;
     }
-    let stays = |rs: &&RealServer| *rs.inhibit_on_failure && !rs.checks.is_empty();
-    if let Some(rs) = vs.real_servers.iter().find(stays) {
+    let is_inhibited = |rs: &&RealServer| *rs.inhibit_on_failure && !rs.checks.is_empty();
+    if let Some(rs) = vs.real_servers.iter().find(is_inhibited) {
         let message = "UDP clients that keep sending stay on a failed real server indefinitely, because it is not removed";
         let help = "remove inhibit_on_failure and set net.ipv4.vs.expire_nodest_conn to 1, or add ops to schedule each datagram separately";
         findings.warning("udp-inhibit", rs.inhibit_on_failure.place, message.to_owned()).help(help);
@@ -51,9 +51,9 @@ pub(super) fn udp_inhibit(vs: &VirtualServer, findings: &mut Findings) {
 
 /// Warns if active-active directors (a sync daemon without VRRP) use a scheduler without consistent hashing. Any
 /// director may receive a client's next packet.
-pub(super) fn scheduler(config: &Config, vs: &VirtualServer, findings: &mut Findings) {
-    let side_by_side = config.instances.is_empty() && config.global.sync_daemon.is_some();
-    if side_by_side && !vs.is_consistent() {
+pub(super) fn active_active_scheduler(config: &Config, vs: &VirtualServer, findings: &mut Findings) {
+    let is_active_active = config.instances.is_empty() && config.global.sync_daemon.is_some();
+    if is_active_active && !vs.is_consistent() {
         let message = format!(
             "with {} each director may pick a different real server: new connections break when the routers switch directors",
             vs.scheduler.value

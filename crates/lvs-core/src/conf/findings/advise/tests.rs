@@ -110,7 +110,7 @@ fn check_on_port_zero_warns() {
 }
 
 #[test]
-fn a_password_has_eight_characters() {
+fn password_over_eight_characters_warns() {
     let with = |password| instance(&format!("authentication {{\nauth_type PASS\nauth_pass {password}\n}}"));
     assert_eq!(codes(&with("12345678")), Vec::<String>::new());
     assert_eq!(codes(&with("123456789")), ["8 long-password"]);
@@ -130,7 +130,7 @@ fn vrid_is_unique_per_interface() {
 }
 
 #[test]
-fn routers_of_equal_priority_are_warned_of() {
+fn default_priority_is_noted() {
     let text = instance("").replace("priority 9\n", "");
     assert_eq!(
         reported(&text, None, true),
@@ -223,7 +223,7 @@ fn unrunnable_tracked_and_notify_scripts_warn() {
 }
 
 #[test]
-fn a_program_is_refused_to_one_user_and_not_to_another() {
+fn program_permission_is_checked_per_user() {
     let why = "there is no group 'nosuch'";
     let host = Host {
         interfaces: ["eth0".to_owned()].into(),
@@ -261,7 +261,11 @@ fn active_active_needs_consistent_hashing() {
     let found = reported(&text("rr", ""), None, false);
     assert!(found.len() == 1 && found[0].starts_with("6 scheduler: with rr each director"), "{found:?}");
     assert_eq!(reported(&text("mh", ""), None, false), [""; 0]);
-    assert_eq!(reported(&text("rr", &instance("")), None, false), [""; 0], "one of them is master");
+    assert_eq!(
+        reported(&text("rr", &instance("")), None, false),
+        [""; 0],
+        "with VRRP, only one director is active"
+    );
 }
 
 #[test]

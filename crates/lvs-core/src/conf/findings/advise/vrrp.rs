@@ -1,13 +1,13 @@
 //! Advice about VRRP instances: VIPs, priorities, strict mode, interfaces and passwords.
 
 use crate::conf::findings::Findings;
-use crate::conf::findings::idle::moves_nothing;
+use crate::conf::findings::idle::has_no_effect;
 use crate::conf::model::{Config, Instance};
 use crate::conf::syntax::Host;
 use crate::shell;
 
 pub(super) fn vrrp(config: &Config, i: &Instance, findings: &mut Findings) {
-    if moves_nothing(config, i) {
+    if has_no_effect(config, i) {
         let message =
             format!("vrrp_instance {} has no virtual_ipaddress: a failover moves no address", i.name.value);
         findings.warning("no-vip", i.name.place, message).help("add virtual_ipaddress { ADDRESS }");
@@ -38,7 +38,7 @@ pub(super) fn vrrp(config: &Config, i: &Instance, findings: &mut Findings) {
     }
 }
 
-pub(super) fn strict(i: &Instance, findings: &mut Findings) {
+pub(super) fn strict_drops_packets(i: &Instance, findings: &mut Findings) {
     if !i.strict.value {
         return;
     }
@@ -53,30 +53,30 @@ pub(super) fn strict(i: &Instance, findings: &mut Findings) {
     }
 }
 
-pub(super) fn interfaces(config: &Config, i: &Instance, host: &Host, findings: &mut Findings) {
+pub(super) fn missing_interfaces(config: &Config, i: &Instance, host: &Host, findings: &mut Findings) {
     let vmac = i.vmac.as_ref().map(|v| v.name.value.as_str());
     let own = i.interface.iter();
     let vips = i.addresses.iter().chain(&i.excluded).map(|a| &a.dev).filter(|d| d.is_written());
     let tracked = i.track.interfaces.iter().map(|r| &r.name);
     for name in own.chain(vips).chain(tracked) {
         if !host.interfaces.contains(&name.value) && vmac != Some(name.as_str()) {
-            let ends = i.interface.as_ref() == Some(name) && !*config.global.dynamic_interfaces;
-            let consequence = if ends {
+            let prevents_start = i.interface.as_ref() == Some(name) && !*config.global.dynamic_interfaces;
+            let consequence = if prevents_start {
                 "vrrpd does not start without it, unless global_defs has dynamic_interfaces".to_owned()
             } else {
                 format!("{} waits in FAULT until it appears", i.name.value)
             };
             let message = format!("this host has no interface {}: {consequence}", name.value);
             let near = crate::text::nearest(name, host.interfaces.iter().map(String::as_str));
-            let has = || host.interfaces.iter().map(String::as_str).collect::<Vec<_>>().join(", ");
-            let help =
-                near.map_or_else(|| format!("the host has {}", has()), |n| format!("did you mean '{n}'?"));
+            let available = || host.interfaces.iter().map(String::as_str).collect::<Vec<_>>().join(", ");
+            let help = near
+                .map_or_else(|| format!("the host has {}", available()), |n| format!("did you mean '{n}'?"));
             findings.warning("no-interface", name.place, message).help(help);
         }
     }
 }
 
-pub(super) fn passwords(config: &Config, host: Option<&Host>, findings: &mut Findings) {
+pub(super) fn exposed_passwords(config: &Config, host: Option<&Host>, findings: &mut Findings) {
     let Some(host) = host else { return };
     for auth in config.instances.iter().filter_map(|i| i.authentication.as_ref()) {
         let file = config.files.name(auth.password.place.file);

@@ -21,7 +21,7 @@ fn warnings_fail_only_with_strict() {
 }
 
 #[test]
-fn a_clean_file_is_summed_up_in_a_line() {
+fn clean_file_prints_only_the_summary() {
     let text = report(VALID, Format::Text, false).text;
     assert_eq!(
         text,
@@ -60,7 +60,10 @@ fn each_finding_is_explained_by_one_tool() {
             assert!(check(None, Format::Text).text.contains(&whole));
         }
         let programs = all.map(|tool| check(Some(tool), Format::Json));
-        assert!(programs.iter().all(|report| report.text == programs[0].text), "programs get all");
+        assert!(
+            programs.iter().all(|report| report.text == programs[0].text),
+            "JSON output has all findings"
+        );
     }
 }
 
@@ -86,7 +89,7 @@ fn summary_names_the_tool_for_other_findings() {
     let [part, all] = [Tool::Vrrpd, ALL].map(by);
     assert!(part.text.ends_with(" explained by: tcpcheck check f\n"), "{}", part.text);
     assert!(!all.text.contains("explained by") && all.text.contains("'nonsense'"), "{}", all.text);
-    assert_eq!((part.status, all.status), (1, 1), "--strict is about the whole file");
+    assert_eq!((part.status, all.status), (1, 1), "--strict covers the whole file");
 }
 
 #[test]
@@ -99,7 +102,7 @@ fn json_has_one_object_per_finding() {
 }
 
 #[test]
-fn a_block_that_does_nothing_fails_the_check_of_its_tool_alone() {
+fn block_without_effect_fails_only_its_own_tool() {
     let status = |text: &str, tool| {
         let read = parse("f", text.as_bytes(), &mut NoFiles, &Env::default());
         run_for(Some(tool), "f", Ok(read), Format::Text, false).status

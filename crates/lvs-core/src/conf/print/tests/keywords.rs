@@ -4,17 +4,17 @@ use super::*;
 use crate::conf::schema::{Keyword, Status, blocks};
 
 /// Keywords that change nothing on their own, with the reason.
-const SILENT: [(&str, &str); 10] = [
-    ("accept", "holds without it"),
-    ("preempt", "holds without it"),
+const WITHOUT_EFFECT: [(&str, &str); 10] = [
+    ("accept", "the default"),
+    ("preempt", "the default"),
     ("auth_hmac", "not part of Config; tested with its reader"),
-    ("net_namespace", "counts outside all blocks only"),
-    ("auth_type", "the block has it already"),
-    ("process", "the block has it already"),
-    ("file", "the block has it already"),
-    ("notify_fifo", "the block has it already"),
-    ("vrrp_notify_fifo", "the block has it already"),
-    ("lvs_notify_fifo", "the block has it already"),
+    ("net_namespace", "effective only at the top level"),
+    ("auth_type", "already set in the test block"),
+    ("process", "already set in the test block"),
+    ("file", "already set in the test block"),
+    ("notify_fifo", "already set in the test block"),
+    ("vrrp_notify_fifo", "already set in the test block"),
+    ("lvs_notify_fifo", "already set in the test block"),
 ];
 
 /// Sample arguments for each synopsis. At least one of them must change the configuration.
@@ -124,7 +124,7 @@ fn openings(path: &[&str]) -> Vec<(String, &'static str)> {
 }
 
 /// Blocks that the tested lines can refer to.
-const NAMED: &str = "vrrp_instance V {\ninterface e\nvirtual_router_id 1\n}\n\
+const REFERENCED_BLOCKS: &str = "vrrp_instance V {\ninterface e\nvirtual_router_id 1\n}\n\
     vrrp_instance W {\ninterface e\nvirtual_router_id 2\n}\n\
     vrrp_script S {\nscript /bin/true\n}\n\
     track_file F {\nfile /f\n}\ntrack_file F2 {\nfile /g\n}\n\
@@ -132,13 +132,13 @@ const NAMED: &str = "vrrp_instance V {\ninterface e\nvirtual_router_id 1\n}\n\
 
 /// Returns one configuration per variant of the block at `path`, each containing the line.
 fn files(path: &[&str], line: &str) -> Vec<String> {
-    let Some((_, outer)) = path.split_last() else { return vec![format!("{NAMED}{line}")] };
+    let Some((_, outer)) = path.split_last() else { return vec![format!("{REFERENCED_BLOCKS}{line}")] };
     let inner = openings(path).into_iter().map(|(title, body)| format!("{title} {{\n{body}{line}}}\n"));
     inner.flat_map(|block| files(outer, &block)).collect()
 }
 
 /// Asserts the round trip, and returns true if the line changes the configuration.
-fn says_something(path: &[&str], line: &str) -> bool {
+fn changes_config(path: &[&str], line: &str) -> bool {
     let with = files(path, line).into_iter().map(|text| {
         round_trip(&text);
         Config { outline: Default::default(), ..read(&text) }
@@ -150,7 +150,7 @@ fn says_something(path: &[&str], line: &str) -> bool {
 
 #[test]
 fn every_keyword_is_printed_and_read_back() {
-    let (mut silent, mut kept) = (Vec::new(), 0);
+    let (mut lost, mut kept) = (Vec::new(), 0);
     blocks(&mut |path, block| {
         let is_in_config = block.name != "auth_hmac";
         for keyword in block.iter().filter(|k| is_in_config && !matches!(k.status, Status::Foreign(_))) {
@@ -169,14 +169,15 @@ fn every_keyword_is_printed_and_read_back() {
                 (_, samples) => samples,
             };
             let lines = body.iter().map(|words| format!("{} {words}\n", keyword.name));
-            let says = lines.filter(|line| says_something(path, line)).count() > 0;
-            let must = matches!(keyword.status, Status::Used(_) | Status::Old(_));
-            if must && !says && SILENT.iter().all(|(name, _)| *name != keyword.name) {
-                silent.push(format!("{path:?} {} {body:?}", keyword.name));
+            let has_effect = lines.filter(|line| changes_config(path, line)).count() > 0;
+            let must_have_effect = matches!(keyword.status, Status::Used(_) | Status::Old(_));
+            if must_have_effect && !has_effect && WITHOUT_EFFECT.iter().all(|(name, _)| *name != keyword.name)
+            {
+                lost.push(format!("{path:?} {} {body:?}", keyword.name));
             }
-            kept += usize::from(says);
+            kept += usize::from(has_effect);
         }
     });
-    assert!(silent.is_empty(), "nothing is kept of these:\n{}", silent.join("\n"));
+    assert!(lost.is_empty(), "these keywords do not change the configuration:\n{}", lost.join("\n"));
     assert!(kept > 250, "{kept}");
 }

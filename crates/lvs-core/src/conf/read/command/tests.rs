@@ -23,7 +23,7 @@ fn commands_are_split_as_in_keepalived() {
 }
 
 #[test]
-fn the_user_stands_after_the_command_whatever_quotes_it_has() {
+fn user_and_group_follow_a_quoted_command() {
     let text = "vrrp_script s {\nscript '/bin/p \"a b\" c' nobody \"nogroup\"\n}\n";
     let (config, _) = parse("t.conf", text.as_bytes(), &mut NoFiles, &Env::default());
     let command = &config.scripts[0].command;

@@ -12,10 +12,10 @@ const SCOPES: [(&str, u8); 5] =
     [("global", 0), ("site", 200), ("link", 253), ("host", 254), ("nowhere", 255)];
 
 /// The maximum length of an address label or interface name (IFNAMSIZ in linux/if.h).
-pub(in crate::conf::read) const NAME: usize = 15;
+pub(in crate::conf::read) const MAX_INTERFACE_NAME_BYTES: usize = 15;
 
 /// The address options that take a value.
-const VALUED: [&str; 7] = ["dev", "label", "scope", "brd", "broadcast", "peer", "preferred_lft"];
+const OPTIONS_WITH_VALUE: [&str; 7] = ["dev", "label", "scope", "brd", "broadcast", "peer", "preferred_lft"];
 
 impl Context<'_> {
     /// Parses an address line. `dev` is the default interface. `other` may consume additional options, and returns the
@@ -27,22 +27,22 @@ impl Context<'_> {
         mut other: impl FnMut(&str, usize) -> Option<usize>,
     ) -> Option<Address> {
         let prefix = self.prefix(s, 0)?;
-        let mut vip = plain(prefix, dev.clone());
+        let mut vip = default_address(prefix, dev.clone());
         let mut n = 1;
         while let Some(word) = s.get(n) {
             n += match other(word, n) {
                 Some(used) => used,
-                None if VALUED.contains(&word) && s.get(n + 1).is_none() => {
+                None if OPTIONS_WITH_VALUE.contains(&word) && s.get(n + 1).is_none() => {
                     // Without the value, the address could end up on the wrong interface.
                     let message = format!("{word} has no value");
-                    let finding = self.findings.lost_line("missing-value", s.place(n), &message);
+                    let finding = self.findings.line_error("missing-value", s.place(n), &message);
                     finding.help(format!("write {word} VALUE"));
                     return None;
                 }
                 None => self.option(s, n, &mut vip),
             };
         }
-        self.settable(vip)
+        self.validate_address(vip)
     }
 
     /// Parses `ADDRESS[/LENGTH]` as keepalived does: it reads the digits after `/`, and uses a host prefix if they are
@@ -56,7 +56,7 @@ impl Context<'_> {
         let Some((addr, length)): Option<(IpAddr, &str)> = parts else {
             let help = "write ADDRESS or ADDRESS/LENGTH, one per line, with nothing after it";
             self.findings
-                .lost_line("bad-address", place, &format!("'{text}' is not a valid address"))
+                .line_error("bad-address", place, &format!("'{text}' is not a valid address"))
                 .help(help);
             return None;
         };
@@ -71,19 +71,19 @@ impl Context<'_> {
     }
 
     /// Removes options that the kernel would reject. Returns `None` if the address cannot be assigned to an interface.
-    fn settable(&mut self, mut vip: Address) -> Option<Address> {
+    fn validate_address(&mut self, mut vip: Address) -> Option<Address> {
         let (prefix, place) = (*vip.prefix, vip.prefix.place);
         let (addr, group) = (prefix.addr, prefix.addr.is_multicast());
-        let own = addr.is_ipv6() && addr.is_loopback() && *vip.dev != "lo";
-        if addr.is_unspecified() || own || addr.is_ipv6() && group && !vip.autojoin {
+        let is_misplaced_loopback = addr.is_ipv6() && addr.is_loopback() && *vip.dev != "lo";
+        if addr.is_unspecified() || is_misplaced_loopback || addr.is_ipv6() && group && !vip.autojoin {
             let message = format!("{addr} cannot be assigned to an interface");
             let help = "write the address that clients connect to";
-            self.findings.lost_line("bad-address", place, &message).help(help);
+            self.findings.line_error("bad-address", place, &message).help(help);
             return None;
         }
-        if let Some(label) = vip.label.take_if(|label| label.len() > NAME) {
+        if let Some(label) = vip.label.take_if(|label| label.len() > MAX_INTERFACE_NAME_BYTES) {
             let message = format!(
-                "the label {} is too long, the kernel takes at most {NAME} characters: {addr} is set without it",
+                "the label {} is too long, the kernel takes at most {MAX_INTERFACE_NAME_BYTES} characters: {addr} is set without it",
                 label.value
             );
             let help = "shorten it; keepalived leaves out the address";
@@ -94,12 +94,12 @@ impl Context<'_> {
                 format!("the peer {} has a different address family; {addr} is set without it", peer.addr);
             self.findings.warning("mixed-families", peer.place, message);
         }
-        let refused = [
+        let invalid = [
             (&mut vip.mngtmpaddr, addr.is_ipv6() && prefix.len != 64, "mngtmpaddr needs an address with /64"),
             (&mut vip.autojoin, !group, "autojoin is for multicast addresses"),
         ];
-        for (option, refused, why) in refused {
-            if *option && refused {
+        for (option, invalid, why) in invalid {
+            if *option && invalid {
                 *option = false;
                 let message = format!("{why}; {prefix} is set without it");
                 self.findings.warning("no-effect", place, message).help("remove the option");
@@ -192,7 +192,7 @@ impl Context<'_> {
     }
 }
 
-fn plain(prefix: At<Prefix>, dev: At<String>) -> Address {
+fn default_address(prefix: At<Prefix>, dev: At<String>) -> Address {
     // A /128 VIP must not become the source address of the host's own connections.
     let vip6 = Family::of(prefix.addr) == Family::Inet6 && prefix.is_host();
     Address {

@@ -39,14 +39,14 @@ pub(in crate::conf) struct AuthHmacReader {
 impl AuthHmacReader {
     /// Warns about each world-readable configuration file that contains a key.
     pub(in crate::conf) fn warn_exposed(&self, files: &Files, host: &Host, findings: &mut Findings) {
-        findings.within(Some("vrrp_instance"));
+        findings.set_block(Some("vrrp_instance"));
         for place in &self.literal_keys {
             let file = files.name(place.file);
             if host.exposed.contains(file) && findings.first_time("exposed-key", file) {
                 warn_exposed(findings, file, *place);
             }
         }
-        findings.within(None);
+        findings.set_block(None);
     }
 }
 

@@ -11,7 +11,7 @@ use crate::conf::read::{
     value::{off, on},
 };
 use crate::conf::schema::Block;
-use crate::conf::schema::vrrp::{INSTANCE_ROWS, RARE_ROWS};
+use crate::conf::schema::vrrp::{INSTANCE_ROWS, MISC_INSTANCE_ROWS};
 use crate::conf::syntax::Stmt;
 
 /// A partly read instance, with the values that depend on other lines.
@@ -50,18 +50,18 @@ pub(in crate::conf::read) fn read(cx: &mut Context<'_>, stmt: Stmt<'_>) -> Optio
 
 fn line<'t>(cx: &mut Context<'_>, key: &str, s: Stmt<'t>, d: &mut Draft<'t>, keywords: &Block) {
     let read = cx.row(INSTANCE_ROWS, key, s, &mut d.out)
-        || cx.row(RARE_ROWS, key, s, &mut d.out)
-        || election(cx, key, s, d)
-        || network(cx, key, s, d)
+        || cx.row(MISC_INSTANCE_ROWS, key, s, &mut d.out)
+        || election_keyword(cx, key, s, d)
+        || transport_keyword(cx, key, s, d)
         || cx.tracking(key, s, &mut d.out.track)
         || cx.notify(key, s, &mut d.out.notify)
-        || rare(cx, key, s, &mut d.out);
+        || misc_keyword(cx, key, s, &mut d.out);
     if !read {
-        cx.unread(key, keywords);
+        cx.assert_unused(key, keywords);
     }
 }
 
-fn election<'t>(cx: &mut Context<'_>, key: &str, s: Stmt<'t>, d: &mut Draft<'t>) -> bool {
+fn election_keyword<'t>(cx: &mut Context<'_>, key: &str, s: Stmt<'t>, d: &mut Draft<'t>) -> bool {
     match key {
         "state" => {
             let states = [("MASTER", InitialState::Master), ("BACKUP", InitialState::Backup)];
@@ -93,7 +93,7 @@ fn election<'t>(cx: &mut Context<'_>, key: &str, s: Stmt<'t>, d: &mut Draft<'t>)
     true
 }
 
-fn network<'t>(cx: &mut Context<'_>, key: &str, s: Stmt<'t>, d: &mut Draft<'t>) -> bool {
+fn transport_keyword<'t>(cx: &mut Context<'_>, key: &str, s: Stmt<'t>, d: &mut Draft<'t>) -> bool {
     match key {
         "unicast_peer" => {
             for peer in s.children() {
@@ -131,7 +131,7 @@ fn network<'t>(cx: &mut Context<'_>, key: &str, s: Stmt<'t>, d: &mut Draft<'t>) 
     true
 }
 
-fn rare(cx: &mut Context<'_>, key: &str, s: Stmt<'_>, out: &mut Instance) -> bool {
+fn misc_keyword(cx: &mut Context<'_>, key: &str, s: Stmt<'_>, out: &mut Instance) -> bool {
     match key {
         "lvs_sync_daemon_interface" => {
             // keepalived 2.2.7 uses sync ID 0 here, and a receiver with another ID would ignore it.

@@ -30,8 +30,8 @@ pub(super) fn finish(cx: &mut Context<'_>, mut d: Draft<'_>, stmt: Stmt<'_>) -> 
         cx.block_error("missing-interface", stmt, stmt.place(0), message, "add a line: interface NAME");
         return None;
     }
-    addresses(cx, &mut d);
-    family(cx, &mut d);
+    read_vips(cx, &mut d);
+    select_family(cx, &mut d);
     if d.out.addresses.is_empty() && !d.vips.is_empty() {
         // A master without VIPs would keep the other router from serving them.
         let message = format!("{title} has no address that can be set; it is left out");
@@ -39,13 +39,13 @@ pub(super) fn finish(cx: &mut Context<'_>, mut d: Draft<'_>, stmt: Stmt<'_>) -> 
         cx.block_error("no-address", stmt, d.vips[0].place(0), message, help);
         return None;
     }
-    unicast(cx, &d, &title);
-    version(cx, &mut d);
+    require_unicast_peer(cx, &d, &title);
+    select_version(cx, &mut d);
     auth_hmac::read(cx, stmt, &mut d);
     authentication(cx, &mut d);
-    owner(cx, &mut d);
+    default_master_priority(cx, &mut d);
     d.out.accept = d.accept.unwrap_or(At::assumed(true));
-    strict::apply(cx, &mut d);
+    strict::enforce(cx, &mut d);
     preemption(cx, &mut d);
     make_vmac(cx, &mut d);
     if !d.unicast.peers.is_empty() || d.unicast.fault_no_peer.value {
@@ -54,7 +54,7 @@ pub(super) fn finish(cx: &mut Context<'_>, mut d: Draft<'_>, stmt: Stmt<'_>) -> 
     Some(d.out)
 }
 
-/// Gives a unicast instance without an interface (allowed since keepalived 2.3) that of its first address with a `dev`.
+/// Returns the first `dev` of the VIPs. Since keepalived 2.3, a unicast instance may omit `interface`.
 fn interface_of_vips(cx: &mut Context<'_>, d: &Draft<'_>, title: &str) -> Option<At<String>> {
     let dev =
         |s: &Stmt<'_>| (1..s.len()).find(|n| s.get(n - 1) == Some("dev")).and_then(|n| Context::text(*s, n));
@@ -64,7 +64,7 @@ fn interface_of_vips(cx: &mut Context<'_>, d: &Draft<'_>, title: &str) -> Option
     Some(found)
 }
 
-fn addresses(cx: &mut Context<'_>, d: &mut Draft<'_>) {
+fn read_vips(cx: &mut Context<'_>, d: &mut Draft<'_>) {
     let dev = At::assumed(d.out.interface.as_ref().map(|i| i.value.clone()).unwrap_or_default());
     d.out.addresses = d.vips.iter().filter_map(|s| cx.vip(*s, &dev, |_, _| None)).collect();
     d.out.excluded = d.excluded.iter().filter_map(|s| cx.vip(*s, &dev, |_, _| None)).collect();
@@ -75,13 +75,13 @@ fn addresses(cx: &mut Context<'_>, d: &mut Draft<'_>) {
             // theirs.
             let message = format!("{} is listed twice, and advertised twice", a.prefix.addr);
             let finding = cx.findings.warning("duplicate-vip", a.prefix.place, message);
-            finding.see("first here", first).help("remove the line on all routers at once");
+            finding.related_location("first here", first).help("remove the line on all routers at once");
         }
     }
 }
 
 /// Takes the address family from the first VIP, and drops advertised addresses and peers of the other family.
-fn family(cx: &mut Context<'_>, d: &mut Draft<'_>) {
+fn select_family(cx: &mut Context<'_>, d: &mut Draft<'_>) {
     let peer = d.unicast.peers.first().map(|p| At::new(Family::of(p.addr.value), p.addr.place));
     let vip = d.out.addresses.first().map(|a| At::new(Family::of(a.prefix.addr), a.prefix.place));
     // Without an IPv6 address there would be nothing to advertise.
@@ -102,7 +102,7 @@ fn family(cx: &mut Context<'_>, d: &mut Draft<'_>) {
             cx.findings
                 .warning("mixed-families", a.prefix.place, message)
                 .help(help)
-                .see("the family comes from here", family.place);
+                .related_location("the family comes from here", family.place);
         }
         fits
     });
@@ -113,7 +113,7 @@ fn family(cx: &mut Context<'_>, d: &mut Draft<'_>) {
             let finding = cx.findings.warning("mixed-families", p.addr.place, message);
             finding
                 .help("write the peer's address of that family")
-                .see("the family comes from here", family.place);
+                .related_location("the family comes from here", family.place);
         }
         fits
     });
@@ -126,11 +126,11 @@ fn family(cx: &mut Context<'_>, d: &mut Draft<'_>) {
     };
 }
 
-fn version(cx: &mut Context<'_>, d: &mut Draft<'_>) {
-    let six = d.out.family.value == Family::Inet6;
-    let usual = if six { VrrpVersion::V3 } else { cx.global.version.value };
-    d.out.version = d.version.unwrap_or(At::assumed(usual));
-    if six && d.out.version.value == VrrpVersion::V2 {
+fn select_version(cx: &mut Context<'_>, d: &mut Draft<'_>) {
+    let is_ipv6 = d.out.family.value == Family::Inet6;
+    let defaults = if is_ipv6 { VrrpVersion::V3 } else { cx.global.version.value };
+    d.out.version = d.version.unwrap_or(At::assumed(defaults));
+    if is_ipv6 && d.out.version.value == VrrpVersion::V2 {
         // Measured with keepalived 2.2.7 and 2.3.3: contrary to their manuals, whichever comes first wins.
         let (what, version) = if d.no_version_2 {
             ("uses version 3", VrrpVersion::V3)
@@ -145,12 +145,12 @@ fn version(cx: &mut Context<'_>, d: &mut Draft<'_>) {
         cx.findings.warning("ipv6-version", d.out.version.place, message).help(help);
         d.out.version.value = version;
     }
-    cx.fit_interval(d.out.version.value, &mut d.out.advert_interval);
+    cx.round_advert_interval(d.out.version.value, &mut d.out.advert_interval);
 }
 
 /// Leaves out an instance with `unicast_peer` but no usable peer. If it used multicast instead, there would be two masters:
 /// the other routers send unicast.
-fn unicast(cx: &mut Context<'_>, d: &Draft<'_>, title: &str) {
+fn require_unicast_peer(cx: &mut Context<'_>, d: &Draft<'_>, title: &str) {
     if !d.unicast.peers.is_empty() {
         return;
     }
@@ -167,7 +167,7 @@ fn unicast(cx: &mut Context<'_>, d: &Draft<'_>, title: &str) {
 }
 
 /// `state MASTER` without a priority means priority 255 (measured with keepalived 2.2.7).
-fn owner(cx: &mut Context<'_>, d: &mut Draft<'_>) {
+fn default_master_priority(cx: &mut Context<'_>, d: &mut Draft<'_>) {
     if d.out.state.value == InitialState::Master && !d.has_priority {
         let message =
             "state MASTER without a priority means priority 255: master at once, without an election";

@@ -12,12 +12,12 @@ mod track;
 mod value;
 pub(crate) mod vmac;
 
-pub(super) use address::NAME;
+pub(super) use address::MAX_INTERFACE_NAME_BYTES;
 pub(super) use block::read;
 use block::{Draft, byte};
 pub(super) use script::{bfd_session, link_delays, process, script, track_file};
 pub(super) use track::sync_group;
-pub(crate) use track::{OWN, REVERSED_AS_OWN};
+pub(crate) use track::{INHERITED_REVERSE, INHERITED_WEIGHT};
 
 #[cfg(test)]
 mod tests;

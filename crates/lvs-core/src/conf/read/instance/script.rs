@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use crate::conf::model::{BfdSession, LinkDelay, Script, TrackFile, TrackProcess, Weight};
 use crate::conf::read::{At, Context, blocks, name};
-use crate::conf::schema::row::ANY;
+use crate::conf::schema::row::ANY_DURATION;
 use crate::conf::schema::track::{BFD_ROWS, FILE_ROWS, PROCESS_ROWS, SCRIPT_ROWS};
 use crate::conf::syntax::Stmt;
 
 /// The maximum delay in `interface_up_down_delays`.
-const LONGEST_DELAY: Duration = Duration::from_secs(255);
+const MAX_LINK_DELAY: Duration = Duration::from_secs(255);
 const MAX_WEIGHT: i64 = 254;
 
 /// Reads a `vrrp_script` block.
@@ -28,7 +28,7 @@ pub(crate) fn script(cx: &mut Context<'_>, stmt: Stmt<'_>) -> Option<Script> {
                 out.weight = cx.clamped_weight(s, 1, MAX_WEIGHT - 1, i32::MAX.into()).unwrap_or(out.weight);
             }
             _ if cx.row(SCRIPT_ROWS, key, s, &mut out) => {}
-            other => cx.unread(other, keywords),
+            other => cx.assert_unused(other, keywords),
         }
     }
     if out.command.argv.is_empty() {
@@ -47,18 +47,18 @@ pub(crate) fn script(cx: &mut Context<'_>, stmt: Stmt<'_>) -> Option<Script> {
 }
 
 impl Context<'_> {
-    /// Reads `N [reverse|noreverse]` from the n-th word. Like keepalived, it reduces a weight of 254 to a smaller limit `most`.
-    pub(crate) fn weight(&mut self, s: Stmt<'_>, n: usize, most: i64) -> Option<At<Weight>> {
-        self.clamped_weight(s, n, most, MAX_WEIGHT)
+    /// Reads `N [reverse|noreverse]` from the n-th word. As in keepalived, a weight above `max` but within 254 is clamped.
+    pub(crate) fn weight(&mut self, s: Stmt<'_>, n: usize, max: i64) -> Option<At<Weight>> {
+        self.clamped_weight(s, n, max, MAX_WEIGHT)
     }
 
-    /// Reads a weight and clamps it to `most`. A weight beyond `tolerated` is ignored.
-    fn clamped_weight(&mut self, s: Stmt<'_>, n: usize, most: i64, tolerated: i64) -> Option<At<Weight>> {
+    /// Reads a weight and clamps it to `max`. A weight beyond `tolerated` is ignored.
+    fn clamped_weight(&mut self, s: Stmt<'_>, n: usize, max: i64, tolerated: i64) -> Option<At<Weight>> {
         let mut value = self.number(s, n, -tolerated..=tolerated)?;
-        if value.value.abs() > most {
-            let nearest = value.value.clamp(-most, most);
+        if value.value.abs() > max {
+            let nearest = value.value.clamp(-max, max);
             let message = format!("weight {} is out of range; {nearest} is used", value.value);
-            let help = format!("write a number from -{most} to {most}");
+            let help = format!("write a number from -{max} to {max}");
             self.findings.warning("out-of-range", value.place, message).help(help);
             value.value = nearest;
         }
@@ -84,11 +84,11 @@ pub(crate) fn track_file(cx: &mut Context<'_>, stmt: Stmt<'_>) -> Option<TrackFi
     for s in cx.statements(stmt, keywords) {
         let (key, s) = (s.key, s.stmt);
         match key {
-            "file" if out.path.is_written() => cx.again(s),
+            "file" if out.path.is_written() => cx.warn_repeated(s),
             "file" => out.path = Context::text(s, 1).unwrap_or_default(),
             "init_file" => out.init = Some(init_file(cx, s)),
             _ if cx.row(FILE_ROWS, key, s, &mut out) => {}
-            other => cx.unread(other, keywords),
+            other => cx.assert_unused(other, keywords),
         }
     }
     if !out.path.is_written() {
@@ -113,7 +113,7 @@ pub(crate) fn process(cx: &mut Context<'_>, stmt: Stmt<'_>) -> Option<TrackProce
     for s in cx.statements(stmt, keywords) {
         let (key, s) = (s.key, s.stmt);
         match key {
-            "process" if !out.process.is_empty() => cx.again(s),
+            "process" if !out.process.is_empty() => cx.warn_repeated(s),
             "process" => out.process = At::new(cx.process_words(s), s.place(1)),
             "param_match" => {
                 let choices = [("initial", Some("initial")), ("partial", Some("partial")), ("exact", None)];
@@ -121,11 +121,11 @@ pub(crate) fn process(cx: &mut Context<'_>, stmt: Stmt<'_>) -> Option<TrackProce
                 out.param_match = found.and_then(|f| f.value.map(|v| At::new(v.to_owned(), f.place)));
             }
             "delay" => {
-                cx.set_seconds(s, &ANY, &mut out.fork_delay);
+                cx.set_seconds(s, &ANY_DURATION, &mut out.fork_delay);
                 out.terminate_delay = out.fork_delay;
             }
             _ if cx.row(PROCESS_ROWS, key, s, &mut out) => {}
-            other => cx.unread(other, keywords),
+            other => cx.assert_unused(other, keywords),
         }
     }
     if out.process.is_empty() {
@@ -140,7 +140,7 @@ pub(crate) fn process(cx: &mut Context<'_>, stmt: Stmt<'_>) -> Option<TrackProce
 pub(crate) fn link_delays(cx: &mut Context<'_>, stmt: Stmt<'_>) -> Vec<LinkDelay> {
     let mut delays = Vec::new();
     for line in stmt.children() {
-        let mut time = |n| cx.seconds(line, n, Duration::ZERO, LONGEST_DELAY);
+        let mut time = |n| cx.seconds(line, n, Duration::ZERO, MAX_LINK_DELAY);
         let (down, up) = (time(1), time(2));
         match (Context::text(line, 0), down) {
             (Some(interface), Some(down)) => {
@@ -164,9 +164,12 @@ impl Context<'_> {
     /// command line.
     fn process_words(&mut self, s: Stmt<'_>) -> Vec<String> {
         match s.get(1) {
-            Some(line) if s.len() == 2 => {
-                self.cut(line, s.place(1)).unwrap_or_default().into_iter().map(|(_, word)| word).collect()
-            }
+            Some(line) if s.len() == 2 => self
+                .split_quoted(line, s.place(1))
+                .unwrap_or_default()
+                .into_iter()
+                .map(|(_, word)| word)
+                .collect(),
             _ => (1..s.len()).filter_map(|n| s.get(n).map(str::to_owned)).collect(),
         }
     }
@@ -175,13 +178,13 @@ impl Context<'_> {
 /// Reads a `bfd_instance` block.
 pub(crate) fn bfd_session(cx: &mut Context<'_>, stmt: Stmt<'_>) -> Option<BfdSession> {
     let keywords = blocks::keywords(blocks::BFD);
-    let nowhere = At::assumed(Ipv4Addr::UNSPECIFIED.into());
-    let mut out = BfdSession { name: name(stmt), neighbour: nowhere, weight: At::default() };
+    let unspecified = At::assumed(Ipv4Addr::UNSPECIFIED.into());
+    let mut out = BfdSession { name: name(stmt), neighbour: unspecified, weight: At::default() };
     for s in cx.statements(stmt, keywords) {
         match s.key {
-            "neighbor_ip" => out.neighbour = cx.address(s.stmt, 1).unwrap_or(nowhere),
+            "neighbor_ip" => out.neighbour = cx.address(s.stmt, 1).unwrap_or(unspecified),
             key if cx.row(BFD_ROWS, key, s.stmt, &mut out) => {}
-            other => cx.unread(other, keywords),
+            other => cx.assert_unused(other, keywords),
         }
     }
     if !out.neighbour.is_written() {

@@ -11,7 +11,7 @@ const STRICT_HELP: &str = "remove the line, or vrrp_strict on all routers";
 
 /// Must run before `state` is validated: a strict router that is not the address owner is a backup, so `nopreempt`
 /// applies.
-pub(super) fn apply(cx: &mut Context<'_>, d: &mut Draft<'_>) {
+pub(super) fn enforce(cx: &mut Context<'_>, d: &mut Draft<'_>) {
     if !d.out.strict.value {
         return;
     }
@@ -42,8 +42,8 @@ fn state(cx: &mut Context<'_>, d: &mut Draft<'_>) {
 
 /// In strict mode, only version 3 lets a router other than the address owner accept packets to the VIPs.
 fn accept(cx: &mut Context<'_>, d: &mut Draft<'_>) {
-    let two = d.out.version.value == VrrpVersion::V2;
-    if let (true, Some(At { value: true, place })) = (two, d.accept) {
+    let is_v2 = d.out.version.value == VrrpVersion::V2;
+    if let (true, Some(At { value: true, place })) = (is_v2, d.accept) {
         let message =
             "strict mode does not allow accept with version 2: packets to the VIPs are dropped".to_owned();
         cx.findings.warning("strict-accept", place, message).help("write version 3, or remove vrrp_strict");

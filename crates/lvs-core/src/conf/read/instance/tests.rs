@@ -30,9 +30,9 @@ fn distinguishable_instances_may_share_a_vrid() {
         ("mcast_dst_ip 224.0.0.77".to_owned(), String::new(), 2),
         ("mcast_src_ip 10.0.0.1".to_owned(), "mcast_src_ip 10.0.0.2".to_owned(), 1),
     ] {
-        let (config, said) = read(&(router("A", &first) + &router("B", &second)));
+        let (config, reported) = read(&(router("A", &first) + &router("B", &second)));
         assert_eq!(config.instances.len(), kept, "{first}\n{second}");
-        assert_eq!(said.contains(&"duplicate-vrid"), kept == 1, "{said:?}");
+        assert_eq!(reported.contains(&"duplicate-vrid"), kept == 1, "{reported:?}");
     }
 }
 
@@ -50,11 +50,11 @@ fn use_vmac_takes_its_words_in_every_documented_form() {
         ("netlink_notify_msg", "vrrp.7 00:00:5e:00:01:07"),
         ("v1 group lan 02:00:00:00:00:33 netlink_notify_msg", "v1 02:00:00:00:00:33 lan"),
     ] {
-        let (config, said) = read(&router("A", &format!("use_vmac {words}")));
+        let (config, reported) = read(&router("A", &format!("use_vmac {words}")));
         let vmac = config.instances[0].vmac.as_ref().unwrap();
         let group = vmac.group.as_ref().map_or(String::new(), |g| format!(" {}", g.value));
         assert_eq!(format!("{} {}{group}", vmac.name.value, vmac.mac.value), want, "{words}");
-        assert!(said.is_empty(), "{words}: {said:?}");
+        assert!(reported.is_empty(), "{words}: {reported:?}");
     }
 }
 
@@ -69,19 +69,19 @@ fn weight_override_inherits_reverse() {
     ] {
         let script = format!("vrrp_script S {{\nscript /bin/true\nweight {own}\n}}\n");
         let track = format!("track_script {{\nS {line}\n}}\ntrack_interface {{\neth1 {line}\n}}");
-        let (config, said) = read(&(script + &router("A", &track)));
+        let (config, reported) = read(&(script + &router("A", &track)));
         let track = &config.instances[0].track;
         let weight = track.scripts[0].weight.value;
         let number = line.split(' ').nth(1).unwrap_or("10").parse().unwrap();
         assert_eq!((weight.value, weight.reverse), (number, reverse), "{own}, {line}");
         assert_eq!(track.interfaces[0].weight.reverse, line.ends_with(" reverse"), "{line}");
-        assert!(said.is_empty(), "{said:?}");
+        assert!(reported.is_empty(), "{reported:?}");
     }
 }
 
 fn daemon(text: &str) -> (Option<SyncDaemon>, Vec<&'static str>) {
-    let (config, said) = read(text);
-    (config.global.sync_daemon, said)
+    let (config, reported) = read(text);
+    (config.global.sync_daemon, reported)
 }
 
 #[test]
@@ -96,28 +96,28 @@ fn lvs_sync_daemon_is_read_in_every_documented_form() {
         ("inst A id 5 maxlen 1400 port 8849 ttl 2 group 224.0.0.82", "A", 5),
     ] {
         let global = format!("global_defs {{\nlvs_sync_daemon eth1 {words}\n}}\n");
-        let (found, said) = daemon(&(global + &router("A", "")));
+        let (found, reported) = daemon(&(global + &router("A", "")));
         let found = found.unwrap();
         let found = (found.interface.value.as_str(), found.instance.value.as_str(), found.id.value);
-        assert_eq!((found, said.len()), (("eth1", instance, id), 0), "{words}: {said:?}");
+        assert_eq!((found, reported.len()), (("eth1", instance, id), 0), "{words}: {reported:?}");
     }
 }
 
 #[test]
-fn the_old_names_of_lvs_sync_daemon_work_and_the_first_line_counts() {
+fn old_sync_daemon_keywords_work_and_the_first_line_wins() {
     for old in ["lvs_sync_daemon_interface", "lvs_sync_daemon_inteface"] {
-        let (found, said) = daemon(&router("A", &format!("{old} eth1")));
+        let (found, reported) = daemon(&router("A", &format!("{old} eth1")));
         let found = found.unwrap();
         let found = (found.interface.value.as_str(), found.instance.value.as_str(), found.id.value);
-        assert_eq!((found, said), (("eth1", "A", 0), vec!["old-keyword"]));
+        assert_eq!((found, reported), (("eth1", "A", 0), vec!["old-keyword"]));
     }
     let global = "global_defs {\nlvs_sync_daemon eth1 A id 3\nlvs_sync_daemon eth2 A id 4\n}\n";
-    let (found, said) = daemon(&(global.to_owned() + &router("A", "lvs_sync_daemon_interface eth3")));
-    assert_eq!((found.unwrap().id.value, said), (3, vec!["no-effect", "old-keyword", "no-effect"]));
+    let (found, reported) = daemon(&(global.to_owned() + &router("A", "lvs_sync_daemon_interface eth3")));
+    assert_eq!((found.unwrap().id.value, reported), (3, vec!["no-effect", "old-keyword", "no-effect"]));
 }
 
 #[test]
-fn authentication_that_is_not_known_leaves_the_instance_out() {
+fn unknown_authentication_invalidates_the_instance() {
     for (lines, code, kept) in [
         ("auth_hmac {\nkey 1 hex:00\n}", "auth-hmac", 1),
         ("auth_future on", "unknown-authentication", 1),
@@ -126,23 +126,23 @@ fn authentication_that_is_not_known_leaves_the_instance_out() {
         ("colour blue", "unknown-keyword", 2),
     ] {
         let other = router("B", "").replace("id 7", "id 8");
-        let (config, said) = read(&(router("A", lines) + &other));
-        assert_eq!((config.instances.len(), said), (kept, vec![code]), "{lines}");
+        let (config, reported) = read(&(router("A", lines) + &other));
+        assert_eq!((config.instances.len(), reported), (kept, vec![code]), "{lines}");
     }
 }
 
 /// keepalived 2.3.3 accepts this configuration; 2.2.7 does not.
 #[test]
-fn a_unicast_instance_without_an_interface_is_where_its_addresses_go() {
+fn unicast_interface_defaults_to_the_vip_device() {
     let text = |peers| {
         format!(
             "vrrp_instance A {{\nvirtual_router_id 7\npriority 9\n{peers}\n\
              virtual_ipaddress {{\n10.0.0.9 dev eth1\n}}\n}}\n"
         )
     };
-    let (config, said) = read(&text("unicast_peer {\n10.0.0.3\n}"));
+    let (config, reported) = read(&text("unicast_peer {\n10.0.0.3\n}"));
     assert_eq!(config.instances[0].interface.as_ref().unwrap().value, "eth1");
-    assert_eq!(said, ["no-interface"]);
+    assert_eq!(reported, ["no-interface"]);
     assert_eq!(read(&text("")).1, ["missing-interface"]);
 }
 
@@ -158,9 +158,9 @@ fn duplicate_tracked_item_is_only_a_warning() {
 
 /// Matches keepalived 2.2.7, except that it drops an address with a long label and reads `/` without digits as /0.
 #[test]
-fn addresses_are_set_as_far_as_they_can_be() {
+fn invalid_address_options_are_reported() {
     let host = "192.0.2.11/32";
-    for (line, want, said) in [
+    for (line, want, reported) in [
         ("192.0.2.11/24;", "192.0.2.11/24", "prefix-length"),
         ("192.0.2.11/24,", "192.0.2.11/24", "prefix-length"),
         ("192.0.2.11/255.255.255.0", host, "prefix-length"),
@@ -183,10 +183,11 @@ fn addresses_are_set_as_far_as_they_can_be() {
     ] {
         let block = format!("virtual_ipaddress_excluded {{\n{line}\n}}");
         let (config, codes) = read(&router("A", &block));
-        let instance = config.instances.first().unwrap_or_else(|| panic!("{line}: the rest is served"));
+        let instance =
+            config.instances.first().unwrap_or_else(|| panic!("{line}: the instance must stay valid"));
         let excluded: Vec<String> = instance.excluded.iter().map(|a| a.prefix.to_string()).collect();
-        assert_eq!((excluded.concat(), codes.concat()), (want.to_owned(), said.to_owned()), "{line}");
-        assert!(said != "long-label" || instance.excluded[0].label.is_none(), "{line}");
+        assert_eq!((excluded.concat(), codes.concat()), (want.to_owned(), reported.to_owned()), "{line}");
+        assert!(reported != "long-label" || instance.excluded[0].label.is_none(), "{line}");
     }
     let (config, codes) = read(&router("A", "").replace("10.0.0.9", "10.0.0.9;"));
     assert_eq!((config.instances.len(), codes), (0, vec!["bad-address", "no-address"]));
@@ -251,7 +252,7 @@ fn invalid_routes_and_rules_are_skipped() {
 }
 
 #[test]
-fn of_two_notify_lines_the_first_counts() {
+fn first_notify_line_wins() {
     for key in ["notify_master", "notify_backup", "notify_fault", "notify_stop", "notify_deleted", "notify"] {
         let lines = format!("{key} /bin/first\n{key} /bin/second");
         let group = format!("vrrp_sync_group G {{\ngroup {{\nA\n}}\n{lines}\n}}\n");

@@ -19,7 +19,7 @@ pub(super) fn authentication(cx: &mut Context<'_>, d: &mut Draft<'_>) {
             // An unknown type does not undo an earlier line.
             "auth_type" => pass = cx.auth_type(s.stmt).or(pass),
             "auth_pass" => password = Context::text(s.stmt, 1),
-            other => cx.unread(other, keywords),
+            other => cx.assert_unused(other, keywords),
         }
     }
     d.out.authentication = if d.out.strict.value {
@@ -94,7 +94,7 @@ impl Context<'_> {
     }
 
     /// Rounds the interval: whole seconds for version 2, and centiseconds up to 40.95 s for version 3.
-    pub(super) fn fit_interval(&mut self, version: VrrpVersion, at: &mut At<Duration>) {
+    pub(super) fn round_advert_interval(&mut self, version: VrrpVersion, at: &mut At<Duration>) {
         let fitted = match version {
             VrrpVersion::V2 => Duration::from_secs((at.as_secs_f64().round() as u64).max(1)),
             VrrpVersion::V3 => {
@@ -116,7 +116,7 @@ impl Context<'_> {
     }
 
     /// Parses the number of gratuitous ARP packets per burst. 0 becomes 1, as in keepalived.
-    pub(crate) fn set_repeat(&mut self, s: Stmt<'_>, to: &mut At<u32>) {
+    pub(crate) fn set_garp_repeat(&mut self, s: Stmt<'_>, to: &mut At<u32>) {
         let Some(mut count) = self.count(s, 1, 0..=255) else { return };
         if count.value == 0 {
             let message = format!("{} 0 becomes 1", s.key());
@@ -165,7 +165,7 @@ impl Context<'_> {
         let mut n = 1;
         while let Some(word) = s.get(n) {
             let place = s.place(n);
-            match (word, mac_of(word, vrid)) {
+            match (word, parse_mac(word, vrid)) {
                 ("name", _) => (out.name, n) = (Self::text(s, n + 1).unwrap_or_default(), n + 1),
                 ("group", _) => (out.group, n) = (Self::text(s, n + 1), n + 1),
                 // This option is meant for programs that monitor the parent interface.
@@ -186,7 +186,7 @@ impl Context<'_> {
 }
 
 /// Parses a MAC address of six bytes, or of five to which the VRID is appended.
-fn mac_of(text: &str, vrid: u8) -> Option<Mac> {
+fn parse_mac(text: &str, vrid: u8) -> Option<Mac> {
     let mut bytes: Vec<u8> =
         text.split(':').map(|p| u8::from_str_radix(p, 16).ok()).collect::<Option<_>>()?;
     if bytes.len() == 5 {

@@ -19,7 +19,7 @@ pub(crate) fn leave_out_shared(cx: &mut Context<'_>, instances: &mut Vec<Instanc
     instances.retain(|i| {
         let keys = keys(i);
         if let Some((key, first)) = keys.iter().find_map(|k| Some((k, claimed.get(k)?))) {
-            left.push(leave(cx, i, key, first));
+            left.push(report_shared_vmac(cx, i, key, first));
             return false;
         }
         claimed.extend(keys.into_iter().map(|k| (k, i.name.clone())));
@@ -41,7 +41,7 @@ pub(crate) fn drop_duplicate_names(cx: &mut Context<'_>, instances: &mut [Instan
         cx.findings
             .warning("duplicate-vmac", vmac.name.place, message)
             .help("give each VMAC its own name, or none")
-            .see("the first is here", first.place);
+            .related_location("the first is here", first.place);
         vmac.name = At::default();
     }
 }
@@ -54,7 +54,7 @@ pub(crate) fn set_names(config: &mut Config) {
     let own = config.instances.iter().filter_map(|i| i.vmac.as_ref());
     let mut names = Names(own.filter(|v| v.name.is_written()).map(|v| v.name.value.clone()).collect());
     for i in &mut config.instances {
-        name_own(i, own_prefix, &mut names);
+        name_instance_vmac(i, own_prefix, &mut names);
         name_addresses(i, prefix, &mut names);
     }
 }
@@ -63,26 +63,27 @@ pub(crate) fn set_names(config: &mut Config) {
 fn keys(i: &Instance) -> HashSet<Key> {
     let interface = i.interface.as_ref().map(|n| n.value.clone()).unwrap_or_default();
     let own = i.vmac.iter().map(|v| (interface.clone(), *v.mac));
-    own.chain(i.addresses.iter().chain(&i.excluded).filter(|a| wants(i, a)).map(|a| key(i, a))).collect()
+    own.chain(i.addresses.iter().chain(&i.excluded).filter(|a| needs_own_vmac(i, a)).map(|a| key(i, a)))
+        .collect()
 }
 
 /// Returns true if the address needs a VMAC other than its instance's.
-fn wants(i: &Instance, a: &Address) -> bool {
+fn needs_own_vmac(i: &Instance, a: &Address) -> bool {
     let own_link = i.interface.as_ref().is_some_and(|n| n.value == a.dev.value);
     let same_family = Family::of(a.prefix.addr) == *i.family;
-    let served = i.vmac.as_ref().is_some_and(|v| own_link && same_family || v.name.value == a.dev.value);
-    !served && (a.use_vmac || *i.vmac_addresses && !(own_link && same_family))
+    let is_covered = i.vmac.as_ref().is_some_and(|v| own_link && same_family || v.name.value == a.dev.value);
+    !is_covered && (a.use_vmac || *i.vmac_addresses && !(own_link && same_family))
 }
 
-/// A MAC address that the instance configures applies to all its VMACs.
+/// Returns the VMAC that an address needs. A MAC address that the instance configures applies to all its VMACs.
 fn key(i: &Instance, a: &Address) -> Key {
     let written = i.vmac.as_ref().filter(|v| v.mac.is_written()).map(|v| *v.mac);
-    let usual = || Mac::virtual_router(Family::of(a.prefix.addr), *i.vrid);
-    (a.dev.value.clone(), written.unwrap_or_else(usual))
+    let defaults = || Mac::virtual_router(Family::of(a.prefix.addr), *i.vrid);
+    (a.dev.value.clone(), written.unwrap_or_else(defaults))
 }
 
 /// Reports two virtual routers with the same MAC address on one network, which would steal each other's frames.
-fn leave(cx: &mut Context<'_>, i: &Instance, key: &Key, first: &At<String>) -> LeftOut {
+fn report_shared_vmac(cx: &mut Context<'_>, i: &Instance, key: &Key, first: &At<String>) -> LeftOut {
     let name = &i.name.value;
     let message = format!(
         "{name} and {} both need a VMAC with the address {} on interface {}; {name} is left out",
@@ -91,11 +92,11 @@ fn leave(cx: &mut Context<'_>, i: &Instance, key: &Key, first: &At<String>) -> L
     cx.findings
         .error("duplicate-vmac", i.vrid.place, message)
         .help("give one of them another virtual_router_id, on all routers of the instance")
-        .see("the first is here", first.place);
+        .related_location("the first is here", first.place);
     LeftOut::named(INSTANCE, name.clone(), i.name.place, 1)
 }
 
-fn name_own(i: &mut Instance, prefix: &str, names: &mut Names) {
+fn name_instance_vmac(i: &mut Instance, prefix: &str, names: &mut Names) {
     if let Some(vmac) = i.vmac.as_mut().filter(|v| !v.name.is_written()) {
         vmac.name.value = names.find(prefix, *i.family, *i.vrid);
     }
@@ -106,7 +107,7 @@ fn name_addresses(i: &mut Instance, prefix: &str, names: &mut Names) {
     let own = i.vmac.iter().map(|v| ((interface.clone(), *v.mac), v.name.value.clone()));
     let mut known: HashMap<Key, String> = own.collect();
     let all = i.addresses.iter().chain(&i.excluded);
-    let keys: Vec<Option<Key>> = all.map(|a| wants(i, a).then(|| key(i, a))).collect();
+    let keys: Vec<Option<Key>> = all.map(|a| needs_own_vmac(i, a).then(|| key(i, a))).collect();
     for (a, key) in i.addresses.iter_mut().chain(&mut i.excluded).zip(keys) {
         let family = Family::of(a.prefix.addr);
         a.vmac = key.map(|key| {

@@ -4,11 +4,11 @@ use std::net::{IpAddr, Ipv4Addr};
 
 use crate::addr::{Family, Prefix};
 use crate::conf::At;
-use crate::conf::read::instance::NAME;
+use crate::conf::read::instance::MAX_INTERFACE_NAME_BYTES;
 
 /// Returns the reason if `value` is never valid for the option.
-pub(super) fn value(word: &str, value: &str) -> Option<&'static str> {
-    let (right, why) = match word {
+pub(super) fn value_error(word: &str, value: &str) -> Option<&'static str> {
+    let (is_valid, why) = match word {
         "metric"
         | "preference"
         | "priority"
@@ -30,7 +30,7 @@ pub(super) fn value(word: &str, value: &str) -> Option<&'static str> {
         }
         "quickack" => (matches!(value, "0" | "1"), "neither 0 nor 1"),
         "dev" | "iif" | "oif" => (
-            value.len() <= NAME && !value.contains('/'),
+            value.len() <= MAX_INTERFACE_NAME_BYTES && !value.contains('/'),
             "not a valid interface name (at most 15 characters)",
         ),
         "fwmark" => (
@@ -43,7 +43,7 @@ pub(super) fn value(word: &str, value: &str) -> Option<&'static str> {
         }
         _ => return None,
     };
-    (!right).then_some(why)
+    (!is_valid).then_some(why)
 }
 
 fn number(text: &str) -> Option<u32> {
@@ -51,17 +51,18 @@ fn number(text: &str) -> Option<u32> {
 }
 
 /// Returns the reason if the kernel always rejects this route.
-pub(super) fn route(family: Family, words: &[At<String>]) -> Option<&'static str> {
+pub(super) fn route_error(family: Family, words: &[At<String>]) -> Option<&'static str> {
     let has = |all: &[&str]| words.iter().any(|w| all.contains(&w.as_str()));
     let (gateway, dev) = (has(&["via", "nexthop"]), has(&["dev", "oif"]));
-    let of_host = words.windows(2).any(|pair| pair[0].as_str() == "scope" && pair[1].as_str() == "host");
+    let has_host_scope =
+        words.windows(2).any(|pair| pair[0].as_str() == "scope" && pair[1].as_str() == "host");
     if has(&["blackhole", "unreachable", "prohibit", "throw"]) {
-        let refused = family == Family::Inet && (gateway || dev);
-        refused.then_some("this type of route takes neither via nor dev")
+        let is_invalid = family == Family::Inet && (gateway || dev);
+        is_invalid.then_some("this type of route takes neither via nor dev")
     } else if !gateway && !dev && !has(&["encap"]) {
         Some("the route has neither via nor dev")
     } else {
-        (gateway && of_host).then_some("a route with scope host cannot have a gateway")
+        (gateway && has_host_scope).then_some("a route with scope host cannot have a gateway")
     }
 }
 

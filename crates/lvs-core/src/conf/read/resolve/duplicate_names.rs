@@ -15,7 +15,7 @@ pub(super) fn drop_duplicates<T>(
     left: &mut Vec<LeftOut>,
     name: fn(&T) -> &At<String>,
 ) {
-    cx.findings.within(Some(what));
+    cx.findings.set_block(Some(what));
     let mut seen: HashMap<String, Place> = HashMap::new();
     list.retain(|item| {
         let name = name(item);
@@ -27,7 +27,7 @@ pub(super) fn drop_duplicates<T>(
                 } else {
                     cx.findings.error("duplicate-name", name.place, message)
                 };
-                finding.help("give it another name").see("first defined here", *first);
+                finding.help("give it another name").related_location("first defined here", *first);
                 false
             }
             None => {

@@ -8,7 +8,11 @@ use crate::conf::read::Context;
 use crate::conf::read::blocks::INSTANCE;
 
 /// Leaves out an instance whose VRID is already used on its interface, unless their advertisements are distinguishable.
-pub(super) fn same_vrid(cx: &mut Context<'_>, instances: &mut Vec<Instance>, left: &mut Vec<LeftOut>) {
+pub(super) fn reject_duplicate_vrids(
+    cx: &mut Context<'_>,
+    instances: &mut Vec<Instance>,
+    left: &mut Vec<LeftOut>,
+) {
     let mut seen: HashMap<(u8, Family, Option<String>), Vec<usize>> = HashMap::new();
     let mut kept: Vec<Instance> = Vec::with_capacity(instances.len());
     for i in instances.drain(..) {
@@ -30,7 +34,7 @@ pub(super) fn same_vrid(cx: &mut Context<'_>, instances: &mut Vec<Instance>, lef
         cx.findings
             .error("duplicate-vrid", i.vrid.place, message)
             .help("give one of them another virtual_router_id, on all routers of the instance")
-            .see("the first is here", first.vrid.place);
+            .related_location("the first is here", first.vrid.place);
         left.push(LeftOut::named(INSTANCE, name.clone(), i.name.place, 1));
     }
     *instances = kept;

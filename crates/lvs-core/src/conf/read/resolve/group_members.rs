@@ -8,12 +8,12 @@ use crate::conf::read::{At, Context};
 
 /// Reports group members that are not valid instances, and drops empty sync groups.
 pub(super) fn members(cx: &mut Context<'_>, config: &mut Config) {
-    let lost = config.left_out.iter().filter(|l| l.block == INSTANCE).map(|l| l.name.as_str());
-    let lost: HashSet<&str> = lost.collect();
+    let invalid = config.left_out.iter().filter(|l| l.block == INSTANCE).map(|l| l.name.as_str());
+    let invalid: HashSet<&str> = invalid.collect();
     let instances: HashSet<&str> = config.instances.iter().map(|i| i.name.as_str()).collect();
     let mut check = |group: &str, list: &mut Vec<At<String>>| {
         list.retain(|m| {
-            if lost.contains(m.as_str()) {
+            if invalid.contains(m.as_str()) {
                 let message = format!("{group} names {}, which is left out", m.value);
                 cx.findings.warning("unknown-name", m.place, message).help("fix the errors in that block");
                 return true;

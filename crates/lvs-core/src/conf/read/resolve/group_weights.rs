@@ -11,10 +11,10 @@ use std::collections::HashMap;
 use crate::conf::At;
 use crate::conf::model::{Config, Reference, Weight};
 use crate::conf::read::Context;
-use crate::conf::read::instance::OWN;
+use crate::conf::read::instance::INHERITED_WEIGHT;
 
 /// Removes the tracking entries whose weights are ignored, and reports them.
-pub(crate) fn ignore(cx: &mut Context<'_>, config: &mut Config) {
+pub(crate) fn ignore_weights(cx: &mut Context<'_>, config: &mut Config) {
     // Only the first group of each instance applies.
     let groups = config.sync_groups.iter().rev().flat_map(|g| g.members.iter().map(move |m| (m.as_str(), g)));
     let groups: HashMap<_, _> = groups.collect();
@@ -23,31 +23,37 @@ pub(crate) fn ignore(cx: &mut Context<'_>, config: &mut Config) {
         if *group.tracking_weight {
             continue;
         }
-        for file in i.track.files.iter_mut().filter(|f| !f.weight.is_written() && !counts(f)) {
+        for file in i.track.files.iter_mut().filter(|f| !f.weight.is_written() && !is_kept(f)) {
             let consequence = "is tracked without its weight: a nonzero value in the file causes a fault";
-            say(cx, &i.name.value, &group.name.value, file, consequence);
+            report_ignored_weight(cx, &i.name.value, &group.name.value, file, consequence);
             file.weight = At::assumed(Weight { value: 0, ..*file.weight });
         }
         let t = &mut i.track;
         let lists = [&mut t.interfaces, &mut t.scripts, &mut t.files, &mut t.processes, &mut t.bfd];
         for list in lists {
             list.retain(|r| {
-                let counts = counts(r);
-                if !counts {
-                    say(cx, &i.name.value, &group.name.value, r, "does nothing");
+                let is_kept = is_kept(r);
+                if !is_kept {
+                    report_ignored_weight(cx, &i.name.value, &group.name.value, r, "does nothing");
                 }
-                counts
+                is_kept
             });
         }
     }
 }
 
-/// Returns true if the entry stays: it has no weight, or its item is left out and must take the instance with it.
-fn counts(r: &Reference) -> bool {
-    r.weight.value.value == 0 || r.weight.value == OWN
+/// Returns true if the entry stays: it has no weight, or its item is invalid, which later removes the instance too.
+fn is_kept(r: &Reference) -> bool {
+    r.weight.value.value == 0 || r.weight.value == INHERITED_WEIGHT
 }
 
-fn say(cx: &mut Context<'_>, instance: &str, group: &str, what: &Reference, consequence: &str) {
+fn report_ignored_weight(
+    cx: &mut Context<'_>,
+    instance: &str,
+    group: &str,
+    what: &Reference,
+    consequence: &str,
+) {
     let message = format!(
         "{instance} is in vrrp_sync_group {group}, where weights are ignored: {} {consequence}",
         what.name.value

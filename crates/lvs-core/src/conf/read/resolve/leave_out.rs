@@ -72,7 +72,7 @@ pub(crate) fn leave_out(config: &mut Config, findings: &mut Findings) {
     }
     remove_marked(config);
     let of = |block| left(config, block).map(|l| l.name.clone()).collect();
-    let mut lost = LeftOutNames {
+    let mut invalid = LeftOutNames {
         scripts: of(SCRIPT),
         files: of(TRACK_FILE),
         processes: of(TRACK_PROCESS),
@@ -80,13 +80,13 @@ pub(crate) fn leave_out(config: &mut Config, findings: &mut Findings) {
         instances: of(INSTANCE),
         members: left(config, SYNC_GROUP).flat_map(|l| l.members.iter().cloned()).collect(),
     };
-    while instances(findings, config, &mut lost) || groups(findings, config, &mut lost) {}
-    config.track_groups.iter_mut().for_each(|g| g.members.retain(|m| !lost.instances.contains(&m.value)));
-    sync_daemon(findings, config, &lost.instances);
+    while instances(findings, config, &mut invalid) || groups(findings, config, &mut invalid) {}
+    config.track_groups.iter_mut().for_each(|g| g.members.retain(|m| !invalid.instances.contains(&m.value)));
+    sync_daemon(findings, config, &invalid.instances);
     servers(findings, config);
     // VMACs of instances that are left out no longer occupy their names.
     vmac::set_names(config);
-    findings.within(None);
+    findings.set_block(None);
 }
 
 /// Removes the marked blocks. They are identified by name and location, because iterations of `~SEQ` share a location.
@@ -114,35 +114,35 @@ struct LeftOutNames {
     members: HashSet<String>,
 }
 
-fn instances(findings: &mut Findings, config: &mut Config, lost: &mut LeftOutNames) -> bool {
-    findings.within(Some(INSTANCE));
+fn instances(findings: &mut Findings, config: &mut Config, invalid: &mut LeftOutNames) -> bool {
+    findings.set_block(Some(INSTANCE));
     let Config { instances, left_out, .. } = config;
     let before = instances.len();
     instances.retain(|i| {
-        let why = match lost.tracked(&i.track) {
+        let why = match invalid.tracked(&i.track) {
             Some(what) => format!("it tracks {what}, which is left out"),
-            None if lost.members.contains(&i.name.value) => "its vrrp_sync_group is left out".to_owned(),
+            None if invalid.members.contains(&i.name.value) => "its vrrp_sync_group is left out".to_owned(),
             None => return true,
         };
         left_out.push(also_leave_out(findings, INSTANCE, &i.name, &why));
-        lost.instances.insert(i.name.value.clone());
+        invalid.instances.insert(i.name.value.clone());
         false
     });
     instances.len() < before
 }
 
-fn groups(findings: &mut Findings, config: &mut Config, lost: &mut LeftOutNames) -> bool {
-    findings.within(Some(SYNC_GROUP));
+fn groups(findings: &mut Findings, config: &mut Config, invalid: &mut LeftOutNames) -> bool {
+    findings.set_block(Some(SYNC_GROUP));
     let Config { sync_groups, left_out, .. } = config;
     let before = sync_groups.len();
     sync_groups.retain(|group| {
-        let member = group.members.iter().find(|m| lost.instances.contains(&m.value));
-        let what = member.map(|m| m.value.clone()).or_else(|| lost.tracked(&group.track));
+        let member = group.members.iter().find(|m| invalid.instances.contains(&m.value));
+        let what = member.map(|m| m.value.clone()).or_else(|| invalid.tracked(&group.track));
         let Some(what) = what else { return true };
         let why = format!("it depends on {what}, which is left out");
         let left = also_leave_out(findings, SYNC_GROUP, &group.name, &why);
         left_out.push(LeftOut { members: names(group).collect(), ..left });
-        lost.members.extend(names(group));
+        invalid.members.extend(names(group));
         false
     });
     sync_groups.len() < before
@@ -157,8 +157,8 @@ impl LeftOutNames {
             (&track.processes, &self.processes),
             (&track.bfd, &self.bfd),
         ];
-        lists.into_iter().find_map(|(list, lost)| {
-            list.iter().find(|r| lost.contains(&r.name.value)).map(|r| r.name.value.clone())
+        lists.into_iter().find_map(|(list, invalid)| {
+            list.iter().find(|r| invalid.contains(&r.name.value)).map(|r| r.name.value.clone())
         })
     }
 }
@@ -169,12 +169,12 @@ fn also_leave_out(findings: &mut Findings, block: &'static str, name: &At<String
     LeftOut::named(block, name.value.clone(), name.place, 1)
 }
 
-fn sync_daemon(findings: &mut Findings, config: &mut Config, lost: &HashSet<String>) {
+fn sync_daemon(findings: &mut Findings, config: &mut Config, invalid: &HashSet<String>) {
     let follows = config.global.sync_daemon.as_ref().map(|d| &d.instance);
-    if let Some(instance) = follows.filter(|i| lost.contains(&i.value)) {
+    if let Some(instance) = follows.filter(|i| invalid.contains(&i.value)) {
         let message =
             format!("lvs_sync_daemon follows {}, which is left out; it does not start", instance.value);
-        findings.within(Some(INSTANCE));
+        findings.set_block(Some(INSTANCE));
         findings.warning("left-out", instance.place, message).help("fix the errors in that block");
         config.global.sync_daemon = None;
     }
@@ -183,26 +183,26 @@ fn sync_daemon(findings: &mut Findings, config: &mut Config, lost: &HashSet<Stri
 /// Leaves out all blocks of a service if one has errors, since a subset of the real servers would get all clients. Also
 /// leaves out services whose group is left out.
 fn servers(findings: &mut Findings, config: &mut Config) {
-    findings.within(Some(SERVER));
+    findings.set_block(Some(SERVER));
     let Config { virtual_servers, left_out, .. } = config;
-    let mut lost: HashMap<Target, Vec<Place>> = HashMap::new();
+    let mut invalid: HashMap<Target, Vec<Place>> = HashMap::new();
     for l in left_out.iter() {
         match &l.service {
-            Some((target, _)) => lost.entry(target.clone()).or_default().push(l.place),
+            Some((target, _)) => invalid.entry(target.clone()).or_default().push(l.place),
             None if l.block == SERVER_GROUP => {
-                lost.entry(Target::Group(l.name.clone())).or_default().push(l.place);
+                invalid.entry(Target::Group(l.name.clone())).or_default().push(l.place);
             }
             None => {}
         }
     }
     virtual_servers.retain(|vs| {
-        let Some(places) = lost.get(&vs.target.value) else { return true };
+        let Some(places) = invalid.get(&vs.target.value) else { return true };
         if !places.contains(&vs.target.place) {
             let message =
                 "this virtual server is left out because another block for the same service is left out"
                     .to_owned();
             let finding = findings.error("left-out", vs.target.place, message);
-            finding.help("fix the errors in that block").see("the other block", places[0]);
+            finding.help("fix the errors in that block").related_location("the other block", places[0]);
             left_out.push(LeftOut::of_service(vs));
         }
         false

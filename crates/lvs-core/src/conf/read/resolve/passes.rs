@@ -1,7 +1,7 @@
 //! Runs the whole-configuration checks in order.
 
 use super::duplicate_names::drop_duplicates;
-use super::duplicate_vrid::same_vrid;
+use super::duplicate_vrid::reject_duplicate_vrids;
 use super::group_members::members;
 use super::sync_daemon::sync_daemon;
 use super::vip_limit::too_many_vips;
@@ -23,17 +23,17 @@ pub(in crate::conf::read) fn resolve(cx: &mut Context<'_>, config: &mut Config) 
     drop_duplicates(cx, BFD, &mut config.bfd_sessions, left, |b| &b.name);
     drop_duplicates(cx, SYNC_GROUP, &mut config.sync_groups, left, |g| &g.name);
     drop_duplicates(cx, SERVER_GROUP, &mut config.server_groups, left, |g| &g.name);
-    cx.findings.within(Some(INSTANCE));
+    cx.findings.set_block(Some(INSTANCE));
     too_many_vips(cx, &mut config.instances, &mut config.left_out);
-    same_vrid(cx, &mut config.instances, &mut config.left_out);
+    reject_duplicate_vrids(cx, &mut config.instances, &mut config.left_out);
     vmac::leave_out_shared(cx, &mut config.instances, &mut config.left_out);
     vmac::drop_duplicate_names(cx, &mut config.instances);
     vmac::set_names(config);
     tracking::resolve(cx, config);
     members(cx, config);
-    group_weights::ignore(cx, config);
+    group_weights::ignore_weights(cx, config);
     sync_daemon(cx, config);
-    cx.findings.within(Some(SERVER));
+    cx.findings.set_block(Some(SERVER));
     check_references::resolve(cx, config);
     service::resolve(cx, config);
 }

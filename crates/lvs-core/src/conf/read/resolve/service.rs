@@ -15,11 +15,11 @@ pub(super) fn resolve(cx: &mut Context<'_>, config: &mut Config) {
     let groups: HashMap<&str, _> = config.server_groups.iter().map(|g| (g.name.as_str(), g)).collect();
     let left = &mut config.left_out;
     config.virtual_servers.retain_mut(|vs| {
-        let sound = grouped(cx, vs, &groups);
-        if !sound {
+        let is_valid = resolve_group(cx, vs, &groups);
+        if !is_valid {
             left.push(LeftOut::of_service(vs));
         }
-        sound
+        is_valid
     });
     let mut seen: HashMap<ServiceId, usize> = HashMap::with_capacity(config.virtual_servers.len());
     let mut kept: Vec<VirtualServer> = Vec::with_capacity(config.virtual_servers.len());
@@ -56,7 +56,7 @@ pub(super) fn resolve(cx: &mut Context<'_>, config: &mut Config) {
         !empty
     });
     config.virtual_servers = kept;
-    shared(cx, config);
+    warn_shared_services(cx, config);
 }
 
 /// Merges a duplicate block. The kernel has one service for both, and keepalived adds all their real servers to it.
@@ -65,13 +65,13 @@ fn merge(cx: &mut Context<'_>, first: &mut VirtualServer, second: VirtualServer)
     cx.findings
         .warning("duplicate-service", second.target.place, message.to_owned())
         .help("put its real servers into the first block")
-        .see("first here", first.target.place);
+        .related_location("first here", first.target.place);
     first.real_servers.extend(second.real_servers);
     crate::conf::read::service::drop_duplicates(cx, &mut first.real_servers);
 }
 
 /// Warns about group addresses that also have their own virtual server. Only the first block's real servers are used.
-fn shared(cx: &mut Context<'_>, config: &Config) {
+fn warn_shared_services(cx: &mut Context<'_>, config: &Config) {
     let own = config.virtual_servers.iter().filter_map(|vs| match &*vs.target {
         Target::Addr(e) => Some(((*e, *vs.protocol), vs.target.place)),
         _ => None,
@@ -93,13 +93,13 @@ fn shared(cx: &mut Context<'_>, config: &Config) {
             cx.findings
                 .warning("shared-service", entry.place, message)
                 .help(help)
-                .see("the other one", *other);
+                .related_location("the other one", *other);
         }
     }
 }
 
 /// Returns true if the virtual server's group exists, and takes the address family from the group's first address.
-fn grouped(cx: &mut Context<'_>, vs: &mut VirtualServer, groups: &HashMap<&str, &ServerGroup>) -> bool {
+fn resolve_group(cx: &mut Context<'_>, vs: &mut VirtualServer, groups: &HashMap<&str, &ServerGroup>) -> bool {
     let Target::Group(name) = &vs.target.value else { return true };
     let Some(group) = groups.get(name.as_str()) else {
         let message = format!("there is no virtual_server_group {name}; the virtual server is left out");
@@ -137,6 +137,6 @@ fn check_families(cx: &mut Context<'_>, vs: &VirtualServer, group: &ServerGroup)
         cx.findings
             .warning("family-differs", server.place, message)
             .help("only lb_kind TUN can forward between IPv4 and IPv6")
-            .see("the entry", entry.place);
+            .related_location("the entry", entry.place);
     }
 }

@@ -4,7 +4,7 @@ use std::collections::{HashMap, HashSet};
 
 use crate::conf::model::{Config, Reference, Tracking, Weight};
 use crate::conf::read::blocks::{BFD, SCRIPT, TRACK_FILE, TRACK_PROCESS};
-use crate::conf::read::instance::{OWN, REVERSED_AS_OWN};
+use crate::conf::read::instance::{INHERITED_REVERSE, INHERITED_WEIGHT};
 use crate::conf::read::resolve::leave_out::left;
 use crate::conf::read::{At, Context, Place};
 
@@ -22,23 +22,23 @@ pub(super) fn resolve(cx: &mut Context<'_>, config: &mut Config) {
 
 /// All trackable items, by kind.
 struct Names {
-    scripts: Things,
-    files: Things,
-    processes: Things,
-    bfd: Things,
+    scripts: TrackedItems,
+    files: TrackedItems,
+    processes: TrackedItems,
+    bfd: TrackedItems,
 }
 
 /// The weight and location of each item of one kind, and the names of those that are left out.
-struct Things {
-    sound: HashMap<String, (Weight, Place)>,
-    lost: HashSet<String>,
+struct TrackedItems {
+    valid: HashMap<String, (Weight, Place)>,
+    invalid: HashSet<String>,
 }
 
 impl Names {
     fn of(config: &Config) -> Self {
-        let with = |block, sound| {
-            let lost = left(config, block).map(|l| l.name.clone()).collect();
-            Things { sound, lost }
+        let with = |block, valid| {
+            let invalid = left(config, block).map(|l| l.name.clone()).collect();
+            TrackedItems { valid, invalid }
         };
         let scripts = config.scripts.iter().map(|s| (s.name.value.clone(), (s.weight.value, s.name.place)));
         let files = config.track_files.iter().map(|f| (f.name.value.clone(), (f.weight.value, f.name.place)));
@@ -56,10 +56,10 @@ impl Names {
 
 fn tracking(cx: &mut Context<'_>, owner: &str, track: &mut Tracking, known: &Names, own: Option<&str>) {
     for r in &mut track.interfaces {
-        if r.weight.value == OWN {
+        if r.weight.value == INHERITED_WEIGHT {
             r.weight.value = Weight::default();
         }
-        settle(r, false);
+        inherit_reverse(r, false);
     }
     track.interfaces.retain(|r| {
         if own != Some(r.name.as_str()) {
@@ -77,36 +77,42 @@ fn tracking(cx: &mut Context<'_>, owner: &str, track: &mut Tracking, known: &Nam
 }
 
 /// Resolves the weight of a line that has neither `reverse` nor `noreverse`.
-fn settle(r: &mut Reference, reverse: bool) {
+fn inherit_reverse(r: &mut Reference, reverse: bool) {
     let weight = &mut r.weight.value;
-    if weight.value > REVERSED_AS_OWN / 2 && *weight != OWN {
-        *weight = Weight { value: weight.value - REVERSED_AS_OWN, reverse };
+    if weight.value > INHERITED_REVERSE / 2 && *weight != INHERITED_WEIGHT {
+        *weight = Weight { value: weight.value - INHERITED_REVERSE, reverse };
     }
 }
 
-fn references(cx: &mut Context<'_>, owner: &str, what: &str, list: &mut Vec<Reference>, known: &Things) {
+fn references(
+    cx: &mut Context<'_>,
+    owner: &str,
+    what: &str,
+    list: &mut Vec<Reference>,
+    known: &TrackedItems,
+) {
     list.retain_mut(|r| {
-        if known.lost.contains(&r.name.value) {
+        if known.invalid.contains(&r.name.value) {
             let message = format!("{owner} tracks {}, which is left out", r.name.value);
             cx.findings.warning("unknown-name", r.name.place, message).help("fix the errors in that block");
             // The line is kept, so that its owner is left out too.
             return true;
         }
-        let Some((weight, place)) = known.sound.get(&r.name.value) else {
+        let Some((weight, place)) = known.valid.get(&r.name.value) else {
             let message = format!(
                 "{owner} tracks {}, but there is no valid {what} of this name; the line is skipped",
                 r.name.value
             );
-            let near = crate::text::nearest(&r.name, known.sound.keys().map(String::as_str));
+            let near = crate::text::nearest(&r.name, known.valid.keys().map(String::as_str));
             let help = near
                 .map_or(format!("add {what} {} {{ ... }}", r.name.value), |n| format!("did you mean '{n}'?"));
             cx.findings.warning("unknown-name", r.name.place, message).help(help);
             return false;
         };
-        if r.weight.value == OWN {
+        if r.weight.value == INHERITED_WEIGHT {
             r.weight = At::assumed(*weight);
         }
-        settle(r, weight.reverse);
+        inherit_reverse(r, weight.reverse);
         if place.file == r.name.place.file && place.line > r.name.place.line {
             let message = format!(
                 "{} is defined below: keepalived does not find it here and does not track it; vrrpd does",
@@ -115,7 +121,7 @@ fn references(cx: &mut Context<'_>, owner: &str, what: &str, list: &mut Vec<Refe
             cx.findings
                 .warning("defined-later", r.name.place, message)
                 .help(format!("move the {what} above {owner}"))
-                .see("defined here", *place);
+                .related_location("defined here", *place);
         }
         true
     });

@@ -50,7 +50,7 @@ impl Context<'_> {
     }
 
     /// Returns true if a `sorry_server` precedes this line. Otherwise the line has no effect, as in keepalived.
-    pub(crate) fn has_sorry(&mut self, s: Stmt<'_>, sorry: Option<Stmt<'_>>) -> bool {
+    pub(crate) fn follows_sorry_server(&mut self, s: Stmt<'_>, sorry: Option<Stmt<'_>>) -> bool {
         if sorry.is_none() {
             let message = format!("{} has no sorry_server above it; it has no effect", s.key());
             let help = "write it below the line sorry_server IP PORT";
@@ -82,12 +82,12 @@ impl Context<'_> {
     }
 
     pub(crate) fn protocol(&mut self, vs: &VirtualServer, stmt: Stmt<'_>) {
-        let named = matches!(vs.target.value, Target::Mark(_));
-        if named && vs.protocol.is_written() {
+        let is_fwmark = matches!(vs.target.value, Target::Mark(_));
+        if is_fwmark && vs.protocol.is_written() {
             let message = "a firewall mark has no protocol; the line has no effect".to_owned();
             self.findings.warning("mark-protocol", vs.protocol.place, message).help("remove the line");
         }
-        if !named && !vs.protocol.is_written() {
+        if !is_fwmark && !vs.protocol.is_written() {
             let message = "no protocol: UDP is used, as keepalived does".to_owned();
             self.findings.warning("no-protocol", stmt.place(0), message).help("add a line: protocol TCP");
         }
@@ -108,8 +108,9 @@ impl Context<'_> {
     /// target.
     pub(crate) fn port_zero(&mut self, vs: &mut VirtualServer, group: &[At<GroupEntry>]) {
         let has_none = |entry: &At<GroupEntry>| matches!(entry.value, GroupEntry::Range { port: 0, .. });
-        let every = matches!(&vs.target.value, Target::Addr(e) if e.port == 0) || group.iter().any(has_none);
-        if every && vs.persistence.is_none() {
+        let is_all_ports =
+            matches!(&vs.target.value, Target::Addr(e) if e.port == 0) || group.iter().any(has_none);
+        if is_all_ports && vs.persistence.is_none() {
             let message =
                 "a service without a port needs persistence; persistence_timeout 360 is used".to_owned();
             self.findings
@@ -121,8 +122,8 @@ impl Context<'_> {
 
     /// Parses the granularity: a dotted mask or prefix length for IPv4, and a prefix length for IPv6.
     pub(crate) fn granularity(&mut self, s: Option<Stmt<'_>>, family: Family) -> At<u32> {
-        let whole = crate::ipvs::table::Service::default_netmask(family);
-        let Some(s) = s else { return At::assumed(whole) };
+        let host_mask = crate::ipvs::table::Service::default_netmask(family);
+        let Some(s) = s else { return At::assumed(host_mask) };
         let text = s.get(1).unwrap_or("");
         let value = match family {
             Family::Inet => mask4(text),
@@ -136,7 +137,7 @@ impl Context<'_> {
                 );
                 let help = "write 255.255.255.0 for IPv4, or a prefix length from 1 to 128 for IPv6";
                 self.findings.warning("bad-mask", s.place(1), message).help(help);
-                At::assumed(whole)
+                At::assumed(host_mask)
             }
         }
     }

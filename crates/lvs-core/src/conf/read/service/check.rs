@@ -9,36 +9,36 @@ use crate::conf::schema::check::{CHECK_ROWS, MISC_ROWS};
 use crate::conf::syntax::Stmt;
 
 /// Returns true if the keyword opens a health check.
-pub(crate) fn is_one(key: &str) -> bool {
+pub(crate) fn is_check_keyword(key: &str) -> bool {
     key.ends_with("_CHECK") || key.ends_with("_GET")
 }
 
-/// Reads one health check. `usual` and `virtualhost` supply the defaults.
+/// Reads one health check. `defaults` and `virtualhost` supply the defaults.
 pub(crate) fn read(
     cx: &mut Context<'_>,
     key: &str,
     stmt: Stmt<'_>,
-    usual: &Check,
+    defaults: &Check,
     virtualhost: Option<&At<String>>,
 ) -> Option<Check> {
     let keywords = keywords().find(key).and_then(|k| k.block)?;
     let kind = kind(key, virtualhost);
-    let mut out = Check { place: At::new((), stmt.place(0)), kind, ..usual.clone() };
+    let mut out = Check { place: At::new((), stmt.place(0)), kind, ..defaults.clone() };
     let lines = cx.statements(stmt, keywords);
     for &Known { key, stmt: s } in &lines {
         let read = cx.row(CHECK_ROWS, key, s, &mut out)
             || connect(cx, key, s, &mut out.probe)
             || of_kind(cx, key, s, &mut out.kind);
         if !read {
-            cx.unread(key, keywords);
+            cx.assert_unused(key, keywords);
         }
     }
     if let (CheckKind::Misc(misc), Some(user)) = (&mut out.kind, lines.iter().rfind(|s| s.key == "user")) {
         // `user` overrides a user after the command, regardless of their order.
         (misc.command.user, misc.command.group) = (Context::text(user.stmt, 1), Context::text(user.stmt, 2));
     }
-    cx.is_whole(&out.kind, stmt).then_some(())?;
-    out.fill();
+    cx.has_required_settings(&out.kind, stmt).then_some(())?;
+    out.apply_defaults();
     Some(out)
 }
 
@@ -57,7 +57,7 @@ pub(crate) fn hosts(cx: &mut Context<'_>, stmt: Stmt<'_>, check: &Check, target:
         let mut out = Check { probe: Check::new(target).probe, ..check.clone() };
         for Known { key, stmt: s } in cx.statements(host, keywords) {
             if !cx.row(CHECK_ROWS, key, s, &mut out) && !connect(cx, key, s, &mut out.probe) {
-                cx.unread(key, keywords);
+                cx.assert_unused(key, keywords);
             }
         }
         out
@@ -140,7 +140,7 @@ fn misc_line(cx: &mut Context<'_>, key: &str, s: Stmt<'_>, misc: &mut Misc) -> b
 
 impl Context<'_> {
     /// Returns true if the check has its required settings, and reports it otherwise.
-    fn is_whole(&mut self, kind: &CheckKind, stmt: Stmt<'_>) -> bool {
+    fn has_required_settings(&mut self, kind: &CheckKind, stmt: Stmt<'_>) -> bool {
         let key = stmt.key();
         match kind {
             CheckKind::Http(http) | CheckKind::Ssl(http) if http.urls.is_empty() => {

@@ -35,7 +35,7 @@ fn url(cx: &mut Context<'_>, stmt: Stmt<'_>) -> Option<Url> {
             "status_code" => out.status = cx.statuses(s),
             "regex_options" => out.regex_options = (1..s.len()).filter_map(|n| Context::text(s, n)).collect(),
             _ if cx.row(URL_ROWS, key, s, &mut out) => {}
-            other => cx.unread(other, keywords),
+            other => cx.assert_unused(other, keywords),
         }
     }
     Some(out)

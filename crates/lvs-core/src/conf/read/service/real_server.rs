@@ -6,7 +6,7 @@ use super::Defaults;
 use crate::addr::{Endpoint, Family};
 use crate::conf::model::RealServer;
 use crate::conf::read::service::check;
-use crate::conf::read::value::{MAX_WEIGHT, RETRIES};
+use crate::conf::read::value::{DEFAULT_RETRY_RANGE, MAX_WEIGHT};
 use crate::conf::read::{At, Context, blocks};
 use crate::conf::schema::check::CHECK_ROWS;
 use crate::conf::schema::service::REAL_SERVER_ROWS;
@@ -25,36 +25,37 @@ pub(crate) fn keywords() -> &'static Block {
 
 /// Reads `real_server IP [PORT] { }`.
 pub(crate) fn read(cx: &mut Context<'_>, stmt: Stmt<'_>, defaults: &Defaults) -> Option<RealServer> {
-    complete(cx, stmt)?;
+    require_address_and_block(cx, stmt)?;
     let mut out = RealServer {
         weight: defaults.weight,
         inhibit_on_failure: defaults.inhibit,
         alpha: defaults.check.alpha,
         ..RealServer::new(defaults.check.probe.connect_to.value, defaults.forward.value)
     };
-    let (mut usual, mut virtualhost) = (defaults.check.clone(), defaults.virtualhost.clone());
+    let (mut check_defaults, mut virtualhost) = (defaults.check.clone(), defaults.virtualhost.clone());
     let mut checks = Vec::new();
     let keywords = keywords();
     for s in cx.statements(stmt, keywords) {
         let (key, s) = (s.key, s.stmt);
         match key {
             "weight" => cx.set_count(s, 0..=MAX_WEIGHT, &mut out.weight),
-            "retry" => cx.set_count(s, RETRIES, &mut usual.retry),
-            "notify_up" => cx.event_command(s, &mut out.notify_up),
-            "notify_down" => cx.event_command(s, &mut out.notify_down),
+            "retry" => cx.set_count(s, DEFAULT_RETRY_RANGE, &mut check_defaults.retry),
+            "notify_up" => cx.notify_command(s, &mut out.notify_up),
+            "notify_down" => cx.notify_command(s, &mut out.notify_down),
             "lvs_method" => out.forward = cx.forward(s).unwrap_or(defaults.forward),
             "virtualhost" => virtualhost = Context::text(s, 1),
-            _ if check::is_one(key) => checks.push((key, s)),
-            _ if cx.row(REAL_SERVER_ROWS, key, s, &mut out) || cx.row(CHECK_ROWS, key, s, &mut usual) => {}
-            other => cx.unread(other, keywords),
+            _ if check::is_check_keyword(key) => checks.push((key, s)),
+            _ if cx.row(REAL_SERVER_ROWS, key, s, &mut out)
+                || cx.row(CHECK_ROWS, key, s, &mut check_defaults) => {}
+            other => cx.assert_unused(other, keywords),
         }
     }
     (out.endpoint, out.written_port) = cx.server_endpoint(stmt, out.forward.value, defaults)?;
     let target = Endpoint { addr: out.endpoint.addr, port: out.written_port };
-    (usual.probe.connect_to, usual.alpha) = (At::assumed(target), out.alpha);
+    (check_defaults.probe.connect_to, check_defaults.alpha) = (At::assumed(target), out.alpha);
     out.checks.reserve_exact(checks.len());
     for (key, s) in checks {
-        let Some(check) = check::read(cx, key, s, &usual, virtualhost.as_ref()) else { continue };
+        let Some(check) = check::read(cx, key, s, &check_defaults, virtualhost.as_ref()) else { continue };
         let more = check::hosts(cx, s, &check, target);
         out.checks.push(check);
         out.checks.extend(more);
@@ -62,8 +63,8 @@ pub(crate) fn read(cx: &mut Context<'_>, stmt: Stmt<'_>, defaults: &Defaults) ->
     Some(out)
 }
 
-/// Returns true if the statement has an address and a block, and reports an error otherwise.
-fn complete(cx: &mut Context<'_>, stmt: Stmt<'_>) -> Option<()> {
+/// Reports an error and returns `None` unless the statement has an address and a block.
+fn require_address_and_block(cx: &mut Context<'_>, stmt: Stmt<'_>) -> Option<()> {
     let (code, needs) = match (stmt.len(), stmt.has_block()) {
         (0 | 1, _) => ("missing-value", "IP [PORT]"),
         (_, false) => ("missing-block", "a block { ... }"),
@@ -85,7 +86,9 @@ pub(crate) fn drop_duplicates(cx: &mut Context<'_>, servers: &mut Vec<RealServer
         Some(first) => {
             let message =
                 format!("real_server {} is listed twice; the second is left out", rs.endpoint.value);
-            cx.findings.warning("duplicate-server", rs.endpoint.place, message).see("first here", *first);
+            cx.findings
+                .warning("duplicate-server", rs.endpoint.place, message)
+                .related_location("first here", *first);
             false
         }
     });
@@ -94,7 +97,7 @@ pub(crate) fn drop_duplicates(cx: &mut Context<'_>, servers: &mut Vec<RealServer
 impl Context<'_> {
     /// Returns true if the kernel accepts this server for the service's address family. Mixing families requires a
     /// tunnel.
-    pub(crate) fn reachable(
+    pub(crate) fn check_server_family(
         &mut self,
         key: &str,
         server: At<Endpoint>,
@@ -134,8 +137,8 @@ impl Context<'_> {
         let written = self.service_port(s, 2, "the virtual server is left out")?;
         let port = if written == 0 { defaults.port } else { written };
         let mut endpoint = At::new(Endpoint { addr, port }, s.place(1));
-        let unchanged = !matches!(forward, Forward::Masq);
-        if unchanged && !defaults.any_port && defaults.port != port {
+        let keeps_port = !matches!(forward, Forward::Masq);
+        if keeps_port && !defaults.any_port && defaults.port != port {
             let message = format!(
                 "direct routing and tunnels keep the port: {port} becomes {} in the table, checks go to {port}",
                 defaults.port

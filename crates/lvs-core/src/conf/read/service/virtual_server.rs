@@ -6,7 +6,7 @@ use super::{drop_duplicates, real_server};
 use crate::addr::{Endpoint, Family};
 use crate::conf::model::{Check, Sorry, Target, VirtualServer};
 use crate::conf::read::blocks;
-use crate::conf::read::value::{MAX_WEIGHT, RETRIES, on};
+use crate::conf::read::value::{DEFAULT_RETRY_RANGE, MAX_WEIGHT, on};
 use crate::conf::read::{At, Context};
 use crate::conf::schema::Block;
 use crate::conf::schema::check::CHECK_ROWS;
@@ -90,7 +90,7 @@ fn line<'t>(cx: &mut Context<'_>, key: &str, s: Stmt<'t>, d: &mut Draft<'t>, key
         || health(cx, key, s, d)
         || cx.row(CHECK_ROWS, key, s, &mut d.check);
     if !read {
-        cx.unread(key, keywords);
+        cx.assert_unused(key, keywords);
     }
 }
 
@@ -113,7 +113,7 @@ fn balancing<'t>(cx: &mut Context<'_>, key: &str, s: Stmt<'t>, d: &mut Draft<'t>
         "persistence_granularity" => d.granularity = Some(s),
         "ip_family" => d.family = cx.choice(s, 1, &[("inet", Family::Inet), ("inet6", Family::Inet6)]),
         "weight" => cx.set_count(s, 0..=MAX_WEIGHT, &mut d.weight),
-        "retry" => cx.set_count(s, RETRIES, &mut d.check.retry),
+        "retry" => cx.set_count(s, DEFAULT_RETRY_RANGE, &mut d.check.retry),
         "real_server" => d.servers.push(s),
         _ => return false,
     }
@@ -130,8 +130,8 @@ fn flags(key: &str, s: Stmt<'_>, to: &mut At<ServiceFlags>) -> bool {
 fn health<'t>(cx: &mut Context<'_>, key: &str, s: Stmt<'t>, d: &mut Draft<'t>) -> bool {
     match key {
         "sorry_server" => d.sorry = Some(s),
-        "sorry_server_inhibit" if cx.has_sorry(s, d.sorry) => d.sorry_inhibit = on(s),
-        "sorry_server_lvs_method" if cx.has_sorry(s, d.sorry) => d.sorry_forward = cx.forward(s),
+        "sorry_server_inhibit" if cx.follows_sorry_server(s, d.sorry) => d.sorry_inhibit = on(s),
+        "sorry_server_lvs_method" if cx.follows_sorry_server(s, d.sorry) => d.sorry_forward = cx.forward(s),
         "sorry_server_inhibit" | "sorry_server_lvs_method" => {}
         "inhibit_on_failure" => cx.set_switch(s, &mut d.inhibit),
         _ => return false,
@@ -169,7 +169,8 @@ fn finish(cx: &mut Context<'_>, d: Draft<'_>, stmt: Stmt<'_>) -> VirtualServer {
     }
     // The services of a group are known only after references are resolved.
     let family = (!matches!(out.target.value, Target::Group(_))).then_some(out.family);
-    out.real_servers.retain(|r| cx.reachable(real_server::SERVER, r.endpoint, r.forward.value, family));
+    out.real_servers
+        .retain(|r| cx.check_server_family(real_server::SERVER, r.endpoint, r.forward.value, family));
     out.granularity = cx.granularity(d.granularity, out.family);
     if out.granularity.is_written() && out.persistence.is_none() {
         let message = "persistence_granularity without a timeout implies persistence_timeout 360".to_owned();
@@ -180,7 +181,7 @@ fn finish(cx: &mut Context<'_>, d: Draft<'_>, stmt: Stmt<'_>) -> VirtualServer {
     out.sorry = d.sorry.and_then(|s| {
         let forward = d.sorry_forward.unwrap_or(defaults.forward);
         let (endpoint, _) = cx.server_endpoint(s, forward.value, &defaults)?;
-        cx.reachable("sorry_server", endpoint, forward.value, family).then_some(())?;
+        cx.check_server_family("sorry_server", endpoint, forward.value, family).then_some(())?;
         Some(Sorry { endpoint, forward, inhibit: d.sorry_inhibit })
     });
     cx.quorum(&mut out);
@@ -243,13 +244,13 @@ impl Context<'_> {
             self.findings.warning("quorum-too-high", vs.quorum.place, message).help(help);
             vs.quorum.value = sum.max(1);
         }
-        let most = vs.quorum.value - 1;
-        if vs.hysteresis.value > most {
+        let max = vs.quorum.value - 1;
+        if vs.hysteresis.value > max {
             let message =
-                format!("hysteresis {} is not below quorum {}; {most} is used", *vs.hysteresis, *vs.quorum);
-            let help = format!("write hysteresis {most}, or a larger quorum");
+                format!("hysteresis {} is not below quorum {}; {max} is used", *vs.hysteresis, *vs.quorum);
+            let help = format!("write hysteresis {max}, or a larger quorum");
             self.findings.warning("hysteresis-too-high", vs.hysteresis.place, message).help(help);
-            vs.hysteresis.value = most;
+            vs.hysteresis.value = max;
         }
     }
 }

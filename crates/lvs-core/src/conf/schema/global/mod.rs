@@ -7,4 +7,4 @@ mod vrrp;
 
 pub(super) use general::GLOBAL;
 pub(crate) use general::ROWS;
-pub(super) use process::OUTSIDE;
+pub(super) use process::TOP_LEVEL_SETTINGS;

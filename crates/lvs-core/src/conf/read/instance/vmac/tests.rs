@@ -35,7 +35,7 @@ fn written(list: &[(&str, &str)]) -> Vec<String> {
 
 /// The names and addresses in these tests are those that keepalived 2.2.7 created.
 #[test]
-fn addresses_of_one_interface_and_family_share_one() {
+fn addresses_share_a_vmac_per_interface_and_family() {
     let lines = "virtual_ipaddress {\n10.0.0.9\n10.0.1.9 dev eth1 use_vmac\n10.0.1.8 dev eth1 use_vmac\n}\n\
                  virtual_ipaddress_excluded {\n10.0.1.10 dev eth1\n2001:db8:1::9 dev eth1 use_vmac\n2001:db8::9 use_vmac\n}";
     assert_eq!(

@@ -17,7 +17,7 @@ fn service(target: &str, servers: &str) -> String {
     format!("virtual_server {target} {{\nprotocol TCP\nlb_kind DR\n{servers}\n}}\n")
 }
 
-fn sound(target: &str) -> String {
+fn valid_service(target: &str) -> String {
     service(target, "real_server 10.0.0.2 80 {\n}")
 }
 
@@ -41,7 +41,7 @@ fn block_with_an_error_is_left_out_entirely() {
     assert_eq!(routers(&text), (vec!["V2".to_owned()], left.map(str::to_owned).to_vec()));
     let (config, _) = read(
         &(service("10.0.0.1 80", "real_server x 80 {\n}\nreal_server 10.0.0.2 80 {\n}")
-            + &sound("10.0.0.9 80")),
+            + &valid_service("10.0.0.9 80")),
     );
     assert_eq!(desired::keys(&config), [[key(9)]]);
     assert_eq!(config.left_out[0].to_string(), "virtual_server 10.0.0.1 80: 1 error");
@@ -106,7 +106,7 @@ fn first_of_duplicate_names_is_kept() {
 }
 
 #[test]
-fn a_vrid_twice_leaves_the_second_and_its_group_out() {
+fn duplicate_vrid_removes_the_second_instance_and_its_group() {
     let group = "vrrp_sync_group A {\ngroup {\nV2\nV3\n}\n}\n";
     let text = group.to_owned() + &instance("V1", 1, "") + &instance("V2", 2, "") + &instance("V3", 1, "");
     assert_eq!(routers(&text).0, ["V1"]);
@@ -118,7 +118,7 @@ fn a_vrid_twice_leaves_the_second_and_its_group_out() {
 fn left_out_block_records_its_service() {
     let broken = |target: &str| service(target, "real_server x 80 {\n}");
     let reserved = |text: &str| desired::reserved(&read(text).0);
-    let one = reserved(&(broken("10.0.0.1 80") + &sound("10.0.0.9 80")));
+    let one = reserved(&(broken("10.0.0.1 80") + &valid_service("10.0.0.9 80")));
     assert!(one.holds(&key(1)) && !one.holds(&key(9)) && !one.unknown);
     let marks = reserved(&broken("fwmark 7"));
     for family in [crate::addr::Family::Inet, crate::addr::Family::Inet6] {
@@ -139,26 +139,26 @@ fn left_out_block_records_its_service() {
         ("virtual_server \"\" {\nprotocol TCP\n}\n", "virtual_server \"\": 1 error"),
         ("virtual_server 10.0.0.1 80\n", "virtual_server 10.0.0.1 80: 1 error"),
     ] {
-        let (config, _) = read(&(text.to_owned() + &sound("10.0.0.9 80")));
+        let (config, _) = read(&(text.to_owned() + &valid_service("10.0.0.9 80")));
         assert_eq!(config.left_out.iter().map(ToString::to_string).collect::<Vec<_>>(), [left]);
         assert!(desired::reserved(&config).holds(&key(200)), "{text}");
         assert_eq!(desired::keys(&config), [[key(9)]]);
     }
     let group = "virtual_server_group g {\n10.0.0.x 80\n10.0.0.9 80\n}\n";
-    assert!(reserved(&(group.to_owned() + &sound("group g"))).unknown);
-    assert_eq!(reserved(&sound("10.0.0.9 80")), desired::Reserved::default());
+    assert!(reserved(&(group.to_owned() + &valid_service("group g"))).unknown);
+    assert_eq!(reserved(&valid_service("10.0.0.9 80")), desired::Reserved::default());
 }
 
 #[test]
 fn left_out_service_is_not_taken_over() {
     let broken = service("10.0.0.1 80", "real_server x 80 {\n}");
     // Two blocks for one service form one pool.
-    let (config, findings) = read(&(sound("10.0.0.1 80") + &broken));
+    let (config, findings) = read(&(valid_service("10.0.0.1 80") + &broken));
     assert!(config.virtual_servers.is_empty());
     assert!(findings.iter().any(|d| d.code == "left-out" && d.line() == 1));
     // A group that contains the address keeps its other services.
     let group = "virtual_server_group g {\n10.0.0.1 80\n10.0.0.2 80\n}\n";
-    let (config, _) = read(&(group.to_owned() + &broken + &sound("group g")));
+    let (config, _) = read(&(group.to_owned() + &broken + &valid_service("group g")));
     assert_eq!(desired::keys(&config), [[key(2)]]);
     assert_eq!(config.virtual_servers[0].protocol.value, Protocol::Tcp);
 }
@@ -169,18 +169,18 @@ fn error_stops_only_affected_tools() {
         let (_, findings) = read(text);
         findings.iter().filter(|d| d.stops(tool, begin)).map(|d| d.code).collect::<Vec<_>>()
     };
-    let routers = "vrrp_instance V {\ninterface eth0\n}\n".to_owned() + &sound("10.0.0.1 80");
+    let routers = "vrrp_instance V {\ninterface eth0\n}\n".to_owned() + &valid_service("10.0.0.1 80");
     assert_eq!(stops(&routers, Tool::Vrrpd, false), ["missing-vrid"]);
     assert_eq!(stops(&routers, Tool::Vrrpd, true), [""; 0]);
     assert_eq!(stops(&routers, Tool::Ipvsctl, false), [""; 0]);
     assert_eq!(stops(&routers, Tool::Tcpcheck, false), [""; 0]);
-    let services = "virtual_server x 80 {\n}\n".to_owned() + &sound("10.0.0.1 80");
+    let services = "virtual_server x 80 {\n}\n".to_owned() + &valid_service("10.0.0.1 80");
     assert_eq!(stops(&services, Tool::Vrrpd, false), [""; 0]);
     assert_eq!(stops(&services, Tool::RsPrep, false), ["bad-address"]);
     assert_eq!(stops("static_ipaddress {\nx dev eth0\n}\n", Tool::Vrrpd, false), ["bad-address"]);
     assert_eq!(stops("static_ipaddress {\nx dev eth0\n}\n", Tool::Tcpcheck, false), [""; 0]);
     // A missing brace or file cannot be attributed to one block.
-    let brace = sound("10.0.0.1 80").trim_end().trim_end_matches('}').to_owned();
+    let brace = valid_service("10.0.0.1 80").trim_end().trim_end_matches('}').to_owned();
     for tool in [Tool::Vrrpd, Tool::Tcpcheck, Tool::Ipvsctl, Tool::RsPrep] {
         assert_eq!(stops(&brace, tool, true), ["missing-brace"]);
         assert_eq!(stops("includer nowhere.conf\n", tool, true), ["include-missing"]);
