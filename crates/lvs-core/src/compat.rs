@@ -14,6 +14,10 @@ pub(crate) mod conf {
     pub use crate::conf::findings::report as check;
 }
 
+pub(crate) mod conf_findings {
+    pub use crate::conf::{DroppedVrrp, both_roles};
+}
+
 pub(crate) mod ipvs {
     pub use crate::ipvs::wire::{decode, encode, sync, uapi};
 }

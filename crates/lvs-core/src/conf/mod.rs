@@ -1,31 +1,43 @@
 //! Parses, validates and prints keepalived.conf.
 //!
-//! Parsing has three stages, each a pure function. `syntax` expands includes and definitions and builds a tree of
-//! statements. `read` validates the tree against the keyword tables in [`schema`] and builds a typed [`Config`].
-//! [`findings`] adds advice. One run reports every error, warning and note as a [`Diag`], in file order.
+//! | Step | Module | Job |
+//! |---|---|---|
+//! | 1 | `syntax` | Expands includes and definitions, and builds a tree of statements. |
+//! | 2 | `parse` | Looks up each keyword in [`schema`] and stores its arguments in the [`model`]. |
+//! | 3 | `validate` | Applies the rules that involve several settings, several blocks or the host. |
+//! | 4 | [`findings`] | Reports every error, warning and note as a [`Diag`], in file order. |
+//!
+//! [`schema`] lists the keywords with their ranges and descriptions, [`model`] has their fields and defaults, and
+//! [`print`](mod@print) converts a [`Config`] back to text. No step does I/O.
 
+mod environment;
 pub mod findings;
+mod limits;
 pub mod model;
-mod parser;
+mod parse;
+mod pipeline;
 pub mod print;
-mod read;
 pub mod schema;
 mod syntax;
+mod validate;
 
 #[doc(hidden)]
 pub use crate::compat::conf::*;
 #[doc(hidden)]
 pub use crate::compat::in_conf::*;
-pub use findings::{At, Diag, DroppedVrrp, Excerpt, Files, Place, Severity, both_roles};
+pub use environment::{DroppedVrrp, Env, Host, RegexValidator};
+pub use findings::{At, Diag, Excerpt, Files, Place, Severity};
+pub use limits::MAX_FILE_BYTES;
 pub use model::Config;
+#[cfg(any(feature = "sys", test))]
+pub(crate) use parse::vrrp_instance::auth_hmac::KeyFile;
 #[allow(deprecated)]
-pub use parser::parse_folded;
+pub use pipeline::parse_folded;
 #[cfg(any(feature = "sys", test))]
-pub(crate) use parser::parse_with;
-pub use parser::{Parsed, parse, parse_with_auth};
-#[cfg(any(feature = "sys", test))]
-pub(crate) use read::KeyFile;
-pub use syntax::{Env, Host, IncludeError, Loader, MAX_FILE_BYTES, NoFiles, RegexValidator, decode, decoded};
+pub(crate) use pipeline::parse_with;
+pub use pipeline::{Parsed, parse, parse_with_auth};
+pub use syntax::{IncludeError, Loader, NoFiles, decode, decoded};
+pub use validate::both_roles;
 
 #[cfg(test)]
 mod tests;

@@ -1,15 +1,20 @@
 //! Tests that the desired table matches keepalived's for each option and failure.
 
+use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
 use proptest::prelude::*;
 
+use super::weights_and_sorry_server::service;
 use super::*;
-use crate::conf::At;
-use crate::conf::model::{Check, CheckKind, Probe, ServerGroup, Sorry};
+use crate::addr::{Endpoint, Family};
+use crate::conf::model::{
+    Check, CheckKind, GroupEntry, Probe, RealServer, ServerGroup, Sorry, Target, VirtualServer,
+};
+use crate::conf::{At, Config};
 use crate::ipvs::plan::{Op, Scope, diff, step};
-use crate::ipvs::table::{Forward, Protocol, ServiceFlags};
+use crate::ipvs::table::{Forward, Protocol, Server, Service, ServiceEntry, ServiceFlags, ServiceKey, Table};
 
 fn at<T>(value: T) -> At<T> {
     At::assumed(value)

@@ -1,8 +1,8 @@
 //! Splits arguments into options as popt does: short options may be bundled (`-Ln`), values may be attached
 //! (`-t10.0.0.1:80`, `-t=VALUE`, `--tcp-service=VALUE`), and positional arguments may appear anywhere.
 
-use crate::rule::command::ParseError;
-use crate::rule::options::{CommandKind, Opt, OptionInfo, Takes, by_letter, by_name};
+use super::errors::ParseError;
+use super::options::{CommandKind, Opt, OptionInfo, Takes, by_letter, by_name};
 
 /// Reads options and their values from a sequence of arguments.
 pub(super) struct OptionReader<'a, I> {

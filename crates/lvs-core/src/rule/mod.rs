@@ -4,24 +4,28 @@
 //! runs and logs. [`options()`] lists all options for help, completions and the manual.
 
 mod command;
-mod fast_path;
-mod flags;
+mod errors;
 mod getopt;
-mod names;
+mod name_resolver;
 mod options;
 mod parse;
 mod print;
-mod server;
-mod service;
+mod real_server_options;
+mod restore_fast_path;
+mod scheduler_flags;
+mod service_options;
 mod values;
 
-pub use command::{Command, IgnoredOption, List, ParseError};
-pub use fast_path::saved_server;
-pub use flags::{Dialect, scheduler_flags};
-pub use names::{Names, NoNames};
+pub use command::{Command, List};
+pub use errors::{IgnoredOption, ParseError};
+pub use name_resolver::{Names, NoNames};
 pub use options::{CommandKind, Opt, OptionInfo, Takes, options};
 pub use parse::{parse, parse_with_dropped};
-pub use print::{Numeric, Spelling, Style, add_server, add_service, join, netmask, protocol, role, target};
+pub use print::{
+    Dialect, Numeric, Spelling, Style, add_server, add_service, join, netmask, protocol, role, target,
+};
+pub use restore_fast_path::saved_server;
+pub use scheduler_flags::scheduler_flags;
 pub use values::MAX_TIMEOUT_SECS;
 
 #[doc(hidden)]

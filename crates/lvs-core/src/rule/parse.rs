@@ -1,14 +1,15 @@
 //! Parses a rule line: reads the options from left to right, validates their combination, and builds the command.
 
+use super::command::{Command, List};
+use super::errors::{IgnoredOption, ParseError};
+use super::getopt::{OptionReader, SeenOptions};
+use super::name_resolver::Names;
+use super::options::{CommandKind, Opt, OptionInfo, options};
+use super::real_server_options::ServerOptions;
+use super::service_options::ServiceOptions;
+use super::values::{MAX_TIMEOUT_SECS, kernel_name, number16, number32};
 use crate::ipvs::plan::{Daemon, DaemonRole, Op, Timeouts};
 use crate::ipvs::table::{Forward, Protocol, Tunnel, TunnelChecksum};
-use crate::rule::command::{Command, IgnoredOption, List, ParseError};
-use crate::rule::getopt::{OptionReader, SeenOptions};
-use crate::rule::names::Names;
-use crate::rule::options::{CommandKind, Opt, OptionInfo, options};
-use crate::rule::server::ServerOptions;
-use crate::rule::service::ServiceOptions;
-use crate::rule::values::{MAX_TIMEOUT_SECS, kernel_name, number16, number32};
 
 /// Parses one ipvsadm command line without the program name.
 ///

@@ -1,14 +1,15 @@
 //! Formats rule lines for `-S`, `diff`, dry runs and logs.
 
-use std::fmt::{self, Write};
+use std::fmt;
+use std::fmt::Write;
 use std::net::Ipv4Addr;
 
+use super::scheduler_flags::scheduler_flags;
 use crate::addr::{Endpoint, Family};
 use crate::ipvs::plan::{Daemon, DaemonRole, Op};
 use crate::ipvs::table::{
     Forward, Protocol, Server, Service, ServiceFlags, ServiceKey, Tunnel, TunnelChecksum,
 };
-use crate::rule::flags::{Dialect, scheduler_flags};
 
 /// Formats addresses and ports, either numerically or as names.
 pub trait Spelling {
@@ -230,5 +231,24 @@ impl fmt::Display for Op {
 impl fmt::Display for ServiceKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         target(f, IPVSCTL_STYLE, self)
+    }
+}
+
+/// The variant of the rule line format to print.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Dialect {
+    /// ipvsctl's format, which is complete and can always be restored.
+    Ours,
+    /// ipvsadm's format, which omits thresholds and the third flag of sh and mh, and prints large marks as negative.
+    Ipvsadm,
+}
+
+impl Dialect {
+    /// Writes a firewall mark.
+    pub fn mark(self, out: &mut dyn Write, mark: u32) -> fmt::Result {
+        match self {
+            Self::Ours => write!(out, "{mark}"),
+            Self::Ipvsadm => write!(out, "{}", i32::from_ne_bytes(mark.to_ne_bytes())),
+        }
     }
 }

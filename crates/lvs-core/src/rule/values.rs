@@ -2,10 +2,10 @@
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
+use super::errors::ParseError;
+use super::name_resolver::Names;
 use crate::addr::Family;
 use crate::ipvs::table::Protocol;
-use crate::rule::command::ParseError;
-use crate::rule::names::Names;
 
 /// The maximum timeout in seconds: 31 days.
 pub const MAX_TIMEOUT_SECS: u32 = 31 * 86400;

@@ -3,9 +3,9 @@
 //! [`Located`] is a table with its source locations. [`warnings()`] checks it, using facts about the local [`Host`].
 
 mod excerpt;
-mod located;
+mod located_table;
 mod warnings;
 
 pub use excerpt::{Excerpts, Texts};
-pub use located::{Item, Located};
+pub use located_table::{Item, Located};
 pub use warnings::{Host, Reach, warnings};

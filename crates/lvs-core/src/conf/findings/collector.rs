@@ -2,10 +2,12 @@
 
 use std::collections::HashSet;
 
-use super::{Diag, Excerpt, Place, Severity, redact};
-use crate::conf::schema::{self, Tool};
+use super::{Diag, Excerpt, Place, Severity, redact_secrets};
+use crate::conf::limits::{MAX_FINDINGS, MAX_SUGGESTIONS, MAX_UNKNOWN_KEYWORDS};
+use crate::conf::schema;
+use crate::conf::schema::Tool;
 use crate::conf::syntax::{LineIndex, Sources};
-use crate::text::plain;
+use crate::text::sanitize::plain;
 
 /// A finding before its source excerpts are attached.
 #[derive(Clone, Debug)]
@@ -59,15 +61,6 @@ impl Finding {
         self
     }
 }
-
-/// Limits the stored findings, so that garbage input cannot exhaust memory.
-const MAX_FINDINGS: usize = 5_000;
-
-/// Only this many unknown keywords get a suggestion, which takes a search of all keywords.
-const MAX_SUGGESTIONS: usize = 200;
-
-/// Reading stops after this many unknown keywords. A template may repeat one in each of many real servers.
-const MAX_UNKNOWN_KEYWORDS: usize = 250_000;
 
 /// Collects the findings of one parser run.
 #[derive(Debug, Default)]
@@ -228,7 +221,7 @@ pub(super) fn diag(
         finding.related_location("included here", place);
     }
     let hide_key =
-        |e: &mut Excerpt| redact::redact_key(e, hidden_lines.contains(&(e.place.file, e.place.line)));
+        |e: &mut Excerpt| redact_secrets::redact_key(e, hidden_lines.contains(&(e.place.file, e.place.line)));
     let mut at = lines.excerpt(finding.place);
     let secret = at.as_mut().is_some_and(|e| hide_key(e) || e.has_password());
     let related = finding.related.into_iter().filter_map(|(why, place)| {

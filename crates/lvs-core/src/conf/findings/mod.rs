@@ -1,21 +1,15 @@
-//! Errors, warnings and notes about a configuration. They are collected during parsing and returned as [`Diag`]s.
+//! Collects and formats errors, warnings and notes about a configuration. The rules themselves are in `parse` and
+//! `validate`.
 
-mod advise;
-mod both_roles;
+pub(super) mod blocks_without_effect;
 mod collector;
-mod connection_sync;
-mod diag;
-mod firewall;
-mod idle;
-mod place;
-mod redact;
+mod diagnostic;
+mod location;
+mod redact_secrets;
 pub mod report;
-mod suggest;
 
-pub(in crate::conf) use advise::advise;
-pub use both_roles::both_roles;
+#[doc(hidden)]
+pub use crate::compat::conf_findings::*;
 pub(super) use collector::Findings;
-pub use diag::{Diag, Excerpt, Severity};
-pub use firewall::DroppedVrrp;
-pub use place::{At, Files, Place};
-pub(crate) use suggest::suggest;
+pub use diagnostic::{Diag, Excerpt, Severity};
+pub use location::{At, Files, Place};

@@ -4,14 +4,16 @@ use std::collections::HashMap;
 use std::fmt::Write as _;
 use std::str::FromStr;
 
-use super::idle::describe_blocks_without_effect;
-#[doc(hidden)]
-pub use crate::compat::in_conf_findings_report::*;
+use super::blocks_without_effect::describe_blocks_without_effect;
 use crate::conf::model::Config;
 use crate::conf::schema::Tool;
 use crate::conf::{Diag, Excerpt, Severity};
 use crate::shell;
-use crate::text::plain;
+use crate::text::sanitize::plain;
+
+#[doc(hidden)]
+pub use crate::compat::in_conf_findings_report::*;
+
 pub use crate::text::pluralize;
 
 /// The tool whose `check` explains every finding in full.

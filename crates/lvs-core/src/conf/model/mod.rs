@@ -5,29 +5,35 @@
 //! distinguishes explicit values from defaults. Blocks with errors are left out and reported as [`crate::conf::Diag`]s.
 
 mod auth_hmac;
-mod check;
 mod config;
-mod global;
-mod ip_lines;
-mod left_out;
-mod mail;
-mod service;
-mod track;
-mod vrrp;
+mod defaults;
+mod email;
+mod global_defs;
+mod health_check;
+mod invalid_blocks;
+mod routes_and_rules;
+mod script_command;
+mod tracking;
+mod virtual_server;
+mod vrrp_instance;
 
 pub use auth_hmac::{AuthHmac, AuthHmacBlocks, HmacKey, HmacKeyError, HmacMode};
-pub use check::{
+pub use config::Config;
+pub(crate) use defaults::{
+    DEFAULT_PERSISTENCE_SECS, DEFAULT_PRIORITY, DEFAULT_STATIC_INTERFACE, DEFAULT_UNICAST_TTL, DEFAULT_WEIGHT,
+};
+pub use email::Mail;
+pub use global_defs::{Fifo, FlushOnStop, Garp, GarpGroup, Global, SyncDaemon, VrrpVersion};
+pub use health_check::{
     Check, CheckKind, Dns, DnsType, FileCheck, Http, HttpVersion, Misc, Other, Probe, ReplyByte, Ssl, Status,
     Udp, Url,
 };
-pub use config::Config;
-pub use global::{Fifo, FlushOnStop, Garp, GarpGroup, Global, SyncDaemon, VrrpVersion};
-pub use ip_lines::{Extra, Route, Rule, StaticAddress, TrackGroup};
-pub use left_out::{LeftOut, Outline};
-pub use mail::Mail;
-pub use service::{GroupEntry, RealServer, ServerGroup, ServiceId, Sorry, Target, VirtualServer};
-pub use track::{BfdSession, Command, LinkDelay, Reference, Script, TrackFile, TrackProcess, Weight};
-pub use vrrp::{
+pub use invalid_blocks::{LeftOut, Outline};
+pub use routes_and_rules::{Extra, Route, Rule, StaticAddress, TrackGroup};
+pub use script_command::Command;
+pub use tracking::{BfdSession, LinkDelay, Reference, Script, TrackFile, TrackProcess, Weight};
+pub use virtual_server::{GroupEntry, RealServer, ServerGroup, ServiceId, Sorry, Target, VirtualServer};
+pub use vrrp_instance::{
     Address, AddressVmac, Authentication, Broadcast, InitialState, Instance, Notify, Peer, SyncGroup,
     Tracking, Unicast, Vmac,
 };

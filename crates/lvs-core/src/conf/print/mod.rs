@@ -3,14 +3,16 @@
 //! A line is printed if it differs from the default or if readers expect to see it. Definitions and includes are
 //! expanded. Keywords that the typed configuration does not store, such as those for SNMP, are omitted.
 
+mod addresses_and_routes;
 mod auth_hmac;
 mod config;
-mod global;
+mod global_defs;
+mod health_checks;
 mod quoting;
-mod row;
-mod service;
-mod track;
-mod vrrp;
+mod simple_keywords;
+mod tracking;
+mod virtual_servers;
+mod vrrp_instances;
 mod writer;
 
 pub use config::{print, print_with_auth, virtual_server};

@@ -1,11 +1,11 @@
-//! The `include` directive and its variants.
+//! The `include` directive and its variants, and the [`Loader`] that supplies the files.
 
-use super::reader::Reader;
-use crate::conf::{IncludeError, Place};
-use crate::text::plain;
+use std::collections::HashMap;
 
-/// The maximum nesting depth of includes.
-const MAX_INCLUDE_DEPTH: usize = 16;
+use super::line_reader::Reader;
+use crate::conf::Place;
+use crate::conf::limits::MAX_INCLUDE_DEPTH;
+use crate::text::sanitize::plain;
 
 impl Reader<'_, '_> {
     /// Processes an `include` line. Returns false for any other line.
@@ -74,5 +74,81 @@ impl Reader<'_, '_> {
             IncludeError::Missing(_) => self.findings.warning("include-missing", place, message),
             IncludeError::Unreadable(_) => self.findings.reload_error("include-missing", place, message),
         };
+    }
+}
+
+/// Why an `include` cannot be read. The text is a clause such as `no such file`.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum IncludeError {
+    /// The file does not exist. A plain `include` skips it with a warning.
+    #[error("{0}")]
+    Missing(String),
+    /// The file exists but cannot be read. A daemon starts without it, but refuses a reload, which would drop its contents.
+    #[error("{0}")]
+    Unreadable(String),
+    /// A limit is exceeded, which makes the whole configuration unusable.
+    #[error("{0}")]
+    TooLarge(String),
+}
+
+/// Finds and reads included files. The parser itself does no I/O.
+pub trait Loader {
+    /// Returns the files that match the pattern of an `include` in the file `from`, in order. The pattern may contain
+    /// `*`, `?`, `[...]` and `{a,b}`, and is relative to the directory of `from`.
+    ///
+    /// # Errors
+    /// Returns the reason if the pattern cannot be resolved.
+    fn find(&mut self, from: &str, pattern: &str) -> Result<Vec<String>, String>;
+
+    /// Reads a file that [`Loader::find`] returned.
+    ///
+    /// # Errors
+    /// Returns the reason if the file cannot be read.
+    fn read(&mut self, path: &str) -> Result<Vec<u8>, String>;
+
+    /// Like [`Loader::find`], with the kind of failure. The parser calls this method.
+    ///
+    /// # Errors
+    /// By default, every error of [`Loader::find`] as [`IncludeError::Missing`].
+    fn try_find(&mut self, from: &str, pattern: &str) -> Result<Vec<String>, IncludeError> {
+        self.find(from, pattern).map_err(IncludeError::Missing)
+    }
+
+    /// Like [`Loader::read`], with the kind of failure. The parser calls this method.
+    ///
+    /// # Errors
+    /// By default, every error of [`Loader::read`] as [`IncludeError::Missing`].
+    fn try_read(&mut self, path: &str) -> Result<Vec<u8>, IncludeError> {
+        self.read(path).map_err(IncludeError::Missing)
+    }
+
+    /// Returns the environment variables for `${_ENV NAME}`.
+    fn variables(&self) -> HashMap<String, String> {
+        HashMap::new()
+    }
+
+    /// Returns the directory of a file, for `${_PWD}`. For files on disk it must be absolute, so that it is also valid
+    /// in includes from other directories and in scripts.
+    fn folder(&self, path: &str) -> String {
+        match path.rfind('/') {
+            Some(0) => "/".to_owned(),
+            Some(n) => path[..n].to_owned(),
+            None => ".".to_owned(),
+        }
+    }
+}
+
+/// A loader that has no files, for texts without includes.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct NoFiles;
+
+impl Loader for NoFiles {
+    fn find(&mut self, _from: &str, _pattern: &str) -> Result<Vec<String>, String> {
+        Err("no files can be included here".to_owned())
+    }
+
+    fn read(&mut self, _path: &str) -> Result<Vec<u8>, String> {
+        Err("no files can be included here".to_owned())
     }
 }

@@ -1,20 +1,20 @@
 //! Turns text into a tree of statements, handling includes, definitions, `@id` lines, `~SEQ`, `~LST` and comments.
 
-mod define;
-mod expand;
+mod encoding;
 mod include;
 mod lexer;
-mod limits;
+mod line_expansion;
+mod line_reader;
 mod quoted;
-mod reader;
-mod repeat;
-mod source;
+mod seq_and_lst;
+mod source_text;
 mod tree;
+mod variables;
 
+pub use encoding::{decode, decoded};
+pub use include::{IncludeError, Loader, NoFiles};
 pub(crate) use lexer::{chars, is_blank};
-pub use limits::MAX_FILE_BYTES;
+pub(super) use line_reader::read;
 pub(crate) use quoted::quoted_words;
-pub(super) use reader::read;
-pub use source::{Env, Host, IncludeError, Loader, NoFiles, RegexValidator, decode, decoded};
-pub(crate) use source::{LineIndex, Sources};
+pub(crate) use source_text::{LineIndex, Sources};
 pub(crate) use tree::{Stmt, Tree};

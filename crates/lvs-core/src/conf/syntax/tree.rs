@@ -1,8 +1,9 @@
 //! The syntax tree, stored as a flat list in which a block's statements follow the statement that opens it.
 
+use super::Sources;
+use super::lexer::Word;
 use crate::conf::Place;
-use crate::conf::syntax::Sources;
-use crate::conf::syntax::lexer::Word;
+use crate::conf::limits::MAX_BLOCK_DEPTH;
 
 /// A statement: its words and the extent of its block.
 #[derive(Clone, Copy, Debug)]
@@ -49,9 +50,6 @@ pub(crate) enum SyntaxError {
     /// Blocks that are nested too deeply. Their contents are dropped.
     Deep(Place),
 }
-
-/// The maximum nesting depth of blocks, which bounds recursion over the tree.
-const MAX_BLOCK_DEPTH: usize = 32;
 
 /// Builds a tree word by word.
 #[derive(Debug, Default)]

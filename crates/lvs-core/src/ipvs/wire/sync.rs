@@ -4,6 +4,7 @@
 //! All numbers are in network byte order. NAT helper sequence offsets are not available here and are omitted. Closed
 //! connections and those with persistence engine data are not sent.
 
+mod handover_notice;
 mod refresh;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -13,6 +14,8 @@ use std::ops::RangeInclusive;
 use crate::addr::Endpoint;
 use crate::ipvs::connection::Connection;
 use crate::ipvs::table::{Forward, Protocol, ServiceKey, Table};
+
+pub use handover_notice::Notice;
 
 pub use refresh::Refresh;
 
@@ -35,14 +38,14 @@ pub const FTP: u16 = 21;
 pub const FTP_MARK: u32 = u32::from_be_bytes(*b"FTP\0");
 /// The type byte of an IPv6 record.
 const TYPE_INET6: u8 = 1;
-/// The maximum size of an address in a notice: a type byte and an IPv6 address.
-const MAX_ADDRESS_BYTES: usize = 17;
+
 /// The position of the flags in a record.
 const FLAGS: std::ops::Range<usize> = 4..8;
 /// IP_VS_CONN_F_INACTIVE: counted among the server's inactive connections.
 const INACTIVE: u32 = 0x0100;
 /// IP_VS_CONN_F_TEMPLATE: a persistence template, which selects the server for a client's next connections.
 const TEMPLATE: u32 = 0x1000;
+
 /// The kernel's TCP state names, indexed by state number.
 const TCP_STATES: [&str; 11] = [
     "NONE",
@@ -57,6 +60,7 @@ const TCP_STATES: [&str; 11] = [
     "LISTEN",
     "SYNACK",
 ];
+
 /// The TCP states in which a connection counts as active.
 const ACTIVE: [&str; 4] = ["ESTABLISHED", "SYN_SENT", "SYN_RECV", "SYNACK"];
 
@@ -269,62 +273,6 @@ impl Packer {
         let size = u16::try_from(message.len()).unwrap_or(u16::MAX);
         message[2..4].copy_from_slice(&size.to_be_bytes());
         (message[4] > 0).then_some(message)
-    }
-}
-
-/// A message about the progress of a VIP handover, sent alongside the connection records.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Notice {
-    /// The connections of the VIPs are being sent, or will be soon.
-    Telling,
-    /// The VIPs have been released, and all their connections have been sent.
-    GivenUp,
-}
-
-impl Notice {
-    /// Each notice with its tag on the wire.
-    const ALL: [(Self, &[u8]); 2] = [(Self::Telling, b"telling "), (Self::GivenUp, b"given up")];
-
-    /// Encodes the notice for sync ID `id`. The messages have a connection count of 0, so kernel receivers ignore them.
-    pub fn messages(self, id: u8, vips: impl IntoIterator<Item = IpAddr>) -> Vec<Vec<u8>> {
-        let named = Self::ALL.iter().filter(|(notice, _)| *notice == self);
-        let empty: Vec<u8> = Packer::new(id)
-            .message
-            .into_iter()
-            .chain(named.flat_map(|(_, word)| word.iter().copied()))
-            .collect();
-        let mut messages = vec![empty.clone()];
-        for vip in vips {
-            if messages.last().is_none_or(|m| m.len() + MAX_ADDRESS_BYTES > MAX_MESSAGE_BYTES) {
-                messages.push(empty.clone());
-            }
-            if let Some(message) = messages.last_mut() {
-                message.push(if vip.is_ipv6() { TYPE_INET6 } else { 0 });
-                put_address(message, vip);
-            }
-        }
-        for message in &mut messages {
-            let size = u16::try_from(message.len()).unwrap_or(u16::MAX);
-            message[2..4].copy_from_slice(&size.to_be_bytes());
-        }
-        messages
-    }
-
-    /// Decodes a notice and its VIPs. Returns `None` for any other message.
-    pub fn read(message: &[u8]) -> Option<(Self, Vec<IpAddr>)> {
-        let (header, body) = message.split_at_checked(HEADER_BYTES)?;
-        let named = |(notice, word): &(Self, &[u8])| Some((*notice, body.strip_prefix(*word)?));
-        let (notice, mut rest) = Self::ALL.iter().find_map(named).filter(|_| header[4] == 0)?;
-        let mut vips = Vec::new();
-        while let Some((kind, after)) = rest.split_first() {
-            let (vip, next) = match *kind {
-                0 => after.split_first_chunk::<4>().map(|(a, next)| (IpAddr::from(*a), next))?,
-                _ => after.split_first_chunk::<16>().map(|(a, next)| (IpAddr::from(*a), next))?,
-            };
-            vips.push(vip);
-            rest = next;
-        }
-        Some((notice, vips))
     }
 }
 

@@ -1,0 +1,22 @@
+//! The command line of a script.
+
+use crate::conf::At;
+
+/// A program with its arguments, run without a shell.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub struct Command {
+    /// The program and its arguments, at least one word; the place is that of the program's word.
+    pub argv: At<Vec<String>>,
+    /// The user that runs the command. `None` means `script_user`.
+    pub user: Option<At<String>>,
+    /// The group that runs the command. `None` means the user's primary group.
+    pub group: Option<At<String>>,
+}
+
+impl Command {
+    /// Returns `PROGRAM [USER [GROUP]]`, the parts that determine whether the command may be run.
+    pub fn program_and_user(&self) -> String {
+        let owner = [&self.user, &self.group].into_iter().flatten().map(|word| word.as_str());
+        self.argv.first().map(String::as_str).into_iter().chain(owner).collect::<Vec<_>>().join(" ")
+    }
+}

@@ -1,0 +1,126 @@
+//! Reads `global_defs`.
+
+use std::net::IpAddr;
+use std::time::Duration;
+
+use super::context::Context;
+use super::lvs_sync_daemon::sync_daemon;
+use crate::conf::At;
+use crate::conf::model::{FlushOnStop, Global, VrrpVersion};
+use crate::conf::schema::TOP;
+use crate::conf::schema::global_defs::general_keywords::ROWS;
+use crate::conf::syntax::Stmt;
+use crate::ipvs::plan::Timeouts;
+
+/// Reads a `global_defs` block into `cx.global`.
+pub(super) fn read(cx: &mut Context<'_>, stmt: Stmt<'_>) {
+    let Some(block) = TOP.find("global_defs").and_then(|k| k.block) else { return };
+    let mut global = std::mem::take(&mut cx.global);
+    for s in cx.statements(stmt, block) {
+        let read = cx.row(ROWS, s.key, s.stmt, &mut global)
+            || vrrp_or_lvs_keyword(cx, s.key, s.stmt, &mut global)
+            || process_keyword(cx, s.key, s.stmt, &mut global)
+            || cx.mail(s.key, s.stmt, &mut global.mail);
+        if !read {
+            cx.assert_unused(s.key, block);
+        }
+    }
+    cx.global = global;
+}
+
+fn vrrp_or_lvs_keyword(cx: &mut Context<'_>, key: &str, s: Stmt<'_>, g: &mut Global) -> bool {
+    match key {
+        "vrrp_version" => {
+            let versions = [("2", VrrpVersion::V2), ("3", VrrpVersion::V3)];
+            g.version = cx.choice(s, 1, &versions).unwrap_or(g.version);
+        }
+        "vrrp_mcast_group4" => {
+            if let Some(At { value: IpAddr::V4(a), place }) = multicast(cx, s) {
+                g.mcast_group4 = At::new(a, place);
+            }
+        }
+        "vrrp_mcast_group6" => {
+            if let Some(At { value: IpAddr::V6(a), place }) = multicast(cx, s) {
+                g.mcast_group6 = At::new(a, place);
+            }
+        }
+        "vrrp_garp_extra_if" => cx.extra_if(s, &mut g.garp),
+        "lvs_sync_daemon" => {
+            let daemon = sync_daemon(cx, s);
+            cx.set_sync_daemon(daemon, s, &mut g.sync_daemon);
+        }
+        "lvs_timeouts" => g.timeouts = Some(timeouts(cx, s)),
+        "lvs_flush_on_stop" => {
+            let own = cx.choice(s, 1, &[("VS", FlushOnStop::Own)]);
+            let all = s.get(1).is_none().then(|| At::new(FlushOnStop::All, s.place(0)));
+            g.flush_on_stop = own.or(all).unwrap_or_default();
+        }
+        _ => return false,
+    }
+    true
+}
+
+fn multicast(cx: &mut Context<'_>, s: Stmt<'_>) -> Option<At<IpAddr>> {
+    let addr = cx.address(s, 1)?;
+    if addr.is_multicast() {
+        return Some(addr);
+    }
+    let message = format!("{} is not a valid multicast address; the default is used", addr.value);
+    cx.findings.warning("bad-address", addr.place, message).help("write one of 224.0.0.0/4 or ff00::/8");
+    None
+}
+
+fn process_keyword(cx: &mut Context<'_>, key: &str, s: Stmt<'_>, g: &mut Global) -> bool {
+    match key {
+        "script_user" => (g.script_user, g.script_group) = (Context::text(s, 1), Context::text(s, 2)),
+        "max_auto_priority" => auto_priority(cx, s, &mut g.max_auto_priority),
+        "min_auto_priority_delay" => {
+            if let Some(micros) = cx.count(s, 1, 1..=10_000_000) {
+                let delay = Duration::from_micros(u64::from(micros.value));
+                g.min_auto_priority_delay = At::new(delay, micros.place);
+            }
+        }
+        "net_namespace" => {
+            let message = "net_namespace has no effect in global_defs, as with keepalived".to_owned();
+            cx.findings
+                .warning("misplaced-keyword", s.place(0), message)
+                .help("move it to the top level, outside all blocks");
+        }
+        _ => return false,
+    }
+    true
+}
+
+/// Parses `max_auto_priority`. Without a number, the maximum applies. In keepalived, a negative value only suppresses a log message.
+fn auto_priority(cx: &mut Context<'_>, s: Stmt<'_>, to: &mut At<u32>) {
+    let max = match s.get(1) {
+        None => Some(At::new(99, s.place(0))),
+        Some(_) => cx.number(s, 1, -1..=99).map(|n| At::new(u32::try_from(n.value).unwrap_or(0), n.place)),
+    };
+    *to = max.unwrap_or(*to);
+}
+
+fn timeouts(cx: &mut Context<'_>, s: Stmt<'_>) -> At<Timeouts> {
+    let mut out = Timeouts::default();
+    let mut n = 1;
+    while let Some(word) = s.get(n) {
+        let slot = match word {
+            "tcp" => &mut out.tcp,
+            "tcpfin" => &mut out.tcp_fin,
+            "udp" => &mut out.udp,
+            other => {
+                let message = format!("lvs_timeouts has no option '{other}'; it is skipped");
+                cx.findings
+                    .warning("unknown-option", s.place(n), message)
+                    .help("write tcp, tcpfin or udp, each with seconds");
+                n += 1;
+                continue;
+            }
+        };
+        if let Some(value) = cx.count(s, n + 1, 0..=2_147_483) {
+            *slot = value.value;
+        }
+        n += 2;
+    }
+    At::new(out, s.place(0))
+}

@@ -1,0 +1,254 @@
+//! Parses arguments: numbers, durations, switches and addresses. An invalid value is reported and returned as `None`,
+//! which leaves the default in place.
+
+use std::net::IpAddr;
+use std::ops::RangeInclusive;
+use std::time::Duration;
+
+use super::context::Context;
+use crate::conf::At;
+use crate::conf::syntax::Stmt;
+
+/// The largest weight that keepalived and the kernel accept.
+pub(super) const MAX_WEIGHT: u32 = i32::MAX as u32;
+/// The range of `retry` in a virtual or real server. Only a check itself may set 0.
+pub(super) const DEFAULT_RETRY_RANGE: RangeInclusive<u32> = 1..=u32::MAX;
+/// The longest accepted duration: what fits into keepalived's 32-bit microseconds.
+const MAX_DURATION: Duration = Duration::from_micros(4_294_967_295);
+
+impl Context<'_> {
+    /// Parses word `n` as an integer within a range.
+    pub(super) fn number(&mut self, s: Stmt<'_>, n: usize, range: RangeInclusive<i64>) -> Option<At<i64>> {
+        let text = s.get(n)?;
+        match parse_integer(text) {
+            Some(value) if range.contains(&value) => Some(At::new(value, s.place(n))),
+            Some(_) => {
+                let message = format!("{} {text} is out of range; {}", s.key(), consequence(s.key()));
+                let help = format!("write a number from {} to {}", range.start(), range.end());
+                self.findings.warning("out-of-range", s.place(n), message).help(help);
+                None
+            }
+            None => {
+                let message = format!("{} needs a number, not '{text}'; {}", s.key(), consequence(s.key()));
+                let help = format!("write a number from {} to {}", range.start(), range.end());
+                self.findings.warning("bad-number", s.place(n), message).help(help);
+                None
+            }
+        }
+    }
+
+    /// Parses a non-negative integer.
+    pub(super) fn count(&mut self, s: Stmt<'_>, n: usize, range: RangeInclusive<u32>) -> Option<At<u32>> {
+        let found = self.number(s, n, i64::from(*range.start())..=i64::from(*range.end()))?;
+        u32::try_from(found.value).ok().map(|v| At::new(v, found.place))
+    }
+
+    /// Overwrites a default with the parsed number, if it is valid.
+    pub(super) fn set_count(&mut self, s: Stmt<'_>, range: RangeInclusive<u32>, to: &mut At<u32>) {
+        if let Some(value) = self.count(s, 1, range) {
+            *to = value;
+        }
+    }
+
+    /// Parses word `n` as decimal seconds from `min` to `max`.
+    pub(super) fn seconds(
+        &mut self,
+        s: Stmt<'_>,
+        n: usize,
+        min: Duration,
+        max: Duration,
+    ) -> Option<At<Duration>> {
+        let text = s.get(n)?;
+        let range =
+            || format!("write seconds from {} to {}", min.as_secs_f64(), max.min(MAX_DURATION).as_secs_f64());
+        match parse_seconds(text) {
+            Some(value) if (min..=max.min(MAX_DURATION)).contains(&value) => {
+                self.fraction(s, n, value);
+                Some(At::new(value, s.place(n)))
+            }
+            Some(_) => {
+                let message = format!("{} {text} is out of range; the default is used", s.key());
+                self.findings.warning("out-of-range", s.place(n), message).help(range());
+                None
+            }
+            None => {
+                let message =
+                    format!("'{text}' is not a number of seconds; the default of {} is used", s.key());
+                self.findings.warning("bad-number", s.place(n), message).help(range());
+                None
+            }
+        }
+    }
+
+    /// Reports a fractional duration that some keepalived versions would replace by the default.
+    fn fraction(&mut self, s: Stmt<'_>, n: usize, value: Duration) {
+        let versions = match s.key().trim_start_matches("vrrp_") {
+            "interval" | "timeout" => "keepalived before 2.3.2",
+            "garp_master_delay" | "garp_master_refresh" => "keepalived",
+            _ => return,
+        };
+        if value.subsec_micros() > 0 {
+            let message = format!(
+                "{versions} accepts only whole seconds for {} and otherwise uses its default",
+                s.key()
+            );
+            self.findings.note("version-differs", s.place(n), message);
+        }
+    }
+
+    /// Overwrites a default with the parsed duration, if it is valid.
+    pub(super) fn set_seconds(
+        &mut self,
+        s: Stmt<'_>,
+        range: &RangeInclusive<Duration>,
+        to: &mut At<Duration>,
+    ) {
+        if let Some(value) = self.seconds(s, 1, *range.start(), *range.end()) {
+            *to = value;
+        }
+    }
+
+    /// Parses an on/off switch. A keyword without an argument means on.
+    pub(super) fn switch(&mut self, s: Stmt<'_>) -> Option<At<bool>> {
+        let value = match s.get(1) {
+            None | Some("on" | "true" | "yes") => true,
+            Some("off" | "false" | "no") => false,
+            Some(other) => {
+                let message = format!("'{other}' is neither on nor off; {} is left as it is", s.key());
+                let help = "write on, off, true, false, yes, no or nothing";
+                self.findings.warning("bad-switch", s.place(1), message).help(help);
+                return None;
+            }
+        };
+        Some(At::new(value, s.place(0)))
+    }
+
+    /// Overwrites a default with the parsed switch, if it is valid.
+    pub(super) fn set_switch(&mut self, s: Stmt<'_>, to: &mut At<bool>) {
+        if let Some(value) = self.switch(s) {
+            *to = value;
+        }
+    }
+
+    /// Parses word `n` as an IP address, and reports it if it is invalid.
+    pub(super) fn address(&mut self, s: Stmt<'_>, n: usize) -> Option<At<IpAddr>> {
+        let found = self.host(s, n);
+        if let (None, Some(text)) = (found, s.get(n)) {
+            let message = format!("'{text}' is not a valid IP address; the line is skipped");
+            let help = "write an IPv4 or IPv6 address; host names are not looked up";
+            self.findings.warning("bad-address", s.place(n), message).help(help);
+        }
+        found
+    }
+
+    /// Returns word `n` as an IP address, if it is one. A `/` suffix is ignored, as in keepalived, but causes a note.
+    pub(super) fn host(&mut self, s: Stmt<'_>, n: usize) -> Option<At<IpAddr>> {
+        let word = s.get(n)?;
+        let (text, length) = word.split_once('/').map_or((word, None), |(text, length)| (text, Some(length)));
+        let addr = text.parse().ok()?;
+        if let Some(length) = length {
+            let message = format!("'/{length}' after the address has no effect");
+            self.findings.note("prefix-length", s.place(n), message).help(format!("write {text} alone"));
+        }
+        Some(At::new(addr, s.place(n)))
+    }
+
+    /// Parses word `n` as a port.
+    pub(in crate::conf) fn port(&mut self, s: Stmt<'_>, n: usize) -> Option<At<u16>> {
+        let found = self.number(s, n, 1..=65535)?;
+        u16::try_from(found.value).ok().map(|v| At::new(v, found.place))
+    }
+
+    /// Parses word `n` as the port of a service or server. Returns 0 if it is absent.
+    ///
+    /// An invalid port is an error, because the default would match every port. keepalived skips such a block too.
+    pub(super) fn service_port(&mut self, s: Stmt<'_>, n: usize, skipped: &str) -> Option<u16> {
+        let Some(text) = s.get(n) else { return Some(0) };
+        let port = parse_integer(text).and_then(|p| u16::try_from(p).ok());
+        if port.is_none() {
+            let message =
+                format!("{} {text} is not a valid port; {skipped}", s.get(n - 1).unwrap_or_default());
+            let help = "write a number from 1 to 65535";
+            self.findings.error("bad-port", s.place(n), message).help(help);
+        }
+        port
+    }
+
+    /// Returns a word unchanged, with its location.
+    pub(super) fn text(s: Stmt<'_>, n: usize) -> Option<At<String>> {
+        s.get(n).map(|t| At::new(t.to_owned(), s.place(n)))
+    }
+
+    /// Parses an argument that must be one of a fixed set of words.
+    pub(super) fn choice<T: Copy>(&mut self, s: Stmt<'_>, n: usize, choices: &[(&str, T)]) -> Option<At<T>> {
+        let text = s.get(n)?;
+        if let Some((_, value)) = choices.iter().find(|(name, _)| *name == text) {
+            return Some(At::new(*value, s.place(n)));
+        }
+        let names: Vec<&str> = choices.iter().map(|(name, _)| *name).collect();
+        let message = format!("{} cannot be '{text}'; the default is used", s.key());
+        let help = match names.iter().find(|name| name.eq_ignore_ascii_case(text)) {
+            Some(name) => format!("did you mean '{name}'?"),
+            None => format!("write {}", names.join(", ")),
+        };
+        self.findings.warning("bad-choice", s.place(n), message).help(help);
+        None
+    }
+}
+
+/// Returns `true`, located at the statement's keyword.
+pub(super) fn on(s: Stmt<'_>) -> At<bool> {
+    At::new(true, s.place(0))
+}
+
+/// Returns `false`, located at the statement's keyword.
+pub(super) fn off(s: Stmt<'_>) -> At<bool> {
+    At::new(false, s.place(0))
+}
+
+/// Returns all names in a list block, regardless of line breaks.
+pub(super) fn names(stmt: Stmt<'_>) -> Vec<At<String>> {
+    stmt.children().flat_map(|s| (0..s.len()).filter_map(move |n| Context::text(s, n))).collect()
+}
+
+/// Describes the consequence of rejecting a value of `key`.
+fn consequence(key: &str) -> &'static str {
+    if key == "virtual_router_id" { "it has no default" } else { "the default is used" }
+}
+
+/// Parses a decimal integer with an optional sign, or a hexadecimal one after `0x`.
+fn parse_integer(text: &str) -> Option<i64> {
+    match text.strip_prefix("0x") {
+        Some(hex) => i64::from_str_radix(hex, 16).ok(),
+        None => text.parse().ok(),
+    }
+}
+
+/// Parses seconds with at most six decimal places.
+fn parse_seconds(text: &str) -> Option<Duration> {
+    let (secs, fraction) = text.split_once('.').unwrap_or((text, ""));
+    let digits = |t: &str| t.bytes().all(|b| b.is_ascii_digit());
+    if !digits(secs)
+        || !digits(fraction)
+        || secs.is_empty() && fraction.is_empty()
+        || secs.len() > 10
+        || fraction.len() > 6
+    {
+        return None;
+    }
+    let secs: u64 = if secs.is_empty() { 0 } else { secs.parse().ok()? };
+    let micros: u64 = if fraction.is_empty() { 0 } else { format!("{fraction:0<6}").parse().ok()? };
+    Some(Duration::from_secs(secs) + Duration::from_micros(micros))
+}
+
+pub(super) fn byte(n: At<u32>) -> At<u8> {
+    At::new(u8::try_from(n.value).unwrap_or(u8::MAX), n.place)
+}
+
+/// Returns a block's name, which is its first argument.
+pub(super) fn name(stmt: Stmt<'_>) -> At<String> {
+    At::new(stmt.get(1).unwrap_or("").to_owned(), stmt.place(1))
+}
+
+/// The maximum length of an address label or interface name (IFNAMSIZ in linux/if.h).
+pub(super) const MAX_INTERFACE_NAME_BYTES: usize = 15;

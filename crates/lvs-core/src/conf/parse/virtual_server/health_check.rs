@@ -1,0 +1,172 @@
+//! Reads health check blocks.
+
+use super::real_server::keywords;
+use super::{dns_check, http_check, udp_check};
+use crate::addr::Endpoint;
+use crate::conf::At;
+use crate::conf::model::{Check, CheckKind, Http, Misc, Probe};
+use crate::conf::parse::context::Context;
+use crate::conf::parse::keyword_lookup::Known;
+use crate::conf::schema::health_check_keywords::{CHECK_ROWS, MISC_ROWS};
+use crate::conf::syntax::Stmt;
+
+/// Returns true if the keyword opens a health check.
+pub(super) fn is_check_keyword(key: &str) -> bool {
+    key.ends_with("_CHECK") || key.ends_with("_GET")
+}
+
+/// Reads one health check. `defaults` and `virtualhost` supply the defaults.
+pub(super) fn read(
+    cx: &mut Context<'_>,
+    key: &str,
+    stmt: Stmt<'_>,
+    defaults: &Check,
+    virtualhost: Option<&At<String>>,
+) -> Option<Check> {
+    let keywords = keywords().find(key).and_then(|k| k.block)?;
+    let kind = kind(key, virtualhost);
+    let mut out = Check { place: At::new((), stmt.place(0)), kind, ..defaults.clone() };
+    let lines = cx.statements(stmt, keywords);
+    for &Known { key, stmt: s } in &lines {
+        let read = cx.row(CHECK_ROWS, key, s, &mut out)
+            || connect(cx, key, s, &mut out.probe)
+            || of_kind(cx, key, s, &mut out.kind);
+        if !read {
+            cx.assert_unused(key, keywords);
+        }
+    }
+    if let (CheckKind::Misc(misc), Some(user)) = (&mut out.kind, lines.iter().rfind(|s| s.key == "user")) {
+        // `user` overrides a user after the command, regardless of their order.
+        (misc.command.user, misc.command.group) = (Context::text(user.stmt, 1), Context::text(user.stmt, 2));
+    }
+    cx.has_required_settings(&out.kind, stmt).then_some(())?;
+    out.apply_defaults();
+    Some(out)
+}
+
+/// Returns one check per `host` block of an SMTP_CHECK. They differ from it only in their connection settings.
+pub(super) fn hosts(cx: &mut Context<'_>, stmt: Stmt<'_>, check: &Check, target: Endpoint) -> Vec<Check> {
+    if !matches!(check.kind, CheckKind::Smtp(_)) {
+        return Vec::new();
+    }
+    let Some(keywords) =
+        keywords().find("SMTP_CHECK").and_then(|k| k.block?.find("host")).and_then(|k| k.block)
+    else {
+        return Vec::new();
+    };
+    let blocks = stmt.children().filter(|s| s.key() == "host" && s.has_block());
+    let read = |host: Stmt<'_>| {
+        let mut out = Check { probe: Check::new(target).probe, ..check.clone() };
+        for Known { key, stmt: s } in cx.statements(host, keywords) {
+            if !cx.row(CHECK_ROWS, key, s, &mut out) && !connect(cx, key, s, &mut out.probe) {
+                cx.assert_unused(key, keywords);
+            }
+        }
+        out
+    };
+    blocks.map(read).collect()
+}
+
+/// Returns a check type with its default settings.
+fn kind(key: &str, virtualhost: Option<&At<String>>) -> CheckKind {
+    let http = || Box::new(Http::new(virtualhost.cloned()));
+    match key {
+        "HTTP_GET" => CheckKind::Http(http()),
+        "SSL_GET" => CheckKind::Ssl(http()),
+        "MISC_CHECK" => CheckKind::Misc(Box::default()),
+        "SMTP_CHECK" => CheckKind::Smtp(None),
+        "DNS_CHECK" => CheckKind::Dns(Box::default()),
+        "UDP_CHECK" => CheckKind::Udp(Box::default()),
+        "PING_CHECK" => CheckKind::Ping,
+        "BFD_CHECK" => CheckKind::Bfd(At::default()),
+        "FILE_CHECK" => CheckKind::File(Box::default()),
+        _ => CheckKind::Tcp,
+    }
+}
+
+fn connect(cx: &mut Context<'_>, key: &str, s: Stmt<'_>, to: &mut Probe) -> bool {
+    match key {
+        "connect_ip" => {
+            if let Some(addr) = cx.address(s, 1) {
+                (to.connect_to.value.addr, to.connect_to.place) = (addr.value, addr.place);
+            }
+        }
+        "connect_port" => {
+            if let Some(port) = cx.port(s, 1) {
+                (to.connect_to.value.port, to.connect_to.place) = (port.value, port.place);
+            }
+        }
+        "bind_port" => to.bind_port = cx.port(s, 1),
+        _ => return false,
+    }
+    true
+}
+
+/// Reads a keyword that is specific to one check type.
+fn of_kind(cx: &mut Context<'_>, key: &str, s: Stmt<'_>, kind: &mut CheckKind) -> bool {
+    match (kind, key) {
+        (CheckKind::Http(http) | CheckKind::Ssl(http), _) => http_check::line(cx, key, s, http),
+        (CheckKind::Misc(misc), _) => misc_line(cx, key, s, misc),
+        (CheckKind::Udp(udp), _) => udp_check::line(cx, key, s, udp),
+        (CheckKind::Dns(dns), _) => dns_check::line(cx, key, s, dns),
+        (CheckKind::Smtp(helo), "helo_name") => {
+            *helo = Context::text(s, 1);
+            true
+        }
+        // See [`hosts`].
+        (CheckKind::Smtp(_), "host") => true,
+        (CheckKind::Bfd(session), "name") => {
+            *session = Context::text(s, 1).unwrap_or_default();
+            true
+        }
+        (CheckKind::File(check), "track_file") => {
+            check.file = Context::text(s, 1).unwrap_or_default();
+            true
+        }
+        (CheckKind::File(check), "weight") => {
+            check.weight = cx.weight(s, 1, i64::from(i32::MAX));
+            true
+        }
+        _ => false,
+    }
+}
+
+fn misc_line(cx: &mut Context<'_>, key: &str, s: Stmt<'_>, misc: &mut Misc) -> bool {
+    match key {
+        "misc_path" => misc.command = cx.command(s, 1).unwrap_or_default(),
+        "user" => {}
+        _ => return cx.row(MISC_ROWS, key, s, misc),
+    }
+    true
+}
+
+impl Context<'_> {
+    /// Returns true if the check has its required settings, and reports it otherwise.
+    fn has_required_settings(&mut self, kind: &CheckKind, stmt: Stmt<'_>) -> bool {
+        let key = stmt.key();
+        match kind {
+            CheckKind::Http(http) | CheckKind::Ssl(http) if http.urls.is_empty() => {
+                let message = format!("{key} has no url; the virtual server is left out");
+                let help = "add a block: url { path / }";
+                self.block_error("missing-url", stmt, stmt.place(0), message, help);
+            }
+            CheckKind::Misc(misc) if misc.command.argv.is_empty() => {
+                let message = format!("{key} has no misc_path; the virtual server is left out");
+                let help = "add a line: misc_path \"/path/of/a/program ARGUMENTS\"";
+                self.block_error("missing-script", stmt, stmt.place(0), message, help);
+            }
+            CheckKind::File(check) if !check.file.is_written() => {
+                let message = format!("{key} has no track_file; it is skipped");
+                let finding = self.findings.warning("missing-file", stmt.place(0), message);
+                finding.help("add a line: track_file NAME");
+            }
+            CheckKind::Bfd(session) if !session.is_written() => {
+                let message = format!("{key} has no name; it is skipped");
+                let finding = self.findings.warning("missing-name", stmt.place(0), message);
+                finding.help("add a line: name BFD_INSTANCE");
+            }
+            _ => return true,
+        }
+        false
+    }
+}

@@ -1,0 +1,64 @@
+//! The entry points that run all parsing stages.
+
+use super::{Config, Diag, Env, Loader, findings, syntax};
+use crate::conf::model::AuthHmacBlocks;
+use crate::conf::parse::top_level;
+use crate::conf::parse::vrrp_instance::auth_hmac;
+use crate::conf::schema::Tool;
+use crate::conf::validate::{drop_invalid_blocks, pass_order};
+
+/// Parses the configuration `text`. Findings refer to it as `name`, `loader` supplies included files, and `env`
+/// describes the host.
+///
+/// Parsing never fails: valid blocks are returned in the configuration, and problems as findings. A block that contains
+/// an error is left out entirely; see [`super::model::LeftOut`].
+pub fn parse(name: &str, text: &[u8], loader: &mut dyn Loader, env: &Env) -> (Config, Vec<Diag>) {
+    parse_with_auth(name, text, loader, env).into()
+}
+
+/// A configuration together with the data that [`Config`] has no field for.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Parsed {
+    /// The configuration.
+    pub config: Config,
+    /// The `auth_hmac` blocks of its instances.
+    pub auth_hmac: AuthHmacBlocks,
+    /// The errors, warnings and notes.
+    pub findings: Vec<Diag>,
+}
+
+impl From<Parsed> for (Config, Vec<Diag>) {
+    fn from(parsed: Parsed) -> Self {
+        (parsed.config, parsed.findings)
+    }
+}
+
+/// Parses like [`parse`], and also returns the `auth_hmac` blocks. Key files are not read.
+pub fn parse_with_auth(name: &str, text: &[u8], loader: &mut dyn Loader, env: &Env) -> Parsed {
+    parse_with(None, name, text, loader, env)
+}
+
+/// Parses a configuration, and reads its `auth_hmac` key files if `read_key_file` is given.
+pub(crate) fn parse_with(
+    read_key_file: Option<auth_hmac::ReadKeyFile>,
+    name: &str,
+    text: &[u8],
+    loader: &mut dyn Loader,
+    env: &Env,
+) -> Parsed {
+    let mut findings = findings::Findings::default();
+    let (sources, tree) = syntax::read(name, text, loader, env, &mut findings);
+    let (mut config, auth_hmac) = top_level::config(&sources, &tree, read_key_file, &mut findings);
+    env.host.iter().for_each(|host| auth_hmac.warn_exposed(&config.files, host, &mut findings));
+    pass_order::advise(&config, env, &mut findings);
+    let fallback_tool = if config.instances.is_empty() { Tool::Tcpcheck } else { Tool::Vrrpd };
+    drop_invalid_blocks::leave_out(&mut config, &mut findings);
+    Parsed { config, auth_hmac: auth_hmac.blocks, findings: findings.finish(&sources, fallback_tool) }
+}
+
+#[doc(hidden)]
+#[deprecated(note = "use `parse`")]
+pub fn parse_folded(name: &str, text: &[u8], loader: &mut dyn Loader, env: &Env) -> (Config, Vec<Diag>) {
+    parse(name, text, loader, env)
+}

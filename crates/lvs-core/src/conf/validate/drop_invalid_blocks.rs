@@ -1,0 +1,193 @@
+//! Removes blocks with errors, and the blocks that depend on them.
+//!
+//! An instance without its tracked script would stay master while the script fails. A sync group without one member
+//! would fail over partially. Two blocks for one service form one pool of real servers. Such dependents are removed
+//! too, each with an error that gives the reason.
+//!
+//! A block with errors is marked when it is read but removed last, so that its other findings are still reported.
+
+use std::collections::{HashMap, HashSet};
+
+use super::vmac_names;
+use crate::conf::findings::Findings;
+use crate::conf::model::{Config, LeftOut, SyncGroup, Target, Tracking, VirtualServer};
+use crate::conf::schema::block_names::{
+    BFD, INSTANCE, SCRIPT, SERVER, SERVER_GROUP, SYNC_GROUP, TRACK_FILE, TRACK_PROCESS,
+};
+use crate::conf::{At, Place};
+use crate::ipvs::table::Protocol;
+
+impl LeftOut {
+    pub(in crate::conf) fn named(block: &'static str, name: String, place: Place, errors: usize) -> Self {
+        Self { block, name, place, errors, service: None, members: Vec::new() }
+    }
+
+    pub(super) fn of_service(vs: &VirtualServer) -> Self {
+        // Use the name as configured, like the other entries.
+        let name = match &vs.target.value {
+            Target::Addr(e) => format!("{} {}", e.addr, e.port),
+            other => other.to_string(),
+        };
+        Self { service: Some(service_of(vs)), ..Self::named(SERVER, name, vs.target.place, 1) }
+    }
+}
+
+pub(in crate::conf) fn service_of(vs: &VirtualServer) -> (Target, Protocol) {
+    (vs.target.value.clone(), vs.protocol.value)
+}
+
+pub(in crate::conf) fn names(group: &SyncGroup) -> impl Iterator<Item = String> + use<'_> {
+    group.members.iter().map(|m| m.value.clone())
+}
+
+/// Returns the left-out blocks of one kind.
+pub(super) fn left<'c>(config: &'c Config, block: &'static str) -> impl Iterator<Item = &'c LeftOut> {
+    config.left_out.iter().filter(move |l| l.block == block)
+}
+
+/// Removes the marked blocks and their dependents.
+pub(in crate::conf) fn leave_out(config: &mut Config, findings: &mut Findings) {
+    if config.left_out.is_empty() {
+        return;
+    }
+    remove_marked(config);
+    let of = |block| left(config, block).map(|l| l.name.clone()).collect();
+    let mut invalid = LeftOutNames {
+        scripts: of(SCRIPT),
+        files: of(TRACK_FILE),
+        processes: of(TRACK_PROCESS),
+        bfd: of(BFD),
+        instances: of(INSTANCE),
+        members: left(config, SYNC_GROUP).flat_map(|l| l.members.iter().cloned()).collect(),
+    };
+    while instances(findings, config, &mut invalid) || groups(findings, config, &mut invalid) {}
+    config.track_groups.iter_mut().for_each(|g| g.members.retain(|m| !invalid.instances.contains(&m.value)));
+    sync_daemon(findings, config, &invalid.instances);
+    servers(findings, config);
+    // VMACs of instances that are left out no longer occupy their names.
+    vmac_names::set_names(config);
+    findings.set_block(None);
+}
+
+/// Removes the marked blocks. They are identified by name and location, because iterations of `~SEQ` share a location.
+fn remove_marked(config: &mut Config) {
+    let marked: HashSet<(&str, String, Place)> =
+        config.left_out.iter().map(|l| (l.block, l.name.clone(), l.place)).collect();
+    let stays = |block, name: &At<String>| !marked.contains(&(block, name.value.clone(), name.place));
+    config.instances.retain(|i| stays(INSTANCE, &i.name));
+    config.sync_groups.retain(|g| stays(SYNC_GROUP, &g.name));
+    config.scripts.retain(|s| stays(SCRIPT, &s.name));
+    config.track_files.retain(|f| stays(TRACK_FILE, &f.name));
+    config.track_processes.retain(|p| stays(TRACK_PROCESS, &p.name));
+    config.bfd_sessions.retain(|b| stays(BFD, &b.name));
+    config.server_groups.retain(|g| stays(SERVER_GROUP, &g.name));
+}
+
+/// The names of left-out blocks, extended until no further dependents are found.
+struct LeftOutNames {
+    scripts: HashSet<String>,
+    files: HashSet<String>,
+    processes: HashSet<String>,
+    bfd: HashSet<String>,
+    instances: HashSet<String>,
+    /// The members of left-out sync groups.
+    members: HashSet<String>,
+}
+
+fn instances(findings: &mut Findings, config: &mut Config, invalid: &mut LeftOutNames) -> bool {
+    findings.set_block(Some(INSTANCE));
+    let Config { instances, left_out, .. } = config;
+    let before = instances.len();
+    instances.retain(|i| {
+        let why = match invalid.tracked(&i.track) {
+            Some(what) => format!("it tracks {what}, which is left out"),
+            None if invalid.members.contains(&i.name.value) => "its vrrp_sync_group is left out".to_owned(),
+            None => return true,
+        };
+        left_out.push(also_leave_out(findings, INSTANCE, &i.name, &why));
+        invalid.instances.insert(i.name.value.clone());
+        false
+    });
+    instances.len() < before
+}
+
+fn groups(findings: &mut Findings, config: &mut Config, invalid: &mut LeftOutNames) -> bool {
+    findings.set_block(Some(SYNC_GROUP));
+    let Config { sync_groups, left_out, .. } = config;
+    let before = sync_groups.len();
+    sync_groups.retain(|group| {
+        let member = group.members.iter().find(|m| invalid.instances.contains(&m.value));
+        let what = member.map(|m| m.value.clone()).or_else(|| invalid.tracked(&group.track));
+        let Some(what) = what else { return true };
+        let why = format!("it depends on {what}, which is left out");
+        let left = also_leave_out(findings, SYNC_GROUP, &group.name, &why);
+        left_out.push(LeftOut { members: names(group).collect(), ..left });
+        invalid.members.extend(names(group));
+        false
+    });
+    sync_groups.len() < before
+}
+
+impl LeftOutNames {
+    /// Returns the first tracked item that is left out.
+    fn tracked(&self, track: &Tracking) -> Option<String> {
+        let lists = [
+            (&track.scripts, &self.scripts),
+            (&track.files, &self.files),
+            (&track.processes, &self.processes),
+            (&track.bfd, &self.bfd),
+        ];
+        lists.into_iter().find_map(|(list, invalid)| {
+            list.iter().find(|r| invalid.contains(&r.name.value)).map(|r| r.name.value.clone())
+        })
+    }
+}
+
+fn also_leave_out(findings: &mut Findings, block: &'static str, name: &At<String>, why: &str) -> LeftOut {
+    let message = format!("{block} {} is left out: {why}", name.value);
+    findings.error("left-out", name.place, message).help("fix the errors in that block");
+    LeftOut::named(block, name.value.clone(), name.place, 1)
+}
+
+fn sync_daemon(findings: &mut Findings, config: &mut Config, invalid: &HashSet<String>) {
+    let follows = config.global.sync_daemon.as_ref().map(|d| &d.instance);
+    if let Some(instance) = follows.filter(|i| invalid.contains(&i.value)) {
+        let message =
+            format!("lvs_sync_daemon follows {}, which is left out; it does not start", instance.value);
+        findings.set_block(Some(INSTANCE));
+        findings.warning("left-out", instance.place, message).help("fix the errors in that block");
+        config.global.sync_daemon = None;
+    }
+}
+
+/// Leaves out all blocks of a service if one has errors, since a subset of the real servers would get all clients. Also
+/// leaves out services whose group is left out.
+fn servers(findings: &mut Findings, config: &mut Config) {
+    findings.set_block(Some(SERVER));
+    let Config { virtual_servers, left_out, .. } = config;
+    let mut invalid: HashMap<Target, Vec<Place>> = HashMap::new();
+    for l in left_out.iter() {
+        match &l.service {
+            Some((target, _)) => invalid.entry(target.clone()).or_default().push(l.place),
+            None if l.block == SERVER_GROUP => {
+                invalid.entry(Target::Group(l.name.clone())).or_default().push(l.place);
+            }
+            None => {}
+        }
+    }
+    virtual_servers.retain(|vs| {
+        let Some(places) = invalid.get(&vs.target.value) else { return true };
+        if !places.contains(&vs.target.place) {
+            let message =
+                "this virtual server is left out because another block for the same service is left out"
+                    .to_owned();
+            let finding = findings.error("left-out", vs.target.place, message);
+            finding.help("fix the errors in that block").related_location("the other block", places[0]);
+            left_out.push(LeftOut::of_service(vs));
+        }
+        false
+    });
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,48 @@
+//! Advice about check, tracking and notify scripts that cannot be run.
+
+use std::collections::HashSet;
+
+use crate::conf::Host;
+use crate::conf::findings::Findings;
+use crate::conf::model::{CheckKind, Config};
+
+const PROGRAM_HELP: &str = "install the program, or fix its path or permissions";
+
+pub(super) fn unrunnable_check_programs(config: &Config, host: &Host, findings: &mut Findings) {
+    let servers = config.virtual_servers.iter().flat_map(|vs| &vs.real_servers);
+    for rs in servers {
+        for check in &rs.checks {
+            let CheckKind::Misc(misc) = &check.kind else { continue };
+            let Some(why) = host.refused.get(&misc.command.program_and_user()) else { continue };
+            let message = format!(
+                "{why}: this health check is disabled and treats real_server {} as up",
+                rs.endpoint.value
+            );
+            findings.warning("no-program", misc.command.argv.place, message).help(PROGRAM_HELP);
+        }
+    }
+}
+
+/// Warns about tracked scripts that cannot be run. Untracked scripts never run anyway.
+pub(super) fn unrunnable_tracked_scripts(config: &Config, host: &Host, findings: &mut Findings) {
+    for script in config.tracked_scripts() {
+        let Some(why) = host.refused.get(&script.command.program_and_user()) else { continue };
+        let message = format!(
+            "{why}: vrrp_script {} is disabled, and the instances that track it ignore it",
+            script.name.value
+        );
+        findings.warning("no-program", script.command.argv.place, message).help(PROGRAM_HELP);
+    }
+}
+
+/// Warns once per program about notify scripts that cannot be run.
+pub(super) fn unrunnable_notify_scripts(config: &Config, host: &Host, findings: &mut Findings) {
+    let mut reported = HashSet::new();
+    for command in config.notifiers() {
+        let Some((program, why)) = host.refused.get_key_value(&command.program_and_user()) else { continue };
+        if reported.insert(program) {
+            let message = format!("{why}: this notify script will not run");
+            findings.warning("no-program", command.argv.place, message).help(PROGRAM_HELP);
+        }
+    }
+}

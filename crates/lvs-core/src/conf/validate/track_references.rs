@@ -1,0 +1,134 @@
+//! Resolves the items that instances and groups track. A line without a weight inherits the item's own.
+
+use std::collections::{HashMap, HashSet};
+
+use super::drop_invalid_blocks::left;
+use crate::conf::findings::Findings;
+use crate::conf::model::{Config, Reference, Tracking, Weight};
+use crate::conf::schema::block_names::{BFD, SCRIPT, TRACK_FILE, TRACK_PROCESS};
+use crate::conf::{At, Place};
+
+/// Placeholder for the tracked item's own weight, until references are resolved.
+pub(in crate::conf) const INHERITED_WEIGHT: Weight = Weight { value: i32::MAX, reverse: false };
+
+/// Added to the weight of a line without `reverse` or `noreverse`, to mark that it inherits the item's setting.
+pub(in crate::conf) const INHERITED_REVERSE: i32 = 1 << 16;
+
+/// Resolves every tracking line, and drops those with unknown names.
+pub(super) fn resolve(findings: &mut Findings, config: &mut Config) {
+    let known = Names::of(config);
+    for i in &mut config.instances {
+        let own = i.interface.as_ref().map(|i| i.value.clone());
+        tracking(findings, &i.name.value, &mut i.track, &known, own.as_deref());
+    }
+    for g in &mut config.sync_groups {
+        tracking(findings, &g.name.value, &mut g.track, &known, None);
+    }
+}
+
+/// All trackable items, by kind.
+struct Names {
+    scripts: TrackedItems,
+    files: TrackedItems,
+    processes: TrackedItems,
+    bfd: TrackedItems,
+}
+
+/// The weight and location of each item of one kind, and the names of those that are left out.
+struct TrackedItems {
+    valid: HashMap<String, (Weight, Place)>,
+    invalid: HashSet<String>,
+}
+
+impl Names {
+    fn of(config: &Config) -> Self {
+        let with = |block, valid| {
+            let invalid = left(config, block).map(|l| l.name.clone()).collect();
+            TrackedItems { valid, invalid }
+        };
+        let scripts = config.scripts.iter().map(|s| (s.name.value.clone(), (s.weight.value, s.name.place)));
+        let files = config.track_files.iter().map(|f| (f.name.value.clone(), (f.weight.value, f.name.place)));
+        let processes = config.track_processes.iter();
+        let processes = processes.map(|p| (p.name.value.clone(), (p.weight.value, p.name.place)));
+        let bfd = config.bfd_sessions.iter().map(|b| (b.name.value.clone(), (b.weight.value, b.name.place)));
+        Self {
+            scripts: with(SCRIPT, scripts.collect()),
+            files: with(TRACK_FILE, files.collect()),
+            processes: with(TRACK_PROCESS, processes.collect()),
+            bfd: with(BFD, bfd.collect()),
+        }
+    }
+}
+
+fn tracking(findings: &mut Findings, owner: &str, track: &mut Tracking, known: &Names, own: Option<&str>) {
+    for r in &mut track.interfaces {
+        if r.weight.value == INHERITED_WEIGHT {
+            r.weight.value = Weight::default();
+        }
+        inherit_reverse(r, false);
+    }
+    track.interfaces.retain(|r| {
+        if own != Some(r.name.as_str()) {
+            return true;
+        }
+        let message =
+            format!("{owner} always tracks its own interface {}; the line has no effect", r.name.value);
+        findings.warning("own-interface", r.name.place, message).help("remove the line");
+        false
+    });
+    references(findings, owner, SCRIPT, &mut track.scripts, &known.scripts);
+    references(findings, owner, TRACK_FILE, &mut track.files, &known.files);
+    references(findings, owner, TRACK_PROCESS, &mut track.processes, &known.processes);
+    references(findings, owner, BFD, &mut track.bfd, &known.bfd);
+}
+
+/// Resolves the weight of a line that has neither `reverse` nor `noreverse`.
+fn inherit_reverse(r: &mut Reference, reverse: bool) {
+    let weight = &mut r.weight.value;
+    if weight.value > INHERITED_REVERSE / 2 && *weight != INHERITED_WEIGHT {
+        *weight = Weight { value: weight.value - INHERITED_REVERSE, reverse };
+    }
+}
+
+fn references(
+    findings: &mut Findings,
+    owner: &str,
+    what: &str,
+    list: &mut Vec<Reference>,
+    known: &TrackedItems,
+) {
+    list.retain_mut(|r| {
+        if known.invalid.contains(&r.name.value) {
+            let message = format!("{owner} tracks {}, which is left out", r.name.value);
+            findings.warning("unknown-name", r.name.place, message).help("fix the errors in that block");
+            // The line is kept, so that its owner is left out too.
+            return true;
+        }
+        let Some((weight, place)) = known.valid.get(&r.name.value) else {
+            let message = format!(
+                "{owner} tracks {}, but there is no valid {what} of this name; the line is skipped",
+                r.name.value
+            );
+            let near = crate::text::nearest(&r.name, known.valid.keys().map(String::as_str));
+            let help = near
+                .map_or(format!("add {what} {} {{ ... }}", r.name.value), |n| format!("did you mean '{n}'?"));
+            findings.warning("unknown-name", r.name.place, message).help(help);
+            return false;
+        };
+        if r.weight.value == INHERITED_WEIGHT {
+            r.weight = At::assumed(*weight);
+        }
+        inherit_reverse(r, weight.reverse);
+        if place.file == r.name.place.file && place.line > r.name.place.line {
+            let message = format!(
+                "{} is defined below: keepalived does not find it here and does not track it; vrrpd does",
+                r.name.value
+            );
+            findings
+                .warning("defined-later", r.name.place, message)
+                .help(format!("move the {what} above {owner}"))
+                .related_location("defined here", *place);
+        }
+        true
+    });
+}
