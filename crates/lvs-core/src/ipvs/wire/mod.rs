@@ -5,3 +5,6 @@ pub mod decode;
 pub mod encode;
 pub mod sync;
 pub mod uapi;
+
+#[cfg(test)]
+mod tests;
