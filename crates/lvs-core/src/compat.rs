@@ -8,7 +8,7 @@
 // Old paths in the crate root and in the modules without I/O.
 
 pub use crate::ipvs::{connection, plan, table};
-pub use crate::{rate_limit as gate, script_queue as queue};
+pub use crate::{rate_limit as gate, script_queue as queue, vip_status_file as served};
 
 pub(crate) mod conf {
     pub use crate::conf::findings::report as check;
@@ -20,6 +20,7 @@ pub(crate) mod conf_findings {
 
 pub(crate) mod ipvs {
     pub use crate::ipvs::wire::{decode, encode, sync, uapi};
+    pub use crate::ipvs::{error_messages as explain, proc_ip_vs as count, sysctl_advice as settings};
 }
 
 pub(crate) mod rule {
@@ -113,14 +114,14 @@ pub(crate) mod in_draining {
     pub use crate::draining::RemainingConnections as Left;
 }
 
-pub(crate) mod in_ipvs_count {
+pub(crate) mod in_ipvs_proc_ip_vs {
     #[deprecated]
-    pub use crate::ipvs::count::stable_fields as lasting;
+    pub use crate::ipvs::proc_ip_vs::stable_fields as lasting;
 }
 
-pub(crate) mod in_ipvs_settings {
+pub(crate) mod in_ipvs_sysctl_advice {
     #[deprecated]
-    pub use crate::ipvs::settings::{depends_on_servers as looks_at_servers, evaluate as judge};
+    pub use crate::ipvs::sysctl_advice::{depends_on_servers as looks_at_servers, evaluate as judge};
 }
 
 pub(crate) mod in_ipvs_table {
@@ -233,9 +234,9 @@ pub(crate) mod in_script_queue {
     pub use crate::script_queue::SCRIPT_TIMEOUT as PATIENCE;
 }
 
-pub(crate) mod in_served {
+pub(crate) mod in_vip_status_file {
     #[deprecated]
-    pub use crate::served::MAX_FILE_AGE as FRESH;
+    pub use crate::vip_status_file::MAX_FILE_AGE as FRESH;
 }
 
 #[cfg(feature = "sys")]
@@ -376,7 +377,7 @@ impl crate::desired::ServiceHealth {
 }
 
 #[doc(hidden)]
-impl crate::ipvs::settings::Setting {
+impl crate::ipvs::sysctl_advice::Setting {
     #[deprecated(note = "renamed to `warning`")]
     pub fn complaint(&self) -> Option<String> {
         self.warning()

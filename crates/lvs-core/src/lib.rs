@@ -16,6 +16,8 @@ pub mod conf;
 pub mod desired;
 pub mod draining;
 pub mod ipvs;
+#[cfg(feature = "sys")]
+mod keepalived_in_scripts;
 pub mod nlattr;
 pub mod prometheus;
 pub mod rate_limit;
@@ -23,15 +25,13 @@ pub mod rule;
 #[cfg(feature = "sys")]
 pub mod runtime;
 pub mod script_queue;
-#[cfg(feature = "sys")]
-mod script_scan;
-pub mod served;
 pub mod shell;
 #[cfg(feature = "sys")]
 pub mod sys;
 pub mod table_findings;
 pub mod text;
 pub mod time;
+pub mod vip_status_file;
 
 #[doc(hidden)]
-pub use compat::{connection, gate, plan, queue, table};
+pub use compat::{connection, gate, plan, queue, served, table};

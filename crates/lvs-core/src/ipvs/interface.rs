@@ -1,6 +1,6 @@
 //! The [`Ipvs`] trait for reading and changing a table, and its error type.
 
-use crate::ipvs::explain;
+use crate::ipvs::error_messages;
 use crate::ipvs::load::{self, Loaded, Ops, Stop};
 use crate::ipvs::plan::Op;
 use crate::ipvs::table::{ServiceKey, Table};
@@ -38,6 +38,6 @@ pub struct IpvsError {
 impl IpvsError {
     /// Creates the error for an operation that the kernel rejected with `errno`.
     pub fn of(op: &Op, errno: i32) -> Self {
-        Self { errno, text: explain::explain(op, errno) }
+        Self { errno, text: error_messages::explain(op, errno) }
     }
 }

@@ -1,17 +1,17 @@
 //! The kernel's IPVS state as plain values, with request encoding ([`wire::encode`]), response decoding
-//! ([`wire::decode`]) and error messages ([`explain`]).
+//! ([`wire::decode`]) and error messages ([`error_messages`]).
 
 pub mod connection;
-pub mod count;
-pub mod explain;
+pub mod error_messages;
 pub mod fake;
 mod interface;
 pub mod load;
 pub mod op_list;
 pub mod plan;
+pub mod proc_ip_vs;
 pub mod scheduler;
-pub mod settings;
 mod state;
+pub mod sysctl_advice;
 pub mod table;
 pub mod wire;
 

@@ -10,7 +10,7 @@ use anyhow::anyhow;
 use lvs_core::conf::Config;
 use lvs_core::conf::findings::report::pluralize;
 use lvs_core::conf::model::FlushOnStop;
-use lvs_core::ipvs::settings::{self, Setting};
+use lvs_core::ipvs::sysctl_advice::{self, Setting};
 use lvs_core::ipvs::table::Table;
 use lvs_core::rate_limit::RateLimiter;
 use lvs_core::runtime::daemon::control_socket::Request;
@@ -234,8 +234,8 @@ impl Daemon {
         let dead_stay = all.iter().flat_map(|vs| &vs.real_servers).any(|s| *s.inhibit_on_failure);
         let value = |name: &str| sysctl::read(&Key::path(&format!("net/ipv4/vs/{name}"))).ok().flatten();
         // Include only the servers that matter here. A full copy would double the memory of the table.
-        let table = self.table.as_ref().map(|_| self.monitor.table_with(settings::depends_on_servers));
-        let settings = table.map(|table| settings::evaluate(&table, dead_stay, value));
+        let table = self.table.as_ref().map(|_| self.monitor.table_with(sysctl_advice::depends_on_servers));
+        let settings = table.map(|table| sysctl_advice::evaluate(&table, dead_stay, value));
         if let Some(line) = settings.iter().flatten().find_map(Setting::warning) {
             log::warn!("{line}");
         }

@@ -6,7 +6,7 @@ use std::io::{BufRead, BufReader};
 use std::sync::Arc;
 use std::time::Duration;
 
-use lvs_core::ipvs::count;
+use lvs_core::ipvs::proc_ip_vs;
 use lvs_core::sys::clock;
 use lvs_core::sys::file;
 use lvs_core::time::Time;
@@ -160,7 +160,7 @@ impl Detector {
             return None;
         }
         // The resync reports a missing table.
-        let table = Some(BufReader::new(file::open(count::PATH).ok()?));
+        let table = Some(BufReader::new(file::open(proc_ip_vs::PATH).ok()?));
         Some(Sample {
             table,
             counts: Counts::new(monitor.config(), &monitor.keys),

@@ -7,10 +7,10 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use lvs_core::ipvs::table::ServiceKey;
 use lvs_core::runtime::ownership::table_owner;
-use lvs_core::served::{Served, print};
 use lvs_core::sys::clock;
 use lvs_core::sys::file::{self, replace_run_file};
 use lvs_core::time::Time;
+use lvs_core::vip_status_file::{Served, print};
 
 use super::{Daemon, RETRY_DELAY};
 

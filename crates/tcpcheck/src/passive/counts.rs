@@ -5,7 +5,7 @@ use std::io::{BufRead, BufReader};
 
 use lvs_core::conf::Config;
 use lvs_core::desired::table_endpoint;
-use lvs_core::ipvs::count::{Line, Name, parse};
+use lvs_core::ipvs::proc_ip_vs::{Line, Name, parse};
 use lvs_core::ipvs::table::ServiceKey;
 
 use super::stall::Connections;
@@ -33,7 +33,7 @@ impl Counts {
 
     /// Reads the kernel's counters in one go. Returns `None` if IPVS is not loaded.
     pub(crate) fn read(config: &Config, keys: &[Vec<ServiceKey>]) -> Option<Self> {
-        let listing = lvs_core::sys::file::open(lvs_core::ipvs::count::PATH).ok()?;
+        let listing = lvs_core::sys::file::open(lvs_core::ipvs::proc_ip_vs::PATH).ok()?;
         let mut counts = Self::new(config, keys);
         for line in BufReader::new(listing).lines() {
             counts.take(&line.ok()?, config);

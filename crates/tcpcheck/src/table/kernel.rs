@@ -7,8 +7,8 @@ use std::os::unix::process::parent_id;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use lvs_core::ipvs::count;
 use lvs_core::ipvs::plan::{Op, Timeouts};
+use lvs_core::ipvs::proc_ip_vs;
 use lvs_core::ipvs::table::{ServiceKey, Table};
 use lvs_core::rate_limit::RateLimiter;
 use lvs_core::runtime::ownership::service_owner::ServiceOwner;
@@ -184,8 +184,8 @@ impl KernelTable {
 /// Returns a hash of the table's /proc listing, ignoring connection counts.
 fn listed() -> Option<u64> {
     let mut sum = DefaultHasher::new();
-    for line in BufReader::new(file::open(count::PATH).ok()?).lines() {
-        count::stable_fields(&line.ok()?).for_each(|word| word.hash(&mut sum));
+    for line in BufReader::new(file::open(proc_ip_vs::PATH).ok()?).lines() {
+        proc_ip_vs::stable_fields(&line.ok()?).for_each(|word| word.hash(&mut sum));
     }
     Some(sum.finish())
 }

@@ -1,6 +1,6 @@
 //! One checked setting, as `ipvsctl settings` prints it.
 
-use lvs_core::ipvs::settings::Setting;
+use lvs_core::ipvs::sysctl_advice::Setting;
 use lvs_core::sys::sysctl::Key;
 use serde::Serialize;
 

@@ -7,7 +7,7 @@ use std::path::Path;
 #[doc(hidden)]
 pub use crate::compat::in_runtime_config_table_facts::*;
 use crate::conf::{IncludeError, Loader};
-use crate::ipvs::settings::{Setting, evaluate};
+use crate::ipvs::sysctl_advice::{Setting, evaluate};
 use crate::ipvs::table::Table;
 use crate::runtime::config::Disk;
 use crate::sys::netlink::ipvs::Client;

@@ -10,9 +10,9 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, UNIX_EPOCH};
 
 use lvs_core::runtime::ownership::table_owner;
-use lvs_core::served::{MAX_FILE_AGE, Served, is_lost, parse};
 use lvs_core::sys::clock;
 use lvs_core::sys::file;
+use lvs_core::vip_status_file::{MAX_FILE_AGE, Served, is_lost, parse};
 use nix::sys::inotify::{AddWatchFlags, InitFlags, Inotify};
 
 use super::TrackChange;

@@ -2,7 +2,7 @@
 
 use crate::addr::{Endpoint, Family};
 #[doc(hidden)]
-pub use crate::compat::in_ipvs_count::*;
+pub use crate::compat::in_ipvs_proc_ip_vs::*;
 use crate::ipvs::connection::{address, hex16};
 use crate::ipvs::table::{Protocol, ServiceKey};
 

@@ -3,7 +3,7 @@
 use serde::Serialize;
 
 #[doc(hidden)]
-pub use crate::compat::in_ipvs_settings::*;
+pub use crate::compat::in_ipvs_sysctl_advice::*;
 use crate::ipvs::table::{Protocol, Service, ServiceEntry, ServiceFlags, ServiceKey, Table};
 use crate::text::pluralize;
 

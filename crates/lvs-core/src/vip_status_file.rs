@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 #[doc(hidden)]
-pub use crate::compat::in_served::*;
+pub use crate::compat::in_vip_status_file::*;
 
 /// The age after which the file is stale. A running tcpcheck daemon updates the timestamp more often than this.
 pub const MAX_FILE_AGE: Duration = Duration::from_secs(60);
