@@ -24,7 +24,7 @@ const EAFNOSUPPORT: i32 = 97;
 pub fn explain(op: &Op, errno: i32) -> String {
     match errno {
         EPERM => "permission denied: the IPVS table needs CAP_NET_ADMIN".to_owned(),
-        ENOMEM => "the kernel has no memory for it".to_owned(),
+        ENOMEM => "the kernel is out of memory".to_owned(),
         EEXIST => exists(op),
         ESRCH => missing(op),
         ENOENT => not_found(op),
@@ -38,7 +38,7 @@ pub fn explain(op: &Op, errno: i32) -> String {
         EAFNOSUPPORT => {
             "this kernel's IPVS does not know that address family (IPv6 may be switched off)".to_owned()
         }
-        EOPNOTSUPP => "this kernel's IPVS cannot do that".to_owned(),
+        EOPNOTSUPP => "this kernel's IPVS does not support this operation".to_owned(),
         other => std::io::Error::from_raw_os_error(other).to_string(),
     }
 }
@@ -91,7 +91,7 @@ fn invalid(op: &Op) -> String {
             mixed_families(key.family(), endpoint.addr).unwrap_or_else(|| bad_server(endpoint.addr))
         }
         Op::AddService(_, s) | Op::EditService(_, s) => {
-            let mut text = "the kernel finds a value of the service invalid".to_owned();
+            let mut text = "the kernel rejected a setting of the service as invalid".to_owned();
             if s.persistence.is_some() {
                 text.push_str(" (netmask, prefix length or persistence timeout)");
             }
@@ -101,11 +101,11 @@ fn invalid(op: &Op) -> String {
             text
         }
         Op::SetTimeouts(_) => "a timeout is out of the kernel's range".to_owned(),
-        Op::StartDaemon(_) => "the kernel finds a value of the sync daemon invalid (interface, group, maxlen), or the \
+        Op::StartDaemon(_) => "the kernel rejected a setting of the sync daemon (interface, group, maxlen), or the \
                                table has real servers of another address family than their service, which sync \
                                messages cannot name"
             .to_owned(),
-        _ => "the kernel finds it invalid".to_owned(),
+        _ => "the kernel rejected the request as invalid".to_owned(),
     }
 }
 

@@ -84,7 +84,7 @@ impl IgnoredOption {
 
     /// Creates the warning for a netmask that a later IPv6 address or `-6` resets.
     pub(super) fn mask() -> Self {
-        let text = "a mask before an IPv6 address or -6 does not count".to_owned();
+        let text = "a mask before an IPv6 address or -6 is ignored".to_owned();
         Self { code: "mask-unread", text, help: "write -M after it" }
     }
 }

@@ -117,7 +117,7 @@ impl SeenOptions {
     pub(super) fn add(&mut self, option: &'static OptionInfo) -> Result<(), ParseError> {
         if self.groups & option.group_bit() != 0 {
             let other = self.options.iter().find(|o| o.group == option.group).map_or(option, |o| o);
-            let text = format!("option {} is given twice, or besides {}", option.name(), other.name());
+            let text = format!("option {} is given twice, or conflicts with {}", option.name(), other.name());
             return Err(ParseError::invalid(text));
         }
         self.groups |= option.group_bit();

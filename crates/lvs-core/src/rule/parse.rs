@@ -87,7 +87,7 @@ impl<'a> Line<'a> {
 
     fn take(&mut self, option: &'static OptionInfo, value: Option<&'a str>) -> Result<(), ParseError> {
         if matches!(option.opt, Opt::Command(_)) {
-            let text = format!("{} is a second command; one line does one thing", option.name());
+            let text = format!("{} is a second command; a line may have only one", option.name());
             return Err(ParseError::invalid(text));
         }
         self.seen.add(option)?;
@@ -228,7 +228,7 @@ impl<'a> Line<'a> {
         };
         let what = [list.service.is_some(), list.connections, list.timeouts, list.daemons];
         if what.iter().filter(|w| **w).count() > 1 {
-            return Err(ParseError::invalid("list one thing: a service, -c, --timeout or --daemon"));
+            return Err(ParseError::invalid("-L takes only one of: a service, -c, --timeout or --daemon"));
         }
         let counters = list.stats || list.rate || list.thresholds;
         let other = list.connections || list.timeouts || list.daemons;

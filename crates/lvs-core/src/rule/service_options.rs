@@ -56,7 +56,7 @@ impl ServiceOptions<'_> {
 
     pub(super) fn ipv6(&mut self) -> Result<(), ParseError> {
         if self.mark.is_none() {
-            return Err(ParseError::invalid("-6 belongs to a firewall mark and stands after its -f"));
+            return Err(ParseError::invalid("-6 applies to a firewall mark and must follow -f"));
         }
         self.ipv6 = true;
         self.reset_mask();
