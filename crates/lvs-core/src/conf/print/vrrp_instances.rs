@@ -1,4 +1,4 @@
-//! Prints instances, sync groups, and static addresses, routes and rules.
+//! Prints instances, sync groups, and the `garp_group`, `track_group` and `static_*` blocks.
 
 use std::fmt::Write as _;
 use std::net::IpAddr;
