@@ -48,7 +48,7 @@ pub fn check_responses(bytes: &[u8]) {
         assert_eq!(smtp::Reply::read(&bytes[..reply.length - 1]), Ok(None));
     }
     let begins = bytes.iter().take(8).map(|b| ReplyByte { value: *b, mask: 0xff }).collect();
-    let wanted = Reply { begins, length: (0, bytes.len()) };
+    let wanted = Reply { prefix: begins, length: (0, bytes.len()) };
     assert_eq!(wanted.validate(bytes, bytes.len()), Ok(()), "a reply matches its own prefix");
     assert!(wanted.validate(bytes, bytes.len() + 1).is_err());
 }

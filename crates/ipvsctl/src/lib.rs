@@ -17,18 +17,18 @@ mod tokenize;
 
 use std::ffi::OsString;
 
-use crate::ipvsadm::Persona;
+use crate::ipvsadm::ProgramName;
 
 /// Runs the program and returns its exit status. `args` starts with the program name.
 pub fn main(args: impl Iterator<Item = OsString>) -> u8 {
     let args: Vec<OsString> = args.collect();
     let mut words = args.iter().map(|a| a.to_string_lossy());
-    let persona = Persona::of(&words.next().unwrap_or_default());
+    let program = ProgramName::of(&words.next().unwrap_or_default());
     let words: Vec<String> = words.map(std::borrow::Cow::into_owned).collect();
-    match persona {
-        Persona::Save => ipvsadm::save_script(&words),
-        Persona::Restore => ipvsadm::restore_script(),
-        Persona::Ipvsctl if words.first().is_some_and(|w| !w.starts_with('-')) => commands::main(args),
-        Persona::Ipvsadm | Persona::Ipvsctl => ipvsadm::run(persona, &words, commands::help),
+    match program {
+        ProgramName::Save => ipvsadm::save_script(&words),
+        ProgramName::Restore => ipvsadm::restore_script(),
+        ProgramName::Ipvsctl if words.first().is_some_and(|w| !w.starts_with('-')) => commands::main(args),
+        ProgramName::Ipvsadm | ProgramName::Ipvsctl => ipvsadm::run(program, &words, commands::help),
     }
 }

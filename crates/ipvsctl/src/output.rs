@@ -14,24 +14,24 @@ use crate::error::Failure;
 const FLUSH_BYTES: usize = 64 * 1024;
 
 /// A buffer for standard output that remembers the first write error.
-pub(crate) struct Out {
+pub(crate) struct OutputBuffer {
     text: String,
     to: Output<Stdout>,
     failed: Option<io::Error>,
 }
 
-impl Out {
+impl OutputBuffer {
     pub(crate) fn new() -> Self {
         Self { text: String::with_capacity(FLUSH_BYTES + 256), to: stdout(), failed: None }
     }
 
-    /// Returns the buffer to append to. Call [`Self::flow`] regularly.
+    /// Returns the buffer to append to. Call [`Self::flush_if_full`] regularly.
     pub(crate) fn text(&mut self) -> &mut String {
         &mut self.text
     }
 
     /// Flushes the buffer if it is full.
-    pub(crate) fn flow(&mut self) {
+    pub(crate) fn flush_if_full(&mut self) {
         if self.text.len() >= FLUSH_BYTES {
             self.flush();
         }
@@ -47,7 +47,7 @@ impl Out {
     }
 
     /// Returns true if a write has failed, for example on a closed pipe or a full disk.
-    pub(crate) fn broken(&self) -> bool {
+    pub(crate) fn has_failed(&self) -> bool {
         self.failed.is_some()
     }
 
@@ -61,10 +61,10 @@ impl Out {
     }
 }
 
-impl fmt::Write for Out {
+impl fmt::Write for OutputBuffer {
     fn write_str(&mut self, text: &str) -> fmt::Result {
         self.text.push_str(text);
-        self.flow();
+        self.flush_if_full();
         Ok(())
     }
 }

@@ -36,7 +36,10 @@ impl SavedWeights {
         let path = self.0.join(name(key, server));
         match file::read_state(&path) {
             Ok(text) => SavedWeight::parse(&String::from_utf8_lossy(&text)).map(Some).ok_or_else(|| {
-                io::Error::new(io::ErrorKind::InvalidData, format!("{} holds no weight", path.display()))
+                io::Error::new(
+                    io::ErrorKind::InvalidData,
+                    format!("{} does not contain a saved weight", path.display()),
+                )
             }),
             Err(e) if e.kind() == io::ErrorKind::NotFound => Ok(None),
             Err(e) => Err(e),
@@ -91,12 +94,12 @@ impl SavedWeights {
 
     /// Deletes the saved weights that `ops` made obsolete. Errors are ignored, because `resume` verifies each record.
     pub(crate) fn forget_changed<'o>(ops: impl IntoIterator<Item = &'o Op>) {
-        let _ = Self::open().and_then(|saved| saved.back_in_service(ops));
+        let _ = Self::open().and_then(|saved| saved.discard_obsolete(ops));
     }
 
     /// Deletes the saved weights of servers that `ops` deleted, re-added or gave a weight. Returns the operations that
     /// put a drained server back in service.
-    pub(crate) fn back_in_service(&self, ops: impl IntoIterator<Item: Borrow<Op>>) -> io::Result<Vec<Op>> {
+    pub(crate) fn discard_obsolete(&self, ops: impl IntoIterator<Item: Borrow<Op>>) -> io::Result<Vec<Op>> {
         let mut back = Vec::new();
         // The directory is usually missing or empty. Avoid a file lookup per operation in that case.
         if file::list_dir(&self.0).map_or(true, |mut files| files.next().is_none()) {

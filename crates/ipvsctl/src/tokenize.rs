@@ -20,7 +20,7 @@ pub(crate) fn words(line: &str) -> impl Iterator<Item = &str> {
 }
 
 /// Splits a line as ipvsadm's C buffers do: a token above 4,096 bytes becomes several, and a NUL byte ends a token.
-pub(crate) fn words_in_c(line: &str) -> impl Iterator<Item = &str> {
+pub(crate) fn words_with_c_limits(line: &str) -> impl Iterator<Item = &str> {
     words(line).flat_map(pieces).map(|p| p.split('\0').next().unwrap_or_default()).filter(|w| *w != NAME)
 }
 

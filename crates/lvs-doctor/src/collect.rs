@@ -15,7 +15,7 @@ use lvs_core::time::Time;
 
 use crate::command::Job;
 use crate::evidence::{CheckStatus, Evidence, Failure, Findings, Outcome, Table, VrrpStatus};
-use crate::setup::Setup;
+use crate::setup::ConfigSummary;
 
 /// Commands that have not finished by then are reported as unknown, so that the whole run takes less than 5 seconds.
 const TIME_LIMIT: Duration = Duration::from_millis(4700);
@@ -88,9 +88,9 @@ pub(crate) fn collect(file: Option<&str>, id: Option<String>) -> Result<Evidence
     // A slow probe may have used up the time, which must not make the daemon look unresponsive.
     let status_deadline = deadline.max(clock::now() + Duration::from_millis(200));
     let vrrp = vrrp.finish(status_deadline).or_else(|failure| evidence.vrrp_before.clone().ok_or(failure));
-    evidence.vrrp = vrrp.map_err(|failure| evidence.silent_daemons.insert("vrrpd", failure)).ok();
+    evidence.vrrp = vrrp.map_err(|failure| evidence.status_failures.insert("vrrpd", failure)).ok();
     evidence.checks =
-        checks.finish(deadline).map_err(|failure| evidence.silent_daemons.insert("tcpcheck", failure)).ok();
+        checks.finish(deadline).map_err(|failure| evidence.status_failures.insert("tcpcheck", failure)).ok();
     Ok(evidence)
 }
 
@@ -107,12 +107,12 @@ fn is_running(name: &'static str) -> bool {
     })
 }
 
-fn load(file: &str) -> Outcome<Setup> {
+fn load(file: &str) -> Outcome<ConfigSummary> {
     let failure = |reason: &str| Failure::new("configuration", format!("{file}: {reason}"));
     if Path::new(file).metadata().is_ok_and(|metadata| !metadata.is_file()) {
         return Err(failure("not a regular file"));
     }
-    config::load(file).map(|(config, _)| Setup::of(&config)).map_err(|reason| failure(&reason))
+    config::load(file).map(|(config, _)| ConfigSummary::of(&config)).map_err(|reason| failure(&reason))
 }
 
 fn keep<T>(outcome: Outcome<T>, failures: &mut Vec<Failure>) -> Option<T> {

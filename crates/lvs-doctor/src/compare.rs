@@ -6,7 +6,7 @@ use anyhow::{Context, Result, ensure};
 
 use crate::report::Severity::{Critical, Note, Warning};
 use crate::report::{Director, Problems, Report};
-use crate::setup::{Instance, Keywords, Setup};
+use crate::setup::{ConfigSummary, Instance, Keywords};
 
 const ALIGN: &str = "make the configurations agree and reload";
 
@@ -15,7 +15,7 @@ const ALIGN: &str = "make the configurations agree and reload";
 struct Node<'a> {
     host: &'a str,
     state: &'a Director,
-    setup: &'a Setup,
+    setup: &'a ConfigSummary,
 }
 
 /// # Errors

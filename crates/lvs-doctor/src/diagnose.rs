@@ -51,7 +51,7 @@ fn daemons(evidence: &Evidence, found: &mut Problems) {
         setup
             .is_some_and(|setup| if name == "vrrpd" { !setup.instances.is_empty() } else { setup.has_checks })
     };
-    for (&name, failure) in &evidence.silent_daemons {
+    for (&name, failure) in &evidence.status_failures {
         let is_running = evidence.processes.contains(name);
         if is_running && (failure.timed_out || failure.reason.contains("does not answer")) {
             let cause = format!("{name} is running but does not answer");

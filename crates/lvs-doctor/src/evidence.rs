@@ -5,7 +5,7 @@ use std::net::IpAddr;
 
 use serde::Deserialize;
 
-use crate::setup::Setup;
+use crate::setup::ConfigSummary;
 
 /// The parsed output of a command, or why there is none.
 pub(crate) type Outcome<T> = Result<T, Failure>;
@@ -32,10 +32,10 @@ pub(crate) struct Evidence {
     pub processes: BTreeSet<&'static str>,
     pub is_director: bool,
     pub config_file: String,
-    pub setup: Option<Setup>,
+    pub setup: Option<ConfigSummary>,
     pub config_findings: Vec<ConfigFinding>,
     /// Why a daemon's status is missing, by daemon.
-    pub silent_daemons: BTreeMap<&'static str, Failure>,
+    pub status_failures: BTreeMap<&'static str, Failure>,
     /// An earlier sample of `vrrp`, which shows the counters that are still increasing.
     pub vrrp_before: Option<VrrpStatus>,
     pub vrrp: Option<VrrpStatus>,

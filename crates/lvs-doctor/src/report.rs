@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 pub(crate) use crate::problem::{Problem, Severity};
 use crate::ranking;
-use crate::setup::Setup;
+use crate::setup::ConfigSummary;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
@@ -63,7 +63,7 @@ pub(crate) struct Director {
     pub states: BTreeMap<String, String>,
     /// The drained real servers; `None` unless tcpcheck answers.
     pub drained: Option<BTreeSet<String>>,
-    pub config: Option<Setup>,
+    pub config: Option<ConfigSummary>,
 }
 
 impl Report {

@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 pub(crate) type Keywords = BTreeMap<String, String>;
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub(crate) struct Setup {
+pub(crate) struct ConfigSummary {
     pub instances: Vec<Instance>,
     /// By [`service_name`].
     pub services: BTreeMap<String, Service>,
@@ -48,7 +48,7 @@ pub(crate) struct Server {
     pub weight: u32,
 }
 
-impl Setup {
+impl ConfigSummary {
     pub(crate) fn of(config: &Config) -> Self {
         let mut services: BTreeMap<_, _> =
             desired::with_all_alive(config).services.iter().map(|(key, entry)| service(key, entry)).collect();

@@ -83,11 +83,11 @@ mod tests {
         assert!(watch("--check").is_err(), "check is a subcommand, not a flag");
         assert!(watch("--clear-on-exit --ipvs").is_ok());
         let held = |flags: &str| watch(flags).unwrap();
-        assert!(held("--hold-down 10m --hold-down-max 5m").contradiction().is_some());
+        assert!(held("--hold-down 10m --hold-down-max 5m").conflict().is_some());
         for (flags, most) in [("", 600), (" --hold-down-max 10m", 600), (" --hold-down-max 20m", 1200)] {
             let flags = format!("--hold-down 10m{flags}");
             let held = held(&flags);
-            assert_eq!(held.contradiction(), None);
+            assert_eq!(held.conflict(), None);
             assert_eq!(held.options().hold_down.unwrap().max, Duration::from_secs(most));
         }
         assert_eq!(held("--hold-down 1s").options().hold_down.unwrap().max, Duration::from_secs(300));

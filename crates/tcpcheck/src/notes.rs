@@ -3,4 +3,4 @@
 use log::Level;
 
 /// Messages with their log levels. They go to the terminal if logging has not started yet.
-pub(crate) type Notes = Vec<(Level, String)>;
+pub(crate) type LogLines = Vec<(Level, String)>;

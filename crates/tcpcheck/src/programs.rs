@@ -10,7 +10,7 @@ use lvs_core::runtime::scripts::accounts::Accounts;
 use lvs_core::runtime::scripts::job::{Job, ScriptPolicy};
 use lvs_core::runtime::scripts::script_warnings;
 
-use crate::notes::Notes;
+use crate::notes::LogLines;
 
 /// The programs that may be run, keyed by name, user and group.
 #[derive(Debug, Default)]
@@ -23,15 +23,15 @@ pub(crate) struct Programs {
 impl Programs {
     /// Resolves and validates the programs of a configuration. The notes report rejected programs and those that non-root users
     /// can modify. As in keepalived, a MISC_CHECK with a rejected program is removed, so its server counts as up.
-    pub(crate) fn prepare(config: &mut Config) -> (Self, Notes) {
-        let mut review = Review { scripts: ScriptPolicy::new(&config.global), ..Review::default() };
+    pub(crate) fn prepare(config: &mut Config) -> (Self, LogLines) {
+        let mut validator = Validator { scripts: ScriptPolicy::new(&config.global), ..Validator::default() };
         for vs in &mut config.virtual_servers {
             for command in vs.notifiers() {
-                review.allow(command, "this notify script is skipped");
+                validator.allow(command, "this notify script is skipped");
             }
             for server in &mut vs.real_servers {
                 server.checks.retain(|check| match &check.kind {
-                    CheckKind::Misc(misc) => review
+                    CheckKind::Misc(misc) => validator
                         .allow(&misc.command, "this health check is disabled and treats its server as up"),
                     _ => true,
                 });
@@ -39,20 +39,20 @@ impl Programs {
         }
         for fifo in pipes(config) {
             if let Some(command) = &fifo.script {
-                review.allow(command, "no reader is started for the FIFO");
+                validator.allow(command, "no reader is started for the FIFO");
             }
             // Only fill the cache here. Errors are reported when the FIFO is opened.
-            let _ = review.accounts.owner_of(&fifo);
+            let _ = validator.accounts.owner_of(&fifo);
         }
-        let place = |messages: PlacedNote| {
+        let place = |messages: LocatedMessage| {
             (messages.level, format!("{}: {}", config.files.show(messages.place), messages.text))
         };
         let audit = script_warnings::startup_warnings(config, Tool::Tcpcheck)
             .into_iter()
             .map(|line| (Level::Warn, line));
         (
-            Self { allowed: review.allowed, accounts: review.accounts },
-            review.messages.into_iter().map(place).chain(audit).collect(),
+            Self { allowed: validator.allowed, accounts: validator.accounts },
+            validator.messages.into_iter().map(place).chain(audit).collect(),
         )
     }
 
@@ -79,7 +79,7 @@ pub(crate) fn pipes(config: &Config) -> impl Iterator<Item = Fifo> {
     both.into_iter().chain(global.lvs_fifo.clone())
 }
 
-/// Strips the arguments from a command, because [`Review`] validates only the program.
+/// Strips the arguments from a command, because [`Validator`] validates only the program.
 fn program(command: &Command) -> Command {
     let argv = command.argv.first().cloned().into_iter().collect();
     Command { argv: At::new(argv, command.argv.place), ..command.clone() }
@@ -87,22 +87,22 @@ fn program(command: &Command) -> Command {
 
 /// Validates each distinct program once.
 #[derive(Default)]
-struct Review {
+struct Validator {
     scripts: ScriptPolicy,
     accounts: Accounts,
     allowed: HashMap<Command, Job>,
     refused: HashSet<Command>,
-    messages: Vec<PlacedNote>,
+    messages: Vec<LocatedMessage>,
 }
 
 /// A log message with its location in the configuration.
-struct PlacedNote {
+struct LocatedMessage {
     level: Level,
     place: lvs_core::conf::Place,
     text: String,
 }
 
-impl Review {
+impl Validator {
     /// Returns true if a command may be run. Problems are recorded once per program, with `otherwise` as the consequence.
     fn allow(&mut self, command: &Command, otherwise: &str) -> bool {
         let program = program(command);
@@ -111,14 +111,15 @@ impl Review {
         }
         let place = command.argv.place;
         match self.scripts.prepare_with_accounts(&program, &mut self.accounts) {
-            Ok((job, hole)) => {
-                let text = hole.map(|hole| format!("{hole} (enable_script_security would refuse it)"));
-                self.messages.extend(text.map(|text| PlacedNote { level: Level::Warn, place, text }));
+            Ok((job, weakness)) => {
+                let text =
+                    weakness.map(|weakness| format!("{weakness} (enable_script_security would refuse it)"));
+                self.messages.extend(text.map(|text| LocatedMessage { level: Level::Warn, place, text }));
                 self.allowed.insert(program, job);
                 true
             }
             Err(why) => {
-                self.messages.push(PlacedNote {
+                self.messages.push(LocatedMessage {
                     level: Level::Error,
                     place,
                     text: format!("{why}: {otherwise}"),

@@ -26,22 +26,22 @@ fn table() -> Vec<Entry> {
     Client::open().ok().and_then(|mut client| entries(&mut client).ok()).unwrap_or_default()
 }
 
-/// The TCP services of the table.
+/// Returns the TCP services in the kernel's table.
 pub(super) fn tcp_services() -> Vec<Candidate> {
     services(&table(), "-t")
 }
 
-/// The UDP services of the table.
+/// Returns the UDP services in the kernel's table.
 pub(super) fn udp_services() -> Vec<Candidate> {
     services(&table(), "-u")
 }
 
-/// The firewall marks of the table.
+/// Returns the firewall marks in the kernel's table.
 pub(super) fn marks() -> Vec<Candidate> {
     services(&table(), "-f")
 }
 
-/// The real servers of the table, or of the services that the line names.
+/// Returns the real servers of the services named on the command line, or else of all services.
 pub(super) fn real_servers() -> Vec<Candidate> {
     let line: Vec<String> = std::env::args().collect();
     servers(&table(), &line.iter().map(String::as_str).collect::<Vec<_>>())

@@ -36,7 +36,7 @@ pub(super) fn run(args: &Args) -> Result<u8, Failure> {
 }
 
 fn json(all: &[(ServiceState, Vec<ServerState>)]) -> String {
-    let lines: Vec<_> = all.iter().map(|(service, servers)| facts(service, servers)).collect();
+    let lines: Vec<_> = all.iter().map(|(service, servers)| hash_inputs(service, servers)).collect();
     let each = all.iter().zip(&lines).map(|((service, servers), line)| {
         let sum = format!("{:016x}", sum(line));
         json!({ "service": service.key.to_string(), "sum": sum, "real_servers": servers.len() })
@@ -50,7 +50,7 @@ fn text(all: &[(ServiceState, Vec<ServerState>)], each: bool) -> String {
         return "no service uses sh or mh; use scheduler mh to make directors choose the same servers\n"
             .to_owned();
     }
-    let lines: Vec<_> = all.iter().map(|(service, servers)| facts(service, servers)).collect();
+    let lines: Vec<_> = all.iter().map(|(service, servers)| hash_inputs(service, servers)).collect();
     let servers = all.iter().map(|(_, servers)| servers.len()).sum();
     let (services, servers) = (pluralize(all.len(), "service"), pluralize(servers, "real server"));
     let mut text = format!("{:016x}  {services}, {servers}\n", sum(&lines.concat()));
@@ -62,7 +62,7 @@ fn text(all: &[(ServiceState, Vec<ServerState>)], each: bool) -> String {
 }
 
 /// Serializes the inputs of a service's hash table, including the order of its servers.
-fn facts(service: &ServiceState, servers: &[ServerState]) -> String {
+fn hash_inputs(service: &ServiceState, servers: &[ServerState]) -> String {
     let s = &service.service;
     let servers = servers.iter().map(|s| format!(" {} {}", s.endpoint, s.server.weight));
     format!("{} {} {}{}\n", service.key, s.scheduler, s.flags.0, servers.collect::<String>())

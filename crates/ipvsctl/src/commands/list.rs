@@ -49,7 +49,8 @@ fn thresholds(server: &Server) -> Option<(u32, u32)> {
 /// Formats the table in the columns of -Ln with any thresholds, followed by the timeouts and sync daemons.
 fn text(s: &Snapshot) -> Result<String, std::fmt::Error> {
     use std::fmt::Write;
-    let layout = Layout { columns: Columns::TunInfo, exact: true, dialect: Dialect::Ours, spell: &Numeric };
+    let layout =
+        Layout { columns: Columns::TunInfo, exact: true, dialect: Dialect::Ours, formatter: &Numeric };
     let mut out = String::new();
     heading(&mut out, s.info)?;
     layout.titles(&mut out)?;

@@ -10,14 +10,14 @@ const CODE_INCLUDE_MISSING: &str = "include-missing";
 
 const CODE_TOO_LARGE: &str = "too-large";
 
-/// The code of a finding that would only repeat the message of [`not_understood`].
+/// The code of a finding that would only repeat the message of [`unrecognized_format`].
 const CODE_NOTHING_HERE: &str = "nothing-here";
 
 /// The number of characters quoted from the first line.
 const MAX_QUOTED_CHARS: usize = 40;
 
 /// Returns the error message for a file in no known format. It lists the supported formats and adds a hint.
-pub(crate) fn not_understood(name: &str, text: &str, findings: &[Diag]) -> String {
+pub(crate) fn unrecognized_format(name: &str, text: &str, findings: &[Diag]) -> String {
     let cause = |d: &Diag| match d.code {
         CODE_INCLUDE_MISSING | CODE_TOO_LARGE => Some(d.message.clone()),
         _ => d.help.clone(),

@@ -4,7 +4,7 @@ use std::io::{self, Read};
 
 use lvs_core::conf;
 
-use crate::formats::{Form, form};
+use crate::formats::{InputFormat, detect_format};
 
 /// The line length limit. A typical rule line has about 100 bytes.
 pub(crate) const MAX_LINE_BYTES: usize = 1 << 20;
@@ -52,7 +52,8 @@ pub(crate) fn whole(mut input: impl Read) -> Result<Vec<u8>, InputError> {
     // JSON may be one line.
     let mut lines = None;
     while input.by_ref().take(MAX_LINE_BYTES as u64).read_to_end(&mut text)? > 0 {
-        let lines = *lines.get_or_insert_with(|| form(&String::from_utf8_lossy(&text)) != Form::Json);
+        let lines =
+            *lines.get_or_insert_with(|| detect_format(&String::from_utf8_lossy(&text)) != InputFormat::Json);
         while let Some(length) = text[start..].iter().take(MAX_LINE_BYTES + 1).position(|b| *b == b'\n') {
             (number, start) = (number + 1, start + length + 1);
         }

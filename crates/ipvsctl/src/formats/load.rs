@@ -31,7 +31,7 @@ const SNIFF_BYTES: u64 = 64 * 1024;
 
 /// The format of an input file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Form {
+pub(crate) enum InputFormat {
     /// keepalived.conf.
     Keepalived,
     /// The JSON of `list --json`.
@@ -41,14 +41,14 @@ pub(crate) enum Form {
 }
 
 /// Detects the format from the first line that is neither blank nor a comment.
-pub(crate) fn form(text: &str) -> Form {
+pub(crate) fn detect_format(text: &str) -> InputFormat {
     let mut lines = text.lines().map(str::trim_start);
     match lines.find(|l| !l.is_empty() && !l.starts_with(['#', '!'])) {
-        Some(line) if line.starts_with(['{', '[']) => Form::Json,
-        Some(line) if line.starts_with('-') || line.starts_with("ipvsadm") => Form::Rules,
+        Some(line) if line.starts_with(['{', '[']) => InputFormat::Json,
+        Some(line) if line.starts_with('-') || line.starts_with("ipvsadm") => InputFormat::Rules,
         // An empty file means an empty table in every format.
-        None => Form::Rules,
-        Some(_) => Form::Keepalived,
+        None => InputFormat::Rules,
+        Some(_) => InputFormat::Keepalived,
     }
 }
 
@@ -126,10 +126,10 @@ pub(crate) struct PruneArgs {
 /// # Errors
 /// Fails if the file cannot be read or its table has errors, and lists them all. With --prune, also fails if any part
 /// was skipped or the table is empty.
-pub(crate) fn table(file: &str, purpose: PruneArgs) -> Result<Table, Failure> {
-    let strictness = if purpose.prune { Strictness::Prune } else { Strictness::Table };
+pub(crate) fn table(file: &str, prune_args: PruneArgs) -> Result<Table, Failure> {
+    let strictness = if prune_args.prune { Strictness::Prune } else { Strictness::Table };
     let table = Table::from(content(file, strictness)?);
-    if purpose.prune && !purpose.allow_empty && table.services.is_empty() {
+    if prune_args.prune && !prune_args.allow_empty && table.services.is_empty() {
         return Err(Failure::Usage(format!("{}: {}", name(file), guard::EMPTY_TABLE_ERROR)));
     }
     Ok(table)
@@ -169,12 +169,12 @@ fn content(file: &str, strictness: Strictness) -> Result<Content, Failure> {
     let name = name(file);
     let bytes = bytes(file).map_err(|why| Failure::Usage(format!("{name}: {why}")))?;
     let text = lossy(&bytes);
-    match form(&text) {
-        Form::Keepalived => {
+    match detect_format(&text) {
+        InputFormat::Keepalived => {
             let conf::Parsed { config, auth_hmac, mut findings, .. } =
                 conf::parse_with_auth(name, &bytes, &mut Disk::default(), &env());
             if config.outline.known == 0 {
-                return Err(Failure::Usage(guard::not_understood(name, &text, &findings)));
+                return Err(Failure::Usage(guard::unrecognized_format(name, &text, &findings)));
             }
             if strictness == Strictness::Prune {
                 guard::skipped_is_error(&mut findings, &config.outline);
@@ -185,14 +185,14 @@ fn content(file: &str, strictness: Strictness) -> Result<Content, Failure> {
             report(&findings, |d| strictness.stops(d))?;
             Ok(Content::Config(Box::new(config), auth_hmac))
         }
-        Form::Json => match json::read(&text) {
+        InputFormat::Json => match json::read(&text) {
             Ok((document, table)) => {
                 warn_ignored(name, &document.dropped(&text));
                 Ok(Content::Table(table))
             }
             Err(e) => Err(Failure::Usage(format!("{name}:{}:{}: {}", e.line, e.column, e.text))),
         },
-        Form::Rules => {
+        InputFormat::Rules => {
             let (mut wrong, mut dropped) = (Vec::new(), Vec::new());
             let table = rules::table(&text, &System, |line, _, found| match found {
                 Ok((_, all)) => dropped.extend(all.into_iter().map(|d| (line, d))),
@@ -238,7 +238,7 @@ fn is_oversized_config(path: &Path) -> bool {
     };
     let mut first = Vec::new();
     file.take(SNIFF_BYTES).read_to_end(&mut first).is_ok()
-        && form(&String::from_utf8_lossy(&first)) == Form::Keepalived
+        && detect_format(&String::from_utf8_lossy(&first)) == InputFormat::Keepalived
 }
 
 /// Reports all findings together: as the error if `stops` is true for any of them, otherwise on standard error.

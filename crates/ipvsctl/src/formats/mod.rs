@@ -1,6 +1,6 @@
 //! Reads a table from a keepalived.conf, the JSON of `list --json`, or rule lines. The name `-` means standard input.
 //!
-//! `form` detects the format. `table` returns a file's IPVS table, and `read` its full contents.
+//! `detect_format` detects the format. `table` returns a file's IPVS table, and `read` its full contents.
 
 pub(crate) mod guard;
 pub(crate) mod input;
@@ -9,5 +9,5 @@ mod load;
 pub(crate) mod rules;
 
 pub(crate) use load::{
-    ConfigId, Content, FileArg, Form, PruneArgs, bytes, form, name, read, table, table_of,
+    ConfigId, Content, FileArg, InputFormat, PruneArgs, bytes, detect_format, name, read, table, table_of,
 };

@@ -4,88 +4,88 @@ use lvs_core::ipvs::plan::Op;
 use lvs_core::rule::{self, Command};
 use lvs_core::sys::resolver::System;
 
-use super::{Persona, help, list, report_changes, restore, save};
+use super::{ProgramName, help, list, report_changes, restore, save};
 use crate::formats::input;
-use crate::ipvsadm::session::{ExitError, MISSING, REFUSED, Session};
+use crate::ipvsadm::session::{ExitError, Invocation, MISSING, REFUSED};
 use crate::output::print_error;
 
 /// Runs a command line and returns the exit status. Without arguments, it lists the table.
-pub(crate) fn run(persona: Persona, words: &[String], subcommand_help: fn() -> String) -> u8 {
+pub(crate) fn run(program: ProgramName, words: &[String], subcommand_help: fn() -> String) -> u8 {
     let parse = || -> Result<Command, ExitError> {
         if words.is_empty() {
             return Ok(Command::List(rule::List::default()));
         }
         // Accept -V as the subcommands do. ipvsadm has no such option.
-        if !persona.exact() && words == ["-V"] {
+        if !program.emulates_ipvsadm() && words == ["-V"] {
             return Ok(Command::Version);
         }
         let (command, dropped) = rule::parse_with_dropped(words.iter().map(String::as_str), &System)?;
-        if !persona.exact() {
-            dropped.iter().for_each(|d| print_error(persona.name(), d));
+        if !program.emulates_ipvsadm() {
+            dropped.iter().for_each(|d| print_error(program.name(), d));
         }
         Ok(command)
     };
     // ipvsctl's help needs neither privileges nor IPVS, but ipvsadm opens IPVS before it parses its options.
-    let early = if persona.exact() { None } else { Some(parse()) };
+    let early = if program.emulates_ipvsadm() { None } else { Some(parse()) };
     if let Some(Ok(Command::Help | Command::Version) | Err(_)) = &early {
-        return without_kernel(persona, early.unwrap_or_else(parse), subcommand_help);
+        return without_kernel(program, early.unwrap_or_else(parse), subcommand_help);
     }
-    match Session::open(persona, subcommand_help) {
+    match Invocation::open(program, subcommand_help) {
         Ok(mut s) => {
             let result = early.unwrap_or_else(parse).and_then(|command| execute(&mut s, command));
             s.finish(result)
         }
-        Err(failure) => fail(persona, &failure),
+        Err(failure) => fail(program, &failure),
     }
 }
 
-fn fail(persona: Persona, failure: &ExitError) -> u8 {
-    print_error(persona.name(), &failure.text);
+fn fail(program: ProgramName, failure: &ExitError) -> u8 {
+    print_error(program.name(), &failure.text);
     failure.status
 }
 
 fn without_kernel(
-    persona: Persona,
+    program: ProgramName,
     command: Result<Command, ExitError>,
     subcommand_help: fn() -> String,
 ) -> u8 {
-    let mut out = crate::output::Out::new();
+    let mut out = crate::output::OutputBuffer::new();
     match command {
-        Ok(Command::Version) => help::version(out.text(), persona),
-        Ok(_) => help::help(out.text(), persona, subcommand_help),
-        Err(failure) => return fail(persona, &failure),
+        Ok(Command::Version) => help::version(out.text(), program),
+        Ok(_) => help::help(out.text(), program, subcommand_help),
+        Err(failure) => return fail(program, &failure),
     }
     match out.finish() {
         Ok(()) => 0,
-        Err(e) => fail(persona, &ExitError::new(MISSING, format!("standard output: {e}"))),
+        Err(e) => fail(program, &ExitError::new(MISSING, format!("standard output: {e}"))),
     }
 }
 
 /// Executes one command and returns its exit status.
-fn execute(s: &mut Session, command: Command) -> Result<u8, ExitError> {
+fn execute(s: &mut Invocation, command: Command) -> Result<u8, ExitError> {
     match command {
         Command::Op(op) => change(s, op),
         Command::List(list) => list::run(s, &list).map(|()| 0),
         Command::Save { numeric } => save::run(s, numeric).map(|()| 0),
         Command::Restore => restore::run(s, restore::StandardInput::open()?, execute),
         Command::Help => {
-            help::help(s.out.text(), s.persona, s.subcommand_help);
+            help::help(s.out.text(), s.program, s.subcommand_help);
             Ok(0)
         }
         Command::Version => {
-            help::version(s.out.text(), s.persona);
+            help::version(s.out.text(), s.program);
             Ok(0)
         }
     }
 }
 
-fn change(s: &mut Session, op: Op) -> Result<u8, ExitError> {
+fn change(s: &mut Invocation, op: Op) -> Result<u8, ExitError> {
     let mut error = None;
     let ops = [op];
     s.client.write(&ops, |_, e| error = Some(e)).map_err(|e| ExitError::new(REFUSED, e.text))?;
     match error {
         None => {
-            report_changes::changed(s.persona, &ops);
+            report_changes::changed(s.program, &ops);
             Ok(0)
         }
         Some(e) => Err(ExitError { status: REFUSED, text: format!("{}: {e}", ops[0]), ends_restore: false }),
@@ -98,39 +98,39 @@ pub(crate) fn save_script(words: &[String]) -> u8 {
     for option in words.iter().filter(|w| w.starts_with('-')) {
         if option != "-n" {
             print_error(
-                Persona::Save.name(),
+                ProgramName::Save.name(),
                 "saves the IPVS table as rule lines; the only option is -n (no names)",
             );
             return 1;
         }
         numeric = true;
     }
-    match Session::open(Persona::Save, String::new) {
+    match Invocation::open(ProgramName::Save, String::new) {
         Ok(mut s) => {
             let result = save::run(&mut s, numeric).map(|()| 0);
             s.finish(result)
         }
-        Err(failure) => fail(Persona::Save, &failure),
+        Err(failure) => fail(ProgramName::Save, &failure),
     }
 }
 
 /// Runs as ipvsadm-restore: clears the table, then applies the rules on standard input, skipping comments.
 pub(crate) fn restore_script() -> u8 {
-    match Session::open(Persona::Restore, String::new) {
+    match Invocation::open(ProgramName::Restore, String::new) {
         Ok(mut s) => {
             let result = change(&mut s, Op::Flush).and_then(|_| restore_lines(&mut s));
             s.finish(result)
         }
-        Err(failure) => fail(Persona::Restore, &failure),
+        Err(failure) => fail(ProgramName::Restore, &failure),
     }
 }
 
-fn restore_lines(s: &mut Session) -> Result<u8, ExitError> {
+fn restore_lines(s: &mut Invocation) -> Result<u8, ExitError> {
     let text = input::standard_input().map_err(|e| ExitError::new(2, format!("standard input: {e}")))?;
     if text.contains(&0) {
         // The original script strips comments with grep, which treats such input as binary and prints no lines.
         print_error(
-            s.persona.name(),
+            s.program.name(),
             "standard input has a NUL byte in it: nothing is restored (ipvsctl -R names its line)",
         );
         return Ok(0);

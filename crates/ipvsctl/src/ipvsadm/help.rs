@@ -2,25 +2,25 @@
 
 use lvs_core::ipvs::scheduler;
 
-use crate::ipvsadm::persona::Persona;
+use crate::ipvsadm::persona::ProgramName;
 
 /// ipvsadm's version line, which scripts parse.
 const IPVSADM: &str = "ipvsadm v1.31 2019/12/24 (compiled with popt and IPVS v1.2.1)\n";
 
 /// Appends the version line.
-pub(crate) fn version(out: &mut String, persona: Persona) {
-    match persona {
-        Persona::Ipvsctl => out.push_str(concat!("ipvsctl ", env!("CARGO_PKG_VERSION"), "\n")),
+pub(crate) fn version(out: &mut String, program: ProgramName) {
+    match program {
+        ProgramName::Ipvsctl => out.push_str(concat!("ipvsctl ", env!("CARGO_PKG_VERSION"), "\n")),
         _ => out.push_str(IPVSADM),
     }
 }
 
 /// Appends the help. It starts with the version when invoked as ipvsadm, and with the subcommands otherwise.
-pub(crate) fn help(out: &mut String, persona: Persona, subcommand_help: fn() -> String) {
-    if persona.exact() {
+pub(crate) fn help(out: &mut String, program: ProgramName, subcommand_help: fn() -> String) {
+    if program.emulates_ipvsadm() {
         out.push_str(IPVSADM);
     }
-    if persona == Persona::Ipvsctl {
+    if program == ProgramName::Ipvsctl {
         out.push_str(&subcommand_help());
     }
     out.push_str(&TEXT.replace("SCHEDULERS", &schedulers().join(" ")));

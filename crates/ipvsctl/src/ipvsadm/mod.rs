@@ -1,6 +1,6 @@
 //! The ipvsadm-compatible interface, including ipvsadm-save and ipvsadm-restore.
 //!
-//! lvs-core parses the arguments (`rule::parse`), and this module executes the commands. The [`Persona`] selects
+//! lvs-core parses the arguments (`rule::parse`), and this module executes the commands. The [`ProgramName`] selects
 //! ipvsadm's or ipvsctl's output and exit statuses.
 
 pub(crate) mod complete;
@@ -15,4 +15,4 @@ mod save;
 mod session;
 
 pub(crate) use dispatch::{restore_script, run, save_script};
-pub(crate) use persona::Persona;
+pub(crate) use persona::ProgramName;

@@ -6,13 +6,13 @@ use lvs_core::ipvs::plan::Op;
 
 /// Operations with the numbers of their lines.
 #[derive(Default)]
-pub(super) struct Pending {
+pub(super) struct RestoreQueue {
     ops: OpList,
     /// The index and line number of each rule that is not on the line right after the previous rule.
     jumps: Vec<(usize, usize)>,
 }
 
-impl Pending {
+impl RestoreQueue {
     pub(super) fn with_capacity(rules: usize) -> Self {
         Self { ops: OpList::with_capacity(rules), jumps: Vec::new() }
     }
@@ -20,7 +20,7 @@ impl Pending {
     /// Appends the operation of a line.
     pub(super) fn push(&mut self, op: Op, line: usize) {
         let index = self.ops.count();
-        if self.jumps.last().is_none_or(|(first, its_line)| its_line + (index - first) != line) {
+        if self.jumps.last().is_none_or(|(first, first_line)| first_line + (index - first) != line) {
             self.jumps.push((index, line));
         }
         self.ops.push(op);
@@ -58,12 +58,12 @@ mod tests {
     proptest! {
         #[test]
         fn rules_keep_their_line_numbers(loads in vec(vec((RULE, 1usize..3), 0..30), 2)) {
-            let (mut pending, mut line) = (Pending::default(), 0);
+            let (mut pending, mut line) = (RestoreQueue::default(), 0);
             for rules in loads {
                 let mut read = Vec::new();
-                for (text, further) in rules {
+                for (text, gap) in rules {
                     let Ok(Command::Op(op)) = rule::parse(text.split(' '), &NoNames) else { panic!("{text}") };
-                    line += further;
+                    line += gap;
                     pending.push(op.clone(), line);
                     read.push((op, line));
                 }

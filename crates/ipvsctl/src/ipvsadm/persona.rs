@@ -6,7 +6,7 @@ use lvs_core::rule::Dialect;
 
 /// The name under which the program was invoked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Persona {
+pub(crate) enum ProgramName {
     /// `ipvsctl`, or any name not listed here.
     Ipvsctl,
     Ipvsadm,
@@ -14,7 +14,7 @@ pub(crate) enum Persona {
     Restore,
 }
 
-impl Persona {
+impl ProgramName {
     /// Returns the persona for `argv[0]`.
     pub(crate) fn of(name: &str) -> Self {
         match Path::new(name).file_name().and_then(|n| n.to_str()) {
@@ -36,11 +36,11 @@ impl Persona {
     }
 
     /// Returns true if the program must match ipvsadm exactly, including its bugs.
-    pub(crate) fn exact(self) -> bool {
+    pub(crate) fn emulates_ipvsadm(self) -> bool {
         self != Self::Ipvsctl
     }
 
     pub(crate) fn dialect(self) -> Dialect {
-        if self.exact() { Dialect::Ipvsadm } else { Dialect::Ours }
+        if self.emulates_ipvsadm() { Dialect::Ipvsadm } else { Dialect::Ours }
     }
 }

@@ -9,7 +9,7 @@ use lvs_core::runtime::ownership::{service_owner, table_owner};
 use nix::errno::Errno;
 use nix::unistd::{AccessFlags, access};
 
-use crate::ipvsadm::persona::Persona;
+use crate::ipvsadm::persona::ProgramName;
 use crate::output::print_error;
 use crate::saved_weights::SavedWeights;
 
@@ -19,17 +19,17 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
 const MAX_REPORTED_OPS: usize = 16;
 
 /// Updates the saved drain weights and notifies the tcpcheck daemons after `ops` were applied.
-pub(super) fn changed(persona: Persona, ops: &[Op]) {
+pub(super) fn changed(program: ProgramName, ops: &[Op]) {
     // Without the run directory there are no drains or daemons. Looking for them would cost a tenth of the run time.
     if access(table_owner::RUN_DIR, AccessFlags::F_OK) != Err(Errno::ENOENT) {
         SavedWeights::forget_changed(ops);
-        notify_daemons(persona, ops);
+        notify_daemons(program, ops);
     }
 }
 
 /// Sends the changes to every `tcpcheck watch` of this table. Responses are shown only on a terminal and never when
 /// invoked as ipvsadm, so that scripts see no extra output.
-fn notify_daemons(persona: Persona, ops: &[Op]) {
+fn notify_daemons(program: ProgramName, ops: &[Op]) {
     let mut ops: Vec<&Op> = ops.iter().filter(|op| affects_daemons(op)).collect();
     if ops.len() > MAX_REPORTED_OPS {
         // Still report service-level changes, so that the servers they remove do not look individually deleted.
@@ -48,8 +48,8 @@ fn notify_daemons(persona: Persona, ops: &[Op]) {
             };
             let message =
                 response.strip_prefix("ok\n").map(str::trim_end).filter(|message| !message.is_empty());
-            if let Some(message) = message.filter(|_| !persona.exact() && stderr().is_terminal()) {
-                print_error(persona.name(), format!("tcpcheck manages this table: {message}"));
+            if let Some(message) = message.filter(|_| !program.emulates_ipvsadm() && stderr().is_terminal()) {
+                print_error(program.name(), format!("tcpcheck manages this table: {message}"));
             }
             true
         });

@@ -19,11 +19,11 @@ use lvs_core::text::lossy;
 use nix::sys::signal::Signal;
 
 use crate::formats::input::{MAX_BAD_LINES, MAX_LINE_BYTES, long_line, too_many_bad_lines, whole};
-use crate::ipvsadm::pending::Pending;
+use crate::ipvsadm::pending::RestoreQueue;
 use crate::ipvsadm::report_changes;
-use crate::ipvsadm::session::{ExitError, REFUSED, Session, USAGE};
+use crate::ipvsadm::session::{ExitError, Invocation, REFUSED, USAGE};
 use crate::output::print_error;
-use crate::tokenize::{MAX_WORD_BYTES, is_comment, words, words_in_c};
+use crate::tokenize::{MAX_WORD_BYTES, is_comment, words, words_with_c_limits};
 
 /// The read buffer size, which holds about one batch of lines.
 const READ_BYTES: usize = 16 * 1024;
@@ -33,7 +33,7 @@ const MAX_PENDING_ADDITIONS: usize = 1 << 17;
 const SOME_FAILED: u8 = 1;
 
 /// Executes a command that does not change the table.
-pub(crate) type Execute = fn(&mut Session, Command) -> Result<u8, ExitError>;
+pub(crate) type Execute = fn(&mut Invocation, Command) -> Result<u8, ExitError>;
 
 /// A source of rule lines.
 pub(crate) trait Input: Read {
@@ -78,7 +78,7 @@ impl Input for &[u8] {
 struct Restore {
     execute: Execute,
     /// The unsent operations. They are either all additions (`adds`) or all other changes.
-    pending: Pending,
+    pending: RestoreQueue,
     adds: bool,
     /// The status of the last line, which is ipvsadm's exit status.
     last_status: u8,
@@ -91,7 +91,7 @@ struct Restore {
 }
 
 /// Applies the lines of `input` and returns the exit status.
-pub(crate) fn run(s: &mut Session, input: impl Input, execute: Execute) -> Result<u8, ExitError> {
+pub(crate) fn run(s: &mut Invocation, input: impl Input, execute: Execute) -> Result<u8, ExitError> {
     lines(s, input, execute, false)
 }
 
@@ -102,10 +102,15 @@ fn needs_conversion(first: &[u8]) -> bool {
 }
 
 /// Implements [`run`]. `begun` is true if the encoding has already been checked.
-fn lines(s: &mut Session, mut input: impl Input, execute: Execute, mut begun: bool) -> Result<u8, ExitError> {
+fn lines(
+    s: &mut Invocation,
+    mut input: impl Input,
+    execute: Execute,
+    mut begun: bool,
+) -> Result<u8, ExitError> {
     let mut restore = Restore {
         execute,
-        pending: Pending::with_capacity(MAX_PENDING_ADDITIONS),
+        pending: RestoreQueue::with_capacity(MAX_PENDING_ADDITIONS),
         adds: true,
         last_status: 0,
         failures: 0,
@@ -122,7 +127,7 @@ fn lines(s: &mut Session, mut input: impl Input, execute: Execute, mut begun: bo
         let got = read(&mut input, &mut buffer[kept..])?;
         let end = kept + got;
         let mut start = 0;
-        if !begun && !s.persona.exact() {
+        if !begun && !s.program.emulates_ipvsadm() {
             let first = &buffer[..end];
             if needs_conversion(first) {
                 let all = whole(first.chain(&mut input)).map_err(|e| ExitError::new(USAGE, e.to_string()))?;
@@ -169,20 +174,23 @@ fn unreadable(error: &io::Error) -> ExitError {
 }
 
 impl Restore {
-    fn line(&mut self, s: &mut Session, bytes: &[u8]) -> Result<(), ExitError> {
+    fn line(&mut self, s: &mut Invocation, bytes: &[u8]) -> Result<(), ExitError> {
         self.line += 1;
         let text = lossy(bytes);
-        let odd = s.persona.exact() && (bytes.len() > MAX_WORD_BYTES || bytes.contains(&0));
+        let exceeds_c_limits =
+            s.program.emulates_ipvsadm() && (bytes.len() > MAX_WORD_BYTES || bytes.contains(&0));
         let command = match rule::saved_server(&text) {
-            Some(op) if !odd => Ok((Command::Op(op), Vec::new())),
-            _ if (!s.persona.exact() && is_comment(&text)) || words(&text).next().is_none() => return Ok(()),
-            _ if odd => rule::parse_with_dropped(words_in_c(&text), &System),
+            Some(op) if !exceeds_c_limits => Ok((Command::Op(op), Vec::new())),
+            _ if (!s.program.emulates_ipvsadm() && is_comment(&text)) || words(&text).next().is_none() => {
+                return Ok(());
+            }
+            _ if exceeds_c_limits => rule::parse_with_dropped(words_with_c_limits(&text), &System),
             _ => rule::parse_with_dropped(words(&text), &System),
         };
         match command {
             Ok((Command::Op(op), dropped)) => {
-                for d in dropped.iter().filter(|_| !s.persona.exact()) {
-                    print_error(s.persona.name(), format!("line {}: {d}", self.line));
+                for d in dropped.iter().filter(|_| !s.program.emulates_ipvsadm()) {
+                    print_error(s.program.name(), format!("line {}: {d}", self.line));
                 }
                 let adds = matches!(op, Op::AddService(..) | Op::AddServer(..));
                 if adds != self.adds {
@@ -191,8 +199,8 @@ impl Restore {
                 }
                 self.pending.push(op, self.line);
                 self.last_status = 0;
-                let most = if adds { MAX_PENDING_ADDITIONS } else { BATCH };
-                if self.pending.ops().count() == most {
+                let limit = if adds { MAX_PENDING_ADDITIONS } else { BATCH };
+                if self.pending.ops().count() == limit {
                     self.send(s);
                 }
                 Ok(())
@@ -212,19 +220,19 @@ impl Restore {
     }
 
     /// Handles a line that is invalid or does not change the table.
-    fn other(&mut self, s: &mut Session, command: Result<Command, ExitError>) -> Result<(), ExitError> {
+    fn other(&mut self, s: &mut Invocation, command: Result<Command, ExitError>) -> Result<(), ExitError> {
         let ends = matches!(command, Ok(Command::Help | Command::Version));
         let result = command.and_then(|command| match command {
-            Command::Restore => Err(ExitError::new(REFUSED, "-R does not go into the input of -R; try -h")),
+            Command::Restore => Err(ExitError::new(REFUSED, "-R is not allowed in the input of -R; try -h")),
             command => (self.execute)(s, command),
         });
         match result {
             Ok(status) => {
                 self.last_status = status;
-                self.ended = ends && s.persona.exact();
+                self.ended = ends && s.program.emulates_ipvsadm();
                 Ok(())
             }
-            Err(failure) if s.persona.exact() && failure.ends_restore => {
+            Err(failure) if s.program.emulates_ipvsadm() && failure.ends_restore => {
                 Err(ExitError { text: format!("line {}: {}", self.line, failure.text), ..failure })
             }
             Err(failure) => {
@@ -235,13 +243,13 @@ impl Restore {
         }
     }
 
-    fn failed(&mut self, s: &mut Session, line: usize, text: &str) {
+    fn failed(&mut self, s: &mut Invocation, line: usize, text: &str) {
         self.failures += 1;
         s.out.flush();
-        print_error(s.persona.name(), format!("line {line}: {text}"));
+        print_error(s.program.name(), format!("line {line}: {text}"));
     }
 
-    fn send(&mut self, s: &mut Session) {
+    fn send(&mut self, s: &mut Invocation) {
         if self.pending.ops().is_empty() {
             return;
         }
@@ -259,7 +267,7 @@ impl Restore {
         // Additions are not reported, as there may be very many. tcpcheck sees them when it next reads the table, and a
         // new server has no saved drain weight.
         if !self.adds {
-            report_changes::changed(s.persona, &self.pending.ops().without(&refused));
+            report_changes::changed(s.program, &self.pending.ops().without(&refused));
         }
         if refused.last().is_some_and(|(i, _)| i + 1 == self.pending.ops().count()) {
             self.last_status = REFUSED;
@@ -267,9 +275,9 @@ impl Restore {
         self.pending.clear();
     }
 
-    fn status(&self, s: &Session) -> u8 {
+    fn status(&self, s: &Invocation) -> u8 {
         match self.failures {
-            _ if s.persona.exact() => self.last_status,
+            _ if s.program.emulates_ipvsadm() => self.last_status,
             0 => 0,
             _ => SOME_FAILED,
         }

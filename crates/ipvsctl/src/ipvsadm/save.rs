@@ -7,7 +7,7 @@ use lvs_core::ipvs::{ServerState, ServiceState};
 use lvs_core::rule::{self, Style};
 
 use crate::ipvsadm::list::{self, Print, Reader};
-use crate::ipvsadm::session::{ExitError, Session};
+use crate::ipvsadm::session::{ExitError, Invocation};
 
 struct RuleLines<'a>(Style<'a>);
 
@@ -24,9 +24,9 @@ impl Print for RuleLines<'_> {
 }
 
 /// Prints the rule that creates each service and server.
-pub(crate) fn run(s: &mut Session, numeric: bool) -> Result<(), ExitError> {
+pub(crate) fn run(s: &mut Invocation, numeric: bool) -> Result<(), ExitError> {
     let services = list::services(s)?;
-    let spell = list::spelling(s, numeric, Reader::Restore, &services)?;
-    let lines = RuleLines(Style { dialect: s.persona.dialect(), spell: spell.as_ref() });
+    let formatter = list::spelling(s, numeric, Reader::Restore, &services)?;
+    let lines = RuleLines(Style { dialect: s.program.dialect(), spell: formatter.as_ref() });
     list::each(s, &services, true, &lines)
 }

@@ -6,8 +6,8 @@ use lvs_core::ipvs::{Info, IpvsError};
 use lvs_core::rule::ParseError;
 use lvs_core::sys::netlink::ipvs::Client;
 
-use crate::ipvsadm::persona::Persona;
-use crate::output::{Out, print_error};
+use crate::ipvsadm::persona::ProgramName;
+use crate::output::{OutputBuffer, print_error};
 
 /// The exit status for missing IPVS, missing privileges or an invalid command line.
 pub(crate) const USAGE: u8 = 2;
@@ -45,40 +45,40 @@ impl From<IpvsError> for ExitError {
 }
 
 /// The kernel connection and output buffer of one invocation.
-pub(crate) struct Session {
-    pub(crate) persona: Persona,
+pub(crate) struct Invocation {
+    pub(crate) program: ProgramName,
     pub(crate) client: Client,
     pub(crate) info: Info,
-    pub(crate) out: Out,
+    pub(crate) out: OutputBuffer,
     /// Returns the part of `-h` that lists the subcommands.
     pub(crate) subcommand_help: fn() -> String,
 }
 
-impl Session {
+impl Invocation {
     /// Connects to the kernel's IPVS.
-    pub(crate) fn open(persona: Persona, subcommand_help: fn() -> String) -> Result<Self, ExitError> {
+    pub(crate) fn open(program: ProgramName, subcommand_help: fn() -> String) -> Result<Self, ExitError> {
         let mut client = Client::open().map_err(|e| ExitError::new(USAGE, e.to_string()))?;
         let info = client.info().map_err(|e| ExitError::new(USAGE, e.text))?;
-        Ok(Self { persona, client, info, out: Out::new(), subcommand_help })
+        Ok(Self { program, client, info, out: OutputBuffer::new(), subcommand_help })
     }
 
     /// Flushes the output, prints any error and returns the exit status.
     ///
     /// The session is leaked on purpose: the process exits next, which frees memory faster.
     pub(crate) fn finish(self, result: Result<u8, ExitError>) -> u8 {
-        let mut it = ManuallyDrop::new(self);
-        let written = it.out.finish();
+        let mut invocation = ManuallyDrop::new(self);
+        let written = invocation.out.finish();
         let status = match result {
             Ok(status) => status,
             Err(failure) => {
-                print_error(it.persona.name(), &failure.text);
+                print_error(invocation.program.name(), &failure.text);
                 failure.status
             }
         };
         match written {
             Ok(()) => status,
             Err(e) => {
-                print_error(it.persona.name(), format!("standard output: {e}"));
+                print_error(invocation.program.name(), format!("standard output: {e}"));
                 MISSING
             }
         }

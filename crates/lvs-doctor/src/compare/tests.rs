@@ -11,7 +11,7 @@ const CONFIG: &str = "global_defs {\nlvs_sync_daemon eth0 VI id 7\n}\n\
 /// Returns the report of director 1 or 2 after a round trip through JSON.
 fn report(number: u8, config: &str, state: &str) -> Report {
     let text = config.replace("PEER", &format!("10.0.0.{}", 3 - number));
-    let setup = Setup::of(&parse("test", text.as_bytes(), &mut NoFiles, &Env::default()).0);
+    let setup = ConfigSummary::of(&parse("test", text.as_bytes(), &mut NoFiles, &Env::default()).0);
     let director = Director {
         addresses: [[10, 0, 0, number].into()].into(),
         states: setup.instances.iter().map(|instance| (instance.name.clone(), state.to_owned())).collect(),

@@ -45,7 +45,7 @@ impl Attempt {
     }
 
     /// Starts an SMTP check.
-    pub(crate) fn greet(smtp: &Arc<SmtpCheck>) -> io::Result<Self> {
+    pub(crate) fn smtp_session(smtp: &Arc<SmtpCheck>) -> io::Result<Self> {
         Ok(Self::SmtpSession(Box::new(SmtpSession::begin(smtp)?)))
     }
 
@@ -77,7 +77,7 @@ impl Attempt {
                 Err(e) => Outcome::from_error(&e),
             }),
             Self::HttpCheck(fetch) => fetch.ready(elapsed),
-            Self::SmtpSession(conversation) => conversation.ready(elapsed),
+            Self::SmtpSession(session) => session.ready(elapsed),
         }
     }
 }
@@ -87,7 +87,7 @@ impl AsFd for Attempt {
         match self {
             Self::Tcp(c) => c.as_fd(),
             Self::HttpCheck(fetch) => fetch.as_fd(),
-            Self::SmtpSession(conversation) => conversation.as_fd(),
+            Self::SmtpSession(session) => session.as_fd(),
         }
     }
 }

@@ -48,9 +48,9 @@ mod tests {
         assert_eq!(outcome_for(5, 2, false), added(10));
         assert_eq!(outcome_for(5, 2, true), added(-10));
         assert_eq!(outcome_for(0, 0, false), added(0));
-        let dead = |n: i64| Outcome::Fail(Reason::Answer(format!("track_file load has {n}")));
-        assert_eq!(outcome_for(5, 0, false), dead(5));
-        assert_eq!(outcome_for(-2_147_483_648, 1, false), dead(-2_147_483_648));
+        let failed = |n: i64| Outcome::Fail(Reason::Answer(format!("track_file load has {n}")));
+        assert_eq!(outcome_for(5, 0, false), failed(5));
+        assert_eq!(outcome_for(-2_147_483_648, 1, false), failed(-2_147_483_648));
         assert_eq!(outcome_for(i64::MIN, 3, true), added(i64::MAX));
     }
 }

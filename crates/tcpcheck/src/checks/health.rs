@@ -51,9 +51,9 @@ pub(crate) struct CheckState {
     /// When a server that is down started to pass every attempt.
     passing_since: Option<Time>,
     /// True if [`Verdict::Held`] was already reported for the current outage.
-    held: bool,
+    hold_reported: bool,
     /// The number of recent outages, which determines the hold-down time.
-    deaths: u32,
+    outages: u32,
     /// When the server last went up or down.
     changed: Time,
     due: Time,
@@ -76,8 +76,8 @@ impl CheckState {
             failing_since: now,
             passes: 0,
             passing_since: None,
-            held: false,
-            deaths: 0,
+            hold_reported: false,
+            outages: 0,
             changed: now,
             due,
             random,
@@ -120,8 +120,8 @@ impl CheckState {
 
     /// Returns the remaining hold-down time of a server that passes again.
     pub(crate) fn held_down(&self, now: Time) -> Option<Duration> {
-        let rest = self.hold().checked_sub(now.since(self.passing_since?));
-        rest.filter(|rest| !rest.is_zero())
+        let remaining = self.hold().checked_sub(now.since(self.passing_since?));
+        remaining.filter(|remaining| !remaining.is_zero())
     }
 
     /// Returns the timeout of one attempt.
@@ -176,10 +176,10 @@ impl CheckState {
         }
         let passing = now.since(*self.passing_since.get_or_insert(now));
         if self.passes < self.schedule.rise || passing < self.hold() {
-            self.due = now + self.schedule.interval_if_dead();
-            let rest = self.held_down(now).filter(|_| !self.held);
-            self.held |= rest.is_some();
-            return rest.map(Verdict::Held);
+            self.due = now + self.schedule.interval_while_down();
+            let remaining = self.held_down(now).filter(|_| !self.hold_reported);
+            self.hold_reported |= remaining.is_some();
+            return remaining.map(Verdict::Held);
         }
         self.up = true;
         self.changed = now;
@@ -196,20 +196,20 @@ impl CheckState {
         }
         self.failures = self.failures.saturating_add(1);
         if !self.up {
-            self.due = now + self.schedule.interval_if_dead();
+            self.due = now + self.schedule.interval_while_down();
             return std::mem::take(&mut self.assumed).then_some(Verdict::Down);
         }
         if !self.assumed && self.failures <= self.schedule.retries {
             self.due = now + self.schedule.retry_delay;
             return None;
         }
-        let calm = self.schedule.hold_down.is_some_and(|h| now.since(self.changed) > h.max);
-        self.deaths = if calm { 1 } else { self.deaths.saturating_add(1) };
+        let was_stable = self.schedule.hold_down.is_some_and(|h| now.since(self.changed) > h.max);
+        self.outages = if was_stable { 1 } else { self.outages.saturating_add(1) };
         self.up = false;
-        self.held = false;
+        self.hold_reported = false;
         self.assumed = false;
         self.changed = now;
-        self.due = now + self.schedule.interval_if_dead();
+        self.due = now + self.schedule.interval_while_down();
         Some(Verdict::Down)
     }
 
@@ -217,7 +217,7 @@ impl CheckState {
     /// and `base` for the second, and it doubles with each further outage.
     fn hold(&self) -> Duration {
         let Some(hold) = self.schedule.hold_down else { return Duration::ZERO };
-        match self.deaths {
+        match self.outages {
             0 | 1 => Duration::ZERO,
             n => hold.base.saturating_mul(1 << (n - 2).min(20)).min(hold.max),
         }

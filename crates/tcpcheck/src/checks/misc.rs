@@ -56,7 +56,7 @@ impl Commands {
             let why = format!("{}: may not be run", misc.command.argv.join(" "));
             return Ok(Started::Done(Outcome::Unknown(Reason::Answer(why))));
         };
-        if self.killed.hangs(misc, now) {
+        if self.killed.is_stuck(misc, now) {
             let why = "the command that was killed still hangs (a dead NFS server?): it is not started again";
             return Ok(Started::Done(Outcome::Fail(Reason::Answer(why.to_owned()))));
         }
@@ -77,7 +77,7 @@ impl Commands {
     /// Returns the outcome of a command that timed out. If the command never started, the outcome is inconclusive.
     pub(crate) fn timeout_outcome(&self, number: u64) -> Outcome {
         if self.children.is_queued(number) {
-            let why = "the command was not started in time: another one's start hangs";
+            let why = "the command was not started in time: starting another command hangs";
             return Outcome::Unknown(Reason::Answer(why.to_owned()));
         }
         Outcome::Fail(Reason::TimedOut)
@@ -154,7 +154,7 @@ impl Killed {
     }
 
     /// Returns true if an earlier run of this command is stuck.
-    fn hangs(&self, misc: &MiscCheck, now: Time) -> bool {
+    fn is_stuck(&self, misc: &MiscCheck, now: Time) -> bool {
         self.0.values().any(|(m, since)| **m == *misc && now.since(*since) >= KILL_GRACE_PERIOD)
     }
 }
@@ -177,11 +177,11 @@ mod tests {
         let mut killed = Killed::default();
         let at = |ms: u64| Time::from_nanos(ms * 1_000_000);
         killed.add(7, Arc::clone(&stuck), at(5000));
-        assert!(!killed.hangs(&stuck, at(5999)), "a process takes a moment to end");
-        assert!(killed.hangs(&stuck, at(6000)) && killed.hangs(&stuck, at(60_000)));
-        assert!(!killed.hangs(&other, at(60_000)));
+        assert!(!killed.is_stuck(&stuck, at(5999)), "within the grace period");
+        assert!(killed.is_stuck(&stuck, at(6000)) && killed.is_stuck(&stuck, at(60_000)));
+        assert!(!killed.is_stuck(&other, at(60_000)));
         killed.ended(7);
-        assert!(!killed.hangs(&stuck, at(60_000)));
+        assert!(!killed.is_stuck(&stuck, at(60_000)));
     }
 
     #[test]
@@ -189,15 +189,15 @@ mod tests {
         let stuck = misc("/nfs/check");
         let mut killed = Killed::default();
         let mut started = 0;
-        // Every 300 ms for an hour, each killed at once.
+        // One attempt every 300 ms for an hour. Each command is killed immediately.
         for n in 0..12_000 {
             let now = Time::from_nanos(n * 300_000_000);
-            if !killed.hangs(&stuck, now) {
+            if !killed.is_stuck(&stuck, now) {
                 started += 1;
                 killed.add(n, Arc::clone(&stuck), now);
             }
         }
-        assert_eq!(started, 4, "those of the first second");
+        assert_eq!(started, 4, "only the commands started within the grace period");
     }
 
     #[test]

@@ -128,7 +128,7 @@ impl Reason {
     }
 
     /// Returns the stable identifier of the reason for JSON output.
-    pub(crate) fn word(&self) -> &'static str {
+    pub(crate) fn code(&self) -> &'static str {
         match self {
             Self::Refused | Self::PortUnreachable => "refused",
             Self::TimedOut | Self::Silent(_) => "timeout",
@@ -176,6 +176,6 @@ mod tests {
             "network unreachable: this host, or a router on the way, has no route"
         );
         assert_eq!(host.to_string(), "host unreachable");
-        assert_eq!([network.word(), host.word()], ["unreachable"; 2]);
+        assert_eq!([network.code(), host.code()], ["unreachable"; 2]);
     }
 }

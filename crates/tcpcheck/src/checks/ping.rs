@@ -11,8 +11,7 @@ use lvs_core::sys::socket::tcp::{Dial, Source};
 
 use crate::checks::outcome::{Outcome, Reason};
 
-const NOT_ALLOWED: &str =
-    "no ping may be sent: run it as root, give its unit CAP_NET_RAW, or set net.ipv4.ping_group_range";
+const PERMISSION_HINT: &str = "not permitted to send pings: run tcpcheck as root, give its unit CAP_NET_RAW, or set net.ipv4.ping_group_range";
 /// Reported when all sequence numbers are in use.
 const EAGAIN: i32 = 11;
 
@@ -61,7 +60,7 @@ impl Pings {
             }
         };
         let socket = &mut self.sockets[index];
-        let sequence = socket.free_number().ok_or_else(|| Outcome::from_errno(EAGAIN))?;
+        let sequence = socket.free_sequence().ok_or_else(|| Outcome::from_errno(EAGAIN))?;
         if let Err(e) = socket.socket.send_request(host, sequence) {
             // A recreated interface has a new index, so a socket bound to the old one must be reopened.
             if source.as_ref().is_none_or(|s| s.device.is_none()) {
@@ -96,7 +95,7 @@ fn open(family: Family, source: Option<&Source>, poll: &Poll, token: u64) -> Res
     // Choose an identifier that other programs on this host are unlikely to use.
     let identifier = std::process::id() as u16 ^ (token as u16) << 8;
     let socket = EchoSocket::open(family, source, identifier).map_err(|e| match e.kind() {
-        io::ErrorKind::PermissionDenied => Outcome::Unknown(Reason::Answer(NOT_ALLOWED.to_owned())),
+        io::ErrorKind::PermissionDenied => Outcome::Unknown(Reason::Answer(PERMISSION_HINT.to_owned())),
         _ => Outcome::from_error(&e),
     })?;
     poll.add(&socket, token, Interest::Read).map_err(|e| Outcome::from_error(&e))?;
@@ -105,7 +104,7 @@ fn open(family: Family, source: Option<&Source>, poll: &Poll, token: u64) -> Res
 
 impl PingSocket {
     /// Returns a sequence number that no pending request uses.
-    fn free_number(&mut self) -> Option<u16> {
+    fn free_sequence(&mut self) -> Option<u16> {
         for _ in 0..=u16::MAX {
             self.last = self.last.wrapping_add(1);
             if !self.waiting.contains_key(&self.last) {

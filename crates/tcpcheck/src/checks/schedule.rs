@@ -66,11 +66,11 @@ impl Default for Schedule {
 impl Schedule {
     /// The time between two attempts on a server that is down. It is no shorter than for a healthy server, so that a rate limit
     /// that admits the regular checks cannot keep the server down.
-    pub(crate) fn interval_if_dead(&self) -> Duration {
+    pub(crate) fn interval_while_down(&self) -> Duration {
         self.interval.max(MIN_INTERVAL)
     }
 
-    /// The wait for an attempt that is overdue: the first one on a server that is down, or one that this host could not make.
+    /// The delay of an overdue attempt: the first one on a server that is down, or the one after a local error.
     pub(crate) fn short_interval(&self) -> Duration {
         self.retry_delay.min(self.interval).max(MIN_INTERVAL)
     }
@@ -100,7 +100,7 @@ impl fmt::Display for Schedule {
         write!(f, "every {:?}, {:?} for an answer, ", self.interval, self.timeout)?;
         write!(f, "{} more tries {:?} apart: ", self.retries, self.retry_delay)?;
         write!(f, "dead after at most {refused:?} (refused) or {silent:?} (silent), ")?;
-        write!(f, "back within {:?}", self.interval_if_dead() * self.rise)?;
+        write!(f, "back within {:?}", self.interval_while_down() * self.rise)?;
         match self.hold_down {
             Some(hold) => write!(f, ", held down for {:?} or more from its second outage on", hold.base),
             None => Ok(()),

@@ -125,7 +125,7 @@ impl SmtpSession {
 
 impl Awaited {
     /// Returns the prefix for error messages and the required reply code.
-    fn wanted(self) -> (&'static str, u16) {
+    fn expected(self) -> (&'static str, u16) {
         match self {
             Self::Greeting => ("greeting", 220),
             Self::Helo => ("HELO answered with", 250),
@@ -134,7 +134,7 @@ impl Awaited {
     }
 
     fn validate(self, reply: &Reply<'_>) -> Result<(), SmtpError> {
-        let (what, code) = self.wanted();
+        let (what, code) = self.expected();
         if reply.code == code {
             Ok(())
         } else {
@@ -174,14 +174,14 @@ impl<'a> Reply<'a> {
             let Some(text) = line.strip_suffix(b"\n") else { break };
             let text = text.strip_suffix(b"\r").unwrap_or(text);
             let code = text.first_chunk::<3>().filter(|c| c.iter().all(u8::is_ascii_digit));
-            let no_answer = || SmtpError::NotSmtp(printable(text));
-            let code = code.ok_or_else(no_answer)?.iter().fold(0, |n, d| n * 10 + u16::from(d - b'0'));
+            let not_smtp = || SmtpError::NotSmtp(printable(text));
+            let code = code.ok_or_else(not_smtp)?.iter().fold(0, |n, d| n * 10 + u16::from(d - b'0'));
             match text.get(3) {
                 Some(b'-') => {}
                 None | Some(b' ') => {
                     return Ok(Some(Self { code, text: text.get(4..).unwrap_or_default(), length }));
                 }
-                Some(_) => return Err(no_answer()),
+                Some(_) => return Err(not_smtp()),
             }
         }
         if bytes.len() < MAX_REPLY_BYTES { Ok(None) } else { Err(SmtpError::TooLong) }

@@ -25,7 +25,7 @@ use crate::checks::schedule::Schedule;
 use crate::checks::smtp::SmtpCheck;
 use crate::checks::{MiscCheck, Task};
 use crate::config::options::Options;
-use crate::config::vips::{by_vips, vips};
+use crate::config::vips::{expand_via_vip, vips};
 
 /// Identifies a real server by its indexes in the configuration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -51,19 +51,19 @@ pub(crate) struct CheckKey {
 
 /// A configured check and the real servers that use it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct WantedCheck {
+pub(crate) struct ConfiguredCheck {
     pub key: CheckKey,
     /// Real servers whose state this check decides; never empty.
     pub servers: SmallVec<[ServerId; 1]>,
 }
 
 /// Returns the distinct checks of a configuration, in configuration order.
-pub(crate) fn wanted_checks(config: &Config, options: &Options) -> Vec<WantedCheck> {
+pub(crate) fn configured_checks(config: &Config, options: &Options) -> Vec<ConfiguredCheck> {
     let mut schedules: HashMap<Schedule, Arc<Schedule>> = HashMap::new();
     let mut last: Option<Arc<Schedule>> = None;
     let vips = vips(config, options);
     let tls = tls(config);
-    let mut all = Checks::default();
+    let mut all = CheckSet::default();
     for (id, vs, server) in servers(config) {
         for check in &server.checks {
             let Ok(task) = task(config, check, options, &tls) else { continue };
@@ -77,7 +77,7 @@ pub(crate) fn wanted_checks(config: &Config, options: &Options) -> Vec<WantedChe
             last.take_if(|last| **last != schedule);
             let shared = || Arc::clone(schedules.entry(schedule).or_insert_with(|| Arc::new(schedule)));
             let schedule = last.get_or_insert_with(shared);
-            for task in by_vips(task, check, server, vips.get(id.vs as usize)) {
+            for task in expand_via_vip(task, check, server, vips.get(id.vs as usize)) {
                 let schedule = Arc::clone(schedule);
                 all.add(CheckKey { task: Arc::new(task), schedule, alpha, log_all_failures }, id);
             }
@@ -88,25 +88,25 @@ pub(crate) fn wanted_checks(config: &Config, options: &Options) -> Vec<WantedChe
 
 /// Collects checks and merges duplicates.
 #[derive(Default)]
-struct Checks {
-    all: Vec<WantedCheck>,
+struct CheckSet {
+    all: Vec<ConfiguredCheck>,
     /// Indexes into `all` by key hash. A map keyed by `CheckKey` would store every key twice.
     indexes: HashMap<u64, SmallVec<[u32; 1]>>,
     hasher: RandomState,
 }
 
-impl Checks {
+impl CheckSet {
     fn add(&mut self, key: CheckKey, id: ServerId) {
         // Equal schedules share one allocation, so the pointer identifies them.
         let hash = self.hasher.hash_one((&key.task, Arc::as_ptr(&key.schedule)));
-        let alike = self.indexes.entry(hash).or_default();
-        let place = alike.iter().copied().find(|p| self.all[*p as usize].key == key);
-        let place = place.unwrap_or_else(|| {
-            alike.push(self.all.len() as u32);
-            self.all.push(WantedCheck { key, servers: SmallVec::new() });
+        let same_hash = self.indexes.entry(hash).or_default();
+        let position = same_hash.iter().copied().find(|p| self.all[*p as usize].key == key);
+        let position = position.unwrap_or_else(|| {
+            same_hash.push(self.all.len() as u32);
+            self.all.push(ConfiguredCheck { key, servers: SmallVec::new() });
             self.all.len() as u32 - 1
         });
-        self.all[place as usize].servers.push(id);
+        self.all[position as usize].servers.push(id);
     }
 }
 
@@ -132,10 +132,10 @@ pub(crate) fn unsupported(config: &Config) -> Vec<String> {
 }
 
 /// Returns a warning if the configuration has an SSL_GET but TLS is unavailable.
-pub(crate) fn without_tls(config: &Config) -> Option<String> {
+pub(crate) fn tls_warning(config: &Config) -> Option<String> {
     let mut checks = servers(config).flat_map(|(_, _, server)| &server.checks);
     let tls = checks.any(|check| matches!(check.kind, CheckKind::Ssl(_))).then(|| tls(config))?;
-    tls.fault()
+    tls.error()
         .map(|why| format!("SSL_GET: {why}: these checks cannot run, so their servers keep their state"))
 }
 

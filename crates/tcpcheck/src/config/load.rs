@@ -30,7 +30,7 @@ pub(crate) fn disable_init_files(config: &mut Config) {
 /// Returns warnings about checks that cannot run at all, or not in the way that the flags request.
 pub(crate) fn notices(config: &Config, options: &Options) -> Vec<String> {
     let mut lines = checks::unsupported(config);
-    lines.extend(checks::without_tls(config));
-    lines.extend(vips::not_via_vip(config, options));
+    lines.extend(checks::tls_warning(config));
+    lines.extend(vips::fallback_warnings(config, options));
     lines
 }

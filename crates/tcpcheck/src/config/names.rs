@@ -20,7 +20,7 @@ pub(crate) fn name(vs: &VirtualServer) -> String {
 /// Returns a virtual server's name in keepalived's format: `[10.0.0.1]:tcp:443`, `FWM 7`, `[web]:0`.
 pub(crate) fn service(vs: &VirtualServer) -> String {
     match &*vs.target {
-        Target::Addr(vip) => bracketed(vip, &word(*vs.protocol)),
+        Target::Addr(vip) => bracketed(vip, &protocol_name(*vs.protocol)),
         Target::Mark(mark) => format!("FWM {mark}"),
         Target::Group(group) => format!("[{group}]:0"),
     }
@@ -28,13 +28,13 @@ pub(crate) fn service(vs: &VirtualServer) -> String {
 
 /// Returns a real server's name in keepalived's format: `[10.0.0.11]:tcp:443`, or `[10.0.0.11]:none:0` in a fwmark service.
 pub(crate) fn server(config: &Config, vs: &VirtualServer, endpoint: &Endpoint) -> String {
-    if is_marked(config, vs) {
+    if is_fwmark(config, vs) {
         return bracketed(&Endpoint { port: 0, ..*endpoint }, "none");
     }
-    bracketed(endpoint, &word(*vs.protocol))
+    bracketed(endpoint, &protocol_name(*vs.protocol))
 }
 
-fn is_marked(config: &Config, vs: &VirtualServer) -> bool {
+fn is_fwmark(config: &Config, vs: &VirtualServer) -> bool {
     let marks = |g: &ServerGroup| g.entries.iter().all(|e| matches!(**e, GroupEntry::Mark { .. }));
     match &*vs.target {
         Target::Addr(_) => false,
@@ -43,7 +43,7 @@ fn is_marked(config: &Config, vs: &VirtualServer) -> bool {
     }
 }
 
-fn word(protocol: Protocol) -> String {
+fn protocol_name(protocol: Protocol) -> String {
     protocol.to_string().to_lowercase()
 }
 

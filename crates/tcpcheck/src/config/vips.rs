@@ -25,12 +25,12 @@ pub(super) fn vips(config: &Config, options: &Options) -> Vec<Vec<Endpoint>> {
 /// The addresses of all virtual servers and VRRP instances.
 pub(crate) fn all_vips(config: &Config) -> BTreeSet<IpAddr> {
     let served = desired::keys(config).into_iter().flatten().filter_map(|key| Some(key.vip()?.addr));
-    let moved = config.instances.iter().flat_map(|i| i.addresses.iter().chain(&i.excluded));
-    served.chain(moved.map(|a| a.prefix.addr)).collect()
+    let vrrp_vips = config.instances.iter().flat_map(|i| i.addresses.iter().chain(&i.excluded));
+    served.chain(vrrp_vips.map(|a| a.prefix.addr)).collect()
 }
 
 /// Expands a TCP_CHECK into one `--via vip` check for each VIP that reaches the real server. Other checks are unchanged.
-pub(super) fn by_vips(
+pub(super) fn expand_via_vip(
     task: Task,
     check: &Check,
     server: &RealServer,
@@ -38,43 +38,45 @@ pub(super) fn by_vips(
 ) -> Vec<Task> {
     let vips = vips.map(Vec::as_slice).unwrap_or_default();
     let Task::Tcp(dial) = &task else { return vec![task] };
-    if why_by_rip(check, server, vips).is_some() {
+    if fallback_reason(check, server, vips).is_some() {
         return vec![task];
     }
-    let written = check.probe.connect_to.is_written().then_some(dial.to.port);
+    let configured_port = check.probe.connect_to.is_written().then_some(dial.to.port);
     let via = |vip: &Endpoint| {
         // A service with port 0 covers all ports, so use the check's port.
-        let port = written.or(Some(vip.port).filter(|p| *p != 0)).unwrap_or(dial.to.port);
+        let port = configured_port.or(Some(vip.port).filter(|p| *p != 0)).unwrap_or(dial.to.port);
         Task::Vip(Box::new(VipCheck { vip: Endpoint::new(vip.addr, port), dial: dial.clone() }))
     };
-    vips.iter().filter(|vip| leads_to(vip, server)).map(via).collect()
+    vips.iter().filter(|vip| is_reachable_via(vip, server)).map(via).collect()
 }
 
 /// Returns true if clients of a VIP can reach a real server. A group may mix address families.
-fn leads_to(vip: &Endpoint, server: &RealServer) -> bool {
+fn is_reachable_via(vip: &Endpoint, server: &RealServer) -> bool {
     server.forward.reaches(Family::of(vip.addr), server.endpoint.addr)
 }
 
 /// Returns why a check must use the real server's own address despite `--via vip`, if it must.
-fn why_by_rip(check: &Check, server: &RealServer, vips: &[Endpoint]) -> Option<&'static str> {
+fn fallback_reason(check: &Check, server: &RealServer, vips: &[Endpoint]) -> Option<&'static str> {
     match check.kind {
         _ if vips.is_empty() => Some("a fwmark service has no VIP"),
         CheckKind::Tcp if *server.forward != Forward::Route => Some("they are not reached by DR"),
         CheckKind::Tcp if check.probe.connect_to.addr != server.endpoint.addr => {
             Some("connect_ip is not the real server's address")
         }
-        CheckKind::Tcp if !vips.iter().any(|vip| leads_to(vip, server)) => Some("no VIP is of their family"),
+        CheckKind::Tcp if !vips.iter().any(|vip| is_reachable_via(vip, server)) => {
+            Some("no VIP is of their family")
+        }
         CheckKind::Tcp => None,
         _ => Some("only a TCP_CHECK can check the VIP"),
     }
 }
 
 /// Returns a warning for each virtual server and reason where `--via vip` does not apply.
-pub(crate) fn not_via_vip(config: &Config, options: &Options) -> Vec<String> {
+pub(crate) fn fallback_warnings(config: &Config, options: &Options) -> Vec<String> {
     let vips = vips(config, options);
     let mut reasons = BTreeSet::new();
     for (id, vs, server) in servers(config).filter(|_| options.via == Via::Vip) {
-        for why in server.checks.iter().filter_map(|c| why_by_rip(c, server, &vips[id.vs as usize])) {
+        for why in server.checks.iter().filter_map(|c| fallback_reason(c, server, &vips[id.vs as usize])) {
             reasons.insert((id.vs, name(vs), why));
         }
     }
@@ -87,12 +89,12 @@ mod tests {
     use lvs_core::conf::{Env, NoFiles, parse};
 
     use super::*;
-    use crate::config::checks::wanted_checks;
+    use crate::config::checks::configured_checks;
 
     #[test]
     fn servers_are_checked_via_vips_of_their_family() {
         let server = |rip| format!("real_server {rip} 80 {{\nTCP_CHECK {{\n}}\n}}\n");
-        let asked = |vips: &str| {
+        let describe = |vips: &str| {
             let text = format!(
                 "virtual_server_group web {{\n{vips}\n}}\nvirtual_server group web {{\nlb_kind DR\nprotocol TCP\n{}{}}}\n",
                 server("10.0.0.1"),
@@ -100,15 +102,16 @@ mod tests {
             );
             let config = parse("file", text.as_bytes(), &mut NoFiles, &Env::default()).0;
             let options = Options { via: Via::Vip, ..Options::default() };
-            let asked = wanted_checks(&config, &options).into_iter().map(|check| match &*check.key.task {
-                Task::Vip(via) => format!("{} by {}", via.vip, via.dial.to),
-                Task::Tcp(dial) => dial.to.to_string(),
-                _ => String::new(),
-            });
-            (asked.collect::<Vec<_>>(), not_via_vip(&config, &options).len())
+            let describe =
+                configured_checks(&config, &options).into_iter().map(|check| match &*check.key.task {
+                    Task::Vip(via) => format!("{} by {}", via.vip, via.dial.to),
+                    Task::Tcp(dial) => dial.to.to_string(),
+                    _ => String::new(),
+                });
+            (describe.collect::<Vec<_>>(), fallback_warnings(&config, &options).len())
         };
         let (v4, v6) = ("10.0.0.100:80 by 10.0.0.1:80", "[fd00::100]:80 by [fd00::1]:80");
-        assert_eq!(asked("10.0.0.100 80\nfd00::100 80"), (vec![v4.to_owned(), v6.to_owned()], 0));
-        assert_eq!(asked("10.0.0.100 80"), (vec![v4.to_owned(), "[fd00::1]:80".to_owned()], 1));
+        assert_eq!(describe("10.0.0.100 80\nfd00::100 80"), (vec![v4.to_owned(), v6.to_owned()], 0));
+        assert_eq!(describe("10.0.0.100 80"), (vec![v4.to_owned(), "[fd00::1]:80".to_owned()], 1));
     }
 }

@@ -89,8 +89,8 @@ pub(crate) struct DrainArgs {
 /// Returns the daemon's real servers for shell completion, or nothing if the daemon does not respond.
 pub(crate) fn real_servers() -> Vec<Candidate> {
     let socket = typed_option_value("--socket").map(PathBuf::from);
-    let answer = request(socket.as_deref(), "status").ok();
-    let status: Option<Status> = answer.and_then(|body| serde_json::from_str(&body).ok());
+    let response = request(socket.as_deref(), "status").ok();
+    let status: Option<Status> = response.and_then(|body| serde_json::from_str(&body).ok());
     let state = |s: &Server| match (s.drained, s.up) {
         (true, _) => "drained",
         (false, true) => "up",
@@ -113,11 +113,12 @@ fn request_with_timeout(socket: Option<&Path>, line: &str, timeout: Duration) ->
         Some(path) => path.to_owned(),
         None => run_file(1, ".sock")?,
     };
-    let answer = control_socket::request(&path, line, timeout);
-    let answer = answer.map_err(|e| anyhow!("{}: {}", path.display(), describe_socket_error(&e, timeout)))?;
-    match answer.split_once('\n') {
+    let response = control_socket::request(&path, line, timeout);
+    let response =
+        response.map_err(|e| anyhow!("{}: {}", path.display(), describe_socket_error(&e, timeout)))?;
+    match response.split_once('\n') {
         Some(("ok", body)) => Ok(body.to_owned()),
-        Some(_) => Err(Rejected(answer.trim_end().to_owned()).into()),
+        Some(_) => Err(Rejected(response.trim_end().to_owned()).into()),
         None => bail!("{}: the daemon exited before it responded", path.display()),
     }
 }
@@ -212,9 +213,9 @@ pub(crate) fn resume(args: &ServersArgs) -> anyhow::Result<u8> {
     change("resume", args, "")
 }
 
-fn change(command: &str, args: &ServersArgs, how: &str) -> anyhow::Result<u8> {
+fn change(command: &str, args: &ServersArgs, suffix: &str) -> anyhow::Result<u8> {
     for server in &args.servers {
-        let body = request(args.daemon.socket.as_deref(), &format!("{command} {server}{how}"))?;
+        let body = request(args.daemon.socket.as_deref(), &format!("{command} {server}{suffix}"))?;
         for line in body.lines() {
             if line.starts_with(WARNING_PREFIX) {
                 print_error("tcpcheck", format_args!("{line}"));
@@ -227,11 +228,11 @@ fn change(command: &str, args: &ServersArgs, how: &str) -> anyhow::Result<u8> {
 }
 
 /// Returns the IPVS table entries of the selected servers.
-fn places(args: &ServersArgs) -> anyhow::Result<wait_idle::Places> {
-    let mut places = wait_idle::Places::new();
+fn places(args: &ServersArgs) -> anyhow::Result<wait_idle::TableEntries> {
+    let mut places = wait_idle::TableEntries::new();
     for server in &args.servers {
         match request(args.daemon.socket.as_deref(), &format!("places {server}")) {
-            Ok(answer) => places.extend(wait_idle::read_places(&answer)),
+            Ok(response) => places.extend(wait_idle::parse_entries(&response)),
             // After an upgrade, a daemon of version 0.1 may still be running. It does not support this request.
             Err(e) if e.to_string().contains("is not understood") => {
                 places.extend(wait_idle::find_in_table(*server)?);
@@ -249,9 +250,9 @@ fn places(args: &ServersArgs) -> anyhow::Result<wait_idle::Places> {
 pub(crate) fn drain(args: &DrainArgs) -> anyhow::Result<u8> {
     change("drain", &args.change, if args.now { " now" } else { "" })?;
     if let Some(timeout) = args.wait {
-        let bound = wait_idle::wait(&args.change.servers, &places(&args.change)?, timeout)?;
-        if bound > 0 {
-            let clients = pluralize(usize::try_from(bound).unwrap_or(usize::MAX), "client");
+        let persistent = wait_idle::wait(&args.change.servers, &places(&args.change)?, timeout)?;
+        if persistent > 0 {
+            let clients = pluralize(usize::try_from(persistent).unwrap_or(usize::MAX), "client");
             print_error(
                 "tcpcheck",
                 format_args!("persistence binds {clients} to it, who may still come back"),

@@ -5,7 +5,7 @@ use lvs_core::text::pluralize;
 
 use crate::config::names::name;
 use crate::monitor::Monitor;
-use crate::overrides::drain_list::{DrainMode, Drained, Drains};
+use crate::overrides::drain_list::{DrainList, DrainMode, Drained};
 
 /// Starts the lines of a response that the client prints on standard error.
 pub(crate) const WARNING_PREFIX: &str = "warning: ";
@@ -27,7 +27,7 @@ pub(crate) enum RequestError {
 pub(crate) struct DrainRequest {
     pub server: Drained,
     /// The drain list after the request.
-    pub drains: Drains,
+    pub drains: DrainList,
     /// `None` resumes the server.
     mode: Option<DrainMode>,
 }
@@ -56,7 +56,7 @@ impl DrainRequest {
         Ok(Self { server, drains, mode })
     }
 
-    /// The response, with a warning for each effect on other clients. The monitor must have applied the request.
+    /// Returns the response, with a warning for each effect on other clients. The monitor must have applied the request.
     pub(crate) fn response(&self, monitor: &Monitor) -> String {
         let server = self.server;
         let services = pluralize(monitor.services_with(server).count(), "service");

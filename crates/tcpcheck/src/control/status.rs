@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use crate::checks::outcome::Outcome;
 use crate::config::checks::ServerId;
 use crate::config::names::name;
-use crate::monitor::{Monitor, WatchedCheck};
+use crate::monitor::{Monitor, MonitoredCheck};
 use crate::passive::stall::Connections;
 
 /// A snapshot of the daemon's state.
@@ -74,7 +74,7 @@ pub(crate) struct Server {
     #[serde(default)]
     pub drained_for: Option<f64>,
     /// When and why the server last went down.
-    pub died: Option<Death>,
+    pub died: Option<Outage>,
     /// The server's health checks.
     pub checks: Vec<Check>,
     /// The server's connections in this virtual server, if the client requested them and IPVS is loaded.
@@ -84,7 +84,7 @@ pub(crate) struct Server {
 
 /// When and why a real server went down.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub(crate) struct Death {
+pub(crate) struct Outage {
     /// Seconds since the server went down.
     pub since: f64,
     /// The error of the failed check.
@@ -182,7 +182,7 @@ fn server(
         kept: health.kept,
         since: ago(monitor.changed(id), now),
         drained_for: health.drained.then(|| ago(monitor.drain_changed(id), now)),
-        died: monitor.died(id).map(|(at, why)| Death { since: ago(*at, now), reason: why.to_string() }),
+        died: monitor.died(id).map(|(at, why)| Outage { since: ago(*at, now), reason: why.to_string() }),
         checks: monitor.checks_of(id).map(|c| check(c, now)).collect(),
         connections: None,
     }
@@ -193,7 +193,7 @@ fn ago(then: Time, now: Time) -> f64 {
     (now.since(then).as_secs_f64() * 10.0).round() / 10.0
 }
 
-fn check(c: &WatchedCheck, now: Time) -> Check {
+fn check(c: &MonitoredCheck, now: Time) -> Check {
     let (latency_ms, reason) = match &c.last {
         Some(Outcome::Pass { latency, .. }) => (Some((latency.as_secs_f64() * 1e6).round() / 1e3), None),
         Some(Outcome::Fail(why) | Outcome::Unknown(why)) => (None, Some(why.to_string())),
@@ -250,8 +250,8 @@ fn line(out: &mut String, s: &Server) {
     if let Some(why) = &s.suspected {
         let _ = write!(out, "  suspected: {why}");
     }
-    if let Some(death) = s.died.as_ref().filter(|_| s.up) {
-        let _ = write!(out, "  died {} ago: {}", span(death.since), death.reason);
+    if let Some(outage) = s.died.as_ref().filter(|_| s.up) {
+        let _ = write!(out, "  died {} ago: {}", span(outage.since), outage.reason);
     }
     let _ = writeln!(out);
 }

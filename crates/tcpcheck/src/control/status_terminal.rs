@@ -165,7 +165,7 @@ mod tests {
     use crate::config::options::Options;
     use crate::monitor::tests::config;
     use crate::monitor::{Monitor, SavedState};
-    use crate::overrides::drain_list::Drains;
+    use crate::overrides::drain_list::DrainList;
     use crate::passive::stall::Connections;
 
     const SAMPLE: &str = "  REAL SERVER         STATE    FOR  WEIGHT  ACTIVE  INACTIVE  LATENCY
@@ -187,7 +187,7 @@ mod tests {
             Monitor::start(config, Options::default(), SavedState::default(), &Table::default(), 1, at(0));
         monitor.observe(0, Outcome::pass(Duration::from_micros(310)), at(1));
         monitor.observe(1, Outcome::pass(Duration::from_micros(420)), at(1));
-        monitor.set_drains(Drains::parse("192.168.15.109").0, at(10_750));
+        monitor.set_drains(DrainList::parse("192.168.15.109").0, at(10_750));
         monitor.observe(2, Outcome::Fail(Reason::Refused), at(10_988));
         monitor.settle();
         let mut status = Status::of(&monitor, 0, 0, at(11_000));

@@ -12,7 +12,7 @@ use lvs_core::time::Time;
 use super::{ADDRESSES, Daemon};
 use crate::daemon::hash_slots;
 use crate::monitor::suspend;
-use crate::scale_out::by_vip::Placement;
+use crate::scale_out::by_vip::LocalVips;
 
 impl Daemon {
     /// Subscribes to address changes if `ha_suspend`, `--announce` or `--by-vip` needs them.
@@ -29,7 +29,7 @@ impl Daemon {
             }
         }
         self.update_suspended(now);
-        self.update_placement();
+        self.update_local_vips();
     }
 
     pub(super) fn addresses_changed(&mut self) {
@@ -42,7 +42,7 @@ impl Daemon {
                 Err(e) => log::error!("this host's addresses cannot be watched: {e}"),
             }
         }
-        if self.update_placement() {
+        if self.update_local_vips() {
             self.rewrite_table(clock::now());
         }
         if suspend::is_used(self.monitor.config()) {
@@ -51,12 +51,12 @@ impl Daemon {
     }
 
     /// Rereads the local VIPs for `--by-vip`. Returns true if the addresses changed.
-    fn update_placement(&mut self) -> bool {
+    fn update_local_vips(&mut self) -> bool {
         if !self.args.by_vip {
             return false;
         }
-        match (Placement::read(), &mut self.placement) {
-            (Ok(new), Some(placement)) => return placement.update(new, clock::now()),
+        match (LocalVips::read(), &mut self.local_vips) {
+            (Ok(new), Some(local_vips)) => return local_vips.update(new, clock::now()),
             (Ok(new), none) => *none = Some(new),
             (Err(e), _) => log::error!("--by-vip: this host's addresses cannot be read: {e}"),
         }
@@ -66,19 +66,19 @@ impl Daemon {
     /// Applies the desired state of all services to the IPVS table.
     pub(super) fn rewrite_table(&mut self, now: Time) {
         let (mut want, mut gone) = (self.monitor.table(), BTreeSet::new());
-        self.place(&mut want, &mut gone);
+        self.adapt_to_host(&mut want, &mut gone);
         if let Some(table) = &mut self.table {
             table.apply(want, &gone, now);
         }
     }
 
     /// Adapts the wanted services to this host: to its kernel's `sh` slots, and to the VIPs that it holds (`--by-vip`).
-    pub(super) fn place(&self, want: &mut Table, gone: &mut BTreeSet<ServiceKey>) {
+    pub(super) fn adapt_to_host(&self, want: &mut Table, gone: &mut BTreeSet<ServiceKey>) {
         if self.args.ipvs {
             hash_slots::preserve(&self.monitor, want);
         }
-        if let Some(placement) = &self.placement {
-            placement.restrict(want, gone);
+        if let Some(local_vips) = &self.local_vips {
+            local_vips.restrict(want, gone);
         }
     }
 

@@ -41,10 +41,10 @@ impl Daemon {
     }
 
     /// Holds back new services that clients cannot reach yet until their checks have run. Called at startup and on reload.
-    pub(crate) fn wait_for_untried(&mut self, now: Time) {
+    pub(crate) fn defer_new_mh_services(&mut self, now: Time) {
         let (Some(announcer), Some(table)) = (&self.announcer, &self.table) else { return };
         let unused = |key: &ServiceKey| !table.has(key) && vip(key).is_some_and(|vip| !announcer.has(&vip));
-        self.monitor.wait_for_untried(unused, now);
+        self.monitor.defer_new_mh_services(unused, now);
     }
 
     /// Returns the checks that each VIP must wait for: those without an outcome, and those that are down and may be stale.
@@ -56,7 +56,7 @@ impl Daemon {
             all.flat_map(|v| self.monitor.keys_of(v).iter().filter_map(vip).map(move |vip| (v, vip)))
         {
             if let Some(checks) = awaited.get_mut(&vip) {
-                checks.extend(self.monitor.open_checks(v));
+                checks.extend(self.monitor.unsettled_checks(v));
             }
         }
         awaited
@@ -77,13 +77,13 @@ impl Daemon {
         let keys = health.flat_map(|(v, _)| self.monitor.keys_of(v).iter().map(move |key| (v, key)));
         // An untried service enters the table with the last outcome that its VIP waits for.
         let counts = |(v, key): &(usize, &ServiceKey)| {
-            !in_table || self.monitor.is_untried(*v) || table.is_some_and(|t| t.has(key))
+            !in_table || self.monitor.is_deferred(*v) || table.is_some_and(|t| t.has(key))
         };
         keys.filter(counts).filter_map(|(_, key)| vip(key)).collect()
     }
 
     /// Returns true if the set of VIPs to announce may have changed since the last table update.
-    pub(crate) fn has_other_vips(&mut self, leaving: Option<&BTreeSet<ServiceKey>>) -> bool {
+    pub(crate) fn vips_may_have_changed(&mut self, leaving: Option<&BTreeSet<ServiceKey>>) -> bool {
         let Some(announcer) = &mut self.announcer else { return false };
         let complete = announcer.take_complete();
         let quorums = self.monitor.health().services.iter().map(|s| s.quorum);
@@ -117,14 +117,16 @@ impl Daemon {
         }
         let Some(announcer) = &mut self.announcer else { return };
         announcer.wait_for(awaited);
-        let came = announcer.announce(served);
-        log_vips(&came, &format!("announced on {}", announcer.interface));
+        let added = announcer.announce(served);
+        log_vips(&added, &format!("announced on {}", announcer.interface));
     }
 
     /// Restores VIPs that another program has removed.
     pub(crate) fn restore_vips(&mut self, changes: &[Change]) {
-        let Some(announcer) = self.announcer.as_mut().filter(|a| a.is_disturbed(changes)) else { return };
-        for vip in announcer.look() {
+        let Some(announcer) = self.announcer.as_mut().filter(|a| a.was_modified_externally(changes)) else {
+            return;
+        };
+        for vip in announcer.refresh() {
             log::warn!("{vip} was removed from {} by another process", announcer.interface);
         }
         self.announce(clock::now());

@@ -19,7 +19,7 @@ impl Daemon {
         match &ended.outcome {
             Outcome::Fail(why) => self.log_failure(ended.check, why),
             Outcome::Unknown(why) => {
-                if let Some(line) = unknown(&mut self.unknown_log, why, ended.at) {
+                if let Some(line) = inconclusive_line(&mut self.inconclusive_log, why, ended.at) {
                     log::warn!("{line}");
                 }
             }
@@ -51,10 +51,10 @@ impl Daemon {
         self.debounce.written(now);
         let mut services = self.monitor.settle();
         if let Some((want, gone)) = &mut services {
-            self.place(want, gone);
+            self.adapt_to_host(want, gone);
         }
-        let has_news = self.has_other_vips(services.as_ref().map(|(_, gone)| gone));
-        if let Some((_, gone)) = services.as_ref().filter(|_| has_news) {
+        let vips_changed = self.vips_may_have_changed(services.as_ref().map(|(_, gone)| gone));
+        if let Some((_, gone)) = services.as_ref().filter(|_| vips_changed) {
             self.withdraw(gone);
         }
         let has_services = services.is_some();
@@ -68,7 +68,7 @@ impl Daemon {
                 table.apply(want, &gone, now);
             }
         }
-        if has_news {
+        if vips_changed {
             self.announce(now);
         }
         if has_services {
@@ -99,15 +99,17 @@ impl Daemon {
     /// Sets the line that `systemctl status` shows.
     pub(super) fn update_systemd(&mut self) {
         let health = self.monitor.health();
-        self.frame.systemd.status(|| summary(health));
+        self.runtime.systemd.status(|| summary(health));
     }
 }
 
 /// Returns the log line for a check that could not run, at most once a minute. A resource shortage affects thousands at once.
-fn unknown(limit: &mut RateLimiter, why: &Reason, now: Time) -> Option<String> {
+fn inconclusive_line(limit: &mut RateLimiter, why: &Reason, now: Time) -> Option<String> {
     let more = match limit.pass(now)? {
         0 => String::new(),
-        held => format!(" (and {} since the last message)", pluralize(held as usize, "other check")),
+        suppressed => {
+            format!(" (and {} since the last message)", pluralize(suppressed as usize, "other check"))
+        }
     };
     Some(format!("a check could not run, so its server keeps its state: {why}{more}"))
 }
@@ -132,8 +134,9 @@ mod tests {
     fn inconclusive_checks_are_logged_once_a_minute() {
         let mut limit = RateLimiter::default();
         let why = Reason::Errno(24);
-        let output: Vec<_> =
-            (0..121).filter_map(|n| unknown(&mut limit, &why, Time::from_nanos(n * 500_000_000))).collect();
+        let output: Vec<_> = (0..121)
+            .filter_map(|n| inconclusive_line(&mut limit, &why, Time::from_nanos(n * 500_000_000)))
+            .collect();
         assert_eq!(output.len(), 2, "{output:?}");
         assert!(output[0].ends_with("keeps its state: Too many open files (os error 24)"), "{output:?}");
         assert!(output[1].ends_with("(and 119 other checks since the last message)"), "{output:?}");

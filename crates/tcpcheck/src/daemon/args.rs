@@ -94,10 +94,9 @@ const HOLD_DOWN_MAX: Duration = Duration::from_secs(300);
 
 impl WatchArgs {
     /// Returns an error message if two flags conflict.
-    pub(crate) fn contradiction(&self) -> Option<&'static str> {
+    pub(crate) fn conflict(&self) -> Option<&'static str> {
         let shorter = self.hold_down_max.zip(self.hold_down).is_some_and(|(max, base)| max < base);
-        shorter
-            .then_some("--hold-down-max is shorter than --hold-down: the first wait would be the longer one")
+        shorter.then_some("--hold-down-max is shorter than --hold-down; raise it, or lower --hold-down")
     }
 
     /// Returns false if `--no-suspicion` or `TCPCHECK_NO_SUSPICION=1` disables passive failure detection. `env` looks up an

@@ -10,9 +10,9 @@ use lvs_core::conf::model::{RealServer, ServiceId, VirtualServer};
 use lvs_core::desired;
 use lvs_core::ipvs::table::ServiceKey;
 
-use crate::config::checks::WantedCheck;
+use crate::config::checks::ConfiguredCheck;
 use crate::config::names::name;
-use crate::monitor::{Current, Next};
+use crate::monitor::{CurrentConfig, NextConfig};
 
 /// The maximum number of changes logged for one reload.
 const MAX_LOGGED_CHANGES: usize = 20;
@@ -27,17 +27,20 @@ pub(crate) fn shortened(lines: Vec<String>) -> impl Iterator<Item = String> {
 }
 
 /// Returns one line for each difference between two configurations, with removals first.
-pub(crate) fn differences(old: &Current, new: &Next) -> Vec<String> {
+pub(crate) fn differences(old: &CurrentConfig, new: &NextConfig) -> Vec<String> {
     let hasher = RandomState::new();
-    let before =
-        Side::new(&old.config, desired::keys(&old.config), checks(&hasher, &old.config, &old.checks));
-    let after = Side::new(&new.config, new.keys.clone(), checks(&hasher, &new.config, &new.checks));
-    let gone = before.services.iter().filter(|(id, _)| !after.places.contains_key(id));
-    let mut removed: Vec<_> = gone.map(|(_, v)| before.sentence(*v, "removed")).collect();
+    let before = IndexedConfig::new(
+        &old.config,
+        desired::keys(&old.config),
+        checks(&hasher, &old.config, &old.checks),
+    );
+    let after = IndexedConfig::new(&new.config, new.keys.clone(), checks(&hasher, &new.config, &new.checks));
+    let gone = before.services.iter().filter(|(id, _)| !after.indexes.contains_key(id));
+    let mut removed: Vec<_> = gone.map(|(_, v)| before.describe(*v, "removed")).collect();
     let mut others = Vec::new();
     for (id, v) in &after.services {
-        match before.places.get(id) {
-            None => others.push(after.sentence(*v, "added")),
+        match before.indexes.get(id) {
+            None => others.push(after.describe(*v, "added")),
             Some(old) => between((&before, *old), (&after, *v), &mut removed, &mut others),
         }
     }
@@ -46,40 +49,40 @@ pub(crate) fn differences(old: &Current, new: &Next) -> Vec<String> {
 }
 
 /// Returns a hash of each real server's checks, indexed by virtual server and real server.
-fn checks(hasher: &RandomState, config: &Config, all: &[WantedCheck]) -> Vec<Vec<u64>> {
-    let mut sums: Vec<_> =
+fn checks(hasher: &RandomState, config: &Config, all: &[ConfiguredCheck]) -> Vec<Vec<u64>> {
+    let mut hashes: Vec<_> =
         config.virtual_servers.iter().map(|vs| vec![0_u64; vs.real_servers.len()]).collect();
-    for WantedCheck { key, servers } in all {
+    for ConfiguredCheck { key, servers } in all {
         let hash = hasher.hash_one(key);
         for id in servers.iter() {
-            let sum = &mut sums[id.vs as usize][id.rs as usize];
+            let sum = &mut hashes[id.vs as usize][id.rs as usize];
             *sum = sum.wrapping_mul(31).wrapping_add(hash);
         }
     }
-    sums
+    hashes
 }
 
 /// The old or the new configuration, indexed for comparison.
-struct Side<'a> {
+struct IndexedConfig<'a> {
     config: &'a Config,
     keys: Vec<Vec<ServiceKey>>,
     services: Vec<(ServiceId, usize)>,
-    places: HashMap<ServiceId, usize>,
+    indexes: HashMap<ServiceId, usize>,
     checks: Vec<Vec<u64>>,
 }
 
-impl<'a> Side<'a> {
+impl<'a> IndexedConfig<'a> {
     fn new(config: &'a Config, keys: Vec<Vec<ServiceKey>>, checks: Vec<Vec<u64>>) -> Self {
         let each = config.virtual_servers.iter().enumerate();
         let services: Vec<_> = each.map(|(v, vs)| (vs.id(), v)).collect();
-        Self { config, keys, places: services.iter().cloned().collect(), services, checks }
+        Self { config, keys, indexes: services.iter().cloned().collect(), services, checks }
     }
 
     fn vs(&self, v: usize) -> &'a VirtualServer {
         &self.config.virtual_servers[v]
     }
 
-    fn sentence(&self, v: usize, what: &str) -> String {
+    fn describe(&self, v: usize, what: &str) -> String {
         let vs = self.vs(v);
         format!("{}: {what}, with {}", name(vs), pluralize(vs.real_servers.len(), "real server"))
     }
@@ -91,8 +94,8 @@ impl<'a> Side<'a> {
 }
 
 fn between(
-    (before, old): (&Side<'_>, usize),
-    (after, new): (&Side<'_>, usize),
+    (before, old): (&IndexedConfig<'_>, usize),
+    (after, new): (&IndexedConfig<'_>, usize),
     removed: &mut Vec<String>,
     lines: &mut Vec<String>,
 ) {
@@ -105,16 +108,16 @@ fn between(
     if before.checks[old] == after.checks[new] && before.vs(old).real_servers == after.vs(new).real_servers {
         return;
     }
-    let (was, is) = (before.servers(old), after.servers(new));
-    let in_order = |side: &Side<'_>, v: usize| -> Vec<Endpoint> {
+    let (old_servers, new_servers) = (before.servers(old), after.servers(new));
+    let in_order = |side: &IndexedConfig<'_>, v: usize| -> Vec<Endpoint> {
         side.vs(v).real_servers.iter().map(|s| *s.endpoint).collect()
     };
-    for endpoint in in_order(before, old).into_iter().filter(|e| !is.contains_key(e)) {
+    for endpoint in in_order(before, old).into_iter().filter(|e| !new_servers.contains_key(e)) {
         removed.push(format!("{service}: real server {endpoint} removed"));
     }
     for endpoint in in_order(after, new) {
-        let (server, checks) = is[&endpoint];
-        match was.get(&endpoint) {
+        let (server, checks) = new_servers[&endpoint];
+        match old_servers.get(&endpoint) {
             None => lines.push(format!("{service}: real server {endpoint} added")),
             Some((old, before)) => {
                 let what = changed(old, server, *before == checks);
@@ -169,10 +172,11 @@ mod tests {
     }
 
     fn between(old: &str, new: &str) -> Vec<String> {
-        let (options, remembered) = (Options::default(), SavedState::default());
-        let (monitor, _) = Monitor::start(config(old), options, remembered, &Table::default(), 1, Time::ZERO);
+        let (options, saved_state) = (Options::default(), SavedState::default());
+        let (monitor, _) =
+            Monitor::start(config(old), options, saved_state, &Table::default(), 1, Time::ZERO);
         let current = monitor.current();
-        differences(&current, &Next::new(&current, config(new)))
+        differences(&current, &NextConfig::new(&current, config(new)))
     }
 
     #[test]

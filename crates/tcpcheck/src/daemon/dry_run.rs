@@ -16,12 +16,12 @@ use crate::monitor::{Monitor, SavedState};
 pub(crate) fn print(
     config: Config,
     options: Options,
-    remembered: SavedState,
+    saved_state: SavedState,
     found: &Table,
     mut out: impl Write,
 ) -> io::Result<()> {
     print_flags(&options, &mut out)?;
-    let (mut monitor, _) = Monitor::start(config, options, remembered, found, 0, Time::ZERO);
+    let (mut monitor, _) = Monitor::start(config, options, saved_state, found, 0, Time::ZERO);
     for (id, vs, server) in servers(monitor.config()) {
         if id.rs == 0 {
             writeln!(out, "# {}: quorum {}, hysteresis {}", name(vs), *vs.quorum, *vs.hysteresis)?;
@@ -75,7 +75,7 @@ mod tests {
 
     use super::*;
     use crate::checks::schedule::HoldDown;
-    use crate::overrides::drain_list::Drains;
+    use crate::overrides::drain_list::DrainList;
 
     #[test]
     fn prints_startup_rules() {
@@ -103,7 +103,7 @@ mod tests {
         let foreign = ServiceKey::tcp(std::net::Ipv4Addr::new(10, 0, 0, 200), 80);
         let entry = || ServiceEntry::new(Service::new("rr", Family::Inet));
         let found = Table { services: [left, foreign].map(|key| (key, entry())).into() };
-        let drains = Drains::parse("10.0.0.1\n").0;
+        let drains = DrainList::parse("10.0.0.1\n").0;
         let mut out = Vec::new();
         print(
             config,

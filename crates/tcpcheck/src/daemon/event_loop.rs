@@ -33,21 +33,21 @@ use crate::daemon::args::WatchArgs;
 use crate::daemon::conn_sync::SyncDaemons;
 use crate::daemon::hash_slots;
 use crate::daemon::passive_detector::Detector;
-use crate::daemon::reload::Reading;
+use crate::daemon::reload::PreparedReload;
 use crate::daemon::served::ServedFile;
 use crate::engine::{Engine, FIRST_CALLER_TOKEN};
 use crate::monitor::{EngineCommand, Monitor};
-use crate::notes::Notes;
+use crate::notes::LogLines;
 use crate::notify::Notifications;
-use crate::overrides::drain_list::Drains;
+use crate::overrides::drain_list::DrainList;
 use crate::programs::Programs;
 use crate::scale_out::announcer::Announcer;
-use crate::scale_out::by_vip::Placement;
+use crate::scale_out::by_vip::LocalVips;
 use crate::scale_out::conn_sync;
 use crate::table::debounce::Debounce;
 use crate::table::{KernelTable, state_file};
 
-const CALLS: u64 = FIRST_CALLER_TOKEN;
+const RUNTIME_EVENTS: u64 = FIRST_CALLER_TOKEN;
 pub(super) const ADDRESSES: u64 = FIRST_CALLER_TOKEN + 1;
 const SCRIPTS: u64 = FIRST_CALLER_TOKEN + 2;
 
@@ -67,15 +67,15 @@ pub(crate) struct Daemon {
     pub(super) debounce: Debounce,
     pub(super) notify: Notifications,
     /// The control socket, metrics listener, signals and background reload.
-    pub(super) frame: DaemonRuntime<Reading>,
+    pub(super) runtime: DaemonRuntime<PreparedReload>,
     /// The subscription to address changes, with `ha_suspend`, `--announce` or `--by-vip`.
     pub(super) addresses: Option<AddressMonitor>,
     /// The file from which vrrpd reads the served VIPs.
     pub(super) served: ServedFile,
     /// When to retry a failed write of the state file.
-    unsaved: Option<Time>,
+    state_retry: Option<Time>,
     /// The VIPs that this host holds, with `--by-vip`.
-    pub placement: Option<Placement>,
+    pub local_vips: Option<LocalVips>,
     /// Manages the VIPs on the `--announce` interface.
     pub announcer: Option<Announcer>,
     /// The kernel's connection sync daemons, with `--announce`.
@@ -84,9 +84,9 @@ pub(crate) struct Daemon {
     pub quorums: Vec<bool>,
     /// Limits the log lines about a shortage of descriptors.
     shortage_log: RateLimiter,
-    /// Limits the log lines about checks that could not be made.
-    pub(super) unknown_log: RateLimiter,
-    /// Passive failure detection; none without a table, and with `--no-suspicion` or its environment variable.
+    /// Limits the log lines about checks that could not run.
+    pub(super) inconclusive_log: RateLimiter,
+    /// Passive failure detection. `None` without `--ipvs`, or if it is disabled.
     pub(super) passive: Option<Detector>,
     pub(super) stop: bool,
 }
@@ -114,11 +114,11 @@ impl Daemon {
             (None, None) => None,
         };
         let control = socket.map(|path| control::listen(&path)).transpose()?;
-        let mut frame = DaemonRuntime::new(control, control::result, clock::now())?;
+        let mut runtime = DaemonRuntime::new(control, control::result, clock::now())?;
         if table.is_some() {
-            frame.watch_deletions(Path::new(table_owner::RUN_DIR));
+            runtime.watch_deletions(Path::new(table_owner::RUN_DIR));
         }
-        engine.watch(&frame, CALLS, Interest::Read)?;
+        engine.watch(&runtime, RUNTIME_EVENTS, Interest::Read)?;
         let announcer =
             args.announce.as_deref().map(Announcer::open).transpose().map_err(io::Error::other)?;
         let passive =
@@ -132,16 +132,16 @@ impl Daemon {
             table,
             debounce: Debounce::default(),
             notify,
-            frame,
+            runtime,
             addresses: None,
             served: ServedFile::default(),
-            unsaved: None,
-            placement: None,
+            state_retry: None,
+            local_vips: None,
             announcer,
             sync: SyncDaemons::default(),
             quorums: Vec::new(),
             shortage_log: RateLimiter::default(),
-            unknown_log: RateLimiter::default(),
+            inconclusive_log: RateLimiter::default(),
             passive,
             stop: false,
         })
@@ -176,7 +176,7 @@ impl Daemon {
 
     /// Runs the event loop until the daemon is stopped, and returns the exit status. Fails only if epoll fails.
     pub(crate) fn run(&mut self) -> io::Result<u8> {
-        self.begin();
+        self.start_up();
         let (mut done, mut events) = (Vec::new(), Vec::new());
         while !self.stop {
             let until = [
@@ -184,10 +184,10 @@ impl Daemon {
                 self.changes_due(),
                 self.table.as_ref().map(|t| t.next_resync),
                 self.notify.deadline(),
-                self.placement.as_ref().and_then(Placement::deadline),
-                self.frame.deadline(),
+                self.local_vips.as_ref().and_then(LocalVips::deadline),
+                self.runtime.deadline(),
                 self.served.due,
-                self.unsaved,
+                self.state_retry,
                 self.passive.as_ref().map(Detector::deadline),
             ];
             self.engine.run_once(until.into_iter().flatten().min(), &mut done, &mut events)?;
@@ -195,26 +195,26 @@ impl Daemon {
             events.drain(..).for_each(|event| self.handle_event(event));
             self.handle_timers(clock::now());
         }
-        self.end();
+        self.shut_down();
         Ok(0)
     }
 
-    pub(super) fn begin(&mut self) {
+    pub(super) fn start_up(&mut self) {
         let now = clock::now();
         self.notify.configure(self.monitor.config());
-        self.args.metrics_listen.into_iter().for_each(|address| self.frame.listen_for_metrics(address));
+        self.args.metrics_listen.into_iter().for_each(|address| self.runtime.listen_for_metrics(address));
         self.set_timeouts();
         self.watch_addresses(now);
         self.begin_announcing();
-        self.wait_for_untried(now);
+        self.defer_new_mh_services(now);
         self.reconcile_sync_daemons();
-        self.log_leaving();
+        self.log_removed_services();
         self.apply_changes(now);
         if let Some(table) = &mut self.table {
             table.next_resync = now + table.interval;
         }
         self.save_state(now);
-        self.log_bad_setting();
+        self.warn_about_sysctls();
         memory::trim();
         memory::drop_code_pages();
         let (checks, services) = (self.monitor.checks().count(), self.monitor.all_keys().count());
@@ -224,18 +224,19 @@ impl Daemon {
             pluralize(checks, "check"),
             self.engine.limit()
         );
-        self.frame.systemd.ready();
+        self.runtime.systemd.ready();
         self.update_systemd();
     }
 
     /// Logs a warning if an IPVS sysctl would harm the clients of the configured services.
-    fn log_bad_setting(&self) {
+    fn warn_about_sysctls(&self) {
         let all = &self.monitor.config().virtual_servers;
-        let dead_stay = all.iter().flat_map(|vs| &vs.real_servers).any(|s| *s.inhibit_on_failure);
+        let has_inhibit_on_failure =
+            all.iter().flat_map(|vs| &vs.real_servers).any(|s| *s.inhibit_on_failure);
         let value = |name: &str| sysctl::read(&Key::path(&format!("net/ipv4/vs/{name}"))).ok().flatten();
         // Include only the servers that matter here. A full copy would double the memory of the table.
         let table = self.table.as_ref().map(|_| self.monitor.table_with(sysctl_advice::depends_on_servers));
-        let settings = table.map(|table| sysctl_advice::evaluate(&table, dead_stay, value));
+        let settings = table.map(|table| sysctl_advice::evaluate(&table, has_inhibit_on_failure, value));
         if let Some(line) = settings.iter().flatten().find_map(Setting::warning) {
             log::warn!("{line}");
         }
@@ -257,16 +258,16 @@ impl Daemon {
         if self.changes_due().is_some_and(|due| due <= now) {
             self.apply_changes(now);
         }
-        if self.placement.as_mut().is_some_and(|placement| placement.tick(now)) {
+        if self.local_vips.as_mut().is_some_and(|local_vips| local_vips.tick(now)) {
             self.rewrite_table(now);
         }
-        if self.frame.deadline().is_some_and(|due| due <= now) {
-            self.handle_calls();
+        if self.runtime.deadline().is_some_and(|due| due <= now) {
+            self.handle_runtime_events();
         }
         if self.served.due.is_some_and(|due| due <= now) {
             self.publish_served(now);
         }
-        if self.unsaved.is_some_and(|due| due <= now) {
+        if self.state_retry.is_some_and(|due| due <= now) {
             self.save_state(now);
         }
         if let Some(passive) = &mut self.passive {
@@ -276,9 +277,9 @@ impl Daemon {
             self.notify.reap(now);
         }
         if let Some(mut table) = self.table.take_if(|t| t.next_resync <= now) {
-            if self.announcer.is_some() || !table.is_untouched(now) {
+            if self.announcer.is_some() || !table.can_skip_resync(now) {
                 let (mut want, mut gone) = (self.monitor.table(), BTreeSet::new());
-                self.place(&mut want, &mut gone);
+                self.adapt_to_host(&mut want, &mut gone);
                 if self.announcer.is_some() {
                     table.set_idle_weights(self.monitor.order_for_mh(&mut want));
                 }
@@ -299,24 +300,24 @@ impl Daemon {
         match event.token {
             ADDRESSES => self.addresses_changed(),
             SCRIPTS => self.notify.reap(clock::now()),
-            _ => self.handle_calls(),
+            _ => self.handle_runtime_events(),
         }
     }
 
     /// Handles all pending signals, control requests and reload results.
-    fn handle_calls(&mut self) {
-        while let Some(call) = self.frame.next(clock::now()) {
+    fn handle_runtime_events(&mut self) {
+        while let Some(call) = self.runtime.next(clock::now()) {
             match call {
                 DaemonEvent::Signal(signal) => self.handle_signal(signal),
                 DaemonEvent::Request(request) => self.serve(&request),
                 DaemonEvent::Metrics => {
                     let text = requests::metrics(&self.monitor, &self.engine, &self.notify);
-                    self.frame.send_metrics(clock::now(), text);
+                    self.runtime.send_metrics(clock::now(), text);
                 }
                 DaemonEvent::Read => self.start_reload(),
                 DaemonEvent::Config(read) => {
                     let result = self.reload(read, clock::now());
-                    self.frame.reloaded(&result);
+                    self.runtime.reloaded(&result);
                 }
                 DaemonEvent::Deleted => self.restore_files(),
             }
@@ -326,10 +327,10 @@ impl Daemon {
     /// Responds to a control request. The response to a reload is sent when the reload has finished.
     fn serve(&mut self, request: &Request) {
         if request.line == "reload" && request.trusted {
-            return self.frame.request_reload(Some(request.client));
+            return self.runtime.request_reload(Some(request.client));
         }
         let answer = self.execute_request(request);
-        self.frame.respond(request.client, answer);
+        self.runtime.respond(request.client, answer);
     }
 
     /// Executes a control request and returns the response. A drain is saved first, so that it survives a restart, and is
@@ -368,7 +369,7 @@ impl Daemon {
                 log::info!("{signal}: stopping");
                 self.stop = true;
             }
-            SignalCommand::Reload => self.frame.request_reload(None),
+            SignalCommand::Reload => self.runtime.request_reload(None),
             SignalCommand::Data
             | SignalCommand::Stats
             | SignalCommand::StatsClear
@@ -380,25 +381,23 @@ impl Daemon {
     }
 
     /// Writes the state file with this drain list. The error explains what a restart would lose.
-    fn write_state(&self, drains: &Drains) -> anyhow::Result<()> {
+    fn write_state(&self, drains: &DrainList) -> anyhow::Result<()> {
         let Some(table) = &self.table else { return Ok(()) };
         let announced = self.announcer.as_ref().map(|a| a.interface.as_str());
         let owned = self.monitor.owned();
-        let by_hand = self.monitor.manual_edits();
-        state_file::save(&table.state_file, &self.args.config, owned, drains, by_hand, announced).map_err(
-            |e| {
-                anyhow!(
-                    "{}: {e}; a restart would forget which services tcpcheck owns and which servers are drained",
-                    table.state_file.display()
-                )
-            },
-        )
+        let edits = self.monitor.manual_edits();
+        state_file::save(&table.state_file, &self.args.config, owned, drains, edits, announced).map_err(|e| {
+            anyhow!(
+                "{}: {e}; a restart would forget which services tcpcheck owns and which servers are drained",
+                table.state_file.display()
+            )
+        })
     }
 
     /// Writes the state file and schedules a retry on failure. Only the first of consecutive errors is logged.
     pub(crate) fn save_state(&mut self, now: Time) {
         let result = self.write_state(self.monitor.drains());
-        let failed = self.unsaved.take().is_some();
+        let failed = self.state_retry.take().is_some();
         match result {
             Ok(()) if failed => log::info!("the state file can be written again"),
             Ok(()) => {}
@@ -406,7 +405,7 @@ impl Daemon {
                 if !failed {
                     log::error!("{why}");
                 }
-                self.unsaved = Some(now + RETRY_DELAY);
+                self.state_retry = Some(now + RETRY_DELAY);
             }
         }
     }
@@ -419,24 +418,24 @@ impl Daemon {
         }
         let now = clock::now();
         // After a failure, wait for the scheduled retry. On a full disk each write deletes its temporary file, which leads here.
-        if self.unsaved.is_none() && !table.state_file.exists() {
+        if self.state_retry.is_none() && !table.state_file.exists() {
             self.save_state(now);
         }
         self.served.forget_missing(self.served_path(), now);
     }
 
     /// Shuts down. The table stays unless `--clear-on-exit` or `lvs_flush_on_stop` is set, in which case `omega` applies too.
-    pub(super) fn end(&mut self) {
-        self.frame.begin_shutdown("the daemon is shutting down and cannot reload");
+    pub(super) fn shut_down(&mut self) {
+        self.runtime.begin_shutdown("the daemon is shutting down and cannot reload");
         let flush = *self.monitor.config().global.flush_on_stop;
         let clear = self.args.clear_on_exit || flush != FlushOnStop::Nothing;
         self.end_announcing();
         self.sync.reconcile(None);
-        if let (Some(placement), Some(table)) = (&self.placement, self.table.as_mut().filter(|_| !clear)) {
+        if let (Some(local_vips), Some(table)) = (&self.local_vips, self.table.as_mut().filter(|_| !clear)) {
             let (mut want, mut gone) = (self.monitor.table(), BTreeSet::new());
             hash_slots::preserve(&self.monitor, &mut want);
-            placement.restrict(&mut want, &mut gone);
-            placement.leave(&mut want);
+            local_vips.restrict(&mut want, &mut gone);
+            local_vips.prepare_shutdown(&mut want);
             table.apply(want, &gone, clock::now());
         }
         let config = self.monitor.config();
@@ -449,8 +448,8 @@ impl Daemon {
             self.notify.run_omega(config, self.monitor.health(), clock::now());
             // Save an empty list of owned services, so that the next start removes none.
             let (path, none) = (&table.state_file, std::iter::empty());
-            let (drains, by_hand) = (self.monitor.drains(), self.monitor.manual_edits());
-            if let Err(e) = state_file::save(path, &self.args.config, none, drains, by_hand, None) {
+            let (drains, edits) = (self.monitor.drains(), self.monitor.manual_edits());
+            if let Err(e) = state_file::save(path, &self.args.config, none, drains, edits, None) {
                 log::error!("{}: {e}", path.display());
             }
             self.publish_nothing_served(clock::now());
@@ -459,6 +458,6 @@ impl Daemon {
     }
 }
 
-pub(super) fn log_all(notes: &Notes) {
+pub(super) fn log_all(notes: &LogLines) {
     notes.iter().for_each(|(level, text)| log::log!(*level, "{text}"));
 }

@@ -8,20 +8,21 @@ use lvs_core::sys::clock;
 use crate::daemon::Daemon;
 use crate::daemon::diff::shortened;
 use crate::daemon::hash_slots;
-use crate::overrides::manual::{EditEffect, is_of_server};
+use crate::overrides::manual::{EditEffect, changes_real_server};
 use crate::table::backup_only::handover_may_zero_weights;
 use crate::table::state_file::rule_line;
 
 impl Daemon {
     /// Adopts the edits that a resync found. Returns the new desired table, or `None` if all edits must be reverted.
     pub(crate) fn adopt_manual_edits(&mut self, changes: &[Op]) -> Option<Table> {
-        if self.shares_its_table() {
+        if self.must_match_other_directors() {
             return None;
         }
         // vrrpd may have set weights to 0 for a handover and crashed before restoring them.
-        let spares = handover_may_zero_weights(self.monitor.config());
-        let spared = |op: &&Op| spares && matches!(op, Op::EditServer(.., Server { weight: 0, .. }));
-        let kept = changes.iter().filter(|op| !spared(op));
+        let may_be_handover = handover_may_zero_weights(self.monitor.config());
+        let is_handover_weight =
+            |op: &&Op| may_be_handover && matches!(op, Op::EditServer(.., Server { weight: 0, .. }));
+        let kept = changes.iter().filter(|op| !is_handover_weight(op));
         let kept = kept.filter_map(|op| Some(log_line(op, self.monitor.record_manual_edit(op)?))).collect();
         shortened(kept).for_each(|line| log::info!("{line}"));
         let mut want = self.monitor.table();
@@ -30,14 +31,14 @@ impl Daemon {
     }
 
     /// Returns true with `--announce` or `--by-vip`, where the table must be consistent with other directors.
-    fn shares_its_table(&self) -> bool {
-        self.announcer.is_some() || self.placement.is_some()
+    fn must_match_other_directors(&self) -> bool {
+        self.announcer.is_some() || self.local_vips.is_some()
     }
 
     /// Handles an edit that `ipvsctl` reports as a rule line. Returns a note on its effect, which may be empty.
     pub(crate) fn handle_reported_edit(&mut self, line: &str) -> anyhow::Result<String> {
-        let op = rule_line(line).ok_or_else(|| anyhow!("'{line}' is no rule"))?;
-        let shares = self.shares_its_table();
+        let op = rule_line(line).ok_or_else(|| anyhow!("'{line}' is not a rule line"))?;
+        let shares = self.must_match_other_directors();
         let Some(table) = &mut self.table else { return Ok(String::new()) };
         let now = clock::now();
         let is_ours = match &op {
@@ -49,7 +50,7 @@ impl Daemon {
             _ => false,
         };
         if is_ours {
-            table.note_cleared(&op);
+            table.record_cleared(&op);
             // Give a script that recreates the services a full resync interval.
             table.next_resync = now + table.interval;
             let (soon, file) = (table.interval.as_secs_f64(), &self.args.config);
@@ -57,7 +58,7 @@ impl Daemon {
                 "what {file} says comes back within {soon} s: change it there, then 'tcpcheck reload', or stop tcpcheck first"
             ));
         }
-        if !is_of_server(&op) {
+        if !changes_real_server(&op) {
             return Ok(String::new());
         }
         table.note(&op);

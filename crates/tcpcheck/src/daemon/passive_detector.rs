@@ -15,10 +15,10 @@ use crate::checks::Task;
 use crate::checks::outcome::Reason;
 use crate::config::checks::ServerId;
 use crate::engine::{Engine, Finished};
-use crate::monitor::{Monitor, WatchedCheck};
+use crate::monitor::{Monitor, MonitoredCheck};
 use crate::passive::counts::Counts;
 use crate::passive::half_open;
-use crate::passive::pace::Pace;
+use crate::passive::pace::SamplingRate;
 use crate::passive::probe::{self, Budget, PROBE_TIMEOUT, RECHECK_INTERVAL, Stage, Step};
 use crate::passive::stall::{Connections, Stall};
 
@@ -38,7 +38,7 @@ const TOTALS_PATH: &str = "/proc/net/ip_vs_stats";
 pub(crate) struct Detector {
     next_sample: Time,
     sample: Option<Sample>,
-    pace: Pace,
+    sampling_rate: SamplingRate,
     /// Servers without connections have no entry.
     stalls: HashMap<ServerId, Stall>,
     /// False until the first sample of this configuration is complete.
@@ -48,7 +48,7 @@ pub(crate) struct Detector {
     series: Vec<Option<Series>>,
 }
 
-/// The probes that one stall leads to.
+/// The sequence of fast probes that follows one stall.
 struct Series {
     probe: Arc<Task>,
     stage: Stage,
@@ -60,7 +60,7 @@ struct Series {
 
 /// A reading of all counters, which takes several time slices for a large table.
 struct Sample {
-    /// `None` once it has been read.
+    /// The /proc listing, or `None` once it has been read completely.
     table: Option<BufReader<File>>,
     counts: Counts,
     /// The next virtual server to evaluate.
@@ -74,7 +74,7 @@ impl Detector {
         Self {
             next_sample: Time::ZERO,
             sample: None,
-            pace: Pace::default(),
+            sampling_rate: SamplingRate::default(),
             stalls: HashMap::new(),
             has_baseline: false,
             budget: Budget::default(),
@@ -82,7 +82,7 @@ impl Detector {
         }
     }
 
-    /// When [`Self::tick`] has work to do.
+    /// Returns when [`Self::tick`] should run next.
     pub(crate) fn deadline(&self) -> Time {
         self.series.iter().flatten().filter_map(|series| series.due).fold(self.next_sample, Time::min)
     }
@@ -152,11 +152,11 @@ impl Detector {
                 self.sample = Some(sample);
             }
         }
-        self.next_sample = self.pace.next(start, clock::now(), self.sample.is_none());
+        self.next_sample = self.sampling_rate.next(start, clock::now(), self.sample.is_none());
     }
 
     fn begin_sample(&mut self, monitor: &Monitor, now: Time) -> Option<Sample> {
-        if !self.pace.begin(file::read(TOTALS_PATH).unwrap_or_default(), now) {
+        if !self.sampling_rate.begin(file::read(TOTALS_PATH).unwrap_or_default(), now) {
             return None;
         }
         // The resync reports a missing table.
@@ -271,8 +271,8 @@ fn engine_number(monitor: &Monitor, slot: usize) -> u32 {
     (monitor.check_count() + slot) as u32
 }
 
-/// The checks that share a probe, with their numbers.
-fn checks_with<'a>(monitor: &'a Monitor, probe: &'a Task) -> impl Iterator<Item = (u32, &'a WatchedCheck)> {
+/// Iterates over the checks that share a probe, with their numbers.
+fn checks_with<'a>(monitor: &'a Monitor, probe: &'a Task) -> impl Iterator<Item = (u32, &'a MonitoredCheck)> {
     monitor.numbered_checks().filter(move |(_, c)| probe::for_check(&c.key.task).as_ref() == Some(probe))
 }
 

@@ -16,10 +16,10 @@ use crate::config::options::Options;
 use crate::config::vips::all_vips;
 use crate::daemon::args::WatchArgs;
 use crate::daemon::diff::{differences, shortened};
-use crate::monitor::{Current, Next};
-use crate::notes::Notes;
+use crate::monitor::{CurrentConfig, NextConfig};
+use crate::notes::LogLines;
 use crate::overrides::drain_file;
-use crate::overrides::drain_list::Drains;
+use crate::overrides::drain_list::DrainList;
 use crate::programs::Programs;
 use crate::scale_out::announcer::Announcer;
 
@@ -27,53 +27,58 @@ use crate::scale_out::announcer::Announcer;
 const CLEANUP_STACK_BYTES: usize = 128 << 10;
 
 /// A parsed configuration with everything that can be prepared before it is applied.
-pub(super) struct Reading {
-    next: Next,
+pub(super) struct PreparedReload {
+    next: NextConfig,
     loaded: LoadedConfig,
     programs: Programs,
-    notes: Notes,
+    notes: LogLines,
     /// The contents of `--drain-file`, if that flag is set.
-    drains: Option<anyhow::Result<(Drains, Notes)>>,
+    drains: Option<anyhow::Result<(DrainList, LogLines)>>,
     changes: Vec<String>,
     /// The configuration that is being replaced.
-    old: Current,
+    old: CurrentConfig,
 }
 
-fn read(args: &WatchArgs, old: Current) -> anyhow::Result<Reading> {
+fn read(args: &WatchArgs, old: CurrentConfig) -> anyhow::Result<PreparedReload> {
     let loaded = LoadedConfig::read(args.config.as_ref(), Tool::Tcpcheck);
     let (mut config, findings) = args.load(false)?;
     let mut notes = warnings(&findings, &config, &args.options());
     let (programs, more) = Programs::prepare(&mut config);
     notes.extend(more);
     let drains = args.drain_file.as_ref().map(|path| drain_file::load(path, &config));
-    let next = Next::new(&old, config);
+    let next = NextConfig::new(&old, config);
     let changes = shortened(differences(&old, &next)).collect();
-    Ok(Reading { next, loaded, programs, notes, drains, changes, old })
+    Ok(PreparedReload { next, loaded, programs, notes, drains, changes, old })
 }
 
 impl Daemon {
     /// Starts reading the configuration in the background.
     pub(super) fn start_reload(&mut self) {
         let (args, current) = (self.args.clone(), self.monitor.current());
-        self.frame.load_config(clock::now(), move || read(&args, current).map_err(|e| e.to_string()));
+        self.runtime.load_config(clock::now(), move || read(&args, current).map_err(|e| e.to_string()));
     }
 
     /// Applies a configuration that was read successfully. Returns the response for the control client.
-    pub(super) fn reload(&mut self, read: Result<Reading, String>, now: Time) -> Result<String, String> {
-        let kept = read.and_then(|reading| self.keep(&reading).map(|()| reading).map_err(|e| e.to_string()));
+    pub(super) fn reload(
+        &mut self,
+        read: Result<PreparedReload, String>,
+        now: Time,
+    ) -> Result<String, String> {
+        let kept = read
+            .and_then(|reading| self.claim_services(&reading).map(|()| reading).map_err(|e| e.to_string()));
         let reading = kept.map_err(|why| format!("{why}\nthe old configuration stays active"))?;
-        self.take(reading, now);
+        self.apply_reload(reading, now);
         Ok(format!("{} taken anew", self.args.config))
     }
 
     /// Claims the services of the new configuration. Fails if another daemon owns one of them.
-    fn keep(&self, reading: &Reading) -> Result<(), ServiceOwnerError> {
+    fn claim_services(&self, reading: &PreparedReload) -> Result<(), ServiceOwnerError> {
         let services = || reading.next.keys.iter().flatten().copied().collect();
         self.table.as_ref().map_or(Ok(()), |table| table.owner.change(services()))
     }
 
-    fn take(&mut self, reading: Reading, now: Time) {
-        let Reading { next, loaded, programs, notes, drains, changes, old } = reading;
+    fn apply_reload(&mut self, reading: PreparedReload, now: Time) {
+        let PreparedReload { next, loaded, programs, notes, drains, changes, old } = reading;
         self.loaded_config = Some(loaded);
         // Pending events refer to servers by their indexes in the old configuration, so flush them first.
         self.apply_changes(now);
@@ -102,7 +107,7 @@ impl Daemon {
         self.notify.configure(self.monitor.config());
         self.quorums.clear();
         self.announcer.iter_mut().for_each(Announcer::cancel_waits);
-        self.wait_for_untried(now);
+        self.defer_new_mh_services(now);
         self.execute(commands);
         self.watch_addresses(now);
         self.set_timeouts();
@@ -110,13 +115,13 @@ impl Daemon {
         self.apply_changes(now);
         self.save_state(now);
         // Freeing a large configuration is slow and must not delay the checks.
-        let tidy = Background::spawn("tidy", CLEANUP_STACK_BYTES, move || {
+        let cleanup = Background::spawn("tidy", CLEANUP_STACK_BYTES, move || {
             drop(old);
             memory::trim();
             memory::drop_code_pages();
         });
-        if let Err(e) = tidy {
-            log::debug!("memory is not given back: {e}");
+        if let Err(e) = cleanup {
+            log::debug!("cannot start the thread that frees the old configuration: {e}");
         }
         changes.iter().for_each(|line| log::info!("{line}"));
         log::info!("{} taken anew", self.args.config);
@@ -124,7 +129,7 @@ impl Daemon {
     }
 
     /// Logs the services that startup removes because they left the configuration while the daemon was stopped.
-    pub(super) fn log_leaving(&self) {
+    pub(super) fn log_removed_services(&self) {
         if self.table.is_some() {
             let lines = self.monitor.leaving().map(|key| format!("{key}: no longer in the file, removed"));
             shortened(lines.collect()).for_each(|line| log::info!("{line}"));
@@ -133,7 +138,7 @@ impl Daemon {
 }
 
 /// Returns the configuration's warnings as one line each. `tcpcheck check` shows them with their source lines.
-fn warnings(findings: &[Diag], config: &Config, options: &Options) -> Notes {
+fn warnings(findings: &[Diag], config: &Config, options: &Options) -> LogLines {
     let ours = findings.iter().filter(|d| d.severity == Severity::Warning && d.concerns(Tool::Tcpcheck));
     ours.map(Diag::headline).chain(notices(config, options)).map(|line| (Level::Warn, line)).collect()
 }
@@ -176,16 +181,16 @@ mod tests {
         let Some(Action::Watch(args)) = Cli::parse_from(words).action else { unreachable!() };
         let (mut config, _) = args.load(true).unwrap();
         let (programs, now) = (Programs::prepare(&mut config).0, clock::now());
-        let (table, remembered) = (Table::default(), SavedState::default());
-        let (monitor, _) = Monitor::start(config, args.options(), remembered, &table, 1, now);
+        let (table, saved_state) = (Table::default(), SavedState::default());
+        let (monitor, _) = Monitor::start(config, args.options(), saved_state, &table, 1, now);
         let notify = Notifications::new(None, true).unwrap();
-        let mut driver = Daemon::new(monitor, None, notify, *args, 1).unwrap();
-        driver.set_programs(programs);
+        let mut daemon = Daemon::new(monitor, None, notify, *args, 1).unwrap();
+        daemon.set_programs(programs);
 
-        driver.monitor.observe(0, Outcome::Fail(Reason::Refused), now);
+        daemon.monitor.observe(0, Outcome::Fail(Reason::Refused), now);
         write([81, 80]);
-        driver.reload(Ok(read(&driver.args, driver.monitor.current()).unwrap()), now).unwrap();
-        driver.notify.finish();
+        daemon.reload(Ok(read(&daemon.args, daemon.monitor.current()).unwrap()), now).unwrap();
+        daemon.notify.finish();
         let end = clock::now() + Duration::from_secs(10);
         let logged = || fs::read_to_string(&log_path).unwrap_or_default();
         while logged().is_empty() && clock::now() < end {

@@ -32,13 +32,13 @@ use crate::daemon::args::{Events, WatchArgs};
 use crate::daemon::diff::shortened;
 use crate::error::UsageError;
 use crate::monitor::{Monitor, SavedState};
-use crate::notes::Notes;
+use crate::notes::LogLines;
 use crate::notify::Notifications;
 use crate::notify::stdout::{EventOutput, StdoutWriter};
 use crate::overrides::drain_file;
-use crate::overrides::drain_list::Drains;
+use crate::overrides::drain_list::DrainList;
 use crate::programs::Programs;
-use crate::scale_out::by_vip::Placement;
+use crate::scale_out::by_vip::LocalVips;
 use crate::scale_out::mh_order::misplaced;
 use crate::table::KernelTable;
 use crate::table::backup_only::{disable_forwarding_until_master, handover_may_zero_weights};
@@ -50,7 +50,7 @@ const CLAIM_WAIT: Duration = Duration::from_secs(3);
 
 /// Runs `tcpcheck watch` and returns 0 after a normal stop. Fails on invalid arguments or files, and on system errors.
 pub(crate) fn run(args: &WatchArgs) -> anyhow::Result<u8> {
-    if let Some(why) = args.contradiction() {
+    if let Some(why) = args.conflict() {
         return Err(UsageError(why.to_owned()).into());
     }
     let loaded = LoadedConfig::read(args.config.as_ref(), Tool::Tcpcheck);
@@ -70,9 +70,9 @@ pub(crate) fn run(args: &WatchArgs) -> anyhow::Result<u8> {
         print_notes(&notes);
         print_warnings(&notices(&config, &args.options()));
         let found = if args.ipvs { Client::open()?.read()? } else { Table::default() };
-        let (remembered, notes) = remember(args, &config, drains, &found, 1)?;
+        let (saved_state, notes) = load_saved_state(args, &config, drains, &found, 1)?;
         print_notes(&notes);
-        dry_run::print(config, args.options(), remembered, &found, stdout())?;
+        dry_run::print(config, args.options(), saved_state, &found, stdout())?;
         return Ok(0);
     }
     watch(args, config, loaded, drains)
@@ -82,7 +82,7 @@ fn watch(
     args: &WatchArgs,
     mut config: Config,
     loaded: LoadedConfig,
-    drains: Option<Drains>,
+    drains: Option<DrainList>,
 ) -> anyhow::Result<u8> {
     if args.via == Via::Vip {
         via_vip::permitted()?;
@@ -113,26 +113,27 @@ fn watch(
         table = Some(KernelTable::new(reconciler, owner, args.resync, state_file));
     }
     let owner = table.as_ref().map(|table| &table.owner);
-    let (mut remembered, notes) = remember(args, &config, drains, &found, owner.map_or(1, |k| k.place))?;
+    let (mut saved_state, notes) =
+        load_saved_state(args, &config, drains, &found, owner.map_or(1, |k| k.place))?;
     log_all(&notes);
     if let Some(owner) = owner {
         let others = owner.services_of_others();
-        remembered.owned.retain(|key| !others.contains(key));
+        saved_state.owned.retain(|key| !others.contains(key));
     }
     let now = clock::now();
     let seed = now.as_nanos() ^ (u64::from(std::process::id()) << 40);
     if args.by_vip {
-        found = Placement::read()?.conclusive(&found);
+        found = LocalVips::read()?.conclusive(&found);
     }
-    let (monitor, commands) = Monitor::start(config, args.options(), remembered, &found, seed, now);
+    let (monitor, commands) = Monitor::start(config, args.options(), saved_state, &found, seed, now);
     let notify = Notifications::new(event_output(args)?, args.ipvs)?;
-    let mut driver = Daemon::new(monitor, table, notify, args.clone(), seed)?;
-    driver.loaded_config = Some(loaded);
-    driver.set_programs(programs);
-    driver.execute(commands);
-    let status = driver.run();
+    let mut daemon = Daemon::new(monitor, table, notify, args.clone(), seed)?;
+    daemon.loaded_config = Some(loaded);
+    daemon.set_programs(programs);
+    daemon.execute(commands);
+    let status = daemon.run();
     if args.ipvs {
-        LifecycleScripts::new(driver.config(), Tool::Tcpcheck).run_shutdown();
+        LifecycleScripts::new(daemon.config(), Tool::Tcpcheck).run_shutdown();
     }
     log::logger().flush();
     Ok(status?)
@@ -214,13 +215,13 @@ fn claim_and_read<O>(
 }
 
 /// Loads the state that the previous daemon in this lock slot saved, and returns what still applies, with log messages.
-fn remember(
+fn load_saved_state(
     args: &WatchArgs,
     config: &Config,
-    drains: Option<Drains>,
+    drains: Option<DrainList>,
     found: &Table,
     place: usize,
-) -> io::Result<(SavedState, Notes)> {
+) -> io::Result<(SavedState, LogLines)> {
     let mut notes = Vec::new();
     let previous =
         if args.ipvs { state_file::load(&run_file(place, ".json")?) } else { Ok(PreviousDaemon::default()) };
@@ -228,41 +229,42 @@ fn remember(
         notes.push((Level::Error, why.to_string()));
         PreviousDaemon::default()
     });
-    let mut remembered = previous.remembered;
+    let mut saved_state = previous.saved_state;
     if !previous.config.is_empty() && previous.config != state_file::full_path(&args.config) {
         // The new configuration may be an experiment, so do not remove the services of the previous one.
-        let others = remembered.forget_others(config);
+        let others = saved_state.forget_others(config);
         let stays = others.iter().filter(|key| found.services.contains_key(key));
-        let whose = &previous.config;
-        let line =
-            |key| format!("{key}: stays in the table: it belongs to the previous configuration {whose}");
+        let previous_path = &previous.config;
+        let line = |key| {
+            format!("{key}: stays in the table: it belongs to the previous configuration {previous_path}")
+        };
         notes.extend(shortened(stays.map(line).collect()).map(|line| (Level::Warn, line)));
     }
     if let Some(drains) = drains {
-        remembered.drains = drains;
+        saved_state.drains = drains;
     }
     if args.announce.is_some() || args.by_vip {
         // All directors must have the same table, so manual edits are dropped.
-        remembered.by_hand.clear();
+        saved_state.edits.clear();
     }
-    remembered.zero_weights_are_temporary = args.by_vip || handover_may_zero_weights(config);
+    saved_state.zero_weights_are_temporary = args.by_vip || handover_may_zero_weights(config);
     if *config.global.flush {
-        remembered.owned.extend(found.services.keys());
+        saved_state.owned.extend(found.services.keys());
     }
-    Ok((remembered, notes))
+    Ok((saved_state, notes))
 }
 
 /// Claims ownership of the configured services, preferring the lock slot last used for this configuration file.
 fn claim(args: &WatchArgs, config: &Config) -> anyhow::Result<ServiceOwner> {
     let own = state_file::full_path(&args.config);
-    let was_here = |place| {
+    let was_used_for_config = |place| {
         let previous = run_file(place, ".json").map(|path| state_file::load(&path).unwrap_or_default());
         previous.is_ok_and(|previous| previous.config == own)
     };
     let until = clock::now() + CLAIM_WAIT;
     loop {
         let services = desired::keys(config).into_iter().flatten().collect();
-        match ServiceOwner::claim("tcpcheck", services, was_here) {
+        match ServiceOwner::claim("tcpcheck", services, was_used_for_config) {
             Err(ServiceOwnerError::Table(OwnerError::Taken(_)) | ServiceOwnerError::Wanted(..))
                 if clock::now() < until =>
             {
@@ -322,11 +324,11 @@ mod tests {
     fn table_is_read_after_the_claim() {
         let table = RefCell::new(Fake::default());
         let key = ServiceKey::tcp(std::net::Ipv4Addr::new(10, 0, 0, 100), 80);
-        let last_word = || {
+        let final_write = || {
             Shared(&table).apply(&[Op::AddService(key, Service::new("rr", Family::Inet))]);
             Ok(())
         };
-        let ((), found) = claim_and_read(&mut Shared(&table), last_word).unwrap();
+        let ((), found) = claim_and_read(&mut Shared(&table), final_write).unwrap();
         assert_eq!(found.services.keys().collect::<Vec<_>>(), [&key]);
     }
 }

@@ -17,17 +17,17 @@ pub(super) struct DescriptorBudget {
     /// True if the system ran out of descriptors before `limit` was reached.
     exhausted: bool,
     /// True if a check had to wait since the last call of [`Self::take_shortage`].
-    short: bool,
+    had_shortage: bool,
 }
 
 impl DescriptorBudget {
     /// Creates a budget for this many concurrent attempts, raising the descriptor limit as far as permitted.
-    pub(super) fn new(tries: usize) -> io::Result<Self> {
-        let got = fd_limit::raise_descriptors(tries as u64 + RESERVED_DESCRIPTORS)?;
+    pub(super) fn new(attempts: usize) -> io::Result<Self> {
+        let got = fd_limit::raise_descriptors(attempts as u64 + RESERVED_DESCRIPTORS)?;
         // The standard error of a MISC_CHECK or notify script takes a second descriptor.
-        fd_limit::raise_descriptors(2 * (tries as u64 + RESERVED_DESCRIPTORS))?;
+        fd_limit::raise_descriptors(2 * (attempts as u64 + RESERVED_DESCRIPTORS))?;
         let limit = usize::try_from(got.saturating_sub(RESERVED_DESCRIPTORS)).unwrap_or(usize::MAX).max(8);
-        Ok(Self { queue: VecDeque::new(), in_flight: 0, limit, exhausted: false, short: false })
+        Ok(Self { queue: VecDeque::new(), in_flight: 0, limit, exhausted: false, had_shortage: false })
     }
 
     /// Returns the maximum number of concurrent attempts.
@@ -81,12 +81,12 @@ impl DescriptorBudget {
     }
 
     /// Records a shortage if a check is waiting for a descriptor.
-    pub(super) fn note_shortage(&mut self) {
-        self.short |= self.is_full() && !self.queue.is_empty();
+    pub(super) fn record_shortage(&mut self) {
+        self.had_shortage |= self.is_full() && !self.queue.is_empty();
     }
 
     /// Returns true if a check had to wait since the last call.
     pub(super) fn take_shortage(&mut self) -> bool {
-        std::mem::take(&mut self.short)
+        std::mem::take(&mut self.had_shortage)
     }
 }

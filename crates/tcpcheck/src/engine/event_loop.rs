@@ -104,8 +104,8 @@ pub(super) enum Running {
 }
 
 /// Raises the descriptor limit for this many attempts if permitted, and returns how many can run concurrently.
-pub(crate) fn limit(tries: usize) -> io::Result<usize> {
-    DescriptorBudget::new(tries).map(|budget| budget.limit())
+pub(crate) fn limit(attempts: usize) -> io::Result<usize> {
+    DescriptorBudget::new(attempts).map(|budget| budget.limit())
 }
 
 impl Engine {
@@ -161,7 +161,7 @@ impl Engine {
     fn read_files(&mut self, now: Time) {
         let changed = self.files.process_events(now);
         if !changed.is_empty() {
-            self.try_now(
+            self.run_now(
                 now,
                 |task| matches!(task, Task::File(f) if changed.iter().any(|(name, _)| *name == *f.file.name)),
             );
@@ -172,14 +172,14 @@ impl Engine {
     fn read_bfd_sessions(&mut self, now: Time) {
         let changed = self.bfd.process_events();
         if !changed.is_empty() {
-            self.try_now(
+            self.run_now(
                 now,
                 |task| matches!(task, Task::Bfd(b) if changed.iter().any(|(name, _)| *name == *b.name)),
             );
         }
     }
 
-    fn try_now(&mut self, now: Time, wanted: impl Fn(&Task) -> bool) {
+    fn run_now(&mut self, now: Time, wanted: impl Fn(&Task) -> bool) {
         for (check, slot) in (0..).zip(&self.slots) {
             if slot.task.as_deref().is_some_and(&wanted) {
                 self.timers.set(check, now);
@@ -271,8 +271,8 @@ impl Engine {
             Progress::Wait => {}
             Progress::RestartTimeout => self.timers.set(check, now + slot.timeout),
             Progress::Watch(interest) => {
-                let turned = self.poll.modify(&*attempt, u64::from(check), interest);
-                if let Err(e) = turned {
+                let modified = self.poll.modify(&*attempt, u64::from(check), interest);
+                if let Err(e) = modified {
                     self.report(check, Outcome::from_error(&e), now, done);
                 }
             }
@@ -301,9 +301,9 @@ impl Engine {
             Some(socket) => self.pings.receive(socket, event),
             None => self.datagrams.receive(event.token - DATAGRAMS, event),
         };
-        for (check, refusal) in answers {
+        for (check, failure) in answers {
             let State::InFlight(_, since) = &self.slots[check as usize].state else { continue };
-            let outcome = refusal.unwrap_or_else(|| Outcome::pass(now.since(*since)));
+            let outcome = failure.unwrap_or_else(|| Outcome::pass(now.since(*since)));
             self.report(check, outcome, now, done);
         }
     }
@@ -358,7 +358,7 @@ impl Engine {
                     self.report(check, outcome, now, done);
                 }
                 State::InFlight(Running::DatagramRequest(request), _) => {
-                    let outcome = self.datagrams.silence(*request, slot.timeout);
+                    let outcome = self.datagrams.timeout_outcome(*request, slot.timeout);
                     self.report(check, outcome, now, done);
                 }
                 State::InFlight(Running::Command(number), _) => {

@@ -46,7 +46,7 @@ impl Engine {
                 self.poll_unwatched(done);
             }
         }
-        self.budget.note_shortage();
+        self.budget.record_shortage();
     }
 
     /// Starts an attempt. Returns false if no descriptor was available and the check was requeued.
@@ -56,9 +56,9 @@ impl Engine {
         slot.state = State::Idle;
         let Some(task) = slot.task.clone() else { return true };
         match self.launch(check, &task, now) {
-            Ok(Launch::InFlight(attempt, again)) => {
+            Ok(Launch::InFlight(attempt, retransmit)) => {
                 let timeout = self.mark_started(check, attempt, now);
-                self.timers.set(check, now + again.unwrap_or(timeout).min(timeout));
+                self.timers.set(check, now + retransmit.unwrap_or(timeout).min(timeout));
             }
             Ok(Launch::Unwatched(attempt)) => {
                 self.mark_started(check, Running::Connection(attempt), now);
@@ -91,7 +91,7 @@ impl Engine {
                 None => &via.dial,
             },
             Task::Http(http) => return self.register_session(check, Attempt::fetch(http)?),
-            Task::Smtp(smtp) => return self.register_session(check, Attempt::greet(smtp)?),
+            Task::Smtp(smtp) => return self.register_session(check, Attempt::smtp_session(smtp)?),
             Task::Udp(udp) => {
                 // Without a configured payload, send different bytes each time.
                 let random = now.as_nanos().to_be_bytes();
@@ -169,8 +169,8 @@ impl Engine {
             return;
         }
         let mut unwatched = std::mem::take(&mut self.unwatched);
-        let away = unwatched.drain(..).filter_map(|check| Some((check, self.attempt(check)?.as_fd())));
-        let (checks, attempts): (Vec<_>, Vec<_>) = away.unzip();
+        let pending = unwatched.drain(..).filter_map(|check| Some((check, self.attempt(check)?.as_fd())));
+        let (checks, attempts): (Vec<_>, Vec<_>) = pending.unzip();
         // If poll(2) fails, all attempts are registered with epoll.
         let seen = poll::poll_now(attempts.into_iter(), Interest::Write).unwrap_or_default();
         let now = clock::now();

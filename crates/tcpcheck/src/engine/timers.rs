@@ -26,23 +26,23 @@ impl Timers {
             self.slots[i].1 = self.heap.len() as u32;
             self.heap.push(check);
         }
-        let place = self.slots[i].1 as usize;
-        let place = self.up(place);
-        self.down(place);
+        let index = self.slots[i].1 as usize;
+        let index = self.sift_up(index);
+        self.sift_down(index);
     }
 
     /// Removes the timer of a check, if it has one.
     pub(crate) fn remove(&mut self, check: u32) {
-        let Some(&(_, place)) = self.slots.get(check as usize) else { return };
-        if place == NO_TIMER {
+        let Some(&(_, index)) = self.slots.get(check as usize) else { return };
+        if index == NO_TIMER {
             return;
         }
         self.slots[check as usize].1 = NO_TIMER;
         let last = self.heap.pop();
         if let Some(moved) = last.filter(|m| *m != check) {
-            self.put(place as usize, moved);
-            let place = self.up(place as usize);
-            self.down(place);
+            self.put(index as usize, moved);
+            let index = self.sift_up(index as usize);
+            self.sift_down(index);
         }
     }
 
@@ -65,29 +65,29 @@ impl Timers {
         self.slots[check as usize].0
     }
 
-    fn put(&mut self, place: usize, check: u32) {
-        self.heap[place] = check;
-        self.slots[check as usize].1 = place as u32;
+    fn put(&mut self, index: usize, check: u32) {
+        self.heap[index] = check;
+        self.slots[check as usize].1 = index as u32;
     }
 
-    fn up(&mut self, mut place: usize) -> usize {
-        let check = self.heap[place];
-        while place > 0 {
-            let parent = (place - 1) / 2;
+    fn sift_up(&mut self, mut index: usize) -> usize {
+        let check = self.heap[index];
+        while index > 0 {
+            let parent = (index - 1) / 2;
             if self.at(self.heap[parent]) <= self.at(check) {
                 break;
             }
-            self.put(place, self.heap[parent]);
-            place = parent;
+            self.put(index, self.heap[parent]);
+            index = parent;
         }
-        self.put(place, check);
-        place
+        self.put(index, check);
+        index
     }
 
-    fn down(&mut self, mut place: usize) {
-        let check = self.heap[place];
+    fn sift_down(&mut self, mut index: usize) {
+        let check = self.heap[index];
         loop {
-            let (left, right) = (2 * place + 1, 2 * place + 2);
+            let (left, right) = (2 * index + 1, 2 * index + 2);
             let Some(&first) = self.heap.get(left) else { break };
             let child = match self.heap.get(right) {
                 Some(&second) if self.at(second) < self.at(first) => right,
@@ -96,10 +96,10 @@ impl Timers {
             if self.at(check) <= self.at(self.heap[child]) {
                 break;
             }
-            self.put(place, self.heap[child]);
-            place = child;
+            self.put(index, self.heap[child]);
+            index = child;
         }
-        self.put(place, check);
+        self.put(index, check);
     }
 }
 

@@ -17,7 +17,7 @@ use lvs_core::sys::clock;
 use lvs_core::sys::output::{print_error, stdout};
 
 use crate::checks::Task;
-use crate::config::checks::{CheckKey, ServerId, WantedCheck, servers, wanted_checks};
+use crate::config::checks::{CheckKey, ConfiguredCheck, ServerId, configured_checks, servers};
 use crate::config::names::name;
 use crate::config::options::Options;
 use crate::config::{self, run_file};
@@ -26,7 +26,7 @@ use crate::engine::Engine;
 use crate::error::UsageError;
 use crate::explain::page;
 use crate::explain::report::{Report, Reporter};
-use crate::overrides::drain_list::{DrainMode, Drained, Drains};
+use crate::overrides::drain_list::{DrainList, DrainMode, Drained};
 use crate::programs::Programs;
 use crate::table::state_file;
 
@@ -68,13 +68,13 @@ pub(crate) fn run(args: &ExplainArgs) -> anyhow::Result<u8> {
         let (version, time) = (env!("CARGO_PKG_VERSION"), wall_clock());
         writeln!(out, "tcpcheck {version} on {}, {time}: {path}", host_name())?;
     }
-    let asked = Drains::default().with(args.server, DrainMode::Graceful);
+    let asked = DrainList::default().with(args.server, DrainMode::Graceful);
     let ours: Vec<ServerId> =
         servers(&config).filter(|(_, _, s)| asked.contains(*s.endpoint)).map(|(id, ..)| id).collect();
     if ours.is_empty() {
         bail!("{}: no virtual server of {path} has this real server", args.server);
     }
-    let mut checks = wanted_checks(&config, &Options::default());
+    let mut checks = configured_checks(&config, &Options::default());
     checks.retain(|check| check.servers.iter().any(|id| ours.contains(id)));
     let mut report =
         Report { server: args.server.to_string(), config: path, passed: true, ..Report::default() };
@@ -108,7 +108,7 @@ fn running_daemon_config() -> String {
 }
 
 /// Returns the names of the virtual servers in which a check applies to the selected real servers.
-fn services(config: &Config, check: &WantedCheck, ours: &[ServerId]) -> Vec<String> {
+fn services(config: &Config, check: &ConfiguredCheck, ours: &[ServerId]) -> Vec<String> {
     let ours = check.servers.iter().filter(|id| ours.contains(id));
     let mut services: Vec<_> =
         ours.map(|id| name(&config.virtual_servers[id.vs as usize]).to_string()).collect();

@@ -44,9 +44,9 @@ pub(super) fn explain(
 #[derive(Debug, Default, PartialEq)]
 struct Seen {
     from: Option<SocketAddr>,
-    agreed: Option<Negotiated>,
-    is_asked: bool,
-    answer: Vec<u8>,
+    negotiated: Option<Negotiated>,
+    is_request_sent: bool,
+    raw_response: Vec<u8>,
 }
 
 struct Steps<'a, W> {
@@ -121,35 +121,40 @@ impl<W: Write> Steps<'_, W> {
                 ))?;
             }
         }
-        if let (None, Some(agreed)) = (&self.seen.agreed, fetch.connection().and_then(Connection::agreed)) {
-            self.report_step(format_args!("the server takes {} with {}", agreed.version, agreed.suite))?;
-            if let Some(subject) = &agreed.certificate {
+        if let (None, Some(negotiated)) =
+            (&self.seen.negotiated, fetch.connection().and_then(Connection::negotiated))
+        {
+            self.report_step(format_args!(
+                "the server takes {} with {}",
+                negotiated.version, negotiated.suite
+            ))?;
+            if let Some(subject) = &negotiated.certificate {
                 self.reporter.quote(&format!("its certificate is for {subject}"))?;
             }
-            self.seen.agreed = Some(agreed);
+            self.seen.negotiated = Some(negotiated);
         }
-        if !self.seen.is_asked && fetch.sent() >= page.request.len() {
-            self.seen.is_asked = true;
+        if !self.seen.is_request_sent && fetch.sent() >= page.request.len() {
+            self.seen.is_request_sent = true;
             self.report_step(format_args!("asks"))?;
             self.reporter.quote(&String::from_utf8_lossy(&page.request))?;
         }
-        let answer = fetch.response();
-        if self.seen.answer.is_empty() && !answer.is_empty() {
+        let raw_response = fetch.response();
+        if self.seen.raw_response.is_empty() && !raw_response.is_empty() {
             self.report_step(format_args!("the answer begins"))?;
-            self.reporter.quote(&beginning(answer))?;
+            self.reporter.quote(&beginning(raw_response))?;
             self.reporter.quote(&format!("wanted: {}", wanted(page)))?;
         }
-        self.seen.answer = answer.to_vec();
+        self.seen.raw_response = raw_response.to_vec();
         Ok(())
     }
 }
 
 /// Returns the headers of a response and the start of its body.
-fn beginning(answer: &[u8]) -> String {
-    let head = answer.windows(4).position(|w| w == b"\r\n\r\n").map_or(0, |at| at + 4);
+fn beginning(raw_response: &[u8]) -> String {
+    let head = raw_response.windows(4).position(|w| w == b"\r\n\r\n").map_or(0, |at| at + 4);
     let most = head + MAX_BODY_BYTES_SHOWN;
-    let text = String::from_utf8_lossy(&answer[..answer.len().min(most)]).replace('\r', "");
-    if answer.len() > most { text + "\n.." } else { text }
+    let text = String::from_utf8_lossy(&raw_response[..raw_response.len().min(most)]).replace('\r', "");
+    if raw_response.len() > most { text + "\n.." } else { text }
 }
 
 /// Describes the requirements for a page's response.
@@ -168,13 +173,14 @@ impl Seen {
         if self.from.is_none() {
             return lines;
         }
-        let status = Response::read(&self.answer, true).ok().flatten().map(|answer| answer.status);
+        let status =
+            Response::read(&self.raw_response, true).ok().flatten().map(|raw_response| raw_response.status);
         if matches!(status, Some(301..=308)) {
             lines.push("A browser follows this redirect, but the check does not: use the target path, or accept the status with status_code.");
         }
         let by_address = format!("\r\nHost: {}\r\n", http.dial.to);
-        let is_nameless = page.request.windows(by_address.len()).any(|w| w == by_address.as_bytes());
-        if is_nameless {
+        let host_is_address = page.request.windows(by_address.len()).any(|w| w == by_address.as_bytes());
+        if host_is_address {
             lines.push(
                 "A browser sends the site's name in the Host header, but this check sends an address: write virtualhost NAME.",
             );
@@ -195,24 +201,24 @@ mod tests {
 
     use super::*;
     use crate::checks::Task;
-    use crate::config::checks::wanted_checks;
+    use crate::config::checks::configured_checks;
     use crate::config::options::Options;
 
-    /// Explains a check against a server that sends `answer`. Returns whether it passed, and the output.
-    fn output(lines: &str, answer: &'static str) -> (bool, String) {
+    /// Explains a check against a server that sends `raw_response`. Returns whether it passed, and the output.
+    fn output(lines: &str, raw_response: &'static str) -> (bool, String) {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let port = listener.local_addr().unwrap().port();
         std::thread::spawn(move || {
             let (mut stream, _) = listener.accept().unwrap();
             let _ = io::Read::read(&mut stream, &mut [0; 1024]);
-            stream.write_all(answer.as_bytes()).unwrap();
+            stream.write_all(raw_response.as_bytes()).unwrap();
         });
         let check = format!("HTTP_GET {{\nconnect_port {port}\n{lines}\n}}");
         let text = format!(
             "virtual_server 10.0.0.1 80 {{\nprotocol TCP\nreal_server 127.0.0.1 80 {{\n{check}\n}}\n}}\n"
         );
         let (config, _) = parse("f", text.as_bytes(), &mut NoFiles, &Env::default());
-        let key = wanted_checks(&config, &Options::default()).remove(0).key;
+        let key = configured_checks(&config, &Options::default()).remove(0).key;
         let Task::Http(http) = &*key.task else { unreachable!() };
         let mut out = Vec::new();
         let mut reporter = Reporter::begin(Some(&mut out), key.task.to_string(), Vec::new()).unwrap();

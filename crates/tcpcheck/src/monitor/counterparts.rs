@@ -21,14 +21,14 @@ impl Counterparts {
         let by_id: HashMap<_, u32> = other.virtual_servers.iter().map(VirtualServer::id).zip(0..).collect();
         let by_service = crate::overrides::manual::owners(other_keys);
         let find = |(vs, keys): (&VirtualServer, &Vec<ServiceKey>)| {
-            let place = *by_id.get(&vs.id()).or_else(|| keys.iter().find_map(|key| by_service.get(key)))?;
-            Some((place, places(&vs.real_servers, &other.virtual_servers[place as usize].real_servers)))
+            let index = *by_id.get(&vs.id()).or_else(|| keys.iter().find_map(|key| by_service.get(key)))?;
+            Some((index, indexes(&vs.real_servers, &other.virtual_servers[index as usize].real_servers)))
         };
         Self(config.virtual_servers.iter().zip(keys).map(find).collect())
     }
 
     pub(super) fn virtual_server(&self, vs: usize) -> Option<usize> {
-        self.0[vs].as_ref().map(|(place, _)| *place as usize)
+        self.0[vs].as_ref().map(|(index, _)| *index as usize)
     }
 
     pub(super) fn real_server(&self, id: ServerId) -> Option<ServerId> {
@@ -45,11 +45,11 @@ impl Counterparts {
 }
 
 /// Returns the index of each server in `others`. The same index is tried first, because most servers do not move.
-fn places(servers: &[RealServer], others: &[RealServer]) -> Vec<Option<u32>> {
+fn indexes(servers: &[RealServer], others: &[RealServer]) -> Vec<Option<u32>> {
     let all =
         LazyCell::new(|| others.iter().map(|other| *other.endpoint).zip(0..).collect::<HashMap<_, u32>>());
-    let find = |(server, place): (&RealServer, u32)| match others.get(place as usize) {
-        Some(other) if other.endpoint == server.endpoint => Some(place),
+    let find = |(server, index): (&RealServer, u32)| match others.get(index as usize) {
+        Some(other) if other.endpoint == server.endpoint => Some(index),
         _ => all.get(&*server.endpoint).copied(),
     };
     servers.iter().zip(0..).map(find).collect()

@@ -9,7 +9,7 @@ use lvs_core::time::Time;
 use super::Monitor;
 use crate::config::checks::ServerId;
 use crate::monitor::event::EventKind;
-use crate::overrides::manual::idle;
+use crate::overrides::manual::zero_weight;
 use crate::scale_out::mh_order::IdleWeights;
 
 impl Monitor {
@@ -28,7 +28,7 @@ impl Monitor {
         for v in std::mem::take(&mut self.dirty) {
             self.settle_one(v);
             let i = v as usize;
-            if self.is_untried(i) {
+            if self.is_deferred(i) {
                 continue;
             }
             let (vs, health) = (&self.config.virtual_servers[i], &self.health.services[i]);
@@ -44,23 +44,23 @@ impl Monitor {
         let vs = &self.config.virtual_servers[i];
         let sorry = vs.sorry.is_some();
         // A server that was manually set to weight 0 counts as drained.
-        let idle: Vec<bool> = (0..vs.real_servers.len())
+        let zero_weight: Vec<bool> = (0..vs.real_servers.len())
             .map(|r| self.is_manually_idle(ServerId { vs: v, rs: r as u32 }))
             .collect();
         let mut counted = self.health.services[i].clone();
-        counted.servers.iter_mut().zip(&idle).for_each(|(h, idle)| h.drained |= *idle);
+        counted.servers.iter_mut().zip(&zero_weight).for_each(|(h, zero_weight)| h.drained |= *zero_weight);
         let gained = counted.update_quorum(vs);
         self.health.services[i].quorum = counted.quorum;
         // While the sorry server is active, the real servers have no clients, so the brake keeps none of them.
-        let none = sorry && !self.health.services[i].quorum;
-        let max_removed = if none { usize::MAX } else { self.max_removed(i) };
+        let is_sorry_active = sorry && !self.health.services[i].quorum;
+        let max_removed = if is_sorry_active { usize::MAX } else { self.max_removed(i) };
         let known = &self.servers[i];
         let servers = &mut self.health.services[i].servers;
         let braked = brake(servers, max_removed, |r| known[r].serves, |r| known[r].changed);
         let health = &self.health.services[i];
         let open = health.quorum || !sorry;
-        for ((known, h), idle) in self.servers[i].iter_mut().zip(&health.servers).zip(idle) {
-            known.serves = open && (h.up || h.kept) && !idle;
+        for ((known, h), zero_weight) in self.servers[i].iter_mut().zip(&health.servers).zip(zero_weight) {
+            known.serves = open && (h.up || h.kept) && !zero_weight;
         }
         match gained {
             Some(true) => self.add_event(v, EventKind::QuorumGained),
@@ -87,8 +87,8 @@ impl Monitor {
     /// so that their order does not depend on which responds first. Returns the configured weights of the remaining servers
     /// that have weight 0.
     pub(crate) fn order_for_mh(&self, want: &mut Table) -> IdleWeights {
-        let untried = self.keys.iter().enumerate().filter(|(v, _)| self.is_untried(*v));
-        untried.flat_map(|(_, keys)| keys).for_each(|key| drop(want.services.remove(key)));
+        let deferred = self.keys.iter().enumerate().filter(|(v, _)| self.is_deferred(*v));
+        deferred.flat_map(|(_, keys)| keys).for_each(|key| drop(want.services.remove(key)));
         let mut idle_weights = IdleWeights::new();
         let states = self.servers.iter().zip(&self.health.services);
         let all = self.config.virtual_servers.iter().zip(&self.keys).zip(states);
@@ -100,7 +100,7 @@ impl Monitor {
                     let endpoint = desired::table_endpoint(*server.endpoint, *server.forward, key);
                     match entry.servers.get(&endpoint) {
                         None if known.unproven && server.forward.reaches(key.family(), endpoint.addr) => {
-                            entry.servers.insert(endpoint, idle(server));
+                            entry.servers.insert(endpoint, zero_weight(server));
                         }
                         Some(found) if found.weight == 0 && !known.unproven => {
                             idle_weights.insert((*key, endpoint), *server.weight);
@@ -142,11 +142,11 @@ fn brake(
     died: impl Fn(usize) -> Time,
 ) -> Option<usize> {
     let before = servers.iter().filter(|h| h.kept).count();
-    let mut dead: Vec<_> = (0..servers.len()).filter(|r| !servers[*r].up).collect();
-    dead.sort_by_key(|r| (serves(*r), died(*r), *r));
+    let mut down: Vec<_> = (0..servers.len()).filter(|r| !servers[*r].up).collect();
+    down.sort_by_key(|r| (serves(*r), died(*r), *r));
     servers.iter_mut().for_each(|h| h.kept = false);
     // Keep only servers that have clients, so that the brake never adds a failed server to the table.
-    for r in dead.iter().skip(max_removed).filter(|r| serves(**r)) {
+    for r in down.iter().skip(max_removed).filter(|r| serves(**r)) {
         servers[*r].kept = true;
     }
     let kept = servers.iter().filter(|h| h.kept).count();

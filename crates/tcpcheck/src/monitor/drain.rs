@@ -9,17 +9,17 @@ use lvs_core::time::Time;
 use crate::config::checks::{ServerId, servers};
 use crate::monitor::Monitor;
 use crate::monitor::event::EventKind;
-use crate::overrides::drain_list::{DrainMode, Drained, Drains};
+use crate::overrides::drain_list::{DrainList, DrainMode, Drained};
 
 impl Monitor {
     /// The list of drained servers.
-    pub(crate) fn drains(&self) -> &Drains {
+    pub(crate) fn drains(&self) -> &DrainList {
         &self.drains
     }
 
     /// Returns the indexes of the virtual servers that contain this real server.
     pub(crate) fn services_with(&self, server: Drained) -> impl Iterator<Item = usize> {
-        let list = Drains::default().with(server, DrainMode::Graceful);
+        let list = DrainList::default().with(server, DrainMode::Graceful);
         let covered = move |vs: &VirtualServer| vs.real_servers.iter().any(|s| list.contains(*s.endpoint));
         self.config
             .virtual_servers
@@ -31,7 +31,7 @@ impl Monitor {
 
     /// Returns the IPVS table entries of a real server. Their ports may differ from the configured one.
     pub(crate) fn places(&self, server: Drained) -> impl Iterator<Item = (ServiceKey, Endpoint)> {
-        let list = Drains::default().with(server, DrainMode::Graceful);
+        let list = DrainList::default().with(server, DrainMode::Graceful);
         let covered = servers(&self.config).filter(move |(_, _, s)| list.contains(*s.endpoint));
         covered.flat_map(|(id, _, s)| {
             let keys = self.keys[id.vs as usize].iter();
@@ -40,7 +40,7 @@ impl Monitor {
     }
 
     /// Replaces the drain list and adds an event for each server whose state changes.
-    pub(crate) fn set_drains(&mut self, drains: Drains, now: Time) {
+    pub(crate) fn set_drains(&mut self, drains: DrainList, now: Time) {
         self.drains = drains;
         for v in 0..self.config.virtual_servers.len() {
             for r in 0..self.config.virtual_servers[v].real_servers.len() {

@@ -70,7 +70,7 @@ struct Line<'a> {
 
 impl Event {
     /// Returns the stable name of the event for JSON output.
-    fn word(&self) -> &'static str {
+    fn code(&self) -> &'static str {
         match self.kind {
             EventKind::Up(..) | EventKind::Found(..) => "up",
             EventKind::Down(..) => "down",
@@ -105,10 +105,10 @@ impl Event {
         };
         let line = Line {
             time,
-            event: self.word(),
+            event: self.code(),
             service: &self.service,
             server: server.map(ToString::to_string),
-            reason: reason.map(Reason::word),
+            reason: reason.map(Reason::code),
             detail: match &self.kind {
                 EventKind::Held(_, _, rest) => Some(format!("held down for {} more", seconds(*rest))),
                 _ => reason.map(ToString::to_string),

@@ -8,30 +8,32 @@ use lvs_core::ipvs::table::{ServiceKey, Table};
 
 use crate::config::checks::ServerId;
 use crate::monitor::Monitor;
-use crate::overrides::drain_list::{DrainMode, Drained, Drains};
-use crate::overrides::manual::{Change, EditEffect, find, idle, is_undone, owners, place, weight_in};
+use crate::overrides::drain_list::{DrainList, DrainMode, Drained};
+use crate::overrides::manual::{
+    Change, EditEffect, configured_weight, entry_key, find, is_undone, owners, zero_weight,
+};
 
 impl Monitor {
     /// Iterates over the manual edits in effect, each with the server's configured weight if it has one.
     pub(crate) fn manual_edits(&self) -> impl Iterator<Item = (&Op, Option<u32>)> {
-        let weight = |id| weight_in(&self.config, id);
-        self.by_hand.changes.values().map(move |change| (&change.op, change.id.map(weight)))
+        let weight = |id| configured_weight(&self.config, id);
+        self.edits.changes.values().map(move |change| (&change.op, change.id.map(weight)))
     }
 
     /// Iterates over the manual edits in the services of one virtual server.
     pub(crate) fn manual_edits_in(&self, vs: usize) -> impl Iterator<Item = &Op> {
-        let own = self.by_hand.changes.iter().filter(move |((key, _), _)| self.keys[vs].contains(key));
+        let own = self.edits.changes.iter().filter(move |((key, _), _)| self.keys[vs].contains(key));
         own.map(|(_, change)| &change.op)
     }
 
     /// Returns true if the manual edits have changed since the last call.
     pub(crate) fn take_manual_edits_changed(&mut self) -> bool {
-        std::mem::take(&mut self.by_hand.is_unsaved)
+        std::mem::take(&mut self.edits.is_unsaved)
     }
 
     /// Returns the manually set weight of a real server if it is the same in all its services. A deletion counts as 0.
     pub(crate) fn manual_weight(&self, id: ServerId) -> Option<u32> {
-        if self.by_hand.changes.is_empty() {
+        if self.edits.changes.is_empty() {
             return None;
         }
         let server = &self.config.virtual_servers[id.vs as usize].real_servers[id.rs as usize];
@@ -39,7 +41,7 @@ impl Monitor {
         let keys =
             self.keys[id.vs as usize].iter().filter(|key| forward.reaches(key.family(), endpoint.addr));
         let mut weights = keys.map(|key| {
-            match &self.by_hand.changes.get(&(*key, desired::table_endpoint(endpoint, forward, key)))?.op {
+            match &self.edits.changes.get(&(*key, desired::table_endpoint(endpoint, forward, key)))?.op {
                 Op::EditServer(.., given) => Some(given.weight),
                 _ => Some(0),
             }
@@ -55,16 +57,16 @@ impl Monitor {
 
     /// Records a manual edit of a real server and returns its effect, or `None` if the service is not configured.
     pub(crate) fn record_manual_edit(&mut self, op: &Op) -> Option<EditEffect> {
-        let place = place(op)?;
-        let vs = self.keys.iter().position(|keys| keys.contains(&place.0))? as u32;
-        let id = find(&self.config, vs, place);
+        let entry_key = entry_key(op)?;
+        let vs = self.keys.iter().position(|keys| keys.contains(&entry_key.0))? as u32;
+        let id = find(&self.config, vs, entry_key);
         // Reapply the service, which reverts any part of the edit that is not kept.
         self.dirty.insert(vs);
-        self.by_hand.is_unsaved = true;
-        self.by_hand.changes.remove(&place);
-        let (op, effect) = self.classify_edit(op, place, vs, id);
+        self.edits.is_unsaved = true;
+        self.edits.changes.remove(&entry_key);
+        let (op, effect) = self.classify_edit(op, entry_key, vs, id);
         if let Some(op) = op {
-            self.by_hand.changes.insert(place, Change { op, id });
+            self.edits.changes.insert(entry_key, Change { op, id });
         }
         Some(effect)
     }
@@ -111,7 +113,7 @@ impl Monitor {
 
     /// Applies the manual edits to the desired services.
     pub(crate) fn apply_manual_edits(&self, want: &mut Table) {
-        for ((key, endpoint), Change { op, id }) in &self.by_hand.changes {
+        for ((key, endpoint), Change { op, id }) in &self.edits.changes {
             let Some(entry) = want.services.get_mut(key) else { continue };
             match op {
                 Op::AddServer(.., server) => drop(entry.servers.entry(*endpoint).or_insert(*server)),
@@ -126,7 +128,7 @@ impl Monitor {
                         continue;
                     };
                     let server = &self.config.virtual_servers[id.vs as usize].real_servers[id.rs as usize];
-                    entry.servers.entry(*endpoint).or_insert_with(|| idle(server)).weight = 0;
+                    entry.servers.entry(*endpoint).or_insert_with(|| zero_weight(server)).weight = 0;
                 }
                 Op::DelServer(..) => drop(entry.servers.remove(endpoint)),
                 _ => {}
@@ -144,57 +146,59 @@ impl Monitor {
 
     /// Drops the manual edits of a real server, so that it returns with its configured settings.
     pub(crate) fn forget_manual_edits(&mut self, id: ServerId) {
-        let before = self.by_hand.changes.len();
-        self.by_hand.changes.retain(|_, change| change.id != Some(id));
-        self.by_hand.is_unsaved |= self.by_hand.changes.len() != before;
+        let before = self.edits.changes.len();
+        self.edits.changes.retain(|_, change| change.id != Some(id));
+        self.edits.is_unsaved |= self.edits.changes.len() != before;
     }
 
     /// Drops the manual edits of the servers that a `drain` or `resume` command selects.
-    pub(crate) fn replace_manual_edits(&mut self, ordered: Drained) {
-        let list = Drains::default().with(ordered, DrainMode::Graceful);
+    pub(crate) fn replace_manual_edits(&mut self, selected: Drained) {
+        let list = DrainList::default().with(selected, DrainMode::Graceful);
         let servers = &self.config.virtual_servers;
         let endpoint = |id: ServerId| *servers[id.vs as usize].real_servers[id.rs as usize].endpoint;
         let ended = |change: &Change| change.id.is_some_and(|id| list.contains(endpoint(id)));
         let vs = self
-            .by_hand
+            .edits
             .changes
             .values()
             .filter(|change| ended(change))
             .filter_map(|change| Some(change.id?.vs));
         self.dirty.extend(vs);
-        self.by_hand.changes.retain(|_, change| !ended(change));
-        self.by_hand.is_unsaved = true;
+        self.edits.changes.retain(|_, change| !ended(change));
+        self.edits.is_unsaved = true;
     }
 
     /// Restores the edits that the previous daemon saved, unless the configuration or the table has superseded them.
     pub(crate) fn restore_manual_edits(&mut self, changes: Vec<(Op, Option<u32>)>, found: &Table) {
         let owners = owners(&self.keys);
         for (op, weight) in changes {
-            let Some(place) = place(&op) else { continue };
-            let Some(vs) = owners.get(&place.0) else { continue };
-            let id = find(&self.config, *vs, place);
-            let is_as_before = id.map(|id| weight_in(&self.config, id)) == weight;
-            if is_as_before && !is_undone(&op, weight, found, place) {
-                self.by_hand.changes.insert(place, Change { op, id });
+            let Some(entry_key) = entry_key(&op) else { continue };
+            let Some(vs) = owners.get(&entry_key.0) else { continue };
+            let id = find(&self.config, *vs, entry_key);
+            let is_unchanged = id.map(|id| configured_weight(&self.config, id)) == weight;
+            if is_unchanged && !is_undone(&op, weight, found, entry_key) {
+                self.edits.changes.insert(entry_key, Change { op, id });
             }
         }
     }
 
     /// Keeps the edits across a reload, except for servers that were added, removed or given a different weight.
     pub(crate) fn carry_over_manual_edits(&mut self, old: &Config) {
-        if self.by_hand.changes.is_empty() {
+        if self.edits.changes.is_empty() {
             return;
         }
         let owners = owners(&self.keys);
-        for (place, change) in std::mem::take(&mut self.by_hand.changes) {
-            let Some(vs) = owners.get(&place.0) else { continue };
-            let id = find(&self.config, *vs, place);
+        for (entry_key, change) in std::mem::take(&mut self.edits.changes) {
+            let Some(vs) = owners.get(&entry_key.0) else { continue };
+            let id = find(&self.config, *vs, entry_key);
             let stays = match (change.id, id) {
-                (Some(before), Some(now)) => weight_in(old, before) == weight_in(&self.config, now),
+                (Some(before), Some(now)) => {
+                    configured_weight(old, before) == configured_weight(&self.config, now)
+                }
                 (before, now) => before == now,
             };
             if stays {
-                self.by_hand.changes.insert(place, Change { id, ..change });
+                self.edits.changes.insert(entry_key, Change { id, ..change });
             }
         }
     }
@@ -211,29 +215,29 @@ mod tests {
     use crate::checks::outcome::{Outcome, Reason};
     use crate::config::options::Options;
     use crate::monitor::tests::config;
-    use crate::monitor::{Next, SavedState};
+    use crate::monitor::{NextConfig, SavedState};
     use crate::table::state_file::rule_line;
 
     const FILE: &str = "virtual_server 10.0.0.100 80 {\n lb_kind DR\n protocol TCP\n MORE\n\
                         real_server 10.0.0.1 80 {\n weight 2\n TCP_CHECK {\n retry 0\n }\n }\n\
                         real_server 10.0.0.2 80 {\n weight 2\n }\n}\n";
 
-    fn start(by_hand: &[&str]) -> Monitor {
-        start_from(by_hand, 2, &Table::default())
+    fn start(edits: &[&str]) -> Monitor {
+        start_from(edits, 2, &Table::default())
     }
 
     /// `weight` is the configured weight of the servers at the time of the edits.
-    fn start_from(by_hand: &[&str], weight: u32, found: &Table) -> Monitor {
-        let ops = by_hand.iter().filter_map(|line| rule_line(line));
-        let by_hand = ops.map(|op| (op.clone(), Some(weight).filter(|_| !matches!(op, Op::AddServer(..)))));
-        let remembered = SavedState { by_hand: by_hand.collect(), ..SavedState::default() };
+    fn start_from(edits: &[&str], weight: u32, found: &Table) -> Monitor {
+        let ops = edits.iter().filter_map(|line| rule_line(line));
+        let edits = ops.map(|op| (op.clone(), Some(weight).filter(|_| !matches!(op, Op::AddServer(..)))));
+        let saved_state = SavedState { edits: edits.collect(), ..SavedState::default() };
         let file = config(&FILE.replace("MORE", ""));
-        Monitor::start(file, Options::default(), remembered, found, 1, Time::ZERO).0
+        Monitor::start(file, Options::default(), saved_state, found, 1, Time::ZERO).0
     }
 
-    fn typed(monitor: &mut Monitor, line: &str) -> EditEffect {
+    fn apply_edit(monitor: &mut Monitor, line: &str) -> EditEffect {
         let line = line.replace("V", "-t 10.0.0.100:80 -r");
-        monitor.record_manual_edit(&rule_line(&line).expect("a rule")).expect("a service of the file")
+        monitor.record_manual_edit(&rule_line(&line).expect("a rule")).expect("a configured service")
     }
 
     /// Lists the real servers by the last byte of their addresses, with their weights.
@@ -259,31 +263,31 @@ mod tests {
             ("-e V 10.0.0.1 -w 5", EditEffect::Keeps(first, 5), "1=5 2=2"),
             ("-d V 10.0.0.1:80", EditEffect::StaysOut(first), "2=2"),
         ] {
-            assert_eq!((typed(&mut m, line), table(&m)), (effect, then.to_owned()), "{line}");
+            assert_eq!((apply_edit(&mut m, line), table(&m)), (effect, then.to_owned()), "{line}");
         }
         observe(&mut m, Outcome::Fail(Reason::Refused));
-        assert_eq!(typed(&mut m, "-a V 10.0.0.1 -w 2"), EditEffect::Down(first));
-        assert_eq!(table(&m), "2=2", "a dead server stays out");
+        assert_eq!(apply_edit(&mut m, "-a V 10.0.0.1 -w 2"), EditEffect::Down(first));
+        assert_eq!(table(&m), "2=2", "a server that is down is not added");
         observe(&mut m, Outcome::pass(Duration::ZERO));
         assert_eq!(table(&m), "1=2 2=2");
-        typed(&mut m, "-e V 10.0.0.1 -w 0");
+        apply_edit(&mut m, "-e V 10.0.0.1 -w 0");
         assert_eq!(
-            (typed(&mut m, "-e V 10.0.0.1 -w 2"), m.manual_edits().count()),
+            (apply_edit(&mut m, "-e V 10.0.0.1 -w 2"), m.manual_edits().count()),
             (EditEffect::AsConfigured, 0)
         );
-        typed(&mut m, "-e V 10.0.0.1 -w 0");
+        apply_edit(&mut m, "-e V 10.0.0.1 -w 0");
         m.replace_manual_edits("10.0.0.1".parse().unwrap());
-        assert_eq!(table(&m), "1=2 2=2", "drain or resume replaces it");
+        assert_eq!(table(&m), "1=2 2=2", "drain and resume discard the edit");
     }
 
     #[test]
     fn manual_weight_0_counts_as_drained() {
         let mut m = start(&[]);
         m.settle();
-        typed(&mut m, "-e V 10.0.0.2 -w 0");
+        apply_edit(&mut m, "-e V 10.0.0.2 -w 0");
         m.set_suspicion(0, Some(Reason::Refused));
         m.settle();
-        assert_eq!(table(&m), "1=2 2=0", "the last one that serves is not suspected");
+        assert_eq!(table(&m), "1=2 2=0", "the last server in service is not diverted");
 
         let sorry = config(&FILE.replace("MORE", "sorry_server 10.0.0.8 80"));
         let mut m = Monitor::start(
@@ -296,11 +300,11 @@ mod tests {
         )
         .0;
         m.settle();
-        typed(&mut m, "-e V 10.0.0.2 -w 0");
+        apply_edit(&mut m, "-e V 10.0.0.2 -w 0");
         observe(&mut m, Outcome::Fail(Reason::Refused));
         m.settle();
         assert_eq!(table(&m), "2=0 8=1");
-        typed(&mut m, "-e V 10.0.0.2 -w 2");
+        apply_edit(&mut m, "-e V 10.0.0.2 -w 2");
         m.settle();
         assert_eq!(table(&m), "2=2");
     }
@@ -309,12 +313,12 @@ mod tests {
     fn unconfigured_server_stays_until_deleted() {
         let mut m = start(&[]);
         assert_eq!(
-            typed(&mut m, "-a V 10.0.0.9 -w 1"),
+            apply_edit(&mut m, "-a V 10.0.0.9 -w 1"),
             EditEffect::Unchecked(Endpoint::new([10, 0, 0, 9], 80))
         );
         assert_eq!(table(&m), "1=2 2=2 9=1");
         assert_eq!(
-            (typed(&mut m, "-d V 10.0.0.9:80"), table(&m).as_str()),
+            (apply_edit(&mut m, "-d V 10.0.0.9:80"), table(&m).as_str()),
             (EditEffect::AsConfigured, "1=2 2=2")
         );
         assert_eq!(m.record_manual_edit(&rule_line("-d -t 10.0.0.7:80 -r 10.0.0.9:80").unwrap()), None);
@@ -323,19 +327,23 @@ mod tests {
     #[test]
     fn edit_undone_while_stopped_is_not_restored() {
         let first = "-e -t 10.0.0.100:80 -r 10.0.0.1:80 -g -w 0";
-        let found = |typed: &[&str]| {
+        let found = |apply_edit: &[&str]| {
             let mut m = start(&[]);
-            for line in typed {
-                self::typed(&mut m, line);
+            for line in apply_edit {
+                self::apply_edit(&mut m, line);
             }
             m.table()
         };
         assert_eq!(table(&start_from(&[first], 2, &found(&["-e V 10.0.0.1 -w 0"]))), "1=0 2=2");
-        assert_eq!(table(&start_from(&[first], 2, &found(&[]))), "1=2 2=2", "its weight was given back");
+        assert_eq!(
+            table(&start_from(&[first], 2, &found(&[]))),
+            "1=2 2=2",
+            "the configured weight was restored"
+        );
         assert_eq!(
             table(&start_from(&[first], 3, &found(&["-e V 10.0.0.1 -w 0"]))),
             "1=2 2=2",
-            "another file"
+            "the configured weight has changed"
         );
         let (deleted, added) =
             ("-d -t 10.0.0.100:80 -r 10.0.0.1:80", "-a -t 10.0.0.100:80 -r 10.0.0.9:80 -g -w 1");
@@ -352,7 +360,7 @@ mod tests {
         assert_eq!(table(&m), "1=0 2=2 9=1");
         assert!(m.manual_edits().map(|(op, _)| op.to_string()).eq(lines));
         let mut reload = |file: &str| {
-            let next = Next::new(&m.current(), config(file));
+            let next = NextConfig::new(&m.current(), config(file));
             m.reload(next, 2, Time::ZERO);
             table(&m)
         };

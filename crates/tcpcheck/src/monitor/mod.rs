@@ -16,9 +16,9 @@ pub(crate) mod suspend;
 pub(crate) mod suspicion;
 pub(crate) mod untried;
 
-pub(crate) use crate::monitor::reload::{Current, Next};
+pub(crate) use crate::monitor::reload::{CurrentConfig, NextConfig};
 pub(crate) use crate::monitor::start::{EngineCommand, SavedState};
-pub(crate) use state::{Monitor, Server, WatchedCheck};
+pub(crate) use state::{Monitor, MonitoredCheck, Server};
 
 #[cfg(test)]
 pub(crate) mod tests;

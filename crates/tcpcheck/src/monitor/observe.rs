@@ -3,7 +3,7 @@
 use lvs_core::addr::Endpoint;
 use lvs_core::time::Time;
 
-use super::{Monitor, WatchedCheck};
+use super::{Monitor, MonitoredCheck};
 use crate::checks::health::Verdict;
 use crate::checks::outcome::{Outcome, Reason, RequestedWeight};
 use crate::config::checks::ServerId;
@@ -12,7 +12,7 @@ use crate::monitor::event::EventKind;
 /// The largest weight that keepalived.conf allows.
 const MAX_WEIGHT: i64 = 65_535;
 
-impl WatchedCheck {
+impl MonitoredCheck {
     /// Returns why this check considers the server down, if it does.
     fn down_reason(&self) -> Option<Reason> {
         match &self.last {
@@ -64,7 +64,7 @@ impl Monitor {
                 .iter()
                 .for_each(|id| self.add_event(id.vs, EventKind::Held(*id, self.endpoint(*id), rest)));
         }
-        self.note_tried(check, now);
+        self.release_deferred_services(check, now);
         (!is_suspended).then_some(due)
     }
 
@@ -77,13 +77,13 @@ impl Monitor {
     /// difference between its requested weight and the configured weight.
     pub(crate) fn weight(&self, id: ServerId) -> Option<u32> {
         let server = &self.config.virtual_servers[id.vs as usize].real_servers[id.rs as usize];
-        let written = i64::from(*server.weight);
-        let moves = self.checks_of(id).filter_map(|c| c.weight).map(|asked| match asked {
-            RequestedWeight::Is(weight) => i64::from(weight) - written,
+        let configured = i64::from(*server.weight);
+        let offsets = self.checks_of(id).filter_map(|c| c.weight).map(|asked| match asked {
+            RequestedWeight::Is(weight) => i64::from(weight) - configured,
             RequestedWeight::Added(more) => more,
         });
-        let moved = moves.reduce(i64::saturating_add)?.saturating_add(written);
-        u32::try_from(moved.clamp(0, MAX_WEIGHT)).ok()
+        let offset = offsets.reduce(i64::saturating_add)?.saturating_add(configured);
+        u32::try_from(offset.clamp(0, MAX_WEIGHT)).ok()
     }
 
     /// Sets the state of a real server from its checks.
@@ -110,13 +110,13 @@ impl Monitor {
         let (v, r) = (id.vs as usize, id.rs as usize);
         let up = self.health.services[v].servers[r].up;
         // Prefer the reason of a failed check to that of a check that has not run yet.
-        let reasons = self.checks_of(id).filter_map(WatchedCheck::down_reason);
+        let reasons = self.checks_of(id).filter_map(MonitoredCheck::down_reason);
         let reason = reasons.min_by_key(|why| *why == Reason::Unknown);
         let endpoint = self.endpoint(id);
         if let Some(whole) = self.options.slow_start {
             self.health.services[v].servers[r].share = self.slow_starts.changed(id, up, now, whole);
         }
-        let is_untried = self.is_untried(v);
+        let is_deferred = self.is_deferred(v);
         let server = &mut self.servers[v][r];
         server.changed = now;
         let kind = match reason {
@@ -125,7 +125,7 @@ impl Monitor {
                 self.forget_manual_edits(id);
                 EventKind::Down(id, endpoint, why)
             }
-            _ if is_untried && server.died.is_none() => return self.untried.passed.push(id),
+            _ if is_deferred && server.died.is_none() => return self.deferred.passed.push(id),
             _ => EventKind::Up(id, endpoint),
         };
         self.add_event(id.vs, kind);

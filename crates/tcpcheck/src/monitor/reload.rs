@@ -8,41 +8,41 @@ use lvs_core::desired;
 use lvs_core::ipvs::table::ServiceKey;
 use lvs_core::time::Time;
 
-use super::{EngineCommand, Monitor, WatchedCheck};
-use crate::config::checks::{ServerId, WantedCheck, servers, wanted_checks};
+use super::{EngineCommand, Monitor, MonitoredCheck};
+use crate::config::checks::{ConfiguredCheck, ServerId, configured_checks, servers};
 use crate::config::names::name;
 use crate::config::options::Options;
 use crate::monitor::counterparts::Counterparts;
 use crate::monitor::event::{Event, EventKind};
-use crate::monitor::start::{Known, drop_checks};
-use crate::scale_out::untried::Untried;
+use crate::monitor::start::{WasUp, drop_checks};
+use crate::scale_out::untried::DeferredServices;
 
 /// A snapshot of the active configuration and checks, for comparison during a reload.
-pub(crate) struct Current {
+pub(crate) struct CurrentConfig {
     pub config: Arc<Config>,
-    pub checks: Vec<WantedCheck>,
+    pub checks: Vec<ConfiguredCheck>,
     options: Options,
 }
 
 /// A configuration that is ready to be applied. It is prepared in the background, because that would delay the checks if
 /// there are 100,000 real servers.
-pub(crate) struct Next {
+pub(crate) struct NextConfig {
     pub config: Config,
     pub keys: Vec<Vec<ServiceKey>>,
-    pub checks: Vec<WantedCheck>,
+    pub checks: Vec<ConfiguredCheck>,
     /// Maps the new configuration's servers to the old one's.
     before: Counterparts,
     /// Maps the old configuration's servers to the new one's.
     after: Counterparts,
 }
 
-impl Next {
+impl NextConfig {
     /// Prepares a configuration to replace the current one.
-    pub(crate) fn new(current: &Current, mut config: Config) -> Self {
+    pub(crate) fn new(current: &CurrentConfig, mut config: Config) -> Self {
         let (keys, old_keys) = (desired::keys(&config), desired::keys(&current.config));
         let (new, old) = ((&config, &keys[..]), (&*current.config, &old_keys[..]));
         let (before, after) = (Counterparts::new(new, old), Counterparts::new(old, new));
-        let checks = wanted_checks(&config, &current.options);
+        let checks = configured_checks(&config, &current.options);
         drop_checks(&mut config);
         Self { config, keys, checks, before, after }
     }
@@ -50,18 +50,19 @@ impl Next {
 
 impl Monitor {
     /// Returns the snapshot that a reload is compared with.
-    pub(crate) fn current(&self) -> Current {
-        let checks = self.checks().map(|c| WantedCheck { key: c.key.clone(), servers: c.servers.clone() });
-        Current { config: Arc::clone(&self.config), checks: checks.collect(), options: self.options }
+    pub(crate) fn current(&self) -> CurrentConfig {
+        let checks =
+            self.checks().map(|c| ConfiguredCheck { key: c.key.clone(), servers: c.servers.clone() });
+        CurrentConfig { config: Arc::clone(&self.config), checks: checks.collect(), options: self.options }
     }
 
     /// Applies a new configuration and returns the commands for the engine. Servers and checks that remain keep their state.
     /// A newly added server gets a down event if it shares a check that is already down.
-    pub(crate) fn reload(&mut self, next: Next, seed: u64, now: Time) -> Vec<EngineCommand> {
-        let Next { config, keys, checks, before, .. } = next;
+    pub(crate) fn reload(&mut self, next: NextConfig, seed: u64, now: Time) -> Vec<EngineCommand> {
+        let NextConfig { config, keys, checks, before, .. } = next;
         // The indexes of virtual servers change, so the daemon must suspend checks again.
         let suspended = std::mem::take(&mut self.suspended);
-        self.untried = Untried::default();
+        self.deferred = DeferredServices::default();
         let (old_health, old_servers) = (std::mem::take(&mut self.health), std::mem::take(&mut self.servers));
         let quorum = |v: usize| before.virtual_server(v).is_some_and(|o| old_health.services[o].quorum);
         let up = |old: ServerId| old_health.services[old.vs as usize].servers[old.rs as usize].up;
@@ -104,7 +105,7 @@ impl Monitor {
     }
 
     /// Adds events for servers whose state changed in the reload, and for new servers that start as down.
-    fn add_changes(&mut self, known: Known<'_>, now: Time) {
+    fn add_changes(&mut self, known: WasUp<'_>, now: Time) {
         let config = Arc::clone(&self.config);
         for (id, vs, server) in servers(&config) {
             let (v, r) = (id.vs as usize, id.rs as usize);
@@ -118,7 +119,7 @@ impl Monitor {
 
     /// Returns the events for healthy servers and services that `next` removes. keepalived reports them as down. The events
     /// refer to the configuration that is still active.
-    pub(crate) fn leaving_events(&self, next: &Next) -> Vec<Event> {
+    pub(crate) fn leaving_events(&self, next: &NextConfig) -> Vec<Event> {
         let mut events = Vec::new();
         for (v, vs) in self.config.virtual_servers.iter().enumerate() {
             let health = &self.health.services[v];
@@ -145,37 +146,37 @@ impl Monitor {
     /// Changed, removed and suspended checks are stopped.
     fn carry_over(
         &mut self,
-        wanted: Vec<WantedCheck>,
+        wanted: Vec<ConfiguredCheck>,
         suspended: &BTreeSet<u32>,
-        known: Known<'_>,
+        known: WasUp<'_>,
         seed: u64,
         now: Time,
         commands: &mut Vec<EngineCommand>,
-    ) -> Vec<(Option<u32>, WatchedCheck)> {
+    ) -> Vec<(Option<u32>, MonitoredCheck)> {
         let mut same = HashMap::new();
-        let mut alike: HashMap<_, Vec<WatchedCheck>> = HashMap::new();
+        let mut same_task: HashMap<_, Vec<MonitoredCheck>> = HashMap::new();
         let still: HashSet<_> = wanted.iter().map(|w| &w.key).collect();
         for (number, watched) in (0..).zip(std::mem::take(&mut self.checks)) {
             let Some(watched) = watched else { continue };
-            let rests = watched.servers.iter().all(|s| suspended.contains(&s.vs));
-            if still.contains(&watched.key) && !rests {
+            let is_suspended = watched.servers.iter().all(|s| suspended.contains(&s.vs));
+            if still.contains(&watched.key) && !is_suspended {
                 same.insert(watched.key.clone(), (number, watched));
             } else {
                 commands.push(EngineCommand::Stop(number));
-                alike.entry(watched.key.task.clone()).or_default().push(watched);
+                same_task.entry(watched.key.task.clone()).or_default().push(watched);
             }
         }
         let mut all = Vec::with_capacity(wanted.len());
-        for WantedCheck { key, servers } in wanted {
+        for ConfiguredCheck { key, servers } in wanted {
             if let Some((number, watched)) = same.remove(&key) {
-                all.push((Some(number), WatchedCheck { servers, ..watched }));
-            } else if let Some(mut watched) = alike.get_mut(&key.task).and_then(Vec::pop) {
+                all.push((Some(number), MonitoredCheck { servers, ..watched }));
+            } else if let Some(mut watched) = same_task.get_mut(&key.task).and_then(Vec::pop) {
                 if watched.key.schedule != key.schedule {
                     watched.state.reschedule(Arc::clone(&key.schedule), now);
                 }
-                all.push((None, WatchedCheck { key, servers, ..watched }));
+                all.push((None, MonitoredCheck { key, servers, ..watched }));
             } else {
-                all.push((None, self.new_check(WantedCheck { key, servers }, known, seed, now)));
+                all.push((None, self.new_check(ConfiguredCheck { key, servers }, known, seed, now)));
             }
         }
         all

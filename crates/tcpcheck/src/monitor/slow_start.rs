@@ -16,14 +16,14 @@ const STEP_INTERVAL: Duration = Duration::from_millis(250);
 /// The servers that are in slow start.
 #[derive(Debug, Default)]
 pub(super) struct SlowStarts {
-    growing: BTreeMap<ServerId, Growth>,
+    ramps: BTreeMap<ServerId, Ramp>,
     /// When the next weight increase is due.
     next: Option<Time>,
 }
 
 /// The weight ramp of one server.
 #[derive(Clone, Copy, Debug)]
-struct Growth {
+struct Ramp {
     since: Time,
     /// The part of the ramp that was already complete at `since`.
     before: Duration,
@@ -31,40 +31,41 @@ struct Growth {
     total: Duration,
 }
 
-impl Growth {
+impl Ramp {
     /// Returns the current share of the full weight, in thousandths.
     fn share(&self, now: Time) -> u16 {
-        let part = (self.before + now.since(self.since)).as_millis() * 1000 / self.total.as_millis().max(1);
-        u16::try_from(part.min(1000)).unwrap_or(1000)
+        let share_of =
+            (self.before + now.since(self.since)).as_millis() * 1000 / self.total.as_millis().max(1);
+        u16::try_from(share_of.min(1000)).unwrap_or(1000)
     }
 }
 
 /// Returns `found` as a share of the full weight, in thousandths. Returns `None` if `found` is 0 or already the full weight.
-pub(super) fn part(found: u32, whole: u32) -> Option<u16> {
+pub(super) fn share_of(found: u32, full: u32) -> Option<u16> {
     // Rounded up: the weight must not fall below the one that was found.
-    let share = (u64::from(found) * 1000).div_ceil(u64::from(whole.max(1)));
-    (0 < found && found < whole).then_some(u16::try_from(share).unwrap_or(1000))
+    let share = (u64::from(found) * 1000).div_ceil(u64::from(full.max(1)));
+    (0 < found && found < full).then_some(u16::try_from(share).unwrap_or(1000))
 }
 
 impl SlowStarts {
     /// Starts or cancels the ramp of a server that went up or down. Returns its share of the full weight in thousandths.
     pub(super) fn changed(&mut self, id: ServerId, up: bool, now: Time, total: Duration) -> u16 {
         if !up || total.is_zero() {
-            self.growing.remove(&id);
+            self.ramps.remove(&id);
             return 1000;
         }
-        self.grow(id, Growth { since: now, before: Duration::ZERO, total });
+        self.add_ramp(id, Ramp { since: now, before: Duration::ZERO, total });
         1
     }
 
     /// Continues a server's ramp from this share.
     pub(super) fn resume(&mut self, id: ServerId, share: u16, now: Time, total: Duration) {
-        self.grow(id, Growth { since: now, before: total * u32::from(share) / 1000, total });
+        self.add_ramp(id, Ramp { since: now, before: total * u32::from(share) / 1000, total });
     }
 
-    fn grow(&mut self, id: ServerId, growth: Growth) {
-        self.growing.insert(id, growth);
-        let first = growth.since + STEP_INTERVAL;
+    fn add_ramp(&mut self, id: ServerId, ramp: Ramp) {
+        self.ramps.insert(id, ramp);
+        let first = ramp.since + STEP_INTERVAL;
         self.next = Some(self.next.map_or(first, |n| n.min(first)));
     }
 
@@ -73,9 +74,9 @@ impl SlowStarts {
         if self.next.is_none_or(|n| n > now) {
             return Vec::new();
         }
-        let shares: Vec<_> = self.growing.iter().map(|(id, growth)| (*id, growth.share(now))).collect();
-        self.growing.retain(|_, g| g.share(now) < 1000);
-        self.next = (!self.growing.is_empty()).then(|| now + STEP_INTERVAL);
+        let shares: Vec<_> = self.ramps.iter().map(|(id, ramp)| (*id, ramp.share(now))).collect();
+        self.ramps.retain(|_, g| g.share(now) < 1000);
+        self.next = (!self.ramps.is_empty()).then(|| now + STEP_INTERVAL);
         shares
     }
 
@@ -86,8 +87,8 @@ impl SlowStarts {
 
     /// Updates the server IDs after a reload, given (new, old) pairs. Several new IDs may share an old one.
     pub(super) fn renumber(&mut self, servers: impl Iterator<Item = (ServerId, ServerId)>) {
-        let old = std::mem::take(&mut self.growing);
-        self.growing = servers.filter_map(|(id, was)| Some((id, *old.get(&was)?))).collect();
+        let old = std::mem::take(&mut self.ramps);
+        self.ramps = servers.filter_map(|(id, was)| Some((id, *old.get(&was)?))).collect();
     }
 }
 
@@ -95,13 +96,13 @@ impl Monitor {
     /// Continues the ramps of servers that have a partial weight in the kernel's existing table.
     pub(super) fn continue_slow_starts(&mut self, found: &[Option<Vec<Option<u32>>>], now: Time) {
         let Some(total) = self.options.slow_start.filter(|total| !total.is_zero()) else { return };
-        let grown = |(id, _, server): (ServerId, &VirtualServer, &RealServer)| {
+        let partial_share = |(id, _, server): (ServerId, &VirtualServer, &RealServer)| {
             let weight = found[id.vs as usize].as_ref()?[id.rs as usize]?;
             // A weight set by a `misc_dynamic` script or a FILE_CHECK does not indicate a ramp.
             let is_dynamic = self.checks_of(id).any(|c| c.key.task.sets_weights());
-            Some((id, part(weight, *server.weight).filter(|_| !is_dynamic)?))
+            Some((id, share_of(weight, *server.weight).filter(|_| !is_dynamic)?))
         };
-        let parts: Vec<_> = servers(&self.config).filter_map(grown).collect();
+        let parts: Vec<_> = servers(&self.config).filter_map(partial_share).collect();
         for (id, share) in parts {
             self.health.services[id.vs as usize].servers[id.rs as usize].share = share;
             self.slow_starts.resume(id, share, now, total);

@@ -10,17 +10,17 @@ use lvs_core::ipvs::plan::Op;
 use lvs_core::ipvs::table::{ServiceKey, Table};
 use lvs_core::time::Time;
 
-use super::{Monitor, Server, WatchedCheck, slow_start};
+use super::{Monitor, MonitoredCheck, Server, slow_start};
 use crate::checks::Task;
 use crate::checks::health::{CheckState, InitialState};
 use crate::checks::latency::Histogram;
 use crate::checks::outcome::RequestedWeight;
-use crate::config::checks::{ServerId, WantedCheck, servers, wanted_checks};
+use crate::config::checks::{ConfiguredCheck, ServerId, configured_checks, servers};
 use crate::config::options::Options;
 use crate::monitor::event::EventKind;
-use crate::overrides::drain_list::{DrainMode, Drains};
+use crate::overrides::drain_list::{DrainList, DrainMode};
 use crate::overrides::manual;
-use crate::scale_out::untried::Untried;
+use crate::scale_out::untried::DeferredServices;
 
 /// An instruction from the monitor to the engine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -37,11 +37,11 @@ pub(crate) struct SavedState {
     /// The services that the daemon owned, so that those no longer configured can be removed.
     pub owned: BTreeSet<ServiceKey>,
     /// The list of drained servers.
-    pub drains: Drains,
+    pub drains: DrainList,
     /// The manual edits in effect, each with the server's configured weight at that time.
-    pub by_hand: Vec<(Op, Option<u32>)>,
+    pub edits: Vec<(Op, Option<u32>)>,
     /// The servers that were drained before the restart. Their weight of 0 was not requested by a check.
-    pub drained_before: Drains,
+    pub drained_before: DrainList,
     /// True if any weight of 0 may be temporary, set by `--by-vip` or a vrrpd handover and not by a check.
     pub zero_weights_are_temporary: bool,
 }
@@ -57,7 +57,7 @@ impl SavedState {
 }
 
 /// Returns whether a real server was up before the current configuration, or `None` if the server is new.
-pub(super) type Known<'a> = &'a dyn Fn(ServerId) -> Option<bool>;
+pub(super) type WasUp<'a> = &'a dyn Fn(ServerId) -> Option<bool>;
 
 impl Monitor {
     /// Creates the monitor from the kernel's existing table `found`.
@@ -67,14 +67,14 @@ impl Monitor {
     pub(crate) fn start(
         mut config: Config,
         options: Options,
-        remembered: SavedState,
+        saved_state: SavedState,
         found: &Table,
         seed: u64,
         now: Time,
     ) -> (Self, Vec<EngineCommand>) {
         let keys = desired::keys(&config);
         let reserved = desired::reserved(&config);
-        let (kept, gone) = remembered.owned.into_iter().partition(|key| reserved.holds(key));
+        let (kept, gone) = saved_state.owned.into_iter().partition(|key| reserved.holds(key));
         let each = config.virtual_servers.iter().zip(&keys);
         let serving: Vec<_> = each.clone().map(|(vs, keys)| desired::serving(vs, keys, found)).collect();
         let weights: Vec<_> = each.map(|(vs, keys)| desired::table_weights(vs, keys, found)).collect();
@@ -86,19 +86,19 @@ impl Monitor {
             health: Health::default(),
             servers: Vec::new(),
             checks: Vec::new(),
-            drains: remembered.drains,
-            by_hand: manual::ManualEdits::default(),
+            drains: saved_state.drains,
+            edits: manual::ManualEdits::default(),
             dirty: BTreeSet::new(),
             events: Vec::new(),
             slow_starts: slow_start::SlowStarts::default(),
             latencies: Histogram::default(),
             failures: 0,
             suspended: BTreeSet::new(),
-            untried: Untried::default(),
+            deferred: DeferredServices::default(),
             config: Arc::default(),
         };
         // A server that the administrator removed is missing from the table but is not down.
-        let changed = manually_edited(&config, &keys, &remembered.by_hand);
+        let changed = manually_edited(&config, &keys, &saved_state.edits);
         let removed: BTreeSet<_> = servers(&config)
             .filter(|(_, _, s)| monitor.drains.mode(*s.endpoint) == Some(DrainMode::Now))
             .map(|(id, ..)| id)
@@ -107,34 +107,34 @@ impl Monitor {
         let known = |id: ServerId| {
             serving[id.vs as usize].as_ref().map(|s| s[id.rs as usize] || removed.contains(&id))
         };
-        let wanted = wanted_checks(&config, &monitor.options);
+        let wanted = configured_checks(&config, &monitor.options);
         drop_checks(&mut config);
         let checks: Vec<_> = wanted.into_iter().map(|w| monitor.new_check(w, &known, seed, now)).collect();
         let quorum = |v: usize| serving[v].as_ref().is_some_and(|s| s.contains(&true));
         monitor.set_config(config, keys, &quorum, now);
-        monitor.note_serving(&serving);
+        monitor.record_serving(&serving);
         monitor.checks.reserve_exact(checks.len());
         let commands = (0..).zip(checks).map(|(number, w)| monitor.add_check(number, w)).collect();
         monitor.keep_weights(|monitor, id| {
             let is_own = !changed.contains(&id) && !monitor.drains.contains(monitor.endpoint(id));
             let weight = weights[id.vs as usize].as_ref()?[id.rs as usize]?;
             let serves = serving[id.vs as usize].as_ref()?[id.rs as usize];
-            let is_lent = remembered.zero_weights_are_temporary
-                || remembered.drained_before.contains(monitor.endpoint(id));
-            Some(weight).filter(|weight| is_own && serves && !(is_lent && *weight == 0))
+            let is_temporary = saved_state.zero_weights_are_temporary
+                || saved_state.drained_before.contains(monitor.endpoint(id));
+            Some(weight).filter(|weight| is_own && serves && !(is_temporary && *weight == 0))
         });
         monitor.update_all();
-        monitor.restore_manual_edits(remembered.by_hand, found);
+        monitor.restore_manual_edits(saved_state.edits, found);
         monitor.continue_slow_starts(&weights, now);
-        (0..serving.len()).filter(|v| serving[*v].is_none()).for_each(|v| monitor.announce_sorry(v));
+        (0..serving.len()).filter(|v| serving[*v].is_none()).for_each(|v| monitor.add_initial_sorry_event(v));
         if *monitor.config.global.rs_init_notifies {
-            monitor.announce_live();
+            monitor.add_initial_up_events();
         }
         (monitor, commands)
     }
 
     /// Records which servers get clients in the kernel's existing table.
-    fn note_serving(&mut self, serving: &[Option<Vec<bool>>]) {
+    fn record_serving(&mut self, serving: &[Option<Vec<bool>>]) {
         let found = serving.iter().map(|s| s.iter().flatten().copied());
         for (servers, found) in self.servers.iter_mut().zip(found) {
             servers.iter_mut().zip(found).for_each(|(server, serves)| server.serves = serves);
@@ -143,7 +143,7 @@ impl Monitor {
 
     /// Adds the event of a new virtual server whose sorry server takes over at once, as keepalived does. A new virtual server
     /// without a sorry server has no event until its quorum changes.
-    fn announce_sorry(&mut self, v: usize) {
+    fn add_initial_sorry_event(&mut self, v: usize) {
         let vs = &self.config.virtual_servers[v];
         let gained = self.health.services[v].clone().update_quorum(vs) == Some(true);
         if !gained && vs.sorry.is_some() {
@@ -151,8 +151,8 @@ impl Monitor {
         }
     }
 
-    /// Adds an event for every real server that is up from the start, as `rs_init_notifies` asks for.
-    fn announce_live(&mut self) {
+    /// Adds an event for every real server that is up at startup (`rs_init_notifies`).
+    fn add_initial_up_events(&mut self) {
         let config = Arc::clone(&self.config);
         for (id, _, server) in servers(&config) {
             if self.health.services[id.vs as usize].servers[id.rs as usize].up {
@@ -164,12 +164,12 @@ impl Monitor {
     /// Creates the state of a check that has no predecessor.
     pub(super) fn new_check(
         &self,
-        wanted: WantedCheck,
-        known: Known<'_>,
+        wanted: ConfiguredCheck,
+        known: WasUp<'_>,
         seed: u64,
         now: Time,
-    ) -> WatchedCheck {
-        let WantedCheck { key, servers } = wanted;
+    ) -> MonitoredCheck {
+        let ConfiguredCheck { key, servers } = wanted;
         let initial_state = match initial_state(key.alpha, servers.iter().map(|id| known(*id))) {
             // Without BIRD the check would never pass. With BIRD, a session that is down is reported immediately.
             InitialState::Dead if matches!(*key.task, Task::Bfd(_)) && !key.alpha => InitialState::Assumed,
@@ -179,11 +179,20 @@ impl Monitor {
         let first = servers.first().map_or(0, |id| u64::from(id.vs) << 32 | u64::from(id.rs));
         let seed = seed ^ first.wrapping_mul(0x2545_f491_4f6c_dd1d);
         let state = CheckState::new(Arc::clone(&key.schedule), initial_state, seed, now);
-        WatchedCheck { key, servers, state, last: None, passed: 0, failed: 0, weight: None, suspicion: None }
+        MonitoredCheck {
+            key,
+            servers,
+            state,
+            last: None,
+            passed: 0,
+            failed: 0,
+            weight: None,
+            suspicion: None,
+        }
     }
 
     /// Adds a check under an unused number and returns the command that starts it.
-    pub(super) fn add_check(&mut self, number: u32, watched: WatchedCheck) -> EngineCommand {
+    pub(super) fn add_check(&mut self, number: u32, watched: MonitoredCheck) -> EngineCommand {
         for id in watched.servers.iter() {
             self.servers[id.vs as usize][id.rs as usize].checks.push(number);
         }
@@ -219,23 +228,23 @@ impl Monitor {
         (self.config, self.keys) = (Arc::new(config), keys);
     }
 
-    /// Preserves the previous weights (`had`) until a check that sets weights has passed. Falling back to the configured
+    /// Preserves the previous weights until a check that sets weights has passed. Falling back to the configured
     /// weight in the meantime would move clients.
-    pub(super) fn keep_weights(&mut self, had: impl Fn(&Self, ServerId) -> Option<u32>) {
+    pub(super) fn keep_weights(&mut self, previous: impl Fn(&Self, ServerId) -> Option<u32>) {
         let config = Arc::clone(&self.config);
         for (id, _, server) in servers(&config) {
             let is_new =
-                |c: &WatchedCheck| c.key.task.sets_weights() && c.last.is_none() && c.weight.is_none();
+                |c: &MonitoredCheck| c.key.task.sets_weights() && c.last.is_none() && c.weight.is_none();
             let mut checks = self.servers[id.vs as usize][id.rs as usize].checks.iter().copied();
             let Some(number) = checks.find(|n| self.check(*n).is_some_and(is_new)) else { continue };
-            let Some(had) = had(self, id) else { continue };
-            let written = *server.weight;
-            let moved = i64::from(had) - i64::from(self.weight(id).unwrap_or(written));
-            if let Some(check) = self.checks[number as usize].as_mut().filter(|_| moved != 0) {
+            let Some(previous) = previous(self, id) else { continue };
+            let configured = *server.weight;
+            let offset = i64::from(previous) - i64::from(self.weight(id).unwrap_or(configured));
+            if let Some(check) = self.checks[number as usize].as_mut().filter(|_| offset != 0) {
                 // Other servers that share the check may have different configured weights.
                 check.weight = Some(match &*check.key.task {
-                    Task::File(_) => RequestedWeight::Added(moved),
-                    _ => RequestedWeight::Is(u32::try_from(i64::from(written) + moved).unwrap_or(0)),
+                    Task::File(_) => RequestedWeight::Added(offset),
+                    _ => RequestedWeight::Is(u32::try_from(i64::from(configured) + offset).unwrap_or(0)),
                 });
             }
         }
@@ -257,7 +266,7 @@ impl Monitor {
     }
 }
 
-/// Frees the configuration's check blocks, which are most of its memory. Call it after [`wanted_checks`].
+/// Frees the configuration's check blocks, which are most of its memory. Call it after [`configured_checks`].
 pub(super) fn drop_checks(config: &mut Config) {
     config.virtual_servers.iter_mut().for_each(VirtualServer::drop_checks);
 }
@@ -269,8 +278,8 @@ fn manually_edited(
     changes: &[(Op, Option<u32>)],
 ) -> BTreeSet<ServerId> {
     let owners = manual::owners(keys);
-    let places = changes.iter().filter_map(|(op, _)| manual::place(op));
-    places.filter_map(|place| manual::find(config, *owners.get(&place.0)?, place)).collect()
+    let places = changes.iter().filter_map(|(op, _)| manual::entry_key(op));
+    places.filter_map(|entry_key| manual::find(config, *owners.get(&entry_key.0)?, entry_key)).collect()
 }
 
 /// Returns the initial state of a check, given whether its servers were up before.

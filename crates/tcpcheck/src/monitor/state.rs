@@ -20,13 +20,13 @@ use crate::config::names::name;
 use crate::config::options::Options;
 use crate::monitor::event::{Event, EventKind};
 use crate::monitor::slow_start;
-use crate::overrides::drain_list::Drains;
+use crate::overrides::drain_list::DrainList;
 use crate::overrides::manual;
-use crate::scale_out::untried::Untried;
+use crate::scale_out::untried::DeferredServices;
 
 /// A health check with its current state and counters.
 #[derive(Debug)]
-pub(crate) struct WatchedCheck {
+pub(crate) struct MonitoredCheck {
     /// The check's type, parameters and schedule.
     pub key: CheckKey,
     /// The real servers that use this check.
@@ -55,9 +55,9 @@ pub(crate) struct Monitor {
     /// The state of each real server, indexed by virtual server.
     pub servers: Vec<Vec<Server>>,
     /// The checks, indexed by number. A removed check leaves `None`.
-    pub checks: Vec<Option<WatchedCheck>>,
-    pub drains: Drains,
-    pub by_hand: manual::ManualEdits,
+    pub checks: Vec<Option<MonitoredCheck>>,
+    pub drains: DrainList,
+    pub edits: manual::ManualEdits,
     /// Virtual servers whose services may have to change.
     pub dirty: BTreeSet<u32>,
     /// Services to remove with the next table update.
@@ -71,7 +71,7 @@ pub(crate) struct Monitor {
     pub(super) failures: u64,
     /// Virtual servers whose checks are suspended.
     pub(super) suspended: BTreeSet<u32>,
-    pub untried: Untried,
+    pub deferred: DeferredServices,
 }
 
 /// The monitor's state for one real server.
@@ -133,16 +133,16 @@ impl Monitor {
     }
 
     /// Returns the check with this number, unless it has been removed.
-    pub(crate) fn check(&self, check: u32) -> Option<&WatchedCheck> {
+    pub(crate) fn check(&self, check: u32) -> Option<&MonitoredCheck> {
         self.checks.get(check as usize)?.as_ref()
     }
 
-    pub(crate) fn checks(&self) -> impl Iterator<Item = &WatchedCheck> {
+    pub(crate) fn checks(&self) -> impl Iterator<Item = &MonitoredCheck> {
         self.checks.iter().flatten()
     }
 
     /// Iterates over all checks with their numbers.
-    pub(crate) fn numbered_checks(&self) -> impl Iterator<Item = (u32, &WatchedCheck)> {
+    pub(crate) fn numbered_checks(&self) -> impl Iterator<Item = (u32, &MonitoredCheck)> {
         (0..).zip(&self.checks).filter_map(|(number, check)| Some((number, check.as_ref()?)))
     }
 
@@ -174,7 +174,7 @@ impl Monitor {
     }
 
     /// Names the first real server of a check for the log, with the number of other servers that share the check.
-    pub(crate) fn server_of(&self, check: &WatchedCheck) -> String {
+    pub(crate) fn server_of(&self, check: &MonitoredCheck) -> String {
         let of = |u: &ServerId| {
             format!(
                 "{}: real server {}",
@@ -190,13 +190,13 @@ impl Monitor {
     }
 
     /// Iterates over the checks of a real server.
-    pub(crate) fn checks_of(&self, id: ServerId) -> impl Iterator<Item = &WatchedCheck> {
+    pub(crate) fn checks_of(&self, id: ServerId) -> impl Iterator<Item = &MonitoredCheck> {
         let server = &self.servers[id.vs as usize][id.rs as usize];
         server.checks.iter().filter_map(|c| self.check(*c))
     }
 
     /// Returns the numbers of a virtual server's checks that are down or have no outcome yet.
-    pub(crate) fn open_checks(&self, vs: usize) -> impl Iterator<Item = u32> {
+    pub(crate) fn unsettled_checks(&self, vs: usize) -> impl Iterator<Item = u32> {
         let all = self.servers[vs].iter().flat_map(|server| server.checks.iter().copied());
         all.filter(|c| self.check(*c).is_some_and(|c| c.last.is_none() || !c.state.is_up()))
     }

@@ -2,14 +2,14 @@
 
 use lvs_core::time::Time;
 
-use super::{Monitor, WatchedCheck};
+use super::{Monitor, MonitoredCheck};
 use crate::checks::outcome::Reason;
 use crate::config::checks::ServerId;
 use crate::monitor::event::EventKind;
 use crate::passive::diversion::{self, Evidence, Member};
 
-impl WatchedCheck {
-    /// Why the servers of this check are suspects. A server that is down is not a suspect.
+impl MonitoredCheck {
+    /// Returns why the servers of this check are suspects, if they are. A server that is down is not a suspect.
     pub(crate) fn suspicion(&self) -> Option<&Reason> {
         self.suspicion.as_deref().filter(|_| self.state.is_up())
     }
@@ -30,14 +30,14 @@ impl Monitor {
         running.is_some_and(|check| check.state.start_retries_early(now))
     }
 
-    /// Why a real server is a suspect, if it is one.
+    /// Returns why a real server is a suspect, if it is one.
     pub(crate) fn suspicion(&self, id: ServerId) -> Option<&Reason> {
-        let reasons = self.checks_of(id).filter_map(WatchedCheck::suspicion);
+        let reasons = self.checks_of(id).filter_map(MonitoredCheck::suspicion);
         reasons.min_by_key(|reason| **reason != Reason::Refused)
     }
 
-    /// The checks of a virtual server that have a suspicion.
-    pub(crate) fn suspected_checks(&self, vs: u32) -> impl Iterator<Item = &WatchedCheck> {
+    /// Iterates over the checks of a virtual server whose fast probes have failed.
+    pub(crate) fn suspected_checks(&self, vs: u32) -> impl Iterator<Item = &MonitoredCheck> {
         let servers = (0..self.servers[vs as usize].len() as u32).map(move |rs| ServerId { vs, rs });
         servers.flat_map(|id| self.checks_of(id)).filter(|check| check.suspicion().is_some())
     }
@@ -63,7 +63,7 @@ impl Monitor {
         }
     }
 
-    /// The indexes of the servers to divert. They count towards `--brake` together with the servers that are down.
+    /// Returns the indexes of the servers to divert. They count towards `--brake` together with the servers that are down.
     fn diverted(&self, vs: u32) -> Vec<usize> {
         let config = &self.config.virtual_servers[vs as usize];
         let health = &self.health.services[vs as usize].servers;
@@ -72,7 +72,7 @@ impl Monitor {
             let counted =
                 Some(health[index].quorum_weight(&config.real_servers[index])).filter(|w| *w > 0)?;
             let weight = self.manual_weight(id).map_or(counted, u64::from);
-            let evidence = |c: &WatchedCheck| Some(Evidence::of(c.suspicion()?, c.state.failing_for()));
+            let evidence = |c: &MonitoredCheck| Some(Evidence::of(c.suspicion()?, c.state.failing_for()));
             let evidence = self.checks_of(id).filter_map(evidence).max();
             (weight > 0).then_some(Member { index, weight, evidence, is_diverted: health[index].suspected })
         };

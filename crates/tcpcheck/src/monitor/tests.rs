@@ -17,13 +17,13 @@ use super::*;
 use crate::checks::Task;
 use crate::checks::outcome::{Outcome, Reason, RequestedWeight};
 use crate::checks::schedule::HoldDown;
-use crate::config::checks::wanted_checks;
+use crate::config::checks::configured_checks;
 use crate::config::names::name;
 use crate::config::options::Options;
 use crate::control::requests;
 use crate::control::status::Status;
-use crate::control::wait_idle::read_places;
-use crate::overrides::drain_list::Drains;
+use crate::control::wait_idle::parse_entries;
+use crate::overrides::drain_list::DrainList;
 use crate::passive::counts::Counts;
 use crate::passive::stall::Connections;
 
@@ -49,20 +49,20 @@ fn pair(more: &str) -> String {
 }
 
 /// A monitor with a simulated IPVS table and a log of its events.
-struct Bench {
+struct Fixture {
     monitor: Monitor,
     table: Table,
     now: Time,
     log: Vec<String>,
 }
 
-impl Bench {
+impl Fixture {
     fn start(text: &str, found: &Table, options: Options) -> Self {
-        let remembered = SavedState::default();
-        let (monitor, _) = Monitor::start(config(text), options, remembered, found, 1, Time::ZERO);
-        let mut bench = Self { monitor, table: found.clone(), now: Time::ZERO, log: Vec::new() };
-        bench.flush();
-        bench
+        let saved_state = SavedState::default();
+        let (monitor, _) = Monitor::start(config(text), options, saved_state, found, 1, Time::ZERO);
+        let mut fixture = Self { monitor, table: found.clone(), now: Time::ZERO, log: Vec::new() };
+        fixture.flush();
+        fixture
     }
 
     fn new(text: &str) -> Self {
@@ -95,11 +95,11 @@ impl Bench {
         self.flush();
     }
 
-    fn die(&mut self, host: &str) {
+    fn fail_server(&mut self, host: &str) {
         self.outcomes(host, &[fail(), fail()]);
     }
 
-    fn live(&mut self, host: &str) {
+    fn pass_server(&mut self, host: &str) {
         self.outcomes(host, &[pass()]);
     }
 
@@ -115,7 +115,7 @@ impl Bench {
     }
 
     fn reload(&mut self, text: &str) -> Vec<EngineCommand> {
-        let next = Next::new(&self.monitor.current(), config(text));
+        let next = NextConfig::new(&self.monitor.current(), config(text));
         let commands = self.monitor.reload(next, 2, self.now);
         self.flush();
         commands
@@ -132,14 +132,14 @@ fn fail() -> Outcome {
 
 #[test]
 fn server_goes_down_and_recovers() {
-    let mut b = Bench::new(&pair(""));
+    let mut b = Fixture::new(&pair(""));
     assert_eq!(b.servers(80), "1 2");
-    b.live("10.0.0.1");
+    b.pass_server("10.0.0.1");
     b.outcomes("10.0.0.1", &[fail()]);
-    assert_eq!(b.servers(80), "1 2", "it has a retry");
+    assert_eq!(b.servers(80), "1 2", "one retry remains");
     b.outcomes("10.0.0.1", &[fail()]);
     assert_eq!(b.servers(80), "2");
-    b.live("10.0.0.1");
+    b.pass_server("10.0.0.1");
     assert_eq!(b.servers(80), "1 2");
     assert_eq!(
         b.log,
@@ -157,11 +157,11 @@ fn services_share_one_check() {
         let check = "TCP_CHECK { \n connect_port 9 \n }";
         service(&format!("10.0.0.100 {p}"), "", &[format!("real_server 10.0.0.1 {p} {{ \n {check} \n }}")])
     });
-    let mut b = Bench::new(&text.concat());
+    let mut b = Fixture::new(&text.concat());
     assert_eq!(b.monitor.checks().count(), 1);
-    b.die("10.0.0.1");
+    b.fail_server("10.0.0.1");
     assert_eq!((b.servers(80).as_str(), b.servers(81).as_str()), ("", ""));
-    b.live("10.0.0.1");
+    b.pass_server("10.0.0.1");
     assert_eq!((b.servers(80).as_str(), b.servers(81).as_str()), ("1", "1"));
 }
 
@@ -170,7 +170,7 @@ fn all_checks_of_a_server_must_pass() {
     let two =
         "TCP_CHECK { \n connect_port 81 \n retry 1 \n }\n TCP_CHECK { \n connect_port 82 \n retry 1 \n }";
     let text = service("10.0.0.100 80", "", &[format!("real_server 10.0.0.1 80 {{ \n {two} \n }}")]);
-    let mut b = Bench::new(&text);
+    let mut b = Fixture::new(&text);
     assert_eq!(b.monitor.checks().count(), 2);
     for outcome in [pass(), fail(), fail()] {
         b.monitor.observe(1, outcome, b.now);
@@ -198,7 +198,7 @@ fn alpha_server_is_reported_down_only_after_a_failure() {
         (2, "0+ 1+ 1+", &[]),
         (1, "1- 1+ 0- 0+", &[down, up]),
     ] {
-        let mut b = Bench::start(&text, &Table::default(), Options { rise, ..Options::default() });
+        let mut b = Fixture::start(&text, &Table::default(), Options { rise, ..Options::default() });
         for word in outcomes.split(' ') {
             let outcome = if word.ends_with('+') { pass() } else { fail() };
             b.monitor.observe(word[..1].parse().unwrap(), outcome, b.now);
@@ -212,12 +212,12 @@ fn alpha_server_is_reported_down_only_after_a_failure() {
 
 #[test]
 fn quorum_is_reported_once_per_change() {
-    let mut b = Bench::new(&pair("quorum 2 \n sorry_server 10.0.0.9 80"));
-    b.die("10.0.0.1");
-    b.die("10.0.0.2");
+    let mut b = Fixture::new(&pair("quorum 2 \n sorry_server 10.0.0.9 80"));
+    b.fail_server("10.0.0.1");
+    b.fail_server("10.0.0.2");
     assert_eq!(b.servers(80), "9");
-    b.live("10.0.0.1");
-    b.live("10.0.0.2");
+    b.pass_server("10.0.0.1");
+    b.pass_server("10.0.0.2");
     assert_eq!(b.servers(80), "1 2");
     let quorum: Vec<_> = b.log.iter().filter(|s| s.contains("quorum")).collect();
     assert_eq!(
@@ -232,17 +232,17 @@ fn quorum_is_reported_once_per_change() {
 
 #[test]
 fn drain_survives_outage_and_reload() {
-    let mut b = Bench::new(&pair(""));
-    b.monitor.set_drains(Drains::parse("10.0.0.1").0, b.now);
+    let mut b = Fixture::new(&pair(""));
+    b.monitor.set_drains(DrainList::parse("10.0.0.1").0, b.now);
     b.flush();
     assert_eq!(b.servers(80), "1=0 2");
-    b.die("10.0.0.1");
+    b.fail_server("10.0.0.1");
     assert_eq!(b.servers(80), "2");
-    b.live("10.0.0.1");
+    b.pass_server("10.0.0.1");
     assert_eq!(b.servers(80), "1=0 2");
     b.reload(&pair(""));
-    assert_eq!(b.servers(80), "1=0 2", "a reload does not give it back");
-    b.monitor.set_drains(Drains::default(), b.now);
+    assert_eq!(b.servers(80), "1=0 2", "a reload does not resume the server");
+    b.monitor.set_drains(DrainList::default(), b.now);
     b.flush();
     assert_eq!(b.servers(80), "1 2");
 }
@@ -254,12 +254,12 @@ fn places_lists_every_table_entry_of_a_server() {
     let servers = [server("10.0.0.1 80", ""), server("10.0.0.2 80", "")];
     let of = |vip: &str| service(vip, "", &servers);
     let nat = of("10.0.0.100 81").replace("DR", "NAT");
-    let b = Bench::new(&format!("{group}{}{}{nat}", of("group g"), of("fwmark 7")));
+    let b = Fixture::new(&format!("{group}{}{}{nat}", of("group g"), of("fwmark 7")));
     let drained = |server: &str| requests::places(&b.monitor, server.parse().unwrap());
     let answer = drained("10.0.0.1:80");
     assert_eq!(drained("10.0.0.1"), answer);
     assert_eq!(drained("10.0.0.1:443"), "");
-    let places: Vec<_> = read_places(&answer).map(|(key, place)| format!("{key} {place}")).collect();
+    let places: Vec<_> = parse_entries(&answer).map(|(key, place)| format!("{key} {place}")).collect();
     assert_eq!(
         places,
         [
@@ -273,33 +273,33 @@ fn places_lists_every_table_entry_of_a_server() {
 
 #[test]
 fn drain_now_removes_server_in_any_state() {
-    let mut b = Bench::new(&pair("inhibit_on_failure\nsorry_server 10.0.0.1 80"));
-    b.monitor.set_drains(Drains::parse("10.0.0.1 now").0, b.now);
+    let mut b = Fixture::new(&pair("inhibit_on_failure\nsorry_server 10.0.0.1 80"));
+    b.monitor.set_drains(DrainList::parse("10.0.0.1 now").0, b.now);
     b.flush();
     assert_eq!(b.servers(80), "2");
-    b.die("10.0.0.1");
-    b.die("10.0.0.2");
-    assert_eq!(b.servers(80), "2=0", "nor as the sorry server");
-    b.live("10.0.0.1");
-    b.live("10.0.0.2");
+    b.fail_server("10.0.0.1");
+    b.fail_server("10.0.0.2");
+    assert_eq!(b.servers(80), "2=0", "the removed server is not used as the sorry server");
+    b.pass_server("10.0.0.1");
+    b.pass_server("10.0.0.2");
     assert_eq!(b.servers(80), "2");
-    b.monitor.set_drains(Drains::parse("10.0.0.1").0, b.now);
+    b.monitor.set_drains(DrainList::parse("10.0.0.1").0, b.now);
     b.flush();
-    assert_eq!(b.servers(80), "1=0 2", "a gentle drain after it");
+    assert_eq!(b.servers(80), "1=0 2", "a graceful drain adds the server again");
 }
 
 #[test]
 fn status_shows_time_since_drain() {
-    let mut b = Bench::new(&pair(""));
-    let shown = |b: &Bench| {
+    let mut b = Fixture::new(&pair(""));
+    let shown = |b: &Fixture| {
         let text = Status::of(&b.monitor, 0, 0, b.now + Duration::from_secs(2)).text();
         text.lines().nth(1).unwrap().split_whitespace().take(6).collect::<Vec<_>>().join(" ")
     };
     b.now = b.now + Duration::from_secs(3600);
-    b.monitor.set_drains(Drains::parse("10.0.0.1").0, b.now);
+    b.monitor.set_drains(DrainList::parse("10.0.0.1").0, b.now);
     b.reload(&pair("quorum 2"));
     assert_eq!(shown(&b), "10.0.0.1:80 drained weight 0 for 2s");
-    b.monitor.set_drains(Drains::default(), b.now);
+    b.monitor.set_drains(DrainList::default(), b.now);
     assert_eq!(shown(&b), "10.0.0.1:80 up weight 1 for 1h");
 }
 
@@ -307,17 +307,17 @@ fn status_shows_time_since_drain() {
 fn brake_keeps_the_last_servers_to_fail() {
     let four: Vec<_> = (1..=4).map(|n| server(&format!("10.0.0.{n} 80"), "")).collect();
     let options = Options { brake_percent: Some(50), ..Options::default() };
-    let mut b = Bench::start(&service("10.0.0.100 80", "", &four), &Table::default(), options);
+    let mut b = Fixture::start(&service("10.0.0.100 80", "", &four), &Table::default(), options);
     for host in ["10.0.0.3", "10.0.0.1", "10.0.0.4", "10.0.0.2"] {
-        b.die(host);
+        b.fail_server(host);
     }
     assert_eq!(b.servers(80), "2 4");
     let logged_before = b.log.len();
     b.reload(&service("10.0.0.100 80", "", &four));
     assert_eq!((b.servers(80).as_str(), &b.log[logged_before..]), ("2 4", &[][..]), "a reload adds no event");
-    b.live("10.0.0.3");
-    assert_eq!(b.servers(80), "2 3", "the brake moves on to the next that died");
-    b.live("10.0.0.1");
+    b.pass_server("10.0.0.3");
+    assert_eq!(b.servers(80), "2 3", "the next server that failed is removed");
+    b.pass_server("10.0.0.1");
     assert_eq!(b.servers(80), "1 3");
     assert!(b.log.iter().any(|s| s.contains("BRAKE") && s.contains("2 of them stay")), "{:?}", b.log);
     assert!(b.log.last().unwrap().contains("brake released"), "{:?}", b.log);
@@ -327,7 +327,7 @@ fn brake_keeps_the_last_servers_to_fail() {
 fn startup_events_require_rs_init_notifies() {
     let alpha = service("10.0.0.200 80", "alpha", &[server("10.0.0.3 80", "")]);
     let log = |global: &str| {
-        let mut log = Bench::new(&format!("{global}{}{alpha}", pair(""))).log;
+        let mut log = Fixture::new(&format!("{global}{}{alpha}", pair(""))).log;
         log.retain(|line| line.contains("real server"));
         log
     };
@@ -341,22 +341,22 @@ fn brake_releases_when_sorry_server_is_active() {
     let options = Options { brake_percent: Some(25), ..Options::default() };
     let four: Vec<_> = (1..=4).map(|n| server(&format!("10.0.0.{n} 80"), "")).collect();
     let text = service("10.0.0.100 80", "sorry_server 10.0.0.9 80", &four);
-    let mut b = Bench::start(&text, &Table::default(), options);
-    let kept = |b: &Bench| b.monitor.health().services[0].servers.iter().filter(|s| s.kept).count();
+    let mut b = Fixture::start(&text, &Table::default(), options);
+    let kept = |b: &Fixture| b.monitor.health().services[0].servers.iter().filter(|s| s.kept).count();
     for (host, table, held) in [("10.0.0.1", "2 3 4", 0), ("10.0.0.2", "2 3 4", 1), ("10.0.0.3", "2 3 4", 2)]
     {
-        b.die(host);
+        b.fail_server(host);
         assert_eq!((b.servers(80).as_str(), kept(&b)), (table, held));
     }
-    b.die("10.0.0.4");
+    b.fail_server("10.0.0.4");
     assert_eq!((b.servers(80).as_str(), kept(&b)), ("9", 0));
     let last = &b.log[b.log.len() - 2..];
     assert!(
         last[0].ends_with("the sorry server takes over") && last[1].contains("brake released"),
         "{last:?}"
     );
-    b.live("10.0.0.4");
-    assert_eq!((b.servers(80).as_str(), kept(&b)), ("4", 0), "those that went stay out");
+    b.pass_server("10.0.0.4");
+    assert_eq!((b.servers(80).as_str(), kept(&b)), ("4", 0), "removed servers stay out of the table");
 }
 
 #[test]
@@ -364,21 +364,21 @@ fn brake_never_adds_a_down_server() {
     let four: Vec<_> = (1..=4).map(|n| server(&format!("10.0.0.{n} 80"), "")).collect();
     let text = service("10.0.0.100 80", "", &four);
     let options = Options { brake_percent: Some(50), ..Options::default() };
-    let mut before = Bench::new(&text);
-    ["10.0.0.1", "10.0.0.2", "10.0.0.3"].iter().for_each(|host| before.die(host));
+    let mut before = Fixture::new(&text);
+    ["10.0.0.1", "10.0.0.2", "10.0.0.3"].iter().for_each(|host| before.fail_server(host));
     assert_eq!(before.servers(80), "4");
-    let mut b = Bench::start(&text, &before.table, options);
+    let mut b = Fixture::start(&text, &before.table, options);
     assert_eq!(b.servers(80), "4");
     assert!(!b.log.iter().any(|s| s.contains("BRAKE")), "{:?}", b.log);
-    b.die("10.0.0.4");
-    assert_eq!(b.servers(80), "4", "too many have gone already");
+    b.fail_server("10.0.0.4");
+    assert_eq!(b.servers(80), "4", "the brake's limit is already exceeded");
     b.reload(&text);
-    assert_eq!(b.servers(80), "4", "a reload adds none either");
+    assert_eq!(b.servers(80), "4", "a reload adds no failed server");
     let alpha = text.replace("protocol TCP", "protocol TCP \n alpha");
     assert_eq!(
-        Bench::start(&alpha, &Table::default(), options).servers(80),
+        Fixture::start(&alpha, &Table::default(), options).servers(80),
         "",
-        "unproven ones are not added"
+        "unchecked servers are not added"
     );
 }
 
@@ -387,8 +387,8 @@ fn brake_keeps_servers_of_existing_table() {
     let four: Vec<_> = (1..=4).map(|n| server(&format!("10.0.0.{n} 80"), "")).collect();
     let text = service("10.0.0.100 80", "", &four);
     let options = Options { brake_percent: Some(50), ..Options::default() };
-    let mut b = Bench::start(&text, &Bench::new(&text).table, options);
-    (1..=4).for_each(|n| b.die(&format!("10.0.0.{n}")));
+    let mut b = Fixture::start(&text, &Fixture::new(&text).table, options);
+    (1..=4).for_each(|n| b.fail_server(&format!("10.0.0.{n}")));
     assert_eq!(b.servers(80), "3 4");
 }
 
@@ -396,10 +396,10 @@ fn brake_keeps_servers_of_existing_table() {
 fn hold_down_appears_in_events_and_status() {
     let hold = Some(HoldDown { base: Duration::from_secs(6), max: Duration::from_secs(60) });
     let options = Options { hold_down: hold, ..Options::default() };
-    let mut b = Bench::start(&pair(""), &Table::default(), options);
-    b.die("10.0.0.1");
-    b.live("10.0.0.1");
-    b.die("10.0.0.1");
+    let mut b = Fixture::start(&pair(""), &Table::default(), options);
+    b.fail_server("10.0.0.1");
+    b.pass_server("10.0.0.1");
+    b.fail_server("10.0.0.1");
     b.outcomes("10.0.0.1", &[pass(), pass()]);
     assert_eq!(b.servers(80), "2");
     let held = "10.0.0.100:80: real server 10.0.0.1:80 answers again: held down for 6 s more";
@@ -418,10 +418,10 @@ fn hold_down_appears_in_events_and_status() {
 fn slow_start_ramps_weight() {
     let text = pair("").replace("weight 1", "weight 100");
     let options = Options { slow_start: Some(Duration::from_secs(10)), ..Options::default() };
-    let mut b = Bench::start(&text, &Table::default(), options);
-    assert_eq!(b.servers(80), "1=100 2=100", "the first start is not slow");
-    b.die("10.0.0.1");
-    b.live("10.0.0.1");
+    let mut b = Fixture::start(&text, &Table::default(), options);
+    assert_eq!(b.servers(80), "1=100 2=100", "slow start does not apply at startup");
+    b.fail_server("10.0.0.1");
+    b.pass_server("10.0.0.1");
     assert_eq!(b.servers(80), "1 2=100");
     let mut weights = Vec::new();
     while let Some(when) = b.monitor.deadline() {
@@ -439,21 +439,26 @@ fn slow_start_ramps_weight() {
 
 #[test]
 fn status_shows_down_and_drained() {
-    let mut b = Bench::new(&pair(""));
-    b.monitor.set_drains(Drains::parse("10.0.0.1").0, b.now);
-    b.die("10.0.0.1");
+    let mut b = Fixture::new(&pair(""));
+    b.monitor.set_drains(DrainList::parse("10.0.0.1").0, b.now);
+    b.fail_server("10.0.0.1");
     let text = Status::of(&b.monitor, 0, 0, b.now).text();
     assert!(text.contains(" DOWN, drained weight 0 "), "{text}");
 }
 
 #[test]
 fn slow_start_share_round_trips() {
-    for (found, whole) in [(1, 3), (2, 3), (10, 100), (99, 100), (333, 1000)] {
-        let share = u32::from(slow_start::part(found, whole).unwrap());
-        assert_eq!(whole * share / 1000, found);
+    for (found, full) in [(1, 3), (2, 3), (10, 100), (99, 100), (333, 1000)] {
+        let share = u32::from(slow_start::share_of(found, full).unwrap());
+        assert_eq!(full * share / 1000, found);
     }
     assert_eq!(
-        [slow_start::part(0, 5), slow_start::part(5, 5), slow_start::part(6, 5), slow_start::part(1, 0)],
+        [
+            slow_start::share_of(0, 5),
+            slow_start::share_of(5, 5),
+            slow_start::share_of(6, 5),
+            slow_start::share_of(1, 0)
+        ],
         [None; 4]
     );
 }
@@ -461,28 +466,28 @@ fn slow_start_share_round_trips() {
 #[test]
 fn ha_suspend_follows_the_vip() {
     let vip: std::net::IpAddr = "10.0.0.100".parse().unwrap();
-    let mut b = Bench::new(&pair("ha_suspend"));
-    let idle_weights = |b: &Bench, local: &[std::net::IpAddr]| {
+    let mut b = Fixture::new(&pair("ha_suspend"));
+    let suspended_with = |b: &Fixture, local: &[std::net::IpAddr]| {
         suspend::to_suspend(b.monitor.config(), &local.iter().copied().collect())
     };
-    let rest = idle_weights(&b, &[]);
+    let rest = suspended_with(&b, &[]);
     assert_eq!(b.monitor.suspend(rest, b.now), [EngineCommand::Stop(0), EngineCommand::Stop(1)]);
-    assert_eq!(b.monitor.observe(0, fail(), b.now), None, "a late outcome starts nothing");
+    assert_eq!(b.monitor.observe(0, fail(), b.now), None, "a late outcome schedules no attempt");
     let now = b.now;
-    let rest = idle_weights(&b, &[vip]);
+    let rest = suspended_with(&b, &[vip]);
     assert_eq!(b.monitor.suspend(rest, now), [EngineCommand::Start(0, now), EngineCommand::Start(1, now)]);
     assert!(b.monitor.observe(0, pass(), now).is_some());
 }
 
 #[test]
 fn dynamic_weight_overrides_configured_weight() {
-    let mut b = Bench::new(&pair(""));
-    let weighs = |weight| Outcome::Pass { latency: Duration::ZERO, weight };
-    b.outcomes("10.0.0.1", &[weighs(Some(RequestedWeight::Is(40)))]);
+    let mut b = Fixture::new(&pair(""));
+    let pass_with_weight = |weight| Outcome::Pass { latency: Duration::ZERO, weight };
+    b.outcomes("10.0.0.1", &[pass_with_weight(Some(RequestedWeight::Is(40)))]);
     assert_eq!(b.servers(80), "1=40 2");
-    b.outcomes("10.0.0.1", &[weighs(Some(RequestedWeight::Added(-9)))]);
+    b.outcomes("10.0.0.1", &[pass_with_weight(Some(RequestedWeight::Added(-9)))]);
     assert_eq!(b.servers(80), "1=0 2", "never below 0");
-    b.outcomes("10.0.0.1", &[weighs(None)]);
+    b.outcomes("10.0.0.1", &[pass_with_weight(None)]);
     assert_eq!(b.servers(80), "1 2");
 }
 
@@ -492,7 +497,7 @@ fn several_dynamic_weights_add_up_their_differences() {
     let check = |name: &str| format!("MISC_CHECK {{ \n misc_path /bin/{name} \n misc_dynamic \n }}");
     let text =
         service("10.0.0.100 80", "", &[server("10.0.0.1 80", &(check("true") + "\n" + &check("false")))]);
-    let mut b = Bench::new(&text.replace("weight 1", "weight 5"));
+    let mut b = Fixture::new(&text.replace("weight 1", "weight 5"));
     let mut weigh = |check, weight: Option<u32>| {
         let weight = weight.map(RequestedWeight::Is);
         let outcome = Outcome::Pass { latency: Duration::ZERO, weight };
@@ -508,23 +513,23 @@ fn several_dynamic_weights_add_up_their_differences() {
         (0, None, "1=0"),
     ];
     for (check, weight, shown) in asked {
-        assert_eq!(weigh(check, weight), shown, "{check} asks for {weight:?}");
+        assert_eq!(weigh(check, weight), shown, "check {check} requests {weight:?}");
     }
 }
 
 /// The log names the first server of a shared check.
 #[test]
 fn shared_check_is_named_by_first_server() {
-    let b = Bench::new(&(pair("") + &pair("").replace("100 80", "100 81")));
-    let whom: Vec<_> = b.monitor.checks().map(|c| b.monitor.server_of(c)).collect();
-    assert_eq!(whom[0], "10.0.0.100:80: real server 10.0.0.1:80 (and 1 other)");
+    let b = Fixture::new(&(pair("") + &pair("").replace("100 80", "100 81")));
+    let names: Vec<_> = b.monitor.checks().map(|c| b.monitor.server_of(c)).collect();
+    assert_eq!(names[0], "10.0.0.100:80: real server 10.0.0.1:80 (and 1 other)");
 }
 
 #[test]
 fn metrics_use_prometheus_text_format() {
-    let mut b = Bench::new(&pair(""));
-    b.live("10.0.0.1");
-    b.die("10.0.0.2");
+    let mut b = Fixture::new(&pair(""));
+    b.pass_server("10.0.0.1");
+    b.fail_server("10.0.0.2");
     let status = Status::of(&b.monitor, 3, 100, b.now);
     let text = crate::control::metrics::metrics(&b.monitor, &status);
     let lines = [
@@ -565,7 +570,10 @@ fn metrics_use_prometheus_text_format() {
     let mut status = Status::of(&b.monitor, 0, 0, b.now);
     let after = crate::control::metrics::metrics(&b.monitor, &status);
     let mut tries = lines.iter().filter(|line| line.starts_with("tcpcheck_tries"));
-    assert!(tries.all(|line| after.contains(line)) && after.contains(end), "no counter falls: {after}");
+    assert!(
+        tries.all(|line| after.contains(line)) && after.contains(end),
+        "counters survive a reload: {after}"
+    );
     status.services[0].name = "group \"web\"".to_owned();
     let text = crate::control::metrics::metrics(&b.monitor, &status);
     assert!(text.contains("tcpcheck_quorum{service=\"group \\\"web\\\"\"} 1\n"), "{text}");
@@ -583,9 +591,9 @@ fn virtual_server_names_are_unique() {
 
 #[test]
 fn status_shows_last_outage_of_recovered_server() {
-    let mut b = Bench::new(&pair(""));
-    b.die("10.0.0.2");
-    b.live("10.0.0.2");
+    let mut b = Fixture::new(&pair(""));
+    b.fail_server("10.0.0.2");
+    b.pass_server("10.0.0.2");
     let now = b.now + Duration::from_secs(60);
     let status = Status::of(&b.monitor, 0, 0, now);
     let death = status.services[0].servers[1].died.clone().unwrap();

@@ -7,49 +7,49 @@ use lvs_core::time::Time;
 
 use crate::monitor::Monitor;
 use crate::monitor::event::{Event, EventKind};
-use crate::scale_out::untried::Untried;
+use crate::scale_out::untried::DeferredServices;
 
 impl Monitor {
     /// Holds back each `mh` virtual server whose services are all `unused`. Called at startup and after a reload.
-    pub(crate) fn wait_for_untried(&mut self, unused: impl Fn(&ServiceKey) -> bool, now: Time) {
+    pub(crate) fn defer_new_mh_services(&mut self, unused: impl Fn(&ServiceKey) -> bool, now: Time) {
         let each = self.config.virtual_servers.iter().zip(&self.keys);
         let may_wait: Vec<bool> =
             each.map(|(vs, keys)| vs.is_consistent() && keys.iter().all(&unused)).collect();
-        let mut untried = Untried::default();
+        let mut deferred = DeferredServices::default();
         for (number, check) in
             self.numbered_checks().filter(|(_, c)| c.last.is_none() || c.state.is_rising(now))
         {
             for id in check.servers.iter().filter(|id| may_wait[id.vs as usize]) {
-                *untried.services.entry(id.vs).or_default() += 1;
-                untried.checks.insert(number);
+                *deferred.services.entry(id.vs).or_default() += 1;
+                deferred.checks.insert(number);
             }
         }
-        self.untried = untried;
+        self.deferred = deferred;
     }
 
     /// Returns true if a virtual server is held back until its checks have run.
-    pub(crate) fn is_untried(&self, vs: usize) -> bool {
-        self.untried.services.contains_key(&(vs as u32))
+    pub(crate) fn is_deferred(&self, vs: usize) -> bool {
+        self.deferred.services.contains_key(&(vs as u32))
     }
 
     /// Reports the up events of servers that passed while their virtual server was held back. They precede those of
     /// [`Self::take_events`] and should not be logged, because thousands of lines would trigger the journal's rate limit.
     pub(crate) fn take_first_passes(&mut self, mut report: impl FnMut(&Self, &Event)) {
-        for id in std::mem::take(&mut self.untried.passed) {
+        for id in std::mem::take(&mut self.deferred.passed) {
             report(self, &self.event(id.vs, EventKind::Up(id, self.endpoint(id))));
         }
     }
 
     /// Records that a check has an outcome. A virtual server that waited only for it is added with the next table update.
-    pub(crate) fn note_tried(&mut self, number: u32, now: Time) {
+    pub(crate) fn release_deferred_services(&mut self, number: u32, now: Time) {
         let Some(check) = self.checks[number as usize].as_ref().filter(|c| !c.state.is_rising(now)) else {
             return;
         };
-        if !self.untried.checks.remove(&number) {
+        if !self.deferred.checks.remove(&number) {
             return;
         }
         for id in check.servers.iter() {
-            let Entry::Occupied(mut open) = self.untried.services.entry(id.vs) else { continue };
+            let Entry::Occupied(mut open) = self.deferred.services.entry(id.vs) else { continue };
             *open.get_mut() -= 1;
             if *open.get() == 0 {
                 open.remove();

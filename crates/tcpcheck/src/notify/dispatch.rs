@@ -19,7 +19,7 @@ use lvs_core::time::Time;
 use nix::sys::signal::Signal;
 
 use crate::monitor::event::Event;
-use crate::notify::scripts::Call;
+use crate::notify::scripts::ScriptCall;
 use crate::notify::stdout::EventOutput;
 use crate::notify::{fifo, mail, scripts};
 use crate::programs::{Programs, pipes};
@@ -35,25 +35,25 @@ pub(crate) struct Notifications {
     /// The number of lines dropped because the reader of standard output was too slow.
     lost_lines: u64,
     /// True with `--ipvs`. A read-only daemon runs no notify scripts, writes no FIFOs and sends no email.
-    keeps_table: bool,
+    manages_table: bool,
     programs: Arc<Programs>,
     /// The queued and running scripts, keyed by their virtual server or real server.
     scripts: NotifyScripts<String>,
     pipes: NotifyPipes,
-    post: Mailer,
+    mailer: Mailer,
 }
 
 impl Notifications {
     /// Creates the notifier. Only standard output gets events until [`Self::configure`] is called.
-    pub(crate) fn new(stdout: Option<EventOutput>, keeps_table: bool) -> io::Result<Self> {
+    pub(crate) fn new(stdout: Option<EventOutput>, manages_table: bool) -> io::Result<Self> {
         Ok(Self {
             stdout,
             lost_lines: 0,
-            keeps_table,
+            manages_table,
             programs: Arc::default(),
             scripts: NotifyScripts::new(MAX_CONCURRENT_SCRIPTS)?,
             pipes: NotifyPipes::new(Signal::SIGKILL)?,
-            post: Mailer::default(),
+            mailer: Mailer::default(),
         })
     }
 
@@ -64,14 +64,14 @@ impl Notifications {
 
     /// Opens the FIFOs and applies the email settings of a configuration.
     pub(crate) fn configure(&mut self, config: &Config) {
-        if self.keeps_table {
-            self.post.configure(&config.global);
+        if self.manages_table {
+            self.mailer.configure(&config.global);
             let subjects = scripts::subjects(config);
             self.scripts.retain_failures(|subject| subjects.contains(subject));
             let reader = |command: &Command| self.programs.job(command);
             let wanted = pipes(config).map(|fifo| (fifo.clone(), fifo.script.as_ref().and_then(reader)));
             let failed = self.pipes.configure_with_accounts(wanted, &mut self.programs.accounts());
-            failed.iter().for_each(|why| log::error!("no changes are written: {why}"));
+            failed.iter().for_each(|why| log::error!("cannot open a notification FIFO: {why}"));
         }
     }
 
@@ -85,7 +85,7 @@ impl Notifications {
             Some(Err(SendError::Full)) => self.lost_lines += 1,
             _ => {}
         }
-        if self.keeps_table {
+        if self.manages_table {
             if let Some(line) = (!self.pipes.is_empty()).then(|| fifo::line(config, event)).flatten() {
                 self.pipes.write(&line);
             }
@@ -93,13 +93,13 @@ impl Notifications {
                 self.run(call, now);
             }
             if let Some(mail) = mail::mail(config, health, event) {
-                self.post.send(mail);
+                self.mailer.send(mail);
             }
         }
     }
 
     /// Queues the script of a state change behind the earlier scripts of its subject.
-    fn run(&mut self, Call { subject, keyword, command }: Call<'_>, now: Time) {
+    fn run(&mut self, ScriptCall { subject, keyword, command }: ScriptCall<'_>, now: Time) {
         self.scripts.clear_failures(&subject);
         let Some(command) = command else { return };
         match self.programs.job(command) {
@@ -161,7 +161,7 @@ impl Notifications {
     /// Waits briefly for queued scripts to start and for standard output to be flushed. The scripts outlive the daemon.
     pub(crate) fn finish(&mut self) {
         if let Err(e) = self.begin_all_scripts() {
-            log::error!("the last notify scripts: {e}");
+            log::error!("cannot start the remaining notify scripts: {e}");
         }
         if let Some(out) = &self.stdout {
             out.writer().flush();

@@ -14,39 +14,44 @@ pub(crate) fn mail(config: &Config, health: &Health, event: &Event) -> Option<Em
     let vs = config.virtual_servers.get(event.vs as usize)?;
     let health = health.services.get(event.vs as usize)?;
     match &event.kind {
-        EventKind::Up(id, _) => about_server(config, vs, *id, "UP", "succeed on service"),
+        EventKind::Up(id, _) => server_alert(config, vs, *id, "UP", "succeed on service"),
         EventKind::Down(id, _, why) => {
-            about_server(config, vs, *id, "DOWN", &format!("failed on service : {why}"))
+            server_alert(config, vs, *id, "DOWN", &format!("failed on service : {why}"))
         }
-        EventKind::QuorumGained => about_quorum(config, vs, health, true),
-        EventKind::QuorumLost(_) => about_quorum(config, vs, health, false),
+        EventKind::QuorumGained => quorum_alert(config, vs, health, true),
+        EventKind::QuorumLost(_) => quorum_alert(config, vs, health, false),
         _ => None,
     }
 }
 
-fn about_server(config: &Config, vs: &VirtualServer, id: ServerId, state: &str, how: &str) -> Option<Email> {
+fn server_alert(config: &Config, vs: &VirtualServer, id: ServerId, state: &str, how: &str) -> Option<Email> {
     let server = vs
         .real_servers
         .get(id.rs as usize)
         .filter(|server| config.global.mail.alerts_on_server(server.mail))?;
-    let whom = names::server(config, vs, &server.endpoint);
-    let subject = format!("Realserver {whom} of virtual server {} - {state}", names::service(vs));
+    let name = names::server(config, vs, &server.endpoint);
+    let subject = format!("Realserver {name} of virtual server {} - {state}", names::service(vs));
     Some(Email { subject, body: format!("=> CHECK {how} <=") })
 }
 
-fn about_quorum(config: &Config, vs: &VirtualServer, health: &ServiceHealth, up: bool) -> Option<Email> {
+fn quorum_alert(config: &Config, vs: &VirtualServer, health: &ServiceHealth, up: bool) -> Option<Email> {
     let state = if up { "UP" } else { "DOWN" };
     let subject = format!("Virtualserver {} - {state}", names::service(vs));
-    config.global.mail.alerts_on_quorum(vs.mail).then(|| Email { subject, body: sum(vs, health, up) })
+    config
+        .global
+        .mail
+        .alerts_on_quorum(vs.mail)
+        .then(|| Email { subject, body: quorum_summary(vs, health, up) })
 }
 
 /// Formats the quorum and the live weight as keepalived logs them. keepalived's emails wrongly use `<=` for a loss too.
-fn sum(vs: &VirtualServer, health: &ServiceHealth, up: bool) -> String {
-    let (quorum, slack, live) = (u64::from(*vs.quorum), u64::from(*vs.hysteresis), health.live_weight(vs));
+fn quorum_summary(vs: &VirtualServer, health: &ServiceHealth, up: bool) -> String {
+    let (quorum, hysteresis, live) =
+        (u64::from(*vs.quorum), u64::from(*vs.hysteresis), health.live_weight(vs));
     if up {
-        format!("=> Gained quorum {quorum}+{slack}={} <= {live} <=", quorum + slack)
+        format!("=> Gained quorum {quorum}+{hysteresis}={} <= {live} <=", quorum + hysteresis)
     } else {
-        format!("=> Lost quorum {quorum}-{slack}={} > {live} <=", quorum.saturating_sub(slack))
+        format!("=> Lost quorum {quorum}-{hysteresis}={} > {live} <=", quorum.saturating_sub(hysteresis))
     }
 }
 

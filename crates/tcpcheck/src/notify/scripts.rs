@@ -12,7 +12,7 @@ use crate::config::names::name;
 use crate::monitor::event::{Event, EventKind};
 
 /// A script that an event triggers.
-pub(super) struct Call<'a> {
+pub(super) struct ScriptCall<'a> {
     /// See [`subject`].
     pub(super) subject: String,
     pub(super) keyword: &'static str,
@@ -37,7 +37,7 @@ pub(super) fn subjects(config: &Config) -> HashSet<String> {
 }
 
 /// Returns the call for an event that is a state change.
-pub(super) fn of_event<'a>(config: &'a Config, event: &Event) -> Option<Call<'a>> {
+pub(super) fn of_event<'a>(config: &'a Config, event: &Event) -> Option<ScriptCall<'a>> {
     let vs = config.virtual_servers.get(event.vs as usize)?;
     let server = |u: &ServerId| vs.real_servers.get(u.rs as usize);
     let (server, keyword, command) = match &event.kind {
@@ -51,19 +51,20 @@ pub(super) fn of_event<'a>(config: &'a Config, event: &Event) -> Option<Call<'a>
         EventKind::QuorumLost(_) | EventKind::QuorumLeft => (None, "quorum_down", vs.quorum_down.as_ref()),
         _ => return None,
     };
-    Some(Call { subject: subject(&event.service, server), keyword, command })
+    Some(ScriptCall { subject: subject(&event.service, server), keyword, command })
 }
 
 /// Returns the scripts that `omega` runs at shutdown. As in keepalived, these are `notify_down` of each server in service,
 /// then `quorum_down`, even if the quorum is already lost.
-pub(super) fn at_stop<'a>(config: &'a Config, health: &'a Health) -> Vec<Call<'a>> {
+pub(super) fn at_stop<'a>(config: &'a Config, health: &'a Health) -> Vec<ScriptCall<'a>> {
     let each = config.virtual_servers.iter().zip(&health.services).filter(|(vs, _)| *vs.omega);
     each.flat_map(|(vs, h)| {
         let name = name(vs);
         let open = h.quorum || vs.sorry.is_none();
         let live = vs.real_servers.iter().zip(&h.servers).filter(move |(_, h)| open && h.up);
-        let quorum = Call { subject: name.clone(), keyword: "quorum_down", command: vs.quorum_down.as_ref() };
-        let down = move |(s, _): (&'a RealServer, _)| Call {
+        let quorum =
+            ScriptCall { subject: name.clone(), keyword: "quorum_down", command: vs.quorum_down.as_ref() };
+        let down = move |(s, _): (&'a RealServer, _)| ScriptCall {
             subject: subject(&name, Some(*s.endpoint)),
             keyword: "notify_down",
             command: s.notify_down.as_deref(),

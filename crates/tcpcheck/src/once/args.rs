@@ -6,7 +6,7 @@ use std::time::Duration;
 use clap::Args;
 use lvs_core::time::parse_duration;
 
-use super::targets::{Named, argument};
+use super::targets::{TargetArg, argument};
 use crate::config::options::Close;
 
 /// Check targets once (exit status 0: all up, 1: some down, 2: invalid usage)
@@ -15,7 +15,7 @@ pub(crate) struct OnceArgs {
     /// HOST:PORT, ping://HOST, udp://HOST:PORT, dns://HOST/NAME, smtp://HOST, http://HOST/PATH or https://HOST/PATH; - reads
     /// more targets from standard input, one per line
     #[arg(required = true, value_name = "TARGET", value_parser = argument)]
-    pub targets: Vec<Named>,
+    pub targets: Vec<TargetArg>,
     /// Timeout of each attempt
     #[arg(long, default_value = "5s", value_parser = parse_duration)]
     pub timeout: Duration,

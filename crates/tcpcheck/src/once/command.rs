@@ -180,7 +180,7 @@ impl Report {
     }
 
     fn set_failure(&mut self, reason: &Reason) {
-        self.reason = Some(reason.word());
+        self.reason = Some(reason.code());
         self.detail = Some(reason.to_string());
     }
 

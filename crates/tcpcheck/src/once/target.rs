@@ -38,7 +38,7 @@ impl Target {
         let url = text.split_once("://").filter(|(scheme, _)| !scheme.is_empty());
         let (scheme, rest) = url.unwrap_or(("", text));
         let path_from = rest.find(['/', '?']).filter(|_| !scheme.is_empty()).unwrap_or(rest.len());
-        let (place, path) = rest.split_at(path_from);
+        let (authority, path) = rest.split_at(path_from);
         let port = match scheme {
             "" | "udp" => None,
             "ping" => Some(0),
@@ -48,11 +48,11 @@ impl Target {
             "https" => Some(443),
             _ => return Err(anyhow!("'{text}': {scheme}:// is unknown; {FORMS}")),
         };
-        let (host, port) = host_and_port(place, port).ok_or_else(|| match scheme {
+        let (host, port) = host_and_port(authority, port).ok_or_else(|| match scheme {
             "" => anyhow!("'{text}' is not HOST:PORT (10.0.0.1:80, [2001:db8::1]:80 or name:80)"),
-            _ => anyhow!("'{text}': '{place}' is not a valid host and port; {FORMS}"),
+            _ => anyhow!("'{text}': '{authority}' is not a valid host and port; {FORMS}"),
         })?;
-        let task = task(scheme, &host, place, path).map_err(|why| anyhow!("'{text}': {why}"))?;
+        let task = task(scheme, &host, authority, path).map_err(|why| anyhow!("'{text}': {why}"))?;
         Ok(Self { text: text.to_owned(), host, port, task })
     }
 
@@ -69,14 +69,14 @@ impl Target {
     }
 }
 
-/// Splits `HOST[:PORT]`, with `usual` as the default port. A default of 0 means that no port is allowed.
-fn host_and_port(text: &str, usual: Option<u16>) -> Option<(String, u16)> {
-    let (host, port) = match (text.rsplit_once(':'), usual) {
+/// Splits `HOST[:PORT]`, with `default_port` as the default port. A default of 0 means that no port is allowed.
+fn host_and_port(text: &str, default_port: Option<u16>) -> Option<(String, u16)> {
+    let (host, port) = match (text.rsplit_once(':'), default_port) {
         (_, Some(0)) if text.parse::<Ipv6Addr>().is_ok() => return Some((text.to_owned(), 0)),
         (Some((host, port)), _) if !port.ends_with(']') => {
-            (host, port.parse().ok().filter(|port| *port != 0 && usual != Some(0))?)
+            (host, port.parse().ok().filter(|port| *port != 0 && default_port != Some(0))?)
         }
-        (_, usual) => (text, usual?),
+        (_, default_port) => (text, default_port?),
     };
     let host = match host.strip_prefix('[') {
         Some(rest) => rest.strip_suffix(']').filter(|h| h.parse::<Ipv6Addr>().is_ok())?,
@@ -86,7 +86,7 @@ fn host_and_port(text: &str, usual: Option<u16>) -> Option<(String, u16)> {
     Some((host.to_owned(), port))
 }
 
-fn task(scheme: &str, host: &str, place: &str, path: &str) -> anyhow::Result<Task> {
+fn task(scheme: &str, host: &str, authority: &str, path: &str) -> anyhow::Result<Task> {
     let dial = Dial::to(Endpoint::new(Ipv4Addr::UNSPECIFIED, 0));
     let name = path.strip_prefix('/').unwrap_or(path);
     match scheme {
@@ -107,11 +107,11 @@ fn task(scheme: &str, host: &str, place: &str, path: &str) -> anyhow::Result<Tas
                 return Err(anyhow!("the path has a character that must be written as %XX"));
             }
             let tls = (scheme == "https").then(Tls::anonymous);
-            Ok(Task::Http(Arc::new(HttpCheck::new(dial, &page(place, path), tls))))
+            Ok(Task::Http(Arc::new(HttpCheck::new(dial, &page(authority, path), tls))))
         }
         "udp" => {
             let payload = Some(name).filter(|hex| !hex.is_empty()).map(bytes).transpose()?;
-            let reply = payload.is_some().then(|| Reply { begins: Vec::new(), length: (0, usize::MAX) });
+            let reply = payload.is_some().then(|| Reply { prefix: Vec::new(), length: (0, usize::MAX) });
             Ok(Task::Udp(Arc::new(UdpCheck { dial, payload, reply })))
         }
         _ if !name.is_empty() => Err(anyhow!("'{path}' has no meaning after the host {host}")),
@@ -122,10 +122,10 @@ fn task(scheme: &str, host: &str, place: &str, path: &str) -> anyhow::Result<Tas
 }
 
 /// Builds the HTTP settings for a URL. The host goes into the Host header, and into SNI unless it is an IP address.
-fn page(place: &str, path: String) -> Http {
+fn page(authority: &str, path: String) -> Http {
     let url = Url { path: At::assumed(path), ..Url::default() };
     let (version, sni) = (At::assumed(HttpVersion::V1_1), At::assumed(true));
-    Http { version, sni, urls: vec![url], ..Http::new(Some(At::assumed(place.to_owned()))) }
+    Http { version, sni, urls: vec![url], ..Http::new(Some(At::assumed(authority.to_owned()))) }
 }
 
 /// Decodes a hexadecimal string.
@@ -142,7 +142,7 @@ fn bytes(hex: &str) -> anyhow::Result<Vec<u8>> {
 mod tests {
     use super::*;
 
-    fn asked(text: &str) -> (String, u16, String) {
+    fn parsed(text: &str) -> (String, u16, String) {
         let target = Target::parse(text).unwrap();
         let to = Endpoint::new(Ipv4Addr::new(10, 0, 0, 9), target.port);
         (target.host.clone(), target.port, target.task(Dial::to(to)).to_string())
@@ -162,7 +162,7 @@ mod tests {
             ("http://web/a?b=c", "web", 80, "fetch /a?b=c from 10.0.0.9:80"),
             ("https://web:8443", "web", 8443, "fetch / from 10.0.0.9:8443 over TLS"),
         ] {
-            assert_eq!(asked(text), (host.to_owned(), port, task.to_owned()), "{text}");
+            assert_eq!(parsed(text), (host.to_owned(), port, task.to_owned()), "{text}");
         }
     }
 

@@ -27,25 +27,29 @@ pub(super) fn source_error(source: &Source) -> Option<String> {
 
 /// A positional argument.
 #[derive(Clone, Debug)]
-pub(crate) enum Named {
+pub(crate) enum TargetArg {
     /// A single target.
-    Here(Box<Target>),
+    Single(Box<Target>),
     /// `-`, which stands for a list of targets on standard input.
-    OnStandardInput,
+    StandardInput,
 }
 
 /// Parses a positional argument.
-pub(super) fn argument(text: &str) -> anyhow::Result<Named> {
-    if text == "-" { Ok(Named::OnStandardInput) } else { Target::parse(text).map(Box::new).map(Named::Here) }
+pub(super) fn argument(text: &str) -> anyhow::Result<TargetArg> {
+    if text == "-" {
+        Ok(TargetArg::StandardInput)
+    } else {
+        Target::parse(text).map(Box::new).map(TargetArg::Single)
+    }
 }
 
 /// Returns all targets, with `-` replaced by those on standard input.
-pub(super) fn all(named: Vec<Named>) -> anyhow::Result<Vec<Target>> {
+pub(super) fn all(named: Vec<TargetArg>) -> anyhow::Result<Vec<Target>> {
     let mut all = Vec::with_capacity(named.len());
     for name in named {
         match name {
-            Named::Here(target) => all.push(*target),
-            Named::OnStandardInput => all.append(&mut listed(io::stdin().lock())?),
+            TargetArg::Single(target) => all.push(*target),
+            TargetArg::StandardInput => all.append(&mut listed(io::stdin().lock())?),
         }
     }
     Ok(all)

@@ -62,9 +62,13 @@ mod tests {
         let all = &[(1, 1), (2, 1)];
         assert_eq!(lines(all, &[(1, 0), (2, 1)], all), ["-e 1 -g -w 0"]);
         assert_eq!(lines(all, &[(2, 1), (9, 1)], all), ["-d 1", "-a 9 -g -w 1"]);
-        assert_eq!(lines(&[(1, 0), (2, 1)], all, &[(1, 0), (2, 1)]), ["-e 1 -g -w 1"], "its weight is back");
-        assert!(lines(all, &[(1, 1)], &[(1, 1)]).is_empty(), "it is as wanted");
-        assert!(lines(&[(1, 1)], &[(1, 1)], all).is_empty(), "an operation of ours was refused");
+        assert_eq!(
+            lines(&[(1, 0), (2, 1)], all, &[(1, 0), (2, 1)]),
+            ["-e 1 -g -w 1"],
+            "the weight was restored"
+        );
+        assert!(lines(all, &[(1, 1)], &[(1, 1)]).is_empty(), "the table is in the desired state");
+        assert!(lines(&[(1, 1)], &[(1, 1)], all).is_empty(), "the kernel rejected our own operation");
         assert!(lines(all, &[], all).is_empty(), "an empty service was cleared");
         assert!(changes(&table(all), &Table::default(), &table(all)).is_empty());
     }

@@ -9,28 +9,28 @@ use lvs_core::conf::{Config, decode};
 use lvs_core::sys::file::read_input;
 use lvs_core::text::plain;
 
-use crate::notes::Notes;
-use crate::overrides::drain_list::{self, Drains};
+use crate::notes::LogLines;
+use crate::overrides::drain_list::{self, DrainList};
 
 /// Loads the drain file and returns it with messages about lines that have no effect. A missing file drains no server.
-pub(crate) fn load(path: &Path, config: &Config) -> anyhow::Result<(Drains, Notes)> {
+pub(crate) fn load(path: &Path, config: &Config) -> anyhow::Result<(DrainList, LogLines)> {
     let name = path.display();
     let text = match read_input(path, drain_list::MAX_FILE_BYTES) {
         Ok(bytes) => decode(&bytes),
         Err(e) if e.kind() == io::ErrorKind::NotFound => {
             let note = format!("{name}: no such file: no server is drained");
-            return Ok((Drains::default(), vec![(Level::Warn, note)]));
+            return Ok((DrainList::default(), vec![(Level::Warn, note)]));
         }
         Err(e) => return Err(anyhow!("{name}: {e}; make it a text file that root can read, or remove it")),
     };
-    let (drains, wrong) = Drains::parse(&text);
-    let wrong = wrong
+    let (drains, invalid) = DrainList::parse(&text);
+    let invalid = invalid
         .into_iter()
         .map(|(line, why)| (Level::Error, format!("{name}:{line}: {}", plain(why.to_string()))));
     let unknown = drains.unknown(config).take(drain_list::MAX_REPORTED_LINES);
     let unknown = unknown
         .map(|d| (Level::Warn, format!("{name}: {d}: no configured virtual server has this real server")));
-    let notes = wrong.chain(unknown).collect();
+    let notes = invalid.chain(unknown).collect();
     Ok((drains, notes))
 }
 
@@ -56,9 +56,9 @@ mod tests {
             std::fs::write(&path, bytes).unwrap();
             let (drains, notes) = load(&path, &Config::default()).unwrap();
             assert_eq!(drains.to_string(), "10.0.0.2\n10.0.0.1:80\n", "{how}");
-            let wrong = notes.iter().filter(|(level, _)| *level == Level::Error).map(|(_, text)| text);
+            let invalid = notes.iter().filter(|(level, _)| *level == Level::Error).map(|(_, text)| text);
             assert!(
-                wrong.clone().count() == 1 && wrong.clone().all(|t| t.contains(":3: ")),
+                invalid.clone().count() == 1 && invalid.clone().all(|t| t.contains(":3: ")),
                 "{how}: {notes:?}"
             );
         }

@@ -11,7 +11,7 @@ use lvs_core::conf::Config;
 use crate::config::checks::servers;
 
 pub(crate) const MAX_FILE_BYTES: usize = 4 << 20;
-/// The most lines of a drain file that are reported as invalid, and as matching no server.
+/// The maximum number of invalid lines, and of lines that match no server, reported for one drain file.
 pub(crate) const MAX_REPORTED_LINES: usize = 100;
 
 /// Selects one real server, or all real servers of a host.
@@ -61,12 +61,12 @@ pub enum DrainMode {
 
 /// All drained servers.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Drains(BTreeMap<Drained, DrainMode>);
+pub struct DrainList(BTreeMap<Drained, DrainMode>);
 
-impl Drains {
+impl DrainList {
     /// Parses a drain list, in which `#` starts a comment. Also returns the first invalid lines with their numbers.
     pub fn parse(text: &str) -> (Self, Vec<(usize, InvalidServer)>) {
-        let (mut all, mut wrong) = (BTreeMap::new(), Vec::new());
+        let (mut all, mut invalid) = (BTreeMap::new(), Vec::new());
         for (number, line) in (1..).zip(text.lines()) {
             let line = line.split('#').next().unwrap_or("").trim();
             let now = line.strip_suffix("now").filter(|rest| rest.ends_with(char::is_whitespace));
@@ -74,11 +74,11 @@ impl Drains {
             match now.unwrap_or(line).trim().parse() {
                 _ if line.is_empty() => {}
                 Ok(one) => drop(all.insert(one, mode)),
-                Err(why) if wrong.len() < MAX_REPORTED_LINES => wrong.push((number, why)),
+                Err(why) if invalid.len() < MAX_REPORTED_LINES => invalid.push((number, why)),
                 Err(_) => {}
             }
         }
-        (Self(all), wrong)
+        (Self(all), invalid)
     }
 
     /// Returns the entries that match no real server of a configuration.
@@ -125,7 +125,7 @@ impl Drains {
 }
 
 /// Formats the list with one entry per line.
-impl fmt::Display for Drains {
+impl fmt::Display for DrainList {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.0.iter().try_for_each(|(server, mode)| match mode {
             DrainMode::Graceful => writeln!(f, "{server}"),
@@ -140,27 +140,28 @@ mod tests {
 
     #[test]
     fn parses_servers_hosts_and_comments() {
-        let (list, wrong) = Drains::parse("10.0.0.1:80 # disk\n\n# all of it\n10.0.0.2\n[2001:db8::1]:443\n");
-        assert_eq!(wrong, []);
+        let (list, invalid) =
+            DrainList::parse("10.0.0.1:80 # disk\n\n# all of it\n10.0.0.2\n[2001:db8::1]:443\n");
+        assert_eq!(invalid, []);
         let covered = |text: &str| list.contains(text.parse().unwrap());
         assert!(covered("10.0.0.1:80") && covered("10.0.0.2:1") && covered("[2001:db8::1]:443"));
         assert!(!covered("10.0.0.1:81") && !covered("10.0.0.3:80"));
-        assert_eq!(Drains::parse(&list.to_string()).0, list);
+        assert_eq!(DrainList::parse(&list.to_string()).0, list);
     }
 
     #[test]
     fn parses_now_suffix() {
-        let (list, wrong) = Drains::parse("10.0.0.1:80 now\n10.0.0.2\n10.0.0.2:80\tnow # disk\n");
-        assert_eq!(wrong, []);
-        let mode = |list: &Drains, text: &str| list.mode(text.parse().unwrap());
+        let (list, invalid) = DrainList::parse("10.0.0.1:80 now\n10.0.0.2\n10.0.0.2:80\tnow # disk\n");
+        assert_eq!(invalid, []);
+        let mode = |list: &DrainList, text: &str| list.mode(text.parse().unwrap());
         assert_eq!(mode(&list, "10.0.0.1:80"), Some(DrainMode::Now));
         assert_eq!(mode(&list, "10.0.0.2:80"), Some(DrainMode::Now));
         assert_eq!(mode(&list, "10.0.0.2:81"), Some(DrainMode::Graceful));
-        assert_eq!(Drains::parse(&list.to_string()).0, list);
+        assert_eq!(DrainList::parse(&list.to_string()).0, list);
         // The latest command wins.
-        let gently = list.with("10.0.0.2".parse().unwrap(), DrainMode::Graceful);
-        assert_eq!(mode(&gently, "10.0.0.2:80"), Some(DrainMode::Graceful));
-        assert_eq!(Drains::parse("now\n10.0.0.1:80now\n").1.len(), 2);
+        let graceful = list.with("10.0.0.2".parse().unwrap(), DrainMode::Graceful);
+        assert_eq!(mode(&graceful, "10.0.0.2:80"), Some(DrainMode::Graceful));
+        assert_eq!(DrainList::parse("now\n10.0.0.1:80now\n").1.len(), 2);
     }
 
     #[test]
@@ -168,17 +169,17 @@ mod tests {
         let host = "fd00::102".parse::<Drained>();
         assert_eq!("[fd00::102]".parse::<Drained>(), host);
         assert_eq!(host.unwrap().to_string(), "fd00::102");
-        for wrong in ["[10.0.0.1]", "[fd00::102", "fd00::102]", "[]"] {
-            assert!(wrong.parse::<Drained>().is_err(), "{wrong}");
+        for invalid in ["[10.0.0.1]", "[fd00::102", "fd00::102]", "[]"] {
+            assert!(invalid.parse::<Drained>().is_err(), "{invalid}");
         }
     }
 
     #[test]
     fn invalid_lines_are_reported_and_skipped() {
-        let (list, wrong) = Drains::parse("10.0.0.1:80\nweb1\n\n10.0.0.2 10.0.0.3\n10.0.0.4\n");
+        let (list, invalid) = DrainList::parse("10.0.0.1:80\nweb1\n\n10.0.0.2 10.0.0.3\n10.0.0.4\n");
         assert_eq!(list.to_string(), "10.0.0.4\n10.0.0.1:80\n");
-        assert_eq!(wrong.iter().map(|(line, _)| *line).collect::<Vec<_>>(), [2, 4]);
-        assert!(wrong[0].1.to_string().contains("'web1'"), "{wrong:?}");
+        assert_eq!(invalid.iter().map(|(line, _)| *line).collect::<Vec<_>>(), [2, 4]);
+        assert!(invalid[0].1.to_string().contains("'web1'"), "{invalid:?}");
     }
 
     #[test]
@@ -190,14 +191,14 @@ mod tests {
             &mut lvs_core::conf::NoFiles,
             &lvs_core::conf::Env::default(),
         );
-        let (list, _) = Drains::parse("10.0.0.1\n10.0.0.1:80\n10.0.0.1:81\n10.0.0.2\n");
+        let (list, _) = DrainList::parse("10.0.0.1\n10.0.0.1:80\n10.0.0.1:81\n10.0.0.2\n");
         let unknown: Vec<_> = list.unknown(&config).map(|d| d.to_string()).collect();
         assert_eq!(unknown, ["10.0.0.2", "10.0.0.1:81"]);
     }
 
     #[test]
     fn resuming_a_host_resumes_its_ports() {
-        let list = Drains::parse("10.0.0.1:80\n10.0.0.1\n10.0.0.2:80\n").0;
+        let list = DrainList::parse("10.0.0.1:80\n10.0.0.1\n10.0.0.2:80\n").0;
         assert_eq!(list.without("10.0.0.1".parse().unwrap()).to_string(), "10.0.0.2:80\n");
         assert_eq!(list.without("10.0.0.2:80".parse().unwrap()).to_string(), "10.0.0.1\n10.0.0.1:80\n");
     }

@@ -6,14 +6,14 @@ use lvs_core::addr::Endpoint;
 use lvs_core::draining::sh_weights;
 use lvs_core::ipvs::table::{Server, ServiceEntry};
 
-/// Adjusts a wanted service, given the servers that the kernel lists now and the usual weights of the drained ones.
+/// Adjusts a desired service, given the servers in the kernel's order and the normal weights of the drained ones.
 pub(crate) fn adjust(
     entry: &mut ServiceEntry,
     listed: &[(Endpoint, Server)],
     drained: &HashMap<Endpoint, u32>,
 ) {
-    // A drained server usually goes down for its maintenance, and removing it would shift all slots. With persistence it must
-    // leave all the same, to release the clients that are bound to it.
+    // A drained server usually goes down for its maintenance, and removing it would shift all slots. With persistence it is
+    // removed anyway, to release the clients that are bound to it.
     if entry.service.persistence.is_none() {
         for (endpoint, server) in listed.iter().filter(|(endpoint, _)| drained.contains_key(endpoint)) {
             entry.servers.entry(*endpoint).or_insert(Server { weight: 0, ..*server });

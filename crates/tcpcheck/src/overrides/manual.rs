@@ -95,18 +95,18 @@ pub(crate) fn find(config: &Config, vs: u32, (key, endpoint): (ServiceKey, Endpo
 }
 
 /// Returns the table entry of a real server with weight 0.
-pub(crate) fn idle(server: &RealServer) -> Server {
+pub(crate) fn zero_weight(server: &RealServer) -> Server {
     let (upper, lower) = (*server.upper, *server.lower);
     Server { upper, lower, ..Server::new(*server.forward, 0) }
 }
 
 /// Returns true if an operation adds, edits or deletes a real server.
-pub(crate) fn is_of_server(op: &Op) -> bool {
-    place(op).is_some()
+pub(crate) fn changes_real_server(op: &Op) -> bool {
+    entry_key(op).is_some()
 }
 
 /// Returns the service and real server that an operation changes, if it changes a real server.
-pub(crate) fn place(op: &Op) -> Option<(ServiceKey, Endpoint)> {
+pub(crate) fn entry_key(op: &Op) -> Option<(ServiceKey, Endpoint)> {
     match op {
         Op::AddServer(key, endpoint, _) | Op::EditServer(key, endpoint, _) | Op::DelServer(key, endpoint) => {
             Some((*key, *endpoint))
@@ -116,7 +116,7 @@ pub(crate) fn place(op: &Op) -> Option<(ServiceKey, Endpoint)> {
 }
 
 /// Returns the configured weight of a real server.
-pub(crate) fn weight_in(config: &Config, id: ServerId) -> u32 {
+pub(crate) fn configured_weight(config: &Config, id: ServerId) -> u32 {
     *config.virtual_servers[id.vs as usize].real_servers[id.rs as usize].weight
 }
 
@@ -130,10 +130,10 @@ pub(crate) fn is_undone(
     let Some(entry) = found.services.get(&key).filter(|entry| !entry.servers.is_empty()) else {
         return false;
     };
-    let stands = entry.servers.get(&endpoint).map(|server| server.weight);
+    let actual = entry.servers.get(&endpoint).map(|server| server.weight);
     match op {
-        Op::AddServer(..) => stands.is_none(),
-        Op::DelServer(..) => stands.is_some(),
-        _ => stands == weight,
+        Op::AddServer(..) => actual.is_none(),
+        Op::DelServer(..) => actual.is_some(),
+        _ => actual == weight,
     }
 }

@@ -14,7 +14,7 @@ use super::stall::Connections;
 pub(crate) struct Counts {
     /// The index of the virtual server that each service belongs to.
     services: HashMap<ServiceKey, usize>,
-    /// For each virtual server its real servers, with the connections of all its services.
+    /// The connections of each real server, indexed by virtual server and summed over that virtual server's services.
     pub seen: Vec<Vec<Connections>>,
     /// The service that the following server lines belong to.
     service: Option<Name>,
@@ -53,9 +53,9 @@ impl Counts {
         let (all, seen) = (&config.virtual_servers[*v].real_servers, &mut self.seen[*v]);
         let (last, count) = (self.previous, all.len().max(1));
         let mut near = (0..=count / 2).flat_map(|n| [(last + n) % count, (last + count - n) % count]);
-        let is_it =
+        let is_match =
             |r: &usize| all.get(*r).is_some_and(|s| table_endpoint(*s.endpoint, *s.forward, &key) == server);
-        if let Some(r) = near.find(is_it) {
+        if let Some(r) = near.find(is_match) {
             self.previous = r;
             seen[r].active += active;
             seen[r].inactive += inactive;

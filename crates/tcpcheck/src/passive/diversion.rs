@@ -28,12 +28,12 @@ impl Evidence {
 /// A real server that is up and in service.
 #[derive(Debug)]
 pub(crate) struct Member {
-    /// Its index in the virtual server.
+    /// The server's index in its virtual server.
     pub index: usize,
     pub weight: u64,
     /// `None` unless it is a suspect.
     pub evidence: Option<Evidence>,
-    /// It is diverted already.
+    /// True if the server is already diverted.
     pub is_diverted: bool,
 }
 

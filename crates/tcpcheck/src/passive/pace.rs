@@ -18,21 +18,21 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The sampling schedule.
 #[derive(Debug, Default)]
-pub(crate) struct Pace {
+pub(crate) struct SamplingRate {
     /// When the last sample began.
     begun: Time,
     /// The time at which the samples so far are within the CPU budget.
-    paid: Time,
+    within_budget_at: Time,
     /// The IPVS traffic totals, and when they last changed.
-    sums: Vec<u8>,
+    totals: Vec<u8>,
     traffic: Time,
 }
 
-impl Pace {
-    /// Returns true if a sample should be taken. `sums` is empty if the totals cannot be read.
-    pub(crate) fn begin(&mut self, sums: Vec<u8>, now: Time) -> bool {
+impl SamplingRate {
+    /// Returns true if a sample should be taken. `totals` is empty if the totals cannot be read.
+    pub(crate) fn begin(&mut self, totals: Vec<u8>, now: Time) -> bool {
         self.begun = now;
-        if sums.is_empty() || std::mem::replace(&mut self.sums, sums) != self.sums {
+        if totals.is_empty() || std::mem::replace(&mut self.totals, totals) != self.totals {
             self.traffic = now;
         }
         self.has_traffic()
@@ -44,9 +44,9 @@ impl Pace {
 
     /// Returns when to continue after a time slice, or when to sample again if the slice was the sample's last.
     pub(crate) fn next(&mut self, began: Time, ended: Time, was_last: bool) -> Time {
-        self.paid =
-            self.paid.max(ended - MAX_PAUSE) + (ended.since(began) * CPU_SHARE_DIVISOR).min(MAX_PAUSE);
-        let next = self.paid.max(ended);
+        self.within_budget_at = self.within_budget_at.max(ended - MAX_PAUSE)
+            + (ended.since(began) * CPU_SHARE_DIVISOR).min(MAX_PAUSE);
+        let next = self.within_budget_at.max(ended);
         let interval = if self.has_traffic() { INTERVAL } else { IDLE_INTERVAL };
         if was_last { next.max(self.begun + interval) } else { next }
     }
@@ -58,28 +58,29 @@ mod tests {
 
     const MINUTE: Duration = Duration::from_secs(60);
 
-    /// Returns the number and total duration of the samples in a minute. `sums` gives the totals at each second.
-    fn minute(parts: u32, part: Duration, sums: impl Fn(u64) -> u64) -> (u32, Duration) {
-        let (mut pace, mut now, mut samples, mut work) = (Pace::default(), Time::ZERO, 0, Duration::ZERO);
+    /// Returns the number and total duration of the samples in a minute. `totals` gives the totals at each second.
+    fn minute(parts: u32, part: Duration, totals: impl Fn(u64) -> u64) -> (u32, Duration) {
+        let (mut sampling_rate, mut now, mut samples, mut work) =
+            (SamplingRate::default(), Time::ZERO, 0, Duration::ZERO);
         while now < Time::ZERO + MINUTE {
-            if !pace.begin(sums(now.as_nanos() / 1_000_000_000).to_string().into_bytes(), now) {
-                now = pace.next(now, now, true);
+            if !sampling_rate.begin(totals(now.as_nanos() / 1_000_000_000).to_string().into_bytes(), now) {
+                now = sampling_rate.next(now, now, true);
                 continue;
             }
             samples += 1;
             for n in 1..=parts {
                 work += part;
-                now = pace.next(now, now + part, n == parts);
+                now = sampling_rate.next(now, now + part, n == parts);
             }
         }
         (samples, work)
     }
 
     #[test]
-    fn samples_take_a_hundredth_of_the_time_at_most() {
+    fn sampling_stays_within_its_cpu_budget() {
         let micros = Duration::from_micros;
         let small = minute(1, micros(50), |second| second);
-        assert_eq!(small, (480, micros(50) * 480), "eight a second");
+        assert_eq!(small, (480, micros(50) * 480), "eight samples per second");
         for parts in [10, 100] {
             let (samples, work) = minute(parts, micros(1000), |second| second);
             assert!(
@@ -91,10 +92,10 @@ mod tests {
 
     #[test]
     fn only_repeated_slow_samples_delay_the_next() {
-        let (mut pace, mut now) = (Pace::default(), Time::ZERO + MINUTE);
+        let (mut sampling_rate, mut now) = (SamplingRate::default(), Time::ZERO + MINUTE);
         let pauses = [500, 500, 4000, 500, 4000, 4000, 4000].map(|micros| {
-            pace.begin(Vec::new(), now);
-            let next = pace.next(now, now + Duration::from_micros(micros), true);
+            sampling_rate.begin(Vec::new(), now);
+            let next = sampling_rate.next(now, now + Duration::from_micros(micros), true);
             next.since(std::mem::replace(&mut now, next)).as_millis()
         });
         assert_eq!(pauses, [125, 125, 125, 125, 329, 500, 500]);
@@ -102,7 +103,11 @@ mod tests {
 
     #[test]
     fn sampling_stops_without_traffic() {
-        assert_eq!(minute(1, Duration::ZERO, |_| 0).0, 41, "until five seconds are over");
-        assert_eq!(minute(1, Duration::ZERO, |second| u64::from(second >= 50)).0, 82, "it begins again");
+        assert_eq!(minute(1, Duration::ZERO, |_| 0).0, 41, "sampling stops after five seconds");
+        assert_eq!(
+            minute(1, Duration::ZERO, |second| u64::from(second >= 50)).0,
+            82,
+            "sampling resumes with the traffic"
+        );
     }
 }

@@ -40,7 +40,7 @@ pub(crate) enum Stage {
     Recheck,
 }
 
-/// What follows from the outcome of a probe.
+/// The next step of a series, given the outcome of a probe.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Step {
     /// The series ends, and the server is not a suspect.

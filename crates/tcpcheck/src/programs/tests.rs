@@ -30,7 +30,7 @@ fn rejected_program_is_reported_once_and_its_check_removed() {
     let [(Level::Error, notify)] = of("notify script is skipped")[..] else { panic!("{messages:?}") };
     assert!(notify.contains(": /no/") && notify.contains(" cannot be run"), "{notify}");
     for server in &config.virtual_servers[0].real_servers {
-        assert_eq!(server.checks.len(), 1, "only what can be run is left");
+        assert_eq!(server.checks.len(), 1, "only the check that can run remains");
         let up = server.notify_up.as_deref().unwrap();
         let wanted = format!("/bin/true {}", up.argv[1]);
         assert_eq!(programs.job(up).unwrap().line(), wanted);

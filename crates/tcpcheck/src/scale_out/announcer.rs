@@ -126,13 +126,13 @@ impl Announcer {
         if let Err(e) = sent {
             // Some VIPs may have been added. Reread them so that they can be withdrawn later.
             log::error!("the VIPs cannot be set on {}: {e}", self.interface);
-            self.look();
+            self.refresh();
             new.retain(|vip, _| self.found.contains_key(vip));
         }
-        let came = new.keys().copied().collect();
+        let added = new.keys().copied().collect();
         self.found.extend(new);
         self.wanted.extend(vips);
-        came
+        added
     }
 
     /// Returns the VIPs that are neither announced nor waiting. A VIP that another program removed need not wait again.
@@ -178,7 +178,7 @@ impl Announcer {
     }
 
     /// Returns true if these changes suggest that another program modified the interface.
-    pub(crate) fn is_disturbed(&self, changes: &[Change]) -> bool {
+    pub(crate) fn was_modified_externally(&self, changes: &[Change]) -> bool {
         changes.iter().any(|change| match change {
             Change::AddressGone(a) => a.link == self.link && self.wanted.contains(&a.prefix.addr),
             Change::LinkGone(link) => link.index == self.link,
@@ -189,7 +189,7 @@ impl Announcer {
     }
 
     /// Rereads the interface, recreating it if needed. Returns the announced VIPs that are now missing.
-    pub(crate) fn look(&mut self) -> Vec<IpAddr> {
+    pub(crate) fn refresh(&mut self) -> Vec<IpAddr> {
         if let Err(e) = self.prepare() {
             log::error!("--announce {}: {e}", self.interface);
         }

@@ -14,11 +14,11 @@ use lvs_core::time::Time;
 
 /// The addresses of this node, and which VIPs it holds.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Placement {
+pub(crate) struct LocalVips {
     /// All local addresses.
     own: BTreeSet<IpAddr>,
     /// The addresses on interfaces that use ARP, which excludes `lo`.
-    on_wire: BTreeSet<IpAddr>,
+    held: BTreeSet<IpAddr>,
     /// VIPs that recently arrived or left, each with the end of its transition period.
     moving: BTreeMap<IpAddr, Time>,
 }
@@ -28,24 +28,24 @@ const ARRIVAL_PERIOD: Duration = Duration::from_secs(1);
 /// How long clients may keep sending to this node after a VIP has left.
 const DEPARTURE_PERIOD: Duration = Duration::from_millis(400);
 
-impl Placement {
+impl LocalVips {
     /// Reads the current addresses from the kernel.
     pub(crate) fn read() -> anyhow::Result<Self> {
         let mut rtnl = Rtnl::open()?;
         let links = rtnl.links()?;
         let all = rtnl.addresses()?;
         let uses_arp = |link: u32| links.iter().any(|l| l.index == link && l.arp);
-        let on_wire = all.iter().filter(|a| uses_arp(a.link)).map(|a| a.prefix.addr).collect();
-        Ok(Self { own: all.iter().map(|a| a.prefix.addr).collect(), on_wire, moving: BTreeMap::new() })
+        let held = all.iter().filter(|a| uses_arp(a.link)).map(|a| a.prefix.addr).collect();
+        Ok(Self { own: all.iter().map(|a| a.prefix.addr).collect(), held, moving: BTreeMap::new() })
     }
 
     /// Applies newly read addresses. Returns true if they changed.
     pub(crate) fn update(&mut self, new: Self, now: Time) -> bool {
-        let came = new.on_wire.difference(&self.on_wire).map(|vip| (*vip, now + ARRIVAL_PERIOD));
-        let gone = self.on_wire.difference(&new.on_wire).map(|vip| (*vip, now + DEPARTURE_PERIOD));
+        let arrived = new.held.difference(&self.held).map(|vip| (*vip, now + ARRIVAL_PERIOD));
+        let gone = self.held.difference(&new.held).map(|vip| (*vip, now + DEPARTURE_PERIOD));
         let mut moving = std::mem::take(&mut self.moving);
-        moving.extend(came.chain(gone));
-        let is_new = (&self.own, &self.on_wire) != (&new.own, &new.on_wire);
+        moving.extend(arrived.chain(gone));
+        let is_new = (&self.own, &self.held) != (&new.own, &new.held);
         *self = Self { moving, ..new };
         is_new
     }
@@ -63,7 +63,7 @@ impl Placement {
     }
 
     fn has(&self, vip: &Endpoint) -> bool {
-        self.on_wire.contains(&vip.addr)
+        self.held.contains(&vip.addr)
     }
 
     fn is_own(&self, server: &Endpoint) -> bool {
@@ -100,7 +100,7 @@ impl Placement {
 
     /// Prepares the table for shutdown, after which the VIPs may move. New clients go only to the local real server, if there is
     /// one. Existing connections continue.
-    pub(crate) fn leave(&self, want: &mut Table) {
+    pub(crate) fn prepare_shutdown(&self, want: &mut Table) {
         let by_address = want.services.iter_mut().filter(|(key, _)| matches!(key, ServiceKey::Addr { .. }));
         by_address.for_each(|(_, entry)| prefer(entry, |server| self.is_own(server)));
     }
@@ -138,9 +138,9 @@ mod tests {
     }
 
     /// Returns the placement of node .1, which holds VIP .101 and has VIP .102 only on `lo`.
-    fn placement() -> Placement {
+    fn local_vips() -> LocalVips {
         let set = |last: &[u8]| last.iter().map(|n| IpAddr::from([10, 0, 0, *n])).collect();
-        Placement { own: set(&[1, 101, 102]), on_wire: set(&[1, 101]), moving: BTreeMap::new() }
+        LocalVips { own: set(&[1, 101, 102]), held: set(&[1, 101]), moving: BTreeMap::new() }
     }
 
     #[test]
@@ -148,31 +148,35 @@ mod tests {
         let mark = ServiceKey::Mark { mark: 7, family: Family::Inet };
         let whole = table(&[vip(101), vip(102), mark], &[(1, 1), (2, 1)]);
         let (mut want, mut gone) = (whole.clone(), BTreeSet::new());
-        placement().restrict(&mut want, &mut gone);
+        local_vips().restrict(&mut want, &mut gone);
         let alone = table(&[vip(102)], &[(1, 1)]);
         assert_eq!(want.services[&vip(102)], alone.services[&vip(102)]);
         for key in [vip(101), mark] {
             assert_eq!(want.services[&key], whole.services[&key]);
         }
         assert!(gone.is_empty());
-        assert_eq!(placement().conclusive(&whole).services.len(), 2, "nothing is known of .102");
+        assert_eq!(
+            local_vips().conclusive(&whole).services.len(),
+            2,
+            "the service of VIP .102 is inconclusive"
+        );
     }
 
     #[test]
     fn new_clients_go_to_new_holder_during_move() {
-        let (mut now, at) = (placement(), |millis: u64| Time::from_nanos(millis * 1_000_000));
-        let mut new = placement();
-        new.on_wire = [IpAddr::from([10, 0, 0, 1]), IpAddr::from([10, 0, 0, 102])].into();
+        let (mut now, at) = (local_vips(), |millis: u64| Time::from_nanos(millis * 1_000_000));
+        let mut new = local_vips();
+        new.held = [IpAddr::from([10, 0, 0, 1]), IpAddr::from([10, 0, 0, 102])].into();
         assert!(now.update(new.clone(), at(5000)) && !now.update(new, at(5100)));
-        let weights = |placement: &Placement, last: u8, servers: &[(u8, u32)]| {
+        let weights = |local_vips: &LocalVips, last: u8, servers: &[(u8, u32)]| {
             let mut want = table(&[vip(last)], servers);
-            placement.restrict(&mut want, &mut BTreeSet::new());
+            local_vips.restrict(&mut want, &mut BTreeSet::new());
             want.services[&vip(last)].servers.values().map(|s| s.weight).collect::<Vec<_>>()
         };
         let both = [(1, 1), (2, 1)];
-        assert_eq!(weights(&now, 102, &both), [1, 0], "it came");
-        assert_eq!(weights(&now, 101, &both), [0, 1], "it went");
-        assert_eq!(weights(&now, 102, &[(1, 0), (2, 1)]), [0, 1], "nobody else could serve");
+        assert_eq!(weights(&now, 102, &both), [1, 0], "the VIP has arrived");
+        assert_eq!(weights(&now, 101, &both), [0, 1], "the VIP has left");
+        assert_eq!(weights(&now, 102, &[(1, 0), (2, 1)]), [0, 1], "the local server is out of service");
         assert!(now.deadline() == Some(at(5400)) && now.tick(at(5400)) && !now.tick(at(5500)));
         assert_eq!((weights(&now, 102, &both), weights(&now, 101, &both)), (vec![1, 0], vec![1]));
         assert!(now.tick(at(6000)));
@@ -182,21 +186,21 @@ mod tests {
     #[test]
     fn remote_vip_without_local_server_is_removed() {
         let (mut want, mut gone) = (table(&[vip(101), vip(102)], &[(2, 1)]), BTreeSet::new());
-        placement().restrict(&mut want, &mut gone);
+        local_vips().restrict(&mut want, &mut gone);
         assert_eq!((want, gone), (table(&[vip(101)], &[(2, 1)]), BTreeSet::from([vip(102)])));
     }
 
     #[test]
     fn shutdown_sends_new_clients_to_local_server() {
         let mut left = table(&[vip(101)], &[(1, 3), (2, 1)]);
-        placement().leave(&mut left);
+        local_vips().prepare_shutdown(&mut left);
         let mut idle = table(&[vip(101)], &[(1, 3), (2, 0)]);
         idle.services.values_mut().for_each(|e| e.service.flags = ServiceFlags::SCHED_1);
         assert_eq!(left, idle);
         for servers in [&[(2, 1)][..], &[(1, 0), (2, 1)]] {
             let mut left = table(&[vip(101)], servers);
-            placement().leave(&mut left);
-            assert_eq!(left, table(&[vip(101)], servers), "nobody else could serve");
+            local_vips().prepare_shutdown(&mut left);
+            assert_eq!(left, table(&[vip(101)], servers), "no local server is in service");
         }
     }
 }

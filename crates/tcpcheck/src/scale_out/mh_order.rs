@@ -16,11 +16,11 @@ pub(crate) type IdleWeights = BTreeMap<(ServiceKey, Endpoint), u32>;
 /// Returns the servers that must be removed and added again to restore address order. `listed` is in the kernel's order,
 /// newest first.
 pub(crate) fn misplaced(listed: &[Endpoint]) -> Vec<Endpoint> {
-    let came: Vec<_> = listed.iter().rev().copied().collect();
-    let mut sorted = came.clone();
+    let oldest_first: Vec<_> = listed.iter().rev().copied().collect();
+    let mut sorted = oldest_first.clone();
     sorted.sort_unstable();
-    let right = came.iter().zip(&sorted).take_while(|(a, b)| a == b).count();
-    sorted.split_off(right)
+    let in_order = oldest_first.iter().zip(&sorted).take_while(|(a, b)| a == b).count();
+    sorted.split_off(in_order)
 }
 
 /// Returns true if a service's scheduler depends on the order and last weights of its servers.
@@ -37,19 +37,19 @@ pub(crate) fn order_for_mh(
     want: &Table,
     idle_weights: &IdleWeights,
 ) -> OpList {
-    let (mut order_for_mh, mut filled) = (OpList::default(), None);
+    let (mut ordered, mut filled) = (OpList::default(), None);
     for op in ops {
         match op {
             // All servers of the service were added together with the first one.
             Op::AddServer(key, ..) if filled == Some(key) => {}
             Op::AddServer(key, first, _) if is_hashed(want, &key) => {
-                add_in_order(key, first, now, want, idle_weights, &mut order_for_mh);
+                add_in_order(key, first, now, want, idle_weights, &mut ordered);
                 filled = Some(key);
             }
-            other => order_for_mh.push(other),
+            other => ordered.push(other),
         }
     }
-    order_for_mh
+    ordered
 }
 
 /// Adds the servers that a service lacks, of which `first` has the lowest address.
@@ -65,11 +65,11 @@ fn add_in_order(
         let servers = table.services.get(&key).into_iter().flat_map(|entry| entry.servers.range(first..));
         servers.map(|(endpoint, server)| (*endpoint, *server)).collect()
     };
-    let (behind, mut all) = (from_first(now), from_first(want));
+    let (following, mut all) = (from_first(now), from_first(want));
     // Re-add existing servers unchanged. Their edits are separate operations.
-    all.extend(&behind);
+    all.extend(&following);
     for (endpoint, server) in all {
-        if behind.contains_key(&endpoint) {
+        if following.contains_key(&endpoint) {
             ops.push(Op::DelServer(key, endpoint));
         }
         let last = idle_weights.get(&(key, endpoint)).copied().filter(|_| server.weight == 0);
@@ -103,11 +103,11 @@ mod tests {
         Table { services: [(key(), entry)].into() }
     }
 
-    /// The rule lines between two tables.
+    /// Returns the rule lines that turn one table into the other.
     fn lines(now: &Table, want: &Table, idle_weights: &IdleWeights) -> Vec<String> {
         let ops = order_for_mh(changes(now, want, &Scope::wanted()), now, want, idle_weights);
         let mut end = now.clone();
-        assert!(ops.iter().all(|op| step(&mut end, &op)), "the kernel takes all of them");
+        assert!(ops.iter().all(|op| step(&mut end, &op)), "every operation is valid");
         assert_eq!(&end, want);
         let short =
             |op: Op| op.to_string().replace("-t 198.51.100.1:80 -r 10.1.0.", "").replace(":80 -g", "");
@@ -120,7 +120,7 @@ mod tests {
             (table("mh", &[(21, 1), (23, 1), (24, 1)]), table("mh", &[(21, 1), (22, 1), (23, 1), (24, 1)]));
         let none = IdleWeights::new();
         let moved = lines(&few, &all, &none);
-        assert_eq!(moved.len(), 5, "22 comes, 23 and 24 move behind it: {moved:?}");
+        assert_eq!(moved.len(), 5, "22 is added, then 23 and 24 are re-added: {moved:?}");
         assert!(moved[0].contains("22") && moved[2].contains("23") && moved[4].contains("24"), "{moved:?}");
         assert_eq!(lines(&all, &few, &none).len(), 1, "a removal moves no other server");
         let (few, all) = (table("wlc", &[(21, 1), (23, 1)]), table("wlc", &[(21, 1), (22, 1), (23, 1)]));

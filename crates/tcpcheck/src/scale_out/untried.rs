@@ -9,7 +9,7 @@ use crate::config::checks::ServerId;
 
 /// The virtual servers that stay out of the table, and what they wait for.
 #[derive(Default)]
-pub(crate) struct Untried {
+pub(crate) struct DeferredServices {
     /// The number of missing outcomes for each waiting virtual server.
     pub services: BTreeMap<u32, usize>,
     /// The checks whose outcomes are missing.

@@ -35,6 +35,6 @@ pub(crate) fn disable_forwarding_until_master(config: &Config, client: &mut Clie
     }
     match client.apply(&[Op::StartDaemon(daemon.in_role(DaemonRole::Backup))]).pop() {
         Some(Err(e)) => log::error!("lvs_sync_daemon on {}: {e}", daemon.interface.value),
-        _ => log::info!("the table rests until vrrpd is master of {}", daemon.instance.value),
+        _ => log::info!("IPVS forwarding is disabled until vrrpd is master of {}", daemon.instance.value),
     }
 }

@@ -83,7 +83,7 @@ impl KernelTable {
             self.listed = None;
         }
         if !refused.is_empty() {
-            log_refused(&refused);
+            log_rejected(&refused);
             self.next_resync = self.next_resync.min(now + RETRY_DELAY);
         }
     }
@@ -106,7 +106,7 @@ impl KernelTable {
                 done.iter()
                     .filter(foreign)
                     .for_each(|op| log::warn!("lvs_flush_on_stop: {op}, which was not ours"));
-                log_refused(&refused);
+                log_rejected(&refused);
             }
             Err(e) => log::error!("lvs_flush_on_stop: the IPVS table cannot be read: {e}"),
         }
@@ -121,12 +121,13 @@ impl KernelTable {
     }
 
     /// Returns true, and schedules the next resync, if the /proc listing shows that a full read can be skipped.
-    pub(crate) fn is_untouched(&mut self, now: Time) -> bool {
-        let is = now < self.read + FULL_READ_INTERVAL && self.listed.is_some() && self.listed == listed();
-        if is {
+    pub(crate) fn can_skip_resync(&mut self, now: Time) -> bool {
+        let is_unchanged =
+            now < self.read + FULL_READ_INTERVAL && self.listed.is_some() && self.listed == listed();
+        if is_unchanged {
             self.next_resync = now + self.interval;
         }
-        is
+        is_unchanged
     }
 
     /// Records a manual edit that `ipvsctl` reported.
@@ -136,9 +137,9 @@ impl KernelTable {
     }
 
     /// Records that `ipvsctl` deleted a service or flushed the table.
-    pub(crate) fn note_cleared(&mut self, op: &Op) {
+    pub(crate) fn record_cleared(&mut self, op: &Op) {
         self.listed = None;
-        self.reconciler.note_cleared(op);
+        self.reconciler.record_cleared(op);
     }
 
     /// Reads the table and reverts outside changes to the services in `want`. `keep` decides which manual edits stay. If a
@@ -150,7 +151,7 @@ impl KernelTable {
         let keep: Keep<'_> = &mut |changes| competitors().map_or_else(|| keep(changes), |_| None);
         let mut result = self.reconciler.resync(want, gone, keep);
         if result.is_err() {
-            // An IPVS module that was loaded again has another netlink family number: open a new socket.
+            // A reloaded IPVS module has a new netlink family number, so open a new socket.
             if let Ok(client) = Client::open() {
                 self.reconciler.set_ipvs(client);
                 result = self.reconciler.resync(want, gone, keep);
@@ -169,13 +170,13 @@ impl KernelTable {
                     log::warn!("the IPVS table can be read again");
                 }
                 log_restored(&done, &mut self.competitor_scan, now);
-                log_refused(&refused);
-                let waits = self.reconciler.has_waited();
+                log_rejected(&refused);
+                let waits = self.reconciler.is_decision_deferred();
                 if waits {
                     self.next_resync = now + MAX_HANDOVER_TIME.min(self.interval);
                 }
-                let accepts = !waits && done.is_empty() && refused.is_empty();
-                (self.read, self.listed) = (now, listed.filter(|_| accepts));
+                let is_clean = !waits && done.is_empty() && refused.is_empty();
+                (self.read, self.listed) = (now, listed.filter(|_| is_clean));
             }
         }
     }
@@ -183,11 +184,11 @@ impl KernelTable {
 
 /// Returns a hash of the table's /proc listing, ignoring connection counts.
 fn listed() -> Option<u64> {
-    let mut sum = DefaultHasher::new();
+    let mut hasher = DefaultHasher::new();
     for line in BufReader::new(file::open(proc_ip_vs::PATH).ok()?).lines() {
-        proc_ip_vs::stable_fields(&line.ok()?).for_each(|word| word.hash(&mut sum));
+        proc_ip_vs::stable_fields(&line.ok()?).for_each(|word| word.hash(&mut hasher));
     }
-    Some(sum.finish())
+    Some(hasher.finish())
 }
 
 /// Other programs that manage IPVS tables.
@@ -225,7 +226,7 @@ fn log_restored(done: &[Op], competitor_scan: &mut RateLimiter, now: Time) {
     }
 }
 
-fn log_refused(refused: &[RejectedOp]) {
+fn log_rejected(refused: &[RejectedOp]) {
     for (op, e) in refused.iter().take(MAX_LOGGED_CHANGES) {
         log::error!("'{op}' was refused: {e}");
     }

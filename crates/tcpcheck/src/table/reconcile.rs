@@ -24,7 +24,7 @@ pub(crate) struct Reconciler<I> {
     /// Services that were deleted or flushed since the last read. Their next state does not count as a manual edit.
     cleared: BTreeSet<ServiceKey>,
     /// True if the last resync found servers that another program had set to weight 0, and deferred its decision.
-    has_waited: bool,
+    is_decision_deferred: bool,
     /// True if the kernel silently replaces other tunnel types with IPIP, as Linux before 5.3 does.
     has_only_ipip: bool,
 }
@@ -44,7 +44,7 @@ impl<I: Ipvs> Reconciler<I> {
             to_remove: BTreeSet::new(),
             idle_weights: None,
             cleared: BTreeSet::new(),
-            has_waited: false,
+            is_decision_deferred: false,
             has_only_ipip: false,
         }
     }
@@ -55,7 +55,7 @@ impl<I: Ipvs> Reconciler<I> {
         let ops = self.difference(&want, gone);
         let refused = self.ipvs.load(&ops, &mut || None).refused;
         if !refused.is_empty() {
-            return (ops.count(), self.note_outcome(&ops, refused).1);
+            return (ops.count(), self.record_results(&ops, refused).1);
         }
         // Move `want` into the mirror. Replaying the operations would build a second table of the same size.
         self.to_remove.iter().for_each(|key| drop(self.mirror.services.remove(key)));
@@ -93,16 +93,17 @@ impl<I: Ipvs> Reconciler<I> {
     ) -> Result<(Vec<Op>, Vec<RejectedOp>), IpvsError> {
         let mut known = std::mem::replace(&mut self.mirror, self.ipvs.read()?);
         let mut ops = self.difference(want, gone);
-        let waits = !self.has_waited && !ops.is_empty() && ops.iter().all(|op| self.ends_weight_0(&op));
-        self.has_waited = waits;
+        let waits =
+            !self.is_decision_deferred && !ops.is_empty() && ops.iter().all(|op| self.ends_weight_0(&op));
+        self.is_decision_deferred = waits;
         if waits {
             self.mirror = known;
             return Ok(Default::default());
         }
         std::mem::take(&mut self.cleared).iter().for_each(|key| drop(known.services.remove(key)));
-        let by_hand = detect::changes(&known, &self.mirror, want);
+        let edits = detect::changes(&known, &self.mirror, want);
         if let Some(want) =
-            Some(by_hand).filter(|changes| !changes.is_empty()).and_then(|changes| keep(&changes))
+            Some(edits).filter(|changes| !changes.is_empty()).and_then(|changes| keep(&changes))
         {
             ops = self.difference(&want, gone);
         }
@@ -111,8 +112,7 @@ impl<I: Ipvs> Reconciler<I> {
             self.mirror = self.ipvs.read()?;
             if done.iter().any(|op| is_other_tunnel(op) && self.became_ipip(op)) {
                 log::warn!(
-                    "this kernel has IPIP tunnels alone, and uses them for real servers with 'type gue' or 'type gre'; these need \
-                     Linux 5.3"
+                    "this kernel supports only IPIP tunnels and uses them instead of 'type gue' and 'type gre', which need Linux 5.3"
                 );
                 self.has_only_ipip = true;
                 done.retain(|op| !is_other_tunnel(op));
@@ -128,8 +128,8 @@ impl<I: Ipvs> Reconciler<I> {
     }
 
     /// Returns true if the last resync deferred its decision on a weight of 0, so that another should follow soon.
-    pub(crate) fn has_waited(&self) -> bool {
-        self.has_waited
+    pub(crate) fn is_decision_deferred(&self) -> bool {
+        self.is_decision_deferred
     }
 
     fn ends_weight_0(&self, op: &Op) -> bool {
@@ -155,7 +155,7 @@ impl<I: Ipvs> Reconciler<I> {
     }
 
     /// Records that another program deleted a service or flushed the table.
-    pub(crate) fn note_cleared(&mut self, op: &Op) {
+    pub(crate) fn record_cleared(&mut self, op: &Op) {
         match op {
             Op::Flush => self.cleared.extend(self.mirror.services.keys()),
             Op::DelService(key) => drop(self.cleared.insert(*key)),
@@ -180,11 +180,15 @@ impl<I: Ipvs> Reconciler<I> {
 
     fn send(&mut self, ops: &OpList) -> (Vec<Op>, Vec<RejectedOp>) {
         let refused = self.ipvs.load(ops, &mut || None).refused;
-        self.note_outcome(ops, refused)
+        self.record_results(ops, refused)
     }
 
     /// Records the successful operations in the cached table. Returns the applied and the rejected operations.
-    fn note_outcome(&mut self, ops: &OpList, refused: Vec<(usize, IpvsError)>) -> (Vec<Op>, Vec<RejectedOp>) {
+    fn record_results(
+        &mut self,
+        ops: &OpList,
+        refused: Vec<(usize, IpvsError)>,
+    ) -> (Vec<Op>, Vec<RejectedOp>) {
         let done = ops.without(&refused);
         done.iter().for_each(|op| self.note(op));
         (done, refused.into_iter().map(|(place, e)| (ops.at(place), e)).collect())

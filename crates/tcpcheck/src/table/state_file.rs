@@ -12,7 +12,7 @@ use lvs_core::sys::file;
 use serde::{Deserialize, Serialize};
 
 use crate::monitor::SavedState;
-use crate::overrides::drain_list::Drains;
+use crate::overrides::drain_list::DrainList;
 
 /// The format of the file.
 #[derive(Default, Serialize, Deserialize)]
@@ -42,7 +42,7 @@ struct SavedChange {
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct PreviousDaemon {
     /// The owned services, drains and manual edits.
-    pub remembered: SavedState,
+    pub saved_state: SavedState,
     /// The absolute path of the previous daemon's configuration, or empty if unknown.
     pub config: String,
 }
@@ -62,21 +62,21 @@ pub(crate) fn load(path: &Path) -> anyhow::Result<PreviousDaemon> {
     };
     let saved: Saved =
         serde_json::from_slice(&text).map_err(|e| forgotten(path, &format!("is not understood: {e}")))?;
-    let (drains, wrong) = Drains::parse(&saved.drained);
+    let (drains, wrong) = DrainList::parse(&saved.drained);
     match wrong.first() {
         Some((_, why)) => Err(forgotten(path, &format!("is not understood: {why}"))),
         None => {
             let by_hand = saved.by_hand.iter().filter_map(|c| Some((rule_line(&c.rule)?, c.weight_in_file)));
             let by_hand = by_hand.collect();
             let owned = saved.owned.into_iter().collect();
-            let remembered = SavedState {
+            let saved_state = SavedState {
                 owned,
                 drained_before: drains.clone(),
                 drains,
-                by_hand,
+                edits: by_hand,
                 zero_weights_are_temporary: false,
             };
-            Ok(PreviousDaemon { remembered, config: saved.config })
+            Ok(PreviousDaemon { saved_state, config: saved.config })
         }
     }
 }
@@ -109,7 +109,7 @@ pub(crate) fn save<'o>(
     path: &Path,
     config: &str,
     owned: impl Iterator<Item = ServiceKey>,
-    drains: &Drains,
+    drains: &DrainList,
     by_hand: impl Iterator<Item = (&'o Op, Option<u32>)>,
     announced: Option<&str>,
 ) -> io::Result<()> {
@@ -133,19 +133,19 @@ mod tests {
     fn round_trips_and_reports_corrupt_files() {
         let path = std::env::temp_dir().join(format!("tcpcheck-state-{}.json", std::process::id()));
         let key = ServiceKey::tcp(std::net::Ipv4Addr::new(10, 0, 0, 1), 80);
-        let drains = Drains::parse("10.0.0.2:80\n").0;
+        let drains = DrainList::parse("10.0.0.2:80\n").0;
         assert_eq!(load(&path).unwrap(), PreviousDaemon::default());
         let op = rule_line("-e -t 10.0.0.1:80 -r 10.0.0.2:80 -g -w 0").unwrap();
         let by_hand = [(&op, Some(2))].into_iter();
         save(&path, "/no/such/file", [key].into_iter(), &drains, by_hand, Some("vip0")).unwrap();
-        let remembered = SavedState {
+        let saved_state = SavedState {
             owned: [key].into(),
             drained_before: drains.clone(),
             drains,
-            by_hand: vec![(op, Some(2))],
+            edits: vec![(op, Some(2))],
             zero_weights_are_temporary: false,
         };
-        assert_eq!(load(&path).unwrap(), PreviousDaemon { remembered, config: "/no/such/file".to_owned() });
+        assert_eq!(load(&path).unwrap(), PreviousDaemon { saved_state, config: "/no/such/file".to_owned() });
         assert_eq!(announced(&path).as_deref(), Some("vip0"));
         for rubbish in ["{", "{\"owned\":[],\"drained\":\"web1\\n\"}"] {
             fs::write(&path, rubbish).unwrap();

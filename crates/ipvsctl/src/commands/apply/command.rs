@@ -25,7 +25,7 @@ pub(crate) struct DiffArgs {
     #[command(flatten)]
     id: ConfigId,
     #[command(flatten)]
-    purpose: PruneArgs,
+    prune_args: PruneArgs,
 }
 
 /// The options of `apply`.
@@ -48,8 +48,8 @@ impl DiffArgs {
             return Err(Failure::Usage(text.to_owned()));
         }
         self.id.apply();
-        let scope = if self.purpose.prune { Scope::Everything } else { Scope::wanted() };
-        Ok((formats::table(self.file.name(), self.purpose)?, scope))
+        let scope = if self.prune_args.prune { Scope::Everything } else { Scope::wanted() };
+        Ok((formats::table(self.file.name(), self.prune_args)?, scope))
     }
 }
 
@@ -74,9 +74,9 @@ fn print_lines(ops: impl Iterator<Item = Op>) -> Result<(), Failure> {
 /// diff(1).
 pub(crate) fn run_diff(args: &DiffArgs) -> Result<u8, Failure> {
     let (want, scope) = args.read()?;
-    let trouble = |text: String| Failure::Usage(text);
-    let mut client = Client::open().map_err(|e| trouble(e.to_string()))?;
-    let now = client.read().map_err(|e| trouble(e.text))?;
+    let as_usage_error = |text: String| Failure::Usage(text);
+    let mut client = Client::open().map_err(|e| as_usage_error(e.to_string()))?;
+    let now = client.read().map_err(|e| as_usage_error(e.text))?;
     let mut ops = changes(&now, &want, &scope).peekable();
     let differs = ops.peek().is_some();
     print_lines(ops)?;
@@ -110,7 +110,7 @@ pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
 
 /// Reports drained servers that are back in service, and deletes the saved weights of all changed servers.
 fn forget_drains(ops: &OpList) {
-    match SavedWeights::open().and_then(|saved| saved.back_in_service(ops.iter())) {
+    match SavedWeights::open().and_then(|saved| saved.discard_obsolete(ops.iter())) {
         Ok(back) => {
             for op in back {
                 print_error("ipvsctl", format!("{op}: it was drained, and has the file's weight again"));

@@ -12,7 +12,7 @@ use lvs_core::table_findings::{Host, Located, warnings};
 
 use super::located;
 use crate::error::Failure;
-use crate::formats::{self, ConfigId, FileArg, Form, guard};
+use crate::formats::{self, ConfigId, FileArg, InputFormat, guard};
 use crate::output::{print_error, written};
 
 /// The options of `check`.
@@ -73,10 +73,10 @@ fn is_blank(bytes: &[u8]) -> bool {
 
 fn read(name: &str, bytes: Vec<u8>, no_host: bool) -> Located {
     let text = String::from_utf8_lossy(&bytes);
-    match formats::form(&text) {
-        Form::Json => located::of_json(name, &text),
-        Form::Rules => located::of_rules(name, &text, &System),
-        Form::Keepalived => {
+    match formats::detect_format(&text) {
+        InputFormat::Json => located::of_json(name, &text),
+        InputFormat::Rules => located::of_rules(name, &text, &System),
+        InputFormat::Keepalived => {
             let mut loader = RecordingLoader::default();
             let (config, mut findings) = if no_host {
                 conf::parse(name, &bytes, &mut loader, &env())
@@ -84,7 +84,7 @@ fn read(name: &str, bytes: Vec<u8>, no_host: bool) -> Located {
                 validate_text(name, &bytes, &mut loader)
             };
             if config.outline.known == 0 {
-                return located::unreadable(guard::not_understood(name, &text, &findings));
+                return located::unreadable(guard::unrecognized_format(name, &text, &findings));
             }
             // The other tools report the problems in their own blocks.
             findings.retain(|d| d.concerns(Tool::Ipvsctl));

@@ -20,61 +20,61 @@ pub(super) fn unreadable(message: String) -> Located {
 
 /// Parses rule lines, recording the location of each service and server.
 pub(super) fn of_rules(name: &str, text: &str, names: &dyn Names) -> Located {
-    let mut it = Located { excerpts: Excerpts::one(name, text), ..Located::default() };
+    let mut located = Located { excerpts: Excerpts::one(name, text), ..Located::default() };
     let table = rules::table(text, names, |number, line, found| {
         let at = place(line, number, 0);
         let (op, all) = match found {
             Ok(found) => found,
             Err((code, why)) => {
-                let at = it.excerpts.excerpt(at);
-                return it.findings.push(Diag::new(Severity::Error, code, at, why));
+                let at = located.excerpts.excerpt(at);
+                return located.findings.push(Diag::new(Severity::Error, code, at, why));
             }
         };
         match op {
-            Op::AddService(key, _) | Op::EditService(key, _) => it.places.push(((key, None), at)),
+            Op::AddService(key, _) | Op::EditService(key, _) => located.places.push(((key, None), at)),
             Op::AddServer(key, endpoint, _) | Op::EditServer(key, endpoint, _) => {
-                it.places.push(((key, Some(endpoint)), at));
+                located.places.push(((key, Some(endpoint)), at));
             }
             _ => {}
         }
-        all.into_iter().for_each(|what| dropped(&mut it, at, what));
+        all.into_iter().for_each(|what| report_ignored(&mut located, at, what));
     });
-    it.contents = count(&table);
-    it.table = table;
-    it.ordered()
+    located.contents = count(&table);
+    located.table = table;
+    located.ordered()
 }
 
 /// Parses a JSON document, recording the location of each service and server.
 pub(super) fn of_json(name: &str, text: &str) -> Located {
-    let mut it = Located { excerpts: Excerpts::one(name, text), ..Located::default() };
+    let mut located = Located { excerpts: Excerpts::one(name, text), ..Located::default() };
     let at = |(line, column): (usize, usize)| place("", line, column);
     match json::read(text) {
         Err(error) => {
-            let at = it.excerpts.excerpt(at((error.line, error.column)));
-            it.findings = vec![Diag::new(Severity::Error, "bad-json", at, error.text)];
-            it
+            let at = located.excerpts.excerpt(at((error.line, error.column)));
+            located.findings = vec![Diag::new(Severity::Error, "bad-json", at, error.text)];
+            located
         }
         Ok((document, table)) => {
-            it.contents = count(&table);
-            it.table = table;
+            located.contents = count(&table);
+            located.table = table;
             let places = Positions::of(text);
             for (i, (key, servers)) in document.items().enumerate() {
-                it.places.push(((key, None), at(places.position(i, None))));
+                located.places.push(((key, None), at(places.position(i, None))));
                 for (j, (endpoint, all)) in servers.into_iter().enumerate() {
                     let at = at(places.position(i, Some(j)));
-                    it.places.push(((key, Some(endpoint)), at));
-                    all.into_iter().for_each(|what| dropped(&mut it, at, what));
+                    located.places.push(((key, Some(endpoint)), at));
+                    all.into_iter().for_each(|what| report_ignored(&mut located, at, what));
                 }
             }
-            it.ordered()
+            located.ordered()
         }
     }
 }
 
-fn dropped(it: &mut Located, at: Place, what: IgnoredOption) {
-    let at = it.excerpts.excerpt(at);
+fn report_ignored(located: &mut Located, at: Place, what: IgnoredOption) {
+    let at = located.excerpts.excerpt(at);
     let help = Some(what.help.to_owned());
-    it.findings.push(Diag { help, ..Diag::new(Severity::Warning, what.code, at, what.text) });
+    located.findings.push(Diag { help, ..Diag::new(Severity::Warning, what.code, at, what.text) });
 }
 
 fn count(table: &Table) -> String {

@@ -18,7 +18,7 @@ use nix::sys::signal::Signal;
 
 use super::{messages, plan};
 use crate::commands::completions::real_servers;
-use crate::commands::drain::plan::{Target, Undo};
+use crate::commands::drain::plan::{ResumeAction, Target};
 use crate::commands::drain::progress::{Drain, Interference, Limits, Status};
 use crate::commands::service_args::{RealServer, ServiceArgs};
 use crate::drain_adjustments::Listing;
@@ -74,7 +74,7 @@ impl ServersArgs {
             Ok(_) => Ok(targets),
             Err(OwnerError::Taken(who)) => {
                 let servers: Vec<_> = named().map(ToString::to_string).collect();
-                Err(Failure::Refused(owned_message(&who, subcommand, &servers.join(" "))))
+                Err(Failure::Refused(table_owned_message(&who, subcommand, &servers.join(" "))))
             }
             Err(e) => Err(Failure::Refused(e.to_string())),
         }
@@ -82,7 +82,7 @@ impl ServersArgs {
 }
 
 /// Returns the error message for a table that `who` owns, with the alternative to use.
-fn owned_message(who: &str, subcommand: &str, servers: &str) -> String {
+fn table_owned_message(who: &str, subcommand: &str, servers: &str) -> String {
     if who.starts_with("tcpcheck") {
         format!(
             "{who} manages this table and would restore the weight; use instead: tcpcheck {subcommand} {servers}"
@@ -101,11 +101,11 @@ pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
     }
     let mut client = Client::open()?;
     let targets = args.which.find(&mut client, "drain")?;
-    let saved = SavedWeights::open().map_err(record_failure)?;
-    drain(&mut client, &saved, targets, args)
+    let saved = SavedWeights::open().map_err(saved_weights_error)?;
+    drain_targets(&mut client, &saved, targets, args)
 }
 
-fn drain(
+fn drain_targets(
     client: &mut Client,
     saved: &SavedWeights,
     mut targets: Vec<Target>,
@@ -114,29 +114,29 @@ fn drain(
     let signals = Signals::new(&[Signal::SIGINT, Signal::SIGTERM, Signal::SIGHUP])
         .map_err(|e| Failure::File("signals".to_owned(), e))?;
     for t in &mut targets {
-        let adjustments = saved.adjustments(&t.key).map_err(record_failure)?;
+        let adjustments = saved.adjustments(&t.key).map_err(saved_weights_error)?;
         t.server.weight = adjustments.own_weight(t.endpoint, t.server.weight);
-        saved.save(&t.key, t.endpoint, &t.to_save()).map_err(record_failure)?;
+        saved.save(&t.key, t.endpoint, &t.to_save()).map_err(saved_weights_error)?;
     }
     let changes: Vec<_> = targets.iter().map(|t| t.set_weight(0)).collect();
     let notes = change(client, saved, &targets, &changes)?;
     print(&(messages::opening(&targets, quiescent_templates_expire()) + &notes))?;
-    let rules = Limits { timeout: args.wait, skip_inactive: args.skip_inactive };
-    let watch = Drain::new(targets, rules, clock::now());
-    let mut view = Progress::new(stdout().is_terminal(), watch.begun(), watch.deadline());
-    let look = follow(client, &watch, &mut view, &signals)?;
+    let limits = Limits { timeout: args.wait, skip_inactive: args.skip_inactive };
+    let drain = Drain::new(targets, limits, clock::now());
+    let mut view = Progress::new(stdout().is_terminal(), drain.begun(), drain.deadline());
+    let outcome = wait_for_drain(client, &drain, &mut view, &signals)?;
     draw(view.clear())?;
-    let known = |t: &Target| saved.get(&t.key, t.endpoint).ok().flatten().map(|r| r.weight);
-    match look {
-        Outcome::Drained => finish(client, saved, &watch, args.remove),
+    let saved_weight = |t: &Target| saved.get(&t.key, t.endpoint).ok().flatten().map(|r| r.weight);
+    match outcome {
+        Outcome::Drained => finish(client, saved, &drain, args.remove),
         Outcome::Stopped(why, left) => {
-            Err(Failure::Refused(messages::incomplete(watch.targets(), &why, left, known)))
+            Err(Failure::Refused(messages::incomplete(drain.targets(), &why, left, saved_weight)))
         }
         Outcome::Interfered(changed, left) => {
             for (target, _) in &changed {
-                saved.forget(&target.key, target.endpoint).map_err(record_failure)?;
+                saved.forget(&target.key, target.endpoint).map_err(saved_weights_error)?;
             }
-            Err(Failure::Refused(messages::interfered(&watch, &changed, left, known)))
+            Err(Failure::Refused(messages::interfered(&drain, &changed, left, saved_weight)))
         }
     }
 }
@@ -148,9 +148,9 @@ enum Outcome {
     Interfered(Vec<(Target, Interference)>, RemainingConnections),
 }
 
-fn follow(
+fn wait_for_drain(
     client: &mut Client,
-    watch: &Drain,
+    drain: &Drain,
     view: &mut Progress,
     signals: &Signals,
 ) -> Result<Outcome, Failure> {
@@ -160,16 +160,16 @@ fn follow(
     let mut events = Vec::new();
     loop {
         let now = clock::now();
-        let left = match watch.status(&servers(client, &watch.keys())?, now) {
+        let left = match drain.status(&servers(client, &drain.keys())?, now) {
             Status::Waiting(left) => left,
             Status::Drained(_) => return Ok(Outcome::Drained),
-            Status::TimedOut(left) => return Ok(Outcome::Stopped(messages::timed_out(watch), left)),
+            Status::TimedOut(left) => return Ok(Outcome::Stopped(messages::timed_out(drain), left)),
             Status::Interfered(changed, left) => return Ok(Outcome::Interfered(changed, left)),
         };
         if let Some(text) = view.show(left, now) {
             draw(&text)?;
         }
-        let next = watch.deadline().map_or(now + POLL_INTERVAL, |d| d.min(now + POLL_INTERVAL));
+        let next = drain.deadline().map_or(now + POLL_INTERVAL, |d| d.min(now + POLL_INTERVAL));
         poll.wait(Some(next), &mut events).map_err(io)?;
         if let Some(signal) = signals.next().map_err(io)? {
             return Ok(Outcome::Stopped(format!("ended by {signal}"), left));
@@ -185,15 +185,15 @@ fn servers(client: &mut Client, keys: &[ServiceKey]) -> Result<Vec<(ServiceKey, 
     Ok(all)
 }
 
-fn finish(client: &mut Client, saved: &SavedWeights, watch: &Drain, remove: bool) -> Result<u8, Failure> {
+fn finish(client: &mut Client, saved: &SavedWeights, drain: &Drain, remove: bool) -> Result<u8, Failure> {
     if remove {
-        let removals: Vec<_> = watch.targets().iter().map(Target::remove).collect();
-        change(client, saved, watch.targets(), &removals)?;
-        for target in watch.targets() {
-            saved.forget(&target.key, target.endpoint).map_err(record_failure)?;
+        let removals: Vec<_> = drain.targets().iter().map(Target::remove).collect();
+        change(client, saved, drain.targets(), &removals)?;
+        for target in drain.targets() {
+            saved.forget(&target.key, target.endpoint).map_err(saved_weights_error)?;
         }
     }
-    print(&messages::closing(watch, clock::now(), remove))?;
+    print(&messages::closing(drain, clock::now(), remove))?;
     Ok(0)
 }
 
@@ -201,21 +201,23 @@ fn finish(client: &mut Client, saved: &SavedWeights, watch: &Drain, remove: bool
 pub(crate) fn resume(args: &ServersArgs) -> Result<u8, Failure> {
     let mut client = Client::open()?;
     let targets = args.find(&mut client, "resume")?;
-    let saved = SavedWeights::open().map_err(record_failure)?;
+    let saved = SavedWeights::open().map_err(saved_weights_error)?;
     let (mut changes, mut report) = (Vec::new(), String::new());
     for target in &targets {
-        let what =
-            plan::undo(target, saved.get(&target.key, target.endpoint).map_err(record_failure)?.as_ref());
-        if let Undo::Restore(weight) = what {
+        let what = plan::resume_action(
+            target,
+            saved.get(&target.key, target.endpoint).map_err(saved_weights_error)?.as_ref(),
+        );
+        if let ResumeAction::Restore(weight) = what {
             changes.push(target.set_weight(weight));
         } else {
-            saved.forget(&target.key, target.endpoint).map_err(record_failure)?;
+            saved.forget(&target.key, target.endpoint).map_err(saved_weights_error)?;
         }
         report += &messages::resumed(target, &what);
     }
     change(&mut client, &saved, &targets, &changes)?;
     for target in &targets {
-        saved.forget(&target.key, target.endpoint).map_err(record_failure)?;
+        saved.forget(&target.key, target.endpoint).map_err(saved_weights_error)?;
     }
     print(&report)?;
     Ok(u8::from(changes.len() < targets.len()))
@@ -229,15 +231,15 @@ fn change(
     targets: &[Target],
     changes: &[Op],
 ) -> Result<String, Failure> {
-    let _lock = saved.lock().map_err(record_failure)?;
+    let _lock = saved.lock().map_err(saved_weights_error)?;
     let mut notes = String::new();
     for Target { key, service, .. } in targets.chunk_by(|a, b| a.key == b.key).map(|same| &same[0]) {
         let listed = servers(client, &[*key])?.into_iter().map(|(_, s)| (s.endpoint, s.server));
         let listing = Listing { key: *key, service, servers: listed.collect() };
         let before_drain = |endpoint| saved.get(key, endpoint).ok().flatten().map(|record| record.weight);
         let (ops, after) =
-            saved.adjustments(key).map_err(record_failure)?.plan(&listing, changes, before_drain);
-        saved.set_adjustments(key, &after).map_err(record_failure)?;
+            saved.adjustments(key).map_err(saved_weights_error)?.plan(&listing, changes, before_drain);
+        saved.set_adjustments(key, &after).map_err(saved_weights_error)?;
         write(client, &ops)?;
         notes += &after.notes(&listing);
         if servers(client, &[*key])?.iter().all(|(_, s)| s.server.weight == 0) {
@@ -247,7 +249,7 @@ fn change(
     Ok(notes)
 }
 
-/// Writes the operations; the failure lists which were done and which were not.
+/// Applies the operations. The error lists the status of each one.
 fn write(client: &mut Client, ops: &[Op]) -> Result<(), Failure> {
     let results = client.apply(ops);
     if results.iter().all(Result::is_ok) {
@@ -266,7 +268,7 @@ fn quiescent_templates_expire() -> bool {
     sysctl::read(&key).is_ok_and(|value| value.is_some_and(|v| v != 0))
 }
 
-fn record_failure(e: std::io::Error) -> Failure {
+fn saved_weights_error(e: std::io::Error) -> Failure {
     Failure::File("saved drain weights in /run/lvs".to_owned(), e)
 }
 

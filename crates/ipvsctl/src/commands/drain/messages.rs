@@ -6,7 +6,7 @@ use std::time::Duration;
 use lvs_core::draining::{RemainingConnections, clock};
 use lvs_core::time::Time;
 
-use crate::commands::drain::plan::{Target, Undo};
+use crate::commands::drain::plan::{ResumeAction, Target};
 use crate::commands::drain::progress::{Drain, Interference};
 
 /// Returns the message printed after the weights are set to 0.
@@ -38,16 +38,16 @@ pub(super) fn opening(targets: &[Target], templates_expire: bool) -> String {
 }
 
 /// Returns the message printed when the drain completes.
-pub(super) fn closing(watch: &Drain, now: Time, removed: bool) -> String {
-    let took = clock(now.since(watch.begun()));
+pub(super) fn closing(drain: &Drain, now: Time, removed: bool) -> String {
+    let took = clock(now.since(drain.begun()));
     let mut text = String::new();
-    for t in watch.targets() {
+    for t in drain.targets() {
         let _ = match removed {
             true => writeln!(text, "drained {t} after {took} and removed it"),
             false => writeln!(text, "drained {t} after {took}; it stays at weight 0"),
         };
     }
-    if removed && watch.targets().iter().any(|t| t.service.hashing().is_some()) {
+    if removed && drain.targets().iter().any(|t| t.service.hashing().is_some()) {
         text +=
             "note: removing a server rebuilds the hash table, which also moves clients of other servers\n";
     }
@@ -55,10 +55,10 @@ pub(super) fn closing(watch: &Drain, now: Time, removed: bool) -> String {
 }
 
 /// Returns the reason reported when --wait expires.
-pub(super) fn timed_out(watch: &Drain) -> String {
+pub(super) fn timed_out(drain: &Drain) -> String {
     format!(
         "not drained within {}",
-        clock(watch.deadline().map_or(Duration::ZERO, |d| d.since(watch.begun())))
+        clock(drain.deadline().map_or(Duration::ZERO, |d| d.since(drain.begun())))
     )
 }
 
@@ -67,12 +67,12 @@ pub(super) fn incomplete<'t>(
     targets: impl IntoIterator<Item = &'t Target>,
     why: &str,
     left: RemainingConnections,
-    known: impl Fn(&Target) -> Option<u32>,
+    saved_weight: impl Fn(&Target) -> Option<u32>,
 ) -> String {
     let mut text = format!("{why}; left: {left}");
     for t in targets {
         let _ = write!(text, "\n  {t} stays at weight 0 and takes no new connections");
-        let _ = match known(t) {
+        let _ = match saved_weight(t) {
             Some(weight) => write!(
                 text,
                 "; back to weight {weight}: ipvsctl resume {} {}; remove it anyway: ipvsctl -d {} -r {}",
@@ -86,17 +86,17 @@ pub(super) fn incomplete<'t>(
 
 /// Describes outside changes that ended the drain, and the state of the remaining servers.
 pub(super) fn interfered(
-    watch: &Drain,
+    drain: &Drain,
     changed: &[(Target, Interference)],
     left: RemainingConnections,
-    known: impl Fn(&Target) -> Option<u32>,
+    saved_weight: impl Fn(&Target) -> Option<u32>,
 ) -> String {
     let text = changed.iter().map(|(target, what)| change(target, *what)).collect::<Vec<_>>().join("\n  ");
-    let mut others = watch.targets().iter().filter(|t| changed.iter().all(|(c, _)| c != *t)).peekable();
+    let mut others = drain.targets().iter().filter(|t| changed.iter().all(|(c, _)| c != *t)).peekable();
     if others.peek().is_none() {
         return text;
     }
-    incomplete(others, &format!("{text}\n  the drain of the others has ended, too"), left, known)
+    incomplete(others, &format!("{text}\n  the drain of the others has ended, too"), left, saved_weight)
 }
 
 fn change(target: &Target, what: Interference) -> String {
@@ -113,14 +113,16 @@ fn change(target: &Target, what: Interference) -> String {
 }
 
 /// Describes the result of resuming one server.
-pub(super) fn resumed(target: &Target, what: &Undo) -> String {
+pub(super) fn resumed(target: &Target, what: &ResumeAction) -> String {
     match what {
-        Undo::Restore(weight) => format!("{target}: weight {weight} again\n"),
-        Undo::NotDrained(weight) => {
+        ResumeAction::Restore(weight) => format!("{target}: weight {weight} again\n"),
+        ResumeAction::NotDrained(weight) => {
             format!("{target}: it has weight {weight}, it is not drained\n")
         }
-        Undo::Unknown => format!("{target}: no drain has remembered its weight; {}\n", manual_hint(target)),
-        Undo::Another(weight) => format!(
+        ResumeAction::Unknown => {
+            format!("{target}: no drain has remembered its weight; {}\n", manual_hint(target))
+        }
+        ResumeAction::Replaced(weight) => format!(
             "{target}: not resumed, because it was re-added, edited or zeroed since it was drained at \
              weight {weight}; {}\n",
             manual_hint(target)

@@ -89,9 +89,9 @@ fn targets_of(
     real: RealServer,
 ) -> Result<Vec<Target>, NotFound> {
     let mut found = Vec::new();
-    let meant = entries.iter().filter(|e| service.is_none_or(|k| k == e.service.key));
+    let selected = entries.iter().filter(|e| service.is_none_or(|k| k == e.service.key));
     let mut services = 0;
-    for entry in meant {
+    for entry in selected {
         services += 1;
         let servers = entry.servers.iter().filter(|s| real.covers(s.endpoint));
         found.extend(servers.map(|s| Target::new(entry, s)));
@@ -106,7 +106,7 @@ fn targets_of(
 
 /// The action that `resume` takes for one server.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Undo {
+pub(super) enum ResumeAction {
     /// Restore this saved weight.
     Restore(u32),
     /// The server is not drained and has this weight.
@@ -114,15 +114,15 @@ pub(super) enum Undo {
     /// The server has weight 0, but no weight was saved.
     Unknown,
     /// This weight was saved, but the server has been replaced or edited since.
-    Another(u32),
+    Replaced(u32),
 }
 
 /// Decides how to resume a server, given its saved record, if any.
-pub(super) fn undo(target: &Target, remembered: Option<&SavedWeight>) -> Undo {
-    match (target.server.weight, remembered) {
-        (0, Some(record)) if record.fits(&target.to_save()) => Undo::Restore(record.weight),
-        (0, Some(record)) => Undo::Another(record.weight),
-        (0, None) => Undo::Unknown,
-        (weight, _) => Undo::NotDrained(weight),
+pub(super) fn resume_action(target: &Target, saved: Option<&SavedWeight>) -> ResumeAction {
+    match (target.server.weight, saved) {
+        (0, Some(record)) if record.fits(&target.to_save()) => ResumeAction::Restore(record.weight),
+        (0, Some(record)) => ResumeAction::Replaced(record.weight),
+        (0, None) => ResumeAction::Unknown,
+        (weight, _) => ResumeAction::NotDrained(weight),
     }
 }

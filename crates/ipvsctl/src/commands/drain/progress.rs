@@ -44,14 +44,14 @@ pub(super) enum Interference {
 #[derive(Clone, Debug)]
 pub(super) struct Drain {
     targets: Vec<Target>,
-    rules: Limits,
+    limits: Limits,
     begun: Time,
 }
 
 impl Drain {
     /// Starts tracking a drain whose weights were set to 0 at `now`.
-    pub(super) fn new(targets: Vec<Target>, rules: Limits, now: Time) -> Self {
-        Self { targets, rules, begun: now }
+    pub(super) fn new(targets: Vec<Target>, limits: Limits, now: Time) -> Self {
+        Self { targets, limits, begun: now }
     }
 
     pub(super) fn targets(&self) -> &[Target] {
@@ -64,7 +64,7 @@ impl Drain {
 
     /// Returns when the drain times out, if it has a timeout.
     pub(super) fn deadline(&self) -> Option<Time> {
-        self.rules.timeout.map(|t| self.begun + t)
+        self.limits.timeout.map(|t| self.begun + t)
     }
 
     /// Returns the distinct services of the drained servers.
@@ -99,6 +99,6 @@ impl Drain {
     }
 
     fn done(&self, left: RemainingConnections) -> bool {
-        left.active == 0 && left.persistent == 0 && (left.inactive == 0 || self.rules.skip_inactive)
+        left.active == 0 && left.persistent == 0 && (left.inactive == 0 || self.limits.skip_inactive)
     }
 }

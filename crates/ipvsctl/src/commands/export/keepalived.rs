@@ -1,4 +1,4 @@
-//! A table as the virtual_server blocks of a keepalived.conf.
+//! Formats a table as the virtual_server blocks of a keepalived.conf.
 
 use lvs_core::addr::Endpoint;
 use lvs_core::conf::model::{RealServer, Target, VirtualServer};

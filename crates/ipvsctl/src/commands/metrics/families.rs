@@ -23,8 +23,8 @@ const fn gauge<T>(name: &'static str, help: &'static str, value: fn(&T) -> Optio
     MetricFamily { name, kind: Kind::Gauge, help, value }
 }
 
-/// Thresholds of 0 mean that there is none.
-fn set(threshold: u32) -> Option<u64> {
+/// Returns a threshold unless it is 0, which means no limit.
+fn threshold_if_set(threshold: u32) -> Option<u64> {
     (threshold != 0).then_some(u64::from(threshold))
 }
 
@@ -94,11 +94,11 @@ pub(super) static SERVER: [MetricFamily<ServerState>; 11] = [
     gauge(
         "ipvs_server_upper_threshold_connections",
         "The real server gets no new connections above this many; absent without a limit.",
-        |s| set(s.server.upper),
+        |s| threshold_if_set(s.server.upper),
     ),
     gauge(
         "ipvs_server_lower_threshold_connections",
         "The real server gets new connections again below this many; absent where the kernel takes its default.",
-        |s| set(s.server.lower),
+        |s| threshold_if_set(s.server.lower),
     ),
 ];

@@ -77,8 +77,9 @@ impl Frame {
         }
         // The name column gets the remaining width.
         let others = frame.width() - frame.names;
-        let room = width.saturating_sub(others).max(10);
-        frame.names = if frame.names > room { room } else { frame.names.max(SCREEN_NAME_WIDTH.min(room)) };
+        let capacity = width.saturating_sub(others).max(10);
+        frame.names =
+            if frame.names > capacity { capacity } else { frame.names.max(SCREEN_NAME_WIDTH.min(capacity)) };
         frame
     }
 

@@ -12,7 +12,7 @@ use lvs_core::time::Time;
 use crate::commands::top::down_servers::DownServers;
 use crate::snapshot::Entry;
 
-/// The table at a moment, sorted as [`crate::snapshot::entries`] sorts it.
+/// One reading of the table, sorted like [`crate::snapshot::entries`].
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Sample {
     /// When the table was read.
@@ -84,7 +84,7 @@ pub(super) fn can_use_differences(interval: Duration) -> bool {
     interval.as_nanos() % KERNEL_UPDATE_INTERVAL.as_nanos() == 0
 }
 
-/// The rows of `now`: each service, followed by its servers unless `services_only` is set. Rates come from the difference to
+/// Returns the rows of `now`: each service, followed by its servers unless `services_only` is set. Rates come from the difference to
 /// `before`. A service or server that is new, or whose counters were set to zero since, shows the kernel's own rates.
 pub(super) fn rows(before: Option<&Sample>, now: &Sample, sort: Sort, services_only: bool) -> Vec<Row> {
     let time = before.map_or(Duration::ZERO, |b| now.at.since(b.at));
@@ -108,7 +108,7 @@ pub(super) fn rows(before: Option<&Sample>, now: &Sample, sort: Sort, services_o
     rows
 }
 
-/// The sort key: by name the rows keep their order (by address), otherwise the largest number comes first.
+/// Returns the sort key. Sorting by name keeps the order by address; otherwise the largest number comes first.
 fn order(row: &Row, sort: Sort) -> Reverse<u64> {
     let r = &row.rates;
     // Floats have no total order: rates are compared in thousandths.
@@ -190,9 +190,9 @@ fn name(key: &ServiceKey) -> String {
 
 fn rates(before: Option<&Stats>, now: &Stats, time: Duration) -> Rates {
     let seconds = time.as_secs_f64();
-    let grown = |b: &Stats| b.totals().iter().zip(now.totals()).all(|(b, n)| *b <= n);
+    let is_monotonic = |b: &Stats| b.totals().iter().zip(now.totals()).all(|(b, n)| *b <= n);
     let [connections, packets_in, packets_out, bytes_in, bytes_out] = match before {
-        Some(b) if seconds > 0.0 && grown(b) => {
+        Some(b) if seconds > 0.0 && is_monotonic(b) => {
             let (old, new) = (b.totals(), now.totals());
             std::array::from_fn(|i| (new[i] - old[i]) as f64 / seconds)
         }

@@ -65,7 +65,7 @@ const HELP: [&str; 19] = [
 
 impl Screen {
     /// How many rows fit on the screen.
-    fn room(&self) -> usize {
+    fn capacity(&self) -> usize {
         self.size.1.saturating_sub(RESERVED_LINES).max(1)
     }
 
@@ -87,9 +87,9 @@ impl Screen {
 
     fn key(&mut self, key: u8) -> KeyAction {
         // Any key closes the help, and a bound key also performs its action.
-        let helped = std::mem::take(&mut self.help);
+        let was_help_shown = std::mem::take(&mut self.help);
         match key {
-            b'?' | b'h' => self.help = !helped,
+            b'?' | b'h' => self.help = !was_help_shown,
             b'q' | 0x03 | 0x04 => return KeyAction::Quit,
             b'n' => self.sort = Sort::Name,
             b'a' => self.sort = Sort::Active,
@@ -100,11 +100,11 @@ impl Screen {
             b's' => self.services_only = !self.services_only,
             b'j' => self.scroll = self.scroll.saturating_add(1),
             b'k' => self.scroll = self.scroll.saturating_sub(1),
-            b' ' => self.scroll = self.scroll.saturating_add(self.room()),
-            b'u' => self.scroll = self.scroll.saturating_sub(self.room()),
+            b' ' => self.scroll = self.scroll.saturating_add(self.capacity()),
+            b'u' => self.scroll = self.scroll.saturating_sub(self.capacity()),
             b'g' => self.scroll = 0,
             b'G' => self.scroll = usize::MAX,
-            _ if helped => (),
+            _ if was_help_shown => (),
             _ => return KeyAction::Ignore,
         }
         KeyAction::Redraw
@@ -114,8 +114,8 @@ impl Screen {
     pub(super) fn draw(&mut self, rows: &[Row]) -> String {
         let width = self.size.0.saturating_sub(1);
         let frame = Frame::fitting(rows, width);
-        self.scroll = self.scroll.min(rows.len().saturating_sub(self.room()));
-        let shown = &rows[self.scroll..rows.len().min(self.scroll + self.room())];
+        self.scroll = self.scroll.min(rows.len().saturating_sub(self.capacity()));
+        let shown = &rows[self.scroll..rows.len().min(self.scroll + self.capacity())];
         let mut out = String::from("\x1b[H");
         let mut put = |text: &str, style: &str| {
             // Writing to a String cannot fail.
@@ -123,7 +123,7 @@ impl Screen {
         };
         put(clipped(&self.heading(rows, shown.len()), width), "");
         if self.help {
-            HELP.iter().take(self.room() + 1).for_each(|line| put(clipped(line, width), ""));
+            HELP.iter().take(self.capacity() + 1).for_each(|line| put(clipped(line, width), ""));
         } else {
             put(&marked(clipped(&frame.title(), width), frame.sorted_by(self.sort)), "\x1b[7m");
             for row in shown {

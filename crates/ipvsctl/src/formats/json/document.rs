@@ -165,7 +165,7 @@ impl From<&Table> for Document {
             };
             let service = ServiceState { key: *key, service: entry.service.clone(), stats: Stats::default() };
             let servers = entry.servers.iter().map(state).collect();
-            ServiceDoc::from(&Entry { service, servers }).uncounted()
+            ServiceDoc::from(&Entry { service, servers }).without_counters()
         });
         let services = services.collect();
         Self { version: None, connection_table_size: None, timeouts: None, daemons: Vec::new(), services }
@@ -173,7 +173,7 @@ impl From<&Table> for Document {
 }
 
 impl ServiceDoc {
-    fn uncounted(mut self) -> Self {
+    fn without_counters(mut self) -> Self {
         self.stats = None;
         for s in &mut self.servers {
             s.stats = None;

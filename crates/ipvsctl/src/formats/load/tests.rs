@@ -10,12 +10,12 @@ fn lines(text: &str) -> Result<Table, Vec<(usize, String)>> {
 
 #[test]
 fn format_is_detected_from_first_line() {
-    assert_eq!(form("# rules\n\n-A -t 10.0.0.1:80\n"), Form::Rules);
-    assert_eq!(form("ipvsadm -A -t 10.0.0.1:80\n"), Form::Rules);
-    assert_eq!(form(" {\"services\": []}"), Form::Json);
-    assert_eq!(form("! my cluster\nvrrp_instance VI_1 {\n}\n"), Form::Keepalived);
-    assert_eq!(form(""), Form::Rules);
-    assert_eq!(form("[1, 2]"), Form::Json);
+    assert_eq!(detect_format("# rules\n\n-A -t 10.0.0.1:80\n"), InputFormat::Rules);
+    assert_eq!(detect_format("ipvsadm -A -t 10.0.0.1:80\n"), InputFormat::Rules);
+    assert_eq!(detect_format(" {\"services\": []}"), InputFormat::Json);
+    assert_eq!(detect_format("! my cluster\nvrrp_instance VI_1 {\n}\n"), InputFormat::Keepalived);
+    assert_eq!(detect_format(""), InputFormat::Rules);
+    assert_eq!(detect_format("[1, 2]"), InputFormat::Json);
 }
 
 #[test]

@@ -69,7 +69,7 @@ pub(crate) struct Layout<'a> {
     pub(crate) columns: Columns,
     pub(crate) exact: bool,
     pub(crate) dialect: Dialect,
-    pub(crate) spell: &'a dyn Spelling,
+    pub(crate) formatter: &'a dyn Spelling,
 }
 
 /// Writes the version line that starts a listing of all services.
@@ -89,7 +89,7 @@ impl Layout<'_> {
         match key {
             ServiceKey::Addr { protocol, vip } => {
                 write!(out, "{protocol:<4} ")?;
-                self.spell.endpoint(out, Some(*protocol), *vip)
+                self.formatter.endpoint(out, Some(*protocol), *vip)
             }
             ServiceKey::Mark { mark, family } => {
                 out.write_str("FWM  ")?;
@@ -153,7 +153,7 @@ impl Print for Layout<'_> {
     fn server(&self, out: &mut String, key: &ServiceKey, s: &ServerState) -> fmt::Result {
         out.push_str("  -> ");
         let start = out.len();
-        self.spell.endpoint(out, rule::protocol(key), s.endpoint)?;
+        self.formatter.endpoint(out, rule::protocol(key), s.endpoint)?;
         limit(out, start, 28, Family::of(s.endpoint.addr));
         fill(out, start, 28);
         let (active, inactive) = (s.active, s.inactive);

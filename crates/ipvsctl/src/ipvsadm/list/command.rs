@@ -9,23 +9,23 @@ use lvs_core::rule::{self, List, Spelling};
 
 use super::{Columns, Layout, Reader, connections, each, heading, names};
 use crate::ipvsadm::list::names::Lookups;
-use crate::ipvsadm::list::print::wrote;
-use crate::ipvsadm::session::{ExitError, MISSING, Session};
+use crate::ipvsadm::list::print::check_format;
+use crate::ipvsadm::session::{ExitError, Invocation, MISSING};
 
 /// Prints the listing that the options select.
-pub(crate) fn run(s: &mut Session, list: &List) -> Result<(), ExitError> {
+pub(crate) fn run(s: &mut Invocation, list: &List) -> Result<(), ExitError> {
     if list.connections {
         return connections::run(s, list);
     }
     if list.timeouts {
         let t = s.client.timeouts()?;
         let text = s.out.text();
-        return wrote(writeln!(text, "Timeout (tcp tcpfin udp): {} {} {}", t.tcp, t.tcp_fin, t.udp));
+        return check_format(writeln!(text, "Timeout (tcp tcpfin udp): {} {} {}", t.tcp, t.tcp_fin, t.udp));
     }
     if list.daemons {
         let all = s.client.daemons()?;
         let text = s.out.text();
-        return wrote(all.iter().try_for_each(|d| daemon(text, d)));
+        return check_format(all.iter().try_for_each(|d| daemon(text, d)));
     }
     table(s, list)
 }
@@ -39,7 +39,7 @@ pub(crate) fn daemon(out: &mut dyn Write, d: &Daemon) -> fmt::Result {
     writeln!(out, ", port={}, ttl={})", d.port, d.ttl)
 }
 
-fn table(s: &mut Session, list: &List) -> Result<(), ExitError> {
+fn table(s: &mut Invocation, list: &List) -> Result<(), ExitError> {
     let services = match &list.service {
         Some(key) => {
             let missing = || ExitError::new(MISSING, format!("{key}: no such service (-Ln lists them)"));
@@ -47,23 +47,23 @@ fn table(s: &mut Session, list: &List) -> Result<(), ExitError> {
         }
         None => services(s)?,
     };
-    let spell = spelling(s, list.numeric, Reader::Human, &services)?;
+    let formatter = spelling(s, list.numeric, Reader::Human, &services)?;
     let layout = Layout {
         columns: Columns::of(list),
         exact: list.exact,
-        dialect: s.persona.dialect(),
-        spell: spell.as_ref(),
+        dialect: s.program.dialect(),
+        formatter: formatter.as_ref(),
     };
     let text = s.out.text();
     if list.service.is_none() {
-        wrote(heading(text, s.info))?;
+        check_format(heading(text, s.info))?;
     }
-    wrote(layout.titles(text))?;
+    check_format(layout.titles(text))?;
     each(s, &services, !list.no_sort, &layout)
 }
 
 /// Reads all services in the kernel's order.
-pub(crate) fn services(s: &mut Session) -> Result<Vec<ServiceState>, ExitError> {
+pub(crate) fn services(s: &mut Invocation) -> Result<Vec<ServiceState>, ExitError> {
     // Unused capacity is never touched, and reserving it avoids reallocations.
     let mut all = Vec::with_capacity(1024);
     s.client.services(|state| all.push(state))?;
@@ -72,15 +72,15 @@ pub(crate) fn services(s: &mut Session) -> Result<Vec<ServiceState>, ExitError> 
 
 /// Returns the address formatter for a table listing, resolving names unless `numeric` is set.
 pub(crate) fn spelling(
-    s: &mut Session,
+    s: &mut Invocation,
     numeric: bool,
     reader: Reader,
     services: &[ServiceState],
 ) -> Result<Box<dyn Spelling>, ExitError> {
-    names::spelling(s.persona, numeric, reader, || lookups(s, services))
+    names::spelling(s.program, numeric, reader, || lookups(s, services))
 }
 
-fn lookups(s: &mut Session, services: &[ServiceState]) -> Result<Lookups, ExitError> {
+fn lookups(s: &mut Invocation, services: &[ServiceState]) -> Result<Lookups, ExitError> {
     let mut all = Lookups::default();
     for state in services {
         let protocol = rule::protocol(&state.key);

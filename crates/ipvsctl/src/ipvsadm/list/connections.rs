@@ -12,9 +12,9 @@ use lvs_core::sys::file;
 use lvs_core::text::printable;
 
 use crate::ipvsadm::list::names::{self, Lookups, Reader};
-use crate::ipvsadm::list::print::wrote;
-use crate::ipvsadm::persona::Persona;
-use crate::ipvsadm::session::{ExitError, MISSING, Session};
+use crate::ipvsadm::list::print::check_format;
+use crate::ipvsadm::persona::ProgramName;
+use crate::ipvsadm::session::{ExitError, Invocation, MISSING};
 use crate::tokenize::truncated;
 
 const TITLES: &str = "IPVS connection entries\n\
@@ -23,21 +23,21 @@ const TITLES: &str = "IPVS connection entries\n\
 const LINE_BUFFER_BYTES: usize = 255;
 
 /// Prints the connection table, including persistence engine data with --persistent-conn.
-pub(crate) fn run(s: &mut Session, list: &List) -> Result<(), ExitError> {
+pub(crate) fn run(s: &mut Invocation, list: &List) -> Result<(), ExitError> {
     let fail = |e| ExitError::new(MISSING, format!("{PATH}: {e}"));
-    let spell = names::spelling(s.persona, list.numeric, Reader::Human, || lookups().map_err(fail))?;
+    let formatter = names::spelling(s.program, list.numeric, Reader::Human, || lookups().map_err(fail))?;
     let text = s.out.text();
     text.push_str(TITLES);
     text.push_str(if list.persistent_conn { "        pe name          pe_data\n" } else { "\n" });
     let mut lines = BufReader::new(file::open(PATH).map_err(fail)?);
     let mut line = Vec::new();
     while let Some(line) = next_line(&mut lines, &mut line).map_err(fail)? {
-        if s.out.broken() {
+        if s.out.has_failed() {
             break;
         }
-        if let Some(c) = parse(truncated(&shown(&line, s.persona), LINE_BUFFER_BYTES)) {
-            wrote(print(s.out.text(), &c, list.persistent_conn, spell.as_ref()))?;
-            s.out.flow();
+        if let Some(c) = parse(truncated(&shown(&line, s.program), LINE_BUFFER_BYTES)) {
+            check_format(print(s.out.text(), &c, list.persistent_conn, formatter.as_ref()))?;
+            s.out.flush_if_full();
         }
     }
     Ok(())
@@ -45,8 +45,8 @@ pub(crate) fn run(s: &mut Session, list: &List) -> Result<(), ExitError> {
 
 /// Escapes control characters, which clients can inject through engine data. When invoked as ipvsadm, nothing is
 /// escaped.
-fn shown(line: &str, persona: Persona) -> Cow<'_, str> {
-    if persona.exact() { line.into() } else { printable(line) }
+fn shown(line: &str, program: ProgramName) -> Cow<'_, str> {
+    if program.emulates_ipvsadm() { line.into() } else { printable(line) }
 }
 
 fn lookups() -> std::io::Result<Lookups> {
@@ -71,19 +71,19 @@ fn protocol(c: &Connection<'_>) -> Option<Protocol> {
     }
 }
 
-fn print(out: &mut String, c: &Connection<'_>, engines: bool, spell: &dyn Spelling) -> fmt::Result {
+fn print(out: &mut String, c: &Connection<'_>, engines: bool, formatter: &dyn Spelling) -> fmt::Result {
     let protocol = protocol(c);
     let expires = format!("{:02}:{:02}", c.expires / 60, c.expires % 60);
     write!(out, "{:<3} {expires:<6} {:<11} ", c.protocol, c.state)?;
-    column(out, spell, protocol, c.client, 18)?;
-    column(out, spell, protocol, c.virtual_service, 18)?;
+    column(out, formatter, protocol, c.client, 18)?;
+    column(out, formatter, protocol, c.virtual_service, 18)?;
     match c.engine.filter(|_| engines) {
         Some((name, data)) => {
-            column(out, spell, protocol, c.server, 16)?;
+            column(out, formatter, protocol, c.server, 16)?;
             writeln!(out, "{name:<18} {data}")
         }
         None => {
-            spell.endpoint(out, protocol, c.server)?;
+            formatter.endpoint(out, protocol, c.server)?;
             out.write_char('\n')
         }
     }
@@ -91,13 +91,13 @@ fn print(out: &mut String, c: &Connection<'_>, engines: bool, spell: &dyn Spelli
 
 fn column(
     out: &mut String,
-    spell: &dyn Spelling,
+    formatter: &dyn Spelling,
     protocol: Option<Protocol>,
     e: Endpoint,
     width: usize,
 ) -> fmt::Result {
     let start = out.len();
-    spell.endpoint(out, protocol, e)?;
+    formatter.endpoint(out, protocol, e)?;
     while out.len() < start + width {
         out.push(' ');
     }

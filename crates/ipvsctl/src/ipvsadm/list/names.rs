@@ -14,7 +14,7 @@ use lvs_core::sys::clock;
 use lvs_core::sys::resolver::batch::{Key, NamesByKey, names};
 use lvs_core::time::Time;
 
-use crate::ipvsadm::persona::Persona;
+use crate::ipvsadm::persona::ProgramName;
 use crate::ipvsadm::session::ExitError;
 use crate::output::print_error;
 use crate::tokenize::truncated;
@@ -56,18 +56,18 @@ pub(crate) enum Reader {
 /// Returns a numeric or resolving formatter. Lookups are limited to one second in total, except when invoked as
 /// ipvsadm.
 pub(crate) fn spelling(
-    persona: Persona,
+    program: ProgramName,
     numeric: bool,
     reader: Reader,
     lookups: impl FnOnce() -> Result<Lookups, ExitError>,
 ) -> Result<Box<dyn Spelling>, ExitError> {
-    Ok(match persona {
-        Persona::Ipvsctl if numeric => Box::new(Numeric),
+    Ok(match program {
+        ProgramName::Ipvsctl if numeric => Box::new(Numeric),
         _ if numeric => Box::new(CNumeric),
-        Persona::Ipvsctl if reader == Reader::Restore => {
-            Box::new(Resolved { whole: true, ..Resolved::look_up(&lookups()?.restorable(), persona) })
+        ProgramName::Ipvsctl if reader == Reader::Restore => {
+            Box::new(Resolved { untruncated: true, ..Resolved::look_up(&lookups()?.restorable(), program) })
         }
-        persona => Box::new(Resolved::look_up(&lookups()?, persona)),
+        program => Box::new(Resolved::look_up(&lookups()?, program)),
     })
 }
 
@@ -79,31 +79,31 @@ pub(crate) struct Resolved {
     /// Whether to also resolve entries that were added after the initial lookup.
     resolves_lazily: bool,
     /// Whether to print long names without truncation.
-    whole: bool,
+    untruncated: bool,
 }
 
 impl Resolved {
     /// Resolves all names at once, and warns about lookups that timed out.
-    fn look_up(lookups: &Lookups, persona: Persona) -> Self {
-        let resolves_lazily = persona.exact();
+    fn look_up(lookups: &Lookups, program: ProgramName) -> Self {
+        let resolves_lazily = program.emulates_ipvsadm();
         let end = (!resolves_lazily).then(|| clock::now() + LOOKUP_TIMEOUT);
         let mut timed_out = 0;
         let services = all(&lookups.services, end, &mut timed_out);
         let hosts = all(&lookups.hosts, end, &mut timed_out);
         match services.and_then(|services| Ok((services, hosts?))) {
             Err(e) => {
-                print_error(persona.name(), format!("no names: {e}; -n asks for none"));
+                print_error(program.name(), format!("no names: {e}; -n asks for none"));
                 Self::default()
             }
             Ok((services, hosts)) => {
                 if timed_out > 0 {
-                    print_error(persona.name(), unanswered(timed_out));
+                    print_error(program.name(), timeout_warning(timed_out));
                 }
                 Self {
                     hosts: RefCell::new(hosts),
                     services: RefCell::new(services),
                     resolves_lazily,
-                    whole: false,
+                    untruncated: false,
                 }
             }
         }
@@ -142,7 +142,7 @@ fn all<K: Key>(keys: &HashSet<K>, end: Option<Time>, timed_out: &mut usize) -> i
     Ok(answers)
 }
 
-fn unanswered(count: usize) -> String {
+fn timeout_warning(count: usize) -> String {
     let (names, are) = if count == 1 {
         ("name was", "is shown as a number")
     } else {
@@ -157,7 +157,7 @@ impl Spelling for Resolved {
         self.host(&mut text, e.addr);
         text.push(':');
         self.port(&mut text, protocol, e.port);
-        out.write_str(if self.whole { &text } else { truncated(&text, MAX_ENDPOINT_BYTES) })
+        out.write_str(if self.untruncated { &text } else { truncated(&text, MAX_ENDPOINT_BYTES) })
     }
 }
 
@@ -216,7 +216,7 @@ mod tests {
     #[test]
     fn timed_out_lookups_are_counted() {
         assert_eq!(
-            [1, 12].map(unanswered),
+            [1, 12].map(timeout_warning),
             [
                 "1 name was not answered within 1 s and is shown as a number; -n asks for none",
                 "12 names were not answered within 1 s and are shown as numbers; -n asks for none"
@@ -241,7 +241,7 @@ mod tests {
         let names = Resolved::default();
         names.hosts.borrow_mut().insert(addr, Some("x".repeat(70)));
         assert_eq!(spelled(&names, None, Endpoint::new(addr, 80)), "x".repeat(59));
-        let names = Resolved { whole: true, ..names };
+        let names = Resolved { untruncated: true, ..names };
         assert_eq!(spelled(&names, None, Endpoint::new(addr, 80)), "x".repeat(70) + ":80");
     }
 

@@ -1,4 +1,4 @@
-//! Printing a table service by service: for `-L` and `-S`.
+//! Walks through the kernel's table service by service, for `-L` and `-S`.
 
 use std::fmt;
 
@@ -6,10 +6,10 @@ use lvs_core::ipvs::table::ServiceKey;
 use lvs_core::ipvs::{ServerState, ServiceState};
 
 use crate::ipvsadm::list::order;
-use crate::ipvsadm::session::{ExitError, MISSING, Session};
+use crate::ipvsadm::session::{ExitError, Invocation, MISSING};
 
 /// Converts a formatting error to an exit error. Formatting into a `String` does not fail in practice.
-pub(crate) fn wrote(result: fmt::Result) -> Result<(), ExitError> {
+pub(crate) fn check_format(result: fmt::Result) -> Result<(), ExitError> {
     result.map_err(|_| ExitError::new(MISSING, "a value cannot be printed"))
 }
 
@@ -21,7 +21,7 @@ pub(crate) trait Print {
 
 /// Reads and prints one service at a time, so that only its servers are in memory.
 pub(crate) fn each(
-    s: &mut Session,
+    s: &mut Invocation,
     services: &[ServiceState],
     sort: bool,
     print: &dyn Print,
@@ -33,13 +33,13 @@ pub(crate) fn each(
         servers.clear();
         s.client.servers(&state.key, |server| servers.push(server))?;
         let order = if sort { order::servers(&servers) } else { (0..).take(servers.len()).collect() };
-        wrote(print.service(s.out.text(), state))?;
+        check_format(print.service(s.out.text(), state))?;
         for i in order {
-            wrote(print.server(s.out.text(), &state.key, &servers[i as usize]))?;
-            s.out.flow();
+            check_format(print.server(s.out.text(), &state.key, &servers[i as usize]))?;
+            s.out.flush_if_full();
         }
-        s.out.flow();
-        if s.out.broken() {
+        s.out.flush_if_full();
+        if s.out.has_failed() {
             break;
         }
     }

@@ -35,35 +35,35 @@ impl DnsCheck {
     /// Fails if the name is not a valid domain name.
     pub fn new(dial: Dial, dns: &Dns) -> Result<Self, DnsError> {
         let name = dns.name.value.clone();
-        let is_whole =
+        let has_no_empty_label =
             name == "." || name.strip_suffix('.').unwrap_or(&name).split('.').all(|part| !part.is_empty());
         let query = query(&name, *dns.kind)
             .ok()
-            .filter(|_| is_whole)
+            .filter(|_| has_no_empty_label)
             .ok_or_else(|| DnsError::InvalidName(name.clone()))?;
         Ok(Self { dial, name, query })
     }
 
     /// Returns the encoded query with this transaction ID.
-    pub(crate) fn query(&self, number: u16) -> Vec<u8> {
+    pub(crate) fn query(&self, id: u16) -> Vec<u8> {
         let mut query = self.query.clone();
-        query[..2].copy_from_slice(&number.to_be_bytes());
+        query[..2].copy_from_slice(&id.to_be_bytes());
         query
     }
 
-    /// Validates a datagram as the response to the query with ID `number`. Returns `None` if it is not that response.
+    /// Validates a datagram as the response to the query with ID `id`. Returns `None` if it is not that response.
     /// NOERROR passes even without records, because the name exists.
-    pub fn validate(&self, number: u16, answer: &[u8]) -> Option<Result<(), DnsError>> {
-        let is_ours = header_buffer::id(answer).ok()? == number
-            && header_buffer::has_flags(answer, PacketFlag::RESPONSE).ok()?;
-        let why = match header_buffer::rcode(answer).ok().filter(|_| is_ours)? {
+    pub fn validate(&self, id: u16, response: &[u8]) -> Option<Result<(), DnsError>> {
+        let is_ours = header_buffer::id(response).ok()? == id
+            && header_buffer::has_flags(response, PacketFlag::RESPONSE).ok()?;
+        let why = match header_buffer::rcode(response).ok().filter(|_| is_ours)? {
             RCODE::NoError => return Some(Ok(())),
             RCODE::FormatError => "FORMERR".to_owned(),
             RCODE::ServerFailure => "SERVFAIL".to_owned(),
             RCODE::NameError => "NXDOMAIN".to_owned(),
             RCODE::NotImplemented => "NOTIMP".to_owned(),
             RCODE::Refused => "REFUSED".to_owned(),
-            _ => format!("error {}", answer[3] & 0xf),
+            _ => format!("error {}", response[3] & 0xf),
         };
         Some(Err(DnsError::ResponseCode(why, self.name.clone())))
     }
@@ -112,16 +112,16 @@ mod tests {
     #[test]
     fn error_names_the_rcode() {
         let check = check("www.example.com").unwrap();
-        let answer = |flags: u16| {
-            let mut answer = check.query(7);
-            answer[2..4].copy_from_slice(&flags.to_be_bytes());
-            answer
+        let response = |flags: u16| {
+            let mut response = check.query(7);
+            response[2..4].copy_from_slice(&flags.to_be_bytes());
+            response
         };
-        assert_eq!(check.validate(7, &answer(0x8180)), Some(Ok(())));
-        assert_eq!(check.validate(8, &answer(0x8180)), None, "another transaction ID");
-        assert_eq!(check.validate(7, &answer(0x0100)), None, "a query, not a response");
-        assert_eq!(check.validate(7, &answer(0x8180)[..11]), None, "cut off");
-        let wrong = |flags| check.validate(7, &answer(flags)).unwrap().unwrap_err().to_string();
+        assert_eq!(check.validate(7, &response(0x8180)), Some(Ok(())));
+        assert_eq!(check.validate(8, &response(0x8180)), None, "another transaction ID");
+        assert_eq!(check.validate(7, &response(0x0100)), None, "a query, not a response");
+        assert_eq!(check.validate(7, &response(0x8180)[..11]), None, "cut off");
+        let wrong = |flags| check.validate(7, &response(flags)).unwrap().unwrap_err().to_string();
         assert_eq!(wrong(0x8183), "NXDOMAIN for www.example.com");
         assert_eq!(wrong(0x8185), "REFUSED for www.example.com");
         assert_eq!(wrong(0x818b), "error 11 for www.example.com");

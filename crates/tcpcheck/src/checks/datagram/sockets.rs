@@ -55,7 +55,7 @@ impl DatagramRequests {
         &mut self,
         check: u32,
         (dial, payload): (&Dial, &[u8]),
-        wanted: Expected,
+        expected: Expected,
         poll: &Poll,
         token: u64,
     ) -> io::Result<DatagramRequest> {
@@ -70,33 +70,33 @@ impl DatagramRequests {
             .find_map(|(n, s)| Some((n, s.as_mut().filter(|s| is_free(s))?)));
         if let Some((socket, known)) = known {
             if known.socket.send(to, payload).is_ok() {
-                known.waiting.insert(to, (check, wanted));
+                known.waiting.insert(to, (check, expected));
                 return Ok(DatagramRequest { socket, to });
             }
             // A recreated interface has a new index, so a socket bound to the old one must be replaced.
             known.is_retired = true;
         }
-        let place = self.sockets.iter().position(Option::is_none).unwrap_or(self.sockets.len());
+        let slot = self.sockets.iter().position(Option::is_none).unwrap_or(self.sockets.len());
         let socket = DatagramSocket::open(to.addr, dial.source.as_deref())?;
         socket.send(to, payload)?;
-        poll.add(&socket, token + place as u64, Interest::Read)?;
-        let waiting = [(to, (check, wanted))].into();
+        poll.add(&socket, token + slot as u64, Interest::Read)?;
+        let waiting = [(to, (check, expected))].into();
         let new = RequestSocket { family, source: dial.source.clone(), socket, waiting, is_retired: false };
-        if place == self.sockets.len() {
+        if slot == self.sockets.len() {
             self.sockets.push(None);
         }
-        self.sockets[place] = Some(new);
-        Ok(DatagramRequest { socket: place, to })
+        self.sockets[slot] = Some(new);
+        Ok(DatagramRequest { socket: slot, to })
     }
 
     /// Stops waiting for the response to a request.
     pub(crate) fn end(&mut self, request: DatagramRequest, failed: bool) {
-        let place = &mut self.sockets[request.socket];
-        if let Some(socket) = place {
+        let slot = &mut self.sockets[request.socket];
+        if let Some(socket) = slot {
             socket.waiting.remove(&request.to);
             socket.is_retired |= failed;
             if socket.is_retired && socket.waiting.is_empty() {
-                *place = None;
+                *slot = None;
             }
         }
     }
@@ -107,14 +107,15 @@ impl DatagramRequests {
         let Some(RequestSocket { socket, waiting, .. }) = known else { return Vec::new() };
         let mut ended = Vec::new();
         if event.closed {
-            let refusals = std::iter::from_fn(|| socket.receive_error());
-            ended
-                .extend(refusals.filter_map(|(to, errno)| Some((waiting.get(&to)?.0, Some(refusal(errno))))));
+            let icmp_errors = std::iter::from_fn(|| socket.receive_error());
+            ended.extend(
+                icmp_errors.filter_map(|(to, errno)| Some((waiting.get(&to)?.0, Some(icmp_outcome(errno))))),
+            );
         }
-        let mut begins = [0; 1024];
-        while let Some((from, length)) = socket.receive(&mut begins) {
-            let Some((check, wanted)) = waiting.get(&from) else { continue };
-            if let Some(validated) = wanted.validate(&begins[..length.min(begins.len())], length) {
+        let mut prefix = [0; 1024];
+        while let Some((from, length)) = socket.receive(&mut prefix) {
+            let Some((check, expected)) = waiting.get(&from) else { continue };
+            if let Some(validated) = expected.validate(&prefix[..length.min(prefix.len())], length) {
                 ended.push((
                     *check,
                     validated.err().map(|why| Outcome::Fail(Reason::Answer(why.to_string()))),
@@ -125,7 +126,7 @@ impl DatagramRequests {
     }
 
     /// Returns the outcome of a request that timed out. A UDP_CHECK without `require_reply` passes.
-    pub(crate) fn silence(&self, request: DatagramRequest, elapsed: Duration) -> Outcome {
+    pub(crate) fn timeout_outcome(&self, request: DatagramRequest, elapsed: Duration) -> Outcome {
         let socket = self.sockets[request.socket].as_ref();
         match socket.and_then(|s| s.waiting.get(&request.to)) {
             Some((_, Expected::Datagram(udp))) if udp.reply.is_none() => Outcome::pass(elapsed),
@@ -136,18 +137,18 @@ impl DatagramRequests {
 
 impl Expected {
     /// Validates a response, given its first bytes and total length. Returns `None` if it belongs to another request.
-    fn validate(&self, begins: &[u8], length: usize) -> Option<anyhow::Result<()>> {
+    fn validate(&self, prefix: &[u8], length: usize) -> Option<anyhow::Result<()>> {
         match self {
             Self::Datagram(udp) => {
-                Some(udp.reply.as_ref().map_or(Ok(()), |reply| Ok(reply.validate(begins, length)?)))
+                Some(udp.reply.as_ref().map_or(Ok(()), |reply| Ok(reply.validate(prefix, length)?)))
             }
-            Self::Dns(dns, number) => dns.validate(*number, begins).map(|result| Ok(result?)),
+            Self::Dns(dns, number) => dns.validate(*number, prefix).map(|result| Ok(result?)),
         }
     }
 }
 
 /// Returns the outcome for an ICMP error.
-fn refusal(errno: i32) -> Outcome {
+fn icmp_outcome(errno: i32) -> Outcome {
     match Outcome::from_errno(errno) {
         Outcome::Fail(Reason::Refused) => Outcome::Fail(Reason::PortUnreachable),
         other => other,

@@ -18,7 +18,7 @@ pub struct UdpCheck {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Reply {
     /// The expected prefix. A shorter reply is compared up to its length.
-    pub begins: Vec<ReplyByte>,
+    pub prefix: Vec<ReplyByte>,
     /// The minimum and maximum length of the reply in bytes.
     pub length: (usize, usize),
 }
@@ -37,12 +37,12 @@ pub enum ReplyError {
 impl UdpCheck {
     /// Builds the check from a UDP_CHECK block.
     pub fn new(dial: Dial, udp: &Udp) -> Self {
-        let reply = udp.reply.as_ref().map(|begins| {
+        let reply = udp.reply.as_ref().map(|prefix| {
             // keepalived ignores the length limits if no reply content is specified.
-            let any = begins.is_empty();
+            let any = prefix.is_empty();
             let length =
                 if any { (0, usize::MAX) } else { (*udp.min_reply as usize, *udp.max_reply as usize) };
-            Reply { begins: begins.value.clone(), length }
+            Reply { prefix: prefix.value.clone(), length }
         });
         Self { dial, payload: udp.payload.as_ref().map(|p| p.value.clone()), reply }
     }
@@ -53,13 +53,13 @@ impl Reply {
     ///
     /// # Errors
     /// Fails if the length is out of range or a byte differs from the expected prefix.
-    pub fn validate(&self, begins: &[u8], length: usize) -> Result<(), ReplyError> {
-        let (least, most) = self.length;
-        if !(least..=most).contains(&length) {
-            return Err(ReplyError::Length(length, least, most));
+    pub fn validate(&self, prefix: &[u8], length: usize) -> Result<(), ReplyError> {
+        let (min, max) = self.length;
+        if !(min..=max).contains(&length) {
+            return Err(ReplyError::Length(length, min, max));
         }
         let differs = |(_, (got, want)): &(usize, (&u8, &ReplyByte))| *got & want.mask != want.value;
-        match begins.iter().zip(&self.begins).enumerate().find(differs) {
+        match prefix.iter().zip(&self.prefix).enumerate().find(differs) {
             Some((n, (got, _))) => Err(ReplyError::Byte(n + 1, *got)),
             None => Ok(()),
         }

@@ -17,7 +17,7 @@ fn secs(n: u64) -> Duration {
 }
 
 /// Returns a typical schedule: delay_loop 6, connect_timeout 10, nb_get_retry 3, delay_before_retry 3.
-fn seed_schedule() -> Schedule {
+fn typical_schedule() -> Schedule {
     Schedule {
         interval: secs(6),
         timeout: secs(10),
@@ -51,13 +51,13 @@ fn run(state: &mut CheckState, outcomes: impl IntoIterator<Item = Outcome>) -> V
 
 #[test]
 fn new_server_goes_down_on_first_failure() {
-    let mut c = CheckState::new(Arc::new(seed_schedule()), InitialState::Assumed, 1, at(0.0));
+    let mut c = CheckState::new(Arc::new(typical_schedule()), InitialState::Assumed, 1, at(0.0));
     assert_eq!(run(&mut c, [fail()]), [(0.0, Verdict::Down)]);
 }
 
 #[test]
 fn server_that_passed_gets_all_retries() {
-    let mut c = CheckState::new(Arc::new(seed_schedule()), InitialState::Assumed, 1, at(0.0));
+    let mut c = CheckState::new(Arc::new(typical_schedule()), InitialState::Assumed, 1, at(0.0));
     assert_eq!(run(&mut c, [pass(), fail(), fail(), fail()]), []);
     // The attempt at 0 s passes, the one at 6 s fails, and three retries follow 3 s apart.
     assert_eq!(run(&mut c, [fail()]), [(15.0, Verdict::Down)]);
@@ -66,18 +66,18 @@ fn server_that_passed_gets_all_retries() {
 
 #[test]
 fn server_in_table_keeps_retries_after_restart() {
-    let mut c = CheckState::new(Arc::new(seed_schedule()), InitialState::Alive, 1, at(0.0));
+    let mut c = CheckState::new(Arc::new(typical_schedule()), InitialState::Alive, 1, at(0.0));
     assert_eq!(run(&mut c, [fail(), fail(), fail()]), []);
     assert_eq!(run(&mut c, [fail()]), [(9.0, Verdict::Down)]);
 }
 
 #[test]
 fn alpha_server_reports_first_failure() {
-    let mut c = CheckState::new(Arc::new(seed_schedule()), InitialState::Unproven, 1, at(0.0));
+    let mut c = CheckState::new(Arc::new(typical_schedule()), InitialState::Unproven, 1, at(0.0));
     assert!(!c.is_up());
     assert_eq!(run(&mut c, [fail()]), [(0.0, Verdict::Down)]);
     assert_eq!(run(&mut c, [fail(), pass()]), [(12.0, Verdict::Up)]);
-    let mut c = CheckState::new(Arc::new(seed_schedule()), InitialState::Unproven, 1, at(0.0));
+    let mut c = CheckState::new(Arc::new(typical_schedule()), InitialState::Unproven, 1, at(0.0));
     assert_eq!(run(&mut c, [pass()]), [(0.0, Verdict::Up)]);
 }
 
@@ -90,24 +90,24 @@ fn retries_start_early_only_if_they_span_a_delay_loop() {
         c.start_retries_early(at(1.0));
         run(&mut c, vec![fail(); 4])[0].0
     };
-    assert_eq!(removal(seed_schedule()), 1.0 + 9.0);
-    assert_eq!(removal(Schedule { retries: 2, ..seed_schedule() }), 1.0 + 6.0);
-    assert_eq!(removal(Schedule { retries: 1, ..seed_schedule() }), 6.0 + 3.0);
-    assert_eq!(removal(Schedule { retries: 0, ..seed_schedule() }), 6.0);
+    assert_eq!(removal(typical_schedule()), 1.0 + 9.0);
+    assert_eq!(removal(Schedule { retries: 2, ..typical_schedule() }), 1.0 + 6.0);
+    assert_eq!(removal(Schedule { retries: 1, ..typical_schedule() }), 6.0 + 3.0);
+    assert_eq!(removal(Schedule { retries: 0, ..typical_schedule() }), 6.0);
 }
 
 #[test]
 fn one_pass_resets_failure_count() {
-    let mut c = CheckState::new(Arc::new(seed_schedule()), InitialState::Alive, 1, at(0.0));
+    let mut c = CheckState::new(Arc::new(typical_schedule()), InitialState::Alive, 1, at(0.0));
     let outcomes = [fail(), fail(), fail(), pass(), fail(), fail(), fail(), pass()];
     assert_eq!(run(&mut c, outcomes), []);
 }
 
 #[test]
 fn down_server_is_checked_every_delay_loop() {
-    let mut c = CheckState::new(Arc::new(seed_schedule()), InitialState::Dead, 1, at(0.0));
+    let mut c = CheckState::new(Arc::new(typical_schedule()), InitialState::Dead, 1, at(0.0));
     assert_eq!(run(&mut c, [fail(), fail(), pass()]), [(12.0, Verdict::Up)]);
-    let slow = Schedule { interval: secs(2), ..seed_schedule() };
+    let slow = Schedule { interval: secs(2), ..typical_schedule() };
     let mut c = CheckState::new(Arc::new(slow), InitialState::Dead, 1, at(0.0));
     assert_eq!(run(&mut c, [fail(), fail(), pass()]), [(4.0, Verdict::Up)]);
 }
@@ -115,14 +115,14 @@ fn down_server_is_checked_every_delay_loop() {
 #[test]
 fn rise_requires_consecutive_passes() {
     let mut c =
-        CheckState::new(Arc::new(Schedule { rise: 3, ..seed_schedule() }), InitialState::Dead, 1, at(0.0));
+        CheckState::new(Arc::new(Schedule { rise: 3, ..typical_schedule() }), InitialState::Dead, 1, at(0.0));
     assert_eq!(run(&mut c, [pass(), pass(), fail(), pass(), pass()]), []);
     assert_eq!(run(&mut c, [pass()]), [(30.0, Verdict::Up)]);
 }
 
 #[test]
 fn slow_response_does_not_stretch_interval() {
-    let mut c = CheckState::new(Arc::new(seed_schedule()), InitialState::Alive, 1, at(0.0));
+    let mut c = CheckState::new(Arc::new(typical_schedule()), InitialState::Alive, 1, at(0.0));
     c.observe(&pass(), at(2.5));
     assert_eq!(c.due(), at(6.0));
     // After an attempt overruns its interval, the schedule restarts without a catch-up burst.
@@ -132,14 +132,14 @@ fn slow_response_does_not_stretch_interval() {
 
 #[test]
 fn retry_delay_counts_from_end_of_attempt() {
-    let mut c = CheckState::new(Arc::new(seed_schedule()), InitialState::Alive, 1, at(0.0));
+    let mut c = CheckState::new(Arc::new(typical_schedule()), InitialState::Alive, 1, at(0.0));
     c.observe(&Outcome::Fail(Reason::TimedOut), at(10.0));
     assert_eq!(c.due(), at(13.0));
 }
 
 #[test]
 fn local_resource_error_is_not_a_failure() {
-    let mut c = CheckState::new(Arc::new(seed_schedule()), InitialState::Assumed, 1, at(0.0));
+    let mut c = CheckState::new(Arc::new(typical_schedule()), InitialState::Assumed, 1, at(0.0));
     let none = Outcome::from_errno(24);
     assert_eq!(none, Outcome::Unknown(Reason::Errno(24)));
     assert_eq!(run(&mut c, vec![none; 20]), []);
@@ -151,7 +151,7 @@ fn local_resource_error_is_not_a_failure() {
 #[test]
 fn hold_down_doubles_and_resets_after_stable_period() {
     let hold = Some(HoldDown { base: secs(30), max: secs(100) });
-    let schedule = Schedule { retries: 0, hold_down: hold, ..seed_schedule() };
+    let schedule = Schedule { retries: 0, hold_down: hold, ..typical_schedule() };
     let mut c = CheckState::new(Arc::new(schedule), InitialState::Alive, 1, at(0.0));
     let mut waits = Vec::new();
     for _ in 0..5 {
@@ -173,15 +173,15 @@ fn hold_down_doubles_and_resets_after_stable_period() {
 fn failure_restarts_hold_down() {
     let hold = Some(HoldDown { base: secs(12), max: secs(12) });
     let mut c = CheckState::new(
-        Arc::new(Schedule { retries: 0, hold_down: hold, ..seed_schedule() }),
+        Arc::new(Schedule { retries: 0, hold_down: hold, ..typical_schedule() }),
         InitialState::Alive,
         1,
         at(0.0),
     );
     run(&mut c, [fail(), pass(), fail()]);
     // The hold-down is reported once per outage, with the full remaining time.
-    let held = run(&mut c, [pass(), pass(), fail(), pass(), pass()]);
-    assert_eq!(held.into_iter().map(|(_, v)| v).collect::<Vec<_>>(), [Verdict::Held(secs(12))]);
+    let hold_reported = run(&mut c, [pass(), pass(), fail(), pass(), pass()]);
+    assert_eq!(hold_reported.into_iter().map(|(_, v)| v).collect::<Vec<_>>(), [Verdict::Held(secs(12))]);
     // A server that is down is checked every 6 s.
     assert_eq!(c.held_down(c.due()), None);
     let a_second_before = Time::from_nanos(c.due().as_nanos() - S);
@@ -193,13 +193,13 @@ fn failure_restarts_hold_down() {
 #[test]
 fn reload_keeps_state_and_applies_shorter_interval() {
     let mut c = CheckState::new(
-        Arc::new(Schedule { interval: secs(600), ..seed_schedule() }),
+        Arc::new(Schedule { interval: secs(600), ..typical_schedule() }),
         InitialState::Alive,
         1,
         at(0.0),
     );
     run(&mut c, [pass(), fail()]);
-    c.reschedule(Arc::new(seed_schedule()), at(601.0));
+    c.reschedule(Arc::new(typical_schedule()), at(601.0));
     assert_eq!(c.failures(), 1);
     assert!(c.due() <= at(607.0));
     assert_eq!(run(&mut c, [fail(), fail(), fail()]).len(), 1);
@@ -207,7 +207,7 @@ fn reload_keeps_state_and_applies_shorter_interval() {
 
 #[test]
 fn first_attempts_spread_over_warmup() {
-    let schedule = Schedule { warmup: secs(6), ..seed_schedule() };
+    let schedule = Schedule { warmup: secs(6), ..typical_schedule() };
     let due = |seed| CheckState::new(Arc::new(schedule), InitialState::Assumed, seed, at(0.0)).due();
     let moments: Vec<_> = (0..600).map(due).collect();
     for sixth in 0..6 {
@@ -224,7 +224,7 @@ fn first_attempts_spread_over_warmup() {
 #[test]
 fn jitter_is_early_never_late() {
     let mut c = CheckState::new(
-        Arc::new(Schedule { jitter_percent: 5, ..seed_schedule() }),
+        Arc::new(Schedule { jitter_percent: 5, ..typical_schedule() }),
         InitialState::Alive,
         7,
         at(0.0),
@@ -280,7 +280,7 @@ proptest! {
 
     #[test]
     fn failed_server_is_removed_within_documented_time(phase in 0f64..6.0, seed in any::<u64>()) {
-        let schedule = Schedule { jitter_percent: 5, warmup: secs(6), ..seed_schedule() };
+        let schedule = Schedule { jitter_percent: 5, warmup: secs(6), ..typical_schedule() };
         let mut c = CheckState::new(Arc::new(schedule), InitialState::Assumed, seed, Time::ZERO);
         let death = at(20.0 + phase);
         loop {

@@ -64,7 +64,7 @@ impl Connection {
     }
 
     /// Returns the negotiated TLS parameters once the handshake is complete.
-    pub(crate) fn agreed(&self) -> Option<Negotiated> {
+    pub(crate) fn negotiated(&self) -> Option<Negotiated> {
         match self {
             Self::Plain(_) => None,
             Self::Tls(stream) => stream.negotiated(),

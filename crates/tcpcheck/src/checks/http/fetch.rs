@@ -14,7 +14,7 @@ use crate::checks::outcome::{Outcome, Progress, Reason};
 
 /// One attempt of an HTTP_GET or SSL_GET.
 pub(crate) struct Fetch {
-    web: Arc<HttpCheck>,
+    http: Arc<HttpCheck>,
     /// The index of the page that is being fetched.
     page: usize,
     phase: Phase,
@@ -33,10 +33,17 @@ enum Phase {
 
 impl Fetch {
     /// Starts connecting for the first page. The socket becomes writable when the connection is established or refused.
-    pub(crate) fn begin(web: &Arc<HttpCheck>) -> io::Result<Self> {
-        let connection = connect(web, 0)?;
-        let (web, interest) = (Arc::clone(web), Interest::Write);
-        Ok(Self { web, page: 0, phase: Phase::Transfer(connection), interest, sent: 0, response: Vec::new() })
+    pub(crate) fn begin(http: &Arc<HttpCheck>) -> io::Result<Self> {
+        let connection = connect(http, 0)?;
+        let (http, interest) = (Arc::clone(http), Interest::Write);
+        Ok(Self {
+            http,
+            page: 0,
+            phase: Phase::Transfer(connection),
+            interest,
+            sent: 0,
+            response: Vec::new(),
+        })
     }
 
     pub(crate) fn ready(&mut self, elapsed: Duration) -> Progress {
@@ -78,7 +85,7 @@ impl Fetch {
     }
 
     fn slow_regex(&self) -> String {
-        let path = &self.web.pages[self.page].path;
+        let path = &self.http.pages[self.page].path;
         format!(
             "{path}: the regex takes longer than connect_timeout on this page; anchor it with ^ or avoid look-around"
         )
@@ -95,8 +102,8 @@ impl Fetch {
     }
 
     fn step(&mut self) -> io::Result<Step> {
-        let web = Arc::clone(&self.web);
-        let page = &web.pages[self.page];
+        let http = Arc::clone(&self.http);
+        let page = &http.pages[self.page];
         if let Phase::Search(search) = &self.phase {
             return self.conclude(search.result());
         }
@@ -120,7 +127,7 @@ impl Fetch {
                     }
                     // If no thread can be started, searching here is better than failing a healthy server.
                     if let Ok(search) =
-                        Search::begin(&web, self.page, self.response.clone(), &pattern.overdue)
+                        Search::begin(&http, self.page, self.response.clone(), &pattern.overdue)
                     {
                         self.close();
                         self.phase = Phase::Search(search);
@@ -158,7 +165,7 @@ impl Fetch {
     }
 
     fn is_request_sent(&self) -> bool {
-        self.sent >= self.web.pages[self.page].request.len()
+        self.sent >= self.http.pages[self.page].request.len()
     }
 
     /// Reads the available bytes. Returns true if the server has closed or reset the connection.
@@ -180,10 +187,10 @@ impl Fetch {
     fn next_page(&mut self) -> io::Result<Step> {
         self.close();
         self.page += 1;
-        if self.page == self.web.pages.len() {
+        if self.page == self.http.pages.len() {
             return Ok(Step::Passed);
         }
-        self.phase = Phase::Transfer(connect(&self.web, self.page)?);
+        self.phase = Phase::Transfer(connect(&self.http, self.page)?);
         self.sent = 0;
         self.response.clear();
         Ok(Step::NextPage)
@@ -198,8 +205,8 @@ enum Step {
     Failed(String),
 }
 
-fn connect(web: &HttpCheck, page: usize) -> io::Result<Connection> {
-    Connection::begin(&web.dial, web.tls.as_ref(), web.pages[page].name.as_deref())
+fn connect(http: &HttpCheck, page: usize) -> io::Result<Connection> {
+    Connection::begin(&http.dial, http.tls.as_ref(), http.pages[page].name.as_deref())
 }
 
 impl AsFd for Fetch {

@@ -78,18 +78,18 @@ impl Page {
             let found = digest(&response.body);
             // genhash and keepalived include the chunk size lines in the digest.
             if found != wanted && response.raw.map(digest) != Some(wanted) {
-                return Err(self.wrong(response, &format!("digest {}", hex(&found))));
+                return Err(self.body_error(response, &format!("digest {}", hex(&found))));
             }
         }
         match self.pattern.as_ref().map(|pattern| pattern.accepts(&response.body)) {
-            Some(Ok(false)) => Err(self.wrong(response, "the page does not say what it must")),
-            Some(Err(why)) => Err(self.wrong(response, &why.to_string())),
+            Some(Ok(false)) => Err(self.body_error(response, "the page does not say what it must")),
+            Some(Err(why)) => Err(self.body_error(response, &why.to_string())),
             _ => Ok(()),
         }
     }
 
-    fn wrong(&self, response: &Response<'_>, why: &str) -> HttpError {
-        HttpError::Body(self.path.clone(), response.cut.as_deref().unwrap_or(why).to_owned())
+    fn body_error(&self, response: &Response<'_>, why: &str) -> HttpError {
+        HttpError::Body(self.path.clone(), response.truncation.as_deref().unwrap_or(why).to_owned())
     }
 }
 

@@ -21,7 +21,7 @@ pub struct Response<'a> {
     /// The body as received, if it used chunked encoding.
     pub raw: Option<&'a [u8]>,
     /// A description of the truncation, if the response ended before its announced length.
-    pub cut: Option<String>,
+    pub truncation: Option<String>,
 }
 
 impl<'a> Response<'a> {
@@ -40,23 +40,23 @@ impl<'a> Response<'a> {
             };
         };
         let rest = &bytes[size..];
-        let full = ended || bytes.len() >= MAX_RESPONSE_BYTES;
+        let is_final = ended || bytes.len() >= MAX_RESPONSE_BYTES;
         // Reaching our own size limit does not count as truncation.
-        let short = bytes.len() < MAX_RESPONSE_BYTES;
+        let is_below_limit = bytes.len() < MAX_RESPONSE_BYTES;
         // These responses end with their headers, whatever those announce (RFC 9112 section 6.3).
         let (chunked, length) =
             if matches!(status, 204 | 304) { (false, Some(0)) } else { (chunked, length) };
         if chunked {
-            let (body, fault) = unchunk(rest);
-            let is_whole = fault.is_none();
-            let (body, raw, cut) = (Cow::Owned(body), Some(rest), fault.filter(|_| short));
-            return Ok((is_whole || full).then_some(Self { status, body, raw, cut }));
+            let (body, error) = decode_chunked(rest);
+            let is_whole = error.is_none();
+            let (body, raw, truncation) = (Cow::Owned(body), Some(rest), error.filter(|_| is_below_limit));
+            return Ok((is_whole || is_final).then_some(Self { status, body, raw, truncation }));
         }
         let body = length.and_then(|n| rest.get(..n));
-        let cut = length.filter(|_| short && body.is_none());
-        let cut = cut.map(|n| format!("the answer was cut: {} of {n} bytes", rest.len()));
-        let body = body.or(full.then_some(rest));
-        Ok(body.map(|body| Self { status, body: Cow::Borrowed(body), raw: None, cut }))
+        let truncation = length.filter(|_| is_below_limit && body.is_none());
+        let truncation = truncation.map(|n| format!("the answer was cut: {} of {n} bytes", rest.len()));
+        let body = body.or(is_final.then_some(rest));
+        Ok(body.map(|body| Self { status, body: Cow::Borrowed(body), raw: None, truncation }))
     }
 }
 
@@ -86,8 +86,9 @@ impl Head {
                 (_, line) => head.add(line),
             }
         }
-        let begun = &bytes[head.size..];
-        let is_http = head.status != 0 || begun.iter().zip(b"HTTP/").all(|(is, must)| is == must);
+        let partial_line = &bytes[head.size..];
+        let is_http = head.status != 0
+            || partial_line.iter().zip(b"HTTP/").all(|(actual, expected)| actual == expected);
         if is_http { Ok(None) } else { Err(HttpError::NotHttp) }
     }
 
@@ -119,13 +120,13 @@ fn status(line: &[u8]) -> Option<u16> {
 }
 
 /// Decodes a chunked body (RFC 9112 section 7.1). Also returns a description of the problem if the body is incomplete.
-fn unchunk(mut bytes: &[u8]) -> (Vec<u8>, Option<String>) {
+fn decode_chunked(mut bytes: &[u8]) -> (Vec<u8>, Option<String>) {
     let mut body = Vec::new();
     while let Some((size_line, start)) = line(bytes) {
         let digits = size_line.iter().take_while(|b| b.is_ascii_hexdigit()).count();
         let Ok(size) = usize::from_str_radix(&String::from_utf8_lossy(&size_line[..digits]), 16) else {
-            let fault = format!("a broken chunk after {} bytes", body.len());
-            return (body, Some(fault));
+            let error = format!("a broken chunk after {} bytes", body.len());
+            return (body, Some(error));
         };
         let trailer = &bytes[start..];
         if size == 0 && has_empty_line(trailer) {
@@ -139,8 +140,8 @@ fn unchunk(mut bytes: &[u8]) -> (Vec<u8>, Option<String>) {
         // Skip the line terminator after the chunk data.
         bytes = line(&trailer[size..]).map_or(&[][..], |(_, length)| &trailer[size + length..]);
     }
-    let fault = format!("the answer was cut after {} bytes, before its last chunk", body.len());
-    (body, Some(fault))
+    let error = format!("the answer was cut after {} bytes, before its last chunk", body.len());
+    (body, Some(error))
 }
 
 /// Returns true if a trailer section is complete. Like the headers, it may use bare line feeds.

@@ -39,17 +39,17 @@ impl Tls {
     fn new(identity: Option<Identity>) -> Self {
         let context = Context::new(identity.as_ref()).map_err(anyhow::Error::from);
         let identity = identity.map(|identity| {
-            let mut sum = DefaultHasher::new();
+            let mut hasher = DefaultHasher::new();
             for path in [&identity.certificate, &identity.key] {
-                file::read(path).ok().hash(&mut sum);
+                file::read(path).ok().hash(&mut hasher);
             }
-            (identity, sum.finish())
+            (identity, hasher.finish())
         });
         Self(Arc::new(Settings { identity, context }))
     }
 
     /// Returns the error that makes TLS unavailable, if any.
-    pub(crate) fn fault(&self) -> Option<&anyhow::Error> {
+    pub(crate) fn error(&self) -> Option<&anyhow::Error> {
         self.0.context.as_ref().err()
     }
 

@@ -39,7 +39,7 @@ pub(crate) struct FrameProbes {
     /// The configured VIPs, which must not be used as source addresses.
     vips: BTreeSet<IpAddr>,
     /// Real servers that frames cannot reach. Each is logged once.
-    by_connection: HashSet<IpAddr>,
+    unreachable_by_frame: HashSet<IpAddr>,
 }
 
 /// The packet socket and source address that reach a real server.
@@ -222,10 +222,10 @@ impl FrameProbes {
             _ => return Ok(None),
         };
         let (None, Some(link)) = (route.gateway, route.link) else {
-            return Ok(self.use_connection(rip, "it is not on a LAN of this host"));
+            return Ok(self.fall_back_to_connection(rip, "it is not on a LAN of this host"));
         };
         let Some(channel) = self.channel(link, &mut rtnl, poll, token)? else {
-            return Ok(self.use_connection(rip, "its interface is not Ethernet"));
+            return Ok(self.fall_back_to_connection(rip, "its interface is not Ethernet"));
         };
         let source = match route.source.filter(|source| !self.vips.contains(source)) {
             Some(source) => Some(source),
@@ -233,16 +233,16 @@ impl FrameProbes {
         };
         if source.or(via.dial.from_addr()).is_none() {
             let why = "the interface to it has no address but VIPs (set a source address with bindto)";
-            return Ok(self.use_connection(rip, why));
+            return Ok(self.fall_back_to_connection(rip, why));
         }
         let route = Route { channel, source };
         self.routes.insert(rip, route);
-        self.by_connection.remove(&rip);
+        self.unreachable_by_frame.remove(&rip);
         Ok(Some(route))
     }
 
-    fn use_connection(&mut self, rip: IpAddr, why: &str) -> Option<Route> {
-        if self.by_connection.insert(rip) {
+    fn fall_back_to_connection(&mut self, rip: IpAddr, why: &str) -> Option<Route> {
+        if self.unreachable_by_frame.insert(rip) {
             log::warn!("--via vip: {rip}: {why}, so its own address is checked instead of the VIP");
         }
         None
@@ -292,6 +292,6 @@ mod tests {
         let second = FrameProbe { sequence: 0, one_hop: true, ..first };
         assert_eq!([own, other].map(|mac| first.is_answered_by(mac, 0)), [true, false]);
         assert_eq!([own, other].map(|mac| second.is_answered_by(mac, 1)), [true, true]);
-        assert!(!second.is_answered_by(other, 0), "an answer to the first SYN");
+        assert!(!second.is_answered_by(other, 0), "a response to the first SYN");
     }
 }

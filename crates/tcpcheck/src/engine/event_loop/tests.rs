@@ -21,7 +21,7 @@ fn until(engine: &mut Engine, count: usize) -> BTreeMap<u32, Outcome> {
     let end = clock::now() + Duration::from_secs(10);
     while done.len() < count {
         engine.run_once(Some(end), &mut done, &mut foreign).unwrap();
-        assert!(clock::now() < end, "only {} of {count} ended", done.len());
+        assert!(clock::now() < end, "only {} of {count} attempts finished", done.len());
     }
     done.into_iter().map(|f| (f.check, f.outcome)).collect()
 }
@@ -77,7 +77,7 @@ fn immediate_connection_skips_epoll() {
     engine.run_once(Some(now), &mut done, &mut foreign).unwrap();
     assert!(matches!(done[..], [Finished { check: 1, outcome: Outcome::Pass { .. }, .. }]), "{done:?}");
     assert_eq!(engine.in_flight(), 1);
-    assert!(engine.timers.next().is_some(), "the other has its deadline");
+    assert!(engine.timers.next().is_some(), "the pending attempt has a deadline");
 }
 
 #[test]
@@ -156,7 +156,7 @@ fn slow_pages(pause: Option<Duration>, answers: Vec<&'static str>) -> u16 {
 }
 
 /// Runs one attempt of the check block `check` and returns its outcome.
-fn found(check: &str) -> Outcome {
+fn run_check(check: &str) -> Outcome {
     let text = format!(
         "virtual_server 10.0.0.1 80 {{\nprotocol TCP\ndelay_loop 5\nreal_server 127.0.0.1 80 {{\n{check}\n}}\n}}\n"
     );
@@ -165,7 +165,7 @@ fn found(check: &str) -> Outcome {
         lvs_core::conf::parse("test", text.as_bytes(), &mut lvs_core::conf::NoFiles, &env);
     let (programs, _) = Programs::prepare(&mut config);
     let mut wanted =
-        crate::config::checks::wanted_checks(&config, &crate::config::options::Options::default());
+        crate::config::checks::configured_checks(&config, &crate::config::options::Options::default());
     assert_eq!(wanted.len(), 1, "{findings:?} {:?}", crate::config::checks::unsupported(&config));
     let key = wanted.remove(0).key;
     let mut engine = Engine::new(1).unwrap();
@@ -179,7 +179,7 @@ fn found(check: &str) -> Outcome {
 fn all_pages_must_pass_in_order() {
     let get = |port: u16| {
         let urls = "url {\npath /a\n}\nurl {\npath /b\nstatus_code 404\n}";
-        found(&format!("HTTP_GET {{\nconnect_port {port}\nconnect_timeout 5\n{urls}\n}}"))
+        run_check(&format!("HTTP_GET {{\nconnect_port {port}\nconnect_timeout 5\n{urls}\n}}"))
     };
     let (ok, missing) =
         ("HTTP/1.0 200 OK\r\n\r\nfine", "HTTP/1.0 404 Not Found\r\nContent-Length: 0\r\n\r\n");
@@ -207,7 +207,7 @@ fn response_before_request_is_accepted() {
         });
         let check = format!("{check}\nconnect_port {port}\nconnect_timeout 5\n}}");
         for _ in 0..200 {
-            let outcome = found(&check);
+            let outcome = run_check(&check);
             assert!(matches!(outcome, Outcome::Pass { .. }), "{check}: {outcome:?}");
         }
     }
@@ -218,7 +218,7 @@ fn timeout_applies_per_page() {
     let ok = "HTTP/1.0 200 OK\r\n\r\nfine";
     let port = slow_pages(Some(Duration::from_millis(1200)), vec![ok, ok]);
     let urls = "url {\npath /a\n}\nurl {\npath /b\n}";
-    let outcome = found(&format!("HTTP_GET {{\nconnect_port {port}\nconnect_timeout 2\n{urls}\n}}"));
+    let outcome = run_check(&format!("HTTP_GET {{\nconnect_port {port}\nconnect_timeout 2\n{urls}\n}}"));
     assert!(matches!(outcome, Outcome::Pass { .. }), "{outcome:?}");
 }
 
@@ -227,14 +227,14 @@ fn missing_response_times_out() {
     let silent = TcpListener::bind("127.0.0.1:0").unwrap();
     let port = silent.local_addr().unwrap().port();
     let check = format!("HTTP_GET {{\nconnect_port {port}\nconnect_timeout 0.2\nurl {{\npath /\n}}\n}}");
-    assert_eq!(found(&check), Outcome::Fail(Reason::TimedOut));
+    assert_eq!(run_check(&check), Outcome::Fail(Reason::TimedOut));
 }
 
 #[test]
 fn exit_status_decides_misc_check() {
     let user = nix::unistd::User::from_uid(nix::unistd::Uid::effective()).unwrap().unwrap().name;
     let run = |command: &str, more: &str| {
-        found(&format!("MISC_CHECK {{\nmisc_path \"{command}\"\nuser {user}\nmisc_timeout 5\n{more}\n}}"))
+        run_check(&format!("MISC_CHECK {{\nmisc_path \"{command}\"\nuser {user}\nmisc_timeout 5\n{more}\n}}"))
     };
     assert!(matches!(run("/bin/true", ""), Outcome::Pass { weight: None, .. }));
     let Outcome::Fail(Reason::Answer(why)) = run("/bin/false", "") else { panic!("it passed") };
@@ -255,7 +255,7 @@ fn hung_command_is_killed_with_its_children() {
     let script = format!("sleep 100 & echo $! >{}; wait", path.display());
     let check =
         format!("MISC_CHECK {{\nmisc_path \"/bin/sh -c '{script}'\"\nuser {user}\nmisc_timeout 0.5\n}}");
-    assert_eq!(found(&check), Outcome::Fail(Reason::TimedOut));
+    assert_eq!(run_check(&check), Outcome::Fail(Reason::TimedOut));
     let pid: i32 = std::fs::read_to_string(&path).unwrap().trim().parse().unwrap();
     std::fs::remove_file(&path).unwrap();
     let gone = || {
@@ -265,7 +265,7 @@ fn hung_command_is_killed_with_its_children() {
     let end = clock::now() + Duration::from_secs(5);
     let (mut poll, mut none) = (Poll::new().unwrap(), Vec::new());
     while !gone() {
-        assert!(clock::now() < end, "the child of the killed command lives");
+        assert!(clock::now() < end, "the child of the killed command is still running");
         poll.wait(Some(clock::now() + Duration::from_millis(5)), &mut none).unwrap();
     }
 }
@@ -274,7 +274,7 @@ fn hung_command_is_killed_with_its_children() {
 fn slow_regex_fails_only_its_own_check() {
     let page = format!("HTTP/1.0 200 OK\r\n\r\n{}", r#"{"id":1,"name":"abc"},"#.repeat(14_000));
     let port = pages(vec![page.leak()]);
-    let outcome = found(&format!(
+    let outcome = run_check(&format!(
         "HTTP_GET {{\nconnect_port {port}\nconnect_timeout 1\nurl {{\npath /a\nregex \"(?=.*UP)(?!.*DOWN)\"\n}}\n}}"
     ));
     // The engine returned on time although the search needs minutes.

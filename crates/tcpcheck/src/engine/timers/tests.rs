@@ -42,7 +42,7 @@ proptest! {
                 }
             }
             prop_assert_eq!(timers.next(), model.values().min().map(|t| Time::from_nanos(*t)));
-            prop_assert_eq!(timers.heap.len(), model.len(), "each once");
+            prop_assert_eq!(timers.heap.len(), model.len(), "each check has one timer");
         }
     }
 }

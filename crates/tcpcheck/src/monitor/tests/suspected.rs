@@ -1,8 +1,8 @@
-//! Which suspects are diverted.
+//! Tests of which suspects are diverted.
 
 use super::*;
 
-impl Bench {
+impl Fixture {
     /// Sets the suspicion of a check and returns the servers of port 80.
     fn suspect(&mut self, check: u32, reason: Option<Reason>) -> String {
         self.monitor.set_suspicion(check, reason);
@@ -11,7 +11,7 @@ impl Bench {
     }
 }
 
-/// A service on port 80 with these lines and one server per weight.
+/// Returns a service on port 80 with these configuration lines and one server per weight.
 fn weighted(scheduler: &str, lines: &str, weights: &[u32]) -> String {
     let server =
         |(n, weight)| server(&format!("10.0.0.{n} 80"), "").replace("weight 1", &format!("weight {weight}"));
@@ -20,23 +20,23 @@ fn weighted(scheduler: &str, lines: &str, weights: &[u32]) -> String {
 }
 
 fn is_diverted(text: &str, reason: Reason) -> bool {
-    Bench::new(text).suspect(0, Some(reason)).starts_with("1=0")
+    Fixture::new(text).suspect(0, Some(reason)).starts_with("1=0")
 }
 
 #[test]
 fn a_suspect_gets_no_new_clients_until_a_check_passes() {
-    let mut b = Bench::new(&weighted("sh", "persistence_timeout 60", &[1, 1]));
-    b.live("10.0.0.1");
-    b.live("10.0.0.2");
+    let mut b = Fixture::new(&weighted("sh", "persistence_timeout 60", &[1, 1]));
+    b.pass_server("10.0.0.1");
+    b.pass_server("10.0.0.2");
     let has_fallback =
-        |b: &Bench| b.table.services.values().next().unwrap().service.flags == ServiceFlags::SCHED_1;
+        |b: &Fixture| b.table.services.values().next().unwrap().service.flags == ServiceFlags::SCHED_1;
     assert_eq!(b.suspect(0, Some(Reason::Refused)), "1=0 2");
     assert!(has_fallback(&b));
-    assert_eq!(b.suspect(1, Some(Reason::Refused)), "1=0 2", "never the last one");
+    assert_eq!(b.suspect(1, Some(Reason::Refused)), "1=0 2", "the last server is never diverted");
     assert_eq!(b.suspect(1, None), "1=0 2");
     b.outcomes("10.0.0.1", &[fail()]);
-    assert_eq!(b.servers(80), "1=0 2", "its retries go on");
-    b.live("10.0.0.1");
+    assert_eq!(b.servers(80), "1=0 2", "the server stays diverted during its retries");
+    b.pass_server("10.0.0.1");
     assert_eq!(b.servers(80), "1 2");
     assert!(!has_fallback(&b));
     assert_eq!(
@@ -69,8 +69,8 @@ fn the_evidence_needed_depends_on_the_cost_of_moving_a_client() {
 
 #[test]
 fn ten_seconds_of_silence_are_strong_evidence() {
-    let mut b = Bench::new(&weighted("mh", "", &[1, 1]).replace("retry 1 \n delay", "retry 3 \n delay"));
-    b.live("10.0.0.1");
+    let mut b = Fixture::new(&weighted("mh", "", &[1, 1]).replace("retry 1 \n delay", "retry 3 \n delay"));
+    b.pass_server("10.0.0.1");
     b.suspect(0, Some(Reason::TimedOut));
     let tables = [(); 2].map(|()| {
         let end = b.monitor.check(0).unwrap().state.due() + Duration::from_secs(5);
@@ -82,7 +82,7 @@ fn ten_seconds_of_silence_are_strong_evidence() {
 }
 
 #[test]
-fn half_of_the_weight_stays_and_so_does_a_quorum_with_a_sorry_server() {
+fn half_of_the_weight_and_the_quorum_stay_in_service() {
     for (lines, weights, expected) in [
         ("", &[9, 1][..], false),
         ("", &[1, 9], true),
@@ -100,7 +100,7 @@ fn half_of_the_weight_stays_and_so_does_a_quorum_with_a_sorry_server() {
 #[test]
 fn a_shared_server_is_diverted_only_in_the_services_where_that_is_harmless() {
     let sticky = weighted("mh", "", &[1, 1]).replace("10.0.0.100 80", "10.0.0.100 81").replace("DR", "NAT");
-    let mut b = Bench::new(&(pair("") + &sticky));
+    let mut b = Fixture::new(&(pair("") + &sticky));
     assert_eq!(b.suspect(0, Some(Reason::TimedOut)), "1=0 2");
     assert_eq!(b.servers(81), "1 2");
     b.suspect(0, Some(Reason::Refused));
@@ -108,26 +108,26 @@ fn a_shared_server_is_diverted_only_in_the_services_where_that_is_harmless() {
 }
 
 #[test]
-fn no_more_servers_are_suspected_than_half_and_than_the_brake_lets_go() {
+fn diversions_are_limited_by_half_the_weight_and_by_the_brake() {
     let text = weighted("rr", "", &[1; 6]);
     for (brake_percent, suspected, with_a_dead_one) in
         [(None, "1=0 2=0 3=0 4 5 6", "1=0 2=0 3 4 5"), (Some(34), "1=0 2=0 3 4 5 6", "1=0 2 3 4 5")]
     {
         let options = Options { brake_percent, ..Options::default() };
-        let mut b = Bench::start(&text, &Table::default(), options);
-        (1..=6).for_each(|n| b.live(&format!("10.0.0.{n}")));
+        let mut b = Fixture::start(&text, &Table::default(), options);
+        (1..=6).for_each(|n| b.pass_server(&format!("10.0.0.{n}")));
         (0..6).for_each(|check| drop(b.suspect(check, Some(Reason::Refused))));
         assert_eq!(b.servers(80), suspected, "{brake_percent:?}");
-        b.die("10.0.0.6");
+        b.fail_server("10.0.0.6");
         assert_eq!(b.servers(80), with_a_dead_one, "{brake_percent:?}");
     }
 }
 
 #[test]
-fn the_connections_of_a_real_server_are_those_of_all_its_services() {
+fn connections_are_summed_over_all_services_of_a_group() {
     let group = "virtual_server_group g { \n 10.0.0.100 80 \n 10.0.0.101 80 \n }\n";
     let other = service("10.0.0.102 80", "", &[server("10.0.0.3 80", "")]);
-    let b = Bench::new(&format!("{group}{}{other}", pair("").replace("10.0.0.100 80", "group g")));
+    let b = Fixture::new(&format!("{group}{}{other}", pair("").replace("10.0.0.100 80", "group g")));
     let mut counts = Counts::new(b.monitor.config(), &b.monitor.keys);
     let listed = "TCP  0A000064:0050 rr\n -> 0A000002:0050 Route 1 2 3\n -> 0A000001:0050 Route 1 4 5\n\
                   TCP  0A000063:0050 rr\n -> 0A000002:0050 Route 1 9 9\n\

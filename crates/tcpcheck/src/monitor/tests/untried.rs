@@ -5,59 +5,59 @@ use super::*;
 const HASHED: &str = "lb_algo mh \n alpha";
 
 /// Starts a monitor as `--announce` does, with `found` as the existing table.
-fn announcing(text: &str, found: &Table, options: Options) -> Bench {
+fn announcing(text: &str, found: &Table, options: Options) -> Fixture {
     let (monitor, _) = Monitor::start(config(text), options, SavedState::default(), found, 1, Time::ZERO);
-    let mut bench = Bench { monitor, table: found.clone(), now: Time::ZERO, log: Vec::new() };
-    bench.monitor.wait_for_untried(|key| !found.services.contains_key(key), Time::ZERO);
-    bench.flush();
-    bench
+    let mut fixture = Fixture { monitor, table: found.clone(), now: Time::ZERO, log: Vec::new() };
+    fixture.monitor.defer_new_mh_services(|key| !found.services.contains_key(key), Time::ZERO);
+    fixture.flush();
+    fixture
 }
 
 #[test]
 fn service_is_added_after_last_outcome() {
     for (last, servers) in [(pass(), "1 2"), (fail(), "1"), (Outcome::Unknown(Reason::Errno(24)), "1")] {
-        let mut bench = announcing(&pair(HASHED), &Table::default(), Options::default());
-        bench.outcomes("10.0.0.1", &[pass(), pass()]);
-        assert_eq!(bench.servers(80), "no service");
-        let mut whole = bench.monitor.table();
-        bench.monitor.order_for_mh(&mut whole);
+        let mut fixture = announcing(&pair(HASHED), &Table::default(), Options::default());
+        fixture.outcomes("10.0.0.1", &[pass(), pass()]);
+        assert_eq!(fixture.servers(80), "no service");
+        let mut whole = fixture.monitor.table();
+        fixture.monitor.order_for_mh(&mut whole);
         assert_eq!(whole, Table::default(), "a resync does not add it either");
-        bench.outcomes("10.0.0.2", &[last]);
-        assert_eq!(bench.servers(80), servers);
+        fixture.outcomes("10.0.0.2", &[last]);
+        assert_eq!(fixture.servers(80), servers);
     }
 }
 
 #[test]
 fn service_waits_for_rising_server() {
-    let mut bench = announcing(&pair(HASHED), &Table::default(), Options { rise: 2, ..Options::default() });
-    bench.outcomes("10.0.0.1", &[pass(), pass()]);
-    bench.live("10.0.0.2");
-    assert_eq!(bench.servers(80), "no service");
-    bench.live("10.0.0.2");
-    assert_eq!(bench.servers(80), "1 2");
+    let mut fixture = announcing(&pair(HASHED), &Table::default(), Options { rise: 2, ..Options::default() });
+    fixture.outcomes("10.0.0.1", &[pass(), pass()]);
+    fixture.pass_server("10.0.0.2");
+    assert_eq!(fixture.servers(80), "no service");
+    fixture.pass_server("10.0.0.2");
+    assert_eq!(fixture.servers(80), "1 2");
 }
 
 #[test]
 fn existing_and_non_mh_services_do_not_wait() {
-    let mut found = Bench::new(&pair("lb_algo mh"));
-    found.die("10.0.0.1");
-    found.die("10.0.0.2");
+    let mut found = Fixture::new(&pair("lb_algo mh"));
+    found.fail_server("10.0.0.1");
+    found.fail_server("10.0.0.2");
     for (more, found) in [(HASHED, found.table), ("alpha", Table::default())] {
-        let mut bench = announcing(&pair(more), &found, Options::default());
-        bench.live("10.0.0.1");
-        assert_eq!(bench.servers(80), "1", "{more}");
+        let mut fixture = announcing(&pair(more), &found, Options::default());
+        fixture.pass_server("10.0.0.1");
+        assert_eq!(fixture.servers(80), "1", "{more}");
     }
 }
 
 #[test]
 fn first_passes_are_notified_but_not_logged() {
-    let mut bench = announcing(&pair(HASHED), &Table::default(), Options::default());
+    let mut fixture = announcing(&pair(HASHED), &Table::default(), Options::default());
     for (check, outcome) in [(0, pass()), (0, fail()), (0, fail()), (0, pass()), (1, pass())] {
-        bench.monitor.observe(check, outcome, Time::ZERO);
+        fixture.monitor.observe(check, outcome, Time::ZERO);
     }
     let mut quiet = Vec::new();
-    bench.monitor.take_first_passes(|_, event| quiet.push(event.to_string()));
-    let logged: Vec<_> = bench.monitor.take_events().iter().map(ToString::to_string).collect();
+    fixture.monitor.take_first_passes(|_, event| quiet.push(event.to_string()));
+    let logged: Vec<_> = fixture.monitor.take_events().iter().map(ToString::to_string).collect();
     let up = |last| format!("10.0.0.100:80: real server 10.0.0.{last}:80 is up");
     assert_eq!(quiet, [up(1), up(2)]);
     assert!(

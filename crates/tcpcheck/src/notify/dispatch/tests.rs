@@ -47,7 +47,7 @@ fn queued_scripts_start_before_shutdown() {
     drop(notify);
     let end = clock::now() + Duration::from_secs(10);
     while begun() < 40 {
-        assert!(clock::now() < end, "{} of 40 have begun", begun());
+        assert!(clock::now() < end, "{} of 40 scripts have started", begun());
         Poll::new().unwrap().wait(Some(clock::now() + Duration::from_millis(20)), &mut Vec::new()).unwrap();
     }
     fs::remove_dir_all(&dir).unwrap();

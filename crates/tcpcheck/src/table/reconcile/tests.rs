@@ -39,7 +39,7 @@ fn flush_and_restore_is_not_a_manual_edit() {
     let want = table(&[(80, &[1, 2])]);
     for (op, asked) in [(Op::Flush, 0), (Op::DelService(key(80)), 0), (Op::DelService(key(81)), 1)] {
         let mut k = reconciler(&want);
-        k.note_cleared(&op);
+        k.record_cleared(&op);
         k.ipvs.table = table(&[(80, &[1])]);
         let mut changes = 0;
         let mut keep = |ops: &[Op]| {
@@ -65,7 +65,7 @@ fn resync_reverts_changes_in_owned_services_only() {
     let want = table(&[(80, &[1, 2])]);
     let mut k = reconciler(&want);
     k.ipvs.table = table(&[(80, &[2, 9]), (99, &[7])]);
-    assert_eq!(k.apply(want.clone(), &BTreeSet::new()).0, 0, "it cannot know yet");
+    assert_eq!(k.apply(want.clone(), &BTreeSet::new()).0, 0, "the change is unknown before the resync");
     let (done, _) = k.resync(&want, &BTreeSet::new(), &mut |_| None).unwrap();
     assert_eq!(done.len(), 2);
     assert_eq!(k.ipvs.table, table(&[(80, &[1, 2]), (99, &[7])]));
@@ -94,8 +94,12 @@ fn weight_0_is_tolerated_for_one_resync() {
         k.ipvs.table = taken.clone();
         assert_eq!(k.resync(&want, &BTreeSet::new(), &mut |_| None).unwrap(), Default::default());
         assert_eq!(k.apply(want.clone(), &BTreeSet::new()), Default::default());
-        assert!(k.has_waited());
-        assert_eq!(k.resync(&want, &BTreeSet::new(), &mut |_| None).unwrap().0.len(), 1, "it stayed");
+        assert!(k.is_decision_deferred());
+        assert_eq!(
+            k.resync(&want, &BTreeSet::new(), &mut |_| None).unwrap().0.len(),
+            1,
+            "the second resync reverts the weight"
+        );
         assert_eq!(k.ipvs.table, want);
     }
     // Combined with other changes, it cannot be a handover.
@@ -128,13 +132,17 @@ fn unsupported_tunnel_type_is_not_retried_forever() {
         assert_eq!(
             old.resync(&want, &BTreeSet::new(), &mut |_| None).unwrap(),
             Default::default(),
-            "nobody changed it"
+            "no outside change is reported"
         );
     }
-    assert_eq!(old.ipvs.0.log.len(), 2, "tried once");
+    assert_eq!(old.ipvs.0.log.len(), 2, "each server is edited only once");
 
     let mut new = reconciler(&want);
     new.ipvs.table = with_ipip(&want);
-    assert_eq!(new.resync(&want, &BTreeSet::new(), &mut |_| None).unwrap().0.len(), 2, "by another process");
+    assert_eq!(
+        new.resync(&want, &BTreeSet::new(), &mut |_| None).unwrap().0.len(),
+        2,
+        "an outside change is reverted"
+    );
     assert_eq!(new.ipvs.table, want);
 }

@@ -50,7 +50,7 @@ fn valid_file_has_no_findings() {
 }
 
 #[test]
-fn a_server_that_direct_routing_cannot_reach() {
+fn unreachable_and_local_servers_are_reported() {
     let one = |n: u8, method: &str| {
         codes(&rules(&format!(
             "-A -t 192.168.15.111:443 -s rr\n-a -t 192.168.15.111:443 -r 192.168.15.{n}:443 {method}\n"
@@ -64,7 +64,7 @@ fn a_server_that_direct_routing_cannot_reach() {
 }
 
 #[test]
-fn a_port_that_direct_routing_cannot_translate() {
+fn different_port_without_nat_is_reported() {
     let text = "-A -t 192.168.15.111:443 -s rr\n-a -t 192.168.15.111:443 -r 192.168.15.109:8443 METHOD\n";
     assert_eq!(codes(&rules(&text.replace("METHOD", "-g"))), [("port-differs", 2)]);
     assert_eq!(codes(&rules(&text.replace("METHOD", "-i"))), [("port-differs", 2)]);
@@ -88,7 +88,7 @@ fn json_findings_have_lines() {
 }
 
 #[test]
-fn addresses_that_the_kernel_refuses() {
+fn invalid_server_addresses_are_reported() {
     let server = |addr: &str, method: &str| {
         codes(&rules(&format!(
             "-A -t 192.168.15.111:443 -s rr\n-a -t 192.168.15.111:443 -r {addr} {method}\n"
@@ -112,7 +112,7 @@ fn addresses_that_the_kernel_refuses() {
 }
 
 #[test]
-fn unknown_schedulers_and_engines() {
+fn unknown_schedulers_and_engines_are_reported() {
     let with = |options: &str| codes(&rules(&VALID.replace("-s rr", options)));
     assert_eq!(with("-s foo"), [("unknown-scheduler", 1)]);
     assert_eq!(with("-s twos"), []);
@@ -129,12 +129,12 @@ fn unknown_schedulers_and_engines() {
 }
 
 #[test]
-fn persistence_that_outlives_its_connections() {
+fn persistence_longer_than_tcp_timeout_is_reported() {
     let with = |p: u32| codes(&rules(&VALID.replace("-s rr", &format!("-s rr -p {p}"))));
     assert_eq!(with(900), []);
     assert_eq!(with(901), [("persistence-timeout", 1)]);
     let udp = "-A -u 192.168.15.111:53 -s rr -p 3600\n-a -u 192.168.15.111:53 -r 192.168.15.109\n";
-    assert_eq!(codes(&rules(udp)), [], "UDP has no connection that hangs");
+    assert_eq!(codes(&rules(udp)), [], "the TCP timeout does not apply to UDP");
     let mark = "-A -f 3 -s rr -p 3600\n-a -f 3 -r 192.168.15.109\n";
     assert_eq!(codes(&rules(mark)), [("persistence-timeout", 1)]);
     let longer = Host { timeouts: Some(Timeouts { tcp: 3600, tcp_fin: 0, udp: 0 }), ..connected() };
@@ -142,7 +142,7 @@ fn persistence_that_outlives_its_connections() {
 }
 
 #[test]
-fn hashing_schedulers_refuse_clients_of_a_server_without_weight() {
+fn weight_0_without_hash_fallback_is_reported() {
     let two = |options: &str| {
         codes(&rules(&format!(
             "-A -t 192.168.15.111:443 {options}\n-a -t 192.168.15.111:443 -r 192.168.15.109 -w 1\n-a -t \
@@ -156,7 +156,7 @@ fn hashing_schedulers_refuse_clients_of_a_server_without_weight() {
 }
 
 #[test]
-fn sh_with_checks_moves_clients_unless_persistence_holds_them() {
+fn sh_with_checks_is_reported_unless_persistent() {
     let config = |extra: &str| {
         format!(
             "virtual_server 192.168.15.111 443 {{\n  protocol TCP\n  lb_algo sh\n  lb_kind DR\n  {extra}\n  \
@@ -188,7 +188,7 @@ fn ignored_rule_options_are_reported() {
 }
 
 #[test]
-fn services_without_usable_servers() {
+fn services_without_usable_servers_are_reported() {
     assert_eq!(codes(&rules("-A -t 192.168.15.111:443 -s rr\n")), [("no-server", 1)]);
     assert_eq!(codes(&rules(&VALID.replace("-w 1", "-w 0"))), [("all-weights-zero", 1)]);
     assert_eq!(codes(&rules(&VALID.replace("-w 1", "-w 1 -x 5 -y 6"))), [("thresholds", 2)]);

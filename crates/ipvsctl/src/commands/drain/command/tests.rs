@@ -33,7 +33,7 @@ fn real(text: &str) -> RealServer {
     text.parse().unwrap()
 }
 
-fn watch(targets: Vec<Target>, timeout: Option<Duration>) -> Drain {
+fn start_drain(targets: Vec<Target>, timeout: Option<Duration>) -> Drain {
     Drain::new(targets, Limits { timeout, skip_inactive: false }, Time::ZERO)
 }
 
@@ -46,7 +46,7 @@ fn shown(targets: &[Target]) -> Vec<String> {
 }
 
 #[test]
-fn a_server_is_found_by_service_and_port_or_everywhere() {
+fn servers_are_selected_by_service_and_port() {
     let all = cluster();
     assert_eq!(shown(&one()), ["192.168.15.102:7885 of -t 192.168.15.111:7885"]);
     let everywhere = plan::targets(&all, None, [real("192.168.15.103")]).unwrap();
@@ -57,7 +57,7 @@ fn a_server_is_found_by_service_and_port_or_everywhere() {
     let one_port = plan::targets(&all, None, [real("192.168.15.103:443")]).unwrap();
     assert_eq!(one_port.len(), 1);
     let twice = ["192.168.15.103:443", "192.168.15.103", "192.168.15.102:443"].map(real);
-    assert_eq!(plan::targets(&all, None, twice).unwrap().len(), 3, "each once");
+    assert_eq!(plan::targets(&all, None, twice).unwrap().len(), 3, "duplicates are removed");
 }
 
 #[test]
@@ -84,9 +84,9 @@ fn resume_restores_only_saved_weights() {
     let busy = one()[0].clone();
     let drained = Target { server: Server { weight: 0, ..busy.server }, ..busy.clone() };
     let record = busy.to_save();
-    assert_eq!(plan::undo(&drained, Some(&record)), Undo::Restore(5));
-    assert_eq!(plan::undo(&drained, None), Undo::Unknown);
-    assert_eq!(plan::undo(&busy, Some(&record)), Undo::NotDrained(5));
+    assert_eq!(plan::resume_action(&drained, Some(&record)), ResumeAction::Restore(5));
+    assert_eq!(plan::resume_action(&drained, None), ResumeAction::Unknown);
+    assert_eq!(plan::resume_action(&busy, Some(&record)), ResumeAction::NotDrained(5));
 }
 
 #[test]
@@ -98,44 +98,44 @@ fn resume_skips_replaced_server() {
         server: Server { weight: 0, forward, ..busy.server },
         ..busy.clone()
     };
-    assert_eq!(plan::undo(&now(9, Forward::Route), Some(&record)), Undo::Restore(5));
-    assert_eq!(plan::undo(&now(0, Forward::Route), Some(&record)), Undo::Another(5));
-    assert_eq!(plan::undo(&now(9, Forward::Masq), Some(&record)), Undo::Another(5));
+    assert_eq!(plan::resume_action(&now(9, Forward::Route), Some(&record)), ResumeAction::Restore(5));
+    assert_eq!(plan::resume_action(&now(0, Forward::Route), Some(&record)), ResumeAction::Replaced(5));
+    assert_eq!(plan::resume_action(&now(9, Forward::Masq), Some(&record)), ResumeAction::Replaced(5));
 }
 
-fn look(watch: &Drain, weight: u32, counts: [u32; 3], seconds: u32) -> Status {
+fn status_at(start_drain: &Drain, weight: u32, counts: [u32; 3], seconds: u32) -> Status {
     let servers = [(key(7885), state("192.168.15.102:7885", weight, counts))];
-    watch.status(&servers, Time::ZERO + SECOND * seconds)
+    start_drain.status(&servers, Time::ZERO + SECOND * seconds)
 }
 
 #[test]
-fn a_drain_ends_when_nothing_is_left() {
-    let w = watch(one(), None);
+fn drain_completes_without_connections() {
+    let w = start_drain(one(), None);
     let left = |active, inactive, persistent| RemainingConnections { active, inactive, persistent };
-    assert_eq!(look(&w, 0, [3, 0, 0], 1), Status::Waiting(left(3, 0, 0)));
+    assert_eq!(status_at(&w, 0, [3, 0, 0], 1), Status::Waiting(left(3, 0, 0)));
     // A persistent client would return to this server.
-    assert_eq!(look(&w, 0, [0, 0, 1], 2), Status::Waiting(left(0, 0, 1)));
+    assert_eq!(status_at(&w, 0, [0, 0, 1], 2), Status::Waiting(left(0, 0, 1)));
     // Removing the server would drop the last packets of a closing connection.
-    assert_eq!(look(&w, 0, [0, 4, 0], 3), Status::Waiting(left(0, 4, 0)));
-    assert_eq!(look(&w, 0, [0, 0, 0], 4), Status::Drained(left(0, 0, 0)));
-    let hasty = Drain::new(one(), Limits { timeout: None, skip_inactive: true }, Time::ZERO);
-    assert_eq!(look(&hasty, 0, [0, 4, 0], 3), Status::Drained(left(0, 4, 0)));
-    assert!(matches!(look(&hasty, 0, [0, 0, 1], 3), Status::Waiting(_)));
+    assert_eq!(status_at(&w, 0, [0, 4, 0], 3), Status::Waiting(left(0, 4, 0)));
+    assert_eq!(status_at(&w, 0, [0, 0, 0], 4), Status::Drained(left(0, 0, 0)));
+    let skipping = Drain::new(one(), Limits { timeout: None, skip_inactive: true }, Time::ZERO);
+    assert_eq!(status_at(&skipping, 0, [0, 4, 0], 3), Status::Drained(left(0, 4, 0)));
+    assert!(matches!(status_at(&skipping, 0, [0, 0, 1], 3), Status::Waiting(_)));
 }
 
 #[test]
 fn drain_times_out_at_deadline() {
-    let w = watch(one(), Some(SECOND * 10));
-    assert!(matches!(look(&w, 0, [1, 0, 0], 9), Status::Waiting(_)));
-    assert!(matches!(look(&w, 0, [1, 0, 0], 10), Status::TimedOut(_)));
+    let w = start_drain(one(), Some(SECOND * 10));
+    assert!(matches!(status_at(&w, 0, [1, 0, 0], 9), Status::Waiting(_)));
+    assert!(matches!(status_at(&w, 0, [1, 0, 0], 10), Status::TimedOut(_)));
     // Completion takes precedence over the timeout.
-    assert!(matches!(look(&w, 0, [0, 0, 0], 10), Status::Drained(_)));
+    assert!(matches!(status_at(&w, 0, [0, 0, 0], 10), Status::Drained(_)));
 }
 
 #[test]
 fn outside_change_ends_drain() {
-    let w = watch(one(), None);
-    let Status::Interfered(changed, _) = look(&w, 5, [0, 0, 0], 1) else { panic!("not noticed") };
+    let w = start_drain(one(), None);
+    let Status::Interfered(changed, _) = status_at(&w, 5, [0, 0, 0], 1) else { panic!("not noticed") };
     assert_eq!(changed[0].1, Interference::Weight(5));
     let Status::Interfered(changed, left) = w.status(&[], Time::ZERO) else { panic!("not noticed") };
     assert_eq!(changed[0].1, Interference::Removed);
@@ -147,7 +147,7 @@ fn outside_change_ends_drain() {
 #[test]
 fn outside_change_reports_remaining_servers() {
     let both = ["192.168.15.102", "192.168.15.103"].map(real);
-    let w = watch(plan::targets(&cluster(), None, both).unwrap(), None);
+    let w = start_drain(plan::targets(&cluster(), None, both).unwrap(), None);
     let at = |port, n, weight| (key(port), state(&format!("192.168.15.{n}:{port}"), weight, [3, 0, 0]));
     let now = [at(443, 102, 0), at(443, 103, 7), at(7885, 103, 0)];
     let Status::Interfered(changed, left) = w.status(&now, Time::ZERO) else { panic!("not noticed") };
@@ -163,7 +163,7 @@ fn outside_change_reports_remaining_servers() {
 
 #[test]
 fn interrupted_drain_reports_state_and_commands() {
-    let w = watch(one(), None);
+    let w = start_drain(one(), None);
     let left = RemainingConnections { active: 3, inactive: 0, persistent: 1 };
     let text = messages::incomplete(w.targets(), "ended by SIGINT", left, |_| Some(5));
     for part in [
@@ -177,13 +177,13 @@ fn interrupted_drain_reports_state_and_commands() {
 }
 
 #[test]
-fn persistence_that_brings_clients_back_is_mentioned() {
+fn opening_message_mentions_persistence() {
     assert!(messages::opening(&one(), false).contains("expire_quiescent_template"));
     assert_eq!(messages::opening(&one(), true), format!("draining {}: weight 5 -> 0\n", one()[0]));
 }
 
 #[test]
-fn a_scheduler_that_refuses_clients_is_mentioned() {
+fn opening_message_warns_about_dh() {
     let with = |scheduler: &str| {
         let mut all = cluster();
         all[1].service.service.scheduler = scheduler.to_owned();
@@ -196,7 +196,7 @@ fn a_scheduler_that_refuses_clients_is_mentioned() {
 
 /// Simulates drains (weight 0) and resumes of three servers of weight 10. Returns the fallback flag and the weights
 /// after each step.
-fn play(scheduler: &str, flags: ServiceFlags, steps: &[(usize, u32)]) -> Vec<(bool, Vec<u32>)> {
+fn simulate(scheduler: &str, flags: ServiceFlags, steps: &[(usize, u32)]) -> Vec<(bool, Vec<u32>)> {
     let mut service = Service { flags, ..Service::new(scheduler, Family::Inet) };
     let server = |n| (format!("10.0.0.{n}:80").parse().unwrap(), Server::new(Forward::Route, 10));
     let mut servers: Vec<_> = (1..=3).map(server).collect();
@@ -221,7 +221,7 @@ fn play(scheduler: &str, flags: ServiceFlags, steps: &[(usize, u32)]) -> Vec<(bo
 #[test]
 fn overlapping_drains_with_sh_end_with_the_original_weights_and_flags() {
     assert_eq!(
-        play("sh", ServiceFlags::default(), &[(0, 0), (1, 0), (0, 10), (1, 10)]),
+        simulate("sh", ServiceFlags::default(), &[(0, 0), (1, 0), (0, 10), (1, 10)]),
         [(true, vec![0, 19, 10]), (true, vec![0, 0, 28]), (true, vec![14, 0, 15]), (false, vec![10, 10, 10])]
     );
 }
@@ -233,7 +233,7 @@ fn other_schedulers_keep_their_weights_and_a_configured_fallback_flag_stays() {
         [("mh", none, true, false), ("mh", fallback, true, true), ("wrr", none, false, false)]
     {
         let expected = [(during, vec![0, 10, 10]), (after, vec![10, 10, 10])];
-        assert_eq!(play(scheduler, flags, &[(0, 0), (0, 10)]), expected, "{scheduler}");
+        assert_eq!(simulate(scheduler, flags, &[(0, 0), (0, 10)]), expected, "{scheduler}");
     }
 }
 
@@ -261,7 +261,7 @@ fn table_changes_discard_saved_weight() {
     let saved = SavedWeights::below(&dir, "net-1");
     let target = &one()[0];
     let (key, server) = (target.key, target.endpoint);
-    assert_eq!(saved.back_in_service(&[Op::Flush]).unwrap(), [], "nothing was ever drained");
+    assert_eq!(saved.discard_obsolete(&[Op::Flush]).unwrap(), [], "nothing was ever drained");
     for (op, back) in [
         (target.set_weight(7), true),
         (Op::DelServer(key, server), false),
@@ -271,12 +271,12 @@ fn table_changes_discard_saved_weight() {
     ] {
         saved.save(&target.key, target.endpoint, &target.to_save()).unwrap();
         assert_eq!(
-            saved.back_in_service(&[target.set_weight(0), Op::DelService(self::key(78))]).unwrap(),
+            saved.discard_obsolete(&[target.set_weight(0), Op::DelService(self::key(78))]).unwrap(),
             []
         );
         assert!(saved.get(&target.key, target.endpoint).unwrap().is_some());
         assert_eq!(
-            saved.back_in_service(std::slice::from_ref(&op)).unwrap().len(),
+            saved.discard_obsolete(std::slice::from_ref(&op)).unwrap().len(),
             usize::from(back),
             "{op}"
         );
@@ -289,8 +289,9 @@ fn table_changes_discard_saved_weight() {
 fn table_owner_is_named() {
     let server = "192.168.15.102";
     assert!(
-        owned_message("tcpcheck (process 7)", "resume", server).ends_with("tcpcheck resume 192.168.15.102")
+        table_owned_message("tcpcheck (process 7)", "resume", server)
+            .ends_with("tcpcheck resume 192.168.15.102")
     );
-    let other = owned_message("ipvsctl apply (process 8)", "drain", server);
+    let other = table_owned_message("ipvsctl apply (process 8)", "drain", server);
     assert!(other.starts_with("ipvsctl apply (process 8) manages") && !other.contains("tcpcheck"), "{other}");
 }

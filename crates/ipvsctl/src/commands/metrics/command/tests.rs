@@ -90,7 +90,7 @@ fn manual_lists_every_metric() {
 }
 
 #[test]
-fn a_mark_of_both_families_is_two_series() {
+fn ipv4_and_ipv6_marks_are_separate_series() {
     let text = render(&snapshot());
     for proto in ["FWM", "FWM6"] {
         let labels = format!(r#"local_address="",local_port="",local_mark="4294967295",proto="{proto}""#);

@@ -101,7 +101,7 @@ fn sorting_keeps_servers_with_their_service() {
 }
 
 #[test]
-fn one_frame_for_scripts() {
+fn once_output_has_fixed_columns() {
     let text = once(&cluster(0, 0), Sort::Name, false);
     let lines: Vec<_> = text.lines().collect();
     assert_eq!(lines[0], "Service / real server        Weight Active Inact  Pers Conn/s Pkt/s  In/s Out/s");
@@ -133,7 +133,7 @@ fn removed_servers_are_shown_as_down() {
 }
 
 #[test]
-fn numbers_keep_to_their_columns() {
+fn numbers_fit_their_columns() {
     let shown = [0, 99_999, 100_000, 999_499, 1_200_000, 340_000_000_000, u64::MAX].map(frame::count);
     assert_eq!(shown, ["0", "99999", "100K", "999K", "1.2M", "340G", "lots"]);
     assert_eq!([0.0, 0.25, 9.96, 1234.4].map(frame::rate), ["0", "0.2", "10", "1234"]);
@@ -177,14 +177,14 @@ fn screen() -> Screen {
     }
 }
 
-/// The text of a frame without escape sequences, line by line.
+/// Returns the lines of a frame without escape sequences.
 fn plain(frame: &str) -> Vec<String> {
     let mut text = String::new();
     let mut rest = frame;
     while let Some(at) = rest.find('\x1b') {
         text.push_str(&rest[..at]);
         let end = rest[at + 2..].find(|c: char| c.is_ascii_alphabetic()).unwrap();
-        // A jump to the last line stands where a line break would.
+        // Treat the cursor jump to the last line as a line break.
         text.push_str(
             if rest[at + 2..].contains(';') && &rest[at + 2 + end..=at + 2 + end] == "H" && end > 0 {
                 "\n"

@@ -66,7 +66,7 @@ fn validate(schema: &Value, root: &Value, value: &Value, at: &str) {
                     || vec![rule.as_str().unwrap()],
                     |a| a.iter().filter_map(Value::as_str).collect(),
                 );
-                assert!(names.iter().any(|n| is(value, n)), "{at}: {value} is no {names:?}");
+                assert!(names.iter().any(|n| is(value, n)), "{at}: {value} is not of type {names:?}");
             }
             "enum" => assert!(rule.as_array().unwrap().contains(value), "{at}: {value} is not in {rule}"),
             "minimum" => assert!(value.as_u64() >= rule.as_u64(), "{at}: {value} below {rule}"),

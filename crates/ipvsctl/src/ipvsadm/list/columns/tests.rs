@@ -16,7 +16,7 @@ fn server(forward: Forward) -> ServerState {
 }
 
 fn line(columns: Columns, exact: bool, forward: Forward) -> String {
-    let layout = Layout { columns, exact, dialect: Dialect::Ipvsadm, spell: &Numeric };
+    let layout = Layout { columns, exact, dialect: Dialect::Ipvsadm, formatter: &Numeric };
     let mut out = String::new();
     layout.server(&mut out, &ServiceKey::tcp([10, 0, 0, 1], 80), &server(forward)).unwrap();
     out
@@ -57,20 +57,21 @@ fn service_line_shows_non_default_settings() {
     service.flags = ServiceFlags::SCHED_1.with(ServiceFlags::SCHED_2);
     service.engine = Some("sip".into());
     let state = ServiceState { key: ServiceKey::tcp([10, 0, 0, 1], 82), service, stats: Stats::default() };
-    let layout = Layout { columns: Columns::Plain, exact: false, dialect: Dialect::Ipvsadm, spell: &Numeric };
+    let layout =
+        Layout { columns: Columns::Plain, exact: false, dialect: Dialect::Ipvsadm, formatter: &Numeric };
     let mut out = String::new();
     layout.service(&mut out, &state).unwrap();
     assert_eq!(out, "TCP  10.0.0.1:82 sh (sh-fallback,sh-port) persistent 360 mask 255.255.255.0 pe sip\n");
 }
 
 #[test]
-fn a_big_mark_is_negative_in_ipvsadm_only() {
+fn large_mark_is_negative_only_as_ipvsadm() {
     let key = ServiceKey::Mark { mark: u32::MAX, family: Family::Inet6 };
     let state = ServiceState { key, service: Service::new("rr", Family::Inet6), stats: Stats::default() };
     for (dialect, expected) in
         [(Dialect::Ipvsadm, "FWM  -1 IPv6 rr\n"), (Dialect::Ours, "FWM  4294967295 IPv6 rr\n")]
     {
-        let layout = Layout { columns: Columns::Plain, exact: false, dialect, spell: &Numeric };
+        let layout = Layout { columns: Columns::Plain, exact: false, dialect, formatter: &Numeric };
         let mut out = String::new();
         layout.service(&mut out, &state).unwrap();
         assert_eq!(out, expected);

@@ -37,6 +37,6 @@ fn a_persistence_engine_shows_its_data() {
 #[test]
 fn client_data_is_escaped() {
     let line = "UDP 0A000002 13C4 0A000001 13C4 0A000003 13C4 UDP 300 sip \u{1b}[2J";
-    assert!(printed(&shown(line, Persona::Ipvsctl)).ends_with(" \\u001b[2J\n"));
-    assert_eq!(shown(line, Persona::Ipvsadm), line);
+    assert!(printed(&shown(line, ProgramName::Ipvsctl)).ends_with(" \\u001b[2J\n"));
+    assert_eq!(shown(line, ProgramName::Ipvsadm), line);
 }

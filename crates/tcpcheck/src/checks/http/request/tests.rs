@@ -27,8 +27,8 @@ fn page(change: impl FnOnce(&mut Url)) -> Page {
     Page::new(&Dial::to(Endpoint::new(std::net::Ipv4Addr::LOCALHOST, 80)), &http, &url(change))
 }
 
-fn validated(page: &Page, answer: &str) -> Result<(), String> {
-    page.validate(&Response::read(answer.as_bytes(), true).unwrap().unwrap()).map_err(|e| e.to_string())
+fn validated(page: &Page, raw_response: &str) -> Result<(), String> {
+    page.validate(&Response::read(raw_response.as_bytes(), true).unwrap().unwrap()).map_err(|e| e.to_string())
 }
 
 #[test]
@@ -55,20 +55,20 @@ fn digest_and_regex_validate_body() {
     let digest = page(|u| u.digest = Some(At::assumed(Md5::digest(b"fine\n").into())));
     assert_eq!(validated(&digest, "HTTP/1.0 200 OK\r\n\r\nfine\n"), Ok(()));
     assert!(validated(&digest, "HTTP/1.0 200 OK\r\n\r\nfine").unwrap_err().starts_with("/health: digest "));
-    let says = |change: fn(&mut Url)| {
+    let with_regex = |change: fn(&mut Url)| {
         page(|u| {
             u.regex = Some(At::assumed("all (is )?well".to_owned()));
             change(u);
         })
     };
-    let plain = says(|_| {});
+    let plain = with_regex(|_| {});
     assert!(validated(&plain, "HTTP/1.0 200 OK\r\n\r\nso all is well here").is_ok());
     assert!(validated(&plain, "HTTP/1.0 200 OK\r\n\r\nAll well").is_err());
-    let caseless = says(|u| u.regex_options = vec![At::assumed("caseless".to_owned())]);
+    let caseless = with_regex(|u| u.regex_options = vec![At::assumed("caseless".to_owned())]);
     assert!(validated(&caseless, "HTTP/1.0 200 OK\r\n\r\nAll well").is_ok());
-    let inverted = says(|u| u.regex_no_match = At::assumed(true));
+    let inverted = with_regex(|u| u.regex_no_match = At::assumed(true));
     assert!(validated(&inverted, "HTTP/1.0 200 OK\r\n\r\nall well").is_err());
-    let late = says(|u| u.regex_min_offset = At::assumed(3));
+    let late = with_regex(|u| u.regex_min_offset = At::assumed(3));
     assert!(validated(&late, "HTTP/1.0 200 OK\r\n\r\nall well").is_err());
     assert!(validated(&late, "HTTP/1.0 200 OK\r\n\r\nall well, all well").is_ok());
 }
@@ -88,9 +88,9 @@ fn regex_is_pcre_compatible() {
         ("^$", "well", false),
         ("^well$", "well\nor not\n", false),
     ];
-    for (regex, body, is) in cases {
+    for (regex, body, matches) in cases {
         let pattern = Pattern::new(regex, &url(|_| {})).unwrap();
-        assert_eq!(pattern.accepts(body.as_bytes()), Ok(is), "{regex} in {body:?}");
+        assert_eq!(pattern.accepts(body.as_bytes()), Ok(matches), "{regex} in {body:?}");
     }
     let late = Pattern::new("b.", &url(|u| u.regex_min_offset = At::assumed(2))).unwrap();
     assert_eq!(late.accepts(b"\xffab\xfe"), Ok(true), "offsets count bytes");
@@ -106,29 +106,29 @@ fn invalid_regex_is_ignored() {
     let page = page(broken);
     assert_eq!(validated(&page, "HTTP/1.0 200 OK\r\n\r\nfine"), Ok(()));
     assert!(validated(&page, "HTTP/1.0 503 Busy\r\n\r\nfine").is_err());
-    let odd = |u: &mut Url| {
+    let unusual = |u: &mut Url| {
         u.regex = Some(At::assumed("x".to_owned()));
         u.regex_options = vec![At::assumed("ungreedy".to_owned())];
     };
-    assert_eq!(validate(&url(odd)), Err("regex_options ungreedy is not supported".to_owned()));
+    assert_eq!(validate(&url(unusual)), Err("regex_options ungreedy is not supported".to_owned()));
     assert_eq!(validate(&url(|_| {})), Ok(()));
 }
 
 /// keepalived behaves the same way; the lab's tcpcheck_keepalived.rs compares both.
 #[test]
 fn truncated_page_is_validated_as_received() {
-    let lengthy = "HTTP/1.1 200 OK\r\nContent-Length: 100\r\n\r\npage\n";
+    let with_length = "HTTP/1.1 200 OK\r\nContent-Length: 100\r\n\r\npage\n";
     let chunked = "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n64\r\npage\n";
     let digest = |body: &str| page(|u| u.digest = Some(At::assumed(Md5::digest(body).into())));
-    for (answer, fault) in [
-        (lengthy, "/health: the answer was cut: 5 of 100 bytes"),
+    for (raw_response, error) in [
+        (with_length, "/health: the answer was cut: 5 of 100 bytes"),
         (chunked, "/health: the answer was cut after 5 bytes, before its last chunk"),
     ] {
-        assert_eq!(validated(&page(|_| {}), answer), Ok(()));
-        assert_eq!(validated(&digest("page\n"), answer), Ok(()));
-        assert_eq!(validated(&digest("page and more"), answer), Err(fault.to_owned()));
-        let says = page(|u| u.regex = Some(At::assumed("more".to_owned())));
-        assert_eq!(validated(&says, answer), Err(fault.to_owned()));
+        assert_eq!(validated(&page(|_| {}), raw_response), Ok(()));
+        assert_eq!(validated(&digest("page\n"), raw_response), Ok(()));
+        assert_eq!(validated(&digest("page and more"), raw_response), Err(error.to_owned()));
+        let with_regex = page(|u| u.regex = Some(At::assumed("more".to_owned())));
+        assert_eq!(validated(&with_regex, raw_response), Err(error.to_owned()));
     }
     let whole = "HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\npage\n";
     assert!(validated(&digest("other"), whole).unwrap_err().starts_with("/health: digest "));
@@ -137,16 +137,16 @@ fn truncated_page_is_validated_as_received() {
 #[test]
 fn chunked_digest_may_be_raw_or_decoded() {
     let chunks = "4\r\nwell\r\n0\r\n\r\n";
-    let answer = format!("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n{chunks}");
-    for (text, is) in [("well", true), (chunks, true), ("ill", false)] {
+    let raw_response = format!("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n{chunks}");
+    for (text, matches) in [("well", true), (chunks, true), ("ill", false)] {
         let page = page(|u| u.digest = Some(At::assumed(digest(text.as_bytes()))));
-        assert_eq!(validated(&page, &answer).is_ok(), is, "{text:?}");
+        assert_eq!(validated(&page, &raw_response).is_ok(), matches, "{text:?}");
     }
 }
 
 #[test]
 fn error_status_fails_regardless_of_body() {
-    let ill = |page: &Page| validated(page, "HTTP/1.0 503 Busy\r\n\r\nfine\n");
+    let with_503 = |page: &Page| validated(page, "HTTP/1.0 503 Busy\r\n\r\nfine\n");
     let digest = |u: &mut Url| u.digest = Some(At::assumed(Md5::digest(b"fine\n").into()));
     let regex = |u: &mut Url| u.regex = Some(At::assumed("fine".to_owned()));
     let absent = |u: &mut Url| {
@@ -154,12 +154,12 @@ fn error_status_fails_regardless_of_body() {
         u.regex_no_match = At::assumed(true);
     };
     for content in [&digest as &dyn Fn(&mut Url), &regex, &absent] {
-        assert_eq!(ill(&page(content)), Err("/health: HTTP status 503".to_owned()));
+        assert_eq!(with_503(&page(content)), Err("/health: HTTP status 503".to_owned()));
         let wanted = page(|u| {
             content(u);
             u.status = vec![At::assumed(Status { from: 503, to: 503 })];
         });
-        assert_eq!(ill(&wanted), Ok(()), "status_code allows it");
+        assert_eq!(with_503(&wanted), Ok(()), "status_code allows it");
     }
 }
 
@@ -170,12 +170,12 @@ fn partial_response_needs_more_bytes() {
         ("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nwe\r\n2;x=y\r\nll\r\n0\r\n\r\n", "well"),
         ("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n4\r\nwell\r\n0\r\nX: 1\r\n\r\n", "well"),
     ];
-    for (answer, body) in cases {
-        for cut in 0..answer.len() {
-            let read = Response::read(&answer.as_bytes()[..cut], false).unwrap();
-            assert_eq!(read, None, "{cut} bytes of {answer:?}");
+    for (raw_response, body) in cases {
+        for truncation in 0..raw_response.len() {
+            let read = Response::read(&raw_response.as_bytes()[..truncation], false).unwrap();
+            assert_eq!(read, None, "{truncation} bytes of {raw_response:?}");
         }
-        assert_eq!(Response::read(answer.as_bytes(), false).unwrap().unwrap().body, body.as_bytes());
+        assert_eq!(Response::read(raw_response.as_bytes(), false).unwrap().unwrap().body, body.as_bytes());
     }
     let open = b"HTTP/1.0 200 OK\r\n\r\nwell";
     assert_eq!(Response::read(open, false), Ok(None), "the body ends when the connection closes");
@@ -186,16 +186,16 @@ fn partial_response_needs_more_bytes() {
 #[test]
 fn malformed_headers_are_tolerated() {
     let many = "X-Many: 1\r\n".repeat(300);
-    for odd in [
+    for unusual in [
         "X-Folded: a\r\n\tb: c\r\n",
         "X-Blank : a\r\n",
         "no header\r\n",
         "X-Bytes: \u{1}\0\u{7f}\u{ff}\r\n",
         &many,
     ] {
-        let answer = format!("HTTP/1.1 200 OK\r\n{odd}Content-Length : 4\r\n\r\nwell");
-        let read = Response::read(answer.as_bytes(), false).unwrap().unwrap();
-        assert_eq!((read.status, &*read.body), (200, &b"well"[..]), "{odd:?}");
+        let raw_response = format!("HTTP/1.1 200 OK\r\n{unusual}Content-Length : 4\r\n\r\nwell");
+        let read = Response::read(raw_response.as_bytes(), false).unwrap().unwrap();
+        assert_eq!((read.status, &*read.body), (200, &b"well"[..]), "{unusual:?}");
     }
     let early = "HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 103 Early Hints\r\nLink: </a>\r\n\r\n";
     assert_eq!(Response::read(early.as_bytes(), false), Ok(None));
@@ -203,8 +203,8 @@ fn malformed_headers_are_tolerated() {
     assert_eq!(validated(&page(|_| {}), "HTTP/1.0 200\n\nwell"), Ok(()));
     let broken = "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\nzz\r\n";
     assert_eq!(validated(&page(|_| {}), broken), Ok(()));
-    let says = page(|u| u.regex = Some(At::assumed("well".to_owned())));
-    assert_eq!(validated(&says, broken), Err("/health: a broken chunk after 0 bytes".to_owned()));
+    let with_regex = page(|u| u.regex = Some(At::assumed("well".to_owned())));
+    assert_eq!(validated(&with_regex, broken), Err("/health: a broken chunk after 0 bytes".to_owned()));
 }
 
 #[test]
@@ -224,7 +224,7 @@ fn response_without_a_body_ends_with_its_headers() {
     for status in [204, 304] {
         let head = format!("HTTP/1.1 {status} X\r\nTransfer-Encoding: chunked\r\n\r\n");
         let response = Response::read(head.as_bytes(), false).unwrap().expect("complete");
-        assert_eq!((response.status, response.cut), (status, None));
+        assert_eq!((response.status, response.truncation), (status, None));
     }
 }
 

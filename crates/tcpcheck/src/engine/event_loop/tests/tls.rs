@@ -9,7 +9,7 @@ use rustls::{ProtocolVersion, ServerConfig, ServerConnection, StreamOwned, Suppo
 
 use lvs_core::sys::clock;
 
-use super::{Engine, found, until};
+use super::{Engine, run_check, until};
 use crate::checks::outcome::{Outcome, Reason};
 use crate::config::checks;
 use crate::config::options::Options;
@@ -45,7 +45,7 @@ fn server(versions: &[&'static SupportedProtocolVersion], answer: impl Fn(Tls) +
 }
 
 fn check(port: u16, more: &str) -> Outcome {
-    found(&format!("SSL_GET {{\nconnect_port {port}\nconnect_timeout 5\n{more}\n}}"))
+    run_check(&format!("SSL_GET {{\nconnect_port {port}\nconnect_timeout 5\n{more}\n}}"))
 }
 
 fn request(stream: &mut Tls) -> String {
@@ -102,7 +102,7 @@ fn sni_is_sent_only_if_configured() {
         names_sent(&format!("enable_sni\nvirtualhost www.example\n{page}")),
         (Some("www.example".to_owned()), "www.example".to_owned())
     );
-    assert_eq!(names_sent(&format!("enable_sni\n{page}")), (None, here), "no host is written");
+    assert_eq!(names_sent(&format!("enable_sni\n{page}")), (None, here), "no virtualhost is configured");
     assert_eq!(
         names_sent(&format!("sni_name tls.example\nvirtualhost www.example\n{page}")),
         (Some("tls.example".to_owned()), "www.example".to_owned())
@@ -158,7 +158,7 @@ fn non_tls_server_fails_and_silent_server_times_out() {
     let silent = TcpListener::bind("127.0.0.1:0").unwrap();
     let port = silent.local_addr().unwrap().port();
     let late = format!("SSL_GET {{\nconnect_port {port}\nconnect_timeout 0.2\nurl {{\npath /\n}}\n}}");
-    assert_eq!(found(&late), Outcome::Fail(Reason::TimedOut));
+    assert_eq!(run_check(&late), Outcome::Fail(Reason::TimedOut));
     drop(silent);
     assert_eq!(check(port, "url {\npath /\n}"), Outcome::Fail(Reason::Refused));
 }
@@ -177,9 +177,9 @@ fn unreadable_client_certificate_is_inconclusive() {
         &mut lvs_core::conf::NoFiles,
         &lvs_core::conf::Env::default(),
     );
-    let why = checks::without_tls(&config).unwrap();
+    let why = checks::tls_warning(&config).unwrap();
     assert!(why.starts_with("SSL_GET: /no/such.pem: No such file"), "{why}");
-    let key = checks::wanted_checks(&config, &Options::default()).remove(0).key;
+    let key = checks::configured_checks(&config, &Options::default()).remove(0).key;
     let mut engine = Engine::new(1).unwrap();
     engine.set_task(0, key.task, key.schedule.timeout);
     engine.schedule(0, clock::now());
