@@ -4,7 +4,7 @@
 pub fn control_input(bytes: &[u8]) {
     let Ok(text) = std::str::from_utf8(bytes) else { return };
     let _ = serde_json::from_str::<vrrpd::report::control_protocol::Command>(text);
-    let _ = text.parse::<tcpcheck::overrides::drain_list::Drained>();
+    let _ = text.parse::<tcpcheck::drain::drain_list::Drained>();
     if let Ok(document) = serde_json::from_str::<ipvsctl::formats::json::Document>(text) {
         if let Ok(table) = document.table() {
             let ops = lvs_core::ipvs::plan::diff(

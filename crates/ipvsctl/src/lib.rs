@@ -6,14 +6,14 @@
 //! This library target exists for tests and fuzzing. It is not a stable API.
 
 mod commands;
-mod drain_adjustments;
+mod drain_hash_adjustments;
+mod drain_saved_weights;
 mod error;
 pub mod formats;
 mod ipvsadm;
 mod output;
-mod saved_weights;
+mod rule_tokenizer;
 mod snapshot;
-mod tokenize;
 
 use std::ffi::OsString;
 

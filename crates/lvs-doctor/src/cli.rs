@@ -13,7 +13,7 @@ use lvs_core::sys::output::{print, print_error};
 use lvs_core::time::parse_duration;
 
 use crate::report::{Report, Status};
-use crate::{collect, compare, diagnose, render};
+use crate::{collect, compare, diagnose, output_formats};
 
 const TOOL: &str = "lvs-doctor";
 const USAGE_ERROR: u8 = 2;
@@ -91,9 +91,9 @@ fn run(cli: &Cli) -> Result<u8> {
     };
     let text = match cli {
         Cli { json: true, .. } => serde_json::to_string_pretty(&report)? + "\n",
-        Cli { nagios: true, .. } => render::nagios(&report),
-        Cli { metrics: true, .. } => render::metrics(&report),
-        _ => render::text(&report),
+        Cli { nagios: true, .. } => output_formats::nagios(&report),
+        Cli { metrics: true, .. } => output_formats::metrics(&report),
+        _ => output_formats::text(&report),
     };
     print(&text).context("cannot write to standard output")?;
     Ok(match report.status {

@@ -13,9 +13,9 @@ use lvs_core::sys::poll::Poll;
 use lvs_core::sys::process::discovery;
 use lvs_core::time::Time;
 
-use crate::command::Job;
+use crate::config_summary::ConfigSummary;
 use crate::evidence::{CheckStatus, Evidence, Failure, Findings, Outcome, Table, VrrpStatus};
-use crate::setup::ConfigSummary;
+use crate::subprocess::Job;
 
 /// Commands that have not finished by then are reported as unknown, so that the whole run takes less than 5 seconds.
 const TIME_LIMIT: Duration = Duration::from_millis(4700);

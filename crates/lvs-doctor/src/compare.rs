@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 
 use anyhow::{Context, Result, ensure};
 
+use crate::config_summary::{ConfigSummary, Instance, Keywords};
 use crate::report::Severity::{Critical, Note, Warning};
 use crate::report::{Director, Problems, Report};
-use crate::setup::{ConfigSummary, Instance, Keywords};
 
 const ALIGN: &str = "make the configurations agree and reload";
 

@@ -5,7 +5,7 @@ use std::net::IpAddr;
 
 use serde::Deserialize;
 
-use crate::setup::ConfigSummary;
+use crate::config_summary::ConfigSummary;
 
 /// The parsed output of a command, or why there is none.
 pub(crate) type Outcome<T> = Result<T, Failure>;

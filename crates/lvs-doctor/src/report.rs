@@ -5,9 +5,9 @@ use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
 
+use crate::config_summary::ConfigSummary;
 pub(crate) use crate::problem::{Problem, Severity};
-use crate::ranking;
-use crate::setup::ConfigSummary;
+use crate::ranking_and_effects;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
@@ -26,7 +26,7 @@ pub(crate) struct Problems(pub Vec<Problem>);
 
 impl Problems {
     pub(crate) fn add(&mut self, severity: Severity, code: &str, subject: &str, cause: &str, fix: &str) {
-        let effect = if severity <= Severity::Warning { ranking::effect(code) } else { "" };
+        let effect = if severity <= Severity::Warning { ranking_and_effects::effect(code) } else { "" };
         let [code, subject, cause, effect, fix] = [code, subject, cause, effect, fix].map(str::to_owned);
         self.0.push(Problem { code, severity, subject, cause, effect, fix });
     }
@@ -69,7 +69,7 @@ pub(crate) struct Director {
 impl Report {
     /// Ranks the findings and derives the status from the worst one.
     pub(crate) fn new(host: String, found: Problems) -> Self {
-        let all = ranking::rank(found.0);
+        let all = ranking_and_effects::rank(found.0);
         let select = |severities: &[Severity]| {
             all.iter().filter(|p| severities.contains(&p.severity)).cloned().collect()
         };

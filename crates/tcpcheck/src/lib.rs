@@ -7,23 +7,23 @@
 //! `daemon` is the event loop and `control` is its control socket. `once` implements `tcpcheck TARGET...`, and `explain`
 //! implements `tcpcheck explain`.
 
+mod allowed_scripts;
 pub mod checks;
 mod cli;
 pub mod config;
 mod control;
 mod daemon;
+pub mod drain;
 mod engine;
 mod error;
 mod explain;
-mod hints;
+mod log_lines;
 mod monitor;
-mod notes;
 mod notify;
 mod once;
-pub mod overrides;
 mod passive;
-mod programs;
 mod scale_out;
+mod subcommand_hints;
 mod table;
 
 use std::ffi::OsString;
@@ -44,7 +44,7 @@ use crate::error::UsageError;
 /// Runs tcpcheck and returns its exit status: 0 on success, 1 on failure, 2 for invalid arguments or configuration.
 pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
     let args: Vec<OsString> = args.into_iter().collect();
-    if let Some(hint) = hints::for_synonym(&args) {
+    if let Some(hint) = subcommand_hints::for_synonym(&args) {
         usage("tcpcheck", &hint, true);
         return ExitCode::from(2);
     }

@@ -5,7 +5,7 @@ use lvs_core::runtime::cli::{Candidate, CompletionsArgs};
 use lvs_core::sys::netlink::ipvs::Client;
 
 use crate::error::Failure;
-use crate::ipvsadm::complete::{complete, servers, services};
+use crate::ipvsadm::option_completion::{complete, servers, services};
 use crate::output::written;
 use crate::snapshot::{Entry, entries};
 

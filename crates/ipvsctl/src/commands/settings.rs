@@ -3,7 +3,7 @@
 mod data_plane;
 mod entry;
 mod firewall;
-mod observe;
+mod host_state;
 mod persist;
 
 use std::fmt::Write;
@@ -61,7 +61,7 @@ pub(super) fn run(args: &Args) -> Result<u8, Failure> {
 fn check(snapshot: &Snapshot) -> Result<Vec<Entry>, Failure> {
     let services = snapshot.entries.iter().map(|entry| (entry.service.clone(), entry.servers.clone()));
     let table = lvs_core::ipvs::table(services);
-    let host = observe::host(snapshot, &table)
+    let host = host_state::host(snapshot, &table)
         .map_err(|e| Failure::Refused(format!("cannot read the network configuration: {e}")))?;
     let mut entries: Vec<Entry> = evaluate_sysctls(&table, false).into_iter().map(Entry::from).collect();
     entries.extend(data_plane::check(&table, &host));

@@ -19,9 +19,9 @@ use lvs_core::sys::poll::{self, Interest};
 use lvs_core::sys::resolver::System;
 use lvs_core::text::lossy;
 
-use super::{guard, json, rules};
+use super::{json, prune_safety, rules};
 use crate::error::Failure;
-use crate::formats::input::{InputError, standard_input};
+use crate::formats::input_limits::{InputError, standard_input};
 use crate::output::print_error;
 
 /// How long to wait for the first byte on a pipe when checking for unexpected input.
@@ -130,7 +130,7 @@ pub(crate) fn table(file: &str, prune_args: PruneArgs) -> Result<Table, Failure>
     let strictness = if prune_args.prune { Strictness::Prune } else { Strictness::Table };
     let table = Table::from(content(file, strictness)?);
     if prune_args.prune && !prune_args.allow_empty && table.services.is_empty() {
-        return Err(Failure::Usage(format!("{}: {}", name(file), guard::EMPTY_TABLE_ERROR)));
+        return Err(Failure::Usage(format!("{}: {}", name(file), prune_safety::EMPTY_TABLE_ERROR)));
     }
     Ok(table)
 }
@@ -174,10 +174,10 @@ fn content(file: &str, strictness: Strictness) -> Result<Content, Failure> {
             let conf::Parsed { config, auth_hmac, mut findings, .. } =
                 conf::parse_with_auth(name, &bytes, &mut Disk::default(), &env());
             if config.outline.known == 0 {
-                return Err(Failure::Usage(guard::unrecognized_format(name, &text, &findings)));
+                return Err(Failure::Usage(prune_safety::unrecognized_format(name, &text, &findings)));
             }
             if strictness == Strictness::Prune {
-                guard::skipped_is_error(&mut findings, &config.outline);
+                prune_safety::skipped_is_error(&mut findings, &config.outline);
             }
             if strictness != Strictness::All {
                 findings.retain(|d| d.concerns(Tool::Ipvsctl));

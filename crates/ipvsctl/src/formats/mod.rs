@@ -2,10 +2,10 @@
 //!
 //! `detect_format` detects the format. `table` returns a file's IPVS table, and `read` its full contents.
 
-pub(crate) mod guard;
-pub(crate) mod input;
+pub(crate) mod input_limits;
 pub mod json;
 mod load;
+pub(crate) mod prune_safety;
 pub(crate) mod rules;
 
 pub(crate) use load::{

@@ -6,8 +6,8 @@ use lvs_core::ipvs::plan::{Op, step};
 use lvs_core::ipvs::table::Table;
 use lvs_core::rule::{Command, IgnoredOption, Names, parse_with_dropped, saved_server};
 
-use crate::formats::input::{MAX_BAD_LINES, MAX_LINE_BYTES, long_line, too_many_bad_lines};
-use crate::tokenize::{is_comment, words};
+use crate::formats::input_limits::{MAX_BAD_LINES, MAX_LINE_BYTES, long_line, too_many_bad_lines};
+use crate::rule_tokenizer::{is_comment, words};
 
 /// The result of one line: its operation and warnings, or a finding code and an error message.
 pub(crate) type Found = Result<(Op, Vec<IgnoredOption>), (&'static str, String)>;

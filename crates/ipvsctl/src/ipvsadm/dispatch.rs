@@ -4,9 +4,9 @@ use lvs_core::ipvs::plan::Op;
 use lvs_core::rule::{self, Command};
 use lvs_core::sys::resolver::System;
 
-use super::{ProgramName, help, list, report_changes, restore, save};
-use crate::formats::input;
-use crate::ipvsadm::session::{ExitError, Invocation, MISSING, REFUSED};
+use super::{ProgramName, help, list, notify_tcpcheck, restore, save};
+use crate::formats::input_limits;
+use crate::ipvsadm::invocation::{ExitError, Invocation, MISSING, REFUSED};
 use crate::output::print_error;
 
 /// Runs a command line and returns the exit status. Without arguments, it lists the table.
@@ -85,7 +85,7 @@ fn change(s: &mut Invocation, op: Op) -> Result<u8, ExitError> {
     s.client.write(&ops, |_, e| error = Some(e)).map_err(|e| ExitError::new(REFUSED, e.text))?;
     match error {
         None => {
-            report_changes::changed(s.program, &ops);
+            notify_tcpcheck::changed(s.program, &ops);
             Ok(0)
         }
         Some(e) => Err(ExitError { status: REFUSED, text: format!("{}: {e}", ops[0]), ends_restore: false }),
@@ -126,7 +126,8 @@ pub(crate) fn restore_script() -> u8 {
 }
 
 fn restore_lines(s: &mut Invocation) -> Result<u8, ExitError> {
-    let text = input::standard_input().map_err(|e| ExitError::new(2, format!("standard input: {e}")))?;
+    let text =
+        input_limits::standard_input().map_err(|e| ExitError::new(2, format!("standard input: {e}")))?;
     if text.contains(&0) {
         // The original script strips comments with grep, which treats such input as binary and prints no lines.
         print_error(

@@ -2,7 +2,7 @@
 
 use lvs_core::ipvs::scheduler;
 
-use crate::ipvsadm::persona::ProgramName;
+use crate::ipvsadm::program_name::ProgramName;
 
 /// ipvsadm's version line, which scripts parse.
 const IPVSADM: &str = "ipvsadm v1.31 2019/12/24 (compiled with popt and IPVS v1.2.1)\n";

@@ -3,16 +3,16 @@
 //! lvs-core parses the arguments (`rule::parse`), and this module executes the commands. The [`ProgramName`] selects
 //! ipvsadm's or ipvsctl's output and exit statuses.
 
-pub(crate) mod complete;
 mod dispatch;
 mod help;
+mod invocation;
 pub(crate) mod list;
-mod pending;
-mod persona;
-mod report_changes;
+mod notify_tcpcheck;
+pub(crate) mod option_completion;
+mod program_name;
 mod restore;
+mod restore_queue;
 mod save;
-mod session;
 
 pub(crate) use dispatch::{restore_script, run, save_script};
-pub(crate) use persona::ProgramName;
+pub(crate) use program_name::ProgramName;

@@ -18,12 +18,12 @@ use lvs_core::sys::resolver::System;
 use lvs_core::text::lossy;
 use nix::sys::signal::Signal;
 
-use crate::formats::input::{MAX_BAD_LINES, MAX_LINE_BYTES, long_line, too_many_bad_lines, whole};
-use crate::ipvsadm::pending::RestoreQueue;
-use crate::ipvsadm::report_changes;
-use crate::ipvsadm::session::{ExitError, Invocation, REFUSED, USAGE};
+use crate::formats::input_limits::{MAX_BAD_LINES, MAX_LINE_BYTES, long_line, too_many_bad_lines, whole};
+use crate::ipvsadm::invocation::{ExitError, Invocation, REFUSED, USAGE};
+use crate::ipvsadm::notify_tcpcheck;
+use crate::ipvsadm::restore_queue::RestoreQueue;
 use crate::output::print_error;
-use crate::tokenize::{MAX_WORD_BYTES, is_comment, words, words_with_c_limits};
+use crate::rule_tokenizer::{MAX_WORD_BYTES, is_comment, words, words_with_c_limits};
 
 /// The read buffer size, which holds about one batch of lines.
 const READ_BYTES: usize = 16 * 1024;
@@ -267,7 +267,7 @@ impl Restore {
         // Additions are not reported, as there may be very many. tcpcheck sees them when it next reads the table, and a
         // new server has no saved drain weight.
         if !self.adds {
-            report_changes::changed(s.program, &self.pending.ops().without(&refused));
+            notify_tcpcheck::changed(s.program, &self.pending.ops().without(&refused));
         }
         if refused.last().is_some_and(|(i, _)| i + 1 == self.pending.ops().count()) {
             self.last_status = REFUSED;

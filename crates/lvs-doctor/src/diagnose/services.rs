@@ -6,10 +6,10 @@ use std::net::IpAddr;
 use lvs_core::addr::{Endpoint, HostPort};
 
 use super::{add_rs_prep_finding, vrrp};
+use crate::config_summary::{Service, service_name};
 use crate::evidence::{CheckStatus, CheckedServer, Evidence, Finding, TableServer, TableService};
 use crate::report::Severity::{Critical, Note, Warning};
 use crate::report::{Crash, Problems};
-use crate::setup::{Service, service_name};
 
 pub(super) fn diagnose(evidence: &Evidence, found: &mut Problems) {
     if let Some(status) = &evidence.checks {

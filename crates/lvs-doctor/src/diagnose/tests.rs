@@ -2,7 +2,7 @@ use serde_json::{Value, from_value, json};
 
 use super::*;
 use crate::evidence::Failure;
-use crate::render;
+use crate::output_formats;
 use crate::report::Status;
 
 const HOUR: Duration = Duration::from_secs(3600);
@@ -79,13 +79,14 @@ fn many_problems_fit_on_one_screen_and_keep_the_nagios_format() {
     let probe: Vec<_> = names.iter().map(|(code, subject)| (code.as_str(), subject.as_str())).collect();
     let report = diagnose(&director(&json!({}), &json!({}), &probe), HOUR);
     assert_eq!(report.problems.len(), 300);
-    assert!(render::text(&report).lines().count() <= 24);
-    let nagios = render::nagios(&report);
+    assert!(output_formats::text(&report).lines().count() <= 24);
+    let nagios = output_formats::nagios(&report);
     assert!(
         nagios.starts_with("LVS CRITICAL - a / b | problems=300;") && nagios.matches('|').count() == 1,
         "{nagios}"
     );
     assert!(
-        render::metrics(&report).contains("lvs_doctor_problems{code=\"code-3\",severity=\"critical\"} 30\n")
+        output_formats::metrics(&report)
+            .contains("lvs_doctor_problems{code=\"code-3\",severity=\"critical\"} 30\n")
     );
 }

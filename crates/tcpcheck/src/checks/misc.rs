@@ -11,8 +11,8 @@ use lvs_core::time::Time;
 use nix::sys::signal::Signal;
 
 use super::MiscCheck;
+use crate::allowed_scripts::Programs;
 use crate::checks::outcome::{Outcome, Reason, RequestedWeight};
-use crate::programs::Programs;
 
 /// The running MISC_CHECK commands. Dropping this kills them and their child processes.
 pub(crate) struct Commands {

@@ -1,20 +1,20 @@
 //! The health checks, with one module per check type.
 //!
-//! [`Task`] lists the types. `health` decides from the outcomes whether a server is up, and `schedule` defines the timing.
+//! [`Task`] lists the types. `up_down_state` decides from the outcomes whether a server is up, and `schedule` defines the timing.
 
-pub(crate) mod attempt;
 pub(crate) mod bfd;
+mod check_types;
 pub mod datagram;
 pub(crate) mod file;
-pub(crate) mod health;
 pub mod http;
-pub(crate) mod latency;
+pub(crate) mod latency_histogram;
 pub(crate) mod misc;
 pub(crate) mod outcome;
 pub(crate) mod ping;
 pub(crate) mod schedule;
 pub mod smtp;
-mod task;
+pub(crate) mod tcp_attempt;
+pub(crate) mod up_down_state;
 pub(crate) mod via_vip;
 
-pub use task::{MiscCheck, Task, VipCheck};
+pub use check_types::{MiscCheck, Task, VipCheck};

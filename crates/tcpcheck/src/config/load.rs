@@ -7,7 +7,7 @@ use lvs_core::runtime::config;
 
 use crate::checks::http;
 use crate::config::options::Options;
-use crate::config::{checks, vips};
+use crate::config::{build_checks, via_vip};
 
 /// Loads a keepalived.conf and returns it with its findings.
 ///
@@ -29,8 +29,8 @@ pub(crate) fn disable_init_files(config: &mut Config) {
 
 /// Returns warnings about checks that cannot run at all, or not in the way that the flags request.
 pub(crate) fn notices(config: &Config, options: &Options) -> Vec<String> {
-    let mut lines = checks::unsupported(config);
-    lines.extend(checks::tls_warning(config));
-    lines.extend(vips::fallback_warnings(config, options));
+    let mut lines = build_checks::unsupported(config);
+    lines.extend(build_checks::tls_warning(config));
+    lines.extend(via_vip::fallback_warnings(config, options));
     lines
 }

@@ -2,11 +2,11 @@
 //!
 //! Only `load` reads configuration files.
 
-pub(crate) mod checks;
+pub(crate) mod build_checks;
 mod load;
-pub(crate) mod names;
 pub(crate) mod options;
-pub(crate) mod vips;
+pub(crate) mod service_names;
+pub(crate) mod via_vip;
 
 pub(crate) use load::{disable_init_files, load, notices};
 pub(crate) use lvs_core::runtime::ownership::service_owner::watch_file as run_file;

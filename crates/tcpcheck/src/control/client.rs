@@ -23,12 +23,12 @@ use nix::unistd::Pid;
 
 use crate::config::run_file;
 use crate::control::drain_request::WARNING_PREFIX;
+use crate::control::drain_wait;
 use crate::control::requests::STATUS_WITH_CONNECTIONS;
-use crate::control::status::{Server, Status};
+use crate::control::status_json::{Server, Status};
 use crate::control::status_terminal;
-use crate::control::wait_idle;
+use crate::drain::drain_list::Drained;
 use crate::monitor::event::seconds;
-use crate::overrides::drain_list::Drained;
 
 const TIMEOUT: Duration = Duration::from_secs(5);
 /// The daemon abandons a configuration read after a minute, and an earlier reload may still be in progress.
@@ -228,14 +228,14 @@ fn change(command: &str, args: &ServersArgs, suffix: &str) -> anyhow::Result<u8>
 }
 
 /// Returns the IPVS table entries of the selected servers.
-fn places(args: &ServersArgs) -> anyhow::Result<wait_idle::TableEntries> {
-    let mut places = wait_idle::TableEntries::new();
+fn places(args: &ServersArgs) -> anyhow::Result<drain_wait::TableEntries> {
+    let mut places = drain_wait::TableEntries::new();
     for server in &args.servers {
         match request(args.daemon.socket.as_deref(), &format!("places {server}")) {
-            Ok(response) => places.extend(wait_idle::parse_entries(&response)),
+            Ok(response) => places.extend(drain_wait::parse_entries(&response)),
             // After an upgrade, a daemon of version 0.1 may still be running. It does not support this request.
             Err(e) if e.to_string().contains("is not understood") => {
-                places.extend(wait_idle::find_in_table(*server)?);
+                places.extend(drain_wait::find_in_table(*server)?);
             }
             Err(e) => return Err(e),
         }
@@ -250,7 +250,7 @@ fn places(args: &ServersArgs) -> anyhow::Result<wait_idle::TableEntries> {
 pub(crate) fn drain(args: &DrainArgs) -> anyhow::Result<u8> {
     change("drain", &args.change, if args.now { " now" } else { "" })?;
     if let Some(timeout) = args.wait {
-        let persistent = wait_idle::wait(&args.change.servers, &places(&args.change)?, timeout)?;
+        let persistent = drain_wait::wait(&args.change.servers, &places(&args.change)?, timeout)?;
         if persistent > 0 {
             let clients = pluralize(usize::try_from(persistent).unwrap_or(usize::MAX), "client");
             print_error(

@@ -3,9 +3,9 @@
 use lvs_core::conf::model::VirtualServer;
 use lvs_core::text::pluralize;
 
-use crate::config::names::name;
+use crate::config::service_names::name;
+use crate::drain::drain_list::{DrainList, DrainMode, Drained};
 use crate::monitor::Monitor;
-use crate::overrides::drain_list::{DrainList, DrainMode, Drained};
 
 /// Starts the lines of a response that the client prints on standard error.
 pub(crate) const WARNING_PREFIX: &str = "warning: ";
@@ -16,7 +16,7 @@ pub(crate) enum RequestError {
     #[error("'{0}' is not understood: status, metrics, drain, resume or reload")]
     UnknownCommand(String),
     #[error(transparent)]
-    InvalidServer(#[from] crate::overrides::drain_list::InvalidServer),
+    InvalidServer(#[from] crate::drain::drain_list::InvalidServer),
     #[error("{0}: no configured virtual server has this real server")]
     UnknownServer(Drained),
     #[error("{0}: its whole host is drained; resume the address without a port")]

@@ -2,11 +2,11 @@
 
 pub(crate) mod client;
 pub(crate) mod drain_request;
+pub(crate) mod drain_wait;
 pub(crate) mod metrics;
 pub(crate) mod requests;
 mod socket;
-pub(crate) mod status;
+pub(crate) mod status_json;
 mod status_terminal;
-pub(crate) mod wait_idle;
 
 pub(crate) use socket::{listen, result};

@@ -7,12 +7,12 @@ use lvs_core::ipvs::plan::Op;
 use lvs_core::runtime::loaded_config::LoadedConfig;
 use lvs_core::sys::clock;
 
-use crate::control::status::Status;
+use crate::control::status_json::Status;
+use crate::drain::drain_list::Drained;
 use crate::engine::Engine;
 use crate::monitor::Monitor;
 use crate::notify::Notifications;
-use crate::overrides::drain_list::Drained;
-use crate::passive::counts::Counts;
+use crate::passive::connection_counts::Counts;
 
 /// Requests the status with each server's connection counts. It is a separate request because it reads the IPVS table.
 pub(super) const STATUS_WITH_CONNECTIONS: &str = "status connections";

@@ -4,7 +4,7 @@ use std::ffi::OsString;
 
 use lvs_core::text::plain;
 
-use crate::control::status::{Server, Service, Status, span};
+use crate::control::status_json::{Server, Service, Status, span};
 
 const MAX_COLUMNS: usize = 80;
 const ADDRESS_HEADING: &str = "REAL SERVER";
@@ -163,10 +163,10 @@ mod tests {
     use super::*;
     use crate::checks::outcome::{Outcome, Reason};
     use crate::config::options::Options;
+    use crate::drain::drain_list::DrainList;
     use crate::monitor::tests::config;
     use crate::monitor::{Monitor, SavedState};
-    use crate::overrides::drain_list::DrainList;
-    use crate::passive::stall::Connections;
+    use crate::passive::stall_detection::Connections;
 
     const SAMPLE: &str = "  REAL SERVER         STATE    FOR  WEIGHT  ACTIVE  INACTIVE  LATENCY
 192.168.15.111:443

@@ -7,9 +7,9 @@ use lvs_core::ipvs::plan::{Scope, diff};
 use lvs_core::ipvs::table::Table;
 use lvs_core::time::Time;
 
-use crate::config::checks::{ServerId, servers};
-use crate::config::names::name;
+use crate::config::build_checks::{ServerId, servers};
 use crate::config::options::Options;
+use crate::config::service_names::name;
 use crate::monitor::{Monitor, SavedState};
 
 /// Prints the schedule of every check, and the rules that startup would apply to the existing table `found`.
@@ -75,7 +75,7 @@ mod tests {
 
     use super::*;
     use crate::checks::schedule::HoldDown;
-    use crate::overrides::drain_list::DrainList;
+    use crate::drain::drain_list::DrainList;
 
     #[test]
     fn prints_startup_rules() {

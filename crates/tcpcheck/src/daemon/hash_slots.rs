@@ -1,4 +1,4 @@
-//! Applies [`crate::overrides::hash_slots`] to the desired table, using the kernel's order of the servers.
+//! Applies [`crate::drain::keep_sh_slots`] to the desired table, using the kernel's order of the servers.
 
 use lvs_core::addr::Endpoint;
 use lvs_core::desired::table_endpoint;
@@ -6,8 +6,8 @@ use lvs_core::ipvs::scheduler::Hashing;
 use lvs_core::ipvs::table::{Server, ServiceKey, Table};
 use lvs_core::sys::netlink::ipvs::Client;
 
+use crate::drain::keep_sh_slots::adjust;
 use crate::monitor::Monitor;
-use crate::overrides::hash_slots::adjust;
 
 /// Adjusts the `sh` services in `want` that have drained servers. The slots depend on the kernel's order of the servers, which is
 /// read for these services only.

@@ -11,17 +11,17 @@ use lvs_core::sys::process::memory;
 use lvs_core::time::Time;
 
 use super::{Daemon, log_all};
+use crate::allowed_scripts::Programs;
 use crate::config::notices;
 use crate::config::options::Options;
-use crate::config::vips::all_vips;
+use crate::config::via_vip::all_vips;
 use crate::daemon::args::WatchArgs;
-use crate::daemon::diff::{differences, shortened};
+use crate::daemon::reload_change_log::{differences, shortened};
+use crate::drain::drain_file;
+use crate::drain::drain_list::DrainList;
+use crate::log_lines::LogLines;
 use crate::monitor::{CurrentConfig, NextConfig};
-use crate::notes::LogLines;
-use crate::overrides::drain_file;
-use crate::overrides::drain_list::DrainList;
-use crate::programs::Programs;
-use crate::scale_out::announcer::Announcer;
+use crate::scale_out::announce_interface::Announcer;
 
 /// The stack size of the cleanup thread. It is small because `mlockall` would lock all of it.
 const CLEANUP_STACK_BYTES: usize = 128 << 10;

@@ -1,9 +1,9 @@
 //! Runs the attempts of all checks concurrently. The descriptor limit bounds their number, and the rest wait in a queue.
 
-pub(crate) mod descriptors;
-mod event_loop;
-pub(crate) mod launch;
-pub(crate) mod timers;
+pub(crate) mod concurrency_limit;
+mod multiplexer;
+pub(crate) mod start_attempts;
+pub(crate) mod timer_heap;
 
-use event_loop::{CHANNELS, DATAGRAMS, PINGS, Running, State};
-pub(crate) use event_loop::{Engine, FIRST_CALLER_TOKEN, Finished, limit};
+use multiplexer::{CHANNELS, DATAGRAMS, PINGS, Running, State};
+pub(crate) use multiplexer::{Engine, FIRST_CALLER_TOKEN, Finished, limit};

@@ -16,18 +16,18 @@ use lvs_core::runtime::daemon::log::wall_clock;
 use lvs_core::sys::clock;
 use lvs_core::sys::output::{print_error, stdout};
 
+use crate::allowed_scripts::Programs;
 use crate::checks::Task;
-use crate::config::checks::{CheckKey, ConfiguredCheck, ServerId, configured_checks, servers};
-use crate::config::names::name;
+use crate::config::build_checks::{CheckKey, ConfiguredCheck, ServerId, configured_checks, servers};
 use crate::config::options::Options;
+use crate::config::service_names::name;
 use crate::config::{self, run_file};
 use crate::control::client::real_servers;
+use crate::drain::drain_list::{DrainList, DrainMode, Drained};
 use crate::engine::Engine;
 use crate::error::UsageError;
-use crate::explain::page;
+use crate::explain::http_trace;
 use crate::explain::report::{Report, Reporter};
-use crate::overrides::drain_list::{DrainList, DrainMode, Drained};
-use crate::programs::Programs;
 use crate::table::state_file;
 
 /// How long to wait for BIRD to report the state of a BFD session.
@@ -90,7 +90,7 @@ pub(crate) fn run(args: &ExplainArgs) -> anyhow::Result<u8> {
         let task = format!("{} {}", check.key.task, check.key.schedule);
         let mut reporter = Reporter::begin(out.as_mut(), task, services(&config, check, &ours))?;
         report.passed &= match &*check.key.task {
-            Task::Http(http) => page::explain(http, check.key.schedule.timeout, &mut reporter)?,
+            Task::Http(http) => http_trace::explain(http, check.key.schedule.timeout, &mut reporter)?,
             _ => once(&config, &check.key, &programs, &mut reporter)?,
         };
         report.checks.push(reporter.check);

@@ -1,7 +1,7 @@
 //! `tcpcheck explain SERVER`: runs the checks of a real server once and shows each step with its timing.
 
 mod command;
-mod page;
+mod http_trace;
 mod report;
 
 pub(crate) use command::{ExplainArgs, run};

@@ -7,9 +7,9 @@ use lvs_core::ipvs::table::{Service, ServiceEntry, ServiceKey, Table};
 use lvs_core::time::Time;
 
 use super::Monitor;
-use crate::config::checks::ServerId;
+use crate::config::build_checks::ServerId;
 use crate::monitor::event::EventKind;
-use crate::overrides::manual::zero_weight;
+use crate::monitor::manual_edits::edit::zero_weight;
 use crate::scale_out::mh_order::IdleWeights;
 
 impl Monitor {

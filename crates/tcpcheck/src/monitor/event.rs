@@ -7,7 +7,7 @@ use lvs_core::addr::Endpoint;
 use serde::Serialize;
 
 use crate::checks::outcome::Reason;
-use crate::config::checks::ServerId;
+use crate::config::build_checks::ServerId;
 
 /// An event of a virtual server or of one of its real servers.
 #[derive(Clone, Debug, PartialEq)]

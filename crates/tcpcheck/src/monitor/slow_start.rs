@@ -8,7 +8,7 @@ use lvs_core::conf::model::{RealServer, VirtualServer};
 use lvs_core::time::Time;
 
 use super::Monitor;
-use crate::config::checks::{ServerId, servers};
+use crate::config::build_checks::{ServerId, servers};
 
 /// The time between two weight increases.
 const STEP_INTERVAL: Duration = Duration::from_millis(250);

@@ -12,16 +12,16 @@ use lvs_core::time::Time;
 use smallvec::SmallVec;
 
 use crate::checks::Task;
-use crate::checks::health::CheckState;
-use crate::checks::latency::Histogram;
+use crate::checks::latency_histogram::Histogram;
 use crate::checks::outcome::{Outcome, Reason, RequestedWeight};
-use crate::config::checks::{CheckKey, ServerId};
-use crate::config::names::name;
+use crate::checks::up_down_state::CheckState;
+use crate::config::build_checks::{CheckKey, ServerId};
 use crate::config::options::Options;
+use crate::config::service_names::name;
+use crate::drain::drain_list::DrainList;
 use crate::monitor::event::{Event, EventKind};
+use crate::monitor::manual_edits::edit;
 use crate::monitor::slow_start;
-use crate::overrides::drain_list::DrainList;
-use crate::overrides::manual;
 use crate::scale_out::untried::DeferredServices;
 
 /// A health check with its current state and counters.
@@ -57,7 +57,7 @@ pub(crate) struct Monitor {
     /// The checks, indexed by number. A removed check leaves `None`.
     pub checks: Vec<Option<MonitoredCheck>>,
     pub drains: DrainList,
-    pub edits: manual::ManualEdits,
+    pub edits: edit::ManualEdits,
     /// Virtual servers whose services may have to change.
     pub dirty: BTreeSet<u32>,
     /// Services to remove with the next table update.

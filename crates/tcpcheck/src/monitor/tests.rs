@@ -17,15 +17,15 @@ use super::*;
 use crate::checks::Task;
 use crate::checks::outcome::{Outcome, Reason, RequestedWeight};
 use crate::checks::schedule::HoldDown;
-use crate::config::checks::configured_checks;
-use crate::config::names::name;
+use crate::config::build_checks::configured_checks;
 use crate::config::options::Options;
+use crate::config::service_names::name;
+use crate::control::drain_wait::parse_entries;
 use crate::control::requests;
-use crate::control::status::Status;
-use crate::control::wait_idle::parse_entries;
-use crate::overrides::drain_list::DrainList;
-use crate::passive::counts::Counts;
-use crate::passive::stall::Connections;
+use crate::control::status_json::Status;
+use crate::drain::drain_list::DrainList;
+use crate::passive::connection_counts::Counts;
+use crate::passive::stall_detection::Connections;
 
 pub(crate) fn config(text: &str) -> Config {
     let (config, findings) = parse("test.conf", text.as_bytes(), &mut NoFiles, &Env::default());
@@ -468,7 +468,7 @@ fn ha_suspend_follows_the_vip() {
     let vip: std::net::IpAddr = "10.0.0.100".parse().unwrap();
     let mut b = Fixture::new(&pair("ha_suspend"));
     let suspended_with = |b: &Fixture, local: &[std::net::IpAddr]| {
-        suspend::to_suspend(b.monitor.config(), &local.iter().copied().collect())
+        ha_suspend::to_suspend(b.monitor.config(), &local.iter().copied().collect())
     };
     let rest = suspended_with(&b, &[]);
     assert_eq!(b.monitor.suspend(rest, b.now), [EngineCommand::Stop(0), EngineCommand::Stop(1)]);

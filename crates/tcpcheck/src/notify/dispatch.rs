@@ -18,11 +18,11 @@ use lvs_core::sys::poll::{Interest, Poll};
 use lvs_core::time::Time;
 use nix::sys::signal::Signal;
 
+use crate::allowed_scripts::{Programs, pipes};
 use crate::monitor::event::Event;
+use crate::notify::events_output::EventOutput;
 use crate::notify::scripts::ScriptCall;
-use crate::notify::stdout::EventOutput;
 use crate::notify::{fifo, mail, scripts};
-use crate::programs::{Programs, pipes};
 
 /// The limit of concurrent scripts. Each holds two descriptors, and a mass failure must not overload this host.
 const MAX_CONCURRENT_SCRIPTS: usize = 32;

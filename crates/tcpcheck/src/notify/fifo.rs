@@ -2,7 +2,7 @@
 
 use lvs_core::conf::Config;
 
-use crate::config::names;
+use crate::config::service_names;
 use crate::monitor::event::{Event, EventKind};
 
 /// Returns the FIFO line for an event, or `None` if keepalived writes no line for it.
@@ -15,9 +15,9 @@ pub(super) fn line(config: &Config, event: &Event) -> Option<String> {
         EventKind::QuorumLost(_) | EventKind::QuorumLeft => (None, "DOWN"),
         _ => return None,
     };
-    let service = names::service(vs);
+    let service = service_names::service(vs);
     Some(match server {
-        Some(endpoint) => format!("RS {} {service} {state}\n", names::server(config, vs, endpoint)),
+        Some(endpoint) => format!("RS {} {service} {state}\n", service_names::server(config, vs, endpoint)),
         None => format!("VS {service} {state}\n"),
     })
 }

@@ -5,8 +5,8 @@ use lvs_core::conf::model::VirtualServer;
 use lvs_core::desired::{Health, ServiceHealth};
 use lvs_core::runtime::notify::mail::Email;
 
-use crate::config::checks::ServerId;
-use crate::config::names;
+use crate::config::build_checks::ServerId;
+use crate::config::service_names;
 use crate::monitor::event::{Event, EventKind};
 
 /// Returns the email alert for an event, or `None` if none is configured for it.
@@ -29,14 +29,14 @@ fn server_alert(config: &Config, vs: &VirtualServer, id: ServerId, state: &str, 
         .real_servers
         .get(id.rs as usize)
         .filter(|server| config.global.mail.alerts_on_server(server.mail))?;
-    let name = names::server(config, vs, &server.endpoint);
-    let subject = format!("Realserver {name} of virtual server {} - {state}", names::service(vs));
+    let name = service_names::server(config, vs, &server.endpoint);
+    let subject = format!("Realserver {name} of virtual server {} - {state}", service_names::service(vs));
     Some(Email { subject, body: format!("=> CHECK {how} <=") })
 }
 
 fn quorum_alert(config: &Config, vs: &VirtualServer, health: &ServiceHealth, up: bool) -> Option<Email> {
     let state = if up { "UP" } else { "DOWN" };
-    let subject = format!("Virtualserver {} - {state}", names::service(vs));
+    let subject = format!("Virtualserver {} - {state}", service_names::service(vs));
     config
         .global
         .mail

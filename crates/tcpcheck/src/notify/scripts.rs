@@ -7,8 +7,8 @@ use lvs_core::conf::Config;
 use lvs_core::conf::model::{Command, RealServer};
 use lvs_core::desired::Health;
 
-use crate::config::checks::ServerId;
-use crate::config::names::name;
+use crate::config::build_checks::ServerId;
+use crate::config::service_names::name;
 use crate::monitor::event::{Event, EventKind};
 
 /// A script that an event triggers.

@@ -6,7 +6,7 @@ use std::time::Duration;
 use clap::Args;
 use lvs_core::time::parse_duration;
 
-use super::targets::{TargetArg, argument};
+use super::target_list::{TargetArg, argument};
 use crate::config::options::Close;
 
 /// Check targets once (exit status 0: all up, 1: some down, 2: invalid usage)

@@ -16,8 +16,8 @@ use crate::config::options::Close;
 use crate::engine::{self, Engine};
 use crate::error::UsageError;
 use crate::once::args::OnceArgs;
-use crate::once::target::Target;
-use crate::once::{resolve, targets};
+use crate::once::target_syntax::Target;
+use crate::once::{name_lookup, target_list};
 
 /// Timeout and retries of each target.
 #[derive(Clone, Copy, Debug)]
@@ -62,10 +62,11 @@ pub(crate) struct Report {
 
 /// Runs `tcpcheck TARGET...` and returns 0 if all targets are up. Fails on invalid input and on system errors.
 pub(crate) fn run(args: OnceArgs) -> anyhow::Result<u8> {
-    let targets = targets::all(args.targets).map_err(|why| UsageError(format!("standard input: {why}")))?;
+    let targets =
+        target_list::all(args.targets).map_err(|why| UsageError(format!("standard input: {why}")))?;
     let source = Source { addr: args.bind, device: args.dev, ..Source::default() };
     // An unusable source is a usage error, not a failure of the targets.
-    if let Some(why) = targets::source_error(&source) {
+    if let Some(why) = target_list::source_error(&source) {
         return Err(UsageError(why).into());
     }
     let any = Endpoint::new(Ipv4Addr::UNSPECIFIED, 0);
@@ -99,7 +100,7 @@ pub(crate) fn descriptor_note(targets: usize) -> io::Result<Option<String>> {
 pub(crate) fn check(targets: &[Target], dial: &Dial, limits: Limits) -> io::Result<Vec<Report>> {
     let mut engine = Engine::new(targets.len())?;
     let mut reports: Vec<_> = targets.iter().map(|t| Report::new(&t.text)).collect();
-    let found = resolve::look_up(targets.iter().map(|t| t.host.as_str()), limits.timeout);
+    let found = name_lookup::look_up(targets.iter().map(|t| t.host.as_str()), limits.timeout);
     let now = clock::now();
     // A target that is listed twice is checked twice.
     let mut report_of = Vec::new();
@@ -141,7 +142,7 @@ impl Report {
     }
 
     /// Selects the first resolved address that matches the source address's family, or records a name resolution failure.
-    fn resolve(&mut self, found: &resolve::Found, v4: Option<bool>, port: u16) -> Option<Endpoint> {
+    fn resolve(&mut self, found: &name_lookup::Found, v4: Option<bool>, port: u16) -> Option<Endpoint> {
         let fits = |a: &&IpAddr| v4.is_none_or(|v4| a.is_ipv4() == v4);
         let to = match found {
             Ok(all) => all

@@ -2,8 +2,8 @@
 
 pub(crate) mod args;
 mod command;
-pub(crate) mod resolve;
-pub(crate) mod target;
-pub(crate) mod targets;
+pub(crate) mod name_lookup;
+pub(crate) mod target_list;
+pub(crate) mod target_syntax;
 
 pub(crate) use command::run;

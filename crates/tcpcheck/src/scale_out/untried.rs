@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::config::checks::ServerId;
+use crate::config::build_checks::ServerId;
 
 /// The virtual servers that stay out of the table, and what they wait for.
 #[derive(Default)]

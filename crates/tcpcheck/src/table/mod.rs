@@ -1,12 +1,12 @@
 //! The kernel's IPVS table, as managed with `--ipvs`.
 //!
-//! `kernel` writes and resyncs it, [`reconcile`] computes the operations, and [`debounce`] batches them. [`state_file`]
+//! `resync` writes and resyncs it, [`reconcile`] computes the operations, and [`debounce`] batches them. [`state_file`]
 //! preserves state across restarts, and [`backup_only`] disables forwarding until vrrpd is master.
 
 pub(crate) mod backup_only;
 pub(crate) mod debounce;
-mod kernel;
 pub(crate) mod reconcile;
+mod resync;
 pub(crate) mod state_file;
 
-pub(crate) use kernel::KernelTable;
+pub(crate) use resync::KernelTable;

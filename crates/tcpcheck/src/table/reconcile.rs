@@ -9,7 +9,7 @@ use lvs_core::ipvs::plan::{Op, Scope, changes, step};
 use lvs_core::ipvs::table::{Forward, Server, ServiceKey, Table, Tunnel};
 use lvs_core::ipvs::{Ipvs, IpvsError};
 
-use crate::overrides::detect;
+use crate::monitor::manual_edits::detect;
 use crate::scale_out::mh_order::{IdleWeights, order_for_mh};
 
 /// An IPVS table with a cached copy of its contents.

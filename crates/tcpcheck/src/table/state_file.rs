@@ -11,8 +11,8 @@ use lvs_core::rule::{self, Command, NoNames};
 use lvs_core::sys::file;
 use serde::{Deserialize, Serialize};
 
+use crate::drain::drain_list::DrainList;
 use crate::monitor::SavedState;
-use crate::overrides::drain_list::DrainList;
 
 /// The format of the file.
 #[derive(Default, Serialize, Deserialize)]

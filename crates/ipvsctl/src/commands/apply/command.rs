@@ -11,11 +11,11 @@ use lvs_core::sys::netlink::ipvs::Client;
 use lvs_core::sys::poll::Signals;
 use nix::sys::signal::Signal;
 
-use crate::commands::apply::commit::commit;
+use crate::commands::apply::write_and_roll_back::commit;
+use crate::drain_saved_weights::SavedWeights;
 use crate::error::Failure;
 use crate::formats::{self, ConfigId, FileArg, PruneArgs};
 use crate::output::{print, print_error};
-use crate::saved_weights::SavedWeights;
 
 /// The options of `diff`.
 #[derive(Debug, clap::Args)]

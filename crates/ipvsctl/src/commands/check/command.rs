@@ -10,9 +10,9 @@ use lvs_core::sys::output::print_findings;
 use lvs_core::sys::resolver::System;
 use lvs_core::table_findings::{Host, Located, warnings};
 
-use super::located;
+use super::source_locations;
 use crate::error::Failure;
-use crate::formats::{self, ConfigId, FileArg, InputFormat, guard};
+use crate::formats::{self, ConfigId, FileArg, InputFormat, prune_safety};
 use crate::output::{print_error, written};
 
 /// The options of `check`.
@@ -74,8 +74,8 @@ fn is_blank(bytes: &[u8]) -> bool {
 fn read(name: &str, bytes: Vec<u8>, no_host: bool) -> Located {
     let text = String::from_utf8_lossy(&bytes);
     match formats::detect_format(&text) {
-        InputFormat::Json => located::of_json(name, &text),
-        InputFormat::Rules => located::of_rules(name, &text, &System),
+        InputFormat::Json => source_locations::of_json(name, &text),
+        InputFormat::Rules => source_locations::of_rules(name, &text, &System),
         InputFormat::Keepalived => {
             let mut loader = RecordingLoader::default();
             let (config, mut findings) = if no_host {
@@ -84,7 +84,9 @@ fn read(name: &str, bytes: Vec<u8>, no_host: bool) -> Located {
                 validate_text(name, &bytes, &mut loader)
             };
             if config.outline.known == 0 {
-                return located::unreadable(guard::unrecognized_format(name, &text, &findings));
+                return source_locations::unreadable(prune_safety::unrecognized_format(
+                    name, &text, &findings,
+                ));
             }
             // The other tools report the problems in their own blocks.
             findings.retain(|d| d.concerns(Tool::Ipvsctl));

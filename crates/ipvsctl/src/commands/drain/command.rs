@@ -16,15 +16,15 @@ use lvs_core::sys::sysctl::{self, Key};
 use lvs_core::time::parse_duration;
 use nix::sys::signal::Signal;
 
-use super::{messages, plan};
+use super::{messages, targets};
 use crate::commands::completions::real_servers;
-use crate::commands::drain::plan::{ResumeAction, Target};
-use crate::commands::drain::progress::{Drain, Interference, Limits, Status};
+use crate::commands::drain::end_conditions::{Drain, Interference, Limits, Status};
+use crate::commands::drain::targets::{ResumeAction, Target};
 use crate::commands::service_args::{RealServer, ServiceArgs};
-use crate::drain_adjustments::Listing;
+use crate::drain_hash_adjustments::Listing;
+use crate::drain_saved_weights::SavedWeights;
 use crate::error::Failure;
 use crate::output::{draw, print};
-use crate::saved_weights::SavedWeights;
 use crate::snapshot::entries;
 
 /// How often the connections are counted.
@@ -67,7 +67,7 @@ impl ServersArgs {
     fn find(&self, client: &mut Client, subcommand: &str) -> Result<Vec<Target>, Failure> {
         let service = self.service.key()?;
         let named = || self.servers.iter().chain(&self.real_server);
-        let targets = plan::targets(&entries(client)?, service, named().copied())
+        let targets = targets::targets(&entries(client)?, service, named().copied())
             .map_err(|e| Failure::Refused(e.to_string()))?;
         // A daemon that owns the table would restore the weight within seconds.
         match Owner::claim("ipvsctl drain") {
@@ -204,7 +204,7 @@ pub(crate) fn resume(args: &ServersArgs) -> Result<u8, Failure> {
     let saved = SavedWeights::open().map_err(saved_weights_error)?;
     let (mut changes, mut report) = (Vec::new(), String::new());
     for target in &targets {
-        let what = plan::resume_action(
+        let what = targets::resume_action(
             target,
             saved.get(&target.key, target.endpoint).map_err(saved_weights_error)?.as_ref(),
         );

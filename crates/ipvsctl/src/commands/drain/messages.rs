@@ -6,8 +6,8 @@ use std::time::Duration;
 use lvs_core::draining::{RemainingConnections, clock};
 use lvs_core::time::Time;
 
-use crate::commands::drain::plan::{ResumeAction, Target};
-use crate::commands::drain::progress::{Drain, Interference};
+use crate::commands::drain::end_conditions::{Drain, Interference};
+use crate::commands::drain::targets::{ResumeAction, Target};
 
 /// Returns the message printed after the weights are set to 0.
 pub(super) fn opening(targets: &[Target], templates_expire: bool) -> String {

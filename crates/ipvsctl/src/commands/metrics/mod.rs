@@ -5,7 +5,7 @@
 //! left out: Prometheus computes them from the counters.
 
 mod command;
-mod families;
+mod definitions;
 mod render;
 
 pub(crate) use command::{Args, run};

@@ -6,7 +6,7 @@ use lvs_core::ipvs::plan::DaemonRole;
 use lvs_core::ipvs::table::{Forward, ServiceKey, Tunnel};
 use lvs_core::prometheus::{Kind, Labels, Metrics};
 
-use crate::commands::metrics::families::{SERVER, SERVICE};
+use crate::commands::metrics::definitions::{SERVER, SERVICE};
 use crate::snapshot::{Entry, Snapshot};
 
 /// Formats the metrics of a snapshot, with the samples of each family grouped together.

@@ -10,9 +10,9 @@ use lvs_core::sys::terminal;
 use lvs_core::time::{DurationError, Time, parse_duration};
 use nix::sys::signal::{Signal, raise};
 
+use crate::commands::top::columns::Frame;
 use crate::commands::top::down_servers::HealthPoller;
-use crate::commands::top::frame::Frame;
-use crate::commands::top::model::{Sample, Sort, can_use_differences, rows};
+use crate::commands::top::rates_and_sorting::{Sample, Sort, can_use_differences, rows};
 use crate::commands::top::screen::{KeyAction, Screen};
 use crate::error::Failure;
 use crate::output::print;

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use lvs_core::text::pluralize;
 
-use crate::commands::top::frame::Frame;
-use crate::commands::top::model::{Row, Sort};
+use crate::commands::top::columns::Frame;
+use crate::commands::top::rates_and_sorting::{Row, Sort};
 
 /// The display's state.
 #[derive(Clone, Debug, PartialEq)]

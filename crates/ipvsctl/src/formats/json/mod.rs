@@ -3,7 +3,7 @@
 //! On input, counters are optional, and so is every setting that has a default in rule lines.
 
 mod document;
-mod errors;
+mod error_messages;
 mod positions;
 mod read;
 

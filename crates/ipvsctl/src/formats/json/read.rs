@@ -9,7 +9,7 @@ use lvs_core::ipvs::table::{
 use lvs_core::rule::{IgnoredOption, MAX_TIMEOUT_SECS};
 
 use super::document::{Document, FLAGS, Method, ServerDoc, ServiceDoc, TunnelDoc};
-use super::{Positions, errors};
+use super::{Positions, error_messages};
 
 /// The default scheduler, as in rule lines without -s.
 pub(super) fn scheduler() -> String {
@@ -34,7 +34,7 @@ pub(crate) struct JsonError {
 
 /// Parses a JSON document and returns it with the table that it describes.
 pub(crate) fn read(text: &str) -> Result<(Document, Table), JsonError> {
-    let document: Document = serde_json::from_str(text).map_err(|e| errors::convert(&e))?;
+    let document: Document = serde_json::from_str(text).map_err(|e| error_messages::convert(&e))?;
     let table = document.table().map_err(|ValidationError { service, server, reason }| {
         let (line, column) = Positions::of(text).position(service, server);
         JsonError { line, column, text: reason.to_string() }

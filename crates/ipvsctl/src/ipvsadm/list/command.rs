@@ -7,15 +7,15 @@ use lvs_core::ipvs::plan::Daemon;
 use lvs_core::ipvs::table::ServiceKey;
 use lvs_core::rule::{self, List, Spelling};
 
-use super::{Columns, Layout, Reader, connections, each, heading, names};
-use crate::ipvsadm::list::names::Lookups;
-use crate::ipvsadm::list::print::check_format;
-use crate::ipvsadm::session::{ExitError, Invocation, MISSING};
+use super::{Columns, Layout, Reader, connection_columns, each, heading, reverse_dns};
+use crate::ipvsadm::invocation::{ExitError, Invocation, MISSING};
+use crate::ipvsadm::list::reverse_dns::Lookups;
+use crate::ipvsadm::list::traverse::check_format;
 
 /// Prints the listing that the options select.
 pub(crate) fn run(s: &mut Invocation, list: &List) -> Result<(), ExitError> {
     if list.connections {
-        return connections::run(s, list);
+        return connection_columns::run(s, list);
     }
     if list.timeouts {
         let t = s.client.timeouts()?;
@@ -77,7 +77,7 @@ pub(crate) fn spelling(
     reader: Reader,
     services: &[ServiceState],
 ) -> Result<Box<dyn Spelling>, ExitError> {
-    names::spelling(s.program, numeric, reader, || lookups(s, services))
+    reverse_dns::spelling(s.program, numeric, reader, || lookups(s, services))
 }
 
 fn lookups(s: &mut Invocation, services: &[ServiceState]) -> Result<Lookups, ExitError> {

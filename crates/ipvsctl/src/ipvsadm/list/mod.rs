@@ -2,15 +2,15 @@
 //!
 //! The `list` subcommand shares the columns ([`Layout`]), and `-S` shares the table traversal ([`each`]).
 
-mod columns;
 mod command;
-mod connections;
-mod names;
-mod order;
-mod print;
-mod units;
+mod connection_columns;
+mod counter_units;
+mod reverse_dns;
+mod sort_order;
+mod table_columns;
+mod traverse;
 
-pub(crate) use columns::{Columns, Layout, heading};
 pub(crate) use command::{daemon, run, services, spelling};
-pub(crate) use names::Reader;
-pub(crate) use print::{Print, each};
+pub(crate) use reverse_dns::Reader;
+pub(crate) use table_columns::{Columns, Layout, heading};
+pub(crate) use traverse::{Print, each};

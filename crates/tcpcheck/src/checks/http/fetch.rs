@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use lvs_core::sys::poll::Interest;
 
-use super::search::Search;
+use super::regex_thread::Search;
 use super::{HttpCheck, HttpError, MAX_RESPONSE_BYTES, Response};
 use crate::checks::http::connection::Connection;
 use crate::checks::outcome::{Outcome, Progress, Reason};

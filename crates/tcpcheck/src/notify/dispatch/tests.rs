@@ -5,7 +5,7 @@ use lvs_core::desired::{ServerHealth, ServiceHealth};
 
 use super::*;
 use crate::checks::outcome::Reason;
-use crate::config::checks::ServerId;
+use crate::config::build_checks::ServerId;
 use crate::monitor::event::EventKind;
 
 /// Returns a virtual server whose real servers run the shell command `down` as `notify_down`, as the current user.

@@ -4,8 +4,8 @@ use lvs_core::ipvs::{ServerState, ServiceState, Stats};
 use proptest::prelude::*;
 
 use super::*;
-use crate::commands::top::frame;
-use crate::commands::top::model::{Rates, Row};
+use crate::commands::top::columns;
+use crate::commands::top::rates_and_sorting::{Rates, Row};
 use crate::snapshot::Entry;
 
 fn server(last: u8, active: u32, stats: Stats) -> ServerState {
@@ -134,9 +134,9 @@ fn removed_servers_are_shown_as_down() {
 
 #[test]
 fn numbers_fit_their_columns() {
-    let shown = [0, 99_999, 100_000, 999_499, 1_200_000, 340_000_000_000, u64::MAX].map(frame::count);
+    let shown = [0, 99_999, 100_000, 999_499, 1_200_000, 340_000_000_000, u64::MAX].map(columns::count);
     assert_eq!(shown, ["0", "99999", "100K", "999K", "1.2M", "340G", "lots"]);
-    assert_eq!([0.0, 0.25, 9.96, 1234.4].map(frame::rate), ["0", "0.2", "10", "1234"]);
+    assert_eq!([0.0, 0.25, 9.96, 1234.4].map(columns::rate), ["0", "0.2", "10", "1234"]);
 }
 
 #[test]

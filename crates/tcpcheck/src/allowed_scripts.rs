@@ -1,0 +1,135 @@
+//! Resolves and validates the scripts of a configuration once, when it is loaded.
+
+use std::collections::{HashMap, HashSet};
+
+use log::Level;
+use lvs_core::conf::model::{CheckKind, Command, Fifo};
+use lvs_core::conf::schema::Tool;
+use lvs_core::conf::{At, Config};
+use lvs_core::runtime::scripts::accounts::Accounts;
+use lvs_core::runtime::scripts::job::{Job, ScriptPolicy};
+use lvs_core::runtime::scripts::script_warnings;
+
+use crate::log_lines::LogLines;
+
+/// The programs that may be run, keyed by name, user and group.
+#[derive(Debug, Default)]
+pub(crate) struct Programs {
+    allowed: HashMap<Command, Job>,
+    /// The cached accounts for scripts and FIFOs, so that no lookup blocks the event loop.
+    accounts: Accounts,
+}
+
+impl Programs {
+    /// Resolves and validates the programs of a configuration. The notes report rejected programs and those that non-root users
+    /// can modify. As in keepalived, a MISC_CHECK with a rejected program is removed, so its server counts as up.
+    pub(crate) fn prepare(config: &mut Config) -> (Self, LogLines) {
+        let mut validator = Validator { scripts: ScriptPolicy::new(&config.global), ..Validator::default() };
+        for vs in &mut config.virtual_servers {
+            for command in vs.notifiers() {
+                validator.allow(command, "this notify script is skipped");
+            }
+            for server in &mut vs.real_servers {
+                server.checks.retain(|check| match &check.kind {
+                    CheckKind::Misc(misc) => validator
+                        .allow(&misc.command, "this health check is disabled and treats its server as up"),
+                    _ => true,
+                });
+            }
+        }
+        for fifo in pipes(config) {
+            if let Some(command) = &fifo.script {
+                validator.allow(command, "no reader is started for the FIFO");
+            }
+            // Only fill the cache here. Errors are reported when the FIFO is opened.
+            let _ = validator.accounts.owner_of(&fifo);
+        }
+        let place = |messages: LocatedMessage| {
+            (messages.level, format!("{}: {}", config.files.show(messages.place), messages.text))
+        };
+        let audit = script_warnings::startup_warnings(config, Tool::Tcpcheck)
+            .into_iter()
+            .map(|line| (Level::Warn, line));
+        (
+            Self { allowed: validator.allowed, accounts: validator.accounts },
+            validator.messages.into_iter().map(place).chain(audit).collect(),
+        )
+    }
+
+    /// Returns the job for a command, or `None` if its program was rejected.
+    pub(crate) fn job(&self, command: &Command) -> Option<Job> {
+        let job = self.allowed.get(&program(command))?;
+        Some(job.with(command.argv.iter().skip(1).cloned()))
+    }
+
+    /// Returns a copy of the account cache.
+    pub(crate) fn accounts(&self) -> Accounts {
+        self.accounts.clone()
+    }
+}
+
+/// Returns the notification FIFOs of a configuration, each with the reader script that this process starts for it.
+pub(crate) fn pipes(config: &Config) -> impl Iterator<Item = Fifo> {
+    let global = &config.global;
+    let both = global.notify_fifo.clone().map(|fifo| {
+        // If the file has VRRP instances, vrrpd writes to the same pipe and starts its one reader.
+        let script = fifo.script.filter(|_| config.instances.is_empty());
+        Fifo { script, ..fifo }
+    });
+    both.into_iter().chain(global.lvs_fifo.clone())
+}
+
+/// Strips the arguments from a command, because [`Validator`] validates only the program.
+fn program(command: &Command) -> Command {
+    let argv = command.argv.first().cloned().into_iter().collect();
+    Command { argv: At::new(argv, command.argv.place), ..command.clone() }
+}
+
+/// Validates each distinct program once.
+#[derive(Default)]
+struct Validator {
+    scripts: ScriptPolicy,
+    accounts: Accounts,
+    allowed: HashMap<Command, Job>,
+    refused: HashSet<Command>,
+    messages: Vec<LocatedMessage>,
+}
+
+/// A log message with its location in the configuration.
+struct LocatedMessage {
+    level: Level,
+    place: lvs_core::conf::Place,
+    text: String,
+}
+
+impl Validator {
+    /// Returns true if a command may be run. Problems are recorded once per program, with `otherwise` as the consequence.
+    fn allow(&mut self, command: &Command, otherwise: &str) -> bool {
+        let program = program(command);
+        if self.allowed.contains_key(&program) || self.refused.contains(&program) {
+            return self.allowed.contains_key(&program);
+        }
+        let place = command.argv.place;
+        match self.scripts.prepare_with_accounts(&program, &mut self.accounts) {
+            Ok((job, weakness)) => {
+                let text =
+                    weakness.map(|weakness| format!("{weakness} (enable_script_security would refuse it)"));
+                self.messages.extend(text.map(|text| LocatedMessage { level: Level::Warn, place, text }));
+                self.allowed.insert(program, job);
+                true
+            }
+            Err(why) => {
+                self.messages.push(LocatedMessage {
+                    level: Level::Error,
+                    place,
+                    text: format!("{why}: {otherwise}"),
+                });
+                self.refused.insert(program);
+                false
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,297 @@
+//! `--via vip`: checks the VIP on a real server with raw Ethernet frames.
+//!
+//! An ordinary connection to the VIP would reach the master director. The SYN is therefore sent directly to the real
+//! server's MAC address. The response is read from a packet socket and followed by a reset, so the local kernel never sees
+//! the connection and the server is not left with a half-open one.
+
+use std::collections::{BTreeSet, HashMap, HashSet};
+use std::io;
+use std::net::IpAddr;
+use std::time::Duration;
+
+use anyhow::Context;
+use lvs_core::addr::{Endpoint, Mac};
+use lvs_core::sys::ethernet::channel::{Arp, PORTS, ProbeChannel as EthernetChannel};
+use lvs_core::sys::ethernet::sender::FrameSender;
+use lvs_core::sys::ethernet::{self, ParsedFrame, Path};
+use lvs_core::sys::poll::{Interest, Poll};
+use lvs_core::sys::rtnl::{RouteKind, Rtnl};
+
+use crate::checks::VipCheck;
+use crate::checks::outcome::Reason;
+use crate::checks::via_vip::arp_waiters::ArpWaiters;
+use crate::checks::via_vip::source_address;
+
+/// The retransmission interval of a SYN, equal to TCP's initial timeout.
+pub(crate) const RETRANSMIT_INTERVAL: Duration = Duration::from_secs(1);
+
+/// All `--via vip` attempts in flight, with cached routes and MAC addresses of their servers.
+#[derive(Default)]
+pub(crate) struct FrameProbes {
+    /// The packet sockets, one for each interface.
+    channels: Vec<EthernetChannel>,
+    /// The attempts in flight, by source port.
+    probes: HashMap<u16, FrameProbe>,
+    last_port: u16,
+    routes: HashMap<IpAddr, Route>,
+    macs: HashMap<IpAddr, Mac>,
+    arp_waiters: ArpWaiters,
+    /// The configured VIPs, which must not be used as source addresses.
+    vips: BTreeSet<IpAddr>,
+    /// Real servers that frames cannot reach. Each is logged once.
+    unreachable_by_frame: HashSet<IpAddr>,
+}
+
+/// The packet socket and source address that reach a real server.
+#[derive(Clone, Copy)]
+struct Route {
+    channel: usize,
+    /// `None` if the interface has only VIPs. The check then needs `bindto`.
+    source: Option<IpAddr>,
+}
+
+/// One attempt in flight.
+#[derive(Clone, Copy)]
+struct FrameProbe {
+    check: u32,
+    rip: IpAddr,
+    channel: usize,
+    from: Endpoint,
+    vip: Endpoint,
+    /// The MAC address that the SYN was sent to, or `None` while ARP is pending.
+    mac: Option<Mac>,
+    sequence: u32,
+    /// True if the SYN has a hop limit of 1, so the real server cannot forward it.
+    one_hop: bool,
+}
+
+/// Fails with a remedy if this process may not open packet sockets.
+pub(crate) fn permitted() -> anyhow::Result<()> {
+    FrameSender::open().map(drop).context(
+        "--via vip: frames cannot be sent: run it as root, give its unit CAP_NET_RAW, or leave --via vip out",
+    )
+}
+
+impl FrameProbes {
+    /// Sets the configured VIPs. A real server also holds them, so it would deliver a response to a VIP locally.
+    pub(crate) fn set_vips(&mut self, vips: BTreeSet<IpAddr>) {
+        self.vips = vips;
+        self.routes.clear();
+    }
+
+    /// Starts an attempt and returns the source port that identifies it. New sockets are registered with `token` plus their
+    /// index.
+    ///
+    /// Returns `None` if frames cannot reach the real server because it is local, behind a router or not on Ethernet. The
+    /// caller then connects to the server's own address. Fails if no port is free, the link is down or CAP_NET_RAW is missing.
+    pub(crate) fn start(
+        &mut self,
+        check: u32,
+        via: &VipCheck,
+        sequence: u32,
+        poll: &Poll,
+        token: u64,
+    ) -> io::Result<Option<u16>> {
+        let (rip, bound) = (via.dial.to.addr, via.dial.from_addr());
+        let known = self.routes.get(&rip).copied().filter(|route| bound.or(route.source).is_some());
+        let route = match known {
+            Some(route) => Some(route),
+            None => self.find_route(via, poll, token)?,
+        };
+        let Some((route, source)) = route.and_then(|route| Some((route, bound.or(route.source)?))) else {
+            return Ok(None);
+        };
+        let port = self.free_port()?;
+        let from = Endpoint::new(source, port);
+        let (channel, vip) = (route.channel, via.vip);
+        let probe = FrameProbe { check, rip, channel, from, vip, mac: None, sequence, one_hop: false };
+        self.probes.insert(port, probe);
+        if let Err(e) = self.send(port) {
+            self.end(port, false);
+            return Err(e);
+        }
+        Ok(Some(port))
+    }
+
+    /// Resends an attempt's SYN or ARP request. Fails if the link is down or gone.
+    pub(crate) fn retransmit(&mut self, port: u16) -> io::Result<()> {
+        self.send(port)
+    }
+
+    /// Ends an attempt. After a failure, the route and MAC address are resolved again for the next one.
+    pub(crate) fn end(&mut self, port: u16, failed: bool) {
+        let Some(probe) = self.probes.remove(&port) else { return };
+        self.arp_waiters.leave(probe.rip, port);
+        if failed {
+            self.routes.remove(&probe.rip);
+            self.macs.remove(&probe.rip);
+        }
+    }
+
+    /// Returns why an attempt timed out: the host did not respond to ARP, or it drops packets for the VIP.
+    pub(crate) fn timeout_reason(&self, port: u16) -> Reason {
+        let known = self.probes.get(&port).is_some_and(|probe| probe.mac.is_some());
+        if known { Reason::TimedOut } else { Reason::Unreachable }
+    }
+
+    /// Reads the frames on a packet socket. Returns each check that got a response, with true if that was a reset.
+    pub(crate) fn receive(&mut self, channel: usize) -> Vec<(u32, bool)> {
+        let mut answered = Vec::new();
+        // If the link is down, its attempts time out.
+        let received = self.channels.get(channel).and_then(|w| w.receive().ok()).unwrap_or_default();
+        for received in received {
+            match received {
+                ParsedFrame::Claim { addr, mac, answer: true } => self.learn_mac(addr, mac),
+                ParsedFrame::Claim { .. } => {}
+                ParsedFrame::Tcp { .. } => answered.extend(self.match_answer(received)),
+            }
+        }
+        answered
+    }
+
+    /// Matches a TCP segment to its attempt. Responses from other hosts that hold the VIP are ignored.
+    fn match_answer(&mut self, received: ParsedFrame) -> Option<(u32, bool)> {
+        let ParsedFrame::Tcp { from, port, open, reset, ack, mac } = received else { return None };
+        let probe = self.probes.get_mut(&port).filter(|s| s.vip == from)?;
+        let target_mac = probe.mac?;
+        if !reset {
+            // Reset the half-open connection. The response counts even if the reset cannot be sent.
+            let channel = &self.channels[probe.channel];
+            let _ = channel.send(&ethernet::rst(&probe.path(channel.mac, target_mac), ack));
+        }
+        if !probe.is_answered_by(mac, ack) {
+            if !probe.one_hop {
+                // A new sequence number distinguishes the response from those to the earlier SYN.
+                (probe.one_hop, probe.sequence) = (true, probe.sequence.wrapping_add(1));
+                let _ = self.send(port);
+            }
+            return None;
+        }
+        let check = probe.check;
+        if !open && !reset {
+            // The server responded for an older connection from this port. The reset has closed it, so send the SYN again.
+            let _ = self.send(port);
+            return None;
+        }
+        Some((check, reset))
+    }
+
+    fn learn_mac(&mut self, rip: IpAddr, mac: Mac) {
+        if let Some(waiting) = self.arp_waiters.answered(rip) {
+            self.macs.insert(rip, mac);
+            for port in waiting {
+                // If this fails, the SYN is sent again in a second.
+                let _ = self.send(port);
+            }
+        }
+    }
+
+    /// Sends the SYN, or an ARP request if the MAC address is unknown.
+    fn send(&mut self, port: u16) -> io::Result<()> {
+        let Some(probe) = self.probes.get_mut(&port) else { return Ok(()) };
+        let channel = &self.channels[probe.channel];
+        if let Some(mac) = self.macs.get(&probe.rip) {
+            probe.mac = Some(*mac);
+            let syn = if probe.one_hop { ethernet::single_hop_syn } else { ethernet::syn };
+            return channel.send(&syn(&probe.path(channel.mac, *mac), probe.sequence));
+        }
+        if !self.arp_waiters.join(probe.rip, port) {
+            return Ok(());
+        }
+        channel.send(&ethernet::request(channel.mac, probe.from.addr, probe.rip))
+    }
+
+    fn free_port(&mut self) -> io::Result<u16> {
+        for _ in PORTS {
+            self.last_port =
+                if PORTS.contains(&(self.last_port + 1)) { self.last_port + 1 } else { *PORTS.start() };
+            if !self.probes.contains_key(&self.last_port) {
+                return Ok(self.last_port);
+            }
+        }
+        Err(nix::errno::Errno::EAGAIN.into())
+    }
+
+    /// Looks up the route to a real server and opens a packet socket on its interface. Returns `None` if frames cannot reach it.
+    fn find_route(&mut self, via: &VipCheck, poll: &Poll, token: u64) -> io::Result<Option<Route>> {
+        let rip = via.dial.to.addr;
+        let mut rtnl = Rtnl::open()?;
+        let route = match rtnl.route_to(rip) {
+            Ok(Some(route)) if route.kind == RouteKind::Unicast => route,
+            // The server is local or unreachable. An ordinary connection handles both cases.
+            _ => return Ok(None),
+        };
+        let (None, Some(link)) = (route.gateway, route.link) else {
+            return Ok(self.fall_back_to_connection(rip, "it is not on a LAN of this host"));
+        };
+        let Some(channel) = self.channel(link, &mut rtnl, poll, token)? else {
+            return Ok(self.fall_back_to_connection(rip, "its interface is not Ethernet"));
+        };
+        let source = match route.source.filter(|source| !self.vips.contains(source)) {
+            Some(source) => Some(source),
+            None => source_address::choose(&rtnl.addresses()?, link, rip, &self.vips),
+        };
+        if source.or(via.dial.from_addr()).is_none() {
+            let why = "the interface to it has no address but VIPs (set a source address with bindto)";
+            return Ok(self.fall_back_to_connection(rip, why));
+        }
+        let route = Route { channel, source };
+        self.routes.insert(rip, route);
+        self.unreachable_by_frame.remove(&rip);
+        Ok(Some(route))
+    }
+
+    fn fall_back_to_connection(&mut self, rip: IpAddr, why: &str) -> Option<Route> {
+        if self.unreachable_by_frame.insert(rip) {
+            log::warn!("--via vip: {rip}: {why}, so its own address is checked instead of the VIP");
+        }
+        None
+    }
+
+    /// Returns the index of an interface's packet socket, opening it if needed. Returns `None` if the interface is not Ethernet.
+    fn channel(&mut self, index: u32, rtnl: &mut Rtnl, poll: &Poll, token: u64) -> io::Result<Option<usize>> {
+        // If the interface disappeared after the route lookup, the next attempt repeats the lookup.
+        let link = rtnl.link_at(index).ok().flatten().ok_or(nix::errno::Errno::EAGAIN)?;
+        if let Some(at) = self.channels.iter().position(|w| w.link == index) {
+            // A bond's MAC address can change. A stale one in an ARP request would poison the real servers' caches.
+            self.channels[at].mac = link.mac.unwrap_or(self.channels[at].mac);
+            return Ok(Some(at));
+        }
+        let Some(channel) = EthernetChannel::open(&link, Arp::Replies)? else { return Ok(None) };
+        poll.add(&channel, token + self.channels.len() as u64, Interest::Read)?;
+        self.channels.push(channel);
+        Ok(Some(self.channels.len() - 1))
+    }
+}
+
+impl FrameProbe {
+    /// Returns true if a response certainly comes from the real server.
+    ///
+    /// A different source MAC may be another port of the server's bond, or a host to which a server without the VIP forwarded
+    /// the SYN. A one-hop SYN rules out the latter. It is not the default, because a real server may forward to a container.
+    fn is_answered_by(&self, mac: Mac, ack: u32) -> bool {
+        self.mac == Some(mac) || self.one_hop && ack == self.sequence.wrapping_add(1)
+    }
+
+    fn path(&self, own: Mac, mac: Mac) -> Path {
+        Path { own, mac, from: self.from, to: self.vip }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn other_mac_counts_only_for_one_hop_syn() {
+        let [own, other] = [1, 2].map(|last| Mac([2, 0, 0, 0, 0, last]));
+        let [from, vip] = ["10.0.0.101:61000", "10.0.0.100:80"].map(|at| at.parse::<Endpoint>().unwrap());
+        let (rip, mac) = ("10.0.0.1".parse().unwrap(), Some(own));
+        let first =
+            FrameProbe { check: 0, rip, channel: 0, from, vip, mac, sequence: u32::MAX, one_hop: false };
+        let second = FrameProbe { sequence: 0, one_hop: true, ..first };
+        assert_eq!([own, other].map(|mac| first.is_answered_by(mac, 0)), [true, false]);
+        assert_eq!([own, other].map(|mac| second.is_answered_by(mac, 1)), [true, true]);
+        assert!(!second.is_answered_by(other, 0), "a response to the first SYN");
+    }
+}

@@ -1,0 +1,97 @@
+//! `tcpcheck drain --wait`: waits until drained servers have no connections.
+
+use std::collections::BTreeSet;
+use std::io::{IsTerminal, Write, stdout};
+use std::time::Duration;
+
+use anyhow::bail;
+use lvs_core::addr::Endpoint;
+use lvs_core::draining::{self, Progress, RemainingConnections};
+use lvs_core::ipvs::table::ServiceKey;
+use lvs_core::ipvs::{Ipvs, ServerState};
+use lvs_core::sys::clock;
+use lvs_core::sys::netlink::ipvs::Client;
+use lvs_core::sys::output::stderr;
+use lvs_core::sys::poll::{Interest, Poll, Signals};
+use lvs_core::sys::terminal::Screen;
+use nix::sys::signal::Signal;
+
+use crate::drain::drain_list::{DrainList, DrainMode, Drained};
+use crate::monitor::manual_edits::edit;
+use crate::table::state_file::rule_line;
+
+/// How often the connections are counted.
+const INTERVAL: Duration = Duration::from_secs(1);
+
+/// A set of IPVS table entries, each identified by service and real server.
+pub(crate) type TableEntries = BTreeSet<(ServiceKey, Endpoint)>;
+
+/// Parses the daemon's response to a `places` request.
+pub(crate) fn parse_entries(answer: &str) -> impl Iterator<Item = (ServiceKey, Endpoint)> {
+    answer.lines().filter_map(|line| edit::entry_key(&rule_line(line)?))
+}
+
+/// Searches the kernel's table for a real server. It misses entries whose port differs from the configured one.
+pub(crate) fn find_in_table(drained: Drained) -> anyhow::Result<TableEntries> {
+    let list = DrainList::default().with(drained, DrainMode::Graceful);
+    let table = Client::open()?.read()?;
+    let places = table.services.iter().flat_map(|(key, entry)| entry.servers.keys().map(|at| (*key, *at)));
+    Ok(places.filter(|(_, endpoint)| list.contains(*endpoint)).collect())
+}
+
+/// Waits until these table entries have no connections, and returns the number of clients that persistence still binds.
+///
+/// Fails if the table cannot be read, or if the timeout expires or a signal arrives first.
+pub(crate) fn wait(drained: &[Drained], places: &TableEntries, timeout: Duration) -> anyhow::Result<u64> {
+    let signals = Signals::new(&[Signal::SIGINT, Signal::SIGTERM, Signal::SIGHUP])?;
+    let (mut client, mut poll) = (Client::open()?, Poll::new()?);
+    poll.add(&signals, 0, Interest::Read)?;
+    let started = clock::now();
+    let end = started + timeout;
+    let terminal = stdout().is_terminal();
+    let mut view = Progress::new(terminal, started, Some(end));
+    loop {
+        let (remaining, now) = (remaining(&mut client, places)?, clock::now());
+        let signal = signals.next()?;
+        let idle = remaining.active + remaining.inactive == 0;
+        if idle || now >= end || signal.is_some() {
+            Screen::write(view.clear().as_bytes())?;
+        }
+        if idle {
+            return Ok(remaining.persistent);
+        }
+        let why = match signal {
+            Some(signal) => format!("ended by {signal}"),
+            None if now >= end => format!("not drained within {}", draining::clock(timeout)),
+            None => {
+                match view.show(remaining, now) {
+                    Some(bar) if terminal => Screen::write(bar.as_bytes())?,
+                    // Standard output is reserved for results.
+                    Some(line) => stderr().write_all(line.as_bytes())?,
+                    None => {}
+                }
+                poll.wait(Some(end.min(now + INTERVAL)), &mut Vec::new())?;
+                continue;
+            }
+        };
+        let servers: Vec<_> = drained.iter().map(ToString::to_string).collect();
+        let servers = servers.join(" ");
+        bail!(
+            "{why}; left: {remaining}; {servers} stays drained; back to service: tcpcheck resume {servers}"
+        );
+    }
+}
+
+/// Counts the remaining connections of these table entries.
+fn remaining(client: &mut Client, places: &TableEntries) -> anyhow::Result<RemainingConnections> {
+    let services: BTreeSet<_> = places.iter().map(|(key, _)| key).collect();
+    let mut remaining = RemainingConnections::default();
+    for key in services {
+        client.servers(key, |server: ServerState| {
+            if places.contains(&(*key, server.endpoint)) {
+                remaining += RemainingConnections::from(&server);
+            }
+        })?;
+    }
+    Ok(remaining)
+}

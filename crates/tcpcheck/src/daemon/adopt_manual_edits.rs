@@ -1,0 +1,77 @@
+//! Adopts manual edits of the IPVS table. `ipvsctl` reports its edits immediately, and the next resync finds all others.
+
+use anyhow::anyhow;
+use lvs_core::ipvs::plan::Op;
+use lvs_core::ipvs::table::{Server, Table};
+use lvs_core::sys::clock;
+
+use crate::daemon::Daemon;
+use crate::daemon::hash_slots;
+use crate::daemon::reload_change_log::shortened;
+use crate::monitor::manual_edits::edit::{EditEffect, changes_real_server};
+use crate::table::backup_only::handover_may_zero_weights;
+use crate::table::state_file::rule_line;
+
+impl Daemon {
+    /// Adopts the edits that a resync found. Returns the new desired table, or `None` if all edits must be reverted.
+    pub(crate) fn adopt_manual_edits(&mut self, changes: &[Op]) -> Option<Table> {
+        if self.must_match_other_directors() {
+            return None;
+        }
+        // vrrpd may have set weights to 0 for a handover and crashed before restoring them.
+        let may_be_handover = handover_may_zero_weights(self.monitor.config());
+        let is_handover_weight =
+            |op: &&Op| may_be_handover && matches!(op, Op::EditServer(.., Server { weight: 0, .. }));
+        let kept = changes.iter().filter(|op| !is_handover_weight(op));
+        let kept = kept.filter_map(|op| Some(log_line(op, self.monitor.record_manual_edit(op)?))).collect();
+        shortened(kept).for_each(|line| log::info!("{line}"));
+        let mut want = self.monitor.table();
+        hash_slots::preserve(&self.monitor, &mut want);
+        Some(want)
+    }
+
+    /// Returns true with `--announce` or `--by-vip`, where the table must be consistent with other directors.
+    fn must_match_other_directors(&self) -> bool {
+        self.announcer.is_some() || self.local_vips.is_some()
+    }
+
+    /// Handles an edit that `ipvsctl` reports as a rule line. Returns a note on its effect, which may be empty.
+    pub(crate) fn handle_reported_edit(&mut self, line: &str) -> anyhow::Result<String> {
+        let op = rule_line(line).ok_or_else(|| anyhow!("'{line}' is not a rule line"))?;
+        let shares = self.must_match_other_directors();
+        let Some(table) = &mut self.table else { return Ok(String::new()) };
+        let now = clock::now();
+        let is_ours = match &op {
+            Op::Flush => self.monitor.all_keys().next().is_some(),
+            Op::AddServer(key, ..) | Op::EditServer(key, ..) | Op::DelServer(key, _) if shares => {
+                self.monitor.all_keys().any(|own| own == *key)
+            }
+            Op::DelService(key) | Op::EditService(key, _) => self.monitor.all_keys().any(|own| own == *key),
+            _ => false,
+        };
+        if is_ours {
+            table.record_cleared(&op);
+            // Give a script that recreates the services a full resync interval.
+            table.next_resync = now + table.interval;
+            let (soon, file) = (table.interval.as_secs_f64(), &self.args.config);
+            return Ok(format!(
+                "what {file} says comes back within {soon} s: change it there, then 'tcpcheck reload', or stop tcpcheck first"
+            ));
+        }
+        if !changes_real_server(&op) {
+            return Ok(String::new());
+        }
+        table.note(&op);
+        let effect = self.monitor.record_manual_edit(&op);
+        effect.iter().for_each(|effect| log::info!("{}", log_line(&op, *effect)));
+        self.apply_changes(now);
+        Ok(effect
+            .filter(|effect| *effect != EditEffect::AsConfigured)
+            .map(|effect| effect.to_string())
+            .unwrap_or_default())
+    }
+}
+
+fn log_line(op: &Op, effect: EditEffect) -> String {
+    format!("changed by hand: {op}: {effect}")
+}

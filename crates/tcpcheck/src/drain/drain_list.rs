@@ -1,0 +1,205 @@
+//! The list of drained servers. Its text format has one `ADDRESS[:PORT] [now]` per line.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+use std::net::IpAddr;
+use std::str::FromStr;
+
+use lvs_core::addr::Endpoint;
+use lvs_core::conf::Config;
+
+use crate::config::build_checks::servers;
+
+pub(crate) const MAX_FILE_BYTES: usize = 4 << 20;
+/// The maximum number of invalid lines, and of lines that match no server, reported for one drain file.
+pub(crate) const MAX_REPORTED_LINES: usize = 100;
+
+/// Selects one real server, or all real servers of a host.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Drained {
+    /// Every port of this address.
+    Host(IpAddr),
+    /// One port of an address.
+    Server(Endpoint),
+}
+
+/// The text names neither a real server nor a host.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("'{0}' is not a real server: ADDRESS:PORT or ADDRESS (10.0.0.1:80, 10.0.0.1, [2001:db8::1]:80)")]
+pub struct InvalidServer(String);
+
+impl FromStr for Drained {
+    type Err = InvalidServer;
+
+    fn from_str(text: &str) -> Result<Self, InvalidServer> {
+        let server = text.parse().map(Self::Server);
+        // An IPv6 address may have brackets even without a port.
+        let inner = text.strip_prefix('[').and_then(|t| t.strip_suffix(']')).filter(|t| t.contains(':'));
+        server
+            .or_else(|_| inner.unwrap_or(text).parse().map(Self::Host))
+            .map_err(|_| InvalidServer(text.to_owned()))
+    }
+}
+
+impl fmt::Display for Drained {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Host(addr) => addr.fmt(f),
+            Self::Server(endpoint) => endpoint.fmt(f),
+        }
+    }
+}
+
+/// How a drain treats the server's existing connections.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum DrainMode {
+    /// The server gets weight 0, and its connections continue.
+    Graceful,
+    /// The server is removed from the table, and its connections end.
+    Now,
+}
+
+/// All drained servers.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct DrainList(BTreeMap<Drained, DrainMode>);
+
+impl DrainList {
+    /// Parses a drain list, in which `#` starts a comment. Also returns the first invalid lines with their numbers.
+    pub fn parse(text: &str) -> (Self, Vec<(usize, InvalidServer)>) {
+        let (mut all, mut invalid) = (BTreeMap::new(), Vec::new());
+        for (number, line) in (1..).zip(text.lines()) {
+            let line = line.split('#').next().unwrap_or("").trim();
+            let now = line.strip_suffix("now").filter(|rest| rest.ends_with(char::is_whitespace));
+            let mode = if now.is_some() { DrainMode::Now } else { DrainMode::Graceful };
+            match now.unwrap_or(line).trim().parse() {
+                _ if line.is_empty() => {}
+                Ok(one) => drop(all.insert(one, mode)),
+                Err(why) if invalid.len() < MAX_REPORTED_LINES => invalid.push((number, why)),
+                Err(_) => {}
+            }
+        }
+        (Self(all), invalid)
+    }
+
+    /// Returns the entries that match no real server of a configuration.
+    pub fn unknown<'a>(&'a self, config: &'a Config) -> impl Iterator<Item = Drained> + 'a {
+        let known: BTreeSet<_> = servers(config)
+            .flat_map(|(_, _, s)| [Drained::Server(*s.endpoint), Drained::Host(s.endpoint.addr)])
+            .collect();
+        self.0.keys().copied().filter(move |one| !known.contains(one))
+    }
+
+    /// Returns the drain mode of a real server, if it or its whole host is drained.
+    pub fn mode(&self, endpoint: Endpoint) -> Option<DrainMode> {
+        let entries = [Drained::Server(endpoint), Drained::Host(endpoint.addr)];
+        entries.iter().filter_map(|one| self.0.get(one)).max().copied()
+    }
+
+    /// Returns true if a real server is drained.
+    pub fn contains(&self, endpoint: Endpoint) -> bool {
+        self.mode(endpoint).is_some()
+    }
+
+    /// Returns true if a resumed server remains drained because its whole host is.
+    pub fn still_drains(&self, one: Drained) -> bool {
+        matches!(one, Drained::Server(server) if self.contains(server))
+    }
+
+    /// Returns a copy with this entry added. The entry replaces those that it covers.
+    #[must_use]
+    pub fn with(&self, one: Drained, mode: DrainMode) -> Self {
+        let mut all = self.without(one);
+        all.0.insert(one, mode);
+        all
+    }
+
+    /// Returns a copy without this entry. Removing a host also removes the entries for its ports.
+    #[must_use]
+    pub fn without(&self, one: Drained) -> Self {
+        let covered = |d: &Drained| match (one, d) {
+            (Drained::Host(host), Drained::Server(server)) => server.addr == host,
+            _ => *d == one,
+        };
+        Self(self.0.iter().filter(|(d, _)| !covered(d)).map(|(d, mode)| (*d, *mode)).collect())
+    }
+}
+
+/// Formats the list with one entry per line.
+impl fmt::Display for DrainList {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.0.iter().try_for_each(|(server, mode)| match mode {
+            DrainMode::Graceful => writeln!(f, "{server}"),
+            DrainMode::Now => writeln!(f, "{server} now"),
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn parses_servers_hosts_and_comments() {
+        let (list, invalid) =
+            DrainList::parse("10.0.0.1:80 # disk\n\n# all of it\n10.0.0.2\n[2001:db8::1]:443\n");
+        assert_eq!(invalid, []);
+        let covered = |text: &str| list.contains(text.parse().unwrap());
+        assert!(covered("10.0.0.1:80") && covered("10.0.0.2:1") && covered("[2001:db8::1]:443"));
+        assert!(!covered("10.0.0.1:81") && !covered("10.0.0.3:80"));
+        assert_eq!(DrainList::parse(&list.to_string()).0, list);
+    }
+
+    #[test]
+    fn parses_now_suffix() {
+        let (list, invalid) = DrainList::parse("10.0.0.1:80 now\n10.0.0.2\n10.0.0.2:80\tnow # disk\n");
+        assert_eq!(invalid, []);
+        let mode = |list: &DrainList, text: &str| list.mode(text.parse().unwrap());
+        assert_eq!(mode(&list, "10.0.0.1:80"), Some(DrainMode::Now));
+        assert_eq!(mode(&list, "10.0.0.2:80"), Some(DrainMode::Now));
+        assert_eq!(mode(&list, "10.0.0.2:81"), Some(DrainMode::Graceful));
+        assert_eq!(DrainList::parse(&list.to_string()).0, list);
+        // The latest command wins.
+        let graceful = list.with("10.0.0.2".parse().unwrap(), DrainMode::Graceful);
+        assert_eq!(mode(&graceful, "10.0.0.2:80"), Some(DrainMode::Graceful));
+        assert_eq!(DrainList::parse("now\n10.0.0.1:80now\n").1.len(), 2);
+    }
+
+    #[test]
+    fn ipv6_host_may_have_brackets() {
+        let host = "fd00::102".parse::<Drained>();
+        assert_eq!("[fd00::102]".parse::<Drained>(), host);
+        assert_eq!(host.unwrap().to_string(), "fd00::102");
+        for invalid in ["[10.0.0.1]", "[fd00::102", "fd00::102]", "[]"] {
+            assert!(invalid.parse::<Drained>().is_err(), "{invalid}");
+        }
+    }
+
+    #[test]
+    fn invalid_lines_are_reported_and_skipped() {
+        let (list, invalid) = DrainList::parse("10.0.0.1:80\nweb1\n\n10.0.0.2 10.0.0.3\n10.0.0.4\n");
+        assert_eq!(list.to_string(), "10.0.0.4\n10.0.0.1:80\n");
+        assert_eq!(invalid.iter().map(|(line, _)| *line).collect::<Vec<_>>(), [2, 4]);
+        assert!(invalid[0].1.to_string().contains("'web1'"), "{invalid:?}");
+    }
+
+    #[test]
+    fn finds_entries_without_a_server() {
+        let text = "virtual_server 10.0.0.100 80 {\nreal_server 10.0.0.1 80 {\n}\n}\n";
+        let (config, _) = lvs_core::conf::parse(
+            "f",
+            text.as_bytes(),
+            &mut lvs_core::conf::NoFiles,
+            &lvs_core::conf::Env::default(),
+        );
+        let (list, _) = DrainList::parse("10.0.0.1\n10.0.0.1:80\n10.0.0.1:81\n10.0.0.2\n");
+        let unknown: Vec<_> = list.unknown(&config).map(|d| d.to_string()).collect();
+        assert_eq!(unknown, ["10.0.0.2", "10.0.0.1:81"]);
+    }
+
+    #[test]
+    fn resuming_a_host_resumes_its_ports() {
+        let list = DrainList::parse("10.0.0.1:80\n10.0.0.1\n10.0.0.2:80\n").0;
+        assert_eq!(list.without("10.0.0.1".parse().unwrap()).to_string(), "10.0.0.2:80\n");
+        assert_eq!(list.without("10.0.0.2:80".parse().unwrap()).to_string(), "10.0.0.1\n10.0.0.1:80\n");
+    }
+}

@@ -1,0 +1,83 @@
+//! Records the suspects that [`crate::passive`] reports, and applies its diversion rule to the state of the servers.
+
+use lvs_core::time::Time;
+
+use super::{Monitor, MonitoredCheck};
+use crate::checks::outcome::Reason;
+use crate::config::build_checks::ServerId;
+use crate::monitor::event::EventKind;
+use crate::passive::diversion::{self, Evidence, Member};
+
+impl MonitoredCheck {
+    /// Returns why the servers of this check are suspects, if they are. A server that is down is not a suspect.
+    pub(crate) fn suspicion(&self) -> Option<&Reason> {
+        self.suspicion.as_deref().filter(|_| self.state.is_up())
+    }
+}
+
+impl Monitor {
+    /// Sets or clears the suspicion of a check. The next regular attempt that passes also clears it.
+    pub(crate) fn set_suspicion(&mut self, check: u32, reason: Option<Reason>) {
+        let Some(watched) = self.checks.get_mut(check as usize).and_then(Option::as_mut) else { return };
+        watched.suspicion = reason.map(Box::new);
+        self.dirty.extend(watched.servers.iter().map(|id| id.vs));
+    }
+
+    /// Makes the next regular attempt of a check due now, if its schedule allows that. Returns true if it did.
+    pub(crate) fn start_retries_early(&mut self, check: u32, now: Time) -> bool {
+        let watched = self.checks.get_mut(check as usize).and_then(Option::as_mut);
+        let running = watched.filter(|c| c.servers.iter().any(|id| !self.suspended.contains(&id.vs)));
+        running.is_some_and(|check| check.state.start_retries_early(now))
+    }
+
+    /// Returns why a real server is a suspect, if it is one.
+    pub(crate) fn suspicion(&self, id: ServerId) -> Option<&Reason> {
+        let reasons = self.checks_of(id).filter_map(MonitoredCheck::suspicion);
+        reasons.min_by_key(|reason| **reason != Reason::Refused)
+    }
+
+    /// Iterates over the checks of a virtual server whose fast probes have failed.
+    pub(crate) fn suspected_checks(&self, vs: u32) -> impl Iterator<Item = &MonitoredCheck> {
+        let servers = (0..self.servers[vs as usize].len() as u32).map(move |rs| ServerId { vs, rs });
+        servers.flat_map(|id| self.checks_of(id)).filter(|check| check.suspicion().is_some())
+    }
+
+    /// Decides which suspects of a virtual server are diverted, and adds an event for each change.
+    pub(super) fn settle_suspicions(&mut self, vs: u32) {
+        let diverted = self.diverted(vs);
+        let has_persistence = self.config.virtual_servers[vs as usize].persistence.is_some();
+        for index in 0..self.servers[vs as usize].len() {
+            let is_diverted = diverted.contains(&index);
+            let health = &mut self.health.services[vs as usize].servers[index];
+            if std::mem::replace(&mut health.suspected, is_diverted) == is_diverted {
+                continue;
+            }
+            let id = ServerId { vs, rs: index as u32 };
+            let (is_up, endpoint) = (health.up, self.endpoint(id));
+            match self.suspicion(id).cloned().filter(|_| is_diverted) {
+                Some(why) => self.add_event(vs, EventKind::Suspected(id, endpoint, why, has_persistence)),
+                None if is_up => self.add_event(vs, EventKind::Cleared(id, endpoint)),
+                // Going down has an event of its own.
+                None => {}
+            }
+        }
+    }
+
+    /// Returns the indexes of the servers to divert. They count towards `--brake` together with the servers that are down.
+    fn diverted(&self, vs: u32) -> Vec<usize> {
+        let config = &self.config.virtual_servers[vs as usize];
+        let health = &self.health.services[vs as usize].servers;
+        let member = |index: usize| {
+            let id = ServerId { vs, rs: index as u32 };
+            let counted =
+                Some(health[index].quorum_weight(&config.real_servers[index])).filter(|w| *w > 0)?;
+            let weight = self.manual_weight(id).map_or(counted, u64::from);
+            let evidence = |c: &MonitoredCheck| Some(Evidence::of(c.suspicion()?, c.state.failing_for()));
+            let evidence = self.checks_of(id).filter_map(evidence).max();
+            (weight > 0).then_some(Member { index, weight, evidence, is_diverted: health[index].suspected })
+        };
+        let members: Vec<_> = (0..health.len()).filter_map(member).collect();
+        let down = health.iter().filter(|server| !server.up).count();
+        diversion::select(config, &members, self.max_removed(vs as usize).saturating_sub(down))
+    }
+}

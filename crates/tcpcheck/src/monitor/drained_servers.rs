@@ -1,0 +1,67 @@
+//! Applies the drain list to the monitor. A drained server gets weight 0, or with `--now` leaves the table.
+
+use lvs_core::addr::Endpoint;
+use lvs_core::conf::model::VirtualServer;
+use lvs_core::desired::{self, ServerHealth};
+use lvs_core::ipvs::table::ServiceKey;
+use lvs_core::time::Time;
+
+use crate::config::build_checks::{ServerId, servers};
+use crate::drain::drain_list::{DrainList, DrainMode, Drained};
+use crate::monitor::Monitor;
+use crate::monitor::event::EventKind;
+
+impl Monitor {
+    /// The list of drained servers.
+    pub(crate) fn drains(&self) -> &DrainList {
+        &self.drains
+    }
+
+    /// Returns the indexes of the virtual servers that contain this real server.
+    pub(crate) fn services_with(&self, server: Drained) -> impl Iterator<Item = usize> {
+        let list = DrainList::default().with(server, DrainMode::Graceful);
+        let covered = move |vs: &VirtualServer| vs.real_servers.iter().any(|s| list.contains(*s.endpoint));
+        self.config
+            .virtual_servers
+            .iter()
+            .enumerate()
+            .filter(move |(_, vs)| covered(vs))
+            .map(|(index, _)| index)
+    }
+
+    /// Returns the IPVS table entries of a real server. Their ports may differ from the configured one.
+    pub(crate) fn places(&self, server: Drained) -> impl Iterator<Item = (ServiceKey, Endpoint)> {
+        let list = DrainList::default().with(server, DrainMode::Graceful);
+        let covered = servers(&self.config).filter(move |(_, _, s)| list.contains(*s.endpoint));
+        covered.flat_map(|(id, _, s)| {
+            let keys = self.keys[id.vs as usize].iter();
+            keys.map(|key| (*key, desired::table_endpoint(*s.endpoint, *s.forward, key)))
+        })
+    }
+
+    /// Replaces the drain list and adds an event for each server whose state changes.
+    pub(crate) fn set_drains(&mut self, drains: DrainList, now: Time) {
+        self.drains = drains;
+        for v in 0..self.config.virtual_servers.len() {
+            for r in 0..self.config.virtual_servers[v].real_servers.len() {
+                let endpoint = *self.config.virtual_servers[v].real_servers[r].endpoint;
+                let mode = self.drains.mode(endpoint);
+                let h: &mut ServerHealth = &mut self.health.services[v].servers[r];
+                let before = (h.drained, h.removed);
+                (h.drained, h.removed) = (mode.is_some(), mode == Some(DrainMode::Now));
+                if before != (h.drained, h.removed) {
+                    self.servers[v][r].drain_changed = now;
+                    let id = ServerId { vs: v as u32, rs: r as u32 };
+                    self.dirty.insert(id.vs);
+                    let kind = match mode {
+                        Some(DrainMode::Graceful) => EventKind::Drained,
+                        Some(DrainMode::Now) => EventKind::Removed,
+                        None => EventKind::Resumed,
+                    };
+                    self.forget_manual_edits(id);
+                    self.add_event(id.vs, kind(id, endpoint));
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,294 @@
+//! Initializes the monitor from the kernel's existing table and the state that the previous daemon saved.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use lvs_core::conf::Config;
+use lvs_core::conf::model::VirtualServer;
+use lvs_core::desired::{self, Health, ServerHealth, ServiceHealth};
+use lvs_core::ipvs::plan::Op;
+use lvs_core::ipvs::table::{ServiceKey, Table};
+use lvs_core::time::Time;
+
+use super::{Monitor, MonitoredCheck, Server, slow_start};
+use crate::checks::Task;
+use crate::checks::latency_histogram::Histogram;
+use crate::checks::outcome::RequestedWeight;
+use crate::checks::up_down_state::{CheckState, InitialState};
+use crate::config::build_checks::{ConfiguredCheck, ServerId, configured_checks, servers};
+use crate::config::options::Options;
+use crate::drain::drain_list::{DrainList, DrainMode};
+use crate::monitor::event::EventKind;
+use crate::monitor::manual_edits::edit;
+use crate::scale_out::untried::DeferredServices;
+
+/// An instruction from the monitor to the engine.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum EngineCommand {
+    /// Run the check with this number, starting at this time.
+    Start(u32, Time),
+    /// Stop the check with this number.
+    Stop(u32),
+}
+
+/// The state that a new daemon takes over from the previous one.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct SavedState {
+    /// The services that the daemon owned, so that those no longer configured can be removed.
+    pub owned: BTreeSet<ServiceKey>,
+    /// The list of drained servers.
+    pub drains: DrainList,
+    /// The manual edits in effect, each with the server's configured weight at that time.
+    pub edits: Vec<(Op, Option<u32>)>,
+    /// The servers that were drained before the restart. Their weight of 0 was not requested by a check.
+    pub drained_before: DrainList,
+    /// True if any weight of 0 may be temporary, set by `--by-vip` or a vrrpd handover and not by a check.
+    pub zero_weights_are_temporary: bool,
+}
+
+impl SavedState {
+    /// Removes and returns the owned services that are not in this configuration.
+    pub(crate) fn forget_others(&mut self, config: &Config) -> Vec<ServiceKey> {
+        let ours: BTreeSet<_> = desired::keys(config).into_iter().flatten().collect();
+        let (ours, others) = std::mem::take(&mut self.owned).into_iter().partition(|key| ours.contains(key));
+        self.owned = ours;
+        BTreeSet::into_iter(others).collect()
+    }
+}
+
+/// Returns whether a real server was up before the current configuration, or `None` if the server is new.
+pub(super) type WasUp<'a> = &'a dyn Fn(ServerId) -> Option<bool>;
+
+impl Monitor {
+    /// Creates the monitor from the kernel's existing table `found`.
+    ///
+    /// Real servers in the table start as up, those missing from an existing service start as down, and those of other
+    /// services are new. `seed` spreads the first attempts.
+    pub(crate) fn start(
+        mut config: Config,
+        options: Options,
+        saved_state: SavedState,
+        found: &Table,
+        seed: u64,
+        now: Time,
+    ) -> (Self, Vec<EngineCommand>) {
+        let keys = desired::keys(&config);
+        let reserved = desired::reserved(&config);
+        let (kept, gone) = saved_state.owned.into_iter().partition(|key| reserved.holds(key));
+        let each = config.virtual_servers.iter().zip(&keys);
+        let serving: Vec<_> = each.clone().map(|(vs, keys)| desired::serving(vs, keys, found)).collect();
+        let weights: Vec<_> = each.map(|(vs, keys)| desired::table_weights(vs, keys, found)).collect();
+        let mut monitor = Self {
+            gone,
+            reserved: kept,
+            options,
+            keys: Vec::new(),
+            health: Health::default(),
+            servers: Vec::new(),
+            checks: Vec::new(),
+            drains: saved_state.drains,
+            edits: edit::ManualEdits::default(),
+            dirty: BTreeSet::new(),
+            events: Vec::new(),
+            slow_starts: slow_start::SlowStarts::default(),
+            latencies: Histogram::default(),
+            failures: 0,
+            suspended: BTreeSet::new(),
+            deferred: DeferredServices::default(),
+            config: Arc::default(),
+        };
+        // A server that the administrator removed is missing from the table but is not down.
+        let changed = manually_edited(&config, &keys, &saved_state.edits);
+        let removed: BTreeSet<_> = servers(&config)
+            .filter(|(_, _, s)| monitor.drains.mode(*s.endpoint) == Some(DrainMode::Now))
+            .map(|(id, ..)| id)
+            .chain(changed.iter().copied())
+            .collect();
+        let known = |id: ServerId| {
+            serving[id.vs as usize].as_ref().map(|s| s[id.rs as usize] || removed.contains(&id))
+        };
+        let wanted = configured_checks(&config, &monitor.options);
+        drop_checks(&mut config);
+        let checks: Vec<_> = wanted.into_iter().map(|w| monitor.new_check(w, &known, seed, now)).collect();
+        let quorum = |v: usize| serving[v].as_ref().is_some_and(|s| s.contains(&true));
+        monitor.set_config(config, keys, &quorum, now);
+        monitor.record_serving(&serving);
+        monitor.checks.reserve_exact(checks.len());
+        let commands = (0..).zip(checks).map(|(number, w)| monitor.add_check(number, w)).collect();
+        monitor.keep_weights(|monitor, id| {
+            let is_own = !changed.contains(&id) && !monitor.drains.contains(monitor.endpoint(id));
+            let weight = weights[id.vs as usize].as_ref()?[id.rs as usize]?;
+            let serves = serving[id.vs as usize].as_ref()?[id.rs as usize];
+            let is_temporary = saved_state.zero_weights_are_temporary
+                || saved_state.drained_before.contains(monitor.endpoint(id));
+            Some(weight).filter(|weight| is_own && serves && !(is_temporary && *weight == 0))
+        });
+        monitor.update_all();
+        monitor.restore_manual_edits(saved_state.edits, found);
+        monitor.continue_slow_starts(&weights, now);
+        (0..serving.len()).filter(|v| serving[*v].is_none()).for_each(|v| monitor.add_initial_sorry_event(v));
+        if *monitor.config.global.rs_init_notifies {
+            monitor.add_initial_up_events();
+        }
+        (monitor, commands)
+    }
+
+    /// Records which servers get clients in the kernel's existing table.
+    fn record_serving(&mut self, serving: &[Option<Vec<bool>>]) {
+        let found = serving.iter().map(|s| s.iter().flatten().copied());
+        for (servers, found) in self.servers.iter_mut().zip(found) {
+            servers.iter_mut().zip(found).for_each(|(server, serves)| server.serves = serves);
+        }
+    }
+
+    /// Adds the event of a new virtual server whose sorry server takes over at once, as keepalived does. A new virtual server
+    /// without a sorry server has no event until its quorum changes.
+    fn add_initial_sorry_event(&mut self, v: usize) {
+        let vs = &self.config.virtual_servers[v];
+        let gained = self.health.services[v].clone().update_quorum(vs) == Some(true);
+        if !gained && vs.sorry.is_some() {
+            self.add_event(v as u32, EventKind::QuorumLost(true));
+        }
+    }
+
+    /// Adds an event for every real server that is up at startup (`rs_init_notifies`).
+    fn add_initial_up_events(&mut self) {
+        let config = Arc::clone(&self.config);
+        for (id, _, server) in servers(&config) {
+            if self.health.services[id.vs as usize].servers[id.rs as usize].up {
+                self.add_event(id.vs, EventKind::Found(id, *server.endpoint));
+            }
+        }
+    }
+
+    /// Creates the state of a check that has no predecessor.
+    pub(super) fn new_check(
+        &self,
+        wanted: ConfiguredCheck,
+        known: WasUp<'_>,
+        seed: u64,
+        now: Time,
+    ) -> MonitoredCheck {
+        let ConfiguredCheck { key, servers } = wanted;
+        let initial_state = match initial_state(key.alpha, servers.iter().map(|id| known(*id))) {
+            // Without BIRD the check would never pass. With BIRD, a session that is down is reported immediately.
+            InitialState::Dead if matches!(*key.task, Task::Bfd(_)) && !key.alpha => InitialState::Assumed,
+            other => other,
+        };
+        // Vary the seed, so that adjacent servers are not checked at the same time.
+        let first = servers.first().map_or(0, |id| u64::from(id.vs) << 32 | u64::from(id.rs));
+        let seed = seed ^ first.wrapping_mul(0x2545_f491_4f6c_dd1d);
+        let state = CheckState::new(Arc::clone(&key.schedule), initial_state, seed, now);
+        MonitoredCheck {
+            key,
+            servers,
+            state,
+            last: None,
+            passed: 0,
+            failed: 0,
+            weight: None,
+            suspicion: None,
+        }
+    }
+
+    /// Adds a check under an unused number and returns the command that starts it.
+    pub(super) fn add_check(&mut self, number: u32, watched: MonitoredCheck) -> EngineCommand {
+        for id in watched.servers.iter() {
+            self.servers[id.vs as usize][id.rs as usize].checks.push(number);
+        }
+        let due = watched.state.due();
+        if self.checks.len() <= number as usize {
+            self.checks.resize_with(number as usize + 1, || None);
+        }
+        self.checks[number as usize] = Some(watched);
+        EngineCommand::Start(number, due)
+    }
+
+    /// Makes a configuration active. The caller adds its checks afterwards.
+    pub(super) fn set_config(
+        &mut self,
+        config: Config,
+        keys: Vec<Vec<ServiceKey>>,
+        quorum: &dyn Fn(usize) -> bool,
+        now: Time,
+    ) {
+        let blank = Server { changed: now, drain_changed: now, ..Server::default() };
+        let all = config.virtual_servers.iter();
+        self.servers = all.clone().map(|vs| vec![blank.clone(); vs.real_servers.len()]).collect();
+        let health = all.enumerate().map(|(v, vs)| ServiceHealth {
+            quorum: quorum(v),
+            servers: vec![ServerHealth::new(true); vs.real_servers.len()],
+        });
+        self.health = Health { services: health.collect() };
+        for key in keys.iter().flatten() {
+            self.gone.remove(key);
+            self.reserved.remove(key);
+        }
+        self.dirty = (0..config.virtual_servers.len() as u32).collect();
+        (self.config, self.keys) = (Arc::new(config), keys);
+    }
+
+    /// Preserves the previous weights until a check that sets weights has passed. Falling back to the configured
+    /// weight in the meantime would move clients.
+    pub(super) fn keep_weights(&mut self, previous: impl Fn(&Self, ServerId) -> Option<u32>) {
+        let config = Arc::clone(&self.config);
+        for (id, _, server) in servers(&config) {
+            let is_new =
+                |c: &MonitoredCheck| c.key.task.sets_weights() && c.last.is_none() && c.weight.is_none();
+            let mut checks = self.servers[id.vs as usize][id.rs as usize].checks.iter().copied();
+            let Some(number) = checks.find(|n| self.check(*n).is_some_and(is_new)) else { continue };
+            let Some(previous) = previous(self, id) else { continue };
+            let configured = *server.weight;
+            let offset = i64::from(previous) - i64::from(self.weight(id).unwrap_or(configured));
+            if let Some(check) = self.checks[number as usize].as_mut().filter(|_| offset != 0) {
+                // Other servers that share the check may have different configured weights.
+                check.weight = Some(match &*check.key.task {
+                    Task::File(_) => RequestedWeight::Added(offset),
+                    _ => RequestedWeight::Is(u32::try_from(i64::from(configured) + offset).unwrap_or(0)),
+                });
+            }
+        }
+    }
+
+    /// Sets the state of every real server from its checks and the list of drained servers.
+    pub(super) fn update_all(&mut self) {
+        let config = Arc::clone(&self.config);
+        for (id, _, server) in servers(&config) {
+            let up = self.checks_of(id).all(|c| c.state.is_up());
+            let unproven = self.checks_of(id).any(|c| c.state.is_unproven());
+            self.servers[id.vs as usize][id.rs as usize].unproven = unproven;
+            let weight = self.weight(id);
+            let mode = self.drains.mode(*server.endpoint);
+            let (drained, removed) = (mode.is_some(), mode == Some(DrainMode::Now));
+            let h = &mut self.health.services[id.vs as usize].servers[id.rs as usize];
+            *h = ServerHealth { drained, removed, weight, ..ServerHealth::new(up) };
+        }
+    }
+}
+
+/// Frees the configuration's check blocks, which are most of its memory. Call it after [`configured_checks`].
+pub(super) fn drop_checks(config: &mut Config) {
+    config.virtual_servers.iter_mut().for_each(VirtualServer::drop_checks);
+}
+
+/// Returns the configured real servers that have manual edits.
+fn manually_edited(
+    config: &Config,
+    keys: &[Vec<ServiceKey>],
+    changes: &[(Op, Option<u32>)],
+) -> BTreeSet<ServerId> {
+    let owners = edit::owners(keys);
+    let places = changes.iter().filter_map(|(op, _)| edit::entry_key(op));
+    places.filter_map(|entry_key| edit::find(config, *owners.get(&entry_key.0)?, entry_key)).collect()
+}
+
+/// Returns the initial state of a check, given whether its servers were up before.
+fn initial_state(alpha: bool, servers: impl Iterator<Item = Option<bool>>) -> InitialState {
+    let known: Vec<_> = servers.flatten().collect();
+    match (known.contains(&true), known.is_empty() && !alpha) {
+        (true, _) => InitialState::Alive,
+        (false, true) => InitialState::Assumed,
+        (false, false) if known.is_empty() => InitialState::Unproven,
+        (false, false) => InitialState::Dead,
+    }
+}

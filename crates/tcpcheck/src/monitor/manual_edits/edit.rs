@@ -1,0 +1,139 @@
+//! Tracks manual edits of the IPVS table, such as `ipvsadm -e ... -w 0`.
+//!
+//! As in keepalived, an edit lasts until the real server goes down or its configured weight changes.
+
+use std::collections::{BTreeMap, HashMap};
+use std::fmt;
+
+use lvs_core::addr::Endpoint;
+use lvs_core::conf::Config;
+use lvs_core::conf::model::RealServer;
+use lvs_core::desired;
+use lvs_core::ipvs::plan::Op;
+use lvs_core::ipvs::table::{Server, ServiceKey, Table};
+
+use crate::config::build_checks::ServerId;
+
+/// The manual edits in effect, keyed by service and real server.
+#[derive(Debug, Default)]
+pub(crate) struct ManualEdits {
+    pub changes: BTreeMap<(ServiceKey, Endpoint), Change>,
+    /// True if the edits have changed since the state file was written.
+    pub is_unsaved: bool,
+}
+
+/// A manual edit of one table entry.
+#[derive(Clone, Debug)]
+pub(crate) struct Change {
+    /// A weight change, a deletion, or the addition of a server that is not configured.
+    pub op: Op,
+    /// The real server, if it is configured.
+    pub id: Option<ServerId>,
+}
+
+/// The effect of a manual edit. The endpoint is the configured one, which `tcpcheck drain` accepts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum EditEffect {
+    /// The server matches the configuration again.
+    AsConfigured,
+    /// The server keeps this weight.
+    Keeps(Endpoint, u32),
+    /// The server stays out of the table.
+    StaysOut(Endpoint),
+    /// The server is not configured. It stays in the table without health checks.
+    Unchecked(Endpoint),
+    /// The edit is reverted because the server is down.
+    Down(Endpoint),
+    /// The edit is reverted because the server is drained.
+    Drained(Endpoint),
+    /// The edit is reverted because the quorum controls the sorry server.
+    Sorry(Endpoint),
+}
+
+impl fmt::Display for EditEffect {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::AsConfigured => f.write_str("the real server matches the configuration again"),
+            Self::Keeps(e, 0) => write!(
+                f,
+                "{e} keeps weight 0 until it gets another one or has been down; 'tcpcheck drain {e}' also outlasts an outage"
+            ),
+            Self::Keeps(e, weight) => {
+                write!(
+                    f,
+                    "{e} keeps weight {weight} until it gets another one or has been down; edit the configuration to make it permanent"
+                )
+            }
+            Self::StaysOut(e) => write!(
+                f,
+                "{e} stays out until it is added again or has been down; 'tcpcheck drain {e} --now' also outlasts an outage"
+            ),
+            Self::Unchecked(e) => {
+                write!(f, "{e} stays without health checks: it is not in the configuration")
+            }
+            Self::Down(e) => write!(f, "{e} is down: it comes back by itself once its checks pass"),
+            Self::Drained(e) => {
+                write!(f, "{e} stays drained: 'tcpcheck resume {e}' puts it back into service")
+            }
+            Self::Sorry(e) => {
+                write!(f, "{e} is the sorry server: the quorum decides whether it is in the table")
+            }
+        }
+    }
+}
+
+/// Maps each IPVS service to the index of its virtual server.
+pub(crate) fn owners(keys: &[Vec<ServiceKey>]) -> HashMap<ServiceKey, u32> {
+    (0..).zip(keys).flat_map(|(vs, keys)| keys.iter().map(move |key| (*key, vs))).collect()
+}
+
+/// Returns the configured real server that corresponds to a table entry of virtual server `vs`.
+pub(crate) fn find(config: &Config, vs: u32, (key, endpoint): (ServiceKey, Endpoint)) -> Option<ServerId> {
+    let servers = &config.virtual_servers[vs as usize].real_servers;
+    let rs = servers.iter().position(|s| desired::table_endpoint(*s.endpoint, *s.forward, &key) == endpoint);
+    rs.map(|rs| ServerId { vs, rs: rs as u32 })
+}
+
+/// Returns the table entry of a real server with weight 0.
+pub(crate) fn zero_weight(server: &RealServer) -> Server {
+    let (upper, lower) = (*server.upper, *server.lower);
+    Server { upper, lower, ..Server::new(*server.forward, 0) }
+}
+
+/// Returns true if an operation adds, edits or deletes a real server.
+pub(crate) fn changes_real_server(op: &Op) -> bool {
+    entry_key(op).is_some()
+}
+
+/// Returns the service and real server that an operation changes, if it changes a real server.
+pub(crate) fn entry_key(op: &Op) -> Option<(ServiceKey, Endpoint)> {
+    match op {
+        Op::AddServer(key, endpoint, _) | Op::EditServer(key, endpoint, _) | Op::DelServer(key, endpoint) => {
+            Some((*key, *endpoint))
+        }
+        _ => None,
+    }
+}
+
+/// Returns the configured weight of a real server.
+pub(crate) fn configured_weight(config: &Config, id: ServerId) -> u32 {
+    *config.virtual_servers[id.vs as usize].real_servers[id.rs as usize].weight
+}
+
+/// Returns true if an edit was undone while the daemon was stopped. An empty service was flushed, which undoes nothing.
+pub(crate) fn is_undone(
+    op: &Op,
+    weight: Option<u32>,
+    found: &Table,
+    (key, endpoint): (ServiceKey, Endpoint),
+) -> bool {
+    let Some(entry) = found.services.get(&key).filter(|entry| !entry.servers.is_empty()) else {
+        return false;
+    };
+    let actual = entry.servers.get(&endpoint).map(|server| server.weight);
+    match op {
+        Op::AddServer(..) => actual.is_none(),
+        Op::DelServer(..) => actual.is_some(),
+        _ => actual == weight,
+    }
+}

@@ -1,0 +1,372 @@
+//! Records manual edits of the IPVS table in the monitor, and applies them to the desired table.
+
+use lvs_core::addr::Endpoint;
+use lvs_core::conf::Config;
+use lvs_core::desired;
+use lvs_core::ipvs::plan::Op;
+use lvs_core::ipvs::table::{ServiceKey, Table};
+
+use crate::config::build_checks::ServerId;
+use crate::drain::drain_list::{DrainList, DrainMode, Drained};
+use crate::monitor::Monitor;
+use crate::monitor::manual_edits::edit::{
+    Change, EditEffect, configured_weight, entry_key, find, is_undone, owners, zero_weight,
+};
+
+impl Monitor {
+    /// Iterates over the manual edits in effect, each with the server's configured weight if it has one.
+    pub(crate) fn manual_edits(&self) -> impl Iterator<Item = (&Op, Option<u32>)> {
+        let weight = |id| configured_weight(&self.config, id);
+        self.edits.changes.values().map(move |change| (&change.op, change.id.map(weight)))
+    }
+
+    /// Iterates over the manual edits in the services of one virtual server.
+    pub(crate) fn manual_edits_in(&self, vs: usize) -> impl Iterator<Item = &Op> {
+        let own = self.edits.changes.iter().filter(move |((key, _), _)| self.keys[vs].contains(key));
+        own.map(|(_, change)| &change.op)
+    }
+
+    /// Returns true if the manual edits have changed since the last call.
+    pub(crate) fn take_manual_edits_changed(&mut self) -> bool {
+        std::mem::take(&mut self.edits.is_unsaved)
+    }
+
+    /// Returns the manually set weight of a real server if it is the same in all its services. A deletion counts as 0.
+    pub(crate) fn manual_weight(&self, id: ServerId) -> Option<u32> {
+        if self.edits.changes.is_empty() {
+            return None;
+        }
+        let server = &self.config.virtual_servers[id.vs as usize].real_servers[id.rs as usize];
+        let (endpoint, forward) = (*server.endpoint, *server.forward);
+        let keys =
+            self.keys[id.vs as usize].iter().filter(|key| forward.reaches(key.family(), endpoint.addr));
+        let mut weights = keys.map(|key| {
+            match &self.edits.changes.get(&(*key, desired::table_endpoint(endpoint, forward, key)))?.op {
+                Op::EditServer(.., given) => Some(given.weight),
+                _ => Some(0),
+            }
+        });
+        let first = weights.next()?;
+        first.filter(|_| weights.all(|weight| weight == first))
+    }
+
+    /// Returns true if manual edits keep new clients from a real server in all its services.
+    pub(crate) fn is_manually_idle(&self, id: ServerId) -> bool {
+        self.manual_weight(id) == Some(0)
+    }
+
+    /// Records a manual edit of a real server and returns its effect, or `None` if the service is not configured.
+    pub(crate) fn record_manual_edit(&mut self, op: &Op) -> Option<EditEffect> {
+        let entry_key = entry_key(op)?;
+        let vs = self.keys.iter().position(|keys| keys.contains(&entry_key.0))? as u32;
+        let id = find(&self.config, vs, entry_key);
+        // Reapply the service, which reverts any part of the edit that is not kept.
+        self.dirty.insert(vs);
+        self.edits.is_unsaved = true;
+        self.edits.changes.remove(&entry_key);
+        let (op, effect) = self.classify_edit(op, entry_key, vs, id);
+        if let Some(op) = op {
+            self.edits.changes.insert(entry_key, Change { op, id });
+        }
+        Some(effect)
+    }
+
+    /// Returns the part of an edit that is kept, and the effect to report.
+    fn classify_edit(
+        &self,
+        op: &Op,
+        (key, endpoint): (ServiceKey, Endpoint),
+        vs: u32,
+        id: Option<ServerId>,
+    ) -> (Option<Op>, EditEffect) {
+        let given = if let Op::AddServer(.., server) | Op::EditServer(.., server) = op {
+            Some(*server)
+        } else {
+            None
+        };
+        let vs = &self.config.virtual_servers[vs as usize];
+        let Some(id) = id else {
+            let sorry = vs
+                .sorry
+                .as_ref()
+                .filter(|s| desired::table_endpoint(*s.endpoint, *s.forward, &key) == endpoint);
+            return match given {
+                _ if sorry.is_some() => (None, EditEffect::Sorry(endpoint)),
+                Some(server) => (Some(Op::AddServer(key, endpoint, server)), EditEffect::Unchecked(endpoint)),
+                None => (None, EditEffect::AsConfigured),
+            };
+        };
+        let server = &vs.real_servers[id.rs as usize];
+        let health = &self.health.services[id.vs as usize].servers[id.rs as usize];
+        let own = *server.endpoint;
+        match given {
+            _ if health.drained => (None, EditEffect::Drained(own)),
+            _ if !health.up => (None, EditEffect::Down(own)),
+            None => (Some(Op::DelServer(key, endpoint)), EditEffect::StaysOut(own)),
+            // A dynamic weight from a check takes precedence over the configured one.
+            Some(given) if given.weight == health.weight.unwrap_or(*server.weight) => {
+                (None, EditEffect::AsConfigured)
+            }
+            Some(given) => (Some(Op::EditServer(key, endpoint, given)), EditEffect::Keeps(own, given.weight)),
+        }
+    }
+
+    /// Applies the manual edits to the desired services.
+    pub(crate) fn apply_manual_edits(&self, want: &mut Table) {
+        for ((key, endpoint), Change { op, id }) in &self.edits.changes {
+            let Some(entry) = want.services.get_mut(key) else { continue };
+            match op {
+                Op::AddServer(.., server) => drop(entry.servers.entry(*endpoint).or_insert(*server)),
+                Op::EditServer(.., given) if id.is_some_and(|id| self.has_clients(id)) => {
+                    entry.servers.entry(*endpoint).and_modify(|server| server.weight = given.weight);
+                }
+                // A server with a manual weight of 0 stays even while the sorry server is active, so its connections continue.
+                Op::EditServer(.., given) if given.weight == 0 => {
+                    let Some(id) =
+                        id.filter(|id| self.health.services[id.vs as usize].servers[id.rs as usize].up)
+                    else {
+                        continue;
+                    };
+                    let server = &self.config.virtual_servers[id.vs as usize].real_servers[id.rs as usize];
+                    entry.servers.entry(*endpoint).or_insert_with(|| zero_weight(server)).weight = 0;
+                }
+                Op::DelServer(..) => drop(entry.servers.remove(endpoint)),
+                _ => {}
+            }
+        }
+    }
+
+    /// Returns true if a real server is in service, regardless of its weight.
+    fn has_clients(&self, id: ServerId) -> bool {
+        let service = &self.health.services[id.vs as usize];
+        let server = &service.servers[id.rs as usize];
+        let is_open = service.quorum || self.config.virtual_servers[id.vs as usize].sorry.is_none();
+        is_open && server.up && !server.drained && !server.suspected
+    }
+
+    /// Drops the manual edits of a real server, so that it returns with its configured settings.
+    pub(crate) fn forget_manual_edits(&mut self, id: ServerId) {
+        let before = self.edits.changes.len();
+        self.edits.changes.retain(|_, change| change.id != Some(id));
+        self.edits.is_unsaved |= self.edits.changes.len() != before;
+    }
+
+    /// Drops the manual edits of the servers that a `drain` or `resume` command selects.
+    pub(crate) fn replace_manual_edits(&mut self, selected: Drained) {
+        let list = DrainList::default().with(selected, DrainMode::Graceful);
+        let servers = &self.config.virtual_servers;
+        let endpoint = |id: ServerId| *servers[id.vs as usize].real_servers[id.rs as usize].endpoint;
+        let ended = |change: &Change| change.id.is_some_and(|id| list.contains(endpoint(id)));
+        let vs = self
+            .edits
+            .changes
+            .values()
+            .filter(|change| ended(change))
+            .filter_map(|change| Some(change.id?.vs));
+        self.dirty.extend(vs);
+        self.edits.changes.retain(|_, change| !ended(change));
+        self.edits.is_unsaved = true;
+    }
+
+    /// Restores the edits that the previous daemon saved, unless the configuration or the table has superseded them.
+    pub(crate) fn restore_manual_edits(&mut self, changes: Vec<(Op, Option<u32>)>, found: &Table) {
+        let owners = owners(&self.keys);
+        for (op, weight) in changes {
+            let Some(entry_key) = entry_key(&op) else { continue };
+            let Some(vs) = owners.get(&entry_key.0) else { continue };
+            let id = find(&self.config, *vs, entry_key);
+            let is_unchanged = id.map(|id| configured_weight(&self.config, id)) == weight;
+            if is_unchanged && !is_undone(&op, weight, found, entry_key) {
+                self.edits.changes.insert(entry_key, Change { op, id });
+            }
+        }
+    }
+
+    /// Keeps the edits across a reload, except for servers that were added, removed or given a different weight.
+    pub(crate) fn carry_over_manual_edits(&mut self, old: &Config) {
+        if self.edits.changes.is_empty() {
+            return;
+        }
+        let owners = owners(&self.keys);
+        for (entry_key, change) in std::mem::take(&mut self.edits.changes) {
+            let Some(vs) = owners.get(&entry_key.0) else { continue };
+            let id = find(&self.config, *vs, entry_key);
+            let stays = match (change.id, id) {
+                (Some(before), Some(now)) => {
+                    configured_weight(old, before) == configured_weight(&self.config, now)
+                }
+                (before, now) => before == now,
+            };
+            if stays {
+                self.edits.changes.insert(entry_key, Change { id, ..change });
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use lvs_core::ipvs::table::Server;
+    use lvs_core::time::Time;
+
+    use super::*;
+    use crate::checks::outcome::{Outcome, Reason};
+    use crate::config::options::Options;
+    use crate::monitor::tests::config;
+    use crate::monitor::{NextConfig, SavedState};
+    use crate::table::state_file::rule_line;
+
+    const FILE: &str = "virtual_server 10.0.0.100 80 {\n lb_kind DR\n protocol TCP\n MORE\n\
+                        real_server 10.0.0.1 80 {\n weight 2\n TCP_CHECK {\n retry 0\n }\n }\n\
+                        real_server 10.0.0.2 80 {\n weight 2\n }\n}\n";
+
+    fn start(edits: &[&str]) -> Monitor {
+        start_from(edits, 2, &Table::default())
+    }
+
+    /// `weight` is the configured weight of the servers at the time of the edits.
+    fn start_from(edits: &[&str], weight: u32, found: &Table) -> Monitor {
+        let ops = edits.iter().filter_map(|line| rule_line(line));
+        let edits = ops.map(|op| (op.clone(), Some(weight).filter(|_| !matches!(op, Op::AddServer(..)))));
+        let saved_state = SavedState { edits: edits.collect(), ..SavedState::default() };
+        let file = config(&FILE.replace("MORE", ""));
+        Monitor::start(file, Options::default(), saved_state, found, 1, Time::ZERO).0
+    }
+
+    fn apply_edit(monitor: &mut Monitor, line: &str) -> EditEffect {
+        let line = line.replace("V", "-t 10.0.0.100:80 -r");
+        monitor.record_manual_edit(&rule_line(&line).expect("a rule")).expect("a configured service")
+    }
+
+    /// Lists the real servers by the last byte of their addresses, with their weights.
+    fn table(monitor: &Monitor) -> String {
+        let services = monitor.table().services;
+        let servers = services.values().flat_map(|entry| &entry.servers);
+        let word = |(e, s): (&Endpoint, &Server)| {
+            format!("{}={}", e.addr.to_string().trim_start_matches("10.0.0."), s.weight)
+        };
+        servers.map(word).collect::<Vec<_>>().join(" ")
+    }
+
+    fn observe(monitor: &mut Monitor, outcome: Outcome) {
+        monitor.observe(0, outcome, Time::ZERO + Duration::from_secs(1));
+    }
+
+    #[test]
+    fn edit_lasts_until_server_goes_down() {
+        let mut m = start(&[]);
+        let first = Endpoint::new([10, 0, 0, 1], 80);
+        for (line, effect, then) in [
+            ("-e V 10.0.0.1 -w 0", EditEffect::Keeps(first, 0), "1=0 2=2"),
+            ("-e V 10.0.0.1 -w 5", EditEffect::Keeps(first, 5), "1=5 2=2"),
+            ("-d V 10.0.0.1:80", EditEffect::StaysOut(first), "2=2"),
+        ] {
+            assert_eq!((apply_edit(&mut m, line), table(&m)), (effect, then.to_owned()), "{line}");
+        }
+        observe(&mut m, Outcome::Fail(Reason::Refused));
+        assert_eq!(apply_edit(&mut m, "-a V 10.0.0.1 -w 2"), EditEffect::Down(first));
+        assert_eq!(table(&m), "2=2", "a server that is down is not added");
+        observe(&mut m, Outcome::pass(Duration::ZERO));
+        assert_eq!(table(&m), "1=2 2=2");
+        apply_edit(&mut m, "-e V 10.0.0.1 -w 0");
+        assert_eq!(
+            (apply_edit(&mut m, "-e V 10.0.0.1 -w 2"), m.manual_edits().count()),
+            (EditEffect::AsConfigured, 0)
+        );
+        apply_edit(&mut m, "-e V 10.0.0.1 -w 0");
+        m.replace_manual_edits("10.0.0.1".parse().unwrap());
+        assert_eq!(table(&m), "1=2 2=2", "drain and resume discard the edit");
+    }
+
+    #[test]
+    fn manual_weight_0_counts_as_drained() {
+        let mut m = start(&[]);
+        m.settle();
+        apply_edit(&mut m, "-e V 10.0.0.2 -w 0");
+        m.set_suspicion(0, Some(Reason::Refused));
+        m.settle();
+        assert_eq!(table(&m), "1=2 2=0", "the last server in service is not diverted");
+
+        let sorry = config(&FILE.replace("MORE", "sorry_server 10.0.0.8 80"));
+        let mut m = Monitor::start(
+            sorry,
+            Options::default(),
+            SavedState::default(),
+            &Table::default(),
+            1,
+            Time::ZERO,
+        )
+        .0;
+        m.settle();
+        apply_edit(&mut m, "-e V 10.0.0.2 -w 0");
+        observe(&mut m, Outcome::Fail(Reason::Refused));
+        m.settle();
+        assert_eq!(table(&m), "2=0 8=1");
+        apply_edit(&mut m, "-e V 10.0.0.2 -w 2");
+        m.settle();
+        assert_eq!(table(&m), "2=2");
+    }
+
+    #[test]
+    fn unconfigured_server_stays_until_deleted() {
+        let mut m = start(&[]);
+        assert_eq!(
+            apply_edit(&mut m, "-a V 10.0.0.9 -w 1"),
+            EditEffect::Unchecked(Endpoint::new([10, 0, 0, 9], 80))
+        );
+        assert_eq!(table(&m), "1=2 2=2 9=1");
+        assert_eq!(
+            (apply_edit(&mut m, "-d V 10.0.0.9:80"), table(&m).as_str()),
+            (EditEffect::AsConfigured, "1=2 2=2")
+        );
+        assert_eq!(m.record_manual_edit(&rule_line("-d -t 10.0.0.7:80 -r 10.0.0.9:80").unwrap()), None);
+    }
+
+    #[test]
+    fn edit_undone_while_stopped_is_not_restored() {
+        let first = "-e -t 10.0.0.100:80 -r 10.0.0.1:80 -g -w 0";
+        let found = |apply_edit: &[&str]| {
+            let mut m = start(&[]);
+            for line in apply_edit {
+                self::apply_edit(&mut m, line);
+            }
+            m.table()
+        };
+        assert_eq!(table(&start_from(&[first], 2, &found(&["-e V 10.0.0.1 -w 0"]))), "1=0 2=2");
+        assert_eq!(
+            table(&start_from(&[first], 2, &found(&[]))),
+            "1=2 2=2",
+            "the configured weight was restored"
+        );
+        assert_eq!(
+            table(&start_from(&[first], 3, &found(&["-e V 10.0.0.1 -w 0"]))),
+            "1=2 2=2",
+            "the configured weight has changed"
+        );
+        let (deleted, added) =
+            ("-d -t 10.0.0.100:80 -r 10.0.0.1:80", "-a -t 10.0.0.100:80 -r 10.0.0.9:80 -g -w 1");
+        assert_eq!(table(&start_from(&[deleted, added], 2, &found(&[]))), "1=2 2=2");
+        let found = found(&["-d V 10.0.0.1:80", "-a V 10.0.0.9 -w 1"]);
+        assert_eq!(table(&start_from(&[deleted, added], 2, &found)), "2=2 9=1");
+    }
+
+    #[test]
+    fn edits_survive_restart_until_config_changes() {
+        let lines =
+            ["-e -t 10.0.0.100:80 -r 10.0.0.1:80 -g -w 0", "-a -t 10.0.0.100:80 -r 10.0.0.9:80 -g -w 1"];
+        let mut m = start(&lines);
+        assert_eq!(table(&m), "1=0 2=2 9=1");
+        assert!(m.manual_edits().map(|(op, _)| op.to_string()).eq(lines));
+        let mut reload = |file: &str| {
+            let next = NextConfig::new(&m.current(), config(file));
+            m.reload(next, 2, Time::ZERO);
+            table(&m)
+        };
+        assert_eq!(reload(&FILE.replace("MORE", "delay_loop 9")), "1=0 2=2 9=1");
+        assert_eq!(reload(&FILE.replace("MORE", "").replace("weight 2", "weight 3")), "1=3 2=3 9=1");
+        let more = "real_server 10.0.0.9 80 {\n weight 4\n }";
+        assert_eq!(reload(&FILE.replace("MORE", more)), "1=2 2=2 9=4");
+    }
+}

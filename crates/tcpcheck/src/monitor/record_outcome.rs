@@ -1,0 +1,133 @@
+//! Updates the state of real servers from the outcome of a check attempt.
+
+use lvs_core::addr::Endpoint;
+use lvs_core::time::Time;
+
+use super::{Monitor, MonitoredCheck};
+use crate::checks::outcome::{Outcome, Reason, RequestedWeight};
+use crate::checks::up_down_state::Verdict;
+use crate::config::build_checks::ServerId;
+use crate::monitor::event::EventKind;
+
+/// The largest weight that keepalived.conf allows.
+const MAX_WEIGHT: i64 = 65_535;
+
+impl MonitoredCheck {
+    /// Returns why this check considers the server down, if it does.
+    fn down_reason(&self) -> Option<Reason> {
+        match &self.last {
+            _ if self.state.is_up() => None,
+            Some(Outcome::Fail(why)) => Some(why.clone()),
+            _ => Some(Reason::Unknown),
+        }
+    }
+}
+
+impl Monitor {
+    /// Records the outcome of an attempt. Returns when the next one is due, or `None` if the check is removed or suspended.
+    pub(crate) fn observe(&mut self, check: u32, outcome: Outcome, now: Time) -> Option<Time> {
+        let watched = self.checks.get_mut(check as usize)?.as_mut()?;
+        let verdict = watched.state.observe(&outcome, now);
+        let due = watched.state.due();
+        let mut changed = matches!(verdict, Some(Verdict::Up | Verdict::Down));
+        match &outcome {
+            Outcome::Pass { weight, latency } => {
+                self.latencies.add(*latency);
+                watched.passed += 1;
+                changed |= *weight != watched.weight;
+                watched.weight = *weight;
+            }
+            Outcome::Fail(_) => {
+                watched.failed += 1;
+                self.failures += 1;
+            }
+            Outcome::Unknown(_) => {}
+        }
+        let held = match verdict {
+            Some(Verdict::Held(rest)) => Some((watched.servers.clone(), rest)),
+            _ => None,
+        };
+        // A pass clears a suspicion, and a failure strengthens it.
+        if watched.suspicion.is_some() {
+            watched.suspicion.take_if(|_| matches!(outcome, Outcome::Pass { .. }));
+            self.dirty.extend(watched.servers.iter().map(|id| id.vs));
+        }
+        watched.last = Some(outcome);
+        let is_suspended = watched.servers.iter().all(|id| self.suspended.contains(&id.vs));
+        if changed {
+            for id in watched.servers.clone().iter() {
+                self.update(*id, now);
+            }
+        }
+        if let Some((servers, rest)) = held {
+            servers
+                .iter()
+                .for_each(|id| self.add_event(id.vs, EventKind::Held(*id, self.endpoint(*id), rest)));
+        }
+        self.release_deferred_services(check, now);
+        (!is_suspended).then_some(due)
+    }
+
+    /// The address and port of a real server in the configuration.
+    pub(crate) fn endpoint(&self, id: ServerId) -> Endpoint {
+        *self.config.virtual_servers[id.vs as usize].real_servers[id.rs as usize].endpoint
+    }
+
+    /// Returns the weight requested by `misc_dynamic` checks and FILE_CHECKs, if any. As in keepalived, each check adds the
+    /// difference between its requested weight and the configured weight.
+    pub(crate) fn weight(&self, id: ServerId) -> Option<u32> {
+        let server = &self.config.virtual_servers[id.vs as usize].real_servers[id.rs as usize];
+        let configured = i64::from(*server.weight);
+        let offsets = self.checks_of(id).filter_map(|c| c.weight).map(|asked| match asked {
+            RequestedWeight::Is(weight) => i64::from(weight) - configured,
+            RequestedWeight::Added(more) => more,
+        });
+        let offset = offsets.reduce(i64::saturating_add)?.saturating_add(configured);
+        u32::try_from(offset.clamp(0, MAX_WEIGHT)).ok()
+    }
+
+    /// Sets the state of a real server from its checks.
+    fn update(&mut self, id: ServerId, now: Time) {
+        let (v, r) = (id.vs as usize, id.rs as usize);
+        let up = self.checks_of(id).all(|c| c.state.is_up());
+        let weight = self.weight(id);
+        let h = &mut self.health.services[v].servers[r];
+        let was = std::mem::replace(&mut h.up, up);
+        h.weight = weight;
+        self.dirty.insert(id.vs);
+        // With `alpha`, there is nothing to report until all checks have passed or one has failed.
+        let is_open = !up && self.checks_of(id).all(|c| !matches!(c.last, Some(Outcome::Fail(_))));
+        let unproven = &mut self.servers[v][r].unproven;
+        let is_proven = *unproven && !is_open;
+        *unproven &= is_open;
+        if was != up || is_proven {
+            self.changed_state(id, now);
+        }
+    }
+
+    /// Records that a real server went up or down, updates its slow start, and adds the event.
+    pub(super) fn changed_state(&mut self, id: ServerId, now: Time) {
+        let (v, r) = (id.vs as usize, id.rs as usize);
+        let up = self.health.services[v].servers[r].up;
+        // Prefer the reason of a failed check to that of a check that has not run yet.
+        let reasons = self.checks_of(id).filter_map(MonitoredCheck::down_reason);
+        let reason = reasons.min_by_key(|why| *why == Reason::Unknown);
+        let endpoint = self.endpoint(id);
+        if let Some(whole) = self.options.slow_start {
+            self.health.services[v].servers[r].share = self.slow_starts.changed(id, up, now, whole);
+        }
+        let is_deferred = self.is_deferred(v);
+        let server = &mut self.servers[v][r];
+        server.changed = now;
+        let kind = match reason {
+            Some(why) if !up => {
+                server.died = Some(Box::new((now, why.clone())));
+                self.forget_manual_edits(id);
+                EventKind::Down(id, endpoint, why)
+            }
+            _ if is_deferred && server.died.is_none() => return self.deferred.passed.push(id),
+            _ => EventKind::Up(id, endpoint),
+        };
+        self.add_event(id.vs, kind);
+    }
+}

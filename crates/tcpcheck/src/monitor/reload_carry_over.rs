@@ -1,0 +1,184 @@
+//! Switches the monitor to a new configuration, keeping the state of all servers and checks that remain.
+
+use std::collections::{BTreeSet, HashMap, HashSet};
+use std::sync::Arc;
+
+use lvs_core::conf::Config;
+use lvs_core::desired;
+use lvs_core::ipvs::table::ServiceKey;
+use lvs_core::time::Time;
+
+use super::{EngineCommand, Monitor, MonitoredCheck};
+use crate::config::build_checks::{ConfiguredCheck, ServerId, configured_checks, servers};
+use crate::config::options::Options;
+use crate::config::service_names::name;
+use crate::monitor::event::{Event, EventKind};
+use crate::monitor::initial_state::{WasUp, drop_checks};
+use crate::monitor::reload_matching::Counterparts;
+use crate::scale_out::untried::DeferredServices;
+
+/// A snapshot of the active configuration and checks, for comparison during a reload.
+pub(crate) struct CurrentConfig {
+    pub config: Arc<Config>,
+    pub checks: Vec<ConfiguredCheck>,
+    options: Options,
+}
+
+/// A configuration that is ready to be applied. It is prepared in the background, because that would delay the checks if
+/// there are 100,000 real servers.
+pub(crate) struct NextConfig {
+    pub config: Config,
+    pub keys: Vec<Vec<ServiceKey>>,
+    pub checks: Vec<ConfiguredCheck>,
+    /// Maps the new configuration's servers to the old one's.
+    before: Counterparts,
+    /// Maps the old configuration's servers to the new one's.
+    after: Counterparts,
+}
+
+impl NextConfig {
+    /// Prepares a configuration to replace the current one.
+    pub(crate) fn new(current: &CurrentConfig, mut config: Config) -> Self {
+        let (keys, old_keys) = (desired::keys(&config), desired::keys(&current.config));
+        let (new, old) = ((&config, &keys[..]), (&*current.config, &old_keys[..]));
+        let (before, after) = (Counterparts::new(new, old), Counterparts::new(old, new));
+        let checks = configured_checks(&config, &current.options);
+        drop_checks(&mut config);
+        Self { config, keys, checks, before, after }
+    }
+}
+
+impl Monitor {
+    /// Returns the snapshot that a reload is compared with.
+    pub(crate) fn current(&self) -> CurrentConfig {
+        let checks =
+            self.checks().map(|c| ConfiguredCheck { key: c.key.clone(), servers: c.servers.clone() });
+        CurrentConfig { config: Arc::clone(&self.config), checks: checks.collect(), options: self.options }
+    }
+
+    /// Applies a new configuration and returns the commands for the engine. Servers and checks that remain keep their state.
+    /// A newly added server gets a down event if it shares a check that is already down.
+    pub(crate) fn reload(&mut self, next: NextConfig, seed: u64, now: Time) -> Vec<EngineCommand> {
+        let NextConfig { config, keys, checks, before, .. } = next;
+        // The indexes of virtual servers change, so the daemon must suspend checks again.
+        let suspended = std::mem::take(&mut self.suspended);
+        self.deferred = DeferredServices::default();
+        let (old_health, old_servers) = (std::mem::take(&mut self.health), std::mem::take(&mut self.servers));
+        let quorum = |v: usize| before.virtual_server(v).is_some_and(|o| old_health.services[o].quorum);
+        let up = |old: ServerId| old_health.services[old.vs as usize].servers[old.rs as usize].up;
+        let known = |id: ServerId| before.real_server(id).map(up);
+
+        let mut commands = Vec::new();
+        let checks = self.carry_over(checks, &suspended, &known, seed, now, &mut commands);
+        self.gone.extend(self.keys.iter().flatten());
+        // A reload accepts only a configuration without errors, so no block is skipped any more.
+        self.gone.append(&mut self.reserved);
+        let old_config = Arc::clone(&self.config);
+        self.set_config(config, keys, &quorum, now);
+        self.carry_over_manual_edits(&old_config);
+        self.checks.reserve_exact(checks.len());
+        let kept: HashSet<u32> = checks.iter().filter_map(|(number, _)| *number).collect();
+        let mut free = (0..).filter(|number| !kept.contains(number));
+        for (number, watched) in checks {
+            let start = number.or_else(|| free.next()).map(|n| self.add_check(n, watched));
+            commands.extend(start.filter(|_| number.is_none()));
+        }
+        self.keep_weights(|_, id| {
+            let old = before.real_server(id)?;
+            old_health.services[old.vs as usize].servers[old.rs as usize].weight
+        });
+        self.update_all();
+
+        for (id, old_id) in before.real_servers() {
+            let old = &old_servers[old_id.vs as usize][old_id.rs as usize];
+            let new = &mut self.servers[id.vs as usize][id.rs as usize];
+            (new.changed, new.drain_changed, new.serves) = (old.changed, old.drain_changed, old.serves);
+            new.died.clone_from(&old.died);
+            let old = &old_health.services[old_id.vs as usize].servers[old_id.rs as usize];
+            let new = &mut self.health.services[id.vs as usize].servers[id.rs as usize];
+            // Keep these, so that the brake and suspicion events are not repeated.
+            (new.share, new.kept, new.suspected) = (old.share, old.kept, old.suspected);
+        }
+        self.slow_starts.renumber(before.real_servers());
+        self.add_changes(&known, now);
+        commands
+    }
+
+    /// Adds events for servers whose state changed in the reload, and for new servers that start as down.
+    fn add_changes(&mut self, known: WasUp<'_>, now: Time) {
+        let config = Arc::clone(&self.config);
+        for (id, vs, server) in servers(&config) {
+            let (v, r) = (id.vs as usize, id.rs as usize);
+            // A new server that is up gets no event, unless `alpha` is set.
+            let was = known(id).unwrap_or(!desired::starts_down(vs, server));
+            if was != self.health.services[v].servers[r].up && !self.servers[v][r].unproven {
+                self.changed_state(id, now);
+            }
+        }
+    }
+
+    /// Returns the events for healthy servers and services that `next` removes. keepalived reports them as down. The events
+    /// refer to the configuration that is still active.
+    pub(crate) fn leaving_events(&self, next: &NextConfig) -> Vec<Event> {
+        let mut events = Vec::new();
+        for (v, vs) in self.config.virtual_servers.iter().enumerate() {
+            let health = &self.health.services[v];
+            let event = |kind| Event { vs: v as u32, service: name(vs), kind };
+            for (r, server) in vs.real_servers.iter().enumerate() {
+                let id = ServerId { vs: v as u32, rs: r as u32 };
+                if next.after.real_server(id).is_none()
+                    && health.servers[r].up
+                    && !self.servers[v][r].unproven
+                {
+                    events.push(event(EventKind::Left(id, *server.endpoint)));
+                }
+            }
+            if next.after.virtual_server(v).is_none() && health.quorum {
+                events.push(event(EventKind::QuorumLeft));
+            }
+        }
+        events
+    }
+
+    /// Transfers the state of old checks to the new ones.
+    ///
+    /// An identical check keeps its number and its attempt in flight. A check with the same task keeps only its state.
+    /// Changed, removed and suspended checks are stopped.
+    fn carry_over(
+        &mut self,
+        wanted: Vec<ConfiguredCheck>,
+        suspended: &BTreeSet<u32>,
+        known: WasUp<'_>,
+        seed: u64,
+        now: Time,
+        commands: &mut Vec<EngineCommand>,
+    ) -> Vec<(Option<u32>, MonitoredCheck)> {
+        let mut same = HashMap::new();
+        let mut same_task: HashMap<_, Vec<MonitoredCheck>> = HashMap::new();
+        let still: HashSet<_> = wanted.iter().map(|w| &w.key).collect();
+        for (number, watched) in (0..).zip(std::mem::take(&mut self.checks)) {
+            let Some(watched) = watched else { continue };
+            let is_suspended = watched.servers.iter().all(|s| suspended.contains(&s.vs));
+            if still.contains(&watched.key) && !is_suspended {
+                same.insert(watched.key.clone(), (number, watched));
+            } else {
+                commands.push(EngineCommand::Stop(number));
+                same_task.entry(watched.key.task.clone()).or_default().push(watched);
+            }
+        }
+        let mut all = Vec::with_capacity(wanted.len());
+        for ConfiguredCheck { key, servers } in wanted {
+            if let Some((number, watched)) = same.remove(&key) {
+                all.push((Some(number), MonitoredCheck { servers, ..watched }));
+            } else if let Some(mut watched) = same_task.get_mut(&key.task).and_then(Vec::pop) {
+                if watched.key.schedule != key.schedule {
+                    watched.state.reschedule(Arc::clone(&key.schedule), now);
+                }
+                all.push((None, MonitoredCheck { key, servers, ..watched }));
+            } else {
+                all.push((None, self.new_check(ConfiguredCheck { key, servers }, known, seed, now)));
+            }
+        }
+        all
+    }
+}

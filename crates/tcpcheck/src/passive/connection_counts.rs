@@ -1,0 +1,64 @@
+//! The connections of all real servers, summed up from the lines of /proc/net/ip_vs.
+
+use std::collections::HashMap;
+use std::io::{BufRead, BufReader};
+
+use lvs_core::conf::Config;
+use lvs_core::desired::table_endpoint;
+use lvs_core::ipvs::proc_ip_vs::{Line, Name, parse};
+use lvs_core::ipvs::table::ServiceKey;
+
+use super::stall_detection::Connections;
+
+/// The counters of all real servers, from the lines read so far.
+pub(crate) struct Counts {
+    /// The index of the virtual server that each service belongs to.
+    services: HashMap<ServiceKey, usize>,
+    /// The connections of each real server, indexed by virtual server and summed over that virtual server's services.
+    pub seen: Vec<Vec<Connections>>,
+    /// The service that the following server lines belong to.
+    service: Option<Name>,
+    /// The index of the previous real server. The search starts there, because the next one is usually adjacent.
+    previous: usize,
+}
+
+impl Counts {
+    /// Creates zeroed counters. `keys` lists the IPVS services of each virtual server.
+    pub(crate) fn new(config: &Config, keys: &[Vec<ServiceKey>]) -> Self {
+        let all = &config.virtual_servers;
+        let keys = (0..all.len()).flat_map(|v| keys[v].iter().map(move |key| (*key, v)));
+        let seen = all.iter().map(|vs| vec![Connections::default(); vs.real_servers.len()]).collect();
+        Self { services: keys.collect(), seen, service: None, previous: 0 }
+    }
+
+    /// Reads the kernel's counters in one go. Returns `None` if IPVS is not loaded.
+    pub(crate) fn read(config: &Config, keys: &[Vec<ServiceKey>]) -> Option<Self> {
+        let listing = lvs_core::sys::file::open(lvs_core::ipvs::proc_ip_vs::PATH).ok()?;
+        let mut counts = Self::new(config, keys);
+        for line in BufReader::new(listing).lines() {
+            counts.take(&line.ok()?, config);
+        }
+        Some(counts)
+    }
+
+    /// Adds the counters of one line.
+    pub(crate) fn take(&mut self, line: &str, config: &Config) {
+        let (server, active, inactive) = match parse(line) {
+            Some(Line::Service(name)) => return self.service = Some(name),
+            Some(Line::Server(server, active, inactive)) => (server, active, inactive),
+            None => return,
+        };
+        let Some(key) = self.service.map(|name| name.key(&server)) else { return };
+        let Some(v) = self.services.get(&key) else { return };
+        let (all, seen) = (&config.virtual_servers[*v].real_servers, &mut self.seen[*v]);
+        let (last, count) = (self.previous, all.len().max(1));
+        let mut near = (0..=count / 2).flat_map(|n| [(last + n) % count, (last + count - n) % count]);
+        let is_match =
+            |r: &usize| all.get(*r).is_some_and(|s| table_endpoint(*s.endpoint, *s.forward, &key) == server);
+        if let Some(r) = near.find(is_match) {
+            self.previous = r;
+            seen[r].active += active;
+            seen[r].inactive += inactive;
+        }
+    }
+}

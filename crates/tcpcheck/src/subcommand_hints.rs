@@ -1,0 +1,97 @@
+//! Suggests the right subcommand for words that other tools use for draining a server and undoing a drain.
+//!
+//! A suggestion based on spelling alone would turn `undrain` into `drain`, which does the opposite.
+
+use std::ffi::OsString;
+
+use lvs_core::text::nearest;
+
+use crate::drain::drain_list::Drained;
+
+const RESUME_SYNONYMS: &[&str] = &[
+    "undrain",
+    "nodrain",
+    "uncordon",
+    "unpause",
+    "unquiesce",
+    "activate",
+    "ready",
+    "restore",
+    "online",
+    "up",
+];
+const DRAIN_SYNONYMS: &[&str] = &[
+    "cordon",
+    "pause",
+    "suspend",
+    "quiesce",
+    "deactivate",
+    "maint",
+    "maintenance",
+    "remove",
+    "offline",
+    "down",
+];
+
+/// Returns the usage error for a command line whose first argument is a synonym of `drain` or `resume`.
+pub(crate) fn for_synonym(args: &[OsString]) -> Option<String> {
+    let typed = args.get(1)?.to_str().filter(|word| word.starts_with(char::is_alphabetic))?;
+    let word = typed.to_ascii_lowercase().replace(['-', '_'], "");
+    let names_server =
+        args[2..].iter().any(|arg| arg.to_str().is_some_and(|arg| arg.parse::<Drained>().is_ok()));
+    let subcommand = match word.as_str() {
+        // Without a server, these words refer to the systemd service.
+        "enable" | "start" if names_server => "resume",
+        "disable" | "stop" if names_server => "drain",
+        word if RESUME_SYNONYMS.contains(&word) || is_misspelled_undrain(word) => "resume",
+        word if DRAIN_SYNONYMS.contains(&word) => "drain",
+        _ => return None,
+    };
+    let effect =
+        if subcommand == "resume" { "puts a drained server back into" } else { "takes a server out of" };
+    Some(format!("unknown subcommand '{typed}'; did you mean '{subcommand}'? It {effect} service"))
+}
+
+/// Targets such as `undrain:80` contain a colon and are never misspelled subcommands.
+fn is_misspelled_undrain(word: &str) -> bool {
+    word.starts_with('u') && !word.contains(':') && nearest(word, ["undrain"].into_iter()).is_some()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn hint(line: &str) -> Option<String> {
+        for_synonym(&format!("tcpcheck {line}").split_whitespace().map(OsString::from).collect::<Vec<_>>())
+    }
+
+    #[test]
+    fn synonyms_suggest_the_subcommand_with_the_same_effect() {
+        for (words, subcommand) in [
+            ("undrain un-drain UNDRAIN undrai udrain uncordon enable start ready up", "resume"),
+            ("disable stop pause cordon maint down", "drain"),
+        ] {
+            for word in words.split(' ') {
+                let hint = hint(&format!("{word} 192.0.2.21:80")).unwrap_or_default();
+                assert!(hint.contains(&format!("'{word}'; did you mean '{subcommand}'?")), "{word}: {hint}");
+            }
+        }
+        assert!(hint("undrain").unwrap().contains("'resume'"));
+    }
+
+    #[test]
+    fn other_command_lines_are_left_to_the_parser() {
+        for line in [
+            "",
+            "enable",
+            "stop --now",
+            "drain 192.0.2.21",
+            "resume 192.0.2.21",
+            "drian",
+            "undrain:80",
+            "--up",
+        ] {
+            assert_eq!(hint(line), None, "{line}");
+        }
+    }
+}
