@@ -78,7 +78,7 @@ fn run(cli: Cli) -> anyhow::Result<u8> {
         Some(Action::Resume(args)) => client::resume(&args),
         Some(Action::Explain(args)) => explain::run(&args),
         Some(Action::Reload(args)) => client::reload(&args),
-        Some(Action::Check(args)) => Ok(args.run(Tool::Tcpcheck, Some(http::validate))),
+        Some(Action::Check(args)) => Ok(args.run(Tool::Tcpcheck, Some(http::validate_regex))),
         Some(Action::Completions(args)) => Ok(args.run(Cli::command()).map(|()| 0)?),
     }
 }

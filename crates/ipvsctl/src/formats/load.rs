@@ -1,11 +1,7 @@
-//! Detects the format of an input file and reads it.
+//! Reads an input file in any of the formats, and reports its errors and warnings.
 
-use std::fs::File;
-use std::io::{self, Read, Seek};
-use std::os::fd::AsFd;
-use std::os::unix::fs::FileTypeExt;
+use std::io::Read;
 use std::path::Path;
-use std::time::Duration;
 
 use lvs_core::conf::model::AuthHmacBlocks;
 use lvs_core::conf::schema::Tool;
@@ -13,44 +9,18 @@ use lvs_core::conf::{self, Diag, MAX_FILE_BYTES, Severity};
 use lvs_core::desired;
 use lvs_core::ipvs::table::Table;
 use lvs_core::rule::IgnoredOption;
-pub(crate) use lvs_core::runtime::cli::ConfigId;
-use lvs_core::runtime::config::{self as conf_file, Disk, env};
-use lvs_core::sys::poll::{self, Interest};
+use lvs_core::runtime::config as conf_file;
+use lvs_core::runtime::config::{Disk, env};
 use lvs_core::sys::resolver::System;
 use lvs_core::text::lossy;
 
-use super::{json, prune_safety, rules};
+use super::{InputFormat, PruneArgs, detect_format, json, prune_safety, rules, unrecognized_format};
 use crate::error::Failure;
 use crate::formats::input_limits::{InputError, standard_input};
 use crate::output::print_error;
 
-/// How long to wait for the first byte on a pipe when checking for unexpected input.
-const WRITER_TIMEOUT: Duration = Duration::from_millis(200);
 /// The number of bytes read to detect the format of a large file.
 const SNIFF_BYTES: u64 = 64 * 1024;
-
-/// The format of an input file.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum InputFormat {
-    /// keepalived.conf.
-    Keepalived,
-    /// The JSON of `list --json`.
-    Json,
-    /// Rule lines.
-    Rules,
-}
-
-/// Detects the format from the first line that is neither blank nor a comment.
-pub(crate) fn detect_format(text: &str) -> InputFormat {
-    let mut lines = text.lines().map(str::trim_start);
-    match lines.find(|l| !l.is_empty() && !l.starts_with(['#', '!'])) {
-        Some(line) if line.starts_with(['{', '[']) => InputFormat::Json,
-        Some(line) if line.starts_with('-') || line.starts_with("ipvsadm") => InputFormat::Rules,
-        // An empty file means an empty table in every format.
-        None => InputFormat::Rules,
-        Some(_) => InputFormat::Keepalived,
-    }
-}
 
 /// The parsed contents of an input file.
 pub(crate) enum Content {
@@ -67,57 +37,6 @@ impl From<Content> for Table {
             Content::Table(table) => table,
         }
     }
-}
-
-/// The input file of a subcommand, given as a positional argument or with `--config`.
-#[derive(Clone, Debug, clap::Args)]
-pub(crate) struct FileArg {
-    /// keepalived.conf, the JSON of 'list --json', or rule lines; - is standard input [default: /etc/keepalived/keepalived.conf]
-    #[arg(value_hint = clap::ValueHint::FilePath)]
-    file: Option<String>,
-    /// Alternative to the FILE argument
-    #[arg(long, short = 'f', value_name = "FILE", conflicts_with = "file", value_hint = clap::ValueHint::FilePath)]
-    config: Option<String>,
-}
-
-impl FileArg {
-    /// Returns the file name, or the default configuration path if none was given.
-    pub(crate) fn name(&self) -> &str {
-        self.file.as_ref().or(self.config.as_ref()).map_or(conf_file::DEFAULT_PATH, String::as_str)
-    }
-
-    /// Returns a hint if no file was named but standard input has data, which suggests that `-` was forgotten.
-    ///
-    /// The empty pipes that cron and ssh provide do not count. Data meant for a calling script cannot be distinguished
-    /// from data meant for ipvsctl, so such a script must name the file.
-    pub(crate) fn unused_stdin_hint(&self) -> Option<&'static str> {
-        let named = self.file.is_some() || self.config.is_some();
-        let input = File::from(io::stdin().as_fd().try_clone_to_owned().ok()?);
-        (!named && has_text(&input)).then_some("write '-' to read standard input, or give a file name")
-    }
-}
-
-/// Returns true if a file or pipe has unread data. Reads nothing, because another process may share the descriptor.
-fn has_text(mut input: &File) -> bool {
-    let Ok(about) = input.metadata() else { return false };
-    if about.is_file() {
-        return input.stream_position().is_ok_and(|place| place < about.len());
-    }
-    // A closed, empty pipe also wakes up poll, but is not readable.
-    about.file_type().is_fifo()
-        && poll::readable_within(input, WRITER_TIMEOUT)
-        && poll::poll_now([input.as_fd()].into_iter(), Interest::Read).is_ok_and(|now| now[0].readable)
-}
-
-/// The options that control the deletion of services that are not in the file.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::Args)]
-pub(crate) struct PruneArgs {
-    /// Delete services that are not in the file
-    #[arg(long)]
-    pub(crate) prune: bool,
-    /// With --prune, accept a file without services and delete every service
-    #[arg(long, requires = "prune")]
-    allow_empty: bool,
 }
 
 /// Reads the table from a file and prints warnings to standard error. Errors in unrelated blocks, such as VRRP, are
@@ -174,7 +93,7 @@ fn content(file: &str, strictness: Strictness) -> Result<Content, Failure> {
             let conf::Parsed { config, auth_hmac, mut findings, .. } =
                 conf::parse_with_auth(name, &bytes, &mut Disk::default(), &env());
             if config.outline.known == 0 {
-                return Err(Failure::Usage(prune_safety::unrecognized_format(name, &text, &findings)));
+                return Err(Failure::Usage(unrecognized_format(name, &text, &findings)));
             }
             if strictness == Strictness::Prune {
                 prune_safety::skipped_is_error(&mut findings, &config.outline);

@@ -4,6 +4,7 @@
 //! ipvsadm's or ipvsctl's output and exit statuses.
 
 mod dispatch;
+mod exit_status;
 mod help;
 mod invocation;
 pub(crate) mod list;
@@ -13,6 +14,8 @@ mod program_name;
 mod restore;
 mod restore_queue;
 mod save;
+mod save_restore_scripts;
 
-pub(crate) use dispatch::{restore_script, run, save_script};
+pub(crate) use dispatch::run;
 pub(crate) use program_name::ProgramName;
+pub(crate) use save_restore_scripts::{restore_script, save_script};

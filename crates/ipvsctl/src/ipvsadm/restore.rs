@@ -19,7 +19,8 @@ use lvs_core::text::lossy;
 use nix::sys::signal::Signal;
 
 use crate::formats::input_limits::{MAX_BAD_LINES, MAX_LINE_BYTES, long_line, too_many_bad_lines, whole};
-use crate::ipvsadm::invocation::{ExitError, Invocation, REFUSED, USAGE};
+use crate::ipvsadm::exit_status::{ExitError, REFUSED, USAGE};
+use crate::ipvsadm::invocation::Invocation;
 use crate::ipvsadm::notify_tcpcheck;
 use crate::ipvsadm::restore_queue::RestoreQueue;
 use crate::output::print_error;

@@ -6,7 +6,8 @@ use lvs_core::ipvs::table::ServiceKey;
 use lvs_core::ipvs::{ServerState, ServiceState};
 use lvs_core::rule::{self, Style};
 
-use crate::ipvsadm::invocation::{ExitError, Invocation};
+use crate::ipvsadm::exit_status::ExitError;
+use crate::ipvsadm::invocation::Invocation;
 use crate::ipvsadm::list::{self, Print, Reader};
 
 struct RuleLines<'a>(Style<'a>);

@@ -1,7 +1,9 @@
+use std::time::Duration;
+
 use serde_json::{Value, from_value, json};
 
 use super::*;
-use crate::evidence::Failure;
+use crate::evidence::{Evidence, Failure};
 use crate::output_formats;
 use crate::report::Status;
 

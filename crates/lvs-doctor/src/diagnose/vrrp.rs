@@ -73,17 +73,6 @@ pub(super) fn diagnose(evidence: &Evidence, max_release: Duration, found: &mut P
             "run lvs-doctor again when it is over",
         );
     }
-    if let Some(sync) = evidence.vrrp.as_ref().and_then(|status| status.connection_sync.as_ref()) {
-        let (code, fix) = match sync.state.as_str() {
-            "down" => ("sync-down", "bring up the interface of lvs_sync_daemon"),
-            "unconfirmed" => (
-                "sync-unconfirmed",
-                "run lvs-doctor on the other director, and allow the sync port (UDP 8848)",
-            ),
-            _ => return,
-        };
-        found.add(Warning, code, "lvs_sync_daemon", &format!("connection sync: {}", sync.detail), fix);
-    }
 }
 
 fn state(instance: &Instance, max_release: Duration, found: &mut Problems) {

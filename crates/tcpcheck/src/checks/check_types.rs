@@ -4,13 +4,14 @@ use std::fmt;
 use std::sync::Arc;
 
 use lvs_core::addr::Endpoint;
-use lvs_core::conf::model::{BfdSession, Command};
+use lvs_core::conf::model::BfdSession;
 use lvs_core::sys::socket::tcp::Dial;
 
 use crate::checks::datagram::dns::DnsCheck;
 use crate::checks::datagram::udp::UdpCheck;
 use crate::checks::file::FileCheck;
 use crate::checks::http::HttpCheck;
+use crate::checks::misc::MiscCheck;
 use crate::checks::smtp::SmtpCheck;
 
 /// A check type with its parameters. Real servers with equal tasks and schedules share one check.
@@ -57,15 +58,6 @@ pub struct VipCheck {
     /// The real server's own address, which determines the destination MAC. If no frame can reach the server, the check
     /// connects to this address instead.
     pub dial: Dial,
-}
-
-/// The parameters of a MISC_CHECK, whose outcome is the exit status of a command.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct MiscCheck {
-    /// The command to run.
-    pub command: Command,
-    /// True with `misc_dynamic`: exit statuses 2 to 255 pass and set the weight to the status minus 2.
-    pub dynamic: bool,
 }
 
 impl fmt::Display for Task {

@@ -6,13 +6,22 @@ use std::os::fd::{AsFd, BorrowedFd};
 use std::sync::Arc;
 use std::time::Duration;
 
+use lvs_core::conf::model::Command;
 use lvs_core::runtime::scripts::runner::{Children, Exit, RunResult};
 use lvs_core::time::Time;
 use nix::sys::signal::Signal;
 
-use super::MiscCheck;
 use crate::allowed_scripts::Programs;
 use crate::checks::outcome::{Outcome, Reason, RequestedWeight};
+
+/// The parameters of a MISC_CHECK, whose outcome is the exit status of a command.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct MiscCheck {
+    /// The command to run.
+    pub command: Command,
+    /// True with `misc_dynamic`: exit statuses 2 to 255 pass and set the weight to the status minus 2.
+    pub dynamic: bool,
+}
 
 /// The running MISC_CHECK commands. Dropping this kills them and their child processes.
 pub(crate) struct Commands {
@@ -162,7 +171,6 @@ impl Killed {
 #[cfg(test)]
 mod tests {
     use lvs_core::conf::At;
-    use lvs_core::conf::model::Command;
 
     use super::*;
 

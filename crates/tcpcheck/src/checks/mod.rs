@@ -6,6 +6,7 @@ pub(crate) mod bfd;
 mod check_types;
 pub mod datagram;
 pub(crate) mod file;
+pub(crate) mod hold_down;
 pub mod http;
 pub(crate) mod latency_histogram;
 pub(crate) mod misc;
@@ -17,4 +18,5 @@ pub(crate) mod tcp_attempt;
 pub(crate) mod up_down_state;
 pub(crate) mod via_vip;
 
-pub use check_types::{MiscCheck, Task, VipCheck};
+pub use check_types::{Task, VipCheck};
+pub use misc::MiscCheck;

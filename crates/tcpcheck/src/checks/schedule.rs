@@ -1,9 +1,11 @@
-//! Interval, timeout and retries of a check.
+//! The timing of a check: interval, warmup, jitter, timeout and retries.
 
 use std::fmt;
 use std::time::Duration;
 
 use lvs_core::time::Time;
+
+use crate::checks::hold_down::HoldDown;
 
 /// Due times are rounded to a common grid, because starting many attempts in one burst is cheaper than waking up for each.
 /// A check uses the coarsest grid that fits its interval. Each grid divides the coarser ones and the usual intervals.
@@ -36,15 +38,6 @@ pub(crate) struct Schedule {
     pub hold_down: Option<HoldDown>,
     /// The maximum percentage of the interval by which an attempt starts early (`--jitter`).
     pub jitter_percent: u8,
-}
-
-/// Flap damping: how long a server that fails repeatedly stays out of the table although it passes again.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(crate) struct HoldDown {
-    /// The hold-down after the second outage. It doubles with each further outage.
-    pub base: Duration,
-    /// The maximum hold-down. Staying up for longer than this resets the outage count.
-    pub max: Duration,
 }
 
 impl Default for Schedule {
@@ -85,6 +78,21 @@ impl Schedule {
         self.removal_if_refused() + self.timeout * (self.retries + 1)
     }
 
+    /// Returns a random time within the warmup. A server that is down gets a shorter warmup, so that it returns sooner.
+    pub(super) fn first_attempt(&self, is_up: bool, now: Time, random: &mut SplitMix64) -> Time {
+        let warmup = if is_up { self.warmup } else { self.warmup.min(self.short_interval()) };
+        self.on_grid(now, now + random.within(warmup))
+    }
+
+    /// Returns the next regular due time. It counts from the previous due time, so slow responses do not stretch the
+    /// interval. Jitter spreads the checks, and only ever makes an attempt earlier.
+    pub(super) fn next_regular(&self, previous: Time, now: Time, random: &mut SplitMix64) -> Time {
+        let max_jitter = self.interval.mul_f64(f64::from(self.jitter_percent) / 100.0);
+        let gap = (self.interval - random.within(max_jitter)).max(MIN_INTERVAL);
+        let next = if previous + gap > now { previous + gap } else { now + gap };
+        self.on_grid(now, next)
+    }
+
     /// Rounds `when` down to the common grid, by at most 1% of the interval and never to `now` or earlier.
     pub(crate) fn on_grid(&self, now: Time, when: Time) -> Time {
         let Some(grid) = GRIDS.into_iter().find(|grid| *grid * 100 <= self.interval) else { return when };
@@ -105,6 +113,23 @@ impl fmt::Display for Schedule {
             Some(hold) => write!(f, ", held down for {:?} or more from its second outage on", hold.base),
             None => Ok(()),
         }
+    }
+}
+
+/// A small deterministic random number generator for spreading checks over time.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct SplitMix64(pub(super) u64);
+
+impl SplitMix64 {
+    /// Returns a random duration below `limit`.
+    fn within(&mut self, limit: Duration) -> Duration {
+        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
+        let mut z = self.0;
+        z = (z ^ (z >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
+        z = (z ^ (z >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
+        z ^= z >> 31;
+        let nanos = u64::try_from(limit.as_nanos()).unwrap_or(u64::MAX);
+        Duration::from_nanos(((u128::from(z) * u128::from(nanos)) >> 64) as u64)
     }
 }
 

@@ -1,4 +1,4 @@
-//! Check attempts that own a TCP connection.
+//! TCP_CHECK, and the common interface of all attempts that own a TCP connection.
 
 use std::io;
 use std::os::fd::{AsFd, BorrowedFd};

@@ -1,4 +1,4 @@
-//! The up/down state machine of a health check: retries, rise count, hold-down and the time of the next attempt.
+//! The up/down state machine of a health check: it counts retries and passes (`--rise`), and applies the hold-down.
 //!
 //! This module does no I/O. Outcomes and the current time are arguments.
 
@@ -8,7 +8,7 @@ use std::time::Duration;
 use lvs_core::time::Time;
 
 use crate::checks::outcome::Outcome;
-use crate::checks::schedule::Schedule;
+use crate::checks::schedule::{Schedule, SplitMix64};
 
 /// The state that a check assumes before its first attempt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -64,10 +64,9 @@ impl CheckState {
     /// Creates the state of a new check. Its first attempt is due at a random time within the warmup, derived from `seed`.
     pub(crate) fn new(schedule: Arc<Schedule>, initial: InitialState, seed: u64, now: Time) -> Self {
         let mut random = SplitMix64(seed);
-        // A server that is out of the table gets a shorter warmup, so that it returns sooner.
+
         let up = matches!(initial, InitialState::Assumed | InitialState::Alive);
-        let within = if up { schedule.warmup } else { schedule.warmup.min(schedule.short_interval()) };
-        let due = schedule.on_grid(now, now + random.within(within));
+        let due = schedule.first_attempt(up, now, &mut random);
         Self {
             schedule,
             up,
@@ -120,7 +119,7 @@ impl CheckState {
 
     /// Returns the remaining hold-down time of a server that passes again.
     pub(crate) fn held_down(&self, now: Time) -> Option<Duration> {
-        let remaining = self.hold().checked_sub(now.since(self.passing_since?));
+        let remaining = self.hold_down_time().checked_sub(now.since(self.passing_since?));
         remaining.filter(|remaining| !remaining.is_zero())
     }
 
@@ -166,16 +165,20 @@ impl CheckState {
         }
     }
 
+    fn hold_down_time(&self) -> Duration {
+        self.schedule.hold_down.map_or(Duration::ZERO, |hold| hold.after_outage(self.outages))
+    }
+
     fn passed(&mut self, now: Time) -> Option<Verdict> {
         self.failures = 0;
         self.assumed = false;
         self.passes = self.passes.saturating_add(1);
         if self.up {
-            self.due = self.next_regular(now);
+            self.due = self.schedule.next_regular(self.due, now, &mut self.random);
             return None;
         }
         let passing = now.since(*self.passing_since.get_or_insert(now));
-        if self.passes < self.schedule.rise || passing < self.hold() {
+        if self.passes < self.schedule.rise || passing < self.hold_down_time() {
             self.due = now + self.schedule.interval_while_down();
             let remaining = self.held_down(now).filter(|_| !self.hold_reported);
             self.hold_reported |= remaining.is_some();
@@ -184,7 +187,7 @@ impl CheckState {
         self.up = true;
         self.changed = now;
         self.passing_since = None;
-        self.due = self.next_regular(now);
+        self.due = self.schedule.next_regular(self.due, now, &mut self.random);
         Some(Verdict::Up)
     }
 
@@ -203,7 +206,8 @@ impl CheckState {
             self.due = now + self.schedule.retry_delay;
             return None;
         }
-        let was_stable = self.schedule.hold_down.is_some_and(|h| now.since(self.changed) > h.max);
+        let was_stable =
+            self.schedule.hold_down.is_some_and(|hold| hold.resets_after(now.since(self.changed)));
         self.outages = if was_stable { 1 } else { self.outages.saturating_add(1) };
         self.up = false;
         self.hold_reported = false;
@@ -211,43 +215,6 @@ impl CheckState {
         self.changed = now;
         self.due = now + self.schedule.interval_while_down();
         Some(Verdict::Down)
-    }
-
-    /// Returns how long the server must pass every attempt before it comes back up. The time is zero for the first outage
-    /// and `base` for the second, and it doubles with each further outage.
-    fn hold(&self) -> Duration {
-        let Some(hold) = self.schedule.hold_down else { return Duration::ZERO };
-        match self.outages {
-            0 | 1 => Duration::ZERO,
-            n => hold.base.saturating_mul(1 << (n - 2).min(20)).min(hold.max),
-        }
-    }
-
-    /// Returns the next regular due time. It counts from the previous due time, so slow responses do not stretch the
-    /// interval. Jitter spreads the checks, and only ever makes an attempt earlier.
-    fn next_regular(&mut self, now: Time) -> Time {
-        let early = self.schedule.interval.mul_f64(f64::from(self.schedule.jitter_percent) / 100.0);
-        // The minimum prevents a busy loop with `delay_loop 0`.
-        let gap = (self.schedule.interval - self.random.within(early)).max(Duration::from_millis(10));
-        let next = if self.due + gap > now { self.due + gap } else { now + gap };
-        self.schedule.on_grid(now, next)
-    }
-}
-
-/// A small deterministic random number generator for spreading checks over time.
-#[derive(Clone, Copy, Debug)]
-struct SplitMix64(u64);
-
-impl SplitMix64 {
-    /// Returns a random duration below `limit`.
-    fn within(&mut self, limit: Duration) -> Duration {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mut z = self.0;
-        z = (z ^ (z >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        z = (z ^ (z >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        z ^= z >> 31;
-        let nanos = u64::try_from(limit.as_nanos()).unwrap_or(u64::MAX);
-        Duration::from_nanos(((u128::from(z) * u128::from(nanos)) >> 64) as u64)
     }
 }
 

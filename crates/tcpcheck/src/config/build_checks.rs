@@ -13,14 +13,13 @@ use lvs_core::conf::Config;
 use lvs_core::conf::model::{Check, CheckKind, RealServer, VirtualServer};
 use lvs_core::desired::starts_down;
 use lvs_core::sys::socket::tcp::{Dial, Source};
-use lvs_core::sys::tls::Identity;
 use smallvec::SmallVec;
 
 use crate::checks::datagram::dns::DnsCheck;
 use crate::checks::datagram::udp::UdpCheck;
 use crate::checks::file::FileCheck;
 use crate::checks::http::HttpCheck;
-use crate::checks::http::tls::Tls;
+use crate::checks::http::tls::{self, Tls};
 use crate::checks::schedule::Schedule;
 use crate::checks::smtp::SmtpCheck;
 use crate::checks::{MiscCheck, Task};
@@ -62,7 +61,7 @@ pub(crate) fn configured_checks(config: &Config, options: &Options) -> Vec<Confi
     let mut schedules: HashMap<Schedule, Arc<Schedule>> = HashMap::new();
     let mut last: Option<Arc<Schedule>> = None;
     let vips = vips(config, options);
-    let tls = tls(config);
+    let tls = tls::settings(config);
     let mut all = CheckSet::default();
     for (id, vs, server) in servers(config) {
         for check in &server.checks {
@@ -134,8 +133,10 @@ pub(crate) fn unsupported(config: &Config) -> Vec<String> {
 /// Returns a warning if the configuration has an SSL_GET but TLS is unavailable.
 pub(crate) fn tls_warning(config: &Config) -> Option<String> {
     let mut checks = servers(config).flat_map(|(_, _, server)| &server.checks);
-    let tls = checks.any(|check| matches!(check.kind, CheckKind::Ssl(_))).then(|| tls(config))?;
-    tls.error()
+    let settings =
+        checks.any(|check| matches!(check.kind, CheckKind::Ssl(_))).then(|| tls::settings(config))?;
+    settings
+        .error()
         .map(|why| format!("SSL_GET: {why}: these checks cannot run, so their servers keep their state"))
 }
 
@@ -178,18 +179,6 @@ fn task<T: Deref<Target = Tls>>(
             Err(anyhow!("{}_CHECK is not supported", format!("{other:?}").to_uppercase()))
         }
     }
-}
-
-/// Returns the TLS settings for SSL_GET. They are initialized on first use.
-fn tls(config: &Config) -> impl Deref<Target = Tls> + use<'_> {
-    LazyCell::new(|| match &config.ssl.certificate {
-        None => Tls::anonymous(),
-        Some(certificate) => Tls::presenting(Identity {
-            certificate: certificate.value.clone(),
-            key: config.ssl.key.as_ref().unwrap_or(certificate).value.clone(),
-            password: config.ssl.password.as_ref().map_or_else(String::new, |p| p.value.clone()),
-        }),
-    })
 }
 
 fn dial(check: &Check, options: &Options) -> Dial {

@@ -14,7 +14,7 @@ use crate::config::{build_checks, via_vip};
 /// At startup, blocks with errors are skipped as long as one valid virtual server remains. On reload, any error rejects
 /// the whole configuration.
 pub(crate) fn load(path: &str, at_start: bool) -> anyhow::Result<(Config, Vec<Diag>)> {
-    let read = config::load_with_regex(path, Some(http::validate));
+    let read = config::load_with_regex(path, Some(http::validate_regex));
     let (config, findings) = read.map_err(|why| anyhow!("{path}: {why}"))?;
     let nothing = config.virtual_servers.is_empty();
     let stops = |d: &&Diag| d.stops(Tool::Tcpcheck, at_start && !nothing);

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::checks::schedule::HoldDown;
+use crate::checks::hold_down::HoldDown;
 
 /// The flags of `tcpcheck watch` that affect checks and weights.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -24,7 +24,7 @@ use nix::unistd::Pid;
 use crate::config::run_file;
 use crate::control::drain_request::WARNING_PREFIX;
 use crate::control::drain_wait;
-use crate::control::requests::STATUS_WITH_CONNECTIONS;
+use crate::control::status_json::STATUS_WITH_CONNECTIONS;
 use crate::control::status_json::{Server, Status};
 use crate::control::status_terminal;
 use crate::drain::drain_list::Drained;
@@ -228,19 +228,19 @@ fn change(command: &str, args: &ServersArgs, suffix: &str) -> anyhow::Result<u8>
 }
 
 /// Returns the IPVS table entries of the selected servers.
-fn places(args: &ServersArgs) -> anyhow::Result<drain_wait::TableEntries> {
-    let mut places = drain_wait::TableEntries::new();
+fn entries(args: &ServersArgs) -> anyhow::Result<drain_wait::TableEntries> {
+    let mut entries = drain_wait::TableEntries::new();
     for server in &args.servers {
         match request(args.daemon.socket.as_deref(), &format!("places {server}")) {
-            Ok(response) => places.extend(drain_wait::parse_entries(&response)),
+            Ok(response) => entries.extend(drain_wait::parse_entries(&response)),
             // After an upgrade, a daemon of version 0.1 may still be running. It does not support this request.
             Err(e) if e.to_string().contains("is not understood") => {
-                places.extend(drain_wait::find_in_table(*server)?);
+                entries.extend(drain_wait::find_in_table(*server)?);
             }
             Err(e) => return Err(e),
         }
     }
-    Ok(places)
+    Ok(entries)
 }
 
 /// Runs `tcpcheck drain`. With `--wait`, it waits until the servers have no connections.
@@ -250,7 +250,7 @@ fn places(args: &ServersArgs) -> anyhow::Result<drain_wait::TableEntries> {
 pub(crate) fn drain(args: &DrainArgs) -> anyhow::Result<u8> {
     change("drain", &args.change, if args.now { " now" } else { "" })?;
     if let Some(timeout) = args.wait {
-        let persistent = drain_wait::wait(&args.change.servers, &places(&args.change)?, timeout)?;
+        let persistent = drain_wait::wait(&args.change.servers, &entries(&args.change)?, timeout)?;
         if persistent > 0 {
             let clients = pluralize(usize::try_from(persistent).unwrap_or(usize::MAX), "client");
             print_error(

@@ -7,6 +7,7 @@ use std::time::Duration;
 use anyhow::bail;
 use lvs_core::addr::Endpoint;
 use lvs_core::draining::{self, Progress, RemainingConnections};
+use lvs_core::ipvs::plan::Op;
 use lvs_core::ipvs::table::ServiceKey;
 use lvs_core::ipvs::{Ipvs, ServerState};
 use lvs_core::sys::clock;
@@ -17,6 +18,7 @@ use lvs_core::sys::terminal::Screen;
 use nix::sys::signal::Signal;
 
 use crate::drain::drain_list::{DrainList, DrainMode, Drained};
+use crate::monitor::Monitor;
 use crate::monitor::manual_edits::edit;
 use crate::table::state_file::rule_line;
 
@@ -26,7 +28,7 @@ const INTERVAL: Duration = Duration::from_secs(1);
 /// A set of IPVS table entries, each identified by service and real server.
 pub(crate) type TableEntries = BTreeSet<(ServiceKey, Endpoint)>;
 
-/// Parses the daemon's response to a `places` request.
+/// Parses the daemon's response to a `entries` request.
 pub(crate) fn parse_entries(answer: &str) -> impl Iterator<Item = (ServiceKey, Endpoint)> {
     answer.lines().filter_map(|line| edit::entry_key(&rule_line(line)?))
 }
@@ -35,14 +37,14 @@ pub(crate) fn parse_entries(answer: &str) -> impl Iterator<Item = (ServiceKey, E
 pub(crate) fn find_in_table(drained: Drained) -> anyhow::Result<TableEntries> {
     let list = DrainList::default().with(drained, DrainMode::Graceful);
     let table = Client::open()?.read()?;
-    let places = table.services.iter().flat_map(|(key, entry)| entry.servers.keys().map(|at| (*key, *at)));
-    Ok(places.filter(|(_, endpoint)| list.contains(*endpoint)).collect())
+    let entries = table.services.iter().flat_map(|(key, entry)| entry.servers.keys().map(|at| (*key, *at)));
+    Ok(entries.filter(|(_, endpoint)| list.contains(*endpoint)).collect())
 }
 
 /// Waits until these table entries have no connections, and returns the number of clients that persistence still binds.
 ///
 /// Fails if the table cannot be read, or if the timeout expires or a signal arrives first.
-pub(crate) fn wait(drained: &[Drained], places: &TableEntries, timeout: Duration) -> anyhow::Result<u64> {
+pub(crate) fn wait(drained: &[Drained], entries: &TableEntries, timeout: Duration) -> anyhow::Result<u64> {
     let signals = Signals::new(&[Signal::SIGINT, Signal::SIGTERM, Signal::SIGHUP])?;
     let (mut client, mut poll) = (Client::open()?, Poll::new()?);
     poll.add(&signals, 0, Interest::Read)?;
@@ -51,7 +53,7 @@ pub(crate) fn wait(drained: &[Drained], places: &TableEntries, timeout: Duration
     let terminal = stdout().is_terminal();
     let mut view = Progress::new(terminal, started, Some(end));
     loop {
-        let (remaining, now) = (remaining(&mut client, places)?, clock::now());
+        let (remaining, now) = (remaining(&mut client, entries)?, clock::now());
         let signal = signals.next()?;
         let idle = remaining.active + remaining.inactive == 0;
         if idle || now >= end || signal.is_some() {
@@ -83,15 +85,23 @@ pub(crate) fn wait(drained: &[Drained], places: &TableEntries, timeout: Duration
 }
 
 /// Counts the remaining connections of these table entries.
-fn remaining(client: &mut Client, places: &TableEntries) -> anyhow::Result<RemainingConnections> {
-    let services: BTreeSet<_> = places.iter().map(|(key, _)| key).collect();
+fn remaining(client: &mut Client, entries: &TableEntries) -> anyhow::Result<RemainingConnections> {
+    let services: BTreeSet<_> = entries.iter().map(|(key, _)| key).collect();
     let mut remaining = RemainingConnections::default();
     for key in services {
         client.servers(key, |server: ServerState| {
-            if places.contains(&(*key, server.endpoint)) {
+            if entries.contains(&(*key, server.endpoint)) {
                 remaining += RemainingConnections::from(&server);
             }
         })?;
     }
     Ok(remaining)
+}
+
+/// Lists the IPVS table entries of a real server, each as the rule line that would delete it. This is the response to `entries`.
+pub(crate) fn format_entries(monitor: &Monitor, server: Drained) -> String {
+    monitor
+        .table_entries(server)
+        .map(|(key, endpoint)| format!("{}\n", Op::DelServer(key, endpoint)))
+        .collect()
 }

@@ -4,9 +4,9 @@ pub(crate) mod client;
 pub(crate) mod drain_request;
 pub(crate) mod drain_wait;
 pub(crate) mod metrics;
-pub(crate) mod requests;
 mod socket;
 pub(crate) mod status_json;
+mod status_plain;
 mod status_terminal;
 
 pub(crate) use socket::{listen, result};

@@ -1,6 +1,4 @@
-//! The data of `tcpcheck status`, which is also its JSON format, and the plain text output for scripts.
-
-use std::fmt::Write;
+//! The data of `tcpcheck status`, which is also its JSON format.
 
 use lvs_core::desired::ServerHealth;
 use lvs_core::runtime::loaded_config::LoadedConfig;
@@ -13,6 +11,9 @@ use crate::config::build_checks::ServerId;
 use crate::config::service_names::name;
 use crate::monitor::{Monitor, MonitoredCheck};
 use crate::passive::stall_detection::Connections;
+
+/// Requests the status with each server's connection counts. It is a separate request because it reads the IPVS table.
+pub(crate) const STATUS_WITH_CONNECTIONS: &str = "status connections";
 
 /// A snapshot of the daemon's state.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -147,22 +148,6 @@ impl Status {
     pub(crate) fn is_healthy(&self) -> bool {
         self.services.iter().all(|service| service.quorum && service.servers.iter().all(|server| server.up))
     }
-
-    /// Formats the status with one line per server. Scripts rely on the positions of the columns.
-    pub(crate) fn text(&self) -> String {
-        let mut out = String::new();
-        for service in &self.services {
-            let quorum = if service.quorum { "" } else { "  QUORUM LOST" };
-            let sorry = if service.sorry { ", the sorry server serves" } else { "" };
-            // Writing to a string cannot fail.
-            let _ = writeln!(out, "{}{quorum}{sorry}", service.name);
-            service.servers.iter().for_each(|s| line(&mut out, s));
-            for rule in &service.by_hand {
-                let _ = writeln!(out, "  by hand: {rule}");
-            }
-        }
-        out + &self.notify.to_string()
-    }
 }
 
 fn server(
@@ -208,60 +193,5 @@ fn check(c: &MonitoredCheck, now: Time) -> Check {
         latency_ms,
         reason,
         held_down: c.state.held_down(now).map(|rest| (rest.as_secs_f64() * 10.0).ceil() / 10.0),
-    }
-}
-
-impl Server {
-    /// Returns the label of the state column.
-    pub(super) fn state(&self) -> &'static str {
-        match (self.up, self.drained, self.kept) {
-            (true, true, _) if self.removed => "out",
-            (true, true, _) => "drained",
-            (true, false, _) if self.suspected.is_some() => "SUSPECT",
-            (true, false, _) => "up",
-            (false, false, true) => "KEPT",
-            (false, true, _) if self.removed => "DOWN, out",
-            (false, true, true) => "KEPT, drained",
-            (false, false, false) => "DOWN",
-            (false, true, false) => "DOWN, drained",
-        }
-    }
-
-    /// Returns how long the server has been in its state. For a drained server that is up, this is the time since the drain.
-    pub(super) fn seconds_in_state(&self) -> f64 {
-        self.drained_for.filter(|_| self.up).unwrap_or(self.since)
-    }
-}
-
-fn line(out: &mut String, s: &Server) {
-    let (state, since) = (s.state(), s.seconds_in_state());
-    let _ = write!(out, "  {:<24} {state:<8} weight {:<5} for {:<8}", s.address, s.weight, span(since));
-    for c in &s.checks {
-        let last = match (&c.reason, c.latency_ms) {
-            (Some(reason), _) => reason.clone(),
-            (None, Some(ms)) => format!("{ms:.3} ms"),
-            (None, None) => "not tried yet".to_owned(),
-        };
-        let _ = write!(out, "  {} of {} passed, last: {last}", c.passed, c.passed + c.failed);
-        if let Some(rest) = c.held_down {
-            let _ = write!(out, ", held down for {rest} s more");
-        }
-    }
-    if let Some(why) = &s.suspected {
-        let _ = write!(out, "  suspected: {why}");
-    }
-    if let Some(outage) = s.died.as_ref().filter(|_| s.up) {
-        let _ = write!(out, "  died {} ago: {}", span(outage.since), outage.reason);
-    }
-    let _ = writeln!(out);
-}
-
-/// Formats seconds in the largest unit that fits: `3s`, `12m`, `5h`, `9d`.
-pub(super) fn span(seconds: f64) -> String {
-    match seconds {
-        s if s < 60.0 => format!("{s:.0}s"),
-        s if s < 3600.0 => format!("{:.0}m", (s / 60.0).floor()),
-        s if s < 86_400.0 => format!("{:.0}h", (s / 3600.0).floor()),
-        s => format!("{:.0}d", (s / 86_400.0).floor()),
     }
 }

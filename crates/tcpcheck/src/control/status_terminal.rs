@@ -4,7 +4,8 @@ use std::ffi::OsString;
 
 use lvs_core::text::plain;
 
-use crate::control::status_json::{Server, Service, Status, span};
+use crate::control::status_json::{Server, Service, Status};
+use crate::control::status_plain::span;
 
 const MAX_COLUMNS: usize = 80;
 const ADDRESS_HEADING: &str = "REAL SERVER";

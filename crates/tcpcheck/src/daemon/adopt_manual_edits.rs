@@ -6,8 +6,8 @@ use lvs_core::ipvs::table::{Server, Table};
 use lvs_core::sys::clock;
 
 use crate::daemon::Daemon;
-use crate::daemon::hash_slots;
-use crate::daemon::reload_change_log::shortened;
+use crate::drain::keep_sh_slots::keep_sh_slots;
+use crate::log_lines::shortened;
 use crate::monitor::manual_edits::edit::{EditEffect, changes_real_server};
 use crate::table::backup_only::handover_may_zero_weights;
 use crate::table::state_file::rule_line;
@@ -26,7 +26,7 @@ impl Daemon {
         let kept = kept.filter_map(|op| Some(log_line(op, self.monitor.record_manual_edit(op)?))).collect();
         shortened(kept).for_each(|line| log::info!("{line}"));
         let mut want = self.monitor.table();
-        hash_slots::preserve(&self.monitor, &mut want);
+        keep_sh_slots(self.monitor.config(), self.monitor.health(), &self.monitor.keys, &mut want);
         Some(want)
     }
 

@@ -12,8 +12,8 @@ use lvs_core::sys::rtnl::Change;
 use lvs_core::time::Time;
 
 use crate::daemon::Daemon;
-use crate::daemon::reload_change_log::shortened;
 use crate::daemon::served_vips_file::vip;
+use crate::log_lines::shortened;
 use crate::scale_out::announce_interface::{Awaited, withdraw_from};
 use crate::table::state_file;
 
@@ -75,7 +75,7 @@ impl Daemon {
         let table = self.table.as_ref();
         let health = self.monitor.health().services.iter().enumerate().filter(|(_, health)| health.quorum);
         let keys = health.flat_map(|(v, _)| self.monitor.keys_of(v).iter().map(move |key| (v, key)));
-        // An untried service enters the table with the last outcome that its VIP waits for.
+        // A deferred service enters the table with the last outcome that its VIP waits for.
         let counts = |(v, key): &(usize, &ServiceKey)| {
             !in_table || self.monitor.is_deferred(*v) || table.is_some_and(|t| t.has(key))
         };

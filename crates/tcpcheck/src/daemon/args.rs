@@ -13,9 +13,10 @@ use lvs_core::runtime::config::DEFAULT_PATH;
 use lvs_core::runtime::daemon::metrics_server;
 use lvs_core::time::parse_duration;
 
-use crate::checks::schedule::HoldDown;
+use crate::checks::hold_down::HoldDown;
 use crate::config;
 use crate::config::options::{Close, Options, Via};
+use crate::notify::events_output::Events;
 
 /// The arguments of `tcpcheck watch`.
 #[derive(Clone, Debug, Args)]
@@ -89,9 +90,6 @@ pub(crate) struct WatchArgs {
     pub drain_file: Option<PathBuf>,
 }
 
-/// The default of `--hold-down-max`.
-const HOLD_DOWN_MAX: Duration = Duration::from_secs(300);
-
 impl WatchArgs {
     /// Returns an error message if two flags conflict.
     pub(crate) fn conflict(&self) -> Option<&'static str> {
@@ -129,9 +127,7 @@ impl WatchArgs {
     pub(crate) fn options(&self) -> Options {
         Options {
             rise: self.rise,
-            hold_down: self
-                .hold_down
-                .map(|base| HoldDown { base, max: self.hold_down_max.unwrap_or(HOLD_DOWN_MAX.max(base)) }),
+            hold_down: self.hold_down.map(|base| HoldDown::new(base, self.hold_down_max)),
             jitter_percent: self.jitter,
             slow_start: self.slow_start,
             brake_percent: self.brake,
@@ -139,17 +135,6 @@ impl WatchArgs {
             via: self.via,
         }
     }
-}
-
-/// The output format of `--events`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
-pub(crate) enum Events {
-    /// One line of text per event
-    Text,
-    /// One line of JSON per event
-    Json,
-    /// Rule lines for ipvsctl -R or ipvsadm -R, the whole table first
-    Rules,
 }
 
 #[cfg(test)]

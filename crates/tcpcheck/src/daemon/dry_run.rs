@@ -74,7 +74,7 @@ mod tests {
     use lvs_core::ipvs::table::{Service, ServiceEntry, ServiceKey};
 
     use super::*;
-    use crate::checks::schedule::HoldDown;
+    use crate::checks::hold_down::HoldDown;
     use crate::drain::drain_list::DrainList;
 
     #[test]

@@ -3,14 +3,12 @@
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
-use lvs_core::ipvs::table::{ServiceKey, Table};
 use lvs_core::sys::clock;
 use lvs_core::sys::poll::Interest;
 use lvs_core::sys::rtnl::{Monitor as AddressMonitor, Rtnl};
 use lvs_core::time::Time;
 
 use super::{ADDRESSES, Daemon};
-use crate::daemon::hash_slots;
 use crate::monitor::ha_suspend;
 use crate::scale_out::by_vip::LocalVips;
 
@@ -61,25 +59,6 @@ impl Daemon {
             (Err(e), _) => log::error!("--by-vip: this host's addresses cannot be read: {e}"),
         }
         false
-    }
-
-    /// Applies the desired state of all services to the IPVS table.
-    pub(super) fn rewrite_table(&mut self, now: Time) {
-        let (mut want, mut gone) = (self.monitor.table(), BTreeSet::new());
-        self.adapt_to_host(&mut want, &mut gone);
-        if let Some(table) = &mut self.table {
-            table.apply(want, &gone, now);
-        }
-    }
-
-    /// Adapts the wanted services to this host: to its kernel's `sh` slots, and to the VIPs that it holds (`--by-vip`).
-    pub(super) fn adapt_to_host(&self, want: &mut Table, gone: &mut BTreeSet<ServiceKey>) {
-        if self.args.ipvs {
-            hash_slots::preserve(&self.monitor, want);
-        }
-        if let Some(local_vips) = &self.local_vips {
-            local_vips.restrict(want, gone);
-        }
     }
 
     fn update_suspended(&mut self, now: Time) {

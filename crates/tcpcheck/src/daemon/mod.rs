@@ -1,22 +1,27 @@
 //! The daemon, `tcpcheck watch`.
 //!
-//! [`start`] sets it up and `event_loop` runs it. [`apply_changes`] carries out the decisions of the monitor, and [`reload`] switches
-//! to a new configuration. [`announce_timing`], [`conn_sync`], [`hash_slots`], [`adopt_manual_edits`] and [`passive_detector`] each connect
-//! one feature to the event loop.
+//! [`start`] sets it up, `event_loop` runs it, and [`apply_changes`] carries out the decisions of the monitor. Each of the other
+//! modules handles one kind of event or connects one feature to the event loop.
 
 pub(crate) mod adopt_manual_edits;
 pub(crate) mod announce_timing;
 pub(crate) mod apply_changes;
 pub(crate) mod args;
+mod check_outcomes;
 pub(crate) mod conn_sync;
+mod control_requests;
 pub(crate) mod dry_run;
 mod event_loop;
-pub(crate) mod hash_slots;
 pub(crate) mod local_addresses;
+mod realtime;
 pub(crate) mod reload;
 pub(crate) mod reload_change_log;
+mod save_and_restore;
 pub(crate) mod served_vips_file;
+mod shutdown;
 pub(crate) mod start;
+mod systemd_status;
+mod table_lock;
 
 pub(crate) use event_loop::Daemon;
-use event_loop::{ADDRESSES, RETRY_DELAY, log_all};
+use event_loop::{ADDRESSES, RETRY_DELAY};

@@ -10,16 +10,16 @@ use lvs_core::sys::process::background_task::Background;
 use lvs_core::sys::process::memory;
 use lvs_core::time::Time;
 
-use super::{Daemon, log_all};
+use super::Daemon;
 use crate::allowed_scripts::Programs;
 use crate::config::notices;
 use crate::config::options::Options;
 use crate::config::via_vip::all_vips;
 use crate::daemon::args::WatchArgs;
-use crate::daemon::reload_change_log::{differences, shortened};
+use crate::daemon::reload_change_log::differences;
 use crate::drain::drain_file;
 use crate::drain::drain_list::DrainList;
-use crate::log_lines::LogLines;
+use crate::log_lines::{LogLines, log_all, shortened};
 use crate::monitor::{CurrentConfig, NextConfig};
 use crate::scale_out::announce_interface::Announcer;
 
@@ -126,14 +126,6 @@ impl Daemon {
         changes.iter().for_each(|line| log::info!("{line}"));
         log::info!("{} taken anew", self.args.config);
         self.update_systemd();
-    }
-
-    /// Logs the services that startup removes because they left the configuration while the daemon was stopped.
-    pub(super) fn log_removed_services(&self) {
-        if self.table.is_some() {
-            let lines = self.monitor.leaving().map(|key| format!("{key}: no longer in the file, removed"));
-            shortened(lines.collect()).for_each(|line| log::info!("{line}"));
-        }
     }
 }
 

@@ -14,18 +14,6 @@ use crate::config::build_checks::ConfiguredCheck;
 use crate::config::service_names::name;
 use crate::monitor::{CurrentConfig, NextConfig};
 
-/// The maximum number of changes logged for one reload.
-const MAX_LOGGED_CHANGES: usize = 20;
-
-/// Limits a list of log lines, and appends a line with the number that were omitted.
-pub(crate) fn shortened(lines: Vec<String>) -> impl Iterator<Item = String> {
-    let more = lines.len().checked_sub(MAX_LOGGED_CHANGES).filter(|n| *n > 0);
-    lines
-        .into_iter()
-        .take(MAX_LOGGED_CHANGES)
-        .chain(more.map(|n| format!("and {}", pluralize(n, "further change"))))
-}
-
 /// Returns one line for each difference between two configurations, with removals first.
 pub(crate) fn differences(old: &CurrentConfig, new: &NextConfig) -> Vec<String> {
     let hasher = RandomState::new();
@@ -155,6 +143,7 @@ mod tests {
 
     use super::*;
     use crate::config::options::Options;
+    use crate::log_lines::shortened;
     use crate::monitor::{Monitor, SavedState};
 
     fn config(text: &str) -> Config {

@@ -3,15 +3,48 @@
 use std::collections::HashMap;
 
 use lvs_core::addr::Endpoint;
+use lvs_core::conf::Config;
+use lvs_core::desired::{Health, table_endpoint};
 use lvs_core::draining::sh_weights;
-use lvs_core::ipvs::table::{Server, ServiceEntry};
+use lvs_core::ipvs::scheduler::Hashing;
+use lvs_core::ipvs::table::{Server, ServiceEntry, ServiceKey, Table};
+use lvs_core::sys::netlink::ipvs::Client;
+
+/// Adjusts the `sh` services in `want` that have drained servers. The slots depend on the kernel's order of the servers, which is
+/// read for these services only.
+pub(crate) fn keep_sh_slots(config: &Config, health: &Health, keys: &[Vec<ServiceKey>], want: &mut Table) {
+    let services = config.virtual_servers.iter().zip(&health.services);
+    for (index, (vs, health)) in services.enumerate() {
+        let servers = vs.real_servers.iter().zip(&health.servers);
+        let drained: Vec<_> = servers.filter(|(_, h)| h.drained && !h.removed).collect();
+        // A sorry server that has taken over has no slots to preserve.
+        if drained.is_empty() || (vs.sorry.is_some() && !health.quorum) {
+            continue;
+        }
+        for key in &keys[index] {
+            let entry = want.services.get_mut(key);
+            let Some(entry) = entry.filter(|e| e.service.hashing() == Some(Hashing::Plain)) else { continue };
+            let weights = drained
+                .iter()
+                .map(|(s, h)| (table_endpoint(*s.endpoint, *s.forward, key), h.weight.unwrap_or(*s.weight)));
+            match kernel_order(key) {
+                Ok(listed) => adjust(entry, &listed, &weights.collect()),
+                Err(e) => log::error!(
+                    "{key}: cannot read the order of its servers, so a drain may move clients: {e}"
+                ),
+            }
+        }
+    }
+}
+
+fn kernel_order(key: &ServiceKey) -> anyhow::Result<Vec<(Endpoint, Server)>> {
+    let mut servers = Vec::new();
+    Client::open()?.servers(key, |state| servers.push((state.endpoint, state.server)))?;
+    Ok(servers)
+}
 
 /// Adjusts a desired service, given the servers in the kernel's order and the normal weights of the drained ones.
-pub(crate) fn adjust(
-    entry: &mut ServiceEntry,
-    listed: &[(Endpoint, Server)],
-    drained: &HashMap<Endpoint, u32>,
-) {
+fn adjust(entry: &mut ServiceEntry, listed: &[(Endpoint, Server)], drained: &HashMap<Endpoint, u32>) {
     // A drained server usually goes down for its maintenance, and removing it would shift all slots. With persistence it is
     // removed anyway, to release the clients that are bound to it.
     if entry.service.persistence.is_none() {

@@ -1,6 +1,5 @@
 //! Starts queued attempts in bursts, and immediately finishes those that connect during the burst.
 
-use std::hash::{BuildHasher, RandomState};
 use std::io;
 use std::os::fd::AsFd;
 use std::sync::Arc;
@@ -12,7 +11,7 @@ use lvs_core::sys::socket::tcp::Dial;
 use lvs_core::time::Time;
 
 use super::{CHANNELS, DATAGRAMS, Engine, Finished, PINGS, Running, State};
-use crate::checks::datagram::Expected;
+use crate::checks::datagram::{Expected, dns, udp};
 use crate::checks::outcome::{Outcome, Reason};
 use crate::checks::tcp_attempt::{Attempt, Started};
 use crate::checks::{Task, VipCheck, bfd, misc, via_vip};
@@ -93,17 +92,16 @@ impl Engine {
             Task::Http(http) => return self.register_session(check, Attempt::fetch(http)?),
             Task::Smtp(smtp) => return self.register_session(check, Attempt::smtp_session(smtp)?),
             Task::Udp(udp) => {
-                // Without a configured payload, send different bytes each time.
-                let random = now.as_nanos().to_be_bytes();
-                let payload = udp.payload.as_deref().unwrap_or(&random);
+                let default = udp::default_payload(now);
+                let payload = udp.payload.as_deref().unwrap_or(&default);
                 return self.send_datagram(check, (&udp.dial, payload), Expected::Datagram(Arc::clone(udp)));
             }
             Task::Dns(dns) => {
-                let number = random(now);
+                let id = dns::transaction_id(now);
                 return self.send_datagram(
                     check,
-                    (&dns.dial, &dns.query(number)),
-                    Expected::Dns(Arc::clone(dns), number),
+                    (&dns.dial, &dns.query(id)),
+                    Expected::Dns(Arc::clone(dns), id),
                 );
             }
             Task::Ping(dial) => {
@@ -199,11 +197,6 @@ impl Engine {
             Err(e) => self.report(check, Outcome::from_error(&e), now, done),
         }
     }
-}
-
-/// Returns an unpredictable DNS transaction ID, so that off-path hosts cannot forge the response.
-fn random(now: Time) -> u16 {
-    RandomState::new().hash_one(now.as_nanos()) as u16
 }
 
 fn is_out_of_descriptors(e: &io::Error) -> bool {

@@ -113,7 +113,7 @@ impl<W: Write> Steps<'_, W> {
             self.report_step(format_args!("connected, from {}", from.ip()))?;
             if http.tls.is_some() {
                 let name = page
-                    .name
+                    .server_name
                     .as_ref()
                     .map_or("no server name".to_owned(), |n| format!("the server name {n}"));
                 self.report_step(format_args!(
@@ -185,7 +185,7 @@ impl Seen {
                 "A browser sends the site's name in the Host header, but this check sends an address: write virtualhost NAME.",
             );
         }
-        if http.tls.is_some() && page.name.is_none() {
+        if http.tls.is_some() && page.server_name.is_none() {
             lines
                 .push("A browser also sends the name in the TLS handshake (SNI): write enable_sni beside virtualhost.");
         }

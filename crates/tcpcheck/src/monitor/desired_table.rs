@@ -1,12 +1,12 @@
-//! Derives the quorum, the brake and the desired IPVS services from the health of the real servers.
+//! Updates the quorum and derives the desired IPVS services from the health of the real servers.
 
 use std::collections::BTreeSet;
 
-use lvs_core::desired::{self, ServerHealth};
+use lvs_core::desired;
 use lvs_core::ipvs::table::{Service, ServiceEntry, ServiceKey, Table};
-use lvs_core::time::Time;
 
 use super::Monitor;
+use super::brake::brake;
 use crate::config::build_checks::ServerId;
 use crate::monitor::event::EventKind;
 use crate::monitor::manual_edits::edit::zero_weight;
@@ -75,15 +75,9 @@ impl Monitor {
         self.settle_suspicions(v);
     }
 
-    /// Returns how many real servers of a virtual server `--brake` allows to be out at once. The minimum is one.
-    pub(super) fn max_removed(&self, vs: usize) -> usize {
-        let all = self.servers[vs].len();
-        self.options.brake_percent.map_or(all, |percent| (all * usize::from(percent) / 100).max(1))
-    }
-
     /// Prepares the `mh` services in `want` for [`crate::scale_out::mh_order`].
     ///
-    /// [Untried](crate::scale_out::untried) services are removed. In the others, unchecked servers are added with weight 0,
+    /// [Deferred](super::deferred_mh_services) services are removed. In the others, unchecked servers are added with weight 0,
     /// so that their order does not depend on which responds first. Returns the configured weights of the remaining servers
     /// that have weight 0.
     pub(crate) fn order_for_mh(&self, want: &mut Table) -> IdleWeights {
@@ -129,26 +123,4 @@ impl Monitor {
         self.apply_manual_edits(&mut table);
         table
     }
-}
-
-/// Applies `--brake`. When many servers fail at once, the cause is more likely on the director.
-///
-/// At most `max_removed` servers are removed: first those without clients, then the others in the order in which they failed.
-/// The rest stay in the table. Returns the number of failed servers that stay, if that number changed.
-fn brake(
-    servers: &mut [ServerHealth],
-    max_removed: usize,
-    serves: impl Fn(usize) -> bool,
-    died: impl Fn(usize) -> Time,
-) -> Option<usize> {
-    let before = servers.iter().filter(|h| h.kept).count();
-    let mut down: Vec<_> = (0..servers.len()).filter(|r| !servers[*r].up).collect();
-    down.sort_by_key(|r| (serves(*r), died(*r), *r));
-    servers.iter_mut().for_each(|h| h.kept = false);
-    // Keep only servers that have clients, so that the brake never adds a failed server to the table.
-    for r in down.iter().skip(max_removed).filter(|r| serves(**r)) {
-        servers[*r].kept = true;
-    }
-    let kept = servers.iter().filter(|h| h.kept).count();
-    (kept != before).then_some(kept)
 }

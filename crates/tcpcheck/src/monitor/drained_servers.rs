@@ -30,7 +30,7 @@ impl Monitor {
     }
 
     /// Returns the IPVS table entries of a real server. Their ports may differ from the configured one.
-    pub(crate) fn places(&self, server: Drained) -> impl Iterator<Item = (ServiceKey, Endpoint)> {
+    pub(crate) fn table_entries(&self, server: Drained) -> impl Iterator<Item = (ServiceKey, Endpoint)> {
         let list = DrainList::default().with(server, DrainMode::Graceful);
         let covered = servers(&self.config).filter(move |(_, _, s)| list.contains(*s.endpoint));
         covered.flat_map(|(id, _, s)| {

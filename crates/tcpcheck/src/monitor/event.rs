@@ -1,10 +1,9 @@
-//! Events of virtual and real servers, as text and as JSON.
+//! The events of virtual and real servers, and their log messages.
 
 use std::fmt;
 use std::time::Duration;
 
 use lvs_core::addr::Endpoint;
-use serde::Serialize;
 
 use crate::checks::outcome::Reason;
 use crate::config::build_checks::ServerId;
@@ -52,71 +51,6 @@ pub(crate) enum EventKind {
     Left(ServerId, Endpoint),
     /// A reload removed a virtual server that had its quorum.
     QuorumLeft,
-}
-
-/// An event as a line of JSON.
-#[derive(Serialize)]
-struct Line<'a> {
-    time: &'a str,
-    event: &'static str,
-    service: &'a str,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    server: Option<String>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    reason: Option<&'static str>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    detail: Option<String>,
-}
-
-impl Event {
-    /// Returns the stable name of the event for JSON output.
-    fn code(&self) -> &'static str {
-        match self.kind {
-            EventKind::Up(..) | EventKind::Found(..) => "up",
-            EventKind::Down(..) => "down",
-            EventKind::Held(..) => "held",
-            EventKind::QuorumGained => "quorum-gained",
-            EventKind::QuorumLost(_) => "quorum-lost",
-            EventKind::Braked(_) => "braked",
-            EventKind::Released => "released",
-            EventKind::Drained(..) => "drained",
-            EventKind::Removed(..) => "removed",
-            EventKind::Resumed(..) => "resumed",
-            EventKind::Suspected(..) => "suspected",
-            EventKind::Cleared(..) => "cleared",
-            EventKind::Left(..) => "left",
-            EventKind::QuorumLeft => "quorum-left",
-        }
-    }
-
-    /// Formats the event as JSON without a newline. `time` is the wall-clock timestamp.
-    pub(crate) fn json(&self, time: &str) -> String {
-        let (server, reason) = match &self.kind {
-            EventKind::Up(_, e)
-            | EventKind::Found(_, e)
-            | EventKind::Held(_, e, _)
-            | EventKind::Drained(_, e)
-            | EventKind::Removed(_, e)
-            | EventKind::Resumed(_, e)
-            | EventKind::Cleared(_, e)
-            | EventKind::Left(_, e) => (Some(e), None),
-            EventKind::Down(_, e, why) | EventKind::Suspected(_, e, why, _) => (Some(e), Some(why)),
-            _ => (None, None),
-        };
-        let line = Line {
-            time,
-            event: self.code(),
-            service: &self.service,
-            server: server.map(ToString::to_string),
-            reason: reason.map(Reason::code),
-            detail: match &self.kind {
-                EventKind::Held(_, _, rest) => Some(format!("held down for {} more", seconds(*rest))),
-                _ => reason.map(ToString::to_string),
-            },
-        };
-        // Serializing a struct of strings cannot fail.
-        serde_json::to_string(&line).unwrap_or_default()
-    }
 }
 
 impl fmt::Display for Event {

@@ -13,14 +13,13 @@ use lvs_core::time::Time;
 use super::{Monitor, MonitoredCheck, Server, slow_start};
 use crate::checks::Task;
 use crate::checks::latency_histogram::Histogram;
-use crate::checks::outcome::RequestedWeight;
 use crate::checks::up_down_state::{CheckState, InitialState};
 use crate::config::build_checks::{ConfiguredCheck, ServerId, configured_checks, servers};
 use crate::config::options::Options;
 use crate::drain::drain_list::{DrainList, DrainMode};
+use crate::monitor::deferred_mh_services::DeferredServices;
 use crate::monitor::event::EventKind;
 use crate::monitor::manual_edits::edit;
-use crate::scale_out::untried::DeferredServices;
 
 /// An instruction from the monitor to the engine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -226,28 +225,6 @@ impl Monitor {
         }
         self.dirty = (0..config.virtual_servers.len() as u32).collect();
         (self.config, self.keys) = (Arc::new(config), keys);
-    }
-
-    /// Preserves the previous weights until a check that sets weights has passed. Falling back to the configured
-    /// weight in the meantime would move clients.
-    pub(super) fn keep_weights(&mut self, previous: impl Fn(&Self, ServerId) -> Option<u32>) {
-        let config = Arc::clone(&self.config);
-        for (id, _, server) in servers(&config) {
-            let is_new =
-                |c: &MonitoredCheck| c.key.task.sets_weights() && c.last.is_none() && c.weight.is_none();
-            let mut checks = self.servers[id.vs as usize][id.rs as usize].checks.iter().copied();
-            let Some(number) = checks.find(|n| self.check(*n).is_some_and(is_new)) else { continue };
-            let Some(previous) = previous(self, id) else { continue };
-            let configured = *server.weight;
-            let offset = i64::from(previous) - i64::from(self.weight(id).unwrap_or(configured));
-            if let Some(check) = self.checks[number as usize].as_mut().filter(|_| offset != 0) {
-                // Other servers that share the check may have different configured weights.
-                check.weight = Some(match &*check.key.task {
-                    Task::File(_) => RequestedWeight::Added(offset),
-                    _ => RequestedWeight::Is(u32::try_from(i64::from(configured) + offset).unwrap_or(0)),
-                });
-            }
-        }
     }
 
     /// Sets the state of every real server from its checks and the list of drained servers.

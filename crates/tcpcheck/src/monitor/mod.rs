@@ -1,11 +1,13 @@
 //! Tracks the health of every real server, and derives the desired table and the events from it.
 //!
-//! The monitor does no I/O. `record_outcome` records check outcomes, and `settle` returns the desired services.
+//! The monitor does no I/O. `observe` records check outcomes, and `settle` returns the desired services.
 
+mod brake;
 pub(crate) mod deferred_mh_services;
 pub(crate) mod desired_table;
 pub(crate) mod divert_suspects;
 pub(crate) mod drained_servers;
+mod dynamic_weight;
 pub(crate) mod event;
 pub(crate) mod ha_suspend;
 pub(crate) mod initial_state;

@@ -4,13 +4,10 @@ use lvs_core::addr::Endpoint;
 use lvs_core::time::Time;
 
 use super::{Monitor, MonitoredCheck};
-use crate::checks::outcome::{Outcome, Reason, RequestedWeight};
+use crate::checks::outcome::{Outcome, Reason};
 use crate::checks::up_down_state::Verdict;
 use crate::config::build_checks::ServerId;
 use crate::monitor::event::EventKind;
-
-/// The largest weight that keepalived.conf allows.
-const MAX_WEIGHT: i64 = 65_535;
 
 impl MonitoredCheck {
     /// Returns why this check considers the server down, if it does.
@@ -71,19 +68,6 @@ impl Monitor {
     /// The address and port of a real server in the configuration.
     pub(crate) fn endpoint(&self, id: ServerId) -> Endpoint {
         *self.config.virtual_servers[id.vs as usize].real_servers[id.rs as usize].endpoint
-    }
-
-    /// Returns the weight requested by `misc_dynamic` checks and FILE_CHECKs, if any. As in keepalived, each check adds the
-    /// difference between its requested weight and the configured weight.
-    pub(crate) fn weight(&self, id: ServerId) -> Option<u32> {
-        let server = &self.config.virtual_servers[id.vs as usize].real_servers[id.rs as usize];
-        let configured = i64::from(*server.weight);
-        let offsets = self.checks_of(id).filter_map(|c| c.weight).map(|asked| match asked {
-            RequestedWeight::Is(weight) => i64::from(weight) - configured,
-            RequestedWeight::Added(more) => more,
-        });
-        let offset = offsets.reduce(i64::saturating_add)?.saturating_add(configured);
-        u32::try_from(offset.clamp(0, MAX_WEIGHT)).ok()
     }
 
     /// Sets the state of a real server from its checks.

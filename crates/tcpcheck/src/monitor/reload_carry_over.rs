@@ -12,10 +12,10 @@ use super::{EngineCommand, Monitor, MonitoredCheck};
 use crate::config::build_checks::{ConfiguredCheck, ServerId, configured_checks, servers};
 use crate::config::options::Options;
 use crate::config::service_names::name;
+use crate::monitor::deferred_mh_services::DeferredServices;
 use crate::monitor::event::{Event, EventKind};
 use crate::monitor::initial_state::{WasUp, drop_checks};
 use crate::monitor::reload_matching::Counterparts;
-use crate::scale_out::untried::DeferredServices;
 
 /// A snapshot of the active configuration and checks, for comparison during a reload.
 pub(crate) struct CurrentConfig {

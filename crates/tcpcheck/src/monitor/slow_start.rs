@@ -93,6 +93,19 @@ impl SlowStarts {
 }
 
 impl Monitor {
+    /// Advances the weights of servers in slow start.
+    pub(crate) fn tick(&mut self, now: Time) {
+        for (id, share) in self.slow_starts.tick(now) {
+            self.health.services[id.vs as usize].servers[id.rs as usize].share = share;
+            self.dirty.insert(id.vs);
+        }
+    }
+
+    /// Returns when [`Self::tick`] should run next.
+    pub(crate) fn deadline(&self) -> Option<Time> {
+        self.slow_starts.deadline()
+    }
+
     /// Continues the ramps of servers that have a partial weight in the kernel's existing table.
     pub(super) fn continue_slow_starts(&mut self, found: &[Option<Vec<Option<u32>>>], now: Time) {
         let Some(total) = self.options.slow_start.filter(|total| !total.is_zero()) else { return };

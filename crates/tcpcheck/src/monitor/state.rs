@@ -19,10 +19,10 @@ use crate::config::build_checks::{CheckKey, ServerId};
 use crate::config::options::Options;
 use crate::config::service_names::name;
 use crate::drain::drain_list::DrainList;
+use crate::monitor::deferred_mh_services::DeferredServices;
 use crate::monitor::event::{Event, EventKind};
 use crate::monitor::manual_edits::edit;
 use crate::monitor::slow_start;
-use crate::scale_out::untried::DeferredServices;
 
 /// A health check with its current state and counters.
 #[derive(Debug)]
@@ -214,19 +214,6 @@ impl Monitor {
     /// Returns when and why a real server last went down.
     pub(crate) fn died(&self, id: ServerId) -> Option<&(Time, Reason)> {
         self.servers[id.vs as usize][id.rs as usize].died.as_deref()
-    }
-
-    /// Advances the weights of servers in slow start.
-    pub(crate) fn tick(&mut self, now: Time) {
-        for (id, share) in self.slow_starts.tick(now) {
-            self.health.services[id.vs as usize].servers[id.rs as usize].share = share;
-            self.dirty.insert(id.vs);
-        }
-    }
-
-    /// Returns when [`Self::tick`] should run next.
-    pub(crate) fn deadline(&self) -> Option<Time> {
-        self.slow_starts.deadline()
     }
 
     /// Removes and returns the pending events.

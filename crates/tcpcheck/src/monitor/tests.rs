@@ -15,13 +15,13 @@ use lvs_core::time::Time;
 
 use super::*;
 use crate::checks::Task;
+use crate::checks::hold_down::HoldDown;
 use crate::checks::outcome::{Outcome, Reason, RequestedWeight};
-use crate::checks::schedule::HoldDown;
 use crate::config::build_checks::configured_checks;
 use crate::config::options::Options;
 use crate::config::service_names::name;
-use crate::control::drain_wait::parse_entries;
-use crate::control::requests;
+use crate::control::drain_wait::{format_entries, parse_entries};
+
 use crate::control::status_json::Status;
 use crate::drain::drain_list::DrainList;
 use crate::passive::connection_counts::Counts;
@@ -255,7 +255,7 @@ fn places_lists_every_table_entry_of_a_server() {
     let of = |vip: &str| service(vip, "", &servers);
     let nat = of("10.0.0.100 81").replace("DR", "NAT");
     let b = Fixture::new(&format!("{group}{}{}{nat}", of("group g"), of("fwmark 7")));
-    let drained = |server: &str| requests::places(&b.monitor, server.parse().unwrap());
+    let drained = |server: &str| format_entries(&b.monitor, server.parse().unwrap());
     let answer = drained("10.0.0.1:80");
     assert_eq!(drained("10.0.0.1"), answer);
     assert_eq!(drained("10.0.0.1:443"), "");

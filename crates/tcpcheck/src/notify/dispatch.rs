@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 use std::io;
 use std::os::fd::{AsFd, BorrowedFd};
 use std::sync::Arc;
-use std::time::Duration;
 
 use lvs_core::conf::Config;
 use lvs_core::conf::model::Command;
@@ -21,13 +20,8 @@ use nix::sys::signal::Signal;
 use crate::allowed_scripts::{Programs, pipes};
 use crate::monitor::event::Event;
 use crate::notify::events_output::EventOutput;
-use crate::notify::scripts::ScriptCall;
-use crate::notify::{fifo, mail, scripts};
-
-/// The limit of concurrent scripts. Each holds two descriptors, and a mass failure must not overload this host.
-const MAX_CONCURRENT_SCRIPTS: usize = 32;
-/// How long shutdown waits for queued scripts to start.
-const SHUTDOWN_WAIT: Duration = Duration::from_secs(3);
+use crate::notify::scripts::{self, MAX_CONCURRENT_SCRIPTS, SHUTDOWN_WAIT, ScriptCall};
+use crate::notify::{fifo, mail};
 
 /// All destinations for events.
 pub(crate) struct Notifications {

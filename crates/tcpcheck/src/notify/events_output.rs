@@ -1,4 +1,4 @@
-//! `--events`: prints events on standard output. A slow reader never blocks the daemon.
+//! `--events`: prints events on standard output as text, JSON or rule lines. A slow reader never blocks the daemon.
 
 use std::collections::BTreeSet;
 use std::io::{self, Write};
@@ -8,9 +8,23 @@ use lvs_core::ipvs::table::{ServiceKey, Table};
 use lvs_core::ipvs::{Ipvs, IpvsError};
 use lvs_core::runtime::daemon::line_queue::{LineQueue, SendError};
 use lvs_core::runtime::daemon::log;
+use lvs_core::sys::output::stdout;
+use serde::Serialize;
 
-use crate::monitor::event::Event;
+use crate::checks::outcome::Reason;
+use crate::monitor::event::{Event, EventKind, seconds};
 use crate::table::reconcile::Reconciler;
+
+/// The output format of `--events`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
+pub(crate) enum Events {
+    /// One line of text per event
+    Text,
+    /// One line of JSON per event
+    Json,
+    /// Rule lines for ipvsctl -R or ipvsadm -R, the whole table first
+    Rules,
+}
 
 /// The `--events` output in one of its formats.
 pub(crate) enum EventOutput {
@@ -29,6 +43,22 @@ pub(crate) enum EventOutput {
 }
 
 impl EventOutput {
+    /// Opens the output for `--events`. Without that flag, only a daemon that does not manage the table prints its
+    /// events, as text.
+    pub(crate) fn open(format: Option<Events>, manages_table: bool) -> io::Result<Option<Self>> {
+        let Some(format) = format.or((!manages_table).then_some(Events::Text)) else { return Ok(None) };
+        let writer = StdoutWriter::start(stdout())?;
+        Ok(Some(match format {
+            Events::Text => Self::Text(writer),
+            Events::Json => Self::Json(writer),
+            Events::Rules => Self::Rules {
+                reconciler: Reconciler::new(writer.clone(), Table::default()),
+                writer,
+                incomplete: true,
+            },
+        }))
+    }
+
     pub(crate) fn writer(&self) -> &StdoutWriter {
         match self {
             Self::Text(writer) | Self::Json(writer) | Self::Rules { writer, .. } => writer,
@@ -107,6 +137,71 @@ impl Ipvs for StdoutWriter {
             sent.map_err(lost)
         };
         ops.iter().map(&mut one).collect()
+    }
+}
+
+/// An event as a line of JSON.
+#[derive(Serialize)]
+struct JsonLine<'a> {
+    time: &'a str,
+    event: &'static str,
+    service: &'a str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    server: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    reason: Option<&'static str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    detail: Option<String>,
+}
+
+impl Event {
+    /// Returns the stable name of the event for JSON output.
+    fn code(&self) -> &'static str {
+        match self.kind {
+            EventKind::Up(..) | EventKind::Found(..) => "up",
+            EventKind::Down(..) => "down",
+            EventKind::Held(..) => "held",
+            EventKind::QuorumGained => "quorum-gained",
+            EventKind::QuorumLost(_) => "quorum-lost",
+            EventKind::Braked(_) => "braked",
+            EventKind::Released => "released",
+            EventKind::Drained(..) => "drained",
+            EventKind::Removed(..) => "removed",
+            EventKind::Resumed(..) => "resumed",
+            EventKind::Suspected(..) => "suspected",
+            EventKind::Cleared(..) => "cleared",
+            EventKind::Left(..) => "left",
+            EventKind::QuorumLeft => "quorum-left",
+        }
+    }
+
+    /// Formats the event as JSON without a newline. `time` is the wall-clock timestamp.
+    fn json(&self, time: &str) -> String {
+        let (server, reason) = match &self.kind {
+            EventKind::Up(_, e)
+            | EventKind::Found(_, e)
+            | EventKind::Held(_, e, _)
+            | EventKind::Drained(_, e)
+            | EventKind::Removed(_, e)
+            | EventKind::Resumed(_, e)
+            | EventKind::Cleared(_, e)
+            | EventKind::Left(_, e) => (Some(e), None),
+            EventKind::Down(_, e, why) | EventKind::Suspected(_, e, why, _) => (Some(e), Some(why)),
+            _ => (None, None),
+        };
+        let line = JsonLine {
+            time,
+            event: self.code(),
+            service: &self.service,
+            server: server.map(ToString::to_string),
+            reason: reason.map(Reason::code),
+            detail: match &self.kind {
+                EventKind::Held(_, _, rest) => Some(format!("held down for {} more", seconds(*rest))),
+                _ => reason.map(ToString::to_string),
+            },
+        };
+        // Serializing a struct of strings cannot fail.
+        serde_json::to_string(&line).unwrap_or_default()
     }
 }
 

@@ -1,6 +1,8 @@
-//! Selects the script for an event: `notify_up`, `notify_down`, `quorum_up` or `quorum_down`.
+//! Selects the script for an event (`notify_up`, `notify_down`, `quorum_up`, `quorum_down`), and sets the limits for
+//! running them.
 
 use std::collections::HashSet;
+use std::time::Duration;
 
 use lvs_core::addr::Endpoint;
 use lvs_core::conf::Config;
@@ -10,6 +12,12 @@ use lvs_core::desired::Health;
 use crate::config::build_checks::ServerId;
 use crate::config::service_names::name;
 use crate::monitor::event::{Event, EventKind};
+
+/// The limit of concurrent scripts. Each holds two descriptors, and a mass failure must not overload this host.
+pub(super) const MAX_CONCURRENT_SCRIPTS: usize = 32;
+
+/// How long shutdown waits for queued scripts to start.
+pub(super) const SHUTDOWN_WAIT: Duration = Duration::from_secs(3);
 
 /// A script that an event triggers.
 pub(super) struct ScriptCall<'a> {

@@ -3,6 +3,7 @@
 pub(crate) mod args;
 mod command;
 pub(crate) mod name_lookup;
+mod report;
 pub(crate) mod target_list;
 pub(crate) mod target_syntax;
 

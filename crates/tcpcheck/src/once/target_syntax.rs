@@ -173,7 +173,7 @@ mod tests {
         };
         let request = String::from_utf8(http.pages[0].request.clone()).unwrap();
         assert!(request.contains("\r\nHost: web.example:8443\r\n"), "{request}");
-        assert_eq!(http.pages[0].name.as_deref(), Some("web.example"));
+        assert_eq!(http.pages[0].server_name.as_deref(), Some("web.example"));
     }
 
     #[test]

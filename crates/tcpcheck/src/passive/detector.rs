@@ -7,8 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use lvs_core::ipvs::proc_ip_vs;
-use lvs_core::sys::clock;
-use lvs_core::sys::file;
+use lvs_core::sys::{clock, file};
 use lvs_core::time::Time;
 
 use crate::checks::Task;
@@ -17,12 +16,10 @@ use crate::config::build_checks::ServerId;
 use crate::engine::{Engine, Finished};
 use crate::monitor::{Monitor, MonitoredCheck};
 use crate::passive::connection_counts::Counts;
-use crate::passive::fast_probe;
-use crate::passive::fast_probe::Budget;
-use crate::passive::fast_probe::PROBE_TIMEOUT;
-use crate::passive::fast_probe::RECHECK_INTERVAL;
-use crate::passive::fast_probe::Stage;
-use crate::passive::fast_probe::Step;
+use crate::passive::fast_probe::{
+    self, Budget, FRESH_PROBE_AGE, MAX_NEW_SERIES_PER_SAMPLE, MAX_SERIES, PROBE_TIMEOUT, RECHECK_INTERVAL,
+    Stage, Step,
+};
 use crate::passive::half_open_counts;
 use crate::passive::sampling_rate::SamplingRate;
 use crate::passive::stall_detection::{Connections, Stall};
@@ -31,11 +28,6 @@ use crate::passive::stall_detection::{Connections, Stall};
 const TIME_SLICE: Duration = Duration::from_millis(1);
 /// Lines, or virtual servers, processed between two reads of the clock.
 const BATCH_SIZE: usize = 256;
-/// Limits the burst of probes when a flood stalls all servers of a large configuration.
-const MAX_NEW_SERIES_PER_SAMPLE: usize = 32;
-const MAX_SERIES: usize = 128;
-/// A suspect's probe that is more recent than this is not repeated when another server becomes a suspect.
-const FRESH_PROBE_AGE: Duration = Duration::from_secs(1);
 /// The totals of all IPVS traffic.
 const TOTALS_PATH: &str = "/proc/net/ip_vs_stats";
 

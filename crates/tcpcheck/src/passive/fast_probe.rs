@@ -19,6 +19,13 @@ const FIRST_RECHECK: Duration = Duration::from_secs(3);
 /// The time between later probes of a suspect.
 pub(crate) const RECHECK_INTERVAL: Duration = Duration::from_secs(10);
 
+/// Limits the burst of probes when a flood stalls all servers of a large configuration.
+pub(super) const MAX_NEW_SERIES_PER_SAMPLE: usize = 32;
+/// The maximum number of targets that are probed at the same time.
+pub(super) const MAX_SERIES: usize = 128;
+/// A suspect's probe that is more recent than this is not repeated when another server becomes a suspect.
+pub(super) const FRESH_PROBE_AGE: Duration = Duration::from_secs(1);
+
 /// Returns the fast probe for a check, if it has one. Only the server's kernel has to respond to a probe, so a slow
 /// application cannot fail it.
 pub(crate) fn for_check(check: &Task) -> Option<Task> {

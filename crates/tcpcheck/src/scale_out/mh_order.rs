@@ -6,16 +6,18 @@
 use std::collections::BTreeMap;
 
 use lvs_core::addr::Endpoint;
+use lvs_core::ipvs::Ipvs;
 use lvs_core::ipvs::op_list::OpList;
 use lvs_core::ipvs::plan::Op;
 use lvs_core::ipvs::table::{Server, ServiceKey, Table};
+use lvs_core::sys::netlink::ipvs::Client;
 
 /// The configured weights of real servers that have weight 0 now.
 pub(crate) type IdleWeights = BTreeMap<(ServiceKey, Endpoint), u32>;
 
 /// Returns the servers that must be removed and added again to restore address order. `listed` is in the kernel's order,
 /// newest first.
-pub(crate) fn misplaced(listed: &[Endpoint]) -> Vec<Endpoint> {
+fn misplaced(listed: &[Endpoint]) -> Vec<Endpoint> {
     let oldest_first: Vec<_> = listed.iter().rev().copied().collect();
     let mut sorted = oldest_first.clone();
     sorted.sort_unstable();
@@ -79,6 +81,23 @@ fn add_in_order(
         } else {
             ops.push(Op::AddServer(key, endpoint, server));
         }
+    }
+}
+
+/// Sorts the servers of existing `mh` services, because their order determines which server a client gets.
+pub(crate) fn sort_mh_servers(client: &mut Client, found: &Table) {
+    let hashed = found.services.iter().filter(|(_, entry)| entry.service.is_consistent());
+    for (key, entry) in hashed {
+        let mut listed = Vec::new();
+        if client.servers(key, |s| listed.push(s.endpoint)).is_err() {
+            return;
+        }
+        let known = |endpoint| Some((endpoint, *entry.servers.get(&endpoint)?));
+        let moved = misplaced(&listed).into_iter().filter_map(known);
+        let ops: Vec<_> =
+            moved.flat_map(|(e, server)| [Op::DelServer(*key, e), Op::AddServer(*key, e, server)]).collect();
+        // If a server cannot be added again, the first resync restores it.
+        client.apply(&ops);
     }
 }
 

@@ -4,6 +4,7 @@
 //! preserves state across restarts, and [`backup_only`] disables forwarding until vrrpd is master.
 
 pub(crate) mod backup_only;
+mod competing_programs;
 pub(crate) mod debounce;
 pub(crate) mod reconcile;
 mod resync;

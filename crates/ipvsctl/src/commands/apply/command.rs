@@ -6,6 +6,7 @@ use lvs_core::ipvs::Ipvs;
 use lvs_core::ipvs::op_list::OpList;
 use lvs_core::ipvs::plan::{Op, Scope, changes};
 use lvs_core::ipvs::table::Table;
+use lvs_core::runtime::cli::ConfigId;
 use lvs_core::runtime::ownership::table_owner::{Owner, OwnerError};
 use lvs_core::sys::netlink::ipvs::Client;
 use lvs_core::sys::poll::Signals;
@@ -14,7 +15,7 @@ use nix::sys::signal::Signal;
 use crate::commands::apply::write_and_roll_back::commit;
 use crate::drain_saved_weights::SavedWeights;
 use crate::error::Failure;
-use crate::formats::{self, ConfigId, FileArg, PruneArgs};
+use crate::formats::{self, FileArg, PruneArgs};
 use crate::output::{print, print_error};
 
 /// The options of `diff`.

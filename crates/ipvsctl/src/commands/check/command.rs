@@ -3,7 +3,7 @@
 use lvs_core::conf;
 use lvs_core::conf::findings::report::{self, Format};
 use lvs_core::conf::schema::Tool;
-use lvs_core::runtime::cli;
+use lvs_core::runtime::cli::{self, ConfigId};
 use lvs_core::runtime::config::table_facts::{RecordingLoader, host};
 use lvs_core::runtime::config::{env, validate_text};
 use lvs_core::sys::output::print_findings;
@@ -12,7 +12,7 @@ use lvs_core::table_findings::{Host, Located, warnings};
 
 use super::source_locations;
 use crate::error::Failure;
-use crate::formats::{self, ConfigId, FileArg, InputFormat, prune_safety};
+use crate::formats::{self, FileArg, InputFormat, unrecognized_format};
 use crate::output::{print_error, written};
 
 /// The options of `check`.
@@ -84,9 +84,7 @@ fn read(name: &str, bytes: Vec<u8>, no_host: bool) -> Located {
                 validate_text(name, &bytes, &mut loader)
             };
             if config.outline.known == 0 {
-                return source_locations::unreadable(prune_safety::unrecognized_format(
-                    name, &text, &findings,
-                ));
+                return source_locations::unreadable(unrecognized_format(name, &text, &findings));
             }
             // The other tools report the problems in their own blocks.
             findings.retain(|d| d.concerns(Tool::Ipvsctl));

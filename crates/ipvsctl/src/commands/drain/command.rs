@@ -1,4 +1,4 @@
-//! The options, entry points and polling loop of `drain` and `resume`.
+//! The options and polling loop of `drain`, and the table update that `resume` shares.
 
 use std::io::{IsTerminal, stdout};
 use std::time::Duration;
@@ -16,10 +16,11 @@ use lvs_core::sys::sysctl::{self, Key};
 use lvs_core::time::parse_duration;
 use nix::sys::signal::Signal;
 
+use super::resume::resume;
 use super::{messages, targets};
 use crate::commands::completions::real_servers;
 use crate::commands::drain::end_conditions::{Drain, Interference, Limits, Status};
-use crate::commands::drain::targets::{ResumeAction, Target};
+use crate::commands::drain::targets::Target;
 use crate::commands::service_args::{RealServer, ServiceArgs};
 use crate::drain_hash_adjustments::Listing;
 use crate::drain_saved_weights::SavedWeights;
@@ -64,10 +65,10 @@ pub(crate) struct Args {
 
 impl ServersArgs {
     /// Returns the selected real servers. Fails if one is missing or another program owns the table.
-    fn find(&self, client: &mut Client, subcommand: &str) -> Result<Vec<Target>, Failure> {
+    pub(super) fn find(&self, client: &mut Client, subcommand: &str) -> Result<Vec<Target>, Failure> {
         let service = self.service.key()?;
         let named = || self.servers.iter().chain(&self.real_server);
-        let targets = targets::targets(&entries(client)?, service, named().copied())
+        let targets = targets::select(&entries(client)?, service, named().copied())
             .map_err(|e| Failure::Refused(e.to_string()))?;
         // A daemon that owns the table would restore the weight within seconds.
         match Owner::claim("ipvsctl drain") {
@@ -197,35 +198,9 @@ fn finish(client: &mut Client, saved: &SavedWeights, drain: &Drain, remove: bool
     Ok(0)
 }
 
-/// Restores the saved weights of drained servers. Returns 1 if any server could not be restored.
-pub(crate) fn resume(args: &ServersArgs) -> Result<u8, Failure> {
-    let mut client = Client::open()?;
-    let targets = args.find(&mut client, "resume")?;
-    let saved = SavedWeights::open().map_err(saved_weights_error)?;
-    let (mut changes, mut report) = (Vec::new(), String::new());
-    for target in &targets {
-        let what = targets::resume_action(
-            target,
-            saved.get(&target.key, target.endpoint).map_err(saved_weights_error)?.as_ref(),
-        );
-        if let ResumeAction::Restore(weight) = what {
-            changes.push(target.set_weight(weight));
-        } else {
-            saved.forget(&target.key, target.endpoint).map_err(saved_weights_error)?;
-        }
-        report += &messages::resumed(target, &what);
-    }
-    change(&mut client, &saved, &targets, &changes)?;
-    for target in &targets {
-        saved.forget(&target.key, target.endpoint).map_err(saved_weights_error)?;
-    }
-    print(&report)?;
-    Ok(u8::from(changes.len() < targets.len()))
-}
-
 /// Applies `changes` to the services of `targets`, together with the adjustments that keep other clients in place. Returns notes
 /// and warnings about the resulting state.
-fn change(
+pub(super) fn change(
     client: &mut Client,
     saved: &SavedWeights,
     targets: &[Target],
@@ -268,7 +243,7 @@ fn quiescent_templates_expire() -> bool {
     sysctl::read(&key).is_ok_and(|value| value.is_some_and(|v| v != 0))
 }
 
-fn saved_weights_error(e: std::io::Error) -> Failure {
+pub(super) fn saved_weights_error(e: std::io::Error) -> Failure {
     Failure::File("saved drain weights in /run/lvs".to_owned(), e)
 }
 

@@ -7,7 +7,8 @@ use lvs_core::draining::{RemainingConnections, clock};
 use lvs_core::time::Time;
 
 use crate::commands::drain::end_conditions::{Drain, Interference};
-use crate::commands::drain::targets::{ResumeAction, Target};
+use crate::commands::drain::resume::ResumeAction;
+use crate::commands::drain::targets::Target;
 
 /// Returns the message printed after the weights are set to 0.
 pub(super) fn opening(targets: &[Target], templates_expire: bool) -> String {

@@ -6,6 +6,8 @@
 mod command;
 mod end_conditions;
 mod messages;
+mod resume;
 mod targets;
 
-pub(crate) use command::{Args, ServersArgs, resume, run};
+pub(crate) use command::{Args, ServersArgs, run};
+pub(crate) use resume::resume;

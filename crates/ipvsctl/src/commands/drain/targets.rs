@@ -1,4 +1,4 @@
-//! Selects the servers to drain, and decides how to resume each.
+//! Selects the real servers that `drain` and `resume` act on.
 
 use lvs_core::addr::Endpoint;
 use lvs_core::ipvs::ServerState;
@@ -69,7 +69,7 @@ pub(super) enum NotFound {
 }
 
 /// Returns the distinct servers that match `named`, in `service` or else in all services. Fails if one has no match.
-pub(super) fn targets(
+pub(super) fn select(
     entries: &[Entry],
     service: Option<ServiceKey>,
     named: impl IntoIterator<Item = RealServer>,
@@ -101,28 +101,5 @@ fn targets_of(
         (true, Some(key)) if services == 0 => Err(NotFound::Service(key)),
         (true, Some(key)) => Err(NotFound::ServerInService(key, real)),
         (true, None) => Err(NotFound::Server(real)),
-    }
-}
-
-/// The action that `resume` takes for one server.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum ResumeAction {
-    /// Restore this saved weight.
-    Restore(u32),
-    /// The server is not drained and has this weight.
-    NotDrained(u32),
-    /// The server has weight 0, but no weight was saved.
-    Unknown,
-    /// This weight was saved, but the server has been replaced or edited since.
-    Replaced(u32),
-}
-
-/// Decides how to resume a server, given its saved record, if any.
-pub(super) fn resume_action(target: &Target, saved: Option<&SavedWeight>) -> ResumeAction {
-    match (target.server.weight, saved) {
-        (0, Some(record)) if record.fits(&target.to_save()) => ResumeAction::Restore(record.weight),
-        (0, Some(record)) => ResumeAction::Replaced(record.weight),
-        (0, None) => ResumeAction::Unknown,
-        (weight, _) => ResumeAction::NotDrained(weight),
     }
 }

@@ -4,12 +4,13 @@ use clap::ValueHint;
 use lvs_core::ipvs::Ipvs;
 use lvs_core::ipvs::plan::{Scope, diff};
 use lvs_core::ipvs::table::Table;
+use lvs_core::runtime::cli::ConfigId;
 use lvs_core::sys::netlink::ipvs::Client;
 
 use super::keepalived::{self, ExportError};
 use crate::error::Failure;
 use crate::formats::json::Document;
-use crate::formats::{self, ConfigId, Content};
+use crate::formats::{self, Content};
 use crate::output::print;
 
 /// The output format of `export`.

@@ -3,11 +3,10 @@
 use std::os::unix::ffi::OsStrExt;
 use std::path::PathBuf;
 
-use crate::commands::metrics::render::render;
-
 use lvs_core::sys::file::write_output;
 use lvs_core::sys::netlink::ipvs::Client;
 
+use crate::commands::metrics::definitions::render;
 use crate::error::Failure;
 use crate::output::print;
 use crate::snapshot::Snapshot;

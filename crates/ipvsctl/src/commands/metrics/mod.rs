@@ -6,6 +6,5 @@
 
 mod command;
 mod definitions;
-mod render;
 
 pub(crate) use command::{Args, run};

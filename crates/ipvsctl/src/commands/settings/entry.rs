@@ -1,5 +1,6 @@
 //! One checked setting, as `ipvsctl settings` prints it.
 
+use lvs_core::addr::Family;
 use lvs_core::ipvs::sysctl_advice::Setting;
 use lvs_core::sys::sysctl::Key;
 use serde::Serialize;
@@ -97,4 +98,15 @@ impl From<Setting> for Entry {
             None => entry,
         }
     }
+}
+
+/// Returns the key of a limit of the neighbour table.
+pub(super) fn neighbour_key(family: Family, name: &str) -> Key {
+    let version = if family == Family::Inet { "ipv4" } else { "ipv6" };
+    Key::path(&format!("net/{version}/neigh/default/{name}"))
+}
+
+/// Returns true if at least 90 % of a limit is in use.
+pub(super) fn is_nearly_full(used: i32, limit: i32) -> bool {
+    i64::from(used) * 10 >= i64::from(limit) * 9
 }

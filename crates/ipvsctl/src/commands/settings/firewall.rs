@@ -4,8 +4,8 @@ use lvs_core::addr::{Endpoint, Family};
 use lvs_core::ipvs::table::{Forward, Protocol, ServiceEntry, ServiceKey, Table};
 use lvs_core::runtime::firewall::{ConnectionState, Dropped, Inbound, Ruleset};
 
-use super::data_plane::NatInterface;
 use super::entry::{Entry, Severity};
+use super::host_state::NatInterface;
 
 /// Every service is evaluated against every rule, and hosts such as Kubernetes nodes have many thousands of both.
 const MAX_RULE_EVALUATIONS: usize = 2_000_000;

@@ -1,4 +1,4 @@
-//! Reads the host state that the data-plane checks need.
+//! Reads the state of the host that the checks depend on.
 
 use std::collections::BTreeSet;
 use std::io::{Error, Result};
@@ -11,11 +11,54 @@ use lvs_core::sys::file;
 use lvs_core::sys::rtnl::{RouteKind, Rtnl};
 use lvs_core::sys::sysctl::{self, Key};
 
-use super::data_plane::{Host, NatInterface, Neighbours, neighbour_key};
-use super::entry::ipvs_key;
+use super::entry::{ipvs_key, neighbour_key};
 use crate::snapshot::Snapshot;
 
 const MODULE_DIR: &str = "/sys/module/ip_vs";
+
+/// The state of the host that the checks depend on.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Host {
+    pub connections: i32,
+    /// `conn_tab_bits`: the size of the connection table or, if it is resizable, its largest size.
+    pub table_bits: i32,
+    /// Whether IPVS is part of the kernel image, where modprobe.d has no effect.
+    pub is_built_in: bool,
+    /// `conn_lfactor`, which only kernels with a resizable table have.
+    pub load_factor: Option<i32>,
+    /// `conn_max`.
+    pub connection_limit: Option<i32>,
+    pub schedule_icmp: Option<i32>,
+    /// `nf_conntrack_count` and `nf_conntrack_max`.
+    pub conntrack: Option<(i32, i32)>,
+    /// `net.ipv4.vs.conntrack`.
+    pub keeps_conntrack: bool,
+    pub neighbours: Vec<Neighbours>,
+    pub nat_interfaces: Vec<NatInterface>,
+}
+
+/// A neighbour table and what the real servers need of it.
+#[derive(Clone, Debug)]
+pub(super) struct Neighbours {
+    pub family: Family,
+    /// Real servers on directly connected networks.
+    pub servers: i32,
+    pub entries: i32,
+    pub soft_limit: i32,
+    pub hard_limit: i32,
+    /// False outside the initial network namespace, where the sysctls do not exist.
+    pub is_writable: bool,
+}
+
+/// An interface on which replies of NAT real servers arrive.
+#[derive(Clone, Debug)]
+pub(super) struct NatInterface {
+    pub family: Family,
+    pub name: String,
+    pub forwards: bool,
+    /// Whether replies may arrive on a macvlan (`use_vmac`), which has its own forwarding setting.
+    pub has_vmac: bool,
+}
 
 /// Reads the host's state. Settings that the kernel does not have are left out.
 pub(super) fn host(snapshot: &Snapshot, table: &Table) -> Result<Host> {

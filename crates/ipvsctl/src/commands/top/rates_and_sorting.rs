@@ -84,8 +84,9 @@ pub(super) fn can_use_differences(interval: Duration) -> bool {
     interval.as_nanos() % KERNEL_UPDATE_INTERVAL.as_nanos() == 0
 }
 
-/// Returns the rows of `now`: each service, followed by its servers unless `services_only` is set. Rates come from the difference to
-/// `before`. A service or server that is new, or whose counters were set to zero since, shows the kernel's own rates.
+/// Returns the rows of `now`: each service, followed by its servers unless `services_only` is set. Rates come from the
+/// difference to `before`. A service or server that is new, or whose counters were set to zero since, shows the
+/// kernel's own rates.
 pub(super) fn rows(before: Option<&Sample>, now: &Sample, sort: Sort, services_only: bool) -> Vec<Row> {
     let time = before.map_or(Duration::ZERO, |b| now.at.since(b.at));
     let mut groups: Vec<(Row, Vec<Row>)> = now

@@ -96,7 +96,7 @@ fn oversized_config_is_rejected() {
     let path = std::env::temp_dir().join(format!("ipvsctl-large-{}", std::process::id()));
     std::fs::write(&path, "virtual_server 10.0.0.1 80 {").unwrap();
     // Extend it as a sparse file.
-    File::options().write(true).open(&path).unwrap().set_len(MAX_FILE_BYTES as u64 + 1).unwrap();
+    std::fs::File::options().write(true).open(&path).unwrap().set_len(MAX_FILE_BYTES as u64 + 1).unwrap();
     let refused = bytes(path.to_str().unwrap());
     std::fs::remove_file(&path).unwrap();
     assert!(refused.unwrap_err().to_string().contains("more than 40 MiB"));

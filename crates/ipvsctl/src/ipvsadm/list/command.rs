@@ -8,7 +8,8 @@ use lvs_core::ipvs::table::ServiceKey;
 use lvs_core::rule::{self, List, Spelling};
 
 use super::{Columns, Layout, Reader, connection_columns, each, heading, reverse_dns};
-use crate::ipvsadm::invocation::{ExitError, Invocation, MISSING};
+use crate::ipvsadm::exit_status::{ExitError, MISSING};
+use crate::ipvsadm::invocation::Invocation;
 use crate::ipvsadm::list::reverse_dns::Lookups;
 use crate::ipvsadm::list::traverse::check_format;
 

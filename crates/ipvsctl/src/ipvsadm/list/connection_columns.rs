@@ -11,10 +11,9 @@ use lvs_core::rule::{List, Spelling};
 use lvs_core::sys::file;
 use lvs_core::text::printable;
 
-use crate::ipvsadm::invocation::{ExitError, Invocation, MISSING};
-use crate::ipvsadm::list::reverse_dns;
-use crate::ipvsadm::list::reverse_dns::Lookups;
-use crate::ipvsadm::list::reverse_dns::Reader;
+use crate::ipvsadm::exit_status::{ExitError, MISSING};
+use crate::ipvsadm::invocation::Invocation;
+use crate::ipvsadm::list::reverse_dns::{self, Lookups, Reader};
 use crate::ipvsadm::list::traverse::check_format;
 use crate::ipvsadm::program_name::ProgramName;
 use crate::rule_tokenizer::truncated;

@@ -14,7 +14,7 @@ use lvs_core::sys::clock;
 use lvs_core::sys::resolver::batch::{Key, NamesByKey, names};
 use lvs_core::time::Time;
 
-use crate::ipvsadm::invocation::ExitError;
+use crate::ipvsadm::exit_status::ExitError;
 use crate::ipvsadm::program_name::ProgramName;
 use crate::output::print_error;
 use crate::rule_tokenizer::truncated;

@@ -5,7 +5,8 @@ use std::fmt;
 use lvs_core::ipvs::table::ServiceKey;
 use lvs_core::ipvs::{ServerState, ServiceState};
 
-use crate::ipvsadm::invocation::{ExitError, Invocation, MISSING};
+use crate::ipvsadm::exit_status::{ExitError, MISSING};
+use crate::ipvsadm::invocation::Invocation;
 use crate::ipvsadm::list::sort_order;
 
 /// Converts a formatting error to an exit error. Formatting into a `String` does not fail in practice.

@@ -1,7 +1,10 @@
 //! DNS_CHECK: builds the query and validates the response.
 
+use std::hash::{BuildHasher, RandomState};
+
 use lvs_core::conf::model::{Dns, DnsType};
 use lvs_core::sys::socket::tcp::Dial;
+use lvs_core::time::Time;
 use simple_dns::{CLASS, Name, Packet, PacketFlag, QCLASS, QTYPE, Question, RCODE, TYPE, header_buffer};
 
 /// Why a DNS_CHECK cannot be built, or why its response fails.
@@ -84,6 +87,11 @@ fn query(name: &str, kind: DnsType) -> simple_dns::Result<Vec<u8>> {
     let question = Question::new(Name::new(name)?, QTYPE::TYPE(kind), QCLASS::CLASS(CLASS::IN), false);
     packet.questions.push(question);
     packet.build_bytes_vec()
+}
+
+/// Returns an unpredictable DNS transaction ID, so that off-path hosts cannot forge the response.
+pub(crate) fn transaction_id(now: Time) -> u16 {
+    RandomState::new().hash_one(now.as_nanos()) as u16
 }
 
 #[cfg(test)]

@@ -2,6 +2,7 @@
 
 use lvs_core::conf::model::{ReplyByte, Udp};
 use lvs_core::sys::socket::tcp::Dial;
+use lvs_core::time::Time;
 
 /// The parameters of a UDP_CHECK.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -64,4 +65,9 @@ impl Reply {
             None => Ok(()),
         }
     }
+}
+
+/// Returns the payload of a check that configures none. It differs with each attempt.
+pub(crate) fn default_payload(now: Time) -> [u8; 8] {
+    now.as_nanos().to_be_bytes()
 }

@@ -206,7 +206,7 @@ enum Step {
 }
 
 fn connect(http: &HttpCheck, page: usize) -> io::Result<Connection> {
-    Connection::begin(&http.dial, http.tls.as_ref(), http.pages[page].name.as_deref())
+    Connection::begin(&http.dial, http.tls.as_ref(), http.pages[page].server_name.as_deref())
 }
 
 impl AsFd for Fetch {

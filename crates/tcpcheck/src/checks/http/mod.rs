@@ -1,16 +1,20 @@
-//! HTTP_GET and SSL_GET checks.
-//!
-//! `request` builds requests and validates responses, `parse_response` parses them, and `regex_thread` runs the regex.
-//! `fetch`, `connection` and `tls` do the I/O.
+//! HTTP_GET and SSL_GET checks. `fetch` drives one attempt over a `connection`, and `validate_response` rates each
+//! page.
 
 pub(crate) mod connection;
 mod error;
 pub(crate) mod fetch;
-pub(crate) mod parse_response;
+mod parse_response;
+mod regex;
 mod regex_thread;
 mod request;
 pub mod tls;
+mod validate_response;
 
-pub use crate::checks::http::parse_response::{MAX_RESPONSE_BYTES, Pattern, Response};
 pub use error::HttpError;
-pub use request::{HttpCheck, Page, validate};
+pub use parse_response::{MAX_RESPONSE_BYTES, Response};
+pub use regex::{Pattern, validate_regex};
+pub use request::{HttpCheck, Page};
+
+#[cfg(test)]
+mod tests;

@@ -1,13 +1,8 @@
-//! Parses HTTP responses incrementally and matches their bodies against a regex.
+//! Parses HTTP responses incrementally, up to a size limit.
 
 use std::borrow::Cow;
-use std::hash::{Hash, Hasher};
-
-use fancy_regex::{BytesMode, Regex, RegexBuilder, RegexInput};
-use lvs_core::conf::model::Url;
 
 use super::HttpError;
-use super::regex_thread::Overdue;
 
 /// The maximum number of bytes read from one response.
 pub const MAX_RESPONSE_BYTES: usize = 1 << 20;
@@ -147,84 +142,4 @@ fn decode_chunked(mut bytes: &[u8]) -> (Vec<u8>, Option<String>) {
 /// Returns true if a trailer section is complete. Like the headers, it may use bare line feeds.
 fn has_empty_line(trailer: &[u8]) -> bool {
     trailer.split_inclusive(|byte| *byte == b'\n').any(|line| matches!(line, b"\n" | b"\r\n"))
-}
-
-/// A compiled `regex` with its options.
-#[derive(Clone, Debug)]
-pub struct Pattern {
-    text: String,
-    options: Vec<String>,
-    inverted: bool,
-    from: usize,
-    to: Option<usize>,
-    compiled: Regex,
-    pub(super) overdue: Overdue,
-}
-
-impl Pattern {
-    /// Compiles a regex with the options of its `url` block.
-    ///
-    /// # Errors
-    /// Fails if the regex is invalid or an option is not supported.
-    pub fn new(regex: &str, url: &Url) -> Result<Self, HttpError> {
-        let mut builder = RegexBuilder::new(regex);
-        // Match bytes, like PCRE without `utf`, because a page can use any encoding.
-        builder.bytes_mode(BytesMode::Ascii);
-        for option in &url.regex_options {
-            match option.value.as_str() {
-                "caseless" => builder.case_insensitive(true),
-                "multiline" => builder.multi_line(true),
-                "dotall" => builder.dot_matches_new_line(true),
-                "extended" => builder.ignore_whitespace(true),
-                // These options have no effect when matching bytes.
-                "utf" | "ucp" | "no_utf_check" => continue,
-                other => return Err(HttpError::UnsupportedRegexOption(other.to_owned())),
-            };
-        }
-        let compiled = builder.build().map_err(|e| HttpError::InvalidRegex(e.to_string()))?;
-        Ok(Self {
-            text: regex.to_owned(),
-            options: url.regex_options.iter().map(|o| o.value.clone()).collect(),
-            inverted: *url.regex_no_match,
-            from: *url.regex_min_offset as usize,
-            to: url.regex_max_offset.map(|o| *o as usize),
-            compiled,
-            overdue: Overdue::default(),
-        })
-    }
-
-    /// Returns true if the body matches at an allowed offset. `regex_no_match` inverts the result.
-    ///
-    /// # Errors
-    /// The search exceeds the backtracking limit.
-    pub fn accepts(&self, body: &[u8]) -> Result<bool, HttpError> {
-        // PCRE's `$` also matches before the last line end.
-        let bodies = [Some(body), body.strip_suffix(b"\n")];
-        for body in bodies.into_iter().flatten().filter(|body| body.len() >= self.from) {
-            let input = RegexInput::new(body).from_pos(self.from);
-            let found = self.compiled.find_input(input).map_err(|e| HttpError::RegexLimit(e.to_string()))?;
-            if found.is_some_and(|found| self.to.is_none_or(|to| found.start() <= to)) {
-                return Ok(!self.inverted);
-            }
-        }
-        Ok(self.inverted)
-    }
-
-    fn key(&self) -> (&str, &[String], bool, usize, Option<usize>) {
-        (&self.text, &self.options, self.inverted, self.from, self.to)
-    }
-}
-
-impl PartialEq for Pattern {
-    fn eq(&self, other: &Self) -> bool {
-        self.key() == other.key()
-    }
-}
-
-impl Eq for Pattern {}
-
-impl Hash for Pattern {
-    fn hash<H: Hasher>(&self, state: &mut H) {
-        self.key().hash(state);
-    }
 }

@@ -1,13 +1,11 @@
-//! The requests of an HTTP_GET or SSL_GET, and the validation of their responses. This module does no I/O.
+//! Builds the requests of an HTTP_GET or SSL_GET: the request line, the Host header and the other headers.
 
-use std::net::IpAddr;
-
-use lvs_core::conf::model::{Http, HttpVersion, Status, Url};
+use lvs_core::conf::model::{Http, HttpVersion, Url};
 use lvs_core::sys::socket::tcp::Dial;
-use md5::{Digest, Md5};
 
-use crate::checks::http::tls::Tls;
-use crate::checks::http::{HttpError, Pattern, Response};
+use super::validate_response::accepted_status;
+use crate::checks::http::Pattern;
+use crate::checks::http::tls::{self, Tls};
 
 /// The parameters of an HTTP_GET or SSL_GET.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -26,7 +24,7 @@ pub struct Page {
     /// The request path.
     pub path: String,
     /// The TLS server name (SNI), from `sni_name` or `enable_sni`.
-    pub name: Option<String>,
+    pub server_name: Option<String>,
     /// The complete HTTP request.
     pub request: Vec<u8>,
     /// The accepted status codes, as one or more inclusive ranges.
@@ -51,82 +49,16 @@ impl HttpCheck {
 }
 
 impl Page {
-    fn new(dial: &Dial, http: &Http, url: &Url) -> Self {
+    pub(super) fn new(dial: &Dial, http: &Http, url: &Url) -> Self {
         let pattern = url.regex.as_ref().and_then(|regex| Pattern::new(regex, url).ok());
         let digest = url.digest.as_ref().map(|d| **d);
-        let mut status: Vec<_> = url.status.iter().map(|s| range(**s)).collect();
-        // Require 2xx by default. Otherwise an error page could pass by matching `regex`.
-        if status.is_empty() {
-            status.push((200, 299));
-        }
+        let status = accepted_status(url);
         let path = url.path.value.clone();
-        let host = host(http, url).map_or_else(|| dial.to.to_string(), str::to_owned);
+        let host = virtual_host(http, url).map_or_else(|| dial.to.to_string(), str::to_owned);
+        let server_name = tls::server_name(http, virtual_host(http, url));
         let request = request(*http.version, &path, &host);
-        Self { path, name: server_name(http, url), request, status, digest, pattern }
+        Self { path, server_name, request, status, digest, pattern }
     }
-
-    /// Validates a response's status, digest and regex.
-    ///
-    /// A truncated response can pass, because keepalived also validates whatever it received. If a truncated response
-    /// fails, the error reports the truncation.
-    pub(crate) fn validate(&self, response: &Response<'_>) -> Result<(), HttpError> {
-        let code = response.status;
-        if !self.status.iter().any(|(from, to)| (*from..=*to).contains(&code)) {
-            return Err(HttpError::Status(self.path.clone(), code));
-        }
-        if let Some(wanted) = self.digest {
-            let found = digest(&response.body);
-            // genhash and keepalived include the chunk size lines in the digest.
-            if found != wanted && response.raw.map(digest) != Some(wanted) {
-                return Err(self.body_error(response, &format!("digest {}", hex(&found))));
-            }
-        }
-        match self.pattern.as_ref().map(|pattern| pattern.accepts(&response.body)) {
-            Some(Ok(false)) => Err(self.body_error(response, "the page does not say what it must")),
-            Some(Err(why)) => Err(self.body_error(response, &why.to_string())),
-            _ => Ok(()),
-        }
-    }
-
-    fn body_error(&self, response: &Response<'_>, why: &str) -> HttpError {
-        HttpError::Body(self.path.clone(), response.truncation.as_deref().unwrap_or(why).to_owned())
-    }
-}
-
-/// Validates the `regex` of a `url` block. The signature is the one that the configuration parser requires.
-///
-/// # Errors
-/// Returns a message if the regex or one of its options is not supported.
-pub fn validate(url: &Url) -> Result<(), String> {
-    url.regex.as_ref().map_or(Ok(()), |regex| Pattern::new(regex, url).map(drop)).map_err(|e| e.to_string())
-}
-
-/// Returns the `virtualhost` of a page, or else that of its check.
-fn host<'a>(http: &'a Http, url: &'a Url) -> Option<&'a str> {
-    url.virtualhost.as_ref().or(http.virtualhost.as_ref()).map(|host| host.value.as_str())
-}
-
-/// Returns the TLS server name: `sni_name`, or with `enable_sni` the virtual host. IP addresses are not allowed
-/// (RFC 6066 section 3).
-fn server_name(http: &Http, url: &Url) -> Option<String> {
-    let written = http.sni_name.as_ref().map(|name| name.as_str());
-    let host = written.or(host(http, url).filter(|_| *http.sni))?;
-    // The virtual host may include a port.
-    let name = host.rsplit_once(':').map_or(host, |(name, _)| name);
-    let is_address = name.contains([':', ']']) || name.parse::<IpAddr>().is_ok();
-    (!is_address).then(|| name.to_owned())
-}
-
-fn range(s: Status) -> (u16, u16) {
-    (s.from, s.to)
-}
-
-fn digest(bytes: &[u8]) -> [u8; 16] {
-    Md5::digest(bytes).into()
-}
-
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|b| format!("{b:02x}")).collect()
 }
 
 /// Builds a GET request. It makes the server close the connection, so the end of the response is always known.
@@ -139,5 +71,7 @@ fn request(version: HttpVersion, path: &str, host: &str) -> Vec<u8> {
     format!("GET {path} HTTP/{number}\r\nHost: {host}\r\nUser-Agent: tcpcheck\r\n{close}\r\n").into_bytes()
 }
 
-#[cfg(test)]
-mod tests;
+/// Returns the `virtualhost` of a page, or else that of its check.
+fn virtual_host<'a>(http: &'a Http, url: &'a Url) -> Option<&'a str> {
+    url.virtualhost.as_ref().or(http.virtualhost.as_ref()).map(|host| host.value.as_str())
+}

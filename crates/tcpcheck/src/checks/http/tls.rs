@@ -1,12 +1,17 @@
-//! The TLS client settings that all SSL_GET checks of a configuration share. The server name is set per page.
+//! The TLS settings of SSL_GET: the server name (SNI), the client certificate, and the decision not to verify servers.
 
+use std::cell::LazyCell;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::io::{self, ErrorKind};
-use std::net::TcpStream;
+use std::net::{IpAddr, TcpStream};
+use std::ops::Deref;
 use std::sync::{Arc, LazyLock};
 
+use lvs_core::conf::model::Http;
 use lvs_core::sys::file;
 use lvs_core::sys::tls::{Context, Identity, Stream};
+
+use lvs_core::conf::Config;
 
 /// Initialized when the first SSL_GET is configured, so other configurations do not load OpenSSL and no attempt waits for it.
 static ANONYMOUS: LazyLock<Tls> = LazyLock::new(|| Tls::new(None));
@@ -72,4 +77,27 @@ impl Hash for Tls {
     fn hash<H: Hasher>(&self, state: &mut H) {
         self.0.identity.hash(state);
     }
+}
+
+/// Returns the TLS server name: `sni_name`, or with `enable_sni` the virtual host. IP addresses are not allowed
+/// (RFC 6066 section 3).
+pub(super) fn server_name(http: &Http, virtual_host: Option<&str>) -> Option<String> {
+    let configured = http.sni_name.as_ref().map(|name| name.as_str());
+    let host = configured.or(virtual_host.filter(|_| *http.sni))?;
+    // The virtual host may include a port.
+    let name = host.rsplit_once(':').map_or(host, |(name, _)| name);
+    let is_address = name.contains([':', ']']) || name.parse::<IpAddr>().is_ok();
+    (!is_address).then(|| name.to_owned())
+}
+
+/// Returns the TLS settings for SSL_GET. They are initialized on first use.
+pub(crate) fn settings(config: &Config) -> impl Deref<Target = Tls> + use<'_> {
+    LazyCell::new(|| match &config.ssl.certificate {
+        None => Tls::anonymous(),
+        Some(certificate) => Tls::presenting(Identity {
+            certificate: certificate.value.clone(),
+            key: config.ssl.key.as_ref().unwrap_or(certificate).value.clone(),
+            password: config.ssl.password.as_ref().map_or_else(String::new, |p| p.value.clone()),
+        }),
+    })
 }

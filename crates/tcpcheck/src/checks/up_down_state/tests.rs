@@ -3,8 +3,8 @@
 use proptest::prelude::*;
 
 use super::*;
+use crate::checks::hold_down::HoldDown;
 use crate::checks::outcome::Reason;
-use crate::checks::schedule::HoldDown;
 
 const S: u64 = 1_000_000_000;
 

@@ -1,6 +1,4 @@
-//! Tracks manual edits of the IPVS table, such as `ipvsadm -e ... -w 0`.
-//!
-//! As in keepalived, an edit lasts until the real server goes down or its configured weight changes.
+//! A manual edit, the message that describes its effect, and the mapping between table entries and configured servers.
 
 use std::collections::{BTreeMap, HashMap};
 use std::fmt;

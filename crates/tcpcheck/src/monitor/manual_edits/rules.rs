@@ -1,4 +1,6 @@
-//! Records manual edits of the IPVS table in the monitor, and applies them to the desired table.
+//! Decides which manual edits are kept and for how long, and applies them to the desired table.
+//!
+//! As in keepalived, an edit lasts until the real server goes down or its configured weight changes.
 
 use lvs_core::addr::Endpoint;
 use lvs_core::conf::Config;

@@ -1,4 +1,5 @@
 use std::fs;
+use std::time::Duration;
 
 use lvs_core::conf::{Env, NoFiles, parse};
 use lvs_core::desired::{ServerHealth, ServiceHealth};

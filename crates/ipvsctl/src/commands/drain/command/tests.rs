@@ -4,6 +4,7 @@ use lvs_core::ipvs::{ServiceState, Stats};
 use lvs_core::time::Time;
 
 use super::*;
+use crate::commands::drain::resume::{ResumeAction, resume_action};
 use crate::drain_hash_adjustments::Adjustments;
 use crate::snapshot::Entry;
 
@@ -38,7 +39,7 @@ fn start_drain(targets: Vec<Target>, timeout: Option<Duration>) -> Drain {
 }
 
 fn one() -> Vec<Target> {
-    targets::targets(&cluster(), Some(key(7885)), [real("192.168.15.102")]).unwrap()
+    targets::select(&cluster(), Some(key(7885)), [real("192.168.15.102")]).unwrap()
 }
 
 fn shown(targets: &[Target]) -> Vec<String> {
@@ -49,21 +50,21 @@ fn shown(targets: &[Target]) -> Vec<String> {
 fn servers_are_selected_by_service_and_port() {
     let all = cluster();
     assert_eq!(shown(&one()), ["192.168.15.102:7885 of -t 192.168.15.111:7885"]);
-    let everywhere = targets::targets(&all, None, [real("192.168.15.103")]).unwrap();
+    let everywhere = targets::select(&all, None, [real("192.168.15.103")]).unwrap();
     assert_eq!(
         shown(&everywhere),
         ["192.168.15.103:443 of -t 192.168.15.111:443", "192.168.15.103:7885 of -t 192.168.15.111:7885"]
     );
-    let one_port = targets::targets(&all, None, [real("192.168.15.103:443")]).unwrap();
+    let one_port = targets::select(&all, None, [real("192.168.15.103:443")]).unwrap();
     assert_eq!(one_port.len(), 1);
     let twice = ["192.168.15.103:443", "192.168.15.103", "192.168.15.102:443"].map(real);
-    assert_eq!(targets::targets(&all, None, twice).unwrap().len(), 3, "duplicates are removed");
+    assert_eq!(targets::select(&all, None, twice).unwrap().len(), 3, "duplicates are removed");
 }
 
 #[test]
 fn missing_service_or_server_is_named() {
     let all = cluster();
-    let error = |service, server| targets::targets(&all, service, [real(server)]).unwrap_err().to_string();
+    let error = |service, server| targets::select(&all, service, [real(server)]).unwrap_err().to_string();
     assert!(error(Some(key(1)), "192.168.15.102").contains("no such service"));
     assert!(error(Some(key(443)), "192.168.15.9").contains("has no real server 192.168.15.9"));
     assert!(error(None, "192.168.15.102:80").contains("no service has a real server 192.168.15.102:80"));
@@ -84,9 +85,9 @@ fn resume_restores_only_saved_weights() {
     let busy = one()[0].clone();
     let drained = Target { server: Server { weight: 0, ..busy.server }, ..busy.clone() };
     let record = busy.to_save();
-    assert_eq!(targets::resume_action(&drained, Some(&record)), ResumeAction::Restore(5));
-    assert_eq!(targets::resume_action(&drained, None), ResumeAction::Unknown);
-    assert_eq!(targets::resume_action(&busy, Some(&record)), ResumeAction::NotDrained(5));
+    assert_eq!(resume_action(&drained, Some(&record)), ResumeAction::Restore(5));
+    assert_eq!(resume_action(&drained, None), ResumeAction::Unknown);
+    assert_eq!(resume_action(&busy, Some(&record)), ResumeAction::NotDrained(5));
 }
 
 #[test]
@@ -98,9 +99,9 @@ fn resume_skips_replaced_server() {
         server: Server { weight: 0, forward, ..busy.server },
         ..busy.clone()
     };
-    assert_eq!(targets::resume_action(&now(9, Forward::Route), Some(&record)), ResumeAction::Restore(5));
-    assert_eq!(targets::resume_action(&now(0, Forward::Route), Some(&record)), ResumeAction::Replaced(5));
-    assert_eq!(targets::resume_action(&now(9, Forward::Masq), Some(&record)), ResumeAction::Replaced(5));
+    assert_eq!(resume_action(&now(9, Forward::Route), Some(&record)), ResumeAction::Restore(5));
+    assert_eq!(resume_action(&now(0, Forward::Route), Some(&record)), ResumeAction::Replaced(5));
+    assert_eq!(resume_action(&now(9, Forward::Masq), Some(&record)), ResumeAction::Replaced(5));
 }
 
 fn status_at(start_drain: &Drain, weight: u32, counts: [u32; 3], seconds: u32) -> Status {
@@ -147,7 +148,7 @@ fn outside_change_ends_drain() {
 #[test]
 fn outside_change_reports_remaining_servers() {
     let both = ["192.168.15.102", "192.168.15.103"].map(real);
-    let w = start_drain(targets::targets(&cluster(), None, both).unwrap(), None);
+    let w = start_drain(targets::select(&cluster(), None, both).unwrap(), None);
     let at = |port, n, weight| (key(port), state(&format!("192.168.15.{n}:{port}"), weight, [3, 0, 0]));
     let now = [at(443, 102, 0), at(443, 103, 7), at(7885, 103, 0)];
     let Status::Interfered(changed, left) = w.status(&now, Time::ZERO) else { panic!("not noticed") };
@@ -187,7 +188,7 @@ fn opening_message_warns_about_dh() {
     let with = |scheduler: &str| {
         let mut all = cluster();
         all[1].service.service.scheduler = scheduler.to_owned();
-        messages::opening(&targets::targets(&all, Some(key(7885)), [real("192.168.15.102")]).unwrap(), true)
+        messages::opening(&targets::select(&all, Some(key(7885)), [real("192.168.15.102")]).unwrap(), true)
     };
     assert!(with("dh").contains("dh has no fallback"));
     assert!(!with("sh").contains("fallback"));

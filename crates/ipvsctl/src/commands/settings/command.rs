@@ -1,10 +1,4 @@
-//! `ipvsctl settings`: checks the kernel settings and firewall rules that affect the clients of the current IPVS table.
-
-mod data_plane;
-mod entry;
-mod firewall;
-mod host_state;
-mod persist;
+//! The options and output of `settings`, and `--fix`.
 
 use std::fmt::Write;
 
@@ -13,7 +7,11 @@ use lvs_core::runtime::firewall::{Ruleset, rulesets};
 use lvs_core::sys::netlink::ipvs::Client;
 use lvs_core::sys::sysctl;
 
-use self::entry::{Entry, Target};
+use super::entry::{Entry, Target};
+use super::ip_forwarding::forwarding;
+use super::neighbour_table::neighbour_limits;
+use super::schedule_icmp::schedule_icmp;
+use super::{connection_table, firewall, host_state, persist};
 use crate::error::Failure;
 use crate::output::print;
 use crate::snapshot::Snapshot;
@@ -36,7 +34,7 @@ pub(crate) struct Args {
 ///
 /// # Errors
 /// The kernel refused to read or change a setting, or a file cannot be written.
-pub(super) fn run(args: &Args) -> Result<u8, Failure> {
+pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
     let snapshot = Snapshot::read(&mut Client::open()?)?;
     let mut entries = check(&snapshot)?;
     if args.fix {
@@ -64,7 +62,10 @@ fn check(snapshot: &Snapshot) -> Result<Vec<Entry>, Failure> {
     let host = host_state::host(snapshot, &table)
         .map_err(|e| Failure::Refused(format!("cannot read the network configuration: {e}")))?;
     let mut entries: Vec<Entry> = evaluate_sysctls(&table, false).into_iter().map(Entry::from).collect();
-    entries.extend(data_plane::check(&table, &host));
+    entries.extend(connection_table::check(&host));
+    entries.extend(host.schedule_icmp.map(|value| schedule_icmp(&table, value)));
+    entries.extend(host.neighbours.iter().flat_map(neighbour_limits));
+    entries.extend(host.nat_interfaces.iter().map(forwarding));
     let rules = rulesets().map(|listings| Ruleset::parse(&listings));
     entries.extend(firewall::check(&table, rules.as_ref(), &host.nat_interfaces, host.keeps_conntrack));
     Ok(entries)

@@ -2,6 +2,9 @@
 
 use lvs_core::addr::Endpoint;
 use lvs_core::conf::At;
+use lvs_core::conf::model::{Http, HttpVersion, Status, Url};
+use lvs_core::sys::socket::tcp::Dial;
+use md5::{Digest, Md5};
 
 use super::*;
 
@@ -102,7 +105,11 @@ fn regex_is_pcre_compatible() {
 #[test]
 fn invalid_regex_is_ignored() {
     let broken = |u: &mut Url| u.regex = Some(At::assumed("(".to_owned()));
-    assert!(validate(&url(broken)).unwrap_err().contains("parenthes"), "{:?}", validate(&url(broken)));
+    assert!(
+        validate_regex(&url(broken)).unwrap_err().contains("parenthes"),
+        "{:?}",
+        validate_regex(&url(broken))
+    );
     let page = page(broken);
     assert_eq!(validated(&page, "HTTP/1.0 200 OK\r\n\r\nfine"), Ok(()));
     assert!(validated(&page, "HTTP/1.0 503 Busy\r\n\r\nfine").is_err());
@@ -110,8 +117,8 @@ fn invalid_regex_is_ignored() {
         u.regex = Some(At::assumed("x".to_owned()));
         u.regex_options = vec![At::assumed("ungreedy".to_owned())];
     };
-    assert_eq!(validate(&url(unusual)), Err("regex_options ungreedy is not supported".to_owned()));
-    assert_eq!(validate(&url(|_| {})), Ok(()));
+    assert_eq!(validate_regex(&url(unusual)), Err("regex_options ungreedy is not supported".to_owned()));
+    assert_eq!(validate_regex(&url(|_| {})), Ok(()));
 }
 
 /// keepalived behaves the same way; the lab's tcpcheck_keepalived.rs compares both.
@@ -139,7 +146,7 @@ fn chunked_digest_may_be_raw_or_decoded() {
     let chunks = "4\r\nwell\r\n0\r\n\r\n";
     let raw_response = format!("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n{chunks}");
     for (text, matches) in [("well", true), (chunks, true), ("ill", false)] {
-        let page = page(|u| u.digest = Some(At::assumed(digest(text.as_bytes()))));
+        let page = page(|u| u.digest = Some(At::assumed(Md5::digest(text).into())));
         assert_eq!(validated(&page, &raw_response).is_ok(), matches, "{text:?}");
     }
 }

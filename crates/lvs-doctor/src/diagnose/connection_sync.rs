@@ -1,0 +1,60 @@
+//! Diagnoses connection sync, and decides whether open connections would survive a crash.
+
+use crate::config_summary::Service;
+use crate::evidence::Evidence;
+use crate::report::Severity::Warning;
+use crate::report::{Crash, Problems};
+
+/// Reports the sync problems that vrrpd has detected.
+pub(super) fn diagnose_vrrpd(evidence: &Evidence, found: &mut Problems) {
+    if let Some(sync) = evidence.vrrp.as_ref().and_then(|status| status.connection_sync.as_ref()) {
+        let (code, fix) = match sync.state.as_str() {
+            "down" => ("sync-down", "bring up the interface of lvs_sync_daemon"),
+            "unconfirmed" => (
+                "sync-unconfirmed",
+                "run lvs-doctor on the other director, and allow the sync port (UDP 8848)",
+            ),
+            _ => return,
+        };
+        found.add(Warning, code, "lvs_sync_daemon", &format!("connection sync: {}", sync.detail), fix);
+    }
+}
+
+/// Reports a missing sync daemon from the kernel's state, if vrrpd has no status.
+pub(super) fn diagnose_kernel(evidence: &Evidence, found: &mut Problems) {
+    let wants_sync =
+        evidence.setup.as_ref().is_some_and(|setup| setup.sync.is_some() && !setup.services.is_empty());
+    let is_reported = evidence.vrrp.is_some();
+    if wants_sync && !is_reported && evidence.table.as_ref().is_some_and(|table| table.daemons.is_empty()) {
+        let cause = "lvs_sync_daemon is configured, but the kernel runs no sync daemon";
+        found.add(
+            Warning,
+            "sync-down",
+            "lvs_sync_daemon",
+            cause,
+            "check its interface and restart the daemons",
+        );
+    }
+}
+
+/// Returns whether open connections would survive a crash of this director; `None` if it balances nothing.
+pub(super) fn crash(evidence: &Evidence) -> Option<Crash> {
+    let setup = evidence.setup.as_ref().filter(|setup| evidence.is_director && !setup.services.is_empty())?;
+    let sync = evidence.vrrp.as_ref().and_then(|status| status.connection_sync.as_ref());
+    let is_stateless = |service: &Service| {
+        let is_consistent = service.keywords.get("lb_algo").is_some_and(|scheduler| scheduler == "mh");
+        is_consistent && service.servers.values().all(|server| server.method != "NAT")
+    };
+    let is_sloppy =
+        evidence.settings.iter().any(|setting| setting.name == "sloppy_tcp" && setting.value != 0);
+    let (connections_survive, reason) = match sync {
+        Some(sync) if sync.state == "in_sync" => (Some(true), "the backup has the connection table"),
+        _ if is_sloppy && setup.services.values().all(is_stateless) => {
+            (Some(true), "mh sends them to the same real servers")
+        }
+        Some(sync) => ((sync.state == "down").then_some(false), sync.detail.as_str()),
+        None if setup.sync.is_some() => (None, "lvs_sync_daemon is configured, but no backup confirms it"),
+        None => (Some(false), "that takes lvs_sync_daemon in global_defs"),
+    };
+    Some(Crash { connections_survive, reason: reason.to_owned() })
+}

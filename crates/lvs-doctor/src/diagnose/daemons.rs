@@ -1,0 +1,62 @@
+//! Diagnoses vrrpd and tcpcheck themselves: stopped or hung daemons, a configuration that is not loaded, and failed
+//! notify scripts.
+
+use crate::evidence::{Daemon, Evidence};
+use crate::report::Problems;
+use crate::report::Severity::{Critical, Warning};
+
+pub(super) fn diagnose(evidence: &Evidence, found: &mut Problems) {
+    let setup = evidence.setup.as_ref();
+    let is_needed = |name| {
+        setup
+            .is_some_and(|setup| if name == "vrrpd" { !setup.instances.is_empty() } else { setup.has_checks })
+    };
+    for (&name, failure) in &evidence.status_failures {
+        let is_running = evidence.processes.contains(name);
+        if is_running && (failure.timed_out || failure.reason.contains("does not answer")) {
+            let cause = format!("{name} is running but does not answer");
+            found.add(Critical, "daemon-unresponsive", name, &cause, &format!("systemctl restart {name}"));
+        } else if is_running || failure.timed_out && is_needed(name) {
+            found.unknown(&failure.command, &failure.reason);
+        } else if is_needed(name) && evidence.processes.contains("keepalived") {
+            found.unknown(
+                "keepalived",
+                "it does not report its scripts, rejected advertisements or loaded configuration",
+            );
+        } else if is_needed(name) {
+            let fix = format!("systemctl start {name}; if that fails, see journalctl -u {name}");
+            found.add(Critical, "daemon-stopped", name, &format!("{name} is not running"), &fix);
+        }
+    }
+    evidence.vrrp.iter().for_each(|status| daemon("vrrpd", &status.daemon, found));
+    evidence.checks.iter().for_each(|status| daemon("tcpcheck", &status.daemon, found));
+}
+
+fn daemon(name: &str, status: &Daemon, found: &mut Problems) {
+    if let Some(config) = &status.config {
+        let cause = format!("{} has changed since {name} loaded it", config.file);
+        match config.changed_on_disk {
+            Some(true) => found.add(Warning, "config-changed", name, &cause, &format!("{name} reload")),
+            Some(false) => {}
+            None => {
+                found
+                    .unknown("configuration", "only root can compare the loaded configuration with the file");
+            }
+        }
+    }
+    for failure in &status.notify_failures {
+        let stderr = failure.stderr.as_ref().map(|line| format!(": {line}")).unwrap_or_default();
+        let cause = format!(
+            "{}: {} script {} failed with {}{stderr}",
+            failure.subject, failure.keyword, failure.script, failure.result
+        );
+        let severity = if failure.keyword == "notify_master" { Critical } else { Warning };
+        found.add(
+            severity,
+            "notify-failed",
+            &failure.subject,
+            &cause,
+            &format!("correct {} and run it by hand", failure.script),
+        );
+    }
+}

@@ -1,0 +1,73 @@
+//! Diagnoses the real servers and quorums from `tcpcheck status`.
+
+use std::collections::BTreeSet;
+
+use crate::evidence::{CheckStatus, CheckedServer};
+use crate::report::Problems;
+use crate::report::Severity::{Critical, Note, Warning};
+
+pub(super) fn diagnose(status: &CheckStatus, found: &mut Problems) {
+    for service in &status.services {
+        let name = &service.name;
+        let dead = service.servers.iter().find(|server| !server.up);
+        // If drains alone empty the service, the check of the table reports that.
+        if !service.quorum && (dead.is_some() || service.sorry) {
+            let up = service.servers.iter().filter(|server| server.up).count();
+            let example = dead
+                .map(|server| format!("; {}: {}", server.address, failure_reason(server)))
+                .unwrap_or_default();
+            let sorry = if service.sorry { ", so the sorry server answers" } else { "" };
+            let cause = format!(
+                "{name} has lost its quorum with {up} of {} real servers up{sorry}{example}",
+                service.servers.len()
+            );
+            let fix = dead.map_or("tcpcheck status".to_owned(), |server| {
+                format!("tcpcheck explain {}", server.address)
+            });
+            found.add(Critical, "quorum-lost", name, &cause, &fix);
+        }
+        for server in &service.servers {
+            let address = &server.address;
+            let (severity, code, state) = match server {
+                CheckedServer { drained: true, .. } => (Note, "drained", "is drained".to_owned()),
+                CheckedServer { up: false, kept: true, .. } => (
+                    Critical,
+                    "server-kept",
+                    format!("is down but kept by --brake: {}", failure_reason(server)),
+                ),
+                CheckedServer { up: false, .. } => {
+                    (Warning, "server-down", format!("is down: {}", failure_reason(server)))
+                }
+                CheckedServer { suspected: Some(why), .. } => {
+                    (Warning, "server-suspected", format!("gets no new clients: {why}"))
+                }
+                _ => continue,
+            };
+            let fix = format!("tcpcheck {} {address}", if server.drained { "resume" } else { "explain" });
+            found.add(severity, code, address, &format!("real server {address} {state}"), &fix);
+        }
+        for rule in &service.by_hand {
+            found.add(
+                Warning,
+                "changed-by-hand",
+                name,
+                &format!("{name} was changed by hand: {rule}"),
+                "make the same change in the configuration and reload",
+            );
+        }
+    }
+}
+
+pub(super) fn drained(status: &CheckStatus) -> BTreeSet<String> {
+    let servers = status.services.iter().flat_map(|service| &service.servers);
+    servers.filter(|server| server.drained).map(|server| server.address.clone()).collect()
+}
+
+fn failure_reason(server: &CheckedServer) -> &str {
+    server
+        .checks
+        .iter()
+        .chain(&server.died)
+        .find_map(|check| check.reason.as_deref())
+        .unwrap_or("not checked yet")
+}

@@ -1,0 +1,83 @@
+//! Diagnoses the kernel's IPVS table: missing services, and services without a usable real server.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
+
+use lvs_core::addr::Endpoint;
+
+use crate::config_summary::{Service, service_name};
+use crate::evidence::{Evidence, TableServer, TableService};
+use crate::report::Problems;
+use crate::report::Severity::{Critical, Warning};
+
+/// Checks that each service can take a connection, whichever program maintains the table.
+pub(super) fn diagnose(evidence: &Evidence, found: &mut Problems) {
+    let Some(table) = &evidence.table else { return };
+    let listed: BTreeMap<_, _> = table.services.iter().map(|service| (service.name(), service)).collect();
+    // A backup may leave its table empty until it takes over.
+    let is_active = |vip: Option<IpAddr>| vip.is_none_or(|vip| evidence.addresses.contains(&vip));
+    let apply = format!("ipvsctl apply {}", evidence.config_file);
+    let is_stale = evidence.checks.as_ref().and_then(|status| status.daemon.config.as_ref()?.changed_on_disk)
+        == Some(true);
+    let configured = evidence.setup.iter().flat_map(|setup| &setup.services);
+    for (name, service) in configured.filter(|(_, service)| !is_stale && is_active(service.vip)) {
+        match listed.get(name) {
+            None => found.add(
+                Critical,
+                "service-missing",
+                name,
+                &format!("{name} is not in the IPVS table"),
+                &apply,
+            ),
+            Some(entry) if evidence.checks.is_none() => removed_servers(service, entry, found),
+            Some(_) => {}
+        }
+    }
+    let lacks_quorum = found.0.iter().filter(|problem| problem.code == "quorum-lost");
+    let lacks_quorum: BTreeSet<_> = lacks_quorum.map(|problem| problem.subject.clone()).collect();
+    for (name, service) in
+        listed.iter().filter(|(name, service)| is_active(service.address) && !lacks_quorum.contains(*name))
+    {
+        let usable: Vec<_> = service.servers.iter().filter(|server| server.weight > 0).collect();
+        let is_full = |server: &&TableServer| {
+            (1..=server.active_connections + server.inactive_connections).contains(&server.upper_threshold)
+        };
+        if usable.is_empty() {
+            let cause = format!("every real server of {name} is removed, drained or at weight 0");
+            found.add(
+                Critical,
+                "no-usable-server",
+                name,
+                &cause,
+                "resume or repair a real server; see ipvsctl -Ln",
+            );
+        } else if usable.iter().all(is_full) {
+            let cause = format!("every real server of {name} has reached its connection limit");
+            found.add(Critical, "overloaded", name, &cause, "raise uthreshold or add real servers");
+        }
+    }
+}
+
+/// Infers failed health checks from the table, for keepalived, which has no status to query.
+fn removed_servers(service: &Service, entry: &TableService, found: &mut Problems) {
+    let serving = entry.servers.iter().filter(|server| server.weight > 0);
+    let serving: BTreeSet<_> =
+        serving.map(|server| Endpoint::new(server.address, server.port).to_string()).collect();
+    for (address, _) in
+        service.servers.iter().filter(|(address, server)| server.weight > 0 && !serving.contains(*address))
+    {
+        let cause = format!("real server {address} is configured, but removed from the table or at weight 0");
+        found.add(Warning, "server-down", address, &cause, &format!("tcpcheck explain {address}"));
+    }
+}
+
+impl TableService {
+    fn name(&self) -> String {
+        let vip = self.address.zip(self.port).map(|(address, port)| Endpoint::new(address, port));
+        service_name(
+            vip.zip(self.protocol.as_deref()),
+            self.mark.unwrap_or(0),
+            self.family.as_deref() == Some("inet6"),
+        )
+    }
+}

@@ -1,0 +1,16 @@
+//! Turns the evidence about one host into a report, with one module per source of problems. These modules do no I/O.
+
+mod config_findings;
+mod connection_sync;
+mod daemons;
+mod health_checks;
+mod host;
+mod ipvs_table;
+mod kernel_settings;
+mod rs_prep_findings;
+mod vrrp;
+
+pub(crate) use host::diagnose;
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,66 @@
+//! Passes the outcome of each attempt to the monitor, and logs failed (`log_all_failures`) and inconclusive attempts.
+
+use lvs_core::conf::findings::report::pluralize;
+use lvs_core::rate_limit::RateLimiter;
+use lvs_core::time::Time;
+
+use super::Daemon;
+use crate::checks::outcome::{Outcome, Reason};
+use crate::engine::Finished;
+
+impl Daemon {
+    pub(super) fn handle_outcome(&mut self, ended: Finished) {
+        if self.passive.as_mut().is_some_and(|p| p.handle(&ended, &mut self.monitor, &mut self.engine)) {
+            return;
+        }
+        match &ended.outcome {
+            Outcome::Fail(why) => self.log_failure(ended.check, why),
+            Outcome::Unknown(why) => {
+                if let Some(line) = inconclusive_line(&mut self.inconclusive_log, why, ended.at) {
+                    log::warn!("{line}");
+                }
+            }
+            Outcome::Pass { .. } => {}
+        }
+        if let Some(due) = self.monitor.observe(ended.check, ended.outcome, ended.at) {
+            self.engine.schedule(ended.check, due);
+        }
+        self.record_outcome(ended.check, ended.at);
+    }
+
+    /// Logs a failed attempt on a server that is still up, if `log_all_failures` is set.
+    fn log_failure(&self, check: u32, why: &Reason) {
+        let check = self.monitor.check(check).filter(|c| c.key.log_all_failures && c.state.is_up());
+        if let Some(check) = check {
+            log::info!("{}: {} failed: {why}", self.monitor.server_of(check), check.key.task);
+        }
+    }
+}
+
+/// Returns the log line for a check that could not run, at most once a minute. A resource shortage affects thousands at once.
+fn inconclusive_line(limit: &mut RateLimiter, why: &Reason, now: Time) -> Option<String> {
+    let more = match limit.pass(now)? {
+        0 => String::new(),
+        suppressed => {
+            format!(" (and {} since the last message)", pluralize(suppressed as usize, "other check"))
+        }
+    };
+    Some(format!("a check could not run, so its server keeps its state: {why}{more}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn inconclusive_checks_are_logged_once_a_minute() {
+        let mut limit = RateLimiter::default();
+        let why = Reason::Errno(24);
+        let output: Vec<_> = (0..121)
+            .filter_map(|n| inconclusive_line(&mut limit, &why, Time::from_nanos(n * 500_000_000)))
+            .collect();
+        assert_eq!(output.len(), 2, "{output:?}");
+        assert!(output[0].ends_with("keeps its state: Too many open files (os error 24)"), "{output:?}");
+        assert!(output[1].ends_with("(and 119 other checks since the last message)"), "{output:?}");
+    }
+}

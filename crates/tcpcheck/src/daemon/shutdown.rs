@@ -1,0 +1,46 @@
+//! Stops the daemon: `--clear-on-exit`, `lvs_flush_on_stop` and `omega`.
+
+use std::collections::BTreeSet;
+
+use lvs_core::conf::model::FlushOnStop;
+use lvs_core::ipvs::table::Table;
+use lvs_core::sys::clock;
+
+use super::Daemon;
+use crate::drain::keep_sh_slots::keep_sh_slots;
+use crate::table::state_file;
+
+impl Daemon {
+    /// Shuts down. The table stays unless `--clear-on-exit` or `lvs_flush_on_stop` is set, in which case `omega` applies too.
+    pub(super) fn shut_down(&mut self) {
+        self.runtime.begin_shutdown("the daemon is shutting down and cannot reload");
+        let flush = *self.monitor.config().global.flush_on_stop;
+        let clear = self.args.clear_on_exit || flush != FlushOnStop::Nothing;
+        self.end_announcing();
+        self.sync.reconcile(None);
+        if let (Some(local_vips), Some(table)) = (&self.local_vips, self.table.as_mut().filter(|_| !clear)) {
+            let (mut want, mut gone) = (self.monitor.table(), BTreeSet::new());
+            keep_sh_slots(self.monitor.config(), self.monitor.health(), &self.monitor.keys, &mut want);
+            local_vips.restrict(&mut want, &mut gone);
+            local_vips.prepare_shutdown(&mut want);
+            table.apply(want, &gone, clock::now());
+        }
+        let config = self.monitor.config();
+        if let Some(table) = self.table.as_mut().filter(|_| clear) {
+            let services = self.monitor.all_keys().collect();
+            match flush {
+                FlushOnStop::All => table.clear(&services),
+                _ => table.apply(Table::default(), &services, clock::now()),
+            }
+            self.notify.run_omega(config, self.monitor.health(), clock::now());
+            // Save an empty list of owned services, so that the next start removes none.
+            let (path, none) = (&table.state_file, std::iter::empty());
+            let (drains, edits) = (self.monitor.drains(), self.monitor.manual_edits());
+            if let Err(e) = state_file::save(path, &self.args.config, none, drains, edits, None) {
+                log::error!("{}: {e}", path.display());
+            }
+            self.publish_nothing_served(clock::now());
+        }
+        self.notify.finish();
+    }
+}
