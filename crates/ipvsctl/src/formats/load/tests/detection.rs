@@ -1,0 +1,53 @@
+//! Tests of format detection and of files that cannot be read.
+
+use super::*;
+
+#[test]
+fn format_is_detected_from_first_line() {
+    assert_eq!(detect_format("# rules\n\n-A -t 10.0.0.1:80\n"), InputFormat::Rules);
+    assert_eq!(detect_format("ipvsadm -A -t 10.0.0.1:80\n"), InputFormat::Rules);
+    assert_eq!(detect_format(" {\"services\": []}"), InputFormat::Json);
+    assert_eq!(detect_format("! my cluster\nvrrp_instance VI_1 {\n}\n"), InputFormat::Keepalived);
+    assert_eq!(detect_format(""), InputFormat::Rules);
+    assert_eq!(detect_format("[1, 2]"), InputFormat::Json);
+}
+
+#[test]
+fn unknown_format_is_rejected_with_hint() {
+    for (text, hint) in [
+        ("root:x:0:0:root:/root:/bin/bash\nbin:x\n", "begins with 'root:x:0:0"),
+        ("IP Virtual Server version 1.2.1 (size=4096)\nProt LocalAddress:Port\n", "ipvsadm-save -n"),
+        ("/sbin/ipvsadm -A -t 10.0.0.1:80\n", "begins with its option"),
+        ("; comment\n-A -t 10.0.0.1:80\n", "begins with '; comment'"),
+        ("include /nosuch/*.conf\n", "line 1: include /nosuch/*.conf: no such file"),
+        ("virtual_servre 10.0.0.1 80 {\n}\n", "line 1: did you mean 'virtual_server'?"),
+        ("~SEQ(n, 1, 4000000000) x\n", "line 1: the configuration exceeds the limit of 1000000 lines"),
+    ] {
+        for prune in [false, true] {
+            let text = read_for(text, prune, true).unwrap_err();
+            assert!(text.contains("unrecognized format") && text.contains(hint), "{text}");
+        }
+    }
+    assert!(read_for("[1, 2]", false, false).is_err());
+}
+
+#[test]
+fn oversized_config_is_rejected() {
+    let path = std::env::temp_dir().join(format!("ipvsctl-large-{}", std::process::id()));
+    std::fs::write(&path, "virtual_server 10.0.0.1 80 {").unwrap();
+    // Extend it as a sparse file.
+    std::fs::File::options().write(true).open(&path).unwrap().set_len(MAX_FILE_BYTES as u64 + 1).unwrap();
+    let refused = bytes(path.to_str().unwrap());
+    std::fs::remove_file(&path).unwrap();
+    assert!(refused.unwrap_err().to_string().contains("more than 40 MiB"));
+}
+
+#[test]
+fn byte_order_mark_is_ignored() {
+    let json = r#"{"services":[{"protocol":"tcp","address":"10.0.0.1","port":80,"scheduler":"wlc","servers":[{"address":"10.0.0.2","port":80,"forward":"masq","weight":1}]}]}"#;
+    let tables: Vec<Table> = [json, "-A -t 10.0.0.1:80\n-a -t 10.0.0.1:80 -r 10.0.0.2 -m\n", SERVICE]
+        .iter()
+        .map(|text| read_for(&format!("\u{feff}{text}"), true, false).unwrap())
+        .collect();
+    assert!(tables.iter().all(|t| *t == tables[0]), "{tables:?}");
+}
