@@ -1,9 +1,9 @@
 //! The options and entry point of `check`.
 
 use lvs_core::conf;
-use lvs_core::conf::findings::report::{self, Format};
+use lvs_core::conf::findings::report;
 use lvs_core::conf::schema::Tool;
-use lvs_core::runtime::cli::{self, ConfigId};
+use lvs_core::runtime::cli::{ConfigId, ReportArgs};
 use lvs_core::runtime::config::table_facts::{RecordingLoader, host};
 use lvs_core::runtime::config::{env, validate_text};
 use lvs_core::sys::output::print_findings;
@@ -22,18 +22,8 @@ pub(crate) struct Args {
     file: FileArg,
     #[command(flatten)]
     id: ConfigId,
-    /// Output format
-    #[arg(long, value_name = "text|json", default_value = "text", hide_possible_values = true, value_parser = cli::formats())]
-    format: Format,
-    /// Short for --format json
-    #[arg(long, conflicts_with = "format")]
-    json: bool,
-    /// Exit with status 1 if there are warnings
-    #[arg(long)]
-    strict: bool,
-    /// With --strict, warnings with this code do not count (repeatable, or comma-separated)
-    #[arg(long, value_name = "CODE", value_delimiter = ',', requires = "strict")]
-    accept: Vec<String>,
+    #[command(flatten)]
+    report: ReportArgs,
     /// Skip the checks against this host's addresses, routes and timeouts
     #[arg(long)]
     no_host: bool,
@@ -47,20 +37,20 @@ pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
     if let Some(text) = args.file.unused_stdin_hint() {
         print_error("ipvsctl", format_args!("warning: this checks {name}: {text}"));
     }
-    let format = if args.json { Format::Json } else { args.format };
+    let (format, accepted) = (args.report.format(), args.report.accepted_if_strict());
     let report = match formats::bytes(file) {
-        Ok(bytes) if args.strict && is_blank(&bytes) => {
+        Ok(bytes) if accepted.is_some() && is_blank(&bytes) => {
             let why = "the file is empty; check that it is the right one and not truncated".to_owned();
-            report::run(name, Err(why), format, args.strict)
+            report::run(name, Err(why), format, accepted.is_some())
         }
         Ok(bytes) => {
             let located = read(name, bytes, args.no_host);
             let host = if args.no_host { Host::default() } else { host(&located) };
             let findings = warnings(&located, &host);
-            let strict = args.strict && report::has_unaccepted_warning(&findings, &args.accept);
+            let strict = accepted.is_some_and(|codes| report::has_unaccepted_warning(&findings, codes));
             report::report(Some(Tool::Ipvsctl), name, &findings, &located.contents, format, strict)
         }
-        Err(error) => report::run(name, Err(error.to_string()), format, args.strict),
+        Err(error) => report::run(name, Err(error.to_string()), format, accepted.is_some()),
     };
     written(print_findings(&report.text)).map(|()| report.status)
 }

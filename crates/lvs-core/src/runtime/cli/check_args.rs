@@ -22,6 +22,13 @@ pub struct CheckArgs {
     config: Option<String>,
     #[command(flatten)]
     id: ConfigId,
+    #[command(flatten)]
+    report: ReportArgs,
+}
+
+/// The options of a `check` subcommand that select the output format and the exit status for warnings.
+#[derive(Clone, Debug, Args)]
+pub struct ReportArgs {
     /// Output format; json prints one object per finding
     #[arg(long, value_name = "text|json", default_value = "text", hide_possible_values = true, value_parser = formats())]
     format: Format,
@@ -34,6 +41,18 @@ pub struct CheckArgs {
     /// With --strict, warnings with this code do not count (repeatable, or comma-separated)
     #[arg(long, value_name = "CODE", value_delimiter = ',', requires = "strict")]
     accept: Vec<String>,
+}
+
+impl ReportArgs {
+    /// Returns the selected output format.
+    pub fn format(&self) -> Format {
+        if self.json { Format::Json } else { self.format }
+    }
+
+    /// Returns the warning codes that `--accept` exempts, or `None` without `--strict`.
+    pub fn accepted_if_strict(&self) -> Option<&[String]> {
+        self.strict.then_some(&self.accept)
+    }
 }
 
 /// Returns the parser for the `--format` option of subcommands that print findings.
@@ -51,8 +70,7 @@ impl CheckArgs {
             // Without permission to enter the namespace, the check runs in the current one.
             let _ = enter_namespace(file);
         }
-        let format = if self.json { Format::Json } else { self.format };
-        run_check_accepting(Some(tool), file, format, self.strict.then_some(self.accept.as_slice()), regex)
+        run_check_accepting(Some(tool), file, self.report.format(), self.report.accepted_if_strict(), regex)
     }
 }
 

@@ -6,7 +6,7 @@ mod config_id;
 mod doc_checks;
 mod usage_errors;
 
-pub use check_args::{CheckArgs, formats};
+pub use check_args::{CheckArgs, ReportArgs, formats};
 pub use completions::{Candidate, CompletionsArgs, dynamic_candidates, interfaces, typed_option_value};
 pub use config_id::ConfigId;
 pub use doc_checks::{bad_examples, missing_in_manual};

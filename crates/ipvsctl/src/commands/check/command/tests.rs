@@ -5,6 +5,7 @@ mod syntax;
 
 use std::net::IpAddr;
 
+use lvs_core::conf::findings::report::Format;
 use lvs_core::conf::{Env, NoFiles};
 use lvs_core::ipvs::plan::Timeouts;
 use lvs_core::rule::NoNames;
