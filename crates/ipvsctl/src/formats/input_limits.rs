@@ -25,9 +25,9 @@ pub(crate) enum InputError {
     Unreadable(String),
     #[error("{}", long_line(*.0))]
     LineTooLong(usize),
-    #[error("it has more than {} MiB, the most that is read", MAX_INPUT_BYTES >> 20)]
+    #[error("it has more than {} MiB, which is the size limit", MAX_INPUT_BYTES >> 20)]
     TooLarge,
-    #[error("it has more than {} MiB, the most that is read of a keepalived.conf", conf::LARGEST >> 20)]
+    #[error("it has more than {} MiB, which is the size limit of a keepalived.conf", conf::LARGEST >> 20)]
     ConfigTooLarge,
 }
 

@@ -33,7 +33,9 @@ fn read_with_size_hint(input: impl Read, size: usize, max_bytes: usize) -> io::R
         input.take(max_bytes as u64 + 1).read_to_end(&mut bytes)?;
     }
     if size.max(bytes.len()) > max_bytes {
-        let reason = format!("it has more than {} MiB, the most that is read", max_bytes >> 20);
+        let (limit, unit) =
+            if max_bytes < 1 << 20 { (max_bytes >> 10, "KiB") } else { (max_bytes >> 20, "MiB") };
+        let reason = format!("it has more than {limit} {unit}, which is the size limit");
         return Err(io::Error::new(ErrorKind::FileTooLarge, reason));
     }
     Ok(bytes)
