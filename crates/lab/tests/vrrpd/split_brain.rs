@@ -99,7 +99,8 @@ fn second_master_is_reported_with_its_address() {
     let _low = Program::Keepalived.start(&low);
     let line = daemon.wait_for_line(CONFLICT_MESSAGE, 15 * SECONDS);
     assert!(
-        line.text.contains("(192.168.15.101), too") && line.text.contains("it does not hear this host"),
+        line.text.contains("(192.168.15.101), too")
+            && line.text.contains("it does not receive this host's advertisements"),
         "{}",
         line.text
     );
@@ -146,7 +147,7 @@ fn missing_multicast_is_reported_and_resolved() {
                 // A virtual MAC address does not identify the peer.
                 let peer = if lines.is_empty() { "192.168.15.10" } else { "" };
                 let advice = format!("write unicast_peer {{ {peer}");
-                for part in [CONFLICT_MESSAGE, "no advertisement from there comes to ens192", &advice] {
+                for part in [CONFLICT_MESSAGE, "no advertisement from that host arrives on ens192", &advice] {
                     assert!(logs.contains(part), "{logs}");
                 }
                 // A busy machine may hold up advertisements for longer than the three intervals.

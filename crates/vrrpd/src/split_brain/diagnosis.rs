@@ -65,7 +65,7 @@ impl Conflict {
                 )
             }
             AdvertOutcome::Accepted => format!(
-                "advertisements from {from} arrive, but that router stays master, so it does not hear this host. Possible causes: its firewall drops IP protocol {}, \
+                "advertisements from {from} arrive, but that router stays master, so it does not receive this host's advertisements. Possible causes: its firewall drops IP protocol {}, \
                  it rejects the advertisements, or the network loses them; read its log and run 'vrrpd check FILE' there",
                 spec.protocol()
             ),
@@ -82,7 +82,7 @@ impl Conflict {
             "unicast_peer or unicast_src_ip is wrong on either host".to_owned()
         };
         format!(
-            "no advertisement from there comes to {}. Possible causes: {transport}; a firewall drops IP protocol {}; the hosts differ \
+            "no advertisement from that host arrives on {}. Possible causes: {transport}; a firewall drops IP protocol {}; the hosts differ \
              in virtual_router_id, auth_type or the use of unicast; that host runs no VRRP and has the address configured (on a real \
              server, run 'rs-prep check')",
             spec.interface,
