@@ -39,3 +39,13 @@ fn only_the_receiver_of_a_handover_is_stopped_without_lvs_sync_daemon() {
     assert!(daemons.starts_with("master sync daemon"), "{daemons}");
     assert_eq!(daemons.lines().count(), 1, "{daemons}");
 }
+
+/// At real-time priority, the stop comes before the daemon's thread has run. The kernel then sends no acknowledgement.
+#[test]
+fn stopping_a_sync_daemon_right_after_its_start_does_not_hang() {
+    let host = router(&file(100, ""));
+    let commands = "--start-daemon backup --mcast-interface ens192\n--stop-daemon backup\n";
+    let output = host.input("chrt --fifo 10 ipvsctl -R", commands);
+    assert_eq!(output.status, 0, "{output}");
+    assert_eq!(host.ok("ipvsctl -L --daemon"), "");
+}

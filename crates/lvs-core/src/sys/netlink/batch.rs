@@ -3,6 +3,7 @@
 use super::socket::messages;
 use super::{Netlink, NetlinkError};
 use crate::sys::netlink::message::{NLM_F_ACK, NLM_F_REQUEST, NLMSG_ERROR, append};
+use crate::sys::poll::readable;
 
 /// Messages to be sent in one write; see `Netlink::send_batch`.
 #[derive(Default)]
@@ -73,7 +74,7 @@ impl Netlink {
     /// Sends all messages of a batch in one write and calls `on_error` with the index of each that failed.
     ///
     /// The kernel executes every message in order; an error stops none of the others. Only the last is
-    /// acknowledged, so a batch without errors costs one write and one read. An `Err` means that the
+    /// acknowledged, so a batch without errors costs one write, one poll and one read. An `Err` means that the
     /// socket failed, and it is unknown which messages were executed.
     pub(crate) fn send_batch(
         &mut self,
@@ -89,7 +90,9 @@ impl Netlink {
             self.enlarge_receive_queue();
         }
         self.write(batch.bytes())?;
-        loop {
+        // All replies are queued when the write returns, but the last one may be missing: the kernel does not acknowledge
+        // stopping an IPVS sync daemon whose thread has not run yet.
+        while readable(&*self) {
             self.receive()?;
             for m in messages(&self.received).filter(|m| m.kind == NLMSG_ERROR) {
                 let index = usize::try_from(m.seq.wrapping_sub(first)).unwrap_or(usize::MAX);
@@ -104,6 +107,7 @@ impl Netlink {
                 }
             }
         }
+        Ok(())
     }
 
     /// Sends a netfilter batch, enclosed in begin and end markers, which the kernel applies atomically. Returns the
