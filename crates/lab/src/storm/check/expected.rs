@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 
 use crate::storm::plan::{
-    Director, DrainMode, Instance, Node, SCRIPT_WEIGHT, Server, Setting, Settings, Tracking,
+    Director, DrainMode, Instance, Layout, Node, SCRIPT_WEIGHT, Server, Setting, Settings, Tracking,
 };
 
 /// The result of a request to a daemon.
@@ -206,6 +206,10 @@ impl Expected {
     }
 
     pub(super) fn manual_changes(&self, director: Director, server: Server) -> BTreeSet<ManualChange> {
+        // Active-active directors revert every manual change, because their tables must be the same.
+        if self.settings.layout() == Layout::Announce {
+            return [ManualChange::None].into();
+        }
         let mut changes = self.orders(director).manual[server as usize].0.clone();
         changes.extend(self.manual_may_end[director as usize][server as usize].then_some(ManualChange::None));
         changes
