@@ -13,6 +13,7 @@ use crate::conf::model::{AuthHmac, AuthHmacBlocks, HmacKey, HmacMode};
 use crate::conf::parse::context::Context;
 use crate::conf::syntax::Stmt;
 use crate::conf::{At, Files, Host, Place};
+use crate::shell;
 
 const MIN_DEFAULT_WINDOW: Duration = Duration::from_secs(5);
 const MAX_WINDOW_SECS: u64 = 300;
@@ -53,7 +54,7 @@ impl AuthHmacReader {
 
 fn warn_exposed(findings: &mut Findings, file: &str, place: Place) {
     let message = format!("every user of this host can read the key in {file}");
-    findings.warning("exposed-key", place, message).help(format!("chmod o-r {file}"));
+    findings.warning("exposed-key", place, message).help(format!("chmod o-r {}", shell::word(file)));
 }
 
 #[derive(Default)]
