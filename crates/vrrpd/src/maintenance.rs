@@ -10,11 +10,11 @@ use serde::{Deserialize, Serialize};
 use crate::config::Spec;
 use crate::process::vrid_lock;
 
-/// What the operator has released for maintenance. It is part of the state file.
+/// The instances and sync groups that `vrrpd release` has put into maintenance mode. Stored in the state file.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Maintenance {
-    /// If true, the whole host is released except for the groups and instances below. If false, only those are released.
+    /// If true, everything except `groups` and `instances` is in maintenance mode. If false, only those are.
     host: bool,
     groups: BTreeSet<String>,
     instances: BTreeSet<InstanceRef>,
@@ -35,7 +35,7 @@ impl InstanceRef {
 }
 
 impl Maintenance {
-    /// Returns the intent after `release` or `resume` without an instance name.
+    /// Returns the maintenance state after `vrrpd release` or `vrrpd resume` without an instance name.
     pub fn whole_host(released: bool) -> Self {
         Self { host: released, ..Self::default() }
     }
@@ -46,7 +46,7 @@ impl Maintenance {
         Self { instances: instances.collect(), ..Self::default() }
     }
 
-    /// Returns true if the host was released as a whole, so that new instances start released.
+    /// Returns true if the whole host is in maintenance mode, so that new instances start in it too.
     pub fn is_host_released(&self) -> bool {
         self.host
     }
@@ -72,8 +72,8 @@ impl Maintenance {
         }
     }
 
-    /// Follows instances that a new configuration renames or renumbers. Instances that are missing from it stay listed: a
-    /// typo may have disabled them.
+    /// Updates the stored instances after a new configuration has changed their name, or their VRID or interface.
+    /// Instances that are missing from the configuration stay stored, because a typo may have disabled them.
     pub fn follow_config(&mut self, specs: &[&Spec]) {
         let configured: BTreeSet<InstanceRef> = specs.iter().map(|s| InstanceRef::of(s)).collect();
         let changed: Vec<InstanceRef> = self.instances.difference(&configured).cloned().collect();

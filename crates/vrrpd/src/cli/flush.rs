@@ -34,7 +34,7 @@ pub(super) fn flush(path: Option<PathBuf>, socket: &str) -> ExitCode {
     ExitCode::from(if e.is::<InvalidConfig>() { 2 } else { 1 })
 }
 
-/// Marks the error that exits with status 2.
+/// An error in the configuration, for which `vrrpd flush` exits with status 2.
 #[derive(Debug, thiserror::Error)]
 #[error("{0:#}")]
 struct InvalidConfig(anyhow::Error);
@@ -72,7 +72,7 @@ fn flush_all(path: Option<PathBuf>, socket: &str, removed: &mut String) -> anyho
     Ok(AcceptFilter::new(socket).remove_leftover().map_err(StartError::from)?)
 }
 
-/// Removes what the state file lists. The maintenance intent stays in the file.
+/// Removes everything that the state file lists from the host. The file still records maintenance mode afterwards.
 fn remove_recorded(
     run_dir: RunDir,
     network: &mut NetworkIo,

@@ -48,7 +48,7 @@ pub(super) struct HandoverArgs {
     command: Vec<OsString>,
 }
 
-/// Runs the command and transfers the connections. Returns the command's exit status.
+/// Runs the command that stops keepalived, and transfers the IPVS connections. Returns the command's exit status.
 pub(super) fn run(args: HandoverArgs) -> ExitCode {
     args.id.apply();
     if let Err(e) = args.config.to_str().map_or(Ok(()), enter_namespace) {
@@ -84,7 +84,7 @@ fn load_and_hand_over(args: HandoverArgs) -> ExitCode {
     }
 }
 
-/// Runs the command. Returns its exit status and the number of connections sent.
+/// Runs the stop command in `args`. Returns its exit status and the number of IPVS connections sent to the next master.
 fn hand_over(config: &DaemonConfig, args: &[OsString]) -> Result<(ExitStatus, usize)> {
     let specs = &config.instances;
     let (program, args) = args.split_first().context("no command given")?;

@@ -33,7 +33,8 @@ pub(super) fn release(socket: &str, instance: Option<String>) -> ExitCode {
     finish(result)
 }
 
-/// Waits for the instances that began to leave after `started`. Returns those that received no advertisement from a successor.
+/// Waits for the handovers that began after `started`. Returns the instances that received no advertisement from a
+/// successor.
 fn without_successor(socket: &str, started: Time) -> Vec<Router> {
     let mut without_successor = Vec::new();
     let Ok(mut poll) = Poll::new() else { return without_successor };

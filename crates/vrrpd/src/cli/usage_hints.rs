@@ -10,8 +10,8 @@ use lvs_core::shell;
 use super::args::Cli;
 use crate::compat::options::Options;
 
-/// Subcommands that admins guess, and what to run instead. The closest spelling would mislead: for `failover` it is
-/// `handover`, which stops keepalived, and for `unrelease` it is `release`.
+/// Nonexistent subcommands that admins may try, and what to run instead. Suggesting the closest spelling would mislead:
+/// for `failover` it is `handover`, which stops keepalived, and for `unrelease` it is `release`.
 const GUESSES: [(&str, &str); 5] = [
     (
         "failover fallover switchover switch handoff maintenance maint standby backup demote stepdown resign yield drain \
@@ -55,7 +55,7 @@ fn subcommand_hint(args: &[OsString]) -> Option<String> {
     (!typed.starts_with('-')).then(|| format!("'{typed}' is not a subcommand; {advice}"))
 }
 
-/// Translates a keepalived command line.
+/// Returns a hint with the equivalent command if `args` is a keepalived command line.
 fn keepalived_hint(args: &[OsString]) -> Option<String> {
     // `--signum` and `--namespace` have no equivalent.
     let options =

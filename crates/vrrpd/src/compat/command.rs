@@ -21,7 +21,8 @@ use super::pid_file::{running, write_pid};
 use super::supervisor::{self, Supervisor};
 use super::syslog::Syslog;
 
-/// The output of `keepalived --version`. Callers split the first line at spaces to compare versions, so it must not gain any.
+/// The output of `keepalived --version`. Other programs split the first line at spaces to compare versions, so do not
+/// add spaces to it.
 pub(crate) const VERSION: &str = concat!(
     "Keepalived v2.2.7 (lvs-tools-",
     env!("CARGO_PKG_VERSION"),
@@ -109,7 +110,7 @@ fn namespace(options: &Options) -> Option<String> {
     })
 }
 
-/// Runs as the daemon.
+/// Writes the pid file, sets up logging, and supervises vrrpd and tcpcheck until shutdown. Returns the exit status.
 fn serve(options: &Options, starter: Option<Starter>) -> io::Result<u8> {
     let mut parent = Supervisor::new(options)?;
     write_pid(&options.pid_file, std::process::id())?;

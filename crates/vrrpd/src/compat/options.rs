@@ -16,7 +16,7 @@ pub(super) const NAME: &str = "keepalived";
 const PID_FILE: &str = "/run/keepalived.pid";
 /// The default for `--vrrp_pid`.
 const VRRP_PID_FILE: &str = "/run/vrrp.pid";
-/// In a network namespace, the default pid files are in a subdirectory of this one.
+/// The directory that holds the default pid files of network namespaces, in one subdirectory per namespace.
 const NAMESPACE_PID_ROOT: &str = "/run/keepalived";
 /// The longest name of a control socket, in characters.
 const MAX_SOCKET_NAME: usize = 40;

@@ -31,9 +31,11 @@ const EXIT_PERMANENT_ERROR: i32 = 2;
 
 const STOP: ReceivedSignal = ReceivedSignal::new(libc::SIGTERM);
 const KILL: ReceivedSignal = ReceivedSignal::new(libc::SIGKILL);
-/// The child of a killed keepalived gets this long to hand over before SIGTERM, and as long again before SIGKILL.
+/// How long a daemon whose keepalived parent was killed may take to exit before it gets SIGTERM. SIGKILL follows after
+/// the same time again.
 const ORPHAN_TIMEOUT: Duration = Duration::from_secs(5);
-/// A child that has not exited this long after a stop request is killed. systemd signals only the parent, and kills it after 90 s.
+/// How long a child may take to exit after a stop request before it is killed. systemd signals only the parent, and
+/// kills the parent after 90 s.
 const STOP_TIMEOUT: Duration = Duration::from_secs(85);
 /// The time between warnings that another keepalived runs the same child.
 const CONFLICT_LOG_INTERVAL: Duration = Duration::from_secs(60);
@@ -79,7 +81,7 @@ struct Supervised {
     running: Option<(Child, OwnedFd)>,
     /// The earliest time of the next start.
     not_before: Time,
-    /// The next signal for the child of a killed keepalived, and when to send it.
+    /// When to send which signal to a copy of this daemon that is left over from a killed keepalived parent.
     orphan: Option<(Time, ReceivedSignal)>,
     /// When to warn next that another keepalived runs this child.
     next_warning: Option<Time>,
@@ -232,7 +234,8 @@ impl Supervised {
         running(&self.pid_file, self.name, &self.file)
     }
 
-    /// Postpones the start while an earlier child is running. That child is signaled only if its keepalived is gone.
+    /// Postpones the start while a copy of this daemon from another keepalived is running as PID `orphan`. That process
+    /// is signaled only if its parent is gone.
     fn wait_for(&mut self, orphan: u32, now: Time) {
         self.not_before = now + RESTART_DELAY / 10;
         if has_live_supervisor(orphan) {

@@ -6,7 +6,7 @@ use lvs_core::addr::Family;
 use lvs_core::conf::model;
 
 const METRIC_KEYWORDS: [&str; 3] = ["metric", "preference", "priority"];
-/// The kernel's default for IPv6. It is spelled out in removals, which would otherwise match any metric.
+/// The kernel's default metric for IPv6 routes. Removal commands state it, or they would match any metric.
 const IPV6_DEFAULT_METRIC: &str = "metric 1024";
 const MARK: &str = "protocol 18";
 
@@ -75,7 +75,7 @@ impl IpLine {
         Some([family, destination, table, metric, tos])
     }
 
-    /// Describes the object of a command without its family and action: `route 10.9.0.0/16 dev ens192 protocol 18`.
+    /// Returns an `ip` command without its family and action, such as `route 10.9.0.0/16 dev ens192 protocol 18`.
     pub fn describe(command: &str) -> String {
         match command.splitn(4, ' ').collect::<Vec<_>>()[..] {
             [_, object, _, arguments] => format!("{object} {arguments}"),

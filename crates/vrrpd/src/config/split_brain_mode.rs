@@ -5,7 +5,7 @@ use std::ffi::OsString;
 
 use clap::ValueEnum;
 
-/// Sets the mode where no option can be passed, as under the name `keepalived`.
+/// The environment variable that replaces `--split-brain` where no option can be passed, as when run as `keepalived`.
 const VARIABLE: &str = "VRRPD_SPLIT_BRAIN";
 
 /// The value of `--split-brain`.

@@ -111,13 +111,13 @@ impl NotifyQueue {
         }
     }
 
-    /// Returns true if the next event can be delivered, because the host already has the state that it reports.
+    /// Returns true if an event is queued and its instance or sync group has no host changes, such as VIPs, pending.
     pub(crate) fn is_deliverable(&self, instances: &[Instance], host: &Reconciler) -> bool {
         let is_busy = |i: &Instance| !i.work.is_empty() || host.is_busy(i.id);
         self.waiting.front().is_some_and(|next| !instances.iter().any(|i| next.is_about(i) && is_busy(i)))
     }
 
-    /// Delivers events in order. Stops at `end`, or at an event whose instance still has work to do on the host.
+    /// Delivers events in order. Stops at the time `end`, or at an event whose instance has host changes pending.
     pub(crate) fn deliver(&mut self, instances: &[Instance], host: &Reconciler, end: Time) {
         while self.is_deliverable(instances, host) {
             let now = clock::now();

@@ -5,17 +5,17 @@ use crate::protocol::event::State;
 /// An event of an instance or sync group that triggers notifications.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Event {
-    /// The subject became master.
+    /// The instance or sync group became master.
     Master,
-    /// The subject became backup.
+    /// The instance or sync group became backup.
     Backup,
-    /// The subject entered FAULT.
+    /// The instance or sync group entered FAULT.
     Fault,
     /// The daemon is shutting down.
     Stop,
-    /// A reload removed the subject, and `notify_deleted` is configured.
+    /// A reload removed the instance or sync group, and `notify_deleted` is configured.
     Deleted,
-    /// A reload removed the subject, and `notify_deleted` is not configured. Reported as FAULT.
+    /// A reload removed the instance or sync group, and `notify_deleted` is not configured. Reported as FAULT.
     Removed,
     /// The master received an advertisement with a lower priority.
     LowerPriority,

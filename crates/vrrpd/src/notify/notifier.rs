@@ -36,7 +36,7 @@ impl fmt::Display for Subject {
 
 #[derive(Default)]
 struct SubjectState {
-    /// The configured scripts. Subjects without scripts share one value, because there can be hundreds of them.
+    /// The configured scripts. Instances and groups without any share one value, because there can be hundreds of them.
     notify: Rc<Notify>,
     /// The scripts that passed validation.
     jobs: Vec<(Command, Job)>,
@@ -56,7 +56,7 @@ pub struct Notifier {
 }
 
 impl Notifier {
-    /// Creates a notifier without any subjects.
+    /// Creates a notifier that has no instances or sync groups yet.
     ///
     /// # Errors
     /// The process is out of file descriptors.
@@ -96,7 +96,7 @@ impl Notifier {
         }
     }
 
-    /// Delivers an event, unless it repeats the subject's last reported state.
+    /// Delivers an event, unless it repeats the last reported state of the instance or sync group.
     pub fn notify(&mut self, kind: SubjectKind, name: &str, event: Event, priority: u8, now: Time) {
         let subject = Subject(kind, name.to_owned());
         let Some(entry) = self.subjects.get_mut(&subject) else { return };
@@ -166,7 +166,7 @@ impl AsFd for Notifier {
 }
 
 impl SubjectState {
-    /// Returns true if a state has been reported, but not yet the subject's stop or removal.
+    /// Returns true if a state of the instance or sync group has been reported, but not yet its stop or removal.
     fn awaits_final_event(&self) -> bool {
         !matches!(self.last, None | Some(Event::Stop | Event::Deleted | Event::Removed))
     }

@@ -14,14 +14,14 @@ pub struct Realtime {
 }
 
 impl Realtime {
-    /// Applies the settings at startup.
+    /// Applies the real-time priority and memory locking at startup.
     pub fn new(config: RealtimeConfig) -> Self {
         let mut realtime = Self { config, priority: 0 };
         realtime.apply(&config);
         realtime
     }
 
-    /// Applies the settings. Failures are only logged, because VRRP works without them.
+    /// Sets the real-time priority and locks memory. Failures are only logged, because VRRP works without either.
     fn apply(&mut self, config: &RealtimeConfig) {
         if let Some(priority) = config.priority {
             self.schedule(priority, "vrrp_rt_priority");
@@ -72,7 +72,7 @@ impl Realtime {
     }
 }
 
-/// Returns the next higher priority if the delay calls for it and the limit allows it.
+/// Returns the next higher real-time priority if a timer was `late` enough and `max_auto_priority` allows it.
 fn raised_priority(config: &RealtimeConfig, current: u32, late: Duration) -> Option<u32> {
     (late >= config.min_auto_priority_delay && current < config.max_auto_priority).then_some(current + 1)
 }

@@ -18,7 +18,8 @@ use crate::process::vrid_lock_owner::SocketOwner;
 /// The number of file descriptors that the daemon needs in addition to the locks.
 const RESERVED_FDS: u64 = 512;
 
-/// The locks that this daemon holds, by socket name. A name that an untrusted process has bound has no socket.
+/// The VRID locks that this daemon holds, as listening Unix sockets by name. The value is `None` if an untrusted
+/// process has bound the name.
 ///
 /// The sockets never accept connections. They listen only so that a second vrrpd can read the owner's PID.
 #[derive(Debug, Default)]

@@ -58,7 +58,8 @@ pub enum Input {
     Restored,
     /// Requests a burst of gratuitous ARP.
     Garp,
-    /// A second master can now receive this router's advertisements. Triggers one, and gratuitous ARP shortly after.
+    /// A second master can now receive this router's advertisements. A master responds with an immediate advertisement,
+    /// and with gratuitous ARP shortly after.
     Reached,
     /// Every member of the sync group has won its election, so the router becomes master.
     GroupMaster,

@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use lvs_core::time::Time;
 
-/// How long a sender remains a peer after its list last matched. The limit lets two routers that were separated on purpose both
-/// become master.
+/// How long a sender remains a peer after it last advertised one of this router's VIPs. The limit lets two routers
+/// that were separated on purpose both become master.
 const GRACE_PERIOD: Duration = Duration::from_secs(600);
 const MAX_PEERS: usize = 16;
 
@@ -45,12 +45,12 @@ impl Overlap {
     }
 }
 
-/// The senders whose address list matched recently.
+/// The senders that recently advertised at least one of this router's VIPs.
 #[derive(Clone, Debug, Default)]
 pub struct RecentPeers(Vec<(IpAddr, Time)>);
 
 impl RecentPeers {
-    /// Records that the list of `sender` matches now.
+    /// Records that `sender` has just advertised at least one of this router's VIPs.
     pub fn refresh(&mut self, sender: IpAddr, now: Time) {
         self.0.retain(|(addr, _)| *addr != sender);
         if self.0.len() == MAX_PEERS {
@@ -59,7 +59,7 @@ impl RecentPeers {
         self.0.push((sender, now));
     }
 
-    /// Returns true if the list of `sender` matched within the grace period.
+    /// Returns true if `sender` advertised one of this router's VIPs within the last `GRACE_PERIOD`.
     pub fn contains(&self, sender: IpAddr, now: Time) -> bool {
         self.0.iter().any(|(addr, at)| *addr == sender && now - *at < GRACE_PERIOD)
     }

@@ -26,7 +26,8 @@ pub(crate) const CHECKSUM: std::ops::Range<usize> = 6..HEADER_BYTES;
 /// The length of the VRRPv2 Authentication Data field, in bytes.
 pub const AUTH_DATA: usize = 8;
 const TYPE_ADVERTISEMENT: u8 = 1;
-/// The first byte of a CARP packet, the same as in VRRPv2. CARP's count field holds the 32-bit words after the header.
+/// The first byte of a CARP packet, which is the same as that of a VRRPv2 advertisement. In place of the address
+/// count, CARP has the number of 32-bit words after the header.
 const CARP_FIRST_BYTE: u8 = 0x21;
 /// The fixed length of a CARP packet, over both IPv4 and IPv6.
 const CARP_LENGTH: usize = 36;

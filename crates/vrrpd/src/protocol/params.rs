@@ -68,8 +68,8 @@ pub struct Garp {
     /// The interval of gratuitous ARP on interfaces that carry no advertisements, while master. Zero disables it.
     #[serde(default, rename = "extra")]
     pub extra_if: Duration,
-    /// If true, the follow-up packets after a takeover from a live master count towards `master_repeat`. False only in
-    /// records of releases that sent them in addition.
+    /// If true, the follow-up gratuitous ARP packets after a takeover from a live master count towards `master_repeat`.
+    /// False only when replaying a recording from an older vrrpd, which sent them in addition.
     #[serde(default)]
     pub spread: bool,
 }

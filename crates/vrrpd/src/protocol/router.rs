@@ -60,7 +60,7 @@ pub struct Router {
     election_won: bool,
     /// True if this backup has accepted a master since the last reload, which may have changed who should be master.
     follows_master: bool,
-    /// The last responses to a lower priority and to priority 0. They are rate-limited independently.
+    /// When this master last responded to a lower-priority advertisement. Priority 0 has a separate rate limit.
     last_lower_prio_response: Option<Time>,
     last_priority_zero_response: Option<Time>,
     /// The end of the running gratuitous ARP burst that a lower-priority advertisement triggered.
@@ -167,7 +167,7 @@ impl Router {
         }
     }
 
-    /// Returns the most recent master that this router saw as backup, whether or not it is still alive.
+    /// Returns the last master that this router saw while it was backup, whether or not that master is still alive.
     pub fn last_master(&self) -> Option<IpAddr> {
         match self.master_seen {
             MasterStatus::Master(addr, _) | MasterStatus::Resigned(addr) | MasterStatus::Lower(addr, _) => {

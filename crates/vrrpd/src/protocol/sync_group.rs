@@ -44,7 +44,7 @@ pub trait GroupMembers {
     fn execute(&mut self, member: usize, command: GroupCommand);
 }
 
-/// Brings a sync group in line after the member `moved` went from state `from` to state `to`.
+/// Updates the members of a sync group after the member at index `changed` went from state `from` to state `to`.
 ///
 /// Also call this, with equal states, when a member wins its election, accepts a master or has its faults changed.
 /// Changes that result from this call need a call of their own.
@@ -65,7 +65,8 @@ pub fn follow(group: &mut impl GroupMembers, changed: Option<usize>, from: State
     }
 }
 
-/// Returns the commands for the other members after a transition of `moved`, as (index, command) in execution order.
+/// Returns the commands for the other members after member `changed` went from state `from` to state `to`.
+/// Each is paired with the index of its member, and they are in execution order.
 pub fn after_transition(
     members: &[Member],
     changed: usize,

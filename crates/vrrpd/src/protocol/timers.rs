@@ -48,7 +48,7 @@ pub struct Timers {
     pub extra_garp: Option<Time>,
     /// When the unicast peers are solicited again, if none has advertised.
     pub seek_peers: Option<Time>,
-    /// When a leaving router removes its VIPs and ends the handover.
+    /// When a router that has sent priority 0 removes its VIPs and ends the handover.
     pub handover_end: Option<Time>,
     /// When a master that has stepped down removes its VIPs.
     pub drop_vips: Option<Time>,

@@ -94,7 +94,7 @@ pub enum Reject {
         /// The configured version.
         ours: Version,
     },
-    /// Version 2 routers must agree on the interval.
+    /// A VRRPv2 packet has a different advertisement interval. Version 2 requires equal intervals.
     #[error("advertisement interval {}, here it is {} (version 2 requires equal intervals)", theirs.as_secs(), ours.as_secs())]
     Interval {
         /// The interval in the packet.
@@ -195,7 +195,8 @@ impl Reject {
         }
     }
 
-    /// Returns true if the packet and the [`AdvertFilter`] alone determine this result, so that a replay can reproduce it.
+    /// Returns true if this rejection depends only on the packet and the [`AdvertFilter`], so that replaying a
+    /// recording can reproduce it.
     pub fn is_reproducible(&self) -> bool {
         !matches!(self, Self::Forged | Self::Repeated { .. } | Self::Foreign | Self::Signature(_))
     }

@@ -135,7 +135,8 @@ fn replay_entry(
     Ok(())
 }
 
-/// One day exceeds any duration in a configuration or packet, and a sum of several cannot overflow.
+/// The longest duration accepted in a recording. It exceeds any in a configuration or packet, and a sum of several
+/// cannot overflow.
 const MAX_DURATION: Duration = Duration::from_secs(86_400);
 
 /// Returns true if a configuration can produce these values. A recording may have been edited.

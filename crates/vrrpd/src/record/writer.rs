@@ -11,7 +11,7 @@ use lvs_core::time::Time;
 
 use super::{Entry, Event};
 
-/// The size at which recording stops. It holds about half a million inputs.
+/// The file size at which recording stops. A file of this size holds about half a million router inputs.
 pub const MAX_FILE_BYTES: u64 = 128 << 20;
 /// At startup, a file with less space left than this is rotated.
 const MIN_FREE_BYTES: u64 = 16 << 20;

@@ -17,7 +17,7 @@ pub struct ConnectionSync {
     pub state: String,
     /// The interface of `lvs_sync_daemon`.
     pub interface: String,
-    /// The directors that take part in the resynchronization with this one.
+    /// The other directors with which this one synchronizes the IPVS connection table.
     pub peers: Vec<IpAddr>,
     /// An explanation of the state.
     pub detail: String,
@@ -42,7 +42,7 @@ impl TransferSummary {
     }
 }
 
-/// The state of the resynchronization with its reason.
+/// Whether the backup has the master's whole IPVS connection table, and if not, why.
 #[derive(Clone, Debug, Default)]
 pub(crate) enum Condition {
     InSync,

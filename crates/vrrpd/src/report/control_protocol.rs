@@ -52,7 +52,7 @@ impl Response {
         line
     }
 
-    /// Encodes the result of a reload as one line of JSON. The signature is that of lvs-core's callback.
+    /// Encodes the result of a reload as one line of JSON. The function's type matches lvs-core's reload callback.
     pub fn of(result: &Result<String, String>) -> Vec<u8> {
         match result.clone() {
             Ok(text) => Self::Done(text),
@@ -62,7 +62,7 @@ impl Response {
     }
 }
 
-/// The daemon rejects a request without executing it.
+/// The reason why the daemon rejects a request without executing it.
 #[derive(Debug, thiserror::Error)]
 pub enum RequestError {
     /// The line is not a valid command.

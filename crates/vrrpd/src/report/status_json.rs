@@ -93,7 +93,7 @@ pub struct Router {
     /// Address conflicts: other hosts that answer for the VIPs while this instance is master.
     #[serde(default)]
     pub rivals: Vec<AddressConflict>,
-    /// Describes another network problem, such as a firewall that drops advertisements.
+    /// A network problem other than an address conflict, such as a firewall that drops advertisements.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub trouble: Option<String>,
     /// The state of `auth_hmac`, if it is configured.
@@ -178,7 +178,7 @@ pub struct Peer {
     pub age: f64,
     /// The number of advertisements accepted from the peer.
     pub adverts: u64,
-    /// The configuration change that would match the peer's checksum, if it differs from ours.
+    /// If the peer computes the VRRP checksum differently, the configuration change that would make ours match.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub checksum: Option<String>,
 }

@@ -80,7 +80,7 @@ fn state_effect(weight: Weight, up: bool) -> Effect {
 }
 
 fn file_effect(weight: Weight, number: i64) -> Effect {
-    /// The largest amount by which a file can change the priority.
+    /// The largest amount by which a tracked file can change the priority.
     const MAX_WEIGHT: i64 = 253;
     if weight.value == 0 {
         return if (number != 0) == weight.reverse { Effect::None } else { Effect::Fault };

@@ -117,7 +117,7 @@ impl ProcessCount {
         Self { state, ..self }
     }
 
-    /// Returns the current state.
+    /// Returns the debounced result of comparing the number of processes with the quorum.
     pub fn state(&self) -> TrackState {
         self.state
     }

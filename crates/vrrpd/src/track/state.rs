@@ -20,7 +20,7 @@ pub enum Kind {
     Source,
     /// A unicast instance has no peer (`unicast_fault_no_peer`).
     Peer,
-    /// Another member of the sync group.
+    /// Another member of the sync group has a fault.
     Group,
     /// The health checks of the real servers behind the instance's VIPs (`--follow-checks`).
     Checks,

@@ -132,7 +132,8 @@ impl Leg {
         self.router.state()
     }
 
-    /// Returns the values besides the state whose changes the sync group must process.
+    /// Returns whether the router has won its election, whether it has accepted a master, and its faults. The sync
+    /// group must process any change in these.
     fn group_view(&self) -> (bool, bool, u32) {
         let router = &self.router;
         (router.has_won_election(), router.follows_master(), router.tracked().faults)

@@ -31,7 +31,7 @@ mod world;
 use rng::Rng;
 use world::{World, nanos, slack};
 
-/// The totals of one or more schedules.
+/// The totals of one or more simulation runs.
 #[derive(Default)]
 struct Totals {
     transitions: u64,

@@ -19,7 +19,7 @@ use vrrpd::protocol::validate::{Advert, AdvertFilter};
 const ROUTERS: usize = 300;
 const VIPS: u8 = 30;
 const INTERVAL: Duration = Duration::from_secs(1);
-/// The simulated cost of one host change, and below of one router input.
+/// The simulated time that one change on the host takes, such as adding a VIP.
 const STEP_COST: Duration = Duration::from_micros(500);
 const INPUT_COST: Duration = Duration::from_micros(20);
 const MAX_LATENESS: Duration = Duration::from_millis(50);

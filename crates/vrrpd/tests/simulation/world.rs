@@ -203,7 +203,7 @@ impl World {
         self.finish(i);
     }
 
-    /// Settles the host's sync group and sends its queued advertisements.
+    /// Propagates transitions through the host's sync group, and sends the host's queued advertisements.
     fn finish(&mut self, i: usize) {
         let now = self.hosts[i].local(self.now);
         self.hosts[i].settle(now);

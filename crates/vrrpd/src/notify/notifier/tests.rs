@@ -45,7 +45,7 @@ fn global() -> Global {
     Global { script_user: Some(At::assumed(me)), ..Global::default() }
 }
 
-/// Runs all queued scripts. The clock of the queues stays at `now`, so that a loaded machine causes no overtaking.
+/// Runs all queued scripts. The notifier's time stays at `now`, so that scripts keep their order on a loaded machine.
 fn run(notifier: &mut Notifier, now: Time) {
     let end = clock::now() + Duration::from_secs(10);
     let mut poll = Poll::new().unwrap();

@@ -28,7 +28,7 @@ pub enum AuthError {
         "its signature is {offset_secs:+} s from this host's clock: the clocks differ, or the packet is replayed"
     )]
     Stale {
-        /// The timestamp minus the local time.
+        /// The packet's timestamp minus the local time.
         offset_secs: i64,
         /// The sequence number of the packet.
         sequence: Sequence,

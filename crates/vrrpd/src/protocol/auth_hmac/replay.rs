@@ -13,7 +13,7 @@ use lvs_core::time::Time;
 
 use super::AuthError;
 
-/// One reading of both clocks.
+/// One reading of the wall clock and the monotonic clock.
 #[derive(Clone, Copy, Debug)]
 pub struct Clocks {
     /// The time since 1970.
@@ -39,7 +39,7 @@ fn ticks(time: Duration) -> u64 {
 }
 
 impl Sequence {
-    /// Serial number arithmetic (RFC 1982).
+    /// Returns the signed distance from `other` to `self`, in serial number arithmetic (RFC 1982).
     fn minus(self, other: Self) -> i64 {
         self.0.wrapping_sub(other.0) as i64
     }
@@ -57,7 +57,7 @@ impl Sequence {
     }
 }
 
-/// A time scale, as its offset from the monotonic clock.
+/// A setting of the wall clock, stored as its offset from the monotonic clock so that it outlasts a clock step.
 #[derive(Clone, Copy, Debug)]
 struct Timebase(u64);
 
@@ -71,11 +71,11 @@ impl Timebase {
     }
 }
 
-/// The sequence numbers seen from one sender. Only packets with a valid signature get here, which bounds their number.
+/// The sequence numbers seen from one sender. Only validly signed packets count, which bounds the number of senders.
 #[derive(Clone, Copy, Debug, Default)]
 struct Sender {
     accepted: Option<Sequence>,
-    /// Includes packets that were rejected as stale.
+    /// The highest sequence number seen, including those of packets that were rejected as stale.
     highest: Option<Sequence>,
 }
 
@@ -96,9 +96,10 @@ pub(super) struct ReplayGuard {
     last_sent: Option<Sequence>,
     senders: BTreeMap<IpAddr, Sender>,
     current: Option<Timebase>,
-    /// The times from before the first and the latest unconfirmed step. A silent backup may be on either.
+    /// The wall clock's settings before the first and the latest clock step that no peer's packet has confirmed.
+    /// A backup sends nothing, so its clock may still match either.
     before_steps: [Option<Timebase>; 2],
-    /// The time that the last accepted packet matched, unless that was the wall clock.
+    /// The earlier wall clock setting that the last accepted packet matched. `None` if it matched the current one.
     peer_time: Option<Timebase>,
 }
 
@@ -115,7 +116,7 @@ impl ReplayGuard {
         *self.last_sent.insert(last.map_or(now, |last| Sequence(last.0.wrapping_add(1))))
     }
 
-    /// Checks that an authentic packet is fresh.
+    /// Checks that a validly signed packet is neither a replay nor outside the time window.
     pub(super) fn check(
         &self,
         src: IpAddr,

@@ -19,7 +19,7 @@ const FINAL_GARP_DELAY: Duration = Duration::from_millis(100);
 const FOLLOW_UP_GARP_DELAY: Duration = Duration::from_micros(6250);
 
 impl Router {
-    /// Sends the first burst of a new master. Returns the delay of the first follow-up packet, if any follow.
+    /// Sends a new master's first gratuitous ARP burst. Returns the delay of the first follow-up packet, if any.
     pub(super) fn send_takeover_garp(&self, out: &mut Vec<Action>) -> Option<Duration> {
         let garp = self.params.garp;
         let (burst, first_follow_up) = match (self.predecessor(), garp.master_repeat) {
@@ -45,7 +45,7 @@ impl Router {
         self.timers.final_garp = first_follow_up.map(|delay| now + delay);
     }
 
-    /// Sends the packets whose timers have expired.
+    /// Sends the gratuitous ARP packets whose timers have expired.
     pub(super) fn run_garp_timers(&mut self, now: Time, out: &mut Vec<Action>) {
         if Timers::take(&mut self.timers.garp_delay, now).is_some() {
             self.send_garp_burst(out);
@@ -86,7 +86,7 @@ impl Router {
         self.timers.garp_delay = (!garp.lower_prio_delay.is_zero()).then(|| now + garp.lower_prio_delay);
     }
 
-    /// Schedules one packet for when another router has removed the VIPs, unless one is already scheduled.
+    /// Schedules one gratuitous ARP for when the other router will have removed the VIPs, unless one is pending.
     pub(super) fn schedule_final_garp(&mut self, now: Time) {
         self.timers.final_garp.get_or_insert(now + FINAL_GARP_DELAY);
     }

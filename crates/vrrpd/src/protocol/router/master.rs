@@ -56,7 +56,8 @@ impl Router {
         }
     }
 
-    /// Sends priority 0 once and pauses for two intervals: one for a backup to take over, and one as a margin for load.
+    /// Sends priority 0 once, then sends no advertisement for two intervals: one for a backup to take over, and one as
+    /// a margin for load.
     pub(super) fn offer_takeover(&mut self, now: Time, out: &mut Vec<Action>) {
         out.push(Action::Advertise(0));
         self.timers.advert = Some(now + self.params.advert_interval * 2);
@@ -90,7 +91,8 @@ impl Router {
         self.timers.drop_vips = Some(now + VIP_LINGER_TIME);
     }
 
-    /// Steps down with the sync group. The VIPs stay briefly, because the new master takes the members one by one.
+    /// Becomes backup together with the sync group. The VIPs stay briefly, because the new master takes over the
+    /// group's instances one by one.
     pub(super) fn follow_group(&mut self, now: Time, out: &mut Vec<Action>) {
         out.push(Action::Advertise(0));
         self.begin_as_backup(Cause::Group, now, out);

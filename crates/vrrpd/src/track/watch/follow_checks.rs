@@ -30,7 +30,7 @@ pub struct Follower {
 #[derive(Default)]
 pub(super) struct HealthCheckMonitor {
     followers: Vec<Follower>,
-    /// The inotify handle and the path of the primary state file. Created with the first follower.
+    /// The inotify handle and the path of tcpcheck's VIP status file. Created once an instance uses `--follow-checks`.
     open: Option<(Inotify, PathBuf)>,
     served: Served,
 }
@@ -105,13 +105,14 @@ impl HealthCheckMonitor {
     }
 }
 
-/// Returns true if `name` is the primary state file or that of another tcpcheck daemon, such as `served-net-1.2`.
+/// Returns true if `name` is the VIP status file `first`, or that of a further tcpcheck daemon (`served-net-1.2`).
 fn is_served_file(first: &Path, name: &OsStr) -> bool {
     let rest = first.file_name().and_then(|first| name.as_bytes().strip_prefix(first.as_bytes()));
     rest.is_some_and(|rest| rest.is_empty() || rest.starts_with(b"."))
 }
 
-/// Watches the directory, because tcpcheck replaces the file on each update.
+/// Returns an inotify handle and the path of tcpcheck's VIP status file. The handle watches the directory, because
+/// tcpcheck replaces the file on each update.
 fn open() -> io::Result<(Inotify, PathBuf)> {
     let inotify = Inotify::init(InitFlags::IN_CLOEXEC | InitFlags::IN_NONBLOCK)?;
     watch_directory(&inotify)?;

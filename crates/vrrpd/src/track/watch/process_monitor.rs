@@ -39,7 +39,7 @@ struct Entry {
     count: ProcessCount,
     /// The matching processes with their pidfds. Linux before 5.3 has no pidfd, so exits are detected by polling.
     known: BTreeMap<u32, Option<OwnedFd>>,
-    /// Whether a full scan has completed since this entry was configured.
+    /// Whether a full scan of /proc has completed since this `vrrp_track_process` block was configured.
     counted: bool,
 }
 
@@ -53,7 +53,7 @@ pub(super) struct ProcessMonitor {
     /// The mount point of procfs.
     proc: PathBuf,
     entries: Vec<Entry>,
-    /// Created with the first entry.
+    /// Watches the pidfds and the scan thread. Created when the first `vrrp_track_process` block is configured.
     poll: Option<Poll>,
     events: Vec<Event>,
     scan: Option<Scan>,
@@ -197,7 +197,8 @@ impl ProcessMonitor {
 }
 
 impl Entry {
-    /// Creates an entry. After a reload, the state of `old` is kept until the processes have been counted again.
+    /// Starts tracking a `vrrp_track_process` block. After a reload, the state of `old` is kept until the processes
+    /// have been counted again.
     fn new(block: &TrackProcess, pattern: Pattern, old: Option<Self>) -> Self {
         let block = block.clone();
         match old {

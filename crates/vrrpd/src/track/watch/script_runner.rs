@@ -30,7 +30,7 @@ struct Entry {
 #[derive(Default)]
 pub(super) struct ScriptRunner {
     entries: Vec<Entry>,
-    /// Created with the first script.
+    /// Starts and reaps the script processes. Created when the first script is configured.
     children: Option<Children>,
     actions: Vec<Action>,
 }
@@ -115,7 +115,7 @@ impl Drop for ScriptRunner {
     }
 }
 
-/// Updates an existing entry and keeps its state, or creates a new one.
+/// Applies a `vrrp_script` block to the tracked script `entry`, which keeps its state, or creates a new one.
 fn updated_entry(entry: Option<Entry>, script: &Script, job: Option<Job>, now: Time) -> Entry {
     let rules = ScriptRules::from(script);
     match entry {
@@ -215,7 +215,8 @@ impl Entry {
         self.logged = Some((now, last));
     }
 
-    /// Logs a failure that has not changed the state: one of fewer than `fall`, or a new reason for being down.
+    /// Logs a failed run that has not changed the script's state: either `fall` is not reached yet, or the script is
+    /// already down and now fails for a different reason.
     fn log_other_failure(&mut self, now: Time) {
         if !self.has_failed()
             || self.logged.as_ref().is_some_and(|(at, _)| now.since(*at) < RateLimiter::INTERVAL)

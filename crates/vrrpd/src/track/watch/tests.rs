@@ -51,7 +51,7 @@ fn at<T>(value: T) -> At<T> {
     At::assumed(value)
 }
 
-/// Drives the watch until the object `name` has `state`. Panics after ten seconds.
+/// Runs the watcher until the object `name` has `state`. Panics after ten seconds.
 fn until(watch: &mut TrackWatcher, name: &str, state: TrackState) {
     let end = clock::now() + 10 * SECOND;
     let mut poll = Poll::new().unwrap();

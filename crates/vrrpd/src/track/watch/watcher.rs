@@ -31,7 +31,7 @@ pub struct TrackedBlocks {
     pub bfd: Vec<BfdSession>,
     /// The control socket of BIRD, which runs the BFD sessions. `None` tries the default paths.
     pub bird_socket: Option<PathBuf>,
-    /// Instances that follow the health checks.
+    /// The instances whose priority depends on tcpcheck's health checks (`--follow-checks`).
     pub followers: Vec<Follower>,
     /// `global_defs`, for the script user and script security.
     pub global: Global,
@@ -62,7 +62,7 @@ pub struct TrackWatcher {
 }
 
 impl TrackWatcher {
-    /// Creates a watch that tracks nothing.
+    /// Creates a watcher that tracks nothing.
     ///
     /// # Errors
     /// The process is out of file descriptors.

@@ -236,7 +236,7 @@ fn lower_prio_no_advert_still_responds_to_priority_zero() {
     assert_eq!(fixture.input(4.2, advert(102, 0)), [Action::Advertise(100)]);
 }
 
-/// Otherwise backups would adopt the loser's short interval and become master beside the winner.
+/// If the preempted master advertised, backups would adopt its short interval and become master beside the winner.
 #[test]
 fn master_preempted_by_slower_master_does_not_advertise() {
     let tenth = Duration::from_millis(100);

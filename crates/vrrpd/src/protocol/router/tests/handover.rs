@@ -92,7 +92,7 @@ fn handover_times_out_without_successor() {
     assert_eq!(fixture.router.state(), State::Backup);
 }
 
-/// Accepting it would leave no master for three intervals.
+/// Accepting the delayed advertisement would leave no master for three intervals.
 #[test]
 fn advertisement_reordered_behind_priority_zero_is_discarded() {
     let mut fixture = Fixture::priority(100);

@@ -15,7 +15,7 @@ fn sync_group_member_waits_for_group() {
     assert_eq!(enters(out), [(State::Backup, State::Master)]);
 }
 
-/// Otherwise one member would be master again while the others have moved.
+/// If a member resumed at once, it would be master again while the other members have moved to the successor.
 #[test]
 fn group_member_resumed_during_handover_rejoins_afterwards() {
     let mut fixture = Fixture::new(Params { in_sync_group: true, ..Params::default() });
