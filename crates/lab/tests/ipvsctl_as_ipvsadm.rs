@@ -266,7 +266,7 @@ fn hundreds_of_names_are_resolved() {
     }
 }
 
-/// As in ipvsadm, this includes `-h` and `--version`.
+/// As in ipvsadm, even `-h` and `--version` fail without privileges.
 #[test]
 fn unprivileged_calls_exit_with_status_2() {
     let ours = Ours::new();

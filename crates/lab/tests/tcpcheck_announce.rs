@@ -70,7 +70,7 @@ fn vip_waits_for_all_first_results() {
     assert_eq!(director.table().matches("-r ").count(), 2, "{}", watch.log());
 }
 
-/// The kernel then builds the mh lookup table once instead of once per real server.
+/// Adding all real servers together lets the kernel build the mh lookup table once instead of once per real server.
 #[test]
 fn mh_service_is_added_complete_before_its_vip() {
     let file = two_servers("").replace("lb_algo rr", "lb_algo mh");

@@ -4,7 +4,8 @@ use lab::fixtures::bird;
 use lab::fixtures::checker_pair::{Pair, server, service};
 use lab::{Daemon, SECONDS, Signal, pause};
 
-/// A health check and the expected table at each of three stages: `a` with its weight, or empty.
+/// A health check and the expected IPVS table at the start, after the server fails and after it recovers. Each table
+/// is `a` (the real server, with any weight other than 1, as in `a=0`) or empty.
 struct Row {
     name: &'static str,
     check: String,

@@ -39,7 +39,8 @@ release!(bfef0b3c:
     rs_prep_restores_settings_and_extends_boot_files,
 );
 
-/// The command line for the run before the upgrade. It uses the release's binary while files are being recorded.
+/// Returns the command line for the run before the upgrade. It uses the released binary if `LVS_LAB_RELEASED` is set,
+/// which is how that release's files are recorded.
 fn earlier(line: &str) -> String {
     std::env::var("LVS_LAB_RELEASED").map_or(line.to_owned(), |dir| format!("{dir}/{line}"))
 }

@@ -7,8 +7,8 @@ use lvs_core::conf::model::{Config, InitialState, Instance, Peer};
 
 const MAX_PRIORITY_GAP: u8 = 10;
 
-/// Returns the partner's configuration. `own` returns the original host's address on an interface, in the family of
-/// the given address.
+/// Derives the second director's configuration from the first one's. `own` returns the first director's address on an
+/// interface, in the family of the given address.
 pub(super) fn partner(config: &Config, own: impl Fn(&str, IpAddr) -> Option<IpAddr>) -> Config {
     let mut config = config.clone();
     let has_master = config.instances.iter().any(|i| *i.state == InitialState::Master);

@@ -13,9 +13,11 @@ use crate::tools::traffic::ClientProtocol;
 const SLACK: Duration = Duration::from_millis(500);
 /// The latency allowance for a VRRP failover, which needs only one packet.
 const ELECTION_SLACK: Duration = Duration::from_millis(52);
-/// The time after which tcpcheck diverts new clients from a server that refuses connections or does not respond.
+/// The times after which tcpcheck diverts new clients from a server: first if the server refuses connections, second
+/// if it does not respond.
 const SUSPICION_DELAYS: [Duration; 2] = [Duration::from_millis(2500), Duration::from_millis(3500)];
-/// Silence is strong evidence for tcpcheck once the attempts of a check have failed for this long.
+/// How long a server must fail to respond to health checks before tcpcheck diverts new clients, in services where that
+/// moves clients that are bound to the server, for example by persistence or hashing.
 const LONG_SILENCE: Duration = Duration::from_secs(10);
 /// Connections that are opened this shortly before a takeover may be lost.
 const TAKEOVER_LOSS: Duration = Duration::from_millis(100);

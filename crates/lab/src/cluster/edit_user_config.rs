@@ -27,7 +27,8 @@ impl Source {
     }
 }
 
-/// Sets each director's text. A director without a source of its own is the partner of the first.
+/// Gives each director the user's configuration text, edited to match its planned configuration. A director without
+/// an entry in `sources` uses the first entry.
 pub fn adopt(plan: &mut Plan, sources: &[Source]) {
     for (index, director) in plan.directors.iter_mut().enumerate() {
         let source = sources.get(index).or(sources.first());
@@ -64,7 +65,7 @@ fn flatten(name: &str, text: &[u8], id: &str, loader: &mut dyn Loader, depth: us
     flat
 }
 
-/// Returns the source's text changed to mean `wanted`, or `None` if the edits do not achieve that.
+/// Edits the source's text so that it parses as `wanted`. Returns `None` if the edits do not achieve that.
 fn edit(source: &Source, wanted: &Config) -> Option<String> {
     let (before, after) = (print(&source.config), print(wanted));
     let mut editor = Editor { before: &before, after: &after, edits: Vec::new() };
@@ -86,7 +87,8 @@ struct Editor<'a> {
 }
 
 impl Editor<'_> {
-    /// Applies the difference between two printed blocks to the user's block, whose body ends at the offset `end`.
+    /// Records the edits that apply the difference between `before` and `after` to the block `user` in the user's text.
+    /// The body of that block ends at the offset `end`.
     fn block(
         &mut self,
         user: &[Statement<'_>],
@@ -116,7 +118,8 @@ impl Editor<'_> {
         }
     }
 
-    /// Edits blocks of one keyword. The user may have more of them, since blocks with errors are not printed.
+    /// Edits the bodies of all blocks with one keyword. `user` may have more blocks than `before`, which was printed
+    /// from the parsed configuration and so lacks blocks with errors.
     fn nested(&mut self, user: &[&Statement<'_>], before: &[&Statement<'_>], after: &[&Statement<'_>]) {
         for (index, (old, new)) in before.iter().zip(after).enumerate() {
             let by_name = || user.iter().find(|statement| statement.words == old.words);

@@ -56,7 +56,8 @@ pub struct Director {
     pub machine: Machine,
     /// The director's configuration, adapted to the lab.
     pub config: Config,
-    /// The user's own text, edited to mean `config`. Without it the daemons read `config` in printed form.
+    /// The user's configuration text, edited so that it parses as `config`. If `None`, the daemons read a file that is
+    /// generated from `config`.
     pub text: Option<String>,
     /// The VIPs that no VRRP instance manages, with the interfaces on which they are configured statically.
     pub static_vips: BTreeMap<IpAddr, String>,
@@ -95,13 +96,13 @@ pub struct Service {
     pub address: SocketAddr,
     /// The protocol that clients use.
     pub client_protocol: ClientProtocol,
-    /// The owner of the service's VIP.
+    /// Which director holds the service's VIP.
     pub holder: Holder,
     /// The application or real servers that handle the requests.
     pub backend: Backend,
 }
 
-/// The owner of a VIP.
+/// Which director holds a VIP.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Holder {
     /// The master of the VRRP instance with this index.

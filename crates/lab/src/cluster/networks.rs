@@ -26,7 +26,8 @@ pub(super) struct Network {
 }
 
 impl Networks {
-    /// Derives the networks from a configuration's addresses and their interfaces. `default_interface` is the default interface.
+    /// Derives the networks from a configuration's addresses and their interfaces. `default_interface` is used for
+    /// addresses without an interface.
     pub(super) fn new(known: &[(Prefix, Option<&str>)], default_interface: &str) -> Self {
         let mut networks = Self::default();
         let explicit = known.iter().filter(|(prefix, _)| is_network(*prefix));

@@ -196,7 +196,8 @@ fn wanted(director: &Director) -> BTreeMap<IpAddr, Ports> {
     wanted
 }
 
-/// Returns the ports that a real server's health checks need. The flag is true if the default port type would fail.
+/// Returns the ports that a real server's health checks need. The flag is true if the check needs a specific
+/// response, such as an SMTP greeting or an HTTP status other than 200.
 fn check_ports(real: &RealServer) -> Vec<(IpAddr, Port, bool)> {
     let mut all = Vec::new();
     for check in &real.checks {

@@ -42,7 +42,7 @@ pub const RATE_LIMIT: Scenario = Scenario {
     ..BASE
 };
 
-/// Half-open connections at all servers.
+/// A SYN flood leaves half-open connections on all real servers.
 pub const SYN_FLOOD: Scenario = Scenario {
     name: "SYN flood",
     duration: millis(45_000),

@@ -27,13 +27,14 @@ pub(super) const SPOOFED_NETWORK: &str = "198.19.0.0/24";
 /// What the clients of one director experienced.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Impact {
-    /// New connections.
+    /// The number of new connections that the clients attempted.
     pub requests: u32,
     /// New connections that were refused, timed out or got an error.
     pub failed: u32,
     /// Open connections whose second request failed.
     pub broken: u32,
-    /// Clients that changed server although theirs neither refused nor was drained. `None` for services without sessions.
+    /// The number of clients that moved to another real server although theirs neither refused connections nor was
+    /// drained. `None` for services without sessions.
     pub moved: Option<usize>,
     /// The time from the start of the fault to the start of the last request that failed.
     pub failing_for: Duration,

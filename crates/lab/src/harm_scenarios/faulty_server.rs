@@ -32,7 +32,7 @@ pub(super) struct Backend {
 
 struct Connection {
     socket: Socket,
-    /// The index of the director that it comes from or through.
+    /// The index of the director that opened or forwarded the connection.
     director: usize,
     is_check: bool,
     response: Option<Response>,
@@ -114,7 +114,7 @@ impl Backend {
         Ok(())
     }
 
-    /// Returns which connections are readable, followed by the listener.
+    /// Polls the sockets. Returns whether each connection is readable, then the same for the listener if it is open.
     fn wait(&self, now: Duration) -> io::Result<Vec<bool>> {
         let responses = self.connections.iter().filter_map(|c| c.response.as_ref());
         let timeout = responses.map(|r| r.due.saturating_sub(now)).fold(MAX_WAIT, Duration::min);

@@ -19,7 +19,7 @@ const DIRECTOR_SYNS: [SockFilter; 6] = [
     SockFilter::new(0x06, 0, 0, 0),   // ret drop
 ];
 
-/// One connection attempt. Retransmissions are equal to it.
+/// One connection attempt. A retransmitted SYN compares equal to the original, so it is counted once.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct Syn {
     director: usize,
@@ -41,7 +41,7 @@ impl ProbeCounter {
         Ok(Self { socket, seen: Mutex::default() })
     }
 
-    /// Counts until the run is over.
+    /// Counts the directors' connection attempts until the run is over.
     pub(super) fn run(&self, timeline: &Timeline) {
         let mut packet = [0; 28];
         while !timeline.is_over() {

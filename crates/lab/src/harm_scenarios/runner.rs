@@ -19,9 +19,9 @@ const FIRST_PORT: u16 = 8000;
 pub struct Comparison {
     /// The scenario that was run.
     pub scenario: Scenario,
-    /// The impact behind tcpcheck.
+    /// The impact on the clients of the director that runs tcpcheck.
     pub tcpcheck: Impact,
-    /// The impact behind keepalived.
+    /// The impact on the clients of the director that runs keepalived.
     pub keepalived: Impact,
 }
 
@@ -45,17 +45,18 @@ impl Drop for EndOnDrop<'_> {
 struct Run<'a> {
     scenarios: Vec<(u16, &'a Scenario)>,
     site: Site,
-    /// One per real server.
+    /// A counter of health check connections for each real server.
     counters: Vec<ProbeCounter>,
     timeline: Timeline,
 }
 
 /// Plays scenarios concurrently and returns their results in the same order.
 ///
-/// Both directors have `expire_nodest_conn` and `expire_quiescent_template` set, so that a wrong removal or diversion shows.
+/// Both directors have `expire_nodest_conn` and `expire_quiescent_template` set, so that clients are affected if a
+/// real server is wrongly removed or set to weight 0.
 ///
 /// # Panics
-/// The lab fails, or one of the two programs ends.
+/// Panics if the lab fails, or if tcpcheck or keepalived exits.
 pub fn play(scenarios: &[Scenario]) -> Vec<Comparison> {
     let servers = scenarios.iter().map(|scenario| scenario.weights.len()).max().unwrap_or(0);
     let site = Site::new(servers as u8);

@@ -42,9 +42,10 @@ pub struct Scenario {
 /// What goes wrong. Unless stated otherwise, it affects the first server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Fault {
-    /// Nothing, but all servers reject the health checks of a director that connects six times in 30 s, like `ufw limit`.
+    /// No server fails, but all reject the health checks of a director that connects six times in 30 s, like
+    /// `ufw limit`.
     RateLimit,
-    /// Spoofed SYNs arrive beside the clients.
+    /// Spoofed SYNs arrive in addition to the client traffic.
     SynFlood,
     /// The listener is closed; open connections are still served.
     Refusal,
@@ -87,7 +88,7 @@ pub(super) struct Timeline {
 }
 
 impl Timeline {
-    /// Starts the traffic shortly, when the first health checks have finished.
+    /// Schedules the traffic to start in one second, when the first health checks have finished.
     pub(super) fn start(&self) {
         self.start.get_or_init(|| clock::now() + SECONDS);
     }

@@ -20,7 +20,7 @@ pub struct Host(Arc<Machine>);
 
 struct Machine {
     name: String,
-    /// None for the switch itself.
+    /// The lab that the machine belongs to, or `None` if the machine is the switch itself.
     lab: Option<Lab>,
     /// Process 1; None once the host is powered off.
     init: Mutex<Option<Child>>,
@@ -39,7 +39,7 @@ impl Host {
         &self.0.name
     }
 
-    /// Returns the outer PID of the host's process 1. Use `nsenter -t PID -a` to enter the host.
+    /// Returns the PID of the host's process 1 as seen from outside. Use `nsenter -t PID -a` to enter the host.
     pub fn pid(&self) -> u32 {
         self.0.namespaces.pid()
     }

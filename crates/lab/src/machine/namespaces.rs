@@ -53,7 +53,7 @@ impl Namespaces {
         Ok((init, Self { pid, pids, net, names, mounts }))
     }
 
-    /// Returns the outer PID of the host's process 1.
+    /// Returns the PID of the host's process 1 as seen from outside the host.
     pub(crate) fn pid(&self) -> u32 {
         self.pid
     }

@@ -19,7 +19,7 @@ struct Switch {
 struct Port {
     host: String,
     nic: String,
-    /// None once the cable is removed.
+    /// The port's interface name on the switch, or `None` once the veth pair is removed.
     name: Option<String>,
 }
 

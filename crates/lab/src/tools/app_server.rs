@@ -29,7 +29,7 @@ const HANDSHAKE: u8 = 22;
 /// A port and the protocol served on it, written as `80`, `80=404`, `25=mail`, `53=udp` or `53=udp:0a1b`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Port {
-    /// A TCP port that serves HTTP and HTTPS with this status code. It also passes connect-only checks.
+    /// A TCP port that serves HTTP and HTTPS, and passes connect-only checks. Holds the port number and status code.
     Tcp(u16, u16),
     /// An SMTP port.
     Mail(u16),

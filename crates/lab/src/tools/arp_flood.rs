@@ -13,7 +13,7 @@ use rs_prep::probe::packet_socket::PacketSocket;
 
 /// The minimum time to listen between two bursts of requests.
 const LISTEN_TIME: Duration = Duration::from_millis(5);
-/// A burst contains at most this period's requests, so that the sender catches up gradually after a stall.
+/// Limits a burst to the requests that are due in this time, so that the sender catches up gradually after a stall.
 const MAX_BURST_TIME: Duration = Duration::from_millis(50);
 /// The number of bursts between two progress lines.
 const BURSTS_PER_REPORT: u32 = 20;

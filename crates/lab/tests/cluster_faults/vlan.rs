@@ -5,7 +5,8 @@ use std::thread;
 use lab::fixtures::vrrp_routers::{Program, VRRPD, file, holds, routers};
 use lab::{SECONDS, wait};
 
-/// The other router even has the same VIP, so only the VLAN tells it apart.
+/// Asserts that a router ignores another one with the same VRID and VIP on a different VLAN. With `is_member`, its host
+/// also has an interface in that VLAN.
 fn ignores_other_vlan(program: Program, is_member: bool) {
     let tagged = file(200, "garp_master_refresh 1").replace("ens192", "vlan20");
     let [ours, theirs] = routers([&file(100, ""), &tagged]);

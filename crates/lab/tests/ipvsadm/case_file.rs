@@ -5,7 +5,8 @@ pub(crate) struct Case {
     /// The line number and text of the case.
     pub(crate) title: String,
     pub(crate) setup: Vec<String>,
-    /// True if both programs list the same namespace, because the kernel determines the order of this table.
+    /// True if ipvsadm and ipvsctl must run in the same network namespace, because the kernel determines the order in
+    /// which this table is listed.
     pub(crate) shared: bool,
     pub(crate) commands: Vec<Line>,
 }

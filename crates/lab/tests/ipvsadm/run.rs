@@ -79,7 +79,7 @@ pub(crate) struct Answer {
     pub(crate) silent: bool,
 }
 
-/// One of the two programs, identified by the directory that has it under ipvsadm's names.
+/// ipvsadm or ipvsctl, identified by the directory in which it is installed under ipvsadm's command names.
 pub(crate) struct Side {
     dir: PathBuf,
 }

@@ -61,7 +61,7 @@ struct Tables {
     log: String,
 }
 
-/// Maximum keepalived starts per file. On this kernel it hangs once in several hundred starts.
+/// Maximum keepalived starts per file. On the lab's kernel, keepalived hangs once in several hundred starts.
 const ATTEMPTS: u32 = 3;
 
 fn tables(host: &Host, file: &Path) -> Tables {

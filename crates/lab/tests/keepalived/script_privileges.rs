@@ -7,7 +7,8 @@ use lab::{Host, SECONDS, bin, wait};
 use super::CONF;
 use super::systemd_service::{debian, installed};
 
-/// Records its privileges, mounts a file system, and leaves a service running. Only the daemon's PATH leads to it.
+/// A script that records its privileges, mounts a file system, and leaves a background process running. It can be found
+/// only through the daemon's `PATH`.
 const PROBE: &str = r#"
 out=/etc/probe/$1
 grep -E '^(CapEff|CapBnd|NoNewPrivs|Seccomp):' /proc/self/status >$out.new
@@ -19,7 +20,8 @@ mv $out.new $out
 const SERVICE: &str = "virtual_server 192.168.15.111 80 {\n protocol TCP\n quorum_up \"probe tcpcheck\"\n alpha\n delay_loop 1\n\
                        real_server 192.168.15.102 80 {\n MISC_CHECK {\n misc_path /bin/true\n }\n }\n}\n";
 
-/// Needs a host that runs systemd and has vrrpd in the directory `bin_dir`.
+/// Asserts that scripts have the same privileges under the vrrpd and tcpcheck units as under keepalived's. The host
+/// must run systemd and have vrrpd in the directory `bin_dir`.
 pub(super) fn check_units(host: &Host, bin_dir: &str) {
     host.ok(&format!("ln -s {} {bin_dir}/tcpcheck", bin("tcpcheck").display()));
     host.script(&format!("{bin_dir}/probe"), PROBE);

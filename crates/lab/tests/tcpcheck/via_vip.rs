@@ -139,7 +139,7 @@ fn routed_server_falls_back_to_rip() {
     assert_falls_back_to_rip(&director, "it is not on a LAN of this host");
 }
 
-/// A real server behind a tunnel cannot be reached by Ethernet frame either.
+/// A real server behind a tunnel cannot be reached by Ethernet frame, so it is checked at its own address.
 #[test]
 fn tunneled_server_falls_back_to_rip() {
     let director = Director::new(&two_servers(""));

@@ -8,7 +8,8 @@ mod misc_check;
 
 use lab::fixtures::checker_pair::Pair;
 
-/// A named health check, its virtual server's options, and the expected table: `a` with its weight, or empty.
+/// A named health check, its virtual server's options, and the expected IPVS table. The table is `a` (the real server,
+/// with any weight other than 1, as in `a=0`) or empty.
 struct CheckCase {
     name: &'static str,
     service: &'static str,

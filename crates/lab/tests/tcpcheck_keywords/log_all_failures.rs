@@ -3,7 +3,8 @@
 use lab::fixtures::checker_pair::{Pair, check, server, service};
 use lab::{Daemon, SECONDS, pause, wait};
 
-/// Three failed attempts remove a server. Exactly these are logged if the check or `global_defs` enables it.
+/// Three failed attempts remove a server. Exactly those three are logged if the check or `global_defs` sets
+/// `log_all_failures`.
 #[test]
 fn log_all_failures_logs_each_attempt() {
     const KINDS: [(&str, &str); 2] = [("TCP_CHECK", ""), ("HTTP_GET", "url {\npath /\n}")];

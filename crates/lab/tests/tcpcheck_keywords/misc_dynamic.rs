@@ -3,8 +3,8 @@
 use lab::SECONDS;
 use lab::fixtures::checker_pair::{Pair, server, service};
 
-/// With `misc_dynamic` each script adds its exit status minus 2 minus 5 to the configured weight of 5. Status 0 adds
-/// nothing.
+/// With `misc_dynamic`, an exit status of 2 or more stands for the weight `status - 2`. Each script adds the difference
+/// between that and the configured weight of 5. Status 0 adds nothing.
 #[test]
 fn misc_dynamic_adjusts_weight() {
     let misc = |name: &str| {

@@ -15,7 +15,8 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 const KEY_1: &str = "key 1 first-secret-first-secret-first-secret";
 const KEY_2: &str = "key 2 file:/etc/vrrp.key";
 
-/// Version 3 multicast over IPv4 and IPv6, version 2 unicast over IPv4, and version 3 unicast over IPv6.
+/// Returns a configuration with four instances: version 3 multicast over IPv4 and IPv6, version 2 unicast over IPv4,
+/// and version 3 unicast over IPv6. `block` is the body of their `auth_hmac` block.
 fn config(host: usize, block: &str) -> String {
     let block = if block.is_empty() { String::new() } else { format!("auth_hmac {{\n{block}\n}}") };
     let (own, peer) = (100 + host, 101 - host);

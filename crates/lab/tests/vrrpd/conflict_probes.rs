@@ -145,7 +145,8 @@ fn report_mode_leaves_the_election_alone() {
     settles("two masters, as with keepalived", || holds(&high) && holds(&low));
 }
 
-/// Both masters have been idle for a while, so only the other one's gratuitous ARP reveals it.
+/// The initial conflict probes have ended when multicast fails, so only the second master's gratuitous ARP reveals the
+/// split brain.
 #[test]
 fn losing_multicast_later_heals_with_a_vmac() {
     let [high, low] = routers([&file(150, "use_vmac"), &file(100, "use_vmac")]);

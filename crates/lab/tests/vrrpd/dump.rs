@@ -52,7 +52,7 @@ const VMAC_NAME_FREED: &str = "the instance that had the name of this VMAC is le
 const START: &str = "start";
 /// Maximum number of files per thousand that keepalived may refuse.
 const MAX_REFUSED_PER_MILLE: usize = 150;
-/// Known differences among the syntax forms.
+/// Known differences from keepalived in the syntax samples of `forms.rs`: sample name, field and reason.
 const OTHER_FORMS: [(&str, &str, &str); 1] =
     [("sequences-in-a-row", "", "it gives addresses that are none: an error, and the instance is left out")];
 
@@ -142,7 +142,7 @@ fn differences(file: &Path) -> Vec<Difference> {
     compare(&name, &ours, &theirs)
 }
 
-/// Returns the name of a corpus file, or the directory name of a syntax form.
+/// Returns the name of a corpus file, or the directory name of a syntax sample from `forms.rs`.
 fn title(file: &Path) -> String {
     let dir = file.parent().filter(|_| file.extension().is_none());
     corpus::name(dir.unwrap_or(file))

@@ -102,7 +102,7 @@ impl<'a> RouterPair<'a> {
         self.programs[i].start(&self.hosts[i])
     }
 
-    /// Waits until only host `i` has the master's state.
+    /// Waits until only host `i` has the addresses, routes or rules that the case expects on the master.
     fn master_is(&self, i: usize, daemons: &[&Daemon]) {
         let what = format!("{}: {} is master", self.context, self.hosts[i].name());
         let mut deadline = Deadline::new(self.case.timeout());

@@ -56,7 +56,7 @@ fn systemd_gets_all_notifications() {
     assert!(!host.ok("ip -o address").contains(VIP));
 }
 
-/// By then the daemon has dropped the capability to open other users' files.
+/// When the restarted daemon opens the FIFO, it has already dropped the capability to open other users' files.
 #[test]
 fn fifo_of_other_user_is_reopened_after_kill() {
     let globals = "global_defs {\n vrrp_notify_fifo /run/states nobody\n}\n";

@@ -55,7 +55,7 @@ fn pid(host: &Host) -> String {
     host.ok("pidof vrrpd").trim().to_owned()
 }
 
-/// Otherwise `max_auto_priority` would raise the priority on every start.
+/// If startup time counted as timer latency, `max_auto_priority` would raise the real-time priority on every start.
 #[test]
 fn startup_is_not_counted_as_timer_latency() {
     let host = router(&format!("global_defs {{\n max_auto_priority 20\n}}\n{}", file(100, "")));

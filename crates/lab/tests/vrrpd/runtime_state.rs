@@ -26,7 +26,7 @@ fn killed() -> Host {
     host
 }
 
-/// Returns how many of the five installed items are present.
+/// Counts what remains of the two addresses, the VMAC, the route and the rule that vrrpd installed.
 fn leftovers(host: &Host) -> usize {
     let shown = host.ok(&["sh", "-c", "ip -o address; ip -o link; ip route; ip rule"]);
     let parts =
@@ -118,7 +118,7 @@ fn deleted_runtime_files_are_recreated() {
     assert!(!holds(&host), "the state file lists the killed daemon's VIP");
 }
 
-/// The record is needed to find out why the previous run ended.
+/// The `--record` file is needed to find out why the previous run ended.
 #[test]
 fn record_of_killed_run_survives_restart() {
     let host = router(&file(100, ""));

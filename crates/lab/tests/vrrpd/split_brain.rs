@@ -68,7 +68,7 @@ fn blocking_firewall_is_reported_and_causes_no_split_brain() {
     });
 }
 
-/// The backup sees its master's advertisements below the firewall before its timer expires.
+/// The backup sees its master's advertisements before the firewall drops them, and so does not take over.
 #[test]
 fn firewall_enabled_later_causes_no_split_brain() {
     let [high, low] = [150, 100].map(|priority| file(priority, "").replace("0.1", "1"));

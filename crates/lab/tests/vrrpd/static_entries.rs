@@ -3,7 +3,7 @@
 use lab::fixtures::vrrp_routers::{FILE, Program, VRRPD, router};
 use lab::{Host, SECONDS, Signal, wait};
 
-/// All static entries that the configurations use.
+/// All static addresses, routes and rules that the configurations use.
 const ENTRIES: [&str; 5] =
     ["10.9.0.1/24", "10.9.1.1/24", "10.9.3.1/24", "10.8.0.0/16 via 10.9.1.2", "from 10.7.0.0/16"];
 
@@ -54,7 +54,7 @@ fn text(address: &str) -> String {
     )
 }
 
-/// An entry is saved in the state file before it is installed.
+/// vrrpd saves a static address, route or rule in its state file before installing it.
 #[test]
 fn entry_added_just_before_kill_is_cleaned_up() {
     let host = host();

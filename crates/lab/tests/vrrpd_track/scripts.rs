@@ -83,7 +83,7 @@ fn unweighted_script_delays_start_and_faults_on_timeout() {
     });
 }
 
-/// The installed keepalived does not have this keyword yet.
+/// The installed keepalived does not support `set_supplementary_groups` yet.
 #[test]
 fn set_supplementary_groups_applies() {
     let script_calls = |lines: &str| {

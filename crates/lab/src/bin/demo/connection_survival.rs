@@ -17,7 +17,7 @@ const TIMEOUT: Duration = Duration::from_secs(5);
 /// The kernel's sync daemon sends its queue within about three seconds.
 const SYNC_DELAY: Duration = Duration::from_secs(4);
 
-/// The result for one service.
+/// How many of a service's open connections survived the loss of the master.
 pub(crate) struct Survival {
     pub(crate) service: usize,
     opened: usize,
@@ -56,7 +56,7 @@ impl OpenConnections {
         Self(connections)
     }
 
-    /// Uses each connection once more.
+    /// Sends data on each connection and counts, per service, those that still respond.
     pub(crate) fn count_survivors(self) -> Vec<Survival> {
         let count = |(service, streams): (usize, Vec<TcpStream>)| {
             // In parallel, so that silent connections cost one timeout together.

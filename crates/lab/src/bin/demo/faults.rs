@@ -149,7 +149,7 @@ fn crash_servers(sim: &mut Simulation<'_>, alive: &[bool]) -> Vec<Row> {
     rows
 }
 
-/// Measures how long the steady clients fail that persistence binds to a dead server. They fail until it is removed.
+/// Measures the outage of clients that persistence binds to a dead real server. It lasts until the server is removed.
 fn persistent_client_rows(
     sim: &mut Simulation<'_>,
     victims: &[Victim],
@@ -302,7 +302,8 @@ fn outage_since(clients: &mut Clients, failed_at: Time) -> (Traffic, Option<Dura
     (traffic, time)
 }
 
-/// Builds the rows for table updates. Omits updates that the configuration allows to take longer than the demo waits.
+/// Builds the report rows for the time until each failed real server is removed from or restored to the IPVS table.
+/// Omits updates that the configuration allows to take longer than the demo waits.
 fn table_update_rows(
     sim: &Simulation<'_>,
     victims: &[Victim],

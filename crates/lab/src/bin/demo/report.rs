@@ -11,7 +11,7 @@ use crate::console::{Console, Paint};
 use crate::faults::Row;
 use crate::simulation::Outcome;
 
-/// The indent of the line below a row that explains its limit.
+/// The indent of the line that explains a downtime limit, below its row in the report.
 pub(crate) const REASON_INDENT: &str = "        ";
 
 /// A measured period.

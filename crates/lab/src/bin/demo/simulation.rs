@@ -21,7 +21,8 @@ use crate::report::Span;
 /// Client request rates and the polling interval.
 #[derive(Clone, Copy)]
 pub(crate) struct ClientRates {
-    /// Requests per second of the steady clients: the total, and the maximum per service.
+    /// Requests per second of the steady clients, which run throughout the simulation: the total, and the maximum per
+    /// service.
     pub(crate) steady: [u32; 2],
     /// New clients per second while a real server is down.
     pub(crate) new: u32,

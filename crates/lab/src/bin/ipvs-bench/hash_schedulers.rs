@@ -92,7 +92,7 @@ pub(crate) fn load_methods(directory: &Path) -> Result<()> {
     Ok(())
 }
 
-/// Waits for a load and returns the seconds during which any service had no scheduler and so refused clients.
+/// Waits while a table is loaded. Returns the seconds during which any service had no scheduler and so refused clients.
 fn time_without_scheduler() -> Result<f64> {
     let mut client = Client::open()?;
     let lacks_scheduler = |state: &ServiceState| state.service.scheduler == "none";

@@ -18,7 +18,8 @@ use crate::{print_line, row, service};
 
 /// How long each combination of client types runs.
 const PHASE: Duration = Duration::from_secs(10);
-/// A suspect is probed again after 3 s, and the probe takes 0.3 s at most.
+/// The longest time that tcpcheck may wrongly suspect a real server of failure. It probes the server again after 3 s,
+/// and the probe takes 0.3 s at most.
 const MAX_SUSPICION_TIME: Duration = Duration::from_millis(3500);
 
 /// The behavior of one type of client.
@@ -28,7 +29,7 @@ struct ClientType {
     step: Duration,
     /// The data sent after connecting.
     words: &'static str,
-    /// The data sent repeatedly after that.
+    /// The data sent repeatedly after the initial `words`.
     more: &'static str,
     /// The lifetime of each connection.
     stay: Duration,

@@ -130,7 +130,8 @@ impl Expected {
         }
     }
 
-    /// Records a drain, or its end if `mode` is `None`. Both end a manual change.
+    /// Records a drain, or its end if `mode` is `None`. Either one cancels a manual weight change or deletion of the
+    /// server.
     pub(crate) fn set_drained(
         &mut self,
         director: Director,

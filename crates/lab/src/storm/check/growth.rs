@@ -51,7 +51,7 @@ pub(crate) fn check_growth(name: &str, before: Usage, now: Usage) -> Option<Viol
 pub struct Trend([Usage; 3]);
 
 impl Trend {
-    /// Returns `None` if there are too few samples.
+    /// Computes the median of each third of the samples. Returns `None` if there are too few samples.
     pub fn of(samples: &[Usage]) -> Option<Self> {
         let third = |n: usize| Usage::median(&samples[n * samples.len() / 3..(n + 1) * samples.len() / 3]);
         (samples.len() >= MIN_SAMPLES).then(|| Self([0, 1, 2].map(third)))

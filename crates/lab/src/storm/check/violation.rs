@@ -43,7 +43,7 @@ keywords! {
         Stopped = "stopped",
         /// Memory and file descriptors stay bounded.
         Growth = "growth",
-        /// The lab itself worked. A violation says nothing about the daemons.
+        /// The test environment itself worked. A violation of this invariant does not indicate a bug in the daemons.
         Lab = "lab",
     }
 }

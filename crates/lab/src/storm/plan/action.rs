@@ -10,7 +10,7 @@ use super::{Director, Instance, Node, ParseError, Program, Server, Setting, keyw
 keywords! {
     /// An operation on a daemon.
     DaemonOp {
-        /// Starts it, after waiting for a stop that is in progress.
+        /// Starts the daemon, after waiting for a stop that is in progress.
         Start = "start",
         /// Sends SIGTERM.
         Stop = "stop",
@@ -62,7 +62,8 @@ keywords! {
     UpDown { Up = "up", Down = "down", }
 }
 
-/// One operator action or fault. `None` is written as `all`, and as `out` for a weight.
+/// One operator action or fault. In a schedule's text, a `None` weight is written as `out` and any other `None` as
+/// `all`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Action {
     /// Changes the configuration file of every director, without a reload.
@@ -91,9 +92,9 @@ pub enum Action {
     Script(Director, UpDown),
     /// Starts or stops a real server's service.
     Service(Server, UpDown),
-    /// Drops all frames from the first host to the second.
+    /// Drops all frames from the first director to the second. `None` matches every host.
     Cut(Option<Director>, Option<Director>),
-    /// Removes a cut.
+    /// Ends the frame loss that a `Cut` with the same arguments started.
     Join(Option<Director>, Option<Director>),
     /// Runs a shell command whose effect the invariants do not expect. It is never generated.
     Shell(Node, String),

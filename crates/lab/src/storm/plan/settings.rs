@@ -39,7 +39,7 @@ pub(crate) const SCRIPT_WEIGHT: u8 = 30;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Knob {
     pub(super) name: &'static str,
-    /// The first value is the default. Repeated values are picked more often.
+    /// The possible values. The first is the default, and the generator picks repeated values more often.
     pub(super) values: &'static [&'static str],
     /// The daemons that need a reload after a change. Empty if the setting is fixed for a whole schedule.
     pub(super) readers: &'static [Program],

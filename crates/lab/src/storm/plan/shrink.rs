@@ -26,7 +26,8 @@ pub fn shrink(mut schedule: Schedule, mut fails: impl FnMut(&[Schedule]) -> Vec<
     }
 }
 
-/// Finds the chunks that can be removed one at a time, and then removes as many of them together as possible.
+/// Shrinks a failing schedule. Finds each chunk of steps and settings without which it still fails, then removes as
+/// many of those chunks together as possible. Returns `None` if no chunk can be removed.
 fn remove_chunks(
     schedule: &Schedule,
     chunk_size: usize,

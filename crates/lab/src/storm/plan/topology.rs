@@ -41,11 +41,11 @@ keywords! {
 keywords! {
     /// A VRRP instance.
     Instance {
-        /// Has the VIP of the IPv4 services.
+        /// The instance with the VIP of the IPv4 services.
         A = "A",
         /// A second IPv4 instance.
         B = "B",
-        /// Has the VIP of the IPv6 service.
+        /// The instance with the VIP of the IPv6 service.
         C = "C",
     }
 }

@@ -18,7 +18,7 @@ use crate::storm::plan::{Instance, Layout, Settings};
 use crate::tools::traffic::connect;
 
 const PROBE_TIMEOUT: Duration = Duration::from_secs(3);
-/// In a planned schedule, a request counts as lost after this time.
+/// The time after which a request counts as lost, in a schedule that has only planned operations and no faults.
 const PLANNED_TIMEOUT: Duration = Duration::from_secs(10);
 /// With faults, requests may fail. The timeout only keeps the traffic going.
 const FAULT_TIMEOUT: Duration = Duration::from_millis(500);
@@ -29,7 +29,8 @@ const LONG_CONNECTIONS: usize = 8;
 const KEEP_EVERY: u64 = 10;
 const DISCARD_PORT: u16 = 9;
 
-/// Runs a probe. The calling thread must be in the client's network namespace.
+/// Sends the probe's requests, and returns a violation if the responses are wrong. The calling thread must be in the
+/// client's network namespace.
 pub(super) fn probe(layout: Layout, probe: &Probe) -> Option<Violation> {
     let target = SocketAddr::from(probe.target);
     let source = source(layout, target.ip());

@@ -15,7 +15,7 @@ use crate::storm::plan::config::{self, SCRIPT_FAILS_FILE};
 use crate::storm::plan::topology::{ANNOUNCE_INTERFACE, IDENTITY_PORT, NIC};
 use crate::storm::plan::{Corruption, DaemonOp, Director, Layout, Program, Settings};
 
-/// A file system of its own, which stays writable while /run is full.
+/// A directory on a separate file system, so that it stays writable while /run is full.
 const WORK_DIRECTORY: &str = "/run/storm";
 const CONFIG_FILE: &str = "/run/storm/keepalived.conf";
 const FILLER_FILE: &str = "/run/filler";
@@ -58,7 +58,7 @@ impl DirectorHost {
         director
     }
 
-    /// Replaces the file atomically. `readers` are the daemons that need a reload afterwards.
+    /// Replaces the configuration file atomically. `readers` are the daemons that need a reload afterwards.
     pub(super) fn write_config(
         &mut self,
         settings: &Settings,

@@ -93,7 +93,8 @@ impl Cluster {
         }
     }
 
-    /// Returns true for faults that would test keepalived, and for planned actions that would remove the last director.
+    /// Returns true if the action must be skipped: it is a fault that would only test keepalived, or it would take the
+    /// last director out of service in a schedule without faults.
     fn spares(&mut self, action: &Action) -> bool {
         match *action {
             Action::Corrupt(director, _)

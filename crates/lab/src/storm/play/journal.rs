@@ -7,7 +7,7 @@ use lvs_core::time::Time;
 
 use crate::storm::check::Violation;
 
-/// A handle to the record. Clones share it.
+/// A handle to the log lines and violations of a run. Clones share them.
 #[derive(Clone, Default)]
 pub(super) struct Journal(Arc<Mutex<Entries>>);
 

@@ -22,7 +22,7 @@ pub(super) struct Network {
     lab: Lab,
     layout: Layout,
     cuts: BTreeSet<Cut>,
-    /// When the last cut that named a director was removed.
+    /// When the last network partition that involved each director ended.
     rejoined: BTreeMap<Director, Time>,
     unplugged: BTreeSet<Node>,
 }
@@ -110,7 +110,7 @@ impl Network {
         self.rejoined.get(&director).map(|at| clock::now().since(*at))
     }
 
-    /// Removes all cuts and connects all cables.
+    /// Ends all network partitions and reconnects all cables.
     pub(super) fn heal(&mut self) {
         self.cuts.clone().into_iter().for_each(|cut| self.set_cut(cut, false));
         self.unplugged.clone().into_iter().for_each(|node| self.set_cable(node, true));

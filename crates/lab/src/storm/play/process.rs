@@ -128,7 +128,7 @@ impl Process {
         self.daemon.signal(Signal::SIGKILL);
     }
 
-    /// Waits for the exit and reports it if it was not justified.
+    /// Waits for the daemon to exit. Records a violation if it does not exit, or exits without a valid reason.
     pub(super) fn reap(mut self) {
         if self.is_frozen {
             self.set_frozen(false);

@@ -15,7 +15,7 @@ const STOP_TOKEN: u64 = 0;
 const UDP_TOKEN: u64 = 1;
 const FIRST_LISTENER_TOKEN: u64 = 2;
 
-/// Dropping it closes all of its sockets.
+/// A test server that runs in a thread. Dropping it closes all of its sockets.
 pub(super) struct Responder {
     stop: UnixStream,
     thread: Option<JoinHandle<io::Result<()>>>,
