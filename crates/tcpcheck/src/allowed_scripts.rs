@@ -103,7 +103,8 @@ struct LocatedMessage {
 }
 
 impl Validator {
-    /// Returns true if a command may be run. Problems are recorded once per program, with `otherwise` as the consequence.
+    /// Returns true if a command may be run. Problems are recorded once per program. `otherwise` is appended to the
+    /// error message and describes the effect of a rejection.
     fn allow(&mut self, command: &Command, otherwise: &str) -> bool {
         let program = program(command);
         if self.allowed.contains_key(&program) || self.refused.contains(&program) {

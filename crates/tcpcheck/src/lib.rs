@@ -90,7 +90,7 @@ fn is_closed_pipe(e: &anyhow::Error) -> bool {
 
 #[cfg(test)]
 mod tests {
-    /// Failed real servers stay in the table while the daemon is not running.
+    /// The daemon must be restarted, because failed real servers stay in the table while it is not running.
     #[test]
     fn unit_always_restarts_unless_config_is_invalid() {
         let unit = include_str!("../../../systemd/tcpcheck.service");

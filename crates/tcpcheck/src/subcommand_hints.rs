@@ -52,7 +52,8 @@ pub(crate) fn for_synonym(args: &[OsString]) -> Option<String> {
     Some(format!("unknown subcommand '{typed}'; did you mean '{subcommand}'? It {effect} service"))
 }
 
-/// Targets such as `undrain:80` contain a colon and are never misspelled subcommands.
+/// Returns true if `word` resembles `undrain`. A word with a colon, such as `undrain:80`, is a target and never
+/// matches.
 fn is_misspelled_undrain(word: &str) -> bool {
     word.starts_with('u') && !word.contains(':') && nearest(word, ["undrain"].into_iter()).is_some()
 }

@@ -162,7 +162,7 @@ impl Killed {
         self.0.remove(&number);
     }
 
-    /// Returns true if an earlier run of this command is stuck.
+    /// Returns true if an earlier run of this command was killed but has not exited within the grace period.
     fn is_stuck(&self, misc: &MiscCheck, now: Time) -> bool {
         self.0.values().any(|(m, since)| **m == *misc && now.since(*since) >= KILL_GRACE_PERIOD)
     }

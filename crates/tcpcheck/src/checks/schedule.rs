@@ -16,7 +16,7 @@ const GRIDS: [Duration; 4] = [
     Duration::from_millis(1),
 ];
 
-/// Zeros in the configuration must not cause a busy loop.
+/// The shortest time between attempts, so that zeros in the configuration do not cause a busy loop.
 const MIN_INTERVAL: Duration = Duration::from_millis(10);
 
 /// The timing of a check. Each field names the keyword or flag that sets it.
@@ -63,7 +63,8 @@ impl Schedule {
         self.interval.max(MIN_INTERVAL)
     }
 
-    /// The delay of an overdue attempt: the first one on a server that is down, or the one after a local error.
+    /// Returns the delay of an attempt that should run soon: the first one on a server that is down, or the one after a
+    /// local error.
     pub(crate) fn short_interval(&self) -> Duration {
         self.retry_delay.min(self.interval).max(MIN_INTERVAL)
     }

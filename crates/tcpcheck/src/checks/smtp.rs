@@ -32,7 +32,7 @@ pub enum SmtpError {
     /// A reply exceeds the size limit.
     #[error("an answer without an end")]
     TooLong,
-    /// The named step got a reply with this unexpected code and text.
+    /// A reply has an unexpected code. Holds a prefix that names the SMTP step, the reply code and the reply text.
     #[error("{0} {1} {2}")]
     UnexpectedCode(&'static str, u16, String),
     /// The server closed the connection before the named step.

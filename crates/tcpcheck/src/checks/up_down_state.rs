@@ -44,7 +44,7 @@ pub(crate) struct CheckState {
     assumed: bool,
     /// The number of consecutive failed attempts.
     failures: u32,
-    /// When the first of these failed attempts was due.
+    /// When the first of the current consecutive failed attempts was due.
     failing_since: Time,
     /// The number of consecutive passed attempts.
     passes: u32,
@@ -141,8 +141,8 @@ impl CheckState {
 
     /// Makes the next attempt due now, after a failed fast probe. Returns true if it did.
     ///
-    /// The retries must span a whole interval. Otherwise a short outage that the regular attempts would have missed could remove
-    /// the server.
+    /// It does so only if the configured retries span a whole interval. Otherwise a short outage that the regular
+    /// attempts would have missed could remove the server.
     pub(crate) fn start_retries_early(&mut self, now: Time) -> bool {
         let Schedule { retry_delay, retries, interval, .. } = *self.schedule;
         let is_healthy = self.up && !self.assumed && self.failures == 0;

@@ -31,7 +31,8 @@ use crate::drain::drain_list::Drained;
 use crate::monitor::event::seconds;
 
 const TIMEOUT: Duration = Duration::from_secs(5);
-/// The daemon abandons a configuration read after a minute, and an earlier reload may still be in progress.
+/// How long to wait for the result of a reload. The daemon abandons a configuration read after a minute, and an earlier
+/// reload may still be in progress.
 const RELOAD_TIMEOUT: Duration = Duration::from_secs(150);
 
 /// The daemon's error response to a request.

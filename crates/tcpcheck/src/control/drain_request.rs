@@ -7,10 +7,10 @@ use crate::config::service_names::name;
 use crate::drain::drain_list::{DrainList, DrainMode, Drained};
 use crate::monitor::Monitor;
 
-/// Starts the lines of a response that the client prints on standard error.
+/// The prefix of the response lines that the client prints on standard error.
 pub(crate) const WARNING_PREFIX: &str = "warning: ";
 
-/// Why a request changes nothing.
+/// Why the daemon rejects a control request.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum RequestError {
     #[error("'{0}' is not understood: status, metrics, drain, resume or reload")]

@@ -40,7 +40,8 @@ impl Daemon {
         }
     }
 
-    /// Holds back new services that clients cannot reach yet until their checks have run. Called at startup and on reload.
+    /// Keeps new `mh` services whose VIPs are not announced yet out of the table until their checks have run. Called at
+    /// startup and on reload.
     pub(crate) fn defer_new_mh_services(&mut self, now: Time) {
         let (Some(announcer), Some(table)) = (&self.announcer, &self.table) else { return };
         let unused = |key: &ServiceKey| !table.has(key) && vip(key).is_some_and(|vip| !announcer.has(&vip));

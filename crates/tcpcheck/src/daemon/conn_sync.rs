@@ -12,7 +12,7 @@ use crate::scale_out::conn_sync::{Binding, ops};
 #[derive(Default)]
 pub(crate) struct SyncDaemons {
     binding: Option<Binding>,
-    /// The last start failed, and is repeated when the interface changes.
+    /// True if the sync daemons failed to start. The start is retried when their interface changes.
     has_failed: bool,
 }
 

@@ -20,7 +20,8 @@ use crate::monitor::SavedState;
 use crate::table::backup_only::handover_may_zero_weights;
 use crate::table::state_file::{self, PreviousDaemon};
 
-/// Loads the state that the previous daemon in this lock slot saved, and returns what still applies, with log messages.
+/// Loads the state file of the previous daemon with the same `place`, the number that distinguishes the daemons of a
+/// network namespace. Returns the state that still applies, with log messages.
 pub(super) fn load_saved_state(
     args: &WatchArgs,
     config: &Config,

@@ -17,7 +17,7 @@ use super::{Daemon, RETRY_DELAY};
 /// How often the file's modification time is updated, so that vrrpd can see that the daemon is alive.
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(10);
 
-/// The file that vrrpd reads.
+/// The file that tells vrrpd which VIPs are served.
 #[derive(Default)]
 pub(crate) struct ServedFile {
     /// The contents that were last written.

@@ -20,7 +20,8 @@ use crate::table::state_file;
 /// How long to wait for a program that locks the table briefly, such as `ipvsctl apply`.
 const CLAIM_WAIT: Duration = Duration::from_secs(3);
 
-/// Claims ownership of the configured services, preferring the lock slot last used for this configuration file.
+/// Locks the configured services against other daemons. It prefers the numbered lock last used for this configuration
+/// file, because the number also selects the state file.
 pub(super) fn claim(args: &WatchArgs, config: &Config) -> anyhow::Result<ServiceOwner> {
     let own = state_file::full_path(&args.config);
     let was_used_for_config = |place| {
@@ -45,7 +46,8 @@ pub(super) fn claim(args: &WatchArgs, config: &Config) -> anyhow::Result<Service
     }
 }
 
-/// Claims the table, then reads it. In the other order, servers that the previous owner adds in between would count as down.
+/// Locks the IPVS table, then reads it. In the other order, servers that the previous daemon adds in between would
+/// count as down.
 pub(super) fn claim_and_read<O>(
     ipvs: &mut impl Ipvs,
     claim: impl FnOnce() -> anyhow::Result<O>,

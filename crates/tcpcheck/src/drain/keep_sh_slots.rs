@@ -10,8 +10,9 @@ use lvs_core::ipvs::scheduler::Hashing;
 use lvs_core::ipvs::table::{Server, ServiceEntry, ServiceKey, Table};
 use lvs_core::sys::netlink::ipvs::Client;
 
-/// Adjusts the `sh` services in `want` that have drained servers. The slots depend on the kernel's order of the servers, which is
-/// read for these services only.
+/// Adjusts the weights of the `sh` services in `want` that have drained servers, so that the clients of the other
+/// servers do not move. The hash slots depend on the kernel's order of the servers, which is read for these services
+/// only.
 pub(crate) fn keep_sh_slots(config: &Config, health: &Health, keys: &[Vec<ServiceKey>], want: &mut Table) {
     let services = config.virtual_servers.iter().zip(&health.services);
     for (index, (vs, health)) in services.enumerate() {
@@ -43,7 +44,8 @@ fn kernel_order(key: &ServiceKey) -> anyhow::Result<Vec<(Endpoint, Server)>> {
     Ok(servers)
 }
 
-/// Adjusts a desired service, given the servers in the kernel's order and the normal weights of the drained ones.
+/// Adjusts one `sh` service so that its undrained servers keep their hash slots. `listed` has the servers in the
+/// kernel's order, and `drained` has the normal weights of the drained ones.
 fn adjust(entry: &mut ServiceEntry, listed: &[(Endpoint, Server)], drained: &HashMap<Endpoint, u32>) {
     // A drained server usually goes down for its maintenance, and removing it would shift all slots. With persistence it is
     // removed anyway, to release the clients that are bound to it.

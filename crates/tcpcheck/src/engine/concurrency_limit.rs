@@ -59,7 +59,7 @@ impl DescriptorBudget {
         self.in_flight += 1;
     }
 
-    /// Frees the share of an attempt that has finished.
+    /// Records that an attempt has finished, so that another can use its descriptor.
     pub(super) fn release(&mut self) {
         self.in_flight -= 1;
         self.exhausted = false;

@@ -34,11 +34,11 @@ pub(super) const DATAGRAMS: u64 = 1 << 36;
 pub(super) const PINGS: u64 = 1 << 40;
 /// The first epoll token for the packet sockets of [`FrameProbes`].
 pub(super) const CHANNELS: u64 = 1 << 48;
-/// The token of [`BfdSessions`].
+/// The epoll token of [`BfdSessions`].
 const BFD: u64 = CHANNELS - 3;
-/// The token of [`TrackedFiles`].
+/// The epoll token of [`TrackedFiles`].
 const FILES: u64 = CHANNELS - 2;
-/// The token of [`Commands`].
+/// The epoll token of [`Commands`].
 const COMMANDS: u64 = CHANNELS - 1;
 
 /// A finished attempt.

@@ -143,7 +143,7 @@ impl Engine {
         Ok(Launch::InFlight(Running::Connection(attempt), None))
     }
 
-    /// Starts a `--via vip` attempt. Returns `None` if frames cannot reach the real server.
+    /// Starts a `--via vip` attempt. Returns `None` if the real server cannot be reached directly by MAC address.
     fn probe_by_frame(&mut self, check: u32, via: &VipCheck, now: Time) -> io::Result<Option<Launch>> {
         let sequence = now.as_nanos() as u32;
         match self.frame_probes.start(check, via, sequence, &self.poll, CHANNELS) {

@@ -13,7 +13,7 @@ use crate::config::build_checks::ServerId;
 use crate::monitor::Monitor;
 use crate::monitor::event::{Event, EventKind};
 
-/// The virtual servers that stay out of the table, and what they wait for.
+/// The new `mh` virtual servers that stay out of the IPVS table until their checks have run.
 #[derive(Default)]
 pub(crate) struct DeferredServices {
     /// The number of missing outcomes for each waiting virtual server.
@@ -25,7 +25,8 @@ pub(crate) struct DeferredServices {
 }
 
 impl Monitor {
-    /// Holds back each `mh` virtual server whose services are all `unused`. Called at startup and after a reload.
+    /// Keeps each `mh` virtual server whose services are all `unused` out of the table until its checks have run.
+    /// Called at startup and after a reload.
     pub(crate) fn defer_new_mh_services(&mut self, unused: impl Fn(&ServiceKey) -> bool, now: Time) {
         let each = self.config.virtual_servers.iter().zip(&self.keys);
         let may_wait: Vec<bool> =

@@ -18,8 +18,8 @@ impl Monitor {
         !(self.dirty.is_empty() && self.gone.is_empty() && self.events.is_empty())
     }
 
-    /// Updates the quorum and brake of the virtual servers that changed. Returns their desired services and the services to
-    /// remove, or `None` if nothing changed.
+    /// Updates the quorum and `--brake` state of the virtual servers that changed. Returns their desired services and
+    /// the services to remove, or `None` if nothing changed.
     pub(crate) fn settle(&mut self) -> Option<(Table, BTreeSet<ServiceKey>)> {
         if self.dirty.is_empty() && self.gone.is_empty() {
             return None;
@@ -38,7 +38,8 @@ impl Monitor {
         Some((want, std::mem::take(&mut self.gone)))
     }
 
-    /// Updates the quorum, brake and diversions of one virtual server.
+    /// Updates one virtual server's quorum, its `--brake` state, and the real servers from which new clients are
+    /// diverted.
     fn settle_one(&mut self, v: u32) {
         let i = v as usize;
         let vs = &self.config.virtual_servers[i];

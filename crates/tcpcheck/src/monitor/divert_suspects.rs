@@ -10,15 +10,16 @@ use crate::checks::outcome::Reason;
 use crate::config::build_checks::ServerId;
 use crate::monitor::event::EventKind;
 
-/// Silence is strong evidence once the configured attempts have failed for this long. Most clients have given up by then.
+/// A probe timeout is strong evidence once the regular attempts have been failing for this long. Most clients have
+/// given up by then.
 const LONG_SILENCE: Duration = Duration::from_secs(10);
 
-/// How certain it is that a suspect has failed.
+/// How certain it is that a suspect, a real server that failed a fast probe, is really down.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Evidence {
-    /// A short silence, which a network gap or a full accept queue also causes.
+    /// The server has not responded for a short time, which a network gap or a full accept queue also causes.
     Weak,
-    /// A refusal, or a long silence.
+    /// The server refused the connection, or has been failing for at least `LONG_SILENCE`.
     Strong,
 }
 
@@ -35,16 +36,16 @@ struct Member {
     /// The server's index in its virtual server.
     index: usize,
     weight: u64,
-    /// `None` unless it is a suspect.
+    /// How certain it is that the server is down, or `None` unless it failed a fast probe.
     evidence: Option<Evidence>,
-    /// True if the server is already diverted.
+    /// True if new clients are already diverted from the server.
     is_diverted: bool,
 }
 
-/// Returns the indexes of the members to divert, at most `limit` of them.
+/// Returns the indexes of at most `limit` real servers from which to divert new clients.
 ///
-/// At least half of the weight stays in service, so the other servers get at most twice their load. Where a sorry server is to
-/// protect them below the quorum, the quorum stays too.
+/// At least half of the weight stays in service, so the other servers get at most twice their load. If the virtual
+/// server has a sorry server, enough weight stays to keep the quorum too.
 fn select(vs: &VirtualServer, members: &[Member], limit: usize) -> Vec<usize> {
     let total: u64 = members.iter().map(|member| member.weight).sum();
     let quorum = if vs.sorry.is_some() { vs.quorum.saturating_sub(*vs.hysteresis) } else { 0 };
@@ -55,7 +56,7 @@ fn select(vs: &VirtualServer, members: &[Member], limit: usize) -> Vec<usize> {
     suspects.into_iter().filter(fits).take(limit).map(|member| member.index).collect()
 }
 
-/// Returns true if the evidence against a member outweighs the cost of moving its clients.
+/// Returns true if the evidence that a real server is down outweighs the cost of moving its clients.
 fn is_harmless(vs: &VirtualServer, member: &Member) -> bool {
     let Some(evidence) = member.evidence else { return false };
     let is_strong = evidence == Evidence::Strong;
@@ -70,14 +71,15 @@ fn is_harmless(vs: &VirtualServer, member: &Member) -> bool {
 }
 
 impl MonitoredCheck {
-    /// Returns why the servers of this check are suspects, if they are. A server that is down is not a suspect.
+    /// Returns why the fast probe of this check failed, or `None` if it has not failed or the check is already down.
     pub(crate) fn suspicion(&self) -> Option<&Reason> {
         self.suspicion.as_deref().filter(|_| self.state.is_up())
     }
 }
 
 impl Monitor {
-    /// Sets or clears the suspicion of a check. The next regular attempt that passes also clears it.
+    /// Records why the fast probe of a check failed, or clears that record. The next regular attempt that passes also
+    /// clears it.
     pub(crate) fn set_suspicion(&mut self, check: u32, reason: Option<Reason>) {
         let Some(watched) = self.checks.get_mut(check as usize).and_then(Option::as_mut) else { return };
         watched.suspicion = reason.map(Box::new);
@@ -91,7 +93,7 @@ impl Monitor {
         running.is_some_and(|check| check.state.start_retries_early(now))
     }
 
-    /// Returns why a real server is a suspect, if it is one.
+    /// Returns why a real server failed a fast probe of passive failure detection, if it did.
     pub(crate) fn suspicion(&self, id: ServerId) -> Option<&Reason> {
         let reasons = self.checks_of(id).filter_map(MonitoredCheck::suspicion);
         reasons.min_by_key(|reason| **reason != Reason::Refused)
@@ -103,7 +105,7 @@ impl Monitor {
         servers.flat_map(|id| self.checks_of(id)).filter(|check| check.suspicion().is_some())
     }
 
-    /// Decides which suspects of a virtual server are diverted, and adds an event for each change.
+    /// Decides which real servers with a failed fast probe get no new clients, and adds an event for each change.
     pub(super) fn settle_suspicions(&mut self, vs: u32) {
         let diverted = self.diverted(vs);
         let has_persistence = self.config.virtual_servers[vs as usize].persistence.is_some();
@@ -124,7 +126,8 @@ impl Monitor {
         }
     }
 
-    /// Returns the indexes of the servers to divert. They count towards `--brake` together with the servers that are down.
+    /// Returns the indexes of the real servers from which to divert new clients. They count towards `--brake` together
+    /// with the servers that are down.
     fn diverted(&self, vs: u32) -> Vec<usize> {
         let config = &self.config.virtual_servers[vs as usize];
         let health = &self.health.services[vs as usize].servers;

@@ -24,8 +24,8 @@ pub(crate) struct CurrentConfig {
     options: Options,
 }
 
-/// A configuration that is ready to be applied. It is prepared in the background, because that would delay the checks if
-/// there are 100,000 real servers.
+/// A configuration that is ready to be applied. It is prepared in the background, because with 100,000 real servers the
+/// preparation would delay the checks.
 pub(crate) struct NextConfig {
     pub config: Config,
     pub keys: Vec<Vec<ServiceKey>>,

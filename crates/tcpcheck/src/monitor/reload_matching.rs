@@ -36,7 +36,7 @@ impl Counterparts {
         Some(ServerId { vs: *vs, rs: servers[id.rs as usize]? })
     }
 
-    /// Iterates over the real servers that have a counterpart, as (server, counterpart) pairs.
+    /// Iterates over the real servers that are in both configurations, as (ID in this one, ID in the other) pairs.
     pub(super) fn real_servers(&self) -> impl Iterator<Item = (ServerId, ServerId)> {
         let counts = self.0.iter().map(|found| found.as_ref().map_or(0, |(_, servers)| servers.len() as u32));
         let ids = (0..).zip(counts).flat_map(|(vs, count)| (0..count).map(move |rs| ServerId { vs, rs }));

@@ -58,7 +58,7 @@ impl SlowStarts {
         1
     }
 
-    /// Continues a server's ramp from this share.
+    /// Continues a server's weight ramp from `share`, in thousandths of the full weight.
     pub(super) fn resume(&mut self, id: ServerId, share: u16, now: Time, total: Duration) {
         self.add_ramp(id, Ramp { since: now, before: total * u32::from(share) / 1000, total });
     }
@@ -69,7 +69,8 @@ impl SlowStarts {
         self.next = Some(self.next.map_or(first, |n| n.min(first)));
     }
 
-    /// Returns the new shares if an increase is due, and ends the ramps that are complete.
+    /// Returns each server's new weight in thousandths of its full weight if an increase is due, and ends the ramps
+    /// that are complete.
     pub(super) fn tick(&mut self, now: Time) -> Vec<(ServerId, u16)> {
         if self.next.is_none_or(|n| n > now) {
             return Vec::new();

@@ -92,7 +92,7 @@ impl Notifications {
         }
     }
 
-    /// Queues the script of a state change behind the earlier scripts of its subject.
+    /// Queues a notify script behind the earlier scripts of the same virtual server or real server.
     fn run(&mut self, ScriptCall { subject, keyword, command }: ScriptCall<'_>, now: Time) {
         self.scripts.clear_failures(&subject);
         let Some(command) = command else { return };

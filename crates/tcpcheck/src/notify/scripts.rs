@@ -21,7 +21,7 @@ pub(super) const SHUTDOWN_WAIT: Duration = Duration::from_secs(3);
 
 /// A script that an event triggers.
 pub(super) struct ScriptCall<'a> {
-    /// See [`subject`].
+    /// The name of the virtual server or real server that the event is about, as the log shows it.
     pub(super) subject: String,
     pub(super) keyword: &'static str,
     /// None if the configuration has no script for the event.
@@ -33,7 +33,7 @@ fn subject(service: &str, server: Option<Endpoint>) -> String {
     server.map_or_else(|| service.to_owned(), |server| format!("{service}: real server {server}"))
 }
 
-/// Returns the subjects that have a script.
+/// Returns the log names of the virtual servers that have any notify script, and of all their real servers.
 pub(super) fn subjects(config: &Config) -> HashSet<String> {
     let mut subjects = HashSet::new();
     for vs in config.virtual_servers.iter().filter(|vs| vs.notifiers().next().is_some()) {
@@ -44,7 +44,7 @@ pub(super) fn subjects(config: &Config) -> HashSet<String> {
     subjects
 }
 
-/// Returns the call for an event that is a state change.
+/// Returns the notify script call for an up, down or quorum event, or `None` for any other event.
 pub(super) fn of_event<'a>(config: &'a Config, event: &Event) -> Option<ScriptCall<'a>> {
     let vs = config.virtual_servers.get(event.vs as usize)?;
     let server = |u: &ServerId| vs.real_servers.get(u.rs as usize);

@@ -10,7 +10,7 @@ use lvs_core::ipvs::table::ServiceKey;
 
 use super::stall_detection::Connections;
 
-/// The counters of all real servers, from the lines read so far.
+/// The connection counters of all real servers, from the part of the IPVS /proc listing that has been read so far.
 pub(crate) struct Counts {
     /// The index of the virtual server that each service belongs to.
     services: HashMap<ServiceKey, usize>,
@@ -41,7 +41,7 @@ impl Counts {
         Some(counts)
     }
 
-    /// Adds the counters of one line.
+    /// Adds the connection counters from one line of the IPVS /proc listing.
     pub(crate) fn take(&mut self, line: &str, config: &Config) {
         let (server, active, inactive) = match parse(line) {
             Some(Line::Service(name)) => return self.service = Some(name),

@@ -26,7 +26,7 @@ use crate::passive::stall_detection::{Connections, Stall};
 
 /// The longest time for which reading the counters delays the health checks.
 const TIME_SLICE: Duration = Duration::from_millis(1);
-/// Lines, or virtual servers, processed between two reads of the clock.
+/// The number of /proc lines or virtual servers that are processed between two reads of the clock.
 const BATCH_SIZE: usize = 256;
 /// The totals of all IPVS traffic.
 const TOTALS_PATH: &str = "/proc/net/ip_vs_stats";
@@ -36,16 +36,16 @@ pub(crate) struct Detector {
     next_sample: Time,
     sample: Option<Sample>,
     sampling_rate: SamplingRate,
-    /// Servers without connections have no entry.
+    /// The recent history of each real server's connection counters. Servers without connections have no entry.
     stalls: HashMap<ServerId, Stall>,
     /// False until the first sample of this configuration is complete.
     has_baseline: bool,
     budget: Budget,
-    /// The engine runs the probe of slot N under the Nth number after those of the checks.
+    /// The running series of fast probes. The engine runs the one at index N under check number `check_count() + N`.
     series: Vec<Option<Series>>,
 }
 
-/// The sequence of fast probes that follows one stall.
+/// The sequence of fast probes that is sent when the connections of a real server stall.
 struct Series {
     probe: Arc<Task>,
     stage: Stage,
@@ -55,7 +55,7 @@ struct Series {
     due: Option<Time>,
 }
 
-/// A reading of all counters, which takes several time slices for a large table.
+/// A reading of the connection counters of all real servers, which takes several time slices for a large table.
 struct Sample {
     /// The /proc listing, or `None` once it has been read completely.
     table: Option<BufReader<File>>,
@@ -167,7 +167,7 @@ impl Detector {
         })
     }
 
-    /// Processes one batch. Returns false when the sample is complete.
+    /// Processes the next `BATCH_SIZE` /proc lines or virtual servers. Returns false when the sample is complete.
     fn advance(&mut self, sample: &mut Sample, monitor: &Monitor) -> bool {
         if let Some(table) = &mut sample.table {
             let lines = table.lines().map_while(Result::ok).take(BATCH_SIZE);
@@ -213,7 +213,8 @@ impl Detector {
         }
     }
 
-    /// Begins a series. It replaces an earlier series of the same probe, whose suspicion a regular check has cleared.
+    /// Starts a series of fast probes. It replaces an earlier series for the same target, which a passed regular check
+    /// has made obsolete.
     fn begin_series(&mut self, probe: Task, now: Time) {
         let earlier = self.series.iter().position(|s| s.as_ref().is_some_and(|s| *s.probe == probe));
         let slot = earlier.or_else(|| self.series.iter().position(Option::is_none));
@@ -251,7 +252,8 @@ impl Detector {
         engine.schedule(number, now);
     }
 
-    /// Rechecks the other suspects in the services of a new one. In a rolling restart they have recovered, and are needed now.
+    /// Reprobes the other suspected servers in the services of a newly suspected one. In a rolling restart they have
+    /// recovered, and are needed now.
     fn recheck_peers(&mut self, checks: &[u32], monitor: &Monitor, now: Time) {
         let servers = checks.iter().filter_map(|n| monitor.check(*n)).flat_map(|c| c.servers.iter());
         let peers = servers.flat_map(|id| monitor.suspected_checks(id.vs));
@@ -273,7 +275,7 @@ fn checks_with<'a>(monitor: &'a Monitor, probe: &'a Task) -> impl Iterator<Item 
     monitor.numbered_checks().filter(move |(_, c)| fast_probe::for_check(&c.key.task).as_ref() == Some(probe))
 }
 
-/// Sets or clears the suspicion of the checks that share a probe, and returns their numbers.
+/// Records or clears a fast probe's failure in all checks that share the probe, and returns their numbers.
 fn set_suspicion(monitor: &mut Monitor, probe: &Task, reason: Option<&Reason>) -> Vec<u32> {
     let checks: Vec<_> = checks_with(monitor, probe).map(|(number, _)| number).collect();
     checks.iter().for_each(|check| monitor.set_suspicion(*check, reason.cloned()));

@@ -12,18 +12,19 @@ use crate::checks::outcome::{Outcome, Reason};
 pub(crate) const PROBE_TIMEOUT: Duration = Duration::from_millis(300);
 /// The time between two series of probes, unless the first one confirmed a fault.
 const BUDGET_PERIOD: Duration = Duration::from_secs(60);
-/// The time between two series of probes after a confirmed fault.
+/// The minimum time between two series of probes of one target after the first confirmed that the server had failed.
 const BUDGET_PERIOD_AFTER_FAULT: Duration = Duration::from_secs(1);
-/// The time from becoming a suspect to the next probe. It outlasts a typical restart.
+/// The time from a real server's failed fast probe to its first recheck. It outlasts a typical restart.
 const FIRST_RECHECK: Duration = Duration::from_secs(3);
-/// The time between later probes of a suspect.
+/// The time between further rechecks of a real server that keeps failing its fast probes.
 pub(crate) const RECHECK_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Limits the burst of probes when a flood stalls all servers of a large configuration.
 pub(super) const MAX_NEW_SERIES_PER_SAMPLE: usize = 32;
 /// The maximum number of targets that are probed at the same time.
 pub(super) const MAX_SERIES: usize = 128;
-/// A suspect's probe that is more recent than this is not repeated when another server becomes a suspect.
+/// When a server fails a fast probe, the other failed servers of its services are probed again, unless their last probe
+/// is more recent than this.
 pub(super) const FRESH_PROBE_AGE: Duration = Duration::from_secs(1);
 
 /// Returns the fast probe for a check, if it has one. Only the server's kernel has to respond to a probe, so a slow
@@ -37,24 +38,24 @@ pub(crate) fn for_check(check: &Task) -> Option<Task> {
     }
 }
 
-/// The position of a probe in its series.
+/// The position of a fast probe in the series of probes that follows a connection stall.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Stage {
     First,
     /// The first probe got no response.
     Repeat,
-    /// The server is a suspect.
+    /// An earlier probe marked the server as suspected, and this one tests whether it has recovered.
     Recheck,
 }
 
-/// The next step of a series, given the outcome of a probe.
+/// What to do after a fast probe, given its outcome.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Step {
-    /// The series ends, and the server is not a suspect.
+    /// Stop probing, and do not suspect the server of being down.
     Clear,
     /// Probe again at once.
     Repeat,
-    /// The server is a suspect. `is_confirmed` is true for a refusal, and for silence that has lasted until a recheck.
+    /// Suspect the server of being down. `is_confirmed` is true if it refused the connection or also failed a recheck.
     Suspect { reason: Reason, is_confirmed: bool, recheck_in: Duration },
 }
 
@@ -92,7 +93,8 @@ impl Budget {
         self.blocked_until.insert(probe.clone(), now + BUDGET_PERIOD);
     }
 
-    /// Records that the series found a real fault, so that the server's next failure is detected as quickly.
+    /// Shortens the wait before this target may be probed again. Called after a confirmed failure, so that the server's
+    /// next failure is detected as quickly.
     pub(crate) fn refund(&mut self, probe: &Task, now: Time) {
         if let Some(until) = self.blocked_until.get_mut(probe) {
             *until = (*until).min(now + BUDGET_PERIOD_AFTER_FAULT);

@@ -9,9 +9,11 @@ use lvs_core::ipvs::connection;
 use lvs_core::sys::clock;
 use lvs_core::sys::file;
 
-/// Larger tables are not read: on most kernels the time to list the table grows with the square of its size.
+/// The size of the largest IPVS connection table that is read. On most kernels, the time to list the table grows with
+/// the square of its size.
 const MAX_CONNECTIONS: u64 = 8192;
-/// Reading blocks the health checks, and connections of other services and namespaces make it slower.
+/// The time limit for reading the connection table. Reading blocks the health checks, and connections of other services
+/// and namespaces make it slower.
 const READ_TIMEOUT: Duration = Duration::from_millis(50);
 const LINES_PER_CLOCK_READ: usize = 128;
 /// The kernel keeps a half-open connection for 60 s after its last SYN. Entries with less time left are from an earlier failure.
@@ -41,7 +43,7 @@ pub(crate) fn read(connections: u64) -> Option<HashMap<IpAddr, u32>> {
     }
 }
 
-/// Returns the real server of a line that shows a recent half-open connection.
+/// Returns the real server's address if a line of the connection table shows a recent half-open connection.
 fn pending_at(line: &str) -> Option<IpAddr> {
     let entry = line.contains("SYN_RECV").then(|| connection::parse(line))??;
     (entry.expires >= MIN_SECONDS_LEFT).then_some(entry.server.addr)

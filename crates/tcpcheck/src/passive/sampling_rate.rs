@@ -6,14 +6,15 @@ use lvs_core::time::Time;
 
 /// The shortest time between the starts of two samples.
 const INTERVAL: Duration = Duration::from_millis(125);
-/// The interval without traffic, when only the totals are read.
+/// The polling interval while IPVS has no traffic. Only the traffic totals are read then.
 const IDLE_INTERVAL: Duration = Duration::from_millis(250);
-/// Sampling takes one part in this many of the time, so large tables are sampled less often. With wake-ups that is about 1 %.
+/// Sampling may use 1/N of the time, so large tables are sampled less often. Including wake-ups, that is about 1% of a
+/// CPU.
 const CPU_SHARE_DIVISOR: u32 = 150;
-/// The longest pause after a time slice, which may have been slow only because the host was busy. Cheap samples accumulate this
-/// much credit, so that one slow slice does not delay the next sample.
+/// The longest pause after a time slice of sampling, which may have been slow only because the host was busy. Fast
+/// samples save up to this much unused pause time, so that one slow slice does not delay the next sample.
 const MAX_PAUSE: Duration = Duration::from_millis(500);
-/// Sampling stops when the totals have not changed for this long. The kernel updates them every 2 s.
+/// Sampling stops when the IPVS traffic totals have not changed for this long. The kernel updates them every 2 s.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The sampling schedule.
@@ -21,7 +22,7 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(5);
 pub(crate) struct SamplingRate {
     /// When the last sample began.
     begun: Time,
-    /// The time at which the samples so far are within the CPU budget.
+    /// The earliest time at which sampling may continue without exceeding its CPU budget.
     within_budget_at: Time,
     /// The IPVS traffic totals, and when they last changed.
     totals: Vec<u8>,
@@ -29,7 +30,8 @@ pub(crate) struct SamplingRate {
 }
 
 impl SamplingRate {
-    /// Returns true if a sample should be taken. `totals` is empty if the totals cannot be read.
+    /// Returns true if the connection counters should be sampled. `totals` holds the IPVS traffic totals, and is empty
+    /// if they cannot be read.
     pub(crate) fn begin(&mut self, totals: Vec<u8>, now: Time) -> bool {
         self.begun = now;
         if totals.is_empty() || std::mem::replace(&mut self.totals, totals) != self.totals {

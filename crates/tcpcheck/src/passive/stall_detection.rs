@@ -3,11 +3,13 @@
 //! IPVS counts a half-open connection as active. A server that refuses or is gone therefore gains active connections while none
 //! becomes inactive. So does a healthy server with long-lived connections; the connection table tells the two apart.
 
-/// A backlog must be seen in this many consecutive samples, which is longer than most handshakes take.
+/// The number of consecutive samples that must show possibly stalled connections. They span more time than most
+/// handshakes take.
 const MIN_SAMPLES: u8 = 2;
-/// Without the connection table, a backlog must exceed the random variation of the active count by this many standard deviations.
+/// If the IPVS connection table cannot be read, a rise in a server's active connections counts as a stall only if it
+/// exceeds their random variation by this many standard deviations.
 const SIGNIFICANT_DEVIATIONS: u64 = 5;
-/// The smallest significant backlog, for a server that had no active connections.
+/// The smallest rise in active connections that counts as a stall, for a server that had none.
 const MIN_SIGNIFICANT_BACKLOG: u64 = 3;
 
 /// The connection counters of a real server.
@@ -23,17 +25,18 @@ pub(crate) struct Stall {
     last: Connections,
     /// Active connections gained since a connection last ended, less those known to be established.
     backlog: u32,
-    /// Consecutive samples with a backlog.
+    /// The number of consecutive samples in which `backlog` was not zero.
     samples: u8,
 }
 
 impl Stall {
-    /// Starts from counters whose history is unknown.
+    /// Starts tracking a server from its current counters, without assuming a stall.
     pub(crate) fn new(last: Connections) -> Self {
         Self { last, ..Self::default() }
     }
 
-    /// Records a sample. Returns true if the server has a backlog that [`Self::confirm`] should examine.
+    /// Records a sample. Returns true if the server keeps gaining active connections while none end, a possible stall
+    /// that [`Self::confirm`] should examine.
     pub(crate) fn observe(&mut self, seen: Connections) -> bool {
         if seen.inactive > self.last.inactive || seen.active < self.last.active {
             *self = Self::new(self.last);
@@ -46,8 +49,8 @@ impl Stall {
         self.samples >= MIN_SAMPLES
     }
 
-    /// Returns true if the backlog justifies a fast probe. `half_open` is the number of the server's recent half-open connections,
-    /// or `None` if the connection table was too large to read.
+    /// Returns true if the possibly stalled connections justify a fast probe. `half_open` is the number of the server's
+    /// recent half-open connections, or `None` if the connection table was too large to read.
     pub(crate) fn confirm(&mut self, half_open: Option<u32>) -> bool {
         match half_open {
             Some(count) if count < self.backlog => {
@@ -62,7 +65,8 @@ impl Stall {
         }
     }
 
-    /// The active count is roughly Poisson distributed, so its variance equals its level.
+    /// Returns true if the rise in active connections is too large to be random. Their count is roughly Poisson
+    /// distributed, so its variance equals its level.
     fn is_significant(&self) -> bool {
         let variance = u64::from(self.last.active - self.backlog);
         u64::from(self.backlog).pow(2)

@@ -23,7 +23,7 @@ pub(crate) struct Announcer {
     wanted: BTreeSet<IpAddr>,
     /// VIPs that have a quorum but still wait for check outcomes.
     awaited: Awaited,
-    /// True if a VIP has finished waiting.
+    /// True if all checks that some VIP waited for have had an outcome.
     complete: bool,
 }
 
@@ -135,7 +135,8 @@ impl Announcer {
         added
     }
 
-    /// Returns the VIPs that are neither announced nor waiting. A VIP that another program removed need not wait again.
+    /// Returns the VIPs that are neither announced nor waiting for checks. A VIP that another program removed need not
+    /// wait again.
     pub(crate) fn new_among(&self, vips: &BTreeSet<IpAddr>) -> BTreeSet<IpAddr> {
         vips.iter().filter(|vip| !self.has(vip) && !self.awaited.contains_key(vip)).copied().collect()
     }
@@ -145,12 +146,12 @@ impl Announcer {
         self.found.contains_key(vip) || self.wanted.contains(vip)
     }
 
-    /// Holds back VIPs until the given checks have an outcome.
+    /// Delays the announcement of VIPs until the given checks have an outcome.
     pub(crate) fn wait_for(&mut self, awaited: Awaited) {
         self.awaited.extend(awaited);
     }
 
-    /// Cancels all waits, because a reload renumbers the checks.
+    /// Forgets which checks the unannounced VIPs wait for, because a reload renumbers the checks.
     pub(crate) fn cancel_waits(&mut self) {
         self.awaited.clear();
     }
@@ -167,12 +168,12 @@ impl Announcer {
         }
     }
 
-    /// Returns true if a VIP has finished waiting and can be announced with the next table update.
+    /// Returns true if a VIP's checks have all had an outcome, so it can be announced with the next table update.
     pub(crate) fn is_complete(&self) -> bool {
         self.complete
     }
 
-    /// Returns and clears the flag of [`Self::is_complete`].
+    /// Returns true if a VIP has become ready to be announced since the last call.
     pub(crate) fn take_complete(&mut self) -> bool {
         std::mem::take(&mut self.complete)
     }

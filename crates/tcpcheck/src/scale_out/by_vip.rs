@@ -137,7 +137,7 @@ mod tests {
         Table { services: keys.iter().map(|key| (*key, entry())).collect() }
     }
 
-    /// Returns the placement of node .1, which holds VIP .101 and has VIP .102 only on `lo`.
+    /// Returns the addresses of node .1, which holds VIP .101 and has VIP .102 only on `lo`.
     fn local_vips() -> LocalVips {
         let set = |last: &[u8]| last.iter().map(|n| IpAddr::from([10, 0, 0, *n])).collect();
         LocalVips { own: set(&[1, 101, 102]), held: set(&[1, 101]), moving: BTreeMap::new() }

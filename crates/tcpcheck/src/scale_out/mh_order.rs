@@ -25,12 +25,13 @@ fn misplaced(listed: &[Endpoint]) -> Vec<Endpoint> {
     sorted.split_off(in_order)
 }
 
-/// Returns true if a service's scheduler depends on the order and last weights of its servers.
+/// Returns true if a service's scheduler depends on the order of its servers and on their last non-zero weights.
 fn is_hashed(table: &Table, key: &ServiceKey) -> bool {
     table.services.get(key).is_some_and(|entry| entry.service.is_consistent())
 }
 
-/// Rewrites the operations that turn `now` into `want`, so that they also produce the right order and last weights.
+/// Rewrites the operations that turn `now` into `want`, so that the servers of `mh` services end up in address order,
+/// with the same last non-zero weights as on other directors.
 ///
 /// Inserting a server removes and re-adds those after it, one at a time. Their connections continue.
 pub(crate) fn order_for_mh(

@@ -9,7 +9,8 @@ use lvs_core::runtime::config::addresses;
 use lvs_core::sys::netlink::ipvs::Client;
 use lvs_core::sys::sysctl::{self, Key};
 
-/// Returns true if vrrpd may temporarily set weights to 0 during a handover between such nodes.
+/// Returns true if vrrpd may temporarily set weights to 0 during a failover between directors that are also real
+/// servers.
 pub(crate) fn handover_may_zero_weights(config: &Config) -> bool {
     let daemon = config.global.sync_daemon.as_ref();
     daemon.is_some_and(|daemon| !daemon.follows_instance() || is_backup_only()) && has_both_roles(config)

@@ -14,8 +14,8 @@ pub(crate) struct Debounce {
 }
 
 impl Debounce {
-    /// Returns when the next write is due if there are changes, which may be in the past. The write never comes after the next
-    /// resync, which would mistake unwritten changes for manual edits.
+    /// Returns when pending changes should be written to the table, which may be in the past. The write never comes
+    /// after the next resync, which would mistake unwritten changes for manual edits.
     pub(crate) fn due(&self, has_changes: bool, resync: Option<Time>) -> Option<Time> {
         let due = self.last_write + INTERVAL;
         has_changes.then(|| resync.map_or(due, |resync| due.min(resync)))

@@ -23,7 +23,8 @@ pub(crate) struct Reconciler<I> {
     idle_weights: Option<IdleWeights>,
     /// Services that were deleted or flushed since the last read. Their next state does not count as a manual edit.
     cleared: BTreeSet<ServiceKey>,
-    /// True if the last resync found servers that another program had set to weight 0, and deferred its decision.
+    /// True if the last resync found servers that another program had set to weight 0, and left it to the next resync
+    /// to decide whether that is a manual edit.
     is_decision_deferred: bool,
     /// True if the kernel silently replaces other tunnel types with IPIP, as Linux before 5.3 does.
     has_only_ipip: bool,
@@ -76,7 +77,8 @@ impl<I: Ipvs> Reconciler<I> {
         }
     }
 
-    /// Makes later writes produce the same `mh` table as on other directors.
+    /// Sets the configured weights of the servers that have weight 0, so that later writes produce the same `mh` table
+    /// as on other directors.
     pub(crate) fn set_idle_weights(&mut self, idle_weights: IdleWeights) {
         self.idle_weights = Some(idle_weights);
     }
@@ -127,7 +129,8 @@ impl<I: Ipvs> Reconciler<I> {
         now.is_some_and(|server| server.forward == IPIP)
     }
 
-    /// Returns true if the last resync deferred its decision on a weight of 0, so that another should follow soon.
+    /// Returns true if another resync should follow soon, to decide whether a weight of 0 that the last one found is a
+    /// manual edit.
     pub(crate) fn is_decision_deferred(&self) -> bool {
         self.is_decision_deferred
     }

@@ -87,7 +87,8 @@ impl KernelTable {
         }
     }
 
-    /// Makes later writes produce the same `mh` table as on other directors.
+    /// Sets the configured weights of the servers that have weight 0, so that later writes produce the same `mh` table
+    /// as on other directors.
     pub(crate) fn set_idle_weights(&mut self, idle_weights: IdleWeights) {
         self.reconciler.set_idle_weights(idle_weights);
     }

@@ -15,7 +15,7 @@ pub enum DnsError {
         "'{0}' is not a valid domain name: each label needs 1 to 63 characters, and the name at most 253"
     )]
     InvalidName(String),
-    /// The server returned this response code for this name.
+    /// The server returned an error. Holds the response code as text, and the queried name.
     #[error("{0} for {1}")]
     ResponseCode(String, String),
 }

@@ -19,7 +19,7 @@ use crate::checks::outcome::{Outcome, Reason};
 /// All UDP and DNS requests in flight.
 #[derive(Default)]
 pub(crate) struct DatagramRequests {
-    /// Closed sockets leave `None`, so that the other indexes stay valid.
+    /// The sockets by index. A closed socket leaves `None`, so that the other indexes stay valid.
     sockets: Vec<Option<RequestSocket>>,
 }
 

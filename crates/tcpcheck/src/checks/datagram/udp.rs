@@ -27,7 +27,7 @@ pub struct Reply {
 /// Why the reply to a UDP_CHECK fails.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ReplyError {
-    /// The reply's length is outside the given minimum and maximum.
+    /// The reply is too short or too long. Holds the actual, minimum and maximum length in bytes.
     #[error("an answer of {0} bytes, not {1} to {2}")]
     Length(usize, usize, usize),
     /// The byte at this position, counted from 1, has this unexpected value.

@@ -68,7 +68,7 @@ impl Fetch {
         }
     }
 
-    /// Returns the connection of the current page, or `None` while its response is being searched.
+    /// Returns the connection of the current page, or `None` while the regex search of its response is running.
     pub(crate) fn connection(&self) -> Option<&Connection> {
         match &self.phase {
             Phase::Transfer(connection) => Some(connection),

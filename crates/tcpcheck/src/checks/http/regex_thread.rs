@@ -41,7 +41,8 @@ impl Drop for OverdueGuard {
 pub(super) struct Search {
     work: Background<Result<(), HttpError>>,
     overdue: Overdue,
-    /// Shared with the thread, so a guard stored here lives until the thread has finished.
+    /// Holds the guard that counts this search as overdue. It is shared with the search thread, so the guard lives
+    /// until that thread has finished.
     guard: Arc<Mutex<Option<OverdueGuard>>>,
 }
 

@@ -13,7 +13,8 @@ use lvs_core::sys::tls::{Context, Identity, Stream};
 
 use lvs_core::conf::Config;
 
-/// Initialized when the first SSL_GET is configured, so other configurations do not load OpenSSL and no attempt waits for it.
+/// The TLS settings without a client certificate. They are initialized when the first SSL_GET is configured, so other
+/// configurations do not load OpenSSL and no attempt waits for it.
 static ANONYMOUS: LazyLock<Tls> = LazyLock::new(|| Tls::new(None));
 
 /// TLS client settings. As in keepalived, server certificates are not verified.

@@ -38,7 +38,7 @@ pub(crate) struct FrameProbes {
     arp_waiters: ArpWaiters,
     /// The configured VIPs, which must not be used as source addresses.
     vips: BTreeSet<IpAddr>,
-    /// Real servers that frames cannot reach. Each is logged once.
+    /// Real servers that cannot be reached directly by MAC address. Each is logged once.
     unreachable_by_frame: HashSet<IpAddr>,
 }
 
@@ -46,7 +46,7 @@ pub(crate) struct FrameProbes {
 #[derive(Clone, Copy)]
 struct Route {
     channel: usize,
-    /// `None` if the interface has only VIPs. The check then needs `bindto`.
+    /// The source address, or `None` if the interface has only VIPs. The check then needs `bindto`.
     source: Option<IpAddr>,
 }
 
@@ -73,7 +73,8 @@ pub(crate) fn permitted() -> anyhow::Result<()> {
 }
 
 impl FrameProbes {
-    /// Sets the configured VIPs. A real server also holds them, so it would deliver a response to a VIP locally.
+    /// Sets the configured VIPs, which must not be used as source addresses. A real server also holds them, so it would
+    /// deliver its response to itself.
     pub(crate) fn set_vips(&mut self, vips: BTreeSet<IpAddr>) {
         self.vips = vips;
         self.routes.clear();

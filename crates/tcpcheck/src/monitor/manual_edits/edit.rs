@@ -118,7 +118,8 @@ pub(crate) fn configured_weight(config: &Config, id: ServerId) -> u32 {
     *config.virtual_servers[id.vs as usize].real_servers[id.rs as usize].weight
 }
 
-/// Returns true if an edit was undone while the daemon was stopped. An empty service was flushed, which undoes nothing.
+/// Returns true if a manual edit was undone while the daemon was stopped. A service that is missing or has no servers
+/// counts as flushed, and its edits stay in effect.
 pub(crate) fn is_undone(
     op: &Op,
     weight: Option<u32>,

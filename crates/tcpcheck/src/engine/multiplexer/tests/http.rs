@@ -48,7 +48,8 @@ fn all_pages_must_pass_in_order() {
     assert_eq!(get(closed), Outcome::Fail(Reason::Refused));
 }
 
-/// Percona's clustercheck under xinetd behaves like this. Data that the client sends after the close causes a reset.
+/// Percona's clustercheck under xinetd responds and closes without reading the request. Data that the client sends
+/// after the close causes a reset.
 #[test]
 fn response_before_request_is_accepted() {
     let page = "HTTP/1.1 200 OK\r\nContent-Length: 8\r\n\r\nsynced.\n";
