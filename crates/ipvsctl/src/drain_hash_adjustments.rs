@@ -10,14 +10,15 @@ use lvs_core::ipvs::scheduler::Hashing;
 use lvs_core::ipvs::table::{Server, Service, ServiceFlags, ServiceKey};
 use serde::{Deserialize, Serialize};
 
-/// What drains have changed in a service, besides the weights of the drained servers.
+/// The changes that keep an `sh` or `mh` service's other clients on their servers during a drain: the scheduler's
+/// fallback flag and raised weights.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Adjustments {
     pub added_fallback: bool,
     borrowers: Vec<Borrower>,
 }
 
-/// A server whose weight includes weight of a drained neighbor.
+/// A server of an `sh` service whose weight was raised to take over hash buckets from an adjacent, drained server.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct Borrower {
     endpoint: Endpoint,
@@ -33,14 +34,15 @@ pub(crate) struct Listing<'a> {
 }
 
 impl Adjustments {
-    /// Returns a server's weight without the borrowed part. A weight that was edited since then is the server's own.
+    /// Returns a server's weight from before a drain raised it, or `weight` if it was not raised or was edited since.
     pub(crate) fn own_weight(&self, endpoint: Endpoint, weight: u32) -> u32 {
         let borrower = self.borrowers.iter().find(|b| b.endpoint == endpoint && b.raised_weight == weight);
         borrower.map_or(weight, |b| b.own_weight)
     }
 
-    /// Returns the operations that carry out `changes` (edits and deletions of servers) without moving other clients, and the
-    /// adjustments that are then in effect. `before_drain` gives the saved weight of each server that is drained afterwards.
+    /// Returns the operations that apply `changes` (edits and deletions of servers) without rehashing the clients of
+    /// other servers, and the adjustments that are then in effect. `before_drain` returns the saved weight of each
+    /// server that is drained after the changes.
     pub(crate) fn plan(
         &self,
         listing: &Listing<'_>,

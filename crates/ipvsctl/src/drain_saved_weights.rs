@@ -70,7 +70,7 @@ impl SavedWeights {
         Lock::take(&self.0.with_extension("lock"))
     }
 
-    /// Reads what drains have changed in a service, besides the weights of the drained servers.
+    /// Reads the fallback flag and the raised weights that drains have set in an `sh` or `mh` service.
     pub(crate) fn adjustments(&self, key: &ServiceKey) -> io::Result<Adjustments> {
         match file::read_state(self.adjustments_path(key)) {
             Ok(bytes) => Ok(serde_json::from_slice(&bytes)?),
@@ -79,7 +79,7 @@ impl SavedWeights {
         }
     }
 
-    /// Records the adjustments of a service. A service without any has no file.
+    /// Saves the changes that drains have made to an `sh` or `mh` service. A service without any has no file.
     pub(crate) fn set_adjustments(&self, key: &ServiceKey, adjustments: &Adjustments) -> io::Result<()> {
         let path = self.adjustments_path(key);
         if *adjustments != Adjustments::default() {
@@ -146,7 +146,7 @@ pub(crate) struct SavedWeight {
     pub weight: u32,
     /// The server's total connection counter.
     connections: u64,
-    /// The rule that sets its weight to 0, which also records its other settings.
+    /// The ipvsadm rule that sets the server's weight to 0, which also records the server's other settings.
     rule: String,
 }
 

@@ -1,6 +1,6 @@
 //! Splits a rule line into arguments as ipvsadm does, including its buffer limits.
 
-/// ipvsadm ignores its own name, so that a line may be a whole command.
+/// The token that is ignored in rule lines, as in ipvsadm, so that a line may be a whole shell command.
 const NAME: &str = "ipvsadm";
 /// The size of ipvsadm's argument buffer.
 pub(crate) const MAX_WORD_BYTES: usize = 4096;

@@ -9,7 +9,7 @@ const CODE_TOO_LARGE: &str = "too-large";
 /// The code of a finding that would only repeat the message of [`unrecognized_format`].
 const CODE_NOTHING_HERE: &str = "nothing-here";
 
-/// The number of characters quoted from the first line.
+/// The maximum number of characters that an error message quotes from a file's first line.
 const MAX_QUOTED_CHARS: usize = 40;
 
 /// The format of an input file.
@@ -19,7 +19,7 @@ pub(crate) enum InputFormat {
     Keepalived,
     /// The JSON of `list --json`.
     Json,
-    /// Rule lines.
+    /// Rules in ipvsadm syntax, one per line, as `-S` prints them.
     Rules,
 }
 

@@ -69,7 +69,7 @@ pub(crate) fn read(file: &str) -> Result<Content, Failure> {
 enum Strictness {
     /// Errors that affect the table.
     Table,
-    /// Errors that affect the table, and any skipped part.
+    /// Errors that affect the table, and any part of the file that the parser skipped.
     Prune,
     /// Errors of any kind.
     All,

@@ -19,7 +19,7 @@ pub(crate) struct PruneArgs {
     pub(super) allow_empty: bool,
 }
 
-/// Turns warnings about skipped parts into errors: with --prune the services in them would be deleted.
+/// Turns warnings about skipped parts of a keepalived.conf into errors, because `--prune` would delete their services.
 pub(super) fn skipped_is_error(findings: &mut [Diag], outline: &Outline) {
     let skipped = |d: &Diag| {
         let at_top = d.at.as_ref().is_some_and(|e| outline.skipped.contains(&e.place));

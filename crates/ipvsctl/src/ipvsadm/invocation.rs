@@ -29,7 +29,7 @@ impl Invocation {
 
     /// Flushes the output, prints any error and returns the exit status.
     ///
-    /// The session is leaked on purpose: the process exits next, which frees memory faster.
+    /// `self` is leaked on purpose: the process exits next, which frees memory faster.
     pub(crate) fn finish(self, result: Result<u8, ExitError>) -> u8 {
         let mut invocation = ManuallyDrop::new(self);
         let written = invocation.out.finish();

@@ -47,7 +47,7 @@ fn command(word: &str) -> Option<CommandKind> {
     }
 }
 
-/// Returns the options that `command` accepts, or all commands if there is none yet.
+/// Returns the options that `command` accepts, or the command options (such as `-A`) if `command` is `None`.
 fn names(command: Option<CommandKind>) -> Vec<Candidate> {
     let fits = |o: &&OptionInfo| match command {
         Some(command) => o.is_valid_with(command),

@@ -15,7 +15,7 @@ pub(crate) enum ProgramName {
 }
 
 impl ProgramName {
-    /// Returns the persona for `argv[0]`.
+    /// Returns the variant that matches the file name in `argv[0]`.
     pub(crate) fn of(name: &str) -> Self {
         match Path::new(name).file_name().and_then(|n| n.to_str()) {
             Some("ipvsadm") => Self::Ipvsadm,

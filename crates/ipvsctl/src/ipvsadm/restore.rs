@@ -30,7 +30,7 @@ use crate::rule_tokenizer::{MAX_WORD_BYTES, is_comment, words, words_with_c_limi
 const READ_BYTES: usize = 16 * 1024;
 /// The maximum number of additions that are buffered and reordered for a fast load.
 const MAX_PENDING_ADDITIONS: usize = 1 << 17;
-/// ipvsctl's status if any line failed.
+/// The exit status of `ipvsctl -R` if any input line failed.
 const SOME_FAILED: u8 = 1;
 
 /// Executes a command that does not change the table.
@@ -81,7 +81,7 @@ struct Restore {
     /// The unsent operations. They are either all additions (`adds`) or all other changes.
     pending: RestoreQueue,
     adds: bool,
-    /// The status of the last line, which is ipvsadm's exit status.
+    /// The exit status of the most recent input line. `ipvsadm -R` exits with that of the last line.
     last_status: u8,
     failures: usize,
     /// Lines that could not be parsed.

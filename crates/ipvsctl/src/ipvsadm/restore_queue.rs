@@ -4,7 +4,7 @@ use lvs_core::ipvs::load::Ops;
 use lvs_core::ipvs::op_list::OpList;
 use lvs_core::ipvs::plan::Op;
 
-/// Operations with the numbers of their lines.
+/// The IPVS operations that `-R` has not sent yet, with their line numbers in the input.
 #[derive(Default)]
 pub(super) struct RestoreQueue {
     ops: OpList,
@@ -17,7 +17,7 @@ impl RestoreQueue {
         Self { ops: OpList::with_capacity(rules), jumps: Vec::new() }
     }
 
-    /// Appends the operation of a line.
+    /// Appends an operation that was read from input line number `line`.
     pub(super) fn push(&mut self, op: Op, line: usize) {
         let index = self.ops.count();
         if self.jumps.last().is_none_or(|(first, first_line)| first_line + (index - first) != line) {

@@ -198,8 +198,8 @@ fn finish(client: &mut Client, saved: &SavedWeights, drain: &Drain, remove: bool
     Ok(0)
 }
 
-/// Applies `changes` to the services of `targets`, together with the adjustments that keep other clients in place. Returns notes
-/// and warnings about the resulting state.
+/// Applies `changes` to the services of `targets`, with the `sh` and `mh` adjustments that keep the clients of other
+/// servers from being rehashed. Returns notes and warnings about the resulting state.
 pub(super) fn change(
     client: &mut Client,
     saved: &SavedWeights,

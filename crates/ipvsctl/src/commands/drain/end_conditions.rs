@@ -21,13 +21,13 @@ pub(super) struct Limits {
 /// The state of a drain.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Status {
-    /// These connections remain.
+    /// The drain is still in progress. Holds the remaining connections.
     Waiting(RemainingConnections),
-    /// The drain is complete. Only ignored connections remain.
+    /// The drain is complete. Holds the inactive connections that `--skip-inactive` ignored.
     Drained(RemainingConnections),
     /// The timeout expired with these connections remaining.
     TimedOut(RemainingConnections),
-    /// The listed servers were changed from outside. The count covers the other servers.
+    /// Someone else changed the listed servers during the drain. Also holds the connections of the other servers.
     Interfered(Vec<(Target, Interference)>, RemainingConnections),
 }
 

@@ -18,7 +18,7 @@ pub(super) enum ResumeAction {
     NotDrained(u32),
     /// The server has weight 0, but no weight was saved.
     Unknown,
-    /// This weight was saved, but the server has been replaced or edited since.
+    /// The server has been replaced or edited since it was drained. Holds the saved weight.
     Replaced(u32),
 }
 

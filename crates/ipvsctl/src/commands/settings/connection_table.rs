@@ -9,7 +9,7 @@ use super::host_state::Host;
 const MAX_CONNECTIONS_PER_BUCKET: i64 = 4;
 /// The largest `conn_tab_bits` that every kernel accepts. Older ones fall back to 12 when given more.
 const PORTABLE_TABLE_BITS: i32 = 20;
-/// The most that is advised for a resizable table, which only allocates what it uses.
+/// The largest `conn_tab_bits` that is advised for a resizable connection table, which only allocates what it uses.
 const RESIZABLE_TABLE_BITS: i32 = 24;
 const DEFAULT_LOAD_FACTOR: i32 = -4;
 

@@ -26,11 +26,11 @@ pub(super) enum Severity {
 /// What `--fix` and `--persist` may do with a setting.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Target {
-    /// `--fix` writes the advised value. `--persist` stores the current one if `persist` is true.
+    /// A sysctl. `--fix` writes the advised value, and `--persist` stores the current one if `persist` is true.
     Sysctl { key: Key, persist: bool },
     /// An option of the `ip_vs` module, which `--fix --persist` stores for the next time it is loaded.
     ModuleOption,
-    /// Only the administrator can change it safely.
+    /// A setting that only the administrator can change safely.
     Manual,
 }
 

@@ -7,7 +7,8 @@ use lvs_core::runtime::firewall::{ConnectionState, Dropped, Inbound, Ruleset};
 use super::entry::{Entry, Severity};
 use super::host_state::NatInterface;
 
-/// Every service is evaluated against every rule, and hosts such as Kubernetes nodes have many thousands of both.
+/// The limit on services times firewall rules. Every service is evaluated against every rule, and hosts such as
+/// Kubernetes nodes have many thousands of both.
 const MAX_RULE_EVALUATIONS: usize = 2_000_000;
 
 /// A virtual service with an address and a port.
@@ -33,7 +34,8 @@ impl Service<'_> {
     }
 }
 
-/// Checks the services of `table`. `rules` is `None` if they cannot be listed; `keeps_conntrack` is `net.ipv4.vs.conntrack`.
+/// Checks whether the firewall drops traffic of the services in `table`. `rules` is `None` if the firewall rules cannot
+/// be listed. `keeps_conntrack` is true if `net.ipv4.vs.conntrack` is on.
 pub(super) fn check(
     table: &Table,
     rules: Option<&Ruleset>,
@@ -105,8 +107,8 @@ fn service_ports(blocked: &[(Service<'_>, Dropped<'_>)]) -> Entry {
     entry.problem(Severity::Error, &meaning, fix)
 }
 
-/// Connection tracking sees a whole connection only with NAT, and only if IPVS keeps its entries. Otherwise a client's FIN
-/// or RST is invalid.
+/// Reports a firewall rule that drops clients' FIN and RST packets as INVALID. Connection tracking sees a whole
+/// connection only with NAT and `net.ipv4.vs.conntrack`, and otherwise considers these packets invalid.
 fn invalid_packets(rules: &Ruleset, open: &[Service<'_>], keeps_conntrack: bool) -> Option<Entry> {
     let is_tracked = |service: &Service<'_>| {
         keeps_conntrack && service.entry.servers.values().all(|server| server.forward == Forward::Masq)
@@ -126,7 +128,8 @@ fn invalid_packets(rules: &Ruleset, open: &[Service<'_>], keeps_conntrack: bool)
     Some(entry.problem(Severity::Warning, &meaning, service.accept_command(drop)))
 }
 
-/// Without `net.ipv4.vs.conntrack` the client's SYN leaves no entry behind, so the reply is invalid.
+/// Reports a firewall rule that drops the replies of NAT real servers. Without `net.ipv4.vs.conntrack`, the client's
+/// SYN leaves no conntrack entry, so the reply is INVALID.
 fn nat_replies(rules: &Ruleset, interface: &NatInterface) -> Option<Entry> {
     const TCP: u8 = 6;
     let reply = Inbound::new(interface.name.as_str(), interface.family, TCP)

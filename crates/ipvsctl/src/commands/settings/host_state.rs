@@ -26,22 +26,22 @@ pub(super) struct Host {
     pub is_built_in: bool,
     /// `conn_lfactor`, which only kernels with a resizable table have.
     pub load_factor: Option<i32>,
-    /// `conn_max`.
+    /// The IPVS connection limit `conn_max`, if the kernel has it.
     pub connection_limit: Option<i32>,
     pub schedule_icmp: Option<i32>,
     /// `nf_conntrack_count` and `nf_conntrack_max`.
     pub conntrack: Option<(i32, i32)>,
-    /// `net.ipv4.vs.conntrack`.
+    /// True if `net.ipv4.vs.conntrack` is on, so that IPVS keeps the conntrack entries of its connections.
     pub keeps_conntrack: bool,
     pub neighbours: Vec<Neighbours>,
     pub nat_interfaces: Vec<NatInterface>,
 }
 
-/// A neighbour table and what the real servers need of it.
+/// The usage and limits of the kernel's ARP or IPv6 neighbour table.
 #[derive(Clone, Debug)]
 pub(super) struct Neighbours {
     pub family: Family,
-    /// Real servers on directly connected networks.
+    /// The number of real servers on directly connected networks.
     pub servers: i32,
     pub entries: i32,
     pub soft_limit: i32,
@@ -90,7 +90,8 @@ fn saturate(number: impl TryInto<i32>) -> i32 {
     number.try_into().unwrap_or(i32::MAX)
 }
 
-/// Linux 7.2 has a total. Older kernels only count per real server, which misses connections of removed servers.
+/// Returns the number of IPVS connections. Linux 7.2 reports a total. On older kernels the counts of the real servers
+/// are summed, which misses connections of removed servers.
 fn connections(snapshot: &Snapshot) -> i32 {
     let status = file::read_to_string("/proc/net/ip_vs_status").unwrap_or_default();
     let total = status.lines().find_map(|line| line.strip_prefix("Conns:")?.trim().parse().ok());

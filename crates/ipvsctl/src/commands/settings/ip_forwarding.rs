@@ -6,6 +6,8 @@ use lvs_core::sys::sysctl::Key;
 use super::entry::{Entry, Severity};
 use super::host_state::NatInterface;
 
+/// Checks that IP forwarding is enabled for the replies of NAT real servers.
+///
 /// `--fix` enables forwarding only on the real servers' interface, so that the host does not start to route between its
 /// other networks. IPv6 has only a global switch, which also stops the host from accepting router advertisements.
 pub(super) fn forwarding(interface: &NatInterface) -> Entry {

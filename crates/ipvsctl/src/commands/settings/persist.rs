@@ -13,7 +13,8 @@ const SYSCTL_FILE: &str = "/etc/sysctl.d/90-lvs-director.conf";
 const MODULES_FILE: &str = "/etc/modules-load.d/lvs-director.conf";
 const MODPROBE_FILE: &str = "/etc/modprobe.d/lvs-director.conf";
 
-/// Stores the current sysctls and, with `fix`, the advised module option, whose entry then names the remaining step.
+/// Writes the boot files for the current sysctls and, with `fix`, for the advised `ip_vs` module option. That option's
+/// entry is updated to say that a reboot or module reload is needed.
 pub(super) fn write(entries: &mut [Entry], fix: bool) -> Result<(), Failure> {
     let previous = config::text(Path::new(SYSCTL_FILE)).unwrap_or_default();
     write_file(MODULES_FILE, "ip_vs\n")?;
@@ -26,8 +27,8 @@ pub(super) fn write(entries: &mut [Entry], fix: bool) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Keeps the previous lines of other keys. Which keys are checked depends on the table, and a run while the table is
-/// empty must not remove what its services need after the next boot.
+/// Returns the new contents of the sysctl.d file, keeping the lines of `previous` that set other keys. The checked keys
+/// depend on the IPVS table, so a run with an empty table must not remove what the services need after the next boot.
 fn sysctl_lines(entries: &[Entry], previous: &str) -> String {
     let stored: Vec<_> =
         entries.iter().filter(|entry| matches!(entry.target, Target::Sysctl { persist: true, .. })).collect();

@@ -48,7 +48,7 @@ const SCREEN_COLUMNS: [(Column, &str, usize); 8] = [
 const DROP_ORDER: [Column; 7] = [Persistent, Packets, BytesOut, BytesIn, Inactive, Weight, Connections];
 
 const TITLE: &str = "Service / real server";
-/// The minimum name width with `--once`, which fills 79 columns. `SCREEN_NAME_WIDTH` is that of the live display.
+/// The minimum width of the name column with `--once`, which makes a row 79 characters wide.
 const NAME_WIDTH: usize = 28;
 const SCREEN_NAME_WIDTH: usize = 26;
 

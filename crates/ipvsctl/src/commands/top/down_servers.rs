@@ -19,7 +19,8 @@ const MIN_QUERY_INTERVAL: Duration = Duration::from_secs(1);
 /// The pause after a query as a multiple of its duration. It bounds the load on a daemon with a large configuration,
 /// and the time for which a hung daemon freezes the display.
 const PAUSE_FACTOR: u32 = 20;
-/// The limit on failed servers of virtual server groups per daemon, each of which needs its own request.
+/// The maximum number of requests per daemon to find the services of failed servers in a `virtual_server_group`.
+/// Each such server needs its own request.
 const MAX_GROUP_REQUESTS: usize = 64;
 
 /// The real servers that fail their health checks, by service.
@@ -114,7 +115,7 @@ fn service_key(name: &str) -> Option<ServiceKey> {
     Some(ServiceKey::Addr { protocol, vip: vip.parse().ok()? })
 }
 
-/// Parses a `-d` rule line of a `places` response.
+/// Parses a delete-server rule (`-d`) from tcpcheck's response to `places`, which lists the services of a real server.
 fn deleted_server(line: &str) -> Option<(ServiceKey, Endpoint)> {
     match rule::parse(line.split(' '), &NoNames) {
         Ok(Command::Op(Op::DelServer(key, server))) => Some((key, server)),

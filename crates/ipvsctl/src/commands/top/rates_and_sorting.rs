@@ -61,7 +61,7 @@ pub(super) struct Row {
     pub server: bool,
     /// True for a real server that is down and therefore not in the table.
     pub down: bool,
-    /// `TCP 192.168.15.111:443` or `192.168.15.109:443`.
+    /// The name of the service or real server, such as `TCP 192.168.15.111:443` or `192.168.15.109:443`.
     pub name: String,
     /// The weight; for a service, the sum of its servers' weights.
     pub weight: u64,

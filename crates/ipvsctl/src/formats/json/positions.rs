@@ -9,7 +9,7 @@ type Position = (usize, usize);
 /// The position of each service and of its servers, in document order.
 pub(crate) struct Positions(Vec<(Position, Vec<Position>)>);
 
-/// Raw values are slices of the input, so their addresses give their offsets.
+/// The unparsed services of a JSON document. Each is a slice of the input, so its address gives its offset.
 #[derive(Deserialize)]
 struct Services<'t> {
     #[serde(borrow)]
