@@ -8,7 +8,7 @@ use crate::host::step::Step;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum Severity {
-    /// The VIP leaks, or its clients are not served.
+    /// The real server exposes the VIP through ARP, or the VIP's clients are not served.
     Error,
     /// The setup may be intended, or is harmful only in some networks.
     Warning,

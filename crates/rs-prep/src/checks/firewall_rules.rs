@@ -65,7 +65,7 @@ fn nat_rule(vip: &str, rule: &str) -> Finding {
     }
 }
 
-/// Returns `FAMILY TABLE CHAIN handle N` for an nftables rule in the format of `Rules`.
+/// Returns `FAMILY TABLE CHAIN handle N` for an nftables rule that starts with those three and ends in `# handle N`.
 fn handle(rule: &str) -> String {
     let place: Vec<_> = rule.split_whitespace().take(3).map(word).collect();
     let number = rule.rsplit("# handle ").next().unwrap_or_default();

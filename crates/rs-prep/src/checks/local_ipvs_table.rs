@@ -27,7 +27,8 @@ enum Interference {
     Refused,
 }
 
-/// IPVS processes a packet before local sockets do, even if another director has already scheduled it.
+/// Reports local IPVS services and settings that interfere with VIP traffic. IPVS processes a packet before local
+/// sockets do, even if another director has already scheduled it.
 pub(super) fn findings(host: &HostState, expected: &Expected, observed: &Observed) -> Vec<Finding> {
     let has_backup_only = host.backup_only.is_some_and(|value| value != 0);
     if has_backup_only && always_syncs(expected, observed) {
@@ -61,8 +62,8 @@ pub(super) fn findings(host: &HostState, expected: &Expected, observed: &Observe
     found.collect()
 }
 
-/// Returns true if the backup sync daemon runs in every state. Without a configuration, this is assumed if both sync
-/// daemons run.
+/// Returns true if the backup sync daemon runs in every VRRP state. Without a configuration, this is assumed if both
+/// sync daemons run.
 fn always_syncs(expected: &Expected, observed: &Observed) -> bool {
     let both_run =
         [DaemonRole::Master, DaemonRole::Backup].iter().all(|role| observed.sync_daemons.contains(role));

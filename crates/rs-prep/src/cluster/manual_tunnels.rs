@@ -116,8 +116,8 @@ impl TunnelVip {
         commands
     }
 
-    /// Explains why `up --config` skips this VIP, and lists the setup commands. `vip` may differ from `self.vip` if
-    /// another real server address of this host receives it through a tunnel that `up` configures.
+    /// Returns a message that explains why `up --config` skips this VIP and lists the setup commands. `vip` may have
+    /// another forwarding method than `self.vip` if it also reaches this host through a tunnel that `up` configures.
     pub(crate) fn rejection(self, vip: Vip, has_port: bool) -> String {
         let option = if vip == Vip::tunnel(vip.addr) { "--tunnel " } else { "" };
         let consequence = match self.is_optional {

@@ -47,9 +47,9 @@ pub(crate) struct Role {
 /// When a director receives synchronized connections from its peer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum SyncMode {
-    /// Only as backup: `lvs_sync_daemon` names a VRRP instance.
+    /// Only in the VRRP backup state, because `lvs_sync_daemon` names a VRRP instance.
     AsBackup,
-    /// In every state: `lvs_sync_daemon` names no VRRP instance.
+    /// In every VRRP state, because `lvs_sync_daemon` names no VRRP instance.
     Always,
 }
 

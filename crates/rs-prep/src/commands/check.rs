@@ -159,8 +159,8 @@ fn desired_state(dir: &Path, args: &Args, file: Option<&Path>, host: &HostState)
     Ok(expected)
 }
 
-/// Recomputes the expected state after the host may have changed. Without a file or VIP argument, it depends on the
-/// host.
+/// Recomputes the desired state after the host may have changed. Without a configuration file or VIP argument, the
+/// desired state is derived from the host's addresses.
 fn refresh_desired_state(dir: &Path, args: &Args, expected: &Expected, host: &HostState) -> Result<Expected> {
     let is_from_config = expected.named && args.which.vips.is_empty();
     if is_from_config { Ok(expected.clone()) } else { desired_state(dir, args, None, host) }

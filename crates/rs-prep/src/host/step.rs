@@ -35,7 +35,7 @@ pub(crate) enum Step {
     AddAddress(Placement),
     /// Remove an address.
     RemoveAddress { prefix: Prefix, device: String },
-    /// Add the host route that `route -n` shows.
+    /// Add a host route to the VIP in the main routing table.
     AddRoute { addr: IpAddr, device: String },
     /// Remove a host route.
     RemoveRoute { addr: IpAddr, device: String },

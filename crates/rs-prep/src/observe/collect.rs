@@ -27,7 +27,7 @@ pub(crate) struct Observed {
     pub rules: Option<Rules>,
     /// The results of route lookups for VIP traffic.
     pub routing: PacketRoutes,
-    /// Which reply gateways are directors.
+    /// The result of checking whether the gateways that carry replies to clients are directors.
     pub routers: Gateways,
     /// The next hop of replies for each NAT real server address.
     pub nat_replies: Vec<nat_reply_path::ReplyPath>,

@@ -14,16 +14,16 @@ use crate::cluster::vip::Vip;
 use crate::host::HostState;
 use crate::host::kernel::{Kernel, RouteLookup};
 
-/// The first hop of replies to distant clients.
+/// The gateway through which a NAT real server replies to clients on remote networks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum NextHop {
     /// There is no route, or it has no gateway.
     Missing,
-    /// An address that moves with the VIP, or a director on this host.
+    /// The gateway is an address that fails over with the VIP, or this host is itself a director.
     Floating,
-    /// A fixed address of the director that holds the VIP now.
+    /// The gateway is a fixed address of the director that currently holds the VIP.
     Director(IpAddr),
-    /// A host that does not hold the VIP.
+    /// The gateway is a host that does not hold the VIP.
     Other(IpAddr),
     Unknown(IpAddr),
 }
@@ -36,7 +36,7 @@ pub(crate) struct ReplyPath {
 }
 
 impl ReplyPath {
-    /// Returns the line for `not_checked` if the gateway could not be identified.
+    /// Returns a message for the list of skipped checks if it is unknown whether the gateway is the director.
     pub(crate) fn not_checked(&self) -> Option<String> {
         let NextHop::Unknown(gateway) = self.next_hop else { return None };
         Some(format!(

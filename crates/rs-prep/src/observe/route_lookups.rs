@@ -15,7 +15,7 @@ use crate::host::{HostState, Nic, Route};
 /// Sample Internet addresses from several registries, so that at least one is likely to use the default route.
 const DISTANT_IPV4: [[u8; 4]; 4] = [[23, 0, 0, 1], [81, 0, 0, 1], [133, 0, 0, 1], [200, 0, 0, 1]];
 const DISTANT_IPV6: [u16; 4] = [0x2600, 0x2a00, 0x2400, 0x2800];
-/// Shorter prefixes count as default routes, because VPNs install two /1 routes instead of one.
+/// Routes with a prefix shorter than this count as default routes, because VPNs install two /1 routes instead of a /0.
 const MIN_NETWORK_PREFIX: u8 = 4;
 /// Maximum number of route lookups. A host with a full BGP table has too many routes to test each.
 const MAX_LOOKUPS: usize = 1024;
@@ -23,7 +23,7 @@ const MAX_LOOKUPS: usize = 1024;
 /// The results of the route lookups for VIP traffic.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct PacketRoutes {
-    /// Interfaces on which the reverse path filter drops clients of a network.
+    /// The client networks whose packets the reverse path filter drops, each with the receiving interface.
     pub filtered: Vec<FilteredClients>,
     /// The routes that replies to distant clients take.
     pub replies: Vec<ReplyRoute>,

@@ -66,7 +66,7 @@ pub(crate) const PATHS: [&str; 7] = [
 pub(crate) const UNIT_SYMLINK: &str = "etc/systemd/system/multi-user.target.wants/rs-prep.service";
 
 impl Format {
-    /// Returns the path of the format's main file, which lists the VIPs except for `sysctl.d`.
+    /// Returns the path of the format's main file. That file lists the VIPs, except in the `sysctl.d` format.
     pub(crate) fn path(self) -> &'static str {
         let [networkd, ifupdown, netplan, manager, unit, _, settings] = PATHS;
         match self {

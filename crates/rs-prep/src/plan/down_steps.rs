@@ -20,7 +20,7 @@ pub(crate) struct Down {
     pub notices: Vec<String>,
 }
 
-/// Plans the removal of `vips`. The original settings are restored with the last IPv4 VIP.
+/// Plans the removal of `vips`. The original sysctls are restored when the last IPv4 VIP is removed.
 ///
 /// `now` returns the current value of a sysctl, or `None` if its interface no longer exists.
 pub(crate) fn down(

@@ -8,7 +8,8 @@ use crate::cluster::vip::Vip;
 use crate::host::step::Step;
 use crate::host::{Address, HostState};
 
-/// The saved state of one network namespace. It is written before any change, so it covers every change after a crash.
+/// The record of what rs-prep changed in one network namespace, so that `down` can undo it. It is written before each
+/// change, so it is complete even after a crash.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct SavedState {

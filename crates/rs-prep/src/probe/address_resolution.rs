@@ -16,7 +16,7 @@ use crate::probe::survey::Survey;
 use crate::probe::syn_direct_routing::source;
 
 impl Survey {
-    /// Creates a survey with only local information. `table` is this host's IPVS table.
+    /// Creates the probe results for `vip`, with only local information so far. `table` is this host's IPVS table.
     pub(crate) fn of(vip: IpAddr, wire: &PacketSocket, host: &HostState, table: &Table) -> Result<Self> {
         let (device, known) = (wire.device.clone(), neighbours(vip)?);
         let held_here = host.answers_for(vip);
@@ -74,8 +74,9 @@ pub(crate) fn resolve(
     Ok(())
 }
 
-/// Builds a normal request for the VIP, because proxy ARP and `arp_filter` ignore ARP probes. Real servers get probes
-/// instead: one that had cached this host would send no request of its own, and so would not reveal its sender address.
+/// Builds the ARP request or neighbor solicitation for the VIP, with a sender address if a suitable one exists, because
+/// proxy ARP and `arp_filter` ignore ARP probes. Real servers are resolved with ARP probes instead: a server that had
+/// cached this host's address would send no request of its own, and so would not reveal which sender address it uses.
 fn vip_request(own: Mac, host: &HostState, survey: &Survey) -> Vec<u8> {
     match source(host, survey, survey.vip) {
         Some(from) if !survey.served.contains(&from) => ethernet::request(own, from, survey.vip),

@@ -9,7 +9,7 @@ use crate::cluster::vip;
 use crate::finding::Finding;
 use crate::probe::survey::{PortResult, PortState, Server, Survey};
 
-/// Returns the findings of a survey, with ARP leaks first.
+/// Returns the problems that the responses to a VIP's probes indicate, with ARP leaks first.
 pub(crate) fn evaluate(survey: &Survey) -> Vec<Finding> {
     let mut found = leaks(survey);
     found.extend(holders(survey));

@@ -19,7 +19,7 @@ pub(crate) struct Survey {
     pub served: Vec<IpAddr>,
     /// The MAC addresses that answered for the VIP, in order of arrival.
     pub answers: Vec<Mac>,
-    /// The MAC addresses that used the VIP as the sender of a request.
+    /// The MAC addresses that used the VIP as the sender address of an ARP request or neighbor solicitation.
     pub announcers: Vec<Mac>,
     /// The responders that also send VRRP advertisements for the VIP.
     pub masters: Vec<Mac>,

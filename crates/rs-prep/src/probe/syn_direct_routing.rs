@@ -117,8 +117,8 @@ fn handle_response(
     Ok(())
 }
 
-/// Returns true if the response came from another host with the VIP, to which this server forwarded the SYN. A master
-/// may forward it. An unknown MAC address may be the server's second bond port or its gateway.
+/// Returns true if `server` forwarded the SYN to another host with the VIP, which responded. A VRRP master is exempt,
+/// since it may forward. So is an unknown MAC address, which may be the server's second bond port or its gateway.
 fn is_from_other_host(survey: &Survey, server: &Server, from: IpAddr, mac: Mac) -> bool {
     let has_vip =
         survey.answers.contains(&mac) || survey.servers.iter().any(|other| other.macs.contains(&mac));

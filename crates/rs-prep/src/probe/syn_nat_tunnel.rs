@@ -42,11 +42,11 @@ pub(crate) struct RoutedServer {
 enum Method {
     Nat,
     Tunnel,
-    /// UDP, SCTP, every port, GUE, GRE or mixed address families.
+    /// The server cannot be probed: it uses UDP, SCTP, the wildcard port, GUE, GRE or mixed address families.
     Unsupported,
 }
 
-/// The responses of one server. `None` means that the SYN was not sent.
+/// The responses of one NAT or tunnel real server to the SYN probes. A field is `None` if its SYN was not sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub(crate) struct RoutedResult {
     #[serde(flatten)]
@@ -172,7 +172,8 @@ pub(crate) fn probe(
     Ok(results)
 }
 
-/// NAT replies go to the master. With conntrack the director may apply SNAT, which needs no gateway on the server.
+/// Returns true if NAT real servers must route their replies through this host: it holds `vip`, and
+/// `net.ipv4.vs.conntrack` is off. With conntrack the director may apply SNAT, which needs no gateway on the server.
 fn expects_nat_replies(host: &HostState, vip: IpAddr) -> bool {
     let may_snat = matches!(sysctl::read(&Key::path("net/ipv4/vs/conntrack")), Ok(Some(value)) if value != 0);
     host.addresses_of(vip).next().is_some() && !may_snat

@@ -91,7 +91,8 @@ fn routers_with_excluded_vip(config: &Config, vip: IpAddr) -> Vec<(u8, Family)> 
     excludes.map(|instance| (*instance.vrid, *instance.family)).collect()
 }
 
-/// Returns true if a VRRPv2 or VRRPv3 advertisement lists `vip` or comes from one of the `unlisted` virtual routers.
+/// Returns true if a VRRPv2 or VRRPv3 advertisement lists `vip`, or has a VRID and family in `unlisted`. Those are the
+/// virtual routers that hold `vip` without advertising it (`virtual_ipaddress_excluded`).
 fn advertises_vip(advertisement: &[u8], family: Family, vip: IpAddr, unlisted: &[(u8, Family)]) -> bool {
     let [_, number, _, count, _, _, _, _, addresses @ ..] = advertisement else { return false };
     let lists =
