@@ -17,17 +17,17 @@ use crate::config_summary::ConfigSummary;
 use crate::evidence::{CheckStatus, Evidence, Failure, Findings, Outcome, Table, VrrpStatus};
 use crate::subprocess::Job;
 
-/// Commands that have not finished by then are reported as unknown, so that the whole run takes less than 5 seconds.
+/// The time limit for all subprocesses, which keeps a run under 5 seconds. Unfinished checks are reported as unknown.
 const TIME_LIMIT: Duration = Duration::from_millis(4700);
-/// How long the other commands are held back for a daemon to name its configuration file.
+/// How long to wait for a daemon's status, which names its configuration file, before starting the other commands.
 const CONFIG_LOOKUP_TIMEOUT: Duration = Duration::from_secs(1);
-/// The latest start of the second VRRP sample.
+/// The maximum delay from the start of the run to the second `vrrpd status` call.
 const MAX_SAMPLE_DELAY: Duration = Duration::from_millis(3500);
 const PROBE_TIMEOUT: &str = "500ms";
-/// Each probe is a process of its own.
+/// The maximum number of `rs-prep probe` commands, each of which is a separate process.
 const MAX_PROBES: usize = 64;
 
-/// Gathers the evidence.
+/// Reads the configuration and runs the status, check and probe commands that apply to this host.
 ///
 /// # Errors
 /// `file` was given and cannot be read.

@@ -18,6 +18,8 @@ struct Node<'a> {
     setup: &'a ConfigSummary,
 }
 
+/// Compares the reports of several directors and returns the problems that would break a failover.
+///
 /// # Errors
 /// A report is not a director's, lacks the configuration, or was given twice.
 pub(crate) fn compare(reports: &[Report]) -> Result<Report> {
@@ -78,7 +80,7 @@ fn counterpart<'a>(instance: &Instance, node: Node<'a>) -> Option<&'a Instance> 
         .or_else(|| candidates().find(|other| other.name == instance.name))
 }
 
-/// Reports what `one` has and `other` lacks.
+/// Reports the parts of the configuration, such as VRRP instances, that director `one` has and `other` lacks.
 fn missing(one: Node<'_>, other: Node<'_>, found: &mut Problems) {
     let mut add = |code, subject: &str, what: &str| {
         found.add(
@@ -131,7 +133,7 @@ fn missing(one: Node<'_>, other: Node<'_>, found: &mut Problems) {
     }
 }
 
-/// Reports what both have, but with different values.
+/// Reports the settings that both directors have, but with different values.
 fn differences(a: Node<'_>, b: Node<'_>, found: &mut Problems) {
     let mut check = |code, subject: &str, ours: &Keywords, theirs: &Keywords| {
         for (keyword, value) in ours {

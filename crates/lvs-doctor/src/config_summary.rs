@@ -16,7 +16,7 @@ pub(crate) type Keywords = BTreeMap<String, String>;
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct ConfigSummary {
     pub instances: Vec<Instance>,
-    /// By [`service_name`].
+    /// The virtual services, keyed by [`service_name`].
     pub services: BTreeMap<String, Service>,
     /// The options of `lvs_sync_daemon`.
     pub sync: Option<Keywords>,
@@ -38,7 +38,7 @@ pub(crate) struct Instance {
 pub(crate) struct Service {
     pub vip: Option<IpAddr>,
     pub keywords: Keywords,
-    /// By address and port.
+    /// The real servers, keyed by address and port.
     pub servers: BTreeMap<String, Server>,
 }
 

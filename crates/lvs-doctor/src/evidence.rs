@@ -48,7 +48,7 @@ pub(crate) struct Evidence {
     pub failures: Vec<Failure>,
 }
 
-/// `vrrpd status`.
+/// The JSON output of `vrrpd status`.
 #[derive(Clone, Debug, Deserialize)]
 pub(crate) struct VrrpStatus {
     pub instances: Vec<Instance>,
@@ -57,7 +57,7 @@ pub(crate) struct VrrpStatus {
     pub daemon: Daemon,
 }
 
-/// The fields that both daemons report.
+/// The status fields that both vrrpd and tcpcheck report.
 #[derive(Clone, Debug, Deserialize)]
 pub(crate) struct Daemon {
     pub config: Option<LoadedConfig>,
@@ -137,7 +137,7 @@ pub(crate) struct Transition {
     pub cause: String,
 }
 
-/// `tcpcheck status`.
+/// The JSON output of `tcpcheck status`.
 #[derive(Debug, Deserialize)]
 pub(crate) struct CheckStatus {
     pub services: Vec<CheckedService>,
@@ -172,7 +172,7 @@ pub(crate) struct Reason {
     pub reason: Option<String>,
 }
 
-/// `ipvsctl list`.
+/// The JSON output of `ipvsctl list`.
 #[derive(Debug, Default, Deserialize)]
 pub(crate) struct Table {
     pub daemons: Vec<serde::de::IgnoredAny>,
@@ -199,7 +199,7 @@ pub(crate) struct TableServer {
     pub inactive_connections: u64,
 }
 
-/// An element of `ipvsctl settings`.
+/// One kernel setting or firewall check in the JSON output of `ipvsctl settings`.
 #[derive(Debug, Deserialize)]
 pub(crate) struct Setting {
     pub name: String,
@@ -210,7 +210,7 @@ pub(crate) struct Setting {
     pub fix: Option<String>,
 }
 
-/// A line of `tcpcheck check`.
+/// One finding in the JSON output of `tcpcheck check`.
 #[derive(Debug, Deserialize)]
 pub(crate) struct ConfigFinding {
     pub code: String,
@@ -221,7 +221,7 @@ pub(crate) struct ConfigFinding {
     pub help: Option<String>,
 }
 
-/// `rs-prep check` and `rs-prep probe`.
+/// The JSON output of `rs-prep check` or `rs-prep probe`.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
 pub(crate) struct Findings {

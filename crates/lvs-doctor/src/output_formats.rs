@@ -7,7 +7,7 @@ use lvs_core::text::{plain, pluralize};
 
 use crate::report::{Problem, Report, Severity, Status};
 
-/// Limits that keep the text on one screen. The JSON has everything.
+/// The maximum number of problems in the text output, so that it fits on one screen. The JSON output has all of them.
 const MAX_PROBLEMS: usize = 5;
 const MAX_LINES: usize = 3;
 

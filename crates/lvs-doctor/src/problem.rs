@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-/// Ordered worst first.
+/// The severity of a problem. The variants are ordered worst first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum Severity {

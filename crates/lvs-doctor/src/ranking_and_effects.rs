@@ -65,7 +65,7 @@ const EFFECTS: &[(&str, &str)] = &[
     ("service-differs drain-differs", "a failover changes which real servers clients reach"),
 ];
 
-/// Symptoms and the findings that can explain them. Such a finding becomes as severe as the symptom.
+/// Pairs of problem codes: symptoms and their possible causes. A cause is raised to the severity of its symptom.
 const CAUSES: &[(&str, &str)] = &[
     ("daemon-stopped", "config-invalid no-interface"),
     (

@@ -69,7 +69,8 @@ impl<T: DeserializeOwned> Job<T> {
         self.finish_lines(deadline)?.pop().ok_or(empty)
     }
 
-    /// Ignores the exit status, which is also nonzero when a command has found a problem.
+    /// Parses the JSON values in `stdout`. The exit status is ignored, because a command also exits with a nonzero
+    /// status when it finds a problem.
     fn parse(&self, stdout: &str, stderr: &str) -> Outcome<Vec<T>> {
         if let Some(error) = stderr.lines().last().filter(|_| stdout.trim().is_empty()) {
             return Err(Failure::new(&self.name, error.to_owned()));

@@ -9,7 +9,8 @@ use super::{
 use crate::evidence::Evidence;
 use crate::report::{Director, Problems, Report};
 
-/// `max_release` is how long a released instance counts as planned maintenance.
+/// Builds this host's report from the collected data. A VRRP instance that an administrator has released counts as
+/// planned maintenance for up to `max_release`.
 pub(crate) fn diagnose(evidence: &Evidence, max_release: Duration) -> Report {
     let mut found = Problems::default();
     for failure in &evidence.failures {

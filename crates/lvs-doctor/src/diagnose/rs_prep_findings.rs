@@ -30,9 +30,9 @@ pub(super) fn add_finding(finding: &Finding, found: &mut Problems) {
     found.add(severity, &finding.code, &finding.subject, &finding.sentence, &steps.join("; "));
 }
 
-/// What the directors already know about the real servers.
+/// The state of the real servers, according to tcpcheck and the problems found so far.
 struct Servers {
-    /// Those that tcpcheck may send clients to; `None` without tcpcheck.
+    /// The real servers that tcpcheck lists and that are not drained. `None` if tcpcheck's status is unavailable.
     in_rotation: Option<Vec<Endpoint>>,
     down: Vec<Endpoint>,
 }

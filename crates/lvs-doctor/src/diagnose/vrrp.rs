@@ -21,14 +21,14 @@ impl Instance {
     }
 }
 
-/// Returns each instance with its earlier sample.
+/// Returns the current and the earlier status of each VRRP instance. Without an earlier one, both are the same.
 fn samples(evidence: &Evidence) -> impl Iterator<Item = (&Instance, &Instance)> {
     let earlier = evidence.vrrp_before.iter().flat_map(|status| &status.instances);
     let instances = evidence.vrrp.iter().flat_map(|status| &status.instances);
     instances.map(move |now| (now, earlier.clone().find(|before| before.name == now.name).unwrap_or(now)))
 }
 
-/// Returns true if a VIP moved while the evidence was collected, so that probes may have seen two holders or none.
+/// Returns true if a VIP moved during this run, so that probes may have found it on two hosts or on none.
 pub(super) fn is_failing_over(evidence: &Evidence) -> bool {
     samples(evidence).any(|(now, before)| now.state != before.state || now.state == "LEAVING")
 }
