@@ -109,7 +109,8 @@ impl<S: ConfigSource> Daemon<S> {
         Response::Done(format!("{} {what}", name.as_deref().unwrap_or("every instance")))
     }
 
-    /// Releases or resumes the named instance, or the host. The intent is saved first, so a successful command survives a restart.
+    /// Releases the named instance, or the whole host, for maintenance, or resumes it. The state file is written first,
+    /// so a successful command survives a restart.
     fn set_released(&mut self, name: Option<&str>, released: bool, now: Time) -> Result<(), SaveError> {
         let specs = configured_specs(&self.instances);
         let mut maintenance = self.maintenance.clone();
@@ -123,7 +124,7 @@ impl<S: ConfigSource> Daemon<S> {
         Ok(())
     }
 
-    /// Derives the released instances again after `event`, which is "start" or "reload".
+    /// Recomputes which instances are released for maintenance after `event`, which is "start" or "reload".
     pub(super) fn restore_maintenance(&mut self, event: &str, now: Time) {
         let specs = configured_specs(&self.instances);
         self.maintenance.follow_config(&specs);

@@ -182,7 +182,7 @@ impl<S: ConfigSource> Daemon<S> {
         }
     }
 
-    /// Returns the next deadline that takes precedence over steps on the host.
+    /// Returns when the next timer of any router or subsystem is due. Queued host changes pause at that time.
     pub(super) fn deadline(&self) -> Option<Time> {
         earliest([self.router_deadline(), self.tick_deadline()])
     }
@@ -225,7 +225,7 @@ impl<S: ConfigSource> Daemon<S> {
         }
     }
 
-    /// Runs the expired timers of everything except the routers and the steps on the host.
+    /// Runs the expired timers of all subsystems. Router timers and queued host changes are handled separately.
     fn tick(&mut self, now: Time) {
         self.tick_network(now);
         if self.handover.deadline().is_some_and(|due| due <= now) {

@@ -132,7 +132,8 @@ impl<S: ConfigSource> Daemon<S> {
         }
     }
 
-    /// The only place where split-brain detection affects the election.
+    /// Passes the results of split-brain detection to the routers. This is the only place where it affects the
+    /// election.
     fn apply_split_brain(&mut self, effects: Vec<(usize, Effect)>, now: Time) {
         for (at, effect) in effects {
             match effect {

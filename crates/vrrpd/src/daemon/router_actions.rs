@@ -26,7 +26,8 @@ const MAX_IPV6_READY_WAIT: Duration = Duration::from_millis(50);
 struct RouterSnapshot {
     state: State,
     transmits: bool,
-    /// The inputs of the sync group besides the state: election won, master accepted, and the fault bits.
+    /// What the sync group depends on besides the state: whether the router has won its election, whether it follows a
+    /// master, and its fault bits.
     for_group: (bool, bool, u32),
 }
 
@@ -109,7 +110,7 @@ impl<S: ConfigSource> Daemon<S> {
         }
     }
 
-    /// Sends advertisements at once, and queues slower actions as steps on the host.
+    /// Performs a router's action. Advertisements are sent at once, and slower changes to the host are queued.
     fn perform(&mut self, at: usize, action: Action, now: Time) {
         let instance = &mut self.instances[at];
         match action {
@@ -171,7 +172,7 @@ impl<S: ConfigSource> Daemon<S> {
         }
     }
 
-    /// Queues an advertisement behind the pending steps on the host.
+    /// Queues an advertisement behind the instance's pending host changes.
     fn defer_advert(&mut self, at: usize, priority: u8, now: Time) {
         let Instance { work, spec, .. } = &mut self.instances[at];
         work.advertise(priority, now, spec.params.advert_interval);

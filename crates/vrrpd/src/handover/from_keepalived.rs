@@ -52,7 +52,8 @@ impl KeepalivedHandover {
         Ok(Self { servers, pending, instances: addresses(specs), reply_mute, rtnl })
     }
 
-    /// Sends all connections to the next master and returns their number. `is_last` adds the final notice.
+    /// Sends all connections to the next master and returns their number. With `is_last`, a notice follows that this
+    /// host has removed the VIPs.
     ///
     /// # Errors
     /// Fails if the connections cannot be read or sent.

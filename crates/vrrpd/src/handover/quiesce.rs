@@ -142,7 +142,8 @@ pub(super) struct ConnReuseModeGuard {
 const FIN_WAIT: i32 = 2;
 
 impl ConnReuseModeGuard {
-    /// Sets the bit. Returns `None` if it is already set or the kernel lacks the sysctl.
+    /// Sets the `FIN_WAIT` bit of `conn_reuse_mode`. Returns `None` if it is already set or the kernel lacks the
+    /// sysctl.
     ///
     /// # Errors
     /// Fails if the sysctl cannot be read or written.

@@ -8,7 +8,8 @@ use crate::host::desired_state::{DesiredState, Presence};
 use crate::host::snapshot::HostSnapshot;
 use crate::host::vmac;
 
-/// The addresses and VMACs that vrrpd has created or adopted for one owner. It removes nothing else.
+/// The addresses and VMACs that vrrpd has created or adopted for one instance or for the static configuration. vrrpd
+/// removes no others.
 #[derive(Clone, Debug, Default)]
 pub struct Owned {
     /// The owned addresses. One that someone else deleted stays listed.
@@ -24,11 +25,11 @@ pub enum Operation {
     CreateVmacs,
     /// Add the addresses to the `no_accept` filter.
     Filter,
-    /// Add an address.
+    /// Add the desired address with this index.
     AddAddress(usize),
-    /// Remove an address, unless another owner needs it.
+    /// Remove an address, unless another instance or the static configuration needs it.
     RemoveAddress(AddressId),
-    /// Remove a VMAC, unless another owner needs it.
+    /// Remove a VMAC, unless another instance needs it.
     RemoveVmac(Vmac),
 }
 

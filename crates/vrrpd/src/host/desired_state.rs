@@ -11,19 +11,20 @@ use crate::protocol::params::OWNER;
 /// Whether the addresses, routes and rules of an instance belong on the host.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Presence {
-    /// They must not be on the host.
+    /// The addresses, routes and rules must not be on the host.
     #[default]
     Absent,
-    /// They are absent, but a takeover is near. The state file lists them already, so that the takeover need not write it.
+    /// The addresses, routes and rules are absent, but a takeover is near. The state file lists them already, so that
+    /// the takeover need not write it.
     Imminent,
-    /// They must be on the host, and missing ones are added.
+    /// The addresses, routes and rules must be on the host, and missing ones are added.
     Present,
-    /// Another router is taking over. Existing ones stay for a moment, and nothing is added.
+    /// Another router is taking over. Existing addresses, routes and rules stay for a moment, and nothing is added.
     Lingering,
 }
 
 impl Presence {
-    /// Derives the presence from the state of the router.
+    /// Returns whether the instance's addresses, routes and rules belong on the host in its current state.
     pub fn of(instance: &Instance) -> Self {
         match &instance.router {
             router if router.may_transmit() => Self::Present,
@@ -46,7 +47,7 @@ pub struct DesiredState {
     pub name: String,
     /// The name of the instance's VRID lock. Empty for the static configuration.
     pub claim: String,
-    /// Applies to `addresses` and `ip_lines`, which are empty while it is [`Presence::Absent`].
+    /// Whether `addresses` and `ip_lines` belong on the host. Both are empty while this is [`Presence::Absent`].
     pub presence: Presence,
     /// Addresses, in the order of the configuration.
     pub addresses: Vec<Vip>,
@@ -54,7 +55,7 @@ pub struct DesiredState {
     pub ip_lines: Vec<IpLine>,
     /// The VMAC interfaces, which exist in every state.
     pub vmacs: Vec<Vmac>,
-    /// Settings of interfaces that vrrpd did not create.
+    /// The required sysctls of interfaces that vrrpd did not create.
     pub sysctls: BTreeSet<Requirement>,
     /// An address that exists already becomes ours. True for VIPs, which must be on the master only. False for static addresses
     /// and for an address owner (priority 255), where an existing address belongs to the host.

@@ -169,14 +169,15 @@ impl GarpSender {
         }
     }
 
-    /// Queues a request. It observes both the configured interval and the [rate limit](super::arp_rate_limit).
+    /// Queues an ARP request or neighbor solicitation. It observes both the configured interval and the [rate
+    /// limit](super::arp_rate_limit).
     pub fn request(&mut self, host: &HostSnapshot, request: Request, now: Time) {
         let family = Family::of(request.target);
         let (scope, interval) = self.scope(host, request.link, family);
         self.queue(scope, family, interval, now).requests.push(request);
     }
 
-    /// Returns true if a request for `target` has not been sent yet.
+    /// Returns true if an ARP request or neighbor solicitation for `target` is still queued.
     pub fn is_requesting(&self, link: u32, target: IpAddr) -> bool {
         self.queues.iter().any(|queue| queue.requests.contains(link, target))
     }

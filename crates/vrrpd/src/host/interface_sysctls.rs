@@ -14,7 +14,7 @@ use crate::host::snapshot::HostSnapshot;
 /// interface. A later change is the administrator's and stays.
 const ENFORCE_PERIOD: Duration = Duration::from_secs(5);
 
-/// A setting that an instance needs.
+/// An interface sysctl that an instance needs, with its acceptable values.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Requirement {
     key: Key,
@@ -23,12 +23,12 @@ pub struct Requirement {
 }
 
 impl Requirement {
-    /// The interface below a VMAC must not answer ARP requests for the VMAC's addresses.
+    /// Requires `arp_ignore` on the parent of a VMAC, which must not answer ARP requests for the VMAC's addresses.
     pub fn arp_ignore(interface: &str) -> Self {
         Self { key: Key::conf(Family::Inet, interface, "arp_ignore"), accepted: &[1, 2, 8] }
     }
 
-    /// The `promote_secondaries` keyword.
+    /// Requires the `promote_secondaries` sysctl on an interface, for the configuration keyword of that name.
     pub fn promote_secondaries(interface: &str) -> Self {
         Self { key: Key::conf(Family::Inet, interface, "promote_secondaries"), accepted: &[1] }
     }
@@ -58,7 +58,7 @@ impl ChangedSysctl {
 #[derive(Default)]
 pub struct Sysctls {
     changed: Vec<ChangedSysctl>,
-    /// The list has shrunk since the last [`Sysctls::apply`].
+    /// True if `changed` has shrunk since the last [`Sysctls::apply`].
     has_shrunk: bool,
 }
 

@@ -18,25 +18,25 @@ pub(super) struct Owner {
     /// The desired addresses that could not be added.
     pub(super) failures: BTreeMap<AddressId, HostError>,
     pub(super) vmac_error: Option<HostError>,
-    /// The remaining operations of the current pass.
+    /// The operations that remain of the running reconciliation, which brings the host to the `desired` state.
     pub(super) pass: Option<VecDeque<Operation>>,
-    /// What was done since the last pass ended.
+    /// What has changed since the last reconciliation finished.
     pub(super) outcome: Outcome,
-    /// When the next pass starts, or the current one was due.
+    /// When the next reconciliation starts, or the running one was due.
     pub(super) due: Option<Time>,
-    /// No pass has finished since `desired` changed.
+    /// No reconciliation has finished since `desired` changed.
     pub(super) is_changed: bool,
-    /// The host may have changed since the current pass was planned.
+    /// The host may have changed since the running reconciliation was planned.
     pub(super) is_outdated: bool,
     /// The state file lists everything in `desired`.
     pub(super) is_recorded: bool,
-    /// The next pass also verifies the sysctls of the VMACs.
+    /// The next reconciliation also verifies the sysctls of the VMACs.
     pub(super) checks_vmac_settings: bool,
-    /// The instance is gone. The owner is dropped once it owns nothing.
+    /// The instance is gone. This record is dropped once its addresses and VMACs have been removed.
     pub(super) is_removed: bool,
-    /// True if the owner's VMACs may transmit.
+    /// True if the instance's VMACs may transmit.
     pub(super) transmits: bool,
-    /// The request to the route worker that applies the last change of its routes and rules.
+    /// The number of the route worker request that applies the last change to the desired routes and rules.
     pub(super) route_request: u64,
     pub(super) repairs: RepairLimit,
 }
@@ -52,7 +52,7 @@ pub(super) struct Outcome {
 }
 
 impl Owner {
-    /// Replaces the desired state and abandons the current pass.
+    /// Replaces the desired state and discards the operations planned for the old one.
     pub(super) fn set_desired(&mut self, new: DesiredState) {
         let old = std::mem::replace(&mut self.desired, new);
         let new = &self.desired;
@@ -68,7 +68,8 @@ impl Owner {
         (self.pass, self.is_changed) = (None, true);
     }
 
-    /// Returns the next operation of the current pass, or of a new one. `None` ends the pass.
+    /// Returns the next operation towards the desired state, planning the operations first if necessary. Returns `None`
+    /// when all planned operations are done.
     pub(super) fn next_operation(&mut self, host: &HostSnapshot) -> Option<Operation> {
         if self.pass.is_none() {
             let pass = plan(&self.desired, &self.owned, host);
@@ -86,12 +87,12 @@ impl Owner {
         self.pass.as_mut()?.pop_front()
     }
 
-    /// Returns true once the owner's addresses are set, which its routes may depend on.
+    /// Returns true once the desired addresses are set, which the routes may depend on.
     pub(super) fn is_ready_for_routes(&self) -> bool {
         self.desired.presence == Presence::Present && !self.is_changed
     }
 
-    /// Returns true if the kernel rejects a tracked address or the VMAC that it belongs on.
+    /// Returns true if the kernel rejects an address without `no_track`, or the VMAC that it belongs on.
     pub(super) fn has_rejected_address(&self) -> bool {
         let vmac_rejected = self.vmac_error.as_ref().is_some_and(HostError::is_rejection);
         let mut rejected = self.failures.iter().filter(|(_, error)| vmac_rejected || error.is_rejection());

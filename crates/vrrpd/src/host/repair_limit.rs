@@ -10,7 +10,7 @@ const REPAIR_BURST: u32 = 20;
 
 const REPAIR_INTERVAL: Duration = Duration::from_secs(1);
 
-/// A token bucket for repairs.
+/// A token bucket that limits how often vrrpd restores addresses and VMACs that another program removes.
 #[derive(Default)]
 pub(super) struct RepairLimit {
     /// When the bucket is full again.

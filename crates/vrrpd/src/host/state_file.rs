@@ -59,11 +59,12 @@ pub struct Record {
     pub lines: Vec<String>,
 }
 
-/// The maintenance intent as it is stored.
+/// The stored form of what the operator has released for maintenance.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct SavedIntent {
-    /// The names of the released instances. The first release reads and writes only this.
+    /// The names of the instances released for maintenance. The first version of vrrpd reads and writes only this
+    /// field.
     released: Vec<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     maintenance: Option<Maintenance>,
@@ -79,14 +80,15 @@ impl From<(&Maintenance, &[&Spec])> for SavedIntent {
 }
 
 impl SavedIntent {
-    /// Returns the stored intent.
+    /// Returns what the operator has released for maintenance.
     pub fn maintenance(&self) -> Maintenance {
         self.maintenance.clone().unwrap_or_else(|| Maintenance::from_names(&self.released))
     }
 }
 
 impl SavedState {
-    /// Builds the contents from records by claim, dropping duplicates and empty records.
+    /// Builds the contents from records keyed by VRID lock name, dropping duplicates and empty records. The empty name
+    /// stands for the static configuration.
     pub fn from_records(records: BTreeMap<&str, Record>) -> Self {
         let mut state = Self::default();
         for (claim, mut record) in records.into_iter().filter(|(_, record)| record.len() > 0) {
@@ -122,7 +124,7 @@ pub struct SaveError {
 /// Writes the state file, and limits the time spent on that.
 pub struct StateFile {
     run_dir: RunDir,
-    /// Included in every write.
+    /// What the operator has released for maintenance. It is included in every write.
     pub(super) intent: SavedIntent,
     written: SavedState,
     has_failed: bool,
@@ -155,7 +157,8 @@ impl StateFile {
         self.is_stale.then_some(self.next_write)
     }
 
-    /// Writes `state` with the current intent, if that differs from the file. `started` is when the caller began to collect it.
+    /// Writes `state` with the current maintenance state, if that differs from the file. `started` is when the caller
+    /// began to collect `state`.
     ///
     /// # Errors
     /// The file is unchanged. Only the first failure in a row is logged.
@@ -182,7 +185,8 @@ impl StateFile {
         result.map(|()| self.written = state)
     }
 
-    /// Takes the lock again and requests a write if someone deleted the files.
+    /// Takes the daemon's lock again if someone deleted the lock file, and requests a write if the state file is
+    /// missing.
     pub fn restore(&mut self) {
         if let Err(e) = self.run_dir.renew() {
             log::error!("the lock of this daemon was deleted, and cannot be taken again: {e}");
@@ -193,7 +197,7 @@ impl StateFile {
     }
 }
 
-/// Returns the pause after a write. A small file that was slow to write does not cause a long one.
+/// Returns the pause after a write. A small file that was slow to write does not cause a long pause.
 fn pause_after(took: Duration, entries: usize) -> Duration {
     took.min(TIME_PER_ENTRY * u32::try_from(entries).unwrap_or(u32::MAX)) * WRITE_PAUSE_FACTOR
 }

@@ -17,7 +17,7 @@ use crate::host::snapshot::HostSnapshot;
 /// Marks the temporary receiver of a planned handover as vrrpd's. The kernel reports a receiver's TTL but does not use it.
 pub const HANDOVER_RECEIVER_TTL: u8 = 112;
 
-/// A daemon that vrrpd has started or adopted. It is part of the state file.
+/// An IPVS sync daemon that vrrpd has started or adopted. It is part of the state file.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OwnedDaemon {
     daemon: Daemon,
@@ -28,7 +28,8 @@ pub struct OwnedDaemon {
 }
 
 impl OwnedDaemon {
-    /// Returns the binding that `daemon` would get now, or `None` if its interface is missing.
+    /// Returns `daemon` with the interface index and source address that it would be bound to now, or `None` if its
+    /// interface is missing.
     fn bind(daemon: &Daemon, host: &HostSnapshot) -> Option<Self> {
         let link = host.link(&daemon.interface)?.index;
         let is_ipv4_sender =
@@ -41,7 +42,7 @@ impl OwnedDaemon {
 /// Keeps the kernel's sync daemons in the desired state.
 #[derive(Default)]
 pub struct SyncDaemons {
-    /// `None` until the instance that decides has started.
+    /// The sync daemons that should run. `None` until the instance that `lvs_sync_daemon` names has started.
     desired: Option<Vec<Daemon>>,
     owned: Vec<OwnedDaemon>,
     /// The entries of `owned` that remain once the prepared operations are applied.
@@ -180,7 +181,7 @@ pub fn is_backup_only() -> bool {
     matches!(sysctl::read(&Key::path("net/ipv4/vs/backup_only")), Ok(Some(value)) if value != 0)
 }
 
-/// Makes the kernel run exactly these daemons, without recording them.
+/// Makes the kernel run exactly these sync daemons, without recording them in the state file.
 pub fn replace_all(desired: Vec<Daemon>, host: &HostSnapshot) {
     let mut daemons = SyncDaemons::default();
     daemons.set_desired(desired);

@@ -13,7 +13,8 @@ use crate::host::snapshot::HostSnapshot;
 /// The VMACs of one host never need to exchange frames.
 const MACVLAN_MODE: MacvlanMode = MacvlanMode::Private;
 
-/// Returns the interface of an address whose instance has these VMACs. An interface that only has a VMAC's name does not count.
+/// Returns the interface that `vip` belongs on. If that is one of `vmacs`, an unrelated interface with the same name
+/// does not count.
 pub fn vip_link<'v, 'h>(
     vip: &Vip,
     vmacs: impl IntoIterator<Item = &'v Vmac>,

@@ -61,7 +61,7 @@ pub struct Instance {
     pub auth: Authenticator,
     /// Counters, known peers and recent state changes.
     pub stats: Stats,
-    /// The pending steps on the host.
+    /// The queued work on the host after a state change, such as adding VIPs and sending gratuitous ARP.
     pub work: HostWork,
     /// True if a takeover is near. The VIPs are then written to the state file early, so that the takeover does not wait.
     pub is_prepared: bool,
@@ -80,7 +80,8 @@ pub struct Instance {
 pub struct Deadlines {
     /// The next state machine timer, deferred advertisement or takeover preparation.
     pub router: Option<Time>,
-    /// The next step on the host. Steps run only when no `router` deadline of any instance is due.
+    /// When the next queued host change may run. Host changes run only when no `router` deadline of any instance is
+    /// due.
     pub host: Option<Time>,
 }
 

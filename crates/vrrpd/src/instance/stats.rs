@@ -57,7 +57,8 @@ pub struct Counters {
     pub sent_zero: u64,
 }
 
-/// The keys of the log rate limits that follow those of [`Reject::kind`].
+/// The first of the log rate limit keys that are not rejection reasons. They are numbered after those of
+/// [`Reject::kind`].
 const OTHER_VIPS: usize = Reject::KINDS.len();
 const LOWER_MASTER: usize = OTHER_VIPS + 1;
 const SEND_ERROR: usize = OTHER_VIPS + 2;

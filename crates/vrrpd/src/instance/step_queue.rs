@@ -47,7 +47,8 @@ impl Step {
     }
 }
 
-/// The pending steps of one instance on the host.
+/// The queue of work on the host that follows one instance's state changes, such as adding VIPs and sending gratuitous
+/// ARP.
 #[derive(Clone, Debug, Default)]
 pub struct HostWork {
     steps: VecDeque<Step>,
@@ -106,7 +107,8 @@ impl HostWork {
         self.advert.is_some()
     }
 
-    /// Restarts the wait of a deferred advertisement if a stall of the process lasted more than a quarter of it.
+    /// Restarts the wait of a deferred advertisement if the process was stalled for more than a quarter of the maximum
+    /// wait. `time` is the duration of the stall.
     pub fn on_stall(&mut self, time: Duration, now: Time) {
         let waits = self.advert.iter_mut().filter(|advert| time > advert.max_wait / 4);
         waits.for_each(|advert| advert.latest = now + advert.max_wait);
@@ -157,7 +159,7 @@ impl HostWork {
     }
 }
 
-/// Returns the due time and instance index of the earliest step on the host.
+/// Returns the due time and instance index of the earliest queued host change.
 pub fn next_step(all: &[Deadlines]) -> Option<(Time, usize)> {
     all.iter().enumerate().filter_map(|(at, due)| Some((due.host?, at))).min()
 }

@@ -18,11 +18,12 @@ const MAX_SENDERS: usize = 16;
 pub(super) enum AdvertOutcome {
     Accepted,
     Rejected(Reject),
-    /// It reached the interface but not the VRRP socket.
+    /// The advertisement reached the interface but not the VRRP socket.
     Dropped,
-    /// It lists an address of this instance under another VRID.
+    /// The advertisement lists an address of this instance under this other VRID.
     OtherVrid(u8),
-    /// It lists an address of this instance but went to a multicast group that the instance does not use.
+    /// The advertisement lists an address of this instance but went to this multicast group, which the instance does
+    /// not use.
     OtherGroup(IpAddr),
 }
 
@@ -32,7 +33,7 @@ struct Sender {
     mac: Option<Mac>,
     outcome: Option<AdvertOutcome>,
     last_seen: Time,
-    /// Advertisements captured since the last delivery, and the time of the last one counted.
+    /// The number of advertisements captured since one last reached the VRRP socket.
     captured: u8,
     counted_at: Time,
 }

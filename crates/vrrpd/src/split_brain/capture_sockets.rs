@@ -22,7 +22,7 @@ pub enum Observation {
     Claim {
         /// The interface index.
         link: u32,
-        /// The mapping that the message states.
+        /// The IP address and the MAC address that the message maps it to.
         claim: Claim,
         /// The message is a gratuitous ARP or an unsolicited neighbor advertisement.
         is_announcement: bool,
@@ -44,7 +44,7 @@ pub struct CapturedAdvert {
     pub payload: Vec<u8>,
 }
 
-/// The sockets that receive claims to these addresses on one interface.
+/// The sockets that receive ARP and neighbor discovery messages about a set of addresses on one interface.
 struct ClaimListeners {
     link: u32,
     addresses: BTreeSet<IpAddr>,
@@ -77,7 +77,7 @@ impl Sockets {
         Ok(Self { poll: Poll::new()?, claims: Vec::new(), captures: Vec::new() })
     }
 
-    /// Replaces the set of addresses whose claims are received, given by interface.
+    /// Sets the addresses, by interface index, about which ARP and neighbor discovery messages are received.
     pub(super) fn watch_claims(&mut self, wanted: &BTreeMap<u32, BTreeSet<IpAddr>>) {
         self.claims.retain(|c| wanted.get(&c.link) == Some(&c.addresses));
         for (link, addresses) in wanted {

@@ -16,7 +16,8 @@ use crate::config::Spec;
 const EVIDENCE_LIFETIME: Duration = Duration::from_secs(15);
 /// Time for a second master to react to copies of the advertisements, in addition to three advertisement intervals.
 const TRIAL_MARGIN: Duration = Duration::from_secs(1);
-/// Limits the copies of each advertisement. Every misconfigured real server that answers for a VIP takes one slot.
+/// Limits the MAC addresses that get a copy of each advertisement. Every misconfigured real server that answers for a
+/// VIP takes one slot.
 const MAX_DIRECT_TARGETS: usize = 64;
 
 /// What one instance knows about other hosts that answer for its addresses.
@@ -55,7 +56,8 @@ impl ConflictState {
         }
     }
 
-    /// Adds the conflict for a confirmed claim. `is_on_link` is true if the claim came from the network of the advertisements.
+    /// Adds a confirmed address conflict. `is_on_link` is true if the other host answered on the network that carries
+    /// the advertisements.
     pub(super) fn open(
         &mut self,
         claim: Claim,
@@ -101,7 +103,8 @@ impl ConflictState {
         changed
     }
 
-    /// Updates the evidence of a conflict. Returns true if the claim must come from another host.
+    /// Updates the evidence of a conflict. Returns true if the reply must come from another host, rather than from a
+    /// switch that answers on this router's behalf.
     fn diagnose(&self, conflict: &mut Conflict, spec: &Spec, now: Time) -> bool {
         let interval = spec.params.advert_interval;
         // The previous master may send one more advertisement as it steps down.
@@ -120,8 +123,8 @@ impl ConflictState {
         self.conflicts.iter().filter(|conflict| conflict.claim.mac == mac).count()
     }
 
-    /// Starts sending copies of the advertisements to the claimant, on trial if the claim is ambiguous. Returns true if it is a new
-    /// target.
+    /// Starts sending copies of the advertisements to the MAC address in `claim`, for a trial period only if the
+    /// conflict is ambiguous. Returns true if that address got no copies before.
     pub(super) fn start_repair(&mut self, claim: Claim, spec: &Spec, now: Time) -> bool {
         let is_new = self.add_direct_target(claim.mac);
         let conflict = self.conflicts.iter_mut().find(|conflict| conflict.claim == claim);
@@ -133,7 +136,8 @@ impl ConflictState {
         is_new
     }
 
-    /// Stops the copies if `claim` has outlasted its trial, which shows that they have no effect.
+    /// Stops sending copies of the advertisements to the MAC address in `claim` if the conflict has outlasted the trial
+    /// period, which shows that they have no effect.
     pub(super) fn end_failed_trial(&mut self, claim: Claim, now: Time) {
         for conflict in self.conflicts.iter_mut().filter(|conflict| conflict.claim == claim) {
             if matches!(conflict.certainty, Certainty::Ambiguous { trial_until: Some(end) } if end <= now) {
@@ -148,7 +152,8 @@ impl ConflictState {
         &self.direct_targets
     }
 
-    /// Adds a direct target, replacing the oldest one if the list is full. Returns true if it is new.
+    /// Adds a MAC address that gets a copy of each advertisement, replacing the oldest one if the list is full. Returns
+    /// true if it is new.
     fn add_direct_target(&mut self, mac: Mac) -> bool {
         if self.direct_targets.contains(&mac) {
             return false;

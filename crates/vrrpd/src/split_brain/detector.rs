@@ -196,7 +196,8 @@ impl Detector {
         self.sockets.capture_until(*link, spec.family, until);
     }
 
-    /// Evaluates the last probes and queues the next ones. Returns true if the instance has a new direct target.
+    /// Evaluates the last probes and queues the next ones. Returns true if a further MAC address now gets copies of the
+    /// advertisements.
     fn run_round(&mut self, instance: &mut Monitored<'_>, network: &mut NetworkIo, now: Time) -> bool {
         if probes::are_queued(instance, network) {
             instance.split_brain.schedule.postpone(now);
@@ -271,8 +272,9 @@ impl AsFd for Detector {
     }
 }
 
-/// Returns true if a claim concerns an address of the instance and may come from another host. Of this host's own MAC addresses,
-/// only the instance's virtual ones are shared with another master (RFC 5227, 2.4).
+/// Returns true if an ARP or neighbor discovery message concerns an address of the instance and may come from another
+/// host. Of this host's own MAC addresses, only the instance's virtual ones are shared with another master (RFC 5227,
+/// 2.4).
 fn is_competing(instance: &Monitored<'_>, link: u32, claim: Claim, network: &NetworkIo) -> bool {
     let (spec, host) = (&instance.spec, &network.host);
     let mut vips = spec.vips.iter().filter(|vip| vip.prefix.addr == claim.vip);
@@ -316,7 +318,8 @@ fn observe_advert(instance: &mut Monitored<'_>, advert: &CapturedAdvert, now: Ti
     true
 }
 
-/// Opens the conflict for a confirmed claim. Returns it unless it only repeats an ambiguous one for another address.
+/// Records a confirmed address conflict and returns it for logging. Returns `None` if it is ambiguous and the same MAC
+/// address already has a conflict for another VIP.
 fn open_conflict(
     instance: &mut Monitored<'_>,
     claim: Claim,

@@ -18,15 +18,15 @@ pub struct Conflict {
     pub claim: Claim,
     /// An IP address of that host, if one is known.
     pub host: Option<IpAddr>,
-    /// The claim came from the network that carries the advertisements.
+    /// True if the other host answered on the network that carries the advertisements.
     pub(super) is_on_link: bool,
     /// The other master and what happened to its advertisements, if any have arrived.
     pub(super) evidence: Option<(IpAddr, AdvertOutcome)>,
     pub(super) certainty: Certainty,
 }
 
-/// A reply with the router's own virtual MAC address can come from a second master, but also from a switch or access point that
-/// answers on the router's behalf.
+/// How certain it is that a reply to a probe comes from another host. A reply with the router's own virtual MAC address
+/// can come from a second master, but also from a switch or access point that answers on the router's behalf.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Certainty {
     /// The reply comes from another host.

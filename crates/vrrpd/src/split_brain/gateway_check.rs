@@ -75,7 +75,7 @@ pub(super) fn check_gateway(instance: &mut Monitored<'_>, network: &mut NetworkI
     garp.request(host, Request { link, target, frame, is_urgent: true }, now);
 }
 
-/// Ends the check if the claim is a reply from the gateway.
+/// Ends the gateway check if this ARP or neighbor discovery message is a reply from the gateway.
 pub(super) fn observe_gateway(instance: &mut Monitored<'_>, claim: Claim) {
     let gateway = &mut instance.split_brain.gateway;
     if gateway.address() == Some(claim.vip) && matches!(std::mem::take(gateway), GatewayCheck::Isolated(_)) {

@@ -38,7 +38,8 @@ impl States {
         Monitored::new(instance, self.0.entry(instance.id).or_default())
     }
 
-    /// Pairs all instances, which must be sorted by ID, and drops the state of those that no longer exist.
+    /// Pairs each instance with its split-brain state, and drops the state of instances that no longer exist.
+    /// `instances` must be sorted by ID.
     pub(super) fn pair_all<'a>(&'a mut self, instances: &'a [Instance]) -> Vec<Monitored<'a>> {
         debug_assert!(instances.is_sorted_by_key(|instance| instance.id));
         if !self.0.keys().eq(instances.iter().map(|instance| &instance.id)) {

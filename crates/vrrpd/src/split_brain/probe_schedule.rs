@@ -8,13 +8,14 @@ use lvs_core::time::Time;
 
 /// Delay from a takeover to the first probe. The previous master may still be removing its addresses.
 const FIRST_PROBE_DELAY: Duration = Duration::from_millis(1500);
-/// Probe interval while a claim is unconfirmed.
+/// Probe interval while another host has answered for a VIP, but the conflict is not confirmed yet.
 const CONFIRM_INTERVAL: Duration = Duration::from_secs(1);
-/// Probe interval while all claims are confirmed.
+/// Probe interval while all address conflicts are confirmed.
 const CONFLICT_INTERVAL: Duration = Duration::from_secs(10);
-/// Probe interval without any claim. A new master usually reveals itself earlier, by gratuitous ARP.
+/// Probe interval while no other host answers for a VIP. A new master usually reveals itself earlier, by gratuitous
+/// ARP.
 const IDLE_INTERVAL: Duration = Duration::from_secs(60);
-/// Consecutive rounds with a reply that confirm a claim.
+/// The number of consecutive probe rounds with a reply that confirm an address conflict.
 const CONFIRMATIONS: u8 = 2;
 const MAX_PROBES_PER_ROUND: usize = 16;
 const MAX_CLAIMS: usize = 64;
@@ -34,14 +35,14 @@ struct Suspect {
     /// Rises with each answered probe and falls with each unanswered one.
     score: u8,
     is_confirmed: bool,
-    /// Whether the claim was received since the last round.
+    /// True if the host has answered for the address since the last probe round.
     seen: bool,
 }
 
-/// The probe timer of one master, and the claims it has received.
+/// The probe timer of one master, and the other hosts that have answered for its VIPs.
 #[derive(Clone, Debug, Default)]
 pub(super) struct ProbeSchedule {
-    /// Claims before this time are ignored.
+    /// ARP and neighbor discovery messages before this time are ignored.
     first: Time,
     next: Option<Time>,
     last_round: Time,
@@ -56,9 +57,9 @@ pub(super) struct ProbeSchedule {
 pub(super) struct Round {
     /// The addresses to probe now.
     pub targets: Vec<IpAddr>,
-    /// Claims that this round confirmed.
+    /// The address conflicts that this probe round confirmed.
     pub confirmed: Vec<Claim>,
-    /// Confirmed claims whose sender has stopped replying.
+    /// Confirmed address conflicts whose other host has stopped replying.
     pub resolved: Vec<Claim>,
 }
 
@@ -69,22 +70,22 @@ impl ProbeSchedule {
             Self { first: now + FIRST_PROBE_DELAY, next: Some(now + FIRST_PROBE_DELAY), ..Self::default() };
     }
 
-    /// The time of the next round, or `None` unless the router is master.
+    /// The time of the next probe round, or `None` unless the router is master.
     pub(super) fn deadline(&self) -> Option<Time> {
         self.next
     }
 
-    /// The number of rounds since the takeover.
+    /// The number of probe rounds since the takeover.
     pub(super) fn rounds(&self) -> usize {
         self.rounds
     }
 
-    /// Returns true while a claim awaits confirmation.
+    /// Returns true while a suspected address conflict awaits confirmation.
     pub(super) fn has_unconfirmed_claim(&self) -> bool {
         self.suspects.iter().any(|s| !s.is_confirmed)
     }
 
-    /// Records another host's claim to an address of this router.
+    /// Records that another host has announced or answered for an address of this router.
     pub(super) fn record_claim(&mut self, claim: Claim, now: Time) {
         if self.next.is_none() || now < self.first {
             return;
@@ -100,7 +101,7 @@ impl ProbeSchedule {
         }
     }
 
-    /// Returns true if another host has claimed `vip`.
+    /// Returns true if another host has announced or answered for `vip`.
     pub(super) fn is_claimed(&self, vip: IpAddr) -> bool {
         self.suspects.iter().any(|s| s.claim.vip == vip)
     }
@@ -157,7 +158,8 @@ impl ProbeSchedule {
         self.next = Some(advert + interval * between);
     }
 
-    /// The first round probes all addresses. Later rounds probe the claimed ones and one other.
+    /// Returns the VIPs to probe: in the first round all of them, later those that another host answers for and one
+    /// more in rotation. `MAX_PROBES_PER_ROUND` limits all but the rotating one.
     fn select_targets(&mut self, vips: &[IpAddr]) -> Vec<IpAddr> {
         if self.rounds == 0 {
             self.rounds = 1;

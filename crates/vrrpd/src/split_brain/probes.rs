@@ -51,15 +51,15 @@ pub(super) fn probe_link<'h>(spec: &Spec, vip: &Vip, host: &'h HostSnapshot) -> 
     host.link(name).filter(|link| link.arp)
 }
 
-/// The interfaces on which claims to an address arrive. The kernel passes broadcasts from a virtual MAC address only to the VMAC
-/// with that address, while replies to probes arrive on its parent.
+/// The interfaces on which ARP or neighbor discovery messages about `vip` arrive. The kernel passes broadcasts from a
+/// virtual MAC address only to the VMAC with that address, while replies to probes arrive on its parent.
 pub(super) fn claim_links(spec: &Spec, vip: &Vip, host: &HostSnapshot) -> impl Iterator<Item = u32> {
     let links = probe_link(spec, vip, host)
         .map(|link| [Some(link.index), spec.vip_link(vip, host).map(|own| own.index)]);
     links.into_iter().flatten().flatten()
 }
 
-/// The addresses of all masters and the gateways being probed, by interface.
+/// Returns the VIPs of all instances that are master, and the gateways being probed, by interface index.
 pub(super) fn watched_addresses(
     instances: &[Monitored<'_>],
     host: &HostSnapshot,

@@ -18,14 +18,15 @@ use lvs_core::time::Time;
 
 use crate::handover::ipvs_table::{IPVS, READ_PAUSE_FACTOR, TableError, apply, open};
 
-/// The minimum interval between updates of the helper services, which must drop a failed real server too.
+/// The minimum interval between updates of the FTP helper services, which keep failed real servers out of them.
 const UPDATE_INTERVAL: Duration = Duration::from_secs(1);
 
-/// The firewall mark helper services for FTP, one per address family.
+/// The firewall mark services, one per address family, that let the kernel accept synchronized FTP persistence
+/// templates.
 pub(super) struct FtpServices {
     /// When the next update is due, or `None` if no helper service exists.
     pub(super) due: Option<Time>,
-    /// The time until which templates may still arrive.
+    /// The time until which FTP persistence templates may still arrive.
     until: Time,
 }
 
@@ -35,7 +36,7 @@ impl FtpServices {
         Self { due: Some(Time::ZERO), until: Time::ZERO }
     }
 
-    /// Ensures that the helper services exist for templates that arrive before `until`.
+    /// Ensures that the FTP helper services exist for persistence templates that arrive before `until`.
     pub(super) fn expect(&mut self, until: Time) {
         self.until = until;
         if self.due.is_none() {

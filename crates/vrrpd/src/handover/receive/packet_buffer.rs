@@ -7,7 +7,8 @@ const MAX_PACKETS: usize = 1024;
 
 /// Captured TCP segments with their IP header fields, without duplicates.
 ///
-/// A packet that the old master does not know either comes back once. Rejecting the duplicate prevents a loop.
+/// If the old master has no connection for a relayed packet either, the packet comes back once. Rejecting the duplicate
+/// prevents a loop.
 #[derive(Default)]
 pub(super) struct PacketBuffer(Vec<(Route, Vec<u8>)>);
 

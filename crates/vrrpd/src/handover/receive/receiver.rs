@@ -90,7 +90,8 @@ impl StateReceiver {
         self.start_receiver(spec);
     }
 
-    /// Starts the takeover just before the VIPs are added. If `keeps_replies` is true, local real servers are not muted.
+    /// Starts the takeover just before the VIPs are added. If this host is also a real server, its TCP replies from the
+    /// VIPs are dropped meanwhile, unless `keeps_replies` is true.
     pub(in crate::handover) fn begin(
         &mut self,
         instance: &Instance,

@@ -86,7 +86,7 @@ impl ReplyMute {
         self.rules.iter().any(|rule| rule.from == from && [0, port].contains(&rule.port))
     }
 
-    /// Removes the rules of all addresses for which `is_muted` returns false.
+    /// Removes the reply-dropping policy rules of all addresses for which `is_muted` returns false.
     pub(super) fn keep(&mut self, is_muted: impl Fn(IpAddr) -> bool, rtnl: &mut Rtnl) {
         self.rules.retain(|rule| {
             let stays = is_muted(rule.from);
@@ -139,7 +139,7 @@ impl ServicePorts {
         self.marked.contains(&Family::of(vip)) || self.ports.contains_key(&vip)
     }
 
-    /// Returns the rules that mute the TCP services of `vip`.
+    /// Returns the policy rules that drop local replies from the TCP service ports of `vip`.
     fn rules(&self, vip: IpAddr) -> Vec<Mute> {
         let ports = self.ports.get(&vip).into_iter().flatten();
         let is_any = self.marked.contains(&Family::of(vip)) || ports.clone().any(|port| *port == 0);

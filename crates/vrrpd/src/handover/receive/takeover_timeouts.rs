@@ -12,24 +12,26 @@ use lvs_core::time::Time;
 use super::capture_replay::Capture;
 use crate::config::Spec;
 
-/// How long a takeover continues after the final notice. The kernel needs time to process the sync messages, and
-/// clients retransmit lost packets after 200 ms.
+/// How long a takeover continues after the old master reports that it has sent all connections. The kernel needs time
+/// to process the sync messages, and clients retransmit lost packets after 200 ms.
 pub(super) const SETTLE_TIME: Duration = Duration::from_millis(400);
-/// How long to wait for the first notice. A busy vrrpd sends it late, and keepalived never does.
+/// How long to wait for the old master's first handover notice, which announces its connections. A busy vrrpd sends it
+/// late, and keepalived never does.
 pub(super) const FIRST_NOTICE_TIMEOUT: Duration = Duration::from_secs(2);
-/// The shorter wait for the first notice on a host that is also a real server, whose replies are muted meanwhile.
+/// The shorter wait for the old master's first handover notice on a host that is also a real server, whose TCP replies
+/// are dropped meanwhile.
 const REAL_SERVER_NOTICE_TIMEOUT: Duration = Duration::from_millis(400);
-/// How long to wait for each further notice.
+/// How long to wait for each further handover notice from the old master.
 const NEXT_NOTICE_TIMEOUT: Duration = Duration::from_secs(3);
-/// Limits a takeover whose notices never end, which no real handover causes.
+/// The longest that handover notices from the old master can extend a takeover. No real handover takes this long.
 const MAX_DURATION: Duration = Duration::from_secs(10);
 
 /// The takeover of one instance, from the moment it is expected until shortly after the VIPs have moved.
 pub(super) struct Takeover {
     vips: Vec<IpAddr>,
-    /// When the takeover ends unless a further notice arrives.
+    /// When the takeover ends unless the old master sends a further handover notice.
     pub(super) until: Time,
-    /// The limit up to which notices can extend the takeover.
+    /// The limit up to which the old master's handover notices can extend the takeover.
     latest: Time,
     /// The client packets that arrived before their connection state.
     pub(super) capture: Option<Capture>,

@@ -83,7 +83,7 @@ impl Backup {
         }
     }
 
-    /// Starts over, which requests the table again.
+    /// Forgets all masters, so that the backup requests their connection tables again.
     pub(super) fn forget_masters(&mut self) {
         self.masters.clear();
     }

@@ -13,10 +13,12 @@ const MIN_REFRESH_INTERVAL: Duration = Duration::from_secs(2);
 const MAX_REFRESH_INTERVAL: Duration = Duration::from_secs(30);
 /// The minimum pause between two transfers.
 const MIN_PAUSE: Duration = Duration::from_secs(1);
-/// This many requests are served without delay. After that, one is served per [`REQUEST_COST`].
+/// This many requests from backups for the connection table are served without delay. After that, one is served per
+/// [`REQUEST_COST`].
 const REQUEST_BURST: u32 = 3;
 const REQUEST_COST: Duration = Duration::from_secs(10);
-/// Refresh interval and request cost are at least this multiple of a transfer's duration, which limits the load of a large table.
+/// The intervals between periodic transfers and, on average, between requested ones are at least this multiple of a
+/// transfer's duration. This limits the load of a large table.
 const IDLE_FACTOR: u32 = 9;
 /// The pause between two batches of a transfer while no backup reports losses.
 const BATCH_PAUSE: Duration = Duration::from_millis(2);

@@ -10,7 +10,7 @@ use lvs_core::time::Time;
 
 use crate::handover::IPVS;
 
-/// How long after the start new real servers are looked for. The periodic refresh covers later ones.
+/// How long after the start a backup checks for newly added real servers. The periodic refresh covers later ones.
 const STARTUP_PERIOD: Duration = Duration::from_secs(30);
 
 /// A reason why received connections may be missing or unusable.
@@ -18,7 +18,8 @@ pub(super) enum Problem {
     NoReceiver,
     /// The receive queue overflowed.
     Drops,
-    /// The kernel discards a template whose real server was unknown when it arrived. At boot, tcpcheck may add the servers late.
+    /// Real servers were added. The kernel discards a persistence template whose real server was unknown when it
+    /// arrived. At boot, tcpcheck may add the servers late.
     NewServers,
 }
 

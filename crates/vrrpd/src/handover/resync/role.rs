@@ -13,7 +13,7 @@ use crate::host::snapshot::HostSnapshot;
 use crate::instance::Instance;
 use crate::protocol::event::State;
 
-/// Everything that a worker needs. A changed plan replaces the worker.
+/// The settings and role of the thread that resynchronizes IPVS connections. When they change, the thread is replaced.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(in crate::handover) struct Plan {
     pub(super) target: SyncTarget,
@@ -46,7 +46,8 @@ impl Scope {
 }
 
 impl Plan {
-    /// Returns `None` without `lvs_sync_daemon`. `always` is that setting if it names no instance.
+    /// Derives the resynchronization settings and role from the instances. Returns `None` without `lvs_sync_daemon`.
+    /// `always` is that setting if it names no instance.
     pub(in crate::handover) fn new(
         always: Option<&SyncDaemon>,
         instances: &[Instance],

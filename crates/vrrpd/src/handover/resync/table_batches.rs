@@ -25,7 +25,7 @@ pub(super) struct Transfer {
 }
 
 impl Transfer {
-    /// Starts a pass. `horizon` is the longest time until the next one.
+    /// Starts a transfer of the connection table. `horizon` is the longest time until the next transfer.
     pub(super) fn open(scope: &Scope, horizon: Duration) -> io::Result<Self> {
         let persist_mode = sysctl::read(&Key::path("net/ipv4/vs/sync_persist_mode"));
         let refresh = Refresh::new(horizon)

@@ -43,7 +43,7 @@ pub(super) struct Worker {
     plan: Plan,
     listener: Listener,
     sender: MulticastSender,
-    /// Separate from `speaker`, whose datagrams are counted by the backups.
+    /// Sends a backup's reports. It is separate from `sender`, whose datagrams the backups count.
     report_sender: MulticastSender,
     status: SharedStatus,
     stop: Receiver<()>,

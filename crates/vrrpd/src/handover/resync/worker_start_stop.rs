@@ -12,14 +12,15 @@ use super::role::Plan;
 use super::worker::{SharedStatus, Worker};
 use crate::report::connection_sync::{Condition, ConnectionSync};
 
-/// How often the plan is recomputed without a known change.
+/// How often the worker thread's settings and role are recomputed without a known change.
 const REVIEW_INTERVAL: Duration = Duration::from_secs(1);
-/// A plan must last this long before a worker starts, because many instances often change state together.
+/// The settings and role must be stable for this long before a worker thread starts, because many instances often
+/// change state together.
 const SETTLE_TIME: Duration = Duration::from_millis(100);
 /// Small, because `vrrp_no_swap` locks the whole stack.
 const STACK_BYTES: usize = 128 * 1024;
 
-/// The resynchronization as the event loop sees it. No method waits for the worker.
+/// The event loop's handle to the thread that resynchronizes IPVS connections. No method waits for the thread.
 #[derive(Default)]
 pub(in crate::handover) struct Resync {
     plan: Option<Plan>,
@@ -47,7 +48,7 @@ impl Resync {
         self.next_review = self.next_review.and(Some(Time::ZERO));
     }
 
-    /// Stops the worker if the plan has changed, and starts one if the plan needs it.
+    /// Stops the worker thread if its settings or role have changed, and starts one if `plan` needs it.
     pub(in crate::handover) fn apply(&mut self, plan: Option<Plan>, now: Time) {
         if plan != self.plan {
             (self.plan, self.worker, self.settled_at) = (plan, None, now + SETTLE_TIME);
@@ -88,7 +89,7 @@ impl Resync {
         status.peers.clear();
     }
 
-    /// Returns `None` without `lvs_sync_daemon`.
+    /// Returns the state of connection sync, or `None` without `lvs_sync_daemon`.
     pub(in crate::handover) fn report(&self) -> Option<ConnectionSync> {
         Some(self.status.lock().report(self.plan.as_ref()?.target.interface()))
     }

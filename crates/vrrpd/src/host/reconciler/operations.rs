@@ -24,7 +24,8 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 const UDEV_DELAY: Duration = Duration::from_secs(1);
 
 impl Reconciler {
-    /// Executes the next operation of an owner's pass, starting one if necessary. Returns true when the pass is complete.
+    /// Executes the next operation that brings an instance or the static configuration to its desired state, planning
+    /// the operations first if necessary. Returns true when none is left.
     pub fn advance(&mut self, id: OwnerId, network: &mut NetworkIo, now: Time) -> bool {
         let Some(owner) = self.owners.get_mut(&id) else { return true };
         match owner.next_operation(&network.host) {
@@ -127,7 +128,8 @@ impl Reconciler {
         }
     }
 
-    /// Creates the missing VMACs of an owner, unless a retired instance still uses a conflicting one.
+    /// Creates the missing VMACs of an instance, unless an instance that a reload has removed still uses a conflicting
+    /// one.
     pub(super) fn create_vmacs(&mut self, id: OwnerId, network: &mut NetworkIo, now: Time) {
         let Some(Owner { desired, owned, .. }) = self.owners.get(&id) else { return };
         let retiring = || self.owners.values().filter(|o| o.desired.retired).flat_map(|o| &o.owned.vmacs);
@@ -169,8 +171,8 @@ impl Reconciler {
         }
     }
 
-    /// Lets the VMACs of an owner transmit, or silences those that no other transmitting owner shares. This takes effect at once,
-    /// because its order relative to an advertisement matters.
+    /// Lets the VMACs of an instance transmit, or blocks those that no other transmitting instance shares. This takes
+    /// effect at once, because its order relative to an advertisement matters.
     pub fn allow_transmit(&mut self, id: OwnerId, allow: bool, network: &mut NetworkIo) {
         let Some(owner) = self.owners.get_mut(&id) else { return };
         owner.transmits = allow;
@@ -200,7 +202,8 @@ impl Reconciler {
         }
     }
 
-    /// Reconciles the sysctls, the `no_accept` filter and the sync daemons, and forgets owners that are completely removed.
+    /// Reconciles the sysctls, the `no_accept` filter and the sync daemons, and forgets removed instances whose cleanup
+    /// is complete.
     pub(super) fn reconcile_shared(&mut self, network: &mut NetworkIo, now: Time) {
         self.shared_is_outdated = false;
         self.owners
@@ -252,7 +255,7 @@ impl Reconciler {
     }
 }
 
-/// Returns the owner's addresses that the `no_accept` filter must contain: those that are or will be set.
+/// Returns an instance's addresses that the `no_accept` filter must contain: those that are or will be set.
 fn filtered_addresses(owner: &Owner) -> impl Iterator<Item = IpAddr> {
     let desired = owner.desired.kept_addresses().iter().map(|vip| vip.prefix.addr);
     let owned = owner.owned.addresses.iter().map(|address| address.prefix.addr);

@@ -62,7 +62,8 @@ impl Reconciler {
         Ok(())
     }
 
-    /// Removes the VIPs of instances that a reload has added, which start as backup, unless another owner has them.
+    /// Removes the VIPs of instances that a reload has added, which start as backup, unless another instance or the
+    /// static configuration has them.
     pub fn remove_stray_vips(&self, specs: &[&Spec], network: &mut NetworkIo) {
         let is_desired = |address: &AddressId| {
             self.owners.values().flat_map(|owner| owner.desired.kept_addresses()).any(|vip| address.is(vip))
@@ -75,10 +76,10 @@ impl Reconciler {
         }
     }
 
-    /// Writes a new maintenance intent to the state file at once.
+    /// Writes to the state file at once which instances are released for maintenance.
     ///
     /// # Errors
-    /// The file cannot be written, and the previous intent still applies.
+    /// The file cannot be written, and the previous maintenance state still applies.
     pub fn save_maintenance(
         &mut self,
         maintenance: &Maintenance,
@@ -89,7 +90,7 @@ impl Reconciler {
         self.try_save(host).inspect_err(|_| self.state_file.intent = previous)
     }
 
-    /// Sets the maintenance intent for the next write of the state file.
+    /// Sets which instances the next write of the state file lists as released for maintenance.
     pub fn update_maintenance(&mut self, maintenance: &Maintenance, specs: &[&Spec]) {
         self.state_file.intent = (maintenance, specs).into();
         self.state_file.mark_stale();
@@ -123,7 +124,8 @@ impl Reconciler {
         self.state_file.save(saved, started)
     }
 
-    /// Lists what an owner has, and what it is about to create.
+    /// Adds to `record` the addresses, VMACs, routes and rules that an instance or the static configuration has or is
+    /// about to create.
     fn add_to_record(&self, record: &mut Record, owner: &Owner, host: &HostSnapshot) {
         let will_own = |address: &AddressId| {
             let is_foreign = !owner.desired.adopts_addresses && address.exists(host);

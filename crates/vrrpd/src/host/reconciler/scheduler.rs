@@ -23,10 +23,10 @@ use crate::host::sync_daemons::SyncDaemons;
 use crate::instance::{Instance, OwnerId};
 use crate::protocol::params::OWNER;
 
-/// The interval of the periodic comparison, which finds changes that the kernel does not report.
+/// The interval at which the host is compared with the desired state, to find changes that the kernel does not report.
 const AUDIT_INTERVAL: Duration = Duration::from_secs(10);
 
-/// Something that the daemon must react to.
+/// A result of reconciling the host that the daemon must react to.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Event {
     /// Addresses were added and need gratuitous ARP.
@@ -37,10 +37,11 @@ pub enum Event {
     Settled(OwnerId),
 }
 
-/// Owns everything that vrrpd sets on the host. Its descriptor is readable when [`Reconciler::poll_routes`] has work.
+/// Keeps the host's addresses, VMACs, routes, rules, sysctls, `no_accept` filter and sync daemons in the desired state.
+/// Its descriptor is readable when [`Reconciler::poll_routes`] has work.
 pub struct Reconciler {
     pub(super) owners: BTreeMap<OwnerId, Owner>,
-    /// The owners that have a `due` time, earliest first.
+    /// The instances (or the static configuration) that are scheduled for reconciliation, earliest first.
     queue: BTreeSet<(Time, OwnerId)>,
     /// Addresses that the host had before an address owner (priority 255) listed them. They are never removed.
     pub(super) host_addresses: BTreeSet<IpAddr>,
@@ -49,7 +50,7 @@ pub struct Reconciler {
     pub(super) filter: AcceptFilter,
     pub(super) sync_daemons: SyncDaemons,
     pub(super) state_file: StateFile,
-    /// The objects that owners share (sysctls, filter, sync daemons) need a comparison.
+    /// The sysctls, `no_accept` filter and sync daemons, which all instances share, must be reconciled.
     pub(super) shared_is_outdated: bool,
     pub(super) next_audit: Time,
     pub(super) events: Vec<Event>,
@@ -109,7 +110,8 @@ impl Reconciler {
         self.owners.values().any(|owner| owner.owned.addresses.contains(address))
     }
 
-    /// Follows a change of a router's state. This is cheap if nothing changed.
+    /// Updates an instance's desired addresses, routes and rules after a VRRP state change. This is cheap if nothing
+    /// changed.
     pub fn follow(&mut self, instance: &Instance, now: Time) {
         if self.owners.get(&instance.id).is_some_and(|owner| owner.desired.presence != Presence::of(instance))
         {
@@ -117,7 +119,7 @@ impl Reconciler {
         }
     }
 
-    /// Schedules the removal of everything that belongs to an owner.
+    /// Schedules the removal of everything that vrrpd has set for an instance or for the static configuration.
     pub fn remove(&mut self, id: OwnerId, now: Time) {
         let Some(owner) = self.owners.get_mut(&id) else { return };
         owner.is_removed = true;
@@ -134,7 +136,7 @@ impl Reconciler {
         }
     }
 
-    /// Moves an owner's next pass forward to `due`, or cancels it.
+    /// Schedules the reconciliation of `id` for `due`, unless it is due earlier already. `None` cancels it.
     pub(super) fn schedule(&mut self, id: OwnerId, due: Option<Time>) {
         let Some(owner) = self.owners.get_mut(&id) else { return };
         let due = due.map(|due| owner.due.map_or(due, |old| old.min(due)));
@@ -144,7 +146,7 @@ impl Reconciler {
         self.queue.extend(due.map(|due| (due, id)));
     }
 
-    /// Schedules the comparisons that these changes of the snapshot call for.
+    /// Schedules the reconciliation of whatever these link and address changes may have affected.
     pub fn observe(&mut self, changes: &[Change], now: Time) {
         // The kernel deletes routes together with their interface or source address, and does not report that.
         let loses_objects = |c: &Change| !matches!(c, Change::Address(_) | Change::ReversePath(_));
@@ -181,7 +183,7 @@ impl Reconciler {
         ])
     }
 
-    /// Does one short piece of work. Returns false if nothing was due.
+    /// Performs the next short piece of reconciliation work. Returns false if nothing was due.
     pub fn step(&mut self, network: &mut NetworkIo, now: Time) -> bool {
         let is_due = |deadline: Option<Time>| deadline.is_some_and(|due| due <= now);
         if let Some((_, id)) = self.queue.first().copied().filter(|(due, _)| *due <= now) {
@@ -233,7 +235,8 @@ impl Reconciler {
         self.save(&network.host);
     }
 
-    /// Returns true if the last change of this owner's desired state is not completely applied yet.
+    /// Returns true if the last change to the desired state of an instance or the static configuration is not
+    /// completely applied yet.
     pub fn is_busy(&self, id: OwnerId) -> bool {
         self.owners
             .get(&id)
@@ -250,7 +253,7 @@ impl Reconciler {
         std::mem::take(&mut self.events)
     }
 
-    /// Returns the addresses of an owner that could not be set, with the reasons.
+    /// Returns the addresses of an instance or the static configuration that could not be set, with the reasons.
     pub fn failed_addresses(&self, id: OwnerId) -> Vec<(Vip, String)> {
         let Some(owner) = self.owners.get(&id).filter(|owner| !owner.failures.is_empty()) else {
             return Vec::new();
@@ -259,14 +262,14 @@ impl Reconciler {
         owner.desired.addresses.iter().filter_map(failure).collect()
     }
 
-    /// Describes the routes and rules of an owner that could not be set.
+    /// Describes the routes and rules of an instance or the static configuration that could not be set.
     pub fn failed_ip_lines(&self, id: OwnerId) -> Vec<String> {
         let owner = self.owners.get(&id).filter(|owner| owner.desired.presence.keeps());
         let lines = owner.into_iter().flat_map(|owner| &owner.desired.ip_lines);
         lines.filter_map(|line| Some(format!("{line}: {}", self.routes.error(line)?))).collect()
     }
 
-    /// Returns true if the kernel rejects one of the owner's tracked addresses.
+    /// Returns true if the kernel rejects one of the instance's addresses that do not have `no_track`.
     pub fn has_rejected_address(&self, id: OwnerId) -> bool {
         self.owners.get(&id).is_some_and(Owner::has_rejected_address)
     }

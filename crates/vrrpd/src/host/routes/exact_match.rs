@@ -218,7 +218,7 @@ impl<'a> ExactMatchQuery<'a> {
         }
     }
 
-    /// Returns the commands that remove those entries in `found` that match the configured line exactly.
+    /// Returns the commands that remove the routes or rules in `found` that match the configured one exactly.
     pub(super) fn removals(&self, found: &Value) -> Vec<String> {
         let found = found.as_array().map_or(&[][..], Vec::as_slice);
         let mut ranks: Vec<u64> = found.iter().map(|f| self.rank_of(f)).collect();
@@ -257,7 +257,7 @@ impl<'a> ExactMatchQuery<'a> {
         }
     }
 
-    /// Returns true if a listed route or rule has all attributes of the configured line and no others.
+    /// Returns true if a listed route or rule has all attributes of the configured one and no others.
     fn is_exact_match(&self, found: &Value) -> bool {
         let keys = if self.route { &ROUTE_KEYS[..] } else { &RULE_KEYS[..] };
         let foreign =
@@ -270,7 +270,8 @@ impl<'a> ExactMatchQuery<'a> {
             && self.shown.iter().all(|(key, value)| value_matches(found, key, *value))
     }
 
-    /// A rule without a table refers to the main table.
+    /// Returns true if the configured rule names no table, which means the main table, and `found` refers to another
+    /// one.
     fn is_in_other_table(&self, found: &Value) -> bool {
         !self.route && !self.has_table && found["table"].as_str().is_some_and(|t| t != "main")
     }

@@ -8,13 +8,13 @@ use crate::host::routes::ip_command::{self, IpError};
 pub(super) enum Status {
     /// Not installed yet.
     New,
-    /// The previous run may have installed it.
+    /// The previous run of vrrpd may have installed the route or rule.
     Inherited,
     /// Installed by vrrpd. `shadows` is true if the host has its own route with the same destination and metric.
     Installed {
         shadows: bool,
     },
-    /// An identical one without our protocol number existed already. It is never removed.
+    /// An identical route or rule without vrrpd's protocol number existed already. It is never removed.
     Foreign,
     Failed(IpError),
 }
@@ -24,22 +24,23 @@ type Lines = Vec<(IpLine, Status)>;
 #[derive(Default)]
 pub(super) struct Job {
     pub(super) remove: Lines,
-    /// Lines to install, or to verify if they were installed before.
+    /// Routes and rules to install, or to verify if they were installed before.
     pub(super) install: Lines,
 }
 
-/// The lines that a job tried to install: each with its new status, and true if it had gone missing and is back.
+/// The routes and rules that a job tried to install: each with its new status, and true if it had gone missing and is
+/// back.
 type Installed = Vec<(IpLine, Status, bool)>;
 
 pub(super) struct Results {
     pub(super) installed: Installed,
-    /// An error means that the lines to remove may still exist.
+    /// An error means that the routes and rules to remove may still exist.
     pub(super) removal: Result<(), IpError>,
 }
 
 impl Job {
-    /// Installs new lines before it removes old ones, except where both have the same destination and metric: the kernel could
-    /// not distinguish them.
+    /// Installs new routes and rules before it removes old ones, except where both have the same destination and
+    /// metric: the kernel could not distinguish them.
     pub(super) fn run(self) -> Results {
         let is_replaced = |(old, _): &(IpLine, Status)| self.install.iter().any(|(new, _)| new.replaces(old));
         let (first, last): (Vec<_>, Vec<_>) = self.remove.into_iter().partition(is_replaced);
@@ -75,7 +76,7 @@ fn remove(lines: &[(IpLine, Status)]) -> Result<(), IpError> {
     result
 }
 
-/// Separates the lines that were installed before and still exist from the others.
+/// Separates the routes and rules that were installed before and still exist from the others.
 fn split_existing(lines: Lines) -> (Lines, Lines) {
     let may_exist = |status: &Status| !matches!(status, Status::New | Status::Failed(IpError::Rejected(_)));
     let known = lines.iter().filter(|(_, status)| may_exist(status)).map(|(line, _)| line.remove.as_str());
@@ -88,8 +89,8 @@ fn split_existing(lines: Lines) -> (Lines, Lines) {
     })
 }
 
-/// Never replaces a route. If the host has its own with the same destination and metric, ours is put in front of it, as
-/// keepalived does, and the host's applies again once ours is removed.
+/// Installs routes and rules, and never replaces a route. If the host has its own with the same destination and metric,
+/// ours is put in front of it, as keepalived does, and the host's applies again once ours is removed.
 fn install(lines: Lines) -> Installed {
     let added = ip_command::run_each(&lines.iter().map(|(line, _)| line.add.clone()).collect::<Vec<_>>());
     // A route that someone put in place of ours after the takeover is left in effect.

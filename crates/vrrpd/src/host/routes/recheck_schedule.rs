@@ -16,7 +16,7 @@ fn pause_after(took: Duration) -> Duration {
     MIN_CHECK_INTERVAL.max(took * PAUSE_FACTOR)
 }
 
-/// The schedule of the next check.
+/// The schedule of the next check that the installed routes and rules still exist.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Recheck {
     due: Option<Time>,

@@ -27,11 +27,11 @@ const WORKER_STACK_BYTES: usize = 256 * 1024;
 pub struct WantedLine<'a> {
     /// The route or rule.
     pub line: &'a IpLine,
-    /// The owner that wants it.
+    /// The instance, or the static configuration, that needs the route or rule.
     pub owner: OwnerId,
-    /// The desired state of the owner.
+    /// The desired state of `owner`.
     pub desired: &'a DesiredState,
-    /// If true, the line is installed when it is missing. Otherwise it is only kept.
+    /// If true, the route or rule is installed when it is missing. Otherwise it is only kept.
     pub install: bool,
 }
 
@@ -45,7 +45,7 @@ struct Entry {
 
 struct RunningJob {
     worker: Background<Results>,
-    /// The keys of the entries that the job removes.
+    /// The keys of the routes and rules that the job removes.
     removes: Vec<String>,
     /// The number of the last request that the job covers.
     request: u64,
@@ -53,9 +53,10 @@ struct RunningJob {
     is_check: bool,
 }
 
-/// The routes and rules of all owners. Its descriptor is readable when [`Routes::poll`] has work.
+/// The routes and rules of all instances and of the static configuration. The descriptor is readable when
+/// [`Routes::poll`] has work.
 pub struct Routes {
-    /// Keyed by [`IpLine::add`]. Several owners can share an entry.
+    /// The tracked routes and rules, keyed by [`IpLine::add`]. Several instances can share one.
     entries: BTreeMap<String, Entry>,
     poll: Poll,
     /// Reports deleted routes with this protocol number, or all of them.
@@ -70,7 +71,7 @@ pub struct Routes {
 }
 
 impl Routes {
-    /// Creates an empty table.
+    /// Creates a tracker without any routes or rules.
     ///
     /// # Errors
     /// Out of file descriptors.
@@ -89,7 +90,8 @@ impl Routes {
         })
     }
 
-    /// Listens for deletions that can concern these configured lines. A host with many changing routes must not wake vrrpd.
+    /// Listens for deletions that can concern these configured routes and rules. Other route changes, which are
+    /// frequent on some hosts, must not wake vrrpd.
     pub fn watch<'a>(&mut self, lines: impl Iterator<Item = &'a IpLine>) {
         let lines: Vec<&IpLine> = lines.collect();
         let mark = lines.iter().all(|line| line.is_marked()).then_some(IpLine::PROTOCOL);
@@ -116,7 +118,8 @@ impl Routes {
         );
     }
 
-    /// Requests a job because the wanted lines changed. Returns a number for [`Routes::has_completed`].
+    /// Requests an update because the desired routes and rules have changed. Returns a request number for
+    /// [`Routes::has_completed`].
     pub fn request_update(&mut self) -> u64 {
         self.requested += 1;
         self.requested
@@ -127,7 +130,7 @@ impl Routes {
         self.completed >= request
     }
 
-    /// Requests a rate-limited check that the installed lines still exist.
+    /// Requests a rate-limited check that the installed routes and rules still exist.
     pub fn request_check(&mut self, now: Time) {
         if !self.entries.is_empty() {
             self.recheck.request(now);
@@ -140,7 +143,7 @@ impl Routes {
         earliest([update, self.recheck.deadline(), self.next_audit]).filter(|_| self.job.is_none())
     }
 
-    /// Compares the table with the wanted lines and hands the difference to a worker thread.
+    /// Compares the tracked routes and rules with `wanted`, and starts a worker thread that applies the difference.
     pub fn start_job<'a>(&mut self, wanted: impl Iterator<Item = WantedLine<'a>>, now: Time) {
         let is_check = self.recheck.is_due(now) || self.next_audit.is_some_and(|due| due <= now);
         if is_check {
@@ -196,7 +199,8 @@ impl Routes {
         job
     }
 
-    /// Reads deletion reports and the worker's result. If a job has finished, returns a log message for each restored line.
+    /// Reads deletion reports and the worker's result. If a job has finished, returns a log message for each restored
+    /// route or rule.
     pub fn poll(&mut self, now: Time) -> Option<Vec<(OwnerId, String)>> {
         // After an error, reports may have been lost.
         if self.monitor.as_mut().is_some_and(|(monitor, _)| monitor.any().unwrap_or(true)) {
@@ -250,17 +254,18 @@ impl Routes {
         }
     }
 
-    /// Returns why a line could not be installed.
+    /// Returns why a route or rule could not be installed.
     pub fn error(&self, line: &IpLine) -> Option<&IpError> {
         error_of(&self.entries.get(&line.add)?.status)
     }
 
-    /// Returns true if the host had this line before vrrpd tried to install it.
+    /// Returns true if the host had this route or rule before vrrpd tried to install it.
     pub fn is_foreign(&self, line: &IpLine) -> bool {
         self.entries.get(&line.add).is_some_and(|entry| entry.status == Status::Foreign)
     }
 
-    /// Returns the lines that may be installed, each with the claim of its owner.
+    /// Returns the routes and rules that vrrpd may have installed, each with the name of its instance's VRID lock. The
+    /// name is empty for static ones.
     pub fn owned(&self) -> impl Iterator<Item = (&str, &IpLine)> {
         let owned = self.entries.values().filter(|entry| entry.status != Status::Foreign);
         owned.map(|entry| (entry.claim.as_str(), &entry.line))
@@ -286,7 +291,7 @@ mod tests {
         IpLine { add: command("add"), remove: command("del"), no_track: false }
     }
 
-    /// Returns how many lines a job installs and removes.
+    /// Returns how many routes and rules a job installs and removes.
     fn plan(routes: &mut Routes, wanted: &[(&IpLine, bool)], is_check: bool) -> (usize, usize) {
         let desired = &DesiredState::default();
         let wanted = wanted.iter().map(|(line, install)| WantedLine {
