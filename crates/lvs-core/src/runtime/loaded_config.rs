@@ -13,7 +13,7 @@ use crate::conf::{Loader, MAX_FILE_BYTES};
 use crate::runtime::config::{self, Disk};
 use crate::text::lossy;
 
-/// Limits that end include cycles. Beyond them there is no fingerprint.
+/// Stops include cycles. A configuration with more deeply nested includes gets no fingerprint.
 const MAX_INCLUDE_DEPTH: usize = 16;
 const MAX_FILES: usize = 1 << 14;
 
@@ -21,9 +21,10 @@ const MAX_FILES: usize = 1 << 14;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LoadedConfig {
     file: String,
-    /// The name that selects `@NAME` lines.
+    /// The configuration ID (`--config-id`), which selects the `@NAME` lines of keepalived.conf.
     id: String,
-    /// `None` if the client may not compare the files, or the configuration came from a pipe.
+    /// Whether the files have changed since they were loaded. `None` if the client may not compare the files, or the
+    /// configuration came from a pipe.
     changed_on_disk: Option<bool>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     fingerprint: Option<u64>,
@@ -36,13 +37,13 @@ impl LoadedConfig {
         Self { fingerprint: fingerprint(&file, tool), file, id: config::env().id, changed_on_disk: None }
     }
 
-    /// Returns the form that a client of the control socket may receive.
+    /// Returns a copy to send to a control socket client. Only a privileged client gets the configuration's hash.
     #[must_use]
     pub fn for_client(&self, is_privileged: bool) -> Self {
         Self { fingerprint: self.fingerprint.filter(|_| is_privileged), ..self.clone() }
     }
 
-    /// Replaces the fingerprint with the result of comparing it with the files on disk.
+    /// Records whether the configuration files have changed since they were loaded, and discards the stored hash.
     pub fn compare_with_disk(&mut self, tool: Tool) {
         self.changed_on_disk =
             self.fingerprint.take().map(|loaded| fingerprint(&self.file, tool) != Some(loaded));
@@ -96,7 +97,7 @@ impl Fingerprint {
         Some(())
     }
 
-    /// Returns the pattern if the line is an `include`.
+    /// Adds a configuration line to the hash. Returns the file pattern if the line is an `include`.
     fn add_line<'a>(&mut self, line: &'a str) -> Option<&'a str> {
         let mut is_quoted = false;
         let mut words = line.split_ascii_whitespace();

@@ -15,7 +15,7 @@ use crate::time::Time;
 
 /// How often to retry a directory that cannot be watched.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
-/// Enough for any number.
+/// How much of a tracked file is read. This is enough for any 64-bit integer.
 const MAX_READ_BYTES: u64 = 64;
 
 struct Entry {

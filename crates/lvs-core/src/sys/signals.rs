@@ -101,14 +101,16 @@ const UNHANDLED: [Signal; 15] = [
     Signal::SIGWINCH,
 ];
 
-/// Returns the signals that a daemon handles. This includes meaningless ones, which would otherwise terminate it.
+/// Returns the signals that a daemon handles. This includes signals without a command, which would otherwise
+/// terminate it.
 pub(crate) fn handled() -> SigSet {
     let mut set = SigSet::all();
     UNHANDLED.into_iter().for_each(|signal| set.remove(signal));
     set
 }
 
-/// How long startup may continue after a stop signal. Only a complete startup cleans up after a killed predecessor.
+/// How long startup may continue after a stop signal. Startup should finish, because only then is the state that a
+/// killed previous daemon left behind cleaned up.
 const STARTUP_GRACE_SECS: u32 = 5;
 
 /// The stop signal that arrived during startup, or 0.

@@ -22,7 +22,7 @@ pub(super) const SOCKETS: [&str; 2] = ["/run/bird/bird.ctl", "/run/bird.ctl"];
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// BIRD counts as unreachable if it does not reply within this time.
 const REPLY_TIMEOUT: Duration = Duration::from_secs(2);
-/// Small, because `mlockall` locks all of it.
+/// The polling thread's stack size. It is small because `mlockall` locks the whole stack in memory.
 const STACK_BYTES: usize = 128 * 1024;
 const MAX_REPLY_BYTES: usize = 1 << 22;
 

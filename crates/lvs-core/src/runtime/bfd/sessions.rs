@@ -43,7 +43,7 @@ struct Session {
     neighbour: IpAddr,
     state: State,
     history: History,
-    /// True once the line that is missing from bird.conf has been logged.
+    /// True once the log has suggested the line to add to bird.conf for this session.
     has_logged_hint: bool,
 }
 
@@ -109,7 +109,7 @@ impl BfdSessions {
         self.last = Some(status);
     }
 
-    /// BIRD may only be restarting, so sessions keep their last known state.
+    /// Handles the loss of the connection to BIRD. It may only be restarting, so sessions keep their last known state.
     fn handle_bird_loss(&mut self) {
         let socket = self.socket.as_deref().unwrap_or(Path::new(SOCKETS[0])).display();
         for s in &mut self.sessions {

@@ -81,7 +81,7 @@ pub fn read(path: &Path) -> Result<Vec<u8>, String> {
 #[error("{}", reason(.0))]
 pub(super) struct ReadError(io::Error);
 
-/// The public functions return the error as text.
+/// Converts the error to its message, which is the error type of this module's public functions.
 impl From<ReadError> for String {
     fn from(error: ReadError) -> Self {
         error.to_string()

@@ -51,8 +51,8 @@ impl Loader for RecordingLoader {
     }
 }
 
-/// Collects this host's facts about a table. Facts that need privileges or a loaded IPVS module are omitted without
-/// them.
+/// Collects what is needed to validate an IPVS table on this host: routes to the real servers, IPVS timeouts and
+/// sysctls. Values that need privileges or a loaded IPVS module are omitted without them.
 pub fn host(located: &Located) -> Host {
     let servers = located.table.services.values().flat_map(|e| e.servers.keys().map(|s| s.addr));
     let mut reach = BTreeMap::new();

@@ -43,7 +43,7 @@ pub struct Request {
     pub client: u64,
     /// The request line without its newline.
     pub line: String,
-    /// Whether root or the daemon's own user sent it.
+    /// Whether root or the daemon's own user sent the request.
     pub trusted: bool,
 }
 

@@ -17,7 +17,7 @@ use crate::sys::process::thread;
 const FLUSH_TIMEOUT: Duration = Duration::from_millis(250);
 /// A pipe write of up to this size is atomic (pipe(7)), so lines of several writers do not interleave.
 const PIPE_BUF: usize = 4096;
-/// Small, because `mlockall` locks all of it.
+/// The writer thread's stack size. It is small because `mlockall` locks the whole stack in memory.
 const STACK_BYTES: usize = 64 * 1024;
 
 /// The sending end of a line queue. The writer thread exits when the last clone is dropped.

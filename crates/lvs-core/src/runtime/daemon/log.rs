@@ -172,8 +172,8 @@ fn civil_date(days: i64) -> (i64, i64, i64) {
     (year + era * 400 + carry, month, of_month)
 }
 
-/// systemd names the device and inode of the stream that it connected in `JOURNAL_STREAM`; the variable is
-/// inherited, so only the comparison tells whether standard error still is that stream.
+/// Selects the journal format if standard error is connected to systemd's journal. `JOURNAL_STREAM` is inherited even
+/// if standard error is redirected, so the device and inode in it are compared with those of standard error.
 fn style_of_stderr() -> Style {
     let named = std::env::var("JOURNAL_STREAM").ok();
     let actual =

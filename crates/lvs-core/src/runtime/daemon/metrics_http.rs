@@ -4,7 +4,7 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use httpdate::fmt_http_date;
 
-/// Leaves room for the cookies and tokens that a gateway adds.
+/// The size limit for an HTTP request line and headers. It leaves room for the cookies and tokens that a proxy adds.
 const MAX_HEAD_BYTES: usize = 32 << 10;
 const PATH: &str = "/metrics";
 

@@ -2,7 +2,8 @@
 
 use super::matching::tokenize;
 
-/// Translates a line of `iptables-save`. An option without a translation becomes a token that matches nothing for certain.
+/// Translates a rule from `iptables-save` to nft syntax. An unsupported option becomes a placeholder token, which the
+/// matcher treats as possibly matching.
 pub(super) fn to_nft(rule: &str) -> String {
     let mut translated = String::new();
     let mut tokens = tokenize(rule).into_iter().skip(2);

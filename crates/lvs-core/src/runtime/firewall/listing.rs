@@ -10,11 +10,11 @@ use crate::sys::nft;
 /// The firewall rules as the system's tools print them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Rulesets {
-    /// `nft -a -nn list ruleset`.
+    /// The output of `nft -a -nn list ruleset`.
     pub nft: Option<String>,
     /// The tables of `iptables-save` and `ip6tables-save` that nft does not list, each with its family.
     pub saved: Vec<(Family, String)>,
-    /// `arptables-save`.
+    /// The output of `arptables-save`.
     pub arptables: Option<String>,
 }
 

@@ -95,7 +95,7 @@ struct Matcher<'a> {
 }
 
 impl Matcher<'_> {
-    /// Consumes the expression that begins with `token` and matches it.
+    /// Consumes the expression that begins with `token`. Returns whether the packet matches it, or `None` if unknown.
     fn matches(&mut self, token: &str) -> Option<bool> {
         let packet = self.packet;
         let (is_ipv4, is_multicast) = (packet.family == Family::Inet, packet.is_multicast());

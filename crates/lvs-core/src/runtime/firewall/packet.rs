@@ -14,7 +14,8 @@ pub enum ConnectionState {
     Invalid,
 }
 
-/// A packet addressed to this host. A rule that tests a property left unset neither matches nor fails for certain.
+/// An incoming packet to evaluate against the firewall rules. If a rule tests a property that is left unset, it is
+/// unknown whether the rule matches.
 #[derive(Clone, Copy, Debug)]
 pub struct Inbound<'a> {
     pub(super) interface: Option<&'a str>,

@@ -11,9 +11,9 @@ const BUILT_IN_CHAINS: [&str; 5] = ["PREROUTING", "INPUT", "FORWARD", "OUTPUT", 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Syntax {
-    /// As `nft list ruleset` prints it.
+    /// The syntax that `nft list ruleset` prints.
     Nft,
-    /// As `iptables-save` and `arptables-save` print it, beginning with `-A CHAIN`.
+    /// The syntax that `iptables-save` and `arptables-save` print. Each rule begins with `-A CHAIN`.
     Iptables,
 }
 

@@ -10,7 +10,7 @@ use crate::addr::Family;
 /// The kernel's limit on nested jumps.
 const MAX_JUMP_DEPTH: usize = 16;
 
-/// A certain drop of a packet.
+/// A firewall rule or chain policy that is certain to drop a packet.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Dropped<'a> {
@@ -52,11 +52,11 @@ impl Ruleset {
 /// How a packet leaves a chain.
 #[derive(Clone, Copy)]
 enum Outcome<'a> {
-    /// It was accepted, or may have been.
+    /// The packet was accepted, or may have been.
     MayPass,
-    /// This rule dropped it.
+    /// This rule dropped the packet.
     Dropped(&'a str),
-    /// It returned to the calling chain, unless a rule that may or may not match dropped it first.
+    /// The packet returned to the calling chain, unless a rule that may or may not match dropped it first.
     Returned,
 }
 
@@ -64,7 +64,7 @@ enum Outcome<'a> {
 struct Traversal<'a, 'p> {
     chains: HashMap<&'a str, &'a Chain>,
     packet: &'p Inbound<'p>,
-    /// Each chain is evaluated once, however many rules jump to it.
+    /// The cached outcome of each chain, so that it is evaluated only once, however many rules jump to it.
     outcomes: HashMap<&'a str, Outcome<'a>>,
 }
 

@@ -21,11 +21,11 @@ const PROTOCOL_AH: u8 = 51;
 /// An incoming VRRP advertisement without an authentication header.
 #[derive(Clone, Copy, Debug)]
 pub struct Packet<'a> {
-    /// The interface that receives it.
+    /// The interface that receives the advertisement.
     pub interface: &'a str,
-    /// Its address family.
+    /// The advertisement's address family.
     pub family: Family,
-    /// The multicast group that it is sent to, or `None` for unicast.
+    /// The destination multicast group, or `None` for unicast.
     pub group: Option<IpAddr>,
 }
 
@@ -47,8 +47,8 @@ pub fn dropped_by(rules: &Rulesets, packet: &Packet<'_>) -> Option<String> {
     Ruleset::parse(rules).drops(&(*packet).into()).into_iter().next().map(|drop| drop.rule)
 }
 
-/// Returns every kind of plain advertisement that the firewall drops on these interfaces.
-/// The result is empty if the rules cannot be listed.
+/// Returns the kinds of VRRP advertisement (IPv4 or IPv6, multicast or unicast, all without AH) that the firewall drops
+/// on these interfaces. The result is empty if the rules cannot be listed.
 pub fn dropped_vrrp(interfaces: &BTreeSet<String>) -> Vec<DroppedVrrp> {
     let kinds = [(Family::Inet, true), (Family::Inet, false), (Family::Inet6, true), (Family::Inet6, false)];
     let packets = interfaces
@@ -57,7 +57,8 @@ pub fn dropped_vrrp(interfaces: &BTreeSet<String>) -> Vec<DroppedVrrp> {
     find_drops(packets.map(Inbound::from).collect())
 }
 
-/// Returns the drops that affect the configured instances on these existing interfaces.
+/// Returns the advertisements of the configured instances that the firewall drops. Only instances on `interfaces` are
+/// checked.
 pub(crate) fn dropped_advertisements(config: &Config, interfaces: &BTreeSet<String>) -> Vec<DroppedVrrp> {
     let kinds: BTreeSet<_> = config.instances.iter().filter_map(advertisement_kind).collect();
     let packets = kinds.into_iter().filter(|(interface, ..)| interfaces.contains(*interface)).map(

@@ -19,11 +19,11 @@ pub struct NotifyFailure {
     pub keyword: String,
     /// The program, without its arguments.
     pub script: String,
-    /// How it ended, such as `exit status 2`.
+    /// How the script ended, such as `exit status 2`.
     pub result: String,
-    /// The last non-blank line of its standard error.
+    /// The last non-blank line of the script's standard error.
     pub stderr: Option<String>,
-    /// When it failed, in seconds since 1970.
+    /// When the script failed, in seconds since 1970.
     pub at: f64,
 }
 
@@ -39,7 +39,7 @@ impl fmt::Display for NotifyFailure {
 #[serde(default)]
 #[non_exhaustive]
 pub struct NotifyStatus {
-    /// The scripts that have failed since the last state change of their subject.
+    /// The scripts that have failed since their instance, sync group or server last changed state.
     pub notify_failures: Vec<NotifyFailure>,
     /// The number of failed runs since the daemon started.
     pub notify_failures_total: u64,
@@ -71,12 +71,12 @@ impl fmt::Display for NotifyStatus {
     }
 }
 
-/// The current failures, by subject and keyword.
+/// The current notify script failures, by subject (an instance, sync group or server) and configuration keyword.
 #[derive(Default)]
 pub(super) struct Failures {
     current: BTreeMap<String, BTreeMap<String, NotifyFailure>>,
     total: u64,
-    /// The log's rate limit for each subject and keyword.
+    /// The log's rate limit for each instance, sync group or server and each configuration keyword.
     logged: BTreeMap<(String, String), RateLimiter>,
 }
 
@@ -98,12 +98,12 @@ impl Failures {
         self.current.get_mut(subject).and_then(|failures| failures.remove(keyword));
     }
 
-    /// Forgets all failures of a subject.
+    /// Forgets all script failures of an instance, sync group or server.
     pub(super) fn clear(&mut self, subject: &str) {
         self.current.remove(subject);
     }
 
-    /// Forgets the subjects for which `keep` returns false.
+    /// Forgets the failures of each instance, sync group or server for whose name `keep` returns false.
     pub(super) fn retain(&mut self, keep: impl Fn(&str) -> bool) {
         self.current.retain(|subject, _| keep(subject));
         self.logged.retain(|(subject, _), _| keep(subject));

@@ -23,9 +23,9 @@ pub struct NotifyPipes {
 struct Target {
     fifo: Fifo,
     pipe: Pipe,
-    /// `None` if no script is configured or the script was rejected.
+    /// The script that reads the pipe. `None` if no script is configured or the script was rejected.
     reader: Option<Job>,
-    /// The reader's number while it runs.
+    /// The ID that `Children` assigned to the reader script, while the script runs.
     running: Option<u64>,
 }
 

@@ -22,7 +22,7 @@ const INITIAL_BACKOFF: Duration = Duration::from_secs(1);
 const MAX_BACKOFF: Duration = Duration::from_secs(30);
 /// Bounds the memory that a flapping server can use.
 const MAX_QUEUED: usize = 1024;
-/// Small, because `mlockall` locks all of it.
+/// The sender thread's stack size. It is small because `mlockall` locks the whole stack in memory.
 const STACK_BYTES: usize = 256 * 1024;
 
 /// The subject and body of an email alert.

@@ -19,7 +19,7 @@ use crate::time::Time;
 /// The running and queued notify scripts. `K` identifies a subject, such as an instance, and names it in the log.
 pub struct NotifyScripts<K> {
     children: Children,
-    /// One queue for each subject with a running or waiting script.
+    /// One queue for each instance, sync group or server with a running or waiting script.
     queues: BTreeMap<K, Queue<(Run, Job)>>,
     /// All running scripts, including those that their queue no longer waits for.
     running: BTreeMap<u64, Run>,
@@ -61,7 +61,7 @@ impl<K: Ord + Display> NotifyScripts<K> {
         })
     }
 
-    /// Queues a script behind the earlier ones for the same subject.
+    /// Queues a script behind the earlier ones for the same `subject` (an instance, sync group or server).
     pub fn push(&mut self, subject: K, job: Job, now: Time) {
         self.push_as(subject, "notify", job, now);
     }
@@ -73,7 +73,7 @@ impl<K: Ord + Display> NotifyScripts<K> {
         self.start_waiting(now);
     }
 
-    /// Records as a failure that a script is due but was rejected when the configuration was loaded.
+    /// Records a failure for a script that should run now, but was rejected when the configuration was loaded.
     pub fn skip(&mut self, subject: &K, keyword: &'static str, command: &Command, now: Time) {
         let script = command.argv.first().cloned().unwrap_or_default();
         let result =
@@ -81,12 +81,12 @@ impl<K: Ord + Display> NotifyScripts<K> {
         Run { subject: subject.to_string(), keyword, script }.fail(&mut self.failures, result, None, now);
     }
 
-    /// Forgets the failures of a subject. Call this when its state changes.
+    /// Forgets the script failures of an instance, sync group or server. Call this when its state changes.
     pub fn clear_failures(&mut self, subject: &K) {
         self.failures.clear(&subject.to_string());
     }
 
-    /// Forgets the failures of the subjects whose names `keep` rejects. Call this after a reload.
+    /// Forgets the failures of each instance, sync group or server whose name `keep` rejects. Call this after a reload.
     pub fn retain_failures(&mut self, keep: impl Fn(&str) -> bool) {
         self.failures.retain(keep);
     }

@@ -47,7 +47,7 @@ impl LifecycleScripts {
     }
 }
 
-/// A failure is only logged. The daemon continues, as keepalived does.
+/// Runs the startup or shutdown script and waits for it. A failure is only logged, as in keepalived.
 fn run(name: &str, global: &Global, command: Option<&Command>, limit: Duration) {
     let Some(command) = command else { return };
     match ScriptPolicy::new(global).prepare(command) {

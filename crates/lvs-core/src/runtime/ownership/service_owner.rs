@@ -21,7 +21,7 @@ use crate::sys::netns;
 /// Ownership of some virtual services. It is released on drop or when the process dies.
 #[derive(Debug)]
 pub struct ServiceOwner {
-    /// The slot number, starting at 1.
+    /// This process's slot: its number, starting at 1, among the processes that share the IPVS table.
     pub place: usize,
     who: String,
     table: Lock,
@@ -41,7 +41,7 @@ pub enum ServiceOwnerError {
     Wanted(ServiceKey, String),
 }
 
-/// The contents of a slot's file.
+/// The contents of a process's lock file: its name and the virtual services that it owns.
 #[derive(Default, Serialize, Deserialize)]
 struct Claim {
     who: String,
@@ -49,8 +49,9 @@ struct Claim {
 }
 
 impl ServiceOwner {
-    /// Claims `services` in the name of `who`, to which the PID is appended. Takes a free slot for which `is_own`
-    /// returns true, or else the first free slot.
+    /// Takes ownership of `services`, so that no other process can claim them. `who` and the PID identify this process
+    /// in error messages. Each process that shares the IPVS table gets a slot number: a free one for which `is_own`
+    /// returns true, or else the first free one.
     ///
     /// # Errors
     /// Another process owns the whole table or one of the services, or the lock files cannot be created.
@@ -100,7 +101,7 @@ impl ServiceOwner {
         self.write(services)
     }
 
-    /// Recreates the lock files and the claim if the files were deleted.
+    /// Recreates deleted lock files, and records again that this process owns `services` if its own file was deleted.
     ///
     /// # Errors
     /// Another process has claimed the table or a service in the meantime, or the files cannot be created.
@@ -133,8 +134,8 @@ impl ServiceOwner {
     }
 }
 
-/// Returns the path in /run/lvs of a file of the `tcpcheck watch` in slot `slot`. `ending` is `.json` for its state
-/// and `.sock` for its control socket.
+/// Returns the path in /run/lvs of a file of a `tcpcheck watch` daemon. `slot` is the daemon's number among those that
+/// share the IPVS table. `ending` is `.json` for its state and `.sock` for its control socket.
 ///
 /// # Errors
 /// The network namespace cannot be identified.
@@ -143,19 +144,19 @@ pub fn watch_file(slot: usize, ending: &str) -> io::Result<PathBuf> {
     Ok(Path::new(RUN_DIR).join(format!("tcpcheck-{}{slot}{ending}", netns::name()?)))
 }
 
-/// Returns the existing control sockets of all slots in this network namespace.
+/// Returns the existing control sockets of all `tcpcheck watch` daemons in this network namespace.
 pub fn sockets() -> impl Iterator<Item = PathBuf> {
     let slots = (1..).take_while(|slot| file(*slot).is_ok_and(|path| path.exists()));
     slots.filter_map(|slot| watch_file(slot, ".sock").ok().filter(|path| path.exists()))
 }
 
-/// Returns the name of the process in the first occupied slot.
+/// Returns the name of the lowest-numbered running process that owns a share of the IPVS table.
 pub(super) fn first() -> Option<String> {
     let _guard = lock_slots();
     others(0).next().map(|claim| claim.who)
 }
 
-/// Returns the claims of the live processes in all slots except `own`.
+/// Returns the name and services of each running process that shares the IPVS table, except the one numbered `own`.
 fn others(own: usize) -> impl Iterator<Item = Claim> {
     let files = (1..).map_while(|slot| Some((slot, file(slot).ok().filter(|path| path.exists())?)));
     let taken = files.filter(move |(slot, path)| *slot != own && matches!(Lock::try_take(path), Ok(None)));
@@ -164,7 +165,7 @@ fn others(own: usize) -> impl Iterator<Item = Claim> {
     })
 }
 
-/// Takes the lock that serializes searching and changing the slots.
+/// Takes the lock that serializes access to the lock files of the processes that share the IPVS table.
 fn lock_slots() -> Result<Lock, OwnerError> {
     let path = Path::new(RUN_DIR).join("keepers.lock");
     Lock::take(&path).map_err(|error| OwnerError::File { path, error })

@@ -78,8 +78,8 @@ pub(super) fn path() -> Result<PathBuf, OwnerError> {
     Ok(Path::new(RUN_DIR).join(format!("table-{name}.lock")))
 }
 
-/// Returns the file in which the tcpcheck in slot 1 publishes what it can serve ([`crate::served`]). Slot 2 appends
-/// `.2`.
+/// Returns the file in which tcpcheck publishes which VIPs it can serve ([`crate::served`]). If several tcpcheck
+/// daemons share the IPVS table, the second appends `.2` to this path, and so on.
 ///
 /// # Errors
 /// The network namespace cannot be identified.

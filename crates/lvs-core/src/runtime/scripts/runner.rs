@@ -24,13 +24,13 @@ use crate::runtime::scripts::stderr::{LastLine, StderrPipe};
 use crate::sys::poll::{Event, Interest, Poll};
 use crate::sys::process::{child, privileged_launcher, thread};
 
-/// The poll token of the starter thread. Programs use their numbers as tokens.
+/// The poll token of the thread that starts programs. Each program uses its number as its token.
 const WAKE_TOKEN: u64 = u64::MAX - 1;
-/// Small, because `mlockall` locks all of it.
+/// The stack size of the thread that starts programs. It is small because `mlockall` locks the whole stack in memory.
 const STACK_BYTES: usize = 128 * 1024;
 /// Added to a program's number, this gives the poll token of its standard error.
 const STDERR: u64 = 1 << 62;
-/// How long dropping [`Children`] waits for each step of the starter thread, which may hang on a slow disk.
+/// How long dropping [`Children`] waits for each pending program start, which may hang on a slow disk.
 const DROP_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The outcome of running a program.
@@ -80,7 +80,7 @@ pub struct Exit {
     pub number: u64,
     /// How the program ended.
     pub end: RunResult,
-    /// The last non-blank line of its standard error, if that was captured.
+    /// The last non-blank line of the program's standard error, if that was captured.
     pub stderr: Option<String>,
 }
 
@@ -102,7 +102,7 @@ struct Running {
     was_signalled: bool,
 }
 
-/// The daemon's handle of the starter thread.
+/// The daemon's handle of the thread that starts programs, so that a slow disk cannot block the event loop.
 struct Starter {
     tasks: Sender<Task>,
     started: Receiver<Started>,

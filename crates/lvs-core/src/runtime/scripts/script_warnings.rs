@@ -100,7 +100,8 @@ fn host_uses_keepalived_name() -> bool {
         || is_ours("/usr/sbin/keepalived") && running.iter().all(|(name, _)| *name != "vrrpd")
 }
 
-/// Returns one message for each offending script, with the first place that names it.
+/// Returns one warning for each script that stops, kills or looks for a process named keepalived, with the first
+/// configuration location that names the script.
 fn audit(config: &Config, daemon: Tool) -> Vec<(Place, String)> {
     let mut scanned: HashMap<&str, Option<String>> = HashMap::new();
     let mut reported = HashSet::new();
@@ -150,7 +151,7 @@ fn commands(config: &Config, daemon: Tool) -> Vec<&Command> {
     all
 }
 
-/// Returns `line N of FILE` for a text file that uses keepalived.
+/// Returns `line N of FILE` if the script named by `word` stops, kills or looks for a process named keepalived.
 fn scan_file(word: &str) -> Option<String> {
     let path = security::find(word).ok()?;
     let line = find_keepalived_use(&lossy(&read_script(&path)?))?;

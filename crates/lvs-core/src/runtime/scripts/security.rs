@@ -78,7 +78,7 @@ pub enum ProgramError {
 pub struct WritableComponent {
     /// The path of the component.
     pub path: PathBuf,
-    /// The users who can modify it.
+    /// The users who can modify the component.
     pub by: WritableBy,
 }
 
@@ -124,7 +124,7 @@ impl fmt::Display for WritableComponent {
 pub struct ResolvedProgram {
     /// The program's path without symbolic links.
     pub program: PathBuf,
-    /// Every component on the way, that of each link's target too; the program itself comes last.
+    /// Every path component that was traversed, including those of symbolic link targets. The program comes last.
     pub parts: Vec<Part>,
 }
 
@@ -182,8 +182,8 @@ impl ResolvedProgram {
         }
     }
 
-    /// Records a link if its owner matters. That is only so in a sticky directory, where the owner can replace it. The
-    /// permissions of a link are meaningless.
+    /// Records a symbolic link as a path component if it is in a sticky directory, where its owner can replace it.
+    /// Elsewhere its owner does not matter, and its permissions never do.
     fn link(&mut self, path: PathBuf, uid: u32) {
         let directory = self.parts.iter().find(|p| p.path == self.program);
         if directory.is_some_and(|p| p.mode & STICKY != 0) {

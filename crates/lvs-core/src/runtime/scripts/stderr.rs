@@ -49,7 +49,7 @@ impl StderrPipe {
         true
     }
 
-    /// Discards everything that is written from now on. Blocks while `cat` is loaded from disk.
+    /// Hands the pipe to a `cat` process that discards all further output. Blocks while `cat` is loaded from disk.
     pub(super) fn discard(self) {
         if let Err(e) = self.start_cat() {
             log::debug!("cannot start cat ({e}): discarding a script's output only until this daemon exits");

@@ -15,7 +15,7 @@ use super::header::{ETHERNET, IPV6, ethernet, ipv6, mac};
 use crate::addr::Mac;
 
 const ARP: usize = 28;
-/// The lengths of a neighbour solicitation or advertisement without options, and of its link-layer address option.
+/// The length of a neighbour solicitation or advertisement without options.
 const NDP: usize = 24;
 const OPTION: usize = 8;
 /// Neighbour discovery requires this hop limit, which proves that no router forwarded it (RFC 4861 section 7.1).

@@ -20,7 +20,7 @@ use crate::sys::rtnl::Link;
 const SNAP_BYTES: usize = 256;
 const MAX_FRAMES_PER_CALL: usize = 64;
 
-/// Source ports of SYNs: above the ports that the kernel gives to connections (net.ipv4.ip_local_port_range).
+/// The source ports of SYN probes. They lie above the default ephemeral port range (`net.ipv4.ip_local_port_range`).
 pub const PORTS: RangeInclusive<u16> = 61_000..=65_534;
 
 /// The ARP packets that a channel receives.
@@ -32,8 +32,8 @@ pub enum Arp {
     All,
 }
 
-/// A channel of one Ethernet interface. It needs CAP_NET_RAW and never blocks. It receives neither outgoing frames
-/// nor frames of other VLANs.
+/// Sends ARP, NDP and TCP probes as raw frames on one Ethernet interface, and receives the responses. It needs
+/// CAP_NET_RAW and never blocks. It receives neither outgoing frames nor frames of other VLANs.
 pub struct ProbeChannel {
     receiver: Socket,
     transmitter: FrameSender,

@@ -14,10 +14,10 @@ use crate::sys::ethernet::sender::link_address;
 use crate::sys::ethernet::vlan_filter;
 use crate::sys::socket::raw::Received;
 
-/// Frames are truncated to this length. An advertisement with 50 addresses fits, but one with 255 does not.
+/// Frames are truncated to this length. A VRRP advertisement with 50 IPv4 addresses fits, but one with 255 does not.
 const SNAP_BYTES: usize = 256;
 const MAX_FRAMES_PER_CALL: usize = 64;
-/// Limited because a BPF jump can skip at most 255 instructions.
+/// The most addresses that the ARP filter compares. Limited because a BPF jump can skip at most 255 instructions.
 const MAX_FILTER_ADDRESSES: usize = 200;
 
 /// The kind of frame that a [`Listener`] receives.

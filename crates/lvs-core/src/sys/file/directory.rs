@@ -21,8 +21,8 @@ pub fn create_dirs(path: impl AsRef<Path>) -> io::Result<()> {
     Location::resolve(&path.as_ref().join("."), Resolve::CreateParents).map(drop)
 }
 
-/// Like [`create_dirs`], for a directory that holds a command's locks and state. If the caller's directory already exists and
-/// is world-writable but not sticky, write access is restricted to its owner.
+/// Like [`create_dirs`], for a directory that holds a command's locks and state. If the directory already exists,
+/// belongs to the effective user and is world-writable but not sticky, write access is restricted to its owner.
 ///
 /// # Errors
 /// See [`create_dirs`].

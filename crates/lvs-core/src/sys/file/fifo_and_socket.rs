@@ -15,7 +15,7 @@ use nix::unistd::mkfifoat;
 use super::resolve::{Handle, Location, Resolve};
 use super::trust_policy::{Access, UnsafePath};
 
-/// A checked file, with a path that no other user can redirect while this value exists.
+/// A file that passed the path trust checks, with a path that no other user can redirect while this value exists.
 pub(crate) struct Pinned {
     path: PathBuf,
     file: Handle,
@@ -38,7 +38,8 @@ fn descriptor_path(file: &File) -> PathBuf {
     format!("/proc/self/fd/{}", file.as_raw_fd()).into()
 }
 
-/// Pins a regular file that a library will read.
+/// Checks that a regular file's path is trusted, and returns a path that no other user can redirect. For files that a
+/// library opens by name.
 pub(crate) fn pin_file(path: &Path) -> io::Result<Pinned> {
     let pinned = Pinned::new(path, Access::Read)?;
     if pinned.file.inode.is(libc::S_IFREG) {
@@ -48,7 +49,7 @@ pub(crate) fn pin_file(path: &Path) -> io::Result<Pinned> {
     }
 }
 
-/// Pins a Unix socket for `connect`.
+/// Checks that a Unix socket's path is trusted, and returns a path for `connect` that no other user can redirect.
 pub(crate) fn pin_socket(path: &Path) -> io::Result<Pinned> {
     Pinned::new(path, Access::Write)
 }

@@ -53,11 +53,11 @@ impl Handle {
     }
 }
 
-/// The end of a resolved path.
+/// The last component of a resolved path: its parent directory, its name and the file itself.
 pub(super) struct Location {
     pub dir: Handle,
     pub name: OsString,
-    /// The file of that name, if it exists.
+    /// The file `name` in `dir`, if it exists.
     pub file: Option<Handle>,
     /// The name is a procfs link such as `/proc/self/fd/0`, which only the kernel can follow.
     pub is_proc_link: bool,
@@ -125,7 +125,7 @@ impl Location {
         Ok(location)
     }
 
-    /// Looks up the name again, without following a link.
+    /// Opens the last component of the path again, without following a symbolic link.
     pub(super) fn reopen(&self) -> io::Result<Handle> {
         Handle::open(&self.dir.fd, &self.name, OFlag::O_NOFOLLOW)
     }

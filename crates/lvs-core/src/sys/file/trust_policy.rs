@@ -10,7 +10,7 @@ use nix::libc;
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum UnsafePath {
-    /// The path contains another user's symbolic link, and that user has no such access to the target.
+    /// The path contains a symbolic link of another user, who lacks the requested access to its target. Holds the UID.
     #[error(
         "refusing to follow a symbolic link owned by user {0}; use the target's own path, or make root the link's owner (chown -h)"
     )]
@@ -18,7 +18,8 @@ pub enum UnsafePath {
     /// The file has several names, and another user may have created this one.
     #[error("refusing a hard link in a directory that other users can write to; copy the file instead")]
     HardLink,
-    /// The file belongs to another user, who could block this process or control what it does.
+    /// The file belongs to another user, who could block this process or control what it does. Holds the user's ID and
+    /// the kind of file.
     #[error("refusing a {1} owned by user {0}; remove it, or make root its owner")]
     ForeignFile(u32, &'static str),
     /// The file has the wrong type, such as a pipe where a regular file is needed.
@@ -41,7 +42,7 @@ pub(super) enum Access {
     Search = 1,
 }
 
-/// The attributes of a file that decisions depend on.
+/// The file attributes that the path trust checks use.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Inode {
     pub uid: u32,
@@ -87,7 +88,7 @@ impl LinkOwner {
     }
 }
 
-/// Tracks who had influence on a path while it is resolved.
+/// Tracks which untrusted users could have redirected a path, while the path is resolved.
 #[derive(Debug)]
 pub(super) struct Trust {
     trusted: [u32; 3],
@@ -146,7 +147,8 @@ impl Trust {
         Ok(())
     }
 
-    /// Without fs.protected_hardlinks, users can link any file into a directory that they can write to.
+    /// Rejects a hard link that an untrusted user may have created in `dir`. Without `fs.protected_hardlinks`, users
+    /// can link any file into a directory that they can write to.
     pub(super) fn reject_hard_link(&self, dir: &Inode, file: &Inode) -> Result<(), UnsafePath> {
         let belongs_to_dir_owner = file.uid == dir.uid && !self.trusts(dir.uid);
         if file.links > 1 && !file.is(libc::S_IFDIR) && self.is_shared(dir) && !belongs_to_dir_owner {
@@ -173,7 +175,8 @@ impl Trust {
         self.trusts(file.uid) && file.links <= 1 && file.is(libc::S_IFREG)
     }
 
-    /// Checks that the process may block on a pipe or a device.
+    /// Checks that a pipe or device is safe to open, which can block. Rejects an untrusted user's named pipe, and an
+    /// untrusted user's link to anything but /dev/null.
     pub(super) fn stream(&self, file: &Inode) -> Result<(), UnsafePath> {
         if file.is(libc::S_IFIFO) && !self.trusts(file.uid) {
             return Err(UnsafePath::ForeignFile(file.uid, "named pipe"));
@@ -181,7 +184,8 @@ impl Trust {
         self.require(|_| file.is_dev_null())
     }
 
-    /// Checks that saved state was written by a trusted user, or by the service account that was given the directory.
+    /// Checks that a state file belongs to a trusted user. It may also belong to the owner of `dir`, such as a service
+    /// account, if no directory on the path is world-writable.
     pub(super) fn state(&self, dir: &Inode, file: &Inode) -> Result<(), UnsafePath> {
         if self.trusts(file.uid) || file.uid == dir.uid && !self.has_world_writable_dir {
             return Ok(());

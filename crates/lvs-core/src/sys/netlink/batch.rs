@@ -42,8 +42,8 @@ impl Batch {
         self.request_ack(self.len().saturating_sub(1));
     }
 
-    /// Like `seal`, but requests the acknowledgement for the message before the end marker. Returns its sequence
-    /// number.
+    /// Numbers the messages from `first` on and requests an acknowledgement of the last one before the netfilter
+    /// end-of-batch marker. Returns the sequence number of that message.
     fn seal_transaction(&mut self, first: u32) -> u32 {
         self.number(first);
         let at = self.len().saturating_sub(2);

@@ -55,7 +55,7 @@ pub struct Client {
 }
 
 impl Client {
-    /// Finds the family, loading the module `ip_vs` if the kernel lacks it.
+    /// Connects to IPVS over generic netlink, and loads the `ip_vs` module if necessary.
     pub fn open() -> Result<Self, OpenError> {
         let mut netlink = Netlink::generic().map_err(|e| OpenError::Netlink(e.into()))?;
         let family = match find_family(&mut netlink) {

@@ -19,7 +19,7 @@ use crate::sys::socket::{CapAck, borrow, receive_waiting};
 const DATAGRAM_BYTES: usize = 32 * 1024;
 /// Two datagrams cover a response with its acknowledgement, or the end of a dump. More would only touch more memory.
 const DATAGRAMS_PER_CALL: usize = 2;
-/// Holds the replies to a batch. The default of 208 KiB holds only 277.
+/// Large enough for the replies to a batch of requests. The default of 208 KiB holds only 277 replies.
 const RECEIVE_QUEUE_BYTES: usize = 4 << 20;
 
 const NLMSG_DONE: u16 = 3;
@@ -92,7 +92,8 @@ impl Netlink {
         Ok(Self { socket, seq: 0, received, request: Vec::new(), has_large_queue: false })
     }
 
-    /// Done on demand for batches and notifications, because the extra system calls would slow down a plain listing.
+    /// Enlarges the socket's receive buffer once. Only batches and notifications need this, and the extra system calls
+    /// would slow down a plain listing.
     pub(super) fn enlarge_receive_queue(&mut self) {
         if !self.has_large_queue {
             // Optional: without it, each error echoes the whole request.

@@ -15,7 +15,7 @@ use crate::sys::nft::expression::{self, number};
 use crate::sys::nft::family::layout;
 use crate::sys::nft::uapi::{self, chain, elem, list, message, rule, set, table};
 
-/// Later than the IPVS hooks.
+/// The chain's hook priority. It runs after the IPVS hooks, so traffic that IPVS forwards is not dropped.
 const PRIORITY: i32 = 110;
 const FAMILIES: [Family; 2] = [Family::Inet, Family::Inet6];
 pub(super) const CHAIN: &str = "in";

@@ -11,9 +11,9 @@ use nix::unistd::{geteuid, getuid};
 #[doc(hidden)]
 pub use crate::compat::in_sys_process_capabilities::*;
 
-/// The NET_* capabilities serve packets, addresses and the IPVS table. SETUID, SETGID and KILL serve other users'
-/// scripts, CHOWN their pipes, and DAC_READ_SEARCH their private files. SYS_NICE and IPC_LOCK serve the real-time
-/// options.
+/// The capabilities that a daemon keeps. NET_* are needed for packets, addresses and the IPVS table. SETUID, SETGID and
+/// KILL are needed for other users' scripts, CHOWN for their pipes, and DAC_READ_SEARCH for their private files.
+/// SYS_NICE and IPC_LOCK are needed for the real-time options.
 const KEPT: [Capability; 10] = [
     Capability::CAP_NET_ADMIN,
     Capability::CAP_NET_RAW,
@@ -49,7 +49,8 @@ pub(super) fn keep_for_scripts() -> Result<(), CapsError> {
     restrict(&kept, regains_on_exec().then_some(&kept))
 }
 
-/// Keeps only what a process needs to supervise the daemons. The daemons still start with all of its original capabilities.
+/// Drops the capabilities that a process does not need to supervise the daemons. The daemons that it starts still get
+/// all of its original capabilities.
 ///
 /// # Errors
 /// The kernel refused the change.

@@ -118,7 +118,7 @@ fn open(pid: libc::pid_t) -> io::Result<OwnedFd> {
     Ok(unsafe { OwnedFd::from_raw_fd(fd) })
 }
 
-/// Small, because `mlockall` locks all of it.
+/// The stack size of a thread that waits for a child. It is small because `mlockall` locks the whole stack in memory.
 const STACK_BYTES: usize = 64 * 1024;
 
 /// The fallback without pidfd, for children only: a thread waits for the exit but does not reap the child.

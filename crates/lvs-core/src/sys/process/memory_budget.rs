@@ -17,11 +17,12 @@ const BYTES_PER_WORD: u64 = 256;
 const RESERVE_BYTES: u64 = 2 << 20;
 
 thread_local! {
-    /// What the reload on this thread may still use. `None` if there is no limit or no reload.
+    /// The bytes that the configuration reload on this thread may still use. `None` if there is no limit or no reload.
     static BUDGET: Cell<Option<u64>> = const { Cell::new(None) };
 }
 
-/// Call before starting a thread. Under an address space limit, glibc would reserve 64 MiB of it for the thread's own heap.
+/// Makes all threads share one malloc arena if the address space is limited (`RLIMIT_AS`). glibc would otherwise
+/// reserve 64 MiB for each new thread. Call this before starting a thread.
 pub(crate) fn share_heap_if_limited() {
     #[cfg(target_env = "gnu")]
     if soft_limit(Resource::RLIMIT_AS).is_some() {
@@ -43,7 +44,8 @@ pub(crate) fn enforce_on_this_thread() {
     BUDGET.set(free.min().map(|bytes| bytes.saturating_sub(RESERVE_BYTES)));
 }
 
-/// Subtracts the estimated need of a configuration file from this thread's budget.
+/// Subtracts the estimated memory for loading a configuration file from this thread's budget. Fails with `OutOfMemory`
+/// if the budget is too small.
 pub(crate) fn charge(text: &[u8]) -> io::Result<()> {
     let Some(budget) = BUDGET.get() else { return Ok(()) };
     let left = budget.checked_sub(estimate(text)).ok_or_else(|| {

@@ -38,8 +38,8 @@ pub(crate) fn is_supervised() -> bool {
     SUPERVISED.load(Ordering::Relaxed)
 }
 
-/// The supervisor has dropped its capabilities, so this process has regained them in `execve`. The kernel then clears the
-/// parent-death signal and disables core dumps; this restores both.
+/// Restores the parent-death signal and core dumps if the `keepalived` command started this daemon. The kernel resets
+/// both in `execve`, because the daemon regains the capabilities that its parent has dropped.
 fn follow_supervisor() {
     let Some(supervisor) = env::var(SUPERVISOR_PID).ok().and_then(|pid| pid.parse().ok()) else { return };
     // SAFETY: this is the only thread, so nothing else reads the environment.

@@ -10,14 +10,15 @@ use std::sync::mpsc::{Sender, channel};
 
 use super::{capabilities, thread};
 
-/// Small, because `mlockall` locks all of it.
+/// The launcher thread's stack size. It is small because `mlockall` locks the whole stack in memory.
 const STACK_BYTES: usize = 128 * 1024;
 
 type Task = Box<dyn FnOnce() + Send>;
 
 static TASKS: OnceLock<Sender<Task>> = OnceLock::new();
 
-/// Starts the launcher. Call this before [`capabilities::confine`].
+/// Starts the launcher thread, which keeps the privileges that user scripts need. Call this before
+/// [`capabilities::confine`].
 pub(crate) fn init() -> io::Result<()> {
     let (tasks, queue) = channel::<Task>();
     thread::start("launcher", STACK_BYTES, move || queue.into_iter().for_each(|task| task()))?;

@@ -12,7 +12,8 @@ use crate::sys::rtnl::address::{ip, octets};
 
 /// IPPROTO_TCP.
 const TCP: u8 = 6;
-/// Before the rules for the main and custom tables, and after the local one, which replies to other hosts never match.
+/// The routing rule's priority: before the rules for the main and custom tables, and after the rule for the local
+/// table, which replies to other hosts never match.
 const PRIORITY: u32 = 112;
 /// Marks the rule so that a later run can remove it. No other program uses VRRP's protocol number here.
 const RULE_PROTOCOL: u8 = 112;

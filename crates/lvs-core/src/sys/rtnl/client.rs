@@ -8,9 +8,9 @@ use super::{Address, Flow, Link, MacvlanMode, Mute, Neighbour, Proxy, Route};
 use crate::addr::{Family, Mac};
 use crate::sys::netlink::{Batch, CREATE, DumpEnd, EXCL, Message, Netlink, NetlinkError, REPLACE};
 
-/// A dump is repeated if the list changed while it was read.
+/// The limit on attempts of a netlink dump, which is repeated if the list changed while it was read.
 const MAX_DUMP_ATTEMPTS: usize = 8;
-/// A receive queue of the default size can hold an error for each of this many requests.
+/// Requests per write. A receive queue of the default size can hold an error for each of them.
 const BATCH_SIZE: usize = 128;
 
 /// An rtnetlink connection for reading and changing links, addresses, routes and rules.
@@ -66,7 +66,8 @@ impl Rtnl {
         self.change(Rtm::Newlink, CREATE | EXCL, &Link::macvlan(name, parent, mac, group, mode))
     }
 
-    /// Drops all outgoing packets of an interface, including the kernel's own replies and reports. It still receives.
+    /// Installs a root qdisc that drops all outgoing packets of an interface, including those that the kernel
+    /// generates. The interface still receives packets.
     pub fn silence(&mut self, link: u32) -> Result<(), NetlinkError> {
         self.change(Rtm::Newqdisc, CREATE | REPLACE, &Link::blackhole(link))
     }
@@ -125,12 +126,14 @@ impl Rtnl {
         self.change_each(Rtm::Delroute, 0, all, Route::encode, |_, _| {})
     }
 
-    /// Adds a blackhole rule for local TCP replies. Fails with EEXIST if it already exists.
+    /// Adds a routing rule that drops the TCP packets that this host sends from an address and port. Fails with EEXIST
+    /// if the rule already exists.
     pub fn mute(&mut self, rule: &Mute) -> Result<(), NetlinkError> {
         self.change(Rtm::Newrule, CREATE | EXCL, &rule.encode())
     }
 
-    /// Removes a blackhole rule for local TCP replies. Fails with ENOENT if it does not exist.
+    /// Removes a routing rule that drops this host's TCP packets from an address and port. Fails with ENOENT if the
+    /// rule does not exist.
     pub fn unmute(&mut self, rule: &Mute) -> Result<(), NetlinkError> {
         self.change(Rtm::Delrule, 0, &rule.encode())
     }

@@ -12,11 +12,11 @@ use crate::nlattr::Attr;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum MacvlanMode {
-    /// It exchanges no frames with them.
+    /// Macvlans of the same parent cannot exchange frames.
     Private = 1,
-    /// Frames between them pass through the external switch.
+    /// Frames between macvlans of the same parent pass through the external switch.
     Vepa = 2,
-    /// Frames between them are delivered directly.
+    /// Frames between macvlans of the same parent are delivered directly.
     Bridge = 4,
 }
 

@@ -15,7 +15,7 @@ const LINK: u32 = 1;
 const IPV4_ADDRESS: u32 = 5;
 const IPV6_ADDRESS: u32 = 9;
 const IPV4_SETTINGS: u32 = 24;
-/// RTM_NEWNETCONF and its attributes, after a header of a family and padding.
+/// `RTM_NEWNETCONF`, the message type that reports a change of per-interface settings such as `rp_filter`.
 const NEW_SETTINGS: u16 = 80;
 const SETTINGS_HEADER: usize = 4;
 const SETTINGS_LINK: u16 = 1;
@@ -32,7 +32,7 @@ pub enum Change {
     Address(Address),
     /// An address was removed.
     AddressGone(Address),
-    /// `rp_filter` changed on the interface with this index, or with `None` on `all` or `default`.
+    /// `rp_filter` changed. Holds the interface index, or `None` if the change was to `all` or `default`.
     ReversePath(Option<u32>),
     /// Notifications were lost, so the caller must read the whole state again.
     Lost,

@@ -71,7 +71,7 @@ pub struct Route {
     pub link: Option<u32>,
     /// The next hop.
     pub gateway: Option<IpAddr>,
-    /// The source address for packets of this host.
+    /// The preferred source address for locally generated packets (`src` in `ip route`).
     pub source: Option<IpAddr>,
     /// The metric.
     pub metric: Option<u32>,
@@ -218,7 +218,7 @@ impl Iterator for Hops<'_> {
     type Item = (Option<u32>, Option<IpAddr>);
 
     fn next(&mut self) -> Option<Self::Item> {
-        /// The length of struct rtnexthop: its length with the attributes behind it, flags, weight, interface.
+        /// The size of `struct rtnexthop`. Its fields are the length including attributes, flags, weight and interface.
         const HEADER: usize = 8;
         let [l0, l1, _, _, i0, i1, i2, i3] = *self.0.first_chunk()?;
         let len = usize::from(u16::from_ne_bytes([l0, l1]));

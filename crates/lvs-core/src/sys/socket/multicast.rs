@@ -47,7 +47,7 @@ impl MulticastSender {
         }
     }
 
-    /// Stops the delivery of its messages to receivers on this host.
+    /// Stops the delivery of this socket's multicast datagrams to receivers on this host.
     ///
     /// # Errors
     /// Returns the error of `setsockopt`.

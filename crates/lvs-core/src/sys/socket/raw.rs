@@ -61,7 +61,7 @@ impl Received {
 /// The IP header fields of an outgoing packet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Route {
-    /// The source address; it need not be set on any interface (IPv4).
+    /// The source address. An IPv4 address need not be configured on any interface.
     pub src: IpAddr,
     /// The destination.
     pub dst: IpAddr,
@@ -147,7 +147,7 @@ impl RawIp {
         self.socket.set_recv_buffer_size(bytes)
     }
 
-    /// Sends a payload. `scratch` holds the IPv4 header and a copy, and keeps its memory between calls.
+    /// Sends a payload in an IP packet. An IPv4 packet is assembled in `scratch`, which can be reused between calls.
     ///
     /// # Errors
     /// The link is down, there is no route, or the addresses are of different families.

@@ -56,7 +56,8 @@ impl Dial {
         self.source.as_ref()?.addr
     }
 
-    /// A fixed source port also forces RST, because TIME_WAIT would block the port for a minute.
+    /// Returns true if the connection is closed with RST: on request, or because it has a fixed source port, which
+    /// TIME_WAIT would block for a minute.
     fn ends_with_reset(&self) -> bool {
         self.reset || self.source.as_ref().is_some_and(|s| s.port != 0)
     }

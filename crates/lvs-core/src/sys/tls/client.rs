@@ -247,7 +247,7 @@ impl Stream {
         self.result(read)
     }
 
-    /// `SSL_get_error` would otherwise see stale errors, including errno.
+    /// Clears errno and OpenSSL's error queue, so that `SSL_get_error` does not report a stale error.
     fn clear_errors(&self) {
         Errno::clear();
         // SAFETY: it may be called at any time.

@@ -38,9 +38,9 @@ macro_rules! functions {
             pub method: Pointer,
             /// Returns the server's certificate, which the caller must free. OpenSSL 3 renamed this function.
             pub peer_certificate: unsafe extern "C" fn(Pointer) -> Pointer,
-            /// Lifts the limits on old algorithms and small keys; OpenSSL 1.0 has none.
+            /// Sets a context's security level; 0 allows old algorithms and small keys. OpenSSL 1.0 has no levels.
             pub set_security_level: Option<unsafe extern "C" fn(Pointer, c_int)>,
-            /// Sets the options of a context; a use of `SSL_CTX_ctrl` in OpenSSL 1.0.
+            /// Sets the options of a context. `None` in OpenSSL 1.0, where `SSL_CTX_ctrl` does this.
             pub set_options: Option<unsafe extern "C" fn(Pointer, c_ulong) -> c_ulong>,
         }
 
