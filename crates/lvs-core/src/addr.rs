@@ -87,7 +87,8 @@ impl fmt::Display for Endpoint {
     }
 }
 
-/// Formats `10.0.0.1:80` with a single write. The nine writes of std take two thirds of the time to print a rule.
+/// Formats `10.0.0.1:80` with a single write. The standard formatter makes nine, which take two thirds of the time
+/// needed to print an ipvsadm rule.
 fn dotted(f: &mut fmt::Formatter<'_>, addr: Ipv4Addr, port: u16) -> fmt::Result {
     let [a, b, c, d] = addr.octets().map(u16::from);
     let mut text = [0; " 255.255.255.255:65535".len()];

@@ -101,12 +101,12 @@ pub struct Samples<'a> {
 }
 
 impl Samples<'_> {
-    /// Adds a sample with the object's labels.
+    /// Adds a sample with the labels that identify the object being measured.
     pub fn add(&mut self, value: impl Display) {
         self.metrics.sample(self.name, self.labels, value);
     }
 
-    /// Adds a sample with the object's labels followed by `more`.
+    /// Adds a sample with the labels that identify the object being measured, followed by `more`.
     pub fn add_with(&mut self, more: &[(&str, &dyn Display)], value: impl Display) {
         let labels = more.iter().fold(self.labels.clone(), |all, (name, value)| all.with(name, value));
         self.metrics.sample(self.name, &labels, value);

@@ -12,13 +12,15 @@ use std::time::Duration;
 pub use crate::compat::in_script_queue::*;
 use crate::time::Time;
 
-/// How long a running script occupies its queue, and a slot of the concurrency limit, unless it is overtaken earlier.
+/// The longest time that a running script blocks its queue and counts toward the concurrency limit. Both end
+/// earlier if the next script starts without waiting for it.
 pub const SCRIPT_TIMEOUT: Duration = Duration::from_secs(30);
 /// The longest time that the predecessors of a script can delay it.
 pub(crate) const MAX_DELAY: Duration = Duration::from_secs(1);
-/// Scripts that are due together start this far apart, so that quick ones keep their order behind a slow one.
+/// The delay between scripts that were queued together behind a slow one, so that quick ones still run in order.
 const HEAD_START: Duration = Duration::from_millis(100);
-/// Limits the head starts to half of [`MAX_DELAY`]. The newest scripts get them.
+/// Limits how many times `HEAD_START` is subtracted from a script's wait, to half of [`MAX_DELAY`] in total. In a
+/// longer queue, only the newest scripts start `HEAD_START` apart.
 const MAX_HEAD_STARTS: u32 = 5;
 /// The limit on waiting scripts per queue, which bounds memory use when a state flaps.
 const MAX_WAITING: usize = 64;
@@ -26,7 +28,7 @@ const MAX_WAITING: usize = 64;
 /// A bounded queue of scripts that run one at a time.
 #[derive(Clone, Debug)]
 pub struct Queue<T> {
-    /// Each script with the time since which a predecessor delays it.
+    /// Each waiting script, with the time at which it began to wait for an earlier one.
     waiting: VecDeque<(T, Option<Time>)>,
     /// The ID of the running script and the time at which it stops blocking the queue.
     running: Option<(u64, Time)>,
@@ -56,12 +58,14 @@ impl<T> Queue<T> {
         }
     }
 
-    /// Resets the timers while the concurrency limit blocks the queue. Otherwise all of its scripts would start together later.
+    /// Resets the `MAX_DELAY` timers of the waiting scripts while the concurrency limit blocks the queue. Otherwise
+    /// they would all start together later.
     pub(crate) fn reset_delay_timers(&mut self) {
         self.waiting.iter_mut().for_each(|(_, since)| *since = None);
     }
 
-    /// Returns when the next script must overtake the running one, so that no script waits longer than [`MAX_DELAY`].
+    /// Returns when the next script must start even if the current one is still running, so that no script waits longer
+    /// than [`MAX_DELAY`].
     pub(crate) fn overtake_at(&self) -> Option<Time> {
         self.running?;
         let due = |(ahead, (_, since)): (u32, &(T, Option<Time>))| {

@@ -36,7 +36,7 @@ pub fn parse(text: &str) -> Served {
     served
 }
 
-/// Returns true if at least one of `vips` is listed and all listed ones are down.
+/// Returns true if the status file lists at least one of `vips`, and every one of them that it lists is down.
 pub fn is_lost(served: &Served, vips: &[IpAddr]) -> bool {
     let mut known = vips.iter().filter_map(|vip| served.get(vip)).peekable();
     known.peek().is_some() && known.all(|up| !up)

@@ -66,7 +66,7 @@ fn read(directory: &Path) -> BTreeMap<String, Vec<Diag>> {
         .collect()
 }
 
-/// Name, verdict and lines of keepalived's table.
+/// Returns keepalived's recorded result for each corpus file: the file name, the verdict and the lines it reported.
 fn keepalived() -> impl Iterator<Item = (&'static str, &'static str, Vec<u32>)> {
     KEEPALIVED.lines().map(|row| {
         let mut columns = row.split('\t');

@@ -19,9 +19,9 @@ const UNREAD: [(&str, &[&str]); 4] = [
     ("skip_check_adv_addr", &["skip_check_adv_addr", "vrrp_skip_check_adv_addr"]),
 ];
 
-/// Fields that the tools use indirectly: those that the parser converts into others, parts of the fields above, the
-/// FIFO that tcpcheck opens with the common one, the error count of a left-out block, and the settings for this crate's
-/// email alerts. `is_folded` exists only for compatibility.
+/// Fields that the tools use indirectly: those that the parser converts into others, parts of the `UNREAD` fields, the
+/// FIFO that tcpcheck opens together with `notify_fifo`, the error count of an invalid block, and the settings for this
+/// crate's email alerts. `is_folded` exists only for compatibility.
 const USED_INDIRECTLY: [&str; 21] = [
     "checker",
     "check_unicast_src",

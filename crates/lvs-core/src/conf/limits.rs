@@ -17,8 +17,8 @@ pub(super) const MAX_WORDS: usize = 4_000_000;
 /// Reading stops after this many unmatched braces, unclosed quotes and open blocks.
 pub(super) const MAX_SYNTAX_ERRORS: usize = 10_000;
 
-/// Limits generated lines plus substitutions. Nested repetitions multiply, and empty lines or values escape the size
-/// limits.
+/// The maximum number of generated lines plus `$NAME` substitutions. Nested `~SEQ` and `~LST` repetitions multiply,
+/// and the size limits do not catch empty lines or values.
 pub(super) const MAX_GENERATED_LINES: usize = 1_000_000;
 
 /// The maximum nesting depth of includes.
@@ -27,14 +27,14 @@ pub(super) const MAX_INCLUDE_DEPTH: usize = 16;
 /// The maximum nesting depth of blocks, which bounds recursion over the tree.
 pub(super) const MAX_BLOCK_DEPTH: usize = 32;
 
-/// The maximum nesting depth of definitions that use other definitions.
+/// The maximum nesting depth of `$NAME` definitions that use other definitions.
 pub(super) const MAX_DEFINITION_DEPTH: usize = 256;
 
 /// The maximum number of substitutions per line. Definitions that use another one twice grow exponentially, and a
 /// length limit does not stop that if their values are empty.
 pub(super) const MAX_SUBSTITUTIONS_PER_LINE: usize = 10_000;
 
-/// The maximum nesting depth of repetitions and multi-line definitions.
+/// The maximum nesting depth of `~SEQ` and `~LST` repetitions and multi-line `$NAME` definitions.
 pub(super) const MAX_EXPANSION_DEPTH: usize = 32;
 
 /// The maximum number of VIPs across all instances.

@@ -16,13 +16,13 @@ pub fn parse(name: &str, text: &[u8], loader: &mut dyn Loader, env: &Env) -> (Co
     parse_with_auth(name, text, loader, env).into()
 }
 
-/// A configuration together with the data that [`Config`] has no field for.
+/// The result of parsing a configuration: the [`Config`], its `auth_hmac` blocks and the findings.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Parsed {
     /// The configuration.
     pub config: Config,
-    /// The `auth_hmac` blocks of its instances.
+    /// The `auth_hmac` blocks, by instance name.
     pub auth_hmac: AuthHmacBlocks,
     /// The errors, warnings and notes.
     pub findings: Vec<Diag>,

@@ -92,7 +92,7 @@ fn pair() -> VirtualServer {
     }
 }
 
-/// [`pair`] with the sorry server .9.
+/// Returns the virtual server of [`pair`] with a sorry server whose address ends in .9.
 fn sorry(inhibit: bool) -> VirtualServer {
     let sorry = Sorry { endpoint: at(endpoint(9)), forward: at(Forward::Route), inhibit: at(inhibit) };
     VirtualServer { sorry: Some(sorry), ..pair() }

@@ -14,7 +14,7 @@ pub const PATH: &str = "/proc/net/ip_vs_conn";
 pub struct Connection<'a> {
     /// `TCP`, `UDP`, `SCTP`, or `IP` for a template of a firewall mark.
     pub protocol: &'a str,
-    /// The client; port 0 in a template.
+    /// The client's address and port. The port is 0 in a persistence template.
     pub client: Endpoint,
     /// The virtual service; in a template of a firewall mark the address is the mark.
     pub virtual_service: Endpoint,

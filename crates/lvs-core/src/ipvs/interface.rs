@@ -13,8 +13,8 @@ pub trait Ipvs {
     /// Applies the operations in order, continuing after failures. Returns one result per operation.
     fn apply(&mut self, ops: &[Op]) -> Vec<Result<(), IpvsError>>;
 
-    /// Applies many operations, possibly reordered, with the same results as in sequence. Calls `stop` before each
-    /// write.
+    /// Applies many operations, possibly reordered, with the same results as in sequence. Calls `stop` before sending
+    /// each batch.
     fn load(&mut self, ops: &dyn Ops, stop: Stop<'_>) -> Loaded {
         load::in_order(self, ops, stop)
     }

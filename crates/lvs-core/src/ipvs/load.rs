@@ -27,7 +27,7 @@ const NO_SCHEDULER: &str = "none";
 const ENOENT: i32 = 2;
 const ESRCH: i32 = 3;
 
-/// A callback that runs before each write and returns a reason if the load should stop.
+/// A callback that runs before each batch of a bulk load is sent, and returns a reason if the load should stop.
 pub type Stop<'a> = &'a mut dyn FnMut() -> Option<String>;
 
 /// An indexed sequence of operations to load.
@@ -112,7 +112,7 @@ impl Step {
     }
 }
 
-/// Sends steps in batches and records their results.
+/// Sends the requests of a bulk load to the kernel in batches and records their results.
 struct Loader<'a, I: ?Sized> {
     ipvs: &'a mut I,
     ops: &'a dyn Ops,
@@ -129,7 +129,8 @@ impl<'a, I: Ipvs + ?Sized> Loader<'a, I> {
         Self { ipvs, ops, stop, loaded: Loaded::default(), bare: HashSet::new(), unscheduled: Vec::new() }
     }
 
-    /// Sends steps until a stop is requested. After that, only pending scheduler assignments are sent.
+    /// Sends requests in batches until a stop is requested. After that, it only sets the schedulers of services that
+    /// were added without one.
     fn send(&mut self, steps: impl Iterator<Item = Step>) {
         let mut steps = steps.peekable();
         while steps.peek().is_some() {

@@ -32,7 +32,7 @@ pub enum Op {
     SetTimeouts(Timeouts),
     /// Start a sync daemon.
     StartDaemon(Daemon),
-    /// Stop the sync daemon of a role.
+    /// Stop a sync daemon. Holds its role and sync ID.
     StopDaemon(DaemonRole, u32),
 }
 

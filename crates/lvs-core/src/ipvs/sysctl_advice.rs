@@ -148,7 +148,7 @@ mod tests {
     use crate::addr::{Endpoint, Family};
     use crate::ipvs::table::{Forward, Server};
 
-    /// Returns the default settings that should be changed for one service with a server of this weight.
+    /// Returns the sysctls whose kernel defaults should be changed for one service with a server of this weight.
     fn advised(persistence: Option<u32>, weight: u32, inhibits_on_failure: bool) -> Vec<&'static str> {
         let mut entry = ServiceEntry::new(Service { persistence, ..Service::new("rr", Family::Inet) });
         entry.servers.insert(Endpoint::new([10, 0, 0, 2], 80), Server::new(Forward::Route, weight));

@@ -146,7 +146,7 @@ const DEL_SERVER: u16 = SERVER | bit(CommandKind::DelServer);
 const LIST: u16 = bit(CommandKind::List);
 const TARGET: u16 = SERVICE | bit(CommandKind::DelService) | DEL_SERVER | LIST | bit(CommandKind::Zero);
 const START: u16 = bit(CommandKind::Start);
-/// ipvsadm accepts a sync ID with `-L` and ignores it.
+/// The commands that accept `--syncid`. ipvsadm accepts it with `-L` and ignores it there.
 const SYNC_ID: u16 = START | bit(CommandKind::Stop) | LIST;
 const NUMERIC: u16 = LIST | bit(CommandKind::Save);
 
@@ -237,7 +237,8 @@ pub fn options() -> &'static [OptionInfo] {
     &ALL
 }
 
-/// Maps each ASCII letter to its index in [`OPTIONS`] plus one. A restore does five lookups per line.
+/// Maps each short option letter to its index in [`OPTIONS`] plus one. The table speeds up `-R`, which looks up five
+/// options per line.
 static LETTERS: [u8; 128] = {
     let mut letters = [0; 128];
     let mut i = 0;

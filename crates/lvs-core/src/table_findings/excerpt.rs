@@ -12,7 +12,7 @@ const MAX_LINE_BYTES: usize = 2000;
 /// File contents by file name.
 pub type Texts = HashMap<String, Vec<u8>>;
 
-/// Finds lines by number. The index is built when the first finding needs it: most files have none.
+/// Looks up source lines by number for findings. The index is built on first use, since most files have no findings.
 #[derive(Debug, Default)]
 pub struct Excerpts {
     files: Files,

@@ -20,7 +20,7 @@ pub(in crate::conf) struct Finding {
     message: String,
     help: Option<String>,
     related: Vec<(String, Place)>,
-    /// Whether every tool explains this finding, not only the tool that uses its block.
+    /// Whether every tool's `check` prints this finding in full, not only that of the tool that uses its block.
     for_all_tools: bool,
 }
 
@@ -43,7 +43,7 @@ impl Finding {
         self
     }
 
-    /// Makes every tool explain this finding, because it affects all of them.
+    /// Makes every tool's `check` print this finding in full, because it affects all of them.
     pub(in crate::conf) fn for_all_tools(&mut self) -> &mut Self {
         self.for_all_tools = true;
         self
@@ -181,8 +181,8 @@ impl Findings {
         self.reported.insert((code, key.to_owned()))
     }
 
-    /// Returns the findings in file order, with source excerpts. The tool `fallback_tool` explains those that belong to no
-    /// daemon's block.
+    /// Returns the findings in file order, with source excerpts. Those outside any daemon's block are printed in full
+    /// by the `check` of `fallback_tool`.
     pub(in crate::conf) fn finish(mut self, sources: &Sources<'_>, fallback_tool: Tool) -> Vec<Diag> {
         self.list.truncate(MAX_FINDINGS);
         self.list.sort_by_key(|f| (!f.place.is_written(), f.place.file, f.place.line, f.place.col));

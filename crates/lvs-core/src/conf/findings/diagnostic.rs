@@ -65,7 +65,7 @@ pub struct Diag {
 }
 
 impl Diag {
-    /// Creates a finding that belongs to no block and that every tool explains.
+    /// Creates a finding that belongs to no block and that every tool's `check` prints in full.
     pub fn new(severity: Severity, code: &'static str, at: Option<Excerpt>, message: String) -> Self {
         let until = at.as_ref().map_or(0, |e| e.place.line);
         Self {

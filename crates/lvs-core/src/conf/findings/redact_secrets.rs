@@ -5,11 +5,11 @@ use std::borrow::Cow;
 use crate::conf::Excerpt;
 use crate::conf::syntax::chars;
 
-/// Replaces a password of any length.
+/// The text shown instead of a password, whatever its length.
 const MASK: &str = "********";
 
 impl Excerpt {
-    /// Returns the line with any password masked, and the word's zero-based column and length in it.
+    /// Returns the line with any password masked, and the zero-based column and length of the highlighted word in it.
     pub(super) fn masked(&self) -> (Cow<'_, str>, usize, usize) {
         let (col, len) = ((self.place.col.max(1) - 1) as usize, usize::from(self.place.len));
         let Some(start) = self.password_offset() else { return (Cow::Borrowed(&self.text), col, len) };
@@ -26,7 +26,7 @@ impl Excerpt {
         Some(after + self.text[after..].find(|c| c != ' ' && c != '\t')?)
     }
 
-    /// Masks the value of a definition that a password expands from.
+    /// Masks the value in a `$NAME=value` line. Used for definitions that supply a password.
     pub(crate) fn hide_definition(&mut self) {
         if let Some(value) = self.text.find('=') {
             self.text.truncate(value + 1);
@@ -40,7 +40,7 @@ impl Excerpt {
     }
 }
 
-/// The longest keyword that a line of the block can start with. A longer first word may be a key.
+/// The length of the longest keyword in an `auth_hmac` block. A longer first word of a line may be a secret key.
 const MAX_KEYWORD_BYTES: usize = "anti_replay".len();
 
 /// Hides everything from the first word that may be a key. Returns true if something was hidden.

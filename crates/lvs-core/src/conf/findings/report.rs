@@ -78,8 +78,8 @@ pub fn run_for(
 
 /// Formats `findings`. `contents` describes the configuration for the summary line.
 ///
-/// In text format, a finding is explained by its [`Diag::teller`] and by [`ALL`]. Other tools print one line for each
-/// error that stops them and count the rest. The exit status and JSON output cover all findings.
+/// In text format, only a finding's [`Diag::teller`] and the tool [`ALL`] print it in full. Other tools print one line
+/// for each error that stops them and count the rest. The exit status and JSON output cover all findings.
 pub fn report(
     tool: Option<Tool>,
     name: &str,

@@ -31,7 +31,7 @@ impl AuthHmac {
     }
 }
 
-/// The stage of a rollout of signatures.
+/// Whether advertisements are signed and whether unsigned ones are accepted. The modes allow a gradual rollout.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum HmacMode {

@@ -12,15 +12,15 @@ use crate::conf::At;
 use crate::ipvs::scheduler;
 use crate::ipvs::table::{Forward, Protocol, Service};
 
-/// The `priority` of an instance.
+/// The default `priority` of an instance.
 pub(crate) const DEFAULT_PRIORITY: u8 = 100;
-/// The `unicast_ttl` of an instance.
+/// The default `unicast_ttl` of an instance.
 pub(crate) const DEFAULT_UNICAST_TTL: u8 = 255;
 /// The interface of a static address if there is neither `dev` nor `default_interface`.
 pub(crate) const DEFAULT_STATIC_INTERFACE: &str = "eth0";
 /// The persistence timeout if persistence is enabled without one.
 pub(crate) const DEFAULT_PERSISTENCE_SECS: u32 = 360;
-/// The `weight` of a real server.
+/// The default `weight` of a real server.
 pub(crate) const DEFAULT_WEIGHT: u32 = 1;
 
 impl Default for Global {

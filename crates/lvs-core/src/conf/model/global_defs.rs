@@ -32,13 +32,13 @@ pub enum FlushOnStop {
 /// When and how often gratuitous ARP (IPv6: unsolicited neighbour advertisements) is sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Garp {
-    /// The delay between becoming master and the second burst (default 5 s; 0 disables that burst).
+    /// The delay between becoming master and the second burst of gratuitous ARP (default 5 s; 0 disables that burst).
     pub master_delay: At<Duration>,
-    /// Packets per burst and address (default 5).
+    /// The number of gratuitous ARP packets per burst and address (default 5).
     pub master_repeat: At<u32>,
     /// The interval at which a master repeats its announcements (default 0: never).
     pub refresh: At<Duration>,
-    /// Packets per refresh (default 1).
+    /// The number of gratuitous ARP packets per periodic refresh (default 1).
     pub refresh_repeat: At<u32>,
     /// The delay of the second burst after a lower-priority advertisement (default: `master_delay`).
     pub lower_prio_delay: At<Duration>,
@@ -80,9 +80,9 @@ pub struct Fifo {
 pub struct SyncDaemon {
     /// The interface that carries the sync traffic.
     pub interface: At<String>,
-    /// The instance whose state selects the role. If empty, sender and receiver both run all the time.
+    /// The VRRP instance whose state selects whether to send or receive. If empty, both run all the time.
     pub instance: At<String>,
-    /// The sync id, 0 to 255 (default: the instance's VRID, without one 0).
+    /// The sync ID, 0 to 255 (default: the instance's VRID, or 0 without an instance).
     pub id: At<u32>,
     /// The maximum message size in bytes, or 0 for the kernel's default.
     pub max_len: At<u16>,

@@ -5,7 +5,7 @@ use crate::conf::At;
 /// A program with its arguments, run without a shell.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Command {
-    /// The program and its arguments, at least one word; the place is that of the program's word.
+    /// The program and its arguments, never empty. The source location is that of the program name.
     pub argv: At<Vec<String>>,
     /// The user that runs the command. `None` means `script_user`.
     pub user: Option<At<String>>,

@@ -12,7 +12,7 @@ pub struct Weight {
     /// The adjustment, -253 to 253 (files: -254 to 254). A negative value applies while the item is down, and a
     /// positive value while it is up.
     pub value: i32,
-    /// `reverse`: inverts the effect of the item's state.
+    /// `reverse`: negates the priority adjustment. With a `value` of 0, FAULT is caused by success, not by failure.
     pub reverse: bool,
 }
 

@@ -10,7 +10,7 @@ use crate::conf::At;
 /// The configured `state` of an instance. The election determines the actual state.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub enum InitialState {
-    /// MASTER; only matters with priority 255, and rules out `nopreempt`.
+    /// `state MASTER`. It disables `nopreempt`, and otherwise matters only with priority 255.
     Master,
     /// BACKUP.
     #[default]

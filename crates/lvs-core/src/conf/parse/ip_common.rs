@@ -8,7 +8,7 @@ use crate::addr::{Family, Prefix};
 use crate::conf::At;
 use crate::conf::syntax::Stmt;
 
-/// Separates the arguments for `ip` from keepalived's own options.
+/// A route or rule line, split into the arguments for `ip` and keepalived's own options.
 pub(super) struct Words {
     pub(super) words: Vec<At<String>>,
     pub(super) no_track: bool,
@@ -38,7 +38,7 @@ impl Context<'_> {
         None
     }
 
-    /// Returns `None` if an option that takes an address has an invalid one.
+    /// Checks that each option named in `before` is followed by a valid address. Otherwise warns and returns `None`.
     pub(super) fn check_addresses(&mut self, words: &[At<String>], before: &[&str]) -> Option<()> {
         for pair in words.windows(2) {
             let value = &pair[1];

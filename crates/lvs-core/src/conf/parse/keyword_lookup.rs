@@ -71,7 +71,8 @@ impl Context<'_> {
         }
     }
 
-    /// Features such as SNMP have many keywords, but are reported as unsupported only once.
+    /// Returns true if an unsupported keyword should be reported. A `global_defs` feature with many keywords, such as
+    /// SNMP, is reported only once.
     fn should_report_unsupported(&mut self, stmt: Stmt<'_>, differs: &str, block: &Block) -> bool {
         block.name != "global_defs" || stmt.has_block() || self.findings.first_time("not-supported", differs)
     }

@@ -7,7 +7,8 @@ use crate::conf::schema::field_binding::{Rows, Value};
 use crate::conf::syntax::Stmt;
 
 impl Context<'_> {
-    /// Parses a statement into the field that its row names. Returns false if no row names one.
+    /// Looks up `key` in the keyword table `rows` and parses the statement into the matching field of `to`. Returns
+    /// false if the table binds the keyword to no field.
     ///
     /// An invalid value is reported and leaves the field unchanged.
     pub(super) fn row<B>(&mut self, rows: Rows<B>, key: &str, s: Stmt<'_>, to: &mut B) -> bool {

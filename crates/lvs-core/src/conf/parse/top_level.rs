@@ -115,7 +115,7 @@ fn count_blocks(config: &Config) -> (usize, usize) {
     (config.virtual_servers.len(), config.sync_groups.len())
 }
 
-/// Marks a block that has errors. `before` is the result of [`count_blocks`] before the block was read.
+/// Adds a block with errors to `config.left_out`. `before` is the result of [`count_blocks`] before the block was read.
 fn mark_invalid(config: &mut Config, block: Known<'_>, before: (usize, usize), errors: usize) {
     let At { value, place } = name(block.stmt);
     let mut left = LeftOut::named(block.key, value, place, errors);

@@ -132,8 +132,8 @@ pub(super) fn link_delays(cx: &mut Context<'_>, stmt: Stmt<'_>) -> Vec<LinkDelay
 }
 
 impl Context<'_> {
-    /// Parses a program and its arguments. A quoted word may be a path with spaces, but on its own it is treated as a
-    /// command line.
+    /// Parses the program and arguments of a `process` line. A single word is split like a command line. If there are
+    /// several, each is taken as it is, so a quoted path may contain spaces.
     fn process_words(&mut self, s: Stmt<'_>) -> Vec<String> {
         match s.get(1) {
             Some(line) if s.len() == 2 => self

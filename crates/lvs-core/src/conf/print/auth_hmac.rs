@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use super::{Writer, quote};
 use crate::conf::model::AuthHmac;
 
-/// Replaces a key that is written in the configuration. It is too short to be accepted as one.
+/// The text printed instead of an inline key. It is too short to be accepted as a key.
 const PLACEHOLDER: &str = "REDACTED";
 
 pub(super) fn print(out: &mut Writer, auth: &AuthHmac) {

@@ -12,7 +12,7 @@ pub(super) fn opens_connection(kind: &CheckKind) -> bool {
     !matches!(kind, CheckKind::Misc(_) | CheckKind::File(_) | CheckKind::Bfd(_))
 }
 
-/// Prints a health check, omitting the values that `defaults` and `host` supply.
+/// Prints a health check, omitting the values that equal `defaults` or the inherited `virtualhost` in `host`.
 pub(super) fn print_check(out: &mut Writer, c: &Check, defaults: &Check, host: Option<&At<String>>) {
     let title = match &c.kind {
         CheckKind::Tcp => "TCP_CHECK",

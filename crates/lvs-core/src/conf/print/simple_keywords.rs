@@ -5,7 +5,8 @@ use super::{Writer, escape, owner, quote, seconds};
 use crate::conf::schema::field_binding::{Row, Rows, Value};
 
 impl Writer {
-    /// Prints a block's non-default values in row order. Calls `custom_keyword` for each keyword with custom syntax.
+    /// Prints a block's non-default values in the order of its keyword table. Calls `custom_keyword` for each keyword
+    /// with custom syntax.
     pub(super) fn rows<B>(
         &mut self,
         rows: Rows<B>,

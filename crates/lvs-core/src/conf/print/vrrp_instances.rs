@@ -16,7 +16,7 @@ use crate::conf::model::{
 use crate::conf::schema::top_level_keywords::GARP_GROUP_ROWS;
 use crate::conf::schema::vrrp_instance_keywords::{INSTANCE_ROWS, MISC_INSTANCE_ROWS, NOTIFY_ROWS};
 
-/// Prints the VRRP blocks that follow the tracked items.
+/// Prints the instances, sync groups, link delays, GARP and track groups, and static addresses, routes and rules.
 pub(super) fn print(out: &mut Writer, config: &Config, auth: &AuthHmacBlocks) {
     config.instances.iter().for_each(|i| instance(out, i, auth.get(&*i.name), config));
     config.sync_groups.iter().for_each(|g| sync_group(out, g, config));

@@ -1,7 +1,7 @@
 //! Table rows that bind a keyword to its description and to a field of the model.
 //!
-//! The parser and the printer are driven by these rows. A keyword with custom syntax uses [`Value::Own`] and needs code
-//! in both.
+//! The parser and the printer are driven by these rows. A keyword with custom syntax uses [`Value::Custom`] and needs
+//! code in both.
 
 use std::net::IpAddr;
 use std::ops::RangeInclusive;
@@ -49,11 +49,11 @@ pub(crate) enum Value<B: 'static> {
     Number(Field<B, Option<At<u32>>>, RangeInclusive<u32>),
     /// The number of packets in a burst. 0 is treated as 1.
     Burst(Field<B, At<u32>>),
-    /// One word, with its placeholder in the manual.
+    /// One word. The string is the argument's placeholder in the manual.
     Text(Field<B, Option<At<String>>>, &'static str),
     /// An address.
     Address(Field<B, Option<At<IpAddr>>>),
-    /// One word with backslash escapes, and its placeholder in the manual.
+    /// One word with backslash escapes. The string is the argument's placeholder in the manual.
     Escaped(Field<B, Option<At<String>>>, &'static str),
     /// A command line with its user.
     Command(Field<B, Option<Command>>),
@@ -69,7 +69,7 @@ pub(crate) enum Value<B: 'static> {
     Discarded(&'static str),
 }
 
-/// A keyword with its value.
+/// One row of a keyword table: a keyword, its argument type and the field of `B` that stores it.
 pub(crate) struct Row<B: 'static> {
     pub(crate) keyword: Keyword,
     pub(crate) value: Value<B>,
@@ -147,7 +147,7 @@ pub(super) const fn used<B>(name: &'static str, value: Value<B>, about: &'static
     Row::used(VRRP, name, value, about)
 }
 
-/// The rows of a block, in groups.
+/// The keyword table of a block, as groups of rows.
 pub(crate) type Rows<B> = &'static [&'static [Row<B>]];
 
 /// Returns the total number of rows.

@@ -34,7 +34,7 @@ pub enum Status {
     Ignored,
     /// The keyword would change behavior but is not implemented. The text describes the difference.
     Unsupported(&'static str),
-    /// The keyword is an old name for the given keyword of the same block.
+    /// The keyword is an old name for another keyword of the same block. Holds the current name.
     Old(&'static str),
     /// The keyword is not valid in current keepalived. The text says what to do instead.
     Foreign(&'static str),

@@ -12,7 +12,7 @@ use crate::conf::Place;
 pub(crate) struct Word {
     /// Byte offset in the buffer, quotes included.
     pub(crate) start: u32,
-    /// Bytes, quotes included.
+    /// The word's length in bytes, including quotes.
     pub(crate) len: u32,
     /// The number of the buffer that holds the text.
     pub(crate) buf: u16,
@@ -154,7 +154,7 @@ fn plain_end(bytes: &[u8], from: usize, unclosed_until: &mut usize) -> usize {
 struct Places<'a> {
     line: &'a Line<'a>,
     span: usize,
-    /// Offset and column up to which characters were counted.
+    /// The byte offset up to which characters have been counted. `col` is its column.
     at: usize,
     col: u32,
     /// Whether every byte is one character.

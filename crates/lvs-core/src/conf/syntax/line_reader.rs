@@ -59,13 +59,13 @@ pub(super) struct Reader<'a, 't> {
     pub(super) directory: Rc<str>,
     /// The multi-line definitions whose lines are being read, outermost first.
     pub(super) active: Vec<String>,
-    /// The current nesting depth of repetitions and multi-line definitions.
+    /// The current nesting depth of `~SEQ` and `~LST` repetitions and multi-line definitions.
     pub(super) nested: usize,
     /// The total size of all files and expanded lines so far.
     pub(super) bytes: usize,
     /// The number of lines that involved a definition or repetition.
     pub(super) generated_lines: usize,
-    /// The total length of those lines before substitution.
+    /// The total length, before substitution, of the lines that `generated_lines` counts.
     pub(super) expanded_bytes: usize,
     /// How often the line that is being read is repeated.
     pub(super) rounds: usize,

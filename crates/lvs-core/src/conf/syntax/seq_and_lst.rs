@@ -1,6 +1,6 @@
 //! Parses the repetitions `~SEQ(var, [start,] [step,] end)`, `~LST(var, a, b)` and `~LST({v1,v2}, {a,b}, {c,d})`.
 
-/// The variables and values of a repetition.
+/// The loop variables and values of a `~SEQ` or `~LST` repetition.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Repeat<'l> {
     /// The names of the loop variables.
@@ -14,7 +14,7 @@ enum Values<'l> {
     List(Vec<Vec<&'l str>>),
 }
 
-/// The reason why the head of a repetition is invalid.
+/// The reason why a `~SEQ(...)` or `~LST(...)` prefix is invalid.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum RepeatError {
     #[error("a ')' is missing after the repetition's values")]
@@ -42,7 +42,7 @@ pub(crate) fn split(line: &str) -> Option<(&str, &str)> {
     Some(line.split_at(end))
 }
 
-/// Parses the head of a repetition, whose definitions are already expanded.
+/// Parses a `~SEQ(...)` or `~LST(...)` prefix in which `$NAME` references are already expanded.
 pub(crate) fn parse(head: &str) -> Result<Repeat<'_>, RepeatError> {
     let body = head.trim_start();
     let (kind, inner) = body.split_once('(').unwrap_or((body, ""));

@@ -16,11 +16,11 @@ pub(crate) struct Definition {
     pub(crate) place: Place,
 }
 
-/// All definitions so far.
+/// The `$NAME=value` definitions read so far, and the state for expanding them.
 #[derive(Debug, Default)]
 pub(crate) struct Definitions {
     named: HashMap<String, Definition>,
-    /// The state of `${_RANDOM}`.
+    /// The state of the random number generator for `${_RANDOM}`.
     random: u64,
     /// The value of `${_INSTANCE}`.
     id: String,
@@ -49,7 +49,7 @@ pub(crate) struct Expanded {
 /// The reason why a line cannot be expanded.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum ExpandError {
-    /// A definition refers to itself.
+    /// A `$NAME` definition refers to itself. Holds the chain of names.
     Cycle(String),
     /// The expansion exceeds the size or substitution limit.
     Size,
@@ -62,22 +62,22 @@ pub(crate) struct Spliced {
     pub(crate) name: String,
     /// The resulting lines, not yet expanded further.
     pub(crate) text: String,
-    /// The location of the use.
+    /// The location of the `$NAME` reference.
     pub(crate) used: Place,
     /// The location of the definition.
     pub(crate) defined: Place,
 }
 
-/// A use of a definition found in a text.
+/// A `$NAME` or `${NAME}` reference in a text.
 struct Use<'t> {
-    /// Byte offsets of the whole use.
+    /// The byte offset of the reference's `$`. `to` is the offset after its end.
     from: usize,
     to: usize,
     name: &'t str,
 }
 
 impl Use<'_> {
-    /// Returns the location of this use, given that byte `from` of the line is at `start`.
+    /// Returns the location of this reference, given that byte `from` of the line is at `start`.
     fn place(&self, line: &str, from: usize, start: Place) -> Place {
         let col = start.col + chars(&line.as_bytes()[from..self.from]);
         let len = chars(&line.as_bytes()[self.from..self.to]);
@@ -114,8 +114,8 @@ impl Definitions {
         (!name.is_empty()).then_some((name, line.len() - value.len()))
     }
 
-    /// Splices in the first definition that has several lines or controls the rest of the line. The line starts at
-    /// `start`.
+    /// Substitutes the first `$NAME` whose value must be inserted before the line is parsed: a multi-line value, or a
+    /// leading one for which `controls_line` is true. `start` is the location of the line.
     pub(crate) fn splice(&self, line: &str, start: Place) -> Option<Spliced> {
         let indent = line.len() - line.trim_start().len();
         for used in uses(line) {
@@ -131,8 +131,8 @@ impl Definitions {
         None
     }
 
-    /// Returns true if a value at the start of a line controls the rest of it: the value is empty or starts with a
-    /// condition, repetition or definition. That definition may itself do so, or have several lines.
+    /// Returns true if a value at the start of a line changes how the rest is parsed. It does if it is empty or starts
+    /// with `@`, `~` or `$NAME=`, or with a reference to such a value or to a multi-line one.
     fn controls_line(&self, value: &str, depth: usize) -> bool {
         let value = value.trim_start();
         let first = uses(value).next().filter(|used| used.from == 0 && depth < MAX_DEFINITION_DEPTH);

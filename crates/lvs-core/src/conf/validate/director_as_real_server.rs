@@ -8,9 +8,9 @@ use crate::conf::findings::Findings;
 use crate::conf::model::{Config, GroupEntry, Instance, SyncDaemon, Target, VirtualServer};
 use crate::ipvs::table::Forward;
 
-/// Returns the VIPs, with their instances, for which this host is also one of several real servers, reached by DR or
-/// TUN. `is_own` returns true for the host's addresses. Firewall mark services are ignored, because their rules can
-/// exclude packets from the other director.
+/// Returns the VIPs, with their instances, for which this host is both director and one of several real servers,
+/// reached by DR or TUN. `is_own` returns true for the host's addresses. Firewall mark services are ignored, because
+/// their firewall rules can exclude packets from the other director.
 pub fn both_roles(config: &Config, is_own: impl Fn(IpAddr) -> bool) -> Vec<(IpAddr, &Instance)> {
     let mut found = Vec::new();
     for service in config.virtual_servers.iter().filter(|service| is_one_of_several_servers(service, &is_own))

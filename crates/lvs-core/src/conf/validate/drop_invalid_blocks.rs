@@ -40,12 +40,12 @@ pub(in crate::conf) fn names(group: &SyncGroup) -> impl Iterator<Item = String> 
     group.members.iter().map(|m| m.value.clone())
 }
 
-/// Returns the left-out blocks of one kind.
+/// Returns the blocks with the keyword `block` that were dropped because of errors.
 pub(super) fn left<'c>(config: &'c Config, block: &'static str) -> impl Iterator<Item = &'c LeftOut> {
     config.left_out.iter().filter(move |l| l.block == block)
 }
 
-/// Removes the marked blocks and their dependents.
+/// Removes the blocks listed in `config.left_out`, and all blocks that depend on them.
 pub(in crate::conf) fn leave_out(config: &mut Config, findings: &mut Findings) {
     if config.left_out.is_empty() {
         return;
@@ -69,7 +69,8 @@ pub(in crate::conf) fn leave_out(config: &mut Config, findings: &mut Findings) {
     findings.set_block(None);
 }
 
-/// Removes the marked blocks. They are identified by name and location, because iterations of `~SEQ` share a location.
+/// Removes the blocks listed in `config.left_out`. They are identified by name and location, because iterations of
+/// `~SEQ` share a location.
 fn remove_marked(config: &mut Config) {
     let marked: HashSet<(&str, String, Place)> =
         config.left_out.iter().map(|l| (l.block, l.name.clone(), l.place)).collect();
@@ -83,14 +84,14 @@ fn remove_marked(config: &mut Config) {
     config.server_groups.retain(|g| stays(SERVER_GROUP, &g.name));
 }
 
-/// The names of left-out blocks, extended until no further dependents are found.
+/// The names of the blocks dropped because of errors. Dependent blocks are added until no more are found.
 struct LeftOutNames {
     scripts: HashSet<String>,
     files: HashSet<String>,
     processes: HashSet<String>,
     bfd: HashSet<String>,
     instances: HashSet<String>,
-    /// The members of left-out sync groups.
+    /// The member instances of dropped sync groups.
     members: HashSet<String>,
 }
 
@@ -129,7 +130,7 @@ fn groups(findings: &mut Findings, config: &mut Config, invalid: &mut LeftOutNam
 }
 
 impl LeftOutNames {
-    /// Returns the first tracked item that is left out.
+    /// Returns the first tracked script, file, process or BFD session whose block was dropped.
     fn tracked(&self, track: &Tracking) -> Option<String> {
         let lists = [
             (&track.scripts, &self.scripts),
@@ -160,8 +161,8 @@ fn sync_daemon(findings: &mut Findings, config: &mut Config, invalid: &HashSet<S
     }
 }
 
-/// Leaves out all blocks of a service if one has errors, since a subset of the real servers would get all clients. Also
-/// leaves out services whose group is left out.
+/// Drops all `virtual_server` blocks of a service if one has errors, since a subset of the real servers would get all
+/// clients. Also drops services whose `virtual_server_group` was dropped.
 fn servers(findings: &mut Findings, config: &mut Config) {
     findings.set_block(Some(SERVER));
     let Config { virtual_servers, left_out, .. } = config;

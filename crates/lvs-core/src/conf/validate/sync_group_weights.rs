@@ -13,7 +13,7 @@ use crate::conf::At;
 use crate::conf::findings::Findings;
 use crate::conf::model::{Config, Reference, Weight};
 
-/// Removes the tracking entries whose weights are ignored, and reports them.
+/// Removes and reports the weighted `track_*` entries of instances whose sync group lacks `sync_group_tracking_weight`.
 pub(super) fn ignore_weights(findings: &mut Findings, config: &mut Config) {
     // Only the first group of each instance applies.
     let groups = config.sync_groups.iter().rev().flat_map(|g| g.members.iter().map(move |m| (m.as_str(), g)));
@@ -42,7 +42,8 @@ pub(super) fn ignore_weights(findings: &mut Findings, config: &mut Config) {
     }
 }
 
-/// Returns true if the entry stays: it has no weight, or its item is invalid, which later removes the instance too.
+/// Returns true if a `track_*` entry is kept: it has no weight, or it tracks an invalid block, which later causes the
+/// instance to be dropped too.
 fn is_kept(r: &Reference) -> bool {
     r.weight.value.value == 0 || r.weight.value == INHERITED_WEIGHT
 }

@@ -11,7 +11,8 @@ use crate::conf::{At, Place};
 /// Placeholder for the tracked item's own weight, until references are resolved.
 pub(in crate::conf) const INHERITED_WEIGHT: Weight = Weight { value: i32::MAX, reverse: false };
 
-/// Added to the weight of a line without `reverse` or `noreverse`, to mark that it inherits the item's setting.
+/// Added to the weight of a `track_*` line without `reverse` or `noreverse`, to mark that it inherits that setting from
+/// the tracked item's block.
 pub(in crate::conf) const INHERITED_REVERSE: i32 = 1 << 16;
 
 /// Resolves every tracking line, and drops those with unknown names.
@@ -26,7 +27,7 @@ pub(super) fn resolve(findings: &mut Findings, config: &mut Config) {
     }
 }
 
-/// All trackable items, by kind.
+/// The scripts, files, processes and BFD sessions that a `track_*` line can refer to.
 struct Names {
     scripts: TrackedItems,
     files: TrackedItems,
@@ -34,7 +35,7 @@ struct Names {
     bfd: TrackedItems,
 }
 
-/// The weight and location of each item of one kind, and the names of those that are left out.
+/// The trackable blocks of one kind: the weight and location of each valid one, and the names of the invalid ones.
 struct TrackedItems {
     valid: HashMap<String, (Weight, Place)>,
     invalid: HashSet<String>,

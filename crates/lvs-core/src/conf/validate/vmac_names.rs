@@ -123,7 +123,7 @@ fn name_addresses(i: &mut Instance, prefix: &str, names: &mut Names) {
     }
 }
 
-/// The names in use.
+/// The VMAC interface names that are in use.
 struct Names(HashSet<String>);
 
 impl Names {

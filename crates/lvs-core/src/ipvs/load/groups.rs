@@ -17,7 +17,7 @@ pub(super) struct Groups {
     names: HashMap<ServiceKey, u32>,
 }
 
-/// Consecutive operations of one group.
+/// Consecutive operations on the same service.
 struct Run {
     group: u32,
     indices: Range<usize>,
@@ -89,14 +89,16 @@ impl Groups {
         self.all.iter().any(Group::defers_scheduler)
     }
 
-    /// Returns the index of the first service of each deferred scheduler.
+    /// Returns one operation index per scheduler: that of the first service which gets this scheduler only after its
+    /// real servers.
     pub(super) fn first_of_each_scheduler(&self, ops: &dyn Ops) -> Vec<usize> {
         let bare = self.all.iter().filter(|group| group.defers_scheduler()).filter_map(|group| group.added);
         let mut seen = HashSet::new();
         bare.filter(|i| seen.insert(scheduler(ops.at(*i)))).collect()
     }
 
-    /// Disables deferral for the given schedulers, so that the kernel rejects their services immediately.
+    /// Marks services that use one of `schedulers` to get the scheduler when they are added, instead of after their
+    /// real servers, so that the kernel rejects them immediately.
     pub(super) fn disable_deferral(&mut self, schedulers: &HashSet<String>, ops: &dyn Ops) {
         let is_unknown = |i| scheduler(ops.at(i)).is_some_and(|s| schedulers.contains(&s));
         let groups =
@@ -104,7 +106,7 @@ impl Groups {
         groups.for_each(|group| group.is_hashed = false);
     }
 
-    /// Returns the steps that add the new services.
+    /// Returns the requests that add the new services, which are sent before all others.
     pub(super) fn services(&self) -> impl Iterator<Item = Step> {
         self.runs.iter().filter(|run| self.comes_first(run)).map(|run| {
             let i = run.indices.start;
@@ -121,7 +123,7 @@ impl Groups {
         run.adds_service && !self.all[run.group as usize].is_sent_last
     }
 
-    /// Sorts the groups into the reverse of the kernel's listing order.
+    /// Sorts the operations by service, in the reverse of the order in which the kernel lists the services.
     pub(super) fn sort_by_listing(&mut self, listed: &[ServiceKey]) {
         for (rank, key) in (0..).zip(listed.iter().rev()) {
             if let Some(group) = self.names.get(key) {
@@ -136,8 +138,8 @@ impl Groups {
         });
     }
 
-    /// Returns the steps that follow [`Self::services`], in sorted order. Each service in `bare` gets its scheduler
-    /// after its last server.
+    /// Returns the requests that follow [`Self::services`], in sorted order. `bare` holds the operations that added a
+    /// service without its scheduler. Each such service gets its scheduler after its last server.
     pub(super) fn others(&self, bare: &HashSet<usize>) -> impl Iterator<Item = Step> {
         self.runs.chunk_by(|a, b| a.group == b.group).flat_map(|runs| {
             let left = runs.iter().flat_map(|run| run.indices.clone().skip(self.comes_first(run).into()));

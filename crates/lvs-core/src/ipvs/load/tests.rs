@@ -165,7 +165,7 @@ fn stopped_load_leaves_no_service_without_scheduler() {
 
 #[test]
 fn out_of_memory_service_is_removed_and_reported() {
-    /// A kernel that has no memory for the table of port 1.
+    /// A fake kernel that fails with `ENOMEM` when the scheduler of the service on port 1 is set.
     struct OutOfMemory(Fake);
 
     impl Ipvs for OutOfMemory {

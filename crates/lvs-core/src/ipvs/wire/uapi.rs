@@ -1,8 +1,8 @@
 //! Constants of the generic netlink family "IPVS", version 1 (`linux/ip_vs.h`).
 
-/// The family's name.
+/// The name of the generic netlink family.
 pub const FAMILY: &str = "IPVS";
-/// The family's version.
+/// The version of the generic netlink family.
 pub const VERSION: u8 = 1;
 
 /// Commands. All need CAP_NET_ADMIN in the user namespace of the network namespace, the reads too.

@@ -6,7 +6,7 @@ use crate::conf::Severity;
 use crate::ipvs::scheduler::{Hashing, Scheduler};
 use crate::ipvs::table::{ServiceEntry, ServiceFlags, ServiceKey};
 
-/// The size of both schedulers' tables in the kernel's default configuration.
+/// The number of slots in the `sh` and `dh` lookup tables, in the kernel's default configuration.
 const HASH_SLOTS: u64 = 256;
 
 impl Warnings<'_> {

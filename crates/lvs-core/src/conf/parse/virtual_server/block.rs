@@ -25,7 +25,7 @@ pub(crate) struct Defaults {
     pub(super) forward: At<Forward>,
     pub(super) virtualhost: Option<At<String>>,
     pub(super) port: u16,
-    /// True for a group, whose services each have their own port.
+    /// True if the virtual server refers to a `virtual_server_group`, whose services each have their own port.
     pub(super) any_port: bool,
     /// The default settings of health checks.
     pub(super) check: Check,

@@ -44,7 +44,7 @@ pub(super) fn read(
     Some(out)
 }
 
-/// Returns one check per `host` block of an SMTP_CHECK. They differ from it only in their connection settings.
+/// Returns one copy of `check` per `host` block of an `SMTP_CHECK`, each with that block's connection settings.
 pub(super) fn hosts(cx: &mut Context<'_>, stmt: Stmt<'_>, check: &Check, target: Endpoint) -> Vec<Check> {
     if !matches!(check.kind, CheckKind::Smtp(_)) {
         return Vec::new();

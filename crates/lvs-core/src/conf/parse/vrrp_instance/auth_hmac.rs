@@ -30,7 +30,7 @@ pub(crate) struct KeyFile {
 /// Reads the key file at an absolute path.
 pub(crate) type ReadKeyFile = fn(&str) -> io::Result<KeyFile>;
 
-/// The blocks read so far, and access to key files if the caller needs their keys.
+/// The parser state for `auth_hmac`: the blocks read so far, and the function that reads key files, if they are needed.
 #[derive(Default)]
 pub(in crate::conf) struct AuthHmacReader {
     pub(in crate::conf) read_key_file: Option<ReadKeyFile>,
@@ -59,7 +59,7 @@ fn warn_exposed(findings: &mut Findings, file: &str, place: Place) {
 
 #[derive(Default)]
 struct Lines {
-    /// Includes the IDs of invalid keys, so that one mistake causes one error.
+    /// The key IDs seen in the block. Includes those of invalid keys, so that one mistake causes one error.
     ids: BTreeSet<u8>,
     keys: BTreeMap<u8, HmacKey>,
     key_files: BTreeMap<u8, String>,

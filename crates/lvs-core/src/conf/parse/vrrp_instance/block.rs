@@ -29,7 +29,7 @@ pub(super) struct Draft<'t> {
     pub(super) vmac: Option<Stmt<'t>>,
     pub(super) xmit_base: At<bool>,
     pub(super) version: Option<At<VrrpVersion>>,
-    /// Whether IPv6 was selected before `version 2`, or by `native_ipv6`.
+    /// True if IPv6 was selected by `native_ipv6` or before the `version 2` line. The instance then uses version 3.
     pub(super) no_version_2: bool,
     /// The location of a `native_ipv6` that precedes all addresses and peers, and so forces IPv6.
     pub(super) native: Option<Place>,

@@ -7,7 +7,7 @@ use super::{HEADER_BYTES, MAX_MESSAGE_BYTES, Packer, TYPE_INET6, put_address};
 /// The maximum size of an address in a notice: a type byte and an IPv6 address.
 const MAX_ADDRESS_BYTES: usize = 17;
 
-/// A message about the progress of a VIP handover, sent alongside the connection records.
+/// A message that reports the progress of a VIP handover to the other directors, sent alongside the sync records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Notice {
     /// The connections of the VIPs are being sent, or will be soon.

@@ -21,7 +21,8 @@ const TEMPLATE_EXTENSION_SECS: u64 = 60;
 /// The kernel invalidates a template by setting its ports to this value.
 const INVALID_PORT: u16 = 0xffff;
 
-/// Selects the entries of a repeated table transfer and chooses their timeouts.
+/// The policy for periodically resending the connection table to a backup: which entries are sent, and with which
+/// timeouts.
 #[derive(Clone, Copy, Debug)]
 pub struct Refresh {
     horizon_secs: u64,
@@ -30,7 +31,7 @@ pub struct Refresh {
 }
 
 impl Refresh {
-    /// Creates the policy for a transfer that is repeated within `horizon`.
+    /// Creates the policy. `horizon` is the longest time until the connection table is sent again.
     pub fn new(horizon: Duration) -> Self {
         Self { horizon_secs: horizon.as_secs(), extends_established: false, templates_only: false }
     }
