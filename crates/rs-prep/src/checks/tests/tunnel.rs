@@ -34,7 +34,7 @@ fn gue_finding_lists_only_missing_parts() {
         let found = run_all(&good(), &expected, &Observed { listeners, ..Observed::default() });
         let [finding] = &found[..] else { panic!("{found:?}") };
         assert_eq!((finding.code, &*finding.subject), ("no-tunnel", subject));
-        assert!(finding.sentence.contains(&format!("port 6081 to {subject}, and ")), "{}", finding.sentence);
+        assert!(finding.sentence.contains(&format!("port 6081 at {subject}, and ")), "{}", finding.sentence);
         assert_eq!(finding.commands, commands);
     }
 }
