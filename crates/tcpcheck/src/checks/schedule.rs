@@ -106,10 +106,10 @@ impl Schedule {
 impl fmt::Display for Schedule {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (refused, silent) = (self.removal_if_refused(), self.removal_if_silent());
-        write!(f, "every {:?}, {:?} for an answer, ", self.interval, self.timeout)?;
-        write!(f, "{} more tries {:?} apart: ", self.retries, self.retry_delay)?;
-        write!(f, "dead after at most {refused:?} (refused) or {silent:?} (silent), ")?;
-        write!(f, "back within {:?}", self.interval_while_down() * self.rise)?;
+        write!(f, "every {:?}, timeout {:?}, ", self.interval, self.timeout)?;
+        write!(f, "retry {}, retry delay {:?}: ", self.retries, self.retry_delay)?;
+        write!(f, "down after at most {refused:?} (refused) or {silent:?} (no response), ")?;
+        write!(f, "up within {:?}", self.interval_while_down() * self.rise)?;
         match self.hold_down {
             Some(hold) => write!(f, ", held down for {:?} or more from its second outage on", hold.base),
             None => Ok(()),

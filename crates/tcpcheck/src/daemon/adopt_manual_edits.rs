@@ -55,7 +55,7 @@ impl Daemon {
             table.next_resync = now + table.interval;
             let (soon, file) = (table.interval.as_secs_f64(), &self.args.config);
             return Ok(format!(
-                "what {file} says comes back within {soon} s: change it there, then 'tcpcheck reload', or stop tcpcheck first"
+                "the configured state comes back within {soon} s: edit {file} and run 'tcpcheck reload', or stop tcpcheck first"
             ));
         }
         if !changes_real_server(&op) {

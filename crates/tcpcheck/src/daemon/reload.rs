@@ -154,7 +154,7 @@ mod tests {
     fn failure_just_before_reload_runs_the_right_script() {
         let dir = std::env::temp_dir().join(format!("tcpcheck-reload-{}", std::process::id()));
         fs::create_dir_all(&dir).unwrap();
-        let (path, log_path) = (dir.join("conf"), dir.join("told"));
+        let (path, log_path) = (dir.join("conf"), dir.join("log"));
         let user = nix::unistd::User::from_uid(nix::unistd::Uid::effective()).unwrap().unwrap().name;
         let write = |ports: [u16; 2]| {
             let script = |port| format!("/bin/sh -c 'echo {port} >>{}'", log_path.display());

@@ -36,7 +36,7 @@ pub enum ServiceOwnerError {
     Table(#[from] OwnerError),
     /// Another process owns this service. The second field names the process.
     #[error(
-        "{1} keeps {0} already: a service can have only one owner; remove it from one of the configurations"
+        "{1} already manages {0}: a service can have only one owner; remove it from one of the configurations"
     )]
     Wanted(ServiceKey, String),
 }

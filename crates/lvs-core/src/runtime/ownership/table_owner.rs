@@ -78,7 +78,7 @@ pub(super) fn path() -> Result<PathBuf, OwnerError> {
     Ok(Path::new(RUN_DIR).join(format!("table-{name}.lock")))
 }
 
-/// Returns the file in which tcpcheck publishes which VIPs it can serve ([`crate::served`]). If several tcpcheck
+/// Returns the file in which tcpcheck publishes which VIPs it can serve ([`crate::vip_status_file`]). If several tcpcheck
 /// daemons share the IPVS table, the second appends `.2` to this path, and so on.
 ///
 /// # Errors

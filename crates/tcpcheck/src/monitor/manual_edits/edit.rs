@@ -54,17 +54,17 @@ impl fmt::Display for EditEffect {
             Self::AsConfigured => f.write_str("the real server matches the configuration again"),
             Self::Keeps(e, 0) => write!(
                 f,
-                "{e} keeps weight 0 until it gets another one or has been down; 'tcpcheck drain {e}' also outlasts an outage"
+                "{e} keeps weight 0 until you change it or the server fails; to keep it out after a failure too, use 'tcpcheck drain {e}'"
             ),
             Self::Keeps(e, weight) => {
                 write!(
                     f,
-                    "{e} keeps weight {weight} until it gets another one or has been down; edit the configuration to make it permanent"
+                    "{e} keeps weight {weight} until you change it or the server fails; edit the configuration to make it permanent"
                 )
             }
             Self::StaysOut(e) => write!(
                 f,
-                "{e} stays out until it is added again or has been down; 'tcpcheck drain {e} --now' also outlasts an outage"
+                "{e} stays out until you add it again, or it fails and recovers; to keep it out, use 'tcpcheck drain {e} --now'"
             ),
             Self::Unchecked(e) => {
                 write!(f, "{e} stays without health checks: it is not in the configuration")
