@@ -11,7 +11,8 @@ use crate::checks::outcome::{Outcome, Reason, RequestedWeight};
 pub struct FileCheck {
     /// The tracked file.
     pub file: TrackFile,
-    /// The factor for the number in the file. With factor 0, any non-zero number fails the check.
+    /// The number in the file times this factor is added to the server's weight. With factor 0, any non-zero number
+    /// fails the check.
     pub weight: Weight,
 }
 

@@ -97,7 +97,7 @@ pub(crate) enum Reason {
     TimedOut,
     /// A request got no response within this time.
     Silent(Duration),
-    /// A router or the neighbor table reports the host as unreachable.
+    /// The host does not answer ARP, or a router reports it as unreachable. For a missing route, see `NoRoute`.
     Unreachable,
     /// This host or a router has no route to the server.
     NoRoute,

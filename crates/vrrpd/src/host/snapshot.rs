@@ -13,7 +13,7 @@ pub struct HostSnapshot {
     links: Vec<Link>,
     /// The addresses, keyed by a sequence number that preserves their order of arrival.
     addresses: BTreeMap<u64, Address>,
-    /// The sequence number of each address. A master of many instances has tens of thousands.
+    /// An index into `addresses`, so that a lookup need not scan tens of thousands of addresses.
     sequence_by_key: BTreeMap<AddressKey, u64>,
 }
 
