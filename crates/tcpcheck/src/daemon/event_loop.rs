@@ -22,16 +22,16 @@ use crate::config::run_file;
 use crate::config::via_vip::all_vips;
 use crate::control;
 use crate::daemon::args::WatchArgs;
-use crate::daemon::conn_sync::SyncDaemons;
 use crate::daemon::reload::PreparedReload;
 use crate::daemon::served_vips_file::ServedFile;
+use crate::daemon::sync_daemons::SyncDaemons;
 use crate::engine::{Engine, FIRST_CALLER_TOKEN};
 use crate::monitor::{EngineCommand, Monitor};
 use crate::notify::Notifications;
 use crate::passive::detector::Detector;
 use crate::scale_out::announce_interface::Announcer;
 use crate::scale_out::by_vip::LocalVips;
-use crate::scale_out::conn_sync;
+use crate::scale_out::sync_daemon_rules;
 use crate::table::KernelTable;
 use crate::table::debounce::Debounce;
 
@@ -188,7 +188,8 @@ impl Daemon {
     }
 
     pub(super) fn reconcile_sync_daemons(&mut self) {
-        self.sync.reconcile(conn_sync::wanted(self.monitor.config()).filter(|_| self.announcer.is_some()));
+        self.sync
+            .reconcile(sync_daemon_rules::wanted(self.monitor.config()).filter(|_| self.announcer.is_some()));
     }
 
     pub(super) fn set_timeouts(&mut self) {

@@ -8,7 +8,6 @@ pub(crate) mod announce_timing;
 pub(crate) mod apply_changes;
 pub(crate) mod args;
 mod check_outcomes;
-pub(crate) mod conn_sync;
 mod control_requests;
 pub(crate) mod dry_run;
 mod event_loop;
@@ -20,6 +19,7 @@ mod save_and_restore;
 pub(crate) mod served_vips_file;
 mod shutdown;
 pub(crate) mod start;
+pub(crate) mod sync_daemons;
 mod systemd_status;
 mod table_lock;
 

@@ -6,7 +6,7 @@ use lvs_core::ipvs::plan::Op;
 use lvs_core::sys::netlink::ipvs::Client;
 use lvs_core::sys::rtnl::{Change, Rtnl};
 
-use crate::scale_out::conn_sync::{Binding, ops};
+use crate::scale_out::sync_daemon_rules::{Binding, ops};
 
 /// The sync daemons that this process has started.
 #[derive(Default)]
