@@ -293,10 +293,9 @@ mod tests {
         a.write_all(b"x").unwrap();
         let (gone, peer) = UnixStream::pair().unwrap();
         drop(peer);
-        let polled_event =
-            poll_now([idle.as_fd(), b.as_fd(), gone.as_fd()].into_iter(), Interest::Read).unwrap();
-        assert_eq!(polled_event.iter().map(|e| e.token).collect::<Vec<_>>(), [0, 1, 2]);
-        assert_eq!(polled_event.iter().map(|e| e.is_any()).collect::<Vec<_>>(), [false, true, true]);
-        assert_eq!(polled_event.iter().map(|e| e.closed).collect::<Vec<_>>(), [false, false, true]);
+        let events = poll_now([idle.as_fd(), b.as_fd(), gone.as_fd()].into_iter(), Interest::Read).unwrap();
+        assert_eq!(events.iter().map(|e| e.token).collect::<Vec<_>>(), [0, 1, 2]);
+        assert_eq!(events.iter().map(|e| e.is_any()).collect::<Vec<_>>(), [false, true, true]);
+        assert_eq!(events.iter().map(|e| e.closed).collect::<Vec<_>>(), [false, false, true]);
     }
 }

@@ -189,20 +189,20 @@ mod tests {
     /// The numbers are those of `keepalived --signum` (2.2.7) and `kill -l`.
     #[test]
     fn signals_match_keepalived() {
-        let order = |number| ReceivedSignal::new(number).command();
+        let command = |number| ReceivedSignal::new(number).command();
         let known = [
             (15, SignalCommand::Stop),
             (1, SignalCommand::Reload),
             (10, SignalCommand::Data),
             (12, SignalCommand::Stats),
         ];
-        known.iter().for_each(|(number, meaning)| assert_eq!(order(*number), *meaning));
+        known.iter().for_each(|(number, expected)| assert_eq!(command(*number), *expected));
         assert_eq!(
-            (order(36), order(37), order(63)),
+            (command(36), command(37), command(63)),
             (SignalCommand::Json, SignalCommand::Json, SignalCommand::StatsClear)
         );
         assert_eq!(
-            (order(3), order(34), order(64)),
+            (command(3), command(34), command(64)),
             (SignalCommand::Nothing, SignalCommand::Nothing, SignalCommand::Nothing)
         );
         assert_eq!(format!("{}, {}", ReceivedSignal::new(12), ReceivedSignal::new(36)), "SIGUSR2, signal 36");
@@ -211,10 +211,12 @@ mod tests {
     #[test]
     fn all_terminating_signals_are_handled() {
         let handled = handled();
-        let left = Signal::iterator().filter(|signal| !handled.contains(*signal));
-        let unstoppable = [Signal::SIGKILL, Signal::SIGSTOP];
+        let remaining = Signal::iterator().filter(|signal| !handled.contains(*signal));
+        let uncatchable = [Signal::SIGKILL, Signal::SIGSTOP];
         assert!(
-            left.filter(|signal| !unstoppable.contains(signal)).all(|signal| UNHANDLED.contains(&signal))
+            remaining
+                .filter(|signal| !uncatchable.contains(signal))
+                .all(|signal| UNHANDLED.contains(&signal))
         );
     }
 }

@@ -221,7 +221,7 @@ mod tests {
                 "not up" => Some(SessionReport::NotUp),
                 "never up" => Some(SessionReport::NeverUp),
                 "ended" => Some(SessionReport::Ended),
-                "switched off" => Some(SessionReport::AdminDown),
+                "admin down" => Some(SessionReport::AdminDown),
                 _ => None,
             };
             (state, history) = next_state(state, history, report);
@@ -256,8 +256,8 @@ mod tests {
     #[test]
     fn admin_down_neighbour_is_not_a_failure() {
         use State::{Down, Up};
-        assert_eq!(states(&["up", "switched off", "ended", "none"]), [Up; 4]);
-        assert_eq!(states(&["up", "ended", "switched off", "up", "ended"]), [Up, Down, Up, Up, Down]);
+        assert_eq!(states(&["up", "admin down", "ended", "none"]), [Up; 4]);
+        assert_eq!(states(&["up", "ended", "admin down", "up", "ended"]), [Up, Down, Up, Up, Down]);
     }
 
     #[test]

@@ -89,8 +89,8 @@ mod tests {
         let (reader, writer) = pipe2(OFlag::O_CLOEXEC).unwrap();
         write(writer, b"virtual_server 10.0.0.100 80 {\nprotocol TCP\nreal_server 10.0.0.1 80 {\nTCP_CHECK {\n}\n}\n}\n")
             .unwrap();
-        let words = ["check", &format!("/dev/fd/{}", reader.as_raw_fd())];
-        let given = CheckArgs::augment_args(Command::new("check")).get_matches_from(words);
-        assert_eq!(CheckArgs::from_arg_matches(&given).unwrap().run(Tool::Tcpcheck, None), 0);
+        let args = ["check", &format!("/dev/fd/{}", reader.as_raw_fd())];
+        let matches = CheckArgs::augment_args(Command::new("check")).get_matches_from(args);
+        assert_eq!(CheckArgs::from_arg_matches(&matches).unwrap().run(Tool::Tcpcheck, None), 0);
     }
 }

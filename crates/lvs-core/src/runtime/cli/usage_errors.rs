@@ -69,8 +69,8 @@ mod tests {
     #[test]
     fn only_first_argument_gets_subcommand_hint() {
         let hint = |line: &str| {
-            let words: Vec<_> = line.split(' ').collect();
-            mistyped(&Cli::try_parse_from(&words).unwrap_err(), &Cli::command(), words[1])
+            let args: Vec<_> = line.split(' ').collect();
+            mistyped(&Cli::try_parse_from(&args).unwrap_err(), &Cli::command(), args[1])
         };
         assert_eq!(hint("x stauts"), Some("'stauts' is not a subcommand; did you mean 'status'?".to_owned()));
         for other in ["x 1000", "x 1 stauts", "x status stauts", "x status --jsn", "x xyz"] {

@@ -46,12 +46,12 @@ fn include_patterns_are_relative_to_the_including_file() {
     let at = bad.at.as_ref().unwrap();
     assert!(at.file.ends_with("conf.d/vips"), "{}", at.file);
     assert_eq!((at.place.line, at.place.col), (3, 2));
-    let trail: Vec<String> = bad
+    let include_chain: Vec<String> = bad
         .related
         .iter()
         .map(|(_, e)| format!("{}:{}", e.file.rsplit('/').next().unwrap_or(""), e.place.line))
         .collect();
-    assert_eq!(trail, ["a1.conf:4", "main.conf:1"]);
+    assert_eq!(include_chain, ["a1.conf:4", "main.conf:1"]);
 }
 
 #[test]
@@ -70,8 +70,8 @@ fn missing_file_has_a_plain_error() {
 #[test]
 fn missing_or_unsafe_program_is_reported() {
     let dir = TempDir::new("programs");
-    let here = dir.write("here", "");
-    fs::set_permissions(&here, fs::Permissions::from_mode(0o755)).unwrap();
+    let executable = dir.write("here", "");
+    fs::set_permissions(&executable, fs::Permissions::from_mode(0o755)).unwrap();
     let service = |program: &str| {
         let check = format!("MISC_CHECK {{\nmisc_path \"{program} -q\"\n}}");
         format!("virtual_server 10.0.0.1 80 {{\nprotocol TCP\nreal_server 10.0.0.2 80 {{\n{check}\n}}\n}}\n")
@@ -81,19 +81,21 @@ fn missing_or_unsafe_program_is_reported() {
         let (_, findings) = load_and_validate(&path, None).unwrap();
         findings.iter().map(|d| d.code).collect::<Vec<_>>()
     };
-    assert_eq!(codes(&here), [""; 0]);
+    assert_eq!(codes(&executable), [""; 0]);
     assert_eq!(codes("/nowhere/here"), ["no-program"]);
-    let path = dir.write("main.conf", &service(&here).replace("MISC", "notify_down /nowhere/there\nMISC"));
+    let path =
+        dir.write("main.conf", &service(&executable).replace("MISC", "notify_down /nowhere/there\nMISC"));
     let (_, findings) = load_and_validate(&path, None).unwrap();
     let reported: Vec<_> =
         findings.iter().filter(|d| d.message.contains("this notify script will not run")).collect();
     assert_eq!(reported.len(), 1, "{findings:?}");
     assert!(reported[0].message.starts_with("/nowhere/there: cannot be run"), "{}", reported[0].message);
-    let open = dir.write("open", "");
-    fs::set_permissions(&open, fs::Permissions::from_mode(0o777)).unwrap();
+    let world_writable = dir.write("open", "");
+    fs::set_permissions(&world_writable, fs::Permissions::from_mode(0o777)).unwrap();
     let secure = "global_defs {\nscript_user root\nenable_script_security\n}\n";
-    let text =
-        format!("virtual_server 10.0.0.1 80 {{\nquorum_up {open}\nreal_server 10.0.0.2 80 {{\n}}\n}}\n");
+    let text = format!(
+        "virtual_server 10.0.0.1 80 {{\nquorum_up {world_writable}\nreal_server 10.0.0.2 80 {{\n}}\n}}\n"
+    );
     let path = dir.write("main.conf", &format!("{secure}{text}"));
     let (_, findings) = load_and_validate(&path, None).unwrap();
     assert!(findings.iter().any(|d| d.code == "no-program" && d.line() == 6), "{findings:?}");

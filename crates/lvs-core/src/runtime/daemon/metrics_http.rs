@@ -89,7 +89,7 @@ fn is_token(text: &str) -> bool {
 mod tests {
     use super::*;
 
-    fn first(head: &str) -> String {
+    fn status_line(head: &str) -> String {
         answer(head.as_bytes(), "up 1\n", Duration::ZERO).lines().next().unwrap_or_default().to_owned()
     }
 
@@ -101,14 +101,14 @@ mod tests {
             "\r\nHEAD http://10.0.0.1:9112/metrics HTTP/1.1\r\nhost:",
             "GET HTTP://x/metrics?a HTTP/1.1\nHost: x\nCookie: a:b",
         ] {
-            assert_eq!(first(good), "HTTP/1.1 200 OK", "{good}");
+            assert_eq!(status_line(good), "HTTP/1.1 200 OK", "{good}");
         }
         for other in ["/", "http://x", "/metrics/", "x://y/metrics"] {
-            assert_eq!(first(&format!("GET {other} HTTP/1.0")), "HTTP/1.1 404 Not Found", "{other}");
+            assert_eq!(status_line(&format!("GET {other} HTTP/1.0")), "HTTP/1.1 404 Not Found", "{other}");
         }
-        assert_eq!(first("GET /metrics HTTP/2.0"), "HTTP/1.1 505 HTTP Version Not Supported");
+        assert_eq!(status_line("GET /metrics HTTP/2.0"), "HTTP/1.1 505 HTTP Version Not Supported");
         let long = format!("GET /metrics HTTP/1.1\r\nHost: x\r\nX: {}", "x".repeat(MAX_HEAD_BYTES));
-        assert_eq!(first(&long), "HTTP/1.1 431 Request Header Fields Too Large");
+        assert_eq!(status_line(&long), "HTTP/1.1 431 Request Header Fields Too Large");
         for wrong in [
             "",
             "status",
@@ -121,21 +121,21 @@ mod tests {
             "GET /metrics HTTP/1.1\r\nHost: x\r\n folded: y",
             "G(T /metrics HTTP/1.0",
         ] {
-            assert_eq!(first(wrong), "HTTP/1.1 400 Bad Request", "{wrong}");
+            assert_eq!(status_line(wrong), "HTTP/1.1 400 Bad Request", "{wrong}");
         }
     }
 
     #[test]
     fn head_response_equals_get_without_body() {
-        let ask = |line: &str| answer(line.as_bytes(), "up 1\n", Duration::from_secs(784_111_777));
+        let respond = |line: &str| answer(line.as_bytes(), "up 1\n", Duration::from_secs(784_111_777));
         let head = "HTTP/1.1 200 OK\r\nDate: Sun, 06 Nov 1994 08:49:37 GMT\r\n\
                     Content-Type: text/plain; version=0.0.4; charset=utf-8\r\nContent-Length: 5\r\nConnection: close\r\n\r\n";
-        assert_eq!(ask("GET /metrics HTTP/1.0"), format!("{head}up 1\n"));
-        assert_eq!(ask("HEAD /metrics HTTP/1.0"), head);
-        let refused = ask("POST /metrics HTTP/1.0");
+        assert_eq!(respond("GET /metrics HTTP/1.0"), format!("{head}up 1\n"));
+        assert_eq!(respond("HEAD /metrics HTTP/1.0"), head);
+        let rejected = respond("POST /metrics HTTP/1.0");
         assert!(
-            refused.starts_with("HTTP/1.1 405 ") && refused.contains("\r\nAllow: GET, HEAD\r\n"),
-            "{refused}"
+            rejected.starts_with("HTTP/1.1 405 ") && rejected.contains("\r\nAllow: GET, HEAD\r\n"),
+            "{rejected}"
         );
     }
 

@@ -135,16 +135,16 @@ mod tests {
         let mut server = MetricsServer::listen("127.0.0.1:0".parse().unwrap()).unwrap();
         let address = server.clients.listener().local_addr().unwrap();
         let connect = move || TcpStream::connect(address).unwrap();
-        let silent: Vec<TcpStream> = (0..2 * MAX_CLIENTS).map(|_| connect()).collect();
+        let idle: Vec<TcpStream> = (0..2 * MAX_CLIENTS).map(|_| connect()).collect();
         let scrape = thread::spawn(move || {
-            let ask = || {
-                let (mut client, mut answer) = (connect(), String::new());
+            let fetch = || {
+                let (mut client, mut response) = (connect(), String::new());
                 client.write_all(b"GET /metrics HTTP/1.1\r\n").unwrap();
                 client.write_all(b"Host: x\r\n\r\n").unwrap();
-                client.read_to_string(&mut answer).unwrap();
-                answer.lines().last().unwrap_or_default().to_owned()
+                client.read_to_string(&mut response).unwrap();
+                response.lines().last().unwrap_or_default().to_owned()
             };
-            [ask(), ask()]
+            [fetch(), fetch()]
         });
         let (mut poll, mut rendered) = (Poll::new().unwrap(), 0);
         poll.add(&server, 0, Interest::Read).unwrap();
@@ -156,6 +156,6 @@ mod tests {
             });
         }
         assert_eq!(scrape.join().unwrap(), ["made 1", "made 1"]);
-        drop(silent);
+        drop(idle);
     }
 }

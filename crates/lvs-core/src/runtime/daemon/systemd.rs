@@ -171,7 +171,7 @@ mod tests {
             include_str!("../../../../../systemd/vrrpd.service"),
             include_str!("../../../../../systemd/tcpcheck.service"),
         ] {
-            // Without the order systemd stops one while it starts the other.
+            // Without After=, systemd stops one unit while it is already starting the other.
             for line in ["Conflicts=keepalived.service", "After=keepalived.service"] {
                 assert!(unit.lines().any(|l| l == line), "{line}");
             }

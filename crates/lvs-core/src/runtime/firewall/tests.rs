@@ -20,12 +20,15 @@ fn drops(policy: &str, rules: &str) -> bool {
 #[test]
 fn drop_policy_applies_unless_a_rule_accepts() {
     assert!(drops("drop", "") && !drops("accept", ""));
-    let usual = "ct state vmap { invalid : drop, established : accept, related : accept } # handle 3\n\
+    let base_rules = "ct state vmap { invalid : drop, established : accept, related : accept } # handle 3\n\
                  iifname \"lo\" accept # handle 4\n\
                  meta l4proto { icmp, ipv6-icmp } accept # handle 5\n\
                  tcp dport { 22, 80 } counter packets 7 bytes 420 accept # handle 6\n";
-    assert!(drops("drop", usual));
-    assert!(drops("accept", &format!("{usual}counter packets 3 bytes 9 reject with icmpx admin-prohibited")));
+    assert!(drops("drop", base_rules));
+    assert!(drops(
+        "accept",
+        &format!("{base_rules}counter packets 3 bytes 9 reject with icmpx admin-prohibited")
+    ));
     for rule in [
         "ip protocol 112 accept",
         "meta l4proto vrrp accept",
@@ -39,7 +42,7 @@ fn drop_policy_applies_unless_a_rule_accepts() {
         "ip saddr @peers accept",
         "ip protocol vmap { 6 : drop, 112 : accept }",
     ] {
-        assert!(!drops("drop", &format!("{usual}{rule}")), "{rule}");
+        assert!(!drops("drop", &format!("{base_rules}{rule}")), "{rule}");
     }
     for rule in [
         "ip protocol != 112 accept",
@@ -50,7 +53,7 @@ fn drop_policy_applies_unless_a_rule_accepts() {
         "udp dport 112 accept",
         "log prefix \"no accept\" counter packets 0 bytes 0",
     ] {
-        assert!(drops("drop", &format!("{usual}{rule}")), "{rule}");
+        assert!(drops("drop", &format!("{base_rules}{rule}")), "{rule}");
     }
 }
 
@@ -95,9 +98,9 @@ fn iptables_rules_are_evaluated() {
         let rules = Rulesets { saved: vec![(Family::Inet, text)], ..Rulesets::default() };
         dropped_by(&rules, &packet(true))
     };
-    let usual = "-A INPUT -i lo -j ACCEPT\n-A INPUT -m conntrack --ctstate RELATED,ESTABLISHED -j ACCEPT\n\
+    let base_rules = "-A INPUT -i lo -j ACCEPT\n-A INPUT -m conntrack --ctstate RELATED,ESTABLISHED -j ACCEPT\n\
                  -A INPUT -p tcp -m tcp --dport 22 -j ACCEPT\n";
-    assert_eq!(saved(usual).as_deref(), Some("ip filter: policy DROP"));
+    assert_eq!(saved(base_rules).as_deref(), Some("ip filter: policy DROP"));
     for rule in [
         "-A INPUT -p vrrp -j ACCEPT\n",
         "-A INPUT -d 224.0.0.18/32 -i eth0 -p vrrp -m comment --comment \"x y\" -j ACCEPT\n",
@@ -105,9 +108,11 @@ fn iptables_rules_are_evaluated() {
         "-A INPUT -j ours\n-A ours ! -i eth1 -j ACCEPT\n",
         "-A INPUT -s 10.0.0.2/32 -j ACCEPT\n",
     ] {
-        assert_eq!(saved(&format!("{usual}{rule}")), None, "{rule}");
+        assert_eq!(saved(&format!("{base_rules}{rule}")), None, "{rule}");
     }
-    assert!(saved(&format!("{usual}-A INPUT -i eth1 -p vrrp -j ACCEPT\n-A INPUT -j REJECT\n")).is_some());
+    assert!(
+        saved(&format!("{base_rules}-A INPUT -i eth1 -p vrrp -j ACCEPT\n-A INPUT -j REJECT\n")).is_some()
+    );
 }
 
 /// An nft listing with one input chain.

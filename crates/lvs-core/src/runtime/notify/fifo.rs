@@ -121,7 +121,7 @@ mod tests {
         assert!(!pipe.write(&line), "there is room again");
         drop((pipe, reader));
         let mut again = Pipe::open(&f).unwrap();
-        assert!(!again.write(&line), "the next writer finds it");
+        assert!(!again.write(&line), "a new writer can use the existing FIFO");
         std::fs::remove_file(f.path.as_str()).unwrap();
     }
 
@@ -129,8 +129,8 @@ mod tests {
     fn regular_file_is_rejected_and_kept() {
         let f = fifo("plain");
         std::fs::write(f.path.as_str(), "mine").unwrap();
-        let why = Pipe::open(&f).unwrap_err();
-        assert!(why.contains("is not a named pipe; try: rm "), "{why}");
+        let error = Pipe::open(&f).unwrap_err();
+        assert!(error.contains("is not a named pipe; try: rm "), "{error}");
         assert_eq!(std::fs::read_to_string(f.path.as_str()).unwrap(), "mine");
         std::fs::remove_file(f.path.as_str()).unwrap();
     }

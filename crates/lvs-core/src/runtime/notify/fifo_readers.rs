@@ -139,11 +139,11 @@ mod tests {
     use crate::sys::poll::{Interest, Poll};
 
     #[track_caller]
-    fn until(pipes: &mut NotifyPipes, what: impl Fn() -> bool) {
+    fn until(pipes: &mut NotifyPipes, condition: impl Fn() -> bool) {
         let mut poll = Poll::new().unwrap();
         poll.add(&*pipes, 0, Interest::Read).unwrap();
         let end = clock::now() + Duration::from_secs(10);
-        while !what() {
+        while !condition() {
             assert!(clock::now() < end, "timed out");
             poll.wait(Some(clock::now() + Duration::from_millis(20)), &mut Vec::new()).unwrap();
             pipes.process_events();
@@ -179,7 +179,10 @@ mod tests {
         until(&mut pipes, || fs::read_to_string(at("pid")).is_ok_and(|pid| pid.ends_with('\n')));
         assert_eq!(pipes.configure([]), [""; 0]);
         until(&mut pipes, || log() == "one\ntwo\nended\n");
-        assert!(pipes.is_empty() && Path::new(&at("pipe")).exists(), "another daemon may write there too");
+        assert!(
+            pipes.is_empty() && Path::new(&at("pipe")).exists(),
+            "the FIFO is kept, because another daemon may share it"
+        );
         fs::remove_dir_all(&dir).unwrap();
     }
 }

@@ -105,12 +105,12 @@ mod tests {
     fn only_one_daemon_runs_the_scripts() {
         let script = "global_defs {\nstartup_script /bin/true\n}\n";
         let router = "vrrp_instance V {\ninterface eth0\nvirtual_router_id 5\n}\n";
-        for (more, vrrpds) in
+        for (extra_config, runs_in_vrrpd) in
             [("", false), (router, true), ("static_rules {\nfrom 10.0.0.1 table 5\n}\n", true)]
         {
-            let text = format!("{script}{more}");
-            assert_eq!(scripts_for(&text, Tool::Vrrpd).0.is_some(), vrrpds, "{more}");
-            assert_eq!(scripts_for(&text, Tool::Tcpcheck).0.is_some(), !vrrpds, "{more}");
+            let text = format!("{script}{extra_config}");
+            assert_eq!(scripts_for(&text, Tool::Vrrpd).0.is_some(), runs_in_vrrpd, "{extra_config}");
+            assert_eq!(scripts_for(&text, Tool::Tcpcheck).0.is_some(), !runs_in_vrrpd, "{extra_config}");
         }
         assert_eq!(scripts_for(router, Tool::Vrrpd), LifecycleScripts::default());
     }

@@ -101,8 +101,8 @@ mod tests {
         let mut cache = HashMap::new();
         assert_eq!(cached(&mut cache, "a", || Err(Errno::EIO)), None::<u8>);
         assert_eq!(cached(&mut cache, "a", || Ok(Some(7))), Some(7));
-        assert_eq!(cached(&mut cache, "a", || panic!("it is known")), Some(7));
+        assert_eq!(cached(&mut cache, "a", || panic!("the cached value must be used")), Some(7));
         assert_eq!(cached(&mut cache, "b", || absent_as_none(Err(Errno::ENOENT))), None);
-        assert_eq!(cached(&mut cache, "b", || panic!("there is none")), None);
+        assert_eq!(cached(&mut cache, "b", || panic!("a missing account must be cached too")), None);
     }
 }

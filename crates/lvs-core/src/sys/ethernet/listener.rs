@@ -198,18 +198,22 @@ mod tests {
 
     #[test]
     fn filter_matches_ip_protocol() {
-        let (mut four, mut six) = ([0; 60], [0; 60]);
-        (four[12], four[14], four[23], four[29]) = (8, 0x45, 112, 7);
-        (six[12], six[13], six[20], six[54]) = (0x86, 0xdd, 58, 136);
-        assert!(passes(Kind::Protocol(Family::Inet, 112), &four));
-        assert!(!passes(Kind::Protocol(Family::Inet, 6), &four));
-        assert!(passes(Kind::Advertisements, &six) && !passes(Kind::Protocol(Family::Inet6, 112), &six));
-        six[54] = 135;
-        assert!(!passes(Kind::Advertisements, &six));
-        (four[17], six[19], six[21]) = (30, 6, 255);
+        let (mut ipv4, mut ipv6) = ([0; 60], [0; 60]);
+        (ipv4[12], ipv4[14], ipv4[23], ipv4[29]) = (8, 0x45, 112, 7);
+        (ipv6[12], ipv6[13], ipv6[20], ipv6[54]) = (0x86, 0xdd, 58, 136);
+        assert!(passes(Kind::Protocol(Family::Inet, 112), &ipv4));
+        assert!(!passes(Kind::Protocol(Family::Inet, 6), &ipv4));
+        assert!(passes(Kind::Advertisements, &ipv6) && !passes(Kind::Protocol(Family::Inet6, 112), &ipv6));
+        ipv6[54] = 135;
+        assert!(!passes(Kind::Advertisements, &ipv6));
+        (ipv4[17], ipv6[19], ipv6[21]) = (30, 6, 255);
         let read = |frame| packet(frame).map(|p| (p.src.to_string(), p.ttl, p.payload.len()));
-        assert_eq!(read(&four), Some(("0.0.0.7".to_owned(), 0, 10)));
-        assert_eq!(read(&six), Some(("::".to_owned(), 255, 6)));
-        assert_eq!((read(&four[..40]), read(&six[..59]), read(&[])), (None, None, None), "cut");
+        assert_eq!(read(&ipv4), Some(("0.0.0.7".to_owned(), 0, 10)));
+        assert_eq!(read(&ipv6), Some(("::".to_owned(), 255, 6)));
+        assert_eq!(
+            (read(&ipv4[..40]), read(&ipv6[..59]), read(&[])),
+            (None, None, None),
+            "truncated frames are rejected"
+        );
     }
 }

@@ -104,7 +104,7 @@ proptest! {
     #[test]
     fn arbitrary_frame_does_not_panic(bytes in proptest::collection::vec(any::<u8>(), 0..128), kind in 0usize..3) {
         let mut bytes = bytes;
-        // Let it get past the Ethernet header.
+        // Set a supported EtherType, so that the payload is parsed too.
         if bytes.len() > 14 {
             bytes[12..14].copy_from_slice(&[[8, 6], [8, 0], [0x86, 0xdd]][kind]);
         }
@@ -115,17 +115,17 @@ proptest! {
 /// Hosts update their caches from the sender's IP and MAC addresses.
 #[test]
 fn cache_update_query_carries_sender_addresses() {
-    let [four, six] = [("10.0.0.1", "10.0.0.2"), ("fe80::1", "fe80::2")]
+    let [ipv4, ipv6] = [("10.0.0.1", "10.0.0.2"), ("fe80::1", "fe80::2")]
         .map(|(from, to)| cache_update_request(OWN, from.parse().unwrap(), to.parse().unwrap()));
-    assert_eq!(four, request(OWN, "10.0.0.1".parse().unwrap(), "10.0.0.2".parse().unwrap()));
+    assert_eq!(ipv4, request(OWN, "10.0.0.1".parse().unwrap(), "10.0.0.2".parse().unwrap()));
     let own = OWN.0;
     // RFC 4861 section 4.3: source, the solicited-node group, the target, and option 1 with the source's MAC address.
-    assert_eq!(six.len(), 14 + 40 + 24 + 8);
-    assert_eq!(six[..6], [0x33, 0x33, 0xff, 0, 0, 2]);
-    assert_eq!(six[22..24], [0xfe, 0x80]);
-    assert_eq!((six[37], six[20], six[54]), (1, 58, 135));
-    assert_eq!(six[62..64], [0xfe, 0x80]);
-    assert_eq!(six[78..], [&[1, 1][..], &own].concat());
+    assert_eq!(ipv6.len(), 14 + 40 + 24 + 8);
+    assert_eq!(ipv6[..6], [0x33, 0x33, 0xff, 0, 0, 2]);
+    assert_eq!(ipv6[22..24], [0xfe, 0x80]);
+    assert_eq!((ipv6[37], ipv6[20], ipv6[54]), (1, 58, 135));
+    assert_eq!(ipv6[62..64], [0xfe, 0x80]);
+    assert_eq!(ipv6[78..], [&[1, 1][..], &own].concat());
 }
 
 const KEEPALIVED_MAC: Mac = Mac([0x62, 0xd1, 0x68, 0x5c, 0x2e, 0x2f]);

@@ -67,11 +67,11 @@ mod tests {
 
     #[test]
     fn becomes_readable_when_result_is_ready() {
-        let (go, wanted) = channel();
-        let work = Background::spawn("test", STACK, move || wanted.recv().unwrap()).unwrap();
+        let (sender, receiver) = channel();
+        let work = Background::spawn("test", STACK, move || receiver.recv().unwrap()).unwrap();
         assert!(!readable(&work));
         assert_eq!(work.value(), Err(TryRecvError::Empty));
-        go.send(7).unwrap();
+        sender.send(7).unwrap();
         wait(&work);
         assert_eq!(work.value(), Ok(7));
     }

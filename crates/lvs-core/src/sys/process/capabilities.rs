@@ -109,8 +109,8 @@ mod tests {
             let before = caps::read(None, CapSet::Permitted).unwrap();
             drop_unneeded().unwrap();
             let after = caps::read(None, CapSet::Permitted).unwrap();
-            let of_it = |c: &Capability| KEPT.contains(c) || *c == FOR_SCRIPTS;
-            assert!(after.iter().all(|c| of_it(c) && before.contains(c)));
+            let is_needed = |c: &Capability| KEPT.contains(c) || *c == FOR_SCRIPTS;
+            assert!(after.iter().all(|c| is_needed(c) && before.contains(c)));
             assert_eq!(after.contains(&Capability::CAP_NET_RAW), before.contains(&Capability::CAP_NET_RAW));
             let effective = caps::read(None, CapSet::Effective).unwrap();
             assert!(effective.iter().all(|c| KEPT.contains(c) && after.contains(c)));

@@ -212,16 +212,16 @@ fn wait(poll: &mut Poll, deadline: Time, events: &mut Vec<Event>) -> io::Result<
 mod tests {
     use super::*;
 
-    fn on_an_old_kernel(pid: u32) -> io::Result<OwnedFd> {
+    fn fallback_descriptor(pid: u32) -> io::Result<OwnedFd> {
         wait_on_thread(Pid::from_raw(pid.try_into().unwrap()))
     }
 
     #[test]
     fn exit_descriptor_becomes_readable() {
-        for end in [exit_descriptor, on_an_old_kernel] {
+        for open_descriptor in [exit_descriptor, fallback_descriptor] {
             let mut child =
                 Command::new("sh").args(["-c", "read line; exit 3"]).stdin(Stdio::piped()).spawn().unwrap();
-            let fd = end(child.id()).unwrap();
+            let fd = open_descriptor(child.id()).unwrap();
             let mut poll = Poll::new().unwrap();
             poll.add(&fd, 1, Interest::Read).unwrap();
             let mut events = Vec::new();
@@ -231,7 +231,7 @@ mod tests {
             poll.wait(None, &mut events).unwrap();
             assert!(events[0].readable);
             assert_eq!(child.wait().unwrap().code(), Some(3));
-            let gone = end(child.id()).unwrap_err();
+            let gone = open_descriptor(child.id()).unwrap_err();
             assert_eq!(gone.raw_os_error(), Some(libc::ESRCH), "the child was reaped");
         }
     }
@@ -239,9 +239,9 @@ mod tests {
     #[test]
     fn fallback_supports_only_children() {
         let parent = std::os::unix::process::parent_id();
-        let why = on_an_old_kernel(parent).unwrap_err();
-        assert_eq!(why.kind(), io::ErrorKind::Unsupported);
-        assert!(why.to_string().contains("Linux 5.3"), "{why}");
+        let error = fallback_descriptor(parent).unwrap_err();
+        assert_eq!(error.kind(), io::ErrorKind::Unsupported);
+        assert!(error.to_string().contains("Linux 5.3"), "{error}");
     }
 
     fn shell(text: &str, input: &str, limit: Duration) -> io::Result<Output> {
@@ -274,7 +274,7 @@ mod tests {
         let mut command = Command::new("grep");
         command.args(["SigBlk", "/proc/self/status"]);
         reset_sigmask_and_scheduler(&mut command);
-        let answer = String::from_utf8(command.output().unwrap().stdout).unwrap();
-        assert_eq!(answer, "SigBlk:\t0000000000000000\n");
+        let stdout = String::from_utf8(command.output().unwrap().stdout).unwrap();
+        assert_eq!(stdout, "SigBlk:\t0000000000000000\n");
     }
 }

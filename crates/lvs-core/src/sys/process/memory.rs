@@ -73,7 +73,11 @@ mod tests {
         let file = "/usr/lib/libc.so.6";
         for permissions in ["r-xp", "r--p"] {
             assert_eq!(clean_file_mappings(&smaps(permissions, file, 0)), [(0x7f0_0000, 0x1000)]);
-            assert_eq!(clean_file_mappings(&smaps(permissions, file, 4)), [], "relocated");
+            assert_eq!(
+                clean_file_mappings(&smaps(permissions, file, 4)),
+                [],
+                "a mapping with relocated pages is kept"
+            );
             assert_eq!(clean_file_mappings(&smaps(permissions, "[vdso]", 0)), []);
             assert_eq!(clean_file_mappings(&smaps(permissions, "", 0)), []);
         }

@@ -106,11 +106,11 @@ mod tests {
     #[test]
     fn limits_of_cgroup_v1_and_v2_are_found() {
         let files = |groups| limit_files(groups).iter().map(|f| f.display().to_string()).collect::<Vec<_>>();
-        let second =
+        let v2 =
             ["/sys/fs/cgroup/a/b/memory.max", "/sys/fs/cgroup/a/memory.max", "/sys/fs/cgroup/memory.max"];
-        assert_eq!(files("0::/a/b\n"), second);
-        let first = "/sys/fs/cgroup/memory/a/memory.limit_in_bytes";
-        assert_eq!(files("5:pids:/a\n4:cpu,memory:/a\n")[..], [first, &first.replace("/a/", "/")]);
+        assert_eq!(files("0::/a/b\n"), v2);
+        let v1 = "/sys/fs/cgroup/memory/a/memory.limit_in_bytes";
+        assert_eq!(files("5:pids:/a\n4:cpu,memory:/a\n")[..], [v1, &v1.replace("/a/", "/")]);
     }
 
     #[test]

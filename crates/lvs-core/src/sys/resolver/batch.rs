@@ -120,9 +120,9 @@ mod tests {
 
     #[test]
     fn deadline_is_respected() {
-        let begun = clock::now();
-        let found = names(&[Slow(0)], Some(begun + Duration::from_millis(20))).unwrap();
+        let start = clock::now();
+        let found = names(&[Slow(0)], Some(start + Duration::from_millis(20))).unwrap();
         assert_eq!(found, NamesByKey::new());
-        assert_eq!(names(&[Slow(1)], Some(begun)).unwrap(), NamesByKey::new(), "the deadline had passed");
+        assert_eq!(names(&[Slow(1)], Some(start)).unwrap(), NamesByKey::new(), "the deadline had passed");
     }
 }

@@ -200,11 +200,11 @@ mod tests {
     fn only_replies_to_own_requests_match() {
         let mut reply = request(Family::Inet, 7, 300);
         assert_eq!(request_sequence(Family::Inet, Some(7), &reply), Some(300));
-        assert_eq!(reply_sequence(Family::Inet, Some(7), &reply), None, "it is the request itself");
+        assert_eq!(reply_sequence(Family::Inet, Some(7), &reply), None, "a request is not a reply");
         reply[0] = 0;
         assert_eq!(reply_sequence(Family::Inet, Some(7), &reply), Some(300));
         assert_eq!(reply_sequence(Family::Inet, None, &reply), Some(300));
-        assert_eq!(reply_sequence(Family::Inet, Some(8), &reply), None, "another program's");
+        assert_eq!(reply_sequence(Family::Inet, Some(8), &reply), None, "another program's reply is ignored");
         assert_eq!(reply_sequence(Family::Inet, Some(7), &reply[..7]), None);
     }
 
@@ -227,7 +227,7 @@ mod tests {
                 Err(e) => panic!("{e}"),
             };
             if socket.send_request(host, 5).is_err() {
-                assert_eq!(family, Family::Inet6, "a host without IPv6");
+                assert_eq!(family, Family::Inet6, "only IPv6 may be unavailable");
                 continue;
             }
             let mut poll = Poll::new().unwrap();

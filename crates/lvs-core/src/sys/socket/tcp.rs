@@ -206,11 +206,11 @@ mod tests {
 
     /// Connects and waits for the result.
     fn outcome(dial: &Dial) -> io::Result<()> {
-        end(Connecting::start(dial)?).map(drop)
+        finish_connect(Connecting::start(dial)?).map(drop)
     }
 
-    fn end(begun: ConnectProgress) -> io::Result<Connecting> {
-        match begun {
+    fn finish_connect(progress: ConnectProgress) -> io::Result<Connecting> {
+        match progress {
             ConnectProgress::Done(c) => Ok(c),
             ConnectProgress::Pending(c) => {
                 let mut poll = Poll::new()?;
@@ -246,9 +246,9 @@ mod tests {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let to = local(listener.local_addr().unwrap().port());
         let from = |addr: IpAddr| Dial::to(to).from(Source { addr: Some(addr), ..Source::default() });
-        let here = Ipv4Addr::new(127, 0, 0, 9).into();
-        outcome(&from(here)).unwrap();
-        assert_eq!(listener.accept().unwrap().1.ip(), here);
+        let source = Ipv4Addr::new(127, 0, 0, 9).into();
+        outcome(&from(source)).unwrap();
+        assert_eq!(listener.accept().unwrap().1.ip(), source);
         let error = outcome(&from(Ipv4Addr::new(192, 0, 2, 1).into())).unwrap_err();
         assert_eq!(error.raw_os_error(), Some(Errno::EADDRNOTAVAIL as i32));
     }
@@ -258,12 +258,12 @@ mod tests {
         use std::io::Read;
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let to = local(listener.local_addr().unwrap().port());
-        let end = |reset| {
+        let read_after_close = |reset| {
             outcome(&Dial { reset, ..Dial::to(to) }).unwrap();
             listener.accept().unwrap().0.read(&mut [0; 1]).map_err(|e| e.kind())
         };
-        assert_eq!(end(false), Ok(0));
-        assert_eq!(end(true), Err(io::ErrorKind::ConnectionReset));
+        assert_eq!(read_after_close(false), Ok(0));
+        assert_eq!(read_after_close(true), Err(io::ErrorKind::ConnectionReset));
     }
 
     #[test]
@@ -272,8 +272,8 @@ mod tests {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         listener.set_nonblocking(true).unwrap();
         let to = local(listener.local_addr().unwrap().port());
-        let knock = |dial| {
-            let c = end(Connecting::start_with_delayed_ack(dial).unwrap()).unwrap();
+        let probe = |dial| {
+            let c = finish_connect(Connecting::start_with_delayed_ack(dial).unwrap()).unwrap();
             let early = listener.accept().ok();
             drop(c);
             let mut client =
@@ -283,9 +283,9 @@ mod tests {
         };
         // A stall of 200 ms lets the kernel send the ACK early, so try up to ten times.
         let dial = Dial::to(to);
-        assert!((0..10).any(|_| matches!(knock(&dial), Ok((false, 0)))));
+        assert!((0..10).any(|_| matches!(probe(&dial), Ok((false, 0)))));
         // A connection that is closed with RST must be fully established first.
-        let reset = knock(&Dial { reset: true, ..Dial::to(to) }).map_err(|e| e.kind());
+        let reset = probe(&Dial { reset: true, ..Dial::to(to) }).map_err(|e| e.kind());
         assert_eq!(reset, Err(io::ErrorKind::ConnectionReset));
     }
 }

@@ -99,21 +99,21 @@ mod tests {
     fn responses_and_errors_identify_the_peer() {
         for local in ["127.0.0.1:0", "[::1]:0"] {
             let Ok(server) = UdpSocket::bind(local) else { continue };
-            let [here, closed] = [&server, &UdpSocket::bind(local).unwrap()].map(|s| {
+            let [listening, closed] = [&server, &UdpSocket::bind(local).unwrap()].map(|s| {
                 let at = s.local_addr().unwrap();
                 Endpoint::new(at.ip(), at.port())
             });
-            let socket = DatagramSocket::open(here.addr, None).unwrap();
+            let socket = DatagramSocket::open(listening.addr, None).unwrap();
             let mut poll = Poll::new().unwrap();
             poll.add(&socket, 1, Interest::Read).unwrap();
             let mut buffer = [0; 4];
             assert_eq!(socket.receive(&mut buffer), None, "no response yet");
-            socket.send(here, b"well?").unwrap();
+            socket.send(listening, b"well?").unwrap();
             let (n, from) = server.recv_from(&mut [0; 16]).unwrap();
             assert_eq!(n, 5);
             server.send_to(b"answer", from).unwrap();
             poll.wait(None, &mut Vec::new()).unwrap();
-            assert_eq!((socket.receive(&mut buffer), &buffer), (Some((here, 6)), b"answ"));
+            assert_eq!((socket.receive(&mut buffer), &buffer), (Some((listening, 6)), b"answ"));
             socket.send(closed, b"well?").unwrap();
             poll.wait(None, &mut Vec::new()).unwrap();
             assert_eq!(socket.receive_error(), Some((closed, libc::ECONNREFUSED)));

@@ -42,7 +42,7 @@ fn requests(server: &mut LineServer, count: usize) -> Vec<Request> {
     poll.add(&*server, 0, Interest::Read).unwrap();
     let end = clock::now() + Duration::from_secs(10);
     while all.len() < count {
-        assert!(clock::now() < end, "only {all:?}");
+        assert!(clock::now() < end, "expected {count} requests, received {all:?}");
         poll.wait(Some(end), &mut Vec::new()).unwrap();
         all.extend(server.requests());
     }
@@ -102,7 +102,7 @@ fn responses_can_be_large_late_and_out_of_order() {
     let mut server = listen(&dir.socket()).unwrap();
     let clients = ["first", "second"].map(|request| spawn_client(&dir.socket(), request));
     let requests = requests(&mut server, 2);
-    // Both slots hold clients that wait for a response, so a third client is turned away.
+    // Both slots hold clients that wait for a response, so a third client is rejected.
     let third = spawn_client(&dir.socket(), "third");
     while !third.is_finished() {
         assert_eq!(server.requests(), []);
@@ -134,9 +134,9 @@ fn partial_requests_are_dropped_and_idle_clients_evicted() {
     let request = requests(&mut server, 1).remove(0);
     assert_eq!(request.line, "status");
     server.respond(request.client, "well");
-    let mut answer = String::new();
-    client.read_to_string(&mut answer).unwrap();
-    assert_eq!(answer, "well");
+    let mut response = String::new();
+    client.read_to_string(&mut response).unwrap();
+    assert_eq!(response, "well");
     connect("stat").shutdown(Shutdown::Write).unwrap();
     let too_long = connect(&"x".repeat(MAX_REQUEST_BYTES + 1));
     while server.clients.count() < 3 {
@@ -144,20 +144,20 @@ fn partial_requests_are_dropped_and_idle_clients_evicted() {
     }
     finish(&mut server);
     drop(too_long);
-    let silent = [connect(""), connect("")];
+    let idle = [connect(""), connect("")];
     let _third = connect("status\n");
     assert_eq!(requests(&mut server, 1)[0].line, "status");
-    assert_eq!((&silent[0]).read(&mut [0]).unwrap(), 0, "the oldest idle client is evicted");
+    assert_eq!((&idle[0]).read(&mut [0]).unwrap(), 0, "the oldest idle client is evicted");
 }
 
 #[test]
 fn client_errors_are_distinguishable() {
     let dir = TempDir::new("none");
     let path = dir.socket();
-    let why = || request(&path, "status", Duration::from_millis(50)).unwrap_err().kind();
-    assert_eq!(why(), ErrorKind::NotFound);
+    let error_kind = || request(&path, "status", Duration::from_millis(50)).unwrap_err().kind();
+    assert_eq!(error_kind(), ErrorKind::NotFound);
     drop(UnixListener::bind(&path).unwrap());
-    assert_eq!(why(), ErrorKind::ConnectionRefused);
+    assert_eq!(error_kind(), ErrorKind::ConnectionRefused);
     let _server = listen(&path).unwrap();
-    assert_eq!(why(), ErrorKind::TimedOut);
+    assert_eq!(error_kind(), ErrorKind::TimedOut);
 }

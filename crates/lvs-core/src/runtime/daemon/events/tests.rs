@@ -34,8 +34,8 @@ impl Fixture {
         let (mut poll, end) = (Poll::new().unwrap(), clock::now() + Duration::from_secs(20));
         poll.add(&self.runtime, 0, Interest::Read).unwrap();
         loop {
-            if let Some(call) = self.runtime.next(clock::now()) {
-                return call;
+            if let Some(event) = self.runtime.next(clock::now()) {
+                return event;
             }
             assert!(clock::now() < end, "no event arrived");
             poll.wait(Some(end), &mut Vec::new()).unwrap();
@@ -45,7 +45,7 @@ impl Fixture {
     /// Treats the next request as a reload request.
     #[track_caller]
     fn accept_reload_request(&mut self) {
-        let DaemonEvent::Request(request) = self.next() else { panic!("no request") };
+        let DaemonEvent::Request(request) = self.next() else { panic!("expected a request event") };
         self.runtime.request_reload(Some(request.client));
     }
 }
@@ -72,7 +72,7 @@ fn request_during_reload_waits_for_the_next_reload() {
     assert_eq!(first.join().unwrap(), "Ok(\"seven\")");
     assert!(matches!(fixture.next(), DaemonEvent::Read));
     fixture.runtime.load_config(clock::now(), || Err("wrong".to_owned()));
-    assert!(matches!(fixture.next(), DaemonEvent::Config(Err(why)) if why == "wrong"));
+    assert!(matches!(fixture.next(), DaemonEvent::Config(Err(error)) if error == "wrong"));
     fixture.runtime.begin_shutdown("it ends");
     assert_eq!(second.join().unwrap(), "Err(\"it ends\")");
 }
@@ -88,7 +88,7 @@ fn hanging_load_times_out() {
     let due = fixture.runtime.deadline().unwrap();
     assert!(fixture.runtime.next(now).is_none() && due > now);
     assert!(
-        matches!(fixture.runtime.next(due), Some(DaemonEvent::Config(Err(why))) if why.contains("is blocked"))
+        matches!(fixture.runtime.next(due), Some(DaemonEvent::Config(Err(error))) if error.contains("is blocked"))
     );
 }
 
@@ -96,11 +96,11 @@ fn hanging_load_times_out() {
 fn deleted_socket_and_directory_are_recreated() {
     let mut fixture = Fixture::new("deleted");
     fs::remove_dir_all(&fixture.dir).unwrap();
-    let there = fixture.dir.join("sock");
-    while !there.exists() {
+    let socket = fixture.dir.join("sock");
+    while !socket.exists() {
         assert!(matches!(fixture.next(), DaemonEvent::Deleted));
     }
-    let asked = fixture.ask("status");
+    let client = fixture.ask("status");
     loop {
         // The deletion of the directory may arrive as a second event.
         if let DaemonEvent::Request(request) = fixture.next() {
@@ -108,5 +108,5 @@ fn deleted_socket_and_directory_are_recreated() {
             break;
         }
     }
-    assert_eq!(asked.join().unwrap(), "well");
+    assert_eq!(client.join().unwrap(), "well");
 }

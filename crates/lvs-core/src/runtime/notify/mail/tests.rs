@@ -20,14 +20,14 @@ fn mail(subject: &str) -> Email {
 }
 
 /// Serves one SMTP session and returns the lines received. Commands that start with `refuse` are rejected.
-fn take_mail(listener: &TcpListener, refuse: Option<&str>) -> Vec<String> {
+fn receive_mail(listener: &TcpListener, refuse: Option<&str>) -> Vec<String> {
     let (stream, _) = listener.accept().unwrap();
     stream.set_read_timeout(Some(Duration::from_secs(20))).unwrap();
     let (mut out, mut lines, mut data) = (stream.try_clone().unwrap(), Vec::new(), false);
     out.write_all(b"220 test\r\n").unwrap();
     for line in BufReader::new(stream).lines().map_while(Result::ok) {
         data = (data || line == "DATA") && line != ".";
-        let answer = match line.as_str() {
+        let reply = match line.as_str() {
             "DATA" => "354 go on",
             "QUIT" => "221 bye",
             line if refuse.is_some_and(|r| line.starts_with(r)) => "550 nobody here",
@@ -35,7 +35,7 @@ fn take_mail(listener: &TcpListener, refuse: Option<&str>) -> Vec<String> {
         };
         lines.push(line);
         if (!data || lines.last().is_some_and(|l| l == "DATA"))
-            && out.write_all(format!("{answer}\r\n").as_bytes()).is_err()
+            && out.write_all(format!("{reply}\r\n").as_bytes()).is_err()
         {
             break;
         }
@@ -49,7 +49,7 @@ fn mail_reaches_all_recipients_with_router_id() {
     let mailer = Mailer::default();
     mailer.configure(&global(listener.local_addr().unwrap().port()));
     mailer.send(mail("VRRP Instance VI_1 - Entering MASTER state"));
-    let lines = take_mail(&listener, None);
+    let lines = receive_mail(&listener, None);
     let has = |wanted: &str| assert!(lines.iter().any(|l| l == wanted), "no {wanted} in {lines:#?}");
     has("EHLO director.example.org");
     has("RCPT TO:<admin@example.org>");
@@ -72,7 +72,7 @@ fn queued_mails_arrive_in_order_once_server_is_up() {
     }
     let listener = TcpListener::bind(("127.0.0.1", port)).unwrap();
     for wanted in ["Subject: [LVS_A] first", "Subject: [LVS_A] second"] {
-        let lines = take_mail(&listener, None);
+        let lines = receive_mail(&listener, None);
         assert!(lines.iter().any(|l| l == wanted), "no {wanted} in {lines:#?}");
     }
 }
@@ -85,7 +85,7 @@ fn reconfiguration_retries_immediately() {
     mailer.configure(&global(closed));
     mailer.send(mail("late"));
     mailer.configure(&global(listener.local_addr().unwrap().port()));
-    let lines = take_mail(&listener, None);
+    let lines = receive_mail(&listener, None);
     assert!(lines.iter().any(|l| l == "Subject: [LVS_A] late"), "{lines:#?}");
 }
 
@@ -96,8 +96,8 @@ fn permanent_rejection_is_not_retried() {
     mailer.configure(&global(listener.local_addr().unwrap().port()));
     mailer.send(mail("refused"));
     mailer.send(mail("taken"));
-    take_mail(&listener, Some("RCPT"));
-    let lines = take_mail(&listener, None);
+    receive_mail(&listener, Some("RCPT"));
+    let lines = receive_mail(&listener, None);
     assert!(lines.iter().any(|l| l == "Subject: [LVS_A] taken"), "{lines:#?}");
 }
 
@@ -116,11 +116,11 @@ fn backoff_doubles_until_retry_period_ends() {
 
 #[test]
 fn nothing_is_queued_without_recipients_or_server() {
-    let mut nobody = global(25);
-    nobody.mail.to.clear();
-    let mut nowhere = global(25);
-    nowhere.mail.server = None;
-    for global in [nobody, nowhere, Global::default()] {
+    let mut no_recipients = global(25);
+    no_recipients.mail.to.clear();
+    let mut no_server = global(25);
+    no_server.mail.server = None;
+    for global in [no_recipients, no_server, Global::default()] {
         let mailer = Mailer::default();
         mailer.configure(&global);
         mailer.send(mail("lost"));

@@ -45,14 +45,14 @@ impl Drop for TempDir {
 }
 
 #[track_caller]
-fn until<K: Ord + Display>(scripts: &mut NotifyScripts<K>, what: impl Fn(&NotifyScripts<K>) -> bool) {
+fn until<K: Ord + Display>(scripts: &mut NotifyScripts<K>, condition: impl Fn(&NotifyScripts<K>) -> bool) {
     let mut poll = Poll::new().unwrap();
     poll.add(&*scripts, 0, Interest::Read).unwrap();
     let end = clock::now() + Duration::from_secs(10);
-    while !what(scripts) {
+    while !condition(scripts) {
         assert!(clock::now() < end, "timed out");
         poll.wait(Some(clock::now() + Duration::from_millis(20)), &mut Vec::new()).unwrap();
-        // The clock of the queues stands still, so that a loaded machine causes no overtaking.
+        // The queues' time is frozen, so that scripts keep their order on a loaded machine.
         scripts.process_events(Time::ZERO);
     }
 }

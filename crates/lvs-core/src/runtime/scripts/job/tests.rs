@@ -11,13 +11,13 @@ fn command(words: &[&str]) -> Command {
 }
 
 /// Returns a policy that runs scripts as the current user, even if the host has a user keepalived_script.
-fn own() -> ScriptPolicy {
+fn current_user_policy() -> ScriptPolicy {
     ScriptPolicy { user: Some(geteuid().to_string()), ..ScriptPolicy::default() }
 }
 
 /// Prepares a program that runs as the current user.
 pub(crate) fn job(words: &[&str]) -> Job {
-    own().prepare(&command(words)).unwrap().0
+    current_user_policy().prepare(&command(words)).unwrap().0
 }
 
 #[test]
@@ -42,11 +42,11 @@ fn redirection_runs_in_a_shell() {
 
 #[test]
 fn standard_streams_are_dev_null() {
-    let nowhere = |fd: u8| {
+    let is_dev_null = |fd: u8| {
         let fd = format!("/proc/self/fd/{fd}");
         job(&["/usr/bin/test", &fd, "-ef", "/dev/null"]).start().unwrap().wait().unwrap().success()
     };
-    assert!([0, 1, 2].into_iter().all(nowhere), "an inherited stream could block");
+    assert!([0, 1, 2].into_iter().all(is_dev_null), "an inherited stream could block");
 }
 
 #[test]
@@ -66,12 +66,12 @@ fn job_can_be_killed_and_its_exit_observed() {
 fn prepare_resolves_user_and_program() {
     let mut c = command(&["true"]);
     c.user = Some(At::assumed("no-such-user-here".to_owned()));
-    let why = own().prepare(&c).unwrap_err().to_string();
-    assert!(why.contains("no user 'no-such-user-here'") && why.contains("useradd"), "{why}");
-    let why = own().prepare(&command(&["/no/such/script"])).unwrap_err().to_string();
-    assert!(why.starts_with("/no/such/script: cannot be run: "), "{why}");
-    let why = own().prepare(&command(&["/nonexistent"])).unwrap_err().to_string();
-    assert!(why.starts_with("/nonexistent: cannot be run: "), "{why}");
+    let error = current_user_policy().prepare(&c).unwrap_err().to_string();
+    assert!(error.contains("no user 'no-such-user-here'") && error.contains("useradd"), "{error}");
+    let error = current_user_policy().prepare(&command(&["/no/such/script"])).unwrap_err().to_string();
+    assert!(error.starts_with("/no/such/script: cannot be run: "), "{error}");
+    let error = current_user_policy().prepare(&command(&["/nonexistent"])).unwrap_err().to_string();
+    assert!(error.starts_with("/nonexistent: cannot be run: "), "{error}");
     assert!(job(&["true", "x"]).line().ends_with("/true x"));
     assert!(job(&["true"]).with(["INSTANCE".to_owned()]).line().ends_with("/true INSTANCE"));
 }
@@ -79,10 +79,11 @@ fn prepare_resolves_user_and_program() {
 #[test]
 fn user_lookups_are_cached() {
     let mut accounts = Accounts::default();
-    own().prepare_with_accounts(&command(&["true"]), &mut accounts).unwrap();
+    current_user_policy().prepare_with_accounts(&command(&["true"]), &mut accounts).unwrap();
     let known = accounts.users.values_mut().next().unwrap().as_mut().unwrap();
     known.uid = 4242.into();
-    let (job, _) = own().prepare_with_accounts(&command(&["true", "x"]), &mut accounts).unwrap();
+    let (job, _) =
+        current_user_policy().prepare_with_accounts(&command(&["true", "x"]), &mut accounts).unwrap();
     assert_eq!(job.run_as.unwrap().uid, 4242);
     // A missing user is cached too.
     let secure = ScriptPolicy { security: true, ..ScriptPolicy::default() };
@@ -95,10 +96,10 @@ fn user_lookups_are_cached() {
 
 #[test]
 fn relative_path_is_made_absolute() {
-    let here = std::env::current_dir().unwrap();
-    let relative = format!("{}bin/true", "../".repeat(here.components().count()));
+    let cwd = std::env::current_dir().unwrap();
+    let relative = format!("{}bin/true", "../".repeat(cwd.components().count()));
     let job = job(&[&relative]);
-    assert_eq!(job.line(), format!("{}/{relative}", here.display()));
+    assert_eq!(job.line(), format!("{}/{relative}", cwd.display()));
     assert!(job.start().unwrap().wait().unwrap().success());
 }
 
@@ -108,35 +109,35 @@ fn validated_file_runs_after_its_link_changes() {
     fs::create_dir_all(&dir).unwrap();
     let link = dir.join("chk");
     symlink("/bin/sh", &link).unwrap();
-    let written = link.display().to_string();
-    let job = job(&[&written, "-c", "test \"$0\" = \"$NAME\""]);
-    assert!(job.line().starts_with(&written), "{}", job.line());
+    let link_path = link.display().to_string();
+    let job = job(&[&link_path, "-c", "test \"$0\" = \"$NAME\""]);
+    assert!(job.line().starts_with(&link_path), "{}", job.line());
     fs::remove_file(&link).unwrap();
     symlink("/bin/false", &link).unwrap();
-    assert!(job.process().env("NAME", &written).status().unwrap().success());
+    assert!(job.process().env("NAME", &link_path).status().unwrap().success());
     fs::remove_dir_all(dir).unwrap();
 }
 
 #[test]
 fn script_security_turns_warning_into_error() {
     if !geteuid().is_root() {
-        // For anyone else no script runs as root, so there is nothing to protect.
-        assert!(own().prepare(&command(&["true"])).unwrap().1.is_none());
+        // An unprivileged user runs no script as root, so the security check does not apply.
+        assert!(current_user_policy().prepare(&command(&["true"])).unwrap().1.is_none());
         return;
     }
     let path = std::env::temp_dir().join(format!("lvs-script-open-{}", std::process::id()));
     fs::write(&path, "#!/bin/sh\n").unwrap();
     fs::set_permissions(&path, fs::Permissions::from_mode(0o777)).unwrap();
     let c = command(&[&path.display().to_string()]);
-    let warning = own().prepare(&c).unwrap().1.unwrap();
-    let mut secure = ScriptPolicy { security: true, ..own() };
+    let warning = current_user_policy().prepare(&c).unwrap().1.unwrap();
+    let mut secure = ScriptPolicy { security: true, ..current_user_policy() };
     let error = secure.prepare(&c).unwrap_err().to_string();
     assert_eq!(warning, error);
     assert!(error.contains("chmod o-w"), "{error}");
     secure.user = None;
     if Accounts::default().user(DEFAULT_USER).is_err() {
-        let why = secure.prepare(&command(&["true"])).unwrap_err().to_string();
-        assert!(why.contains("script_user"), "{why}");
+        let message = secure.prepare(&command(&["true"])).unwrap_err().to_string();
+        assert!(message.contains("script_user"), "{message}");
     }
     fs::remove_file(path).unwrap();
 }
@@ -155,8 +156,8 @@ fn bad_shebang_is_detected_but_not_rejected() {
     ] {
         fs::write(&path, text).unwrap();
         fs::set_permissions(&path, fs::Permissions::from_mode(0o755)).unwrap();
-        assert_eq!(own().prepare(&c).unwrap().0.has_bad_shebang(), cause.is_some(), "{text}");
-        let error = check_interpreter(&path).map_err(|why| why.to_string()).err();
+        assert_eq!(current_user_policy().prepare(&c).unwrap().0.has_bad_shebang(), cause.is_some(), "{text}");
+        let error = check_interpreter(&path).map_err(|e| e.to_string()).err();
         assert_eq!(error.is_some(), cause.is_some(), "{text}: {error:?}");
         assert!(
             cause.is_none_or(|cause| error.as_ref().is_some_and(|s| s.contains(cause))),
@@ -173,11 +174,11 @@ fn colon_group_keeps_supplementary_groups() {
     }
     // The user nobody has no supplementary groups, so the list holds only the named one.
     let shell = "test $(id -un):$(id -gn) = nobody:daemon && grep -q '^Groups:.*[0-9]' /proc/self/status";
-    for (group, has_own) in [("daemon", false), (":daemon", true)] {
+    for (group, keeps_groups) in [("daemon", false), (":daemon", true)] {
         let mut c = command(&["/bin/sh", "-c", shell]);
         (c.user, c.group) = (Some(At::assumed("nobody".to_owned())), Some(At::assumed(group.to_owned())));
         let job = ScriptPolicy::default().prepare(&c).unwrap().0;
-        assert_eq!(job.start().unwrap().wait().unwrap().success(), has_own, "{group}");
+        assert_eq!(job.start().unwrap().wait().unwrap().success(), keeps_groups, "{group}");
     }
 }
 
@@ -185,7 +186,7 @@ fn colon_group_keeps_supplementary_groups() {
 fn fifo_is_rejected_without_blocking() {
     let path = std::env::temp_dir().join(format!("lvs-script-fifo-{}", std::process::id()));
     nix::unistd::mkfifo(&path, nix::sys::stat::Mode::S_IRWXU).unwrap();
-    let prepared = own().prepare(&command(&[&path.display().to_string()]));
+    let prepared = current_user_policy().prepare(&command(&[&path.display().to_string()]));
     check_interpreter(&path).unwrap();
     fs::remove_file(path).unwrap();
     assert!(matches!(prepared, Err(ScriptError::Program(ProgramError::NotAFile(_)))), "{prepared:?}");

@@ -20,7 +20,7 @@ fn next(children: &mut Children) -> Vec<(u64, RunResult)> {
             return ended;
         }
     }
-    panic!("nothing has ended");
+    panic!("no program exited within ten seconds");
 }
 
 #[test]
@@ -72,10 +72,10 @@ fn signal_kills_the_whole_process_group() {
     assert_eq!(next(&mut children), [(number, RunResult::Signal(15))]);
     let pid = fs::read_to_string(&file).unwrap();
     let stat = PathBuf::from(format!("/proc/{}/stat", pid.trim()));
-    // Killed; it may stay as a zombie until its new parent has waited for it.
+    // The killed process may remain a zombie until its new parent reaps it.
     let gone = || fs::read_to_string(&stat).map_or(true, |s| s.contains(") Z "));
     while !gone() {
-        assert!(clock::now() < end, "the grandchild lives");
+        assert!(clock::now() < end, "the grandchild must be killed");
     }
     fs::remove_dir_all(dir).unwrap();
 }
@@ -83,17 +83,17 @@ fn signal_kills_the_whole_process_group() {
 #[test]
 fn start_failure_reports_errno() {
     let mut children = Children::new().unwrap();
-    let dir = std::env::temp_dir().join(format!("lvs-children-bad-{}", std::process::id()));
-    fs::write(&dir, "#!/bin/sh\n").unwrap();
-    fs::set_permissions(&dir, fs::Permissions::from_mode(0o755)).unwrap();
-    let job = job(&[&dir.display().to_string()]);
+    let script = std::env::temp_dir().join(format!("lvs-children-bad-{}", std::process::id()));
+    fs::write(&script, "#!/bin/sh\n").unwrap();
+    fs::set_permissions(&script, fs::Permissions::from_mode(0o755)).unwrap();
+    let job = job(&[&script.display().to_string()]);
     // The script was valid when the job was prepared.
-    fs::write(&dir, "#!/no/such/interpreter\n").unwrap();
+    fs::write(&script, "#!/no/such/interpreter\n").unwrap();
     let number = children.start(job).unwrap();
     let ended = next(&mut children);
     assert_eq!(ended[0].0, number);
     assert_eq!(ended[0].1.to_string(), "not started: No such file or directory (os error 2)");
-    fs::remove_file(dir).unwrap();
+    fs::remove_file(script).unwrap();
 }
 
 /// Runs a shell command with captured standard error, and waits for it.

@@ -17,7 +17,11 @@ fn root_only_path_is_safe() {
     for mode in [0o100_755, 0o100_700, 0o100_555] {
         assert_eq!(first_writable(&chain(part("/etc/x", 0, 0, mode))), None);
     }
-    assert_eq!(first_writable(&chain(part("/etc/x", 0, 0, 0o100_775))), None, "group root is root");
+    assert_eq!(
+        first_writable(&chain(part("/etc/x", 0, 0, 0o100_775))),
+        None,
+        "write access for group root is safe"
+    );
 }
 
 #[test]
@@ -107,8 +111,11 @@ fn intermediate_link_directories_are_checked() {
     assert!(checked.contains(&dir.join("root")) && checked.contains(&dir.join("theirs")), "{checked:?}");
     if nix::unistd::geteuid().is_root() {
         std::os::unix::fs::chown(dir.join("theirs"), Some(65_534), None).unwrap();
-        let hole = first_writable(&resolve(&dir.join("root/chk")).unwrap().parts);
-        assert_eq!(hole, Some(WritableComponent { path: dir.join("theirs"), by: WritableBy::Owner(65_534) }));
+        let writable = first_writable(&resolve(&dir.join("root/chk")).unwrap().parts);
+        assert_eq!(
+            writable,
+            Some(WritableComponent { path: dir.join("theirs"), by: WritableBy::Owner(65_534) })
+        );
     }
     fs::remove_dir_all(dir).unwrap();
 }
@@ -131,10 +138,10 @@ fn dangling_and_circular_links_are_reported() {
     let dir = temp_dir_for("security-nowhere");
     symlink("gone", dir.join("dangling")).unwrap();
     symlink("circle", dir.join("circle")).unwrap();
-    let why = |name| resolve(&dir.join(name)).unwrap_err().to_string();
-    let dangling = why("dangling");
+    let error = |name| resolve(&dir.join(name)).unwrap_err().to_string();
+    let dangling = error("dangling");
     assert!(dangling.starts_with(&format!("{}: cannot be run: ", dir.join("gone").display())), "{dangling}");
-    let circle = why("circle");
+    let circle = error("circle");
     assert!(circle.contains("symbolic links"), "{circle}");
     fs::remove_dir_all(dir).unwrap();
 }

@@ -37,9 +37,9 @@ fn filter_accepts_only_responses() {
     let [gratuitous, reply] = ethernet::announcements(OWN, addr).try_into().unwrap();
     assert_eq!((passes(&gratuitous), passes(&reply)), (false, true));
     assert!(passes_to(Arp::All, &gratuitous) && passes_to(Arp::All, &reply));
-    let six: IpAddr = "fd00::1".parse().unwrap();
-    assert!(passes(&ethernet::announcements(OWN, six)[0]));
-    assert!(!passes(&ethernet::address_probe(OWN, six)) && !passes(&ethernet::address_probe(OWN, addr)));
+    let addr_v6: IpAddr = "fd00::1".parse().unwrap();
+    assert!(passes(&ethernet::announcements(OWN, addr_v6)[0]));
+    assert!(!passes(&ethernet::address_probe(OWN, addr_v6)) && !passes(&ethernet::address_probe(OWN, addr)));
     let (mut udp, mut fragment) =
         (segment("10.0.0.1:80", "10.0.0.2:61000"), segment("10.0.0.1:80", "10.0.0.2:61000"));
     udp[23] = 17;
