@@ -82,7 +82,7 @@ mod tests {
             Programs::find([].iter(), &Global { vrrp_fifo: Some(fifo.clone()), ..Global::default() });
         let mut after = programs.accounts();
         assert_eq!(after.owner_of(&fifo).unwrap(), (Some(0), Some(0)));
-        assert_eq!(after, programs.accounts(), "the owner was not cached");
+        assert_eq!(after, programs.accounts(), "the owner must already be cached");
         assert_ne!(after, Accounts::default());
     }
 }

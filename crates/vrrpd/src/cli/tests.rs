@@ -6,7 +6,7 @@ use super::args::Cli;
 use crate::config::{DaemonConfig, Vip};
 use crate::protocol::packet::{Auth, Version};
 
-fn one(args: &str) -> anyhow::Result<DaemonConfig> {
+fn parse_config(args: &str) -> anyhow::Result<DaemonConfig> {
     let args = ["vrrpd"].into_iter().chain(args.split_whitespace());
     let cli = Cli::try_parse_from(args)?;
     cli.run.router.config()
@@ -14,21 +14,22 @@ fn one(args: &str) -> anyhow::Result<DaemonConfig> {
 
 #[test]
 fn options_configure_one_router() {
-    let setup =
-        one("--interface ens192 --vrid 51 --priority 150 --vip 192.168.15.111/32 --password your_password")
-            .unwrap();
+    let setup = parse_config(
+        "--interface ens192 --vrid 51 --priority 150 --vip 192.168.15.111/32 --password your_password",
+    )
+    .unwrap();
     let spec = &setup.instances[0];
     assert_eq!((spec.vrid, spec.params.priority, spec.params.version), (51, 150, Version::V2));
     assert_eq!(spec.advert_filter.auth, Auth::Pass(*b"your_pas"));
     assert_eq!(spec.vips, [Vip::plain("ens192", "192.168.15.111".parse().unwrap())]);
-    let six = one("--interface e0 --vrid 1 --vip fe80::1 --interval 100ms").unwrap();
-    assert_eq!(six.instances[0].params.version, Version::V3);
-    assert_eq!(six.instances[0].mcast_group, "ff02::12".parse::<IpAddr>().unwrap());
+    let ipv6 = parse_config("--interface e0 --vrid 1 --vip fe80::1 --interval 100ms").unwrap();
+    assert_eq!(ipv6.instances[0].params.version, Version::V3);
+    assert_eq!(ipv6.instances[0].mcast_group, "ff02::12".parse::<IpAddr>().unwrap());
 }
 
 #[test]
 fn invalid_options_are_rejected_with_advice() {
-    for (args, word) in [
+    for (args, advice) in [
         ("--interface e0 --vrid 1 --vip 10.0.0.1/24", "10.0.0.1/32"),
         ("--interface e0 --vrid 0 --vip 10.0.0.1", "1..=255"),
         ("--interface e0 --vrid 1", "--vip"),
@@ -41,8 +42,8 @@ fn invalid_options_are_rejected_with_advice() {
         ("--interface e0 --vrid 1 --vip 2001:db8::1/128 --password x", "IPv6 is always version 3"),
         ("", "--config"),
     ] {
-        let error = one(args).unwrap_err().to_string();
-        assert!(error.contains(word), "{args}: {error}");
+        let error = parse_config(args).unwrap_err().to_string();
+        assert!(error.contains(advice), "{args}: {error}");
     }
 }
 

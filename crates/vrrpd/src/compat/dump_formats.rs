@@ -210,9 +210,10 @@ VRRP Instance: VI_1
     #[test]
     fn extra_states_map_to_keepalived_states() {
         let mut report = report(&after_a_takeover());
-        for (ours, name, number) in [("RELEASED", "BACKUP", 1), ("LEAVING", "BACKUP", 1), ("STOP", "INIT", 0)]
+        for (state, name, number) in
+            [("RELEASED", "BACKUP", 1), ("LEAVING", "BACKUP", 1), ("STOP", "INIT", 0)]
         {
-            ours.clone_into(&mut report.instances[0].state);
+            state.clone_into(&mut report.instances[0].state);
             assert!(data(&report).contains(&format!("   State = {name}\n   Wantstate = {name}\n")));
             assert!(json(&report).contains(&format!("\"state\":{number},")));
         }

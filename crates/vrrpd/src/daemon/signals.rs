@@ -80,11 +80,14 @@ mod tests {
     fn forwarded_stop_signal_is_deduplicated() {
         let at = |tenths: u32| Time::ZERO + Duration::from_millis(100) * tenths;
         let last_stop = |by_parent| Some((at(1), by_parent));
-        assert!(!is_duplicate_stop(None, at(1), true), "first request");
+        assert!(!is_duplicate_stop(None, at(1), true), "the first request is not a duplicate");
         for parent in [true, false] {
             assert!(is_duplicate_stop(last_stop(parent), at(2), !parent));
-            assert!(!is_duplicate_stop(last_stop(parent), at(2), parent), "Ctrl-C twice");
-            assert!(!is_duplicate_stop(last_stop(parent), at(20), !parent), "a later request");
+            assert!(!is_duplicate_stop(last_stop(parent), at(2), parent), "a second Ctrl-C is a new request");
+            assert!(
+                !is_duplicate_stop(last_stop(parent), at(20), !parent),
+                "a later signal is a new request"
+            );
         }
     }
 }

@@ -183,7 +183,7 @@ mod tests {
         let other = SyncTarget::of(&plain("ens192", 51, Vec::new()), Some(&daemon), &HostSnapshot::default());
         assert_eq!((other.interface.as_str(), other.id), ("eth1", 7));
         assert_eq!(other.to, "224.0.0.90:9000".parse().unwrap());
-        assert_eq!((other.hops, other.max_bytes), (None, None), "as the kernel chooses");
+        assert_eq!((other.hops, other.max_bytes), (None, None), "zero selects the kernel's defaults");
         (daemon.ttl, daemon.max_len) = (At::assumed(3), At::assumed(1024));
         let other = SyncTarget::of(&plain("ens192", 51, Vec::new()), Some(&daemon), &HostSnapshot::default());
         assert_eq!((other.hops, other.max_bytes), (Some(3), Some(1024)));
@@ -200,17 +200,17 @@ mod tests {
         };
         let mut host = HostSnapshot::default();
         host.apply(&Change::Link(link));
-        let mut of = |index, address: &str| {
+        let mut after_adding = |index, address: &str| {
             host.apply(&Change::Address(Address::new(index, address.parse().unwrap())));
             SyncTarget::of(&plain("ens192", 51, Vec::new()), None, &host).unnumbered
         };
-        assert_eq!(of(2, "2001:db8::1/64"), Some((2, Mac([2; 6]))));
+        assert_eq!(after_adding(2, "2001:db8::1/64"), Some((2, Mac([2; 6]))));
         assert_eq!(
-            of(3, "10.0.0.1/8"),
+            after_adding(3, "10.0.0.1/8"),
             Some((2, Mac([2; 6]))),
             "an address on another interface does not count"
         );
-        assert_eq!(of(2, "192.168.15.100/21"), None);
+        assert_eq!(after_adding(2, "192.168.15.100/21"), None);
         let frame = unnumbered(Mac([2; 6]), b"hello");
         let packet = packet(&frame).unwrap();
         assert_eq!((packet.src, packet.dst), (Ipv4Addr::UNSPECIFIED.into(), GROUP.into()));

@@ -247,7 +247,7 @@ mod tests {
     fn a_daemon_is_restarted_only_if_its_interface_was_recreated() {
         let running = [listed(Backup, 51)];
         assert_eq!(plan(&bound(Backup, 2), &bound(Backup, 2), &running, false), []);
-        assert_eq!(plan(&bound(Backup, 2), &[], &running, true), [], "adopted");
+        assert_eq!(plan(&bound(Backup, 2), &[], &running, true), [], "a matching daemon is adopted");
         let restart = [Op::StopDaemon(Backup, 51), Op::StartDaemon(daemon(Backup, 51))];
         assert_eq!(plan(&bound(Backup, 3), &bound(Backup, 2), &running, false), restart);
     }

@@ -228,11 +228,11 @@ mod tests {
         }
         host.apply(&Change::Link(link(4, "vrrp.51", Some(2), mac)));
         let vips = ["vrrp.51", "eth0"].map(|dev| Vip::plain(dev, "10.0.0.9/32".parse().unwrap()));
-        let places = |base: &str| {
+        let link_indexes = |base: &str| {
             let vmacs = [Vmac { name: "vrrp.51".to_owned(), mac, base: base.to_owned(), group: None }];
             vips.each_ref().map(|vip| vip_link(vip, &vmacs, &host).map(|l| l.index))
         };
-        assert_eq!(places("eth0"), [Some(4), Some(2)]);
-        assert_eq!(places("eth1"), [None, Some(2)]);
+        assert_eq!(link_indexes("eth0"), [Some(4), Some(2)]);
+        assert_eq!(link_indexes("eth1"), [None, Some(2)]);
     }
 }

@@ -172,9 +172,9 @@ mod tests {
     fn a_preempted_master_cancels_pending_work_and_releases_first() {
         let mut work = HostWork::default();
         [Step::Acquire, Step::Release, Step::Garp(5)].into_iter().for_each(|step| work.push(step));
-        let taking = work.deadline();
+        let acquire_deadline = work.deadline();
         work.cancel();
-        assert!(work.deadline() < taking);
+        assert!(work.deadline() < acquire_deadline);
         assert_eq!((work.take(), work.take()), (Some(Step::Release), None));
     }
 

@@ -32,17 +32,17 @@ mod tests {
 
     #[test]
     fn only_state_changes_are_mailed_in_keepalived_format() {
-        let of = |event| subject(SubjectKind::Instance, event);
+        let instance_mail = |event| subject(SubjectKind::Instance, event);
         let master = "VRRP Instance V - Entering MASTER state => VRRP Instance is now owning VRRP VIPs <=";
-        assert_eq!(of(Event::Master).as_deref(), Some(master));
+        assert_eq!(instance_mail(Event::Master).as_deref(), Some(master));
         let fault =
             "VRRP Instance V - Entering FAULT state => VRRP Instance is no longer owning VRRP VIPs <=";
-        assert_eq!(of(Event::Fault).as_deref(), Some(fault));
+        assert_eq!(instance_mail(Event::Fault).as_deref(), Some(fault));
         let group =
             "VRRP Group V - Entering BACKUP state => All VRRP group instances are now in BACKUP state <=";
         assert_eq!(subject(SubjectKind::Group, Event::Backup).as_deref(), Some(group));
         assert_eq!(
-            [Event::Stop, Event::Deleted, Event::Removed, Event::Priority(true)].map(of),
+            [Event::Stop, Event::Deleted, Event::Removed, Event::Priority(true)].map(instance_mail),
             [const { None }; 4]
         );
     }

@@ -94,13 +94,13 @@ mod tests {
     fn name_is_locked_until_dropped() {
         let run = std::env::temp_dir().join(format!("vrrpd-place-{}", std::process::id()));
         let first = RunDir::take(&run, "vrrpd").expect("the name is free");
-        assert_eq!(first.socket, socket(&run, "vrrpd").expect("a name"));
+        assert_eq!(first.socket, socket(&run, "vrrpd").expect("the socket path is valid"));
         let taken = RunDir::take(&run, "vrrpd").expect_err("the name is locked");
         assert_eq!(taken.kind(), io::ErrorKind::AddrInUse);
         assert_eq!(taken.to_string(), format!("process {}", std::process::id()));
-        RunDir::take(&run, "other").expect("another name");
+        RunDir::take(&run, "other").expect("another name is free");
         drop(first);
-        RunDir::take(&run, "vrrpd").expect("it is free");
-        fs::remove_dir_all(run).expect("our own directory");
+        RunDir::take(&run, "vrrpd").expect("the lock was released");
+        fs::remove_dir_all(run).expect("the temporary directory can be removed");
     }
 }

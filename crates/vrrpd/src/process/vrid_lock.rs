@@ -145,7 +145,7 @@ mod tests {
         assert!(failures.contains("another vrrpd of this host runs VRID 2 on test"), "{failures}");
         assert!(failures.contains(&format!("(process {}, ", std::process::id())), "{failures}");
         // The failed attempt has not kept VRID 3.
-        first.take([spec(3)].iter()).expect("it is free");
+        first.take([spec(3)].iter()).expect("VRID 3 is free");
         first.keep([spec(1)].iter());
         second.take([spec(2), spec(3)].iter()).expect("the locks were released");
     }

@@ -160,7 +160,7 @@ mod tests {
 
     #[test]
     fn write_error_stops_the_recording() {
-        let mut recorder = Recorder::create(Path::new("/dev/full")).expect("a device that is always full");
+        let mut recorder = Recorder::create(Path::new("/dev/full")).expect("/dev/full can be opened");
         let end = lvs_core::sys::clock::now() + Duration::from_secs(10);
         while recorder.write(at(0), "", Event::Because("ens192 is down".to_owned())) {
             assert!(lvs_core::sys::clock::now() < end, "the recording did not stop");
@@ -171,20 +171,20 @@ mod tests {
     #[test]
     fn recording_is_bounded_private_and_resumable() {
         let path = std::env::temp_dir().join(format!("vrrpd-record-{}", std::process::id()));
-        fs::write(&path, "half a line").expect("a world-readable file");
-        let mut recorder = Recorder::create(&path).expect("a writable temporary directory");
+        fs::write(&path, "half a line").expect("the temporary file can be created");
+        let mut recorder = Recorder::create(&path).expect("the recording can be created");
         recorder.left = 100;
         let line = |second| recorder.write(at(second), "", Event::Because("ens192 is down".to_owned()));
         assert_eq!((0..10).map(line).take_while(|accepted| *accepted).count(), 2);
         drop(recorder);
-        let mut again = Recorder::create(&path).expect("the previous recording");
+        let mut again = Recorder::create(&path).expect("the recording can be reopened");
         assert!(again.write(at(9), "", Event::Because("ens192 is up".to_owned())));
         drop(again);
-        let text = fs::read_to_string(&path).expect("the record");
+        let text = fs::read_to_string(&path).expect("the recording is readable");
         assert_eq!(text.lines().count(), 3, "{text}");
         assert_eq!(text.lines().next(), Some(r#"{"at":0,"because":"ens192 is down"}"#));
-        let mode = fs::metadata(&path).expect("the record").permissions().mode();
+        let mode = fs::metadata(&path).expect("the recording exists").permissions().mode();
         assert_eq!(mode & 0o777, 0o600);
-        fs::remove_file(&path).expect("our own file");
+        fs::remove_file(&path).expect("the recording can be removed");
     }
 }

@@ -206,8 +206,12 @@ mod tests {
     #[test]
     fn two_replies_confirm_a_claim_and_two_misses_resolve_it() {
         let mac = claim(1, 9).mac;
-        assert_eq!(run(1, 60, |_, _| Some(mac)), [(35, 1, 0)], "within four seconds");
-        assert_eq!(run(1, 60, |_, at| (at < 20).then_some(mac)), [], "once: it was giving the address up");
+        assert_eq!(run(1, 60, |_, _| Some(mac)), [(35, 1, 0)], "a conflict is confirmed within four seconds");
+        assert_eq!(
+            run(1, 60, |_, at| (at < 20).then_some(mac)),
+            [],
+            "a single reply does not confirm a conflict"
+        );
         let events = run(1, 60, |_, at| (at < 100).then_some(mac));
         assert_eq!((events.len(), events[0], events[1].2), (2, (35, 1, 0), 1), "{events:?}");
         assert_eq!(run(40, 60, |vip, _| (vip == claim(2, 0).vip).then_some(mac)), [(35, 1, 0)]);
@@ -218,7 +222,7 @@ mod tests {
         let (vips, now) = ([claim(1, 0).vip], Time::ZERO);
         let mut schedule = ProbeSchedule::default();
         schedule.record_claim(claim(1, 9), now);
-        assert_eq!(schedule.deadline(), None, "no master");
+        assert_eq!(schedule.deadline(), None, "only a master schedules probes");
         schedule.start(now);
         schedule.record_claim(claim(1, 9), now + SECOND);
         assert_eq!(
@@ -261,7 +265,7 @@ mod tests {
         assert_eq!(schedule.deadline(), Some(at(20)));
         schedule.run_round(&vips, at(20));
         schedule.expedite(at(21));
-        assert_eq!(schedule.deadline(), Some(at(30)), "repeated signs do not cause a probe each");
+        assert_eq!(schedule.deadline(), Some(at(30)), "expedited probes are rate-limited");
     }
 
     #[test]

@@ -157,8 +157,8 @@ impl GroupMembers for Group<'_> {
         self.host.legs.iter().map(member).collect()
     }
 
-    fn execute(&mut self, member: usize, order: GroupCommand) {
-        let input = match order {
+    fn execute(&mut self, member: usize, command: GroupCommand) {
+        let input = match command {
             GroupCommand::Fault(fault) => {
                 self.host.legs[member].group_fault = fault;
                 return self.host.update_tracking(member, self.now);
@@ -334,7 +334,11 @@ impl Host {
         );
         assert!(healthy || masters == 0, "a sync group with a fault is master");
         for leg in &self.legs {
-            assert_eq!(leg.holds, leg.router.holds_vips(), "addresses and state differ");
+            assert_eq!(
+                leg.holds,
+                leg.router.holds_vips(),
+                "the configured VIPs must match the router's state"
+            );
             assert!(
                 leg.router.deadline().is_none() || leg.state() != State::Stopped,
                 "a stopped router has a deadline"

@@ -87,7 +87,7 @@ fn settle(world: &mut World, rng: &mut Rng) {
     let masters = world.masters(0);
     for leg in 0..world.legs() {
         assert_eq!(world.masters(leg), masters, "the same host must be master on every LAN");
-        assert_eq!(masters.len(), 1, "one master in the end");
+        assert_eq!(masters.len(), 1, "exactly one master must remain");
     }
     let master = &world.hosts[masters[0]];
     let preempt = world.hosts.iter().any(|h| h.legs[0].params.preempt);
@@ -98,9 +98,9 @@ fn settle(world: &mut World, rng: &mut Rng) {
         .filter(|h| h.is_eligible(world.now))
         .map(|h| h.legs[0].router.tracked().priority)
         .max();
-    let all = world.hosts.iter().all(|h| h.legs[0].params.preempt);
+    let all_preempt = world.hosts.iter().all(|h| h.legs[0].params.preempt);
     let highest = Some(master.legs[0].router.tracked().priority) == best;
-    assert!(!all || highest, "the highest priority is master");
+    assert!(!all_preempt || highest, "the host with the highest priority must be master");
     check_handover(world, masters[0], interval, slack);
 }
 
@@ -137,7 +137,7 @@ fn check_handover(world: &mut World, master: usize, interval: u64, slack: u64) {
         }
     }
     for leg in 0..world.legs() {
-        assert_eq!(world.masters(leg).len(), 1, "a successor");
+        assert_eq!(world.masters(leg).len(), 1, "exactly one successor must be master");
         let old = &world.hosts[master].legs[leg];
         assert!(old.state() == State::Stopped && !old.holds, "the old master still holds the addresses");
     }
@@ -202,7 +202,7 @@ fn new_sync_group_converges_on_one_director() {
             }
             wait(&mut world, 20 * interval);
             assert_eq!([world.masters(0), world.masters(1)], [[winner], [winner]], "{}", world.show());
-            assert_eq!(world.transitions() - before, 2, "one router moves, once");
+            assert_eq!(world.transitions() - before, 2, "exactly one router fails over, and only once");
         }
     }
 }
@@ -224,7 +224,7 @@ fn long_run_fails_over_only_on_faults() {
         assert_eq!(world.masters(0), [1], "the backup takes over");
         world.boot(0);
         world.run(world.now + down + interval);
-        assert_eq!(world.masters(0), [0], "the higher priority returns");
+        assert_eq!(world.masters(0), [0], "the higher-priority host is master again");
         elections += 2;
         world.loss = rng.range(0, 1);
         world.run(quiet);

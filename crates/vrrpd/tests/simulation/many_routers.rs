@@ -133,16 +133,16 @@ impl Director {
 
 /// Runs both directors until `until`, and asserts that no router has two masters for longer than `MAX_LATENESS`.
 fn run(pair: &mut [Director; 2], until: Time) {
-    let mut both = vec![None; ROUTERS];
+    let mut dual_master_since = vec![None; ROUTERS];
     while pair.iter().any(|d| d.now < until) {
         let first = usize::from(pair[1].now < pair[0].now);
         pair[first].turn();
         let sent = std::mem::take(&mut pair[first].sent);
         pair[1 - first].received.extend(sent);
         let now = pair[first].now;
-        for (at, since) in both.iter_mut().enumerate() {
-            let two = pair.iter().all(|d| d.instances[at].router.state() == State::Master);
-            *since = two.then(|| since.unwrap_or(now));
+        for (at, since) in dual_master_since.iter_mut().enumerate() {
+            let both_master = pair.iter().all(|d| d.instances[at].router.state() == State::Master);
+            *since = both_master.then(|| since.unwrap_or(now));
             assert!(since.is_none_or(|since| now - since < MAX_LATENESS), "router {at} has two masters");
         }
     }

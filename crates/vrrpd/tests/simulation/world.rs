@@ -183,7 +183,7 @@ impl World {
         }
         let now = self.hosts[i].local(self.now);
         let host = &mut self.hosts[i];
-        let before: Vec<State> = host.legs.iter().map(vrrpd_state).collect();
+        let before: Vec<State> = host.legs.iter().map(leg_state).collect();
         let mut priority = host.legs[0].router.tracked().priority;
         for leg in 0..host.legs.len() {
             let mut params = host.legs[leg].params.clone();
@@ -197,8 +197,8 @@ impl World {
             host.handle_input(leg, Input::Reload(Box::new(params)), now);
         }
         host.track(0, None, priority, now);
-        let after: Vec<State> = host.legs.iter().map(vrrpd_state).collect();
-        assert_eq!(before, after, "a reload changes a state");
+        let after: Vec<State> = host.legs.iter().map(leg_state).collect();
+        assert_eq!(before, after, "a reload must not change any state");
         assert!(host.outbox.iter().all(|(_, p)| *p > 0), "a reload sent a priority-0 advertisement");
         self.finish(i);
     }
@@ -356,7 +356,11 @@ impl World {
         };
         let limit = interval(a).max(interval(b)) + slack(self.delay, interval(a).max(interval(b)));
         let since = *since.get_or_insert(self.now);
-        assert!(self.now - since <= limit, "{a} and {b} are master together since {since}, now {}", self.now);
+        assert!(
+            self.now - since <= limit,
+            "{a} and {b} have both been master since {since}, now {}",
+            self.now
+        );
     }
 
     /// Describes all hosts, for assertion messages.
@@ -389,7 +393,7 @@ impl World {
     }
 }
 
-fn vrrpd_state(leg: &crate::host::Leg) -> State {
+fn leg_state(leg: &crate::host::Leg) -> State {
     leg.state()
 }
 

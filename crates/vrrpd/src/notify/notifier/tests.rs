@@ -51,7 +51,7 @@ fn run(notifier: &mut Notifier, now: Time) {
     let mut poll = Poll::new().unwrap();
     poll.add(&*notifier, 1, Interest::Read).unwrap();
     while !notifier.is_idle() {
-        assert!(clock::now() < end, "not done");
+        assert!(clock::now() < end, "the scripts must finish within ten seconds");
         poll.wait(Some(end), &mut Vec::new()).unwrap();
         notifier.process_events(now);
     }

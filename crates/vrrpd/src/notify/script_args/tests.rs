@@ -50,6 +50,6 @@ fn generic_notify_runs_only_for_state_changes() {
     assert_eq!(
         command_lines(SubjectKind::Instance, Event::Removed),
         ["any INSTANCE VI_1 FAULT 157"],
-        "as in keepalived"
+        "a removed instance is reported as FAULT, as in keepalived"
     );
 }

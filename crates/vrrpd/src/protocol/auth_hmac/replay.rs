@@ -234,16 +234,16 @@ mod tests {
     /// Simulates a pair for a minute and returns the number of seconds with two masters.
     /// `offsets` gives the clock errors of the master and the backup at each second.
     fn seconds_with_two_masters(offsets: impl Fn(i64) -> (i64, i64)) -> usize {
-        let (mut master, mut backup, mut last_heard) = (ReplayGuard::default(), ReplayGuard::default(), 0);
+        let (mut master, mut backup, mut last_accepted) = (ReplayGuard::default(), ReplayGuard::default(), 0);
         let has_two_masters = |second: &i64| {
-            let (here, there) = offsets(*second);
-            let (here, there) = (clocks(*second, here), clocks(*second, there));
-            if backup.receive(PEER, master.next(WINDOW, here), WINDOW, there).is_ok() {
-                last_heard = *second;
+            let (on_master, on_backup) = offsets(*second);
+            let (on_master, on_backup) = (clocks(*second, on_master), clocks(*second, on_backup));
+            if backup.receive(PEER, master.next(WINDOW, on_master), WINDOW, on_backup).is_ok() {
+                last_accepted = *second;
             }
-            let has_taken_over = second - last_heard > 3;
+            let has_taken_over = second - last_accepted > 3;
             if has_taken_over {
-                let _ = master.receive(PEER, backup.next(WINDOW, there), WINDOW, here);
+                let _ = master.receive(PEER, backup.next(WINDOW, on_backup), WINDOW, on_master);
             }
             has_taken_over
         };

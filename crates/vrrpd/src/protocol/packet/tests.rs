@@ -16,7 +16,7 @@ fn emitted(packet: &Packet<&[IpAddr]>, src: IpAddr, dst: IpAddr) -> Vec<u8> {
 }
 
 /// Captured from keepalived 2.2.7: VRID 51, priority 100, PASS `your_password`, VIP 192.168.15.111.
-const SEED: [u8; 20] =
+const V2_INET: [u8; 20] =
     [0x21, 51, 100, 1, 1, 1, 0xf9, 0xec, 192, 168, 15, 111, b'y', b'o', b'u', b'r', b'_', b'p', b'a', b's'];
 
 #[test]
@@ -31,18 +31,18 @@ fn v2_with_password_matches_keepalived() {
         pseudo_header: false,
         vips: &vips[..],
     };
-    assert_eq!(emitted(&packet, ip(SRC4), ip(GROUP4)), SEED);
-    let parsed = Packet::parse(&SEED, ip(SRC4), ip(GROUP4)).unwrap();
+    assert_eq!(emitted(&packet, ip(SRC4), ip(GROUP4)), V2_INET);
+    let parsed = Packet::parse(&V2_INET, ip(SRC4), ip(GROUP4)).unwrap();
     assert_eq!(parsed.auth, packet.auth);
     assert_eq!(parsed.vips.iter().collect::<Vec<_>>(), vips);
     // The VRRPv2 checksum has no pseudo-header, so the IP addresses do not matter.
-    assert!(Packet::parse(&SEED, ip("10.9.9.9"), ip("10.1.1.1")).is_ok());
+    assert!(Packet::parse(&V2_INET, ip("10.9.9.9"), ip("10.1.1.1")).is_ok());
 }
 
 #[test]
 fn each_defect_has_its_own_error() {
     let with = |change: fn(&mut Vec<u8>)| {
-        let mut bytes = SEED.to_vec();
+        let mut bytes = V2_INET.to_vec();
         change(&mut bytes);
         Packet::parse(&bytes, ip(SRC4), ip(GROUP4)).map(|_| ()).unwrap_err()
     };
@@ -53,7 +53,7 @@ fn each_defect_has_its_own_error() {
     assert_eq!(with(|b| b[0] = 0x41), Malformed::Version(4));
     assert_eq!(with(|b| b[0] = 0x22), Malformed::Type(2));
     assert_eq!(with(|b| b[2] = 101), Malformed::Checksum);
-    let mut no_vrid = SEED;
+    let mut no_vrid = V2_INET;
     no_vrid[1] = 0;
     no_vrid[6..8].copy_from_slice(&(0xf9ec_u16 + 51).to_be_bytes());
     assert_eq!(Packet::parse(&no_vrid, ip(SRC4), ip(GROUP4)), Err(Malformed::Vrid));
@@ -66,8 +66,8 @@ fn carp_is_recognized() {
     let mut carp = [0x5a; 36];
     carp[..8].copy_from_slice(&[0x21, 51, 0, 7, 0, 1, 0x12, 0x34]);
     for src in [SRC4, "fe80::2"] {
-        let why = Packet::parse(&carp, ip(src), ip(GROUP4)).map(|_| ()).unwrap_err();
-        assert_eq!(why, Malformed::Carp(51));
+        let error = Packet::parse(&carp, ip(src), ip(GROUP4)).map(|_| ()).unwrap_err();
+        assert_eq!(error, Malformed::Carp(51));
     }
     // A VRRPv3 packet with seven addresses, truncated after five.
     carp[0] = 0x31;
@@ -107,11 +107,11 @@ const V3_INET: [u8; 16] =
 
 #[test]
 fn v3_matches_keepalived() {
-    let six = [ip("fe80::1:1"), ip("2001:db8::111")];
-    let four = [ip("192.168.15.113"), ip("192.168.15.114")];
+    let ipv6 = [ip("fe80::1:1"), ip("2001:db8::111")];
+    let ipv4 = [ip("192.168.15.113"), ip("192.168.15.114")];
     let cases = [
-        (52, &six, "fe80::60d1:68ff:fe5c:2e2f", "ff02::12", &V3_INET6[..]),
-        (53, &four, SRC4, GROUP4, &V3_INET[..]),
+        (52, &ipv6, "fe80::60d1:68ff:fe5c:2e2f", "ff02::12", &V3_INET6[..]),
+        (53, &ipv4, SRC4, GROUP4, &V3_INET[..]),
     ];
     for (vrid, vips, src, dst, bytes) in cases {
         let interval = Duration::from_millis(500);
@@ -132,8 +132,8 @@ fn version_3_over_ipv4_is_read_with_either_checksum() {
     let Packet { version, vrid, priority, interval, auth, pseudo_header, .. } = packet;
     let again = Packet { version, vrid, priority, interval, auth, pseudo_header, vips: &vips[..] };
     assert_eq!(emitted(&again, ip("192.0.2.2"), ip(GROUP4)), bytes);
-    let with = emitted(&Packet { pseudo_header: true, ..again }, ip("192.0.2.2"), ip(GROUP4));
-    assert!(Packet::parse(&with, ip("192.0.2.2"), ip(GROUP4)).unwrap().pseudo_header);
+    let with_pseudo_header = emitted(&Packet { pseudo_header: true, ..again }, ip("192.0.2.2"), ip(GROUP4));
+    assert!(Packet::parse(&with_pseudo_header, ip("192.0.2.2"), ip(GROUP4)).unwrap().pseudo_header);
 }
 
 #[test]
@@ -157,13 +157,13 @@ fn v3_checksum_covers_the_pseudo_header() {
 
 fn any_packet() -> impl Strategy<Value = (Packet<()>, Vec<IpAddr>, IpAddr, IpAddr)> {
     let common = (1_u8.., any::<u8>(), any::<bool>(), any::<[u8; 8]>(), 0_usize..=255, any::<u16>());
-    common.prop_flat_map(|(vrid, priority, six, pass, count, interval)| {
-        let addr = if six {
+    common.prop_flat_map(|(vrid, priority, is_ipv6, pass, count, interval)| {
+        let addr = if is_ipv6 {
             any::<Ipv6Addr>().prop_map(IpAddr::V6).boxed()
         } else {
             any::<Ipv4Addr>().prop_map(IpAddr::V4).boxed()
         };
-        let v2 = !six && interval % 2 == 0;
+        let v2 = !is_ipv6 && interval % 2 == 0;
         let packet = Packet {
             version: if v2 { Version::V2 } else { Version::V3 },
             vrid,
@@ -196,8 +196,8 @@ proptest! {
     }
 
     #[test]
-    fn parse_never_panics(bytes in proptest::collection::vec(any::<u8>(), 0..300), six: bool) {
-        let (src, dst) = if six { (ip("fe80::1"), ip("ff02::12")) } else { (ip(SRC4), ip(GROUP4)) };
+    fn parse_never_panics(bytes in proptest::collection::vec(any::<u8>(), 0..300), is_ipv6: bool) {
+        let (src, dst) = if is_ipv6 { (ip("fe80::1"), ip("ff02::12")) } else { (ip(SRC4), ip(GROUP4)) };
         if let Ok(p) = Packet::parse(&bytes, src, dst) {
             prop_assert_eq!(p.vips.iter().count(), p.vips.len());
         }

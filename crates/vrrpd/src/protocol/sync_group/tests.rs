@@ -26,8 +26,8 @@ fn no_member_is_promoted_until_all_have_won() {
 #[test]
 fn all_step_down_when_one_is_preempted() {
     let members = [backup(false), master(), master()];
-    let orders = after_transition(&members, 0, State::Master, State::Backup);
-    assert_eq!(orders, [(1, GroupCommand::Backup), (2, GroupCommand::Backup)]);
+    let commands = after_transition(&members, 0, State::Master, State::Backup);
+    assert_eq!(commands, [(1, GroupCommand::Backup), (2, GroupCommand::Backup)]);
     let members = [backup(false), backup(false)];
     assert_eq!(after_transition(&members, 0, State::Master, State::Backup), []);
 }
@@ -51,8 +51,8 @@ fn fault_propagates_to_other_members_only() {
 #[test]
 fn a_group_is_released_and_resumed_as_a_whole() {
     let members = [member(State::Leaving, false, false), master(), backup(false)];
-    let orders = after_transition(&members, 0, State::Master, State::Leaving);
-    assert_eq!(orders, [(1, GroupCommand::Release), (2, GroupCommand::Release)]);
+    let commands = after_transition(&members, 0, State::Master, State::Leaving);
+    assert_eq!(commands, [(1, GroupCommand::Release), (2, GroupCommand::Release)]);
     let members = [backup(false), member(State::Released, false, false)];
     assert_eq!(after_transition(&members, 0, State::Released, State::Backup), [(1, GroupCommand::Resume)]);
 }
@@ -102,8 +102,8 @@ fn unchanged_state_produces_no_commands() {
     assert_eq!(after_transition(&members, 0, State::Released, State::Released), []);
     let resumed =
         [backup(false), member(State::Leaving, false, false), member(State::Released, false, false)];
-    let orders = after_transition(&resumed, 0, State::Released, State::Backup);
-    assert_eq!(orders, [(1, GroupCommand::Resume), (2, GroupCommand::Resume)]);
+    let commands = after_transition(&resumed, 0, State::Released, State::Backup);
+    assert_eq!(commands, [(1, GroupCommand::Resume), (2, GroupCommand::Resume)]);
 }
 
 fn any_member() -> impl Strategy<Value = Member> {
@@ -123,7 +123,7 @@ proptest! {
         if !chosen.is_empty() {
             prop_assert_eq!(state(&after), Some(State::Master));
         }
-        prop_assert!(masters(&after).is_empty(), "once is enough");
+        prop_assert!(masters(&after).is_empty(), "no member is promoted twice");
     }
 
     #[test]

@@ -97,8 +97,8 @@ fn v2_router_over_ipv6_accepts_both_versions() {
         validate(&filter, header, |p| p.auth = Auth::None),
         Err(Reject::AuthType { theirs: 0, ours: 1 })
     );
-    let three = AdvertFilter { version: Version::V3, auth: Auth::None, ..filter };
-    assert!(matches!(validate(&three, header, |p| p.version = Version::V2), Err(Reject::Version { .. })));
+    let v3_filter = AdvertFilter { version: Version::V3, auth: Auth::None, ..filter };
+    assert!(matches!(validate(&v3_filter, header, |p| p.version = Version::V2), Err(Reject::Version { .. })));
 }
 
 #[test]

@@ -25,7 +25,11 @@ fn healthy(priority: u8) -> Tracked {
 #[test]
 fn positive_weight_applies_while_up_and_negative_while_down() {
     let mut tracker = tracking(100, &[("plus", 7, false), ("minus", -20, false)]);
-    assert_eq!((tracker.tracked(), tracker.is_pending()), (healthy(100), false), "unknown changes nothing");
+    assert_eq!(
+        (tracker.tracked(), tracker.is_pending()),
+        (healthy(100), false),
+        "an unknown state does not affect the priority"
+    );
     assert!(tracker.set(Kind::Script, "plus", TrackState::Up));
     assert!(!tracker.set(Kind::Script, "plus", TrackState::Up), "the state is unchanged");
     assert_eq!(tracker.tracked(), healthy(107));
@@ -160,12 +164,12 @@ fn vip_interface_faults_regardless_of_its_weight() {
     let mut own = Tracking::default();
     own.interfaces.push(reference("eth1", 20, false));
     let mut tracker = TrackedPriority::new(100, &own, &Tracking::default(), &["eth1".to_owned()]);
-    let mut see = |state| {
+    let mut set_state = |state| {
         tracker.set(Kind::Interface, "eth1", state);
         (tracker.tracked().priority, tracker.failures())
     };
-    assert_eq!(see(TrackState::Up), (100, String::new()));
-    assert_eq!(see(TrackState::Down), (100, "interface eth1".to_owned()));
+    assert_eq!(set_state(TrackState::Up), (100, String::new()));
+    assert_eq!(set_state(TrackState::Down), (100, "interface eth1".to_owned()));
 }
 
 #[test]

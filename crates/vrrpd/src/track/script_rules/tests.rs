@@ -120,9 +120,9 @@ fn init_fail_presumes_failure() {
 fn start_failure_counts_as_a_failed_run() {
     let mut c = ScriptCheck::new(rules(), at(0));
     tick(&mut c, 0);
-    let why = Outcome::NotStarted("No such file".to_owned());
-    assert_eq!(end(&mut c, why.clone()), [Action::Changed(TrackState::Down)]);
-    assert_eq!(c.last(), Some(&why));
+    let outcome = Outcome::NotStarted("No such file".to_owned());
+    assert_eq!(end(&mut c, outcome.clone()), [Action::Changed(TrackState::Down)]);
+    assert_eq!(c.last(), Some(&outcome));
 }
 
 #[test]

@@ -58,8 +58,8 @@ fn until(watch: &mut TrackWatcher, name: &str, state: TrackState) {
     poll.add(&*watch, 1, Interest::Read).unwrap();
     loop {
         let all = watch.all();
-        let now = all.iter().find(|n| n.name == name).unwrap();
-        if now.state == state {
+        let object = all.iter().find(|n| n.name == name).unwrap();
+        if object.state == state {
             return;
         }
         assert!(clock::now() < end, "{all:?}");

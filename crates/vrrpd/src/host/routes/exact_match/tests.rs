@@ -43,7 +43,7 @@ fn route_with_extra_attributes_is_not_removed() {
     for other in [json!({"metric": 50}), json!({"gateway": "192.168.15.1"}), json!({"prefsrc": "10.0.0.1"})] {
         assert_eq!(removals(line, &json!([other])), [""; 0]);
     }
-    // The kernel takes the lower metric.
+    // The kernel deletes the route with the lower metric.
     assert_eq!(
         removals(line, &json!([{"dst": "10.9.0.0/16"}, {"dst": "10.9.0.0/16", "metric": 50}])),
         [line]
@@ -72,9 +72,9 @@ fn rule_with_extra_selectors_or_other_preference_is_not_removed() {
         {"priority": 32765, "src": "10.8.0.0", "srclen": 16, "table": "7", "protocol": "keepalived"},
     ]);
     assert_eq!(search.removals(&found), [format!("{line} preference 32765")]);
-    let placed = "-4 rule del from 10.8.0.0/16 table 7 preference 90 protocol 18";
-    assert_eq!(removals(placed, &found), [""; 0]);
-    assert_eq!(ExactMatchQuery::new(placed).unwrap().query, "rule show from 10.8.0.0/16 table 7");
+    let with_preference = "-4 rule del from 10.8.0.0/16 table 7 preference 90 protocol 18";
+    assert_eq!(removals(with_preference, &found), [""; 0]);
+    assert_eq!(ExactMatchQuery::new(with_preference).unwrap().query, "rule show from 10.8.0.0/16 table 7");
 }
 
 #[test]
@@ -99,12 +99,12 @@ fn existing_routes_and_rules_are_recognized() {
     let route = "-4 route del 10.9.0.0/16 via 10.0.0.1 metric 5 protocol 18";
     assert!(exists(route, json!([{"dst": "10.9.0.0/16", "metric": 5}])));
     assert!(!exists(route, json!([{"dst": "10.9.0.0/16", "metric": 6}])));
-    assert!(!exists(route, json!([])) && !exists(route, Value::Null), "the table is missing too");
-    let placed = "-4 rule del from 10.8.0.0/16 preference 77 protocol 18";
-    assert!(exists(placed, json!([{"priority": 77, "protocol": "keepalived"}])));
-    assert!(!exists(placed, json!([{"priority": 78, "protocol": "keepalived"}])));
-    let unplaced = "-4 rule del from 10.8.0.0/16 goto 0x10 protocol 18";
-    assert!(exists(unplaced, json!([{"priority": 5, "protocol": "18", "goto": 16}])));
-    assert!(!exists(unplaced, json!([{"priority": 5, "protocol": "static"}])));
-    assert!(!exists(unplaced, json!([])) && exists(unplaced, Value::Null));
+    assert!(!exists(route, json!([])) && !exists(route, Value::Null), "a missing table contains no route");
+    let with_preference = "-4 rule del from 10.8.0.0/16 preference 77 protocol 18";
+    assert!(exists(with_preference, json!([{"priority": 77, "protocol": "keepalived"}])));
+    assert!(!exists(with_preference, json!([{"priority": 78, "protocol": "keepalived"}])));
+    let without_preference = "-4 rule del from 10.8.0.0/16 goto 0x10 protocol 18";
+    assert!(exists(without_preference, json!([{"priority": 5, "protocol": "18", "goto": 16}])));
+    assert!(!exists(without_preference, json!([{"priority": 5, "protocol": "static"}])));
+    assert!(!exists(without_preference, json!([])) && exists(without_preference, Value::Null));
 }

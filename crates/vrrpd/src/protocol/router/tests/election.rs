@@ -25,11 +25,15 @@ fn backup_prepares_one_interval_before_takeover() {
     let mut fixture = Fixture::priority(100);
     assert_eq!(fixture.router.prepare_takeover_at(), Some(at(2.609_375)));
     fixture.input(2.0, advert(100, 150));
-    assert_eq!(fixture.router.prepare_takeover_at(), Some(at(4.609_375)), "after two missed advertisements");
+    assert_eq!(
+        fixture.router.prepare_takeover_at(),
+        Some(at(4.609_375)),
+        "preparation starts after two missed advertisements"
+    );
     fixture.input(3.0, advert(100, 0));
     assert!(
-        fixture.router.prepare_takeover_at().is_some_and(|nears| nears < at(3.0)),
-        "immediately after priority 0"
+        fixture.router.prepare_takeover_at().is_some_and(|time| time < at(3.0)),
+        "preparation starts immediately after priority 0"
     );
     fixture.until(State::Master);
     assert_eq!(fixture.router.prepare_takeover_at(), None);
@@ -184,7 +188,7 @@ fn priority_change_adjusts_master_down_timer() {
 fn unicast_peers_are_solicited_until_election_ends() {
     let unicast = Params { unicast: true, preempt_delay: 30 * SECOND, priority: 200, ..Params::default() };
     let mut fixture = Fixture::new(unicast.clone());
-    assert!(fixture.out.contains(&Action::SeekPeers), "at once: {:?}", fixture.out);
+    assert!(fixture.out.contains(&Action::SeekPeers), "peers are solicited at startup: {:?}", fixture.out);
     let mut times = Vec::new();
     while fixture.router.state() != State::Master {
         let (when, out) = fixture.tick();
@@ -193,13 +197,13 @@ fn unicast_peers_are_solicited_until_election_ends() {
     assert_eq!(times, [1.0, 2.0, 3.0]);
     fixture.input(10.0, Input::Track(Tracked { priority: 200, faults: 1 }));
     let out = fixture.input(20.0, Input::Track(Tracked { priority: 200, faults: 0 }));
-    assert!(out.contains(&Action::SeekPeers), "with the end of a fault: {out:?}");
+    assert!(out.contains(&Action::SeekPeers), "peers are solicited when a fault ends: {out:?}");
     fixture.input(20.5, advert(100, 100));
     assert_eq!(fixture.tick().1, [], "no further solicitation");
     assert_eq!(
         fixture.router.deadline(),
         Some(at(20.5 + 3.0 + 56.0 / 256.0)),
-        "the lower master is tolerated"
+        "the lower-priority master is tolerated"
     );
     let mut owner = Fixture::new(Params { priority: 255, ..unicast.clone() });
     assert!(!owner.out.contains(&Action::SeekPeers) && owner.tick().1.contains(&Action::Advertise(255)));
@@ -208,16 +212,20 @@ fn unicast_peers_are_solicited_until_election_ends() {
 
 #[test]
 fn startup_delay_postpones_election() {
-    // Time zero is the boot.
+    // Time zero is the boot time.
     let fixture =
         || Fixture::new(Params { delay_after_boot: 5 * SECOND, startup_delay: SECOND, ..Params::default() });
     let mut alone = fixture();
     assert_eq!(enters(&alone.out), [(State::Init, State::Backup)], "notify scripts run immediately");
     assert_eq!(alone.until(State::Master), 8.609_375);
-    for (priority, wins) in [(0, 5.609_375), (200, 8.609_375), (50, 8.609_375)] {
+    for (priority, takeover_time) in [(0, 5.609_375), (200, 8.609_375), (50, 8.609_375)] {
         let mut fixture = fixture();
         fixture.input(1.0, advert(102, priority));
-        assert_eq!(fixture.until(State::Master), wins, "after an advertisement of {priority}");
+        assert_eq!(
+            fixture.until(State::Master),
+            takeover_time,
+            "after an advertisement with priority {priority}"
+        );
     }
     let mut late = fixture();
     late.input(4.0, Input::Track(Tracked { priority: 100, faults: 1 }));

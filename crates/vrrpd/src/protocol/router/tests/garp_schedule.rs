@@ -150,7 +150,7 @@ fn garp_extra_if_follows_state_and_reload() {
     let at = now(&fixture);
     fixture.input(at, advert(100, 200));
     while fixture.router.state() != State::Master {
-        assert!(!fixture.tick().1.contains(&Action::ExtraGarp), "as backup");
+        assert!(!fixture.tick().1.contains(&Action::ExtraGarp), "a backup sends no extra gratuitous ARP");
     }
 }
 
@@ -166,5 +166,5 @@ fn reaching_second_master_triggers_advertisement_then_garp() {
         }
     };
     assert!((garp_time - found - 0.1).abs() < 0.001, "{garp_time} after {found}");
-    assert!(Fixture::priority(100).input(0.1, Input::Reached).is_empty(), "a backup");
+    assert!(Fixture::priority(100).input(0.1, Input::Reached).is_empty(), "a backup ignores the input");
 }

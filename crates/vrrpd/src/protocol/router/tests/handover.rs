@@ -62,7 +62,7 @@ fn second_stop_ends_handover() {
     let mut fixture = Fixture::master(100);
     fixture.input(4.0, Input::Release);
     fixture.input(4.1, Input::Stop);
-    assert_eq!(fixture.router.state(), State::Leaving, "after the first stop request");
+    assert_eq!(fixture.router.state(), State::Leaving, "the first stop request does not end the handover");
     let out = fixture.input(4.2, Input::Stop).to_vec();
     assert_eq!(enters(&out), [(State::Leaving, State::Stopped)]);
     assert_eq!(out[0], Action::DropVips);
