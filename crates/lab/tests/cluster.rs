@@ -54,7 +54,7 @@ fn director_state_matches_keepalived() {
         let master = (director.host.ok("ip a"), director.host.ok("route -n"));
         director.stop();
         let after = (director.host.ok("ip a"), director.host.ok("route -n"));
-        assert_eq!(before, after, "{side:?}: a stopped director holds nothing");
+        assert_eq!(before, after, "{side:?}: a stopped director leaves no address or route");
         master
     };
     let (peer, ours) = (state(Side::Peer), state(Side::Ours));
@@ -141,14 +141,14 @@ fn failover_and_failback_meet_downtime_limits() {
     cluster.directors[0].host.power_off();
     cluster.directors[1].wait_for_vip(10 * SECONDS);
     let outage = cluster.outage(lost);
-    assert!(outage > Duration::from_secs(2), "{outage:?}: was the director lost at all?");
+    assert!(outage > Duration::from_secs(2), "{outage:?}: losing the director causes a measurable outage");
     assert!(outage <= Duration::from_millis(3700), "{outage:?}");
 
     let back = clock::now();
     cluster.directors[0] = cluster.example.director(100);
     cluster.directors[0].start();
     cluster.directors[0].wait_for_vip(20 * SECONDS);
-    wait(5 * SECONDS, "d101 to give the VIP up", || !cluster.directors[1].holds_vip());
+    wait(5 * SECONDS, "d101 to release the VIP", || !cluster.directors[1].holds_vip());
     let outage = cluster.outage(back);
     assert!(outage <= Duration::from_millis(100), "{outage:?}");
 }
@@ -208,7 +208,9 @@ fn planned_failover_loses_no_request_or_connection() {
         assert!(traffic.ok() > 100, "round {round}: {traffic}");
     }
     for director in &cluster.directors {
-        wait(3 * SECONDS, "the rules to go", || director.host.ok("ip rule").lines().count() == 3);
+        wait(3 * SECONDS, "the policy routing rules to be removed", || {
+            director.host.ok("ip rule").lines().count() == 3
+        });
         wait(3 * SECONDS, "the sync daemon to stop", || director.host.ok("ipvsctl -L --daemon").is_empty());
     }
 }
@@ -226,12 +228,15 @@ fn failed_real_server_is_removed_and_restored_on_schedule() {
     cluster.servers[1].kill_service();
     // delay_loop 6, then 3 retries of 3 s each, plus 0.5 s for a busy machine. The directors check independently, so
     // both deadlines count from the failure.
-    let late = killed_at + Duration::from_millis(15_500);
+    let deadline = killed_at + Duration::from_millis(15_500);
     for director in &cluster.directors {
-        let left = late.since(clock::now());
-        wait(left, "the dead server to go", || !director.has_server(server));
-        let gone = clock::now().since(killed_at);
-        assert!(gone >= Duration::from_secs(9), "{gone:?}: three retries 3 s apart are configured");
+        let left = deadline.since(clock::now());
+        wait(left, "the failed server to be removed", || !director.has_server(server));
+        let removed_after = clock::now().since(killed_at);
+        assert!(
+            removed_after >= Duration::from_secs(9),
+            "{removed_after:?}: three retries 3 s apart are configured"
+        );
     }
     let begin = clock::now();
     cluster.settle();
@@ -269,7 +274,7 @@ fn scripts_and_processes_drive_failover_and_health() {
         director.host.write(FILE, &with_programs(&director.host.read(FILE)));
         director.start();
     }
-    let holds = |n: usize| {
+    let wait_for_master = |n: usize| {
         let has_route = |d: &Director| !d.host.ok("ip route show 10.9.0.0/16").is_empty();
         let has = |n: usize| (directors[n].holds_vip(), has_route(&directors[n]));
         let mut end = Deadline::new(20 * SECONDS);
@@ -277,14 +282,14 @@ fn scripts_and_processes_drive_failover_and_health() {
             let logs = directors.each_ref().map(|d| d.daemon("vrrpd").log()).join("\n");
             assert!(
                 !end.is_over(),
-                "director {n} alone is to hold VIP and route: {:?}\n{logs}",
+                "director {n} alone must hold the VIP and the route: {:?}\n{logs}",
                 [has(0), has(1)]
             );
             pause(SECONDS / 20);
         }
     };
-    holds(0);
-    wait(5 * SECONDS, "the notify script", || directors[0].host.run("test -e /run/calls").status == 0);
+    wait_for_master(0);
+    wait(5 * SECONDS, "the notify script to run", || directors[0].host.run("test -e /run/calls").status == 0);
     let client = example.start_client(7885, 30);
     let served_by = |names: &[&str]| {
         wait(60 * SECONDS, &format!("service by {names:?}"), || {
@@ -296,11 +301,11 @@ fn scripts_and_processes_drive_failover_and_health() {
     served_by(&["r102", "r103"]);
 
     directors[0].host.ok("touch /run/ill");
-    holds(1);
+    wait_for_master(1);
     directors[0].host.ok("rm /run/ill");
-    holds(0);
+    wait_for_master(0);
     drop(workers.next());
-    holds(1);
+    wait_for_master(1);
     directors[1].host.ok("touch /run/bad");
     served_by(&["r102"]);
     directors[1].host.ok("rm /run/bad");

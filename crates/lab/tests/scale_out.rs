@@ -17,13 +17,19 @@ fn cycle_directors(cluster: &mut ScaleOutCluster, allowed: usize) {
         assert!(impact.broken.len() <= allowed && impact.new.ok() > 50, "{what}: {impact}");
     };
     check("a director is lost", &cluster.measure_impact(|c| c.power_off(0)));
-    check("it returns", &cluster.measure_impact(|c| c.boot(0)));
+    check("the lost director returns", &cluster.measure_impact(|c| c.boot(0)));
     let mut took = Duration::MAX;
-    check("one reaches no real server", &cluster.measure_impact(|c| took = c.isolate_from_servers(1)));
-    assert!(took < Duration::from_millis(200), "the router knows {took:.2?} after the VIP is withdrawn");
-    check("it reaches them again", &cluster.measure_impact(|c| c.connect(1)));
-    check("one is stopped for maintenance", &cluster.measure_impact(|c| c.stop(2)));
-    check("it is started again", &cluster.measure_impact(|c| c.start(2)));
+    check(
+        "a director is isolated from the real servers",
+        &cluster.measure_impact(|c| took = c.isolate_from_servers(1)),
+    );
+    assert!(
+        took < Duration::from_millis(200),
+        "the withdrawal of the VIP reaches the router promptly: {took:.2?}"
+    );
+    check("the isolated director is reconnected", &cluster.measure_impact(|c| c.connect(1)));
+    check("a director is stopped for maintenance", &cluster.measure_impact(|c| c.stop(2)));
+    check("the stopped director is restarted", &cluster.measure_impact(|c| c.start(2)));
     assert!(cluster.hashes_agree());
 }
 

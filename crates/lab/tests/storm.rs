@@ -16,7 +16,7 @@ fn assert_first_seeds_pass(mode: Mode, conditions: &[fn(&Schedule) -> bool]) {
         for condition in conditions {
             scope.spawn(move || {
                 let mut schedules = (1..).map(|seed| generate(mode, seed, INCIDENTS));
-                let schedule = schedules.find(condition).expect("an endless series of seeds");
+                let schedule = schedules.find(condition).expect("some seed meets the condition");
                 let report = run(&schedule, CONVERGENCE_TIMEOUT);
                 assert_eq!(report.violations, [], "scripts/soak replay '{schedule}'\n{}", report.log);
             });

@@ -84,7 +84,7 @@ fn split_vips_are_balanced() {
         for vip in VIPS {
             let load = machines.start_clients(vip);
             during();
-            wait(20 * SECONDS, "clients", || load.completed_requests().0.len() > 150);
+            wait(20 * SECONDS, "150 completed requests", || load.completed_requests().0.len() > 150);
             let impact = load.finish();
             let log = machines.log();
             assert_eq!((impact.broken.len(), impact.new.failed()), (0, 0), "{vip}: {impact}\n{log}");
@@ -127,7 +127,7 @@ fn interoperates_with_keepalived_peer() {
     let load = machines.start_clients(VIPS[0]);
     let more = |count: usize| {
         let first = load.completed_requests().0.len();
-        wait(20 * SECONDS, "clients", || load.completed_requests().0.len() >= first + count);
+        wait(20 * SECONDS, "more completed requests", || load.completed_requests().0.len() >= first + count);
     };
     more(50);
     machines.machines[0].host.ok("vrrpd release");

@@ -1,4 +1,4 @@
-//! Today's commands read, act on and clean up what earlier releases left in /run and /etc.
+//! The current commands read, act on and clean up what earlier releases left in /run and /etc.
 //!
 //! tests/released/COMMIT holds the files that the binaries of that commit wrote. To record a release, put its binaries into a
 //! directory below target/ and run `LVS_LAB_RELEASED=$PWD/target/DIR cargo test -p lab --test upgrade COMMIT::`. The tests then
@@ -41,13 +41,13 @@ release!(bfef0b3c:
 
 /// Returns the command line for the run before the upgrade. It uses the released binary if `LVS_LAB_RELEASED` is set,
 /// which is how that release's files are recorded.
-fn earlier(line: &str) -> String {
+fn pre_upgrade_command(line: &str) -> String {
     std::env::var("LVS_LAB_RELEASED").map_or(line.to_owned(), |dir| format!("{dir}/{line}"))
 }
 
 /// Replaces the file that the earlier run left at the shell pattern `location` with the release's file `name`.
 #[track_caller]
-fn left(release: &str, host: &Host, name: &str, location: &str) {
+fn use_released_file(release: &str, host: &Host, name: &str, location: &str) {
     let location = host.ok(&["sh", "-c", &format!("ls {location}")]);
     let boot = host.read("/proc/sys/kernel/random/boot_id");
     let (location, boot) = (location.trim_end(), boot.trim_end());
@@ -72,23 +72,23 @@ fn vrrpd_removes_leftovers_and_keeps_released_instances(release: &str) {
     let both = |priority| (file(priority, lines) + &second).replace("advert_int 0.1", "advert_int 1");
     let host = router(&both(100));
     let shown = |part: &str| host.sh("ip -o address; ip -o link; ip route; ip rule").stdout.contains(part);
-    let daemon = host.spawn(&earlier(&format!("{VRRPD} --record /run/record")));
+    let daemon = host.spawn(&pre_upgrade_command(&format!("{VRRPD} --record /run/record")));
     wait(10 * SECONDS, "both VIPs", || shown("15.111/32") && shown("15.112/32"));
     host.write(FILE, &both(90));
     daemon.signal(Signal::SIGHUP);
     wait(10 * SECONDS, "the new priority", || host.run("vrrpd status").stdout.contains("90"));
-    host.ok(&earlier("vrrpd release VI_2"));
-    wait(10 * SECONDS, "one VIP to go", || !shown("15.112/32"));
+    host.ok(&pre_upgrade_command("vrrpd release VI_2"));
+    wait(10 * SECONDS, "the released VIP to be removed", || !shown("15.112/32"));
     host.ok("vrrpd status");
     daemon.kill();
-    left(release, &host, "vrrpd.json", "/run/vrrpd/*.json");
-    left(release, &host, "record.jsonl", "/run/record");
+    use_released_file(release, &host, "vrrpd.json", "/run/vrrpd/*.json");
+    use_released_file(release, &host, "record.jsonl", "/run/record");
 
     host.write(FILE, &second);
     let daemon = host.spawn(VRRPD);
     daemon.wait_for_line("VI_2 was released before this start", 10 * SECONDS);
     for part in ["15.111/32", "vrrp.51@", "10.8.0.0/16 dev ens192", "from 10.8.0.0/16"] {
-        wait(10 * SECONDS, &format!("{part} to go"), || !shown(part));
+        wait(10 * SECONDS, &format!("{part} to be removed"), || !shown(part));
     }
     host.ok("vrrpd resume VI_2");
     wait(10 * SECONDS, "the second VIP", || shown("15.112/32"));
@@ -97,22 +97,25 @@ fn vrrpd_removes_leftovers_and_keeps_released_instances(release: &str) {
 }
 
 fn vrrpd_record_replays(release: &str) {
-    let done = vrrpd::record::replay(&released(release, "record.jsonl")).expect("the same decisions");
+    let done = vrrpd::record::replay(&released(release, "record.jsonl"))
+        .expect("the replay makes the recorded decisions");
     assert!(done.routers == 2 && done.changes >= 5, "{done:?}");
 }
 
 fn tcpcheck_keeps_its_services_and_drains(release: &str) {
     let service = |port: u16, line: &str| two_servers(line).replace("0.100 80", &format!("0.100 {port}"));
-    // Without the VIP on this host the checks of the second one are suspended.
+    // Without the VIP on this host, the health checks of the second service are suspended.
     let kept_services = service(80, "") + &service(81, "ha_suspend");
     let director = Director::new(&(service(82, "") + &kept_services));
     let _servers = [1001, 1002].map(|port| director.serve(port));
-    let watch = director.host.spawn(&earlier(TCPCHECK));
-    let lines = |count: usize| wait(10 * SECONDS, "the table", || director.table().lines().count() == count);
+    let watch = director.host.spawn(&pre_upgrade_command(TCPCHECK));
+    let lines = |count: usize| {
+        wait(10 * SECONDS, "the expected table size", || director.table().lines().count() == count);
+    };
     lines(9);
-    director.host.ok(&earlier("tcpcheck drain 10.0.0.1"));
+    director.host.ok(&pre_upgrade_command("tcpcheck drain 10.0.0.1"));
     watch.kill();
-    left(release, &director.host, "tcpcheck.json", "/run/lvs/tcpcheck-*.json");
+    use_released_file(release, &director.host, "tcpcheck.json", "/run/lvs/tcpcheck-*.json");
 
     director.host.write(tcpcheck_director::FILE, &kept_services);
     let watch = director.watch("");
@@ -127,8 +130,8 @@ fn ipvsctl_restores_the_weight_before_a_drain(release: &str) {
     let host = Lab::new().host("d100", &["192.168.15.100/21"]);
     host.ok("ipvsadm -A -t 192.168.15.111:80 -s rr");
     host.ok("ipvsadm -a -t 192.168.15.111:80 -r 192.168.15.102:80 -w 5");
-    host.ok(&earlier("ipvsctl drain -r 192.168.15.102"));
-    left(release, &host, "drained", "/run/lvs/drained-*/*");
+    host.ok(&pre_upgrade_command("ipvsctl drain -r 192.168.15.102"));
+    use_released_file(release, &host, "drained", "/run/lvs/drained-*/*");
     host.ok("ipvsctl drain -r 192.168.15.102 --undo");
     assert!(host.ok("ipvsadm -Sn").contains("-r 192.168.15.102:80 -g -w 5"));
     assert_eq!(host.ok("find /run/lvs -path *drained-*/*"), "");
@@ -139,8 +142,8 @@ fn rs_prep_restores_settings_and_extends_boot_files(release: &str) {
     host.ok("sysctl -qw net.ipv4.conf.ens192.arp_ignore=3 net.ipv4.conf.all.arp_announce=1");
     let state = || host.ok("ip -o address") + &host.ok("sysctl -a --pattern arp_(ignore|announce)");
     let before = state();
-    host.ok(&earlier("rs-prep up 192.168.15.111"));
-    left(release, &host, "rs-prep.json", "/run/rs-prep/*.json");
+    host.ok(&pre_upgrade_command("rs-prep up 192.168.15.111"));
+    use_released_file(release, &host, "rs-prep.json", "/run/rs-prep/*.json");
     host.ok("rs-prep down --all");
     assert_eq!(state(), before);
     assert!(!host.ok("ls /run/rs-prep").contains(".json"));
@@ -153,14 +156,16 @@ fn rs_prep_restores_settings_and_extends_boot_files(release: &str) {
         ("unit", "/etc/systemd/system/rs-prep.service"),
         ("sysctl.d", "/etc/sysctl.d/90-lvs-real-server.conf"),
     ] {
-        host.ok(&earlier(&format!("rs-prep persist 192.168.15.111 2001:db8::111 --format {format} --write")));
-        left(release, &host, format, location);
+        host.ok(&pre_upgrade_command(&format!(
+            "rs-prep persist 192.168.15.111 2001:db8::111 --format {format} --write"
+        )));
+        use_released_file(release, &host, format, location);
         host.ok(&format!("rs-prep persist 192.168.15.112 --format {format} --write"));
         let text = host.read(location);
         let held = ["192.168.15.111", "2001:db8::111", "192.168.15.112"].map(|vip| text.contains(vip));
         assert_eq!(held, [format != "sysctl.d"; 3], "{text}");
         host.ok("rs-prep unpersist");
-        assert_eq!(host.run(&["ls", location]).status, 2, "{location} is left");
+        assert_eq!(host.run(&["ls", location]).status, 2, "{location} is removed");
     }
 }
 
@@ -170,33 +175,33 @@ fn vrrpd_removes_static_leftovers(release: &str) {
     let parts = ["10.7.0.1/24", "10.9.0.0/16 dev ens192", "from 10.9.0.0/16"];
     let host = router(&(file(100, "") + blocks));
     let shown = |part: &str| host.sh("ip -o address; ip route; ip rule").stdout.contains(part);
-    let daemon = host.spawn(&earlier(VRRPD));
+    let daemon = host.spawn(&pre_upgrade_command(VRRPD));
     wait(10 * SECONDS, "the static entries and the VIP", || parts.into_iter().all(shown) && holds(&host));
     host.ok("vrrpd status");
     daemon.kill();
-    left(release, &host, "vrrpd-static.json", "/run/vrrpd/*.json");
+    use_released_file(release, &host, "vrrpd-static.json", "/run/vrrpd/*.json");
 
     host.write(FILE, &file(100, ""));
     let _daemon = host.spawn(VRRPD);
-    wait(10 * SECONDS, "the static entries to go", || !parts.into_iter().any(shown));
+    wait(10 * SECONDS, "the static entries to be removed", || !parts.into_iter().any(shown));
 }
 
 fn tcpcheck_keeps_manual_overrides(release: &str) {
     let director = Director::new(&two_servers(""));
     let (_first, second) = (director.serve(1001), director.serve(1002));
     let host = &director.host;
-    let watch = host.spawn(&earlier(&format!("{TCPCHECK} --resync 1")));
+    let watch = host.spawn(&pre_upgrade_command(&format!("{TCPCHECK} --resync 1")));
     director.expect(&[1, 2]);
     host.ok("ipvsadm -e -t 10.0.0.100:80 -r 10.0.0.1:80 -g -w 7");
     wait(10 * SECONDS, "the saved override", || {
         host.sh("grep -e '-w 7' /run/lvs/tcpcheck-*.json").status == 0
     });
     watch.kill();
-    left(release, host, "tcpcheck-overrides.json", "/run/lvs/tcpcheck-*.json");
+    use_released_file(release, host, "tcpcheck-overrides.json", "/run/lvs/tcpcheck-*.json");
 
     second.kill();
     let watch = director.watch("");
-    wait(10 * SECONDS, "a change of the table", || !director.table().contains("-r 10.0.0.2:80"));
+    wait(10 * SECONDS, "the failed server to be removed", || !director.table().contains("-r 10.0.0.2:80"));
     assert!(director.table().contains("-r 10.0.0.1:80 -g -w 7"), "{}", watch.log());
 }
 
@@ -205,10 +210,10 @@ fn tcpcheck_withdraws_announced_vips(release: &str) {
     let _servers = [1001, 1002].map(|port| director.serve(port));
     let host = &director.host;
     let has_vip = |device: &str| host.run(&["ip", "address", "show", device]).stdout.contains("10.0.0.100/");
-    let watch = host.spawn(&earlier(&format!("{TCPCHECK} --announce vip0")));
+    let watch = host.spawn(&pre_upgrade_command(&format!("{TCPCHECK} --announce vip0")));
     wait(10 * SECONDS, "the VIP", || has_vip("vip0"));
     watch.kill();
-    left(release, host, "tcpcheck-announce.json", "/run/lvs/tcpcheck-*.json");
+    use_released_file(release, host, "tcpcheck-announce.json", "/run/lvs/tcpcheck-*.json");
 
     let _watch = director.watch("--announce vip1");
     wait(10 * SECONDS, "the VIP to move", || has_vip("vip1") && !has_vip("vip0"));

@@ -36,12 +36,12 @@ impl Site {
         let follow = format!("{VRRPD} --follow-checks");
         running.push(high.spawn(&follow));
         wait(20 * SECONDS, "the first master", || holds(&high));
-        let (second, listens) = match other {
+        let (second, ready_line) = match other {
             Program::Vrrpd => (low.spawn(&follow), "started: backup"),
             Program::Keepalived => (other.start(&low), "Entering BACKUP STATE"),
         };
         // The backup must be running to receive the priority-0 advertisement.
-        second.wait_for_line(listens, 10 * SECONDS);
+        second.wait_for_line(ready_line, 10 * SECONDS);
         running.push(second);
         let site = Self { high, low, _server: server, running };
         site.expect(&site.high);
@@ -104,7 +104,9 @@ fn one_master_remains_when_no_server_is_reachable() {
     let site = Site::new("", Program::Vrrpd);
     for host in [&site.high, &site.low] {
         host.ok("ip link set ens224 down");
-        wait(20 * SECONDS, "no server", || host.ok("vrrpd status").contains("no real server is reached"));
+        wait(20 * SECONDS, "the status to report no reachable real server", || {
+            host.ok("vrrpd status").contains("no real server is reached")
+        });
     }
     wait(20 * SECONDS, "one master", || holds(&site.high) != holds(&site.low));
 }

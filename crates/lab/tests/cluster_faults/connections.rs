@@ -35,7 +35,9 @@ impl Cluster {
         });
         directors.iter().for_each(|d| drop(d.ok("ipvsctl apply /etc/vrrp.conf")));
         let routers = [0, 1].map(|n| programs[n].start(&directors[n]));
-        wait(20 * SECONDS, "the first director", || holds(&directors[0]) && !holds(&directors[1]));
+        wait(20 * SECONDS, "the first director alone to hold the VIP", || {
+            holds(&directors[0]) && !holds(&directors[1])
+        });
         Self { directors, routers, client, _servers: servers.into() }
     }
 
@@ -109,19 +111,21 @@ fn crash(cluster: &Cluster) {
     });
 
     cluster.directors[0].power_off();
-    wait(10 * SECONDS, "the second director", || holds(&cluster.directors[1]));
+    wait(10 * SECONDS, "the second director to take over", || holds(&cluster.directors[1]));
     let crash = lvs_core::sys::clock::now();
-    wait(10 * SECONDS, "the sender", || cluster.daemons(1).contains("master sync daemon"));
+    wait(10 * SECONDS, "the master sync daemon to start", || {
+        cluster.daemons(1).contains("master sync daemon")
+    });
     assert!(!cluster.daemons(1).contains("backup sync daemon"), "{}", cluster.daemons(1));
     let next = open_connection.lines().len() + 3;
-    wait(10 * SECONDS, "three answers on the old connection", || {
+    wait(10 * SECONDS, "three responses on the old connection", || {
         open_connection.lines().len() > next || !open_connection.running()
     });
-    assert!(open_connection.running(), "the connection broke: {}", open_connection.log());
+    assert!(open_connection.running(), "the connection survives the failover: {}", open_connection.log());
     let server = &before[&LONG_LIVED_CLIENT];
     assert!(open_connection.lines().iter().all(|l| l.text.starts_with(server)), "{}", open_connection.log());
     open_connection.wait_for_line_after(crash, server, 10 * SECONDS);
-    assert_eq!(cluster.served(CLIENTS.iter().rev()), before, "each client has the real server it had");
+    assert_eq!(cluster.served(CLIENTS.iter().rev()), before, "each client keeps its real server");
 }
 
 /// Negative control for the tests above. On a kernel without nftables it also checks that vrrpd logs the missing
@@ -135,11 +139,13 @@ fn failover_without_sync_loses_connections_and_persistence() {
         cluster.routers[0].wait_for_line("no_accept: nftables: ", SECONDS);
     }
     // The winner of the initial election briefly runs a sync daemon to receive its peer's connections.
-    wait(10 * SECONDS, "the end of the handover", || (0..2).all(|d| !cluster.daemons(d).contains("daemon")));
+    wait(10 * SECONDS, "the handover's sync daemons to stop", || {
+        (0..2).all(|d| !cluster.daemons(d).contains("daemon"))
+    });
     let open_connection = cluster.open_connection(LONG_LIVED_CLIENT);
     let before = cluster.served(CLIENTS.iter());
     cluster.directors[0].power_off();
-    wait(10 * SECONDS, "the second director", || holds(&cluster.directors[1]));
+    wait(10 * SECONDS, "the second director to take over", || holds(&cluster.directors[1]));
     // A lab thread reads the output, so the last line can arrive after the process has exited.
     open_connection.wait_for_line("the connection is broken", 15 * SECONDS);
     assert_ne!(cluster.served(CLIENTS.iter().rev()), before);

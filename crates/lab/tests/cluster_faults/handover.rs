@@ -92,7 +92,7 @@ impl Cluster {
     fn wait_for_master(&self, which: usize) {
         let holds =
             |n: usize| self.directors[n].ok("ip -o address show dev ens192").contains("192.168.15.111/32");
-        wait(20 * SECONDS, "the master alone", || holds(which) && !holds(1 - which));
+        wait(20 * SECONDS, "only the master to hold the VIP", || holds(which) && !holds(1 - which));
     }
 
     /// Connects each client to every endpoint in `PORTS`.
@@ -104,11 +104,12 @@ impl Cluster {
     /// Returns the real server that responds to each client's UDP request.
     fn datagrams(&self, clients: &[u8]) -> BTreeMap<u8, String> {
         let request_name = |client: &u8| {
-            let socket = UdpSocket::bind(SocketAddr::from(([192, 168, 8, *client], 5353))).expect("a port");
-            socket.set_read_timeout(Some(CLIENT_TIMEOUT)).expect("a timeout");
-            socket.send_to(b"?", DATAGRAMS).expect("a question");
+            let socket = UdpSocket::bind(SocketAddr::from(([192, 168, 8, *client], 5353)))
+                .expect("the client port is free");
+            socket.set_read_timeout(Some(CLIENT_TIMEOUT)).expect("the read timeout is set");
+            socket.send_to(b"?", DATAGRAMS).expect("the request is sent");
             let mut answer = [0; 16];
-            let length = socket.recv(&mut answer).expect("an answer");
+            let length = socket.recv(&mut answer).expect("a real server responds");
             (*client, String::from_utf8_lossy(&answer[..length]).into_owned())
         };
         self.client.on_net(|| clients.iter().map(request_name).collect())
@@ -129,9 +130,9 @@ struct Client {
 
 impl Client {
     fn new(client: u8, vip: &'static str, port: u16) -> Self {
-        let service = SocketAddr::new(vip.parse().expect("an address"), port);
-        let stream =
-            connect(service, Some([192, 168, 8, client].into()), CLIENT_TIMEOUT).expect("a connection");
+        let service = SocketAddr::new(vip.parse().expect("a valid VIP"), port);
+        let stream = connect(service, Some([192, 168, 8, client].into()), CLIENT_TIMEOUT)
+            .expect("the client connects");
         let mut new = Self { name: (client, vip, port), stream, server: String::new() };
         new.server = new.request_name();
         new
@@ -174,27 +175,27 @@ fn handover_keeps_connections_and_persistence_of_all_service_types() {
     let (bound, answered) = (servers(&open), cluster.datagrams(&CLIENTS));
     open.push(cluster.client.on_net(|| Client::new(CLIENTS[0], ROUTED, 80)));
     // Fail over and back. On failback the higher-priority router preempts without notice.
-    for (order, master) in [("vrrpd release", 1), ("vrrpd resume", 0)] {
-        cluster.directors[0].ok(order);
+    for (command, master) in [("vrrpd release", 1), ("vrrpd resume", 0)] {
+        cluster.directors[0].ok(command);
         cluster.wait_for_master(master);
         for client in &mut open {
             assert_eq!(
                 client.request_name(),
                 client.server,
-                "{order}: {:?}\n{}",
+                "{command}: {:?}\n{}",
                 client.name,
                 cluster.logs()
             );
         }
         // Use another order, so that the scheduler cannot reproduce the assignment by chance.
         let others = [CLIENTS[0], CLIENTS[2], CLIENTS[1], CLIENTS[3]];
-        assert_eq!(servers(&cluster.connect(&others)), bound, "{order}\n{}", cluster.logs());
-        assert_eq!(cluster.datagrams(&others), answered, "{order}");
+        assert_eq!(servers(&cluster.connect(&others)), bound, "{command}\n{}", cluster.logs());
+        assert_eq!(cluster.datagrams(&others), answered, "{command}");
         let table = cluster.directors[master].ok("ipvsctl -Ln");
         let flows = table.lines().skip_while(|line| !line.starts_with("UDP")).skip(1).take(2);
         assert!(
             flows.clone().all(|line| line.split_whitespace().nth(4) == Some("0")),
-            "none is active: {table}"
+            "no UDP flow counts as an active connection: {table}"
         );
     }
 }
@@ -208,8 +209,9 @@ fn new_master_waits_for_late_connection_sync() {
     cluster.routers[0].signal(Signal::SIGSTOP);
     // Only the old master's kernel has these connections.
     let mut open = cluster.connect(&CLIENTS[..1]);
-    let taken = || cluster.directors[1].ok("ip -o address show dev ens192").contains("192.168.15.111/32");
-    wait(5 * SECONDS, "the successor", taken);
+    let has_taken_over =
+        || cluster.directors[1].ok("ip -o address show dev ens192").contains("192.168.15.111/32");
+    wait(5 * SECONDS, "the backup to take over", has_taken_over);
     pause(Duration::from_millis(500));
     // The clients send before their connections have been synchronized.
     open.iter_mut().for_each(Client::send_request);
@@ -246,10 +248,11 @@ fn handover_works_over_ipv6_and_warns_about_mixed_families() {
     }
     let daemons = directors.each_ref().map(|d| d.spawn(VRRPD));
     let holds = |n: usize| directors[n].ok("ip -o address show dev ens192").contains("2001:db8::111/128");
-    let wait_for = |n: usize| wait(20 * SECONDS, "the master alone", || holds(n) && !holds(1 - n));
+    let wait_for =
+        |n: usize| wait(20 * SECONDS, "only the master to hold the VIP", || holds(n) && !holds(1 - n));
     wait_for(0);
-    let vip = SocketAddr::new("2001:db8::111".parse().expect("an address"), 80);
-    let stream = client.on_net(|| connect(vip, None, CLIENT_TIMEOUT).expect("a connection"));
+    let vip = SocketAddr::new("2001:db8::111".parse().expect("a valid VIP"), 80);
+    let stream = client.on_net(|| connect(vip, None, CLIENT_TIMEOUT).expect("the client connects"));
     let mut open = Client { name: (50, "2001:db8::111", 80), stream, server: String::new() };
     open.server = open.request_name();
     assert!(open.server.starts_with("r102"), "{}", open.server);

@@ -30,7 +30,7 @@ fn modified_service_is_restored_and_logged() {
     director.host.ok(&format!("ipvsctl -E -t {VIP}:7885 -s wlc"));
     director.host.ok("ipvsctl -A -t 192.168.15.111:99 -s rr");
     let foreign = format!("-A -t {VIP}:99 -s rr\n");
-    wait(60 * SECONDS, "the configured table", || {
+    wait(60 * SECONDS, "the configured table to be restored", || {
         director.host.ok("ipvsctl -Sn").replace(&foreign, "") == table
     });
     assert!(

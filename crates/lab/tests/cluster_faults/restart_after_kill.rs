@@ -20,7 +20,7 @@ fn vrrpd_restart_after_kill_removes_stale_vip() {
     assert!(directors[0].holds_vip(), "SIGKILL leaves the VIP behind");
     directors[1].wait_for_vip(10 * SECONDS);
     directors[0].restart("vrrpd");
-    wait(SECONDS, "the stale VIP to go before anything else", || !directors[0].holds_vip());
+    wait(SECONDS, "the stale VIP to be removed at startup", || !directors[0].holds_vip());
     wait(20 * SECONDS, "d100 alone to hold the VIP", || {
         directors[0].holds_vip() && !directors[1].holds_vip()
     });
@@ -39,10 +39,10 @@ fn tcpcheck_restart_after_kill_keeps_healthy_servers() {
     let table = director.host.ok("ipvsctl -Sn");
     servers[0].kill_service();
     director.restart("tcpcheck");
-    wait(30 * SECONDS, "the server that died meanwhile to go", || {
+    wait(30 * SECONDS, "the server that failed meanwhile to be removed", || {
         let now = director.host.ok("ipvsctl -Sn");
         for server in &all[1..] {
-            assert!(now.contains(server), "{server} is alive and was taken out:\n{now}");
+            assert!(now.contains(server), "{server} is healthy and must stay in the table:\n{now}");
         }
         !now.contains(all[0])
     });
@@ -51,7 +51,7 @@ fn tcpcheck_restart_after_kill_keeps_healthy_servers() {
 
     // A restart without changes does not write to the table, so the counters are not reset either.
     director.daemon("tcpcheck").stop(5 * SECONDS);
-    assert_eq!(director.host.ok("ipvsctl -Sn"), table, "it leaves the table in place");
+    assert_eq!(director.host.ok("ipvsctl -Sn"), table, "tcpcheck leaves the table in place");
     director.restart("tcpcheck");
     let end = clock::now() + Duration::from_secs(4);
     while clock::now() < end {

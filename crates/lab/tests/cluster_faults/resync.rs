@@ -135,7 +135,7 @@ fn idle_connections_survive_a_crash_after_the_backup_started_late() {
     let cluster = Cluster::new([&config("", 150), &config(SYNC, 100)]);
     let [master, backup] = &cluster.directors;
     let _master = master.spawn(VRRPD);
-    wait(TIMEOUT, "the master", || holds(master));
+    wait(TIMEOUT, "the master to hold the VIP", || holds(master));
     assert_eq!(status(master).get("connection_sync"), None);
     assert!(!master.ok("cat /proc/net/udp").contains(":2290 "), "nothing runs without lvs_sync_daemon");
 
@@ -161,10 +161,10 @@ fn idle_connections_survive_a_crash_after_the_backup_started_late() {
     assert!(master.ok("vrrpd metrics").contains("vrrpd_backup_in_sync{interface=\"ens192\"} 1"));
 
     // At boot, the real servers may be added after the first transfer.
-    wait(TIMEOUT, "the early repetition", || transfers(backup) >= 2);
+    wait(TIMEOUT, "the second transfer", || transfers(backup) >= 2);
     let received = transfers(backup);
     load_table(backup);
-    wait(TIMEOUT, "a transfer after the real servers", || transfers(backup) > received);
+    wait(TIMEOUT, "a transfer after the real servers were added", || transfers(backup) > received);
 
     master.power_off();
     wait(TIMEOUT, "the failover", || holds(backup));
@@ -193,7 +193,7 @@ fn a_keepalived_backup_learns_idle_connections_and_keeps_no_dead_ones() {
     let _master = master.spawn(VRRPD);
     wait(TIMEOUT, "the master", || holds(master));
     let _backup = Program::Keepalived.start(backup);
-    wait(TIMEOUT, "keepalived's receiver", || backup.ok("ipvsctl -L --daemon").contains("backup"));
+    wait(TIMEOUT, "keepalived's backup sync daemon", || backup.ok("ipvsctl -L --daemon").contains("backup"));
 
     let [kept, abandoned, closed] = [(); 3].map(|()| cluster.connect(TCP_SERVICES[0], None));
     let ports = [&kept, &abandoned, &closed].map(port);
@@ -203,7 +203,7 @@ fn a_keepalived_backup_learns_idle_connections_and_keeps_no_dead_ones() {
     wait(2 * TIMEOUT, "the closed and the expired connection to leave the backup", || {
         tcp_server(&kept);
         pause(SECONDS / 2);
-        assert!(known()[0], "the backup lost a live connection");
+        assert!(known()[0], "the backup keeps the live connection");
         known() == [true, false, false]
     });
     assert_eq!(status(master)["connection_sync"]["state"], "unconfirmed");
@@ -221,12 +221,14 @@ fn neither_copies_nor_a_request_flood_disturb_the_master() {
     let [master, peer] = &cluster.directors;
     load_table(peer);
     let _daemons = [master.spawn(VRRPD), peer.spawn(VRRPD)];
-    wait(2 * TIMEOUT, "both in sync", || {
+    wait(2 * TIMEOUT, "one master and both directors in sync", || {
         holds(master) && !holds(peer) && is_in_sync(master) && is_in_sync(peer)
     });
     let stream = cluster.connect(TCP_SERVICES[0], None);
     let server = tcp_server(&stream);
-    wait(TIMEOUT, "the copy", || established_for(peer, port(&stream)).is_some());
+    wait(TIMEOUT, "the connection to be synchronized to the peer", || {
+        established_for(peer, port(&stream)).is_some()
+    });
 
     let transitions = |director| status(director)["instances"][0]["transitions"].as_array().map(Vec::len);
     let before = [master, peer].map(transitions);

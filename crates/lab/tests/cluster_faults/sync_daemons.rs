@@ -16,11 +16,11 @@ fn an_interface_that_is_recreated_during_a_stall_gets_its_vip_route_and_sync_dae
             && state.contains("10.8.0.0/16")
             && host.ok("ip maddress show side").contains("224.0.0.81")
     };
-    wait(10 * SECONDS, "everything", is_complete);
+    wait(10 * SECONDS, "the VIP, the route and the sync daemon", is_complete);
     daemon.signal(Signal::SIGSTOP);
     host.ok(&["sh", "-c", &format!("ip link delete side; {create}")]);
     daemon.signal(Signal::SIGCONT);
-    wait(10 * SECONDS, "everything again", is_complete);
+    wait(10 * SECONDS, "the VIP, the route and the sync daemon to be restored", is_complete);
     assert!(host.ok("vrrpd status").contains("priority   100"), "{}", daemon.log());
     daemon.kill();
     host.ok("vrrpd flush");

@@ -18,7 +18,7 @@ fn ignores_other_vlan(program: Program, is_member: bool) {
     let other = theirs.spawn(VRRPD);
     other.wait_for_line("becoming master", 30 * SECONDS);
     let daemon = program.start(&ours);
-    wait(30 * SECONDS, "the untagged master", || holds(&ours));
+    wait(30 * SECONDS, "the router on the untagged network to be master", || holds(&ours));
     // Long enough for captured advertisements to suggest a firewall, and for announcements to suggest a conflict.
     let received = || {
         ours.read("/sys/class/net/ens192/statistics/rx_packets")

@@ -12,7 +12,7 @@ fn ah_authentication_interoperates_in_both_roles() {
     let [ours, theirs] = routers([&ah(100, "secret"), &ah(150, "secret")]);
     let peer = "keepalived -G -n -l -P -f /etc/vrrp.conf -p /run/p -r /run/r";
     let vrrpd = ours.spawn("vrrpd -f /etc/vrrp.conf");
-    wait(20 * SECONDS, "ours alone", || holds(&ours));
+    wait(20 * SECONDS, "vrrpd to be master", || holds(&ours));
     let keepalived = theirs.spawn(peer);
     wait(20 * SECONDS, "the higher-priority router to be master", || holds(&theirs) && !holds(&ours));
     assert!(!keepalived.log().contains("already processed"), "{}", keepalived.log());

@@ -81,7 +81,7 @@ fn start_and_stop(host: &Host, keepalived: &str, (line, parent, child): (&str, &
             && read_proc(host, vrrp, "comm").is_empty()
             && read_proc(host, main, "comm").is_empty()
     };
-    wait(20 * SECONDS, &format!("the end of {line}"), gone);
+    wait(20 * SECONDS, &format!("a clean exit of {line}"), gone);
 }
 
 #[test]

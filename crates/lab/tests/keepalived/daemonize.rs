@@ -20,7 +20,7 @@ fn daemon_releases_the_callers_output_and_working_directory() {
             assert!(status.contains("CapPrm:\t0000000000000006"), "{status}");
         }
         host.ok(&format!("kill {parent}"));
-        wait(20 * SECONDS, "the VIP to go", || !holds(&host));
+        wait(20 * SECONDS, "the VIP to be removed", || !holds(&host));
     }
 }
 

@@ -13,7 +13,7 @@ use serde_json::Value;
 pub(crate) fn request_dump(host: &Host, signal: &str, pid_file: &str, name: &str) -> String {
     let dir = PathBuf::from(format!("/proc/{}/root/tmp", host.pid()));
     let inotify = Inotify::init(InitFlags::IN_NONBLOCK).expect("inotify");
-    inotify.add_watch(&dir, AddWatchFlags::IN_CLOSE_WRITE).expect("its /tmp");
+    inotify.add_watch(&dir, AddWatchFlags::IN_CLOSE_WRITE).expect("the host's /tmp can be watched");
     host.ok(&["sh", "-c", &format!("kill -{signal} $(cat {pid_file})")]);
     let mut text = String::new();
     wait(10 * SECONDS, name, || {

@@ -13,11 +13,11 @@ fn handover_with_vip_on_lo_leaves_no_rule() {
     let table = "-A -t 192.168.15.111:80 -s rr\n-a -t 192.168.15.111:80 -r 192.168.15.102:80 -g\n";
     assert_eq!(host.input("ipvsctl -R", table).status, 0);
     let keepalived = host.spawn(&format!("{} -n -l -P", BINARIES[0]));
-    wait(20 * SECONDS, "keepalived", || holds(&host));
+    wait(20 * SECONDS, "keepalived to hold the VIP", || holds(&host));
     host.write("/run/end", "while ! test -e /run/go; do sleep 0.1; done; kill $(cat /run/keepalived.pid)");
     let handover = host.spawn("vrrpd handover sh /run/end");
     let has_rule = || host.ok("ip rule").contains("from 192.168.15.111 ");
-    wait(20 * SECONDS, "the rule", has_rule);
+    wait(20 * SECONDS, "the handover's policy routing rule", has_rule);
     handover.signal(lab::Signal::SIGHUP);
     host.write("/run/go", "");
     assert_eq!(handover.wait_for_exit(20 * SECONDS), 0, "{}", handover.log());

@@ -18,9 +18,8 @@ fn dump_files_match_keepalived() {
         let number = |word: &str| host.ok(&format!("{keepalived} --signum={word}")).trim().to_owned();
         let dump = |word: &str, name: &str| {
             // Some callers signal the child instead of the parent.
-            let answers =
-                [PID, VRRP_PID].map(|to| dump_parsers::request_dump(&host, &number(word), to, name));
-            let [first, _] = answers;
+            let dumps = [PID, VRRP_PID].map(|to| dump_parsers::request_dump(&host, &number(word), to, name));
+            let [first, _] = dumps;
             first
         };
         let data = dump_parsers::data(&dump("DATA", "keepalived.data"));
@@ -47,7 +46,7 @@ fn dump_files_match_keepalived() {
 fn snmp_pass_persist_responds() {
     let host = host();
     let _vrrpd = host.spawn(&format!("vrrpd -f {CONF}"));
-    wait(20 * SECONDS, "a master", || holds(&host));
+    wait(20 * SECONDS, "vrrpd to be master", || holds(&host));
     let objects = ["5.1.1.0", "5.2.3.1.2.1", "5.2.3.1.4.1", "5.2.6.1.3.1.1"]
         .map(|o| format!("get\n.1.3.6.1.4.1.9586.100.{o}\n"));
     let answer =
@@ -67,7 +66,8 @@ fn snmp_pass_persist_responds() {
         "not-writable",
     ];
     assert!(
-        values.len() == wanted.len() && values.iter().zip(wanted).all(|(is, begin)| is.starts_with(begin)),
+        values.len() == wanted.len()
+            && values.iter().zip(wanted).all(|(value, prefix)| value.starts_with(prefix)),
         "{answer}"
     );
 }

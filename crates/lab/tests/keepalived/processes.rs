@@ -46,7 +46,7 @@ fn kill_child_and_parent(keepalived: &str, child: Child) {
     let elections = || parent.log().to_lowercase().matches("master").count();
     let before = elections();
     host.ok(&format!("kill -9 {first}"));
-    wait(20 * SECONDS, "another child", || {
+    wait(20 * SECONDS, "the child to be respawned", || {
         let has_respawned = pid(&host, VRRP_PID).is_some_and(|new| new != first);
         has_respawned && (child == Child::Starts || elections() > before && holds(&host))
     });
@@ -55,13 +55,13 @@ fn kill_child_and_parent(keepalived: &str, child: Child) {
         host.ok(&format!("kill -STOP {second}"));
     }
     parent.kill();
-    let ended = || read_proc(&host, second, "comm").is_empty();
+    let has_exited = || read_proc(&host, second, "comm").is_empty();
     // A supervisor restarts the daemon at once, while the old child is still handing over. keepalived refuses that.
     if keepalived == BINARIES[0] {
-        wait(20 * SECONDS, "the child's end", ended);
+        wait(20 * SECONDS, "the child to exit", has_exited);
     }
     let next = host.spawn(&format!("{keepalived} -n -l"));
-    wait(20 * SECONDS, "the child's end", ended);
+    wait(20 * SECONDS, "the child to exit", has_exited);
     // The new daemon may have only just started, so the VIP can still be the old one's.
     wait(20 * SECONDS, "the restarted daemon", || {
         holds(&host) && pid(&host, VRRP_PID).is_some_and(|new| new != second)
@@ -79,10 +79,10 @@ fn reload_applies_new_addresses() {
         wait(20 * SECONDS, keepalived, || holds(&host));
         host.write(CONF, &file(100, "virtual_ipaddress_excluded {\n 192.168.15.112\n }"));
         host.ok("pkill -HUP -o -x keepalived");
-        let has = || host.ok("ip -o -4 address show dev ens192").contains("192.168.15.112/32");
-        wait(20 * SECONDS, "the new address", || has() && holds(&host));
+        let has_new_address = || host.ok("ip -o -4 address show dev ens192").contains("192.168.15.112/32");
+        wait(20 * SECONDS, "the new address", || has_new_address() && holds(&host));
         assert_eq!(running.stop(20 * SECONDS), 0, "{}", running.log());
-        assert!(!has());
+        assert!(!has_new_address());
     }
 }
 
@@ -141,7 +141,7 @@ fn multiple_daemons_share_table_as_in_octavia() {
             assert!(refused.stderr.contains(&format!("tcpcheck (process {two}) keeps")), "{refused}");
         }
         host.ok(&["sh", "-c", "kill $(cat /run/one.pid)"]);
-        wait(20 * SECONDS, "the second one's service alone", || served([false, true]));
+        wait(20 * SECONDS, "only the second daemon's service to remain", || served([false, true]));
         // Restarted with the same paths, the daemon finds its saved state.
         start("one", 8001);
         wait(20 * SECONDS, "both services again", || served([true, true]));

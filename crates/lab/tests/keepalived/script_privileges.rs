@@ -39,7 +39,7 @@ pub(super) fn check_units(host: &Host, bin_dir: &str) {
     let original = probe(host, "keepalived");
     assert_eq!(probe(host, "vrrpd tcpcheck"), original);
     host.write("/etc/probe/stopped", "");
-    wait(20 * SECONDS, "both services to outlive the daemons", || {
+    wait(20 * SECONDS, "both background processes to outlive the daemons", || {
         host.run("ls /etc/probe/vrrpd.alive /etc/probe/tcpcheck.alive").status == 0
     });
 }

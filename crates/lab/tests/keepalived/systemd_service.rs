@@ -13,7 +13,8 @@ const BIN_DIR: &str = "/etc/bin";
 
 /// Returns Debian's unit, which stops the children together with the parent.
 pub(super) fn debian() -> String {
-    fs::read_to_string("/lib/systemd/system/keepalived.service").expect("Debian's package")
+    fs::read_to_string("/lib/systemd/system/keepalived.service")
+        .expect("Debian's keepalived package is installed")
 }
 
 /// Octavia's unit: keepalived daemonizes, and systemd signals only the parent.
@@ -80,25 +81,26 @@ fn exercise_unit(host: &Host, which: &str) {
         let answer = run(line);
         assert_eq!(answer.status, 0, "{which}{answer}{}", log());
     };
-    let wait = |what: &str, is_so: &dyn Fn() -> bool| wait(40 * SECONDS, &format!("{what}: {which}"), is_so);
-    let other = || host.ok("ip -o -4 address show dev ens192").contains("192.168.15.112/32");
+    let wait =
+        |what: &str, condition: &dyn Fn() -> bool| wait(40 * SECONDS, &format!("{what}: {which}"), condition);
+    let has_second_vip = || host.ok("ip -o -4 address show dev ens192").contains("192.168.15.112/32");
     host.write(CONF, &cloudstack(""));
     ok("mkfifo /run/vrrpd.fifo && systemd-run --unit=reader sh -c 'exec cat /run/vrrpd.fifo >/run/lines'");
     // The Ansible role runs these commands.
     ok("systemctl daemon-reload && systemctl enable --now keepalived");
-    wait("the address", &|| holds(host));
+    wait("the VIP", &|| holds(host));
     ok("systemctl is-active keepalived && systemctl is-enabled keepalived");
     let line = "INSTANCE \"inside_network\" MASTER 100";
-    wait("its script, and the pipe", &|| {
+    wait("the notify script and the FIFO to report MASTER", &|| {
         run(&format!("grep primary /run/calls && grep '{line}' /run/lines")).status == 0
     });
     host.write(CONF, &cloudstack("        192.168.15.112/32 brd 192.168.15.255 dev ens192\n"));
     ok("systemctl reload keepalived");
-    wait("the new address", &other);
+    wait("the new VIP", &has_second_vip);
     // CloudStack runs this check on a router whose heartbeat has stopped.
     ok("tr '\\0' ' ' </proc/$(pgrep -o -x keepalived)/cmdline | grep -q '/keepalived --'");
     ok("systemctl stop keepalived");
-    assert!(!holds(host) && !other(), "{which}{}", log());
+    assert!(!holds(host) && !has_second_vip(), "{which}{}", log());
     assert_eq!(run("systemctl is-active keepalived").stdout, "inactive\n", "{which}{}", log());
     assert_eq!(run("pgrep -x 'vrrpd|keepalived'; pkill -9 keepalived").status, 1, "{which}");
     assert!(!log().contains("not waiting for a successor"), "{}", log());

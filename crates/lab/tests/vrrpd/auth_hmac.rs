@@ -51,9 +51,9 @@ fn a_rollout_and_a_key_rotation_cause_no_failover() {
     let [master, backup] = &hosts;
     let is_all = |host, state| instances(host).iter().filter(|i| i["state"] == state).count() == 4;
     let master_daemon = master.spawn(VRRPD);
-    wait(2 * TIMEOUT, "the master", || is_all(master, "MASTER"));
+    wait(2 * TIMEOUT, "all instances to be master", || is_all(master, "MASTER"));
     let backup_daemon = backup.spawn(&format!("{VRRPD} --record /run/record"));
-    wait(TIMEOUT, "the backup", || is_all(backup, "BACKUP"));
+    wait(TIMEOUT, "all instances to be backup", || is_all(backup, "BACKUP"));
     for host in &hosts {
         host.write("/etc/vrrp.key", &format!("hex:{}\n", "5e".repeat(32)));
     }
@@ -100,7 +100,7 @@ fn unsigned_forged_and_replayed_packets_are_counted_and_ignored() {
 
     // Records a genuine advertisement of priority 200 while the target is backup.
     let _target = target.spawn(VRRPD);
-    wait(TIMEOUT, "the target", || holds(&target));
+    wait(TIMEOUT, "the target to be master", || holds(&target));
     let daemon = sender.spawn(VRRPD);
     wait(TIMEOUT, "the preemption", || holds(&sender) && !holds(&target));
     let mut buffer = [0; 60];

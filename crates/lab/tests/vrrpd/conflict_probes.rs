@@ -42,7 +42,7 @@ fn probes_keep_the_configured_gap_and_can_be_turned_off() {
         let observer = host.lab().host("observer", &["192.168.15.1/21"]);
         arp_requests(&observer, 6 * SECONDS, || {
             let daemon = host.spawn(&command);
-            wait(20 * SECONDS, "the master", || holds(&host));
+            wait(20 * SECONDS, "the router to be master", || holds(&host));
             daemon
         })
     };
@@ -138,7 +138,7 @@ fn report_mode_leaves_the_election_alone() {
     let [high, low] = routers([&file(150, ""), &file(100, "")]);
     low.ok("iptables -A INPUT -p 112 -j DROP");
     let _high = high.spawn(VRRPD);
-    wait(20 * SECONDS, "the master", || holds(&high));
+    wait(20 * SECONDS, "the higher-priority router to be master", || holds(&high));
     let daemon = low.spawn(&format!("{VRRPD} --split-brain report"));
     let line = daemon.wait_for_line("two hosts answer for it", 20 * SECONDS);
     assert!(line.text.contains("this host's firewall (packet filter) drops"), "{}", line.text);
@@ -153,7 +153,7 @@ fn losing_multicast_later_heals_with_a_vmac() {
     let holds = |host: &Host| host.ok("ip -o -4 address").contains("192.168.15.111/");
     let observer = high.lab().host("observer", &["192.168.15.1/21"]);
     let (daemon, _low) = (high.spawn(VRRPD), Program::Keepalived.start(&low));
-    wait(20 * SECONDS, "the master", || holds(&high) && !holds(&low));
+    wait(20 * SECONDS, "only the higher-priority router to be master", || holds(&high) && !holds(&low));
     wait(30 * SECONDS, "the first probes to end", || {
         probes(&arp_requests(&observer, 2 * SECONDS, || ())) == 0
     });

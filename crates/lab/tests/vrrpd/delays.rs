@@ -57,27 +57,27 @@ fn check_preemption(high: Program, low: Program) {
         head + &delays.map(|(n, lines)| router(n, "ens192", priority, lines)).concat()
     };
     let lab = Lab::new();
-    let [below, above] =
+    let [low_host, high_host] =
         [("low", 100, 100), ("high", 101, 150)].map(|(name, last, p)| host(&lab, name, last, &file(p)));
-    let lower = low.start(&below);
-    wait(20 * SECONDS, "the lower-priority router to be master", || (1..=3).all(|n| holds(&below, n)));
+    let lower = low.start(&low_host);
+    wait(20 * SECONDS, "the lower-priority router to be master", || (1..=3).all(|n| holds(&low_host, n)));
     // Startup time varies, so lower bounds count from the spawn and upper bounds from the first notification.
     let started = clock::now();
-    let higher = high.start(&above);
-    wait(20 * SECONDS, "the higher-priority router to start", || !notified_states(&above, 1).is_empty());
+    let higher = high.start(&high_host);
+    wait(20 * SECONDS, "the higher-priority router to start", || !notified_states(&high_host, 1).is_empty());
     let started_at = clock::now();
     let took = [1, 2].map(|n| {
-        wait(20 * SECONDS, "the higher-priority router to take over", || holds(&above, n));
+        wait(20 * SECONDS, "the higher-priority router to take over", || holds(&high_host, n));
         [started, started_at].map(|since| (clock::now() - since).as_secs_f64())
     });
     let logs = || format!("{high:?} above {low:?}: {took:?}\n{}\n{}", higher.log(), lower.log());
     // A takeover needs three intervals plus skew, plus any preempt_delay.
-    let [[first, late], [delayed, later]] = took;
-    assert!(first > 0.3 && late < 3.0 && delayed > 3.3 && later < 6.0, "{}", logs());
-    assert!(holds(&below, 3) && !holds(&above, 3), "{}", logs());
+    let [[plain_max, plain_min], [delayed_max, delayed_min]] = took;
+    assert!(plain_max > 0.3 && plain_min < 3.0 && delayed_max > 3.3 && delayed_min < 6.0, "{}", logs());
+    assert!(holds(&low_host, 3) && !holds(&high_host, 3), "{}", logs());
     // The delay does not apply when the master is gone.
-    below.power_off();
-    wait(10 * SECONDS, "takeover after a crash", || holds(&above, 3));
+    low_host.power_off();
+    wait(10 * SECONDS, "takeover after a crash", || holds(&high_host, 3));
 }
 
 #[test]

@@ -22,10 +22,10 @@ const KNOWN_DIFFERENCES: [(&str, &str, &str); 16] = [
     (
         "005.conf",
         "Wantstate",
-        "keepalived forgets the `state MASTER` of an instance with AH; vrrpd elects by priority alone",
+        "keepalived ignores the `state MASTER` of an instance with AH; vrrpd elects by priority alone",
     ),
     ("007.conf", "", UNTRACKED),
-    ("018.conf", "addresses", "an address that is listed twice is set once, keepalived shows it twice"),
+    ("018.conf", "addresses", "vrrpd adds a duplicate address once, while keepalived lists it twice"),
     ("029.conf", "Tracked files", NO_DIRECTORY),
     ("030.conf", "", UNTRACKED),
     ("034.conf", "Tracked files", NO_DIRECTORY),
@@ -37,24 +37,24 @@ const KNOWN_DIFFERENCES: [(&str, &str, &str); 16] = [
     (
         "050.conf",
         "",
-        "unicast_peer without an address: keepalived falls back to multicast, beside others that do not",
+        "unicast_peer without an address: keepalived falls back to multicast, while vrrpd skips the instance",
     ),
     ("053.conf", "", UNTRACKED),
     ("057.conf", "", UNTRACKED),
     ("085.conf", "", UNTRACKED),
-    ("", START, "files with which keepalived does not run at all"),
+    ("", START, "files that keepalived refuses to run"),
 ];
 const UNTRACKED: &str =
     "a tracked object has an error, so the instance is skipped instead of running untracked";
 const NO_DIRECTORY: &str = "the files' directory is missing: vrrpd waits for them, keepalived ignores them";
-const VMAC_NAME_FREED: &str = "the instance that had the name of this VMAC is left out";
+const VMAC_NAME_FREED: &str = "the instance that would have used this VMAC name is skipped";
 /// Pseudo field for a configuration that keepalived refuses to run.
 const START: &str = "start";
 /// Maximum number of files per thousand that keepalived may refuse.
 const MAX_REFUSED_PER_MILLE: usize = 150;
 /// Known differences from keepalived in the syntax samples of `forms.rs`: sample name, field and reason.
 const OTHER_FORMS: [(&str, &str, &str); 1] =
-    [("sequences-in-a-row", "", "it gives addresses that are none: an error, and the instance is left out")];
+    [("sequences-in-a-row", "", "it expands to invalid addresses, so the instance is skipped")];
 
 /// Run as `sh -c SCRIPT FILE INTERFACE...`. keepalived dumps its configuration, starts, and is killed with its
 /// namespaces. Without -B the BFD process would interleave its own dump. The script gives up after two respawns.
@@ -156,7 +156,11 @@ fn compare(
     let mut found = Vec::new();
     for router in ours.keys().chain(theirs.keys()).collect::<BTreeSet<_>>() {
         let (Some(a), Some(b)) = (ours.get(router), theirs.get(router)) else {
-            found.push(Difference::of(name, "", format!("{router}: only one of both has it")));
+            found.push(Difference::of(
+                name,
+                "",
+                format!("{router}: only one of the two programs has this instance"),
+            ));
             continue;
         };
         for field in a.keys().chain(b.keys()).collect::<BTreeSet<_>>() {
@@ -175,7 +179,10 @@ fn unexpected(found: &[Difference], listed: &[(&str, &str, &str)]) -> String {
     let new = found.iter().filter(|d| !listed.iter().any(|l| is(d, l)));
     let new = new.map(|d| format!("{}: {}: {}\n", d.file, d.field, d.text));
     let stale = listed.iter().filter(|l| !found.iter().any(|d| is(d, l)));
-    new.chain(stale.map(|l| format!("{}: {}: listed, but equal\n", l.0, l.1))).collect()
+    new.chain(
+        stale.map(|l| format!("{}: {}: listed as a known difference, but the values are equal\n", l.0, l.1)),
+    )
+    .collect()
 }
 
 /// Removes scripts that are missing on this host. vrrpd tracks them as failed, while keepalived ignores them.
@@ -218,7 +225,7 @@ fn corpus_parameters_match_keepalived_dump() {
     let refused: Vec<&str> = found.iter().filter(|d| d.field == START).map(|d| d.text.as_str()).collect();
     assert!(
         refused.len() * 1000 <= copies.files.len() * MAX_REFUSED_PER_MILLE,
-        "keepalived runs with too few: {refused:?}"
+        "keepalived refuses too many files: {refused:?}"
     );
     let found = unexpected(&found, if copies.files.len() == 1 { &[] } else { &KNOWN_DIFFERENCES });
     assert!(found.is_empty(), "{found}");
@@ -234,16 +241,17 @@ fn syntax_forms_match_keepalived_dump() {
         let dir = top.join(name.replace([' ', ','], "-"));
         for (path, text) in texts {
             let path = dir.join(path);
-            std::fs::create_dir_all(path.parent().expect("a directory")).expect("a directory");
+            std::fs::create_dir_all(path.parent().expect("a parent directory"))
+                .expect("the directory is created");
             let written = match std::str::from_utf8(text) {
                 Ok(text) => std::fs::write(&path, text.replace("HOST", id)),
                 Err(_) => std::fs::write(&path, text),
             };
-            written.expect("a file");
+            written.expect("the sample is written");
         }
         files.push(dir.join(texts[0].0));
     }
     let found = unexpected(&all_differences(&files), &OTHER_FORMS);
-    std::fs::remove_dir_all(&top).expect("what we made");
+    std::fs::remove_dir_all(&top).expect("the temporary directory is removed");
     assert!(found.is_empty(), "{found}");
 }

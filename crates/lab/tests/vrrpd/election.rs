@@ -14,7 +14,7 @@ fn password_mismatch_is_logged_and_master_keeps_sending() {
     let [a, b] = routers([&v2(150, "right"), &v2(100, "wrong")]);
     let (high, low) = (a.spawn(VRRPD), Program::Keepalived.start(&b));
     high.wait_for_line("rejected: wrong password: both routers may now be master", 20 * SECONDS);
-    wait(20 * SECONDS, "both are master", || holds(&a) && holds(&b));
+    wait(20 * SECONDS, "both routers to be master", || holds(&a) && holds(&b));
     let metrics = a.ok("vrrpd metrics");
     assert!(metrics.contains("password"), "{metrics}");
     let sent = |host: &Host| host.ok("vrrpd status --json");
@@ -49,10 +49,10 @@ fn lower_priority_master_is_logged_once() {
     let (one, other) = (a.spawn(VRRPD), b.spawn(VRRPD));
     wait(10 * SECONDS, "two masters", || holds(&a) && holds(&b));
     one.wait_for_line("claims to be master with the lower priority 100: answered", 10 * SECONDS);
-    let claims = |host: &Host| -> u64 {
+    let received = |host: &Host| -> u64 {
         let status: serde_json::Value = serde_json::from_str(&host.ok("vrrpd status --json")).expect("JSON");
         status["instances"][0]["counters"]["received"].as_u64().expect("a number")
     };
-    wait(30 * SECONDS, "30 more advertisements", || claims(&a) > 30);
+    wait(30 * SECONDS, "30 more advertisements", || received(&a) > 30);
     assert_eq!(one.log().matches("claims to be master").count(), 1, "{}\n{}", one.log(), other.log());
 }

@@ -59,13 +59,13 @@ fn replacing_all_addresses_on_one_director_after_the_other_keeps_one_master() {
             scope.spawn(move || {
                 let hosts = routers([&file(150, ""), &file(100, "")]);
                 let _high = hosts[0].spawn(VRRPD);
-                wait(20 * SECONDS, "the master", || holds(&hosts[0]));
+                wait(20 * SECONDS, "the higher-priority router to be master", || holds(&hosts[0]));
                 let _low = hosts[1].spawn(VRRPD);
                 let follows = || {
                     let status = hosts[1].run("vrrpd status").stdout;
                     status.contains("BACKUP") && status.contains("192.168.15.100")
                 };
-                wait(20 * SECONDS, "the backup", follows);
+                wait(20 * SECONDS, "the backup to see its master", follows);
                 for at in order {
                     hosts[at].write(FILE, &with_vips([150, 100][at], "192.168.15.119"));
                     hosts[at].ok("vrrpd reload");

@@ -18,7 +18,7 @@ type Sent = BTreeMap<String, Vec<f64>>;
 
 /// A host and the daemon that it runs.
 struct Router {
-    who: String,
+    description: String,
     number: u8,
     started: f64,
     daemon: Daemon,
@@ -54,7 +54,7 @@ impl Network {
         host.write("/etc/vrrp.conf", &file.replace('N', &number.to_string()));
         let started = clock::unix().as_secs_f64();
         let daemon = program.start(&host);
-        Router { who: format!("{program:?}: {file}"), number, started, daemon, _host: host }
+        Router { description: format!("{program:?}: {file}"), number, started, daemon, _host: host }
     }
 
     /// Runs all configurations of each program to the end, on consecutively numbered hosts. A stalled daemon sends
@@ -75,12 +75,12 @@ impl Network {
         }
     }
 
-    fn sent(&self, by: &Router) -> Sent {
+    fn sent(&self, router: &Router) -> Sent {
         let mut sent = Sent::new();
         for line in self.tshark.lines() {
             let words: Vec<&str> = line.text.split('\t').collect();
             let [time, mac, arp, na, vrid] = words[..] else { continue };
-            if mac == format!("02:00:c0:a8:0f:{:02x}", by.number) {
+            if mac == format!("02:00:c0:a8:0f:{:02x}", router.number) {
                 let what = if vrid.is_empty() { format!("{arp}{na}") } else { "advert".to_owned() };
                 sent.entry(what).or_default().push(time.parse().expect("seconds"));
             }
@@ -89,10 +89,10 @@ impl Network {
     }
 
     /// Waits until the observation period is over and returns what the host has sent.
-    fn sent_at_the_end(&self, by: &Router) -> Sent {
+    fn sent_at_the_end(&self, router: &Router) -> Sent {
         let mut sent = Sent::new();
-        wait(40 * SECONDS, &format!("the end of {}", by.who), || {
-            sent = self.sent(by);
+        wait(40 * SECONDS, &format!("the end of the observation period of {}", router.description), || {
+            sent = self.sent(router);
             let adverts = sent.get("advert").map_or(&[][..], Vec::as_slice);
             adverts.last().is_some_and(|last| last - adverts[0] > OBSERVATION_SECS + MAX_DELAY_SECS)
         });
@@ -112,25 +112,34 @@ fn bursts(times: &[f64]) -> Vec<(f64, usize)> {
     bursts
 }
 
-fn has_bursts(by: &Router, sent: &Sent, address: &str, wanted: &[(f64, usize)]) {
-    let got = bursts(&sent[&address.replace('N', &by.number.to_string())]);
+fn assert_bursts(router: &Router, sent: &Sent, address: &str, wanted: &[(f64, usize)]) {
+    let got = bursts(&sent[&address.replace('N', &router.number.to_string())]);
     let same = |((at, n), (due, wanted)): (&(f64, usize), &(f64, usize))| {
         n == wanted && *at > due - 0.4 && *at < due + MAX_DELAY_SECS
     };
     let all = got.len() == wanted.len() && got.iter().zip(wanted).all(same);
-    assert!(all, "{address}: {got:?} and not {wanted:?}, {}\n{}", by.who, by.daemon.log());
+    assert!(
+        all,
+        "{address}: expected {wanted:?}, got {got:?}, {}\n{}",
+        router.description,
+        router.daemon.log()
+    );
 }
 
 /// Asserts that announcements of one address family are `gap` seconds apart and that the first is not delayed.
-fn has_gaps(by: &Router, sent: &Sent, family: char, gap: f64) {
+fn assert_gaps(router: &Router, sent: &Sent, family: char, gap: f64) {
     let mut times: Vec<f64> =
         sent.iter().filter(|(what, _)| what.contains(family)).map(|(_, times)| times[0]).collect();
     times.sort_by(f64::total_cmp);
     let gaps: Vec<f64> = times.windows(2).map(|w| w[1] - w[0]).collect();
     let late = times[0] - sent["advert"][0];
-    assert!(late < MAX_DELAY_SECS, "{late} {}", by.who);
-    assert_eq!(gaps.len(), 3, "{gaps:?} {}", by.who);
-    assert!(gaps.iter().all(|g| *g > gap * 0.7 && *g < gap + MAX_DELAY_SECS), "{gaps:?} {}", by.who);
+    assert!(late < MAX_DELAY_SECS, "{late} {}", router.description);
+    assert_eq!(gaps.len(), 3, "{gaps:?} {}", router.description);
+    assert!(
+        gaps.iter().all(|g| *g > gap * 0.7 && *g < gap + MAX_DELAY_SECS),
+        "{gaps:?} {}",
+        router.description
+    );
 }
 
 fn instance(name: &str, lines: &str) -> String {
@@ -176,24 +185,28 @@ fn garp_and_startup_timing() {
     ]);
     for [gaps, many, few, group] in &started_routers {
         let sent = network.sent_at_the_end(gaps);
-        has_gaps(gaps, &sent, '.', 0.5);
-        has_gaps(gaps, &sent, ':', 0.4);
+        assert_gaps(gaps, &sent, '.', 0.5);
+        assert_gaps(gaps, &sent, ':', 0.4);
         let sent = network.sent_at_the_end(group);
-        has_gaps(group, &sent, '.', 0.5);
-        has_gaps(group, &sent, ':', 0.4);
+        assert_gaps(group, &sent, '.', 0.5);
+        assert_gaps(group, &sent, ':', 0.4);
         let sent = network.sent_at_the_end(many);
-        has_bursts(many, &sent, "10.0.N.1", &[(0.0, 3), (2.0, 3), (3.0, 2), (6.0, 2)]);
-        has_bursts(many, &sent, "10.0.N.2", &[(0.0, 4), (2.0, 1), (4.0, 1), (6.0, 1)]);
-        has_bursts(many, &sent, "fe80::N:1", &[(0.0, 3), (4.0, 3)]);
-        let at_once = sent["advert"][0] - many.started;
+        assert_bursts(many, &sent, "10.0.N.1", &[(0.0, 3), (2.0, 3), (3.0, 2), (6.0, 2)]);
+        assert_bursts(many, &sent, "10.0.N.2", &[(0.0, 4), (2.0, 1), (4.0, 1), (6.0, 1)]);
+        assert_bursts(many, &sent, "fe80::N:1", &[(0.0, 3), (4.0, 3)]);
+        let undelayed = sent["advert"][0] - many.started;
         let sent = network.sent_at_the_end(few);
-        has_bursts(few, &sent, "10.0.N.1", &[(0.0, 1)]);
+        assert_bursts(few, &sent, "10.0.N.1", &[(0.0, 1)]);
         let delayed = sent["advert"][0] - few.started;
-        assert!(at_once < 3.0 && delayed > 3.3 && delayed < 6.0, "{at_once} {delayed} {}", few.who);
+        assert!(
+            undelayed < 3.0 && delayed > 3.3 && delayed < 6.0,
+            "{undelayed} {delayed} {}",
+            few.description
+        );
         // The instance is backup during the startup delay.
         let first_line =
             |word: &str| few.daemon.lines().into_iter().find(|l| l.text.to_lowercase().contains(word));
         let times = [" backup", " master"].map(|word| first_line(word).expect(word).at);
-        assert!(times[1] - times[0] > 3 * SECONDS, "{} {}", few.who, few.daemon.log());
+        assert!(times[1] - times[0] > 3 * SECONDS, "{} {}", few.description, few.daemon.log());
     }
 }

@@ -42,13 +42,13 @@ fn release_and_stop_to_keepalived_lose_no_request() {
 
     let begin = clock::now();
     a.ok("vrrpd release");
-    wait(10 * SECONDS, "keepalived alone", || holds(&b) && !holds(&a));
+    wait(10 * SECONDS, "only keepalived to hold the VIP", || holds(&b) && !holds(&a));
     wait_for_requests(60);
     let bad = failed(&requests, begin, clock::now());
     assert!(bad.is_empty(), "release: {bad:?}\n{}\n{}", high.log(), low.log());
 
     a.ok("vrrpd resume");
-    wait(10 * SECONDS, "vrrpd alone", || holds(&a) && !holds(&b));
+    wait(10 * SECONDS, "only vrrpd to hold the VIP", || holds(&a) && !holds(&b));
     wait_for_requests(30);
     let begin = clock::now();
     assert_eq!(high.stop(10 * SECONDS), 0);
@@ -104,7 +104,7 @@ fn commands_target_configured_instance_not_leaving_one() {
         let states: Vec<String> = instances.iter().map(|i| format!("{} {}", i["vrid"], i["state"])).collect();
         states.join(", ").replace('"', "")
     };
-    wait(20 * SECONDS, "the new one", || states() == "51 LEAVING, 52 MASTER");
+    wait(20 * SECONDS, "the new instance to be master", || states() == "51 LEAVING, 52 MASTER");
     for (command, after) in [("release VI_1", "RELEASED"), ("resume VI_1", "MASTER"), ("release", "RELEASED")]
     {
         host.ok(&format!("vrrpd {command}"));
@@ -113,7 +113,7 @@ fn commands_target_configured_instance_not_leaving_one() {
     }
     // A second SIGTERM stops the leaving instance at once. That would fail if the release had applied to it.
     daemon.signal(Signal::SIGTERM);
-    wait(20 * SECONDS, "the end of the new one", || states() == "51 LEAVING, 52 STOP");
+    wait(20 * SECONDS, "the new instance to stop", || states() == "51 LEAVING, 52 STOP");
     daemon.signal(Signal::SIGTERM);
     assert_eq!(daemon.wait_for_exit(20 * SECONDS), 0);
 }

@@ -82,7 +82,7 @@ pub(crate) fn version_2() -> Vec<Case> {
         with_globals(
             "vrrp_skip_check_adv_addr\n vrrp_strict\n vrrp_garp_interval 0\n vrrp_gna_interval 0",
             Case::slow(
-                "the sample of a distribution",
+                "a distribution's sample configuration",
                 "state MASTER\n accept\n authentication {\n auth_type PASS\n auth_pass 1111\n }",
             ),
         ),
@@ -107,7 +107,7 @@ pub(crate) fn protocol() -> Vec<Case> {
             &format!("unicast_ttl 64\n {}", PEER.replace("PEER\n", "PEER min_ttl 60 max_ttl 70\n")),
         ),
         Case::quick("old_unicast_checksum", &format!("{PEER}\n old_unicast_checksum")),
-        Case::quick("old_unicast_checksum of one", &format!("{PEER}\n@d100 old_unicast_checksum")),
+        Case::quick("old_unicast_checksum on one router", &format!("{PEER}\n@d100 old_unicast_checksum")),
         Case::quick("mcast_src_ip", "mcast_src_ip 192.168.15.HERE"),
         Case::quick("mcast_dst_ip", "mcast_dst_ip 224.0.0.99"),
         with_globals("vrrp_mcast_group4 224.0.0.77", Case::quick("vrrp_mcast_group4", "")),

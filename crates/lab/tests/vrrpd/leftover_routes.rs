@@ -45,7 +45,7 @@ fn start_and_flush_remove_only_own_routes_and_rules() {
     let before = state(&host);
     let killed = || {
         let daemon = host.spawn(VRRPD);
-        wait(20 * SECONDS, "the VIP and nine lines", || {
+        wait(20 * SECONDS, "the VIP and nine routes and rules", || {
             holds(&host) && state(&host).len() == before.len() + 9
         });
         daemon.kill();
@@ -61,7 +61,7 @@ fn start_and_flush_remove_only_own_routes_and_rules() {
     killed();
     let daemon = host.spawn(VRRPD);
     daemon.wait_for_line("becoming master", 20 * SECONDS);
-    wait(20 * SECONDS, "nine lines", || state(&host).len() == before.len() + 9);
+    wait(20 * SECONDS, "nine routes and rules", || state(&host).len() == before.len() + 9);
     let log = daemon.log();
     assert_eq!(log.matches("by an earlier run: removed").count(), 11, "{log}");
     assert_eq!(daemon.stop(10 * SECONDS), 0);

@@ -18,15 +18,15 @@ fn recreated_interface_rejoins_multicast_group() {
     host.write("/etc/vrrp.conf", &file(100, ""));
     let daemon = host.spawn(VRRPD);
     let joined = || host.ok("ip maddress show dev ens192").contains("224.0.0.18");
-    wait(10 * SECONDS, "the group", joined);
+    wait(10 * SECONDS, "the multicast group to be joined", joined);
     wait(10 * SECONDS, "the VIP", || host.ok("ip -o address").contains("192.168.15.111/32"));
     for index in [77, 78] {
         // Freeze the daemon so that it receives both events together.
         daemon.signal(Signal::SIGSTOP);
         host.ok(&["sh", "-c", &format!("ip link delete ens192 && {}", make(index))]);
         daemon.signal(Signal::SIGCONT);
-        wait(10 * SECONDS, "the group on the new one", joined);
-        wait(10 * SECONDS, "the VIP on the new one", || {
+        wait(10 * SECONDS, "the multicast group to be joined on the new interface", joined);
+        wait(10 * SECONDS, "the VIP on the new interface", || {
             host.ok("ip -o address").contains("192.168.15.111/32")
         });
     }
@@ -60,7 +60,7 @@ fn interface_can_appear_disappear_and_return() {
         let gone = clock::now();
         host.ok("ip link delete ens192");
         daemon.wait_for_line_after(gone, "taking no part in the election", 5 * SECONDS);
-        wait(5 * SECONDS, "the reason", || {
+        wait(5 * SECONDS, "the status to report the link fault", || {
             let status = host.ok("vrrpd status");
             status.contains("FAULT") && status.contains("link")
         });

@@ -61,7 +61,7 @@ fn locked(host: &Host, end: Receiver<()>) -> Vec<Span> {
         while end.recv_timeout(Duration::from_millis(1)) == Err(RecvTimeoutError::Timeout) {
             let start = clock::unix().as_secs_f64();
             // lo is already up, so this only takes the lock.
-            rtnl.set_up(1, true).expect("lo");
+            rtnl.set_up(1, true).expect("lo can be set up");
             let now = clock::unix().as_secs_f64();
             locked.extend(Some((start, now)).filter(|_| now - start > 0.001));
         }
@@ -72,16 +72,16 @@ fn locked(host: &Host, end: Receiver<()>) -> Vec<Span> {
 /// Returns the largest advertisement delay in seconds. Time spent waiting for the RTNL lock is excluded, because an
 /// address change that has already started blocks the daemon.
 fn max_delay(tshark: &Daemon, locked: &[Span]) -> f64 {
-    let open = |due: f64, at: f64| {
-        let shared = |(from, to): &Span| (to.min(at) - from.max(due)).max(0.0);
-        at - due - locked.iter().map(shared).sum::<f64>()
+    let unlocked_delay = |due: f64, at: f64| {
+        let overlap = |(from, to): &Span| (to.min(at) - from.max(due)).max(0.0);
+        at - due - locked.iter().map(overlap).sum::<f64>()
     };
     let (mut last, mut max_delay) = (BTreeMap::new(), 0.0_f64);
     for line in tshark.lines() {
         let words: Vec<f64> = line.text.split_whitespace().filter_map(|w| w.parse().ok()).collect();
         let [at, vrid, priority] = words[..] else { continue };
         let before = last.insert(vrid.to_bits(), at).filter(|_| priority > 0.0);
-        max_delay = max_delay.max(before.map_or(0.0, |before| open(before + 1.0, at)));
+        max_delay = max_delay.max(before.map_or(0.0, |before| unlocked_delay(before + 1.0, at)));
     }
     assert_eq!(last.len(), INSTANCES, "{}", tshark.log());
     max_delay
@@ -100,9 +100,12 @@ fn advertisements_stay_on_time_with_thousands_of_vips() {
         let locked = scope.spawn(move || locked(a, end));
         let captures = hand_over(a, b);
         drop(running);
-        let locked = locked.join().expect("the times");
+        let locked = locked.join().expect("the lock monitor finishes");
         let late = captures.each_ref().map(|tshark| max_delay(tshark, &locked));
-        assert!(late.iter().all(|late| *late < 0.05), "seconds after their time: {late:?}");
+        assert!(
+            late.iter().all(|late| *late < 0.05),
+            "advertisements are on time; delays in seconds: {late:?}"
+        );
     });
 }
 
@@ -114,9 +117,9 @@ fn hand_over(a: &Host, b: &Host) -> [Daemon; 2] {
     high.signal(Signal::SIGHUP);
     assert_eq!(a.ok("vrrpd status").matches(": MASTER for").count(), INSTANCES);
     pause(3 * SECONDS);
-    assert!(!low.log().contains("becoming master"), "two masters: {}", low.log());
+    assert!(!low.log().contains("becoming master"), "the backup stays backup: {}", low.log());
     high.signal(Signal::SIGTERM);
-    wait(60 * SECONDS, "all addresses at the successor", || holds_all(b));
+    wait(60 * SECONDS, "all addresses on the successor", || holds_all(b));
     pause(2 * SECONDS);
     captures
 }

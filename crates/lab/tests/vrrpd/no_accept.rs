@@ -30,7 +30,7 @@ fn no_accept_drops_traffic_but_answers_arp() {
     // Reloads remove and reinstall the filter.
     host.write("/etc/vrrp.conf", &file(100, ""));
     host.ok("vrrpd reload");
-    wait(5 * SECONDS, "an answer", || request("192.168.15.111") == "d100\n");
+    wait(5 * SECONDS, "the VIP to accept traffic", || request("192.168.15.111") == "d100\n");
     host.write("/etc/vrrp.conf", &file(100, "no_accept"));
     host.ok("vrrpd reload");
     assert_eq!(request("192.168.15.111"), "");
@@ -50,5 +50,5 @@ fn no_accept_drops_traffic_but_answers_arp() {
     daemon.kill();
     host.write("/etc/vrrp.conf", &file(100, ""));
     let _daemon = host.spawn(VRRPD);
-    wait(10 * SECONDS, "the filter to go", || host.ok("nft list ruleset").is_empty());
+    wait(10 * SECONDS, "the filter to be removed", || host.ok("nft list ruleset").is_empty());
 }

@@ -21,8 +21,8 @@ fn script_status_is_seen_with_sigchld_ignored() {
 fn systemd_gets_all_notifications() {
     let path = std::env::temp_dir().join(format!("lvs-notify-{}", std::process::id()));
     let _ = std::fs::remove_file(&path);
-    let manager = UnixDatagram::bind(&path).expect("a socket for systemd's part");
-    manager.set_read_timeout(Some(10 * SECONDS)).expect("a deadline");
+    let manager = UnixDatagram::bind(&path).expect("the notification socket is bound");
+    manager.set_read_timeout(Some(10 * SECONDS)).expect("the read timeout is set");
     let receive = || {
         let mut bytes = [0; 512];
         let n = loop {
@@ -52,7 +52,7 @@ fn systemd_gets_all_notifications() {
     daemon.signal(Signal::SIGTERM);
     until("STOPPING=1");
     assert_eq!(daemon.wait_for_exit(10 * SECONDS), 0);
-    std::fs::remove_file(path).expect("our own socket");
+    std::fs::remove_file(path).expect("the notification socket is removed");
     assert!(!host.ok("ip -o address").contains(VIP));
 }
 
@@ -62,12 +62,14 @@ fn fifo_of_other_user_is_reopened_after_kill() {
     let globals = "global_defs {\n vrrp_notify_fifo /run/states nobody\n}\n";
     let host = router(&(globals.to_owned() + &file(100, "")));
     let daemon = host.spawn(VRRPD);
-    wait(10 * SECONDS, "the pipe", || host.run("stat -c %U%F /run/states").stdout == "nobodyfifo\n");
+    wait(10 * SECONDS, "the FIFO to be created", || {
+        host.run("stat -c %U%F /run/states").stdout == "nobodyfifo\n"
+    });
     let read = || host.spawn("setpriv --reuid nobody cat /run/states");
     read().wait_for_line("\"VI_1\" MASTER", 10 * SECONDS);
     daemon.kill();
     let daemon = host.spawn(VRRPD);
-    wait(10 * SECONDS, "the second daemon", || host.run("vrrpd status").status == 0);
+    wait(10 * SECONDS, "the restarted daemon to respond", || host.run("vrrpd status").status == 0);
     let reader = read();
     reader.wait_for_line("\"VI_1\" MASTER", 10 * SECONDS);
     // A reload that changes the FIFO script keeps the FIFO.

@@ -29,7 +29,10 @@ fn blocked_log_delays_nothing() {
     }
     // The control is queried last, so it has had at least as much time.
     let [blocked, control] = [sent(&host) - before[0], sent(&control) - before[1]];
-    assert!(blocked + 3 >= control, "{blocked} advertisements, {control} of the one with a reader");
+    assert!(
+        blocked + 3 >= control,
+        "{blocked} advertisements with a blocked log, {control} from the control"
+    );
     assert_eq!(daemon.stop(10 * SECONDS), 0);
     assert!(!holds(&host));
 }
@@ -41,7 +44,7 @@ fn realtime_settings_apply_and_are_not_inherited() {
     host.write("/etc/vrrp.conf", &format!("{globals}{}", host.read("/etc/vrrp.conf")));
     host.script("/etc/who", "chrt -p $$ > /run/who");
     let daemon = host.spawn(VRRPD);
-    wait(10 * SECONDS, "the script", || host.sh("cat /run/who").stdout.contains("priority"));
+    wait(10 * SECONDS, "the notify script to run", || host.sh("cat /run/who").stdout.contains("priority"));
     assert!(host.read("/run/who").contains("SCHED_OTHER"), "{}", host.read("/run/who"));
     let own = host.ok(&format!("chrt -p {}", pid(&host)));
     assert!(own.contains("SCHED_RR") && own.contains("priority: 10"), "{own}");

@@ -62,7 +62,7 @@ fn foreign_addresses_routes_and_settings_survive_a_stop_and_a_crash() {
         // The kernel deletes a secondary address together with the primary one, which is the VIP.
         host.ok("ip address add 10.1.0.77/24 dev ens224");
         if crash {
-            wait(10 * SECONDS, "the route to be known as foreign", || {
+            wait(10 * SECONDS, "the route to be recognized as foreign", || {
                 !host.sh("cat /run/vrrpd/*.json").stdout.contains("10.9.0")
             });
             daemon.kill();
@@ -86,7 +86,7 @@ fn a_foreign_macvlan_and_the_arp_setting_of_a_real_server_are_left_alone() {
     let before = host.ok("ip -o link show vrrp.51");
     let daemon = host.spawn(VRRPD);
     daemon.wait_for_line("cannot make vrrp.51 on ens192", 10 * SECONDS);
-    wait(10 * SECONDS, "the lowest priority", || {
+    wait(10 * SECONDS, "the status to report the rejected address", || {
         host.ok("vrrpd status").contains("the kernel refuses an address")
     });
     assert_eq!(daemon.stop(10 * SECONDS), 0);
@@ -109,7 +109,11 @@ fn a_hanging_ip_delays_no_advertisement_and_a_crash_during_it_leaves_nothing() {
     };
     let before = sent();
     wait(10 * SECONDS, "five advertisements", || sent() >= before + 5);
-    assert!(!daemon.log().contains("did not finish"), "they waited for the timeout of ip: {}", daemon.log());
+    assert!(
+        !daemon.log().contains("did not finish"),
+        "advertisements are sent before ip times out: {}",
+        daemon.log()
+    );
     daemon.kill();
     host.sh("touch /run/skip; rm /run/hold");
     assert_eq!(state(&host).matches("10.8.0.0/16").count(), 2);
@@ -126,7 +130,7 @@ fn a_removal_is_repeated_after_ip_timed_out() {
     host.ok("vrrpd release");
     daemon.wait_for_line("cannot remove routes and rules", 30 * SECONDS);
     host.ok("rm /run/hold");
-    wait(30 * SECONDS, "their removal", || !state(&host).contains("10.8.0.0/16"));
+    wait(30 * SECONDS, "the route and the rule to be removed", || !state(&host).contains("10.8.0.0/16"));
 }
 
 #[test]

@@ -128,7 +128,7 @@ fn slow_reload_delays_no_advertisement() {
     };
     let keeps_advertising = || {
         let before = sent();
-        wait(TIMEOUT, "advertisements meanwhile", || sent() > before + 10);
+        wait(TIMEOUT, "advertisements during the reload", || sent() > before + 10);
     };
     keeps_advertising();
     // Further requests cause a second read afterwards, because the file may have changed by then.

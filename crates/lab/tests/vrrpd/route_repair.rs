@@ -25,7 +25,7 @@ fn deleted_routes_and_rules_are_restored() {
     let started_at = clock::now();
     let daemon = host.spawn(VRRPD);
     let in_table = |part: &str| shown(&host).matches(part).count();
-    wait(10 * SECONDS, "the last line", || in_table("from fd08::/64 lookup main") == 1);
+    wait(10 * SECONDS, "the last rule to be installed", || in_table("from fd08::/64 lookup main") == 1);
     for (family, removal, part) in [
         ("-4", "route del 10.8.0.0/16", "10.8.0.0/16 via 10.1.0.9 dev ens224 proto 18"),
         ("-4", "route del 10.9.0.0/16", "10.9.0.0/16 via 192.168.15.9 dev ens192 proto 18"),
@@ -43,14 +43,14 @@ fn deleted_routes_and_rules_are_restored() {
     );
     let minutes = (clock::now() - started_at).as_secs() / 60;
     let logged = daemon.log().matches("put back").count() as u64;
-    assert!((1..=1 + minutes).contains(&logged), "one line a minute: {}", daemon.log());
+    assert!((1..=1 + minutes).contains(&logged), "at most one log line per minute: {}", daemon.log());
     assert_eq!(daemon.log().matches("becoming master").count(), 1, "{}", daemon.log());
     let restored = "vrrpd_addresses_restored_total{instance=\"VI_1\",interface=\"ens192\",vrid=\"51\"} 6\n";
-    wait(5 * SECONDS, "six were put back", || host.ok("vrrpd metrics").contains(restored));
+    wait(5 * SECONDS, "the metric to count six repairs", || host.ok("vrrpd metrics").contains(restored));
     // A no_track route is not restored, even when another route triggers a repair.
     host.ok("ip route del 10.10.0.0/16");
     host.ok("ip route del 10.8.0.0/16");
-    wait(30 * SECONDS, "the tracked one", || in_table("10.8.0.0/16 via") == 1);
+    wait(30 * SECONDS, "the tracked route to be restored", || in_table("10.8.0.0/16 via") == 1);
     assert_eq!(in_table("10.10.0.0/16"), 0);
     assert_eq!(daemon.stop(10 * SECONDS), 0);
     assert_eq!(in_table("proto 18"), 0, "{}", shown(&host));
@@ -72,24 +72,24 @@ fn route_returns_with_its_interface() {
     host.ok("ip link set ens224 down");
     assert!(!in_table());
     host.ok("ip link set ens224 up");
-    wait(5 * SECONDS, "the route again", in_table);
+    wait(5 * SECONDS, "the route to be restored", in_table);
     assert!(holds(&host));
     assert_eq!(daemon.log().matches("becoming master").count(), 1, "{}", daemon.log());
     // A reload that causes a fault installs nothing new and removes the route that is no longer configured.
     let fault = "virtual_routes {\n 10.8.0.0/16 via 10.1.0.9 mtu 1400\n }\n track_interface {\n lost\n }";
     host.write("/etc/vrrp.conf", &file(100, fault));
     host.ok("vrrpd reload");
-    wait(5 * SECONDS, "no address", || !holds(&host));
-    wait(5 * SECONDS, "no route", || !shown(&host).contains("10.8.0.0/16"));
+    wait(5 * SECONDS, "the VIP to be removed", || !holds(&host));
+    wait(5 * SECONDS, "the route to be removed", || !shown(&host).contains("10.8.0.0/16"));
 }
 
 #[test]
 fn failed_route_is_reported_and_retried() {
     let host = director("virtual_routes {\n 10.8.0.0/16 via 10.77.0.9 dev ens224\n }");
     let daemon = host.spawn(VRRPD);
-    wait(10 * SECONDS, "the address", || holds(&host));
+    wait(10 * SECONDS, "the VIP", || holds(&host));
     let line = "not set    route 10.8.0.0/16 via 10.77.0.9 dev ens224 protocol 18: ";
-    wait(5 * SECONDS, "the reason", || host.ok("vrrpd status").contains(line));
+    wait(5 * SECONDS, "the status to report the failed route", || host.ok("vrrpd status").contains(line));
     let unset = |n: u8| {
         let gauge = format!("vrrpd_routes_unset{{instance=\"VI_1\",interface=\"ens192\",vrid=\"51\"}} {n}\n");
         host.ok("vrrpd metrics").contains(&gauge)
@@ -97,7 +97,9 @@ fn failed_route_is_reported_and_retried() {
     assert!(unset(1), "{}", host.ok("vrrpd metrics"));
     host.ok("ip address add 10.77.0.1/24 dev ens224");
     wait(5 * SECONDS, "the route", || shown(&host).contains("10.8.0.0/16 via 10.77.0.9 dev ens224"));
-    wait(5 * SECONDS, "nothing is missing", || !host.ok("vrrpd status").contains("not set") && unset(0));
+    wait(5 * SECONDS, "the status and the metric to report no missing route", || {
+        !host.ok("vrrpd status").contains("not set") && unset(0)
+    });
     daemon.wait_for_line("protocol 18 is now set", 5 * SECONDS);
     assert_eq!(daemon.log().matches("cannot set").count(), 1, "{}", daemon.log());
 }

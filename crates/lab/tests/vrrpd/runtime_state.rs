@@ -46,7 +46,7 @@ fn flush_removes_leftovers_despite_invalid_config() {
     let flush = host.run("vrrpd flush --config /etc/vrrp.conf");
     assert!(flush.status == 2 && flush.stderr.contains("virtual_router_id"), "{flush}");
     assert!(host.ok("ip -o address").contains("10.1.0.17/24"), "foreign addresses are kept");
-    assert_eq!(host.run("vrrpd flush").stdout, "", "once");
+    assert_eq!(host.run("vrrpd flush").stdout, "", "a second flush removes nothing");
     assert_eq!(host.ok("ls /run/vrrpd").matches(".json").count(), 0);
 }
 
@@ -110,7 +110,7 @@ fn deleted_runtime_files_are_recreated() {
     host.ok("vrrpd status");
     host.sh("ls /run/vrrpd >/run/before; rm -rf /run/vrrpd");
     let before = host.read("/run/before");
-    wait(5 * SECONDS, "all files", || host.sh("ls /run/vrrpd").stdout == before);
+    wait(5 * SECONDS, "all runtime files to be recreated", || host.sh("ls /run/vrrpd").stdout == before);
     assert!(host.ok("vrrpd status").contains("VI_1: MASTER"), "{}", daemon.log());
     daemon.kill();
     host.write("/etc/vrrp.conf", BROKEN);
@@ -125,7 +125,7 @@ fn record_of_killed_run_survives_restart() {
     let runs = || host.sh("grep -c '\"new\"' /run/record").stdout.trim().to_owned();
     for run in ["1", "2"] {
         let daemon = host.spawn(&format!("{VRRPD} --record /run/record"));
-        wait(10 * SECONDS, "the run in the record", || runs() == run);
+        wait(10 * SECONDS, "the run to be recorded", || runs() == run);
         wait(10 * SECONDS, "the VIP", || holds(&host));
         daemon.kill();
     }
@@ -150,14 +150,18 @@ fn release_survives_reload_restart_and_kill() {
             "VI_1 was released before this start: it takes no part until 'vrrpd resume VI_1'",
             10 * SECONDS,
         );
-        wait(10 * SECONDS, "its status", || host.run("vrrpd status").stdout.contains("VI_1: RELEASED"));
+        wait(10 * SECONDS, "the status to show RELEASED", || {
+            host.run("vrrpd status").stdout.contains("VI_1: RELEASED")
+        });
         // Wait ten intervals. An unreleased router would be master after four.
         pause(SECONDS);
         assert!(!holds(&host), "round {round}: {}", daemon.log());
         daemon.kill();
     }
     let daemon = host.spawn(VRRPD);
-    wait(10 * SECONDS, "its status", || host.run("vrrpd status").stdout.contains("RELEASED"));
+    wait(10 * SECONDS, "the status to show RELEASED", || {
+        host.run("vrrpd status").stdout.contains("RELEASED")
+    });
     host.ok("vrrpd resume VI_1");
     wait(10 * SECONDS, "the VIP", || holds(&host));
     assert_eq!(daemon.stop(10 * SECONDS), 0);

@@ -142,7 +142,7 @@ fn daemons_reap_orphans_as_pid_1() {
         let ran = || host.read("/run/calls").lines().count() >= 3;
         wait(30 * SECONDS, "three runs", || ran() || clock::now() > over);
         assert!(ran(), "{}", daemon.log());
-        wait(10 * SECONDS, "no zombie", || !zombies());
+        wait(10 * SECONDS, "all zombies to be reaped", || !zombies());
         assert_eq!(host.sh("pkill -TERM -P $(pgrep -x unshare)").status, 0);
         assert_eq!(daemon.wait_for_exit(10 * SECONDS), 0, "{}", daemon.log());
         assert!(daemon.log().contains(last_line), "{}", daemon.log());

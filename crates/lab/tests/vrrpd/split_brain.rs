@@ -82,7 +82,11 @@ fn firewall_enabled_later_causes_no_split_brain() {
         let known = daemon.lines().len();
         low.ok(&["bash", "-ec", FILTERS[0].0]);
         let is_logged = || daemon.lines_after(known).iter().any(|l| l.text.contains("drops VRRP"));
-        wait(20 * SECONDS, "the backup to see its master below the firewall", is_logged);
+        wait(
+            20 * SECONDS,
+            "the backup to see its master through packet capture despite the firewall",
+            is_logged,
+        );
         low.ok("nft flush ruleset");
         wait(10 * SECONDS, "the warning to clear", || !low.ok("vrrpd status").contains("trouble"));
     }

@@ -67,7 +67,7 @@ fn failed_start_changes_nothing() {
         for word in words {
             assert!(output.stderr.contains(word), "{command}: no {word}: {output}");
         }
-        assert!(holds(&host), "{command}: the address is as it was");
+        assert!(holds(&host), "{command}: the existing address is kept");
     }
 }
 
@@ -88,7 +88,7 @@ fn second_daemon_for_same_vrid_is_refused() {
     let other_vrid = file(100, "").replace("router_id 51", "router_id 52").replace("15.111", "15.112");
     host.write("/etc/other.conf", &other_vrid);
     let other = host.spawn("vrrpd --config /etc/other.conf --socket other");
-    wait(10 * SECONDS, "the other's VIP", || host.ok("ip -o address").contains("192.168.15.112/32"));
+    wait(10 * SECONDS, "the second daemon's VIP", || host.ok("ip -o address").contains("192.168.15.112/32"));
     host.write("/etc/other.conf", &file(100, ""));
     let reload = host.run("vrrpd reload --socket other");
     assert!(reload.status == 1 && reload.stderr.contains("VRID 51 on ens192"), "{reload}");

@@ -27,13 +27,13 @@ fn static_entries_and_scripts_match_keepalived() {
             wait(10 * SECONDS, &format!("{program:?}: {what}"), || installed(&host) == lines);
         };
         let daemon = program.start(&host);
-        expect("the start", &[0, 1, 3, 4]);
+        expect("the entries to be installed at startup", &[0, 1, 3, 4]);
         assert_eq!(host.read("/run/calls"), "start, 0 set\n");
         host.ok("ip address del 10.9.0.1/24 dev ens192");
-        expect("an address that someone removed", &[0, 1, 3, 4]);
+        expect("the deleted address to be restored", &[0, 1, 3, 4]);
         host.write(FILE, &text("10.9.3.1"));
         daemon.signal(Signal::SIGHUP);
-        expect("a reload", &[1, 2, 3, 4]);
+        expect("the reloaded entries", &[1, 2, 3, 4]);
         assert_eq!(daemon.stop(10 * SECONDS), 0);
         assert_eq!(installed(&host), [0; 0], "{program:?}");
         assert_eq!(host.read("/run/calls"), "start, 0 set\nstop, 0 set\n");
@@ -73,16 +73,16 @@ fn preexisting_address_stays_and_leftovers_are_removed() {
     let host = host();
     host.ok("ip address add 10.9.1.1/24 dev ens192");
     let killed = host.spawn(VRRPD);
-    wait(10 * SECONDS, "all lines", || installed(&host) == [0, 1, 3, 4]);
+    wait(10 * SECONDS, "all static entries", || installed(&host) == [0, 1, 3, 4]);
     killed.kill();
     let late = text("10.9.3.1").replace("10.9.1.1/24", "10.9.1.1/24\n 10.9.4.1/24 dev late no_track");
     host.write(FILE, &late);
     let daemon = host.spawn(VRRPD);
     wait(10 * SECONDS, "only the newly configured entries", || installed(&host) == [1, 2, 3, 4]);
     host.ok("ip route del 10.8.0.0/16");
-    wait(10 * SECONDS, "a route that someone removed", || installed(&host) == [1, 2, 3, 4]);
+    wait(10 * SECONDS, "the deleted route to be restored", || installed(&host) == [1, 2, 3, 4]);
     host.ok("ip link add late type veth peer name early");
-    wait(10 * SECONDS, "an address whose interface came late", || {
+    wait(10 * SECONDS, "the address on the newly created interface", || {
         host.ok("ip -o address").contains("10.9.4.1/24")
     });
     // The kernel replaces the old route with the changed one.
@@ -101,7 +101,7 @@ fn net_namespace_is_honored() {
         host.ok("ip netns exec web ip link set lo up");
         let daemon = program.start(&host);
         let has_address = || host.ok("ip netns exec web ip -o address").contains("10.9.0.1/24");
-        wait(10 * SECONDS, &format!("{program:?}: the address in there"), has_address);
+        wait(10 * SECONDS, &format!("{program:?}: the address in the namespace"), has_address);
         assert!(!host.ok("ip -o address").contains("10.9.0.1/24"), "{program:?}");
         assert_eq!(daemon.stop(10 * SECONDS), 0, "{program:?}");
         assert!(!has_address(), "{program:?}");

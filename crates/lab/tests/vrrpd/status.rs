@@ -52,11 +52,11 @@ fn repeated_vip_removal_is_logged_once() {
     wait(10 * SECONDS, "the VIP", || holds(&host));
     for _ in 0..20 {
         host.ok(&format!("ip address del {VIP} dev ens192"));
-        wait(5 * SECONDS, "the VIP is put back", || holds(&host));
+        wait(5 * SECONDS, "the VIP to be restored", || holds(&host));
     }
     assert_eq!(daemon.log().matches("put back").count(), 1, "{}", daemon.log());
     let restored = "vrrpd_addresses_restored_total{instance=\"VI_1\",interface=\"ens192\",vrid=\"51\"} 20\n";
-    wait(5 * SECONDS, "all are counted", || host.ok("vrrpd metrics").contains(restored));
+    wait(5 * SECONDS, "the metric to count all repairs", || host.ok("vrrpd metrics").contains(restored));
 }
 
 #[test]

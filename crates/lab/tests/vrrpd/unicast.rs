@@ -63,7 +63,7 @@ fn reconnect_unresolved(peer: Program, net: &str, vip: &str) {
     // IPv6 packets have no ID field.
     if !net.contains(':') {
         let first = tshark.wait_for_line("0x", 5 * SECONDS).text;
-        assert_eq!(first, format!("0x{:04x}", sent + 1), "the first of all that were sent");
+        assert_eq!(first, format!("0x{:04x}", sent + 1), "the first advertisement is not lost");
     }
     assert!(again - back >= DELAY, "{:?} after the fault: {}", again - back, high.log());
     wait(5 * SECONDS, "only the higher-priority router to be master", || holds(&a) && !holds(&b));
@@ -111,13 +111,13 @@ fn assert_ignores_multicast(program: Program) {
     let host = router(&(file(150, own) + &other));
     let holds = |host: &Host, vip: &str| host.ok("ip -o address").contains(&format!(" {vip}/"));
     let daemon = program.start(&host);
-    wait(20 * SECONDS, "both are master", || {
+    wait(20 * SECONDS, "both instances to be master", || {
         holds(&host, "192.168.15.111") && holds(&host, "192.168.15.112")
     });
     let foreign = host.lab().host("stranger", &["192.168.15.200/21"]);
     foreign.write("/etc/vrrp.conf", &file(200, "").replace("192.168.15.111", "192.168.15.119"));
     let theirs = Program::Keepalived.start(&foreign);
-    wait(20 * SECONDS, "the stranger is master", || holds(&foreign, "192.168.15.119"));
+    wait(20 * SECONDS, "the foreign router to be master", || holds(&foreign, "192.168.15.119"));
     // Let the foreign router send at least ten advertisements.
     pause(2 * SECONDS);
     assert!(holds(&host, "192.168.15.111"), "{program:?}: {}\n{}", daemon.log(), theirs.log());

@@ -91,13 +91,13 @@ fn run_cases(receives: Program, sends: Program, globals: &str, rows: &[Row]) {
     low.write("/etc/vrrp.conf", &(globals.to_owned() + &file(receiver)));
     high.write("/etc/vrrp.conf", &file(sender));
     let all: Vec<usize> = rows.iter().map(|(n, _)| *n).collect();
-    let below = receives.start(&low);
+    let low_daemon = receives.start(&low);
     wait(20 * SECONDS, "the lower-priority router to be master", || held(&low) == all);
     let filter = "proto 112 and dst 192.168.15.100";
     let tshark = capture::listen(&lab, &["br0"], filter, &["vrrp.virt_rtr_id"]);
-    let above = sends.start(&high);
+    let high_daemon = sends.start(&high);
     // Wait for enough advertisements that the accepted ones have taken effect.
-    wait(20 * SECONDS, "ten advertisements of each", || {
+    wait(20 * SECONDS, "ten advertisements from each instance", || {
         let lines = tshark.lines();
         all.iter().all(|n| lines.iter().filter(|l| l.text == n.to_string()).count() > 10)
     });
@@ -106,7 +106,7 @@ fn run_cases(receives: Program, sends: Program, globals: &str, rows: &[Row]) {
         !held(&low).iter().any(|n| accepting.iter().any(|(o, _)| o == n))
     });
     let rejecting: Vec<usize> = rejecting.iter().map(|(n, _)| *n).collect();
-    assert_eq!(held(&low), rejecting, "{receives:?}: {}\n{}", below.log(), above.log());
+    assert_eq!(held(&low), rejecting, "{receives:?}: {}\n{}", low_daemon.log(), high_daemon.log());
 }
 
 #[test]

@@ -11,7 +11,7 @@ fn deleted_vip_is_restored_without_election() {
     wait(5 * SECONDS, "the VIP", || holds(&host));
     for _ in 0..3 {
         host.ok(&format!("ip address del {VIP} dev ens192"));
-        wait(5 * SECONDS, "the VIP is put back", || holds(&host));
+        wait(5 * SECONDS, "the VIP to be restored", || holds(&host));
     }
     daemon.wait_for_line("was removed from ens192 by someone else: put back", 5 * SECONDS);
     assert_eq!(daemon.log().matches("becoming master").count(), 1, "{}", daemon.log());
@@ -26,7 +26,7 @@ fn failed_address_is_reported_and_retried() {
     let daemon = host.spawn(VRRPD);
     wait(10 * SECONDS, "the other address", || holds(&host));
     let line = "not set    192.168.32.111/32 on later: there is no interface later";
-    wait(5 * SECONDS, "the reason", || host.ok("vrrpd status").contains(line));
+    wait(5 * SECONDS, "the status to report the failed address", || host.ok("vrrpd status").contains(line));
     let unset = |n: u8| {
         let gauge =
             format!("vrrpd_addresses_unset{{instance=\"VI_1\",interface=\"ens192\",vrid=\"51\"}} {n}\n");
@@ -34,8 +34,12 @@ fn failed_address_is_reported_and_retried() {
     };
     assert!(unset(1), "{}", host.ok("vrrpd metrics"));
     host.nic("later", &["192.168.32.100/24"]);
-    wait(5 * SECONDS, "it is set", || host.ok("ip -o address show dev later").contains("192.168.32.111/32"));
-    wait(5 * SECONDS, "nothing is missing", || !host.ok("vrrpd status").contains("not set"));
+    wait(5 * SECONDS, "the address to be added", || {
+        host.ok("ip -o address show dev later").contains("192.168.32.111/32")
+    });
+    wait(5 * SECONDS, "the status to report no missing address", || {
+        !host.ok("vrrpd status").contains("not set")
+    });
     assert!(unset(0), "{}", host.ok("vrrpd metrics"));
     daemon.wait_for_line("192.168.32.111/32 on later is now set", 5 * SECONDS);
     assert_eq!(daemon.log().matches("cannot set").count(), 1, "{}", daemon.log());

@@ -71,10 +71,10 @@ impl Setup {
                 continue;
             }
             // Skip an address whose link was deleted between the two listings.
-            if let Some(place) = link(words[1]) {
+            if let Some(interface) = link(words[1]) {
                 // The index of a veth's peer is irrelevant.
-                let place = place.replace("@if", " @if");
-                state.push(format!("{} {}", words[3], place.split(" @if").next().unwrap_or_default()));
+                let interface = interface.replace("@if", " @if");
+                state.push(format!("{} {}", words[3], interface.split(" @if").next().unwrap_or_default()));
             }
         }
         state.sort();
@@ -144,23 +144,24 @@ fn observe(program: Program, lines: &str) -> (Vec<String>, Vec<String>) {
         assert_single_responder(&setup, lines);
     }
     daemon.stop(20 * SECONDS);
-    assert_eq!(setup.state(), [""; 0], "{program:?} takes them along");
-    assert!(!setup.router.ok("ip link").contains("vrrp"), "{program:?} takes its interfaces along");
+    assert_eq!(setup.state(), [""; 0], "{program:?} removes its VIPs on exit");
+    assert!(!setup.router.ok("ip link").contains("vrrp"), "{program:?} removes its VMACs on exit");
     (state, announced)
 }
 
 /// Asserts that exactly one MAC address replies for each address. keepalived fails this, because its IPv6 VMAC has
 /// arp_ignore 0 and replies for all IPv4 addresses.
 fn assert_single_responder(setup: &Setup, lines: &str) {
-    let (ipv4_mac, six) = ("00:00:5e:00:01:33", "00:00:5e:00:02:33");
-    let (own, elsewhere) = (lines.starts_with("use_vmac"), lines.contains("use_vmac_addr"));
+    let (ipv4_mac, ipv6_mac) = ("00:00:5e:00:01:33", "00:00:5e:00:02:33");
+    let (has_instance_vmac, has_address_vmacs) =
+        (lines.starts_with("use_vmac"), lines.contains("use_vmac_addr"));
     for (address, nic, mac) in [
-        ("192.168.15.111", "ens192", if own { ipv4_mac } else { "02:00:c0:a8:0f:64" }),
+        ("192.168.15.111", "ens192", if has_instance_vmac { ipv4_mac } else { "02:00:c0:a8:0f:64" }),
         ("192.168.15.100", "ens192", "02:00:c0:a8:0f:64"),
         ("192.168.32.112", "ens224", ipv4_mac),
-        ("192.168.32.113", "ens224", if elsewhere { ipv4_mac } else { "02:00:c0:a8:20:64" }),
-        ("2001:db8:1::111", "ens224", six),
-        ("2001:db8::111", "ens192", six),
+        ("192.168.32.113", "ens224", if has_address_vmacs { ipv4_mac } else { "02:00:c0:a8:20:64" }),
+        ("2001:db8:1::111", "ens224", ipv6_mac),
+        ("2001:db8::111", "ens192", ipv6_mac),
     ] {
         assert_eq!(setup.answers(address, nic), BTreeSet::from([mac.to_owned()]), "{address}: {lines}");
     }
@@ -227,21 +228,21 @@ fn reload_moves_vips_to_and_from_vmacs() {
     let before = setup.state();
     let responders = || setup.answers("2001:db8:1::111", "ens224");
     setup.neighbour.ok(&["bash", "-c", "echo x >/dev/udp/192.168.32.111/9"]);
-    wait(5 * SECONDS, "the neighbour has asked", || {
+    wait(5 * SECONDS, "the neighbour to resolve the VIP", || {
         setup.cached_mac("192.168.32.111") == "02:00:c0:a8:20:64"
     });
-    for (lines, mac, six) in [
+    for (lines, mac, ipv6_mac) in [
         (ADDRESSES, "00:00:5e:00:01:33", "00:00:5e:00:02:33"),
         (plain.as_str(), "02:00:c0:a8:20:64", "02:00:c0:a8:20:64"),
     ] {
         setup.file(lines);
         setup.router.ok("vrrpd reload");
         // Each VIP is added to its new interface before it is removed from the old one.
-        wait(5 * SECONDS, "each address at one place", || setup.state().len() == 6);
+        wait(5 * SECONDS, "each address to be on exactly one interface", || setup.state().len() == 6);
         wait(5 * SECONDS, "the neighbour's cache to be updated", || {
             setup.cached_mac("192.168.32.111") == mac
         });
-        assert_eq!(responders(), BTreeSet::from([six.to_owned()]));
+        assert_eq!(responders(), BTreeSet::from([ipv6_mac.to_owned()]));
     }
     assert_eq!(setup.state(), before);
     assert!(!setup.router.ok("ip link").contains("vrrp"), "unused VMACs are removed");
@@ -260,9 +261,9 @@ fn deleted_vmac_is_recreated_with_its_vips() {
     // Create an interface with the right name but the wrong parameters.
     setup.router.ok("ip link delete vrrp6.51");
     setup.router.sh("ip link add vrrp6.51 link ens192 address 00:00:5e:00:02:34 type macvlan");
-    wait(10 * SECONDS, "it is replaced", || setup.state() == before);
+    wait(10 * SECONDS, "the mismatched VMAC to be replaced", || setup.state() == before);
     setup.router.ok("ip link set vrrp.51 down");
-    wait(10 * SECONDS, "it is up again", || setup.router.ok("ip link show up").contains("vrrp.51"));
+    wait(10 * SECONDS, "the VMAC to be up again", || setup.router.ok("ip link show up").contains("vrrp.51"));
     let answers = setup.answers("192.168.32.111", "ens224");
     assert_eq!(answers, BTreeSet::from(["00:00:5e:00:01:33".to_owned()]));
     setup.router.ok("ip link delete ens224");
@@ -280,18 +281,18 @@ fn deleted_vmac_is_recreated_with_its_vips() {
 #[test]
 fn leftover_vmacs_are_removed_by_start_or_flush() {
     let setup = Setup::new();
-    let left = || setup.router.ok("ip link").contains("vrrp");
+    let has_vmac = || setup.router.ok("ip link").contains("vrrp");
     setup.file(ADDRESSES);
     let killed = || {
         let daemon = setup.router.spawn(VRRPD);
         wait(20 * SECONDS, "all addresses", || setup.state().len() == 6);
         daemon.kill();
-        assert!(left(), "SIGKILL leaves the VMACs behind");
+        assert!(has_vmac(), "SIGKILL leaves the VMACs behind");
     };
     killed();
     let text = setup.router.ok("vrrpd flush --config /etc/vrrp.conf");
     assert!(text.contains("removed vrrp.51") && text.contains("removed vrrp6.51"), "{text}");
-    assert!(!left() && setup.state().is_empty(), "{:?}", setup.state());
+    assert!(!has_vmac() && setup.state().is_empty(), "{:?}", setup.state());
 
     killed();
     // The next start removes them although they are no longer configured.
@@ -299,8 +300,8 @@ fn leftover_vmacs_are_removed_by_start_or_flush() {
     let daemon = setup.router.spawn(VRRPD);
     daemon.wait_for_line("vrrp.51 was left by an earlier run: removed", 10 * SECONDS);
     let only = |state: &[String]| state.iter().any(|l| l.starts_with("192.168.32.111/32 ens224"));
-    wait(20 * SECONDS, "what is configured now", || only(&setup.state()) && setup.state().len() == 2);
-    assert!(!left(), "{}", setup.router.ok("ip link"));
+    wait(20 * SECONDS, "only the newly configured VIPs", || only(&setup.state()) && setup.state().len() == 2);
+    assert!(!has_vmac(), "{}", setup.router.ok("ip link"));
     assert_eq!(daemon.stop(10 * SECONDS), 0);
 }
 
@@ -320,8 +321,8 @@ fn reload_adds_renames_and_removes_instance_vmac() {
     ] {
         setup.file(&format!("{lines}{vips}"));
         setup.router.ok("vrrpd reload");
-        let place = format!("192.168.15.111/32 {device}");
-        wait(5 * SECONDS, &place, || matches!(&setup.state()[..], [only] if only.starts_with(&place)));
+        let expected = format!("192.168.15.111/32 {device}");
+        wait(5 * SECONDS, &expected, || matches!(&setup.state()[..], [only] if only.starts_with(&expected)));
         assert_eq!(setup.answers("192.168.15.111", "ens192"), BTreeSet::from([mac.to_owned()]), "{lines}");
         let links = setup.router.ok("ip link");
         assert_eq!(links.matches("00:00:5e:00:01:33").count(), usize::from(mac != host), "{links}");
@@ -338,22 +339,22 @@ fn vmac_moves_after_old_instance_has_stopped() {
     setup.file("use_vmac\n virtual_ipaddress {\n 192.168.15.111\n }");
     let daemon = setup.router.spawn(VRRPD);
     let is_on = |nic: &str| {
-        let place = format!("192.168.15.111/32 vrrp.51@{nic} ");
-        wait(20 * SECONDS, &place, || matches!(&setup.state()[..], [only] if only.starts_with(&place)));
+        let expected = format!("192.168.15.111/32 vrrp.51@{nic} ");
+        wait(20 * SECONDS, &expected, || matches!(&setup.state()[..], [only] if only.starts_with(&expected)));
         let link = setup.router.ok("ip -o link show vrrp.51");
-        link.split(':').next().and_then(|index| index.parse::<u32>().ok()).expect("its number")
+        link.split(':').next().and_then(|index| index.parse::<u32>().ok()).expect("an interface index")
     };
     let first = is_on("ens192");
     let text = setup.router.read("/etc/vrrp.conf").replace("ens192", "ens224");
     setup.router.write("/etc/vrrp.conf", &text);
     setup.router.ok("vrrpd reload");
-    assert_eq!(is_on("ens224"), first + 1, "made once: {}", daemon.log());
+    assert_eq!(is_on("ens224"), first + 1, "the VMAC is created only once: {}", daemon.log());
     // An address owner becomes master before the old instance has stopped. It must not put its VIP elsewhere
     // meanwhile.
     let text = text.replace("ens224", "ens192").replace("priority 100", "priority 255");
     setup.router.write("/etc/vrrp.conf", &text);
     setup.router.ok("vrrpd reload");
-    assert_eq!(is_on("ens192"), first + 2, "made once: {}", daemon.log());
+    assert_eq!(is_on("ens192"), first + 2, "the VMAC is created only once: {}", daemon.log());
     assert!(!daemon.log().contains("by someone else"), "{}", daemon.log());
     assert_eq!(daemon.stop(10 * SECONDS), 0);
     assert!(!setup.router.ok("ip link").contains("vrrp"));
@@ -371,7 +372,9 @@ fn announce_prefix() {
     let link = Rtnl::open().expect("netlink").link("ens192").expect("links").expect("ens192").index;
     let socket = RawIp::open(Family::Inet6, 58, "ens192", link).expect("a socket");
     let (src, dst) = (Ipv6Addr::UNSPECIFIED.into(), Ipv6Addr::new(0xff02, 0, 0, 0, 0, 0, 0, 1).into());
-    socket.send(Route { src, dst, ttl: 255, id: 0 }, &packet, &mut Vec::new()).expect("sent");
+    socket
+        .send(Route { src, dst, ttl: 255, id: 0 }, &packet, &mut Vec::new())
+        .expect("the router advertisement is sent");
 }
 
 /// Hardening guides set `all.rp_filter`, udev applies sysctl.d to each new interface, and a router advertises a
@@ -386,7 +389,7 @@ fn vmac_survives_rp_filter_and_ignores_router_advertisements() {
     let _daemons = [&high, &low].map(|host| host.spawn(VRRPD));
     wait(10 * SECONDS, "the higher-priority router to be master", || on_vmac(&high));
     let answers = || low.run("ping -c 1 -W 1 192.168.15.111").status == 0;
-    wait(5 * SECONDS, "the VIP answers", answers);
+    wait(5 * SECONDS, "the VIP to respond", answers);
     strict(&high, "vrrp/51");
     wait(5 * SECONDS, "the VIP to respond again", answers);
 
@@ -402,7 +405,7 @@ fn vmac_survives_rp_filter_and_ignores_router_advertisements() {
     assert!(!on_vmac(&low), "{}", low.ok("ip address"));
 
     let addresses = |nic: &str| high.ok(&format!("ip -6 -o address show dev {nic} scope global"));
-    wait(10 * SECONDS, "the interface itself takes the prefix", || {
+    wait(10 * SECONDS, "the base interface to configure the prefix", || {
         low.on_net(announce_prefix);
         addresses("ens192").contains("2001:db8:7:")
     });

@@ -62,14 +62,14 @@ fn assert_lossless_handover([vip, network]: [&str; 2], successor: Program, lines
         } else {
             high.signal(Signal::SIGTERM);
         }
-        wait(10 * SECONDS, "the successor alone", || holds(&b) && !holds(&a));
+        wait(10 * SECONDS, "only the successor to hold the VIP", || holds(&b) && !holds(&a));
         wait_for_requests(&requests, 120);
         let bad = failed(&requests, begin, clock::now());
         assert!(bad.is_empty(), "{action}, {successor:?}, {lines}: {bad:?}\n{}\n{}", high.log(), low.log());
         if action == "release" {
             assert_eq!(is_silent(&a), lines.contains("use_vmac"));
             a.ok("vrrpd resume");
-            wait(10 * SECONDS, "the first again", || holds(&a) && !holds(&b));
+            wait(10 * SECONDS, "the first router to be master again", || holds(&a) && !holds(&b));
             assert!(!is_silent(&a));
         }
     }
@@ -107,13 +107,13 @@ fn backup_never_sends_from_virtual_mac() {
     let holds = |host: &Host| holds(IPV4[0], host);
     let switch_port = || switch_port(a.lab());
     let high = a.spawn(VRRPD);
-    wait(20 * SECONDS, "the switch knows the master", || holds(&a) && switch_port().is_some());
+    wait(20 * SECONDS, "the switch to learn the master's port", || holds(&a) && switch_port().is_some());
     let before = switch_port();
     let low = b.spawn(VRRPD);
     low.wait_for_line("started: backup", 10 * SECONDS);
     // The kernel sends two multicast membership reports within a second.
     pause(2 * SECONDS);
-    assert_eq!(switch_port(), before, "the backup's kernel reported its memberships");
+    assert_eq!(switch_port(), before, "the backup sends no membership report from the virtual MAC");
     assert!(is_silent(&b) && !is_silent(&a));
 
     // The blackhole qdisc left by a kill does not affect the next run.
@@ -121,8 +121,10 @@ fn backup_never_sends_from_virtual_mac() {
     assert!(is_silent(&b));
     assert_eq!(high.stop(10 * SECONDS), 0);
     let low = b.spawn(VRRPD);
-    wait(20 * SECONDS, "the second is master", || holds(&b));
-    wait(5 * SECONDS, "the switch knows it", || switch_port().is_some() && switch_port() != before);
+    wait(20 * SECONDS, "the second router to be master", || holds(&b));
+    wait(5 * SECONDS, "the switch to learn the new master's port", || {
+        switch_port().is_some() && switch_port() != before
+    });
     assert!(!is_silent(&b));
     assert_eq!(low.stop(10 * SECONDS), 0);
 }

@@ -80,7 +80,7 @@ fn capture_packets(program: Program) -> Packets {
     // tshark prints this shortly before the capture starts.
     pause(SECONDS);
     let daemon = program.start(&router);
-    wait(20 * SECONDS, "all are master", || {
+    wait(20 * SECONDS, "all instances to be master", || {
         let addresses = router.ok("ip -o address");
         VIPS.iter().all(|vip| addresses.contains(vip))
     });
@@ -139,12 +139,12 @@ fn packets_match_keepalived() {
         ["vrid 1 priority 100", "vrid 3 priority 254"].map(version),
         ["2", "3"].map(|v| Some(v.to_owned()))
     );
-    let often = |address: &str, n: usize| {
+    let has_burst = |address: &str, n: usize| {
         theirs.announcements.iter().any(|(what, c)| what.contains(address) && *c == n)
     };
     // The counts follow garp_master_repeat, or its default of 5.
     assert!(
-        often("192.168.15.121", 2) && often("2001:db8::12", 3) && often("192.168.15.111", 5),
+        has_burst("192.168.15.121", 2) && has_burst("2001:db8::12", 3) && has_burst("192.168.15.111", 5),
         "{theirs:#?}"
     );
     let ours = capture_packets(Program::Vrrpd);

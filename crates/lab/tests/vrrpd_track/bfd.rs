@@ -23,8 +23,8 @@ fn bfd_session_adjusts_priority_or_faults() {
     both(&file, |s| {
         let neighbour = s.host.lab().host("neighbour", &["192.168.15.200/21"]);
         // keepalived implements BFD itself, while vrrpd queries BIRD.
-        let begin = || bird::bfd(&s.host, &["192.168.15.200"]);
-        let own = (s.program == Program::Vrrpd).then(begin);
+        let start_bird = || bird::bfd(&s.host, &["192.168.15.200"]);
+        let own = (s.program == Program::Vrrpd).then(start_bird);
         for _ in 0..2 {
             let session = bird::bfd(&neighbour, &["192.168.15.100"]);
             s.until_master("A", 120);
@@ -44,8 +44,8 @@ fn bfd_session_adjusts_priority_or_faults() {
         // Restart BIRD, as a package upgrade does.
         let before = ["A", "C"].map(|name| s.states(name));
         own.stop(5 * SECONDS);
-        let _own = begin();
-        s.wait("the session", || s.host.run("birdc show bfd sessions").stdout.contains(" Up "));
+        let _own = start_bird();
+        s.wait("the BFD session to be up", || s.host.run("birdc show bfd sessions").stdout.contains(" Up "));
         session.kill();
         s.until("A", "MASTER_PRIORITY 100");
         s.until("C", "FAULT 100");
@@ -53,8 +53,12 @@ fn bfd_session_adjusts_priority_or_faults() {
         assert_eq!(
             a,
             [&before[0][..], &["MASTER_PRIORITY 100".to_owned()]].concat(),
-            "one change, the real one"
+            "restarting BIRD causes no extra priority change"
         );
-        assert_eq!(c, [&before[1][..], &["FAULT 100".to_owned()]].concat(), "one change, the real one");
+        assert_eq!(
+            c,
+            [&before[1][..], &["FAULT 100".to_owned()]].concat(),
+            "restarting BIRD causes no extra state change"
+        );
     });
 }

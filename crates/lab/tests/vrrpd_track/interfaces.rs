@@ -52,7 +52,12 @@ fn up_down_delays_debounce_link() {
         set("up");
         s.until("A", "MASTER 100");
         let wanted = ["BACKUP", "MASTER", "FAULT", "BACKUP", "MASTER"].map(|state| format!("{state} 100"));
-        assert_eq!(s.states("A"), wanted, "{:?}: the first loss was too short", s.program);
+        assert_eq!(
+            s.states("A"),
+            wanted,
+            "{:?}: the first carrier loss is shorter than the delay and is ignored",
+            s.program
+        );
         // On the newest kernels keepalived does not set this sysctl.
         if s.program == Program::Vrrpd {
             assert_eq!(s.host.ok("sysctl -n net.ipv4.conf.ens192.promote_secondaries").trim(), "1");

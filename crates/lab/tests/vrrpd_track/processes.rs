@@ -47,6 +47,6 @@ fn process_start_and_exit_are_detected() {
     s.until("A", "MASTER_PRIORITY 100");
     first.kill();
     s.until("B", "FAULT 100");
-    assert!(lvs_core::sys::clock::now() - killed >= SECONDS, "terminate_delay");
+    assert!(lvs_core::sys::clock::now() - killed >= SECONDS, "terminate_delay postpones the fault");
     assert_eq!(s.states("A"), ["BACKUP 100", "MASTER 100", "MASTER_PRIORITY 140", "MASTER_PRIORITY 100"]);
 }

@@ -44,8 +44,8 @@ fn fifo_write_states_on_reload() {
         all.iter().for_each(|(name, state)| s.until(name, state));
         s.daemon.signal(lab::Signal::SIGHUP);
         // keepalived 2.2.7 omits the instances, contrary to its manual.
-        let script_calls = if s.program == Program::Vrrpd { &all[..] } else { &all[2..] };
-        for (name, state) in script_calls {
+        let repeated = if s.program == Program::Vrrpd { &all[..] } else { &all[2..] };
+        for (name, state) in repeated {
             s.wait(&format!("a repeated notification for {name}"), || {
                 s.states(name).ends_with(&[(*state).to_owned(), (*state).to_owned()])
             });
@@ -60,7 +60,7 @@ fn changed_vrid_replaces_instance() {
         s.until("A", "MASTER 100");
         let monitor = s.host.spawn("ip -o monitor address dev ens192");
         // The monitor is ready once it reports a change.
-        s.wait("the monitor", || {
+        s.wait("the address monitor to start", || {
             s.host.ok("ip address add 10.1.0.9/32 dev ens192");
             s.host.ok("ip address delete 10.1.0.9/32 dev ens192");
             !monitor.lines().is_empty()
@@ -68,7 +68,7 @@ fn changed_vrid_replaces_instance() {
         s.host.write("/etc/vrrp.conf", &[GLOBALS, &one.replace("router_id 51", "router_id 52")].concat());
         s.daemon.signal(lab::Signal::SIGHUP);
         let states = ["BACKUP 100", "MASTER 100", "FAULT 100", "BACKUP 100", "MASTER 100"];
-        s.wait("the new one", || s.states("A").len() >= states.len());
+        s.wait("the new instance to be master", || s.states("A").len() >= states.len());
         assert_eq!(s.states("A"), states, "{:?}", s.program);
         let vip = |deleted: bool| {
             let lines = monitor.lines();

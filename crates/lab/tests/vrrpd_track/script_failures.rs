@@ -30,7 +30,9 @@ fn failures_are_reported_with_exit_status_and_stderr() {
     shows("vrrpd status --json", "\"master denied\"");
     shows("vrrpd metrics", "vrrpd_notify_script_failed{subject=\"VI_1\",keyword=\"notify_master\"} 1");
     host.ok("vrrpd release");
-    wait(20 * SECONDS, "the next state to clear it", || !host.ok("vrrpd metrics").contains("notify_master"));
+    wait(20 * SECONDS, "the next transition to clear the failure", || {
+        !host.ok("vrrpd metrics").contains("notify_master")
+    });
 
     let tcpcheck = host.spawn(&format!("tcpcheck watch --ipvs --config {FILE}"));
     let failure =

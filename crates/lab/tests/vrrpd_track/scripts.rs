@@ -64,7 +64,10 @@ fn unweighted_script_delays_start_and_faults_on_timeout() {
             host.script("/etc/hangs", "[ ! -e /run/hang ] || { sleep 1234 & wait; }");
         });
         pause(2 * SECONDS);
-        assert!(!s.states("A").iter().any(|state| state.contains("MASTER")), "{program:?}: no result yet");
+        assert!(
+            !s.states("A").iter().any(|state| state.contains("MASTER")),
+            "{program:?}: not master before the first script result"
+        );
         s.host.ok("touch /run/go");
         s.until("A", "MASTER 100");
         s.host.ok("touch /run/hang");
@@ -74,7 +77,7 @@ fn unweighted_script_delays_start_and_faults_on_timeout() {
         s.until("A", "MASTER 100");
         if program == Program::Vrrpd {
             // The children of a timed-out script are killed with it.
-            s.wait("the end of the script's children", || s.host.sh("pgrep -f '[s]leep 1234'").status == 1);
+            s.wait("the script's children to exit", || s.host.sh("pgrep -f '[s]leep 1234'").status == 1);
         }
     };
     std::thread::scope(|scope| {
@@ -86,7 +89,7 @@ fn unweighted_script_delays_start_and_faults_on_timeout() {
 /// The installed keepalived does not support `set_supplementary_groups` yet.
 #[test]
 fn set_supplementary_groups_applies() {
-    let script_calls = |lines: &str| {
+    let groups_of_script = |lines: &str| {
         let globals = GLOBALS.replace("vrrp_version", &format!("{lines}\n vrrp_version"));
         let file = [&globals, instance("A", 51, 100, "notify_master /etc/who nobody").as_str()].concat();
         let s = Scenario::start(Program::Vrrpd, &file, |host| {
@@ -99,8 +102,8 @@ fn set_supplementary_groups_applies() {
         s.wait("the script", || !s.host.read("/run/who").is_empty());
         s.host.read("/run/who")
     };
-    assert_eq!(script_calls("set_supplementary_groups"), "nogroup crew\n");
-    assert_eq!(script_calls(""), "nogroup\n");
+    assert_eq!(groups_of_script("set_supplementary_groups"), "nogroup crew\n");
+    assert_eq!(groups_of_script(""), "nogroup\n");
 }
 
 #[test]
@@ -132,7 +135,7 @@ fn scripts_run_as_user_and_insecure_ones_are_disabled() {
         assert_eq!(
             s.states("B").last().map(String::as_str),
             Some("MASTER 100"),
-            "{program:?}: the script is off"
+            "{program:?}: the insecure script is disabled"
         );
         if program == Program::Vrrpd {
             let log = s.daemon.log();
@@ -192,7 +195,7 @@ fn no_notification_before_first_script_result() {
         let s = Scenario::start(program, &file, |host| {
             host.script("/etc/chk", "touch /run/begun; while [ ! -e /run/go ]; do sleep 0.1; done");
         });
-        s.wait("the script", || s.host.sh("cat /run/begun").status == 0);
+        s.wait("the script to start", || s.host.sh("cat /run/begun").status == 0);
         pause(SECONDS);
         assert_eq!(s.states("A"), [""; 0], "{program:?}");
         s.host.write("/run/go", "");

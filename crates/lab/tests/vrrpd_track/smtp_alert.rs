@@ -49,12 +49,12 @@ fn mails(program: Program, file: &str, faults: usize) -> Vec<String> {
     });
     let lines = || mailbox.iter().flat_map(lab::Daemon::lines).map(|l| l.text).skip(1).collect::<Vec<_>>();
     let until = |what: &str, count| scenario.wait(what, || lines().len() == count);
-    until("mails of backup and master", 4);
+    until("the BACKUP and MASTER emails", 4);
     scenario.host.ok("ip link set ens192 down");
     scenario.until("G", "FAULT 0");
-    until("mails of the fault", 4 + faults);
+    until("the FAULT emails", 4 + faults);
     scenario.host.ok("ip link set ens192 up");
-    until("mails of backup and master again", 8 + faults);
+    until("the BACKUP and MASTER emails after recovery", 8 + faults);
     sorted(lines())
 }
 

@@ -42,13 +42,14 @@ fn sync_group_moves_together_and_notifies_in_order() {
         wait_for_scripts(5);
         s.stop("G", "STOP 0");
         // keepalived kills scripts that are still running when it exits.
-        let certain = if s.program == Program::Keepalived { 5 } else { 6 };
-        wait_for_scripts(certain);
+        let guaranteed_states = if s.program == Program::Keepalived { 5 } else { 6 };
+        wait_for_scripts(guaranteed_states);
         for (name, kind, priority) in names {
             let wanted: Vec<_> = states.iter().map(|state| format!("{state} {priority}")).collect();
-            assert_eq!(s.states(name), wanted, "{:?}: the pipe about {name}", s.program);
-            let two = |state: &&str| [state.to_lowercase(), format!("any {kind} {name} {state} {priority}")];
-            let mut wanted: Vec<_> = states[..certain].iter().flat_map(two).collect();
+            assert_eq!(s.states(name), wanted, "{:?}: FIFO notifications for {name}", s.program);
+            let calls_for_state =
+                |state: &&str| [state.to_lowercase(), format!("any {kind} {name} {state} {priority}")];
+            let mut wanted: Vec<_> = states[..guaranteed_states].iter().flat_map(calls_for_state).collect();
             let mut script_calls = calls(s, name);
             script_calls.truncate(wanted.len());
             if s.program == Program::Keepalived {
@@ -56,7 +57,7 @@ fn sync_group_moves_together_and_notifies_in_order() {
                 wanted.sort();
                 script_calls.sort();
             }
-            assert_eq!(script_calls, wanted, "{:?}: the scripts about {name}", s.program);
+            assert_eq!(script_calls, wanted, "{:?}: notify script calls for {name}", s.program);
         }
     });
 }

@@ -60,8 +60,8 @@ fn normalize(fields: &mut Fields) {
     let advertised: Vec<String> =
         items(&lists[0]).iter().map(|i| i.split([' ', '/']).next().unwrap_or_default().to_owned()).collect();
     // The interface name already shows the VMAC and its base.
-    let place = |i: String| i.replace(" use_vmac", "");
-    let set: BTreeSet<String> = lists.iter().flat_map(|l| items(l)).map(place).collect();
+    let strip_use_vmac = |i: String| i.replace(" use_vmac", "");
+    let set: BTreeSet<String> = lists.iter().flat_map(|l| items(l)).map(strip_use_vmac).collect();
     for (name, list) in [("advertised", advertised), ("addresses", set.into_iter().collect())] {
         if !list.is_empty() {
             fields.insert(name.to_owned(), list.join("; "));
