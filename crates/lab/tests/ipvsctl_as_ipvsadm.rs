@@ -35,13 +35,13 @@ fn differences(group: &[Case], programs: &[Side; 2]) -> Vec<String> {
         let answers: Vec<_> = case.commands.iter().map(|c| side.run(c)).collect();
         (answers, kernel.dump())
     };
-    let alone = |side: &Side| {
+    let run_isolated = |side: &Side| {
         Kernel::fresh(|kernel| {
-            let one = |case: &Case| {
+            let run_case = |case: &Case| {
                 kernel.set_up(&case.setup);
                 capture(side, kernel, case)
             };
-            group.iter().map(one).collect::<Vec<_>>()
+            group.iter().map(run_case).collect::<Vec<_>>()
         })
     };
     let [original, ours] = if group[0].shared {
@@ -50,7 +50,7 @@ fn differences(group: &[Case], programs: &[Side; 2]) -> Vec<String> {
             let mut all = |side| group.iter().map(|case| capture(side, kernel, case)).collect::<Vec<_>>();
             let mut seen = Default::default();
             // Newer kernels rehash a grown table shortly afterwards, which changes its order.
-            wait(10 * SECONDS, "the order of the table to stay", || {
+            wait(10 * SECONDS, "the table order is stable", || {
                 seen = [&programs[0], &programs[1], &programs[0]].map(&mut all);
                 seen[0] == seen[2]
             });
@@ -58,7 +58,7 @@ fn differences(group: &[Case], programs: &[Side; 2]) -> Vec<String> {
             [original, ours]
         })
     } else {
-        programs.each_ref().map(alone)
+        programs.each_ref().map(run_isolated)
     };
     let each = group.iter().zip(original.iter().zip(&ours));
     each.filter_map(|(case, (original, ours))| compare(case, original, ours)).collect()
@@ -125,8 +125,8 @@ fn connection_listing_matches_ipvsadm() {
     ] {
         director.ok(&format!("ipvsadm {line}"));
     }
-    wait(10 * SECONDS, "an IPv4 answer", || client.run("lab get 10.0.0.111:80").status == 0);
-    wait(10 * SECONDS, "an IPv6 answer", || client.run("lab get [fd00::111]:80").status == 0);
+    wait(10 * SECONDS, "an IPv4 request succeeds", || client.run("lab get 10.0.0.111:80").status == 0);
+    wait(10 * SECONDS, "an IPv6 request succeeds", || client.run("lab get [fd00::111]:80").status == 0);
     let invite = "INVITE sip:a@b SIP/2.0\\r\\nCall-ID: call-1@host\\r\\n\\r\\n";
     // cat sends the request as a single packet.
     client.ok(&["bash", "-c", &format!("printf '{invite}' | cat > /dev/udp/10.0.0.111/5060")]);
@@ -183,7 +183,7 @@ fn large_counters_match_ipvsadm() {
             kernel.services(|s| bytes = s.stats.bytes_in).expect("services");
             bytes
         };
-        wait(100 * SECONDS, "2^32 bytes", || {
+        wait(100 * SECONDS, "the byte counter exceeds 2^32", || {
             for _ in 0..5000 {
                 from.send_to(&[7; 65_507], "10.0.0.1:9").expect("a datagram");
             }
@@ -259,10 +259,10 @@ fn hundreds_of_names_are_resolved() {
     let original = host.ok("ipvsadm -L");
     assert!(original.contains("server-250.example:"), "{original}");
     for program in [ours.program(), "ipvsctl"] {
-        let answer = host.run(&format!("{program} -L"));
+        let output = host.run(&format!("{program} -L"));
         // A busy guest may exceed ipvsctl's one-second limit, in which case it prints a warning.
-        let all = program != "ipvsctl" || answer.stderr.is_empty();
-        assert_eq!(all, answer.stdout == original, "{answer}");
+        let all_resolved = program != "ipvsctl" || output.stderr.is_empty();
+        assert_eq!(all_resolved, output.stdout == original, "{output}");
     }
 }
 
@@ -273,10 +273,10 @@ fn unprivileged_calls_exit_with_status_2() {
     let host = Lab::new().bare_host("h");
     for options in ["-L", "-h", "--version", "-A -t 10.0.0.1:80", "-C", "-Q", ""] {
         for program in ["ipvsadm", ours.program()] {
-            let answer = host
+            let output = host
                 .run(&format!("setpriv --reuid 65534 --clear-groups --inh-caps=-all {program} {options}"));
-            assert_eq!((answer.status, answer.stdout.as_str()), (2, ""), "{answer}");
-            assert!(!answer.stderr.is_empty(), "{answer}");
+            assert_eq!((output.status, output.stdout.as_str()), (2, ""), "{output}");
+            assert!(!output.stderr.is_empty(), "{output}");
         }
     }
 }

@@ -23,8 +23,8 @@ fn every_example_works() {
     host.ok("mkdir -p /etc/keepalived /var/tmp");
     host.write(example_cluster::FILE, example_cluster::CONFIG);
     for example in &all {
-        let answer = host.run(&["bash", "-euo", "pipefail", "-c", example]);
-        assert_eq!(answer.status, 0, "{answer}");
+        let output = host.run(&["bash", "-euo", "pipefail", "-c", example]);
+        assert_eq!(output.status, 0, "{output}");
     }
     // The last two lines of the first example are still there at the end.
     let table = host.ok("ipvsadm -Sn");

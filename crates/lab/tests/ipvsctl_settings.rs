@@ -28,7 +28,7 @@ fn set(director: &Host, name: &str, value: u8) {
 fn setting_description(director: &Host, name: &str) -> String {
     let text = director.ok("ipvsctl settings");
     let line = text.lines().skip_while(|l| !l.contains(name)).nth(1);
-    line.expect("what it means").to_owned()
+    line.expect("a description follows the sysctl's name").to_owned()
 }
 
 #[test]
@@ -43,7 +43,7 @@ fn conn_reuse_mode_description_matches_behavior() {
             let service: SocketAddr = format!("{VIP}:80").parse().expect("an address");
             socket.connect_timeout(&service.into(), SECONDS).expect("a connection");
             let mut name = String::new();
-            TcpStream::from(socket).read_to_string(&mut name).expect("an answer");
+            TcpStream::from(socket).read_to_string(&mut name).expect("a response");
             name
         })
     };
@@ -83,7 +83,9 @@ fn sloppy_tcp_description_matches_behavior() {
             connection.wait_for_line("reset by peer", 10 * SECONDS);
         } else {
             let before = connection.lines().len();
-            wait(10 * SECONDS, "more answers", || connection.lines().len() > before + 20);
+            wait(10 * SECONDS, "the connection keeps receiving responses", || {
+                connection.lines().len() > before + 20
+            });
         }
         let description = setting_description(&next.director, "sloppy_tcp");
         assert!(description.contains(word), "{description}");

@@ -24,8 +24,8 @@ fn hosts_are_connected_and_isolated() {
 fn command_input_output_and_status() {
     let lab = Lab::new();
     let host = lab.bare_host("h");
-    let answer = host.sh("echo out; echo err >&2; exit 3");
-    assert_eq!((answer.status, answer.stdout.as_str(), answer.stderr.as_str()), (3, "out\n", "err\n"));
+    let output = host.sh("echo out; echo err >&2; exit 3");
+    assert_eq!((output.status, output.stdout.as_str(), output.stderr.as_str()), (3, "out\n", "err\n"));
     assert_eq!(host.input("wc -c", "four").stdout, "4\n");
     assert_eq!(host.sh("kill -9 $$").status, 137);
 }
@@ -44,9 +44,9 @@ fn unplug_and_power_off() {
     let carrier = |up: &str| b.ok("cat /sys/class/net/ens192/carrier").trim() == up;
     a.plug();
     b.unplug();
-    wait(5 * SECONDS, "the carrier to go", || carrier("0"));
+    wait(5 * SECONDS, "the carrier is lost", || carrier("0"));
     b.plug();
-    wait(5 * SECONDS, "the carrier to come", || carrier("1"));
+    wait(5 * SECONDS, "the carrier returns", || carrier("1"));
 
     let daemon = b.spawn("sh -c");
     daemon.wait_for_exit(5 * SECONDS);
@@ -56,7 +56,7 @@ fn unplug_and_power_off() {
     wait(5 * SECONDS, "all processes to exit", || !daemon.running());
     let b = lab.host("b", &["10.0.0.2/24"]);
     let _server = b.spawn("lab server new 80");
-    wait(5 * SECONDS, "the new b", || a.run("lab get 10.0.0.2:80").stdout == "new\n");
+    wait(5 * SECONDS, "the recreated host responds", || a.run("lab get 10.0.0.2:80").stdout == "new\n");
     assert_eq!(b.sh("ps ax | grep -c [s]leep").stdout, "0\n");
 }
 
@@ -67,7 +67,7 @@ fn daemon_output_and_signals() {
         host.spawn(&["sh", "-c", "trap 'echo bye; exit 4' TERM; echo one; while :; do sleep 0.02; done"]);
     daemon.wait_for_line("one", 5 * SECONDS);
     assert_eq!(daemon.stop(5 * SECONDS), 4);
-    wait(5 * SECONDS, "the last line", || daemon.log() == "one\nbye\n");
+    wait(5 * SECONDS, "the trap's output is captured", || daemon.log() == "one\nbye\n");
     let daemon = host.spawn("sleep 1000");
     daemon.signal(Signal::SIGKILL);
     assert_eq!(daemon.wait_for_exit(5 * SECONDS), 137);
@@ -81,11 +81,13 @@ fn client_counts_responses_and_failures() {
     let serving = server.serve("lab server s1 80 81");
     let requests = client.spawn("lab client 10.0.0.1:81 --from 10.0.0.2,10.0.0.3");
     let traffic = || Traffic::read(&requests.lines());
-    wait(10 * SECONDS, "twenty answers", || traffic().by_server().get("s1").is_some_and(|n| *n >= 20));
+    wait(10 * SECONDS, "twenty responses are counted", || {
+        traffic().by_server().get("s1").is_some_and(|n| *n >= 20)
+    });
     serving.kill();
-    wait(10 * SECONDS, "a failure", || traffic().failed() > 3);
+    wait(10 * SECONDS, "failed requests are counted", || traffic().failed() > 3);
     let serving = server.spawn("lab server s2 81");
-    wait(10 * SECONDS, "the new server", || traffic().by_server().contains_key("s2"));
+    wait(10 * SECONDS, "the new server responds", || traffic().by_server().contains_key("s2"));
     assert!(!traffic().longest_outage().is_zero(), "{}", requests.log());
     drop(serving);
 }

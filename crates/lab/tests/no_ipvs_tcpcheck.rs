@@ -38,13 +38,13 @@ fn table_is_restored_after_module_reload() {
     let watch = host.spawn("tcpcheck watch --ipvs --resync 1 --config /run/checks.conf");
     watch.wait_for_line("watching 1 service", 5 * SECONDS);
     let servers = || host.run("ipvsadm -Sn").stdout.matches("-r ").count();
-    wait(10 * SECONDS, "both servers", || servers() == 2);
+    wait(10 * SECONDS, "both servers are in the table", || servers() == 2);
 
     // A service holds a reference to the modules, so they cannot be unloaded.
     let refused = host.run("rmmod ip_vs");
     assert!(refused.status != 0 && refused.stderr.contains("in use"), "{refused}");
     // An empty table allows unloading, but tcpcheck refills it within a second, so retry.
-    wait(10 * SECONDS, "the modules to go", || {
+    wait(10 * SECONDS, "the modules are unloaded", || {
         host.sh("ipvsadm -C; rmmod ip_vs_rr; rmmod ip_vs");
         host.sh("test -e /proc/net/ip_vs").status != 0
     });
@@ -54,7 +54,7 @@ fn table_is_restored_after_module_reload() {
 
     load_ipvs();
     watch.wait_for_line("the IPVS table can be read again", 5 * SECONDS);
-    wait(5 * SECONDS, "the healthy server", || servers() == 1);
+    wait(5 * SECONDS, "only the healthy server is in the table", || servers() == 1);
     assert!(host.ok("ipvsadm -Sn").contains("-a -t 10.0.0.100:80 -r 10.0.0.1:80 -g -w 1"));
     let timeouts = host.ok("ipvsadm -L --timeout");
     assert_eq!(timeouts, "Timeout (tcp tcpfin udp): 901 121 301\n");
@@ -66,7 +66,7 @@ fn table_is_restored_after_module_reload() {
 
 /// Unloads IPVS for the next test.
 fn unload_ipvs(host: &Host) {
-    wait(10 * SECONDS, "the modules to go", || {
+    wait(10 * SECONDS, "the modules are unloaded", || {
         host.sh("ipvsadm -C; rmmod ip_vs_rr; rmmod ip_vs");
         host.sh("test -e /proc/net/ip_vs").status != 0
     });

@@ -22,19 +22,19 @@ fn persisted_unit_applies_at_boot() {
     host.ok("rs-prep persist 192.168.15.111 --format unit --write");
     assert!(!is_ready(&host));
     let systemd = systemd::boot(&host, "multi-user.target");
-    wait(150 * SECONDS, "the VIP after a boot", || is_ready(&host));
+    wait(150 * SECONDS, "the VIP is ready after boot", || is_ready(&host));
     systemd.kill();
 }
 
 #[test]
 fn persisted_networkd_files_apply_once_enabled() {
     let host = real_server();
-    let unread = host.run("rs-prep persist 192.168.15.111 --format networkd --write");
-    assert!(unread.stderr.contains("systemctl enable systemd-networkd.service"), "{unread}");
+    let while_disabled = host.run("rs-prep persist 192.168.15.111 --format networkd --write");
+    assert!(while_disabled.stderr.contains("systemctl enable systemd-networkd.service"), "{while_disabled}");
     host.ok("systemctl enable systemd-networkd.service");
-    let read = host.run("rs-prep persist 192.168.15.111 --format networkd --write");
-    assert_eq!(read.stderr, "", "{read}");
+    let while_enabled = host.run("rs-prep persist 192.168.15.111 --format networkd --write");
+    assert_eq!(while_enabled.stderr, "", "{while_enabled}");
     let systemd = systemd::boot(&host, "multi-user.target");
-    wait(150 * SECONDS, "the VIP after a boot", || is_ready(&host));
+    wait(150 * SECONDS, "the VIP is ready after boot", || is_ready(&host));
     systemd.kill();
 }

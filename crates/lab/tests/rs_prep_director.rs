@@ -64,7 +64,7 @@ impl Nodes {
         }
         let nodes = Self { a, b, client, daemons };
         wait(20 * SECONDS, "a is master", || nodes.a.run("vrrpd status").stdout.contains("MASTER"));
-        wait(20 * SECONDS, "both tables", || {
+        wait(20 * SECONDS, "both tables contain both real servers", || {
             [&nodes.a, &nodes.b].iter().all(|host| host.run("ipvsctl -Sn").stdout.matches("-a ").count() == 2)
         });
         [&nodes.a, &nodes.b].into_iter().for_each(|host| prepare(host, true));
@@ -72,16 +72,16 @@ impl Nodes {
     }
 
     /// Makes `count` connections in sequence and returns each server's name, or an empty string on failure.
-    fn answers(&self, count: usize) -> Vec<String> {
+    fn responders(&self, count: usize) -> Vec<String> {
         (0..count).map(|_| self.client.run("lab get 192.168.15.111:7885").stdout.trim().to_owned()).collect()
     }
 
-    fn all_are_served(&self, when: &str) {
-        let answers = self.answers(20);
+    fn assert_balanced(&self, when: &str) {
+        let responders = self.responders(20);
         for name in ["a", "b"] {
             // A concurrent weight change restarts the scheduler, so allow some imbalance.
-            let count = answers.iter().filter(|answer| *answer == name).count();
-            assert!(count.abs_diff(10) <= 2, "{when}: {answers:?}");
+            let count = responders.iter().filter(|responder| *responder == name).count();
+            assert!(count.abs_diff(10) <= 2, "{when}: {responders:?}");
         }
     }
 }
@@ -104,11 +104,15 @@ fn up_prepares_both_roles_in_any_order() {
         let check = host.run(CHECK);
         assert_eq!(check.status, 0, "{check}");
         assert!(check.stdout.ends_with("\nready: 192.168.15.111\n"), "{check}");
-        assert_eq!(check.stdout.matches("warning").count(), 1, "that of the default route: {check}");
+        assert_eq!(
+            check.stdout.matches("warning").count(),
+            1,
+            "the only warning is about the default route: {check}"
+        );
         assert_eq!(host.ok(UP), "192.168.15.111: was ready\n");
         assert!(!host.run("vrrpd check --config /etc/lvs.conf").stdout.contains("[circle]"));
     }
-    nodes.all_are_served("at first");
+    nodes.assert_balanced("before the handover");
     let probe = nodes
         .client
         .run("rs-prep probe 192.168.15.111 --dev ens192 --port 7885 -r 192.168.15.101 -r 192.168.15.102");
@@ -129,8 +133,8 @@ fn up_prepares_both_roles_in_any_order() {
     nodes.a.ok("vrrpd release");
     wait(20 * SECONDS, "b is master", || nodes.b.run("vrrpd status").stdout.contains("MASTER"));
     // For one second the new master schedules no connections to the old one.
-    wait(10 * SECONDS, "a new client for a", || nodes.answers(2).contains(&"a".to_owned()));
-    nodes.all_are_served("after a handover");
+    wait(10 * SECONDS, "a gets new connections again", || nodes.responders(2).contains(&"a".to_owned()));
+    nodes.assert_balanced("after a handover");
     assert_eq!(nodes.a.run(CHECK).status, 0, "{}", nodes.a.run(CHECK));
 
     let persist = |which: &str| {

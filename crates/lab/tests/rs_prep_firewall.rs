@@ -95,7 +95,7 @@ fn fwmark_service_loops_between_directors() {
         host.ok("ipvsctl -a -f 7 -r 192.168.15.101 -g");
     }
     let count_responses = || (0..4).filter(|_| client.run("lab get 192.168.15.111:7885").status == 0).count();
-    assert_eq!(count_responses(), 3, "one in four is lost");
+    assert_eq!(count_responses(), 3, "one of four connections is lost");
     let check = backup.run("rs-prep check 192.168.15.111 -p 7885 --json");
     assert_eq!((check.status, codes(&check)), (1, set(&["own-table"])), "{check}");
     let advice = report(&check)["findings"][0]["advice"][0].as_str().unwrap().to_owned();

@@ -32,7 +32,9 @@ fn ipip_traffic_reaches_service() {
     director.ok("ipvsctl -a -t 192.168.15.111:7885 -r 192.168.15.102 -i");
     host.ok("rs-prep up --tunnel 192.168.15.111");
     let _server = host.serve("lab server r102 7885");
-    wait(10 * SECONDS, "an answer", || client.run("lab get 192.168.15.111:7885").stdout == "r102\n");
+    wait(10 * SECONDS, "the real server responds through the tunnel", || {
+        client.run("lab get 192.168.15.111:7885").stdout == "r102\n"
+    });
 }
 
 #[test]
@@ -52,12 +54,12 @@ fn ip6ip6_traffic_reaches_service() {
     wait(10 * SECONDS, "duplicate address detection to finish", || {
         !host.ok("ip -6 address").contains("tentative") && !director.ok("ip -6 address").contains("tentative")
     });
-    assert_ne!(get().status, 0, "the VIP on lo alone takes no tunnel's packets");
+    assert_ne!(get().status, 0, "a VIP on lo does not accept tunneled packets");
     host.ok("rs-prep down --all");
     host.ok("rs-prep up --tunnel 2001:db8::111");
-    wait(10 * SECONDS, "an answer", || get().stdout == "r102\n");
+    wait(10 * SECONDS, "the real server responds through the tunnel", || get().stdout == "r102\n");
     host.ok("rs-prep down --all");
-    assert_ne!(get().status, 0, "gone with the VIP");
+    assert_ne!(get().status, 0, "requests fail once the VIP is removed");
 }
 
 /// A VIP on lo does not accept tunneled traffic. It is never on both devices, in whichever order `up` is run.
@@ -136,12 +138,12 @@ fn other_tunnel_types_work_after_suggested_commands() {
         let get = || client.run(&format!("lab get {at}"));
 
         // With the VIP but no tunnel, `check` reports the tunnel and requests fail.
-        let (prepare, open) = commands.split_first().unwrap_or((&"", &[]));
+        let (prepare, tunnel_commands) = commands.split_first().unwrap_or((&"", &[]));
         host.ok(*prepare);
         let check = host.run("rs-prep check --config /etc/keepalived.conf");
         assert!(check.status == 1 && check.stdout.contains("[no-tunnel]"), "{check}");
         assert_ne!(get().status, 0);
-        for command in open {
+        for command in tunnel_commands {
             match command.strip_prefix("modprobe ") {
                 Some(module) => load(module),
                 None => drop(host.ok(*command)),

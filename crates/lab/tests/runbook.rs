@@ -11,7 +11,7 @@ const RUNBOOK: &str = include_str!("../../../doc/runbook.md");
 
 /// Returns the commands in a section of the runbook.
 fn commands(section: &str) -> Vec<&'static str> {
-    let text = RUNBOOK.split(&format!("\n## {section}\n")).nth(1).expect("a section of this name");
+    let text = RUNBOOK.split(&format!("\n## {section}\n")).nth(1).expect("the section exists");
     commands_of(text.split("\n## ").next().unwrap_or_default())
 }
 
@@ -19,13 +19,13 @@ fn commands(section: &str) -> Vec<&'static str> {
 fn commands_of(text: &str) -> Vec<&str> {
     let blocks = text.split("```bash\n").skip(1).map(|rest| rest.split("\n```").next().unwrap_or_default());
     let lines: Vec<_> = blocks.flat_map(str::lines).collect();
-    assert!(!lines.is_empty(), "commands in: {text}");
+    assert!(!lines.is_empty(), "no commands found in: {text}");
     lines
 }
 
 fn run_line(host: &Host, line: &str) {
-    let answer = host.sh(line);
-    assert_eq!(answer.status, 0, "{line}\n{answer}");
+    let output = host.sh(line);
+    assert_eq!(output.status, 0, "{line}\n{output}");
 }
 
 /// Runs a command on a director, emulating systemctl because these hosts run no systemd.
@@ -55,7 +55,7 @@ fn runbook_sets_up_and_operates_cluster() {
     }
     let [backup, master] = &mut directors;
     master.wait_for_vip(20 * SECONDS);
-    wait(20 * SECONDS, "one holder of the VIP", || !backup.holds_vip());
+    wait(20 * SECONDS, "only the master holds the VIP", || !backup.holds_vip());
 
     for line in commands("Verify the cluster") {
         if line.starts_with("curl") {
@@ -67,13 +67,16 @@ fn runbook_sets_up_and_operates_cluster() {
     for line in commands("Run routine tasks") {
         run_on_director(master, line);
     }
-    assert!(master.host.ok(&format!("ipvsctl diff {FILE}")).is_empty(), "every server serves again");
+    assert!(
+        master.host.ok(&format!("ipvsctl diff {FILE}")).is_empty(),
+        "the table matches the configuration again"
+    );
 }
 
 #[test]
 fn vip_guide_fails_over_when_service_dies() {
     let page = include_str!("../../../doc/vip.md");
-    let file = page.split("```\n").nth(1).expect("the file");
+    let file = page.split("```\n").nth(1).expect("the guide contains a configuration");
     // The lab's binaries are not in their installed locations.
     let file = file.replace("\"tcpcheck", &format!("\"{}", bin("tcpcheck").display()));
     let lab = Lab::new();
@@ -92,9 +95,9 @@ fn vip_guide_fails_over_when_service_dies() {
     };
     let (first, second) = (boot(100, "priority 100"), boot(101, "priority 90"));
     let holds = |host: &Host| host.ok("ip -o address show dev ens192").contains("192.168.15.50/32");
-    wait(20 * SECONDS, "the first one alone", || holds(&first.0) && !holds(&second.0));
+    wait(20 * SECONDS, "only the first host holds the VIP", || holds(&first.0) && !holds(&second.0));
     first.1[0].kill();
-    wait(20 * SECONDS, "the second one alone", || !holds(&first.0) && holds(&second.0));
+    wait(20 * SECONDS, "only the second host holds the VIP", || !holds(&first.0) && holds(&second.0));
 }
 
 #[test]
@@ -115,9 +118,9 @@ fn ipvsadm_guide_adds_health_checks() {
             wait(10 * SECONDS, line, || host.sh(line).status == 0);
         }
     }
-    assert_eq!(host.ok("ipvsctl -Sn"), services.concat(), "the table is as it was");
+    assert_eq!(host.ok("ipvsctl -Sn"), services.concat(), "the table is unchanged");
     failing.kill();
-    wait(60 * SECONDS, "the dead one is out", || !host.ok("ipvsctl -Sn").contains("10.0.0.1:82"));
+    wait(60 * SECONDS, "the failed server is removed", || !host.ok("ipvsctl -Sn").contains("10.0.0.1:82"));
     drop((surviving, watch));
 }
 
@@ -140,7 +143,7 @@ esac"#;
 fn migration_and_rollback_break_no_connection() {
     let page = include_str!("../../../doc/migration.md");
     let blocks = |section: &str| -> Vec<Vec<&str>> {
-        let text = page.split(&format!("\n## {section}\n")).nth(1).expect("a section of this name");
+        let text = page.split(&format!("\n## {section}\n")).nth(1).expect("the section exists");
         let text = text.split("\n## ").next().unwrap_or_default();
         let blocks = text.split("```bash\n").skip(1);
         blocks.map(|rest| rest.split("\n```").next().unwrap_or_default().lines().collect()).collect()
@@ -167,26 +170,26 @@ fn migration_and_rollback_break_no_connection() {
         director.host.script("/run/bin/systemctl", SYSTEMCTL);
         run_lines(director, &["systemctl enable --now keepalived"]);
     }
-    let master_alone =
-        || wait(30 * SECONDS, "the master alone", || master.holds_vip() && !backup.holds_vip());
-    master_alone();
+    let wait_for_single_master =
+        || wait(30 * SECONDS, "only the master holds the VIP", || master.holds_vip() && !backup.holds_vip());
+    wait_for_single_master();
 
     let service = format!("{VIP}:7885").parse().expect("an address");
     let mut idle = cluster.client.on_net(|| connect(service, None, 10 * SECONDS)).expect("a connection");
     let mut send_one_request = move || {
-        let mut answer = [0; 64];
-        idle.write_all(b"?\n").and_then(|()| idle.read(&mut answer)).is_ok_and(|bytes| bytes > 0)
+        let mut response = [0; 64];
+        idle.write_all(b"?\n").and_then(|()| idle.read(&mut response)).is_ok_and(|bytes| bytes > 0)
     };
     assert!(send_one_request());
     let clients = ClientLoad::start(&cluster.client, service, 20);
     run_lines(&backup, &blocks("Separate units: migrate the backup")[0]);
     run_lines(&master, &blocks("Separate units: migrate the master")[0]);
-    master_alone();
+    wait_for_single_master();
     assert!(send_one_request(), "the idle connection survives the migration");
-    let back = blocks("Separate units: roll back");
-    for (director, lines) in [&backup, &master, &backup].into_iter().zip(&back) {
+    let rollback = blocks("Separate units: roll back");
+    for (director, lines) in [&backup, &master, &backup].into_iter().zip(&rollback) {
         run_lines(director, lines);
-        master_alone();
+        wait_for_single_master();
     }
     assert!(send_one_request(), "the idle connection survives the rollback");
     let impact = clients.finish();

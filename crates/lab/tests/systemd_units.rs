@@ -24,14 +24,14 @@ fn start(host: &Host, unit: &str, file: &str) -> Daemon {
         |name: &str| text.lines().find_map(|l| l.strip_prefix(name)).expect("a setting of the unit");
     let allowed = setting("CapabilityBoundingSet=").to_lowercase().replace("cap_", "+").replace(' ', ",");
     let command = setting("ExecStart=").replace("/etc/keepalived/keepalived.conf", "/run/unit.conf");
-    let command = command.trim_end_matches(" $OPTIONS"); // none
+    let command = command.trim_end_matches(" $OPTIONS"); // The test passes no options.
     host.write("/run/unit.conf", file);
     host.spawn(&format!("setpriv --no-new-privs --bounding-set=-all,{allowed} {command}"))
 }
 
 /// Waits until one of the daemon's scripts has written the line `what`.
 fn wait_for_script(host: &Host, daemon: &Daemon, what: &str) {
-    let description = format!("'{what}' from a script; the log until then:\n{}", daemon.log());
+    let description = format!("a script writes '{what}'; log so far:\n{}", daemon.log());
     wait(10 * SECONDS, &description, || host.read(SCRIPT_LOG).lines().any(|l| l == what));
 }
 
@@ -61,7 +61,7 @@ fn vrrpd_works_in_its_sandbox() {
     for what in ["checked", "master"] {
         wait_for_script(&host, &vrrpd, what);
     }
-    wait(5 * SECONDS, "the effective priority", || host.ok("vrrpd status").contains("120"));
+    wait(5 * SECONDS, "the effective priority is 120", || host.ok("vrrpd status").contains("120"));
     assert!(host.ok("ip -o address").contains("10.0.0.100/24"), "{}", vrrpd.log());
     assert!(host.ok("ip route").contains("10.9.0.0/24"), "{}", vrrpd.log());
     assert_eq!(host.ok("stat -c %U:%F /run/fifo"), "nobody:fifo\n");

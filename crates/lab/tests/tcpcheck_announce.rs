@@ -9,7 +9,7 @@ fn has_vip(host: &Host, vip: &str) -> bool {
     host.run("ip -o address show dev vip0").stdout.contains(&format!(" {vip}/"))
 }
 
-fn served(director: &Director) -> bool {
+fn is_announced(director: &Director) -> bool {
     has_vip(&director.host, "10.0.0.100")
 }
 
@@ -18,19 +18,21 @@ fn vip_follows_first_and_last_healthy_server() {
     let director = Director::new(&two_servers("").replace("lb_algo rr", "lb_algo mh"));
     let watch = director.watch(FLAGS);
     lab::pause(SECONDS);
-    assert!(!served(&director), "no server has answered yet: {}", watch.log());
+    assert!(!is_announced(&director), "the VIP is not announced before a check passes: {}", watch.log());
 
     let (one, two) = (director.serve(1001), director.serve(1002));
-    wait(10 * SECONDS, "the VIP", || served(&director));
-    assert!(director.table().contains("-r 10.0.0."), "the table came first");
+    wait(10 * SECONDS, "the VIP is announced", || is_announced(&director));
+    assert!(director.table().contains("-r 10.0.0."), "the table is filled before the VIP is announced");
     director.host.ok("ip address del 10.0.0.100/32 dev vip0");
     watch.wait_for_line("10.0.0.100 was removed from vip0 by another process", 5 * SECONDS);
-    wait(5 * SECONDS, "the VIP again", || served(&director));
+    wait(5 * SECONDS, "the VIP is restored", || is_announced(&director));
 
     director.host.ok("ip link set vip0 down");
     watch.wait_for_line("vip0 was taken down by another program: brought it up again", 5 * SECONDS);
-    wait(5 * SECONDS, "the interface", || director.host.ok("ip -o link show vip0").contains(",UP"));
-    assert!(served(&director));
+    wait(5 * SECONDS, "the interface is up again", || {
+        director.host.ok("ip -o link show vip0").contains(",UP")
+    });
+    assert!(is_announced(&director));
 
     director.expect(&[1, 2]);
     let checksum = director.host.ok("ipvsctl hash-check");
@@ -38,9 +40,9 @@ fn vip_follows_first_and_last_healthy_server() {
     two.kill();
     director.expect(&[1]);
     assert_ne!(director.host.ok("ipvsctl hash-check"), checksum);
-    assert!(served(&director));
+    assert!(is_announced(&director));
     one.kill();
-    wait(10 * SECONDS, "no VIP", || !served(&director));
+    wait(10 * SECONDS, "the VIP is withdrawn", || !is_announced(&director));
     let log = watch.lines();
     let at = |part: &str| log.iter().rposition(|l| l.text.contains(part)).expect(part);
     assert!(at("withdrawn") < at("quorum lost"), "{}", watch.log());
@@ -54,7 +56,7 @@ fn vip_waits_for_all_first_results() {
     director.host.ok("ip neigh replace 10.0.0.2 lladdr 02:00:00:00:00:99 dev ens192");
     let servers = (director.serve(1001), director.serve(1002));
     let watch = director.watch(FLAGS);
-    wait(10 * SECONDS, "the VIP", || served(&director));
+    wait(10 * SECONDS, "the VIP is announced", || is_announced(&director));
     let status = director.host.run("tcpcheck status").stdout;
     assert!(status.contains("timed out"), "{status}\n{}", watch.log());
 
@@ -62,11 +64,11 @@ fn vip_waits_for_all_first_results() {
     director.expect(&[1, 2]);
     // All servers become unreachable for a while.
     drop(servers);
-    wait(10 * SECONDS, "no VIP", || !served(&director));
+    wait(10 * SECONDS, "the VIP is withdrawn", || !is_announced(&director));
     director.expect(&[]);
     // One process serves both ports, so that they return together. Otherwise the later one would count as down.
     let _servers = director.backends.spawn("lab server farm 1001 1002");
-    wait(10 * SECONDS, "the VIP again", || served(&director));
+    wait(10 * SECONDS, "the VIP is announced again", || is_announced(&director));
     assert_eq!(director.table().matches("-r ").count(), 2, "{}", watch.log());
 }
 
@@ -80,10 +82,10 @@ fn mh_service_is_added_complete_before_its_vip() {
     let _servers = (director.serve(1001), director.serve(1002));
     let watch = director.watch(FLAGS);
     watch.wait_for_line("quorum gained", 10 * SECONDS);
-    assert_eq!((director.table().as_str(), served(&director)), ("", false), "{}", watch.log());
+    assert_eq!((director.table().as_str(), is_announced(&director)), ("", false), "{}", watch.log());
 
     director.host.ok("ip neigh del 10.0.0.2 dev ens192");
-    wait(60 * SECONDS, "the VIP", || served(&director));
+    wait(60 * SECONDS, "the VIP is announced", || is_announced(&director));
     let table = director.table();
     assert!(table.contains("-s mh") && table.matches("-w 1").count() == 2, "{table}");
 }
@@ -95,8 +97,8 @@ fn rejected_vip_does_not_block_others() {
             "virtual_server {vip} 80 {{\nlb_algo rr\nlb_kind DR\nprotocol TCP\nreal_server {server} 80 {{\n}}\n}}\n"
         )
     };
-    let four: String = (1..=200).map(|n| service(&format!("10.1.0.{n}"), "10.0.0.1")).collect();
-    let director = Director::new(&(four + &service("2001:db8::100", "2001:db8::1")));
+    let ipv4_services: String = (1..=200).map(|n| service(&format!("10.1.0.{n}"), "10.0.0.1")).collect();
+    let director = Director::new(&(ipv4_services + &service("2001:db8::100", "2001:db8::1")));
     director.host.ok("ip link add vip0 type dummy");
     director.host.ok("sysctl -w net.ipv6.conf.vip0.disable_ipv6=1");
     let watch = director.watch(FLAGS);
@@ -135,7 +137,7 @@ fn sync_daemons_restart_on_a_recreated_interface() {
         host.ok("ip link add sync0 type veth peer name sync1");
         host.ok("ip address add 10.9.0.1/24 dev sync0");
         host.ok("ip link set sync0 up");
-        wait(10 * SECONDS, "a sender, and a receiver in the multicast group", || {
+        wait(10 * SECONDS, "both sync daemons run and the multicast group is joined", || {
             host.ok("ipvsctl -L --daemon").lines().count() == 2
                 && host.ok("ip maddress show dev sync0").contains("224.0.0.81")
         });
@@ -149,21 +151,23 @@ fn restart_after_kill_reconciles_vips() {
     let director = Director::new(&two_servers(""));
     let _servers = (director.serve(1001), director.serve(1002));
     let watch = director.watch(FLAGS);
-    wait(10 * SECONDS, "the VIP", || served(&director));
+    wait(10 * SECONDS, "the VIP is announced", || is_announced(&director));
     watch.kill();
-    assert!(served(&director), "a crash moves no traffic");
+    assert!(is_announced(&director), "a crash moves no traffic");
     director.host.ok("ip address del 10.0.0.100/32 dev vip0");
     let watch = director.watch(FLAGS);
-    wait(SECONDS, "the VIP right after the start", || served(&director));
+    wait(SECONDS, "the VIP is restored right after startup", || is_announced(&director));
 
     // Change the configured VIP, and then the interface.
     watch.kill();
     director.host.write(FILE, &two_servers("").replace("10.0.0.100", "10.0.0.200"));
     let watch = director.watch(FLAGS);
-    wait(10 * SECONDS, "the new VIP alone", || has_vip(&director.host, "10.0.0.200") && !served(&director));
+    wait(10 * SECONDS, "only the new VIP is announced", || {
+        has_vip(&director.host, "10.0.0.200") && !is_announced(&director)
+    });
     watch.kill();
     let watch = director.watch("--announce vip1");
-    wait(SECONDS, "no VIP on the old interface", || !has_vip(&director.host, "10.0.0.200"));
+    wait(SECONDS, "the VIP is removed from the old interface", || !has_vip(&director.host, "10.0.0.200"));
     assert!(director.host.ok("ip -o address show dev vip1").contains(" 10.0.0.200/32"));
     assert_eq!(watch.stop(10 * SECONDS), 0);
     assert!(!director.host.ok("ip -o address show dev vip1").contains(" 10.0.0.200/32"));

@@ -29,8 +29,8 @@ fn file(rows: &[Row]) -> String {
 
 /// Waits until both tables match the rows at stage `moment`, and checks them again three seconds later.
 #[track_caller]
-fn expect(pair: &Pair, when: &str, rows: &[Row], moment: usize) {
-    let want: Vec<_> = rows.iter().map(|r| (r.name, r.table[moment])).collect();
+fn expect(pair: &Pair, when: &str, rows: &[Row], stage: usize) {
+    let want: Vec<_> = rows.iter().map(|r| (r.name, r.table[stage])).collect();
     pair.expect(when, &want);
     pause(3 * SECONDS);
     pair.expect(&format!("{when}, a while later"), &want);
@@ -43,9 +43,9 @@ fn run(pair: &Pair, rows: &[Row], serve: impl Fn() -> Daemon, reasons: &[&str]) 
     let (ours, peer) = pair.start();
     expect(pair, "at the start", rows, 0);
     alive.kill();
-    expect(pair, "the server dead", rows, 1);
+    expect(pair, "server down", rows, 1);
     let _alive = serve();
-    expect(pair, "the server back", rows, 2);
+    expect(pair, "server recovered", rows, 2);
     for why in reasons {
         assert!(ours.log().contains(why), "{why}: {}", ours.log());
     }
@@ -53,7 +53,7 @@ fn run(pair: &Pair, rows: &[Row], serve: impl Fn() -> Daemon, reasons: &[&str]) 
         daemon.signal(Signal::SIGHUP);
     }
     ours.wait_for_line("taken anew", 5 * SECONDS);
-    expect(pair, "a reload", rows, 2);
+    expect(pair, "after a reload", rows, 2);
     assert_eq!((ours.stop(5 * SECONDS), peer.stop(10 * SECONDS)), (0, 0));
 }
 
@@ -65,21 +65,26 @@ fn udp_checks_match_keepalived() {
     };
     let rows = [
         udp("an unrequested reply", 1001, "", WHILE_UP),
-        udp("silence", 1002, "", ALWAYS),
+        udp("no reply", 1002, "", ALWAYS),
         udp("refused", 1009, "", NEVER),
-        udp("any answer", 1001, "payload 70 69 6e 67\nrequire_reply", WHILE_UP),
-        udp("silence instead of an answer", 1002, "require_reply", NEVER),
-        udp("refused instead of an answer", 1009, "require_reply", NEVER),
-        udp("the right answer", 1001, "require_reply 70 6f6e67 20", WHILE_UP),
-        udp("a longer answer wanted", 1001, "require_reply 706f6e6720313739", WHILE_UP),
-        udp("any number", 1001, "require_reply 706f6e67 20 3x xX", WHILE_UP),
-        udp("another number", 1001, "require_reply 706f6e67 20 4x", NEVER),
-        udp("a wrong answer", 1001, "require_reply 71", NEVER),
-        udp("a short answer", 1001, "require_reply 70\nmin_reply_length 8", NEVER),
-        udp("a long answer", 1001, "require_reply 70\nmax_reply_length 6", NEVER),
-        udp("long enough", 1001, "require_reply 70\nmin_reply_length 7\nmax_reply_length 7", WHILE_UP),
-        udp("any short answer", 1001, "require_reply\nmin_reply_length 8", WHILE_UP),
-        udp("until it answers", 1001, "require_reply\nalpha", WHILE_UP),
+        udp("any reply", 1001, "payload 70 69 6e 67\nrequire_reply", WHILE_UP),
+        udp("reply required, none sent", 1002, "require_reply", NEVER),
+        udp("reply required, port closed", 1009, "require_reply", NEVER),
+        udp("matching reply", 1001, "require_reply 70 6f6e67 20", WHILE_UP),
+        udp("pattern longer than the reply", 1001, "require_reply 706f6e6720313739", WHILE_UP),
+        udp("matching wildcard pattern", 1001, "require_reply 706f6e67 20 3x xX", WHILE_UP),
+        udp("non-matching wildcard pattern", 1001, "require_reply 706f6e67 20 4x", NEVER),
+        udp("non-matching reply", 1001, "require_reply 71", NEVER),
+        udp("reply too short", 1001, "require_reply 70\nmin_reply_length 8", NEVER),
+        udp("reply too long", 1001, "require_reply 70\nmax_reply_length 6", NEVER),
+        udp(
+            "reply length within limits",
+            1001,
+            "require_reply 70\nmin_reply_length 7\nmax_reply_length 7",
+            WHILE_UP,
+        ),
+        udp("min_reply_length without a pattern", 1001, "require_reply\nmin_reply_length 8", WHILE_UP),
+        udp("reply required, with alpha", 1001, "require_reply\nalpha", WHILE_UP),
     ];
     let pair = Pair::new(&file(&rows));
     let _silent = pair.backends.serve("lab udp 1002");
@@ -99,9 +104,9 @@ fn udp_checks_match_keepalived() {
 fn ping_checks_match_keepalived() {
     let ping = |name, lines: &str, table| row(name, "PING_CHECK", lines, table);
     let rows = [
-        ping("there", "", ALWAYS),
+        ping("reachable", "", ALWAYS),
         ping("reachable, with bindto", "bindto ADDRESS", ALWAYS),
-        ping("goes", "connect_ip 10.0.0.50", WHILE_UP),
+        ping("fails and recovers", "connect_ip 10.0.0.50", WHILE_UP),
         ping("fails, with a retry", "connect_ip 10.0.0.50\nretry 1\ndelay_before_retry 1", WHILE_UP),
         ping("unreachable", "connect_ip 10.0.0.77", NEVER),
         ping("reachable, IPv6", "connect_ip fd00::1", ALWAYS),
@@ -120,9 +125,9 @@ fn ping_checks_match_keepalived() {
     let (ours, peer) = pair.start();
     expect(&pair, "at the start", &rows, 0);
     guest.unplug();
-    expect(&pair, "the guest gone", &rows, 1);
+    expect(&pair, "host unplugged", &rows, 1);
     guest.plug();
-    expect(&pair, "the guest back", &rows, 2);
+    expect(&pair, "host reconnected", &rows, 2);
     assert!(ours.log().contains("no answer within 2 s"), "{}", ours.log());
     assert_eq!((ours.stop(5 * SECONDS), peer.stop(10 * SECONDS)), (0, 0));
 }
@@ -132,7 +137,7 @@ fn ping_checks_match_keepalived() {
 fn bfd_checks_match_keepalived() {
     let rows = [
         row("up, then down", "BFD_CHECK", "name farm", WHILE_UP),
-        row("until it is up", "BFD_CHECK", "name farm\nalpha", WHILE_UP),
+        row("with alpha", "BFD_CHECK", "name farm\nalpha", WHILE_UP),
         row("an unknown session", "BFD_CHECK", "name other", ALWAYS),
     ];
     let pair = Pair::new("");
@@ -153,13 +158,13 @@ fn dns_checks_match_keepalived() {
         row(name, "DNS_CHECK", &format!("connect_port {port}\n{lines}"), table)
     };
     let rows = [
-        dns("an address", 1053, "type A\nname www.example.com", WHILE_UP),
-        dns("small letters, and a dot at the end", 1053, "type a\nname www.example.com.", WHILE_UP),
+        dns("an A record", 1053, "type A\nname www.example.com", WHILE_UP),
+        dns("lowercase type and trailing dot", 1053, "type a\nname www.example.com.", WHILE_UP),
         dns("no record of the type", 1053, "type AAAA\nname www.example.com", WHILE_UP),
         dns("no such name", 1053, "type A\nname gone.example.com", NEVER),
-        dns("the root, which it refuses", 1053, "", NEVER),
-        dns("nonsense", 1001, "type A\nname www.example.com", NEVER),
-        dns("silence", 1002, "", NEVER),
+        dns("query for the root is refused", 1053, "", NEVER),
+        dns("malformed response", 1001, "type A\nname www.example.com", NEVER),
+        dns("no response", 1002, "", NEVER),
         dns("refused", 1009, "", NEVER),
     ];
     let pair = Pair::new(&file(&rows));
@@ -189,7 +194,7 @@ fn smtp_checks_match_keepalived() {
         smtp("accepts mail, with helo_name", 1025, "helo_name checker.example", WHILE_UP),
         smtp("greeting rejected", 1026, "", NEVER),
         smtp("HELO rejected", 1027, "", NEVER),
-        smtp("slow at each answer, but in time", 1029, "connect_timeout 3", ALWAYS),
+        smtp("each reply slow but within the timeout", 1029, "connect_timeout 3", ALWAYS),
         smtp("too slow", 1029, "connect_timeout 1", NEVER),
         smtp("another protocol", 1030, "", NEVER),
         smtp("closed at once", 1031, "", NEVER),
@@ -224,12 +229,12 @@ fn file_checks_match_keepalived() {
         Row { name, check, table }
     };
     let rows = [
-        read("the weight of the file", "", ["a=10", "a=20", "a=4"]),
-        read("a weight of its own", "weight 3", ["a=10", "a=25", "a"]),
+        read("weight from track_file", "", ["a=10", "a=20", "a=4"]),
+        read("weight set in the check", "weight 3", ["a=10", "a=25", "a"]),
         read("reversed", "weight 1 reverse", ["a=10", "a=5", "a=13"]),
-        read("no weight", "weight 0", ["a=10", "", ""]),
+        read("zero weight", "weight 0", ["a=10", "", ""]),
         read("dynamic", "dynamic\nweight 1", ["a=10", "a=15", "a=7"]),
-        read("down to nothing", "weight -2", ["a=10", "a=0", "a=16"]),
+        read("weight reduced to 0", "weight -2", ["a=10", "a=0", "a=16"]),
     ];
     let services = file(&rows);
     let pair = Pair::new(&format!("track_file load {{\nfile /run/load\nweight 2\n}}\n{services}"));
@@ -238,8 +243,8 @@ fn file_checks_match_keepalived() {
     let (ours, peer) = pair.start();
     expect(&pair, "at the start", &rows, 0);
     set("5");
-    expect(&pair, "written", &rows, 1);
+    expect(&pair, "file contains 5", &rows, 1);
     set("-3");
-    expect(&pair, "written again", &rows, 2);
+    expect(&pair, "file contains -3", &rows, 2);
     assert_eq!((ours.stop(5 * SECONDS), peer.stop(10 * SECONDS)), (0, 0));
 }

@@ -93,8 +93,8 @@ fn fifo_and_email_names_match_keepalived() {
             wait(20 * SECONDS, &format!("{program}: {what}"), || now().len() >= wanted.len());
             assert_eq!(now(), wanted, "{program}: {what}");
         };
-        wait_for_all("lines of the pipe", &|| director.lines(), &lines);
-        wait_for_all("mails", &|| director.mails(), &mails);
+        wait_for_all("FIFO lines", &|| director.lines(), &lines);
+        wait_for_all("emails", &|| director.mails(), &mails);
     }
 }
 
@@ -138,7 +138,7 @@ fn alerts(lab: &Lab, program: &str, n: u8, row: Row) {
     // The FIFO gets every event. Any emails about them follow immediately.
     wait(40 * SECONDS, &format!("{program}: {row:?}"), || director.lines().len() == 3);
     let wanted = 2 * usize::from(quorums) + usize::from(servers);
-    wait(20 * SECONDS, &format!("{program}: {row:?}: mails"), || director.mails().len() == wanted);
+    wait(20 * SECONDS, &format!("{program}: {row:?}: emails"), || director.mails().len() == wanted);
     let mails = director.mails();
     let has_mail_about = |what: &str| mails.iter().any(|m| m.contains(what));
     assert_eq!(

@@ -72,11 +72,11 @@ fn start_with_other_config_keeps_earlier_services() {
     };
     let services = || director.ok("ipvsadm -Sn").lines().filter(|l| l.starts_with("-A")).count();
     let first = run("/run/first.conf", &(plain(80) + &plain(81)));
-    wait(5 * SECONDS, "both services", || services() == 2);
+    wait(5 * SECONDS, "both services are in the table", || services() == 2);
     first.stop(5 * SECONDS);
 
     let second = run("/run/second.conf", &plain(82));
-    wait(5 * SECONDS, "the other file's service beside them", || services() == 3);
+    wait(5 * SECONDS, "the second file's service is added to the first two", || services() == 3);
     let log = second.log();
     assert!(
         log.contains(
@@ -88,7 +88,7 @@ fn start_with_other_config_keeps_earlier_services() {
 
     // A service that was removed from the same configuration file is deleted.
     let third = run("/run/second.conf", &plain(83));
-    wait(5 * SECONDS, "the service that left its own file to go", || {
+    wait(5 * SECONDS, "the service removed from the file is deleted", || {
         services() == 3 && !director.ok("ipvsadm -Sn").contains("10.0.0.100:82")
     });
     third.stop(5 * SECONDS);
@@ -125,23 +125,23 @@ fn oversized_config_does_not_abort_daemon() {
     };
     let services = |count: u16| (1..=count).map(service).collect::<String>();
     // Limits in kilobytes: too little for the new configuration, then plenty.
-    let taken = [33_000, 400_000].map(|limit| {
+    let applied = [33_000, 400_000].map(|limit| {
         host.write(FILE, &services(1));
         let watch = host.spawn(&["sh", "-c", &format!("ulimit -v {limit}; exec {TCPCHECK}")]);
         watch.wait_for_line("watching 1 service", 20 * SECONDS);
         host.write(FILE, &services(3000));
-        let answer = host.run("tcpcheck reload");
-        let is_taken = answer.status == 0;
+        let output = host.run("tcpcheck reload");
+        let is_applied = output.status == 0;
         assert!(
-            is_taken || answer.stderr.contains("there is not enough memory for the new configuration"),
-            "{answer}"
+            is_applied || output.stderr.contains("there is not enough memory for the new configuration"),
+            "{output}"
         );
         assert!(watch.running(), "{limit} KB: {}", watch.log());
         let kept = host.ok("ipvsctl -Ln").matches("TCP ").count();
-        assert_eq!(kept, if is_taken { 3000 } else { 1 }, "{limit} KB");
+        assert_eq!(kept, if is_applied { 3000 } else { 1 }, "{limit} KB");
         drop(watch);
         host.ok("ipvsctl -C");
-        is_taken
+        is_applied
     });
-    assert_eq!(taken, [false, true]);
+    assert_eq!(applied, [false, true]);
 }

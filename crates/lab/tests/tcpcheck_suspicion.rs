@@ -29,11 +29,11 @@ fn site(ports: &str) -> Site {
 #[track_caller]
 fn watch(site: &Site, file: &str, flags: &str) -> Daemon {
     let watch = site.ours.start(file, flags);
-    let tried = || {
+    let all_checked = || {
         let status = site.ours.director.run("tcpcheck status");
         status.status == 0 && !status.stdout.contains("not tried")
     };
-    wait(20 * SECONDS, "the first checks", tried);
+    wait(20 * SECONDS, "every check has run once", all_checked);
     watch
 }
 
@@ -61,12 +61,12 @@ fn refusing_server_gets_no_new_clients_until_recovery() {
         wait(20 * SECONDS, setup.program, || setup.all_clients_served(clients, 2));
     }
     site.servers[0].kill_service();
-    wait(15 * SECONDS, "the suspicion", || site.ours.servers(80) == "1=0 2");
+    wait(15 * SECONDS, "server 1 is suspected", || site.ours.servers(80) == "1=0 2");
     expect_service(&clients[0]);
     assert_eq!(
         (site.peer.servers(80).as_str(), recent_traffic(&clients[1]).failed() > 10),
         ("1 2", true),
-        "keepalived waits"
+        "keepalived keeps the failed server until its next check"
     );
     let status = site.ours.director.run("tcpcheck status").stdout;
     assert!(status.contains("SUSPECT") && status.contains("suspected: connection refused"), "{status}");
@@ -103,7 +103,9 @@ fn suspicion_works_with_sh_and_mh() {
     let file = service(80, &lines("sh"), 2, &check) + &service(81, &lines("mh"), 2, &check);
     let watch = watch(&site, &file, "");
     let clients = [80, 81].map(|port| site.ours.start_clients(port, 20));
-    clients.iter().for_each(|c| wait(20 * SECONDS, "both servers", || site.ours.all_clients_served(c, 2)));
+    clients.iter().for_each(|c| {
+        wait(20 * SECONDS, "both servers serve clients", || site.ours.all_clients_served(c, 2))
+    });
     let both = || [80, 81].map(|port| site.ours.servers(port));
     let flags = || {
         let table = site.ours.director.ok("ipvsadm -Sn");
@@ -118,8 +120,8 @@ fn suspicion_works_with_sh_and_mh() {
     assert_eq!(both(), ["1=0 2"; 2]);
     assert_eq!(flags(), [true; 2]);
     clients.iter().for_each(expect_service);
-    wait(30 * SECONDS, "the removal", || both() == ["2"; 2]);
-    assert!(clock::now() > failed_at + 15 * SECONDS, "removed earlier than configured");
+    wait(30 * SECONDS, "the failed server is removed", || both() == ["2"; 2]);
+    assert!(clock::now() > failed_at + 15 * SECONDS, "the server is not removed earlier than configured");
     assert_eq!(flags(), [false; 2]);
 }
 
@@ -148,14 +150,14 @@ fn suspicion_spares_last_server_and_respects_drains() {
     assert_eq!(tables(), before);
     let clients = [80, 81, 82, 83, 84].map(|port| site.ours.start_clients(port, 10));
     clients.iter().for_each(|c| {
-        wait(20 * SECONDS, "clients", || {
+        wait(20 * SECONDS, "all clients are served", || {
             site.ours.all_clients_served(c, 1) || site.ours.all_clients_served(c, 2)
         });
     });
 
     site.servers[0].kill_service();
     let suspected = ["1=0 2", "1", "1 2=0", "1=0 2", "1=0 2"];
-    wait(15 * SECONDS, "two suspicions", || tables() == suspected);
+    wait(15 * SECONDS, "server 1 is suspected in two services", || tables() == suspected);
     watch.wait_for_line("10.0.0.100:84: real server 10.0.0.1:84 is down", 10 * SECONDS);
     site.servers[1].kill_service();
     pause(4 * SECONDS);
@@ -164,7 +166,7 @@ fn suspicion_spares_last_server_and_respects_drains() {
     let status = director.run("tcpcheck status").stdout;
     assert_eq!(status.matches("SUSPECT").count(), 1, "{status}");
     site.servers.iter_mut().for_each(|s| s.serve_name("80 81 82 83 84"));
-    wait(20 * SECONDS, "the original weights", || tables() == before);
+    wait(20 * SECONDS, "the original weights are restored", || tables() == before);
 }
 
 /// The check uses another port than the clients. It fails while the service works, and a flood triggers the fast probe.
@@ -184,29 +186,29 @@ fn false_alarm_breaks_no_connection() {
         site.ours.clients.on_net(|| connect(service, from, 5 * SECONDS).expect("a connection"))
     };
     let mut clients = [join(1), join(2)];
-    let bound = 1 + u8::from(answer(&mut clients[0]) != "s1");
-    assert_eq!(answer(&mut clients[usize::from(bound) - 1]), "s1");
+    let bound = 1 + u8::from(responder(&mut clients[0]) != "s1");
+    assert_eq!(responder(&mut clients[usize::from(bound) - 1]), "s1");
 
     drop(site.servers[0].services.pop());
     let flood = flood(&site, 20);
-    wait(15 * SECONDS, "the suspicion", || site.ours.servers(80) == "1=0 2");
+    wait(15 * SECONDS, "server 1 is suspected", || site.ours.servers(80) == "1=0 2");
     drop(flood);
-    let new = [join(100), join(101), join(102)].map(|mut client| answer(&mut client));
+    let new = [join(100), join(101), join(102)].map(|mut client| responder(&mut client));
     assert_eq!(new, ["s2"; 3]);
-    assert_eq!(answer(&mut join(bound)), "s1", "a persistent client stays");
+    assert_eq!(responder(&mut join(bound)), "s1", "a persistent client keeps its server");
     watch.wait_for_line("those that persistence binds to it stay", SECONDS);
-    clients.iter_mut().for_each(|client| assert!(answer(client).starts_with('s')));
+    clients.iter_mut().for_each(|client| assert!(responder(client).starts_with('s')));
     site.servers[0].serve_name("9000");
     wait(15 * SECONDS, "the weight to be restored", || site.ours.servers(80) == "1 2");
-    clients.iter_mut().for_each(|client| assert!(answer(client).starts_with('s')));
+    clients.iter_mut().for_each(|client| assert!(responder(client).starts_with('s')));
 }
 
 /// Sends a request and returns the responding server's name.
 #[track_caller]
-fn answer(client: &mut TcpStream) -> String {
-    client.write_all(b"?\n").expect("a connection");
+fn responder(client: &mut TcpStream) -> String {
+    client.write_all(b"?\n").expect("the connection is open");
     let mut line = String::new();
-    BufReader::new(client).read_line(&mut line).expect("an answer");
+    BufReader::new(client).read_line(&mut line).expect("a response");
     line.trim_end_matches(" ?\n").to_owned()
 }
 
@@ -216,9 +218,9 @@ fn brake_limits_suspected_servers() {
     site.servers.iter_mut().for_each(|s| s.serve_name("80"));
     let _watch = watch(&site, &service(80, RR, 4, &slow_retry_check()), "--brake 25");
     let clients = site.ours.start_clients(80, 30);
-    wait(20 * SECONDS, "clients", || site.ours.all_clients_served(&clients, 4));
+    wait(20 * SECONDS, "all clients are served", || site.ours.all_clients_served(&clients, 4));
     site.servers[0].kill_service();
-    wait(15 * SECONDS, "the suspicion", || site.ours.servers(80) == "1=0 2 3 4");
+    wait(15 * SECONDS, "server 1 is suspected", || site.ours.servers(80) == "1=0 2 3 4");
     site.servers[1].kill_service();
     // Allow time for three fast probes.
     pause(3 * SECONDS);
@@ -237,18 +239,18 @@ fn syn_flood_causes_one_probe_and_no_suspicion() {
     let site = site("80");
     let watch = watch(&site, &service(80, RR, 2, CHECK), "");
     // Returns the number of connections that a real server has accepted.
-    let taken = |server: &Server| {
+    let accepted = |server: &Server| {
         let counters = server.host.ok("cat /proc/net/snmp");
         let numbers = counters.lines().rfind(|l| l.starts_with("Tcp:")).and_then(|l| l.split(' ').nth(6));
         numbers.and_then(|n| n.parse::<u32>().ok()).expect("PassiveOpens")
     };
-    let before: Vec<_> = site.servers.iter().map(taken).collect();
+    let before: Vec<_> = site.servers.iter().map(accepted).collect();
     let flood = flood(&site, 200);
     pause(8 * SECONDS);
     assert!(flood.running() && Traffic::read(&flood.lines()).failed() > 400, "{}", flood.log());
     for (server, before) in site.servers.iter().zip(before) {
-        let checks = taken(server) - before;
-        assert_eq!(checks, 1, "checks in 8 s");
+        let checks = accepted(server) - before;
+        assert_eq!(checks, 1, "each server is checked once in 8 s");
     }
     assert!(!watch.log().contains("suspected"), "{}", watch.log());
     assert_eq!(site.ours.servers(80), "1 2");
@@ -259,7 +261,7 @@ fn unreachable_host_is_suspected_with_rr() {
     let site = site("80");
     let watch = watch(&site, &service(80, RR, 2, CHECK), "");
     let clients = site.ours.start_clients(80, 20);
-    wait(20 * SECONDS, "both servers", || site.ours.all_clients_served(&clients, 2));
+    wait(20 * SECONDS, "both servers serve clients", || site.ours.all_clients_served(&clients, 2));
     site.servers[0].host.unplug();
     watch.wait_for_line("10.0.0.1:80 is suspected", 12 * SECONDS);
     assert_eq!(site.ours.servers(80), "1=0 2");
@@ -287,7 +289,10 @@ fn short_faults_and_slow_servers_break_no_connection() {
         assert_eq!(impact.failed == 0, index < harmless.len(), "{result:#?}");
     }
     let Comparison { tcpcheck: rate_limited, .. } = &results[0];
-    assert!(rate_limited.probes <= 6, "three servers have two regular checks each at most: {rate_limited:?}");
+    assert!(
+        rate_limited.probes <= 6,
+        "each of the three servers gets at most two regular checks: {rate_limited:?}"
+    );
 }
 
 #[test]

@@ -17,7 +17,13 @@ struct Case {
 }
 
 fn probes() -> Vec<Case> {
-    let case = |lines, way| Case { kind: "TCP_CHECK", lines, server: "", endpoints: [way; 2], interval: 1.0 };
+    let case = |lines, endpoint| Case {
+        kind: "TCP_CHECK",
+        lines,
+        server: "",
+        endpoints: [endpoint; 2],
+        interval: 1.0,
+    };
     let plain = "10.0.0.101:* 10.0.0.1";
     vec![
         case("", plain),
@@ -91,7 +97,7 @@ impl Setup {
             if probes.len() >= 6 {
                 return probes;
             }
-            assert!(!end.is_over(), "{what}: {} tries: {}", probes.len(), self.daemon.log());
+            assert!(!end.is_over(), "{what}: only {} attempts: {}", probes.len(), self.daemon.log());
             pause(SECONDS / 4);
         }
     }
@@ -105,7 +111,7 @@ impl Setup {
             packets.into_iter().filter(|p| p.port == from).map(|p| p.flags).collect::<Vec<_>>()
         };
         let ended = |flag: u8| first().iter().any(|flags| flags & flag != 0);
-        wait(20 * SECONDS, "the end of a connection", || ended(FIN | RST));
+        wait(20 * SECONDS, "the first connection ends", || ended(FIN | RST));
         // A RST may still follow the FIN.
         pause(SECONDS);
         [FIN, RST].map(ended)
@@ -140,7 +146,7 @@ impl Packet {
         })
     }
 
-    fn way(&self) -> String {
+    fn endpoints(&self) -> String {
         let port = if self.port < 32_768 { self.port.to_string() } else { "*".to_owned() };
         format!("{}:{port} {}", self.from, self.to)
     }
@@ -164,17 +170,17 @@ fn check_source_interval_and_teardown() {
     let setups = [KEEPALIVED, TCPCHECK].map(|program| Setup::new(program, &text));
     // Tolerance as a fraction of the interval: keepalived counts from the end of the previous attempt, and tcpcheck
     // is up to 5 percent early.
-    for (program, setup, part) in
+    for (program, setup, tolerance) in
         [("keepalived", &setups[0], 0.98..1.3), ("tcpcheck", &setups[1], 0.92..1.15)]
     {
         for (port, case) in (1001..).zip(&probes) {
             let seen = setup.probes(port, program);
-            let endpoints: BTreeSet<_> = seen.iter().map(Packet::way).collect();
-            let way = case.endpoints[usize::from(program == "tcpcheck")];
-            assert_eq!(endpoints, [way.to_owned()].into(), "{program}: {}", case.lines);
+            let endpoints: BTreeSet<_> = seen.iter().map(Packet::endpoints).collect();
+            let expected = case.endpoints[usize::from(program == "tcpcheck")];
+            assert_eq!(endpoints, [expected.to_owned()].into(), "{program}: {}", case.lines);
             let gap = gap(&seen);
             assert!(
-                part.contains(&(gap / case.interval)),
+                tolerance.contains(&(gap / case.interval)),
                 "{program}: {gap} s: {} {}",
                 case.server,
                 case.lines

@@ -20,8 +20,8 @@ fn daemons_serve_metrics_over_http() {
     let _watch = host.spawn(&format!("{watch} --metrics-listen 127.0.0.1:9113"));
     for (port, metric) in [(9112, "vrrpd_state{"), (9113, "tcpcheck_")] {
         wait(10 * SECONDS, metric, || {
-            let answer = scrape(&host, port);
-            answer.starts_with("HTTP/1.1 200 OK\r\n") && answer.contains(metric)
+            let response = scrape(&host, port);
+            response.starts_with("HTTP/1.1 200 OK\r\n") && response.contains(metric)
         });
     }
 }

@@ -64,7 +64,7 @@ fn completion_offers_subcommands_options_and_servers() {
 fn completion_offers_vrrp_instances() {
     let host = router(&file(100, ""));
     let _vrrpd = host.spawn(VRRPD);
-    wait(10 * SECONDS, "vrrpd's answer", || host.run("vrrpd status").status == 0);
+    wait(10 * SECONDS, "vrrpd responds to status queries", || host.run("vrrpd status").status == 0);
     assert_completes(&host, "vrrpd release ", &["VI_1"]);
     assert_completes(&host, "vrrpd ", &["release", "status"]);
 }

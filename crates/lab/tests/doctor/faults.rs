@@ -152,9 +152,11 @@ fn planned_work_is_named_and_compared() {
     // The same cluster, now run by keepalived.
     cluster.sh("d1 d2", "stop vrrpd; stop tcpcheck");
     cluster.sh("d1", "start keepalived keepalived -n -l -f $F");
-    wait_for_report(d1, "keepalived as master", |report| {
+    wait_for_report(d1, "keepalived is reported as master", |report| {
         report["director"]["states"]["VI"] == "MASTER" && report["status"] == "unknown"
     });
     cluster.sh("r1", "stop server");
-    wait_for_report(d1, "the dead server", |report| report["problems"][0]["code"] == "server-down");
+    wait_for_report(d1, "the stopped real server is reported", |report| {
+        report["problems"][0]["code"] == "server-down"
+    });
 }

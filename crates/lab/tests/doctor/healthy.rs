@@ -35,7 +35,7 @@ fn floating_ip_guide() {
     let lab = Lab::new();
     let nodes = [100, 90].map(|priority| {
         let host = lab.host(&format!("d{priority}"), &[&format!("192.168.15.{priority}/21")]);
-        // Not the default path: lvs-doctor must ask the daemon for it.
+        // The path is not the default, so lvs-doctor must query the daemon for it.
         host.write("/etc/vip.conf", &file.replace("priority 100", &format!("priority {priority}")));
         let daemons = [host.serve("lab server web 443"), host.spawn("vrrpd --config /etc/vip.conf")];
         (host, daemons)

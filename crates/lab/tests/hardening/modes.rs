@@ -13,7 +13,7 @@ fn modes_in_run_do_not_depend_on_the_umask() {
     for umask in ["0", "077"] {
         let start = |line: &str| host.spawn(&["sh", "-c", &format!("umask {umask}; exec {line}")]);
         let daemons = [start(VRRPD), start(TCPCHECK)];
-        wait(10 * SECONDS, "both state files", || {
+        wait(10 * SECONDS, "the VIP and both state files exist", || {
             holds(&host) && host.sh("ls /run/vrrpd/*.json /run/lvs/*.json").status == 0
         });
         shell(&host, &format!("umask {umask}; rs-prep up 10.1.0.1"));

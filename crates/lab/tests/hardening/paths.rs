@@ -77,7 +77,7 @@ fn vrrpd_starts_without_touching_planted_files() {
          user sh -c 'echo 5 >home/own; chmod 666 home/own'",
     );
     let daemon = host.spawn(VRRPD);
-    wait(10 * SECONDS, "the VIP", || holds(&host));
+    wait(10 * SECONDS, "the host holds the VIP", || holds(&host));
     daemon.wait_for_line("track_file link: /run/t/home/link: refusing", 5 * SECONDS);
     assert_eq!(shell(&host, "ls -A private; cat private/secret home/own"), "secret\n4711\n0\n");
     assert_eq!(shell(&host, "stat -c %u home/own"), "65534\n");

@@ -24,9 +24,9 @@ impl Kernel {
     /// Runs `work` in a new network namespace. lo is brought up, because the kernel rejects real servers otherwise.
     pub(crate) fn fresh<T: Send>(work: impl FnOnce(&mut Self) -> T + Send) -> T {
         let inside = || {
-            unshare(CloneFlags::CLONE_NEWNET).expect("a network namespace (are we root?)");
+            unshare(CloneFlags::CLONE_NEWNET).expect("unshare succeeds (requires root)");
             let mut route = Netlink::route().expect("rtnetlink");
-            route.request(RTM_NEWLINK, 0, &LO_UP).expect("lo up");
+            route.request(RTM_NEWLINK, 0, &LO_UP).expect("lo comes up");
             work(&mut Self(Client::open().expect("IPVS")))
         };
         std::thread::scope(|s| s.spawn(inside).join()).unwrap_or_else(|e| std::panic::resume_unwind(e))
@@ -38,14 +38,14 @@ impl Kernel {
         let stop = [DaemonRole::Master, DaemonRole::Backup].map(|role| Op::StopDaemon(role, 0));
         let clean = stop.into_iter().chain([Op::Flush, Op::SetTimeouts(timeouts)]);
         // Errors are ignored: they come from stopping sync daemons that are not running.
-        self.0.write(&clean.collect::<Vec<_>>(), |_, _| {}).expect("the kernel");
+        self.0.write(&clean.collect::<Vec<_>>(), |_, _| {}).expect("the netlink write succeeds");
         for line in lines {
             let op = match rule::parse(line.split_ascii_whitespace(), &NoNames) {
                 Ok(rule::Command::Op(op)) => Some(op),
                 _ => None,
             };
             let mut refused = None;
-            self.0.write(op.as_slice(), |_, e| refused = Some(e)).expect("the kernel");
+            self.0.write(op.as_slice(), |_, e| refused = Some(e)).expect("the netlink write succeeds");
             assert!(op.is_some() && refused.is_none(), "{line}: {refused:?}");
         }
     }
@@ -60,13 +60,13 @@ impl Kernel {
             let mut servers = Vec::new();
             self.0.servers(&service.key, |s| servers.push(s)).expect("servers");
             servers.sort_by_key(|s| s.endpoint);
-            writeln!(text, "{service:?}").expect("text");
+            writeln!(text, "{service:?}").expect("writing to a String succeeds");
             for server in servers {
-                writeln!(text, "  {server:?}").expect("text");
+                writeln!(text, "  {server:?}").expect("writing to a String succeeds");
             }
         }
         let (timeouts, daemons) = (self.0.timeouts().expect("timeouts"), self.0.daemons().expect("daemons"));
-        writeln!(text, "{timeouts:?} {daemons:?}").expect("text");
+        writeln!(text, "{timeouts:?} {daemons:?}").expect("writing to a String succeeds");
         text
     }
 }
@@ -101,10 +101,10 @@ impl Side {
         // The scripts call ipvsadm by its name.
         command.args(&line.words).env("PATH", "/sbin:/usr/sbin:/bin:/usr/bin").env("LC_ALL", "C");
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
-        let mut child = command.spawn().expect("the program");
+        let mut child = command.spawn().expect("the program starts");
         // A program may close its input without reading it.
         let _ = child.stdin.take().expect("standard input").write_all(line.input.as_bytes());
-        let output = child.wait_with_output().expect("its output");
+        let output = child.wait_with_output().expect("the program's output is readable");
         Answer {
             stdout: String::from_utf8_lossy(&output.stdout).into_owned(),
             status: output.status.code().unwrap_or(-1),
@@ -124,10 +124,11 @@ pub(crate) fn compare(
     }
     let mut text = case.title.clone();
     for (o, m) in original.0.iter().zip(&ours.0).filter(|(o, m)| o != m) {
-        write!(text, "\n  ipvsadm: {o:?}\n  ours:    {m:?}").expect("text");
+        write!(text, "\n  ipvsadm: {o:?}\n  ours:    {m:?}").expect("writing to a String succeeds");
     }
     if original.1 != ours.1 {
-        write!(text, "\n  table of ipvsadm:\n{}  ours:\n{}", original.1, ours.1).expect("text");
+        write!(text, "\n  table of ipvsadm:\n{}  ours:\n{}", original.1, ours.1)
+            .expect("writing to a String succeeds");
     }
     Some(text)
 }

@@ -20,9 +20,12 @@ pub(crate) struct Ours {
 impl Ours {
     pub(crate) fn new() -> Self {
         // PIDs repeat across guests, and a killed guest leaves its directory behind, so the name includes the time.
-        let moment = clock::now().as_nanos();
-        let name =
-            format!("lvs-ipvsadm-{}-{moment}-{}", std::process::id(), COUNT.fetch_add(1, Ordering::Relaxed));
+        let timestamp = clock::now().as_nanos();
+        let name = format!(
+            "lvs-ipvsadm-{}-{timestamp}-{}",
+            std::process::id(),
+            COUNT.fetch_add(1, Ordering::Relaxed)
+        );
         let dir = std::env::temp_dir().join(name);
         fs::create_dir_all(&dir).expect("a directory");
         for name in ["ipvsadm", "ipvsadm-save", "ipvsadm-restore"] {

@@ -36,26 +36,26 @@ fn apply_is_minimal_and_idempotent() {
 #[test]
 fn invalid_input_reports_all_errors_and_changes_nothing() {
     let host = host();
-    let answer = host.input("ipvsctl apply --prune -", "-A -t 10.0.0.9:80\n-A -t bad\n-A -t 10.0.0.9:80\n");
-    assert_eq!(answer.status, 2, "{answer}");
-    assert!(answer.stderr.contains("input:2: ") && answer.stderr.contains("input:3: "), "{answer}");
-    let answer = host.input("ipvsctl diff -", "virtual_server nonsense 80 {\n}\n");
-    assert_eq!(answer.status, 2, "{answer}");
-    assert!(answer.stderr.contains("input:1:16: error"), "{answer}");
+    let output = host.input("ipvsctl apply --prune -", "-A -t 10.0.0.9:80\n-A -t bad\n-A -t 10.0.0.9:80\n");
+    assert_eq!(output.status, 2, "{output}");
+    assert!(output.stderr.contains("input:2: ") && output.stderr.contains("input:3: "), "{output}");
+    let output = host.input("ipvsctl diff -", "virtual_server nonsense 80 {\n}\n");
+    assert_eq!(output.status, 2, "{output}");
+    assert!(output.stderr.contains("input:1:16: error"), "{output}");
     assert_eq!(host.run("ipvsctl diff /run/nothing-here").status, 2);
     for subcommand in ["apply", "apply --dry-run", "diff", "check"] {
-        let answer = host.input(&format!("ipvsctl {subcommand}"), "-A -t 10.0.0.9:80\n");
-        assert!(answer.stderr.contains("write '-' to read standard input"), "{subcommand}: {answer}");
+        let output = host.input(&format!("ipvsctl {subcommand}"), "-A -t 10.0.0.9:80\n");
+        assert!(output.stderr.contains("write '-' to read standard input"), "{subcommand}: {output}");
     }
     // A parent with the same standard input may be sudo or a shell loop. ipvsctl must not consume its lines.
     let script = "while read -r line; do ipvsctl apply; ipvsctl check; echo $line; done";
-    let answer = host.input(&["sh", "-c", script], "one\ntwo\nthree\n");
-    let reported = |text: &str| answer.stdout.lines().any(|line| line == text);
-    assert!(["one", "two", "three"].into_iter().all(reported), "{answer}");
+    let output = host.input(&["sh", "-c", script], "one\ntwo\nthree\n");
+    let reported = |text: &str| output.stdout.lines().any(|line| line == text);
+    assert!(["one", "two", "three"].into_iter().all(reported), "{output}");
     assert_eq!(
-        answer.stderr.matches("write '-'").count(),
+        output.stderr.matches("write '-'").count(),
         4,
-        "both subcommands, until the last line is read: {answer}"
+        "both subcommands, until the last line is read: {output}"
     );
     assert_eq!(host.ok("ipvsctl -Sn"), "");
 }
@@ -66,11 +66,11 @@ fn failed_apply_reports_progress_and_rolls_back() {
     host.ok("ipvsctl -A -t 10.0.0.9:80 -s rr");
     let before = host.ok("ipvsctl -Sn");
     let file = "-A -t 10.0.0.9:80 -s wlc\n-A -t 10.0.0.9:81 -s bogus\n";
-    let answer = host.input("ipvsctl apply --rollback -", file);
-    assert_eq!(answer.status, 1, "{answer}");
+    let output = host.input("ipvsctl apply --rollback -", file);
+    assert_eq!(output.status, 1, "{output}");
     for part in ["done      -E -t 10.0.0.9:80 -s wlc", "FAILED    -A -t 10.0.0.9:81 -s bogus", "rolled back"]
     {
-        assert!(answer.stderr.contains(part), "{answer}");
+        assert!(output.stderr.contains(part), "{output}");
     }
     assert_eq!(host.ok("ipvsctl -Sn"), before);
 }
@@ -88,10 +88,10 @@ fn check_fails_only_for_ipvs_errors() {
         ("/run/both.conf", 2, &["unknown-keyword", "no-real-server", "bad-address"]),
         ("/run/nothing-here", 2, &["unreadable"]),
     ] {
-        let answer = host.run(&format!("ipvsctl check {file} --format json --strict"));
-        assert_eq!((answer.status, answer.stderr.as_str()), (status, ""), "{answer}");
-        let reported: Vec<&str> = answer.stdout.lines().collect();
-        assert_eq!(reported.len(), codes.len(), "{answer}");
+        let output = host.run(&format!("ipvsctl check {file} --format json --strict"));
+        assert_eq!((output.status, output.stderr.as_str()), (status, ""), "{output}");
+        let reported: Vec<&str> = output.stdout.lines().collect();
+        assert_eq!(reported.len(), codes.len(), "{output}");
         let checked = host.run(&format!("tcpcheck check --config {file} --format json")).stdout;
         for (line, code) in reported.iter().zip(codes) {
             assert!(
@@ -102,10 +102,10 @@ fn check_fails_only_for_ipvs_errors() {
     }
     // Warnings fail the check only with --strict.
     host.write("/run/seed.conf", include_str!("../../../../examples/seed-keepalived.conf"));
-    let answer = host.run("ipvsctl check /run/seed.conf");
-    assert!(answer.status == 0 && answer.stdout.contains("warning"), "{answer}");
+    let output = host.run("ipvsctl check /run/seed.conf");
+    assert!(output.status == 0 && output.stdout.contains("warning"), "{output}");
     assert_eq!(host.run("ipvsctl check /run/seed.conf --strict").status, 1);
     // rs-prep reports on the host, so configuration findings go to standard error.
-    let answer = host.run("rs-prep check --config /run/both.conf");
-    assert!(answer.status == 2 && answer.stderr.contains("[bad-address]"), "{answer}");
+    let output = host.run("rs-prep check --config /run/both.conf");
+    assert!(output.status == 2 && output.stderr.contains("[bad-address]"), "{output}");
 }

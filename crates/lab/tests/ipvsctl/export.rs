@@ -29,10 +29,10 @@ const FORMATS: [&str; 3] = ["keepalived", "rules", "json"];
 #[test]
 fn export_round_trips_in_every_format() {
     let host = host();
-    let answer = host.input("ipvsctl -R", MIXED_TABLE);
-    assert_eq!((answer.status, answer.stderr.as_str()), (0, ""), "{answer}");
+    let output = host.input("ipvsctl -R", MIXED_TABLE);
+    assert_eq!((output.status, output.stderr.as_str()), (0, ""), "{output}");
     let saved = || sorted(&host.ok("ipvsctl -Sn"));
-    assert_eq!(saved(), sorted(MIXED_TABLE), "the kernel took everything");
+    assert_eq!(saved(), sorted(MIXED_TABLE), "the kernel accepts every rule");
     let texts = FORMATS.map(|f| host.ok(&format!("ipvsctl export --format {f}")));
     for (at, (format, text)) in FORMATS.iter().zip(&texts).enumerate() {
         let same = host.input("ipvsctl diff --prune -", text);
@@ -46,7 +46,7 @@ fn export_round_trips_in_every_format() {
         assert_eq!(saved(), sorted(MIXED_TABLE), "{format} into an empty table");
     }
     host.ok("ipvsctl -C");
-    assert_eq!(host.input("ipvsadm -R", &texts[1]).status, 0, "ipvsadm takes the rules too");
+    assert_eq!(host.input("ipvsadm -R", &texts[1]).status, 0, "ipvsadm also accepts the rules");
     assert_eq!(saved(), sorted(MIXED_TABLE));
 }
 

@@ -11,14 +11,14 @@ use crate::host;
 fn help_and_version_need_no_privileges() {
     let host = host();
     for option in ["-h", "--help", "-v", "--version"] {
-        let answer =
+        let output =
             host.run(&format!("setpriv --reuid 65534 --clear-groups --inh-caps=-all ipvsctl {option}"));
-        assert_eq!((answer.status, answer.stderr.as_str()), (0, ""), "{answer}");
-        assert!(answer.stdout.contains("ipvsctl"), "{answer}");
+        assert_eq!((output.status, output.stderr.as_str()), (0, ""), "{output}");
+        assert!(output.stdout.contains("ipvsctl"), "{output}");
     }
-    let answer = host.run("setpriv --reuid 65534 --clear-groups --inh-caps=-all ipvsctl -Ln");
-    assert_eq!(answer.status, 2, "{answer}");
-    assert!(answer.stderr.contains("CAP_NET_ADMIN"), "{answer}");
+    let output = host.run("setpriv --reuid 65534 --clear-groups --inh-caps=-all ipvsctl -Ln");
+    assert_eq!(output.status, 2, "{output}");
+    assert!(output.stderr.contains("CAP_NET_ADMIN"), "{output}");
 }
 
 /// With an unresponsive name server, ipvsadm would wait ten seconds for each address.
@@ -41,12 +41,12 @@ fn dns_timeout_is_one_second_in_total() {
         // On a busy guest the second may pass before the resolvable name is looked up, so retry.
         wait(60 * SECONDS, command, || {
             let start = clock::now();
-            let answer = host.run(command);
+            let output = host.run(command);
             let took = clock::now().since(start);
-            assert!(answer.status == 0 && answer.stderr.contains("not answered within 1 s"), "{answer}");
+            assert!(output.status == 0 && output.stderr.contains("not answered within 1 s"), "{output}");
             assert!(took > Duration::from_millis(900) && took < 5 * SECONDS, "{took:?}");
-            let shown = ["10.0.0.9:http", twelve, "10.0.0.14:http"].iter().all(|s| answer.stdout.contains(s));
-            shown && answer.stderr == reported
+            let shown = ["10.0.0.9:http", twelve, "10.0.0.14:http"].iter().all(|s| output.stdout.contains(s));
+            shown && output.stderr == reported
         });
     }
 }
@@ -74,38 +74,38 @@ fn errors_report_the_cause() {
     for program in ["ipvsctl", "ipvsadm"] {
         let path = if program == "ipvsadm" { link(&host) } else { program.to_owned() };
         for (line, reason) in cases {
-            let answer = host.run(&format!("{path} {line}"));
-            assert_ne!(answer.status, 0, "{answer}");
+            let output = host.run(&format!("{path} {line}"));
+            assert_ne!(output.status, 0, "{output}");
             assert!(
-                answer.stderr.starts_with(&format!("{program}: ")) && answer.stderr.contains(reason),
-                "{answer}"
+                output.stderr.starts_with(&format!("{program}: ")) && output.stderr.contains(reason),
+                "{output}"
             );
         }
     }
-    let answer = host.input("ipvsctl -R", "-A -t 10.0.0.9:99 -s \x1b[1m\x07\n-A -t \x1b[31m\n");
-    assert_eq!((answer.status, answer.stderr.lines().count()), (1, 2), "{answer}");
+    let output = host.input("ipvsctl -R", "-A -t 10.0.0.9:99 -s \x1b[1m\x07\n-A -t \x1b[31m\n");
+    assert_eq!((output.status, output.stderr.lines().count()), (1, 2), "{output}");
     assert!(
-        answer.stderr.contains("'\\u001b[1m\\u0007'") && !answer.stderr.contains(['\x1b', '\x07']),
-        "{answer}"
+        output.stderr.contains("'\\u001b[1m\\u0007'") && !output.stderr.contains(['\x1b', '\x07']),
+        "{output}"
     );
     for full in ["-h", "--version", "apply --help"] {
-        let answer = host.run(&["bash", "-c", &format!("ipvsctl {full} >/dev/full")]);
+        let output = host.run(&["bash", "-c", &format!("ipvsctl {full} >/dev/full")]);
         let reported = "ipvsctl: standard output: No space left on device (os error 28)\n";
-        assert_eq!((answer.status, answer.stderr.as_str()), (1, reported), "{answer}");
+        assert_eq!((output.status, output.stderr.as_str()), (1, reported), "{output}");
     }
-    // Sync messages cannot name a server of the other family.
+    // Sync messages cannot represent a real server of another address family.
     host.ok("ipvsctl --start-daemon master --mcast-interface lo");
-    let answer = host.run("ipvsctl -a -t 10.0.0.9:80 -r fd00::7 -i");
-    assert!(answer.status == 255 && answer.stderr.contains("no sync daemon may run"), "{answer}");
+    let output = host.run("ipvsctl -a -t 10.0.0.9:80 -r fd00::7 -i");
+    assert!(output.status == 255 && output.stderr.contains("no sync daemon may run"), "{output}");
     host.ok("ipvsctl --stop-daemon master");
     host.ok("ipvsctl -a -t 10.0.0.9:80 -r fd00::7 -i");
-    let answer = host.run("ipvsctl --start-daemon backup --mcast-interface lo");
-    assert!(answer.status == 255 && answer.stderr.contains("another address family"), "{answer}");
+    let output = host.run("ipvsctl --start-daemon backup --mcast-interface lo");
+    assert!(output.status == 255 && output.stderr.contains("another address family"), "{output}");
     let bare = Lab::new().bare_host("b");
     bare.ok("ip link set lo down");
     bare.ok("ipvsctl -A -t 10.0.0.9:80");
-    let answer = bare.run("ipvsctl -a -t 10.0.0.9:80 -r 10.0.0.7");
-    assert!(answer.stderr.contains("is lo up?"), "{answer}");
+    let output = bare.run("ipvsctl -a -t 10.0.0.9:80 -r 10.0.0.7");
+    assert!(output.stderr.contains("is lo up?"), "{output}");
 }
 
 /// Creates an `ipvsadm` symlink to ipvsctl in the host's /run and returns its path.
@@ -127,8 +127,8 @@ fn ignored_port_causes_warning() {
     for (program, expected) in
         [("ipvsadm", String::new()), (&ipvsadm, String::new()), ("ipvsctl", format!("ipvsctl: {warning}"))]
     {
-        let answer = host.run(&format!("{program} {line}"));
-        assert_eq!((answer.status, answer.stderr.as_str()), (0, expected.as_str()), "{answer}");
+        let output = host.run(&format!("{program} {line}"));
+        assert_eq!((output.status, output.stderr.as_str()), (0, expected.as_str()), "{output}");
         assert_eq!(host.ok("ipvsadm -Sn"), table);
         host.ok("ipvsctl -d -t 10.0.0.9:443 -r 10.0.0.7:443");
     }

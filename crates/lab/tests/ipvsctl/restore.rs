@@ -7,11 +7,11 @@ fn restore_continues_and_reports_each_failed_line() {
     let host = host();
     let input = "# the cluster\n-A -t 10.0.0.9:80 -s rr\n  # more\n-A -t bad\n-A -t 10.0.0.9:81 -s bogus\n\
                  -Q\nnonsense\n-A -t 10.0.0.9:82 -t 10.0.0.9:83\n-a -t 10.0.0.9:80 -r 10.0.0.7 -w 3\n";
-    let answer = host.input("ipvsctl -R", input);
-    assert_eq!(answer.status, 1, "{answer}");
-    let named: Vec<&str> = answer.stderr.lines().map(|l| l.split(": ").nth(1).unwrap_or_default()).collect();
-    assert_eq!(named, ["line 4", "line 5", "line 6", "line 7", "line 8"], "{answer}");
-    assert!(answer.stderr.contains("modprobe ip_vs_bogus"), "{answer}");
+    let output = host.input("ipvsctl -R", input);
+    assert_eq!(output.status, 1, "{output}");
+    let named: Vec<&str> = output.stderr.lines().map(|l| l.split(": ").nth(1).unwrap_or_default()).collect();
+    assert_eq!(named, ["line 4", "line 5", "line 6", "line 7", "line 8"], "{output}");
+    assert!(output.stderr.contains("modprobe ip_vs_bogus"), "{output}");
     assert_eq!(host.ok("ipvsadm -Sn"), "-A -t 10.0.0.9:80 -s rr\n-a -t 10.0.0.9:80 -r 10.0.0.7:80 -g -w 3\n");
     assert_eq!(host.input("ipvsctl -R", "# nothing\n\n-A -f 3\n").status, 0);
 }

@@ -46,10 +46,10 @@ impl Watch {
     /// Polls all services until the [`StopGuard`] is dropped.
     pub(crate) fn run(&self, client: &mut Client) {
         while !self.stopped.load(Ordering::SeqCst) {
-            let required = self.required.lock().expect("no panic").clone();
+            let required = self.required.lock().expect("the lock is not poisoned").clone();
             for one in &required {
                 let missed = poll(client, one);
-                self.missed.lock().expect("no panic").extend(missed);
+                self.missed.lock().expect("the lock is not poisoned").extend(missed);
             }
             self.rounds.fetch_add(1, Ordering::SeqCst);
             std::thread::yield_now();
@@ -58,11 +58,11 @@ impl Watch {
 
     /// Requires the real servers common to `a` and `b` to be present during `work` and for one poll after it.
     pub(crate) fn expect(&self, a: &Table, b: &Table, work: impl FnOnce()) {
-        *self.required.lock().expect("no panic") = common(a, b);
+        *self.required.lock().expect("the lock is not poisoned") = common(a, b);
         self.poll();
         work();
         self.poll();
-        self.required.lock().expect("no panic").clear();
+        self.required.lock().expect("the lock is not poisoned").clear();
         self.poll();
     }
 
@@ -79,7 +79,7 @@ impl Watch {
 
     /// Returns and clears the list of real servers that were found missing.
     pub(crate) fn missed(&self) -> Vec<String> {
-        std::mem::take(&mut *self.missed.lock().expect("no panic"))
+        std::mem::take(&mut *self.missed.lock().expect("the lock is not poisoned"))
     }
 }
 

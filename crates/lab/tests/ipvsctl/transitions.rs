@@ -26,13 +26,13 @@ fn apply_converges_between_random_tables() {
         let ops = diff(&now, &want, &Scope::Everything);
         assert_common_servers_stay(&now, &want, &ops);
         let rules = rules(&want);
-        let answer = host.input("ipvsctl apply --prune --allow-empty -", &rules);
-        assert_eq!(answer.status, 0, "round {round}: {answer}\n{rules}");
+        let output = host.input("ipvsctl apply --prune --allow-empty -", &rules);
+        assert_eq!(output.status, 0, "round {round}: {output}\n{rules}");
         let saved = host.ok("ipvsctl -Sn");
         let read = host.input("ipvsctl diff --prune --allow-empty -", &saved);
         assert_eq!((read.status, read.stdout.as_str()), (0, ""), "round {round}: {read}");
-        let answer = host.input("ipvsctl diff --prune --allow-empty -", &rules);
-        assert_eq!((answer.status, answer.stdout.as_str()), (0, ""), "round {round}: {answer}");
+        let output = host.input("ipvsctl diff --prune --allow-empty -", &rules);
+        assert_eq!((output.status, output.stdout.as_str()), (0, ""), "round {round}: {output}");
         now = want;
     }
 }
@@ -52,11 +52,11 @@ fn apply_never_drops_a_common_server() {
             watch.expect(&tables[0], &tables[0], || {
                 assert_eq!(host.input("ipvsctl apply -", &rules(&tables[0])).status, 0);
             });
-            assert!(!watch.missed().is_empty(), "the poller missed that the table was empty");
+            assert!(!watch.missed().is_empty(), "the poller detects the initially empty table");
             for pair in tables.windows(2) {
                 watch.expect(&pair[0], &pair[1], || {
-                    let answer = host.input("ipvsctl apply --prune --allow-empty -", &rules(&pair[1]));
-                    assert_eq!(answer.status, 0, "{answer}");
+                    let output = host.input("ipvsctl apply --prune --allow-empty -", &rules(&pair[1]));
+                    assert_eq!(output.status, 0, "{output}");
                 });
                 assert_eq!(watch.missed(), Vec::<String>::new());
             }
@@ -91,16 +91,16 @@ fn table_load_never_misroutes_hashed_clients() {
     };
     let clients = || [80, 81].into_iter().flat_map(|port| (1..=20).map(move |client| (port, client)));
     let expected_servers: Vec<_> =
-        clients().map(|(port, client)| server_for(port, client).expect("an answer")).collect();
+        clients().map(|(port, client)| server_for(port, client).expect("a response")).collect();
     let checksum = director.ok("ipvsctl hash-check");
     let (mut refused, mut served) = (0, 0);
     let mut poll_table = || {
-        for ((port, client), expected_servers) in clients().zip(&expected_servers) {
+        for ((port, client), expected) in clients().zip(&expected_servers) {
             match server_for(port, client) {
                 None => refused += 1,
-                Some(server) if server == *expected_servers => served += 1,
+                Some(server) if server == *expected => served += 1,
                 Some(other) => {
-                    panic!("port {port}: client {client} of {expected_servers} was routed to {other}")
+                    panic!("port {port}: client {client} was routed to {other} instead of {expected}")
                 }
             }
         }
@@ -131,7 +131,7 @@ fn rules(table: &Table) -> String {
 fn assert_common_servers_stay(now: &Table, want: &Table, ops: &[Op]) {
     let mut at = now.clone();
     for op in ops {
-        assert!(step(&mut at, op), "{op} does not fit");
+        assert!(step(&mut at, op), "{op} cannot be applied to the table");
         for (key, entry) in &want.services {
             let Some(old) = now.services.get(key) else { continue };
             for server in entry.servers.keys().filter(|s| old.servers.contains_key(s)) {

@@ -66,19 +66,19 @@ const ATTEMPTS: u32 = 3;
 
 fn tables(host: &Host, file: &Path) -> Tables {
     for attempt in 1..=ATTEMPTS {
-        let answer = answer(host, file, attempt);
+        let output = run_script(host, file, attempt);
         let part = |name: &str| {
-            let after = answer.stdout.split(&format!("== {name}\n")).nth(1).unwrap_or_default();
+            let after = output.stdout.split(&format!("== {name}\n")).nth(1).unwrap_or_default();
             after.split("== ").next().unwrap_or_default().to_owned()
         };
         let log = part("log");
-        if answer.status == 0 && log.contains("Activating BFD healthchecker") {
+        if output.status == 0 && log.contains("Activating BFD healthchecker") {
             return Tables { ours: part("ours"), theirs: part("theirs"), log };
         }
         // Only keepalived is retried, never ipvsctl.
         assert!(
-            answer.stdout.contains("== keepalived\n") && attempt < ATTEMPTS,
-            "{}: {answer}",
+            output.stdout.contains("== keepalived\n") && attempt < ATTEMPTS,
+            "{}: {output}",
             file.display()
         );
     }
@@ -86,14 +86,15 @@ fn tables(host: &Host, file: &Path) -> Tables {
 }
 
 /// Runs [`SCRIPT`] on a file. The timeout is 25 s and quadruples with each attempt.
-fn answer(host: &Host, file: &Path, attempt: u32) -> Output {
+fn run_script(host: &Host, file: &Path, attempt: u32) -> Output {
     let path = file.to_str().unwrap();
     let run = format!("/run/{}.{attempt}", corpus::name(file));
     let limits = std::fs::read(file).unwrap().windows(9).any(|w| w == b"threshold");
     let limits = if limits { "ipvsadm -Ln --thresholds" } else { "" };
     let seconds = 25 * 4_u32.pow(attempt - 1);
-    let own = format!("timeout -s KILL {seconds} unshare --net --pid --fork --mount-proc --kill-child sh -c");
-    let line: Vec<&str> = own.split(' ').chain([SCRIPT, path, &run, limits]).collect();
+    let wrapper =
+        format!("timeout -s KILL {seconds} unshare --net --pid --fork --mount-proc --kill-child sh -c");
+    let line: Vec<&str> = wrapper.split(' ').chain([SCRIPT, path, &run, limits]).collect();
     host.run_for(&line, (seconds + 30) * SECONDS)
 }
 
@@ -101,14 +102,18 @@ fn answer(host: &Host, file: &Path, attempt: u32) -> Output {
 fn difference(host: &Host, file: &Path) -> Option<String> {
     let t = tables(host, file);
     let name = corpus::name(file);
-    assert!(!t.log.contains("Removing service"), "{name}: a check was faster than the test:\n{}", t.log);
+    assert!(
+        !t.log.contains("Removing service"),
+        "{name}: a health check removed a server too early:\n{}",
+        t.log
+    );
     let sorted = |text: &str| {
         let mut lines: Vec<String> = text.lines().map(str::to_owned).collect();
         lines.sort_unstable();
         lines
     };
     let same = sorted(&t.ours) == sorted(&t.theirs);
-    (!same).then(|| format!("{name}: keepalived makes\n{}\nipvsctl makes\n{}\n{}", t.theirs, t.ours, t.log))
+    (!same).then(|| format!("{name}: keepalived builds\n{}\nipvsctl builds\n{}\n{}", t.theirs, t.ours, t.log))
 }
 
 /// Describes all unexpected differences, and all known differences that no longer occur.
@@ -121,7 +126,10 @@ fn differences(host: &Host, files: &[PathBuf]) -> String {
         while let Some(file) = next() {
             let known = KNOWN_DIFFERENCES.iter().any(|(name, _)| *name == corpus::name(file));
             found += &match difference(host, file) {
-                None if known => format!("{}: listed as different, and equal\n", corpus::name(file)),
+                None if known => format!(
+                    "{}: listed as a known difference, but the tables are equal\n",
+                    corpus::name(file)
+                ),
                 Some(text) if !known => text,
                 _ => String::new(),
             };

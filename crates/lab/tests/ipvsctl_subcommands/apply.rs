@@ -46,7 +46,9 @@ fn interrupted_apply_reports_progress_and_rolls_back() {
     director.write("/run/many.rules", &many_rules());
     for (signal, rollback) in [(Signal::SIGINT, " --rollback"), (Signal::SIGTERM, "")] {
         let apply = director.spawn(&format!("ipvsctl apply{rollback} /run/many.rules"));
-        wait(20 * SECONDS, "the first service", || director.run("ipvsadm -Ln -t 10.9.0.1:80").status == 0);
+        wait(20 * SECONDS, "the first service is added", || {
+            director.run("ipvsadm -Ln -t 10.9.0.1:80").status == 0
+        });
         apply.signal(signal);
         assert_eq!(apply.wait_for_exit(60 * SECONDS), 1);
         let last = if rollback.is_empty() {
@@ -62,7 +64,7 @@ fn interrupted_apply_reports_progress_and_rolls_back() {
             assert_eq!(
                 director.ok("ipvsadm -Sn").lines().count(),
                 done + 1,
-                "what was done, and nothing else"
+                "the table contains exactly the completed changes"
             );
         } else {
             assert_eq!(director.ok("ipvsadm -Sn"), before);
@@ -75,7 +77,9 @@ fn interrupted_restore_leaves_no_service_without_scheduler() {
     let director = Lab::new().host("d100", &["192.168.15.100/21"]);
     director.write("/run/many.rules", &many_rules().replace("-s rr", "-s mh"));
     let restore = director.spawn(&["sh", "-c", "exec ipvsctl -R </run/many.rules"]);
-    wait(20 * SECONDS, "the first service", || director.run("ipvsadm -Ln -t 10.9.0.1:80").status == 0);
+    wait(20 * SECONDS, "the first service is added", || {
+        director.run("ipvsadm -Ln -t 10.9.0.1:80").status == 0
+    });
     restore.signal(Signal::SIGTERM);
     restore.wait_for_exit(60 * SECONDS);
     let saved = director.ok("ipvsadm -Sn");

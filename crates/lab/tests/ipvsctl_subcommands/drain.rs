@@ -12,7 +12,11 @@ fn drain_removes_server_after_last_connection() {
     drain.wait_for_line("1 left: 1 active, 0 inactive, 0 persistent", 10 * SECONDS);
     assert!(cluster.rule("192.168.15.102").ends_with("-w 0"));
     for _ in 0..4 {
-        assert_eq!(cluster.client.ok(&format!("lab get {VIP}:80")), "r103\n", "no new connections");
+        assert_eq!(
+            cluster.client.ok(&format!("lab get {VIP}:80")),
+            "r103\n",
+            "the draining server gets no new connections"
+        );
     }
     assert!(drain.running(), "{}", drain.log());
     drop(clients);

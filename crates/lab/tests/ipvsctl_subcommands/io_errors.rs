@@ -29,9 +29,13 @@ fn oversized_line_is_rejected_early() {
     let director = &Lab::new().host("d", &["10.0.0.1/24"]);
     for command in ["ipvsctl -R", "ipvsctl apply -", "ipvsctl check -", "ipvsctl export -f rules -"] {
         let limited = format!("ulimit -v 200000; {{ echo '-A -f 1'; tr '\\0' x </dev/zero; }} | {command}");
-        let answer = director.run(&["bash", "-c", &limited]);
-        let printed = answer.stderr.clone() + &answer.stdout;
-        assert!(answer.status == 2 && printed.contains("line 2 has more than 1 MiB"), "{answer}");
+        let output = director.run(&["bash", "-c", &limited]);
+        let printed = output.stderr.clone() + &output.stdout;
+        assert!(output.status == 2 && printed.contains("line 2 has more than 1 MiB"), "{output}");
     }
-    assert_eq!(director.ok("ipvsctl -Sn"), "-A -f 1 -s wlc\n", "what -R has read is carried out");
+    assert_eq!(
+        director.ok("ipvsctl -Sn"),
+        "-A -f 1 -s wlc\n",
+        "-R applies the lines before the oversized one"
+    );
 }

@@ -51,13 +51,17 @@ fn top_restores_terminal_on_every_exit() {
             signal => director.ok(&format!("pkill -{signal} -x ipvsctl")),
         };
         top.wait_for_line("status 0", 10 * SECONDS);
-        wait(5 * SECONDS, "the terminal's settings", || {
+        wait(5 * SECONDS, "the terminal settings are restored", || {
             let (before, after) = (director.read("/run/before"), director.sh("cat /run/after").stdout);
             !after.is_empty() && before == after
         });
         let log = top.log();
-        let back = log.rfind("\x1b[?25h\x1b[?1049l").expect("the cursor and the screen come back");
-        assert!(back > log.rfind("\x1b[?1049h").expect("a screen of its own"), "{end}: {log:?}");
+        let restored_at =
+            log.rfind("\x1b[?25h\x1b[?1049l").expect("top restores the cursor and the main screen");
+        assert!(
+            restored_at > log.rfind("\x1b[?1049h").expect("top uses the alternate screen"),
+            "{end}: {log:?}"
+        );
         director.ok("rm /run/after");
         top.kill();
     }

@@ -34,7 +34,7 @@ fn settings_advice_matches_client_impact() {
     assert!(!counted());
     assert_eq!(advised().len(), 2);
     set("run_estimation", 1);
-    wait(10 * SECONDS, "the counters", counted);
+    wait(10 * SECONDS, "both connections are counted", counted);
     drop(clients);
 
     // The client of a removed server either hangs or is disconnected.

@@ -78,7 +78,7 @@ fn read_only_proc_is_reported_and_changes_nothing() {
     let up = host.run("rs-prep up 192.168.15.111");
     assert_eq!(up.status, 1, "{up}");
     assert!(up.stderr.contains("/proc/sys is mounted read-only"), "{up}");
-    assert_eq!(up.stderr.matches("Read-only file system").count(), 1, "each reason once: {up}");
+    assert_eq!(up.stderr.matches("Read-only file system").count(), 1, "each cause is reported once: {up}");
     assert!(!has_vip(&host));
     let fix = host.run("rs-prep check 192.168.15.111 --fix --json");
     assert_eq!(fix.status, 1, "{fix}");

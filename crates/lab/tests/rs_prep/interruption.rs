@@ -18,7 +18,7 @@ fn interrupt_at_various_times(signal: Signal) {
     let assert_no_leak = |host: &Host, when: &str| {
         assert!(
             !has_vip(host) || arp(host) == "1\n2\n",
-            "{when}: the VIP without the settings:\n{}",
+            "{when}: the VIP is configured without the ARP settings:\n{}",
             state(host)
         );
     };
@@ -31,11 +31,15 @@ fn interrupt_at_various_times(signal: Signal) {
             assert_no_leak(&host, &format!("{subcommand} ended by {signal} after {delay:?}"));
             if subcommand == "up" {
                 host.ok("rs-prep up 192.168.15.111");
-                assert_eq!(state(&host), prepared, "completed after {delay:?}");
+                assert_eq!(
+                    state(&host),
+                    prepared,
+                    "the next run completes a setup interrupted after {delay:?}"
+                );
             }
         }
         host.ok("rs-prep down 192.168.15.111");
-        assert_eq!(state(&host), before, "ended by {signal} after {delay:?}");
+        assert_eq!(state(&host), before, "the state is restored following {signal} after {delay:?}");
     }
 }
 

@@ -26,24 +26,28 @@ fn persisted_files_reproduce_state() {
         |key: &str| unit.lines().find_map(|line| line.strip_prefix(key)).unwrap_or_default().to_owned();
     host.ok(&command("ExecStart="));
     // Ignore the sysctls, because the per-interface values are redundant.
-    let held = |state: &str| {
+    let without_sysctls = |state: &str| {
         state.lines().filter(|line| !line.starts_with("/proc/")).map(str::to_owned).collect::<Vec<_>>()
     };
-    assert_eq!(held(&state(&host)), held(&prepared));
+    assert_eq!(without_sysctls(&state(&host)), without_sysctls(&prepared));
     host.ok(&command("ExecStop="));
     host.ok("sysctl -qw net.ipv4.conf.all.arp_ignore=0 net.ipv4.conf.all.arp_announce=0");
     assert_eq!(state(&host), before);
 
     let removed = host.ok("rs-prep unpersist");
-    assert_eq!(removed.lines().count(), 3, "the link of the unit too: {removed}");
+    assert_eq!(removed.lines().count(), 3, "the unit's symlink is also removed: {removed}");
     assert_eq!(host.ok("rs-prep unpersist"), "");
     host.write("/etc/sysctl.d/90-lvs-real-server.conf", "the admin's own\n");
     let refused = host.run("rs-prep persist 192.168.15.111 --format networkd --write");
     assert_eq!(refused.status, 1, "{refused}");
     assert!(refused.stderr.contains("not written by rs-prep"), "{refused}");
-    assert_eq!(host.run("ls /etc/systemd/network/90-lvs-real-server.network").status, 2, "all or nothing");
+    assert_eq!(
+        host.run("ls /etc/systemd/network/90-lvs-real-server.network").status,
+        2,
+        "no file is written"
+    );
     let refused = host.run("rs-prep persist --format networkd");
-    assert_eq!(refused.status, 2, "no VIP is here: {refused}");
+    assert_eq!(refused.status, 2, "persist fails without a VIP: {refused}");
 }
 
 #[test]
@@ -65,5 +69,9 @@ fn unpersist_continues_after_removal_error() {
     assert_eq!(unpersist.stdout, "removed: /etc/systemd/system/rs-prep.service\n");
     assert!(unpersist.stderr.contains("90-lvs-real-server.conf: kept, because the VIPs"), "{unpersist}");
     host.ok(&format!("umount {stuck}"));
-    assert_eq!(host.ok("rs-prep unpersist").lines().count(), 2, "the address, then the settings");
+    assert_eq!(
+        host.ok("rs-prep unpersist").lines().count(),
+        2,
+        "the address file and the sysctl file are removed"
+    );
 }

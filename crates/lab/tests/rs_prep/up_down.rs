@@ -83,5 +83,7 @@ fn vip_on_lo_accepts_direct_routing() {
     let _server = host.serve("lab server r102 7885");
     // Emulate direct routing: send to the VIP with the real server's MAC address.
     director.ok("ip neighbour replace 192.168.15.111 lladdr 02:00:c0:a8:0f:66 dev ens192");
-    wait(5 * SECONDS, "an answer", || director.run("lab get 192.168.15.111:7885").stdout == "r102\n");
+    wait(5 * SECONDS, "the real server responds on the VIP", || {
+        director.run("lab get 192.168.15.111:7885").stdout == "r102\n"
+    });
 }

@@ -35,7 +35,7 @@ fn vip_on_nic() {
 fn missing_vip_despite_passing_rip_check() {
     let pair = Pair::serving("7885");
     pair.server.ok("rs-prep down --all");
-    assert_eq!(pair.director.ok("lab get 192.168.15.102:7885"), "r102\n", "what a TCP check sees");
+    assert_eq!(pair.director.ok("lab get 192.168.15.102:7885"), "r102\n", "a TCP check of the RIP passes");
     pair.wait_for_probe_codes(&["vip-missing"]);
     let printed = pair.director.run(PROBE).stdout;
     assert!(printed.contains("RIP open, VIP silent: the VIP is missing there"), "{printed}");
@@ -97,15 +97,15 @@ fn vip_on_two_directors_or_none() {
     assert_eq!((codes(&client.run(probe)), codes(&one.run(probe))), (set(&[]), set(&[])));
     // With two interfaces on the LAN both answer ARP, until arp_filter is set.
     one.nic("ens224", &["192.168.15.200/21"]);
-    wait(10 * SECONDS, "both to answer", || codes(&client.run(probe)) == set(&["two-holders"]));
+    wait(10 * SECONDS, "both interfaces answer ARP", || codes(&client.run(probe)) == set(&["two-holders"]));
     one.ok("sysctl -qw net.ipv4.conf.all.arp_filter=1");
     assert_eq!(codes(&client.run(probe)), set(&[]));
     one.ok("ip link delete ens224");
     one.ok("sysctl -qw net.ipv4.conf.all.arp_filter=0");
     two.ok("ip address add 192.168.15.111/32 dev ens192");
     for host in [&client, &one, &two] {
-        let answer = host.run(probe);
-        assert_eq!((answer.status, codes(&answer)), (1, set(&["two-holders"])), "{answer}");
+        let output = host.run(probe);
+        assert_eq!((output.status, codes(&output)), (1, set(&["two-holders"])), "{output}");
     }
     let printed = one.run(&probe.replace("--json", "")).stdout;
     assert!(printed.contains("two directors hold the VIP: this one and"), "{printed}");

@@ -132,7 +132,7 @@ fn ipv6_vip_leaks_only_from_nic_or_proxy() {
 
     server.ok("rs-prep down --all");
     server.ok("ip address add 2001:db8::111/128 dev ens192 nodad");
-    wait(10 * SECONDS, "the leak", || probed() == set(&["leak"]));
+    wait(10 * SECONDS, "the probe reports the leak", || probed() == set(&["leak"]));
     assert_found_and_fixed(&server, "2001:db8::111", &["vip-on-nic"]);
     assert_eq!(probed(), set(&[]));
 

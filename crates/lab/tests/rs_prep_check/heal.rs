@@ -10,8 +10,12 @@ fn heal_fixes_arp_cache_only_from_vip_holder() {
     let client = pair.lab.host("c50", &["192.168.8.50/21"]);
     let cache = || client.ok("ip neighbour show 192.168.15.111");
     client.ok("ip neighbour replace 192.168.15.111 lladdr 02:00:c0:a8:0f:66 dev ens192 nud reachable");
-    assert_eq!(client.ok("lab get 192.168.15.111:7885"), "r102\n", "bypasses the director");
-    assert_eq!(pair.server.run("rs-prep heal 192.168.15.111 --dev ens192").status, 1, "not the holder");
+    assert_eq!(client.ok("lab get 192.168.15.111:7885"), "r102\n", "the request bypasses the director");
+    assert_eq!(
+        pair.server.run("rs-prep heal 192.168.15.111 --dev ens192").status,
+        1,
+        "heal fails on a host that does not hold the VIP"
+    );
     assert_eq!(pair.director.run(PROBE).status, 0, "probe neither detects nor fixes a stale cache");
     assert!(cache().contains("02:00:c0:a8:0f:66"));
     pair.director.ok("rs-prep heal 192.168.15.111 --dev ens192");

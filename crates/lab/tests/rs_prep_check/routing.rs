@@ -119,12 +119,16 @@ fn replies_via_director_are_martians() {
     }
     director.ok("ipvsctl -A -t 192.168.15.111:7885 -s rr");
     director.ok("ipvsctl -a -t 192.168.15.111:7885 -r 192.168.15.102:7885 -g");
-    assert_eq!(client.ok("lab get 192.168.15.111:7885"), "r102\n", "bypasses the director");
+    assert_eq!(client.ok("lab get 192.168.15.111:7885"), "r102\n", "the reply bypasses the director");
 
     server.ok("ip route replace default via 192.168.15.100");
     let before = martians(director);
     assert_eq!(client.run("lab get 192.168.15.111:7885").status, 1);
-    assert!(martians(director) > before, "dropped elsewhere: {}", director.ok("ip -s link show ens192"));
+    assert!(
+        martians(director) > before,
+        "the director drops the replies as martians: {}",
+        director.ok("ip -s link show ens192")
+    );
     let check = server.run("rs-prep check --director 192.168.15.100 --json");
     assert_eq!((check.status, codes(&check)), (1, set(&["gateway-director"])), "{check}");
     // Either of the two suggested fixes must work.

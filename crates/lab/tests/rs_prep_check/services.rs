@@ -16,7 +16,7 @@ fn service_bound_to_rip_only() {
     assert_eq!(
         (guessed.status, codes(&guessed)),
         (0, set(&["rip-only"])),
-        "a warning without the port: {guessed}"
+        "without -p the finding is only a warning: {guessed}"
     );
     drop(pair);
 
@@ -52,9 +52,9 @@ fn packets_loop_between_colocated_directors() {
     let sent = || counter(&client, "Tcp", "OutSegs") + counter(&client, "Tcp", "RetransSegs");
     // The master forwards two of four connections to the backup, which sends one of them back.
     let count_responses = || (0..4).filter(|_| client.run("lab get 192.168.15.111:7885").status == 0).count();
-    assert_eq!(count_responses(), 3, "one in four is lost");
+    assert_eq!(count_responses(), 3, "one of four connections is lost");
     for host in [&master, &backup] {
-        let what = format!("{} to have taken in more than the client's {}", host.name(), sent());
+        let what = format!("{} receives more packets than the {} that the client sent", host.name(), sent());
         wait(5 * SECONDS, &what, || ipvs_packets_in(host) > sent() + 5);
     }
 
@@ -65,8 +65,11 @@ fn packets_loop_between_colocated_directors() {
     let received = || counter(&master, "Ip", "InReceives");
     let (before, sent_before) = (received(), sent());
     assert_eq!(count_responses(), 4);
-    let taken = received() - before;
-    assert!(taken <= sent() - sent_before, "something came back: {taken}");
+    let new_packets = received() - before;
+    assert!(
+        new_packets <= sent() - sent_before,
+        "no packets loop back to the master: {new_packets} received"
+    );
 }
 
 /// An IPVS service without a usable real server intercepts connections before the local listener.
@@ -79,9 +82,9 @@ fn local_service_without_servers_refuses_clients() {
     let request_status = || client.run("lab get 192.168.15.111:7885").status;
     assert_eq!(request_status(), 0);
     backup.ok("ipvsctl -A -t 192.168.15.111:7885 -s rr");
-    assert_ne!(request_status(), 0, "no server at all");
+    assert_ne!(request_status(), 0, "a service without real servers refuses clients");
     backup.ok("ipvsctl -a -t 192.168.15.111:7885 -r 192.168.15.101:7885 -g -w 0");
-    assert_ne!(request_status(), 0, "a server without weight");
+    assert_ne!(request_status(), 0, "a service whose only server has weight 0 refuses clients");
     let check = backup.run("rs-prep check 192.168.15.111 -p 7885 --json");
     assert_eq!((check.status, codes(&check)), (1, set(&["own-table"])), "{check}");
     backup.ok("ipvsctl -e -t 192.168.15.111:7885 -r 192.168.15.101:7885 -g -w 1");

@@ -92,7 +92,7 @@ fn director_keeps_its_vip() {
          virtual_ipaddress {\n  192.168.15.111/32\n }\n}\n",
     );
     let daemon = host.spawn("vrrpd --config /etc/keepalived.conf");
-    lab::wait(20 * SECONDS, "the VIP", || addresses(&host).contains(VIP));
+    lab::wait(20 * SECONDS, "the host holds the VIP", || addresses(&host).contains(VIP));
     let before = addresses(&host);
     let fix = host.run("rs-prep check --fix 192.168.15.111");
     assert_eq!((fix.status, addresses(&host)), (1, before), "{fix}");

@@ -57,10 +57,10 @@ fn networkd_reproduces_up() {
     host.ok("mount -o bind,ro /sys /sys");
     host.ok("mount -o remount,bind,ro /sys");
     let networkd = host.spawn("/lib/systemd/systemd-networkd");
-    lab::wait(20 * SECONDS, "the VIPs of the file", || on_lo() == after_up);
+    lab::wait(20 * SECONDS, "networkd configures the persisted VIPs", || on_lo() == after_up);
     let check = host.run(&format!("rs-prep check {vips} --json"));
     assert_eq!(check.status, 0, "{check}");
     let dry = host.ok(&format!("rs-prep up {vips} --dry-run"));
-    assert!(!dry.contains("ip address"), "nothing but host routes is missing: {dry}");
+    assert!(!dry.contains("ip address"), "only host routes are missing: {dry}");
     networkd.kill();
 }

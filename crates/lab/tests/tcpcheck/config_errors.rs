@@ -37,7 +37,7 @@ fn invalid_block_is_skipped_and_its_service_kept() {
     let services = || lines().iter().filter(|l| l.starts_with("-A")).count();
     director.host.write(FILE, &(two_servers("") + &other));
     let watch = director.watch("");
-    wait(5 * SECONDS, "both with their servers", || lines().len() == 6);
+    wait(5 * SECONDS, "both services and their servers are in the table", || lines().len() == 6);
     watch.kill();
     let before = lines();
 
@@ -54,6 +54,6 @@ fn invalid_block_is_skipped_and_its_service_kept() {
 
     director.host.write(FILE, &two_servers(""));
     watch.signal(Signal::SIGHUP);
-    wait(5 * SECONDS, "one", || services() == 1);
+    wait(5 * SECONDS, "only one service remains", || services() == 1);
     assert_eq!(watch.stop(5 * SECONDS), 0);
 }

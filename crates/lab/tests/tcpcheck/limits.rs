@@ -36,27 +36,27 @@ fn blocked_log_and_low_fd_limit_stall_nothing() {
     let run = format!("mkfifo /run/deaf; exec 3<>/run/deaf; {fill} 2>/run/filled; ({command}) >&3 2>&1");
     let watch = host.spawn(&["sh", "-c", &run]);
     director.expect(&[1, 2]);
-    let full = || {
+    let assert_pipe_full = || {
         let more = host.run("dd if=/dev/zero of=/run/deaf bs=1 count=1 oflag=nonblock");
         assert!(more.stderr.contains("Resource temporarily unavailable"), "the log pipe is not full: {more}");
     };
-    full();
+    assert_pipe_full();
     b.kill();
     director.expect(&[1]);
     let notified = || host.run("cat /run/notes").stdout == "down\n";
-    wait(10 * SECONDS, "a script that prints before it does its work", notified);
+    wait(10 * SECONDS, "the notify script completes despite the blocked log", notified);
     let sampler = Sampler::start(host);
     for _ in 0..20 {
         host.ok("pkill -HUP -x tcpcheck");
     }
     wait(10 * SECONDS, "enough samples", || sampler.samples().len() > 20);
     for sample in sampler.samples() {
-        assert!(sample.contains("-r 10.0.0.1:80 -g -w 1"), "a live server was missing: {sample}");
-        assert!(!sample.contains("-r 10.0.0.2:80"), "a dead server came back: {sample}");
+        assert!(sample.contains("-r 10.0.0.1:80 -g -w 1"), "the healthy server stays in the table: {sample}");
+        assert!(!sample.contains("-r 10.0.0.2:80"), "the failed server stays removed: {sample}");
     }
     let _b = director.serve(1002);
     director.expect(&[1, 2]);
-    full();
+    assert_pipe_full();
     assert!(watch.running());
     let log = host.spawn("cat /run/deaf");
     log.wait_for_line("checks wait for a descriptor: at most 8 at once; raise LimitNOFILE", 10 * SECONDS);

@@ -49,10 +49,10 @@ fn systemd_and_fifo_are_notified() {
     pipe.wait_for_line_after(failed_at, "VS [10.0.0.100]:tcp:80 DOWN", 5 * SECONDS);
     let notified = "STATUS=1 of 2 real servers up, 1 virtual server, 1 without quorum";
     manager.wait_for_line_after(failed_at, notified, 5 * SECONDS);
-    let back = clock::now();
+    let recovered_at = clock::now();
     let _b = director.serve(1002);
-    pipe.wait_for_line_after(back, "VS [10.0.0.100]:tcp:80 UP", 10 * SECONDS);
-    manager.wait_for_line_after(back, "STATUS=2 of 2 real servers up, 1 virtual server", 5 * SECONDS);
+    pipe.wait_for_line_after(recovered_at, "VS [10.0.0.100]:tcp:80 UP", 10 * SECONDS);
+    manager.wait_for_line_after(recovered_at, "STATUS=2 of 2 real servers up, 1 virtual server", 5 * SECONDS);
     // The status is updated after a reload adds a service, although no server changed state.
     let more = text.clone() + &two_servers("").replace("10.0.0.100 80", "10.0.0.100 81");
     host.write(FILE, &more);

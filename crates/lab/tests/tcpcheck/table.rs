@@ -27,8 +27,8 @@ fn restart_and_sigkill_keep_healthy_servers() {
     watch.wait_for_line("taken anew", 5 * SECONDS);
     wait(10 * SECONDS, "enough samples", || sampler.samples().len() > 30);
     for sample in sampler.samples() {
-        assert!(sample.contains("-r 10.0.0.1:80 -g -w 1"), "a live server was missing: {sample}");
-        assert!(!sample.contains("-r 10.0.0.2:80"), "a dead server came back: {sample}");
+        assert!(sample.contains("-r 10.0.0.1:80 -g -w 1"), "the healthy server stays in the table: {sample}");
+        assert!(!sample.contains("-r 10.0.0.2:80"), "the failed server stays removed: {sample}");
     }
     let _b = director.serve(1002);
     director.expect(&[1, 2]);
@@ -56,7 +56,7 @@ fn resync_restores_own_services_and_keeps_foreign_ones() {
             .map(|line| format!("ipvsadm {line}"))
             .collect::<Vec<_>>()
             .join(" && "));
-        wait(5 * SECONDS, "both servers to come back", || {
+        wait(5 * SECONDS, "both servers to be restored", || {
             watch.log().matches("restored: -a").count() >= restored
         });
     }
@@ -96,9 +96,9 @@ fn restart_repairs_own_services_in_changed_table() {
 
     let sampler = Sampler::start(&director.host);
     let watch = director.watch("--clear-on-exit");
-    wait(10 * SECONDS, "its own services as they were, and the others", || lines() == want);
+    wait(10 * SECONDS, "the daemon's services are restored and foreign ones are kept", || lines() == want);
     for sample in sampler.samples() {
-        assert!(sample.contains("-r 10.0.0.2:80 -g -w 1"), "a live server was missing: {sample}");
+        assert!(sample.contains("-r 10.0.0.2:80 -g -w 1"), "the healthy server stays in the table: {sample}");
     }
     assert_eq!(watch.stop(5 * SECONDS), 0);
     let rest = lines();
@@ -115,14 +115,16 @@ fn unconfigured_service_is_removed_on_reload_and_restart() {
     director.host.write(FILE, &three);
     let watch = director.watch("");
     director.host.ok("ipvsadm -A -t 10.0.0.200:80 -s rr");
-    wait(5 * SECONDS, "all three", || director.table().matches("-A -t 10.0.0.100").count() == 3);
+    wait(5 * SECONDS, "all three services are in the table", || {
+        director.table().matches("-A -t 10.0.0.100").count() == 3
+    });
     director.host.write(FILE, &two);
     watch.signal(Signal::SIGHUP);
-    wait(5 * SECONDS, "two", || director.table().matches("-A -t 10.0.0.100").count() == 2);
+    wait(5 * SECONDS, "two services remain", || director.table().matches("-A -t 10.0.0.100").count() == 2);
     watch.kill();
     director.host.write(FILE, &two_servers(""));
     let watch = director.watch("--clear-on-exit");
-    wait(5 * SECONDS, "one", || director.table().matches("-A -t 10.0.0.100").count() == 1);
+    wait(5 * SECONDS, "one service remains", || director.table().matches("-A -t 10.0.0.100").count() == 1);
     assert_eq!(watch.stop(5 * SECONDS), 0);
     assert_eq!(director.table(), "-A -t 10.0.0.200:80 -s rr\n", "foreign services are kept");
 }

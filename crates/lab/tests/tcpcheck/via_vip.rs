@@ -32,7 +32,7 @@ fn detects_service_bound_to_rip_only() {
     });
     director.write(FILE, &port_80_service(vip));
     let serve = |host: &Host, at: &str| host.serve(&format!("lab server {} {at}", host.name()));
-    let (own_only, _second) = (serve(&first, "10.0.0.1:80"), serve(&second, "80"));
+    let (rip_only_server, _second) = (serve(&first, "10.0.0.1:80"), serve(&second, "80"));
     let mac = |host: &Host| host.ok("cat /sys/class/net/ens192/address").trim().to_owned();
     // The first server replies from another MAC address than ARP resolves, as a bond does. The second would forward
     // VIP traffic to the first.
@@ -54,7 +54,7 @@ fn detects_service_bound_to_rip_only() {
     let watch = director.spawn(&format!("{TCPCHECK} --events text"));
     watch.wait_for_line("watching", 5 * SECONDS);
     lab::pause(SECONDS * 2);
-    expect("both by their own addresses", &[1, 2]);
+    expect("both servers pass checks of their RIPs", &[1, 2]);
     assert!(!watch.log().contains("is down"), "{}", watch.log());
     assert_eq!(watch.stop(5 * SECONDS), 0);
 
@@ -67,24 +67,24 @@ fn detects_service_bound_to_rip_only() {
         without_capability.stderr.contains("CAP_NET_RAW") && without_capability.stderr.contains("--via vip"),
         "{without_capability}"
     );
-    expect("what was there before", &[1, 2]);
+    expect("the table is unchanged", &[1, 2]);
 
     let watch = director.spawn(&command);
     watch.wait_for_line("real server 10.0.0.1:80 is down: connection refused", 10 * SECONDS);
-    expect("only the server of the VIP", &[2]);
-    own_only.kill();
+    expect("only the server that listens on the VIP remains", &[2]);
+    rip_only_server.kill();
     let _wildcard_server = serve(&first, "80");
     expect("both serve the VIP", &[1, 2]);
     second.ok(&format!("rs-prep down {vip}"));
     watch.wait_for_line("real server 10.0.0.2:80 is down: timed out", 10 * SECONDS);
     expect("the VIP is missing on the second", &[1]);
     second.ok(&format!("rs-prep up {vip}"));
-    expect("both again", &[1, 2]);
+    expect("both servers are in the table again", &[1, 2]);
     second.unplug();
     expect("the second server is unplugged", &[1]);
     assert_eq!(watch.stop(5 * SECONDS), 0);
     // No half-open connection (SYN_RECV) remains. The server's socket may be of either family.
-    wait(5 * SECONDS, "the end of half-open connections", || {
+    wait(5 * SECONDS, "no half-open connection remains", || {
         !first.ok("cat /proc/net/tcp /proc/net/tcp6").contains(" 03 ")
     });
 }
@@ -99,7 +99,7 @@ fn ipv6_checks_do_not_use_vip_as_source() {
     let server = lab.host("r1", &[&format!("{rip}/64")]);
     server.ok(&format!("rs-prep up {vip}"));
     let _service = server.serve("lab server r1 80");
-    wait(5 * SECONDS, "the kernel's choice of the VIP", || {
+    wait(5 * SECONDS, "the kernel selects the VIP as the source address", || {
         director.ok(&format!("ip -6 route get {rip}")).contains(&format!("src {vip}"))
     });
     let text = port_80_service(vip).replace("10.0.0.1 80", "fd00::1 80").replace("10.0.0.2 80", "fd00::2 80");
@@ -180,30 +180,30 @@ fn scripts_are_validated_once_and_resolved_from_start_directory() {
     // A FIFO script that exits after each line is restarted for the next one.
     director.host.write("/run/here/reader", "#!/bin/sh\nhead -n 1 \"$1\" >>/run/read\n");
     director.host.ok("chmod 777 /run/here/note /run/here/reader");
-    let recorded_calls = "notify_down \"./note down\"\nnotify_up \"./note up\"\nTCP_CHECK {";
+    let notify_lines = "notify_down \"./note down\"\nnotify_up \"./note up\"\nTCP_CHECK {";
     let more = "MISC_CHECK {\nmisc_path /run/here/gone\n}\nTCP_CHECK {";
-    let text = two_servers("").replace("TCP_CHECK {", recorded_calls).replacen("TCP_CHECK {", more, 1);
+    let text = two_servers("").replace("TCP_CHECK {", notify_lines).replacen("TCP_CHECK {", more, 1);
     let pipe = "lvs_notify_fifo /run/changes\nlvs_notify_fifo_script ./reader";
     director.host.write(FILE, &format!("global_defs {{\nscript_user root\n{pipe}\n}}\n{text}"));
     let watch = director.host.spawn(&["sh", "-c", &format!("cd /run/here && exec {TCPCHECK}")]);
     watch.wait_for_line("watching", 5 * SECONDS);
     director.expect(&[1, 2]);
-    let recorded_calls = |want: &str| {
+    let wait_for_call = |want: &str| {
         wait(10 * SECONDS, want, || director.host.run("cat /run/notes").stdout.lines().last() == Some(want));
     };
     b.kill();
-    recorded_calls("down in /run/here");
+    wait_for_call("down in /run/here");
     let _b = director.serve(1002);
-    recorded_calls("up in /run/here");
-    wait(10 * SECONDS, "the reader, twice", || {
+    wait_for_call("up in /run/here");
+    wait(10 * SECONDS, "the FIFO script reads both events", || {
         let read = director.host.run("cat /run/read").stdout;
         read.contains("RS [10.0.0.2]:tcp:80 [10.0.0.100]:tcp:80 DOWN") && read.contains(":80 UP")
     });
     let log = watch.log();
     for program in ["note", "reader"] {
-        let open =
+        let is_writable_warning =
             |line: &&str| line.contains(&format!("/run/here/{program}")) && line.contains("by everyone");
-        assert_eq!(log.lines().filter(open).count(), 1, "{log}");
+        assert_eq!(log.lines().filter(is_writable_warning).count(), 1, "{log}");
     }
     let refused = "/run/here/gone: cannot be run: No such file or directory (os error 2): this health check is disabled \
                    and treats its server as up";

@@ -86,9 +86,9 @@ fn config(rows: &[Row]) -> String {
 
 /// Waits until both directors' tables match the rows at stage `moment`.
 #[track_caller]
-fn expect(pair: &Pair, when: &str, rows: &[Row], moment: usize) {
+fn expect(pair: &Pair, when: &str, rows: &[Row], stage: usize) {
     let names: Vec<_> = rows.iter().map(|r| format!("{} {}", r.flags, r.servers)).collect();
-    let want: Vec<_> = names.iter().zip(rows).map(|(name, r)| (name.as_str(), r.table[moment])).collect();
+    let want: Vec<_> = names.iter().zip(rows).map(|(name, r)| (name.as_str(), r.table[stage])).collect();
     pair.expect(when, &want);
 }
 
@@ -99,20 +99,20 @@ fn failure_options_match_keepalived() {
     let serve = |name: &str, port: u16| pair.backends.serve(&format!("lab server {name} {port}"));
 
     let (ours, peer) = pair.start();
-    expect(&pair, "both dead at the start", &rows, 0);
+    expect(&pair, "both down at the start", &rows, 0);
     let (a, b) = (serve("a", 1001), serve("b", 1002));
-    expect(&pair, "both alive", &rows, 1);
+    expect(&pair, "both up", &rows, 1);
     a.kill();
-    expect(&pair, "a dead", &rows, 2);
+    expect(&pair, "a down", &rows, 2);
     b.kill();
-    expect(&pair, "both dead", &rows, 3);
+    expect(&pair, "both down", &rows, 3);
     let _a = serve("a", 1001);
-    expect(&pair, "a back", &rows, 4);
+    expect(&pair, "a recovered", &rows, 4);
     let _b = serve("b", 1002);
-    expect(&pair, "both back", &rows, 5);
+    expect(&pair, "both recovered", &rows, 5);
 
     let reported = || (recorded_calls(&pair.ours), recorded_calls(&pair.peer));
-    wait(5 * SECONDS, "the same notifications", || {
+    wait(5 * SECONDS, "both daemons send the same notifications", || {
         let (ours, peer) = reported();
         ours == peer
     });
@@ -129,7 +129,7 @@ fn rs_init_notifies_reports_initial_state() {
         format!("virtual_server 10.0.0.100 80 {{\nlb_kind DR\nprotocol TCP\n{}{}}}\n", server(1), server(2));
     let pair = Pair::new(&format!("global_defs {{\nrs_init_notifies\n}}\n{service}"));
     let (ours, peer) = pair.start();
-    wait(10 * SECONDS, "the same notifications", || {
+    wait(10 * SECONDS, "both daemons send the same notifications", || {
         let (ours, peer) = (recorded_calls(&pair.ours), recorded_calls(&pair.peer));
         ours == peer && format!("{ours:?}").matches("up").count() == 2
     });
@@ -157,13 +157,13 @@ fn alpha_applies_until_first_result() {
     let (ours, peer) = pair.start();
     expect(&pair, "at the start", &rows, 0);
     lab::pause(2 * SECONDS);
-    expect(&pair, "while the first check is under way", &rows, 0);
+    expect(&pair, "while the first check is pending", &rows, 0);
     pair.backends.ok("tc qdisc del dev ens192 clsact");
-    expect(&pair, "the first success", &rows, 1);
+    expect(&pair, "after the first successful check", &rows, 1);
     for daemon in [&ours, &peer] {
         daemon.signal(Signal::SIGHUP);
     }
     ours.wait_for_line("taken anew", 5 * SECONDS);
-    expect(&pair, "a reload", &rows, 2);
+    expect(&pair, "after a reload", &rows, 2);
     assert_eq!((ours.stop(5 * SECONDS), peer.stop(10 * SECONDS)), (0, 0));
 }

@@ -31,45 +31,51 @@ fn http_cases() -> Vec<CheckCase> {
         plain("plain, 404", 1002, "path /", ""),
         tls("TLS, 200, expired certificate", 1003, "path /", "a"),
         tls("TLS, 503", 1004, "path /", ""),
-        tls("TLS, 503 wanted", 1004, "path /\nstatus_code 503", "a"),
+        tls("TLS, 503 expected", 1004, "path /\nstatus_code 503", "a"),
         tls("TLS request to a plain server", 1001, "path /", ""),
         plain("plain request to a TLS server", 1003, "path /", ""),
         tls("TLS, closed port", 1009, "path /", ""),
-        tls("TLS, its digest", 1003, digest, "a"),
-        tls("TLS, another digest", 1003, other, ""),
-        plain("503 with its digest", 1005, digest, ""),
-        plain("503 with its regex", 1005, "path /\nregex page", ""),
-        plain("503 wanted, with its regex", 1005, "path /\nregex page\nstatus_code 503", "a"),
-        plain("302 with its regex", 1006, "path /\nregex page", ""),
-        plain("404 that does not say it", 1002, "path /\nregex sorry\nregex_no_match", ""),
-        plain("its regex", 1001, "path /\nregex pag.", "a"),
-        plain("another regex", 1001, "path /\nregex Page", ""),
-        plain("another regex, caseless", 1001, "path /\nregex Page\nregex_options caseless", "a"),
-        plain("a regex that looks ahead", 1001, "path /\nregex \"pa(?=ge)\"", "a"),
-        plain("a regex that refers back", 1001, "path /\nregex \"(.)ag\\\\1\"", ""),
+        tls("TLS, matching digest", 1003, digest, "a"),
+        tls("TLS, wrong digest", 1003, other, ""),
+        plain("503 with matching digest", 1005, digest, ""),
+        plain("503 with matching regex", 1005, "path /\nregex page", ""),
+        plain("503 expected, with matching regex", 1005, "path /\nregex page\nstatus_code 503", "a"),
+        plain("302 with matching regex", 1006, "path /\nregex page", ""),
+        plain("404 with regex_no_match", 1002, "path /\nregex sorry\nregex_no_match", ""),
+        plain("matching regex", 1001, "path /\nregex pag.", "a"),
+        plain("regex differs in case", 1001, "path /\nregex Page", ""),
+        plain("regex differs in case, caseless", 1001, "path /\nregex Page\nregex_options caseless", "a"),
+        plain("regex with lookahead", 1001, "path /\nregex \"pa(?=ge)\"", "a"),
+        plain("regex with backreference", 1001, "path /\nregex \"(.)ag\\\\1\"", ""),
         plain("a folded header", 1010, "path /", "a"),
-        plain("a blank before the colon", 1011, "path /", "a"),
+        plain("a space before the colon", 1011, "path /", "a"),
         plain("300 headers", 1012, "path /", "a"),
         plain("odd bytes in a header", 1013, "path /", "a"),
-        plain("no header", 1014, "path /", "a"),
-        plain("two blanks before the status", 1015, "path /", ""),
+        plain("header line without a colon", 1014, "path /", "a"),
+        plain("two spaces before the status", 1015, "path /", ""),
         plain("truncated, 200", 1007, "path /\nstatus_code 200", "a"),
-        plain("cut, the digest of what comes", 1007, digest, "a"),
-        plain("cut, another digest", 1007, other, ""),
+        plain("truncated, digest of the received part", 1007, digest, "a"),
+        plain("truncated, wrong digest", 1007, other, ""),
         check_case("a failing second URL", get("HTTP_GET", 1001, &["path /", "path /\nstatus_code 404"]), ""),
         check_case("two slow pages", get("HTTP_GET", 1001, &["path /slow", "path /slow"]), "a"),
-        check_case("the host of its url", named(&format!("{host}\nvirtualhost www.example")), "a"),
-        check_case("the host of its server", format!("virtualhost www.example\n{}", named(host)), "a"),
+        check_case("virtualhost in url", named(&format!("{host}\nvirtualhost www.example")), "a"),
+        check_case("virtualhost in real_server", format!("virtualhost www.example\n{}", named(host)), "a"),
         CheckCase {
             service: "virtualhost www.example",
-            ..check_case("the host of its service", named(host), "a")
+            ..check_case("virtualhost in virtual_server", named(host), "a")
         },
-        check_case("no host", named(host), ""),
+        check_case("no virtualhost", named(host), ""),
         check_case("a connection", connect("connect_port 1001"), "a"),
         check_case("a connection to another address", connect("connect_port 1001\nconnect_ip 10.0.0.77"), ""),
         check_case("a connection to another port", connect("connect_port 1009"), ""),
-        CheckCase { service: "protocol UDP", ..check_case("UDP, alive", connect("connect_port 1001"), "a") },
-        CheckCase { service: "protocol UDP", ..check_case("UDP, dead", connect("connect_port 1009"), "") },
+        CheckCase {
+            service: "protocol UDP",
+            ..check_case("UDP, server up", connect("connect_port 1001"), "a")
+        },
+        CheckCase {
+            service: "protocol UDP",
+            ..check_case("UDP, server down", connect("connect_port 1009"), "")
+        },
         check_case(
             "one of two checks fails",
             connect("connect_port 1001") + "\n" + &connect("connect_port 1009"),
@@ -82,9 +88,9 @@ fn http_cases() -> Vec<CheckCase> {
 fn http_and_https_checks_match_keepalived() {
     let checks = http_cases();
     let pair = Pair::new(&services(&checks));
-    let serve = |port: u16, status: &str, manner: &str| {
+    let serve = |port: u16, status: &str, mode: &str| {
         let mut words = vec!["lab".to_owned(), "http".to_owned(), port.to_string(), status.to_owned()];
-        words.extend((!manner.is_empty()).then(|| manner.to_owned()));
+        words.extend((!mode.is_empty()).then(|| mode.to_owned()));
         pair.backends.serve(words.iter().map(String::as_str).collect::<Vec<_>>().as_slice())
     };
     let many = format!("200 OK{}", "\r\nX: a".repeat(300));
@@ -105,12 +111,12 @@ fn http_and_https_checks_match_keepalived() {
     let (ours, peer) = pair.start();
     expect_tables(&pair, "all servers up", &checks, &[]);
     healthy.kill();
-    let tls = ["TLS, 200, expired certificate", "TLS, its digest"];
-    expect_tables(&pair, "the TLS server dead", &checks, &tls.map(|name| (name, "")));
+    let tls = ["TLS, 200, expired certificate", "TLS, matching digest"];
+    expect_tables(&pair, "TLS server down", &checks, &tls.map(|name| (name, "")));
     let _healthy_server = serve(1003, "200 OK", "tls");
     // Wait until even the slowest check has run twice.
     lab::pause(6 * SECONDS);
-    expect_tables(&pair, "the TLS server back", &checks, &[]);
+    expect_tables(&pair, "TLS server recovered", &checks, &[]);
     assert_eq!(ours.stop(5 * SECONDS), 0);
     assert_eq!(peer.stop(10 * SECONDS), 0);
 }
@@ -120,13 +126,13 @@ fn http_and_https_checks_match_keepalived() {
 const HTTPS: [(&str, &str, &str); 7] = [
     ("an RSASSA-PSS key", "pss", ""),
     (
-        "CBC suites beside an RSA certificate",
+        "CBC suites with an RSA certificate",
         "rsa",
         "-no_tls1_3 -cipher ECDHE-RSA-AES256-SHA384:ECDHE-RSA-AES256-SHA",
     ),
     ("RSA key exchange", "rsa", "-no_tls1_3 -cipher AES128-SHA256"),
-    ("a certificate of P-521", "p521", ""),
-    ("a client certificate is demanded", "rsa", "-Verify 1"),
+    ("a P-521 certificate", "p521", ""),
+    ("a client certificate is required", "rsa", "-Verify 1"),
     ("TLS 1.0", "rsa", "-tls1 -cipher DEFAULT:@SECLEVEL=0"),
     ("a small key", "small", "-no_tls1_3 -cipher AES128-SHA:@SECLEVEL=0"),
 ];
@@ -159,7 +165,7 @@ fn legacy_and_unusual_tls_servers_pass() {
     };
     let _servers: Vec<_> = (1020..).zip(&HTTPS).map(serve).collect();
     let (ours, peer) = pair.start();
-    expect_tables(&pair, "all are served", &checks, &[]);
+    expect_tables(&pair, "all servers up", &checks, &[]);
     for (port, (name, ..)) in (1020..).zip(&HTTPS).skip(5) {
         let output = pair.ours.run(&format!("tcpcheck https://10.0.0.1:{port}"));
         assert_eq!(output.status, 0, "{name}: {output}");

@@ -33,35 +33,35 @@ fn manual_changes_last_until_server_fails() {
     let ours = start();
     let each = |show: &dyn Fn(&str) -> String| -> Vec<(String, String)> {
         let rows = MANUAL_CHANGES.iter().chain(&MANUAL_CHANGES);
-        rows.map(|(name, _, then)| ((*name).to_owned(), show(then))).collect()
+        rows.map(|(name, _, table)| ((*name).to_owned(), show(table))).collect()
     };
     let expect = |when: &str, rows: &[(String, String)]| {
-        let rows: Vec<_> = rows.iter().map(|(name, then)| (name.as_str(), then.as_str())).collect();
+        let rows: Vec<_> = rows.iter().map(|(name, table)| (name.as_str(), table.as_str())).collect();
         pair.expect(when, &rows);
     };
-    expect("both alive", &each(&|_| "a b".to_owned()));
+    expect("both up", &each(&|_| "a b".to_owned()));
     for (n, (_, line, _)) in MANUAL_CHANGES.iter().chain(&MANUAL_CHANGES).enumerate() {
         let line = line.replace("PLACE", &format!("-t 10.0.0.100:{}", 8000 + n));
         pair.peer.ok(&format!("ipvsadm {line}"));
         pair.ours.ok(&format!("{} {line}", if n < MANUAL_CHANGES.len() { "ipvsctl" } else { "ipvsadm" }));
     }
-    let changed = |then: &str| then.to_owned();
-    let known = || pair.ours.run("tcpcheck status").stdout.matches("by hand: ").count();
-    wait(10 * SECONDS, "tcpcheck to detect all manual changes", || known() == services);
-    expect("changed by hand", &each(&changed));
+    let changed = |table: &str| table.to_owned();
+    let detected_changes = || pair.ours.run("tcpcheck status").stdout.matches("by hand: ").count();
+    wait(10 * SECONDS, "tcpcheck to detect all manual changes", || detected_changes() == services);
+    expect("after the manual changes", &each(&changed));
     ours.kill();
     let ours = start();
     ours.wait_for_line("watching", 10 * SECONDS);
     pair.write(&file("weight 3"));
     ours.signal(Signal::SIGHUP);
     pair.peer.sh("kill -HUP $(cat /run/k.pid)");
-    expect("a restart of tcpcheck, and a reload", &each(&|then| then.replace('b', "b=3")));
-    assert_eq!(known(), services);
+    expect("after a tcpcheck restart and a reload", &each(&|table| table.replace('b', "b=3")));
+    assert_eq!(detected_changes(), services);
 
     first.kill();
-    expect("a dead", &each(&|then| if then.ends_with('s') { "b=3 s" } else { "b=3" }.to_owned()));
+    expect("a down", &each(&|table| if table.ends_with('s') { "b=3 s" } else { "b=3" }.to_owned()));
     let _first = pair.backends.serve("lab server a 1001");
-    expect("a back", &each(&|then| if then.ends_with('s') { "a b=3 s" } else { "a b=3" }.to_owned()));
+    expect("a recovered", &each(&|table| if table.ends_with('s') { "a b=3 s" } else { "a b=3" }.to_owned()));
 }
 
 #[test]
@@ -85,7 +85,9 @@ fn manual_change_hint_is_printed_only_on_terminals() {
     ] {
         assert!(terminal_output(line).contains(part), "{line}: {}", terminal_output(line));
     }
-    wait(10 * SECONDS, "the service", || pair.ours.ok("ipvsctl -Sn").contains("-r 10.0.0.1:8000 -g -w 0"));
+    wait(10 * SECONDS, "the service is restored", || {
+        pair.ours.ok("ipvsctl -Sn").contains("-r 10.0.0.1:8000 -g -w 0")
+    });
     pair.ours.sh("ln -s $(command -v ipvsctl) /run/ipvsadm");
     assert_eq!(
         terminal_output("/run/ipvsadm -e -t 10.0.0.100:8000 -r 10.0.0.1 -w 1"),
@@ -99,7 +101,7 @@ fn manual_change_hint_is_printed_only_on_terminals() {
     // `-R` notifies the daemon as single commands do, so its `-C` is not mistaken for manual removal of real servers.
     let rules = "-C\n-A -t 10.0.0.100:8000 -s rr\n-a -t 10.0.0.100:8000 -r 10.0.0.1 -g -w 1\n";
     assert_eq!(pair.ours.input("ipvsctl -R", rules).status, 0);
-    wait(10 * SECONDS, "the other server", || {
+    wait(10 * SECONDS, "the second server is restored", || {
         pair.ours.ok("ipvsctl -Sn").contains("-r 10.0.0.2:8000 -g -w 1")
     });
     assert_eq!(pair.ours.input("ipvsctl -R", "-e -t 10.0.0.100:8000 -r 10.0.0.2 -g -w 0\n").status, 0);

@@ -30,7 +30,7 @@ fn ha_suspend_pauses_checks_without_vip() {
     expect("servers down again, VIP absent", "a", "");
     // Wait for two more check intervals.
     pause(2 * SECONDS);
-    expect("and a while later", "a", "");
+    expect("two check intervals later", "a", "");
     address("add");
     expect("VIP present again", "", "");
     assert_eq!((ours.stop(5 * SECONDS), peer.stop(10 * SECONDS)), (0, 0));

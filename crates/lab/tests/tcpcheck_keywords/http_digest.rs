@@ -21,7 +21,7 @@ fn chunked_page_matches_genhash_digest() {
     let _page = pair.backends.serve(&["lab", "http", "1001", "200 OK", "chunked"]);
     assert_eq!(pair.peer.ok("genhash -P 1.1 -s 10.0.0.1 -p 1001 -u /").trim(), digests[0]);
     let (ours, peer) = pair.start();
-    let want = |page| [("raw body", "a"), ("the page", page), ("neither", "")];
+    let want = |page| [("raw body", "a"), ("decoded page", page), ("neither", "")];
     expect("keepalived", &pair.peer, "", &want(""));
     expect("tcpcheck", &pair.ours, "", &want("a"));
     // Wait for the second round of checks.

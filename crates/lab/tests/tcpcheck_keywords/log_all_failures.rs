@@ -30,10 +30,10 @@ fn log_all_failures_logs_each_attempt() {
         peer.wait_for_line("Startup complete", 20 * SECONDS);
         wait_for_first_pass(&pair, &peer, rows.len());
         page.kill();
-        pair.expect("dead", &all(""));
+        pair.expect("server down", &all(""));
         pause(2 * SECONDS);
         let _page = pair.backends.serve(&["lab", "http", "1001", "200 OK"]);
-        pair.expect("back", &all("a"));
+        pair.expect("server recovered", &all("a"));
         for (port, (kind, _), option, logged) in &rows {
             let theirs = peer.log().lines().filter(|l| is_failure(l, *port)).count();
             assert_eq!(theirs, *logged, "keepalived: {global}: {kind} {option}: {}", peer.log());

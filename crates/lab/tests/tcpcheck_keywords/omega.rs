@@ -21,7 +21,7 @@ const SHUTDOWN_CASES: [(&str, [u16; 2], &str, &str, &str); 9] = [
     ("omega\nalpha", [1009, 1009], "", "", "quorum down"),
 ];
 
-fn stops() -> String {
+fn shutdown_config() -> String {
     let service_block = |(n, (lines, ports, more, _, _)): (usize, &(&str, [u16; 2], &str, &str, &str))| {
         let port = 8000 + n;
         let notification = |what: &str, up: bool| {
@@ -40,19 +40,19 @@ fn stops() -> String {
 
 #[test]
 fn omega_notifies_on_shutdown() {
-    let pair = Pair::new(&format!("global_defs {{\nscript_user root\n}}\n{}", stops()));
+    let pair = Pair::new(&format!("global_defs {{\nscript_user root\n}}\n{}", shutdown_config()));
     let _servers = pair.backends.serve(&["lab", "server", "farm", "1001"]);
     let peer = pair.peer.spawn(KEEPALIVED);
     let ours = pair.ours.spawn(&format!("{TCPCHECK} --clear-on-exit"));
     let shown: Vec<_> = SHUTDOWN_CASES.iter().map(|(lines, _, _, shown, _)| (*lines, *shown)).collect();
-    pair.expect("all known", &shown);
+    pair.expect("after the first checks", &shown);
     pause(SECONDS);
     pair.each().iter().for_each(|(_, host)| clear_script_calls(host));
     assert_eq!((ours.stop(5 * SECONDS), peer.stop(10 * SECONDS)), (0, 0));
     let mut want: Vec<_> = (0..)
         .zip(&SHUTDOWN_CASES)
-        .flat_map(|(n, stop)| {
-            stop.4
+        .flat_map(|(n, case)| {
+            case.4
                 .split(", ")
                 .filter(|t| !t.is_empty())
                 .map(move |notification| format!("{n} {notification}"))
@@ -69,7 +69,7 @@ fn omega_notifies_on_shutdown() {
     }
     // Unlike keepalived, tcpcheck by default leaves the table in place on exit, so it sends no down notifications.
     let ours = pair.ours.spawn(TCPCHECK);
-    expect("tcpcheck", &pair.ours, "all known", &shown);
+    expect("tcpcheck", &pair.ours, "after the first checks", &shown);
     pause(SECONDS);
     clear_script_calls(&pair.ours);
     assert_eq!(ours.stop(5 * SECONDS), 0);

@@ -12,7 +12,7 @@ fn deleted_runtime_files_are_recreated() {
     director.host.ok("tcpcheck drain 10.0.0.1:80");
     director.host.sh("ls /run/lvs >/run/before; rm -rf /run/lvs");
     let files = || director.host.sh("ls /run/lvs").stdout;
-    wait(5 * SECONDS, "all files", || files() == director.host.read("/run/before"));
+    wait(5 * SECONDS, "all runtime files are recreated", || files() == director.host.read("/run/before"));
     director.host.ok("tcpcheck status");
     let second = director.host.run(TCPCHECK);
     assert!(second.status == 1 && second.stderr.contains(" keeps "), "{second}");

@@ -11,7 +11,7 @@ fn drain_file_may_be_missing_or_partly_invalid() {
     let director = Director::new(&service(80, ""));
     let watch = director.watch("--drain-file /run/drained");
     assert_logged(&watch, &["/run/drained: no such file: no server is drained"]);
-    wait(5 * SECONDS, "the service", || has_weight(&director, "10.0.0.1:80", 1));
+    wait(5 * SECONDS, "the service is in the table", || has_weight(&director, "10.0.0.1:80", 1));
     director.host.write("/run/drained", "web1\n10.0.0.1:80\n10.0.0.7\n");
     director.reload(&watch, &service(80, ""), "taken anew");
     assert_logged(
@@ -37,7 +37,7 @@ fn drain_is_refused_if_state_cannot_be_saved() {
     director.host.ok("mkdir -p /run/lvs");
     director.host.ok("mount -t tmpfs -o size=64k tmpfs /run/lvs");
     let watch = director.watch("");
-    wait(5 * SECONDS, "the service", || has_weight(&director, "10.0.0.1:80", 1));
+    wait(5 * SECONDS, "the service is in the table", || has_weight(&director, "10.0.0.1:80", 1));
     director.host.ok("tcpcheck drain 10.0.0.2:80");
     director.host.sh("cat /dev/zero >/run/lvs/full");
     for (subcommand, server, weight) in [("drain", "10.0.0.1:80", 1), ("resume", "10.0.0.2:80", 0)] {
@@ -61,7 +61,7 @@ fn drain_is_refused_if_state_cannot_be_saved() {
 fn drain_now_removes_server_until_resume() {
     let director = Director::new(&service(80, "persistence_timeout 600"));
     let watch = director.watch("");
-    wait(5 * SECONDS, "the service", || has_weight(&director, "10.0.0.1:80", 1));
+    wait(5 * SECONDS, "the service is in the table", || has_weight(&director, "10.0.0.1:80", 1));
     director.host.ok("tcpcheck drain 10.0.0.1:80 --now");
     // Persistence keeps clients on a server while it is in the table, whatever its weight.
     let is_removed = || lines(&director) == 2 && has_weight(&director, "10.0.0.2:80", 1);
@@ -92,7 +92,7 @@ fn drain_wait_ends_with_last_connection() {
     director.wait_for_vip(20 * SECONDS);
     // Server .103 does not exist. It counts as up until its first check fails.
     let in_table = |server| director.has_server(&format!("192.168.15.{server}:7885"));
-    wait(20 * SECONDS, "one real server alone", || in_table(102) && !in_table(103));
+    wait(20 * SECONDS, "only server .102 is in the table", || in_table(102) && !in_table(103));
     let held = example.client.spawn("lab echo-client 192.168.15.111:7885");
     held.wait_for_line("r102", 5 * SECONDS);
     // Expire closed connections quickly.

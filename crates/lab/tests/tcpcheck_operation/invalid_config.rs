@@ -10,7 +10,7 @@ use crate::{assert_logged, lines, service};
 fn empty_config_removes_nothing() {
     let director = Director::new(&service(80, ""));
     let watch = director.watch("");
-    wait(5 * SECONDS, "the service", || lines(&director) == 3);
+    wait(5 * SECONDS, "the service is in the table", || lines(&director) == 3);
     let before = director.table();
     director.reload(&watch, "", "the old configuration stays active");
     assert_logged(&watch, &["nothing in this file is recognised"]);
@@ -27,7 +27,7 @@ fn empty_config_removes_nothing() {
 fn invalid_port_does_not_become_wildcard() {
     let director = Director::new(&(service(80, "") + &service(81, "")));
     let watch = director.watch("");
-    wait(5 * SECONDS, "both services", || lines(&director) == 6);
+    wait(5 * SECONDS, "both services are in the table", || lines(&director) == 6);
     let before = director.table();
     watch.kill();
     director.host.write(FILE, &(service(80, "") + &service(80000, "")));
@@ -56,11 +56,11 @@ fn skipped_services_and_servers_match_keepalived() {
     ];
     let expect = |who: &str| wait(15 * SECONDS, who, || director.table().lines().eq(want));
     let keepalived = director.host.spawn(KEEPALIVED);
-    expect("keepalived's table");
+    expect("keepalived builds the expected table");
     keepalived.stop(10 * SECONDS);
     director.host.ok("ipvsadm -C");
     let _watch = director.watch("");
-    expect("the same table");
+    expect("tcpcheck builds the same table");
 }
 
 /// `check`, `watch --explain` and the daemon report an unusable health check with the same message.
@@ -86,7 +86,7 @@ fn unusable_checks_are_reported_consistently() {
     assert_eq!(explain.status, 1, "{explain}");
     assert!(explain.stdout.contains("connects to 10.0.0.1:80"), "{explain}");
     assert!(explain.stdout.contains("FAILED: connection refused\n"), "{explain}");
-    assert!(!explain.stdout.contains("browser"), "nothing was asked: {explain}");
+    assert!(!explain.stdout.contains("browser"), "no HTTP request was sent: {explain}");
     let explain = director.host.run("tcpcheck explain --json 10.0.0.1:80");
     let report: serde_json::Value = serde_json::from_str(&explain.stdout).expect("JSON");
     assert_eq!((explain.status, &report["passed"]), (1, &false.into()), "{explain}");

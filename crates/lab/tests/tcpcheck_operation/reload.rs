@@ -9,7 +9,7 @@ use crate::{assert_logged, has_weight, lines, service};
 fn reload_logs_problems_and_changes() {
     let director = Director::new(&(service(80, "") + &service(81, "")));
     let watch = director.watch("");
-    wait(5 * SECONDS, "both services", || lines(&director) == 6);
+    wait(5 * SECONDS, "both services are in the table", || lines(&director) == 6);
     let other = service(80, "").replacen("weight 1", "weight 5", 1) + &service(82, "lb_algo nonsense");
     director.reload(&watch, &other, "taken anew");
     assert_logged(
@@ -25,7 +25,7 @@ fn reload_logs_problems_and_changes() {
     watch.kill();
     director.host.write(FILE, &service(80, ""));
     let watch = director.watch("");
-    wait(5 * SECONDS, "one service", || lines(&director) == 3);
+    wait(5 * SECONDS, "only one service remains", || lines(&director) == 3);
     assert_logged(&watch, &["-t 10.0.0.100:82: no longer in the file, removed"]);
 }
 

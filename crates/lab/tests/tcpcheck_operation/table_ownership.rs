@@ -20,17 +20,19 @@ fn watch_without_ipvs_runs_no_notify_scripts() {
     lab::pause(SECONDS / 2);
     assert!(!exists("/run/noted") && !exists("/run/changes"), "{}", observer.log());
     let _watch = director.watch("");
-    wait(5 * SECONDS, "the script of the director", || exists("/run/noted") && exists("/run/changes"));
+    wait(5 * SECONDS, "the daemon with --ipvs runs the script and creates the FIFO", || {
+        exists("/run/noted") && exists("/run/changes")
+    });
 }
 
 #[test]
 fn competing_table_manager_is_reported() {
     let director = Director::new(&service(80, ""));
     let watch = director.watch("--resync 1s");
-    wait(5 * SECONDS, "the service", || has_weight(&director, "10.0.0.1:80", 1));
+    wait(5 * SECONDS, "the service is in the table", || has_weight(&director, "10.0.0.1:80", 1));
     director.host.ok("cp /bin/sleep /run/ldirectord");
     let _other = director.host.spawn("/run/ldirectord 60");
     director.host.ok("ipvsadm -d -t 10.0.0.100:80 -r 10.0.0.1:80");
     watch.wait_for_line("warning: ldirectord (process ", 10 * SECONDS);
-    wait(5 * SECONDS, "the server again", || has_weight(&director, "10.0.0.1:80", 1));
+    wait(5 * SECONDS, "the server is restored", || has_weight(&director, "10.0.0.1:80", 1));
 }
