@@ -9,6 +9,7 @@ mod resync;
 mod startup_errors;
 mod sync_daemons;
 mod vlan;
+mod vrf;
 
 use lab::Host;
 use lab::fixtures::example_cluster::{Director, ExampleCluster, Side};

@@ -1,7 +1,7 @@
 //! Unicast source and TTL validation: a higher-priority router sends advertisements that the other must accept or
 //! reject.
 
-use lab::fixtures::vrrp_routers::{Program, VRRPD, file, holds, routers};
+use lab::fixtures::vrrp_routers::Program;
 use lab::{Host, Lab, SECONDS, wait};
 
 use super::capture;
@@ -107,24 +107,4 @@ fn run_cases(receives: Program, sends: Program, globals: &str, rows: &[Row]) {
     });
     let rejecting: Vec<usize> = rejecting.iter().map(|(n, _)| *n).collect();
     assert_eq!(held(&low), rejecting, "{receives:?}: {}\n{}", low_daemon.log(), high_daemon.log());
-}
-
-#[test]
-fn unicast_works_in_vrf() {
-    let unicast = |own: u8, peer: u8| {
-        format!("vrf blue\n unicast_src_ip 192.168.15.{own}\n unicast_peer {{\n 192.168.15.{peer}\n }}")
-    };
-    let [high, low] = routers([&file(150, &unicast(100, 101)), &file(100, &unicast(101, 100))]);
-    for host in [&high, &low] {
-        // The lab's kernel supports VRFs, but a native kernel may not.
-        if host.run("ip link add blue type vrf table 10").status != 0 {
-            return;
-        }
-        host.ok("ip link set blue up");
-        host.ok("ip link set ens192 master blue");
-    }
-    let _daemons = (high.spawn(VRRPD), low.spawn(VRRPD));
-    wait(10 * SECONDS, "only the higher-priority router to be master", || holds(&high) && !holds(&low));
-    high.ok("ip link set ens192 down");
-    wait(10 * SECONDS, "the lower-priority router to be master", || holds(&low));
 }
