@@ -104,7 +104,7 @@ fn suspicion_works_with_sh_and_mh() {
     let watch = watch(&site, &file, "");
     let clients = [80, 81].map(|port| site.ours.start_clients(port, 20));
     clients.iter().for_each(|c| {
-        wait(20 * SECONDS, "both servers serve clients", || site.ours.all_clients_served(c, 2))
+        wait(20 * SECONDS, "both servers serve clients", || site.ours.all_clients_served(c, 2));
     });
     let both = || [80, 81].map(|port| site.ours.servers(port));
     let flags = || {

@@ -65,6 +65,12 @@ fn http_cases() -> Vec<CheckCase> {
             ..check_case("virtualhost in virtual_server", named(host), "a")
         },
         check_case("no virtualhost", named(host), ""),
+    ]
+}
+
+/// Returns the `TCP_CHECK` cases. Port 1001 is open and port 1009 is closed.
+fn tcp_cases() -> Vec<CheckCase> {
+    vec![
         check_case("a connection", connect("connect_port 1001"), "a"),
         check_case("a connection to another address", connect("connect_port 1001\nconnect_ip 10.0.0.77"), ""),
         check_case("a connection to another port", connect("connect_port 1009"), ""),
@@ -86,7 +92,7 @@ fn http_cases() -> Vec<CheckCase> {
 
 #[test]
 fn http_and_https_checks_match_keepalived() {
-    let checks = http_cases();
+    let checks: Vec<_> = http_cases().into_iter().chain(tcp_cases()).collect();
     let pair = Pair::new(&services(&checks));
     let serve = |port: u16, status: &str, mode: &str| {
         let mut words = vec!["lab".to_owned(), "http".to_owned(), port.to_string(), status.to_owned()];
