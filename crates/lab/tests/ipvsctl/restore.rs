@@ -26,7 +26,6 @@ fn save_and_restore_round_trip() {
     let mut lines: Vec<&str> = saved.lines().collect();
     lines.sort_unstable();
     let mut expected: Vec<&str> = rules.lines().collect();
-    expected[0] = "-A -t 10.0.0.9:80 -s sh -b sh-port,flag-3";
     expected.sort_unstable();
     assert_eq!(lines, expected);
     assert!(host.ok("ipvsctl -Ln").contains("FWM  4294967295 rr\n"));

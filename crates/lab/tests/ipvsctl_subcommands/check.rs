@@ -69,7 +69,9 @@ fn check_reports_what_the_kernel_rejects() {
 fn exported_config_passes_keepalived_test() {
     let director = Lab::new().host("d100", &["192.168.15.100/21"]);
     director.write("/run/k.conf", lab::fixtures::example_cluster::CONFIG);
-    director.sh("ipvsctl export -f keepalived /run/k.conf >/run/e.conf");
+    let exported = director.ok("ipvsctl export -f keepalived /run/k.conf");
+    assert!(exported.contains("real_server"), "{exported}");
+    director.write("/run/e.conf", &exported);
     let validation = director.sh("keepalived -t -f /run/e.conf 2>&1");
     assert_eq!((validation.status, validation.stdout.as_str()), (0, ""), "{validation}");
 }

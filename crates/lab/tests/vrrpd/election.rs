@@ -17,10 +17,12 @@ fn password_mismatch_is_logged_and_master_keeps_sending() {
     wait(20 * SECONDS, "both routers to be master", || holds(&a) && holds(&b));
     let metrics = a.ok("vrrpd metrics");
     assert!(metrics.contains("password"), "{metrics}");
-    let sent = |host: &Host| host.ok("vrrpd status --json");
+    let sent = |host: &Host| {
+        let status: serde_json::Value = serde_json::from_str(&host.ok("vrrpd status --json")).unwrap();
+        status["instances"][0]["counters"]["sent"].as_u64().unwrap()
+    };
     let before = sent(&a);
-    pause(3 * SECONDS);
-    assert_ne!(before, sent(&a));
+    wait(10 * SECONDS, "two more advertisements", || sent(&a) >= before + 2);
     drop(low);
 }
 

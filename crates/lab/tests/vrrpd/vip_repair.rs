@@ -15,7 +15,11 @@ fn deleted_vip_is_restored_without_election() {
     }
     daemon.wait_for_line("was removed from ens192 by someone else: put back", 5 * SECONDS);
     assert_eq!(daemon.log().matches("becoming master").count(), 1, "{}", daemon.log());
-    assert!(host.ok("vrrpd metrics").contains("restored"), "{}", host.ok("vrrpd metrics"));
+    wait(5 * SECONDS, "the metric to count three repairs", || {
+        let is_three =
+            |line: &str| line.starts_with("vrrpd_addresses_restored_total") && line.ends_with(" 3");
+        host.ok("vrrpd metrics").lines().any(is_three)
+    });
 }
 
 #[test]

@@ -51,10 +51,11 @@ mod tests {
         let (route, found) = segment(&packet, 7).unwrap();
         assert_eq!((route.src, route.dst), ("10.0.0.1".parse().unwrap(), "10.0.0.200".parse().unwrap()));
         assert_eq!((route.ttl, route.id, found.len()), (63, 7, 20));
-        packet[PROTOCOL_OFFSET] = 17;
-        assert!(segment(&packet, 7).is_none());
-        packet[0] = 0x60;
-        assert!(segment(&packet, 7).is_none());
-        assert!((0..40).all(|n| segment(&packet[..n], 7).is_none()));
+        assert!((0..20).all(|n| segment(&packet[..n], 7).is_none()), "a truncated IP header");
+        for (offset, value) in [(PROTOCOL_OFFSET, 17), (0, 0x65)] {
+            let mut other = packet.clone();
+            other[offset] = value;
+            assert!(segment(&other, 7).is_none(), "byte {offset} is {value}");
+        }
     }
 }

@@ -216,7 +216,6 @@ fn long_run_fails_over_only_on_faults() {
     let mut rng = Rng::new(2);
     (0..2).for_each(|i| world.boot(i));
     let (interval, down) = world.slowest();
-    let mut elections = 0;
     for _ in 0..hours {
         let quiet = world.now + 3_600_000_000_000;
         world.power_off(0);
@@ -225,15 +224,9 @@ fn long_run_fails_over_only_on_faults() {
         world.boot(0);
         world.run(world.now + down + interval);
         assert_eq!(world.masters(0), [0], "the higher-priority host is master again");
-        elections += 2;
         world.loss = rng.range(0, 1);
         world.run(quiet);
         assert_eq!(world.masters(0), [0], "light packet loss must not cause a failover");
     }
-    assert_eq!(elections, 2 * hours);
-    println!(
-        "{hours} hours: {elections} elections, {} changes of state, {} packets",
-        world.transitions(),
-        world.received
-    );
+    println!("{hours} hours: {} changes of state, {} packets", world.transitions(), world.received);
 }
