@@ -19,6 +19,8 @@ pub(crate) const ALL_VIPS: [IpAddr; 4] =
     [Instance::A.vip(), Instance::B.vip(), Instance::C.vip(), MOVING_VIP];
 /// The client's source address with NAT. It is in another subnet, so that replies pass through the director.
 pub(crate) const NAT_CLIENT: IpAddr = IpAddr::V4(Ipv4Addr::new(10, 1, 0, 2));
+/// The IPv4 addresses of the real servers and the sorry server. With NAT they are private, so the client cannot reach them.
+pub(crate) const SERVER_NETWORK: &str = "10.0.0.16/28";
 /// The TCP port on which a director answers with its own name.
 pub(crate) const IDENTITY_PORT: u16 = 7;
 /// The TCP port of the main service, and of all health checks.

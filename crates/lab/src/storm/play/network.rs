@@ -11,7 +11,7 @@ use lvs_core::sys::clock;
 use lvs_core::sys::rtnl::{Route, Rtnl};
 use lvs_core::time::Time;
 
-use crate::storm::plan::topology::NIC;
+use crate::storm::plan::topology::{NIC, SERVER_NETWORK};
 use crate::storm::plan::{Director, Layout, Node};
 use crate::{Host, Lab};
 
@@ -72,6 +72,10 @@ impl Network {
             addresses.push(format!("10.1.0.{}/24", node.number()));
         }
         host.nic(NIC, &addresses.iter().map(String::as_str).collect::<Vec<_>>());
+        if self.layout == Layout::Nat && node == Node::Client {
+            // During a failover, a reply can reach the client untranslated. The client's reset must not reach the server.
+            host.ok(&format!("ip route replace blackhole {SERVER_NETWORK}"));
+        }
         self.unplugged.remove(&node);
         if !self.cuts.is_empty() {
             // The host is on a new port.
