@@ -138,7 +138,10 @@ fn multiple_daemons_share_table_as_in_octavia() {
             let refused = host.run("tcpcheck watch --ipvs -f /run/three.conf");
             let two = pid(&host, "/run/two.check").unwrap_or_default();
             assert_eq!(refused.status, 1, "{refused}");
-            assert!(refused.stderr.contains(&format!("tcpcheck (process {two}) keeps")), "{refused}");
+            assert!(
+                refused.stderr.contains(&format!("tcpcheck (process {two}) already manages")),
+                "{refused}"
+            );
         }
         host.ok(&["sh", "-c", "kill $(cat /run/one.pid)"]);
         wait(20 * SECONDS, "only the second daemon's service to remain", || served([false, true]));

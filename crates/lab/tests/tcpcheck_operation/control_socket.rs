@@ -15,7 +15,7 @@ fn deleted_runtime_files_are_recreated() {
     wait(5 * SECONDS, "all runtime files are recreated", || files() == director.host.read("/run/before"));
     director.host.ok("tcpcheck status");
     let second = director.host.run(TCPCHECK);
-    assert!(second.status == 1 && second.stderr.contains(" keeps "), "{second}");
+    assert!(second.status == 1 && second.stderr.contains(" already manages "), "{second}");
     watch.kill();
     let _watch = director.watch("");
     assert!(has_weight(&director, "10.0.0.1:80", 0), "{}", director.table());
