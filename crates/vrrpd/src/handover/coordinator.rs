@@ -115,7 +115,13 @@ impl Handover {
         self.resync.on_change();
         match event {
             HandoverEvent::TakeoverExpected(wait) => self.expect(instance, instances, wait, network, now),
-            HandoverEvent::AddingVips => self.begin_takeover(instance, network, now),
+            HandoverEvent::AddingVips => {
+                // A router that has won its election can wait for its sync group longer than a takeover stays expected.
+                if instance.router.predecessor().is_some() && !self.receiver.is_taking_over(&instance.spec) {
+                    self.expect(instance, instances, Duration::ZERO, network, now);
+                }
+                self.begin_takeover(instance, network, now);
+            }
             HandoverEvent::VipsAdded => self.update_sync_daemons(at, instances),
             HandoverEvent::Transition(from, to) => {
                 self.on_transition(at, instances, (from, to), network, now);
