@@ -33,6 +33,18 @@ fn vrrpd_converges_beside_vrrpd_and_keepalived() {
     assert_first_seeds_pass(Mode::Vrrp, &[|s| !has(s, "keepalived=1"), |s| has(s, "keepalived=1")]);
 }
 
+/// d1 wins the election of A at once, but takes over from d2 only when the newly added B has timed out too.
+#[test]
+fn takeover_that_waits_for_its_sync_group_keeps_connections() {
+    let schedule: Schedule = "directors=3 group=1 layout=dr planned=1 priority.d1=140 priority.d2=120 priority.d3=140; \
+                              2 stop d1 vrrpd; 1 set has.B=1; 0 reload d2 vrrpd; 0 reload d3 vrrpd; 1 start d1 vrrpd; \
+                              0.5 stop d3 vrrpd; 6 start d3 vrrpd"
+        .parse()
+        .unwrap();
+    let report = run(&schedule, CONVERGENCE_TIMEOUT);
+    assert_eq!(report.violations, [], "{}", report.log);
+}
+
 #[test]
 fn every_cluster_layout_converges() {
     assert_first_seeds_pass(
