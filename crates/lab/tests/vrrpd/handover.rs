@@ -18,7 +18,9 @@ const IN_FLIGHT_WINDOW: Duration = Duration::from_millis(100);
 pub(crate) fn failed(client: &Daemon, from: Time, to: Time) -> Vec<Request> {
     let traffic = Traffic::read(&client.lines()).between(from, to);
     assert!(traffic.ok() > 20, "{traffic}");
-    let reset = |r: &Request| r.answer.as_ref().is_err_and(|why| why.contains("reset"));
+    // The kernel reports a reset that follows the server's FIN as EPIPE.
+    let is_reset = |why: &String| why.contains("reset") || why.contains("Broken pipe");
+    let reset = |r: &Request| r.answer.as_ref().is_err_and(is_reset);
     let bad: Vec<_> = traffic.0.into_iter().filter(|r| r.answer.is_err()).collect();
     let at: Vec<Time> = bad.iter().filter(|r| reset(r)).map(|r| r.at).collect();
     let moved =
