@@ -1,9 +1,9 @@
 //! A daemon that only observes, and another program that manages the same table.
 
-use lab::fixtures::tcpcheck_director::{Director, FILE};
+use lab::fixtures::tcpcheck_director::{Director, FILE, TCPCHECK};
 use lab::{SECONDS, Signal, wait};
 
-use crate::{has_weight, service};
+use crate::{has_weight, lines, service};
 
 #[test]
 fn watch_without_ipvs_runs_no_notify_scripts() {
@@ -35,4 +35,27 @@ fn competing_table_manager_is_reported() {
     director.host.ok("ipvsadm -d -t 10.0.0.100:80 -r 10.0.0.1:80");
     watch.wait_for_line("warning: ldirectord (process ", 10 * SECONDS);
     wait(5 * SECONDS, "the server is restored", || has_weight(&director, "10.0.0.1:80", 1));
+}
+
+/// keepalived also starts while /run is full, and also refuses to start twice.
+#[test]
+fn full_disk_allows_start_and_reload_but_no_second_daemon() {
+    let director = Director::new(&service(80, ""));
+    director.host.ok("mkdir -p /run/lvs");
+    director.host.ok("mount -t tmpfs -o size=64k tmpfs /run/lvs");
+    director.host.sh("cat /dev/zero >/run/lvs/full");
+    let watch = director.watch("");
+    wait(5 * SECONDS, "the service is in the table", || lines(&director) == 3);
+    director.host.write(FILE, &(service(80, "") + &service(81, "")));
+    director.host.ok("tcpcheck reload");
+    assert_eq!(lines(&director), 6);
+    let second = director.host.run(TCPCHECK);
+    assert!(second.status == 1 && second.stderr.contains("is /run full?"), "{second}");
+    assert_eq!(watch.log().matches("a restart would forget").count(), 1, "{}", watch.log());
+
+    director.host.ok("rm /run/lvs/full");
+    watch.wait_for_line("can be written again", 5 * SECONDS);
+    director.host.write(FILE, &service(81, ""));
+    let second = director.host.run(TCPCHECK);
+    assert!(second.status == 1 && second.stderr.contains(" already manages "), "{second}");
 }

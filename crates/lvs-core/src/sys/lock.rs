@@ -59,10 +59,15 @@ impl Lock {
     /// Replaces the contents of the locked file, which describe the holder to other processes.
     ///
     /// # Errors
-    /// The file cannot be written.
+    /// The file cannot be written. It is then left empty.
     pub fn set_contents(&self, contents: &[u8]) -> io::Result<()> {
         self.file.set_len(0)?;
-        self.file.write_all_at(contents, 0)
+        self.file.write_all_at(contents, 0).or_else(|error| self.file.set_len(0).and(Err(error)))
+    }
+
+    /// Returns true if the locked file is not empty.
+    pub(crate) fn has_contents(&self) -> bool {
+        self.file.metadata().is_ok_and(|file| file.len() > 0)
     }
 
     /// Takes the lock exclusively, and blocks while another process holds it.

@@ -7,7 +7,8 @@ use log::Level;
 use lvs_core::conf::Config;
 use lvs_core::ipvs::table::Table;
 
-use anyhow::anyhow;
+use anyhow::{anyhow, ensure};
+use lvs_core::runtime::ownership::table_owner::RUN_DIR;
 use lvs_core::sys::clock;
 use lvs_core::time::Time;
 
@@ -76,9 +77,22 @@ impl Daemon {
         })
     }
 
+    /// Records the owned services in the lock file, if /run was full when they were claimed.
+    fn record_claim(&self) -> anyhow::Result<()> {
+        let Some(table) = self.table.as_ref().filter(|table| !table.owner.is_recorded()) else {
+            return Ok(());
+        };
+        table.owner.change(self.monitor.all_keys().collect())?;
+        ensure!(
+            table.owner.is_recorded(),
+            "{RUN_DIR} is full; no other tcpcheck can start until there is space"
+        );
+        Ok(())
+    }
+
     /// Writes the state file and schedules a retry on failure. Only the first of consecutive errors is logged.
     pub(super) fn save_state(&mut self, now: Time) {
-        let result = self.write_state(self.monitor.drains());
+        let result = self.write_state(self.monitor.drains()).and_then(|()| self.record_claim());
         let failed = self.state_retry.take().is_some();
         match result {
             Ok(()) if failed => log::info!("the state file can be written again"),

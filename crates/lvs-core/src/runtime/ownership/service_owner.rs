@@ -3,9 +3,12 @@
 //! Each process takes a slot, numbered from 1. The slot's file names the process and its services, and stays locked
 //! while the process lives. All of them hold the table's lock shared, whereas [`Owner`](super::table_owner::Owner) holds it
 //! exclusively.
+//!
+//! A full file system does not prevent a claim, because a director without health checks is worse than one without a
+//! record. The slot's file then stays empty, and no further process can start until the record is written.
 
 use std::collections::BTreeSet;
-use std::io;
+use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
@@ -17,6 +20,9 @@ use crate::ipvs::table::ServiceKey;
 use crate::sys::file::{create_run_dir, read_state};
 use crate::sys::lock::Lock;
 use crate::sys::netns;
+
+/// Describes a running process whose slot's file is empty.
+const UNKNOWN_OWNER: &str = "a daemon that could not record its services (is /run full?)";
 
 /// Ownership of some virtual services. It is released on drop or when the process dies.
 #[derive(Debug)]
@@ -42,7 +48,7 @@ pub enum ServiceOwnerError {
 }
 
 /// The contents of a process's lock file: its name and the virtual services that it owns.
-#[derive(Default, Serialize, Deserialize)]
+#[derive(Serialize, Deserialize)]
 struct Claim {
     who: String,
     services: BTreeSet<ServiceKey>,
@@ -54,7 +60,8 @@ impl ServiceOwner {
     /// returns true, or else the first free one.
     ///
     /// # Errors
-    /// Another process owns the whole table or one of the services, or the lock files cannot be created.
+    /// Another process owns the whole table or one of the services, or has not recorded which services it owns. Also
+    /// fails if the lock files cannot be created.
     pub fn claim(
         who: &str,
         services: BTreeSet<ServiceKey>,
@@ -67,6 +74,9 @@ impl ServiceOwner {
             return Err(OwnerError::Taken(table_owner::holder(&table)).into());
         };
         let _guard = lock_slots()?;
+        if others(0).any(|claim| claim.who == UNKNOWN_OWNER) {
+            return Err(OwnerError::Taken(UNKNOWN_OWNER.to_owned()).into());
+        }
         let mut free = None;
         for slot in 1.. {
             let path = file(slot)?;
@@ -101,7 +111,13 @@ impl ServiceOwner {
         self.write(services)
     }
 
-    /// Recreates deleted lock files, and records again that this process owns `services` if its own file was deleted.
+    /// Returns false if other processes cannot see which services this one owns, because the file system was full.
+    /// Call [`Self::renew`] to try again.
+    pub fn is_recorded(&self) -> bool {
+        self.lock.has_contents()
+    }
+
+    /// Recreates deleted lock files, and records that this process owns `services` if that record is missing.
     ///
     /// # Errors
     /// Another process has claimed the table or a service in the meantime, or the files cannot be created.
@@ -109,10 +125,8 @@ impl ServiceOwner {
         let (table, slot) = (table_owner::path()?, file(self.place)?);
         let fail = |path: &Path, error| OwnerError::File { path: path.to_owned(), error };
         self.table.renew(&table).map_err(|error| fail(&table, error))?;
-        if self.lock.renew(&slot).map_err(|error| fail(&slot, error))? {
-            self.change(services)?;
-        }
-        Ok(())
+        self.lock.renew(&slot).map_err(|error| fail(&slot, error))?;
+        if self.is_recorded() { Ok(()) } else { self.change(services) }
     }
 
     /// Returns the services that other processes own.
@@ -129,8 +143,10 @@ impl ServiceOwner {
         }
         let path = file(self.place)?;
         let claim = serde_json::to_vec(&Claim { who: self.who.clone(), services }).map_err(io::Error::from);
-        let written = claim.and_then(|claim| self.lock.set_contents(&claim));
-        Ok(written.map_err(|error| OwnerError::File { path, error })?)
+        match claim.and_then(|claim| self.lock.set_contents(&claim)) {
+            Err(error) if matches!(error.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded) => Ok(()),
+            written => Ok(written.map_err(|error| OwnerError::File { path, error })?),
+        }
     }
 }
 
@@ -161,7 +177,8 @@ fn others(own: usize) -> impl Iterator<Item = Claim> {
     let files = (1..).map_while(|slot| Some((slot, file(slot).ok().filter(|path| path.exists())?)));
     let taken = files.filter(move |(slot, path)| *slot != own && matches!(Lock::try_take(path), Ok(None)));
     taken.map(|(_, path)| {
-        read_state(path).ok().and_then(|text| serde_json::from_slice(&text).ok()).unwrap_or_default()
+        let claim = read_state(path).ok().and_then(|text| serde_json::from_slice(&text).ok());
+        claim.unwrap_or_else(|| Claim { who: UNKNOWN_OWNER.to_owned(), services: BTreeSet::new() })
     })
 }
 
