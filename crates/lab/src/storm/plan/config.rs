@@ -36,7 +36,8 @@ pub(crate) fn corrupt(text: &str, corruption: Corruption) -> String {
 fn global_defs(settings: &Settings) -> String {
     let sync_follows = match settings.layout() {
         Layout::Announce => "id 7".to_owned(),
-        _ => format!("{} id 7", settings.instance_name(Instance::A)),
+        // The default sync ID is the VRID. A director that has not loaded this line yet hands over with the same ID.
+        _ => settings.instance_name(Instance::A),
     };
     let sync = only_if(settings.has_sync(), format!("lvs_sync_daemon {NIC} {sync_follows}"));
     block("global_defs", ["script_user root".to_owned(), "enable_script_security".to_owned(), sync])
