@@ -24,6 +24,11 @@ fn assert_first_seeds_pass(mode: Mode, conditions: &[fn(&Schedule) -> bool]) {
     });
 }
 
+fn assert_passes(schedule: &str) {
+    let report = run(&schedule.parse().expect("a valid schedule"), CONVERGENCE_TIMEOUT);
+    assert_eq!(report.violations, [], "{}", report.log);
+}
+
 fn has(schedule: &Schedule, setting: &str) -> bool {
     schedule.settings.to_string().contains(setting)
 }
@@ -36,13 +41,17 @@ fn vrrpd_converges_beside_vrrpd_and_keepalived() {
 /// d1 wins the election of A at once, but takes over from d2 only when the newly added B has timed out too.
 #[test]
 fn takeover_that_waits_for_its_sync_group_keeps_connections() {
-    let schedule: Schedule = "directors=3 group=1 layout=dr planned=1 priority.d1=140 priority.d2=120 priority.d3=140; \
-                              2 stop d1 vrrpd; 1 set has.B=1; 0 reload d2 vrrpd; 0 reload d3 vrrpd; 1 start d1 vrrpd; \
-                              0.5 stop d3 vrrpd; 6 start d3 vrrpd"
-        .parse()
-        .unwrap();
-    let report = run(&schedule, CONVERGENCE_TIMEOUT);
-    assert_eq!(report.violations, [], "{}", report.log);
+    assert_passes(
+        "directors=3 group=1 layout=dr planned=1 priority.d1=140 priority.d2=120 priority.d3=140; \
+         2 stop d1 vrrpd; 1 set has.B=1; 0 reload d2 vrrpd; 0 reload d3 vrrpd; 1 start d1 vrrpd; \
+         0.5 stop d3 vrrpd; 6 start d3 vrrpd",
+    );
+}
+
+/// Directors that are also real servers change a sysctl and some weights for the duration of a handover.
+#[test]
+fn crash_during_a_handover_leaves_nothing_behind() {
+    assert_passes("layout=local priority.d1=140; 1 release d1 all; 0.3 kill d1 vrrpd; 0.5 start d1 vrrpd");
 }
 
 #[test]

@@ -18,7 +18,7 @@ use crate::handover::receive::StateReceiver;
 use crate::handover::resync::{Plan, Resync};
 use crate::handover::send::StateSender;
 use crate::handover::sync_daemon_roles::SyncDaemons;
-use crate::handover::{IPVS, receive, send};
+use crate::handover::{IPVS, conn_reuse_mode, receive, send};
 use crate::host::network_io::NetworkIo;
 use crate::instance::Instance;
 use crate::protocol::event::State;
@@ -73,11 +73,13 @@ impl Handover {
         })
     }
 
-    /// Removes policy rules of an earlier run, which would drop this host's replies. Returns their number.
+    /// Undoes what an earlier run has changed for a handover: `conn_reuse_mode`, and the policy rules that would drop
+    /// this host's replies. Returns the number of rules.
     ///
     /// # Errors
     /// Fails if the kernel refuses to delete a rule.
     pub fn clean(rtnl: &mut Rtnl) -> Result<usize, NetlinkError> {
+        conn_reuse_mode::restore();
         receive::clean(rtnl)
     }
 

@@ -13,6 +13,7 @@
 //!
 //! Nothing happens if IPVS is not loaded or has no service on the VIPs. The daemon uses all of this through [`Handover`].
 
+mod conn_reuse_mode;
 mod coordinator;
 mod from_keepalived;
 mod ipvs_table;

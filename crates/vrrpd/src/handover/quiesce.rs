@@ -11,9 +11,9 @@ use lvs_core::ipvs::Ipvs;
 use lvs_core::ipvs::plan::Op;
 use lvs_core::ipvs::table::{Server, ServiceKey, Table};
 use lvs_core::sys::clock;
-use lvs_core::sys::sysctl::{self, Key, SysctlError};
 use lvs_core::time::Time;
 
+use crate::handover::conn_reuse_mode::ConnReuseModeGuard;
 use crate::handover::ipvs_table::{READ_PAUSE_FACTOR, TableError, apply, open};
 
 /// The minimum interval between checks that a quiesced host's real servers still have weight 0.
@@ -128,43 +128,6 @@ impl Quiescer {
             }
         }
     }
-}
-
-/// Changes `conn_reuse_mode` until dropped, so that a connection that reuses a client port is scheduled normally.
-///
-/// By default the kernel sends it to the previous real server regardless of weights, unless it saw the previous
-/// connection close completely. With direct routing it never does.
-pub(super) struct ConnReuseModeGuard {
-    before: i32,
-}
-
-/// The `conn_reuse_mode` bit that reschedules connections of which only the client's FIN was seen.
-const FIN_WAIT: i32 = 2;
-
-impl ConnReuseModeGuard {
-    /// Sets the `FIN_WAIT` bit of `conn_reuse_mode`. Returns `None` if it is already set or the kernel lacks the
-    /// sysctl.
-    ///
-    /// # Errors
-    /// Fails if the sysctl cannot be read or written.
-    pub(super) fn begin() -> Result<Option<Self>, SysctlError> {
-        let before = sysctl::read(&reuse_mode_key())?.filter(|mode| mode & FIN_WAIT == 0);
-        before
-            .map(|before| sysctl::write(&reuse_mode_key(), before | FIN_WAIT).map(|()| Self { before }))
-            .transpose()
-    }
-}
-
-impl Drop for ConnReuseModeGuard {
-    fn drop(&mut self) {
-        if let Err(e) = sysctl::write(&reuse_mode_key(), self.before) {
-            log::warn!("after the handover: {e}");
-        }
-    }
-}
-
-fn reuse_mode_key() -> Key {
-    Key::path("net/ipv4/vs/conn_reuse_mode")
 }
 
 /// Returns the active real servers with this address, in services that also have an active server elsewhere.

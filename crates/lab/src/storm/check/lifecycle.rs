@@ -7,6 +7,8 @@ use super::{Expected, Invariant, Snapshot, Violation};
 use crate::storm::plan::Layout;
 use crate::storm::plan::topology::ALL_VIPS;
 
+const DEFAULT_CONN_REUSE_MODE: i32 = 1;
+
 /// The events in the life of a daemon that justify an exit.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct ExitContext {
@@ -56,6 +58,8 @@ pub(crate) fn check_stopped(
             .filter(|role| !may_stay(role))
             .map(|role| format!("{role:?} sync daemon")),
     );
+    let changed_mode = snapshot.conn_reuse_mode.filter(|mode| *mode != DEFAULT_CONN_REUSE_MODE);
+    left.extend(changed_mode.map(|mode| format!("conn_reuse_mode {mode}")));
     left.extend((table != table_before).then(|| format!("the table {table:?} instead of {table_before:?}")));
     Invariant::Stopped.require(left.is_empty(), || format!("{director} has {}", left.join(", ")))
 }

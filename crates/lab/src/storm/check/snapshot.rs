@@ -28,6 +28,8 @@ pub(crate) struct Snapshot {
     pub(crate) table: Table,
     pub(crate) sync_daemons: Vec<DaemonRole>,
     pub(crate) in_sync_multicast_group: bool,
+    /// The sysctl `net.ipv4.vs.conn_reuse_mode`. `None` without IPVS.
+    pub(crate) conn_reuse_mode: Option<i32>,
 }
 
 #[derive(Clone, Debug, Deserialize)]
@@ -93,6 +95,7 @@ impl Snapshot {
             table: Table::default(),
             sync_daemons: Vec::new(),
             in_sync_multicast_group: false,
+            conn_reuse_mode: None,
         }
     }
 
