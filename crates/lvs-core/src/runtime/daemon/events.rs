@@ -62,12 +62,13 @@ pub struct DaemonRuntime<C> {
     stop_reason: Option<String>,
 }
 
-/// Starts the script launcher, drops unneeded capabilities and starts the log. Call this before reading from the
-/// network or starting other threads.
+/// Tunes the allocator, starts the script launcher, drops unneeded capabilities and starts the log. Call this before
+/// reading from the network or starting other threads.
 ///
 /// # Errors
 /// Returns a message that names the step that failed.
 pub fn init_process(tool: &'static str, level: LevelFilter) -> Result<(), String> {
+    memory::shrink_heaps_eagerly();
     privileged_launcher::init().map_err(|e| format!("cannot start the script launcher: {e}"))?;
     capabilities::confine().map_err(|e| format!("cannot drop capabilities: {e}"))?;
     crate::runtime::daemon::log::init(tool, level).map_err(|e| format!("cannot start the log: {e}"))

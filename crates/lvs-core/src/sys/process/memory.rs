@@ -8,6 +8,20 @@ use nix::libc;
 #[doc(hidden)]
 pub use crate::compat::in_sys_process_memory::*;
 
+/// Makes glibc shrink a heap as soon as its end is free. [`trim`] does this only for the main thread's heap. Each of the
+/// heaps that helper threads take turns to use would otherwise keep the size of the largest reload that it has served.
+///
+/// One heap for all threads would have the same effect, but a real-time event loop could then wait for a lock that a
+/// helper thread with normal priority holds.
+pub(crate) fn shrink_heaps_eagerly() {
+    // Chunks in the fast bins do not merge with their neighbors, so one of them can hold the end of a heap.
+    #[cfg(target_env = "gnu")]
+    for parameter in [libc::M_TRIM_THRESHOLD, libc::M_TOP_PAD, libc::M_MXFAST] {
+        // SAFETY: mallopt takes two integers and may be called at any time.
+        unsafe { libc::mallopt(parameter, 0) };
+    }
+}
+
 /// Returns freed heap memory to the system. Parsing a large configuration frees a lot, which a daemon would otherwise
 /// hold for months. Does nothing without glibc.
 pub fn trim() {
