@@ -126,6 +126,30 @@ fn sync_daemons_run_without_vrrp_instance() {
     assert_eq!(daemons(), "");
 }
 
+#[test]
+fn start_stops_only_the_sync_daemons_that_a_crash_left() {
+    let with_sync = format!("global_defs {{\nlvs_sync_daemon ens192 id 7\n}}\n{}", two_servers(""));
+    let director = Director::new(&with_sync);
+    let (host, daemons) = (&director.host, || director.host.ok("ipvsctl -L --daemon"));
+    let start_manually =
+        |id: u8| host.ok(&format!("ipvsctl --start-daemon master --mcast-interface ens192 --syncid {id}"));
+
+    director.watch(FLAGS).kill();
+    host.ok("ipvsctl --stop-daemon master");
+    start_manually(9);
+    host.write(FILE, &two_servers(""));
+    director.watch(FLAGS).kill();
+    assert!(daemons().lines().count() == 1 && daemons().contains("syncid=9"), "{}", daemons());
+
+    // After a clean exit, even a daemon with the same ID belongs to someone else.
+    host.write(FILE, &with_sync);
+    assert_eq!(director.watch(FLAGS).stop(10 * SECONDS), 0);
+    start_manually(7);
+    host.write(FILE, &two_servers(""));
+    let _watch = director.watch(FLAGS);
+    assert!(daemons().contains("syncid=7"), "{}", daemons());
+}
+
 /// The kernel keeps listing sync daemons whose interface is gone, but they no longer work.
 #[test]
 fn sync_daemons_restart_on_a_recreated_interface() {

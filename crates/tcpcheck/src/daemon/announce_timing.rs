@@ -13,9 +13,11 @@ use lvs_core::time::Time;
 
 use crate::daemon::Daemon;
 use crate::daemon::served_vips_file::vip;
+use crate::daemon::sync_daemons;
 use crate::log_lines::shortened;
 use crate::scale_out::announce_interface::{Awaited, withdraw_from};
-use crate::table::state_file;
+use crate::scale_out::sync_daemon_rules::belongs_to_vrrpd;
+use crate::table::state_file::{self, HostChanges};
 
 /// The per-CPU IPVS counters, which unlike the totals are updated without delay.
 const COUNTERS: &str = "/proc/net/ip_vs_stats_percpu";
@@ -25,9 +27,14 @@ const QUIET_PERIOD: Duration = Duration::from_millis(500);
 const QUIET_TIMEOUT: Duration = Duration::from_secs(5);
 
 impl Daemon {
-    /// Cleans up after a killed daemon: removes its local routes, and its VIPs if it used another interface.
+    /// Cleans up after a killed daemon: removes its local routes and sync daemons, and its VIPs if it used another
+    /// interface.
     pub(crate) fn begin_announcing(&mut self) {
-        let old = self.table.as_ref().and_then(|table| state_file::announced(&table.state_file));
+        let left = self.table.as_ref().map(|table| state_file::host_changes(&table.state_file));
+        let HostChanges { announced: old, sync_id } = left.unwrap_or_default();
+        if let Some(sync_id) = sync_id.filter(|_| !belongs_to_vrrpd(self.monitor.config())) {
+            sync_daemons::stop_leftovers(sync_id);
+        }
         let vips =
             self.monitor.all_keys().chain(self.monitor.leaving()).filter_map(|key| vip(&key)).collect();
         if let Some(announcer) = &mut self.announcer {
@@ -134,6 +141,7 @@ impl Daemon {
     }
 
     /// Withdraws all VIPs at shutdown, and keeps forwarding until the routers have switched to other directors.
+    /// Then stops the sync daemons.
     pub(crate) fn end_announcing(&mut self) {
         let Some(mut announcer) = self.announcer.take() else { return };
         let vips: BTreeSet<IpAddr> = self.monitor.all_keys().filter_map(|key| vip(&key)).collect();
@@ -144,6 +152,7 @@ impl Daemon {
             wait_for_quiet();
         }
         announcer.set_local_routes(&vips, false);
+        self.sync.reconcile(None);
         self.save_state(clock::now());
     }
 }

@@ -19,7 +19,7 @@ use crate::drain::drain_list::DrainList;
 use crate::log_lines::{LogLines, shortened};
 use crate::monitor::SavedState;
 use crate::table::backup_only::handover_may_zero_weights;
-use crate::table::state_file::{self, PreviousDaemon};
+use crate::table::state_file::{self, HostChanges, PreviousDaemon};
 
 /// Loads the state file of the previous daemon with the same `place`, the number that distinguishes the daemons of a
 /// network namespace. Returns the state that still applies, with log messages.
@@ -66,10 +66,11 @@ impl Daemon {
     /// Writes the state file with this drain list. The error explains what a restart would lose.
     pub(super) fn write_state(&self, drains: &DrainList) -> anyhow::Result<()> {
         let Some(table) = &self.table else { return Ok(()) };
-        let announced = self.announcer.as_ref().map(|a| a.interface.as_str());
+        let announced = self.announcer.as_ref().map(|a| a.interface.clone());
+        let host_changes = HostChanges { announced, sync_id: self.sync.sync_id() };
         let owned = self.monitor.owned();
         let edits = self.monitor.manual_edits();
-        state_file::save(&table.state_file, &self.args.config, owned, drains, edits, announced).map_err(|e| {
+        state_file::save(&table.state_file, &self.args.config, owned, drains, edits, host_changes).map_err(|e| {
             anyhow!(
                 "{}: {e}; a restart would forget which services tcpcheck owns and which servers are drained",
                 table.state_file.display()

@@ -8,7 +8,7 @@ use lvs_core::sys::clock;
 
 use super::Daemon;
 use crate::drain::keep_sh_slots::keep_sh_slots;
-use crate::table::state_file;
+use crate::table::state_file::{self, HostChanges};
 
 impl Daemon {
     /// Shuts down. The table stays unless `--clear-on-exit` or `lvs_flush_on_stop` is set, in which case `omega` applies too.
@@ -17,7 +17,6 @@ impl Daemon {
         let flush = *self.monitor.config().global.flush_on_stop;
         let clear = self.args.clear_on_exit || flush != FlushOnStop::Nothing;
         self.end_announcing();
-        self.sync.reconcile(None);
         if let (Some(local_vips), Some(table)) = (&self.local_vips, self.table.as_mut().filter(|_| !clear)) {
             let (mut want, mut gone) = (self.monitor.table(), BTreeSet::new());
             keep_sh_slots(self.monitor.config(), self.monitor.health(), &self.monitor.keys, &mut want);
@@ -36,7 +35,9 @@ impl Daemon {
             // Save an empty list of owned services, so that the next start removes none.
             let (path, none) = (&table.state_file, std::iter::empty());
             let (drains, edits) = (self.monitor.drains(), self.monitor.manual_edits());
-            if let Err(e) = state_file::save(path, &self.args.config, none, drains, edits, None) {
+            if let Err(e) =
+                state_file::save(path, &self.args.config, none, drains, edits, HostChanges::default())
+            {
                 log::error!("{}: {e}", path.display());
             }
             self.publish_nothing_served(clock::now());

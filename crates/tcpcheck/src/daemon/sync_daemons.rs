@@ -24,6 +24,11 @@ impl SyncDaemons {
         }
     }
 
+    /// Returns the sync ID of the daemons, or `None` if this process runs none.
+    pub(crate) fn sync_id(&self) -> Option<u32> {
+        self.binding.as_ref().map(|binding| *binding.settings.id)
+    }
+
     /// Restarts the daemons if their interface was recreated or its address has changed.
     pub(crate) fn handle_changes(&mut self, changes: &[Change]) {
         let Some(binding) = &self.binding else { return };
@@ -48,6 +53,19 @@ impl SyncDaemons {
             }
         }
         Ok(())
+    }
+}
+
+/// Stops the sync daemons that a killed process has left. Daemons with another sync ID were started by someone else.
+pub(super) fn stop_leftovers(sync_id: u32) {
+    let stop = || -> anyhow::Result<()> {
+        let mut client = Client::open()?;
+        let left = client.daemons()?.into_iter().filter(|daemon| daemon.sync_id == sync_id);
+        let ops: Vec<Op> = left.map(|daemon| Op::StopDaemon(daemon.role, sync_id)).collect();
+        Ok(client.apply(&ops).into_iter().collect::<Result<(), _>>()?)
+    };
+    if let Err(e) = stop() {
+        log::error!("cannot stop the sync daemons that an earlier run has left: {e}");
     }
 }
 

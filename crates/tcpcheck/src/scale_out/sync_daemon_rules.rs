@@ -15,6 +15,11 @@ pub(crate) fn wanted(config: &Config) -> Option<&SyncDaemon> {
     config.global.sync_daemon.as_ref().filter(|d| d.instance.is_empty() && config.instances.is_empty())
 }
 
+/// Returns true if vrrpd runs sync daemons with this configuration.
+pub(crate) fn belongs_to_vrrpd(config: &Config) -> bool {
+    config.global.sync_daemon.is_some() && wanted(config).is_none()
+}
+
 /// The settings of the sync daemons, and the interface index and source address that the kernel binds them to. When the
 /// index or the address changes, the daemons are still listed but no longer work.
 #[derive(Debug, PartialEq)]
@@ -93,5 +98,6 @@ mod tests {
         let router =
             "vrrp_instance V {\ninterface eth0\nvirtual_router_id 5\nvirtual_ipaddress {\n10.0.0.9\n}\n}\n";
         assert!(wanted(&config(router)).is_none());
+        assert!(belongs_to_vrrpd(&config(router)) && !belongs_to_vrrpd(&config("")));
     }
 }

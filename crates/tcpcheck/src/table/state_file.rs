@@ -22,12 +22,22 @@ struct Saved {
     /// The path of the configuration that defined the owned services.
     #[serde(default)]
     config: String,
-    /// The `--announce` interface.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    announced: Option<String>,
+    #[serde(flatten)]
+    host_changes: HostChanges,
     /// The manual edits in effect.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     by_hand: Vec<SavedChange>,
+}
+
+/// What a daemon with `--announce` has set up outside the table. The next daemon cleans it up after a crash.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct HostChanges {
+    /// The `--announce` interface.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub announced: Option<String>,
+    /// The sync ID of the kernel's sync daemons.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sync_id: Option<u32>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -89,10 +99,11 @@ pub(crate) fn rule_line(line: &str) -> Option<Op> {
     }
 }
 
-/// Returns the `--announce` interface of the previous daemon, if it had one.
-pub(crate) fn announced(path: &Path) -> Option<String> {
+/// Returns what the previous daemon has left outside the table.
+pub(crate) fn host_changes(path: &Path) -> HostChanges {
     // `load` reports an unreadable file.
-    serde_json::from_slice::<Saved>(&file::read_state(path).ok()?).ok()?.announced
+    let text = file::read_state(path).unwrap_or_default();
+    serde_json::from_slice(&text).unwrap_or_default()
 }
 
 /// Describes the consequences of an unusable state file, with the remedy.
@@ -111,13 +122,13 @@ pub(crate) fn save<'o>(
     owned: impl Iterator<Item = ServiceKey>,
     drains: &DrainList,
     by_hand: impl Iterator<Item = (&'o Op, Option<u32>)>,
-    announced: Option<&str>,
+    host_changes: HostChanges,
 ) -> io::Result<()> {
     let saved = Saved {
         owned: owned.collect(),
         drained: drains.to_string(),
         config: full_path(config),
-        announced: announced.map(str::to_owned),
+        host_changes,
         by_hand: by_hand
             .map(|(op, weight_in_file)| SavedChange { rule: op.to_string(), weight_in_file })
             .collect(),
@@ -137,7 +148,8 @@ mod tests {
         assert_eq!(load(&path).unwrap(), PreviousDaemon::default());
         let op = rule_line("-e -t 10.0.0.1:80 -r 10.0.0.2:80 -g -w 0").unwrap();
         let by_hand = [(&op, Some(2))].into_iter();
-        save(&path, "/no/such/file", [key].into_iter(), &drains, by_hand, Some("vip0")).unwrap();
+        let changes = HostChanges { announced: Some("vip0".to_owned()), sync_id: Some(7) };
+        save(&path, "/no/such/file", [key].into_iter(), &drains, by_hand, changes.clone()).unwrap();
         let saved_state = SavedState {
             owned: [key].into(),
             drained_before: drains.clone(),
@@ -146,7 +158,7 @@ mod tests {
             zero_weights_are_temporary: false,
         };
         assert_eq!(load(&path).unwrap(), PreviousDaemon { saved_state, config: "/no/such/file".to_owned() });
-        assert_eq!(announced(&path).as_deref(), Some("vip0"));
+        assert_eq!(host_changes(&path), changes);
         for rubbish in ["{", "{\"owned\":[],\"drained\":\"web1\\n\"}"] {
             fs::write(&path, rubbish).unwrap();
             let why = load(&path).unwrap_err().to_string();
