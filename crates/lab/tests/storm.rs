@@ -48,6 +48,14 @@ fn takeover_that_waits_for_its_sync_group_keeps_connections() {
     );
 }
 
+/// The successor receives the connections through the sync daemon that the reload removes.
+#[test]
+fn removing_connection_sync_during_a_takeover_keeps_connections() {
+    assert_passes(
+        "layout=dr planned=1 priority.d1=140 sync=1; 2 release d1 A; 0.1 set sync=0; 0 reload d2 vrrpd",
+    );
+}
+
 /// Directors that are also real servers change a sysctl and some weights for the duration of a handover.
 #[test]
 fn crash_during_a_handover_leaves_nothing_behind() {

@@ -52,6 +52,9 @@ pub struct Handover {
     sender: StateSender,
     quiescer: Quiescer,
     daemons: SyncDaemons,
+    /// A reload has changed `lvs_sync_daemon` during a takeover. The kernel's sync daemons stay as they are until the
+    /// takeover ends, because it depends on the running receiver.
+    defers_sync_daemons: bool,
     resync: Resync,
     is_disabled: bool,
 }
@@ -68,6 +71,7 @@ impl Handover {
             sender: StateSender::default(),
             quiescer: Quiescer::default(),
             daemons: SyncDaemons::default(),
+            defers_sync_daemons: false,
             resync: Resync::default(),
             is_disabled,
         })
@@ -85,7 +89,8 @@ impl Handover {
 
     /// Applies the `lvs_sync_daemon` setting. `always` is that setting if it names no instance.
     pub fn configure(&mut self, always: Option<SyncDaemon>, instances: &[Instance]) {
-        self.daemons.configure(always, instances);
+        let has_changed = self.daemons.configure(always, instances);
+        self.defers_sync_daemons |= has_changed && !self.receiver.is_idle();
         self.resync.on_configure();
     }
 
@@ -101,7 +106,7 @@ impl Handover {
 
     /// Returns the kernel's sync daemons that should run now, or `None` while that is undecided.
     pub fn desired_sync_daemons(&self) -> Option<Vec<Daemon>> {
-        self.daemons.desired(self.receiver.has_receiver())
+        self.daemons.desired(self.receiver.has_receiver()).filter(|_| !self.defers_sync_daemons)
     }
 
     /// Handles an event of the instance with index `at`.
@@ -264,6 +269,7 @@ impl Handover {
         self.sender.tick(instances, now);
         self.quiescer.tick(now);
         self.receiver.tick(&mut network.rtnl, now);
+        self.defers_sync_daemons &= !self.receiver.is_idle();
         if self.resync.deadline().is_some_and(|due| due <= now) {
             let is_taking_over = |i: &Instance| self.receiver.is_taking_over(&i.spec);
             self.resync.apply(
@@ -278,6 +284,7 @@ impl Handover {
         self.daemons.stop_always();
         self.quiescer.end();
         self.receiver.end(rtnl);
+        self.defers_sync_daemons = false;
         self.sender = StateSender::default();
         self.resync = Resync::default();
     }

@@ -39,14 +39,16 @@ pub(super) struct SyncDaemons {
 }
 
 impl SyncDaemons {
-    /// Applies the `lvs_sync_daemon` setting of a new configuration.
-    pub(super) fn configure(&mut self, always: Option<SyncDaemon>, instances: &[Instance]) {
+    /// Applies the `lvs_sync_daemon` setting of a new configuration. Returns true if it has changed.
+    pub(super) fn configure(&mut self, always: Option<SyncDaemon>, instances: &[Instance]) -> bool {
         let instance = instances.iter().find(|i| !i.retired && i.spec.sync_daemon.is_some());
         let followed = instance.and_then(|i| i.spec.sync_daemon.clone());
         if followed != self.followed {
             self.roles = instance.and_then(|i| roles(i.router.state(), is_backup_only()).or(self.roles));
         }
+        let has_changed = (&followed, &always) != (&self.followed, &self.always);
         (self.followed, self.always) = (followed, always);
+        has_changed
     }
 
     /// Returns the daemons that should run, or `None` while that is undecided. `is_receiving` is true during a planned takeover.

@@ -121,6 +121,11 @@ impl StateReceiver {
         self.takeovers.iter().any(|t| t.belongs_to(spec))
     }
 
+    /// Returns true if no takeover is expected or still receiving connection state.
+    pub(in crate::handover) fn is_idle(&self) -> bool {
+        self.takeovers.is_empty()
+    }
+
     /// Reads captured packets and handover notices. Returns one VIP of each takeover whose final notice has arrived.
     pub(in crate::handover) fn receive(&mut self, now: Time) -> Vec<IpAddr> {
         let captures = self.takeovers.iter_mut().filter_map(|t| t.capture.as_mut());
