@@ -4,8 +4,9 @@ use std::fmt;
 
 use super::{Invariant, Violation};
 
-/// How much a daemon may grow during one schedule or round, which can add instances and services.
-const SCHEDULE_ALLOWANCE: Usage = Usage { memory_kib: 1024, descriptors: 12 };
+/// How much a daemon may grow during one schedule or round, which can add instances and services. Two more instances
+/// with VMACs and a tracked script need 13 descriptors.
+const SCHEDULE_ALLOWANCE: Usage = Usage { memory_kib: 1024, descriptors: 20 };
 /// How much the median may rise between the last two thirds of a long run: four pages, and no descriptor.
 const TREND_TOLERANCE: Usage = Usage { memory_kib: 16, descriptors: 0 };
 const MIN_SAMPLES: usize = 9;
@@ -101,6 +102,6 @@ mod tests {
     fn growth_within_a_schedule_is_limited() {
         let usage = |memory_kib, descriptors| Usage { memory_kib, descriptors };
         let violates = |now| check_growth("vrrpd", usage(500, 20), now).is_some();
-        assert_eq!([usage(900, 26), usage(1600, 20), usage(500, 33)].map(violates), [false, true, true]);
+        assert_eq!([usage(900, 26), usage(1600, 20), usage(500, 41)].map(violates), [false, true, true]);
     }
 }
