@@ -20,7 +20,7 @@ fn site(program: &str, scheduler: &str) -> Site {
     site
 }
 
-fn set(director: &Host, name: &str, value: u8) {
+fn set(director: &Host, name: &str, value: u16) {
     director.ok(&format!("sysctl -qw net.ipv4.vs.{name}={value}"));
 }
 
@@ -47,9 +47,9 @@ fn conn_reuse_mode_description_matches_behavior() {
             name
         })
     };
-    for (port, (expire, reuse, is_moved)) in
-        (5000..).zip([(0, 0, false), (0, 1, false), (0, 2, true), (1, 0, true), (1, 1, true)])
-    {
+    // vrrpd writes 0x7003 during a handover, and relies on the kernel to ignore the high bits.
+    let cases = [(0, 0, false), (0, 1, false), (0, 2, true), (0, 0x7003, true), (1, 0, true), (1, 1, true)];
+    for (port, (expire, reuse, is_moved)) in (5000..).zip(cases) {
         set(director, "expire_nodest_conn", expire);
         set(director, "conn_reuse_mode", reuse);
         let first = get(port);
