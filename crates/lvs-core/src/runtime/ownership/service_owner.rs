@@ -112,7 +112,7 @@ impl ServiceOwner {
     }
 
     /// Returns false if other processes cannot see which services this one owns, because the file system was full.
-    /// Call [`Self::renew`] to try again.
+    /// [`Self::change`] and [`Self::renew`] try to write the record again.
     pub fn is_recorded(&self) -> bool {
         self.lock.has_contents()
     }
