@@ -9,6 +9,7 @@ mod handover;
 mod monitoring;
 mod processes;
 mod script_privileges;
+mod stop;
 mod systemd_service;
 
 use lab::fixtures::vrrp_routers::{file, router};

@@ -13,6 +13,7 @@ use lvs_core::runtime::loaded_config::LoadedConfig;
 use lvs_core::runtime::ownership::table_owner;
 use lvs_core::sys::clock;
 use lvs_core::sys::poll::{Event, Interest};
+use lvs_core::sys::process::pid1_init;
 use lvs_core::sys::rtnl::Monitor as AddressMonitor;
 use lvs_core::sys::signals::{ReceivedSignal, SignalCommand};
 use lvs_core::time::Time;
@@ -38,6 +39,7 @@ use crate::table::debounce::Debounce;
 const RUNTIME_EVENTS: u64 = FIRST_CALLER_TOKEN;
 pub(super) const ADDRESSES: u64 = FIRST_CALLER_TOKEN + 1;
 const SCRIPTS: u64 = FIRST_CALLER_TOKEN + 2;
+const STOP_PIPE: u64 = FIRST_CALLER_TOKEN + 3;
 
 /// The delay before a failed write of a state file is retried. A full disk may have space again by then.
 pub(super) const RETRY_DELAY: Duration = Duration::from_secs(1);
@@ -107,6 +109,9 @@ impl Daemon {
             runtime.watch_deletions(Path::new(table_owner::RUN_DIR));
         }
         engine.watch(&runtime, RUNTIME_EVENTS, Interest::Read)?;
+        if let Some(pipe) = pid1_init::stop_pipe() {
+            engine.watch(pipe, STOP_PIPE, Interest::Read)?;
+        }
         let announcer =
             args.announce.as_deref().map(Announcer::open).transpose().map_err(io::Error::other)?;
         let passive =
@@ -246,6 +251,10 @@ impl Daemon {
         match event.token {
             ADDRESSES => self.addresses_changed(),
             SCRIPTS => self.notify.reap(clock::now()),
+            STOP_PIPE => {
+                log::info!("keepalived is shutting down: stopping");
+                self.stop = true;
+            }
             _ => self.handle_runtime_events(),
         }
     }
@@ -272,6 +281,10 @@ impl Daemon {
 
     fn handle_signal(&mut self, signal: ReceivedSignal) {
         match signal.command() {
+            // vrrpd may have received the same signal, and needs the IPVS table until the VIPs have moved.
+            SignalCommand::Stop if pid1_init::stop_pipe().is_some() && !signal.by_parent => {
+                log::info!("{signal}: running until keepalived and its vrrpd have stopped");
+            }
             SignalCommand::Stop => {
                 log::info!("{signal}: stopping");
                 self.stop = true;

@@ -1,5 +1,9 @@
 //! Supervises vrrpd and tcpcheck: starts those that the configuration needs, writes their pid files, forwards signals, and
 //! restarts a child that exits.
+//!
+//! tcpcheck clears the IPVS table when it stops, so it must outlive vrrpd, which holds the VIPs until it has handed the
+//! connections over. The order must also hold if this process is killed, or if all three are signaled together. tcpcheck
+//! therefore stops at the end of a pipe that only this process and vrrpd keep open.
 
 use std::env;
 use std::ffi::OsString;
@@ -19,7 +23,9 @@ use lvs_core::sys::poll::{Interest, Poll};
 use lvs_core::sys::process::child;
 use lvs_core::sys::signals::{ReceivedSignal, SignalCommand, Signals};
 use lvs_core::time::Time;
+use nix::fcntl::OFlag;
 use nix::libc;
+use nix::unistd::pipe2;
 
 use super::options::Options;
 use super::pid_file::{has_live_supervisor, running, write_pid};
@@ -79,6 +85,8 @@ struct Supervised {
     allowed: bool,
     wanted: bool,
     running: Option<(Child, OwnedFd)>,
+    /// This child's end of the pipe that orders the stop. Closed here when shutdown begins.
+    stop_pipe: Option<OwnedFd>,
     /// The earliest time of the next start.
     not_before: Time,
     /// When to send which signal to a copy of this daemon that is left over from a killed keepalived parent.
@@ -95,7 +103,11 @@ impl Supervisor {
     pub(super) fn new(options: &Options) -> io::Result<Self> {
         let (signals, poll) = (Signals::take()?, Poll::new()?);
         poll.add(&signals, 0, Interest::Read)?;
-        let children = vec![vrrpd(options), tcpcheck(options)];
+        let (read, write) = pipe2(OFlag::O_CLOEXEC)?;
+        let children = vec![
+            Supervised { stop_pipe: Some(write), ..vrrpd(options) },
+            Supervised { stop_pipe: Some(read), ..tcpcheck(options) },
+        ];
         let systemd = Systemd::from_env(clock::now());
         Ok(Self { file: options.file.clone(), children, signals, poll, systemd, status: None, kill_at: None })
     }
@@ -172,9 +184,10 @@ impl Supervisor {
         self.status = self.status.or(Some(status));
         self.kill_at.get_or_insert(clock::now() + STOP_TIMEOUT);
         for child in &mut self.children {
-            child.wanted = false;
-            child.send(STOP);
+            (child.wanted, child.stop_pipe) = (false, None);
         }
+        // tcpcheck follows when vrrpd has exited.
+        self.children[0].send(STOP);
     }
 
     /// Reaps the children that have exited.
@@ -266,6 +279,9 @@ impl Supervised {
         command.args(&self.args).env_remove("NOTIFY_SOCKET").env_remove("WATCHDOG_USEC");
         child::reset_sigmask_and_scheduler(&mut command);
         child::terminate_with_parent(&mut command);
+        if let Some(end) = &self.stop_pipe {
+            child::pass_stop_pipe(&mut command, end.try_clone()?);
+        }
         let mut process = command.spawn()?;
         let watched = child::exit_descriptor(process.id())
             .and_then(|end| poll.add(&end, 1, Interest::Read).map(|()| end));
@@ -303,6 +319,7 @@ fn vrrpd(options: &Options) -> Supervised {
         allowed: !options.check || options.vrrp,
         wanted: false,
         running: None,
+        stop_pipe: None,
         not_before: Time::ZERO,
         orphan: None,
         next_warning: None,
@@ -325,6 +342,7 @@ fn tcpcheck(options: &Options) -> Supervised {
         allowed: !options.vrrp || options.check,
         wanted: false,
         running: None,
+        stop_pipe: None,
         not_before: Time::ZERO,
         orphan: None,
         next_warning: None,

@@ -3,12 +3,13 @@
 
 use std::fs::File;
 use std::io::{self, Read, Write};
-use std::os::fd::{FromRawFd, OwnedFd, RawFd};
+use std::os::fd::{AsRawFd, FromRawFd, OwnedFd, RawFd};
 use std::os::unix::process::CommandExt;
 use std::process::{Child, Command, Output, Stdio};
 use std::time::Duration;
 
 use nix::errno::Errno;
+use nix::fcntl::{FcntlArg, FdFlag, fcntl};
 use nix::libc;
 use nix::sys::prctl::set_pdeathsig;
 use nix::sys::signal::{SigSet, Signal, kill};
@@ -24,6 +25,8 @@ use crate::time::Time;
 
 /// The environment variable in which [`terminate_with_parent`] passes the parent's pid to a daemon.
 pub(super) const SUPERVISOR_PID: &str = "LVS_SUPERVISOR_PID";
+/// The environment variable in which [`pass_stop_pipe`] passes a descriptor's number to a daemon.
+pub(super) const STOP_PIPE: &str = "LVS_STOP_PIPE";
 
 /// Resets the child's signal mask and scheduling policy. Otherwise it would inherit the daemon's blocked signals, and
 /// so ignore SIGTERM, as well as its real-time priority.
@@ -76,6 +79,14 @@ pub fn terminate_with_parent(command: &mut Command) {
             if getppid() == parent { Ok(()) } else { Err(Errno::ESRCH.into()) }
         });
     }
+}
+
+/// Passes one end of a pipe to a supervised daemon, which gets it from
+/// [`stop_pipe`](crate::sys::process::pid1_init::stop_pipe).
+pub fn pass_stop_pipe(command: &mut Command, end: OwnedFd) {
+    command.env(STOP_PIPE, end.as_raw_fd().to_string());
+    // SAFETY: between fork and exec only async-signal-safe calls are allowed; this is a plain system call.
+    unsafe { command.pre_exec(move || Ok(fcntl(&end, FcntlArg::F_SETFD(FdFlag::empty())).map(drop)?)) };
 }
 
 /// Starts a command as a child of init, so that this process does not have to wait for it.

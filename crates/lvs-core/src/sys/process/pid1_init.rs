@@ -2,6 +2,8 @@
 #![allow(unsafe_code)]
 
 use std::env;
+use std::os::fd::{AsFd, BorrowedFd, FromRawFd, OwnedFd, RawFd};
+use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use nix::errno::Errno;
@@ -13,10 +15,11 @@ use nix::sys::wait::{WaitPidFlag, WaitStatus, waitpid};
 use nix::unistd::{ForkResult, Pid, fork, geteuid, getppid, getuid, setpgid};
 
 use super::capabilities;
-use super::child::{SUPERVISOR_PID, reset_sigchld};
+use super::child::{STOP_PIPE, SUPERVISOR_PID, reset_sigchld};
 use crate::sys::signals;
 
 static SUPERVISED: AtomicBool = AtomicBool::new(false);
+static STOP_PIPE_END: OnceLock<OwnedFd> = OnceLock::new();
 
 /// Prepares signal handling. A daemon calls this first, while it has a single thread.
 ///
@@ -34,8 +37,27 @@ pub fn start() -> Option<u8> {
 }
 
 /// Returns true if this daemon is a child of the `keepalived` command.
-pub(crate) fn is_supervised() -> bool {
+pub fn is_supervised() -> bool {
     SUPERVISED.load(Ordering::Relaxed)
+}
+
+/// Returns this daemon's end of the pipe with which the `keepalived` command orders the stop of its children. The read end
+/// becomes readable when the daemon that holds the write end has exited, and the command is stopping or was killed.
+pub fn stop_pipe() -> Option<BorrowedFd<'static>> {
+    STOP_PIPE_END.get().map(AsFd::as_fd)
+}
+
+/// Takes ownership of the inherited stop pipe, and keeps it from the scripts that this daemon starts.
+fn adopt_stop_pipe() {
+    let Some(fd) = env::var(STOP_PIPE).ok().and_then(|fd| fd.parse::<RawFd>().ok()) else { return };
+    // SAFETY: this is the only thread, so nothing else reads the environment. `fcntl` takes only integers, and succeeds
+    // only for an open descriptor. The supervisor has passed that descriptor, so nothing else in this process owns it.
+    unsafe {
+        env::remove_var(STOP_PIPE);
+        if libc::fcntl(fd, libc::F_SETFD, libc::FD_CLOEXEC) == 0 {
+            STOP_PIPE_END.get_or_init(|| OwnedFd::from_raw_fd(fd));
+        }
+    }
 }
 
 /// Restores the parent-death signal and core dumps if the `keepalived` command started this daemon. The kernel resets
@@ -45,6 +67,7 @@ fn follow_supervisor() {
     // SAFETY: this is the only thread, so nothing else reads the environment.
     unsafe { env::remove_var(SUPERVISOR_PID) };
     SUPERVISED.store(true, Ordering::Relaxed);
+    adopt_stop_pipe();
     // None of these calls can fail with these arguments.
     let _ = set_pdeathsig(Signal::SIGTERM);
     if geteuid().is_root() && getuid().is_root() {
