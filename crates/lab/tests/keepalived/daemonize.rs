@@ -17,7 +17,7 @@ fn daemon_releases_the_callers_output_and_working_directory() {
         if keepalived == BINARIES[1] {
             // CAP_DAC_OVERRIDE and CAP_DAC_READ_SEARCH.
             let status = read_proc(&host, parent, "status");
-            assert!(status.contains("CapPrm:\t0000000000000006"), "{status}");
+            assert!(status.contains("CapPrm:\t00000000000000e6"), "{status}");
         }
         host.ok(&format!("kill {parent}"));
         wait(20 * SECONDS, "the VIP to be removed", || !holds(&host));

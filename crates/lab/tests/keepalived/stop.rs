@@ -1,7 +1,7 @@
 //! What a site can observe while the daemon stops.
 
 use lab::fixtures::vrrp_routers::{file, holds};
-use lab::{SECONDS, wait};
+use lab::{Host, SECONDS, wait};
 
 use crate::{BINARIES, CONF, VRRP_PID, host, pid, read_proc};
 
@@ -32,5 +32,36 @@ fn table_stays_until_vip_has_left() {
         wait(20 * SECONDS, "both children to exit", || host.run("pgrep -x vrrpd|tcpcheck").status == 1);
         assert!(!holds(&host) && !has_table(), "{stop}: {}", parent.log());
         parent.wait_for_exit(20 * SECONDS);
+    }
+}
+
+/// Returns the lines that the scripts have appended to /run/events.
+fn events(host: &Host) -> String {
+    host.run("cat /run/events").stdout
+}
+
+#[test]
+fn startup_and_shutdown_scripts_run_once_around_both_children() {
+    let host = host();
+    host.script(
+        "/run/bin/count",
+        "echo $1 $(ipvsadm -Sn | wc -l) $(ip -o address | grep -c 15.111) >>/run/events",
+    );
+    let scripts = "startup_script \"/run/bin/count up\"\n shutdown_script \"/run/bin/count down\"";
+    host.write(
+        CONF,
+        &format!("global_defs {{\n script_user root\n {scripts}\n}}\n{}{SERVICE}", file(100, "")),
+    );
+    for keepalived in BINARIES {
+        host.write("/run/events", "");
+        let parent = host.spawn(&format!("{keepalived} -n -l"));
+        wait(20 * SECONDS, keepalived, || holds(&host));
+        let first = pid(&host, VRRP_PID).unwrap_or_default();
+        host.ok(&format!("kill {first}"));
+        wait(20 * SECONDS, "a new child", || {
+            pid(&host, VRRP_PID).is_some_and(|new| new != first) && holds(&host)
+        });
+        assert_eq!(parent.stop(20 * SECONDS), 0, "{}", parent.log());
+        assert_eq!(events(&host), "up 0 0\ndown 0 0\n", "{keepalived}");
     }
 }

@@ -17,6 +17,7 @@ use lvs_core::conf::Config;
 use lvs_core::conf::schema::Tool;
 use lvs_core::runtime::config;
 use lvs_core::runtime::daemon::systemd::Systemd;
+use lvs_core::runtime::notify::startup_shutdown::LifecycleScripts;
 use lvs_core::sys::clock;
 use lvs_core::sys::file;
 use lvs_core::sys::poll::{Interest, Poll};
@@ -66,6 +67,7 @@ pub(super) struct Supervisor {
     signals: Signals,
     poll: Poll,
     systemd: Systemd,
+    lifecycle_scripts: LifecycleScripts,
     /// The status to exit with once the children have exited. Set when shutdown begins.
     status: Option<u8>,
     /// When the children are killed if they have not stopped.
@@ -109,7 +111,16 @@ impl Supervisor {
             Supervised { stop_pipe: Some(read), ..tcpcheck(options) },
         ];
         let systemd = Systemd::from_env(clock::now());
-        Ok(Self { file: options.file.clone(), children, signals, poll, systemd, status: None, kill_at: None })
+        Ok(Self {
+            file: options.file.clone(),
+            children,
+            signals,
+            poll,
+            systemd,
+            lifecycle_scripts: LifecycleScripts::default(),
+            status: None,
+            kill_at: None,
+        })
     }
 
     /// Supervises the children until shutdown, and returns the exit status.
@@ -118,6 +129,8 @@ impl Supervisor {
     /// Polling fails.
     pub(super) fn run(&mut self) -> io::Result<u8> {
         self.select_children();
+        self.lifecycle_scripts.run_startup_until_stop(&self.signals);
+        self.handle_signals();
         self.systemd.ready();
         let mut events = Vec::new();
         loop {
@@ -127,6 +140,7 @@ impl Supervisor {
             }
             let is_running = self.children.iter().any(|child| child.running.is_some());
             if let Some(status) = self.status.filter(|_| !is_running) {
+                self.lifecycle_scripts.run_shutdown();
                 return Ok(status);
             }
             let next = self.children.iter().filter(|c| c.wanted && c.running.is_none()).map(|c| c.not_before);
@@ -136,9 +150,7 @@ impl Supervisor {
                 self.children.iter().for_each(|child| child.send(KILL));
             }
             self.systemd.tick(clock::now());
-            while let Some(signal) = self.signals.next() {
-                self.handle_signal(signal);
-            }
+            self.handle_signals();
             self.reap();
         }
     }
@@ -154,11 +166,18 @@ impl Supervisor {
                         .any(|f| f.stops(Tool::Vrrpd, false) && f.stops(Tool::Tcpcheck, false)) => {}
             Ok((config, _)) => {
                 self.children.iter_mut().for_each(|child| child.wanted = child.is_needed(&config));
+                self.lifecycle_scripts = LifecycleScripts::all(&config);
             }
             Err(why) => log::error!("{}: {why}", self.file.display()),
         }
         if !self.children.iter().any(|child| child.wanted) {
             log::warn!("{} has no work for vrrpd or tcpcheck: waiting for SIGHUP", self.file.display());
+        }
+    }
+
+    fn handle_signals(&mut self) {
+        while let Some(signal) = self.signals.next() {
+            self.handle_signal(signal);
         }
     }
 

@@ -14,6 +14,11 @@ use crate::runtime::scripts::job::{Job, ScriptPolicy};
 use crate::runtime::scripts::runner::{Children, RunResult};
 use crate::sys::clock;
 use crate::sys::poll::{Interest, Poll};
+use crate::sys::process::pid1_init;
+use crate::sys::signals::{SignalCommand, Signals};
+
+/// The time between SIGTERM and SIGKILL for a script that must end, as in keepalived.
+const KILL_DELAY: Duration = Duration::from_secs(2);
 
 /// The startup and shutdown scripts that this daemon is responsible for.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -21,41 +26,55 @@ pub struct LifecycleScripts(Option<Box<Global>>);
 
 impl LifecycleScripts {
     /// Selects the scripts for `tool`. Both daemons read the same file, but each script must run once: vrrpd runs them
-    /// if it has instances or static entries, and tcpcheck otherwise.
+    /// if it has instances or static entries, and tcpcheck otherwise. Under the `keepalived` command, neither does.
     pub fn new(config: &Config, tool: Tool) -> Self {
         let has_static = !config.static_addresses.is_empty()
             || !config.static_routes.is_empty()
             || !config.static_rules.is_empty();
         let runner = if has_static || !config.instances.is_empty() { Tool::Vrrpd } else { Tool::Tcpcheck };
+        if runner == tool && !pid1_init::is_supervised() { Self::all(config) } else { Self::default() }
+    }
+
+    /// Selects both scripts, for the `keepalived` command. It runs them before and after both daemons.
+    pub fn all(config: &Config) -> Self {
         let global = &config.global;
         let has_any = global.startup_script.is_some() || global.shutdown_script.is_some();
-        Self((has_any && runner == tool).then(|| Box::new(global.clone())))
+        Self(has_any.then(|| Box::new(global.clone())))
     }
 
     /// Runs `startup_script` and waits for it, up to its configured timeout.
     pub fn run_startup(&self) {
+        self.startup(None);
+    }
+
+    /// Like [`Self::run_startup`], but a stop signal terminates the script, and stays pending. Other signals are discarded.
+    pub fn run_startup_until_stop(&self, signals: &Signals) {
+        self.startup(Some(signals));
+    }
+
+    fn startup(&self, signals: Option<&Signals>) {
         if let Some(global) = &self.0 {
-            run("startup_script", global, global.startup_script.as_ref(), *global.startup_timeout);
+            run("startup_script", global, global.startup_script.as_ref(), *global.startup_timeout, signals);
         }
     }
 
     /// Runs `shutdown_script` and waits for it, up to its configured timeout.
     pub fn run_shutdown(&self) {
         if let Some(global) = &self.0 {
-            run("shutdown_script", global, global.shutdown_script.as_ref(), *global.shutdown_timeout);
+            run("shutdown_script", global, global.shutdown_script.as_ref(), *global.shutdown_timeout, None);
         }
     }
 }
 
 /// Runs the startup or shutdown script and waits for it. A failure is only logged, as in keepalived.
-fn run(name: &str, global: &Global, command: Option<&Command>, limit: Duration) {
+fn run(name: &str, global: &Global, command: Option<&Command>, limit: Duration, signals: Option<&Signals>) {
     let Some(command) = command else { return };
     match ScriptPolicy::new(global).prepare(command) {
         Ok((job, warning)) => {
             if let Some(warning) = warning {
                 log::warn!("{name}: {warning} (enable_script_security would refuse it)");
             }
-            match run_to_completion(&job, limit) {
+            match run_to_completion(&job, limit, signals) {
                 Ok(None) => {}
                 Ok(Some(why)) => log::error!("{name}: {}: {why}", job.line()),
                 Err(e) => log::error!("{name}: {}: {e}", job.line()),
@@ -65,24 +84,32 @@ fn run(name: &str, global: &Global, command: Option<&Command>, limit: Duration) 
     }
 }
 
-/// Runs a script to its end, or kills it after `limit`. Returns a description if it failed.
-fn run_to_completion(job: &Job, limit: Duration) -> io::Result<Option<String>> {
+/// Runs a script to its end, or terminates it after `limit` or at a stop signal. Returns a description if it failed.
+fn run_to_completion(job: &Job, limit: Duration, signals: Option<&Signals>) -> io::Result<Option<String>> {
     let (mut children, mut poll) = (Children::new()?, Poll::new()?);
     poll.add(&children, 0, Interest::Read)?;
-    let mut deadline = Some(clock::now() + limit);
+    signals.iter().try_for_each(|signals| poll.add(signals, 1, Interest::Read))?;
+    let (mut deadline, mut is_terminated) = (Some(clock::now() + limit), false);
     let number = children.start_captured(job.clone())?;
     let exit = loop {
         poll.wait(deadline, &mut Vec::new())?;
         if let Some(exit) = children.exits().pop() {
             break exit;
         }
+        if let Some(stop) = signals.and_then(Signals::next).filter(|s| s.command() == SignalCommand::Stop) {
+            children.signal(number, Signal::SIGTERM);
+            stop.forward_to(std::process::id());
+            return Ok(Some("terminated by a stop request".to_owned()));
+        }
         if deadline.take_if(|deadline| *deadline <= clock::now()).is_some() {
-            children.signal(number, Signal::SIGKILL);
+            children.signal(number, if is_terminated { Signal::SIGKILL } else { Signal::SIGTERM });
+            deadline = (!is_terminated).then(|| clock::now() + KILL_DELAY);
+            is_terminated = true;
         }
     };
     let result = match exit.end {
+        _ if is_terminated => format!("not done within {limit:?}, and killed"),
         RunResult::Status(0) => return Ok(None),
-        _ if deadline.is_none() => format!("not done within {limit:?}, and killed"),
         end => end.to_string(),
     };
     Ok(Some(exit.stderr.map_or_else(|| result.clone(), |line| format!("{result}: {line}"))))
@@ -120,7 +147,7 @@ mod tests {
         let ended = |command: &str, millis| {
             let global = read(&format!("global_defs {{\nstartup_script \"{command}\"\n}}\n")).global;
             let job = ScriptPolicy::default().prepare(global.startup_script.as_ref().unwrap()).unwrap().0;
-            run_to_completion(&job, Duration::from_millis(millis)).unwrap()
+            run_to_completion(&job, Duration::from_millis(millis), None).unwrap()
         };
         assert_eq!(ended("/bin/true", 60_000), None);
         assert_eq!(ended("/bin/false", 60_000).as_deref(), Some("exit status 1"));

@@ -30,8 +30,15 @@ const KEPT: [Capability; 10] = [
 /// Lets root execute a script that only another user may execute.
 const FOR_SCRIPTS: Capability = Capability::CAP_DAC_OVERRIDE;
 
-/// A supervisor reads the configuration and writes pid files, possibly in another user's directory.
-const FOR_SUPERVISOR: [Capability; 2] = [Capability::CAP_DAC_READ_SEARCH, Capability::CAP_DAC_OVERRIDE];
+/// A supervisor reads the configuration and writes pid files, possibly in another user's directory. It also runs the
+/// startup and shutdown scripts, possibly as another user.
+const FOR_SUPERVISOR: [Capability; 5] = [
+    Capability::CAP_DAC_READ_SEARCH,
+    Capability::CAP_DAC_OVERRIDE,
+    Capability::CAP_SETUID,
+    Capability::CAP_SETGID,
+    Capability::CAP_KILL,
+];
 
 /// Drops the capabilities that no daemon needs, without limiting the programs that the thread starts.
 ///
