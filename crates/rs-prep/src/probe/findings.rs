@@ -69,7 +69,7 @@ fn holders(survey: &Survey) -> Option<Finding> {
                 &vip,
                 format!("no director holds the VIP: no host answers for {vip}"),
             )
-            .advice("on a director: systemctl status vrrpd".to_owned()),
+            .advice("on a director: lvs-doctor".to_owned()),
         ),
         (held_here, names) => {
             let all = if held_here { format!("this one and {}", names.join(", ")) } else { names.join(", ") };

@@ -6,6 +6,7 @@ use clap::Parser;
 use clap::error::ErrorKind;
 use lvs_core::runtime::config::DEFAULT_PATH;
 use lvs_core::shell;
+use lvs_core::sys::process::deployment::Deployment;
 
 use super::args::Cli;
 use crate::compat::options::Options;
@@ -40,8 +41,9 @@ pub(super) fn hint(args: &[OsString]) -> Option<String> {
         ErrorKind::UnknownArgument => keepalived_hint(args),
         // There is no default configuration file, so that the daemon is never started by mistake.
         ErrorKind::MissingRequiredArgument if args.iter().skip(1).all(|arg| arg == "-v") => Some(format!(
-            "no configuration or subcommand given: 'vrrpd --config {DEFAULT_PATH}' runs VRRP in the foreground, 'systemctl start vrrpd' as \
-             a service; 'vrrpd status' queries a running daemon, and 'vrrpd --help' shows the rest"
+            "no configuration or subcommand given: 'vrrpd --config {DEFAULT_PATH}' runs VRRP in the foreground{}; \
+             'vrrpd status' queries a running daemon, and 'vrrpd --help' shows the rest",
+            as_a_service(&["vrrpd"])
         )),
         _ => None,
     }
@@ -68,15 +70,27 @@ fn keepalived_hint(args: &[OsString]) -> Option<String> {
     let verbose = if options.log_detail { " -v" } else { "" };
     let vrrpd = format!("vrrpd --config {file}{verbose}");
     let tcpcheck = format!("tcpcheck watch --ipvs --config {file}");
-    let commands = match (options.vrrp, options.check) {
-        (true, false) => vrrpd,
-        (false, true) => tcpcheck,
-        _ => format!("{vrrpd}, and for the health checks: {tcpcheck}"),
+    let (commands, daemons): (_, &[_]) = match (options.vrrp, options.check) {
+        (true, false) => (vrrpd, &["vrrpd"]),
+        (false, true) => (tcpcheck, &["tcpcheck"]),
+        _ => (format!("{vrrpd}, and for the health checks: {tcpcheck}"), &["tcpcheck", "vrrpd"]),
     };
     Some(format!(
-        "these are keepalived's options; the equivalent is: {commands}; that stays in the foreground and logs to standard error; as a \
-         service: systemctl start lvs-director.target"
+        "these are keepalived's options; the equivalent is: {commands}; that stays in the foreground and logs to standard error{}",
+        as_a_service(daemons)
     ))
+}
+
+/// Returns a clause with the command that starts the units of these daemons, or nothing if this host uses none.
+fn as_a_service(daemons: &[&str]) -> String {
+    let deployment = Deployment::detect();
+    let mut units: Vec<&str> = daemons.iter().filter_map(|daemon| deployment.unit(daemon)).collect();
+    units.dedup();
+    if units.is_empty() {
+        String::new()
+    } else {
+        format!("; as a service: systemctl start {}", units.join(" "))
+    }
 }
 
 #[cfg(test)]
@@ -126,7 +140,7 @@ mod tests {
         assert!(hint_for("vrrpd --check -f /a").contains(": tcpcheck watch --ipvs --config /a;"));
         assert!(hint_for("vrrpd -n -i one -f /a").contains(": vrrpd --config /a --config-id one, and"));
         assert_eq!(hint_for("vrrpd --signum=RELOAD"), "");
-        assert!(hint_for("vrrpd").contains("systemctl start vrrpd"));
+        assert!(hint_for("vrrpd").contains("in the foreground"));
         assert_eq!(hint_for("vrrpd --no-such"), "");
         assert_eq!(hint_for("vrrpd --config /a"), "");
     }

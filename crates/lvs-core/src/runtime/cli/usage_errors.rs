@@ -7,6 +7,7 @@ use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{Command, Parser};
 
 use crate::sys::output::{stderr, usage};
+use crate::sys::process::deployment::Deployment;
 use crate::text::nearest;
 
 /// Parses a command line.
@@ -36,10 +37,15 @@ fn mistyped(e: &clap::Error, command: &Command, first: &str) -> Option<String> {
     let rejected = [ContextKind::InvalidSubcommand, ContextKind::InvalidValue].map(|kind| e.get(kind));
     let rejected = rejected.into_iter().flatten().any(|word| *word == ContextValue::String(first.to_owned()));
     if rejected && SERVICE_ACTIONS.contains(&first) && command.find_subcommand("reload").is_some() {
-        return Some(format!(
-            "'{first}' is not a subcommand; to control the service, run: systemctl {first} {}",
-            command.get_name()
-        ));
+        let name = command.get_name();
+        let advice = match Deployment::detect().unit(name) {
+            Some(unit) if unit == name => format!("to control the service, run: systemctl {first} {unit}"),
+            Some(unit) => {
+                format!("to control both VRRP and the health checks, run: systemctl {first} {unit}")
+            }
+            None => format!("no systemd unit runs {name} here, so use the program that starts it"),
+        };
+        return Some(format!("'{first}' is not a subcommand; {advice}"));
     }
     let subcommand = nearest(first, command.get_subcommands().map(Command::get_name)).filter(|_| rejected)?;
     Some(format!("'{first}' is not a subcommand; did you mean '{subcommand}'?"))

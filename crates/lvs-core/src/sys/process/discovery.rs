@@ -8,6 +8,8 @@ use std::path::Path;
 
 use caps::Capability;
 
+use super::deployment::Deployment;
+
 /// Returns the name and PID of each process that may configure this network and whose name starts with one of `names`, as
 /// `keepalived_vrrp` does. Unprivileged processes are ignored, because any user can choose a process name.
 pub fn running(names: &[&'static str]) -> Vec<(&'static str, u32)> {
@@ -18,16 +20,18 @@ pub fn running(names: &[&'static str]) -> Vec<(&'static str, u32)> {
     found
 }
 
-/// Returns a hint on starting `unit`. If keepalived is running, the hint warns that starting the unit would stop it.
+/// Returns true if root runs a process with exactly this name in this network namespace.
+pub(super) fn runs_as_root(name: &str) -> bool {
+    let is_match = |process: &Path| {
+        let read = |what| fs::read_to_string(process.join(what)).unwrap_or_default();
+        read("comm").trim_end() == name && read("status").contains("\nUid:\t0\t0\t") && shares_netns(process)
+    };
+    fs::read_dir("/proc").is_ok_and(|processes| processes.flatten().any(|process| is_match(&process.path())))
+}
+
+/// Returns a hint on starting the daemon `unit` in the way that this host uses; see [`Deployment`].
 pub fn how_to_start(unit: &str) -> String {
-    match running(&["keepalived"]).first() {
-        None => format!("systemctl start {unit}"),
-        Some((_, process)) => {
-            format!(
-                "keepalived does its work (process {process}), and 'systemctl start {unit}' would end that"
-            )
-        }
-    }
+    Deployment::detect().start_hint(unit)
 }
 
 /// Returns the matching name and the PID of a privileged process in this network namespace.

@@ -5,6 +5,7 @@ pub mod c_main;
 pub mod capabilities;
 pub mod child;
 pub mod daemonize;
+pub mod deployment;
 pub mod discovery;
 pub mod fd_limit;
 pub mod memory;
