@@ -3,7 +3,6 @@
 use std::io::Read;
 use std::path::Path;
 
-use lvs_core::conf::model::AuthHmacBlocks;
 use lvs_core::conf::schema::Tool;
 use lvs_core::conf::{self, Diag, MAX_FILE_BYTES, Severity};
 use lvs_core::desired;
@@ -25,7 +24,7 @@ const SNIFF_BYTES: u64 = 64 * 1024;
 /// The parsed contents of an input file.
 pub(crate) enum Content {
     /// A keepalived.conf, which also has settings that are not part of the table.
-    Config(Box<conf::Config>, AuthHmacBlocks),
+    Config(Box<conf::Parsed>),
     /// A table, from JSON or rule lines.
     Table(Table),
 }
@@ -33,7 +32,7 @@ pub(crate) enum Content {
 impl From<Content> for Table {
     fn from(content: Content) -> Self {
         match content {
-            Content::Config(config, _) => desired::with_all_alive(&config),
+            Content::Config(parsed) => desired::with_all_alive(&parsed.config),
             Content::Table(table) => table,
         }
     }
@@ -90,8 +89,8 @@ fn content(file: &str, strictness: Strictness) -> Result<Content, Failure> {
     let text = lossy(&bytes);
     match detect_format(&text) {
         InputFormat::Keepalived => {
-            let conf::Parsed { config, auth_hmac, mut findings, .. } =
-                conf::parse_with_auth(name, &bytes, &mut Disk::default(), &env());
+            let mut parsed = conf::parse_with_auth(name, &bytes, &mut Disk::default(), &env());
+            let (config, mut findings) = (&parsed.config, std::mem::take(&mut parsed.findings));
             if config.outline.known == 0 {
                 return Err(Failure::Usage(unrecognized_format(name, &text, &findings)));
             }
@@ -102,7 +101,7 @@ fn content(file: &str, strictness: Strictness) -> Result<Content, Failure> {
                 findings.retain(|d| d.concerns(Tool::Ipvsctl));
             }
             report(&findings, |d| strictness.stops(d))?;
-            Ok(Content::Config(Box::new(config), auth_hmac))
+            Ok(Content::Config(Box::new(parsed)))
         }
         InputFormat::Json => match json::read(&text) {
             Ok((document, table)) => {

@@ -1,7 +1,9 @@
 //! The entry points that run all parsing stages.
 
+use std::collections::BTreeSet;
+
 use super::{Config, Diag, Env, Loader, findings, syntax};
-use crate::conf::model::AuthHmacBlocks;
+use crate::conf::model::{AuthHmacBlocks, Settings};
 use crate::conf::parse::top_level;
 use crate::conf::parse::vrrp_instance::auth_hmac;
 use crate::conf::schema::Tool;
@@ -16,12 +18,14 @@ pub fn parse(name: &str, text: &[u8], loader: &mut dyn Loader, env: &Env) -> (Co
     parse_with_auth(name, text, loader, env).into()
 }
 
-/// The result of parsing a configuration: the [`Config`], its `auth_hmac` blocks and the findings.
+/// The result of parsing a configuration: everything that the file configures, and the findings.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Parsed {
     /// The configuration.
     pub config: Config,
+    /// The settings that [`Config`] has no field for.
+    pub settings: Settings,
     /// The `auth_hmac` blocks, by instance name.
     pub auth_hmac: AuthHmacBlocks,
     /// The errors, warnings and notes.
@@ -34,7 +38,7 @@ impl From<Parsed> for (Config, Vec<Diag>) {
     }
 }
 
-/// Parses like [`parse`], and also returns the `auth_hmac` blocks. Key files are not read.
+/// Parses like [`parse`], and returns the whole result. Key files are not read.
 pub fn parse_with_auth(name: &str, text: &[u8], loader: &mut dyn Loader, env: &Env) -> Parsed {
     parse_with(None, name, text, loader, env)
 }
@@ -49,12 +53,20 @@ pub(crate) fn parse_with(
 ) -> Parsed {
     let mut findings = findings::Findings::default();
     let (sources, tree) = syntax::read(name, text, loader, env, &mut findings);
-    let (mut config, auth_hmac) = top_level::config(&sources, &tree, read_key_file, &mut findings);
+    let (mut config, mut settings, auth_hmac) =
+        top_level::config(&sources, &tree, read_key_file, &mut findings);
     env.host.iter().for_each(|host| auth_hmac.warn_exposed(&config.files, host, &mut findings));
     pass_order::advise(&config, env, &mut findings);
     let fallback_tool = if config.instances.is_empty() { Tool::Tcpcheck } else { Tool::Vrrpd };
     drop_invalid_blocks::leave_out(&mut config, &mut findings);
-    Parsed { config, auth_hmac: auth_hmac.blocks, findings: findings.finish(&sources, fallback_tool) }
+    let valid: BTreeSet<&String> = config.instances.iter().map(|instance| &instance.name.value).collect();
+    settings.vrrp_instances.retain(|name, _| valid.contains(name));
+    Parsed {
+        config,
+        settings,
+        auth_hmac: auth_hmac.blocks,
+        findings: findings.finish(&sources, fallback_tool),
+    }
 }
 
 #[doc(hidden)]

@@ -29,7 +29,7 @@ impl ConfigFile {
     fn load(&self) -> Result<(DaemonConfig, Vec<Diag>, Vec<LeftOut>)> {
         let path = self.path.to_str().context("the file's name is not UTF-8")?;
         let Parsed { config, auth_hmac, findings, .. } =
-            conf::load_with_keys(path).map_err(|e| anyhow!("{path}: {e}"))?;
+            conf::load_parsed(path, Tool::Vrrpd, None).map_err(|e| anyhow!("{path}: {e}"))?;
         // At startup, invalid blocks are skipped as long as one valid instance remains.
         let is_startup = !self.running && !config.instances.is_empty();
         if findings.iter().any(|f| f.stops(Tool::Vrrpd, is_startup)) {

@@ -47,8 +47,8 @@ pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
     let table = match args.file.as_ref().or(args.config.as_ref()) {
         Some(file) if args.format == Format::Keepalived => match formats::read(file)? {
             // Keep the parts that are not in the table, such as VRRP instances, health checks and scripts.
-            Content::Config(config, auth_hmac) => {
-                return print(&lvs_core::conf::print::print_with_auth(&config, &auth_hmac)).map(|()| 0);
+            Content::Config(parsed) => {
+                return print(&lvs_core::conf::print::print_parsed(&parsed)).map(|()| 0);
             }
             Content::Table(table) => table,
         },

@@ -13,6 +13,7 @@ mod health_check;
 mod invalid_blocks;
 mod routes_and_rules;
 mod script_command;
+mod settings;
 mod tracking;
 mod virtual_server;
 mod vrrp_instance;
@@ -31,6 +32,7 @@ pub use health_check::{
 pub use invalid_blocks::{LeftOut, Outline};
 pub use routes_and_rules::{Extra, Route, Rule, StaticAddress, TrackGroup};
 pub use script_command::Command;
+pub use settings::{InstanceSettings, Settings};
 pub use tracking::{BfdSession, LinkDelay, Reference, Script, TrackFile, TrackProcess, Weight};
 pub use virtual_server::{GroupEntry, RealServer, ServerGroup, ServiceId, Sorry, Target, VirtualServer};
 pub use vrrp_instance::{

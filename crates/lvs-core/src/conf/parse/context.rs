@@ -2,13 +2,14 @@
 
 use super::vrrp_instance::auth_hmac::AuthHmacReader;
 use crate::conf::findings::Findings;
-use crate::conf::model::Global;
+use crate::conf::model::{Global, Settings};
 
 /// The state that all block readers share.
 pub(super) struct Context<'a> {
     pub(in crate::conf) findings: &'a mut Findings,
     /// `global_defs`, complete before any other block is read.
     pub(in crate::conf) global: Global,
+    pub(super) settings: Settings,
     /// The preference for the next IPv4 and IPv6 rule that specifies none.
     pub(in crate::conf) preferences: [u32; 2],
     pub(super) auth_hmac: AuthHmacReader,

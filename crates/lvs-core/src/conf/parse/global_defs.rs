@@ -1,5 +1,6 @@
 //! Reads `global_defs`.
 
+use std::mem::take;
 use std::net::IpAddr;
 use std::time::Duration;
 
@@ -7,17 +8,18 @@ use super::context::Context;
 use super::lvs_sync_daemon::sync_daemon;
 use crate::conf::At;
 use crate::conf::model::{FlushOnStop, Global, VrrpVersion};
-use crate::conf::schema::TOP;
 use crate::conf::schema::global_defs::general_keywords::ROWS;
+use crate::conf::schema::{Status, TOP, settings_keywords};
 use crate::conf::syntax::Stmt;
 use crate::ipvs::plan::Timeouts;
 
 /// Reads a `global_defs` block into `cx.global`.
 pub(super) fn read(cx: &mut Context<'_>, stmt: Stmt<'_>) {
     let Some(block) = TOP.find("global_defs").and_then(|k| k.block) else { return };
-    let mut global = std::mem::take(&mut cx.global);
+    let (mut global, mut settings) = (take(&mut cx.global), take(&mut cx.settings));
     for s in cx.statements(stmt, block) {
         let read = cx.row(ROWS, s.key, s.stmt, &mut global)
+            || cx.row(settings_keywords::GLOBAL_DEFS, s.key, s.stmt, &mut settings)
             || vrrp_or_lvs_keyword(cx, s.key, s.stmt, &mut global)
             || process_keyword(cx, s.key, s.stmt, &mut global)
             || cx.mail(s.key, s.stmt, &mut global.mail);
@@ -25,7 +27,7 @@ pub(super) fn read(cx: &mut Context<'_>, stmt: Stmt<'_>) {
             cx.assert_unused(s.key, block);
         }
     }
-    cx.global = global;
+    (cx.global, cx.settings) = (global, settings);
 }
 
 fn vrrp_or_lvs_keyword(cx: &mut Context<'_>, key: &str, s: Stmt<'_>, g: &mut Global) -> bool {
@@ -80,8 +82,8 @@ fn process_keyword(cx: &mut Context<'_>, key: &str, s: Stmt<'_>, g: &mut Global)
                 g.min_auto_priority_delay = At::new(delay, micros.place);
             }
         }
-        "net_namespace" => {
-            let message = "net_namespace has no effect in global_defs, as with keepalived".to_owned();
+        _ if TOP.find(key).is_some_and(|keyword| matches!(keyword.status, Status::Used(_))) => {
+            let message = format!("{key} has no effect in global_defs, as with keepalived");
             cx.findings
                 .warning("misplaced-keyword", s.place(0), message)
                 .help("move it to the top level, outside all blocks");

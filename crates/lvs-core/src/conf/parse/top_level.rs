@@ -9,9 +9,9 @@ use super::vrrp_instance::auth_hmac::{AuthHmacReader, ReadKeyFile};
 use super::vrrp_instance::block::read as read_instance;
 use super::{garp, global_defs, ip_rules, static_blocks, tracked_items, vrrp_sync_group};
 use crate::conf::findings::Findings;
-use crate::conf::model::{Config, Global, LeftOut, Outline, Ssl};
-use crate::conf::schema::block_names;
+use crate::conf::model::{Config, Global, LeftOut, Outline, Settings, Ssl};
 use crate::conf::schema::health_check_keywords::SSL_ROWS;
+use crate::conf::schema::{block_names, settings_keywords};
 use crate::conf::syntax::{Sources, Stmt, Tree};
 use crate::conf::validate::drop_invalid_blocks::{names, service_of};
 use crate::conf::validate::pass_order;
@@ -23,10 +23,11 @@ pub(in crate::conf) fn config(
     tree: &Tree,
     read_key_file: Option<ReadKeyFile>,
     findings: &mut Findings,
-) -> (Config, AuthHmacReader) {
+) -> (Config, Settings, AuthHmacReader) {
     let mut cx = Context {
         findings,
         global: Global::default(),
+        settings: Settings::default(),
         preferences: [ip_rules::FIRST_RULE_PREFERENCE; 2],
         auth_hmac: AuthHmacReader::default(),
     };
@@ -60,7 +61,7 @@ pub(in crate::conf) fn config(
     config.global = std::mem::take(&mut cx.global);
     pass_order::resolve(cx.findings, &mut config);
     cx.findings.set_block(None);
-    (config, cx.auth_hmac)
+    (config, cx.settings, cx.auth_hmac)
 }
 
 /// Separates the recognized top-level statements from the skipped ones.
@@ -97,8 +98,16 @@ fn block(cx: &mut Context<'_>, config: &mut Config, s: Known<'_>) {
         "SSL" => ssl(cx, stmt, &mut config.ssl),
         "global_defs" => {}
         "net_namespace" => cx.global.net_namespace = Context::text(stmt, 1),
-        other => cx.assert_unused(other, &schema::TOP),
+        _ => setting(cx, s),
     }
+}
+
+fn setting(cx: &mut Context<'_>, s: Known<'_>) {
+    let mut settings = std::mem::take(&mut cx.settings);
+    if !cx.row(settings_keywords::TOP_LEVEL, s.key, s.stmt, &mut settings) {
+        cx.assert_unused(s.key, &schema::TOP);
+    }
+    cx.settings = settings;
 }
 
 fn ssl(cx: &mut Context<'_>, stmt: Stmt<'_>, to: &mut Ssl) {

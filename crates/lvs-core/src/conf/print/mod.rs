@@ -15,7 +15,9 @@ mod virtual_servers;
 mod vrrp_instances;
 mod writer;
 
-pub use config::{print, print_with_auth, virtual_server};
+#[allow(deprecated)]
+pub use config::print_with_auth;
+pub use config::{print, print_parsed, virtual_server};
 use quoting::{command_line, escape, owner, quote, seconds};
 use writer::Writer;
 

@@ -4,12 +4,17 @@ use super::field_binding::Value::*;
 use super::field_binding::{NONZERO_DURATION, Rows, field, keywords, used};
 use super::global_defs::{general_keywords, process_keywords};
 use super::types::{ALL, Block, CHECK, DAEMONS, Keyword, LVS, Status, Tool, VRRP};
-use super::{health_check_keywords, tracking_keywords, virtual_server_keywords, vrrp_instance_keywords};
+use super::{
+    health_check_keywords, settings_keywords, tracking_keywords, virtual_server_keywords,
+    vrrp_instance_keywords,
+};
 use crate::conf::model::GarpGroup;
 
 /// The keywords that are allowed at the top level.
-pub static TOP: Block =
-    Block { name: "the top level", keywords: &[TOP_KEYWORDS, process_keywords::TOP_LEVEL_SETTINGS] };
+pub static TOP: Block = Block {
+    name: "the top level",
+    keywords: &[TOP_KEYWORDS, process_keywords::TOP_LEVEL_SETTINGS, keywords!(settings_keywords::TOP_LEVEL)],
+};
 
 #[rustfmt::skip]
 const TOP_KEYWORDS: &[Keyword] = &[

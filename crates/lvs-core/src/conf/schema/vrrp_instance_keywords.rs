@@ -4,12 +4,18 @@ use std::time::Duration;
 
 use super::field_binding::Value::*;
 use super::field_binding::{ANY_DURATION, Row, Rows, field, keywords, used};
-use super::{Block, Keyword, keyword};
+use super::{Block, Keyword, keyword, settings_keywords};
 use crate::conf::model::{Instance, Notify, SyncGroup};
 
 pub(super) static INSTANCE: Block = Block {
     name: "vrrp_instance",
-    keywords: &[keywords!(INSTANCE_ROWS), TRACKING, keywords!(NOTIFY_ROWS), keywords!(MISC_INSTANCE_ROWS)],
+    keywords: &[
+        keywords!(INSTANCE_ROWS),
+        TRACKING,
+        keywords!(NOTIFY_ROWS),
+        keywords!(MISC_INSTANCE_ROWS),
+        keywords!(settings_keywords::VRRP_INSTANCE),
+    ],
 };
 
 /// The keywords that only instances have.
@@ -102,7 +108,6 @@ const NETWORK: &[Row<Instance>] = &[
     used("dont_track_primary", Not(field!(track_primary)), "do not enter FAULT when the instance's own interface goes down"),
     Row::ignored("linkbeat_use_polling", Discarded(""), "poll the link state; vrrpd receives link events instead"),
     used("native_ipv6", Custom(""), "if it precedes the addresses, the instance uses IPv6 and never version 2"),
-    Row::ignored("vrf", Discarded("IF"), "VRF of a unicast instance without an interface; vrrpd uses the VRF of the VIPs' interface"),
     used::<Instance>("kernel_rx_buf_size", Number(field!(rx_buffer), 1..=i32::MAX as u32), "receive buffer; default: the system's").takes("BYTES"),
 ];
 

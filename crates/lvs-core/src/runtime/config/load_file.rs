@@ -1,10 +1,13 @@
 //! Loads keepalived.conf, and defines its default path.
 
+use std::io;
 use std::path::Path;
 
 use super::disk::{Disk, read_up_to};
+use super::hmac_key_files::read_key_file;
 use super::host_id::env;
-use crate::conf::{self, Config, Diag, Env, MAX_FILE_BYTES, RegexValidator};
+use crate::conf::schema::Tool;
+use crate::conf::{self, Config, Diag, Env, MAX_FILE_BYTES, Parsed, RegexValidator};
 use crate::text::lossy;
 
 /// The default configuration file.
@@ -13,10 +16,21 @@ pub const DEFAULT_PATH: &str = "/etc/keepalived/keepalived.conf";
 /// The prefix of all include keywords.
 pub(super) const INCLUDE: &str = "include";
 
-/// Loads a configuration with its includes. An unreadable include is reported as a finding.
+/// Loads everything that a file and its includes configure. The key files of `auth_hmac` are read only if `tool` is vrrpd.
+/// `regex` validates each `regex` value. An unreadable include or key file is reported as a finding.
 ///
 /// # Errors
 /// Fails when the file itself cannot be read; the reason is a clause such as `no such file`.
+pub fn load_parsed(path: &str, tool: Tool, regex: Option<RegexValidator>) -> io::Result<Parsed> {
+    let text = read_up_to(MAX_FILE_BYTES, Path::new(path)).map_err(io::Error::other)?;
+    let keys = if tool == Tool::Vrrpd { Some(read_key_file as _) } else { None };
+    Ok(conf::parse_with(keys, path, &text, &mut Disk::default(), &Env { regex, ..env() }))
+}
+
+/// Like [`load_parsed`], for callers that need only the [`Config`] and the findings.
+///
+/// # Errors
+/// As [`load_parsed`].
 pub fn load(path: &str) -> Result<(Config, Vec<Diag>), String> {
     load_with_regex(path, None)
 }
@@ -26,8 +40,13 @@ pub fn load(path: &str) -> Result<(Config, Vec<Diag>), String> {
 /// # Errors
 /// As [`load`].
 pub fn load_with_regex(path: &str, regex: Option<RegexValidator>) -> Result<(Config, Vec<Diag>), String> {
-    let text = read_up_to(MAX_FILE_BYTES, Path::new(path))?;
-    Ok(conf::parse(path, &text, &mut Disk::default(), &Env { regex, ..env() }))
+    load_parsed(path, Tool::Tcpcheck, regex).map(Into::into).map_err(|e| e.to_string())
+}
+
+#[doc(hidden)]
+#[deprecated(note = "use `load_parsed`")]
+pub fn load_with_keys(path: &str) -> io::Result<Parsed> {
+    load_parsed(path, Tool::Vrrpd, None)
 }
 
 #[doc(hidden)]

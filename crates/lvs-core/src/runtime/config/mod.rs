@@ -13,12 +13,11 @@ mod validate_on_host;
 pub(crate) use check_command::run_check_accepting;
 pub use check_command::{check, run_check, run_check_for, run_check_with_regex};
 pub use disk::{Disk, read, text};
-pub use hmac_key_files::load_with_keys;
 pub use host_id::{env, host_name, set_config_id};
+pub use load_file::{DEFAULT_PATH, load, load_parsed, load_with_regex};
 #[doc(hidden)]
 #[allow(deprecated)]
-pub use load_file::load_folded;
-pub use load_file::{DEFAULT_PATH, load, load_with_regex};
+pub use load_file::{load_folded, load_with_keys};
 pub use namespace::{enter_namespace, enter_namespace_of};
 pub use validate_on_host::{addresses, load_and_validate, validate_text};
 

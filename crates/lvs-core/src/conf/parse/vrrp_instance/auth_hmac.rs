@@ -201,7 +201,7 @@ fn error(cx: &mut Context<'_>, place: Place, problem: &str, help: &str) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::conf::print::print_with_auth;
+    use crate::conf::print::print_parsed;
     use crate::conf::{Env, NoFiles, Parsed, parse_with};
 
     const SECRET: &str = "Geheim-Geheim-Geheim-Geheim-Geheim";
@@ -300,7 +300,7 @@ mod tests {
 
     #[test]
     fn an_export_keeps_the_block_but_no_key() {
-        let export = |parsed: &Parsed| print_with_auth(&parsed.config, &parsed.auth_hmac);
+        let export = print_parsed;
         for replay in ["anti_replay monotonic", "time_window 7"] {
             let parsed =
                 parse_instance(&format!("auth_hmac {{\nkey 3 file:/k\nmode permissive\n{replay}\n}}"));

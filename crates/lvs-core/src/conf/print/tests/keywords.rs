@@ -1,14 +1,13 @@
 //! Checks that every keyword in the tables survives a print and parse round trip.
 
 use super::*;
-use crate::conf::schema::{Keyword, Status, blocks};
+use crate::conf::schema::{Keyword, Status, TOP, blocks};
 
 /// Keywords that change nothing on their own, with the reason.
-const WITHOUT_EFFECT: [(&str, &str); 10] = [
+const WITHOUT_EFFECT: [(&str, &str); 9] = [
     ("accept", "the default"),
     ("preempt", "the default"),
     ("auth_hmac", "not part of Config; tested with its reader"),
-    ("net_namespace", "effective only at the top level"),
     ("auth_type", "already set in the test block"),
     ("process", "already set in the test block"),
     ("file", "already set in the test block"),
@@ -139,12 +138,9 @@ fn files(path: &[&str], line: &str) -> Vec<String> {
 
 /// Asserts the round trip, and returns true if the line changes the configuration.
 fn changes_config(path: &[&str], line: &str) -> bool {
-    let with = files(path, line).into_iter().map(|text| {
-        round_trip(&text);
-        Config { outline: Default::default(), ..read(&text) }
-    });
-    let without =
-        files(path, "").into_iter().map(|text| Config { outline: Default::default(), ..read(&text) });
+    let values = |text: String| (Config { outline: Default::default(), ..read(&text) }, read_settings(&text));
+    let with = files(path, line).into_iter().inspect(|text| drop(round_trip(text))).map(values);
+    let without = files(path, "").into_iter().map(values);
     with.zip(without).filter(|(with, without)| with != without).count() > 0
 }
 
@@ -170,7 +166,9 @@ fn every_keyword_is_printed_and_read_back() {
             };
             let lines = body.iter().map(|words| format!("{} {words}\n", keyword.name));
             let has_effect = lines.filter(|line| changes_config(path, line)).count() > 0;
-            let must_have_effect = matches!(keyword.status, Status::Used(_) | Status::Old(_));
+            let is_misplaced = block.name == "global_defs" && TOP.find(keyword.name).is_some();
+            let must_have_effect =
+                matches!(keyword.status, Status::Used(_) | Status::Old(_)) && !is_misplaced;
             if must_have_effect && !has_effect && WITHOUT_EFFECT.iter().all(|(name, _)| *name != keyword.name)
             {
                 lost.push(format!("{path:?} {} {body:?}", keyword.name));

@@ -6,10 +6,17 @@ use super::vrrp_keywords::VRRP_DEFAULTS;
 use crate::conf::model::Global;
 use crate::conf::schema::field_binding::Value::*;
 use crate::conf::schema::field_binding::{ANY_DURATION, Row, Rows, field, keywords};
-use crate::conf::schema::{Block, CHECK, DAEMONS, TABLE, VRRP};
+use crate::conf::schema::{Block, CHECK, DAEMONS, TABLE, VRRP, settings_keywords};
 
-pub(in crate::conf::schema) static GLOBAL: Block =
-    Block { name: "global_defs", keywords: &[keywords!(ROWS), TOP_LEVEL_SETTINGS] };
+pub(in crate::conf::schema) static GLOBAL: Block = Block {
+    name: "global_defs",
+    keywords: &[
+        keywords!(ROWS),
+        keywords!(settings_keywords::GLOBAL_DEFS),
+        TOP_LEVEL_SETTINGS,
+        keywords!(settings_keywords::TOP_LEVEL),
+    ],
+};
 
 /// The keywords that are allowed only inside `global_defs`.
 pub(crate) const ROWS: Rows<Global> = &[COMMON, VRRP_DEFAULTS, LVS_SETTINGS, PROCESS, MAIL, REPORTING, OTHER];
@@ -83,11 +90,7 @@ const OTHER: &[Row<Global>] = &[
     Row::used(VRRP, "vmac_addr_prefix", Text(field!(vmac_addr_prefix), "PREFIX"), "like vmac_prefix, for the VMAC interfaces of addresses; default: vmac_prefix"),
     Row::ignored("config_save_dir", Discarded("DIR"), "where the configuration is kept"),
     Row::ignored("tmp_config_directory", Discarded("DIR"), "where temporary files are made"),
-    Row::ignored("data_use_instance", Discarded("[on|off]"), "names of dump files"),
     Row::ignored("json_version", Discarded("1|2"), "form of the JSON dump"),
-    Row::ignored("state_file_location", Discarded("PATH"), "where a dump is written"),
-    Row::ignored("stats_file_location", Discarded("PATH"), "where a dump is written"),
-    Row::ignored("json_file_location", Discarded("PATH"), "where a dump is written"),
     Row::ignored("disable_local_igmp", Discarded(""), "no IGMP on VMACs"),
     Row::ignored("include_check", Discarded("..."), "which includes must exist"),
     Row::ignored("iproute_usr_dir", Discarded("DIR"), "iproute's tables"),

@@ -42,8 +42,6 @@ pub(crate) const TOP_LEVEL_SETTINGS: &[Keyword] = &[
     Keyword::used(DAEMONS, "net_namespace", "NAME", "network namespace to run in; effective only at the top level; the optional systemd sandbox forbids entering a namespace, so with it add NetworkNamespacePath=/run/netns/NAME to the units"),
     Keyword::unsupported("net_namespace_ipvs", "NAME", "network namespace of the table", "the table of the tool's own namespace is used"),
     Keyword::ignored("namespace_with_ipsets", "", "use ipsets in a network namespace"),
-    Keyword::ignored("instance", "NAME", "name of this instance of the program"),
-    Keyword::ignored("use_pid_dir", "", "directory of PID files"),
     Keyword::ignored("child_wait_time", "SECONDS", "time for child processes to exit"),
     Keyword::ignored("linkbeat_use_polling", "", "poll the link state; vrrpd receives link events instead"),
     Keyword::ignored("linkbeat_interfaces", "", "interfaces whose link state is polled").with(&LINKBEAT),
