@@ -53,7 +53,7 @@ fn flush_all(path: Option<PathBuf>, socket: &str, removed: &mut String) -> anyho
     if let Some(Ok(config)) = &config {
         if vrid_locks.take(config.instances.iter()).is_ok() {
             sync_daemons::load_module(config);
-            let gone = handover::settle(&config.instances, &mut network);
+            let gone = handover::settle(&config.instances, &config.balanced, &mut network);
             gone.iter().for_each(|vip| *removed += &format!("removed {vip}\n"));
         }
     }

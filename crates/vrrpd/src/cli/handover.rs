@@ -100,7 +100,7 @@ fn hand_over(config: &DaemonConfig, args: &[OsString]) -> Result<(ExitStatus, us
     // that silence this host and report the result.
     let signals = Signals::new(&[Signal::SIGHUP, Signal::SIGINT, Signal::SIGTERM])?;
     reset_sigmask_and_scheduler(&mut command);
-    let mut transfer = KeepalivedHandover::prepare(specs, config.sync_daemon.as_ref(), &vips)?;
+    let mut transfer = KeepalivedHandover::prepare(config, &vips)?;
     let mut child = command.spawn().with_context(program_name)?;
     let sent =
         wait_until_gone(specs, &mut child, &signals).and_then(|()| Ok(send_connections(&mut transfer)?));

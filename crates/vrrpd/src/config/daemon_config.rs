@@ -7,7 +7,7 @@ use lvs_core::runtime::loaded_config::LoadedConfig;
 use lvs_core::runtime::notify::startup_shutdown::LifecycleScripts;
 
 use super::notify::NotifyConfig;
-use super::{IpLine, Spec, Vip};
+use super::{Balanced, IpLine, Spec, Vip};
 use crate::config::split_brain_mode;
 use crate::script_lookup::Programs;
 use crate::track::watch::{Follower, TrackedBlocks};
@@ -32,6 +32,8 @@ pub struct DaemonConfig {
     pub lifecycle_scripts: LifecycleScripts,
     /// The `lvs_sync_daemon` setting, if it is not tied to an instance.
     pub sync_daemon: Option<SyncDaemon>,
+    /// The services that the `virtual_server` blocks define.
+    pub balanced: Balanced,
     /// If true, interfaces may be missing at startup.
     pub dynamic_interfaces: bool,
     /// Scripts, files and processes that some instance tracks.

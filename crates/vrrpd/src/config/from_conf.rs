@@ -10,7 +10,7 @@ use lvs_core::conf::{At, Config};
 use lvs_core::runtime::notify::startup_shutdown::LifecycleScripts;
 use lvs_core::sys::rtnl::Address;
 
-use super::{DaemonConfig, GarpIntervals, IpLine, LinkDelay, Spec, StaticConfig, Vip, Vmac};
+use super::{Balanced, DaemonConfig, GarpIntervals, IpLine, LinkDelay, Spec, StaticConfig, Vip, Vmac};
 use crate::config::RealtimeConfig;
 use crate::config::notify::NotifyConfig;
 use crate::config::notify::SubjectKind;
@@ -40,6 +40,7 @@ pub fn from_keepalived_conf(config: &Config, auth_hmac: &model::AuthHmacBlocks) 
             no_swap: *global.no_swap,
         },
         sync_daemon: global.sync_daemon.clone().filter(|d| d.instance.is_empty()),
+        balanced: Balanced::of(config),
         dynamic_interfaces: *global.dynamic_interfaces,
         link_delays: config.link_delays.iter().map(link_delay).collect(),
         garp_intervals: GarpIntervals {

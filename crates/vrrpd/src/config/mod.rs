@@ -1,5 +1,6 @@
 //! The daemon's configuration, with all defaults applied.
 
+mod balanced;
 mod daemon_config;
 mod from_conf;
 mod instance_spec;
@@ -9,6 +10,7 @@ mod routes_and_rules;
 pub mod split_brain_mode;
 mod vip;
 
+pub use balanced::Balanced;
 pub use daemon_config::{ConfigSource, DaemonConfig, GarpIntervals, LinkDelay, RealtimeConfig, StaticConfig};
 pub use from_conf::from_keepalived_conf;
 pub use instance_spec::Spec;

@@ -78,7 +78,7 @@ impl<S: ConfigSource> Daemon<S> {
         let added: Vec<&Spec> = self.instances[first_new..].iter().map(|i| &i.spec).collect();
         self.reconciler.remove_stray_vips(&added, &mut self.network);
         changed.into_iter().for_each(|at| self.change(at, now));
-        self.handover.configure(config.sync_daemon, &self.instances);
+        self.handover.configure(config.sync_daemon, config.balanced, &self.instances);
         self.update_sync_daemons();
         self.watch.configure(&config.tracked, now);
         self.notify_queue.notifier.configure(&config.notify);

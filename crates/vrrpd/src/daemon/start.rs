@@ -13,7 +13,7 @@ use lvs_core::sys::process::memory;
 
 use super::{Daemon, ProcessState, Wakeup};
 use crate::config::notify::NotifyConfig;
-use crate::config::{ConfigSource, StaticConfig};
+use crate::config::{Balanced, ConfigSource, StaticConfig};
 use crate::daemon::start_error::{StartError, check_interfaces};
 use crate::daemon::sync_group_events::GroupChanges;
 use crate::handover::{self, Handover};
@@ -50,7 +50,7 @@ impl<S: ConfigSource> Daemon<S> {
         network.link_delays.set(config.link_delays);
         let mut vrid_locks = VridLocks::default();
         vrid_locks.take(config.instances.iter())?;
-        handover::settle(&config.instances, &mut network);
+        handover::settle(&config.instances, &config.balanced, &mut network);
         let reconciler =
             Reconciler::new(name, state_file).map_err(|e| StartError::io("open the event loop", &e))?;
         let opened = (|| {
@@ -87,7 +87,7 @@ impl<S: ConfigSource> Daemon<S> {
             vrid_locks,
         };
         daemon.prepare_host(saved, &config.static_config)?;
-        daemon.start_instances(&config.tracked, &config.notify, config.sync_daemon)?;
+        daemon.start_instances(&config.tracked, &config.notify, config.sync_daemon, config.balanced)?;
         daemon.runtime.systemd.ready();
         // Frees the memory used for parsing and for the link dump. Code that a takeover needs stays in the page cache.
         drop((config.tracked, config.notify));
@@ -113,6 +113,7 @@ impl<S: ConfigSource> Daemon<S> {
         tracked: &TrackedBlocks,
         scripts: &NotifyConfig,
         sync_daemon: Option<SyncDaemon>,
+        balanced: Balanced,
     ) -> Result<(), StartError> {
         let now = clock::now();
         (0..self.instances.len()).for_each(|at| self.recording.new_router(&self.instances[at], now));
@@ -127,7 +128,7 @@ impl<S: ConfigSource> Daemon<S> {
         self.restore_maintenance("start", now);
         self.load_track_states();
         self.find_interfaces();
-        self.handover.configure(sync_daemon, &self.instances);
+        self.handover.configure(sync_daemon, balanced, &self.instances);
         self.update_sync_daemons();
         Ok(())
     }

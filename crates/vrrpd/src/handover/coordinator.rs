@@ -13,13 +13,16 @@ use lvs_core::sys::poll::Poll;
 use lvs_core::sys::rtnl::Rtnl;
 use lvs_core::time::{Time, earliest};
 
+use crate::config::Balanced;
 use crate::handover::quiesce::Quiescer;
 use crate::handover::receive::StateReceiver;
 use crate::handover::resync::{Plan, Resync};
-use crate::handover::send::StateSender;
+use crate::handover::send::{StateSender, addresses};
+use crate::handover::services::ServiceCache;
 use crate::handover::sync_daemon_roles::SyncDaemons;
 use crate::handover::{IPVS, conn_reuse_mode, receive, send};
 use crate::host::network_io::NetworkIo;
+use crate::host::snapshot::HostSnapshot;
 use crate::instance::Instance;
 use crate::protocol::event::State;
 use crate::protocol::timers::handover;
@@ -48,6 +51,7 @@ pub enum HandoverEvent {
 /// Coordinates the connection handovers and the connection sync of all instances.
 pub struct Handover {
     poll: Poll,
+    services: ServiceCache,
     receiver: StateReceiver,
     sender: StateSender,
     quiescer: Quiescer,
@@ -67,6 +71,7 @@ impl Handover {
     pub fn new(is_disabled: bool) -> io::Result<Self> {
         Ok(Self {
             poll: Poll::new()?,
+            services: ServiceCache::default(),
             receiver: StateReceiver::new(),
             sender: StateSender::default(),
             quiescer: Quiescer::default(),
@@ -88,7 +93,8 @@ impl Handover {
     }
 
     /// Applies the `lvs_sync_daemon` setting. `always` is that setting if it names no instance.
-    pub fn configure(&mut self, always: Option<SyncDaemon>, instances: &[Instance]) {
+    pub fn configure(&mut self, always: Option<SyncDaemon>, balanced: Balanced, instances: &[Instance]) {
+        self.services.configure(balanced);
         let has_changed = self.daemons.configure(always, instances);
         self.defers_sync_daemons |= has_changed && !self.receiver.is_idle();
         self.resync.on_configure();
@@ -134,7 +140,9 @@ impl Handover {
                 self.on_transition(at, instances, (from, to), network, now);
             }
             HandoverEvent::VipsRemoved => {
-                if self.is_enabled() {
+                if self.sender.is_leaving(&instance.spec)
+                    || self.has_connections(at, instances, &network.host, now)
+                {
                     let target = self.daemons.target(instance, instances, &network.host);
                     self.sender.on_vips_removed(instance, target, now);
                 }
@@ -147,6 +155,19 @@ impl Handover {
                 }
             }
         }
+    }
+
+    /// Returns true if our services on the VIPs of the instance with index `at` have connections that can move to
+    /// another director. The cost does not depend on the number of connections.
+    pub fn has_connections(
+        &mut self,
+        at: usize,
+        instances: &[Instance],
+        host: &HostSnapshot,
+        now: Time,
+    ) -> bool {
+        let vips = addresses([&instances[at].spec]);
+        self.is_enabled() && self.services.current(instances, host, now).load(&vips).has_entries
     }
 
     fn is_enabled(&self) -> bool {
@@ -163,7 +184,8 @@ impl Handover {
     ) {
         if self.is_enabled() {
             let target = self.daemons.target(instance, instances, &network.host);
-            self.receiver.expect(instance, target, now + wait, &self.poll, network, now);
+            let services = self.services.current(instances, &network.host, now);
+            self.receiver.expect(instance, target, now + wait, &self.poll, network, &services);
         }
     }
 
@@ -193,7 +215,10 @@ impl Handover {
             _ => None,
         };
         if let Some(end) = end {
-            if self.is_enabled() {
+            let vips = addresses([&instance.spec]);
+            if self.is_enabled()
+                && self.services.current(instances, &network.host, now).load(&vips).has_movable_server
+            {
                 let target = self.daemons.target(instance, instances, &network.host);
                 self.sender.leave(instance, target, to == State::Leaving, end, &self.poll, now);
             }
@@ -266,14 +291,21 @@ impl Handover {
                 self.update_sync_daemons(at, instances);
             }
         }
-        self.sender.tick(instances, now);
+        self.sender.tick(|| self.services.site(instances, &network.host), now);
         self.quiescer.tick(now);
         self.receiver.tick(&mut network.rtnl, now);
         self.defers_sync_daemons &= !self.receiver.is_idle();
         if self.resync.deadline().is_some_and(|due| due <= now) {
             let is_taking_over = |i: &Instance| self.receiver.is_taking_over(&i.spec);
             self.resync.apply(
-                Plan::new(self.daemons.always(), instances, is_taking_over, has_conflict, &network.host),
+                Plan::new(
+                    self.daemons.always(),
+                    || self.services.site(instances, &network.host),
+                    instances,
+                    is_taking_over,
+                    has_conflict,
+                    &network.host,
+                ),
                 now,
             );
         }

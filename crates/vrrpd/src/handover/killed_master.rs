@@ -13,9 +13,10 @@ use lvs_core::sys::clock;
 use lvs_core::sys::poll::{Interest, Poll};
 use lvs_core::time::Time;
 
-use crate::config::{Spec, Vip};
+use crate::config::{Balanced, Spec, Vip};
 use crate::handover::quiesce::QuiescedHost;
 use crate::handover::send::{Selection, addresses, start};
+use crate::handover::services::Site;
 use crate::handover::sync_daemon_roles::{ARP_SETTLE_TIME, is_backup_only};
 use crate::handover::sync_target::SyncTarget;
 use crate::host::network_io::NetworkIo;
@@ -33,7 +34,7 @@ const MAX_ADVERT_BYTES: usize = 8 + 255 * 16 + 60;
 
 /// Stops IPVS forwarding by starting the backup sync daemon, if `lvs_sync_daemon` and `net.ipv4.vs.backup_only` are set.
 /// VIPs that a killed master left behind are handed over first. Returns the VIPs that were removed.
-pub fn settle(specs: &[Spec], network: &mut NetworkIo) -> Vec<Vip> {
+pub fn settle(specs: &[Spec], balanced: &Balanced, network: &mut NetworkIo) -> Vec<Vip> {
     let Some(daemon) = specs.iter().find_map(|s| s.sync_daemon.as_ref()) else { return Vec::new() };
     if !is_backup_only() {
         return Vec::new();
@@ -48,7 +49,7 @@ pub fn settle(specs: &[Spec], network: &mut NetworkIo) -> Vec<Vip> {
             instance.find_interface(&network.host);
         }
         quiesced.extend(instances.iter().find_map(|i| QuiescedHost::new(i.source?, Time::ZERO).ok()?));
-        send_to_successor(&instances, specs, daemon, &network.host);
+        send_to_successor(&instances, Site::new(balanced, specs, &network.host), daemon, &network.host);
         removed = hand_over(&mut instances, network).unwrap_or_else(|e| {
             log::error!("cannot hand over for the run that was killed: {e}");
             Vec::new()
@@ -65,11 +66,11 @@ pub fn settle(specs: &[Spec], network: &mut NetworkIo) -> Vec<Vip> {
 }
 
 /// Sends the connections to the successor, whose receiver is already running. The kernel's own sync lags by up to 2 s.
-fn send_to_successor(instances: &[Instance], specs: &[Spec], daemon: &SyncDaemon, host: &HostSnapshot) {
+fn send_to_successor(instances: &[Instance], site: Site, daemon: &SyncDaemon, host: &HostSnapshot) {
     let vips = addresses(instances.iter().map(|i| &i.spec));
     let selection = Selection { vips, ..Selection::default() };
     let to = instances.first().map(|i| SyncTarget::of(&i.spec, Some(daemon), host));
-    let thread = to.map(|to| start([(to, selection)].into(), addresses(specs)));
+    let thread = to.map(|to| start([(to, selection)].into(), site));
     // The thread logs its own errors.
     let _ = thread.map(|thread| thread.map(JoinHandle::join));
 }

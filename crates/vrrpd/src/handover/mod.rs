@@ -11,7 +11,7 @@
 //!
 //! A crash leaves no time for a handover. With `lvs_sync_daemon`, `resync` keeps the backup's table complete in advance.
 //!
-//! Nothing happens if IPVS is not loaded or has no service on the VIPs. The daemon uses all of this through [`Handover`].
+//! Nothing happens if IPVS is not loaded or has no service of ours on the VIPs (`services`). The daemon uses all of this through [`Handover`].
 
 mod conn_reuse_mode;
 mod coordinator;
@@ -20,8 +20,10 @@ mod ipvs_table;
 mod killed_master;
 mod quiesce;
 mod receive;
+mod record;
 mod resync;
 mod send;
+mod services;
 mod sync_daemon_roles;
 mod sync_target;
 mod tcp_packet;

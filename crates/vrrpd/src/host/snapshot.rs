@@ -36,6 +36,11 @@ impl HostSnapshot {
         &self.links
     }
 
+    /// Returns the addresses of all interfaces.
+    pub fn addresses(&self) -> impl Iterator<Item = &Address> {
+        self.addresses.values()
+    }
+
     /// Returns the interface with this name.
     pub fn link(&self, name: &str) -> Option<&Link> {
         self.links.iter().find(|l| l.name == name)

@@ -20,6 +20,8 @@ use super::ftp_templates::FtpServices;
 use super::suppress_resets::ReplyMute;
 use super::takeover_timeouts::{FIRST_NOTICE_TIMEOUT, Takeover};
 use crate::config::Spec;
+use crate::handover::send::addresses;
+use crate::handover::services::Services;
 use crate::handover::sync_daemon_roles::is_backup_only;
 use crate::handover::sync_target::SyncTarget;
 use crate::host::network_io::NetworkIo;
@@ -64,21 +66,22 @@ impl StateReceiver {
         begin: Time,
         poll: &Poll,
         network: &mut NetworkIo,
-        now: Time,
+        services: &Services,
     ) {
         let spec = &instance.spec;
-        if self.reply_mute.has_ftp_service(now) {
+        let vips = addresses([spec]);
+        if services.has_ftp(&vips) {
             self.ftp.expect(begin + FTP_TEMPLATE_WINDOW);
         }
         // With `backup_only`, the kernel forwards nothing while its receiver runs, which would lose more than it saves.
-        if is_backup_only() || !self.reply_mute.has_services(spec, now) {
+        if is_backup_only() || !services.may_serve(&vips) {
             return;
         }
         self.takeovers.retain(|t| !t.belongs_to(spec));
-        self.takeovers.push(Takeover::new(spec, begin + FIRST_NOTICE_TIMEOUT));
+        self.takeovers.push(Takeover::new(spec, services.ports(&vips), begin + FIRST_NOTICE_TIMEOUT));
         // A host that is also a real server must keep answering the old master's clients until it takes over.
         if !serves(spec, network) {
-            self.reply_mute.mute(spec, now, &mut network.rtnl);
+            self.reply_mute.mute(services.ports(&vips), &mut network.rtnl);
         }
         if let Entry::Vacant(free) = self.listeners.entry(target) {
             let listener = free.key().listener(&network.host);
@@ -104,7 +107,7 @@ impl StateReceiver {
         let Some(takeover) = self.takeovers.iter_mut().find(|t| t.belongs_to(spec)) else { return };
         let serves = serves(spec, network);
         if serves && !keeps_replies {
-            self.reply_mute.mute(spec, now, &mut network.rtnl);
+            self.reply_mute.mute(takeover.ports.iter().copied(), &mut network.rtnl);
         }
         takeover.begin(serves, now);
         let (Some(link), Some(to)) = (instance.link, instance.source) else { return };

@@ -6,6 +6,7 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
+use lvs_core::addr::Endpoint;
 use lvs_core::ipvs::wire::sync::Notice;
 use lvs_core::time::Time;
 
@@ -29,6 +30,8 @@ const MAX_DURATION: Duration = Duration::from_secs(10);
 /// The takeover of one instance, from the moment it is expected until shortly after the VIPs have moved.
 pub(super) struct Takeover {
     vips: Vec<IpAddr>,
+    /// The ports whose TCP replies are dropped.
+    pub(super) ports: Vec<Endpoint>,
     /// When the takeover ends unless the old master sends a further handover notice.
     pub(super) until: Time,
     /// The limit up to which the old master's handover notices can extend the takeover.
@@ -40,9 +43,9 @@ pub(super) struct Takeover {
 
 impl Takeover {
     /// Creates an expected takeover that expires at `until` if it has not begun.
-    pub(super) fn new(spec: &Spec, until: Time) -> Self {
+    pub(super) fn new(spec: &Spec, ports: Vec<Endpoint>, until: Time) -> Self {
         let vips = spec.vips.iter().map(|v| v.prefix.addr).collect();
-        Self { vips, until, latest: until, capture: None, last_notice: None }
+        Self { vips, ports, until, latest: until, capture: None, last_notice: None }
     }
 
     /// Returns true if this takeover has exactly the VIPs of `spec`.
@@ -98,6 +101,7 @@ mod tests {
         let at = |millis| Time::ZERO + Duration::from_millis(millis);
         let new = || Takeover {
             vips: vec![vip],
+            ports: Vec::new(),
             until: at(600),
             latest: at(600),
             capture: None,

@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use lvs_core::conf::model::SyncDaemon;
-use lvs_core::ipvs::wire::sync::Servers;
 
 use super::message::Cluster;
 use crate::handover::send::addresses;
+use crate::handover::services::Site;
 use crate::handover::sync_target::SyncTarget;
 use crate::host::snapshot::HostSnapshot;
 use crate::instance::Instance;
@@ -31,6 +31,7 @@ pub(in crate::handover) struct Plan {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Scope {
     vips: BTreeSet<IpAddr>,
+    pub(super) site: Site,
     is_master_of_all: bool,
     /// `lvs_sync_daemon` names an instance, so only this node sends and it does not receive.
     pub(super) is_sole_sender: bool,
@@ -38,10 +39,10 @@ pub(super) struct Scope {
 
 impl Scope {
     /// Returns true if connections to `address` are sent. The address of a firewall mark's template is the mark.
-    pub(super) fn includes(&self, address: IpAddr, servers: &Servers) -> bool {
+    /// `is_service` is true if a service has that address.
+    pub(super) fn includes(&self, address: IpAddr, is_service: bool) -> bool {
         // Without a sole sender, a service outside all instances may be served by several directors at once.
-        self.vips.contains(&address)
-            || self.is_master_of_all && (self.is_sole_sender || !servers.has_vip(address))
+        self.vips.contains(&address) || self.is_master_of_all && (self.is_sole_sender || !is_service)
     }
 }
 
@@ -50,6 +51,7 @@ impl Plan {
     /// `always` is that setting if it names no instance.
     pub(in crate::handover) fn new(
         always: Option<&SyncDaemon>,
+        site: impl FnOnce() -> Site,
         instances: &[Instance],
         is_taking_over: impl Fn(&Instance) -> bool,
         has_conflict: impl Fn(&Instance) -> bool,
@@ -68,6 +70,7 @@ impl Plan {
         let has_role = |role: &dyn Fn(&Instance) -> bool| named.map_or_else(|| current().any(role), role);
         let scope = has_role(&is_master).then(|| Scope {
             vips: addresses(current().filter(|i| is_master(i)).map(|i| &i.spec)),
+            site: site(),
             is_master_of_all: current().all(is_master),
             is_sole_sender: named.is_some(),
         });
@@ -83,20 +86,14 @@ impl Plan {
 
 #[cfg(test)]
 mod tests {
-    use lvs_core::addr::{Endpoint, Family};
-    use lvs_core::ipvs::table::{Forward, Server, Service, ServiceEntry, ServiceKey, Table};
-
     use super::*;
 
     #[test]
     fn connections_that_another_director_may_forward_are_not_sent() {
         let [own, service, marked] = [1, 2, 3].map(|last| IpAddr::from([10, 0, 0, last]));
-        let mut entry = ServiceEntry::new(Service::new("rr", Family::Inet));
-        entry.servers.insert(Endpoint::new([10, 1, 0, 1], 80), Server::new(Forward::Route, 1));
-        let servers = Servers::new(&Table { services: [(ServiceKey::tcp(service, 80), entry)].into() });
         let sent = |is_master_of_all, is_sole_sender| {
-            let scope = Scope { vips: [own].into(), is_master_of_all, is_sole_sender };
-            [own, service, marked].map(|address| scope.includes(address, &servers))
+            let scope = Scope { vips: [own].into(), site: Site::default(), is_master_of_all, is_sole_sender };
+            [own, service, marked].map(|address| scope.includes(address, address == service))
         };
         assert_eq!(sent(true, true), [true, true, true]);
         assert_eq!(sent(true, false), [true, false, true]);

@@ -5,12 +5,12 @@ use std::io::{self, BufReader};
 use std::time::Duration;
 
 use lvs_core::ipvs::connection::{PATH, next_line, parse};
-use lvs_core::ipvs::wire::sync::{Packer, Refresh, Servers};
+use lvs_core::ipvs::wire::sync::{Packer, Refresh};
 use lvs_core::sys::file;
 use lvs_core::sys::sysctl::{self, Key};
 
 use super::role::Scope;
-use crate::handover::send::known_servers;
+use crate::handover::services::Services;
 
 /// Table entries per batch. With IPv4 they fill 7 datagrams; the kernel's receive queue holds about 90 by default.
 const BATCH_ENTRIES: usize = 256;
@@ -18,7 +18,7 @@ const BATCH_ENTRIES: usize = 256;
 /// One pass over the connection table.
 pub(super) struct Transfer {
     table: BufReader<File>,
-    servers: Servers,
+    services: Services,
     refresh: Refresh,
     /// The number of connections and templates sent so far.
     pub(super) connections: u32,
@@ -31,8 +31,8 @@ impl Transfer {
         let refresh = Refresh::new(horizon)
             .extend_established(scope.is_sole_sender)
             .templates_only(matches!(persist_mode, Ok(Some(mode)) if mode != 0));
-        let servers = known_servers()?;
-        Ok(Self { table: BufReader::new(file::open(PATH)?), servers, refresh, connections: 0 })
+        let services = Services::read_all(scope.site.clone())?;
+        Ok(Self { table: BufReader::new(file::open(PATH)?), services, refresh, connections: 0 })
     }
 
     /// Sends the next batch. Returns true at the end of the table.
@@ -45,16 +45,17 @@ impl Transfer {
         mut send: impl FnMut(&[u8]),
     ) -> io::Result<bool> {
         let (mut buffer, mut is_done) = (Vec::new(), false);
+        let is_sent = |address| scope.includes(address, self.services.has_address(address));
         for _ in 0..BATCH_ENTRIES {
             let Some(line) = next_line(&mut self.table, &mut buffer)? else {
                 is_done = true;
                 break;
             };
-            let entry = parse(&line).filter(|c| scope.includes(c.virtual_service.addr, &self.servers));
+            let entry = parse(&line).filter(|c| is_sent(c.virtual_service.addr));
             let Some(entry) = entry else { continue };
-            let mut records = self.refresh.records(&entry, &self.servers).peekable();
-            self.connections = self.connections.saturating_add(records.peek().is_some().into());
-            records.filter_map(|record| packer.push(&record)).for_each(|datagram| send(&datagram));
+            let records = self.services.records(&entry, |c, servers| self.refresh.records(c, servers));
+            self.connections = self.connections.saturating_add((!records.is_empty()).into());
+            records.iter().filter_map(|record| packer.push(record)).for_each(|datagram| send(&datagram));
         }
         packer.finish().iter().for_each(|datagram| send(datagram));
         Ok(is_done)

@@ -5,4 +5,4 @@ mod sender;
 mod table_dump;
 
 pub(super) use sender::{RELAY_DURATION, StateSender};
-pub(super) use table_dump::{PendingTransfers, Selection, addresses, known_servers, send_connections, start};
+pub(super) use table_dump::{PendingTransfers, Selection, addresses, send_connections, start};

@@ -1,5 +1,7 @@
 //! Schedules the transfers and relays of all instances that are handing over.
 
+use std::collections::BTreeSet;
+use std::net::IpAddr;
 use std::thread::JoinHandle;
 use std::time::Duration;
 
@@ -8,8 +10,9 @@ use lvs_core::sys::poll::{Interest, Poll};
 use lvs_core::time::Time;
 
 use super::packet_relay::Relay;
-use super::table_dump::{PendingTransfers, Selection, addresses, announce_transfer, start};
+use super::table_dump::{PendingTransfers, Selection, announce_transfer, start};
 use crate::config::Spec;
+use crate::handover::services::Site;
 use crate::handover::sync_target::SyncTarget;
 use crate::instance::Instance;
 
@@ -26,6 +29,8 @@ pub(in crate::handover) const RELAY_DURATION: Duration = Duration::from_millis(4
 #[derive(Default)]
 pub(in crate::handover) struct StateSender {
     relays: Vec<Relay>,
+    /// The VIPs for which the successor expects a final notice.
+    leaving: BTreeSet<IpAddr>,
     pending: PendingTransfers,
     due: Option<Time>,
     last_transfer: Option<Time>,
@@ -45,6 +50,7 @@ impl StateSender {
         now: Time,
     ) {
         let spec = &instance.spec;
+        self.leaving.extend(spec.vips.iter().map(|v| v.prefix.addr));
         // The transfer may be delayed, so announce it immediately.
         if let Err(e) = announce_transfer(&target, spec.vips.iter().map(|v| v.prefix.addr)) {
             log::debug!("{}: cannot notify the successor: {e}", spec.name);
@@ -61,6 +67,11 @@ impl StateSender {
         }
     }
 
+    /// Returns true if the handover of this instance has started and its VIPs are not removed yet.
+    pub(in crate::handover) fn is_leaving(&self, spec: &Spec) -> bool {
+        spec.vips.iter().any(|v| self.leaving.contains(&v.prefix.addr))
+    }
+
     /// Schedules the final transfer for an instance that has removed its VIPs.
     pub(in crate::handover) fn on_vips_removed(
         &mut self,
@@ -68,6 +79,7 @@ impl StateSender {
         target: SyncTarget,
         now: Time,
     ) {
+        self.leaving.retain(|vip| !instance.spec.has_vip(*vip));
         let next = self.last_transfer.map_or(now, |t| (t + MIN_TRANSFER_GAP).max(now));
         let selection = self.schedule(&instance.spec, target, next);
         // Other instances with the same target may still hold their VIPs.
@@ -104,9 +116,9 @@ impl StateSender {
     }
 
     /// Starts the transfer that is due and closes expired relays.
-    pub(in crate::handover) fn tick(&mut self, instances: &[Instance], now: Time) {
+    pub(in crate::handover) fn tick(&mut self, site: impl FnOnce() -> Site, now: Time) {
         if self.due.is_some_and(|due| due <= now) {
-            self.start_transfer(instances, now);
+            self.start_transfer(site, now);
         }
         if !self.is_sending() {
             self.relays.retain(|r| r.until > now);
@@ -114,14 +126,13 @@ impl StateSender {
     }
 
     /// Starts the pending transfer once the previous one has ended, which may have missed the newest connections.
-    fn start_transfer(&mut self, instances: &[Instance], now: Time) {
+    fn start_transfer(&mut self, site: impl FnOnce() -> Site, now: Time) {
         if self.thread.take_if(|t| t.is_finished()).is_some() {
             self.relays.iter_mut().for_each(|r| r.until = r.until.max(now + RELAY_DURATION));
         }
         if self.thread.is_none() && !self.pending.is_empty() {
             self.last_transfer = Some(now);
-            let instances = addresses(instances.iter().map(|i| &i.spec));
-            match start(std::mem::take(&mut self.pending), instances) {
+            match start(std::mem::take(&mut self.pending), site()) {
                 Ok(thread) => self.thread = Some(thread),
                 Err(e) => log::warn!("cannot send the connections to the successor: {e}"),
             }

@@ -6,14 +6,13 @@ use std::net::IpAddr;
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
-use lvs_core::ipvs::Ipvs;
 use lvs_core::ipvs::connection::{Connection, PATH, next_line, parse};
-use lvs_core::ipvs::wire::sync::{Notice, Packer, Servers, records};
+use lvs_core::ipvs::wire::sync::{Notice, Packer, records};
 use lvs_core::sys::clock;
 use lvs_core::sys::file;
-use lvs_core::sys::netlink::ipvs::Client;
 
 use crate::config::Spec;
+use crate::handover::services::{Services, Site};
 use crate::handover::sync_target::{SyncSocket, SyncTarget};
 
 /// The time limit for reading the connection table; the successor waits slightly longer. Reading is slow because the
@@ -34,12 +33,12 @@ pub(in crate::handover) struct Selection {
 }
 
 impl Selection {
-    /// Returns true if connections to `addr` are sent. `instances` holds the VIPs of all instances.
+    /// Returns true if connections to `addr` are sent.
     ///
     /// An address outside all instances is included, because it reached a firewall mark service through a route to some
     /// VIP. The exception is a service's own address, which other directors may serve too.
-    fn includes(&self, addr: IpAddr, instances: &BTreeSet<IpAddr>, servers: &Servers) -> bool {
-        self.vips.contains(&addr) || !instances.contains(&addr) && !servers.has_vip(addr)
+    fn includes(&self, addr: IpAddr, services: &Services) -> bool {
+        self.vips.contains(&addr) || !services.site.vips.contains(&addr) && !services.has_address(addr)
     }
 }
 
@@ -56,17 +55,13 @@ pub(super) fn announce_transfer(target: &SyncTarget, vips: impl Iterator<Item = 
     target.notify(Notice::Telling, vips, &target.sender()?)
 }
 
-/// Starts a thread that sends each target its connections. `instances` holds the VIPs of all instances.
+/// Starts a thread that sends each target its connections.
 ///
 /// # Errors
 /// Fails if the thread cannot be started.
-pub(in crate::handover) fn start(
-    selection: PendingTransfers,
-    instances: BTreeSet<IpAddr>,
-) -> io::Result<JoinHandle<()>> {
+pub(in crate::handover) fn start(selection: PendingTransfers, site: Site) -> io::Result<JoinHandle<()>> {
     thread::Builder::new().name("handover".to_owned()).stack_size(STACK_BYTES).spawn(move || {
-        if let Err(e) = known_servers().and_then(|servers| send_connections(&selection, &instances, &servers))
-        {
+        if let Err(e) = Services::read(site).and_then(|services| send_connections(&selection, &services)) {
             log::warn!("cannot send the connections to the successor, which will reset them: {e}");
         }
     })
@@ -76,31 +71,20 @@ pub(in crate::handover) fn start(
 struct Transfer<'a> {
     target: &'a SyncTarget,
     selection: &'a Selection,
-    instances: &'a BTreeSet<IpAddr>,
     sender: SyncSocket,
     packer: Packer,
     sent: usize,
 }
 
-/// Reads the services and real servers from the kernel's IPVS table.
-///
-/// # Errors
-/// Fails if the table cannot be read.
-pub(in crate::handover) fn known_servers() -> io::Result<Servers> {
-    let mut client = Client::open().map_err(io::Error::other)?;
-    Ok(Servers::new(&client.read().map_err(io::Error::other)?))
-}
-
-/// Sends each target its connections and returns their total. `instances` holds the VIPs of all instances.
+/// Sends each target its connections and returns their total.
 ///
 /// # Errors
 /// Fails if the connections cannot be read or sent.
 pub(in crate::handover) fn send_connections(
     selection: &PendingTransfers,
-    instances: &BTreeSet<IpAddr>,
-    servers: &Servers,
+    services: &Services,
 ) -> io::Result<usize> {
-    let transfers = selection.iter().map(|(target, selection)| Transfer::open(target, selection, instances));
+    let transfers = selection.iter().map(|(target, selection)| Transfer::open(target, selection));
     let mut transfers = transfers.collect::<io::Result<Vec<_>>>()?;
     let begin = clock::now();
     let mut lines = BufReader::new(file::open(PATH)?);
@@ -108,7 +92,7 @@ pub(in crate::handover) fn send_connections(
     let mut seen = 0;
     while let Some(line) = next_line(&mut lines, &mut line)? {
         if let Some(c) = parse(&line) {
-            transfers.iter_mut().try_for_each(|transfer| transfer.push(&c, servers))?;
+            transfers.iter_mut().try_for_each(|transfer| transfer.push(&c, services))?;
         }
         seen += 1;
         if seen % LINES_PER_CLOCK_CHECK == 0 && clock::now() - begin > READ_TIMEOUT {
@@ -122,22 +106,18 @@ pub(in crate::handover) fn send_connections(
 }
 
 impl<'a> Transfer<'a> {
-    fn open(
-        target: &'a SyncTarget,
-        selection: &'a Selection,
-        instances: &'a BTreeSet<IpAddr>,
-    ) -> io::Result<Self> {
+    fn open(target: &'a SyncTarget, selection: &'a Selection) -> io::Result<Self> {
         let sender = target.sender()?;
         target.notify(Notice::Telling, selection.vips.iter().copied(), &sender)?;
-        Ok(Self { target, selection, instances, sender, packer: target.packer(), sent: 0 })
+        Ok(Self { target, selection, sender, packer: target.packer(), sent: 0 })
     }
 
-    fn push(&mut self, c: &Connection<'_>, servers: &Servers) -> io::Result<()> {
+    fn push(&mut self, c: &Connection<'_>, services: &Services) -> io::Result<()> {
         // Templates of firewall mark services have no address, so every target gets them.
-        if c.protocol != "IP" && !self.selection.includes(c.virtual_service.addr, self.instances, servers) {
+        if c.protocol != "IP" && !self.selection.includes(c.virtual_service.addr, services) {
             return Ok(());
         }
-        let mut records = records(c, servers).peekable();
+        let mut records = services.records(c, records).into_iter().peekable();
         self.sent += usize::from(records.peek().is_some());
         records.filter_map(|record| self.packer.push(&record)).try_for_each(|full| self.sender.send(&full))
     }
@@ -152,28 +132,5 @@ impl<'a> Transfer<'a> {
             log::info!("{} connections sent to the successor on {}", self.sent, self.target.interface());
         }
         Ok(self.sent)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use lvs_core::addr::{Endpoint, Family};
-    use lvs_core::ipvs::table::{Forward, Server, Service, ServiceEntry, ServiceKey, Table};
-
-    use super::*;
-
-    #[test]
-    fn selects_own_and_routed_addresses_only() {
-        let [own, others, routed, shared] = [1, 2, 3, 4].map(|last| IpAddr::from([10, 0, 0, last]));
-        let selection = Selection { vips: [own].into(), ..Selection::default() };
-        let server = (Endpoint::new([10, 1, 0, 1], 80), Server::new(Forward::Route, 1));
-        let entry = ServiceEntry {
-            service: Service::new("rr", Family::Inet),
-            servers: [server].into_iter().collect(),
-        };
-        let servers = Servers::new(&Table { services: [(ServiceKey::tcp(shared, 80), entry)].into() });
-        let sent = [own, others, routed, shared]
-            .map(|addr| selection.includes(addr, &[own, others].into(), &servers));
-        assert_eq!(sent, [true, false, true, false]);
     }
 }

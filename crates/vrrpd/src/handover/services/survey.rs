@@ -1,0 +1,262 @@
+//! Reads our services from the kernel, at a cost that does not depend on the number of connections.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io::{self, BufReader};
+use std::net::IpAddr;
+use std::time::Duration;
+
+use lvs_core::addr::{Endpoint, Family};
+use lvs_core::ipvs::connection::{Connection, PATH, next_line, parse};
+use lvs_core::ipvs::table::{Forward, Protocol, ServiceEntry, ServiceKey, Table};
+use lvs_core::ipvs::wire::sync::{FTP, FTP_MARK, Servers};
+use lvs_core::ipvs::{ServerState, ServiceState};
+use lvs_core::sys::netlink::ipvs::Client;
+use lvs_core::sys::{clock, file};
+
+use super::Site;
+use super::firewall_marks::{self, Counts};
+use crate::handover::record::{self, Record};
+
+/// The start of the connection table is a random sample of it, and cheap to read on every kernel.
+const SAMPLE_ENTRIES: usize = 4096;
+const MIN_SAMPLE_ENTRIES: usize = 256;
+const SAMPLE_TIME: Duration = Duration::from_millis(20);
+
+/// Where clients send their packets: TCP or not, the address and the port.
+type Destination = (bool, Endpoint);
+/// A service with its real servers and their counters.
+type Listed = (ServiceState, Vec<ServerState>);
+
+/// What our services on some VIPs have to hand over.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(in crate::handover) struct Load {
+    /// One of the real servers can be used by another director.
+    pub(in crate::handover) has_movable_server: bool,
+    /// One of the real servers is usable only while this host has the VIP.
+    pub(in crate::handover) has_local_server: bool,
+    /// There are connections or templates that can move.
+    pub(in crate::handover) has_entries: bool,
+    /// The number of open connections that can move.
+    pub(in crate::handover) open: u32,
+    /// The number of open connections that end when this host gives up the VIP.
+    pub(in crate::handover) stranded: u32,
+}
+
+/// A snapshot of the services that may receive packets for our VIPs.
+#[derive(Default)]
+pub(in crate::handover) struct Services {
+    pub(in crate::handover) site: Site,
+    listed: Vec<Listed>,
+    /// The addresses of all services, including those of other programs.
+    addresses: BTreeSet<IpAddr>,
+    /// The sampled connections that no service with an address explains.
+    marked: BTreeMap<Destination, Counts>,
+    servers: Servers,
+    /// The real servers of each of our firewall marks.
+    marks: BTreeMap<u32, (Counts, Servers)>,
+    resolved: BTreeMap<Destination, u32>,
+}
+
+impl Services {
+    /// Reads the services on the site's VIPs and the firewall marks.
+    pub(in crate::handover) fn read(site: Site) -> io::Result<Self> {
+        Self::read_some(site, false)
+    }
+
+    /// Reads all services and treats them as ours, as the kernel's sync daemon does.
+    pub(in crate::handover) fn read_all(site: Site) -> io::Result<Self> {
+        Self::read_some(site, true)
+    }
+
+    fn read_some(site: Site, takes_all: bool) -> io::Result<Self> {
+        let mut client = Client::open().map_err(io::Error::other)?;
+        let mut all = Vec::new();
+        client.services(|service| all.push(service)).map_err(io::Error::other)?;
+        all.retain(|service| mark(&service.key) != Some(FTP_MARK));
+        let keys: BTreeSet<ServiceKey> = all.iter().map(|service| service.key).collect();
+        let has_marks = keys.iter().any(|key| mark(key).is_some());
+        let marked = if has_marks { sample(&keys)? } else { BTreeMap::new() };
+        let mut listed = Vec::new();
+        for service in all {
+            if takes_all || address(&service.key).is_none_or(|vip| site.vips.contains(&vip)) {
+                let mut servers = Vec::new();
+                client.servers(&service.key, |server| servers.push(server)).map_err(io::Error::other)?;
+                listed.push((service, servers));
+            }
+        }
+        let addresses = keys.iter().filter_map(address).collect();
+        Ok(Self { site, listed, addresses, marked, ..Self::default() }.indexed(takes_all))
+    }
+
+    fn indexed(mut self, takes_all: bool) -> Self {
+        let is_used = |l: &&Listed| takes_all || mark(&l.0.key).is_none() || self.is_ours(l, &self.site.vips);
+        let used: Vec<&Listed> = self.listed.iter().filter(is_used).collect();
+        let mut marks: BTreeMap<u32, Vec<&Listed>> = BTreeMap::new();
+        for (mark, listed) in used.iter().filter_map(|listed| Some((mark(&listed.0.key)?, *listed))) {
+            marks.entry(mark).or_default().push(listed);
+        }
+        self.servers = index(&used);
+        self.marks = marks.into_iter().map(|(mark, of)| (mark, (counts(&of), index(&of)))).collect();
+        let counters = self.marks.iter().map(|(mark, (counts, _))| (*mark, counts.clone())).collect();
+        self.resolved = firewall_marks::resolve(&self.marked, counters);
+        self
+    }
+
+    /// Returns true if the service is ours and receives packets for one of `vips`.
+    fn is_ours(&self, (service, servers): &Listed, vips: &BTreeSet<IpAddr>) -> bool {
+        let balanced = &self.site.balanced;
+        match service.key {
+            ServiceKey::Addr { vip, .. } => {
+                vips.contains(&vip.addr)
+                    && (balanced.addresses.contains(&vip.addr) || servers.iter().any(|s| entries(s) > 0))
+            }
+            ServiceKey::Mark { mark, family } if balanced.marks.contains(&mark) => {
+                vips.iter().any(|vip| Family::of(*vip) == family)
+            }
+            ServiceKey::Mark { .. } => servers.iter().any(|server| self.is_sampled(server, vips)),
+        }
+    }
+
+    /// Returns true if the sample has a marked connection from one of `vips` to this server.
+    fn is_sampled(&self, server: &ServerState, vips: &BTreeSet<IpAddr>) -> bool {
+        let mut ours = self.marked.iter().filter(|((_, vip), _)| vips.contains(&vip.addr));
+        ours.any(|(_, counts)| counts.contains_key(&server.endpoint.addr))
+    }
+
+    /// Returns what our services on `vips` have to hand over.
+    pub(in crate::handover) fn load(&self, vips: &BTreeSet<IpAddr>) -> Load {
+        let mut load = Load::default();
+        for (service, servers) in self.listed.iter().filter(|listed| self.is_ours(listed, vips)) {
+            let is_udp = matches!(service.key, ServiceKey::Addr { protocol: Protocol::Udp, .. });
+            for server in servers {
+                let is_nat = server.server.forward == Forward::Masq;
+                let can_move = |vip: IpAddr| self.site.can_move(vip, server.endpoint.addr, is_nat);
+                let open = if is_udp { server.inactive } else { server.active };
+                if address(&service.key).map_or_else(|| vips.iter().copied().any(can_move), can_move) {
+                    load.has_movable_server = true;
+                    // A connection that arrived without its mark is in no counter.
+                    load.has_entries |= entries(server) > 0 || self.is_sampled(server, vips);
+                    load.open = load.open.saturating_add(open);
+                } else {
+                    load.has_local_server = true;
+                    load.stranded = load.stranded.saturating_add(open);
+                }
+            }
+        }
+        load
+    }
+
+    /// Returns true if a service could receive packets for one of `vips`, whoever owns it.
+    pub(in crate::handover) fn may_serve(&self, vips: &BTreeSet<IpAddr>) -> bool {
+        let mut families = self.listed.iter().filter(|l| mark(&l.0.key).is_some()).map(|l| l.0.key.family());
+        !self.addresses.is_disjoint(vips)
+            || families.any(|family| vips.iter().any(|vip| Family::of(*vip) == family))
+    }
+
+    /// Returns true if `address` is that of a service.
+    pub(in crate::handover) fn has_address(&self, address: IpAddr) -> bool {
+        self.addresses.contains(&address)
+    }
+
+    /// Returns the addresses and ports of the TCP services on `vips`. Port 0 means all ports.
+    pub(in crate::handover) fn tcp_ports(&self, vips: &BTreeSet<IpAddr>) -> impl Iterator<Item = Endpoint> {
+        self.listed.iter().filter_map(|(service, _)| match service.key {
+            ServiceKey::Addr { protocol: Protocol::Tcp, vip } if vips.contains(&vip.addr) => Some(vip),
+            _ => None,
+        })
+    }
+
+    /// Returns the TCP ports of `vips` that our services may use.
+    pub(in crate::handover) fn ports(&self, vips: &BTreeSet<IpAddr>) -> Vec<Endpoint> {
+        let is_marked = |listed: &Listed| mark(&listed.0.key).is_some() && self.is_ours(listed, vips);
+        if self.has_ftp(vips) || self.listed.iter().any(is_marked) {
+            return vips.iter().map(|vip| Endpoint { addr: *vip, port: 0 }).collect();
+        }
+        self.tcp_ports(vips).collect()
+    }
+
+    /// Returns true if there is a service for FTP on one of `vips`.
+    pub(in crate::handover) fn has_ftp(&self, vips: &BTreeSet<IpAddr>) -> bool {
+        self.tcp_ports(vips).any(|vip| vip.port == FTP)
+    }
+
+    /// Returns true if a connection belongs to one of our services and can live on another director.
+    pub(in crate::handover) fn can_move(&self, record: Record) -> bool {
+        ([0, FTP_MARK].contains(&record.mark) || self.marks.contains_key(&record.mark))
+            && self.site.can_move(record.vip.addr, record.server, record.is_nat())
+    }
+
+    /// Returns the sync records that `encode` makes of a listed connection, or none if it cannot move.
+    pub(in crate::handover) fn records<R: Iterator<Item = Vec<u8>>>(
+        &self,
+        connection: &Connection<'_>,
+        encode: impl Fn(&Connection<'_>, &Servers) -> R,
+    ) -> Vec<Vec<u8>> {
+        let mut records: Vec<_> = encode(connection, &self.servers).collect();
+        let record = records.first().and_then(|bytes| Record::parse(bytes));
+        let Some(record) = record.filter(|record| self.can_move(*record)) else { return Vec::new() };
+        let mut sharing = self.marks.values().filter(|(counts, _)| counts.contains_key(&record.server));
+        if record.is_template() || !self.marks.contains_key(&record.mark) || sharing.nth(1).is_none() {
+            return records;
+        }
+        match self.resolved.get(&(record.is_tcp(), record.vip)).and_then(|mark| self.marks.get(mark)) {
+            Some((counts, servers)) if counts.contains_key(&record.server) => {
+                records = encode(connection, servers).collect();
+            }
+            // The kernel takes the type of a tunnel from the service, so any mark is better than none.
+            _ if record.is_tunneled() => {}
+            // With a wrong mark, the connection would end when the server leaves that other service.
+            _ => records.iter_mut().for_each(|bytes| record::clear_mark(bytes)),
+        }
+        records
+    }
+}
+
+fn mark(key: &ServiceKey) -> Option<u32> {
+    if let ServiceKey::Mark { mark, .. } = key { Some(*mark) } else { None }
+}
+
+fn address(key: &ServiceKey) -> Option<IpAddr> {
+    if let ServiceKey::Addr { vip, .. } = key { Some(vip.addr) } else { None }
+}
+
+fn entries(server: &ServerState) -> u32 {
+    server.active.saturating_add(server.inactive).saturating_add(server.persistent)
+}
+
+fn counts(services: &[&Listed]) -> Counts {
+    let mut counts = Counts::new();
+    for server in services.iter().flat_map(|(_, servers)| servers) {
+        *counts.entry(server.endpoint.addr).or_default() += server.active.saturating_add(server.inactive);
+    }
+    counts
+}
+
+fn index(services: &[&Listed]) -> Servers {
+    let entry = |(service, servers): &&Listed| {
+        let servers = servers.iter().map(|server| (server.endpoint, server.server)).collect();
+        (service.key, ServiceEntry { service: service.service.clone(), servers })
+    };
+    Servers::new(&Table { services: services.iter().map(entry).collect() })
+}
+
+/// Counts the connections at the start of the table that belong to none of the services with an address in `keys`.
+fn sample(keys: &BTreeSet<ServiceKey>) -> io::Result<BTreeMap<Destination, Counts>> {
+    let (mut table, mut line) = (BufReader::new(file::open(PATH)?), Vec::new());
+    let (mut marked, end) = (BTreeMap::<Destination, Counts>::new(), clock::now() + SAMPLE_TIME);
+    for _ in (0..SAMPLE_ENTRIES).take_while(|n| *n < MIN_SAMPLE_ENTRIES || clock::now() < end) {
+        let Some(line) = next_line(&mut table, &mut line)? else { break };
+        let Some(c) = parse(&line).filter(|c| c.client.port != 0) else { continue };
+        let protocol = if c.protocol == "TCP" { Protocol::Tcp } else { Protocol::Udp };
+        let has_service =
+            |port| keys.contains(&ServiceKey::Addr { protocol, vip: Endpoint { port, ..c.virtual_service } });
+        if !has_service(c.virtual_service.port) && !has_service(0) {
+            let counts = marked.entry((protocol == Protocol::Tcp, c.virtual_service)).or_default();
+            *counts.entry(c.server.addr).or_default() += 1;
+        }
+    }
+    Ok(marked)
+}
+
+#[cfg(test)]
+mod tests;
