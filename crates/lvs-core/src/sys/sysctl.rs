@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::addr::Family;
 use crate::sys::process::permission_hint::permission_hint;
+use crate::sys::rtnl::Rtnl;
 
 /// The name of one setting; prints as sysctl(8) writes it, `net.ipv4.conf.all.arp_ignore`.
 ///
@@ -115,6 +116,20 @@ pub fn write(key: &Key, value: i32) -> Result<(), SysctlError> {
         .open(key.file())
         .and_then(|mut file| io::Write::write_all(&mut file, value.to_string().as_bytes()));
     written.map_err(|error| SysctlError::Io { key: key.clone(), error })
+}
+
+/// Like [`write()`], but falls back to netlink, which can change some settings of an interface where /proc/sys is
+/// read-only, as in a container. The error is that of /proc/sys.
+pub fn write_for_interface(key: &Key, value: i32) -> Result<(), SysctlError> {
+    write(key, value).or_else(|error| {
+        let (family, interface, name) = match key.0.split('/').collect::<Vec<_>>()[..] {
+            ["net", "ipv4", "conf", interface, name] => (Family::Inet, interface, name),
+            ["net", "ipv6", "conf", interface, name] => (Family::Inet6, interface, name),
+            _ => return Err(error),
+        };
+        let is_set = Rtnl::open().is_ok_and(|mut rtnl| rtnl.set_sysctl(interface, family, name, value));
+        if is_set { Ok(()) } else { Err(error) }
+    })
 }
 
 #[cfg(test)]

@@ -99,10 +99,11 @@ impl NetworkIo {
             .host
             .has_secondaries(&address)
             .then(|| Key::conf(Family::Inet, &id.dev, "promote_secondaries"));
-        let promote =
-            promote.filter(|key| matches!(sysctl::read(key), Ok(Some(0))) && sysctl::write(key, 1).is_ok());
+        let promote = promote.filter(|key| {
+            matches!(sysctl::read(key), Ok(Some(0))) && sysctl::write_for_interface(key, 1).is_ok()
+        });
         let result = self.rtnl.remove_address(&address);
-        if let Some(Err(e)) = promote.map(|key| sysctl::write(&key, 0)) {
+        if let Some(Err(e)) = promote.map(|key| sysctl::write_for_interface(&key, 0)) {
             log::warn!("{e}");
         }
         match result {

@@ -127,7 +127,7 @@ impl Sysctls {
 }
 
 fn write(key: &Key, value: i32) {
-    if let Err(e) = sysctl::write(key, value) {
+    if let Err(e) = sysctl::write_for_interface(key, value) {
         log::warn!("{e}");
     }
 }

@@ -23,7 +23,7 @@ impl Vmac {
                 Ok(Some(was)) if good.contains(&was) => continue,
                 was => was,
             };
-            match (sysctl::write(&key, good[0]), was) {
+            match (sysctl::write_for_interface(&key, good[0]), was) {
                 (Ok(()), Ok(Some(was))) if !is_new => {
                     log::info!(
                         "{key} was set to {was}, with which {} does not work: reset to {}",
@@ -32,7 +32,9 @@ impl Vmac {
                     );
                 }
                 (Ok(()), _) => {}
-                (Err(e), _) => log::warn!("{e}"),
+                (Err(e), _) if is_new => log::warn!("{e}"),
+                // A read-only /proc/sys would be reported again at each change of the interface.
+                (Err(e), _) => log::debug!("{e}"),
             }
         }
     }

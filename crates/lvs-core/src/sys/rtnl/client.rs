@@ -48,6 +48,11 @@ impl Rtnl {
         self.change(Rtm::Newlink, 0, &Link::switch(link, up))
     }
 
+    /// Changes a sysctl of an interface without /proc/sys. Returns false if netlink cannot change that sysctl.
+    pub(crate) fn set_sysctl(&mut self, interface: &str, family: Family, name: &str, value: i32) -> bool {
+        Link::sysctl(interface, family, name, value).is_some_and(|b| self.change(Rtm::Setlink, 0, &b).is_ok())
+    }
+
     /// Creates a virtual interface of a kind such as `ipip` or `dummy`; the kernel loads its module. Fails with EEXIST
     /// if loading the module created an interface of this name, as tunnel modules do.
     pub fn add_link(&mut self, name: &str, kind: &str) -> Result<(), NetlinkError> {

@@ -2,9 +2,10 @@
 
 use neli::consts::rtnl::{Iff, Ifla, IflaInfo, RtAddrFamily, Tca};
 use neli::rtnl::{Ifinfomsg, IfinfomsgBuilder, TcmsgBuilder};
+use nix::libc;
 
 use super::header;
-use crate::addr::Mac;
+use crate::addr::{Family, Mac};
 use crate::nlattr;
 use crate::nlattr::Attr;
 
@@ -84,6 +85,33 @@ impl Link {
             });
         });
         b
+    }
+
+    /// Encodes an RTM_SETLINK that changes the sysctl `name` of an interface. Returns `None` for other sysctls than those
+    /// listed here; most of IPv6's cannot be changed through netlink.
+    pub(super) fn sysctl(interface: &str, family: Family, name: &str, value: i32) -> Option<Vec<u8>> {
+        const IFLA_INET_CONF: u16 = 1;
+        const IFLA_INET6_ADDR_GEN_MODE: u16 = 8;
+        let mut setting = Vec::new();
+        // The numbers are the `IPV4_DEVCONF_*` constants of linux/ip.h.
+        let mut ipv4 =
+            |id| nlattr::nest(&mut setting, IFLA_INET_CONF, |b| nlattr::put(b, id, &value.to_ne_bytes()));
+        match (family, name) {
+            (Family::Inet, "rp_filter") => ipv4(8),
+            (Family::Inet, "tag") => ipv4(12),
+            (Family::Inet, "arp_ignore") => ipv4(19),
+            (Family::Inet, "promote_secondaries") => ipv4(20),
+            (Family::Inet, "accept_local") => ipv4(23),
+            (Family::Inet6, "addr_gen_mode") => {
+                nlattr::put(&mut setting, IFLA_INET6_ADDR_GEN_MODE, &[value.try_into().ok()?]);
+            }
+            _ => return None,
+        }
+        let family = if family == Family::Inet { libc::AF_INET } else { libc::AF_INET6 };
+        let mut b = Self::at(0);
+        nlattr::put_str(&mut b, u16::from(Ifla::Ifname), interface);
+        nlattr::nest(&mut b, libc::IFLA_AF_SPEC, |b| nlattr::nest(b, family as u16, |b| b.extend(&setting)));
+        Some(b)
     }
 
     /// Encodes the interface selector of RTM_GETLINK and RTM_DELLINK. Index 0 selects no interface.
