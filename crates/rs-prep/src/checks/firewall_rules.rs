@@ -8,6 +8,12 @@ use crate::finding::Finding;
 use crate::host::HostState;
 use crate::observe::Observed;
 
+/// The start of a rule in firewalld's table, which only `firewall-cmd` may change.
+const FIREWALLD_TABLE: &str = "inet firewalld ";
+/// The sysctls with which connection tracking accepts a connection that it has not seen completely.
+const LENIENT_CONNTRACK: [&str; 2] =
+    ["net.netfilter.nf_conntrack_tcp_loose=1", "net.netfilter.nf_conntrack_tcp_be_liberal=1"];
+
 /// Reports NAT rules that match a VIP.
 pub(super) fn nat(host: &HostState, expected: &Expected, observed: &Observed) -> Vec<Finding> {
     let mut found = Vec::new();
@@ -29,9 +35,14 @@ pub(super) fn conntrack_invalid(expected: &Expected, observed: &Observed) -> Vec
             "a rule drops packets in conntrack state INVALID, so partly tracked connections to a VIP hang: {rule}"
         );
         // NOTRACK is no remedy: a firewall that accepts only new and established connections drops untracked packets.
-        Finding::warning("conntrack-invalid", &vip, sentence)
-            .command("sysctl -w net.netfilter.nf_conntrack_tcp_loose=1".to_owned())
-            .command("sysctl -w net.netfilter.nf_conntrack_tcp_be_liberal=1".to_owned())
+        let finding = Finding::warning("conntrack-invalid", &vip, sentence);
+        let finding = LENIENT_CONNTRACK.iter().fold(finding, |f, setting| f.command(format!("sysctl -w {setting}")));
+        if !rule.starts_with(FIREWALLD_TABLE) {
+            return finding;
+        }
+        finding
+            .command(format!("printf '%s\\n' {} >/etc/sysctl.d/91-lvs-conntrack-tcp.conf", LENIENT_CONNTRACK.join(" ")))
+            .command("echo nf_conntrack >/etc/modules-load.d/lvs-conntrack.conf".to_owned())
     });
     found.collect()
 }
@@ -61,6 +72,10 @@ fn nat_rule(vip: &str, rule: &str) -> Finding {
     match rule.strip_prefix("-A ") {
         Some(rest) if vip.contains(':') => finding.command(format!("ip6tables -t nat -D {rest}")),
         Some(rest) => finding.command(format!("iptables -t nat -D {rest}")),
+        None if rule.starts_with(FIREWALLD_TABLE) => finding.advice(
+            "remove the rule with 'firewall-cmd --permanent'; 'firewall-cmd --list-all-zones' shows it"
+                .to_owned(),
+        ),
         None => finding.command(format!("nft delete rule {}", handle(rule))),
     }
 }

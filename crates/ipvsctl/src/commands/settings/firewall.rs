@@ -11,6 +11,10 @@ use super::host_state::NatInterface;
 /// Kubernetes nodes have many thousands of both.
 const MAX_RULE_EVALUATIONS: usize = 2_000_000;
 
+/// Permanently makes connection tracking see whole NAT connections. `--persist` loads `ip_vs` in time for the sysctl.
+const KEEP_CONNTRACK: &str = "echo net.ipv4.vs.conntrack=1 >/etc/sysctl.d/91-lvs-conntrack.conf \
+    && sysctl -w net.ipv4.vs.conntrack=1 && ipvsctl settings --persist";
+
 /// A virtual service with an address and a port.
 #[derive(Clone, Copy)]
 struct Service<'a> {
@@ -27,6 +31,33 @@ impl Service<'_> {
     fn first_packet(&self) -> Inbound<'static> {
         let packet = Inbound::new(None, Family::of(self.vip.addr), self.protocol_number()).to(self.vip.addr);
         if self.vip.port == 0 { packet } else { packet.port(self.vip.port) }
+    }
+
+    fn is_nat(&self) -> bool {
+        self.entry.servers.values().all(|server| server.forward == Forward::Masq)
+    }
+
+    /// Returns the address family as `firewall-cmd` names it.
+    fn firewalld_family(&self) -> &'static str {
+        if self.vip.addr.is_ipv4() { "ipv4" } else { "ipv6" }
+    }
+
+    /// Returns the `firewall-cmd` option that accepts new connections.
+    fn firewalld_accept(&self) -> String {
+        let (protocol, family) = (self.protocol.to_string().to_lowercase(), self.firewalld_family());
+        match self.vip {
+            Endpoint { addr, port: 0 } => format!(
+                "--add-rich-rule='rule family={family} destination address={addr} protocol value={protocol} accept'"
+            ),
+            Endpoint { port, .. } => format!("--add-port={port}/{protocol}"),
+        }
+    }
+
+    /// Returns the `firewall-cmd` options that exempt a TCP service from connection tracking.
+    fn firewalld_notrack(&self) -> String {
+        let port = if self.vip.port == 0 { String::new() } else { format!(" --dport {}", self.vip.port) };
+        let (family, vip) = (self.firewalld_family(), self.vip.addr);
+        format!("--direct --add-rule {family} raw PREROUTING 0 -d {vip} -p tcp{port} -j CT --notrack")
     }
 
     fn accept_command(&self, drop: &Dropped<'_>) -> String {
@@ -95,12 +126,8 @@ fn service_ports(blocked: &[(Service<'_>, Dropped<'_>)]) -> Entry {
     let entry = Entry::new("firewall", "firewall", count(blocked), "no rule is known to block a service");
     let Some((service, drop)) = blocked.first() else { return entry };
     let meaning = format!("the firewall drops new connections to {} ({})", describe(blocked), drop.rule);
-    let fix = if drop.chain.table == "firewalld" && service.vip.port != 0 {
-        let protocol = service.protocol.to_string().to_lowercase();
-        format!(
-            "firewall-cmd --permanent --add-port={}/{protocol} && firewall-cmd --reload",
-            service.vip.port
-        )
+    let fix = if drop.is_firewalld {
+        firewall_cmd([service.firewalld_accept()])
     } else {
         service.accept_command(drop)
     };
@@ -110,9 +137,7 @@ fn service_ports(blocked: &[(Service<'_>, Dropped<'_>)]) -> Entry {
 /// Reports a firewall rule that drops clients' FIN and RST packets as INVALID. Connection tracking sees a whole
 /// connection only with NAT and `net.ipv4.vs.conntrack`, and otherwise considers these packets invalid.
 fn invalid_packets(rules: &Ruleset, open: &[Service<'_>], keeps_conntrack: bool) -> Option<Entry> {
-    let is_tracked = |service: &Service<'_>| {
-        keeps_conntrack && service.entry.servers.values().all(|server| server.forward == Forward::Masq)
-    };
+    let is_tracked = |service: &Service<'_>| keeps_conntrack && service.is_nat();
     let exposed = open.iter().filter(|service| service.protocol == Protocol::Tcp && !is_tracked(service));
     let drop = |service: &Service<'_>| {
         rules.drops(&service.first_packet().state(ConnectionState::Invalid)).into_iter().next()
@@ -125,7 +150,21 @@ fn invalid_packets(rules: &Ruleset, open: &[Service<'_>], keeps_conntrack: bool)
         drop.rule
     );
     let entry = Entry::new("invalid_packets", "invalid_packets", count(&affected), "");
-    Some(entry.problem(Severity::Warning, &meaning, service.accept_command(drop)))
+    // firewalld drops invalid packets before any rule that can be added to it, so they must not become invalid.
+    let fix = if !drop.is_firewalld {
+        service.accept_command(drop)
+    } else if !keeps_conntrack && affected.iter().any(|(service, _)| service.is_nat()) {
+        KEEP_CONNTRACK.to_owned()
+    } else {
+        firewall_cmd(affected.iter().map(|(service, _)| service.firewalld_notrack()))
+    };
+    Some(entry.problem(Severity::Warning, &meaning, fix))
+}
+
+/// Returns a command that permanently applies each of these changes to firewalld.
+fn firewall_cmd(changes: impl IntoIterator<Item = String>) -> String {
+    let commands = changes.into_iter().map(|options| format!("firewall-cmd --permanent {options} && "));
+    commands.chain(["firewall-cmd --reload".to_owned()]).collect()
 }
 
 /// Reports a firewall rule that drops the replies of NAT real servers. Without `net.ipv4.vs.conntrack`, the client's
@@ -143,6 +182,7 @@ fn nat_replies(rules: &Ruleset, interface: &NatInterface) -> Option<Entry> {
     let command = drop.chain.accept_command(TCP, None);
     // Accept only what comes from the real servers' network.
     let fix = match command.split_once(" -j ") {
+        _ if drop.is_firewalld => KEEP_CONNTRACK.to_owned(),
         Some((rule, target)) => format!("{rule} -i {} -j {target}", interface.name),
         None => command.replace(" meta ", &format!(" iifname {} meta ", interface.name)),
     };
@@ -168,6 +208,51 @@ mod tests {
             NatInterface { family: Family::Inet, name: "eth1".to_owned(), forwards: true, has_vmac: false };
         let entries = check(&table, Some(&rules), &[nat], keeps_conntrack);
         entries.iter().filter(|entry| entry.severity != Severity::Ok).map(|entry| entry.name).collect()
+    }
+
+    #[test]
+    fn fixes_for_firewalld_are_permanent() {
+        let fixes = |forward, port, allowed: &str| {
+            let mut entry = ServiceEntry::new(table::Service::new("rr", Family::Inet));
+            entry.servers.insert(Endpoint::new([10, 1, 0, 2], port), Server::new(forward, 1));
+            let table = Table { services: [(ServiceKey::tcp([10, 0, 0, 1], port), entry)].into() };
+            let chain = |hook| {
+                format!(
+                    "chain {hook} {{\ntype filter hook {hook} priority 10;\nct state invalid drop\n{allowed}\nreject\n}}\n"
+                )
+            };
+            let rules = Ruleset::from_nft(&format!(
+                "table inet firewalld {{\n{}{}}}\n",
+                chain("input"),
+                chain("forward")
+            ));
+            let nat = NatInterface {
+                family: Family::Inet,
+                name: "eth1".to_owned(),
+                forwards: true,
+                has_vmac: false,
+            };
+            let nat = Vec::from_iter((forward == Forward::Masq).then_some(nat));
+            check(&table, Some(&rules), &nat, false)
+                .into_iter()
+                .filter_map(|entry| entry.fix)
+                .collect::<Vec<_>>()
+        };
+        let command = |options: &str| [firewall_cmd([options.to_owned()])];
+        assert_eq!(fixes(Forward::Route, 80, ""), command("--add-port=80/tcp"));
+        assert_eq!(
+            fixes(Forward::Route, 0, ""),
+            command(
+                "--add-rich-rule='rule family=ipv4 destination address=10.0.0.1 protocol value=tcp accept'"
+            )
+        );
+        assert_eq!(
+            fixes(Forward::Route, 80, "tcp dport 80 accept"),
+            command(
+                "--direct --add-rule ipv4 raw PREROUTING 0 -d 10.0.0.1 -p tcp --dport 80 -j CT --notrack"
+            )
+        );
+        assert_eq!(fixes(Forward::Masq, 80, "tcp dport 80 accept"), [KEEP_CONNTRACK; 2]);
     }
 
     #[test]

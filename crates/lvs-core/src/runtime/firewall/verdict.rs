@@ -18,6 +18,8 @@ pub struct Dropped<'a> {
     pub chain: &'a Chain,
     /// The table and the rule or policy that drops the packet.
     pub rule: String,
+    /// True if firewalld manages the chain. It discards rules that were not added with `firewall-cmd`.
+    pub is_firewalld: bool,
 }
 
 impl Ruleset {
@@ -29,8 +31,17 @@ impl Ruleset {
             [Some("prerouting"), Some(last_hook)].contains(&chain.hook.as_deref())
                 && [family, "inet"].contains(&&*chain.family)
         };
-        let dropped = |chain| Some(Dropped { chain, rule: self.dropping_rule(chain, packet)? });
+        let dropped = |chain| {
+            let rule = self.dropping_rule(chain, packet)?;
+            Some(Dropped { chain, rule, is_firewalld: self.is_firewalld(&chain.table) })
+        };
         self.chains().iter().filter(sees_packet).filter_map(dropped).collect()
+    }
+
+    /// Returns true if firewalld manages `table`. Its iptables backend adds chains to the standard tables.
+    pub(super) fn is_firewalld(&self, table: &str) -> bool {
+        table == "firewalld"
+            || self.chains().iter().any(|chain| chain.table == table && chain.name == "INPUT_ZONES")
     }
 
     fn dropping_rule(&self, base: &Chain, packet: &Inbound<'_>) -> Option<String> {

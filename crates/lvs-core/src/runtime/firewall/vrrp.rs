@@ -17,6 +17,10 @@ const GROUP_V6: Ipv6Addr = Ipv6Addr::new(0xff02, 0, 0, 0, 0, 0, 0, 0x12);
 const PROTOCOL_VRRP: u8 = 112;
 /// With `auth_type AH`, advertisements are sent inside an IP authentication header.
 const PROTOCOL_AH: u8 = 51;
+/// Files that exist while firewalld runs: its pid file, and systemd's record of the unit.
+const FIREWALLD_FILES: [&str; 2] = ["/run/firewalld.pid", "/run/systemd/units/invocation:firewalld.service"];
+/// The service definition that the packages install.
+const FIREWALLD_SERVICE: &str = "firewalld/services/lvs-tools.xml";
 
 /// An incoming VRRP advertisement without an authentication header.
 #[derive(Clone, Copy, Debug)]
@@ -85,15 +89,18 @@ fn find_drops(packets: Vec<Inbound<'_>>) -> Vec<DroppedVrrp> {
     let rules = Ruleset::parse(&rulesets().unwrap_or_default());
     let mut found = Vec::new();
     for packet in packets {
-        found.extend(rules.drops(&packet).into_iter().map(|drop| {
-            DroppedVrrp {
-                interface: packet.interface.unwrap_or_default().to_owned(),
-                family: packet.family,
-                multicast: packet.is_multicast(),
-                allow: front_end_command(&drop.chain.table, packet.family, packet.protocol)
-                    .unwrap_or_else(|| drop.chain.accept_command(packet.protocol, None)),
-                rule: drop.rule,
-            }
+        found.extend(rules.drops(&packet).into_iter().map(|drop| DroppedVrrp {
+            interface: packet.interface.unwrap_or_default().to_owned(),
+            family: packet.family,
+            multicast: packet.is_multicast(),
+            allow: if drop.is_firewalld {
+                firewalld_command(packet.protocol)
+            } else {
+                ufw_command(packet.family)
+                    .filter(|_| drop.chain.table == "filter")
+                    .unwrap_or_else(|| drop.chain.accept_command(packet.protocol, None))
+            },
+            rule: drop.rule,
         }));
     }
     found
@@ -103,8 +110,13 @@ fn find_drops(packets: Vec<Inbound<'_>>) -> Vec<DroppedVrrp> {
 pub fn allow_vrrp(family: Family) -> String {
     let chains = nft::input_chains().unwrap_or_default();
     let chains: Vec<_> = chains.iter().filter(|chain| chain.handles_family(family)).collect();
-    let table = chains.iter().map(|chain| chain.table.as_str()).find(|table| *table == "firewalld");
-    if let Some(command) = front_end_command(table.unwrap_or("filter"), family, PROTOCOL_VRRP) {
+    // With its iptables backend, firewalld has no table of its own. Most units start it without a pid file.
+    if chains.iter().any(|chain| chain.table == "firewalld")
+        || FIREWALLD_FILES.iter().any(|path| Path::new(path).symlink_metadata().is_ok())
+    {
+        return firewalld_command(PROTOCOL_VRRP);
+    }
+    if let Some(command) = ufw_command(family) {
         return command;
     }
     // iptables names its chains in capitals. Helpers such as fail2ban add their own tables beside `filter`.
@@ -118,15 +130,21 @@ pub fn allow_vrrp(family: Family) -> String {
     }
 }
 
-/// Returns the firewalld or ufw command that allows advertisements, if one of them manages `table`.
-fn front_end_command(table: &str, family: Family, protocol: u8) -> Option<String> {
-    let is_filter = table == "filter";
-    if table == "firewalld" || is_filter && Path::new("/run/firewalld.pid").exists() {
-        let name = if protocol == PROTOCOL_AH { "ah" } else { "vrrp" };
-        return Some(format!("firewall-cmd --permanent --add-protocol={name} && firewall-cmd --reload"));
-    }
+/// Returns the firewalld command that allows advertisements. Our service definition also allows connection sync.
+fn firewalld_command(protocol: u8) -> String {
+    let has_service = ["/etc", "/usr/lib"].iter().any(|dir| Path::new(dir).join(FIREWALLD_SERVICE).exists());
+    let option = match protocol {
+        _ if has_service => "--add-service=lvs-tools",
+        PROTOCOL_AH => "--add-protocol=ah",
+        _ => "--add-protocol=vrrp",
+    };
+    format!("firewall-cmd --permanent {option} && firewall-cmd --reload")
+}
+
+/// Returns the ufw command that allows advertisements, if ufw is enabled.
+fn ufw_command(family: Family) -> Option<String> {
     let is_enabled = |text: String| text.lines().any(|line| line.trim() == "ENABLED=yes");
-    (is_filter && file::read_to_string("/etc/ufw/ufw.conf").is_ok_and(is_enabled)).then(|| {
+    file::read_to_string("/etc/ufw/ufw.conf").is_ok_and(is_enabled).then(|| {
         let group = if family == Family::Inet { "224.0.0.18" } else { "ff02::12" };
         format!("ufw allow to {group}, and with unicast_peer: ufw allow from PEER")
     })
