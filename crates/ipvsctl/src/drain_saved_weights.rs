@@ -10,10 +10,9 @@ use std::path::{Path, PathBuf};
 use lvs_core::addr::{Endpoint, Family};
 use lvs_core::ipvs::plan::Op;
 use lvs_core::ipvs::table::ServiceKey;
-use lvs_core::runtime::ownership::table_owner;
 use lvs_core::sys::file::{self, replace_run_file};
 use lvs_core::sys::lock::Lock;
-use lvs_core::sys::netns;
+use lvs_core::sys::{netns, run_dir};
 
 use crate::drain_hash_adjustments::Adjustments;
 
@@ -23,7 +22,10 @@ pub(crate) struct SavedWeights(PathBuf);
 impl SavedWeights {
     /// Returns the store of the current network namespace under `/run/lvs`. Fails if /proc is not available.
     pub(crate) fn open() -> io::Result<Self> {
-        Ok(Self::below(Path::new(table_owner::RUN_DIR), &netns::name()?))
+        let dir = run_dir::LVS.path();
+        // Reading needs no directory, and saving reports the error.
+        let _ = run_dir::prepare(dir);
+        Ok(Self::below(dir, &netns::name()?))
     }
 
     /// Returns the store of `namespace` under another directory.

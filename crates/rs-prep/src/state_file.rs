@@ -8,6 +8,7 @@ use lvs_core::sys::file::{self, replace_file};
 use lvs_core::sys::lock::Lock;
 use lvs_core::sys::netns;
 use lvs_core::sys::process::permission_hint::permission_hint;
+use lvs_core::sys::run_dir;
 
 use crate::output::print_notice;
 use crate::plan::saved_state::SavedState;
@@ -27,7 +28,7 @@ impl StateFile {
     pub(crate) fn lock(dir: &Path) -> Result<Self> {
         let context =
             || format!("{}: cannot be created ({}, or give --state-dir)", dir.display(), permission_hint());
-        file::create_run_dir(dir).with_context(context)?;
+        run_dir::prepare(dir).with_context(context)?;
         let file = file(dir)?;
         let lock = dir.join("lock");
         let context =

@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use lvs_core::ipvs::plan::Op;
 use lvs_core::runtime::daemon::control_socket;
-use lvs_core::runtime::ownership::{service_owner, table_owner};
+use lvs_core::runtime::ownership::service_owner;
+use lvs_core::sys::run_dir;
 use nix::errno::Errno;
 use nix::unistd::{AccessFlags, access};
 
@@ -21,7 +22,7 @@ const MAX_REPORTED_OPS: usize = 16;
 /// Updates the saved drain weights and notifies the tcpcheck daemons after `ops` were applied.
 pub(super) fn changed(program: ProgramName, ops: &[Op]) {
     // Without the run directory there are no drains or daemons. Looking for them would cost a tenth of the run time.
-    if access(table_owner::RUN_DIR, AccessFlags::F_OK) != Err(Errno::ENOENT) {
+    if access(run_dir::LVS.path(), AccessFlags::F_OK) != Err(Errno::ENOENT) {
         SavedWeights::forget_changed(ops);
         notify_daemons(program, ops);
     }

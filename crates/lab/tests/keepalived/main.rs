@@ -3,6 +3,7 @@
 
 mod auth_ah;
 mod command_line;
+mod confinement;
 mod daemonize;
 mod dump_parsers;
 mod handover;

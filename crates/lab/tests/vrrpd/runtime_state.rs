@@ -131,6 +131,25 @@ fn record_of_killed_run_survives_restart() {
     }
 }
 
+/// Before Linux 5.14 a new namespace may have the number of a deleted one. It then differs only in the `tag` of `lo`.
+#[test]
+fn release_does_not_pass_to_a_later_namespace_of_the_same_number() {
+    let host = router(&file(100, ""));
+    let source = concat!(env!("CARGO_MANIFEST_DIR"), "/../../scripts/lab/linux-4.18-syscalls.c");
+    host.ok(&["cc", "-o", "/run/old-linux", source]);
+    let start = || host.spawn(&format!("/run/old-linux {VRRPD}"));
+    let daemon = start();
+    wait(10 * SECONDS, "the VIP", || holds(&host));
+    host.run("/run/old-linux vrrpd release");
+    daemon.kill();
+    let daemon = start();
+    daemon.wait_for_line("was released before this start", 10 * SECONDS);
+    daemon.kill();
+    host.ok("sysctl -w net.ipv4.conf.lo.tag=0");
+    let _daemon = start();
+    wait(10 * SECONDS, "the VIP", || holds(&host));
+}
+
 #[test]
 fn release_survives_reload_restart_and_kill() {
     let host = router(&file(100, ""));

@@ -14,6 +14,7 @@ pub mod poll;
 pub mod process;
 pub mod resolver;
 pub mod rtnl;
+pub mod run_dir;
 pub mod signals;
 pub mod socket;
 pub mod sysctl;

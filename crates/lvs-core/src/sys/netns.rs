@@ -19,6 +19,9 @@ sockopt_impl!(
     u64
 );
 
+/// The start of a [`name`] that a later namespace of the same boot may get too.
+pub(super) const REUSABLE_PREFIX: &str = "net-ino-";
+
 /// Returns a unique name for this process's network namespace: `net-` and the kernel's cookie.
 ///
 /// Kernels before 5.14 have no cookie. There the inode of /proc/self/ns/net is used, which a later namespace may reuse.
@@ -27,7 +30,7 @@ pub fn name() -> io::Result<String> {
     match getsockopt(&any, Cookie) {
         Ok(cookie) => Ok(format!("net-{cookie}")),
         Err(Errno::ENOPROTOOPT) => {
-            std::fs::metadata("/proc/self/ns/net").map(|m| format!("net-ino-{}", m.ino()))
+            std::fs::metadata("/proc/self/ns/net").map(|m| format!("{REUSABLE_PREFIX}{}", m.ino()))
         }
         Err(e) => Err(e.into()),
     }

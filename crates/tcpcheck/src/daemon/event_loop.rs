@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 use std::io;
-use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -10,11 +9,11 @@ use lvs_core::conf::Config;
 use lvs_core::rate_limit::RateLimiter;
 use lvs_core::runtime::daemon::events::{DaemonEvent, DaemonRuntime};
 use lvs_core::runtime::loaded_config::LoadedConfig;
-use lvs_core::runtime::ownership::table_owner;
 use lvs_core::sys::clock;
 use lvs_core::sys::poll::{Event, Interest};
 use lvs_core::sys::process::pid1_init;
 use lvs_core::sys::rtnl::Monitor as AddressMonitor;
+use lvs_core::sys::run_dir;
 use lvs_core::sys::signals::{ReceivedSignal, SignalCommand};
 use lvs_core::time::Time;
 
@@ -103,10 +102,10 @@ impl Daemon {
             (None, Some(table)) => Some(run_file(table.owner.place, ".sock")?),
             (None, None) => None,
         };
-        let control = socket.map(|path| control::listen(&path)).transpose()?;
+        let control = socket.map(|path| control::listen(&path)).transpose()?.flatten();
         let mut runtime = DaemonRuntime::new(control, control::result, clock::now())?;
         if table.is_some() {
-            runtime.watch_deletions(Path::new(table_owner::RUN_DIR));
+            runtime.watch_deletions(run_dir::LVS.path());
         }
         engine.watch(&runtime, RUNTIME_EVENTS, Interest::Read)?;
         if let Some(pipe) = pid1_init::stop_pipe() {

@@ -8,8 +8,8 @@ use lvs_core::conf::Config;
 use lvs_core::ipvs::table::Table;
 
 use anyhow::{anyhow, ensure};
-use lvs_core::runtime::ownership::table_owner::RUN_DIR;
 use lvs_core::sys::clock;
+use lvs_core::sys::run_dir;
 use lvs_core::time::Time;
 
 use super::{Daemon, RETRY_DELAY};
@@ -86,7 +86,8 @@ impl Daemon {
         table.owner.change(self.monitor.all_keys().collect())?;
         ensure!(
             table.owner.is_recorded(),
-            "{RUN_DIR} is full; no other tcpcheck can start until there is space"
+            "{} is full; no other tcpcheck can start until there is space",
+            run_dir::LVS.path().display()
         );
         Ok(())
     }

@@ -1,18 +1,17 @@
 //! Sends commands to a running daemon and prints its responses.
 
-use std::path::Path;
 use std::process::ExitCode;
 
 use anyhow::{Context, Result, bail};
 use lvs_core::runtime::cli::{Candidate, typed_option_value};
 
 use super::output::{print, print_error};
-use crate::process::run_dir::{self, RUN};
+use crate::process::run_dir;
 use crate::report::control_protocol::{self, Command, Response};
 use crate::report::{Report, metrics};
 
 fn send(name: &str, command: &Command) -> Result<Response> {
-    let socket = run_dir::socket(Path::new(RUN), name).context("cannot locate the control socket")?;
+    let socket = run_dir::socket(run_dir::shared(), name).context("cannot locate the control socket")?;
     control_protocol::send(&socket, command)
 }
 

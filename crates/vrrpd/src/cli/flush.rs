@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::ExitCode;
 
 use anyhow::anyhow;
@@ -20,7 +20,7 @@ use crate::host::network_io::NetworkIo;
 use crate::host::no_accept::AcceptFilter;
 use crate::host::state_file::{SavedState, StateFile};
 use crate::host::sync_daemons;
-use crate::process::run_dir::{RUN, RunDir};
+use crate::process::run_dir::{self, RunDir};
 use crate::process::vrid_lock::VridLocks;
 
 /// Runs `vrrpd flush`. It fails while a daemon is running, which would restore the addresses.
@@ -41,7 +41,7 @@ struct InvalidConfig(anyhow::Error);
 
 fn flush_all(path: Option<PathBuf>, socket: &str, removed: &mut String) -> anyhow::Result<()> {
     // The lock is held until the end, so that no daemon starts meanwhile.
-    let run_dir = RunDir::take(Path::new(RUN), socket).map_err(|e| match e.kind() {
+    let run_dir = RunDir::take(run_dir::shared(), socket).map_err(|e| match e.kind() {
         io::ErrorKind::AddrInUse => anyhow!("a vrrpd runs here ({e}) and keeps its addresses: stop it first"),
         _ => anyhow!("{e}"),
     })?;

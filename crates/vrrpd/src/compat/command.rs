@@ -2,8 +2,9 @@
 
 use std::ffi::OsString;
 use std::io::{self, Write};
+use std::os::unix::process::CommandExt;
 use std::path::Path;
-use std::process::ExitCode;
+use std::process::{Command, ExitCode};
 
 use log::LevelFilter;
 use lvs_core::runtime::config;
@@ -13,6 +14,7 @@ use lvs_core::sys::netns;
 use lvs_core::sys::output::{print, print_error, stderr, usage};
 use lvs_core::sys::process::daemonize::{Detached, Starter, detach};
 use lvs_core::sys::process::{capabilities, pid1_init};
+use lvs_core::sys::run_dir::Fallback;
 use nix::libc;
 
 use super::config_test;
@@ -68,6 +70,9 @@ fn execute(mut options: Options) -> io::Result<u8> {
     if let Some(log) = &options.config_test {
         return config_test::run(&options, log.as_deref());
     }
+    if options.cleanup {
+        return flush(&options);
+    }
     if let Err(e) = Open::read().allow_streams().open(&options.file) {
         print_error(NAME, format_args!("{}: {e}", options.file.display()));
         return Ok(EXIT_MISSING_CONFIG);
@@ -90,8 +95,9 @@ fn execute(mut options: Options) -> io::Result<u8> {
     if let Some(status) = pid1_init::start() {
         return Ok(status);
     }
-    capabilities::keep_for_supervisor()
-        .map_err(|e| io::Error::other(format!("cannot drop capabilities: {e}")))?;
+    // A security policy may forbid this. The daemons report that.
+    let _ = capabilities::keep_for_supervisor();
+    let _run_dir = Fallback::if_needed(options.fallback_run_dir()?);
     if let Some(directory) = &pid_directory {
         let created = file::create_dirs(directory);
         created.map_err(|e| io::Error::new(e.kind(), format!("{}: {e}", directory.display())))?;
@@ -100,6 +106,21 @@ fn execute(mut options: Options) -> io::Result<u8> {
     // Another daemon in the same namespace may still have files there.
     let _ = pid_directory.map(file::remove_dir);
     status
+}
+
+/// Replaces this process with `vrrpd flush` for the vrrpd that these options start.
+fn flush(options: &Options) -> io::Result<u8> {
+    namespace(options).map_or(Ok(()), |name| netns::enter(&name))?;
+    let _run_dir = Fallback::if_needed(options.fallback_run_dir()?);
+    let mut command = Command::new(supervisor::program("vrrpd"));
+    command.args(["flush", "--socket", &options.socket]);
+    // With --check alone, the configured addresses belong to another daemon.
+    if options.vrrp || !options.check {
+        command.arg("--config").arg(&options.file);
+        command.args(options.config_id.iter().flat_map(|id| ["--config-id", id]));
+    }
+    Fallback::pass_to(&mut command);
+    Err(command.exec())
 }
 
 /// Returns the network namespace that the command line or the configuration names.

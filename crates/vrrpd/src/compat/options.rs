@@ -7,6 +7,7 @@ use std::path::{self, Path, PathBuf};
 use clap::parser::ValueSource;
 use clap::{Arg, ArgAction, CommandFactory, FromArgMatches, Parser};
 use lvs_core::runtime::config::DEFAULT_PATH;
+use nix::unistd::geteuid;
 
 use crate::report::control_protocol;
 
@@ -77,6 +78,9 @@ pub(crate) struct Options {
     /// Print the number of a signal: STOP, RELOAD, DATA, STATS, STATS_CLEAR or JSON
     #[arg(long, value_name = "SIGFUNC")]
     pub signum: Option<String>,
+    /// Remove the VIPs, routes and VMACs that a killed daemon with these options has left, and exit
+    #[arg(long)]
+    pub cleanup: bool,
     /// Print the version
     #[arg(short = 'v', long)]
     pub version: bool,
@@ -167,6 +171,11 @@ impl Options {
             *file = directory.join(file.file_name()?);
         }
         self.default_pid_files.contains(&true).then_some(directory)
+    }
+
+    /// Returns the directory that replaces /run if that is not writable. It is beside the pid file, and per user.
+    pub(super) fn fallback_run_dir(&self) -> io::Result<PathBuf> {
+        Ok(path::absolute(&self.pid_file)?.with_file_name(format!("lvs-tools-{}", geteuid())))
     }
 
     /// Makes all paths independent of the working directory.

@@ -22,6 +22,7 @@ use lvs_core::sys::clock;
 use lvs_core::sys::file;
 use lvs_core::sys::poll::{Interest, Poll};
 use lvs_core::sys::process::child;
+use lvs_core::sys::run_dir::Fallback;
 use lvs_core::sys::signals::{ReceivedSignal, SignalCommand, Signals};
 use lvs_core::time::Time;
 use nix::fcntl::OFlag;
@@ -301,6 +302,7 @@ impl Supervised {
         if let Some(end) = &self.stop_pipe {
             child::pass_stop_pipe(&mut command, end.try_clone()?);
         }
+        Fallback::pass_to(&mut command);
         let mut process = command.spawn()?;
         let watched = child::exit_descriptor(process.id())
             .and_then(|end| poll.add(&end, 1, Interest::Read).map(|()| end));

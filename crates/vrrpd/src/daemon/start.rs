@@ -25,7 +25,7 @@ use crate::instance::{Deadlines, Instance, configured_specs};
 use crate::notify::delivery_queue::NotifyQueue;
 use crate::notify::notifier::Notifier;
 use crate::process::realtime::Realtime;
-use crate::process::run_dir::{RUN, RunDir};
+use crate::process::run_dir::{self, RunDir};
 use crate::process::vrid_lock::VridLocks;
 use crate::record::Recording;
 use crate::record::writer::Recorder;
@@ -54,7 +54,7 @@ impl<S: ConfigSource> Daemon<S> {
         let reconciler =
             Reconciler::new(name, state_file).map_err(|e| StartError::io("open the event loop", &e))?;
         let opened = (|| {
-            let runtime = DaemonRuntime::new(Some(control), Response::of, clock::now())?;
+            let runtime = DaemonRuntime::new(control, Response::of, clock::now())?;
             let (poll, handover) = (Poll::new()?, Handover::new(config.no_connection_handover)?);
             let split_brain = Detector::new(config.split_brain)?;
             poll.add(&split_brain, Wakeup::SplitBrain.token(), Interest::Read)?;
@@ -139,10 +139,10 @@ fn record_to(path: &Path) -> anyhow::Result<Recorder> {
 }
 
 /// Locks the daemon's name, opens the control socket, and reads the state file of the previous run.
-fn lock_run_dir(name: &str) -> Result<(LineServer, StateFile, SavedState), StartError> {
-    let run_dir = RunDir::take(Path::new(RUN), name).map_err(|e| StartError::run_dir(name, &e))?;
-    let control =
-        events::listen(&run_dir.socket).map_err(|e| StartError::io("open the control socket", &e))?;
+fn lock_run_dir(name: &str) -> Result<(Option<LineServer>, StateFile, SavedState), StartError> {
+    let run_dir = RunDir::take(run_dir::shared(), name).map_err(|e| StartError::run_dir(name, &e))?;
+    let control = events::listen_if_permitted(&run_dir.socket)
+        .map_err(|e| StartError::io("open the control socket", &e))?;
     let (state_file, saved) = StateFile::open(run_dir);
     Ok((control, state_file, saved))
 }

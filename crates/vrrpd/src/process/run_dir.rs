@@ -10,9 +10,12 @@ use lvs_core::sys::file;
 use lvs_core::sys::lock::Lock;
 use lvs_core::sys::netns;
 use lvs_core::sys::process::permission_hint::permission_hint;
+use lvs_core::sys::run_dir;
 
-/// The runtime directory that all vrrpd daemons share.
-pub const RUN: &str = "/run/vrrpd";
+/// Returns the runtime directory that all vrrpd daemons share.
+pub fn shared() -> &'static Path {
+    run_dir::VRRPD.path()
+}
 
 /// The runtime files of one daemon. Dropping this value or exiting releases the lock.
 #[derive(Debug)]
@@ -34,7 +37,7 @@ impl RunDir {
         let with_path = |path: &Path, e: &io::Error| {
             io::Error::new(e.kind(), format!("{}: {}", path.display(), with_hint(e)))
         };
-        file::create_run_dir(run).map_err(|e| with_path(run, &e))?;
+        run_dir::prepare(run).map_err(|e| with_path(run, &e))?;
         let lock = file(run, name, "lock")?;
         let taken = Lock::try_take(&lock).map_err(|e| with_path(&lock, &e))?;
         let Some(taken) = taken else {

@@ -19,6 +19,7 @@ use crate::runtime::daemon::control_socket::{LineServer, Request};
 use crate::runtime::daemon::metrics_server::MetricsServer;
 use crate::runtime::daemon::systemd::Systemd;
 use crate::sys::poll::{Interest, Poll};
+use crate::sys::process::pid1_init;
 use crate::sys::process::{capabilities, memory, privileged_launcher};
 use crate::sys::signals::{ReceivedSignal, Signals};
 use crate::time::{Time, earliest};
@@ -70,8 +71,12 @@ pub struct DaemonRuntime<C> {
 pub fn init_process(tool: &'static str, level: LevelFilter) -> Result<(), String> {
     memory::shrink_heaps_eagerly();
     privileged_launcher::init().map_err(|e| format!("cannot start the script launcher: {e}"))?;
-    capabilities::confine().map_err(|e| format!("cannot drop capabilities: {e}"))?;
-    crate::runtime::daemon::log::init(tool, level).map_err(|e| format!("cannot start the log: {e}"))
+    let confined = capabilities::confine();
+    crate::runtime::daemon::log::init(tool, level).map_err(|e| format!("cannot start the log: {e}"))?;
+    if let Err(e) = confined {
+        log::warn!("cannot drop capabilities ({e}): keeping them; does SELinux or seccomp deny capset?");
+    }
+    Ok(())
 }
 
 /// Creates a control socket at `path` that every user can connect to.
@@ -80,6 +85,24 @@ pub fn init_process(tool: &'static str, level: LevelFilter) -> Result<(), String
 /// As [`LineServer::listen`].
 pub fn listen(path: &Path) -> io::Result<LineServer> {
     LineServer::listen(path, 0o666, MAX_CLIENTS)
+}
+
+/// Like [`listen`], but a daemon under the `keepalived` command runs without the socket if it may not create one.
+/// keepalived needs none, so its SELinux policy allows none.
+///
+/// # Errors
+/// As [`LineServer::listen`].
+pub fn listen_if_permitted(path: &Path) -> io::Result<Option<LineServer>> {
+    match listen(path) {
+        Err(e) if e.kind() == io::ErrorKind::PermissionDenied && pid1_init::is_supervised() => {
+            log::warn!(
+                "{}: {e}: running without a control socket, so 'status' will not work",
+                path.display()
+            );
+            Ok(None)
+        }
+        result => result.map(Some),
+    }
 }
 
 impl<C: Send + 'static> DaemonRuntime<C> {

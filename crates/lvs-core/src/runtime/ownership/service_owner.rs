@@ -13,13 +13,13 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
-use super::table_owner::{self, OwnerError, RUN_DIR};
+use super::table_owner::{self, OwnerError};
 #[doc(hidden)]
 pub use crate::compat::in_runtime_ownership_service_owner::*;
 use crate::ipvs::table::ServiceKey;
-use crate::sys::file::{create_run_dir, read_state};
+use crate::sys::file::read_state;
 use crate::sys::lock::Lock;
-use crate::sys::netns;
+use crate::sys::{netns, run_dir};
 
 /// Describes a running process whose slot's file is empty.
 const UNKNOWN_OWNER: &str = "a daemon that could not record its services (is /run full?)";
@@ -69,7 +69,7 @@ impl ServiceOwner {
     ) -> Result<Self, ServiceOwnerError> {
         let table = table_owner::path()?;
         let fail = |error| OwnerError::File { path: table.clone(), error };
-        create_run_dir(RUN_DIR).map_err(fail)?;
+        run_dir::prepare(run_dir::LVS.path()).map_err(fail)?;
         let Some(shared) = Lock::try_share(&table).map_err(fail)? else {
             return Err(OwnerError::Taken(table_owner::holder(&table)).into());
         };
@@ -157,7 +157,7 @@ impl ServiceOwner {
 /// The network namespace cannot be identified.
 pub fn watch_file(slot: usize, ending: &str) -> io::Result<PathBuf> {
     let slot = if slot == 1 { String::new() } else { format!("-{slot}") };
-    Ok(Path::new(RUN_DIR).join(format!("tcpcheck-{}{slot}{ending}", netns::name()?)))
+    Ok(run_dir::LVS.path().join(format!("tcpcheck-{}{slot}{ending}", netns::name()?)))
 }
 
 /// Returns the existing control sockets of all `tcpcheck watch` daemons in this network namespace.
@@ -184,11 +184,11 @@ fn others(own: usize) -> impl Iterator<Item = Claim> {
 
 /// Takes the lock that serializes access to the lock files of the processes that share the IPVS table.
 fn lock_slots() -> Result<Lock, OwnerError> {
-    let path = Path::new(RUN_DIR).join("keepers.lock");
+    let path = run_dir::LVS.path().join("keepers.lock");
     Lock::take(&path).map_err(|error| OwnerError::File { path, error })
 }
 
 fn file(slot: usize) -> Result<PathBuf, OwnerError> {
     let name = netns::name().map_err(|error| OwnerError::File { path: "/proc/self/ns/net".into(), error })?;
-    Ok(Path::new(RUN_DIR).join(format!("keeper-{name}-{slot}.lock")))
+    Ok(run_dir::LVS.path().join(format!("keeper-{name}-{slot}.lock")))
 }

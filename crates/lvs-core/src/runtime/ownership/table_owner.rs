@@ -10,8 +10,9 @@ use crate::sys::file;
 use crate::sys::lock::Lock;
 use crate::sys::netns;
 use crate::sys::process::permission_hint::permission_hint;
+use crate::sys::run_dir;
 
-/// The directory for locks, sockets and state that must not survive a reboot.
+/// The usual path of [`run_dir::LVS`].
 pub const RUN_DIR: &str = "/run/lvs";
 
 /// Ownership of the whole IPVS table. It is released on drop or when the process dies.
@@ -59,7 +60,7 @@ impl Owner {
     pub fn claim(who: &str) -> Result<Self, OwnerError> {
         let path = path()?;
         let fail = |error| OwnerError::File { path: path.clone(), error };
-        file::create_run_dir(RUN_DIR).map_err(fail)?;
+        run_dir::prepare(run_dir::LVS.path()).map_err(fail)?;
         match Lock::try_take(&path).map_err(fail)? {
             None => Err(OwnerError::Taken(service_owner::first().unwrap_or_else(|| holder(&path)))),
             Some(lock) => {
@@ -75,7 +76,7 @@ impl Owner {
 /// shared by all of them.
 pub(super) fn path() -> Result<PathBuf, OwnerError> {
     let name = netns::name().map_err(|error| OwnerError::File { path: "/proc/self/ns/net".into(), error })?;
-    Ok(Path::new(RUN_DIR).join(format!("table-{name}.lock")))
+    Ok(run_dir::LVS.path().join(format!("table-{name}.lock")))
 }
 
 /// Returns the file in which tcpcheck publishes which VIPs it can serve ([`crate::vip_status_file`]). If several tcpcheck
@@ -84,7 +85,7 @@ pub(super) fn path() -> Result<PathBuf, OwnerError> {
 /// # Errors
 /// The network namespace cannot be identified.
 pub fn served_file() -> io::Result<PathBuf> {
-    Ok(Path::new(RUN_DIR).join(format!("served-{}", netns::name()?)))
+    Ok(run_dir::LVS.path().join(format!("served-{}", netns::name()?)))
 }
 
 pub(super) fn holder(path: &Path) -> String {

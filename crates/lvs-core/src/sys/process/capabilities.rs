@@ -62,6 +62,7 @@ pub(super) fn keep_for_scripts() -> Result<(), CapsError> {
 /// # Errors
 /// The kernel refused the change.
 pub fn keep_for_supervisor() -> Result<(), CapsError> {
+    pass_on_network_capabilities();
     let kept = FOR_SUPERVISOR.into_iter().collect();
     restrict(&kept, regains_on_exec().then_some(&kept))
 }
@@ -73,6 +74,7 @@ pub(super) fn drop_all() -> Result<(), CapsError> {
 
 /// Permanently drops the capabilities that no daemon needs: executing a program does not bring them back.
 pub(crate) fn confine() -> io::Result<()> {
+    pass_on_network_capabilities();
     let kept = for_daemon().map_err(io::Error::other)?;
     for capability in caps::all().difference(&kept) {
         // Fails without CAP_SETPCAP and for a capability that the kernel does not know. `no_new_privs` covers both cases.
@@ -82,6 +84,19 @@ pub(crate) fn confine() -> io::Result<()> {
     let permitted = kept.iter().copied().chain([Capability::CAP_DAC_OVERRIDE]).collect();
     restrict(&kept, Some(&permitted)).map_err(io::Error::other)?;
     Ok(set_no_new_privs()?)
+}
+
+/// Lets the programs that this thread starts use its network capabilities. A user other than root may have them from the
+/// file capabilities of this program only, which the other daemon and `ip` lack.
+fn pass_on_network_capabilities() {
+    if geteuid().is_root() {
+        return;
+    }
+    for capability in [Capability::CAP_NET_ADMIN, Capability::CAP_NET_RAW] {
+        // This fails for a capability that the thread lacks, which the program that needs it reports.
+        let _ = caps::raise(None, CapSet::Inheritable, capability)
+            .and_then(|()| caps::raise(None, CapSet::Ambient, capability));
+    }
 }
 
 fn for_daemon() -> Result<CapsHashSet, CapsError> {

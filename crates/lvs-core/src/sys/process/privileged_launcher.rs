@@ -24,7 +24,8 @@ pub(crate) fn init() -> io::Result<()> {
     thread::start("launcher", STACK_BYTES, move || queue.into_iter().for_each(|task| task()))?;
     // After a second call the first launcher stays, and the new thread exits.
     let _ = TASKS.set(tasks);
-    run(|| capabilities::keep_for_scripts().map_err(io::Error::other))
+    // A security policy that forbids this also makes `confine` fail, which is reported.
+    run(|| Ok(capabilities::keep_for_scripts())).map(drop)
 }
 
 /// Runs `work` on the launcher thread and waits for its result. A process without a launcher runs it on the calling thread.

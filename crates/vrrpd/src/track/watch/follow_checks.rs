@@ -12,6 +12,7 @@ use std::time::{Duration, UNIX_EPOCH};
 use lvs_core::runtime::ownership::table_owner;
 use lvs_core::sys::clock;
 use lvs_core::sys::file;
+use lvs_core::sys::run_dir;
 use lvs_core::vip_status_file::{MAX_FILE_AGE, Served, is_lost, parse};
 use nix::sys::inotify::{AddWatchFlags, InitFlags, Inotify};
 
@@ -47,7 +48,7 @@ impl HealthCheckMonitor {
                 Ok(open) => self.open = Some(open),
                 Err(e) => log::error!(
                     "--follow-checks: {}: {e}: health checks will not affect priorities",
-                    table_owner::RUN_DIR
+                    run_dir::LVS.path().display()
                 ),
             }
         }
@@ -63,7 +64,9 @@ impl HealthCheckMonitor {
             // The directory was deleted.
             if events.iter().any(|e| e.mask.contains(AddWatchFlags::IN_IGNORED)) {
                 let again = self.open.as_ref().map_or(Ok(()), |(inotify, _)| watch_directory(inotify));
-                again.unwrap_or_else(|e| log::error!("--follow-checks: {}: {e}", table_owner::RUN_DIR));
+                again.unwrap_or_else(|e| {
+                    log::error!("--follow-checks: {}: {e}", run_dir::LVS.path().display())
+                });
                 changed = true;
             }
             let is_ours =
@@ -81,7 +84,7 @@ impl HealthCheckMonitor {
     fn read(&mut self) {
         // Without a state file there are no results yet, and the configured priorities apply.
         let Some((_, path)) = &self.open else { return };
-        let files = file::list_dir(table_owner::RUN_DIR).into_iter().flatten();
+        let files = file::list_dir(run_dir::LVS.path()).into_iter().flatten();
         let files: Vec<_> =
             files.filter(|name| is_served_file(path, name)).map(|name| path.with_file_name(name)).collect();
         let texts: String =
@@ -120,9 +123,8 @@ fn open() -> io::Result<(Inotify, PathBuf)> {
 }
 
 fn watch_directory(inotify: &Inotify) -> io::Result<()> {
-    file::create_run_dir(table_owner::RUN_DIR)?;
-    inotify
-        .add_watch(Path::new(table_owner::RUN_DIR), AddWatchFlags::IN_MOVED_TO | AddWatchFlags::IN_DELETE)?;
+    run_dir::prepare(run_dir::LVS.path())?;
+    inotify.add_watch(run_dir::LVS.path(), AddWatchFlags::IN_MOVED_TO | AddWatchFlags::IN_DELETE)?;
     Ok(())
 }
 
