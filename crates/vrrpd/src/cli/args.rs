@@ -40,6 +40,9 @@ pub(super) enum Subcommands {
         #[command(flatten)]
         target: SocketArgs,
     },
+    /// Print the state; exit with 0 if this host is master and holds the VIPs, 1 if not, and 2 if that is unknown
+    #[command(after_help = "Example: vrrpd is-master VI_1")]
+    IsMaster(InstanceArgs),
     /// Print the Prometheus metrics of a running daemon
     #[command(after_help = "Example: vrrpd metrics")]
     Metrics(SocketArgs),

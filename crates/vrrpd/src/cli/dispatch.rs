@@ -10,7 +10,7 @@ use lvs_core::runtime::cli::parse;
 use super::args::{Cli, Subcommands};
 use super::output::print_error;
 use super::start_daemon::daemon;
-use super::{client, flush, handover, release, snmp_pass_persist, status, usage_hints};
+use super::{client, flush, handover, is_master, release, snmp_pass_persist, status, usage_hints};
 use crate::report::control_protocol::Command;
 
 /// Runs the command line and returns the exit status: 0 for success, 1 for failure, 2 for invalid arguments or configuration.
@@ -26,6 +26,7 @@ pub fn run(args: impl IntoIterator<Item = OsString>) -> ExitCode {
     };
     match cli.subcommand {
         Some(Subcommands::Status { json, watch, target }) => status::status(&target.socket, json, watch),
+        Some(Subcommands::IsMaster(args)) => is_master::run(&args.target.socket, args.instance.as_deref()),
         Some(Subcommands::Metrics(target)) => client::metrics(&target.socket),
         Some(Subcommands::Snmp(target)) => snmp_pass_persist::serve(&target.socket),
         Some(Subcommands::Release(args)) => release::release(&args.target.socket, args.instance),

@@ -5,6 +5,7 @@ mod client;
 mod dispatch;
 mod flush;
 mod handover;
+mod is_master;
 mod output;
 mod release;
 mod single_router;

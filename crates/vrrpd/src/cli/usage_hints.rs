@@ -25,7 +25,7 @@ const GUESSES: [(&str, &str); 5] = [
     ),
     (
         "takeover promote master preempt",
-        "to move the VIPs to this host, run 'vrrpd release' on the current master",
+        "to move the VIPs to this host, run 'vrrpd release' on the current master; 'vrrpd is-master' tests whether this host has them",
     ),
     ("state show list info", "did you mean 'status'?"),
     ("validate verify test configtest", "did you mean 'check'?"),
