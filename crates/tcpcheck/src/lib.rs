@@ -5,11 +5,12 @@
 //! `config` derives the health checks from keepalived.conf, `checks` implements each check type, and `engine` runs them.
 //! `monitor` turns their outcomes into the desired table, `table` writes that to the kernel, and `notify` reports events.
 //! `daemon` is the event loop and `control` is its control socket. `once` implements `tcpcheck TARGET...`, and `explain`
-//! implements `tcpcheck explain`.
+//! implements `tcpcheck explain`. `compat` has keepalived's formats.
 
 mod allowed_scripts;
 pub mod checks;
 mod cli;
+mod compat;
 pub mod config;
 mod control;
 mod daemon;
@@ -28,6 +29,7 @@ mod table;
 
 use std::ffi::OsString;
 use std::io;
+use std::path::Path;
 use std::process::ExitCode;
 
 use clap::CommandFactory;
@@ -38,12 +40,16 @@ use lvs_core::sys::process::pid1_init;
 
 use crate::checks::http;
 use crate::cli::{Action, Cli};
+use crate::compat::genhash;
 use crate::control::client;
 use crate::error::UsageError;
 
 /// Runs tcpcheck and returns its exit status: 0 on success, 1 on failure, 2 for invalid arguments or configuration.
 pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
     let args: Vec<OsString> = args.into_iter().collect();
+    if args.first().is_some_and(|program| Path::new(program).ends_with(genhash::NAME)) {
+        return genhash::run(&args);
+    }
     if let Some(hint) = subcommand_hints::for_synonym(&args) {
         usage("tcpcheck", &hint, true);
         return ExitCode::from(2);

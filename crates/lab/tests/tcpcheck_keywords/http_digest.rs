@@ -20,6 +20,8 @@ fn chunked_page_matches_genhash_digest() {
     let pair = Pair::new(&digests.iter().enumerate().map(service_block).collect::<String>());
     let _page = pair.backends.serve(&["lab", "http", "1001", "200 OK", "chunked"]);
     assert_eq!(pair.peer.ok("genhash -P 1.1 -s 10.0.0.1 -p 1001 -u /").trim(), digests[0]);
+    pair.ours.ok(&format!("ln -s {} /run/keepalived", lab::bin("vrrpd").display()));
+    assert_eq!(pair.ours.ok("/run/keepalived --genhash -P 1.1 -s 10.0.0.1 -p 1001 -u /").trim(), digests[0]);
     let (ours, peer) = pair.start();
     let want = |page| [("raw body", "a"), ("decoded page", page), ("neither", "")];
     expect("keepalived", &pair.peer, "", &want(""));

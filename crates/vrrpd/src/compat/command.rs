@@ -22,6 +22,7 @@ use super::options::{NAME, Options};
 use super::pid_file::{running, write_pid};
 use super::supervisor::{self, Supervisor};
 use super::syslog::Syslog;
+use super::{config_test, genhash};
 
 /// The output of `keepalived --version`. Other programs split the first line at spaces to compare versions, so do not
 /// add spaces to it.
@@ -35,13 +36,16 @@ pub(crate) const VERSION: &str = concat!(
 const EXIT_USAGE: u8 = 1;
 const EXIT_MISSING_CONFIG: u8 = 6;
 
-/// Returns true if `program`, the first command-line argument, has the file name `keepalived`.
+/// Returns true if `program`, the first command-line argument, has the file name `keepalived` or `genhash`.
 pub fn is_invoked_as_keepalived(program: Option<&OsString>) -> bool {
-    program.and_then(|p| Path::new(p).file_name()).is_some_and(|name| name == NAME)
+    program.and_then(|p| Path::new(p).file_name()).is_some_and(|name| name == NAME || name == genhash::NAME)
 }
 
 /// Runs the `keepalived` command with these arguments, including the program name.
 pub fn run(args: Vec<OsString>) -> ExitCode {
+    if let Some(arguments) = genhash::arguments(&args) {
+        return genhash::run(arguments);
+    }
     let options = match Options::read(args) {
         Ok(options) => options,
         Err(e) => {

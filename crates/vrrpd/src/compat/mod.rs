@@ -6,7 +6,7 @@
 mod command;
 mod config_test;
 pub mod dump_formats;
-pub(crate) mod dump_writer;
+mod genhash;
 pub(crate) mod options;
 mod pid_file;
 pub mod snmp_mib;

@@ -27,6 +27,9 @@ const MAX_SOCKET_NAME: usize = 40;
 /// Starts vrrpd if the configuration has a vrrp_instance, and tcpcheck if it has a virtual_server.
 #[derive(Debug, Parser)]
 #[command(name = "keepalived", disable_version_flag = true, args_override_self = true)]
+#[command(
+    after_help = "With -T or --genhash as the first option, print the digest of a page: keepalived --genhash --help"
+)]
 pub(crate) struct Options {
     /// Configuration file
     #[arg(

@@ -1,0 +1,3 @@
+//! keepalived's formats for the programs that read them: its log lines, its dump file, its SNMP tables and `genhash`.
+
+pub(crate) mod genhash;
