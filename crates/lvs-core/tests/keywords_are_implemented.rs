@@ -21,8 +21,8 @@ const UNREAD: [(&str, &[&str]); 4] = [
 
 /// Fields that the tools use indirectly: those that the parser converts into others, parts of the `UNREAD` fields, the
 /// FIFO that tcpcheck opens together with `notify_fifo`, the error count of an invalid block, and the settings for this
-/// crate's email alerts. `is_folded` exists only for compatibility.
-const USED_INDIRECTLY: [&str; 21] = [
+/// crate's email alerts. `is_folded` exists only for compatibility, and `vrf` in `vrrp_instances` is only printed.
+const USED_INDIRECTLY: [&str; 23] = [
     "checker",
     "check_unicast_src",
     "default_interface",
@@ -42,7 +42,9 @@ const USED_INDIRECTLY: [&str; 21] = [
     "vmac_addr_prefix",
     "vmac_addresses",
     "vmac_prefix",
+    "vrf",
     "vrrp",
+    "vrrp_instances",
     "written_port",
 ];
 

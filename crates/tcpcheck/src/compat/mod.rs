@@ -1,3 +1,4 @@
 //! keepalived's formats for the programs that read them: its log lines, its dump file, its SNMP tables and `genhash`.
 
+pub(crate) mod dump;
 pub(crate) mod genhash;

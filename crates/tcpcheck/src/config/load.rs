@@ -2,7 +2,7 @@
 
 use anyhow::anyhow;
 use lvs_core::conf::schema::Tool;
-use lvs_core::conf::{Config, Diag};
+use lvs_core::conf::{Config, Diag, Parsed};
 use lvs_core::runtime::config;
 
 use crate::checks::http;
@@ -13,13 +13,13 @@ use crate::config::{build_checks, via_vip};
 ///
 /// At startup, blocks with errors are skipped as long as one valid virtual server remains. On reload, any error rejects
 /// the whole configuration.
-pub(crate) fn load(path: &str, at_start: bool) -> anyhow::Result<(Config, Vec<Diag>)> {
-    let read = config::load_with_regex(path, Some(http::validate_regex));
-    let (config, findings) = read.map_err(|why| anyhow!("{path}: {why}"))?;
-    let nothing = config.virtual_servers.is_empty();
+pub(crate) fn load(path: &str, at_start: bool) -> anyhow::Result<Parsed> {
+    let read = config::load_parsed(path, Tool::Tcpcheck, Some(http::validate_regex));
+    let parsed = read.map_err(|why| anyhow!("{path}: {why}"))?;
+    let nothing = parsed.config.virtual_servers.is_empty();
     let stops = |d: &&Diag| d.stops(Tool::Tcpcheck, at_start && !nothing);
-    let errors: Vec<_> = findings.iter().filter(stops).map(ToString::to_string).collect();
-    if errors.is_empty() { Ok((config, findings)) } else { Err(anyhow!(errors.join("\n"))) }
+    let errors: Vec<_> = parsed.findings.iter().filter(stops).map(ToString::to_string).collect();
+    if errors.is_empty() { Ok(parsed) } else { Err(anyhow!(errors.join("\n"))) }
 }
 
 /// Disables `init_file`, so that a read-only run does not create or overwrite the files that the real daemon tracks.

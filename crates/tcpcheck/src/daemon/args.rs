@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Args, ValueHint};
-use lvs_core::conf::{Config, Diag};
+use lvs_core::conf::Parsed;
 use lvs_core::ipvs::table::ServiceFlags;
 use lvs_core::runtime::cli::ConfigId;
 use lvs_core::runtime::config::DEFAULT_PATH;
@@ -98,7 +98,7 @@ impl WatchArgs {
     }
 
     /// Returns false if `--no-suspicion` or `TCPCHECK_NO_SUSPICION=1` disables passive failure detection. `env` looks up an
-    /// environment variable. The variable exists because the drop-in `keepalived` cannot pass flags.
+    /// environment variable.
     pub(crate) fn uses_suspicion(&self, env: impl Fn(&'static str) -> Option<OsString>) -> bool {
         !self.no_suspicion && env("TCPCHECK_NO_SUSPICION").is_none_or(|value| value != "1")
     }
@@ -107,8 +107,9 @@ impl WatchArgs {
     ///
     /// With `--announce`, servers must pass a check before they are used, and checks run wherever the VIP is. Scheduler mh
     /// also gets its fallback flag, without which it would refuse the clients of a drained server.
-    pub(crate) fn load(&self, at_start: bool) -> anyhow::Result<(Config, Vec<Diag>)> {
-        let (mut config, mut findings) = config::load(&self.config, at_start)?;
+    pub(crate) fn load(&self, at_start: bool) -> anyhow::Result<Parsed> {
+        let mut parsed = config::load(&self.config, at_start)?;
+        let Parsed { config, findings, .. } = &mut parsed;
         // --by-vip prevents the forwarding loop that this finding warns about.
         findings.retain(|finding| !self.by_vip || finding.code != "circle");
         for vs in config.virtual_servers.iter_mut().filter(|_| self.announce.is_some()) {
@@ -118,9 +119,9 @@ impl WatchArgs {
             }
         }
         if !self.ipvs {
-            config::disable_init_files(&mut config);
+            config::disable_init_files(config);
         }
-        Ok((config, findings))
+        Ok(parsed)
     }
 
     /// Returns the flags that affect checks and weights.

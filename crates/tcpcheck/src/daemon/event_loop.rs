@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use lvs_core::conf::Config;
 use lvs_core::rate_limit::RateLimiter;
+use lvs_core::runtime::daemon::dump_files::{Dump, DumpFiles};
 use lvs_core::runtime::daemon::events::{DaemonEvent, DaemonRuntime};
 use lvs_core::runtime::loaded_config::LoadedConfig;
 use lvs_core::sys::clock;
@@ -18,6 +19,7 @@ use lvs_core::sys::signals::{ReceivedSignal, SignalCommand};
 use lvs_core::time::Time;
 
 use crate::allowed_scripts::Programs;
+use crate::compat::dump;
 use crate::config::run_file;
 use crate::config::via_vip::all_vips;
 use crate::control;
@@ -47,6 +49,7 @@ pub(super) const RETRY_DELAY: Duration = Duration::from_secs(1);
 pub(crate) struct Daemon {
     pub args: WatchArgs,
     pub(super) loaded_config: Option<LoadedConfig>,
+    pub(super) dump_files: DumpFiles,
     /// The random seed that spreads the first attempts of the checks.
     pub(super) seed: u64,
     pub engine: Engine,
@@ -118,6 +121,7 @@ impl Daemon {
         Ok(Self {
             args,
             loaded_config: None,
+            dump_files: DumpFiles::default(),
             seed,
             engine,
             monitor,
@@ -289,6 +293,9 @@ impl Daemon {
                 self.stop = true;
             }
             SignalCommand::Reload => self.runtime.request_reload(None),
+            SignalCommand::Data if self.table.is_some() => {
+                self.dump_files.write(signal, Dump::CheckData, &dump::check_data(&self.monitor));
+            }
             SignalCommand::Data
             | SignalCommand::Stats
             | SignalCommand::StatsClear

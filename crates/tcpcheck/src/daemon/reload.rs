@@ -3,6 +3,7 @@
 use log::Level;
 use lvs_core::conf::schema::Tool;
 use lvs_core::conf::{Config, Diag, Severity};
+use lvs_core::runtime::daemon::dump_files::DumpFiles;
 use lvs_core::runtime::loaded_config::LoadedConfig;
 use lvs_core::runtime::ownership::service_owner::ServiceOwnerError;
 use lvs_core::sys::clock;
@@ -30,6 +31,7 @@ const CLEANUP_STACK_BYTES: usize = 128 << 10;
 pub(super) struct PreparedReload {
     next: NextConfig,
     loaded: LoadedConfig,
+    dump_files: DumpFiles,
     programs: Programs,
     notes: LogLines,
     /// The contents of `--drain-file`, if that flag is set.
@@ -41,14 +43,15 @@ pub(super) struct PreparedReload {
 
 fn read(args: &WatchArgs, old: CurrentConfig) -> anyhow::Result<PreparedReload> {
     let loaded = LoadedConfig::read(args.config.as_ref(), Tool::Tcpcheck);
-    let (mut config, findings) = args.load(false)?;
+    let parsed = args.load(false)?;
+    let (dump_files, (mut config, findings)) = (DumpFiles::of(&parsed), parsed.into());
     let mut notes = warnings(&findings, &config, &args.options());
     let (programs, more) = Programs::prepare(&mut config);
     notes.extend(more);
     let drains = args.drain_file.as_ref().map(|path| drain_file::load(path, &config));
     let next = NextConfig::new(&old, config);
     let changes = shortened(differences(&old, &next)).collect();
-    Ok(PreparedReload { next, loaded, programs, notes, drains, changes, old })
+    Ok(PreparedReload { next, loaded, dump_files, programs, notes, drains, changes, old })
 }
 
 impl Daemon {
@@ -78,8 +81,8 @@ impl Daemon {
     }
 
     fn apply_reload(&mut self, reading: PreparedReload, now: Time) {
-        let PreparedReload { next, loaded, programs, notes, drains, changes, old } = reading;
-        self.loaded_config = Some(loaded);
+        let PreparedReload { next, loaded, dump_files, programs, notes, drains, changes, old } = reading;
+        (self.loaded_config, self.dump_files) = (Some(loaded), dump_files);
         // Pending events refer to servers by their indexes in the old configuration, so flush them first.
         self.apply_changes(now);
         log_all(&notes);
@@ -171,7 +174,7 @@ mod tests {
         write([80, 81]);
         let words = ["tcpcheck", "watch", "--config", path.to_str().unwrap()];
         let Some(Action::Watch(args)) = Cli::parse_from(words).action else { unreachable!() };
-        let (mut config, _) = args.load(true).unwrap();
+        let mut config = args.load(true).unwrap().config;
         let (programs, now) = (Programs::prepare(&mut config).0, clock::now());
         let (table, saved_state) = (Table::default(), SavedState::default());
         let (monitor, _) = Monitor::start(config, args.options(), saved_state, &table, 1, now);

@@ -8,6 +8,7 @@ use lvs_core::ipvs::Ipvs;
 use lvs_core::ipvs::sysctl_advice::{self, Setting};
 use lvs_core::ipvs::table::Table;
 use lvs_core::runtime::config;
+use lvs_core::runtime::daemon::dump_files::DumpFiles;
 use lvs_core::runtime::daemon::events;
 use lvs_core::runtime::loaded_config::LoadedConfig;
 use lvs_core::runtime::notify::startup_shutdown::LifecycleScripts;
@@ -45,7 +46,8 @@ pub(crate) fn run(args: &WatchArgs) -> anyhow::Result<u8> {
         return Err(UsageError(why.to_owned()).into());
     }
     let loaded = LoadedConfig::read(args.config.as_ref(), Tool::Tcpcheck);
-    let (mut config, findings) = args.load(true).map_err(|e| UsageError(e.to_string()))?;
+    let parsed = args.load(true).map_err(|e| UsageError(e.to_string()))?;
+    let (dump_files, (mut config, findings)) = (DumpFiles::of(&parsed), parsed.into());
     if let Err(e) = config::enter_namespace_of(&config) {
         print_error("tcpcheck", e);
     }
@@ -66,13 +68,14 @@ pub(crate) fn run(args: &WatchArgs) -> anyhow::Result<u8> {
         dry_run::print(config, args.options(), saved_state, &found, stdout())?;
         return Ok(0);
     }
-    watch(args, config, loaded, drains)
+    watch(args, config, loaded, dump_files, drains)
 }
 
 fn watch(
     args: &WatchArgs,
     mut config: Config,
     loaded: LoadedConfig,
+    dump_files: DumpFiles,
     drains: Option<DrainList>,
 ) -> anyhow::Result<u8> {
     if args.via == Via::Vip {
@@ -119,7 +122,7 @@ fn watch(
     let (monitor, commands) = Monitor::start(config, args.options(), saved_state, &found, seed, now);
     let notify = Notifications::new(EventOutput::open(args.events, args.ipvs)?, args.ipvs)?;
     let mut daemon = Daemon::new(monitor, table, notify, args.clone(), seed)?;
-    daemon.loaded_config = Some(loaded);
+    (daemon.loaded_config, daemon.dump_files) = (Some(loaded), dump_files);
     daemon.set_programs(programs);
     daemon.execute(commands);
     let status = daemon.run();

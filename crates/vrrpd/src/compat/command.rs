@@ -7,6 +7,8 @@ use std::path::Path;
 use std::process::{Command, ExitCode};
 
 use log::LevelFilter;
+use lvs_core::conf::model::Settings;
+use lvs_core::conf::schema::Tool;
 use lvs_core::runtime::config;
 use lvs_core::runtime::daemon::log as logger;
 use lvs_core::sys::file::{self, Open};
@@ -17,7 +19,6 @@ use lvs_core::sys::process::{capabilities, pid1_init};
 use lvs_core::sys::run_dir::Fallback;
 use nix::libc;
 
-use super::config_test;
 use super::options::{NAME, Options};
 use super::pid_file::{running, write_pid};
 use super::supervisor::{self, Supervisor};
@@ -81,7 +82,8 @@ fn execute(mut options: Options) -> io::Result<u8> {
         print_error(NAME, format_args!("{}: {e}", options.file.display()));
         return Ok(EXIT_MISSING_CONFIG);
     }
-    let pid_directory = namespace(&options).and_then(|name| options.use_namespace_pid_files(&name));
+    let (namespace, settings) = namespace_and_settings(&options);
+    let pid_directory = options.place_pid_files(namespace.as_deref(), &settings);
     let own = running(&options.pid_file, NAME, &options.file).map(|_| options.pid_file.clone());
     if let Some(pid_file) = own.or_else(|| supervisor::pid_file_in_use(&options)) {
         print_error(NAME, format_args!("daemon is already running according to {}", pid_file.display()));
@@ -114,7 +116,7 @@ fn execute(mut options: Options) -> io::Result<u8> {
 
 /// Replaces this process with `vrrpd flush` for the vrrpd that these options start.
 fn flush(options: &Options) -> io::Result<u8> {
-    namespace(options).map_or(Ok(()), |name| netns::enter(&name))?;
+    namespace_and_settings(options).0.map_or(Ok(()), |name| netns::enter(&name))?;
     let _run_dir = Fallback::if_needed(options.fallback_run_dir()?);
     let mut command = Command::new(supervisor::program("vrrpd"));
     command.args(["flush", "--socket", &options.socket]);
@@ -127,12 +129,13 @@ fn flush(options: &Options) -> io::Result<u8> {
     Err(command.exec())
 }
 
-/// Returns the network namespace that the command line or the configuration names.
-fn namespace(options: &Options) -> Option<String> {
-    options.namespace.clone().or_else(|| {
-        let (config, _) = config::load(options.file.to_str().filter(|_| options.file.is_file())?).ok()?;
-        config.global.net_namespace.map(|name| name.value)
-    })
+/// Returns the network namespace that the command line or the configuration names, and the configuration's settings.
+fn namespace_and_settings(options: &Options) -> (Option<String>, Settings) {
+    let path = options.file.to_str().filter(|_| options.file.is_file());
+    let parsed = path.and_then(|path| config::load_parsed(path, Tool::Tcpcheck, None).ok());
+    let (configured, settings) =
+        parsed.map(|p| (p.config.global.net_namespace, p.settings)).unwrap_or_default();
+    (options.namespace.clone().or(configured.map(|name| name.value)), settings)
 }
 
 /// Writes the pid file, sets up logging, and supervises vrrpd and tcpcheck until shutdown. Returns the exit status.

@@ -6,6 +6,7 @@ use std::path::{self, Path, PathBuf};
 
 use clap::parser::ValueSource;
 use clap::{Arg, ArgAction, CommandFactory, FromArgMatches, Parser};
+use lvs_core::conf::model::Settings;
 use lvs_core::runtime::config::DEFAULT_PATH;
 use nix::unistd::geteuid;
 
@@ -17,8 +18,8 @@ pub(super) const NAME: &str = "keepalived";
 const PID_FILE: &str = "/run/keepalived.pid";
 /// The default for `--vrrp_pid`.
 const VRRP_PID_FILE: &str = "/run/vrrp.pid";
-/// The directory that holds the default pid files of network namespaces, in one subdirectory per namespace.
-const NAMESPACE_PID_ROOT: &str = "/run/keepalived";
+/// The directory of the default pid files with `instance` or `use_pid_dir`. Each network namespace has a subdirectory.
+const PID_DIRECTORY: &str = "/run/keepalived";
 /// The longest name of a control socket, in characters.
 const MAX_SOCKET_NAME: usize = 40;
 
@@ -166,12 +167,23 @@ impl Options {
         Ok(Self { without_effect, default_pid_files, socket: socket(&options.vrrp_pid_file), ..options })
     }
 
-    /// Moves the default pid files into the directory of a network namespace. Returns that directory if any file uses it.
-    pub(super) fn use_namespace_pid_files(&mut self, namespace: &str) -> Option<PathBuf> {
-        let directory = Path::new(NAMESPACE_PID_ROOT).join(Path::new(namespace).file_name()?);
+    /// Moves and renames the default pid files for a network namespace, `instance` and `use_pid_dir`. Returns their directory
+    /// if any file has moved.
+    pub(super) fn place_pid_files(
+        &mut self,
+        namespace: Option<&str>,
+        settings: &Settings,
+    ) -> Option<PathBuf> {
+        let directory = match namespace {
+            Some(name) => Path::new(PID_DIRECTORY).join(Path::new(name).file_name()?),
+            None if settings.instance.is_some() || *settings.use_pid_dir => PID_DIRECTORY.into(),
+            None => return None,
+        };
+        let suffix =
+            settings.instance.as_ref().map(|name| format!("_{}", name.replace('/', "_"))).unwrap_or_default();
         let files = [&mut self.pid_file, &mut self.vrrp_pid_file, &mut self.checkers_pid_file];
         for (file, _) in files.into_iter().zip(self.default_pid_files).filter(|(_, is_default)| *is_default) {
-            *file = directory.join(file.file_name()?);
+            *file = directory.join(format!("{}{suffix}.pid", file.file_stem()?.to_string_lossy()));
         }
         self.default_pid_files.contains(&true).then_some(directory)
     }

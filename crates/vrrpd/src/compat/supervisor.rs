@@ -191,8 +191,9 @@ impl Supervisor {
                 self.select_children();
                 self.children.iter().for_each(|child| child.send(if child.wanted { signal } else { STOP }));
             }
-            // Only vrrpd writes dump files.
-            SignalCommand::Data | SignalCommand::Stats | SignalCommand::StatsClear | SignalCommand::Json => {
+            SignalCommand::Data => self.children.iter().for_each(|child| child.send(signal)),
+            // Only vrrpd has these dump files.
+            SignalCommand::Stats | SignalCommand::StatsClear | SignalCommand::Json => {
                 self.children[0].send(signal);
             }
             SignalCommand::Nothing => log::info!("{signal}: nothing to do"),

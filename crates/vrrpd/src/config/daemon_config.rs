@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use lvs_core::conf::model::SyncDaemon;
+use lvs_core::runtime::daemon::dump_files::DumpFiles;
 use lvs_core::runtime::loaded_config::LoadedConfig;
 use lvs_core::runtime::notify::startup_shutdown::LifecycleScripts;
 
@@ -50,6 +51,8 @@ pub struct DaemonConfig {
     pub split_brain: split_brain_mode::Mode,
     /// If true, a planned failover does not transfer IPVS connections.
     pub no_connection_handover: bool,
+    /// Where the dump files are written.
+    pub dump_files: DumpFiles,
     /// The file that this was read from; `None` for command-line options.
     pub origin: Option<LoadedConfig>,
 }

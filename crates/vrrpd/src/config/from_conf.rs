@@ -7,6 +7,7 @@ use lvs_core::addr::Family;
 use lvs_core::conf::model::{self, Broadcast, Reference, Tracking, VrrpVersion};
 use lvs_core::conf::schema::Tool;
 use lvs_core::conf::{At, Config};
+use lvs_core::runtime::daemon::dump_files::DumpFiles;
 use lvs_core::runtime::notify::startup_shutdown::LifecycleScripts;
 use lvs_core::sys::rtnl::Address;
 
@@ -25,6 +26,7 @@ pub fn from_keepalived_conf(config: &Config, auth_hmac: &model::AuthHmacBlocks) 
     let global = &config.global;
     DaemonConfig {
         origin: None,
+        dump_files: DumpFiles::default(),
         instances: config.instances.iter().map(|i| spec(config, i, auth_hmac.get(&*i.name))).collect(),
         static_config: StaticConfig {
             addresses: config.static_addresses.iter().map(|s| vip_on(&s.address, &s.address.dev)).collect(),

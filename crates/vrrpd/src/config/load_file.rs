@@ -7,6 +7,7 @@ use lvs_core::conf::model::LeftOut;
 use lvs_core::conf::schema::{TOP, Tool};
 use lvs_core::conf::{Diag, Parsed, Severity};
 use lvs_core::runtime::config as conf;
+use lvs_core::runtime::daemon::dump_files::DumpFiles;
 use lvs_core::runtime::loaded_config::LoadedConfig;
 use lvs_core::runtime::scripts::script_warnings;
 
@@ -28,8 +29,9 @@ impl ConfigFile {
 
     fn load(&self) -> Result<(DaemonConfig, Vec<Diag>, Vec<LeftOut>)> {
         let path = self.path.to_str().context("the file's name is not UTF-8")?;
-        let Parsed { config, auth_hmac, findings, .. } =
-            conf::load_parsed(path, Tool::Vrrpd, None).map_err(|e| anyhow!("{path}: {e}"))?;
+        let parsed = conf::load_parsed(path, Tool::Vrrpd, None).map_err(|e| anyhow!("{path}: {e}"))?;
+        let dump_files = DumpFiles::of(&parsed);
+        let Parsed { config, auth_hmac, findings, .. } = parsed;
         // At startup, invalid blocks are skipped as long as one valid instance remains.
         let is_startup = !self.running && !config.instances.is_empty();
         if findings.iter().any(|f| f.stops(Tool::Vrrpd, is_startup)) {
@@ -47,7 +49,7 @@ impl ConfigFile {
         script_warnings::startup_warnings(&config, Tool::Vrrpd).iter().for_each(|line| log::warn!("{line}"));
         let ours = |l: &LeftOut| TOP.find(l.block).is_some_and(|k| k.status.is_used_by(Tool::Vrrpd));
         let left_out = config.left_out.iter().filter(|l| ours(l)).cloned().collect();
-        Ok((daemon_config, findings, left_out))
+        Ok((DaemonConfig { dump_files, ..daemon_config }, findings, left_out))
     }
 }
 

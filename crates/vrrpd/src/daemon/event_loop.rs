@@ -6,6 +6,7 @@
 use std::io;
 use std::time::Duration;
 
+use lvs_core::runtime::daemon::dump_files::DumpFiles;
 use lvs_core::runtime::daemon::events::DaemonRuntime;
 use lvs_core::runtime::loaded_config::LoadedConfig;
 use lvs_core::runtime::notify::startup_shutdown::LifecycleScripts;
@@ -36,6 +37,7 @@ const STALL_THRESHOLD: Duration = Duration::from_millis(2);
 pub struct Daemon<S> {
     pub(super) source: S,
     pub(super) loaded_config: Option<LoadedConfig>,
+    pub(super) dump_files: DumpFiles,
     pub(super) poll: Poll,
     pub(super) process: ProcessState,
     pub(super) instances: Vec<Instance>,

@@ -48,7 +48,7 @@ impl<S: ConfigSource> Daemon<S> {
         self.network.link_delays.set(config.link_delays);
         self.process.realtime.change(config.realtime);
         self.process.lifecycle_scripts = config.lifecycle_scripts;
-        self.loaded_config = config.origin;
+        (self.loaded_config, self.dump_files) = (config.origin, config.dump_files);
         let now = clock::now();
         for Instance { spec, tracking, .. } in &mut self.instances {
             // A reload retries rejected addresses, because the admin may have fixed the cause.

@@ -2,12 +2,13 @@
 
 use std::time::Duration;
 
+use lvs_core::runtime::daemon::dump_files::Dump;
 use lvs_core::sys::clock;
 use lvs_core::sys::signals::{ReceivedSignal, SignalCommand};
 use lvs_core::time::Time;
 
 use super::Daemon;
-use crate::compat::dump_writer;
+use crate::compat::dump_formats;
 use crate::config::ConfigSource;
 use crate::instance::log_messages;
 use crate::protocol::event::Input;
@@ -28,12 +29,17 @@ impl<S: ConfigSource> Daemon<S> {
             SignalCommand::Reload => self.runtime.request_reload(None),
             SignalCommand::Data => {
                 // The dump comes first, because a program may be waiting for it.
-                dump_writer::write(signal, &self.report());
+                self.dump_files.write(signal, Dump::Data, &dump_formats::data(&self.report()));
                 self.instances.iter().for_each(log_messages::summary);
             }
-            SignalCommand::Stats | SignalCommand::Json => dump_writer::write(signal, &self.report()),
+            SignalCommand::Json => {
+                self.dump_files.write(signal, Dump::Json, &dump_formats::json(&self.report()))
+            }
+            SignalCommand::Stats => {
+                self.dump_files.write(signal, Dump::Stats, &dump_formats::stats(&self.report()))
+            }
             SignalCommand::StatsClear => {
-                dump_writer::write(signal, &self.report());
+                self.dump_files.write(signal, Dump::Stats, &dump_formats::stats(&self.report()));
                 self.instances.iter_mut().for_each(|i| i.stats.reset_counters());
             }
             SignalCommand::Nothing => {

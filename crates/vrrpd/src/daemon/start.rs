@@ -70,6 +70,7 @@ impl<S: ConfigSource> Daemon<S> {
         let mut daemon = Self {
             source,
             loaded_config: config.origin,
+            dump_files: config.dump_files,
             poll,
             process: ProcessState::new(config.lifecycle_scripts, Realtime::new(config.realtime)),
             deadlines: vec![Deadlines::default(); instances.len()],

@@ -2,6 +2,7 @@
 
 mod client_connections;
 pub mod control_socket;
+pub mod dump_files;
 pub mod events;
 pub mod line_queue;
 pub mod log;
