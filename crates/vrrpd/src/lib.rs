@@ -13,6 +13,7 @@ pub mod daemon;
 pub mod handover;
 pub mod host;
 pub mod instance;
+mod keepalived_log;
 pub mod maintenance;
 pub mod notify;
 pub mod process;

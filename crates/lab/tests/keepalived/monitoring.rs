@@ -1,4 +1,4 @@
-//! The dump files and SNMP objects that monitoring software reads.
+//! The log lines, PID files, dump files and SNMP objects that monitoring software reads.
 
 use lab::fixtures::vrrp_routers::{file, holds};
 use lab::{SECONDS, wait};
@@ -39,6 +39,66 @@ fn dump_files_match_keepalived() {
         (json, fields, script, dump_parsers::stats(&dump("STATS", "keepalived.stats")))
     });
     assert_eq!(seen[0], seen[1]);
+}
+
+const TRACKED: &str = "instance a\nglobal_defs {\n script_user root\n data_use_instance\n}\n\
+    vrrp_script ok {\n script \"/usr/bin/test -e /run/ok\"\n interval 1\n timeout 60\n weight 20\n}\n\
+    vrrp_instance VI_2 {\n interface ens192\n virtual_router_id 52\n version 3\n advert_int 0.1\n \
+    virtual_ipaddress {\n 192.168.15.112\n }\n}\n\
+    vrrp_instance VI_3 {\n interface ens192\n virtual_router_id 53\n version 3\n advert_int 0.1\n \
+    virtual_ipaddress {\n 192.168.15.113\n }\n}\nvrrp_sync_group G {\n group {\n VI_2\n VI_3\n }\n}\n\
+    virtual_server 192.168.15.111 80 {\n protocol TCP\n lb_kind DR\n delay_loop 0.2\n \
+    real_server 192.168.15.100 80 {\n TCP_CHECK {\n retry 0\n }\n }\n}\n";
+
+#[test]
+fn log_lines_and_file_names_match_keepalived() {
+    let [theirs, ours] = BINARIES.map(|keepalived| {
+        let host = host();
+        host.write(CONF, &(TRACKED.to_owned() + &file(100, "track_script {\n ok\n }")));
+        host.write("/run/ok", "");
+        let daemon = host.spawn(&format!("{keepalived} -n -l"));
+        let expect = |lines: &[&str]| {
+            for line in lines {
+                daemon.wait_for_line(line, 30 * SECONDS);
+            }
+        };
+        expect(&[
+            "VRRP_Script(ok) succeeded",
+            "(VI_2) Entering BACKUP STATE (init)",
+            "(VI_1) Entering MASTER STATE",
+            "VRRP_Group(G) Syncing instances to MASTER state",
+            "TCP_CHECK on service [192.168.15.100]:tcp:80 failed.",
+            "Removing service [192.168.15.100]:tcp:80 from VS [192.168.15.111]:tcp:80",
+            "Lost quorum 1-0=1 > 0 for VS [192.168.15.111]:tcp:80",
+        ]);
+        if keepalived == BINARIES[1] {
+            wait(20 * SECONDS, "all VIPs", || host.run("vrrpd is-master").status == 0);
+        }
+        host.ok("rm /run/ok");
+        expect(&[
+            "Script `ok` now returning 1",
+            "VRRP_Script(ok) failed (exited with status 1)",
+            "(VI_1) Changing effective priority from 120 to 100",
+        ]);
+        host.ok("ip link set ens192 down");
+        expect(&["(VI_1) Entering FAULT STATE", "VRRP_Group(G) Syncing instances to FAULT state"]);
+        if keepalived == BINARIES[1] {
+            let answer = host.run("vrrpd is-master G");
+            assert_eq!((answer.status, answer.stdout.as_str()), (1, "FAULT\n"));
+        }
+        assert_eq!(host.ok("ls /run/keepalived"), "checkers_a.pid\nkeepalived_a.pid\nvrrp_a.pid\n");
+        dump_parsers::request_dump(
+            &host,
+            "USR1",
+            "/run/keepalived/keepalived_a.pid",
+            "keepalived_check.a.data",
+        )
+    });
+    assert!(ours.contains("   alive = 0\n"), "{ours}");
+    let mut rest = theirs.lines();
+    for line in ours.lines() {
+        assert!(rest.any(|other| other == line), "keepalived lacks '{line}' at this place:\n{theirs}");
+    }
 }
 
 /// Sends the requests that snmpd forwards for Checkmk and Centreon.

@@ -2,3 +2,4 @@
 
 pub(crate) mod dump;
 pub(crate) mod genhash;
+pub(crate) mod log_lines;

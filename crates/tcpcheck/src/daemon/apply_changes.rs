@@ -3,9 +3,12 @@
 use std::collections::BTreeSet;
 
 use lvs_core::ipvs::table::{ServiceKey, Table};
+use lvs_core::runtime::daemon::log::keepalived_line;
+use lvs_core::sys::process::pid1_init;
 use lvs_core::time::Time;
 
 use super::Daemon;
+use crate::compat::log_lines;
 use crate::drain::keep_sh_slots::keep_sh_slots;
 use crate::monitor::event::Event;
 use crate::scale_out::announce_interface::Announcer;
@@ -56,6 +59,11 @@ impl Daemon {
         });
         let events = self.monitor.take_events();
         events.iter().for_each(|event| self.report(event, now));
+        if pid1_init::is_supervised() {
+            // These come last, so that they are the ones that a full log queue drops.
+            let lines = events.iter().flat_map(|event| log_lines::of_event(&self.monitor, event));
+            lines.for_each(|line| keepalived_line(format_args!("{line}")));
+        }
         if has_services || !events.is_empty() {
             self.update_systemd();
         }

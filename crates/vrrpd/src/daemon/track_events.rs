@@ -6,6 +6,7 @@ use lvs_core::time::Time;
 use super::Daemon;
 use crate::config::ConfigSource;
 use crate::instance::Instance;
+use crate::keepalived_log;
 use crate::notify::Event;
 use crate::protocol::event::{Input, State};
 
@@ -18,6 +19,9 @@ impl<S: ConfigSource> Daemon<S> {
             && !instance.tracking.is_pending()
             && !self.process.stopping;
         let (before, is_demoted) = (instance.router.tracked(), instance.tracking.is_demoted());
+        if tracked.priority != before.priority {
+            keepalived_log::priority(&instance.spec.name, before.priority, tracked.priority);
+        }
         if tracked != before {
             self.handle_one(at, Input::Track(tracked), now);
         }

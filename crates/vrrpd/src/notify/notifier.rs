@@ -19,6 +19,7 @@ use super::fifo_line::fifo_line;
 use super::mail_text::email;
 use super::script_args::{ScriptCall, script_calls};
 use crate::config::notify::{NotifyConfig, SubjectKind};
+use crate::keepalived_log;
 use crate::script_lookup::pipes;
 
 /// Limits the number of concurrent scripts, because each holds two file descriptors.
@@ -107,6 +108,14 @@ impl Notifier {
         let state = !matches!(event, Event::LowerPriority | Event::Priority(_));
         if state && entry.last == Some(event) {
             return;
+        }
+        if matches!(event, Event::Master | Event::Backup | Event::Fault) {
+            match kind {
+                SubjectKind::Instance => {
+                    keepalived_log::instance_state(name, event.name(), entry.last.is_none())
+                }
+                SubjectKind::Group => keepalived_log::group_state(name, event.name()),
+            }
         }
         if state {
             entry.last = Some(event);

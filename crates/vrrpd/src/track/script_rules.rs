@@ -43,6 +43,17 @@ impl Outcome {
     pub fn is_success(&self) -> bool {
         matches!(self, Self::Status(0) | Self::NoInterpreter)
     }
+
+    /// Describes the run as keepalived's log does.
+    pub(crate) fn in_keepalived_words(&self) -> String {
+        match self {
+            _ if self.is_success() => "succeeded".to_owned(),
+            Self::Status(status) => format!("failed (exited with status {status})"),
+            Self::Signal(number) => format!("failed (due to signal {number})"),
+            Self::TimedOut => "timed_out".to_owned(),
+            other => format!("failed ({other})"),
+        }
+    }
 }
 
 impl From<RunResult> for Outcome {

@@ -7,6 +7,7 @@
 //!
 //! Lines are `TIME tool: message`, or `<N>message` when standard error is the journal, which adds time and name.
 
+use std::fmt;
 use std::io::{self, Write};
 use std::os::fd::AsFd;
 use std::sync::Arc;
@@ -17,12 +18,16 @@ use nix::sys::time::TimeSpec;
 use nix::time::{ClockId, clock_gettime};
 
 use crate::runtime::daemon::line_queue::LineQueue;
+use crate::sys::process::pid1_init;
 use crate::text::printable;
 
 /// At 100 bytes per line, this bounds the queue to about 100 KiB.
 const MAX_QUEUED_LINES: u64 = 1024;
 /// Longer lines are truncated, so that network input cannot control memory use.
 const MAX_LINE_BYTES: usize = 2048;
+
+/// The log target of the lines in keepalived's format.
+const KEEPALIVED: &str = "keepalived-format";
 
 /// The format of a line's prefix.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -55,6 +60,14 @@ pub fn init(tool: &'static str, level: LevelFilter) -> io::Result<()> {
     Ok(())
 }
 
+/// Logs a line in keepalived's wording and under the name of its child process, if this daemon runs under the `keepalived`
+/// command. Alerts and scripts search for these lines.
+pub fn keepalived_line(text: fmt::Arguments<'_>) {
+    if pid1_init::is_supervised() {
+        log::info!(target: KEEPALIVED, "{text}");
+    }
+}
+
 impl Logger {
     /// Creates a logger that writes to `out` from its own thread. The thread exits when the logger is dropped.
     ///
@@ -84,7 +97,12 @@ impl Log for Logger {
         if !self.enabled(record.metadata()) {
             return;
         }
-        let mut line = prefix(self.style, self.tool, record.level());
+        let mut line = if record.target() == KEEPALIVED {
+            let child = if self.tool == "vrrpd" { "vrrp" } else { "healthcheckers" };
+            prefix(self.style, &format!("Keepalived_{child}[{}]", std::process::id()), record.level())
+        } else {
+            prefix(self.style, self.tool, record.level())
+        };
         let start = line.len();
         line.push_str(&record.args().to_string());
         sanitize(&mut line, start);

@@ -11,6 +11,7 @@ use lvs_core::time::Time;
 use nix::sys::signal::Signal;
 
 use super::{TrackChange, TrackedBlocks};
+use crate::keepalived_log;
 use crate::track::script_rules::{Action, Outcome, ScriptCheck, ScriptRules};
 use crate::track::{Kind, TrackState};
 
@@ -82,6 +83,13 @@ impl ScriptRunner {
                 let no_interpreter =
                     exit.end.is_not_found() && entry.job.as_ref().is_some_and(Job::has_bad_shebang);
                 let outcome = if no_interpreter { Outcome::NoInterpreter } else { exit.end.into() };
+                if let (Some(Outcome::Status(before)), Outcome::Status(status)) =
+                    (entry.check.last(), &outcome)
+                {
+                    if before != status {
+                        keepalived_log::script_status(&entry.script.name, *status);
+                    }
+                }
                 entry.check.ended(outcome, &mut self.actions);
                 entry.stderr = exit.stderr.filter(|_| entry.has_failed());
                 entry.perform(&mut self.actions, children, changes, now);
@@ -203,6 +211,9 @@ impl Entry {
 
     fn log_state(&mut self, state: TrackState, now: Time) {
         let (name, last) = (&*self.script.name, self.describe_run());
+        if let Some(outcome) = self.check.last().filter(|_| state != TrackState::Off) {
+            keepalived_log::script_state(name, &outcome.in_keepalived_words());
+        }
         match state {
             TrackState::Up => return log::info!("vrrp_script {name} succeeds"),
             TrackState::Off => {
