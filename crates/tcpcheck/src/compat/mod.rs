@@ -3,3 +3,7 @@
 pub(crate) mod dump;
 pub(crate) mod genhash;
 pub(crate) mod log_lines;
+pub(crate) mod snmp_tables;
+
+#[cfg(test)]
+mod tests;

@@ -1,12 +1,14 @@
 //! Responds to the requests on the control socket, and decides who may send each.
 //!
-//! Any user may send `status`, `metrics`, and `places ADDRESS[:PORT]` for `drain --wait`. Only root and the daemon's
+//! Any user may send `status`, `metrics`, `snmp` for `vrrpd snmp`, and `places ADDRESS[:PORT]` for `drain --wait`. Only root and the daemon's
 //! user may send `drain`, `resume`, `reload`, and `typed RULE`, with which `ipvsctl` reports a manual edit.
 
 use lvs_core::runtime::daemon::control_socket::Request;
 use lvs_core::sys::clock;
+use lvs_core::sys::netlink::ipvs::Client;
 
 use super::Daemon;
+use crate::compat::snmp_tables::{self, Counters};
 use crate::control::drain_request::DrainRequest;
 use crate::control::drain_wait::format_entries;
 use crate::control::metrics;
@@ -65,6 +67,13 @@ impl Daemon {
                 Some(serde_json::to_string(&status).unwrap_or_default() + "\n")
             }
             "metrics" => Some(self.metrics()),
+            "snmp" => {
+                let read = |_| Counters::read(&mut Client::open().ok()?, &self.monitor).ok();
+                Some(snmp_tables::objects(
+                    &self.monitor,
+                    &self.table.as_ref().and_then(read).unwrap_or_default(),
+                ))
+            }
             _ => Some(format_entries(&self.monitor, line.strip_prefix("places ")?.parse().ok()?)),
         }
     }

@@ -4,13 +4,48 @@ use std::io::{self, BufRead, Read};
 use std::process::ExitCode;
 use std::time::Duration;
 
+use lvs_core::runtime::daemon::control_socket;
+use lvs_core::runtime::ownership::service_owner;
 use lvs_core::sys::clock;
+use lvs_core::time::Time;
 use nix::net::if_::if_nametoindex;
 
 use super::client::read;
 use super::output::{print, print_error};
 use crate::compat;
 use crate::compat::snmp_mib::{self, Objects};
+
+const CACHE_LIFETIME: Duration = Duration::from_secs(1);
+/// Large tables are cached for this many times as long as they took to read, so that a walk does not keep tcpcheck busy.
+const READ_COST_FACTOR: u32 = 10;
+const TCPCHECK_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// The objects of one daemon. They are cached because an SNMP walk requests each object separately.
+#[derive(Default)]
+struct Cache {
+    objects: Objects,
+    until: Option<Time>,
+}
+
+impl Cache {
+    /// Returns the objects. A daemon that does not respond has none.
+    fn get(&mut self, read: impl FnOnce() -> Option<Objects>) -> &Objects {
+        let start = clock::now();
+        if self.until.is_none_or(|until| until <= start) {
+            self.objects = read().unwrap_or_default();
+            let now = clock::now();
+            self.until = Some(now + CACHE_LIFETIME.max(now.since(start) * READ_COST_FACTOR));
+        }
+        &self.objects
+    }
+}
+
+/// Queries tcpcheck for the virtual and real server tables.
+fn server_tables() -> Option<String> {
+    let response =
+        control_socket::request(&service_owner::sockets().next()?, "snmp", TCPCHECK_TIMEOUT).ok()?;
+    response.strip_prefix("ok\n").map(str::to_owned)
+}
 
 /// Reads one line from snmpd. Returns `None` at the end of the input, or after reporting a line that is too long and setting
 /// `status`.
@@ -30,10 +65,11 @@ fn snmp_line(status: &mut ExitCode) -> Option<String> {
 
 /// `vrrpd snmp`: answers requests until snmpd closes the input.
 pub(super) fn serve(socket: &str) -> ExitCode {
-    // An SNMP walk requests each object separately.
-    const CACHE_LIFETIME: Duration = Duration::from_secs(1);
     let version = compat::VERSION.lines().next().unwrap_or_default();
-    let (mut objects, mut until) = (Objects::new(), clock::now());
+    let index = |name: &str| if_nametoindex(name).ok();
+    let read_vrrp = || read(socket).ok().map(|report| snmp_mib::objects(&report, version, index));
+    let read_servers = || Some(snmp_mib::server_objects(&server_tables()?, version));
+    let (mut vrrp, mut servers) = (Cache::default(), Cache::default());
     let mut status = ExitCode::SUCCESS;
     let mut lines = std::iter::from_fn(|| snmp_line(&mut status)).fuse();
     while let Some(request) = lines.next() {
@@ -41,13 +77,10 @@ pub(super) fn serve(socket: &str) -> ExitCode {
             "PING" => "PONG\n".to_owned(),
             "get" | "getnext" => {
                 let oid = lines.next().unwrap_or_default();
-                if until <= clock::now() {
-                    // Without a vrrpd there are no objects.
-                    let index = |name: &str| if_nametoindex(name).ok();
-                    objects = read(socket).map(|r| snmp_mib::objects(&r, version, index)).unwrap_or_default();
-                    until = clock::now() + CACHE_LIFETIME;
-                }
-                snmp_mib::answer(&objects, &request, &oid)
+                // The server tables follow all of VRRP's objects.
+                snmp_mib::answer(vrrp.get(read_vrrp), &request, &oid)
+                    .or_else(|| snmp_mib::answer(servers.get(read_servers), &request, &oid))
+                    .unwrap_or_else(|| "NONE\n".to_owned())
             }
             "set" => {
                 lines.by_ref().take(2).for_each(drop);

@@ -42,6 +42,21 @@ pub fn objects(report: &Report, version: &str, index: impl Fn(&str) -> Option<u3
     table.0
 }
 
+/// Builds the objects of the virtual and real server tables from tcpcheck's lines: `OID TYPE VALUE`, with an OID below the
+/// MIB's `check` subtree.
+pub fn server_objects(lines: &str, version: &str) -> Objects {
+    let mut table = Table(Objects::new());
+    table.add(&KEEPALIVED, &[1, 1, 0], format!("string\n{version}"));
+    for (oid, value) in lines.lines().filter_map(|line| line.split_once(' ')) {
+        if let Ok(suffix) =
+            ["3"].into_iter().chain(oid.split('.')).map(str::parse).collect::<Result<Oid, _>>()
+        {
+            table.add(&KEEPALIVED, &suffix, value.replacen(' ', "\n", 1));
+        }
+    }
+    table.0
+}
+
 struct Table(Objects);
 
 fn integer(value: impl Into<u64>) -> String {
@@ -144,15 +159,15 @@ impl Table {
     }
 }
 
-/// Returns the response to `get` or `getnext`: the OID, type and value, or `NONE` if there is no such object.
-pub fn answer(objects: &Objects, request: &str, oid_text: &str) -> String {
+/// Returns the response to `get` or `getnext`: the OID, type and value, if there is such an object.
+pub fn answer(objects: &Objects, request: &str, oid_text: &str) -> Option<String> {
     let numbers: Result<Oid, _> =
         oid_text.trim().trim_start_matches('.').split('.').map(str::parse).collect();
     let found = numbers.ok().and_then(|oid| match request {
         "get" => objects.get_key_value(&oid),
         _ => objects.range((Excluded(oid), Unbounded)).next(),
     });
-    found.map_or("NONE\n".to_owned(), |(oid, value)| {
+    found.map(|(oid, value)| {
         let oid: String = oid.iter().map(|number| format!(".{number}")).collect();
         format!("{oid}\n{value}\n")
     })
@@ -169,10 +184,9 @@ mod tests {
         let objects = objects(&report, "Keepalived v2.2.7", |name| (name == "ens192").then_some(3));
         let mut last = ".1.3.6.1.4.1.9586.100.5".to_owned();
         let mut walked = Vec::new();
-        loop {
-            let next = answer(&objects, "getnext", &last);
-            let Some((oid, _)) = next.split_once('\n').filter(|(oid, _)| *oid != "NONE") else { break };
-            assert_eq!(answer(&objects, "get", oid), next);
+        while let Some(next) = answer(&objects, "getnext", &last) {
+            let (oid, _) = next.split_once('\n').unwrap();
+            assert_eq!(answer(&objects, "get", oid).unwrap(), next);
             last = oid.to_owned();
             walked.push(next);
         }
@@ -184,9 +198,9 @@ mod tests {
         );
         assert!(has(".2.3.1.10.1\nstring\nens192") && has(".2.6.1.3.1.1\noctet\nC0 A8 0F 6F"), "{walked:?}");
         assert_eq!(
-            answer(&objects, "get", ".1.3.6.1.2.1.68.1.3.1.3.3.51"),
+            answer(&objects, "get", ".1.3.6.1.2.1.68.1.3.1.3.3.51").unwrap(),
             ".1.3.6.1.2.1.68.1.3.1.3.3.51\ninteger\n3\n"
         );
-        assert_eq!(answer(&objects, "get", ".1.x"), "NONE\n");
+        assert_eq!(answer(&objects, "get", ".1.x"), None);
     }
 }
