@@ -84,7 +84,7 @@ const HTTP: &[Row<Http>] = &[
 const SSL_ONLY: &[Row<Http>] = &[
     Row::used(CHECK, "enable_sni", Switch(field!(sni)), "send virtualhost as the TLS server name (SNI)"),
     Row::used(CHECK, "sni_name", Text(field!(sni_name), "NAME"), "TLS server name (SNI) to send, regardless of virtualhost"),
-    Row::ignored("tls_compliant", Discarded("[on|off]"), "close TLS connections with close_notify"),
+    Row::ignored("tls_compliant", Discarded("[on|off]"), "close TLS connections with close_notify, which is always the case"),
 ];
 
 static URL: Block = Block { name: "url", keywords: &[keywords!(URL_ROWS)] };
@@ -99,7 +99,7 @@ pub(crate) const URL_ROWS: Rows<Url> = &[&[
     Row::used(CHECK, "regex_no_match", Flag(field!(regex_no_match)), "invert regex: the body must not match"),
     Row::used(CHECK, "regex_options", Custom("OPTION ..."), "options for matching regex"),
     Row::ignored("regex_stack", Discarded("START MAX"), "stack size for matching regex"),
-    Row::ignored("tls_compliant", Discarded("[on|off]"), "close TLS connections with close_notify"),
+    Row::ignored("tls_compliant", Discarded("[on|off]"), "close TLS connections with close_notify, which is always the case"),
     Row::used(CHECK, "regex_min_offset", Count(field!(regex_min_offset), 0..=i32::MAX as u32), "offset of the first byte to search; default 0"),
     Row::used(CHECK, "regex_max_offset", Number(field!(regex_max_offset), 1..=i32::MAX as u32), "offset after the last byte to search"),
 ]];

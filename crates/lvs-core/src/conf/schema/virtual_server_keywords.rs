@@ -49,7 +49,7 @@ const HEALTH: &[Row<VirtualServer>] = &[
     Row::used(CHECK, "ha_suspend", Flag(field!(ha_suspend)), "suspend health checks while the VIP is not on this host, except those shared with another service"),
     Row::used(CHECK, "virtualhost", Text(field!(virtualhost), "NAME"), "Host header of HTTP checks"),
     Row::used(CHECK, "smtp_alert", Choice(field!(mail)), "send an email when the quorum is lost or gained; default: as in global_defs, otherwise off"),
-    Row::ignored("snmp_name", Discarded("NAME"), "name in SNMP"),
+    Row::unsupported("snmp_name", Discarded("NAME"), "name in SNMP", "the SNMP tables have no column for this name"),
 ];
 
 #[rustfmt::skip]
@@ -98,5 +98,5 @@ pub(crate) const REAL_SERVER_ROWS: Rows<RealServer> = &[&[
     Row::used(CHECK, "warmup", Custom("SECONDS"), "default of its checkers' warmup"),
     Row::used(CHECK, "delay_loop", Custom("SECONDS"), "default of its checkers' delay_loop"),
     Row::used(CHECK, "smtp_alert", Choice(field!(mail)), "send an email when the server goes down or comes up; default: as in global_defs, otherwise on"),
-    Row::ignored("snmp_name", Discarded("NAME"), "name in SNMP"),
+    Row::unsupported("snmp_name", Discarded("NAME"), "name in SNMP", "the SNMP tables have no column for this name"),
 ]];

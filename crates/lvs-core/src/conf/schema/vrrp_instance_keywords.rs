@@ -104,7 +104,7 @@ const NETWORK: &[Row<Instance>] = &[
     used("use_vmac", Custom("[[name] NAME] [MAC] [netlink_notify_msg] [group GROUP]"), "create a macvlan with the virtual MAC address (VMAC), in the link group of its interface or in GROUP; the VRID is appended to a five-byte MAC; default off"),
     used("vmac_xmit_base", Custom(""), "send advertisements on the underlying interface instead of the VMAC"),
     used("use_vmac_addr", Flag(field!(vmac_addresses)), "apply use_vmac to every address on another interface or of the other address family"),
-    Row::ignored("use_ipvlan", Discarded("[NAME [ADDRESS]]"), "an ipvlan for the VIPs; they use the interface's MAC address without one too"),
+    Row::unsupported("use_ipvlan", Discarded("[NAME [ADDRESS]]"), "an ipvlan for the VIPs", "the VIPs are put on the interface itself, which has the same MAC address; update rules and scripts that name the ipvlan"),
     used("dont_track_primary", Not(field!(track_primary)), "do not enter FAULT when the instance's own interface goes down"),
     Row::ignored("linkbeat_use_polling", Discarded(""), "poll the link state; vrrpd receives link events instead"),
     used("native_ipv6", Custom(""), "if it precedes the addresses, the instance uses IPv6 and never version 2"),

@@ -21,9 +21,11 @@ pub(in crate::conf::schema) static GLOBAL: Block = Block {
 /// The keywords that are allowed only inside `global_defs`.
 pub(crate) const ROWS: Rows<Global> = &[COMMON, VRRP_DEFAULTS, LVS_SETTINGS, PROCESS, MAIL, REPORTING, OTHER];
 
-const SNMP: &str = "for SNMP, add the 'vrrpd snmp' line from vrrpd(8) to snmpd's configuration";
+const NO_AGENTX: &str =
+    "SNMP is empty until snmpd.conf has the 'vrrpd snmp' lines from vrrpd(8); then remove this keyword";
 
-const NO_SNMP: &str = "SNMP covers only the virtual routers; use the tools' metrics";
+const NO_IPROUTE_DIR: &str =
+    "names of routing tables are looked up in iproute's default directories; write numbers";
 
 const NO_DBUS: &str = "no D-Bus interface is provided";
 
@@ -63,13 +65,13 @@ const LVS_SETTINGS: &[Row<Global>] = &[
 
 #[rustfmt::skip]
 const REPORTING: &[Row<Global>] = &[
-    Row::ignored("enable_snmp_vrrp", Discarded(""), SNMP),
-    Row::ignored("enable_snmp_keepalived", Discarded(""), SNMP),
-    Row::unsupported("enable_snmp_checker", Discarded(""), "SNMP", NO_SNMP),
-    Row::ignored("enable_snmp_rfc", Discarded(""), SNMP),
-    Row::ignored("enable_snmp_rfcv2", Discarded(""), SNMP),
-    Row::unsupported("enable_snmp_rfcv3", Discarded(""), "SNMP", NO_SNMP),
-    Row::unsupported("enable_traps", Discarded(""), "SNMP", NO_SNMP),
+    Row::unsupported("enable_snmp_vrrp", Discarded(""), "SNMP", NO_AGENTX),
+    Row::unsupported("enable_snmp_keepalived", Discarded(""), "SNMP", NO_AGENTX),
+    Row::unsupported("enable_snmp_checker", Discarded(""), "SNMP", NO_AGENTX),
+    Row::unsupported("enable_snmp_rfc", Discarded(""), "SNMP", NO_AGENTX),
+    Row::unsupported("enable_snmp_rfcv2", Discarded(""), "SNMP", NO_AGENTX),
+    Row::unsupported("enable_snmp_rfcv3", Discarded(""), "SNMP", "VRRPv3-MIB is not served; KEEPALIVED-MIB covers version 3 instances too"),
+    Row::unsupported("enable_traps", Discarded(""), "SNMP", "no traps are sent; run snmptrap from a notify script"),
     Row::ignored("snmp_socket", Discarded("[ADDRESS]"), "where the SNMP master agent listens"),
     Row::unsupported("enable_dbus", Discarded(""), "D-Bus", NO_DBUS),
     Row::ignored("dbus_service_name", Discarded("[NAME]"), "D-Bus name"),
@@ -85,16 +87,16 @@ const OTHER: &[Row<Global>] = &[
     Row::ignored("reload_check_config", Discarded("[LOG]"), "validate before a reload, which is always the case"),
     Row::unsupported("reload_time_file", Discarded("PATH"), "reload at a time", "reloads happen only on request; schedule one with a systemd timer or cron"),
     Row::ignored("reload_repeat", Discarded(""), "repeat the scheduled reload"),
-    Row::ignored("reload_file", Discarded("[PATH]"), "file that exists during a reload"),
+    Row::unsupported("reload_file", Discarded("[PATH]"), "file that exists during a reload", "the file is never created or removed; 'vrrpd reload --all' returns when the reload has finished"),
     Row::used(VRRP, "vmac_prefix", Text(field!(vmac_prefix), "PREFIX"), "VMAC interfaces are named PREFIX.VRID or, if that name is taken, PREFIX6.VRID (IPv6), PREFIX1.VRID, ...; default vrrp"),
     Row::used(VRRP, "vmac_addr_prefix", Text(field!(vmac_addr_prefix), "PREFIX"), "like vmac_prefix, for the VMAC interfaces of addresses; default: vmac_prefix"),
     Row::ignored("config_save_dir", Discarded("DIR"), "where the configuration is kept"),
     Row::ignored("tmp_config_directory", Discarded("DIR"), "where temporary files are made"),
-    Row::ignored("json_version", Discarded("1|2"), "form of the JSON dump"),
+    Row::unsupported("json_version", Discarded("1|2"), "form of the JSON dump", "the dump always has version 1"),
     Row::ignored("disable_local_igmp", Discarded(""), "no IGMP on VMACs"),
-    Row::ignored("include_check", Discarded("..."), "which includes must exist"),
-    Row::ignored("iproute_usr_dir", Discarded("DIR"), "iproute's tables"),
-    Row::ignored("iproute_etc_dir", Discarded("DIR"), "iproute's tables"),
+    Row::unsupported("include_check", Discarded("..."), "which includes must exist", "it does not change include; write includer, includem, includew or includeb"),
+    Row::unsupported("iproute_usr_dir", Discarded("DIR"), "iproute's tables", NO_IPROUTE_DIR),
+    Row::unsupported("iproute_etc_dir", Discarded("DIR"), "iproute's tables", NO_IPROUTE_DIR),
     Row::ignored("vrrp_netlink_cmd_rcv_bufs", Discarded("BYTES"), "buffer size"),
     Row::ignored("vrrp_netlink_cmd_rcv_bufs_force", Discarded("[on|off]"), "buffer size beyond the limit"),
     Row::ignored("vrrp_netlink_monitor_rcv_bufs", Discarded("BYTES"), "buffer size"),

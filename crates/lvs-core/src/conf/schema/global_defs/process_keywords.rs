@@ -5,6 +5,8 @@ use crate::conf::schema::field_binding::Value::*;
 use crate::conf::schema::field_binding::{Row, field};
 use crate::conf::schema::{Block, CHECK, DAEMONS, Keyword, VRRP};
 
+const FIXED_NAMES: &str = "the processes are always named keepalived, vrrpd and tcpcheck; update monitors that look for other names";
+
 #[rustfmt::skip]
 pub(super) const PROCESS: &[Row<Global>] = &[
     Row::used(VRRP, "vrrp_rt_priority", Number(field!(rt_priority), 1..=99), "real-time priority; default off"),
@@ -27,13 +29,13 @@ pub(super) const PROCESS: &[Row<Global>] = &[
     Row::ignored("bfd_cpu_affinity", Discarded("CPU ..."), "CPU affinity"),
     Row::used(VRRP, "max_auto_priority", Custom("[N]"), "raise the real-time priority automatically, up to N, when timers run late; default 0 (never)"),
     Row::used(VRRP, "min_auto_priority_delay", Custom("MICROSECONDS"), "timer delay that triggers max_auto_priority; default 1000000"),
-    Row::ignored("process_names", Discarded(""), "names of child processes"),
-    Row::ignored("process_name", Discarded("[NAME]"), "name of the parent process"),
-    Row::ignored("vrrp_process_name", Discarded("[NAME]"), "name of a child process"),
-    Row::ignored("checker_process_name", Discarded("[NAME]"), "name of a child process"),
+    Row::unsupported("process_names", Discarded(""), "names of child processes", FIXED_NAMES),
+    Row::unsupported("process_name", Discarded("[NAME]"), "name of the parent process", FIXED_NAMES),
+    Row::unsupported("vrrp_process_name", Discarded("[NAME]"), "name of a child process", FIXED_NAMES),
+    Row::unsupported("checker_process_name", Discarded("[NAME]"), "name of a child process", FIXED_NAMES),
     Row::ignored("bfd_process_name", Discarded("[NAME]"), "name of a child process"),
-    Row::ignored("umask", Discarded("MODE ..."), "file creation mask"),
-    Row::ignored("random_seed", Discarded("N"), "seed for random numbers"),
+    Row::unsupported("umask", Discarded("MODE ..."), "file creation mask", "files are created with fixed modes, and scripts do not get this mask; set it in the scripts"),
+    Row::unsupported("random_seed", Discarded("N"), "seed for random numbers", "${_RANDOM} differs between hosts and between reloads"),
 ];
 
 /// Top-level settings that some keepalived versions also accept inside `global_defs`.
