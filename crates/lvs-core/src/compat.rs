@@ -1,5 +1,5 @@
 //! Public names of earlier releases that were moved, renamed or retired. Nothing in the workspace uses them; the programs in
-//! `tests/released_api` and `tests/public_paths.rs` do.
+//! `tests/released_api` do.
 //!
 //! Each submodule here holds the old names of the module that it is named after, which re-exports them with a hidden glob.
 
