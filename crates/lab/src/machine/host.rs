@@ -1,12 +1,16 @@
 //! A simulated machine, and the commands that tests run on it.
 
 use std::env;
+use std::fs::{self, Permissions};
+use std::os::unix::fs::PermissionsExt;
 use std::path::PathBuf;
 use std::process::{Child, Stdio};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use anyhow::Result;
+use anyhow::{Context, Result};
+use nix::ifaddrs::{InterfaceAddress, getifaddrs};
+use nix::sys::socket::SockaddrStorage;
 
 use crate::machine::command::{COMMAND_TIMEOUT, CommandLine, Output, finish};
 use crate::machine::daemon::Daemon;
@@ -109,11 +113,11 @@ impl Host {
         done.unwrap_or_else(|e| fail(&format!("{}: its network: {e:#}", self.name())))
     }
 
-    /// Runs `work` in a thread that is in this host's mount namespace. Panics if it fails.
+    /// Runs `work` in a thread that sees this host's files, including those in /proc/sys/net. Panics if it fails.
     #[track_caller]
-    pub(crate) fn in_mounts(&self, work: impl FnOnce() -> Result<()> + Send) {
+    pub(crate) fn in_mounts<T: Send>(&self, work: impl FnOnce() -> Result<T> + Send) -> T {
         let done = self.namespaces().in_mounts(work);
-        done.unwrap_or_else(|e| fail(&format!("{}: its mounts: {e:#}", self.name())));
+        done.unwrap_or_else(|e| fail(&format!("{}: {e:#}", self.name())))
     }
 
     /// Returns the path through which this process can access a file of the host.
@@ -124,21 +128,38 @@ impl Host {
     /// Writes a file on this host. `/run`, `/etc` and `/var` are private to the host.
     #[track_caller]
     pub fn write(&self, path: &str, text: &str) {
-        let output = self.input(&["tee", path], text);
-        assert_eq!(output.status, 0, "{output}");
+        self.in_mounts(|| fs::write(path, text).with_context(|| path.to_owned()));
     }
 
     /// Writes an executable shell script on this host.
     #[track_caller]
     pub fn script(&self, path: &str, text: &str) {
         self.write(path, &format!("#!/bin/sh\n{text}\n"));
-        self.ok(&["chmod", "755", path]);
+        self.in_mounts(|| Ok(fs::set_permissions(path, Permissions::from_mode(0o755))?));
     }
 
     /// Reads a file on this host. Panics if it does not exist.
     #[track_caller]
     pub fn read(&self, path: &str) -> String {
-        self.ok(&["cat", path])
+        if path.starts_with("/proc/") {
+            // /proc/self and /proc/net exist only for the host's own processes.
+            return self.ok(&["cat", path]);
+        }
+        let bytes = self.in_mounts(|| fs::read(path).with_context(|| path.to_owned()));
+        String::from_utf8_lossy(&bytes).into_owned()
+    }
+
+    /// Returns true if the interface `nic` has this IPv4 address, such as `10.0.0.1/24`. This is much cheaper than running `ip`.
+    #[track_caller]
+    pub fn has_address(&self, nic: &str, address: &str) -> bool {
+        let ipv4 = |address: Option<SockaddrStorage>| Some(address?.as_sockaddr_in()?.ip());
+        let text = |found: InterfaceAddress| {
+            Some(format!("{}/{}", ipv4(found.address)?, ipv4(found.netmask)?.to_bits().count_ones()))
+        };
+        let all = self.on_net(|| getifaddrs().expect("the host's addresses").collect::<Vec<_>>());
+        // The name includes the address's label, as in eth0:1.
+        let on_nic = all.into_iter().filter(|found| found.interface_name.split(':').next() == Some(nic));
+        on_nic.filter_map(text).any(|found| found == address)
     }
 
     /// Adds an interface `nic` on the switch, up, with these addresses (`10.0.0.1/24`, `fd00::1/64`). Its MAC address

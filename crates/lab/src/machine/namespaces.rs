@@ -84,10 +84,13 @@ impl Namespaces {
         })
     }
 
-    /// Runs `work` in a thread that is in this host's mount namespace.
-    pub(crate) fn in_mounts(&self, work: impl FnOnce() -> Result<()> + Send) -> Result<()> {
+    /// Runs `work` in a thread that is in this host's mount and network namespaces.
+    pub(crate) fn in_mounts<T: Send>(&self, work: impl FnOnce() -> Result<T> + Send) -> Result<T> {
         in_thread(|| {
-            unshare(CloneFlags::CLONE_FS)?;
+            // With shared descriptors, another thread's child could inherit a script that is open for writing, and the
+            // kernel would refuse to execute it.
+            unshare(CloneFlags::CLONE_FS | CloneFlags::CLONE_FILES)?;
+            setns(self.net.as_fd(), CloneFlags::CLONE_NEWNET)?;
             setns(self.mounts.as_fd(), CloneFlags::CLONE_NEWNS)?;
             work()
         })

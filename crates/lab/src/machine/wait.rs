@@ -9,7 +9,7 @@ use lvs_core::time::Time;
 /// One second, so that a timeout can be written as `10 * SECONDS`.
 pub const SECONDS: Duration = Duration::from_secs(1);
 
-const MIN_POLL_INTERVAL: Duration = Duration::from_millis(5);
+const MIN_POLL_INTERVAL: Duration = Duration::from_millis(20);
 const MAX_POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Polls until `condition` holds. Panics with `what` if that takes longer than `deadline`.
@@ -20,7 +20,7 @@ pub fn wait(deadline: Duration, what: &str, mut condition: impl FnMut() -> bool)
     let (mut left, start) = (Deadline::new(deadline), clock::now());
     while !condition() {
         assert!(!left.is_over(), "timed out after {deadline:?} waiting for {what}");
-        pause(((clock::now() - start) / 10).clamp(MIN_POLL_INTERVAL, MAX_POLL_INTERVAL));
+        pause(((clock::now() - start) / 5).clamp(MIN_POLL_INTERVAL, MAX_POLL_INTERVAL));
     }
 }
 
