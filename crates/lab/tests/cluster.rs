@@ -262,7 +262,7 @@ fn with_programs(file: &str) -> String {
     tracked.to_owned() + &file.replace("delay_loop 6", "delay_loop 1")
 }
 
-/// scripts/test also runs this on the oldest and the newest kernel, which report a child's exit differently.
+/// `./scripts/test long` also runs this on the oldest kernels, which report a child's exit differently.
 #[test]
 fn scripts_and_processes_drive_failover_and_health() {
     let example = ExampleCluster::new(Side::Ours);
@@ -278,7 +278,7 @@ fn scripts_and_processes_drive_failover_and_health() {
         let has_route = |d: &Director| !d.host.ok("ip route show 10.9.0.0/16").is_empty();
         let has = |n: usize| (directors[n].holds_vip(), has_route(&directors[n]));
         let mut end = Deadline::new(20 * SECONDS);
-        while (has(n), has(1 - n)) != ((true, true), (false, false)) {
+        while !directors[n].holds_vip() || (has(n), has(1 - n)) != ((true, true), (false, false)) {
             let logs = directors.each_ref().map(|d| d.daemon("vrrpd").log()).join("\n");
             assert!(
                 !end.is_over(),

@@ -141,12 +141,18 @@ impl Host {
     /// Reads a file on this host. Panics if it does not exist.
     #[track_caller]
     pub fn read(&self, path: &str) -> String {
-        if path.starts_with("/proc/") {
-            // /proc/self and /proc/net exist only for the host's own processes.
-            return self.ok(&["cat", path]);
+        self.try_read(path).unwrap_or_else(|| fail(&format!("{}: cannot read {path}", self.name())))
+    }
+
+    /// Reads a file on this host. Returns `None` if that fails.
+    #[track_caller]
+    pub fn try_read(&self, path: &str) -> Option<String> {
+        // /proc/self exists only for the host's own processes, and /proc/net is a link to it.
+        if path.starts_with("/proc/self/") || path.starts_with("/proc/net/") {
+            return Some(self.run(&["cat", path])).filter(|cat| cat.status == 0).map(|cat| cat.stdout);
         }
-        let bytes = self.in_mounts(|| fs::read(path).with_context(|| path.to_owned()));
-        String::from_utf8_lossy(&bytes).into_owned()
+        let bytes = self.in_mounts(|| Ok(fs::read(path).ok()))?;
+        Some(String::from_utf8_lossy(&bytes).into_owned())
     }
 
     /// Returns true if the interface `nic` has this IPv4 address, such as `10.0.0.1/24`. This is much cheaper than running `ip`.

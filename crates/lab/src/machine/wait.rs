@@ -10,17 +10,26 @@ use lvs_core::time::Time;
 pub const SECONDS: Duration = Duration::from_secs(1);
 
 const MIN_POLL_INTERVAL: Duration = Duration::from_millis(20);
-const MAX_POLL_INTERVAL: Duration = Duration::from_millis(250);
+const MAX_POLL_INTERVAL: Duration = Duration::from_millis(500);
+/// The pause after a poll is this many times as long as the poll itself.
+const IDLE_RATIO: u32 = 30;
 
 /// Polls until `condition` holds. Panics with `what` if that takes longer than `deadline`.
 ///
-/// The polling interval grows over time, because most conditions start a process and other tests need the CPU.
+/// Most conditions start a process, which is expensive, so the polling interval grows with their cost and over time.
 #[track_caller]
 pub fn wait(deadline: Duration, what: &str, mut condition: impl FnMut() -> bool) {
     let (mut left, start) = (Deadline::new(deadline), clock::now());
-    while !condition() {
+    loop {
+        let before = clock::now();
+        if condition() {
+            return;
+        }
+        let now = clock::now();
         assert!(!left.is_over(), "timed out after {deadline:?} waiting for {what}");
-        pause(((clock::now() - start) / 5).clamp(MIN_POLL_INTERVAL, MAX_POLL_INTERVAL));
+        pause(
+            ((now - start) / 4).max((now - before) * IDLE_RATIO).clamp(MIN_POLL_INTERVAL, MAX_POLL_INTERVAL),
+        );
     }
 }
 
@@ -66,6 +75,12 @@ pub fn pause(time: Duration) {
     // Sleeping is allowed here because tests and the demo have no event loop.
     #[allow(clippy::disallowed_methods)]
     std::thread::sleep(time);
+}
+
+/// Reports that the current test cannot check its subject on this machine. `./scripts/test` then lists it as skipped.
+#[allow(clippy::print_stdout, reason = "the test harness attributes only this output to a test")]
+pub fn skip(reason: &str) {
+    println!("skipped: {reason}");
 }
 
 /// Fails the current test by panicking with `why`.

@@ -75,9 +75,8 @@ fn start_and_stop(host: &Host, keepalived: &str, (line, parent, child): (&str, &
     assert!(!line.contains(CONF) || read_proc(host, vrrp, "cmdline").contains(CONF), "{line}");
     host.ok(&format!("kill {main}"));
     let gone = || {
-        let files = host.run(&["ls", parent, child]).stdout;
         !holds(host)
-            && files.is_empty()
+            && [parent, child].iter().all(|file| host.try_read(file).is_none())
             && read_proc(host, vrrp, "comm").is_empty()
             && read_proc(host, main, "comm").is_empty()
     };

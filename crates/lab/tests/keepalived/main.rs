@@ -36,13 +36,12 @@ fn prepare(host: &Host, conf: &str) {
 
 /// Reads a PID file. Returns `None` if it is missing or incomplete.
 fn pid(host: &Host, path: &str) -> Option<u32> {
-    let text = host.run(&["cat", path]).stdout;
-    text.strip_suffix('\n').and_then(|number| number.parse().ok())
+    host.try_read(path)?.strip_suffix('\n')?.parse().ok()
 }
 
 /// Reads a file below /proc/PID, with NUL bytes replaced by spaces.
 fn read_proc(host: &Host, pid: u32, what: &str) -> String {
-    host.run(&["cat", &format!("/proc/{pid}/{what}")]).stdout.replace('\0', " ")
+    host.try_read(&format!("/proc/{pid}/{what}")).unwrap_or_default().replace('\0', " ")
 }
 
 const PID: &str = "/run/keepalived.pid";
