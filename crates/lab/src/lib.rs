@@ -39,4 +39,4 @@ pub use crate::machine::command::{CommandLine, Output};
 pub use crate::machine::daemon::{Daemon, Line, Signal};
 pub use crate::machine::kernel_features::has_inet_nftables;
 pub use crate::machine::switch::Lab;
-pub use crate::machine::wait::{Deadline, SECONDS, pause, wait};
+pub use crate::machine::wait::{Deadline, SECONDS, pause, skip, wait};

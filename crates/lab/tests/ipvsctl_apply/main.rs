@@ -153,12 +153,21 @@ fn director(lab: &Lab) -> Host {
     host
 }
 
-#[test]
-fn corpus_tables_match_keepalived() {
-    let lab = Lab::new();
-    let copies = Copies::mentioning("virtual_server", &["ok"]).unwrap();
-    let found = differences(&director(&lab), &copies.files);
+fn assert_tables_match_keepalived(files: &[PathBuf]) {
+    let copies = Copies::mentioning("virtual_server", files).expect("copies of the files");
+    let found = differences(&director(&Lab::new()), &copies.files);
     assert!(found.is_empty(), "{found}");
+}
+
+#[test]
+fn example_tables_match_keepalived() {
+    assert_tables_match_keepalived(&corpus::examples());
+}
+
+#[test]
+fn outside_corpus_tables_match_keepalived() {
+    let Some(files) = corpus::outside(&["ok"]) else { return };
+    assert_tables_match_keepalived(&files);
 }
 
 #[test]

@@ -219,15 +219,23 @@ fn all_differences(files: &[PathBuf]) -> Vec<Difference> {
 }
 
 #[test]
-fn corpus_parameters_match_keepalived_dump() {
-    let copies = Copies::mentioning("vrrp_instance", &["ok", "complains"]).expect("copies of the files");
+fn example_parameters_match_keepalived_dump() {
+    let copies = Copies::mentioning("vrrp_instance", &corpus::examples()).expect("copies of the files");
+    let found = unexpected(&all_differences(&copies.files), &[]);
+    assert!(found.is_empty(), "{found}");
+}
+
+#[test]
+fn outside_corpus_parameters_match_keepalived_dump() {
+    let Some(files) = corpus::outside(&["ok", "complains"]) else { return };
+    let copies = Copies::mentioning("vrrp_instance", &files).expect("copies of the files");
     let found = all_differences(&copies.files);
     let refused: Vec<&str> = found.iter().filter(|d| d.field == START).map(|d| d.text.as_str()).collect();
     assert!(
         refused.len() * 1000 <= copies.files.len() * MAX_REFUSED_PER_MILLE,
         "keepalived refuses too many files: {refused:?}"
     );
-    let found = unexpected(&found, if copies.files.len() == 1 { &[] } else { &KNOWN_DIFFERENCES });
+    let found = unexpected(&found, &KNOWN_DIFFERENCES);
     assert!(found.is_empty(), "{found}");
 }
 

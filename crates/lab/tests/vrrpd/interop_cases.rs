@@ -197,7 +197,11 @@ fn sync_group() -> Case {
 /// Makes a case check the nftables ruleset. Without nftables it checks the addresses, and `faults.rs` covers the
 /// warning.
 fn filtered(case: Case, marks: &[&'static str]) -> Case {
-    if lab::has_inet_nftables() { case.seen_by("nft list ruleset", marks) } else { case }
+    if lab::has_inet_nftables() {
+        return case.seen_by("nft list ruleset", marks);
+    }
+    lab::skip("the filter needs nftables, which the tests have only as root");
+    case
 }
 
 /// Returns the cases for accept mode and daemon settings.

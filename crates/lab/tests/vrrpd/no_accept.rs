@@ -19,7 +19,8 @@ fn no_accept_drops_traffic_but_answers_arp() {
     if !lab::has_inet_nftables() {
         // Without nftables the daemon logs a warning and still holds the VIPs.
         daemon.wait_for_line("no_accept: nftables: ", 5 * SECONDS);
-        return assert_eq!(request("192.168.15.111"), "d100\n");
+        assert_eq!(request("192.168.15.111"), "d100\n");
+        return lab::skip("the filter needs nftables, which the tests have only as root");
     }
     for vip in ["192.168.15.111", "[2001:db8::111]"] {
         assert_eq!(request(vip), "", "{}", daemon.log());

@@ -223,7 +223,9 @@ mod tests {
         ] {
             let socket = match EchoSocket::open(family, None, 9) {
                 Ok(socket) => socket,
-                Err(e) if e.kind() == io::ErrorKind::PermissionDenied => continue,
+                Err(e) if e.kind() == io::ErrorKind::PermissionDenied => {
+                    return println!("skipped: this user may not ping");
+                }
                 Err(e) => panic!("{e}"),
             };
             if socket.send_request(host, 5).is_err() {

@@ -123,7 +123,7 @@ fn script_security_turns_warning_into_error() {
     if !geteuid().is_root() {
         // An unprivileged user runs no script as root, so the security check does not apply.
         assert!(current_user_policy().prepare(&command(&["true"])).unwrap().1.is_none());
-        return;
+        return println!("skipped: needs root");
     }
     let path = std::env::temp_dir().join(format!("lvs-script-open-{}", std::process::id()));
     fs::write(&path, "#!/bin/sh\n").unwrap();
@@ -170,7 +170,7 @@ fn bad_shebang_is_detected_but_not_rejected() {
 #[test]
 fn colon_group_keeps_supplementary_groups() {
     if !geteuid().is_root() {
-        return;
+        return println!("skipped: needs root");
     }
     // The user nobody has no supplementary groups, so the list holds only the named one.
     let shell = "test $(id -un):$(id -gn) = nobody:daemon && grep -q '^Groups:.*[0-9]' /proc/self/status";
