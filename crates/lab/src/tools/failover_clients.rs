@@ -229,7 +229,11 @@ impl Clients {
         if answer.is_ok() {
             self.impact.slowest = self.impact.slowest.max(clock::now() - client.due);
         }
-        new.lock().unwrap_or_else(PoisonError::into_inner).0.push(Request { at: client.due, answer });
+        new.lock().unwrap_or_else(PoisonError::into_inner).0.push(Request {
+            at: client.due,
+            took: clock::now().since(client.due),
+            answer,
+        });
     }
 }
 

@@ -181,6 +181,8 @@ pub fn connect(service: SocketAddr, source: Option<IpAddr>, timeout: Duration) -
 pub struct Request {
     /// The start time of the request.
     pub at: Time,
+    /// The time until the request succeeded or failed, rounded down to milliseconds.
+    pub took: Duration,
     /// The server's name, or the error text that the client printed.
     pub answer: Result<String, String>,
 }
@@ -281,10 +283,11 @@ fn parse(line: &str) -> Option<Request> {
     let mut words = line.splitn(4, ' ');
     let word = words.next()?;
     let at = Time::from_nanos(words.next()?.parse().ok()?);
-    let text = words.nth(1)?.to_owned();
+    let took = Duration::from_millis(words.next()?.parse().ok()?);
+    let text = words.next()?.to_owned();
     match word {
-        "ok" => Some(Request { at, answer: Ok(text) }),
-        "failed" => Some(Request { at, answer: Err(text) }),
+        "ok" => Some(Request { at, took, answer: Ok(text) }),
+        "failed" => Some(Request { at, took, answer: Err(text) }),
         _ => None,
     }
 }

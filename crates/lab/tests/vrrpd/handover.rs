@@ -10,8 +10,8 @@ use lvs_core::time::Time;
 
 use crate::capture;
 
-/// Requests that are in flight together start within this window, even on a busy machine.
-const IN_FLIGHT_WINDOW: Duration = Duration::from_millis(100);
+/// The client rounds the duration of a request down to this unit.
+const RESOLUTION: Duration = Duration::from_millis(1);
 
 /// Returns the failed requests between `from` and `to`. Requests that were in flight when the VIP moved and were
 /// reset by the new master are excluded, because that is unavoidable without shared connection state.
@@ -22,10 +22,9 @@ pub(crate) fn failed(client: &Daemon, from: Time, to: Time) -> Vec<Request> {
     let is_reset = |why: &String| why.contains("reset") || why.contains("Broken pipe");
     let reset = |r: &Request| r.answer.as_ref().is_err_and(is_reset);
     let bad: Vec<_> = traffic.0.into_iter().filter(|r| r.answer.is_err()).collect();
-    let at: Vec<Time> = bad.iter().filter(|r| reset(r)).map(|r| r.at).collect();
-    let moved =
-        at.iter().max().zip(at.iter().min()).is_none_or(|(last, first)| *last - *first < IN_FLIGHT_WINDOW);
-    bad.into_iter().filter(|r| !moved || !reset(r)).collect()
+    // The VIP moves once, so these requests were all open at one moment. A stalled server makes them many.
+    let first_end = bad.iter().filter(|r| reset(r)).map(|r| r.at + r.took + RESOLUTION).min();
+    bad.into_iter().filter(|r| !reset(r) || Some(r.at) > first_end).collect()
 }
 
 #[test]
