@@ -8,8 +8,7 @@ use lab::cluster::{Backend, Holder, Plan};
 use lab::tools::app_server::HOLD;
 use lab::tools::traffic::{ClientProtocol, connect};
 
-use crate::console::{Console, Paint};
-use crate::report::REASON_INDENT;
+use crate::console::Paint;
 use crate::simulation::Simulation;
 
 const CONNECTIONS_PER_SERVICE: u8 = 10;
@@ -85,25 +84,21 @@ fn echoes(mut stream: &TcpStream) -> bool {
 impl Survival {
     /// Returns true if connections broke although the configuration synchronizes them.
     pub(crate) fn has_failed(&self, plan: &Plan) -> bool {
-        is_synchronized(plan) && self.survived < self.opened
+        is_synchronized(plan) && self.lost() > 0
     }
 
-    /// Prints the row of the report, with `peer_column` as the result of keepalived.
-    pub(crate) fn print(&self, console: &Console, plan: &Plan, peer_column: &str) {
-        let (verdict, reason) = match (is_synchronized(plan), self.survived == self.opened) {
-            (true, true) => {
-                (console.paint(Paint::Good, "PASS"), "synchronized by lvs_sync_daemon".to_owned())
-            }
-            (true, false) => {
-                (console.paint(Paint::Bad, "FAIL"), "lvs_sync_daemon should preserve all of them".to_owned())
-            }
-            (false, true) => ("    ".to_owned(), String::new()),
-            (false, false) => ("    ".to_owned(), self.advice(plan)),
-        };
-        let (label, count) = ("master fails: open connections that survive", self.count());
-        console
-            .line(format_args!("    {label:<44} {count:>8} {:>8}{peer_column}   {:11} {verdict}", "-", ""));
-        console.paragraph(Paint::Dim, REASON_INDENT, &reason);
+    /// Returns the number of connections that broke.
+    pub(crate) fn lost(&self) -> usize {
+        self.opened - self.survived
+    }
+
+    /// Explains why connections broke. Returns `None` if all survived.
+    pub(crate) fn explanation(&self, plan: &Plan) -> Option<String> {
+        match (self.lost(), is_synchronized(plan)) {
+            (0, _) => None,
+            (_, true) => Some("lvs_sync_daemon should preserve all of them".to_owned()),
+            (_, false) => Some(self.advice(plan)),
+        }
     }
 
     pub(crate) fn count(&self) -> String {

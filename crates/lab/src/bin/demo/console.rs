@@ -72,11 +72,20 @@ impl Console {
 
     /// Prints `text` after `prefix`, wrapped with a hanging indent.
     pub(crate) fn paragraph(&self, paint: Paint, prefix: &str, text: &str) {
+        self.wrapped(paint, prefix, text).iter().for_each(|line| self.line(line));
+    }
+
+    /// Returns the lines of [`Console::paragraph`].
+    pub(crate) fn wrapped(&self, paint: Paint, prefix: &str, text: &str) -> Vec<String> {
         let indent = " ".repeat(prefix.len());
-        for (number, line) in wrap(text, WIDTH - prefix.len()).into_iter().enumerate() {
-            let prefix = if number == 0 { prefix } else { &indent };
-            self.line(format_args!("{prefix}{}", self.paint(paint, line)));
-        }
+        let prefixes = std::iter::once(prefix).chain(std::iter::repeat(indent.as_str()));
+        let lines = prefixes.zip(wrap(text, WIDTH - prefix.len()));
+        lines.map(|(prefix, line)| format!("{prefix}{}", self.paint(paint, line))).collect()
+    }
+
+    /// Logs lines without a timestamp as details.
+    pub(crate) fn details(&self, lines: &[String]) {
+        lines.iter().for_each(|line| self.write(Verbosity::Details, line));
     }
 
     /// Prints a timestamped line.

@@ -15,6 +15,7 @@ use crate::connection_survival::OpenConnections;
 use crate::console::Paint;
 use crate::report::Span;
 use crate::simulation::{Clients, Simulation};
+use crate::timeline::Second;
 
 /// The longest wait for a recovery. A configuration may allow hours.
 const MAX_WAIT: Duration = Duration::from_secs(40);
@@ -31,6 +32,8 @@ pub(crate) struct Row {
     pub(crate) span: Option<Span>,
     /// The numbers of successful and failed requests during the fault.
     pub(crate) requests: (usize, usize),
+    /// The same requests, by second.
+    pub(crate) seconds: Vec<Second>,
 }
 
 /// A real server that is selected to fail.
@@ -320,7 +323,14 @@ fn table_update_rows(
 }
 
 fn row(service: usize, fault: Fault, limit: Limit, span: Option<Span>, traffic: &Traffic) -> Row {
-    Row { service, fault, limit, span, requests: (traffic.ok(), traffic.failed()) }
+    Row {
+        service,
+        fault,
+        limit,
+        span,
+        requests: (traffic.ok(), traffic.failed()),
+        seconds: Second::all(traffic),
+    }
 }
 
 /// Waits until every service that worked at the start works again.

@@ -10,6 +10,7 @@ mod faults;
 mod report;
 mod scale_out;
 mod simulation;
+mod timeline;
 mod two_machines;
 
 use std::fs::File;

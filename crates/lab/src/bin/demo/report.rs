@@ -1,4 +1,4 @@
-//! The final report: the downtime per service and fault, next to the configured limit and keepalived's result.
+//! The final report: a timeline of each service, and the downtime per fault beside its limit and keepalived's result.
 
 use std::process::ExitCode;
 use std::time::Duration;
@@ -10,9 +10,10 @@ use crate::connection_survival::Survival;
 use crate::console::{Console, Paint};
 use crate::faults::Row;
 use crate::simulation::Outcome;
+use crate::timeline;
 
 /// The indent of the line that explains a downtime limit, below its row in the report.
-pub(crate) const REASON_INDENT: &str = "        ";
+const REASON_INDENT: &str = "      ";
 
 /// A measured period.
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -32,14 +33,15 @@ impl Span {
 /// Measurements are invalid if the machine was stalled for more than this fraction of the time.
 const MAX_STALL_FRACTION: f64 = 0.5;
 
-#[derive(Clone, Copy, PartialEq, Eq)]
+/// The result of a measurement, from best to worst.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Verdict {
     Pass,
     /// The limit was exceeded, but stalls of this machine can explain that.
     Busy,
-    Fail,
     /// The configuration never recovers from this fault, so there is no limit.
     Unlimited,
+    Fail,
 }
 
 impl Row {
@@ -76,56 +78,141 @@ const EX_TEMPFAIL: u8 = 75;
 
 /// Prints the report and returns the exit status. keepalived's results are shown but do not affect the status.
 pub(crate) fn print(console: &Console, plan: &Plan, ours: &Outcome, peer: Option<&Outcome>) -> ExitCode {
+    let report = Report { console, plan, ours, peer };
+    console.details(&report.all_measurements());
     console.heading("Report");
-    let with_peer = |text: &str| if peer.is_some() { format!(" {text:>10}") } else { String::new() };
-    let head = format!("  {:<46} {:>8} {:>8}{}", "", "measured", "limit", with_peer("keepalived"));
-    console.line(console.paint(Paint::Dim, format_args!("{head}   {:<11}", "failed")));
-    for (number, service) in plan.services.iter().enumerate() {
-        console.paragraph(Paint::Bold, "  ", &format!("{} ({})", service.name, service.kind));
-        if !ours.alive[number] {
-            let why =
-                vip_drop_reason(plan, service).unwrap_or_else(|| "the service never responded".to_owned());
-            console.paragraph(Paint::Bad, "    ", &why);
-        }
-        for row in ours.rows.iter().filter(|row| row.service == number) {
-            let theirs =
-                peer.and_then(|p| p.rows.iter().find(|r| r.service == number && r.fault == row.fault));
-            let limit = row.limit.max_time.map_or_else(|| "-".to_owned(), seconds);
-            let times = format!(
-                "{:>8} {limit:>8}{}",
-                format_duration(Some(row)),
-                with_peer(&format_duration(theirs))
-            );
-            let failed = match row.requests {
-                (0, 0) => String::new(),
-                (ok, failed) => format!("{failed} of {}", ok + failed),
-            };
-            let word = match row.verdict() {
-                Verdict::Pass => console.paint(Paint::Good, "PASS"),
-                Verdict::Busy => console.paint(Paint::Tool, "busy"),
-                Verdict::Fail => console.paint(Paint::Bad, "FAIL"),
-                Verdict::Unlimited => "    ".to_owned(),
-            };
-            console.line(format_args!("    {:<44} {times}   {failed:<11} {word}", row.what()));
-            console.paragraph(Paint::Dim, REASON_INDENT, &row.limit.why);
-        }
-        if let Some(survival) = ours.survivals.iter().find(|s| s.service == number) {
-            let theirs = peer.and_then(|p| p.survivals.iter().find(|s| s.service == number));
-            survival.print(
-                console,
-                plan,
-                &with_peer(&theirs.map_or_else(|| "-".to_owned(), Survival::count)),
-            );
-        }
-    }
+    report.timelines().iter().chain(&report.worst_measurements()).for_each(|line| console.line(line));
     conclude(console, plan, ours)
 }
 
-/// Prints the totals and the overall verdict.
+struct Report<'a> {
+    console: &'a Console,
+    plan: &'a Plan,
+    ours: &'a Outcome,
+    peer: Option<&'a Outcome>,
+}
+
+impl Report<'_> {
+    fn timelines(&self) -> Vec<String> {
+        let mut lines = Vec::new();
+        for (number, service) in self.plan.services.iter().enumerate() {
+            lines.extend(self.console.wrapped(
+                Paint::Bold,
+                "  ",
+                &format!("{} ({})", service.name, service.kind),
+            ));
+            if !self.ours.alive[number] {
+                let why = vip_drop_reason(self.plan, service);
+                lines.extend(self.console.wrapped(
+                    Paint::Bad,
+                    "    ",
+                    why.as_deref().unwrap_or("the service never responded"),
+                ));
+                continue;
+            }
+            let runs = std::iter::once(self.ours).chain(self.peer);
+            let runs: Vec<_> =
+                runs.map(|run| run.rows.iter().filter(|row| row.service == number).collect()).collect();
+            for (name, line) in ["", "lvs-tools", "keepalived"].into_iter().zip(timeline::draw(&runs)) {
+                let failures = |symbol: char| match symbol {
+                    '▄' | '█' => self.console.paint(Paint::Bad, symbol),
+                    _ => symbol.to_string(),
+                };
+                lines.push(format!("    {name:<11}{}", line.chars().map(failures).collect::<String>()));
+            }
+        }
+        lines.push(self.console.paint(Paint::Dim, format_args!("{:15}{}\n", "", timeline::LEGEND)));
+        lines
+    }
+
+    /// Returns one line per fault, for the service that suffered most. Table updates are listed only if they were late.
+    fn worst_measurements(&self) -> Vec<String> {
+        let mut faults: Vec<Fault> = Vec::new();
+        for row in &self.ours.rows {
+            let is_table_update = matches!(row.fault, Fault::ServerRemoved | Fault::ServerReturns);
+            if !faults.contains(&row.fault) && (!is_table_update || row.verdict() == Verdict::Fail) {
+                faults.push(row.fault);
+            }
+        }
+        let mut lines = vec![self.heading()];
+        for fault in faults {
+            let rows = self.ours.rows.iter().filter(|row| row.fault == fault);
+            let Some(worst) = rows.max_by_key(|row| (row.verdict(), row.span.is_none(), row.span)) else {
+                continue;
+            };
+            lines.push(self.measurement(worst));
+            if worst.verdict() >= Verdict::Unlimited {
+                lines.extend(self.console.wrapped(Paint::Dim, REASON_INDENT, &worst.limit.why));
+            }
+        }
+        lines.extend(
+            self.ours.survivals.iter().max_by_key(|s| s.lost()).into_iter().flat_map(|s| self.survival(s)),
+        );
+        lines
+    }
+
+    /// Returns every measurement of every service, each with the reason for its limit.
+    fn all_measurements(&self) -> Vec<String> {
+        let mut lines = vec!["\nAll measurements".to_owned(), self.heading()];
+        for (number, service) in self.plan.services.iter().enumerate() {
+            lines.push(self.console.paint(Paint::Bold, format_args!("  {}", service.name)));
+            for row in self.ours.rows.iter().filter(|row| row.service == number) {
+                let (ok, failed) = row.requests;
+                let requests = if failed > 0 {
+                    format!("  {failed} of {} requests failed", ok + failed)
+                } else {
+                    String::new()
+                };
+                lines.push(self.measurement(row) + &requests);
+                lines.extend(self.console.wrapped(Paint::Dim, REASON_INDENT, &row.limit.why));
+            }
+            lines.extend(
+                self.ours.survivals.iter().filter(|s| s.service == number).flat_map(|s| self.survival(s)),
+            );
+        }
+        lines
+    }
+
+    fn heading(&self) -> String {
+        self.console.paint(Paint::Dim, self.columns("", ["lvs-tools", "keepalived", "limit"], ""))
+    }
+
+    fn measurement(&self, row: &Row) -> String {
+        let is_same = |theirs: &&Row| (theirs.service, theirs.fault) == (row.service, row.fault);
+        let theirs = self.peer.and_then(|peer| peer.rows.iter().find(is_same));
+        let limit = row.limit.max_time.map_or_else(|| "-".to_owned(), seconds);
+        let verdict = match row.verdict() {
+            Verdict::Pass => self.console.paint(Paint::Good, "PASS"),
+            Verdict::Busy => self.console.paint(Paint::Tool, "busy"),
+            Verdict::Fail => self.console.paint(Paint::Bad, "FAIL"),
+            Verdict::Unlimited => String::new(),
+        };
+        self.columns(row.what(), [&format_duration(Some(row)), &format_duration(theirs), &limit], &verdict)
+    }
+
+    fn survival(&self, ours: &Survival) -> Vec<String> {
+        let theirs = self.peer.and_then(|peer| peer.survivals.iter().find(|s| s.service == ours.service));
+        let counts = [&ours.count(), &theirs.map_or_else(|| "-".to_owned(), Survival::count), "-"];
+        let verdict =
+            if ours.has_failed(self.plan) { self.console.paint(Paint::Bad, "FAIL") } else { String::new() };
+        let mut lines = vec![self.columns("master fails: open connections that survive", counts, &verdict)];
+        lines.extend(
+            ours.explanation(self.plan)
+                .iter()
+                .flat_map(|why| self.console.wrapped(Paint::Dim, REASON_INDENT, why)),
+        );
+        lines
+    }
+
+    fn columns(&self, what: &str, [ours, theirs, limit]: [&str; 3], verdict: &str) -> String {
+        let theirs = if self.peer.is_some() { format!(" {theirs:>11}") } else { String::new() };
+        format!("  {what:<44} {ours:>10}{theirs} {limit:>9}  {verdict}").trim_end().to_owned()
+    }
+}
+
+/// Prints the overall verdict.
 fn conclude(console: &Console, plan: &Plan, ours: &Outcome) -> ExitCode {
     console.line("");
-    let (ok, failed) = ours.requests;
-    console.line(format_args!("  total requests: {ok} ok, {failed} failed"));
     let with_verdict = |verdict| ours.rows.iter().filter(move |row| row.verdict() == verdict);
     let late = with_verdict(Verdict::Busy).filter_map(|row| row.span).map(|span| span.late).max();
     if let Some(late) = late {
@@ -148,7 +235,7 @@ fn conclude(console: &Console, plan: &Plan, ours: &Outcome) -> ExitCode {
     console.line(if good {
         console.paint(
             Paint::Good,
-            "  PASS: all measurements are within the limits that follow from the configuration.",
+            "  PASS: the cluster recovered within the limits that follow from its configuration.",
         )
     } else {
         console.paint(Paint::Bad, "  FAIL: see the lines above.")

@@ -80,8 +80,6 @@ pub(crate) struct Outcome {
     pub(crate) rows: Vec<Row>,
     /// The open connections that survived the loss of the master.
     pub(crate) survivals: Vec<Survival>,
-    /// Answered and failed requests of the steady clients.
-    pub(crate) requests: (usize, usize),
     /// The duration of the whole simulation.
     pub(crate) all: Span,
 }
@@ -112,11 +110,8 @@ pub(crate) fn play(
     sim.start();
     let alive = sim.serve();
     let rows = if alive.contains(&true) { faults(&mut sim, &alive) } else { Vec::new() };
-    let traffic = sim.clients.iter_mut().map(|c| (c.update().ok(), c.traffic.failed()));
-    let requests =
-        traffic.fold((0, 0), |(ok, failed), (more_ok, more_failed)| (ok + more_ok, failed + more_failed));
     let all = sim.span(sim.begin, clock::now());
-    Outcome { alive, rows, survivals: sim.survivals, requests, all }
+    Outcome { alive, rows, survivals: sim.survivals, all }
 }
 
 impl Clients {
