@@ -95,8 +95,8 @@ fn drain_wait_ends_with_last_connection() {
     wait(20 * SECONDS, "only server .102 is in the table", || in_table(102) && !in_table(103));
     let held = example.client.spawn("lab echo-client 192.168.15.111:7885");
     held.wait_for_line("r102", 5 * SECONDS);
-    // Expire closed connections quickly.
-    director.host.ok("ipvsctl --set 0 2 0");
+    // Expire closed connections sooner than after two minutes.
+    director.host.ok("ipvsctl --set 0 10 0");
 
     let drain = |time: &str| director.host.run(&format!("tcpcheck drain 192.168.15.102:80 --wait {time}"));
     let early = drain("1s");
@@ -106,6 +106,8 @@ fn drain_wait_ends_with_last_connection() {
         "{early}"
     );
     held.kill();
+    let closed = drain("20s --skip-inactive");
+    assert!(closed.status == 0 && closed.stdout.ends_with("no open connection is left\n"), "{closed}");
     let done = drain("20s");
     assert_eq!(done.status, 0, "{done}");
     assert!(done.stdout.ends_with("no connection is left\n"), "{done}");

@@ -82,6 +82,9 @@ pub(crate) struct DrainArgs {
     /// Wait until no connections remain; exit with status 1 after this time (30s, 10m)
     #[arg(long, visible_alias = "timeout", value_name = "TIME", value_parser = parse_duration)]
     pub wait: Option<Duration>,
+    /// With --wait, do not wait for inactive connections (closing TCP connections and all UDP flows)
+    #[arg(long, requires = "wait")]
+    pub skip_inactive: bool,
     /// Remove the servers from the table at once: their connections end and persistent clients move
     #[arg(long, conflicts_with = "wait")]
     pub now: bool,
@@ -251,15 +254,16 @@ fn entries(args: &ServersArgs) -> anyhow::Result<drain_wait::TableEntries> {
 pub(crate) fn drain(args: &DrainArgs) -> anyhow::Result<u8> {
     change("drain", &args.change, if args.now { " now" } else { "" })?;
     if let Some(timeout) = args.wait {
-        let persistent = drain_wait::wait(&args.change.servers, &entries(&args.change)?, timeout)?;
-        if persistent > 0 {
-            let clients = pluralize(usize::try_from(persistent).unwrap_or(usize::MAX), "client");
+        let left =
+            drain_wait::wait(&args.change.servers, &entries(&args.change)?, timeout, args.skip_inactive)?;
+        if left.persistent > 0 {
+            let clients = pluralize(usize::try_from(left.persistent).unwrap_or(usize::MAX), "client");
             print_error(
                 "tcpcheck",
                 format_args!("persistence binds {clients} to it, who may still come back"),
             );
         }
-        writeln!(stdout(), "no connection is left")?;
+        writeln!(stdout(), "no {}connection is left", if left.inactive > 0 { "open " } else { "" })?;
     }
     Ok(0)
 }

@@ -41,10 +41,15 @@ pub(crate) fn find_in_table(drained: Drained) -> anyhow::Result<TableEntries> {
     Ok(entries.filter(|(_, endpoint)| list.contains(*endpoint)).collect())
 }
 
-/// Waits until these table entries have no connections, and returns the number of clients that persistence still binds.
+/// Waits until these table entries have no connections, or with `skip_inactive` no open ones. Returns what remains.
 ///
 /// Fails if the table cannot be read, or if the timeout expires or a signal arrives first.
-pub(crate) fn wait(drained: &[Drained], entries: &TableEntries, timeout: Duration) -> anyhow::Result<u64> {
+pub(crate) fn wait(
+    drained: &[Drained],
+    entries: &TableEntries,
+    timeout: Duration,
+    skip_inactive: bool,
+) -> anyhow::Result<RemainingConnections> {
     let signals = Signals::new(&[Signal::SIGINT, Signal::SIGTERM, Signal::SIGHUP])?;
     let (mut client, mut poll) = (Client::open()?, Poll::new()?);
     poll.add(&signals, 0, Interest::Read)?;
@@ -55,12 +60,12 @@ pub(crate) fn wait(drained: &[Drained], entries: &TableEntries, timeout: Duratio
     loop {
         let (remaining, now) = (remaining(&mut client, entries)?, clock::now());
         let signal = signals.next()?;
-        let idle = remaining.active + remaining.inactive == 0;
+        let idle = remaining.active == 0 && (skip_inactive || remaining.inactive == 0);
         if idle || now >= end || signal.is_some() {
             Screen::write(view.clear().as_bytes())?;
         }
         if idle {
-            return Ok(remaining.persistent);
+            return Ok(remaining);
         }
         let why = match signal {
             Some(signal) => format!("ended by {signal}"),
@@ -78,8 +83,9 @@ pub(crate) fn wait(drained: &[Drained], entries: &TableEntries, timeout: Duratio
         };
         let servers: Vec<_> = drained.iter().map(ToString::to_string).collect();
         let servers = servers.join(" ");
+        let hint = if remaining.active == 0 { " (--skip-inactive does not wait for these)" } else { "" };
         bail!(
-            "{why}; left: {remaining}; {servers} stays drained; back to service: tcpcheck resume {servers}"
+            "{why}; left: {remaining}{hint}; {servers} stays drained; back to service: tcpcheck resume {servers}"
         );
     }
 }
