@@ -11,6 +11,7 @@ use crate::once::args::OnceArgs;
 /// Health-check real servers and update the IPVS table
 #[derive(Debug, Parser)]
 #[command(name = "tcpcheck", version, args_conflicts_with_subcommands = true, subcommand_negates_reqs = true)]
+#[command(arg_required_else_help = true)]
 #[command(after_help = "Example: tcpcheck 192.168.15.109:443 192.168.15.110:443 --timeout 10s")]
 pub(crate) struct Cli {
     /// The subcommand; without one, the targets are checked once
@@ -34,7 +35,7 @@ pub(crate) enum Action {
     #[command(after_help = "Example: tcpcheck metrics")]
     Metrics(SocketArgs),
     /// Take real servers out of service; existing connections continue unless --now is given
-    #[command(after_help = "Example: tcpcheck drain 192.168.15.109:443 --wait 10m")]
+    #[command(after_help = "Example: tcpcheck drain 192.168.15.109:443 --wait 10m --skip-inactive")]
     Drain(DrainArgs),
     /// Put drained real servers back into service
     #[command(after_help = "Example: tcpcheck resume 192.168.15.109:443")]

@@ -1,11 +1,13 @@
-//! Suggests the right subcommand for words that other tools use for draining a server and undoing a drain.
+//! Suggests the right subcommand where the parser's own suggestion would mislead.
 //!
-//! A suggestion based on spelling alone would turn `undrain` into `drain`, which does the opposite.
+//! Spelling alone would turn `undrain` into `drain`, which does the opposite, and an option of `watch` into a target.
 
 use std::ffi::OsString;
 
+use clap::{Command, CommandFactory};
 use lvs_core::text::nearest;
 
+use crate::cli::Cli;
 use crate::drain::drain_list::Drained;
 
 const RESUME_SYNONYMS: &[&str] = &[
@@ -52,6 +54,22 @@ pub(crate) fn for_synonym(args: &[OsString]) -> Option<String> {
     Some(format!("unknown subcommand '{typed}'; did you mean '{subcommand}'? It {effect} service"))
 }
 
+/// Returns the usage error for a command line that begins with an option of the daemon, but lacks `watch`.
+pub(crate) fn for_daemon_option(args: &[OsString]) -> Option<String> {
+    let typed = args.get(1)?.to_str().filter(|word| word.starts_with('-'))?.split('=').next()?;
+    let is_option_of = |command: &Command| {
+        command.get_arguments().any(|arg| {
+            arg.get_long().is_some_and(|long| typed == format!("--{long}"))
+                || arg.get_short().is_some_and(|short| typed == format!("-{short}"))
+        })
+    };
+    let cli = Cli::command();
+    let has_subcommand = args[1..].iter().any(|word| cli.find_subcommand(word).is_some());
+    (is_option_of(cli.find_subcommand("watch")?) && !is_option_of(&cli) && !has_subcommand).then(|| {
+        format!("'{typed}' needs a subcommand; 'tcpcheck watch {typed} ...' runs the daemon, and 'tcpcheck check FILE' validates a configuration")
+    })
+}
+
 /// Returns true if `word` resembles `undrain`. A word with a colon, such as `undrain:80`, is a target and never
 /// matches.
 fn is_misspelled_undrain(word: &str) -> bool {
@@ -78,6 +96,17 @@ mod tests {
             }
         }
         assert!(hint("undrain").unwrap().contains("'resume'"));
+    }
+
+    #[test]
+    fn options_of_the_daemon_suggest_watch() {
+        let hint = |line: &str| for_daemon_option(&line.split(' ').map(OsString::from).collect::<Vec<_>>());
+        for line in ["tcpcheck --config FILE", "tcpcheck --config=FILE", "tcpcheck --ipvs"] {
+            assert!(hint(line).is_some_and(|hint| hint.contains("tcpcheck watch --")), "{line}");
+        }
+        for line in ["tcpcheck --help", "tcpcheck --timeout 1s host:80", "tcpcheck --socket PATH status"] {
+            assert_eq!(hint(line), None, "{line}");
+        }
     }
 
     #[test]
