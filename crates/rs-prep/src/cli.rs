@@ -1,10 +1,11 @@
 //! Command-line parsing, subcommand dispatch and error reporting.
 
 use std::ffi::OsString;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use anyhow::Result;
+use clap::error::{ContextKind, ContextValue};
 use clap::{CommandFactory, Parser, Subcommand};
 use lvs_core::runtime::cli::{CompletionsArgs, parse};
 use lvs_core::runtime::config;
@@ -63,7 +64,7 @@ pub(crate) enum Command {
 
 /// Runs rs-prep. The exit status is 0 on success, 1 on failure, and 2 for an invalid command line or configuration.
 pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
-    let cli: Cli = match parse("rs-prep", args) {
+    let cli: Cli = match parse("rs-prep", with_config_option(args.into_iter().collect())) {
         Ok(cli) => cli,
         Err(status) => return ExitCode::from(status),
     };
@@ -75,6 +76,20 @@ pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
         if error.is::<UsageError>() { USAGE } else { FAILURE }
     });
     ExitCode::from(code)
+}
+
+/// Inserts `--config` before a file that is given in place of the VIPs, as the other commands' `check FILE` takes it.
+fn with_config_option(mut args: Vec<OsString>) -> Vec<OsString> {
+    let Err(error) = Cli::try_parse_from(&args) else { return args };
+    if let (Some(ContextValue::String(name)), Some(ContextValue::String(value))) =
+        (error.get(ContextKind::InvalidArg), error.get(ContextKind::InvalidValue))
+    {
+        let position = args.iter().rposition(|word| word == value.as_str());
+        if let Some(position) = position.filter(|_| name == "[VIP]..." && Path::new(value).exists()) {
+            args.insert(position, "--config".into());
+        }
+    }
+    args
 }
 
 /// Runs the selected subcommand and returns its exit status.

@@ -26,3 +26,17 @@ fn man_page_lists_every_subcommand_and_option() {
     let page = include_str!("../../../../man/rs-prep.8");
     assert_eq!(lvs_core::runtime::cli::missing_in_manual::<Cli>(page), Vec::<String>::new());
 }
+
+#[test]
+fn a_file_in_place_of_the_vips_is_the_configuration() {
+    let file = concat!(env!("CARGO_MANIFEST_DIR"), "/../../examples/keepalived.conf");
+    let parse = |words: &[&str]| {
+        let words = ["rs-prep", "check"].iter().chain(words);
+        Cli::try_parse_from(with_config_option(words.map(OsString::from).collect()))
+    };
+    let Command::Check(args) = parse(&["--json", file]).unwrap().subcommand else { unreachable!() };
+    assert_eq!((args.which.config, args.which.vips), (Some(file.into()), Vec::new()));
+    for wrong in [&["192.0.2.1", file][..], &["192.0.2.300"], &[file, "--tunnel"]] {
+        assert!(parse(wrong).is_err(), "{wrong:?}");
+    }
+}

@@ -18,7 +18,7 @@ use crate::output::print_notice;
 /// VIPs given as addresses or through a configuration file.
 #[derive(Debug, clap::Args)]
 pub(crate) struct VipArgs {
-    /// The VIPs, each a single address (/32 or /128)
+    /// The VIPs, each a single address (/32 or /128); or a file, which is short for --config FILE
     #[arg(value_name = "VIP", value_parser = address)]
     pub vips: Vec<IpAddr>,
     /// Take the VIPs from the DR and TUN services in this keepalived.conf that list this host as a real server [default
