@@ -5,6 +5,10 @@ use std::io::{self, ErrorKind};
 use std::time::Duration;
 
 use lvs_core::sys::poll::Interest;
+use nix::libc::{
+    EADDRNOTAVAIL, EAGAIN, ECONNREFUSED, ECONNRESET, EHOSTUNREACH, EMFILE, ENETUNREACH, ENFILE, ENOBUFS,
+    ENOMEM, ENOSYS, ETIMEDOUT,
+};
 
 /// The outcome of one check attempt.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -66,25 +70,12 @@ impl Outcome {
     pub(crate) fn from_errno(errno: i32) -> Self {
         let reason = Reason::from_errno(errno);
         match errno {
+            // ENOSYS means that the kernel lacks a feature that the check needs.
             EMFILE | ENFILE | ENOMEM | ENOBUFS | EAGAIN | ENOSYS => Self::Unknown(reason),
             _ => Self::Fail(reason),
         }
     }
 }
-
-const EAGAIN: i32 = 11;
-const ENOMEM: i32 = 12;
-const ENFILE: i32 = 23;
-const EMFILE: i32 = 24;
-const EADDRNOTAVAIL: i32 = 99;
-/// The kernel lacks a feature that the check needs.
-const ENOSYS: i32 = 38;
-const ENETUNREACH: i32 = 101;
-const ECONNRESET: i32 = 104;
-const ENOBUFS: i32 = 105;
-const ETIMEDOUT: i32 = 110;
-const ECONNREFUSED: i32 = 111;
-const EHOSTUNREACH: i32 = 113;
 
 /// Why an attempt failed.
 #[derive(Clone, Debug, PartialEq, Eq)]

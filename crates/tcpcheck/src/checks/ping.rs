@@ -8,12 +8,11 @@ use lvs_core::addr::Family;
 use lvs_core::sys::poll::{Event, Interest, Poll};
 use lvs_core::sys::socket::echo::{Echo, EchoSocket};
 use lvs_core::sys::socket::tcp::{Dial, Source};
+use nix::libc::EAGAIN;
 
 use crate::checks::outcome::{Outcome, Reason};
 
 const PERMISSION_HINT: &str = "not permitted to send pings: run tcpcheck as root, give its unit CAP_NET_RAW, or set net.ipv4.ping_group_range";
-/// Reported when all sequence numbers are in use.
-const EAGAIN: i32 = 11;
 
 /// All pings in flight.
 #[derive(Default)]
@@ -60,6 +59,7 @@ impl Pings {
             }
         };
         let socket = &mut self.sockets[index];
+        // EAGAIN makes the attempt inconclusive when all sequence numbers are in use.
         let sequence = socket.free_sequence().ok_or_else(|| Outcome::from_errno(EAGAIN))?;
         if let Err(e) = socket.socket.send_request(host, sequence) {
             // A recreated interface has a new index, so a socket bound to the old one must be reopened.
