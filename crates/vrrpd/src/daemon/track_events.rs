@@ -9,6 +9,7 @@ use crate::instance::Instance;
 use crate::keepalived_log;
 use crate::notify::Event;
 use crate::protocol::event::{Input, State};
+use crate::track::TrackState;
 
 impl<S: ConfigSource> Daemon<S> {
     /// Passes the tracked priority and faults to a router, and starts it once all its trackers have a result.
@@ -53,7 +54,11 @@ impl<S: ConfigSource> Daemon<S> {
                 let Instance { spec, tracking, .. } = &mut self.instances[at];
                 if tracking.set(change.kind, &change.name, change.state) {
                     let kind = change.kind.name();
-                    log::info!("{}: {kind} {} is {:?}: {tracking}", spec.name, change.name, change.state);
+                    let state = match change.state {
+                        TrackState::Value(number) => number.to_string(),
+                        other => format!("{other:?}"),
+                    };
+                    log::info!("{}: {kind} {} is {state}: {tracking}", spec.name, change.name);
                 }
             }
         }

@@ -34,7 +34,7 @@ impl Page {
             }
         }
         match self.pattern.as_ref().map(|pattern| pattern.accepts(&response.body)) {
-            Some(Ok(false)) => Err(self.body_error(response, "the page does not say what it must")),
+            Some(Ok(false)) => Err(self.body_error(response, "the response body fails the regex check")),
             Some(Err(why)) => Err(self.body_error(response, &why.to_string())),
             _ => Ok(()),
         }
