@@ -1,12 +1,12 @@
-//! Each command recovers after SIGKILL.
+//! Both daemons recover after SIGKILL.
 
 use std::time::Duration;
 
-use lab::fixtures::example_cluster::{Director, ExampleCluster, Side, VIP};
-use lab::{Lab, SECONDS, pause, wait};
+use lab::fixtures::example_cluster::{Director, ExampleCluster, Side};
+use lab::{SECONDS, pause, wait};
 use lvs_core::sys::clock;
 
-use crate::{director, state};
+use crate::director;
 
 #[test]
 fn vrrpd_restart_after_kill_removes_stale_vip() {
@@ -57,24 +57,5 @@ fn tcpcheck_restart_after_kill_keeps_healthy_servers() {
     while clock::now() < end {
         assert_eq!(director.host.ok("ipvsctl -Sn"), table);
         pause(Duration::from_millis(50));
-    }
-}
-
-#[test]
-fn rs_prep_recovers_after_kill() {
-    let lab = Lab::new();
-    let host = lab.host("r102", &["192.168.15.102/21"]);
-    let clean = state(&host);
-    host.ok(&format!("rs-prep up {VIP}"));
-    let prepared = state(&host);
-    host.ok(&format!("rs-prep down {VIP}"));
-    assert_eq!(state(&host), clean);
-    // Wherever the kill lands, the next `up` and `down` must reach the usual states.
-    for delay in [1, 3, 5, 8, 12, 20] {
-        host.sh(&format!("rs-prep up {VIP} & sleep 0.0{delay:02}; kill -9 $!"));
-        host.ok(&format!("rs-prep up {VIP}"));
-        assert_eq!(state(&host), prepared, "killed after {delay} ms");
-        host.ok(&format!("rs-prep down {VIP}"));
-        assert_eq!(state(&host), clean, "killed after {delay} ms");
     }
 }

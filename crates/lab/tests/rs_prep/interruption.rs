@@ -1,12 +1,11 @@
 //! Signals, failed steps and concurrent runs never leave a partial setup.
 
-use std::time::Duration;
-
 use lab::{Host, Lab, SECONDS, Signal, pause};
+use lvs_core::sys::clock;
 
 use crate::{arp, has_vip, real_server, state};
 
-/// Signals `up` and `down` after various delays. The host must never have the VIP without the ARP settings, and the
+/// Signals `up` and `down` at various points of their run time. The host must never have the VIP without the ARP settings, and the
 /// next run must complete the work or restore the original state.
 fn interrupt_at_various_times(signal: Signal) {
     let lab = Lab::new();
@@ -14,7 +13,9 @@ fn interrupt_at_various_times(signal: Signal) {
     let before = state(&host);
     host.ok("rs-prep up 192.168.15.111");
     let prepared = state(&host);
+    let start = clock::now();
     host.ok("rs-prep down 192.168.15.111");
+    let run_time = clock::now() - start;
     let assert_no_leak = |host: &Host, when: &str| {
         assert!(
             !has_vip(host) || arp(host) == "1\n2\n",
@@ -22,7 +23,7 @@ fn interrupt_at_various_times(signal: Signal) {
             state(host)
         );
     };
-    for delay in (0..12).map(|n| Duration::from_micros(n * 1500)) {
+    for delay in (0..12).map(|n| run_time * n / 12) {
         for subcommand in ["up", "down"] {
             let run = host.spawn(&format!("rs-prep {subcommand} 192.168.15.111"));
             pause(delay);
