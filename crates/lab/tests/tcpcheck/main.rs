@@ -16,7 +16,7 @@ struct Sampler(Daemon);
 
 impl Sampler {
     fn start(director: &Host) -> Self {
-        Self(director.spawn(&["sh", "-c", "while :; do ipvsadm -Sn | tr '\\n' ' '; echo; done"]))
+        Self(director.spawn(&["sh", "-c", "while sleep 0.02; do echo $(ipvsadm -Sn); done"]))
     }
 
     /// Returns all listings so far.
