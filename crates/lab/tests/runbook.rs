@@ -1,17 +1,18 @@
-//! The commands in doc/runbook.md, vip.md, from-ipvsadm.md and migration.md have the documented results.
+//! The commands in doc/runbook.md, operating.md, vip.md and migration.md have the documented results.
 
 use std::io::{Read, Write};
 
 use lab::fixtures::example_cluster::{Director, ExampleCluster, FILE, Side, VIP};
 use lab::tools::failover_clients::ClientLoad;
 use lab::tools::traffic::connect;
-use lab::{Host, Lab, SECONDS, bin, wait};
+use lab::{Daemon, Host, Lab, SECONDS, bin, wait};
 
 const RUNBOOK: &str = include_str!("../../../doc/runbook.md");
+const OPERATING: &str = include_str!("../../../doc/operating.md");
 
-/// Returns the commands in a section of the runbook.
-fn commands(section: &str) -> Vec<&'static str> {
-    let text = RUNBOOK.split(&format!("\n## {section}\n")).nth(1).expect("the section exists");
+/// Returns the commands in a section of a page.
+fn commands(page: &'static str, section: &str) -> Vec<&'static str> {
+    let text = page.split(&format!("\n## {section}\n")).nth(1).expect("the section exists");
     commands_of(text.split("\n## ").next().unwrap_or_default())
 }
 
@@ -28,49 +29,51 @@ fn run_line(host: &Host, line: &str) {
     assert_eq!(output.status, 0, "{line}\n{output}");
 }
 
-/// Runs a command on a director, emulating systemctl because these hosts run no systemd.
-fn run_on_director(director: &mut Director, line: &str) {
-    if line.starts_with("systemctl enable --now lvs-director.target") {
-        director.start();
-    } else if line.starts_with("systemctl reload tcpcheck vrrpd") {
-        run_line(&director.host, "vrrpd reload && kill -HUP $(pidof tcpcheck)");
-    } else {
-        run_line(&director.host, &line.replace("ipvsctl top", "ipvsctl top --once"));
-    }
+/// Runs what keepalived.service of the drop-in package runs, because these hosts have no systemd.
+fn start_drop_in(host: &Host) -> Daemon {
+    host.ok("mkdir -p /run/bin");
+    host.ok(&["ln", "-s", &bin("vrrpd").display().to_string(), "/run/bin/keepalived"]);
+    host.spawn("/run/bin/keepalived --dont-fork --log-console")
 }
 
 #[test]
 fn runbook_sets_up_and_operates_cluster() {
     let cluster = ExampleCluster::new(Side::Ours);
     let servers = [102, 103, 109, 110].map(|last| cluster.real_server(last));
-    for line in commands("Set up each real server") {
+    for line in commands(RUNBOOK, "Set up each real server") {
         servers.iter().for_each(|server| run_line(&server.host, line));
     }
     // Start the lower-priority director first, as the runbook says.
-    let mut directors = [101, 100].map(|last| cluster.director(last));
-    for director in &mut directors {
-        for line in commands("Set up each director") {
-            run_on_director(director, line);
+    let directors = [101, 100].map(|last| cluster.director(last));
+    let mut services = Vec::new();
+    for director in &directors {
+        for line in commands(RUNBOOK, "Set up each director") {
+            if line.starts_with("systemctl enable --now keepalived") {
+                services.push(start_drop_in(&director.host));
+            } else {
+                run_line(&director.host, line);
+            }
         }
     }
-    let [backup, master] = &mut directors;
+    let [backup, master] = &directors;
     master.wait_for_vip(20 * SECONDS);
     wait(20 * SECONDS, "only the master holds the VIP", || !backup.holds_vip());
 
-    for line in commands("Verify the cluster") {
+    for line in commands(RUNBOOK, "Verify the cluster") {
         if line.starts_with("curl") {
             run_line(&cluster.client, &format!("bash -c 'exec 3<>/dev/tcp/{VIP}/7885'"));
         } else {
-            run_on_director(master, line);
+            run_line(&master.host, line);
         }
     }
-    for line in commands("Run routine tasks") {
-        run_on_director(master, line);
+    for section in ["Fail over manually", "Drain a real server"] {
+        commands(OPERATING, section).into_iter().for_each(|line| run_line(&master.host, line));
     }
     assert!(
         master.host.ok(&format!("ipvsctl diff {FILE}")).is_empty(),
         "the table matches the configuration again"
     );
+    drop(services);
 }
 
 #[test]
@@ -85,8 +88,8 @@ fn vip_guide_fails_over_when_service_dies() {
         host.write(FILE, &file.replace("priority 100", priority));
         let mut programs = vec![host.serve("lab server web 443")];
         for line in commands_of(page) {
-            if line.starts_with("systemctl enable --now vrrpd") {
-                programs.push(host.spawn(&format!("vrrpd --config {FILE}")));
+            if line.starts_with("systemctl enable --now keepalived") {
+                programs.push(start_drop_in(&host));
             } else {
                 wait(10 * SECONDS, line, || host.sh(line).status == 0);
             }
@@ -111,7 +114,7 @@ fn ipvsadm_guide_adds_health_checks() {
     assert_eq!(host.input("ipvsctl -R", &services.concat()).status, 0);
     host.ok("mkdir -p /etc/keepalived");
     let mut watch = None;
-    for line in commands_of(include_str!("../../../doc/from-ipvsadm.md")) {
+    for line in commands(RUNBOOK, "Add health checks to an ipvsadm table") {
         if line.starts_with("systemctl enable --now tcpcheck") {
             watch = Some(host.spawn(&format!("tcpcheck watch --ipvs --config {FILE}")));
         } else {
