@@ -16,7 +16,10 @@ fn assert_first_seeds_pass(mode: Mode, conditions: &[fn(&Schedule) -> bool]) {
         for condition in conditions {
             scope.spawn(move || {
                 let mut schedules = (1..).map(|seed| generate(mode, seed, INCIDENTS));
-                let schedule = schedules.find(condition).expect("some seed meets the condition");
+                // A large connection table takes too long for the default suite.
+                let schedule = schedules
+                    .find(|s| condition(s) && !has(s, "closed="))
+                    .expect("some seed meets the condition");
                 let report = run(&schedule, CONVERGENCE_TIMEOUT);
                 assert_eq!(report.violations, [], "scripts/soak replay '{schedule}'\n{}", report.log);
             });
@@ -53,6 +56,13 @@ fn takeover_that_waits_for_its_sync_group_keeps_connections() {
 fn removing_connection_sync_during_a_takeover_keeps_connections() {
     assert_passes(
         "layout=dr planned=1 priority.d1=140 sync=1; 2 release d1 A; 0.1 set sync=0; 0 reload d2 vrrpd",
+    );
+}
+
+#[test]
+fn restart_of_the_drop_in_keeps_connections() {
+    assert_passes(
+        "closed=2000 drop-in.d1=1 drop-in.d2=1 layout=dr planned=1 priority.d1=140; 2 stop d1 vrrpd; 0 start d1 vrrpd",
     );
 }
 

@@ -32,10 +32,15 @@ enum Command {
     Vrrp(Seeds),
     /// Play schedules with the full cluster
     Cluster(Seeds),
-    /// Play a schedule as printed for a failed seed
+    /// Compare floating IPs with keepalived
+    Diff(Seeds),
+    /// Compare load balancers with keepalived
+    DiffCluster(Seeds),
+    /// Play schedules as printed for failed seeds
     Replay {
-        /// Settings and steps, separated by semicolons
-        schedule: Schedule,
+        /// Each has settings and steps, separated by semicolons
+        #[arg(required = true)]
+        schedules: Vec<Schedule>,
     },
     /// Keep both daemons busy and report whether memory and file descriptors level off
     Memory {
@@ -50,9 +55,9 @@ struct Seeds {
     /// Seeds, each a number or FIRST-LAST
     #[arg(required = true, value_parser = parse_range)]
     seeds: Vec<RangeInclusive<u64>>,
-    /// Incidents per schedule
-    #[arg(long, default_value_t = 14)]
-    length: usize,
+    /// Incidents per schedule [default: 3 in a comparison, otherwise 14]
+    #[arg(long)]
+    length: Option<usize>,
 }
 
 #[derive(Args)]
@@ -101,7 +106,12 @@ fn main() -> Result<ExitCode> {
     let passed = match command {
         Command::Vrrp(seeds) => seeds::play(&seeds::schedules(Mode::Vrrp, &seeds), &options),
         Command::Cluster(seeds) => seeds::play(&seeds::schedules(Mode::Cluster, &seeds), &options),
-        Command::Replay { schedule } => seeds::play(&[("replay".to_owned(), schedule)], &options),
+        Command::Diff(seeds) => seeds::play(&seeds::schedules(Mode::Diff, &seeds), &options),
+        Command::DiffCluster(seeds) => seeds::play(&seeds::schedules(Mode::DiffCluster, &seeds), &options),
+        Command::Replay { schedules } => {
+            let names = (1..).map(|number| format!("replay {number}"));
+            seeds::play(&names.zip(schedules).collect::<Vec<_>>(), &options)
+        }
         Command::Memory { minutes } => memory::run(Duration::from_secs(60) * minutes, &options)?,
     };
     Ok(if passed { ExitCode::SUCCESS } else { ExitCode::FAILURE })

@@ -17,11 +17,12 @@ const STAGGER: Duration = Duration::from_millis(300);
 
 /// Returns the name and schedule of each seed.
 pub(crate) fn schedules(mode: Mode, Seeds { seeds, length }: &Seeds) -> Vec<(String, Schedule)> {
+    let length = length.unwrap_or(if matches!(mode, Mode::Diff | Mode::DiffCluster) { 3 } else { 14 });
     seeds
         .iter()
         .cloned()
         .flatten()
-        .map(|seed| (format!("{mode} {seed}"), generate(mode, seed, *length)))
+        .map(|seed| (format!("{mode} {seed}"), generate(mode, seed, length)))
         .collect()
 }
 
@@ -32,23 +33,20 @@ pub(crate) fn play(schedules: &[(String, Schedule)], options: &Options) -> bool 
     let results = parallel_map(schedules, jobs, |(name, schedule)| {
         let report = run(schedule, options.timeout());
         println!("{}", describe(name, schedule, &report, options));
-        report.violations.first().map(|violation| violation.invariant)
+        report.violations.into_iter().next()
     });
     let failures: Vec<_> =
         schedules.iter().zip(results).filter_map(|(run, result)| Some((run, result?))).collect();
-    for ((name, schedule), invariant) in failures.iter().filter(|_| !options.no_shrink) {
-        if *invariant == Invariant::Lab {
+    for ((name, schedule), violation) in failures.iter().filter(|_| !options.no_shrink) {
+        if violation.invariant == Invariant::Lab {
             continue;
         }
         println!("shrinking {name}");
         let fails = |candidate: &Schedule| {
-            run(candidate, options.timeout())
-                .violations
-                .iter()
-                .any(|violation| violation.invariant == *invariant)
+            run(candidate, options.timeout()).violations.iter().any(|other| other.is_like(violation))
         };
         let minimal = shrink(schedule.clone(), |candidates| parallel_map(candidates, jobs, fails));
-        println!("{name} violates '{invariant}' with: {}", replay_command(&minimal));
+        println!("{name} violates '{}' with: {}", violation.invariant, replay_command(&minimal));
     }
     println!("{} passed, {} failed", schedules.len() - failures.len(), failures.len());
     failures.is_empty()

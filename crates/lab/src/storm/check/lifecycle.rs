@@ -4,8 +4,8 @@ use lvs_core::ipvs::plan::DaemonRole;
 use lvs_core::ipvs::table::Table;
 
 use super::{Expected, Invariant, Snapshot, Violation};
-use crate::storm::plan::Layout;
 use crate::storm::plan::topology::ALL_VIPS;
+use crate::storm::plan::{Layout, Software};
 
 const DEFAULT_CONN_REUSE_MODE: i32 = 1;
 
@@ -60,6 +60,9 @@ pub(crate) fn check_stopped(
     );
     let changed_mode = snapshot.conn_reuse_mode.filter(|mode| *mode != DEFAULT_CONN_REUSE_MODE);
     left.extend(changed_mode.map(|mode| format!("conn_reuse_mode {mode}")));
-    left.extend((table != table_before).then(|| format!("the table {table:?} instead of {table_before:?}")));
+    // Like keepalived, the drop-in removes its services.
+    let is_drop_in = expected.settings.software(*director) == Software::DropIn;
+    let wanted = if is_drop_in { &Table::default() } else { table_before };
+    left.extend((table != wanted).then(|| format!("the table {table:?} instead of {wanted:?}")));
     Invariant::Stopped.require(left.is_empty(), || format!("{director} has {}", left.join(", ")))
 }

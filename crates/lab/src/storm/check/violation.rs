@@ -43,6 +43,8 @@ keywords! {
         Stopped = "stopped",
         /// Memory and file descriptors stay bounded.
         Growth = "growth",
+        /// A site observes the same as under keepalived, except for the intended differences.
+        Parity = "parity",
         /// The test environment itself worked. A violation of this invariant does not indicate a bug in the daemons.
         Lab = "lab",
     }
@@ -55,6 +57,14 @@ pub struct Violation {
     pub invariant: Invariant,
     /// What was observed and what was expected.
     pub detail: String,
+}
+
+impl Violation {
+    /// Returns true if both have the same invariant and, for differences from keepalived, the same subject.
+    pub fn is_like(&self, other: &Self) -> bool {
+        let [subject, other_subject] = [self, other].map(|violation| violation.detail.split(": ").next());
+        self.invariant == other.invariant && (self.invariant != Invariant::Parity || subject == other_subject)
+    }
 }
 
 impl Invariant {

@@ -5,7 +5,7 @@
 use std::fmt;
 use std::str::FromStr;
 
-use super::{Director, Instance, Node, ParseError, Program, Server, Setting, keywords};
+use super::{Director, Instance, Node, ParseError, Program, Server, Setting, SiteOp, keywords};
 
 keywords! {
     /// An operation on a daemon.
@@ -72,6 +72,8 @@ pub enum Action {
     Daemon(DaemonOp, Director, Program),
     /// Changes something on a director's host.
     Host(HostOp, Director),
+    /// Changes something around the `keepalived` command. It applies only to compared sites.
+    Site(SiteOp, Director),
     /// Writes a configuration file with an error.
     Corrupt(Director, Corruption),
     /// `vrrpd release`.
@@ -106,6 +108,7 @@ impl fmt::Display for Action {
             Self::Set(setting) => write!(f, "set {setting}"),
             Self::Daemon(op, director, program) => write!(f, "{op} {director} {program}"),
             Self::Host(op, director) => write!(f, "{op} {director}"),
+            Self::Site(op, director) => write!(f, "{op} {director}"),
             Self::Corrupt(director, corruption) => write!(f, "corrupt {director} {corruption}"),
             Self::Release(director, instance) => write!(f, "release {director} {}", show(*instance, "all")),
             Self::Resume(director, instance) => write!(f, "resume {director} {}", show(*instance, "all")),
@@ -153,7 +156,10 @@ impl FromStr for Action {
             ["join", from, to] => Self::Join(optional(from, "all")?, optional(to, "all")?),
             ["shell", node, ref command @ ..] => Self::Shell(node.parse()?, command.join(" ")),
             [op, director, program] => Self::Daemon(op.parse()?, director.parse()?, program.parse()?),
-            [op, director] => Self::Host(op.parse()?, director.parse()?),
+            [op, director] => match op.parse() {
+                Ok(op) => Self::Site(op, director.parse()?),
+                Err(_) => Self::Host(op.parse()?, director.parse()?),
+            },
             _ => return Err(invalid()),
         })
     }

@@ -1,5 +1,7 @@
 //! Renders the keepalived.conf of a director.
 
+pub(crate) mod site;
+
 use lvs_core::addr::Family;
 use lvs_core::ipvs::table::Forward;
 
@@ -16,10 +18,15 @@ pub(crate) const PERSISTENCE_TIMEOUT: u32 = 600;
 pub(crate) const RULE_PRIORITY: u32 = 900;
 
 pub(crate) fn render(settings: &Settings, director: Director) -> String {
-    let mut blocks = vec![global_defs(settings), script(settings), sync_group(settings)];
+    let mut blocks = vec![
+        global_defs(settings),
+        site::top_level(settings, director),
+        script(settings),
+        sync_group(settings),
+    ];
     blocks.extend(settings.instances().into_iter().map(|i| instance(settings, director, i)));
-    blocks.extend(settings.services().into_iter().map(|service| virtual_server(settings, service)));
-    lines(blocks)
+    blocks.extend(settings.services().into_iter().map(|service| virtual_server(settings, director, service)));
+    site::with_typo(settings, lines(blocks))
 }
 
 /// Returns a version of a rendered configuration that contains an error.
@@ -40,25 +47,38 @@ fn global_defs(settings: &Settings) -> String {
         _ => settings.instance_name(Instance::A),
     };
     let sync = only_if(settings.has_sync(), format!("lvs_sync_daemon {NIC} {sync_follows}"));
-    block("global_defs", ["script_user root".to_owned(), "enable_script_security".to_owned(), sync])
+    let scripts = if settings.is_compared() {
+        site::global_defs(settings)
+    } else {
+        "script_user root\nenable_script_security".to_owned()
+    };
+    block("global_defs", [scripts, sync])
 }
 
 fn script(settings: &Settings) -> String {
+    let (command, timeout) = if settings.is_compared() {
+        (site::command(settings, "check", "probe"), 2)
+    } else {
+        (format!("\"/usr/bin/test ! -e {SCRIPT_FAILS_FILE}\""), 10)
+    };
     let body = [
-        format!("script \"/usr/bin/test ! -e {SCRIPT_FAILS_FILE}\""),
+        format!("script {command}"),
         "interval 2".to_owned(),
-        "timeout 10".to_owned(),
+        format!("timeout {timeout}"),
+        only_if(settings.is_on("init-fail"), "init_fail"),
         only_if(settings.tracking() == Tracking::Weight, format!("weight -{SCRIPT_WEIGHT}")),
     ];
-    let is_used = settings.tracking() != Tracking::Off && !settings.instances().is_empty();
-    only_if(is_used, block("vrrp_script probe", body))
+    only_if(settings.tracks("script"), block("vrrp_script probe", body))
 }
 
 fn sync_group(settings: &Settings) -> String {
     let members: Vec<_> = settings.instances().into_iter().map(|i| settings.instance_name(i)).collect();
     let is_used = settings.is_on("group") && !members.is_empty();
     let weights = only_if(settings.tracking() == Tracking::Weight, "sync_group_tracking_weight");
-    only_if(is_used, block("vrrp_sync_group G", [block("group", members), weights]))
+    only_if(
+        is_used,
+        block("vrrp_sync_group G", [block("group", members), weights, site::vrrp_hooks(settings, "G")]),
+    )
 }
 
 fn instance(settings: &Settings, director: Director, instance: Instance) -> String {
@@ -67,7 +87,7 @@ fn instance(settings: &Settings, director: Director, instance: Instance) -> Stri
     let peers = settings.directors().iter().filter(|peer| **peer != director);
     let peers = peers.map(|peer| Node::Director(*peer).address(Family::Inet).to_string());
     // A preferred IPv6 VIP would become the source address of health checks, and real servers have that address too.
-    let options = if is_ipv4 { "" } else { " preferred_lft 0" };
+    let options = if is_ipv4 { site::vip_options(settings, instance) } else { " preferred_lft 0".to_owned() };
     let vips = settings.vips(instance).into_iter().map(|vip| format!("{vip}{options}"));
     let mut body = vec![
         format!("interface {NIC}"),
@@ -79,8 +99,9 @@ fn instance(settings: &Settings, director: Director, instance: Instance) -> Stri
         only_if(settings.uses_vmac(instance), "use_vmac"),
         only_if(settings.uses_vmac(instance) && is_unicast, "vmac_xmit_base"),
         only_if(is_unicast, block("unicast_peer", peers)),
-        only_if(settings.tracking() != Tracking::Off, block("track_script", ["probe".to_owned()])),
+        only_if(settings.tracks("script"), block("track_script", ["probe".to_owned()])),
         block("virtual_ipaddress", [only_if(!is_ipv4, "fe80::100/64")].into_iter().chain(vips)),
+        site::instance(settings, director, instance),
     ];
     if let Some((route, rule)) = settings.route_and_rule().filter(|_| instance == Instance::A) {
         let gateway = Node::Client.address(Family::Inet);
@@ -90,7 +111,7 @@ fn instance(settings: &Settings, director: Director, instance: Instance) -> Stri
     block(&format!("vrrp_instance {}", settings.instance_name(instance)), body)
 }
 
-fn virtual_server(settings: &Settings, service: VirtualService) -> String {
+fn virtual_server(settings: &Settings, director: Director, service: VirtualService) -> String {
     let port = service.vip.port;
     let address = |host| service.endpoint(host).addr;
     let mut body = vec![
@@ -101,13 +122,18 @@ fn virtual_server(settings: &Settings, service: VirtualService) -> String {
         format!("quorum {}", settings.text("quorum")),
         only_if(settings.is_on("persistence"), format!("persistence_timeout {PERSISTENCE_TIMEOUT}")),
         only_if(settings.has_sorry_server(), format!("sorry_server {} {port}", address(Node::Sorry))),
+        site::hooks(settings, "quorum", &["up", "down"], &format!("VS {port}")),
     ];
     let check = format!("connect_port {MAIN_PORT}\nconnect_timeout 3\nretry 1\ndelay_before_retry 1");
-    body.extend(settings.configured_servers().into_iter().map(|server| {
+    let source = only_if(settings.is_on("bindto"), format!("bindto {}", service.vip.addr));
+    let is_used =
+        |server: &_| !settings.has_own_server() || settings.host_of(*server) == Node::Director(director);
+    body.extend(settings.configured_servers().into_iter().filter(is_used).map(|server| {
         let body = [
             format!("weight {}", settings.weight(server)),
             only_if(settings.is_on("inhibit"), "inhibit_on_failure"),
-            block("TCP_CHECK", [check.clone()]),
+            site::hooks(settings, "notify", &["up", "down"], &format!("RS {server} {port}")),
+            block("TCP_CHECK", [check.clone(), source.clone()]),
         ];
         block(&format!("real_server {} {port}", address(settings.host_of(server))), body)
     }));

@@ -3,6 +3,8 @@
 //! A schedule is a series of incidents. Most incidents have a start and an end, such as a kill and the next start, and
 //! other incidents may begin in between.
 
+mod site;
+
 use std::time::Duration;
 
 use super::UpDown::{Down, Up};
@@ -20,6 +22,10 @@ keywords! {
         Vrrp = "vrrp",
         /// Directors with IPVS, real servers and a client.
         Cluster = "cluster",
+        /// A floating IP with scripts, compared with keepalived.
+        Diff = "diff",
+        /// A load balancer, compared with keepalived.
+        DiffCluster = "diff-cluster",
     }
 }
 
@@ -102,7 +108,13 @@ impl Incident {
 /// Returns the schedule of a seed, with the given number of incidents.
 pub fn generate(mode: Mode, seed: u64, incidents: usize) -> Schedule {
     let mut rng = Rng::new(seed);
-    let settings = initial_settings(mode, &mut rng);
+    let layout = match mode {
+        Mode::Vrrp => "vrrp",
+        Mode::Cluster => rng.pick(&["dr", "dr", "dr", "nat", "nat", "local", "announce"]),
+        Mode::Diff => return site::generate(&["vrrp"], seed, incidents),
+        Mode::DiffCluster => return site::generate(&["dr", "nat", "local"], seed, incidents),
+    };
+    let settings = initial_settings(layout, &mut rng);
     let steps = Timeline::new(rng, &settings).fill(incidents, |_| true);
     Schedule { settings, steps }
 }
@@ -124,16 +136,13 @@ pub fn endurance_round(settings: &Settings, seed: u64, incidents: usize) -> Vec<
     steps
 }
 
-fn initial_settings(mode: Mode, rng: &mut Rng) -> Settings {
-    let layout = match mode {
-        Mode::Vrrp => "vrrp",
-        Mode::Cluster => rng.pick(&["dr", "dr", "dr", "nat", "nat", "local", "announce"]),
-    };
+fn initial_settings(layout: &'static str, rng: &mut Rng) -> Settings {
     let mut settings = Settings::default();
     for knob in KNOBS {
         let value = match knob.name {
             "layout" => layout,
-            "keepalived" if mode == Mode::Cluster => continue,
+            "keepalived" if layout != "vrrp" => continue,
+            "closed" if matches!(layout, "vrrp" | "announce") => continue,
             "planned" if !matches!(layout, "dr" | "nat") => continue,
             _ if !knob.readers.is_empty() && !has_reader(knob, &settings) => continue,
             // With a higher quorum, a planned drain could take the service down.

@@ -8,14 +8,16 @@ mod rng;
 mod schedule;
 mod settings;
 mod shrink;
+mod site;
 pub(crate) mod topology;
 
 pub use action::{Action, Corruption, DaemonOp, DrainMode, HostOp, UpDown};
 pub use generate::{Mode, endurance_round, generate};
 pub use keywords::ParseError;
 pub use schedule::{Schedule, Step};
-pub use settings::{Layout, Setting, Settings, Tracking};
+pub use settings::{Layout, Setting, Settings, Software, Tracking};
 pub use shrink::shrink;
+pub use site::{ScriptFile, SiteOp};
 pub use topology::{Director, Instance, Node, Program, Server};
 
 pub(crate) use keywords::keywords;

@@ -8,6 +8,7 @@ use std::str::FromStr;
 use lvs_core::addr::{Endpoint, Family, Prefix};
 use lvs_core::ipvs::table::{Forward, Protocol, ServiceKey};
 
+use super::site::SITE_KNOBS;
 use super::topology::{MAIN_PORT, MOVING_VIP, SECOND_PORT, UDP_PORT};
 use super::{Director, Instance, Node, ParseError, Program, Server, keywords};
 
@@ -32,6 +33,19 @@ keywords! {
     Tracking { Off = "off", Weight = "weight", Fault = "fault", }
 }
 
+/// The programs that a director runs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Software {
+    /// vrrpd and tcpcheck as separate daemons.
+    Daemons,
+    /// Our `keepalived` command.
+    DropIn,
+    /// keepalived in place of vrrpd, beside directors that run lvs-tools.
+    Peer,
+    /// keepalived on a compared site.
+    Original,
+}
+
 /// The amount by which a failing script lowers the priority with [`Tracking::Weight`].
 pub(crate) const SCRIPT_WEIGHT: u8 = 30;
 
@@ -47,7 +61,11 @@ pub(super) struct Knob {
     pub(super) disruptive: bool,
 }
 
-const fn knob(name: &'static str, values: &'static [&'static str], readers: &'static [Program]) -> Knob {
+pub(super) const fn knob(
+    name: &'static str,
+    values: &'static [&'static str],
+    readers: &'static [Program],
+) -> Knob {
     Knob { name, values, readers, disruptive: false }
 }
 
@@ -55,11 +73,11 @@ const fn disruptive(knob: Knob) -> Knob {
     Knob { disruptive: true, ..knob }
 }
 
-const FIXED: &[Program] = &[];
-const VRRPD: &[Program] = &[Program::Vrrpd];
+pub(super) const FIXED: &[Program] = &[];
+pub(super) const VRRPD: &[Program] = &[Program::Vrrpd];
 const TCPCHECK: &[Program] = &[Program::Tcpcheck];
-const EVEN: &[&str] = &["0", "1"];
-const RARELY: &[&str] = &["0", "0", "0", "1"];
+pub(super) const EVEN: &[&str] = &["0", "1"];
+pub(super) const RARELY: &[&str] = &["0", "0", "0", "1"];
 const PRIORITIES: &[&str] = &["100", "120", "140"];
 const WEIGHTS: &[&str] = &["1", "2", "3"];
 
@@ -105,7 +123,17 @@ pub(super) const KNOBS: &[Knob] = &[
     knob("sorry", EVEN, TCPCHECK),
     disruptive(knob("quorum", &["1", "3", "5"], TCPCHECK)),
     knob("sync", &["0", "0", "1"], Program::ALL),
+    // The director runs our `keepalived` command instead of the separate daemons.
+    knob("drop-in.d1", EVEN, FIXED),
+    knob("drop-in.d2", EVEN, FIXED),
+    knob("drop-in.d3", EVEN, FIXED),
+    // The number of closed connections in the master's table when the steps begin.
+    knob("closed", &["0", "0", "0", "0", "2000", "2000", "20000", "100000"], FIXED),
 ];
+
+pub(super) fn all_knobs() -> impl Iterator<Item = &'static Knob> {
+    KNOBS.iter().chain(SITE_KNOBS)
+}
 
 /// One setting with a valid value, written as `name=value`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -139,7 +167,7 @@ impl FromStr for Setting {
 
     fn from_str(text: &str) -> Result<Self, ParseError> {
         let find = |(name, value)| {
-            let knob = KNOBS.iter().find(|knob| knob.name == name)?;
+            let knob = all_knobs().find(|knob| knob.name == name)?;
             Some(Self { knob, value: knob.values.iter().find(|known| **known == value)? })
         };
         text.split_once('=').and_then(find).ok_or_else(|| ParseError::new(text, "setting"))
@@ -152,7 +180,7 @@ pub struct Settings(BTreeMap<&'static str, Setting>);
 
 impl Default for Settings {
     fn default() -> Self {
-        Self(KNOBS.iter().map(|knob| (knob.name, Setting { knob, value: knob.values[0] })).collect())
+        Self(all_knobs().map(|knob| (knob.name, Setting { knob, value: knob.values[0] })).collect())
     }
 }
 
@@ -188,6 +216,16 @@ impl Settings {
         self.get("track")
     }
 
+    /// Returns true if the instances follow a tracker of this kind.
+    pub(crate) fn tracks(&self, kind: &str) -> bool {
+        self.tracking() != Tracking::Off && self.text("tracker") == kind && !self.instances().is_empty()
+    }
+
+    /// Returns true if the schedule is played on both keepalived and lvs-tools.
+    pub fn is_compared(&self) -> bool {
+        self.is_on("compare")
+    }
+
     pub(crate) fn directors(&self) -> &'static [Director] {
         &Director::ALL[..if self.layout() == Layout::Local { 2 } else { self.get("directors") }]
     }
@@ -200,13 +238,25 @@ impl Settings {
         }
     }
 
+    pub(crate) fn software(&self, director: Director) -> Software {
+        match (self.is_compared(), self.is_on("keepalived")) {
+            (true, true) => Software::Original,
+            (true, false) => Software::DropIn,
+            (false, true) if director == Director::D2 => Software::Peer,
+            _ if self.is_on(&format!("drop-in.{director}")) && self.layout() != Layout::Announce => {
+                Software::DropIn
+            }
+            _ => Software::Daemons,
+        }
+    }
+
     pub(crate) fn runs_keepalived(&self, director: Director) -> bool {
-        self.is_on("keepalived") && director == Director::D2
+        matches!(self.software(director), Software::Peer | Software::Original)
     }
 
     pub(crate) fn instances(&self) -> Vec<Instance> {
         let is_configured = |i: &Instance| *i == Instance::A || self.is_on(&format!("has.{i}"));
-        let has_vrrp = self.layout() != Layout::Announce;
+        let has_vrrp = self.layout() != Layout::Announce && !self.is_on("standalone");
         Instance::ALL.iter().copied().filter(|i| has_vrrp && is_configured(i)).collect()
     }
 
@@ -229,7 +279,9 @@ impl Settings {
 
     /// The configured priority. Members of a sync group have equal priorities, because they would flap otherwise.
     pub(crate) fn priority(&self, director: Director, instance: Instance) -> u8 {
-        let priority: u8 = self.get(&format!("priority.{director}"));
+        // On a compared site, no election may be a race.
+        let is_preferred = self.is_compared() && director == Director::D1;
+        let priority: u8 = if is_preferred { 120 } else { self.get(&format!("priority.{director}")) };
         let is_reversed = instance == Instance::B && self.is_on("crossed") && !self.is_on("group");
         if is_reversed { 240 - priority } else { priority }
     }
@@ -249,7 +301,13 @@ impl Settings {
     }
 
     pub(crate) fn has_sync(&self) -> bool {
-        self.layout() == Layout::Local || (self.layout() != Layout::Vrrp && self.is_on("sync"))
+        let is_needed = self.layout() == Layout::Local && !self.has_own_server();
+        !self.is_on("standalone") && (is_needed || (self.layout() != Layout::Vrrp && self.is_on("sync")))
+    }
+
+    /// Returns true if each director's only real server is itself.
+    pub(crate) fn has_own_server(&self) -> bool {
+        self.layout() == Layout::Local && self.is_on("own-server")
     }
 
     pub(crate) fn has_sorry_server(&self) -> bool {

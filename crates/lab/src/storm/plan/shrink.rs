@@ -45,8 +45,8 @@ fn remove_chunks(
 
 fn parts(schedule: &Schedule) -> Vec<Part> {
     let settings = schedule.settings.changes_from(&Settings::default()).into_iter();
-    // These two decide which invariants apply.
-    let settings = settings.filter(|setting| !matches!(setting.name(), "layout" | "planned"));
+    // These decide which invariants apply.
+    let settings = settings.filter(|setting| !matches!(setting.name(), "layout" | "planned" | "compare"));
     (0..schedule.steps.len()).map(Part::Step).chain(settings.map(Part::Setting)).collect()
 }
 

@@ -7,8 +7,10 @@ use std::sync::mpsc::{self, RecvTimeoutError, Sender};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
-use anyhow::{Result, ensure};
+use anyhow::{Result, bail, ensure};
 use lvs_core::ipvs::table::Protocol;
+use nix::libc::{IPPROTO_RAW, IPPROTO_TCP};
+use socket2::{Domain, Socket, Type};
 
 use super::journal::Journal;
 use crate::Host;
@@ -28,6 +30,9 @@ const LONG_CONNECTIONS: usize = 8;
 /// One in this many short connections stays open and replaces a long one.
 const KEEP_EVERY: u64 = 10;
 const DISCARD_PORT: u16 = 9;
+const PORTS_PER_SOURCE: u32 = 10_000;
+const TCP_FIN: u8 = 1;
+const TCP_SYN: u8 = 2;
 
 /// Sends the probe's requests, and returns a violation if the responses are wrong. The calling thread must be in the
 /// client's network namespace.
@@ -44,7 +49,7 @@ pub(super) fn probe(layout: Layout, probe: &Probe) -> Option<Violation> {
     probe.check(&(0..probe.count).map(request).collect::<Vec<_>>())
 }
 
-fn source(layout: Layout, target: IpAddr) -> IpAddr {
+pub(super) fn source(layout: Layout, target: IpAddr) -> IpAddr {
     match target {
         IpAddr::V4(_) if layout == Layout::Nat => NAT_CLIENT,
         IpAddr::V4(_) => Ipv4Addr::UNSPECIFIED.into(),
@@ -52,7 +57,7 @@ fn source(layout: Layout, target: IpAddr) -> IpAddr {
     }
 }
 
-fn tcp_request(mut stream: &TcpStream) -> Result<String> {
+pub(super) fn tcp_request(mut stream: &TcpStream) -> Result<String> {
     let mut buffer = [0; 64];
     stream.write_all(b"?")?;
     let length = stream.read(&mut buffer)?;
@@ -67,6 +72,27 @@ fn udp_request(source: IpAddr, target: SocketAddr) -> Result<String> {
     socket.send(b"?")?;
     let length = socket.recv(&mut buffer)?;
     Ok(String::from_utf8_lossy(&buffer[..length]).into_owned())
+}
+
+/// Fills the master's connection table with closed connections to the main service. The calling thread must be in the
+/// client's network namespace.
+///
+/// Each connection is a SYN and a FIN from an unused address. IPVS ignores their wrong checksums, and the servers drop them.
+pub(super) fn close_connections(count: u32) -> Result<()> {
+    let socket = Socket::new(Domain::IPV4, Type::RAW, Some(IPPROTO_RAW.into()))?;
+    let target = SocketAddr::new(Instance::A.vip(), MAIN_PORT);
+    let IpAddr::V4(vip) = target.ip() else { bail!("the main service is not IPv4") };
+    for number in 0..count {
+        let host = (number / PORTS_PER_SOURCE) as u8;
+        let ip =
+            [[0x45, 0, 0, 0], [0; 4], [64, IPPROTO_TCP as u8, 0, 0], [10, 0, 0, 200 + host], vip.octets()];
+        let ports = (((1024 + number % PORTS_PER_SOURCE) << 16) | u32::from(MAIN_PORT)).to_be_bytes();
+        for flags in [TCP_SYN, TCP_FIN] {
+            let tcp = [ports, [0; 4], [0; 4], [0x50, flags, 0, 0], [0; 4]];
+            socket.send_to([ip, tcp].as_flattened().as_flattened(), &target.into())?;
+        }
+    }
+    Ok(())
 }
 
 /// Background traffic. It keeps the client's neighbor cache and the directors' connection tables filled.

@@ -87,7 +87,9 @@ impl Cluster {
         {
             self.start_service(node);
         }
-        settings.programs().iter().for_each(|program| director.operate(DaemonOp::Start, *program));
+        if !settings.is_compared() {
+            settings.programs().iter().for_each(|program| director.operate(DaemonOp::Start, *program));
+        }
         self.directors.insert(id, director);
     }
 
@@ -99,8 +101,10 @@ impl Cluster {
         self.services.entry(node).or_insert_with(|| Responder::start(host, &[MAIN_PORT, SECOND_PORT], udp));
     }
 
-    /// Starts the client's background traffic.
+    /// Fills the connection table and starts the client's background traffic.
     pub fn start_traffic(&mut self) {
+        let closed = self.expected.settings.get("closed");
+        self.hosts[&Node::Client].on_net(|| client::close_connections(closed)).expect("a raw socket");
         self.traffic =
             Some(Traffic::start(&self.hosts[&Node::Client], &self.expected.settings, &self.journal));
     }
@@ -169,7 +173,7 @@ impl Cluster {
         }
         for (before, after) in before.iter().zip(self.snapshots()) {
             let director = &self.directors[&after.director];
-            if !director.runs_keepalived {
+            if !self.expected.settings.runs_keepalived(after.director) {
                 let nft_tables = director.host.ok("nft list tables");
                 self.journal.report(check_stopped(&self.expected, &before.table, &after, &nft_tables));
             }
@@ -183,7 +187,7 @@ impl Cluster {
 
     /// Removes and returns the actions and daemon logs that were recorded so far.
     pub fn take_log(&mut self) -> String {
-        self.processes().for_each(Process::flush_log);
+        self.processes().for_each(|process| drop(process.flush_log()));
         self.journal.take_log()
     }
 }

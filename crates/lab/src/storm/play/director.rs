@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fs;
+use std::os::unix::fs::symlink;
 
 use lvs_core::sys::rtnl::Rtnl;
 use nix::mount::{MsFlags, mount};
@@ -9,25 +10,34 @@ use nix::mount::{MsFlags, mount};
 use super::journal::Journal;
 use super::process::{Loaded, Process};
 use super::responder::Responder;
-use crate::Host;
 use crate::storm::check::Outcome;
+use crate::storm::plan::config::site::{SCRIPT_DIRECTORY, TRACKED_FILE};
 use crate::storm::plan::config::{self, SCRIPT_FAILS_FILE};
 use crate::storm::plan::topology::{ANNOUNCE_INTERFACE, IDENTITY_PORT, NIC};
-use crate::storm::plan::{Corruption, DaemonOp, Director, Layout, Program, Settings};
+use crate::storm::plan::{Corruption, DaemonOp, Director, Layout, Program, Settings, Software};
+use crate::{Host, bin};
 
 /// A directory on a separate file system, so that it stays writable while /run is full.
 const WORK_DIRECTORY: &str = "/run/storm";
 const CONFIG_FILE: &str = "/run/storm/keepalived.conf";
+/// The link through which vrrpd is the `keepalived` command.
+const DROP_IN: &str = "/run/storm/keepalived";
+/// The pid files of the `keepalived` command: that of the parent, then those of the children in the order of [`Program`].
+pub(super) const PID_FILES: &[&str] =
+    &["/run/storm/keepalived.pid", "/run/storm/checkers.pid", "/run/storm/vrrp.pid"];
 const FILLER_FILE: &str = "/run/filler";
 const RUN_BYTES: usize = 256 * 1024;
 
 pub(super) struct DirectorHost {
+    /// The `keepalived` command is listed as vrrpd.
     pub(super) processes: BTreeMap<Program, Process>,
     _identity: Responder,
     pub(super) host: Host,
     id: Director,
     layout: Layout,
-    pub(super) runs_keepalived: bool,
+    pub(super) software: Software,
+    /// The daemons that the player talks to. A compared site sees none of them.
+    programs: &'static [Program],
     pub(super) is_corrupt: bool,
     journal: Journal,
 }
@@ -35,9 +45,11 @@ pub(super) struct DirectorHost {
 impl DirectorHost {
     /// Prepares a booted host and writes its configuration. The daemons are not started.
     pub(super) fn new(id: Director, host: Host, settings: &Settings, journal: &Journal) -> Self {
+        let vrrpd = bin("vrrpd");
         host.in_mounts(|| {
             fs::create_dir(WORK_DIRECTORY)?;
             mount(Some("storm"), WORK_DIRECTORY, Some("tmpfs"), MsFlags::empty(), Some("mode=755"))?;
+            symlink(&vrrpd, DROP_IN)?;
             let size = format!("size={RUN_BYTES}");
             Ok(mount(None::<&str>, "/run", None::<&str>, MsFlags::MS_REMOUNT, Some(size.as_str()))?)
         });
@@ -47,12 +59,13 @@ impl DirectorHost {
             host,
             id,
             layout: settings.layout(),
-            runs_keepalived: settings.runs_keepalived(id),
+            software: settings.software(id),
+            programs: if settings.is_compared() { &[] } else { settings.programs() },
             is_corrupt: false,
             journal: journal.clone(),
         };
         director.write_config(settings, None, &[]);
-        if director.layout == Layout::Local {
+        if director.layout == Layout::Local && !settings.has_own_server() {
             director.host.ok(&format!("rs-prep up --config {CONFIG_FILE}"));
         }
         director
@@ -75,29 +88,49 @@ impl DirectorHost {
             .and_then(|()| fs::rename(&temporary, &path))
             .expect("a writable configuration");
         self.is_corrupt = corruption.is_some();
+        let readers: Vec<_> = readers.iter().map(|reader| self.owner(*reader)).collect();
         for (_, process) in self.processes.iter_mut().filter(|(program, _)| readers.contains(program)) {
             process.loaded = Loaded::Outdated;
             process.exit.started_with_corrupt_file |= self.is_corrupt && !process.is_ready;
         }
     }
 
+    /// Returns the key of the process that runs a daemon.
+    fn owner(&self, program: Program) -> Program {
+        if self.is_supervised() { Program::Vrrpd } else { program }
+    }
+
+    /// Returns true if the `keepalived` command runs both daemons.
+    pub(super) fn is_supervised(&self) -> bool {
+        matches!(self.software, Software::DropIn | Software::Original)
+    }
+
+    fn is_peer(&self, program: Program) -> bool {
+        self.software == Software::Peer && program == Program::Vrrpd
+    }
+
+    pub(super) fn process(&mut self, program: Program) -> Option<&mut Process> {
+        self.processes.get_mut(&self.owner(program))
+    }
+
+    /// Under the `keepalived` command, only a kill affects one daemon alone.
     pub(super) fn operate(&mut self, op: DaemonOp, program: Program) {
-        if self.runs_keepalived && program == Program::Vrrpd {
+        if self.is_peer(program) {
             return self.operate_keepalived(op);
         }
         if op == DaemonOp::Start {
             return self.start(program);
         }
-        let Some(process) = self.processes.get_mut(&program) else { return };
+        let is_supervised = self.is_supervised();
+        let Some(process) = self.process(program) else { return };
         match op {
             DaemonOp::Stop => process.terminate(),
+            DaemonOp::Kill if is_supervised => process.kill_child(PID_FILES[1 + program as usize]),
             DaemonOp::Kill => process.kill(),
             DaemonOp::Freeze | DaemonOp::Thaw => process.set_frozen(op == DaemonOp::Freeze),
             DaemonOp::Hup => process.hang_up(),
-            DaemonOp::Reload if process.request("reload", None) == Outcome::Accepted => {
-                process.loaded = Loaded::Current;
-            }
-            DaemonOp::Reload | DaemonOp::Start => {}
+            DaemonOp::Reload => process.reload(),
+            DaemonOp::Start => {}
         }
     }
 
@@ -119,16 +152,22 @@ impl DirectorHost {
         if self.is_running_after_reaping(program) {
             return;
         }
-        let is_keepalived = self.runs_keepalived && program == Program::Vrrpd;
+        let is_keepalived = self.is_peer(program);
         let command = match program {
             _ if is_keepalived => format!("keepalived -G -n -l -P -f {CONFIG_FILE}"),
+            _ if self.is_supervised() => self.keepalived_command(),
             Program::Vrrpd => format!("vrrpd --config {CONFIG_FILE}"),
             Program::Tcpcheck if self.layout == Layout::Announce => {
                 format!("tcpcheck watch --ipvs --config {CONFIG_FILE} --announce {ANNOUNCE_INTERFACE}")
             }
             Program::Tcpcheck => format!("tcpcheck watch --ipvs --config {CONFIG_FILE}"),
         };
-        let mut process = Process::start(&self.host, program, &command, &self.journal);
+        let (name, programs, children) = if self.is_supervised() {
+            ("keepalived", self.programs, &PID_FILES[1..])
+        } else {
+            (command.split(' ').next().unwrap_or_default(), &Program::ALL[program as usize..][..1], &[][..])
+        };
+        let mut process = Process::start(name, &self.host, programs, children, &command, &self.journal);
         process.exit.started_with_corrupt_file = self.is_corrupt;
         if is_keepalived {
             process.wait_until_logged("Startup complete");
@@ -137,7 +176,15 @@ impl DirectorHost {
                 process.loaded = Loaded::Outdated;
             }
         }
-        self.processes.insert(program, process);
+        self.processes.insert(self.owner(program), process);
+    }
+
+    /// Returns the command line of the original or the drop-in, with an environment as small as that of a service.
+    pub(super) fn keepalived_command(&self) -> String {
+        let program = if self.software == Software::Original { "keepalived" } else { DROP_IN };
+        let path = format!("{SCRIPT_DIRECTORY}:/usr/local/sbin:/usr/sbin:/usr/bin:/sbin:/bin");
+        let pid_files = format!("-p {} -c {} -r {}", PID_FILES[0], PID_FILES[1], PID_FILES[2]);
+        format!("env -i PATH={path} SITE=storm {program} -G -n -l -f {CONFIG_FILE} {pid_files}")
     }
 
     fn has_link(&self) -> bool {
@@ -146,6 +193,7 @@ impl DirectorHost {
 
     /// Reaps a daemon that has exited or was asked to exit, and returns whether it still runs.
     pub(super) fn is_running_after_reaping(&mut self, program: Program) -> bool {
+        let program = self.owner(program);
         match self.processes.remove(&program) {
             Some(process) if process.exit.terminated || process.exit.killed || !process.is_running() => {
                 process.reap();
@@ -158,20 +206,18 @@ impl DirectorHost {
 
     /// Returns true if the daemon runs and handles requests now.
     pub(super) fn is_responsive(&mut self, program: Program) -> bool {
-        let process = self.processes.get_mut(&program);
+        let process = self.process(program);
         process.is_some_and(|p| !p.is_frozen && !p.exit.terminated && !p.exit.killed && p.wait_until_ready())
     }
 
     pub(super) fn request(&mut self, program: Program, command: &str, argument: Option<&str>) -> Outcome {
-        match self.processes.get_mut(&program) {
-            Some(_) if self.runs_keepalived && program == Program::Vrrpd => Outcome::Refused,
-            Some(process) => process.request(command, argument),
-            None => Outcome::Refused,
-        }
+        let is_peer = self.is_peer(program);
+        let process = self.process(program).filter(|_| !is_peer);
+        process.map_or(Outcome::Refused, |process| process.request(program, command, argument))
     }
 
     pub(super) fn loaded(&self, program: Program) -> Option<Loaded> {
-        self.processes.get(&program).map(|process| process.loaded)
+        self.processes.get(&self.owner(program)).map(|process| process.loaded)
     }
 
     pub(super) fn flush(&mut self) {
@@ -203,6 +249,8 @@ impl DirectorHost {
     }
 
     pub(super) fn set_script_fails(&self, fails: bool) {
+        fs::write(self.host.path(TRACKED_FILE), format!("{}\n", u8::from(fails)))
+            .expect("a writable work directory");
         let path = self.host.path(SCRIPT_FAILS_FILE);
         if fails != path.exists() {
             if fails { fs::write(path, "") } else { fs::remove_file(path) }

@@ -11,7 +11,7 @@ use crate::storm::check::Outcome;
 use crate::storm::plan::topology::NIC;
 use crate::storm::plan::{
     Action, Corruption, DaemonOp, Director, DrainMode, HostOp, Instance, Node, Program, Server, Setting,
-    UpDown,
+    Software, UpDown,
 };
 
 impl Cluster {
@@ -23,7 +23,15 @@ impl Cluster {
         self.journal.note(format!("> {action}"));
         match *action {
             Action::Set(setting) => self.set(setting),
-            Action::Daemon(op, director, program) => self.director(director).operate(op, program),
+            Action::Daemon(op, director, program) => {
+                if op == DaemonOp::Stop && self.director(director).is_supervised() {
+                    // The stop clears the IPVS table.
+                    self.expected.disturb_director(director);
+                }
+                self.director(director).operate(op, program);
+            }
+            // The player of compared sites does these itself.
+            Action::Site(..) => {}
             Action::Host(op, director) => self.operate_host(op, director),
             Action::Corrupt(director, corruption) => self.rewrite_config(director, Some(corruption)),
             Action::Release(director, target) => self.set_released(director, target, true),
@@ -81,6 +89,7 @@ impl Cluster {
             Action::Host(HostOp::Flush, director)
             | Action::Release(director, _)
             | Action::Resume(director, _) => runs(director, Program::Vrrpd),
+            Action::Site(_, d) => exists(d) && settings.is_compared(),
             Action::Host(_, d) | Action::Corrupt(d, _) | Action::Link(d, _) | Action::Script(d, _) => {
                 exists(d)
             }
@@ -97,8 +106,15 @@ impl Cluster {
     /// last director out of service in a schedule without faults.
     fn spares(&mut self, action: &Action) -> bool {
         match *action {
-            Action::Corrupt(director, _)
-            | Action::Host(HostOp::Replug | HostOp::Fill | HostOp::Flush, director) => {
+            _ if self.expected.settings.is_compared() => false,
+            // The drop-in serves a corrupt file as far as keepalived does, which compared sites cover.
+            Action::Corrupt(director, _) => self.director(director).software != Software::Daemons,
+            Action::Daemon(DaemonOp::Stop, director, Program::Tcpcheck)
+                if self.director(director).is_supervised() =>
+            {
+                self.spares(&Action::Daemon(DaemonOp::Stop, director, Program::Vrrpd))
+            }
+            Action::Host(HostOp::Replug | HostOp::Fill | HostOp::Flush, director) => {
                 self.expected.settings.runs_keepalived(director)
             }
             Action::Daemon(DaemonOp::Stop, director, Program::Vrrpd) | Action::Release(director, _) => {

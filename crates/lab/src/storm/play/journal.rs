@@ -9,7 +9,11 @@ use crate::storm::check::Violation;
 
 /// A handle to the log lines and violations of a run. Clones share them.
 #[derive(Clone, Default)]
-pub(super) struct Journal(Arc<Mutex<Entries>>);
+pub(super) struct Journal {
+    entries: Arc<Mutex<Entries>>,
+    /// The prefix of the lines that are added through this handle.
+    label: String,
+}
 
 #[derive(Default)]
 struct Entries {
@@ -18,12 +22,16 @@ struct Entries {
 }
 
 impl Journal {
+    pub(super) fn labeled(&self, label: &str) -> Self {
+        Self { entries: Arc::clone(&self.entries), label: format!("{label} ") }
+    }
+
     pub(super) fn note(&self, text: String) {
         self.note_at(clock::now(), text);
     }
 
     pub(super) fn note_at(&self, at: Time, text: String) {
-        self.entries().lines.push((at, text));
+        self.entries().lines.push((at, self.label.clone() + &text));
     }
 
     pub(super) fn report(&self, violations: impl IntoIterator<Item = Violation>) {
@@ -46,6 +54,6 @@ impl Journal {
     }
 
     fn entries(&self) -> MutexGuard<'_, Entries> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.entries.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

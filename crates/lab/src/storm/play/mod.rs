@@ -13,8 +13,9 @@ mod network;
 mod observe;
 mod process;
 mod responder;
-mod rules;
+mod routing;
 mod run;
+mod site;
 
 pub use cluster::Cluster;
 pub use run::{CONVERGENCE_TIMEOUT, Report, run};

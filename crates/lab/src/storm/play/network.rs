@@ -131,7 +131,7 @@ impl Network {
     }
 }
 
-fn write_sysctls(host: &Host, sysctls: &[(&str, u32)]) {
+pub(super) fn write_sysctls(host: &Host, sysctls: &[(&str, u32)]) {
     host.on_net(|| {
         for (key, value) in sysctls {
             let result = fs::write(format!("/proc/sys/net/{key}"), value.to_string());
@@ -155,7 +155,7 @@ pub(super) fn route_via(host: &Host, destination: IpAddr, gateway: IpAddr) {
     });
 }
 
-fn with_link(host: &Host, name: &str, change: impl FnOnce(&mut Rtnl, u32) -> Result<()> + Send) {
+pub(super) fn with_link(host: &Host, name: &str, change: impl FnOnce(&mut Rtnl, u32) -> Result<()> + Send) {
     let result = host.on_net(|| {
         let mut rtnl = Rtnl::open()?;
         let link = rtnl.link(name)?.context("no such interface")?;

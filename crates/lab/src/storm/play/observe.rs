@@ -11,7 +11,7 @@ use lvs_core::sys::netlink::ipvs::Client;
 use lvs_core::sys::rtnl::Rtnl;
 use lvs_core::sys::sysctl::{self, Key};
 
-use super::{control, rules};
+use super::{control, routing};
 use crate::Host;
 use crate::storm::check::Snapshot;
 use crate::storm::plan::{Director, Layout, Program};
@@ -43,7 +43,7 @@ fn read_network(snapshot: &mut Snapshot) -> Result<()> {
     snapshot.vmacs = macvlans.filter_map(|link| Some((link.name.clone(), link.mac?))).collect();
     snapshot.routes =
         rtnl.routes(Family::Inet)?.iter().filter(|r| r.gateway.is_some()).map(|r| r.to).collect();
-    snapshot.rules = rules::list()?;
+    snapshot.rules = routing::rules()?;
     Ok(())
 }
 

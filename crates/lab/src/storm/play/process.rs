@@ -9,7 +9,7 @@ use super::control::{self, Reply};
 use super::journal::Journal;
 use crate::storm::check::{ExitContext, Invariant, Outcome, Usage, check_exit, check_growth};
 use crate::storm::plan::Program;
-use crate::{Daemon, Host, Signal, pause};
+use crate::{Daemon, Host, Line, Signal, pause};
 
 /// The time that a daemon has to start, answer or exit. It allows for an overloaded machine.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(60);
@@ -30,7 +30,10 @@ pub(super) enum Loaded {
 pub(super) struct Process {
     name: String,
     host: Host,
-    program: Program,
+    /// The daemons whose control sockets are used. The `keepalived` command has them as its children.
+    programs: &'static [Program],
+    /// The pid files of those children.
+    children: &'static [&'static str],
     daemon: Daemon,
     journal: Journal,
     journaled_lines: usize,
@@ -43,11 +46,19 @@ pub(super) struct Process {
 }
 
 impl Process {
-    pub(super) fn start(host: &Host, program: Program, command: &str, journal: &Journal) -> Self {
+    pub(super) fn start(
+        name: &str,
+        host: &Host,
+        programs: &'static [Program],
+        children: &'static [&'static str],
+        command: &str,
+        journal: &Journal,
+    ) -> Self {
         Self {
-            name: format!("{} on {}", command.split(' ').next().unwrap_or_default(), host.name()),
+            name: format!("{name} on {}", host.name()),
             host: host.clone(),
-            program,
+            programs,
+            children,
             daemon: host.spawn(command),
             journal: journal.clone(),
             journaled_lines: 0,
@@ -70,8 +81,9 @@ impl Process {
     /// Returns false if the daemon has exited, or was frozen before it was known to be ready.
     pub(super) fn wait_until_ready(&mut self) -> bool {
         if !self.is_ready && !self.is_frozen {
-            let answers = || self.send("status", None).outcome == Outcome::Accepted;
-            self.is_ready = poll(|| !self.is_running() || answers());
+            let answers =
+                |program: &Program| self.send(*program, "status", None).outcome == Outcome::Accepted;
+            self.is_ready = poll(|| !self.is_running() || self.programs.iter().all(answers));
         }
         self.is_ready && self.is_running()
     }
@@ -81,11 +93,20 @@ impl Process {
         self.is_ready = poll(|| !self.is_running() || self.daemon.log().contains(part));
     }
 
-    pub(super) fn request(&mut self, command: &str, argument: Option<&str>) -> Outcome {
+    /// Reloads each daemon through its control socket.
+    pub(super) fn reload(&mut self) {
+        let outcomes: Vec<_> =
+            self.programs.iter().map(|program| self.request(*program, "reload", None)).collect();
+        if outcomes.iter().all(|outcome| *outcome == Outcome::Accepted) {
+            self.loaded = Loaded::Current;
+        }
+    }
+
+    pub(super) fn request(&mut self, program: Program, command: &str, argument: Option<&str>) -> Outcome {
         if !self.wait_until_ready() {
             return Outcome::Refused;
         }
-        let Reply { outcome, text } = self.send(command, argument);
+        let Reply { outcome, text } = self.send(program, command, argument);
         self.journal.note(format!(
             "{}: {command}: {outcome:?}: {}",
             self.name,
@@ -94,14 +115,42 @@ impl Process {
         outcome
     }
 
-    fn send(&self, command: &str, argument: Option<&str>) -> Reply {
+    fn send(&self, program: Program, command: &str, argument: Option<&str>) -> Reply {
         let timeout = if self.is_frozen { FROZEN_TIMEOUT } else { RESPONSE_TIMEOUT };
-        control::request(&self.host, self.program, command, argument, timeout)
+        control::request(&self.host, program, command, argument, timeout)
     }
 
     pub(super) fn set_frozen(&mut self, is_frozen: bool) {
+        let signal = if is_frozen { Signal::SIGSTOP } else { Signal::SIGCONT };
+        if self.children.is_empty() {
+            self.daemon.signal(signal);
+        } else if self.is_frozen != is_frozen {
+            self.signal_children(self.children, signal);
+        }
         self.is_frozen = is_frozen;
-        self.daemon.signal(if is_frozen { Signal::SIGSTOP } else { Signal::SIGCONT });
+    }
+
+    /// Kills a child of the `keepalived` command, which then starts it again.
+    pub(super) fn kill_child(&mut self, pid_file: &str) {
+        self.set_frozen(false);
+        if !self.exit.terminated && self.wait_until_ready() {
+            self.signal_children(&[pid_file], Signal::SIGKILL);
+            self.is_ready = false;
+        }
+    }
+
+    fn signal_children(&self, pid_files: &[&str], signal: Signal) {
+        // The numbers are valid only on the host. A child that is not running has no file.
+        let pids: Vec<_> =
+            pid_files.iter().filter_map(|file| fs::read_to_string(self.host.path(file)).ok()).collect();
+        let pids: Vec<_> = pids.iter().map(|pid| pid.trim()).collect();
+        self.host.sh(&format!("kill -{} {}", signal as i32, pids.join(" ")));
+    }
+
+    /// Asks the `keepalived` command for its state and statistics files.
+    pub(super) fn request_dumps(&self) {
+        self.daemon.signal(Signal::SIGUSR1);
+        self.daemon.signal(Signal::SIGUSR2);
     }
 
     pub(super) fn hang_up(&mut self) {
@@ -137,9 +186,14 @@ impl Process {
             self.journal.report([Invariant::Daemon.violated(format!("{} does not exit", self.name))]);
             return;
         }
-        let status = self.daemon.wait_for_exit(RESPONSE_TIMEOUT);
+        let status = self.exit_status();
         self.journal.note(format!("{}: exit status {status}", self.name));
         self.journal.report(check_exit(&self.name, self.exit, status, &self.daemon.log()));
+    }
+
+    /// Waits for the daemon to exit and for the rest of its log.
+    pub(super) fn exit_status(&self) -> i32 {
+        self.daemon.wait_for_exit(RESPONSE_TIMEOUT)
     }
 
     /// Returns the current usage, and reports excessive growth since the previous call.
@@ -154,11 +208,14 @@ impl Process {
         Some(usage)
     }
 
-    pub(super) fn flush_log(&mut self) {
-        for line in self.daemon.lines_after(self.journaled_lines) {
+    /// Copies the new log lines to the journal, and returns them.
+    pub(super) fn flush_log(&mut self) -> Vec<Line> {
+        let lines = self.daemon.lines_after(self.journaled_lines);
+        for line in &lines {
             self.journal.note_at(line.at, format!("  {}| {}", self.name, line.text));
-            self.journaled_lines += 1;
         }
+        self.journaled_lines += lines.len();
+        lines
     }
 }
 

@@ -9,6 +9,7 @@ use super::Cluster;
 use super::journal::Journal;
 use super::network::set_link;
 use super::process::Loaded;
+use super::site;
 use crate::pause;
 use crate::storm::check::{Invariant, Violation};
 use crate::storm::plan::topology::NIC;
@@ -35,6 +36,10 @@ pub struct Report {
 pub fn run(schedule: &Schedule, timeout: Duration) -> Report {
     let journal = Journal::default();
     let play = || {
+        if schedule.settings.is_compared() {
+            site::compare(schedule, &journal);
+            return 0;
+        }
         let mut cluster = Cluster::with_journal(&schedule.settings, journal.clone());
         if !cluster.converge(Duration::ZERO, timeout) {
             return 0;
@@ -108,7 +113,7 @@ impl Cluster {
             set_link(&director.host, NIC, true);
             director.set_run_full(false);
             for &program in programs {
-                if director.processes.get(&program).is_some_and(|process| process.is_frozen) {
+                if director.process(program).is_some_and(|process| process.is_frozen) {
                     director.operate(DaemonOp::Thaw, program);
                 }
                 // A start that is in progress may still fail because of a fault that has just been healed.

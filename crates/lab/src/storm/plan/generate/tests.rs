@@ -1,6 +1,8 @@
 use std::collections::BTreeSet;
 
 use super::*;
+use crate::storm::plan::SiteOp;
+use crate::storm::plan::site::SITE_KNOBS;
 
 fn schedules(mode: Mode) -> impl Iterator<Item = Schedule> {
     (0..300).map(move |seed| generate(mode, seed, 14))
@@ -20,6 +22,20 @@ fn seeds_cover_every_value_of_every_setting() {
         for value in knob.values {
             assert!(all.iter().any(|s| s.settings.text(knob.name) == *value), "{}={value}", knob.name);
         }
+    }
+}
+
+#[test]
+fn compared_sites_cover_every_value_and_operation() {
+    let all: Vec<_> = schedules(Mode::Diff).chain(schedules(Mode::DiffCluster)).collect();
+    for knob in SITE_KNOBS.iter().filter(|knob| knob.name != "compare") {
+        for value in knob.values {
+            assert!(all.iter().any(|s| s.settings.text(knob.name) == *value), "{}={value}", knob.name);
+        }
+    }
+    for op in SiteOp::ALL {
+        let mut steps = all.iter().flat_map(|schedule| &schedule.steps);
+        assert!(steps.any(|step| step.action == Action::Site(*op, Director::D1)), "{op}");
     }
 }
 

@@ -1,0 +1,93 @@
+use std::time::Duration;
+use std::{env, fs};
+
+use super::*;
+use crate::storm::plan::{Director, Node};
+
+/// Parses lines of the form `[SECONDS] HOST TOPIC SUBJECT = VALUE`. Those with a time are events.
+fn observation(lines: &[&str]) -> Observation {
+    let mut observation = Observation::default();
+    for line in lines {
+        let (head, text) = line.split_once(" = ").unwrap();
+        let mut words = head.split(' ').peekable();
+        let at = words.next_if(|word| word.parse::<f64>().is_ok());
+        let host = words.next().unwrap().parse().unwrap();
+        let topic: Topic = words.next().unwrap().parse().unwrap();
+        let (key, text) = (topic.key(host, Vec::from_iter(words).join(" ")), text.to_owned());
+        match at {
+            Some(at) => {
+                observation.events.push(Event { at: Duration::from_secs_f64(at.parse().unwrap()), key, text })
+            }
+            None => drop(observation.state.insert(key, text)),
+        }
+    }
+    observation
+}
+
+fn judge(action: &str, theirs: &[&str], ours: &[&str]) -> Verdict {
+    let (settings, action) = (&"compare=1".parse().unwrap(), &action.parse().unwrap());
+    Step { settings, action, theirs: &observation(theirs), ours: &observation(ours) }.judge()
+}
+
+fn unlisted(action: &str, theirs: &[&str], ours: &[&str]) -> Vec<Topic> {
+    judge(action, theirs, ours).unlisted.iter().map(|difference| difference.key.topic).collect()
+}
+
+#[test]
+fn missing_extra_and_changed_things_differ() {
+    let theirs = ["d1 route 10.9.0.0/16 = via a", "d1 rule 900 = from b", "0 d1 script A stop = start"];
+    let ours = ["d1 route 10.9.0.0/16 = via c", "d1 file /tmp/x = mode 644"];
+    assert_eq!(unlisted("hup d1 vrrpd", &theirs, &theirs), []);
+    assert_eq!(
+        unlisted("hup d1 vrrpd", &theirs, &ours),
+        [Topic::Route, Topic::Rule, Topic::Script, Topic::File]
+    );
+}
+
+#[test]
+fn order_between_hosts_counts_if_keepalived_leaves_a_gap() {
+    let ours = ["0.6 d2 script A master = start", "0.7 d1 script A stop = start"];
+    let reliable = ["0 d1 script A stop = start", "0.6 d2 script A master = start"];
+    let race = ["0.5 d1 script A stop = start", "0.6 d2 script A master = start"];
+    assert_eq!(unlisted("stop d1 vrrpd", &race, &ours), []);
+    let found = judge("stop d1 vrrpd", &reliable, &ours).unlisted;
+    assert_eq!(found[0].key, Topic::Order.key(Node::Director(Director::D1), "script A stop start"));
+}
+
+#[test]
+fn only_a_long_delay_differs() {
+    let exit = |seconds| format!("{seconds} d1 exit keepalived = status 0");
+    let compare = |theirs, ours| unlisted("stop d1 vrrpd", &[&exit(theirs)], &[&exit(ours)]);
+    assert_eq!([compare(1, 3), compare(9, 1), compare(1, 9)], [vec![], vec![], vec![Topic::Delay]]);
+}
+
+#[test]
+fn an_intended_difference_does_not_cover_its_opposite() {
+    let [kept, reset] = [["client connection vip = kept"], ["client connection vip = reset"]];
+    assert_eq!(unlisted("stop d1 vrrpd", &reset, &kept), []);
+    assert_eq!(unlisted("stop d1 vrrpd", &kept, &reset), [Topic::Connection]);
+}
+
+#[test]
+fn a_repair_without_an_election_must_serve_clients() {
+    let theirs = ["0 d1 log A = BACKUP", "1 d2 log A = MASTER", "client client vip = d2"];
+    let verdict = judge("delete-vip d1", &theirs, &["client client vip = d1"]);
+    assert!(verdict.unlisted.is_empty() && verdict.has_diverged);
+    assert_eq!(unlisted("delete-vip d1", &theirs, &["client client vip = no answer"]), [Topic::Client]);
+}
+
+#[test]
+fn the_manual_lists_exactly_the_intended_differences() {
+    const PATH: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../doc/differences.md");
+    const HEADER: &str = "| lvs-tools | Why that is never worse |\n|---|---|\n";
+    let page = fs::read_to_string(PATH).unwrap();
+    let (before, rest) = page.split_once(HEADER).unwrap();
+    let (_, after) = rest.split_once("\n\n").unwrap();
+    let rows: String =
+        INTENDED.iter().map(|entry| format!("| {} | {} |\n", entry.behavior, entry.reason)).collect();
+    let wanted = format!("{before}{HEADER}{rows}\n{after}");
+    if env::var_os("LVS_UPDATE_GOLDEN").is_some() {
+        return fs::write(PATH, wanted).unwrap();
+    }
+    assert!(page == wanted, "doc/differences.md is outdated; run this test with LVS_UPDATE_GOLDEN=1");
+}

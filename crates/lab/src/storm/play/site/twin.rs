@@ -1,0 +1,150 @@
+//! One of the two copies of a site.
+
+use std::time::Duration;
+
+use lvs_core::sys::clock;
+use lvs_core::time::Time;
+
+use super::clients::Clients;
+use super::recorder::{Recorder, Recording};
+use super::{state, surroundings};
+use crate::storm::compare::{Observation, Topic};
+use crate::storm::plan::{Action, DaemonOp, Director, Node, Program, Settings, SiteOp, Tracking};
+use crate::storm::play::Cluster;
+use crate::storm::play::journal::Journal;
+use crate::{SECONDS, pause};
+
+/// A site has settled when nothing has happened for this long. It is longer than the master down interval.
+const QUIET_TIME: Duration = Duration::from_secs(5);
+/// The additional time that a periodic check may need to notice a change.
+const DETECTION_TIME: Duration = Duration::from_secs(4);
+/// The time after which a site that never settles is observed anyway.
+const STEP_TIMEOUT: Duration = Duration::from_secs(40);
+/// The time that a container's entry point leaves between SIGTERM and its own exit.
+const CONTAINER_GRACE: Duration = Duration::from_millis(500);
+
+pub(super) struct Twin {
+    recording: Recording,
+    _recorders: Vec<Recorder>,
+    clients: Clients,
+    cluster: Cluster,
+}
+
+impl Twin {
+    /// Boots the site. keepalived is not started.
+    pub(super) fn new(settings: &Settings, journal: Journal) -> Self {
+        let recording = Recording::new(journal.clone());
+        let cluster = Cluster::with_journal(settings, journal);
+        let prepare = |id: &Director| {
+            let host = &cluster.directors[id].host;
+            surroundings::prepare(host, Node::Director(*id), settings);
+            Recorder::start(host, Node::Director(*id), settings, &recording)
+        };
+        let recorders = settings.directors().iter().map(prepare).collect();
+        Self { recording, _recorders: recorders, clients: Clients::default(), cluster }
+    }
+
+    pub(super) fn settings(&self) -> &Settings {
+        &self.cluster.expected.settings
+    }
+
+    /// Applies an action and waits until the site is quiet.
+    pub(super) fn take_step(&mut self, action: &Action) -> Observation {
+        let start = clock::now();
+        self.apply(action);
+        match action {
+            Action::Set(_) => return Observation::default(),
+            Action::Site(SiteOp::Test, _) => {}
+            _ => self.settle(start, action),
+        }
+        let mut observation = Observation { events: self.recording.take_events(start), ..Default::default() };
+        for (id, director) in &self.cluster.directors {
+            observation.state.extend(state::read(&director.host, Node::Director(*id), self.settings()));
+        }
+        observation.state.extend(self.recording.contexts());
+        let Cluster { hosts, expected, .. } = &self.cluster;
+        observation.state.extend(hosts[&Node::Client].on_net(|| self.clients.observe(&expected.settings)));
+        observation
+    }
+
+    fn settle(&mut self, start: Time, action: &Action) {
+        let is_polled = match action {
+            Action::Service(..) => true,
+            Action::Script(..) | Action::Site(SiteOp::Publish | SiteOp::Uninstall, _) => {
+                self.settings().tracking() != Tracking::Off
+            }
+            _ => false,
+        };
+        let earliest = clock::now() + if is_polled { DETECTION_TIME } else { Duration::ZERO };
+        loop {
+            self.settings().directors().iter().for_each(|id| self.watch(*id));
+            let end = (self.recording.last_activity().max(earliest) + QUIET_TIME).min(start + STEP_TIMEOUT);
+            if clock::now() >= end {
+                return;
+            }
+            pause(end.since(clock::now()).min(SECONDS));
+        }
+    }
+
+    /// Records the new log lines of a director's keepalived, and its exit.
+    fn watch(&mut self, id: Director) {
+        let (node, processes) = (Node::Director(id), &mut self.cluster.director(id).processes);
+        let Some(process) = processes.get_mut(&Program::Vrrpd) else { return };
+        let exit = (!process.is_running()).then(|| (clock::now(), process.exit_status()));
+        process.flush_log().iter().for_each(|line| self.recording.add_log_line(node, line));
+        if let Some((at, status)) = exit {
+            self.recording.add(at, Topic::Exit.key(node, "keepalived"), format!("status {status}"));
+            processes.clear();
+        }
+    }
+
+    fn apply(&mut self, action: &Action) {
+        self.cluster.apply(action);
+        match *action {
+            Action::Daemon(DaemonOp::Stop, id, _) => self.wait_for_exit(id),
+            Action::Site(op, id) => self.operate(op, id),
+            _ => {}
+        }
+    }
+
+    fn operate(&mut self, op: SiteOp, id: Director) {
+        let settings = self.settings().clone();
+        let director = self.cluster.director(id);
+        let process = director.processes.get_mut(&Program::Vrrpd);
+        match (op, process) {
+            (SiteOp::Restart, _) => {
+                self.apply(&Action::Daemon(DaemonOp::Stop, id, Program::Vrrpd));
+                self.apply(&Action::Daemon(DaemonOp::Start, id, Program::Vrrpd));
+            }
+            (SiteOp::Abort, Some(process)) => {
+                process.terminate();
+                pause(CONTAINER_GRACE);
+                let pids: Vec<_> = state::pids(&director.host).map(|pid| pid.to_string()).collect();
+                director.host.sh(&format!("kill -KILL {}", pids.join(" ")));
+                // Whether keepalived had exited by then is a race.
+                director.processes.clear();
+            }
+            (SiteOp::Orphan, Some(process)) => {
+                process.kill();
+                self.wait_for_exit(id);
+            }
+            (SiteOp::Dump, Some(process)) => process.request_dumps(),
+            (SiteOp::Test, _) => {
+                let output = director.host.run(&format!("{} -t", director.keepalived_command()));
+                let verdict = if output.status == 0 { "accepted" } else { "refused" };
+                self.cluster.journal.note(output.to_string());
+                self.recording.add(clock::now(), Topic::Exit.key(Node::Director(id), "test"), verdict.into());
+            }
+            _ => surroundings::disturb(op, &director.host, Node::Director(id), &settings),
+        }
+    }
+
+    fn wait_for_exit(&mut self, id: Director) {
+        let deadline = clock::now() + STEP_TIMEOUT;
+        let process = self.cluster.director(id).processes.get(&Program::Vrrpd);
+        while process.is_some_and(|process| process.is_running()) && clock::now() < deadline {
+            pause(SECONDS / 20);
+        }
+        self.watch(id);
+    }
+}
