@@ -2,7 +2,7 @@
 //!
 //! It has four layers, and each uses only those listed before it:
 //!
-//! 1. Values and algorithms without I/O: [`addr`], [`time`], [`text`], [`ipvs`], [`rule`] and a few smaller modules.
+//! 1. Values and algorithms without I/O: [`addr`], [`time`], [`text`], [`ipvs`], [`rule`], [`routing`] and a few others.
 //! 2. The configuration, also without I/O: [`conf`], [`desired`] and [`table_findings`].
 //! 3. [`sys`] wraps system calls and contains all `unsafe` code. It does not use the configuration.
 //! 4. [`runtime`] loads the configuration and provides daemon services, scripts and notifications.
@@ -21,6 +21,7 @@ mod keepalived_in_scripts;
 pub mod nlattr;
 pub mod prometheus;
 pub mod rate_limit;
+pub mod routing;
 pub mod rule;
 #[cfg(feature = "sys")]
 pub mod runtime;

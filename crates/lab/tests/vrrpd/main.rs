@@ -24,6 +24,7 @@ mod reconcile;
 mod record;
 mod reload;
 mod reload_instances;
+mod route_forms;
 mod route_repair;
 mod runtime_state;
 mod scripts;

@@ -1,22 +1,11 @@
 //! The host converges on the desired state, and state that vrrpd did not create survives.
 
 use lab::fixtures::vrrp_routers::{FILE, Program, VIP, VRRPD, file, holds, router};
-use lab::{Host, SECONDS, Signal, wait};
+use lab::{Host, SECONDS, wait};
 use lvs_core::sys::clock;
-
-const ROUTE_AND_RULE: &str = "virtual_routes {\n 10.8.0.0/16 dev ens192\n }\n virtual_rules {\n from 10.8.0.0/16 table 9 preference 900\n }";
 
 fn state(host: &Host) -> String {
     host.ok(&["sh", "-c", "ip -o -4 address; ip route; ip -6 route show default; ip rule"])
-}
-
-/// Returns a command that starts vrrpd with an `ip` that waits while `/run/hold` exists.
-fn with_slow_ip(host: &Host) -> String {
-    let real = host.ok(&["sh", "-c", "command -v ip"]);
-    host.ok("mkdir /run/slow");
-    let wait = "while [ -e /run/hold ]; do : >/run/held; sleep 0.05; done";
-    host.script("/run/slow/ip", &format!("{wait}; [ -e /run/skip ] || exec {} \"$@\"", real.trim()));
-    format!("env PATH=/run/slow:{} {VRRPD}", host.ok(&["sh", "-c", "echo $PATH"]).trim())
 }
 
 #[test]
@@ -92,45 +81,6 @@ fn a_foreign_macvlan_and_the_arp_setting_of_a_real_server_are_left_alone() {
     assert_eq!(daemon.stop(10 * SECONDS), 0);
     assert_eq!(host.ok("ip -o link show vrrp.51"), before);
     assert_eq!(host.ok("sysctl -n net.ipv4.conf.ens192.arp_ignore").trim(), "1");
-}
-
-#[test]
-fn a_hanging_ip_delays_no_advertisement_and_a_crash_during_it_leaves_nothing() {
-    let host = router(&file(100, ROUTE_AND_RULE));
-    let daemon = host.spawn(&with_slow_ip(&host));
-    wait(10 * SECONDS, "the route and the rule", || state(&host).matches("10.8.0.0/16").count() == 2);
-    host.ok("touch /run/hold");
-    host.write(FILE, &file(100, ""));
-    daemon.signal(Signal::SIGHUP);
-    wait(10 * SECONDS, "ip to hang", || host.run("test -e /run/held").status == 0);
-    let sent = || {
-        let status: serde_json::Value = serde_json::from_str(&host.ok("vrrpd status --json")).expect("JSON");
-        status["instances"][0]["counters"]["sent"].as_u64().expect("a number")
-    };
-    let before = sent();
-    wait(10 * SECONDS, "five advertisements", || sent() >= before + 5);
-    assert!(
-        !daemon.log().contains("did not finish"),
-        "advertisements are sent before ip times out: {}",
-        daemon.log()
-    );
-    daemon.kill();
-    host.sh("touch /run/skip; rm /run/hold");
-    assert_eq!(state(&host).matches("10.8.0.0/16").count(), 2);
-    host.ok(&format!("vrrpd flush --config {FILE}"));
-    assert!(!state(&host).contains("10.8.0.0/16"), "{}", state(&host));
-}
-
-#[test]
-fn a_removal_is_repeated_after_ip_timed_out() {
-    let host = router(&file(100, ROUTE_AND_RULE));
-    let daemon = host.spawn(&with_slow_ip(&host));
-    wait(10 * SECONDS, "the route and the rule", || state(&host).matches("10.8.0.0/16").count() == 2);
-    host.ok("touch /run/hold");
-    host.ok("vrrpd release");
-    daemon.wait_for_line("cannot remove routes and rules", 30 * SECONDS);
-    host.ok("rm /run/hold");
-    wait(30 * SECONDS, "the route and the rule to be removed", || !state(&host).contains("10.8.0.0/16"));
 }
 
 #[test]

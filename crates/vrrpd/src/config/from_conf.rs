@@ -267,28 +267,18 @@ fn other_links(config: &Config, instance: &model::Instance, own: &str) -> Vec<St
     let static_rules = config.static_rules.iter().filter(|r| is_tracked(&r.track_group));
     let addresses =
         instance.addresses.iter().chain(&instance.excluded).chain(static_addresses).filter(|a| !a.no_track);
-    let routes = instance
-        .routes
-        .iter()
-        .chain(static_routes)
-        .filter(|r| !r.no_track && !r.words.iter().any(|w| w.value == "nexthop"));
-    let rules = instance.rules.iter().chain(static_rules).filter(|r| !r.no_track);
+    let lines =
+        IpLine::all(instance.routes.iter().chain(static_routes), instance.rules.iter().chain(static_rules));
     let vmac = instance.vmac.as_ref().map(|v| v.name.as_str());
     let mut other_links: Vec<String> = addresses
         .map(|a| a.dev.as_str())
-        .chain(routes.flat_map(|r| values_after(&r.words, &["dev", "oif"])))
-        .chain(rules.flat_map(|r| values_after(&r.words, &["iif", "oif", "dev"])))
+        .chain(lines.iter().filter(|line| !line.no_track).flat_map(|line| line.entry.interfaces()))
         .filter(|dev| !dev.is_empty() && *dev != own && Some(*dev) != vmac)
         .map(str::to_owned)
         .collect();
     other_links.sort();
     other_links.dedup();
     other_links
-}
-
-/// Returns the values that follow any of the keywords in `before`.
-fn values_after<'a>(words: &'a model::Extra, before: &'static [&str]) -> impl Iterator<Item = &'a str> {
-    words.windows(2).filter(|w| before.contains(&w[0].as_str())).map(|w| w[1].as_str())
 }
 
 fn vip(address: &model::Address, interface: &str, instance: &model::Instance) -> Vip {

@@ -6,7 +6,7 @@ mod from_conf;
 mod instance_spec;
 pub mod load_file;
 pub mod notify;
-mod routes_and_rules;
+pub(crate) mod routes_and_rules;
 pub mod split_brain_mode;
 mod vip;
 

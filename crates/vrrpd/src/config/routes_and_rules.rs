@@ -1,158 +1,152 @@
-//! Configured routes and rules, as commands for `ip`.
+//! Configured routes and rules, and their form in the state file.
 
 use std::fmt;
 
 use lvs_core::addr::Family;
 use lvs_core::conf::model;
+use lvs_core::routing::{Entry, Object};
 
-const METRIC_KEYWORDS: [&str; 3] = ["metric", "preference", "priority"];
-/// The kernel's default metric for IPv6 routes. Removal commands state it, or they would match any metric.
-const IPV6_DEFAULT_METRIC: &str = "metric 1024";
-const MARK: &str = "protocol 18";
-
-/// A configured route or policy rule, as a pair of `ip` commands.
+/// A configured route or policy rule.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct IpLine {
-    /// The `ip` arguments that add the route or rule.
-    pub add: String,
-    /// The `ip` arguments that remove the route or rule.
+    /// Whether this is a route or a rule.
+    pub object: Object,
+    /// The route or rule.
+    pub entry: Entry,
+    /// The form in the state file: the `ip` arguments that would remove the route or rule.
     pub remove: String,
     /// `no_track`: the route or rule is not restored if someone deletes it.
     pub no_track: bool,
+    description: String,
 }
 
 impl IpLine {
     /// The protocol number that marks routes and rules as ours, unless they name their own (`RTPROT_KEEPALIVED`).
     pub const PROTOCOL: u8 = 18;
-    /// The route types, which precede the destination.
-    pub const ROUTE_TYPES: [&str; 8] =
-        ["unicast", "local", "broadcast", "multicast", "throw", "unreachable", "prohibit", "blackhole"];
 
     /// Converts routes and rules, keeping their order.
-    pub fn all(routes: &[model::Route], rules: &[model::Rule]) -> Vec<Self> {
-        let routes = routes.iter().map(|r| Self::new(r.family, "route", &r.words, r.no_track));
-        routes.chain(rules.iter().map(|r| Self::new(r.family, "rule", &r.words, r.no_track))).collect()
+    pub fn all<'a>(
+        routes: impl IntoIterator<Item = &'a model::Route>,
+        rules: impl IntoIterator<Item = &'a model::Rule>,
+    ) -> Vec<Self> {
+        let routes = routes.into_iter().map(|r| Self::new(Object::Route, r.family, &r.words, r.no_track));
+        let rules = rules.into_iter().map(|r| Self::new(Object::Rule, r.family, &r.words, r.no_track));
+        // The configuration parser has skipped the invalid lines.
+        routes.chain(rules).flatten().collect()
     }
 
-    fn new(family: Family, object: &str, words: &model::Extra, no_track: bool) -> Self {
-        let words: Vec<&str> = words.iter().map(|word| word.value.as_str()).collect();
-        let has_protocol = words.iter().any(|word| matches!(*word, "proto" | "protocol"));
-        let needs_metric = family == Family::Inet6
-            && object == "route"
-            && !words.iter().any(|word| METRIC_KEYWORDS.contains(word));
-        let family = if family == Family::Inet { "-4" } else { "-6" };
-        let arguments = if has_protocol { words.join(" ") } else { append(&words.join(" "), MARK) };
-        let add = format!("{family} {object} add {arguments}");
-        let arguments = if needs_metric { append(&arguments, IPV6_DEFAULT_METRIC) } else { arguments };
-        Self { add, remove: format!("{family} {object} del {arguments}"), no_track }
+    fn new(object: Object, family: Family, words: &model::Extra, no_track: bool) -> Option<Self> {
+        let mut words: Vec<&str> = words.iter().map(|word| word.as_str()).collect();
+        let noun = if object == Object::Route { "route" } else { "rule" };
+        // keepalived rejects `proto`, so such a line was written for `ip`.
+        let is_keepalived_route = object == Object::Route && !words.contains(&"proto");
+        add_default(&mut words, &["protocol", "proto"], "18");
+        let description = format!("{noun} {}", words.join(" "));
+        if is_keepalived_route {
+            add_keepalived_defaults(&mut words, family);
+        }
+        let entry = Entry::parse(object, Some(family), &words).ok()?;
+        let remove =
+            format!("{} {noun} del {}", if family == Family::Inet { "-4" } else { "-6" }, words.join(" "));
+        Some(Self { object, entry, remove, no_track, description })
+    }
+
+    /// Parses a line of the state file.
+    pub fn from_state_file(remove: &str) -> Option<Self> {
+        let words: Vec<&str> = remove.split_ascii_whitespace().collect();
+        let [family, noun, "del", arguments @ ..] = &words[..] else { return None };
+        let family = if *family == "-6" { Family::Inet6 } else { Family::Inet };
+        let object = if *noun == "rule" { Object::Rule } else { Object::Route };
+        let parse = |words: &[&str]| Entry::parse(object, Some(family), words).ok();
+        // Version 0.2.0 passed any encapsulation to `ip`. For a removal it only matters that there is one.
+        let entry = parse(arguments).or_else(|| {
+            let (before, encap) = arguments.split_at(arguments.iter().position(|word| *word == "encap")?);
+            (1..=encap.len())
+                .find_map(|end| parse(&[before, &["encap", "mpls", "0"], &encap[end..]].concat()))
+        })?;
+        let description = format!("{noun} {}", arguments.join(" "));
+        Some(Self { object, entry, remove: remove.to_owned(), no_track: false, description })
     }
 
     /// Returns true if the route or rule carries [`IpLine::PROTOCOL`].
     pub fn is_marked(&self) -> bool {
-        let mut words = self.add.split(' ').skip_while(|word| !matches!(*word, "proto" | "protocol"));
-        matches!(words.nth(1), Some("18" | "keepalived"))
-    }
-
-    /// Returns the command that adds a route in front of another one with the same destination and metric. `None` for a rule.
-    pub fn prepend(&self) -> Option<String> {
-        let (family, arguments) = self.add.split_once(" route add ")?;
-        Some(format!("{family} route prepend {arguments}"))
-    }
-
-    /// Returns true if this is a changed version of the route `old`, so that a removal of `old` could match it.
-    pub fn replaces(&self, old: &Self) -> bool {
-        self != old && self.route_key().is_some_and(|key| Some(key) == old.route_key())
-    }
-
-    /// Returns family, destination, table, metric and type of service. `None` for a rule.
-    fn route_key(&self) -> Option<[&str; 5]> {
-        let words: Vec<&str> = self.add.split(' ').collect();
-        let value = |names: &[&str]| words.windows(2).find(|w| names.contains(&w[0])).map(|w| w[1]);
-        let [family, "route", _, first, ..] = words[..] else { return None };
-        let destination = value(&["to"]).or_else(|| value(&Self::ROUTE_TYPES)).unwrap_or(first);
-        let [table, metric, tos] = [&["table"][..], &METRIC_KEYWORDS, &["tos", "dsfield"]]
-            .map(|names| value(names).unwrap_or_default());
-        Some([family, destination, table, metric, tos])
-    }
-
-    /// Returns an `ip` command without its family and action, such as `route 10.9.0.0/16 dev ens192 protocol 18`.
-    pub fn describe(command: &str) -> String {
-        match command.splitn(4, ' ').collect::<Vec<_>>()[..] {
-            [_, object, _, arguments] => format!("{object} {arguments}"),
-            _ => command.to_owned(),
-        }
+        self.entry.has_protocol(Self::PROTOCOL)
     }
 }
 
 impl fmt::Display for IpLine {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&Self::describe(&self.add))
+        f.write_str(&self.description)
     }
 }
 
-/// Appends an option. It goes before any next hops, after which `ip` accepts nothing else.
-fn append(arguments: &str, option: &str) -> String {
-    match arguments.split_once(" nexthop ") {
-        Some((route, hops)) => format!("{route} {option} nexthop {hops}"),
-        None => format!("{arguments} {option}"),
+/// States the defaults in which keepalived differs from `ip` (measured). The state file has those of `ip`.
+fn add_keepalived_defaults(words: &mut Vec<&str>, family: Family) {
+    let has = |any: &[&str]| words.iter().any(|word| any.contains(word));
+    match (has(&["local", "broadcast", "anycast"]), family) {
+        // keepalived cannot install this route, because its default scope is too wide.
+        (true, Family::Inet) if !has(&["scope"]) => {}
+        (true, _) => add_default(words, &["table", "vrf"], "main"),
+        (false, Family::Inet) if !has(&["via", "nexthop"]) => add_default(words, &["scope"], "global"),
+        (false, _) => {}
+    }
+}
+
+/// Adds the option `names[0]` unless the line has one of `names`. It goes before any next hops, as `ip` requires.
+fn add_default<'a>(words: &mut Vec<&'a str>, names: &[&'a str], value: &'a str) {
+    if !words.iter().any(|word| names.contains(word)) {
+        let end = words.iter().position(|word| *word == "nexthop").unwrap_or(words.len());
+        words.splice(end..end, [names[0], value]);
     }
 }
 
 #[cfg(test)]
-mod tests {
+pub(crate) mod tests {
     use lvs_core::conf::At;
 
     use super::*;
 
-    fn line(family: Family, object: &str, text: &str) -> IpLine {
-        IpLine::new(family, object, &text.split(' ').map(|w| At::assumed(w.to_owned())).collect(), false)
-    }
-
-    fn route(text: &str) -> IpLine {
-        line(Family::Inet, "route", text)
+    pub(crate) fn route(text: &str) -> IpLine {
+        let words = text.split(' ').map(|word| At::assumed(word.to_owned())).collect();
+        IpLine::new(Object::Route, Family::Inet, &words, false).unwrap()
     }
 
     #[test]
-    fn lines_are_marked_unless_they_name_a_protocol() {
-        let marked = route("10.0.0.0/8 via 192.168.15.1");
-        assert_eq!(marked.add, "-4 route add 10.0.0.0/8 via 192.168.15.1 protocol 18");
-        assert_eq!(marked.remove, "-4 route del 10.0.0.0/8 via 192.168.15.1 protocol 18");
-        assert_eq!(marked.to_string(), "route 10.0.0.0/8 via 192.168.15.1 protocol 18");
-        let rule = line(Family::Inet6, "rule", "from fd00::1 table 7");
-        assert_eq!(rule.add, "-6 rule add from fd00::1 table 7 protocol 18");
-        assert_eq!(rule.remove, "-6 rule del from fd00::1 table 7 protocol 18");
-        assert_eq!(
-            [marked, route("10.0.0.0/8 dev x protocol 186")].map(|line| line.is_marked()),
-            [true, false]
-        );
-    }
-
-    #[test]
-    fn a_route_replaces_one_with_the_same_destination_table_and_metric() {
-        let old = route("10.9.0.0/16 via 10.0.0.1");
-        for (new, replaces) in [
-            ("10.9.0.0/16 via 10.0.0.1 mtu 1400", true),
-            ("src 10.0.0.9 to 10.9.0.0/16 via 10.0.0.1", true),
-            ("blackhole 10.9.0.0/16", true),
-            ("10.9.0.0/16 via 10.0.0.1", false),
-            ("10.9.0.0/16 via 10.0.0.1 table 7", false),
-            ("10.9.0.0/16 via 10.0.0.1 metric 5", false),
-            ("10.9.0.0/24 via 10.0.0.1", false),
+    fn the_state_file_has_the_mark_and_the_defaults_of_keepalived() {
+        for (text, arguments, is_marked) in [
+            ("10.0.0.0/8 via 10.0.0.1", "10.0.0.0/8 via 10.0.0.1 protocol 18", true),
+            ("10.0.0.0/8 dev x proto 186", "10.0.0.0/8 dev x proto 186", false),
+            ("10.0.0.0/8 dev x", "10.0.0.0/8 dev x protocol 18 scope global", true),
+            (
+                "10.0.0.0/8 nexthop dev x nexthop dev y",
+                "10.0.0.0/8 protocol 18 nexthop dev x nexthop dev y",
+                true,
+            ),
+            (
+                "local 10.0.0.1 dev lo scope host",
+                "local 10.0.0.1 dev lo scope host protocol 18 table main",
+                true,
+            ),
         ] {
-            assert_eq!(route(new).replaces(&old), replaces, "{new}");
+            let line = route(text);
+            assert_eq!((&line.remove, line.is_marked()), (&format!("-4 route del {arguments}"), is_marked));
+            assert_eq!(IpLine::from_state_file(&line.remove).unwrap().entry, line.entry);
         }
     }
 
     #[test]
-    fn the_mark_comes_before_next_hops() {
-        let expected = "-4 route del 10.9.0.0/16 protocol 18 nexthop via 10.0.0.1 nexthop via 10.0.0.2";
-        assert_eq!(route("10.9.0.0/16 nexthop via 10.0.0.1 nexthop via 10.0.0.2").remove, expected);
-    }
-
-    #[test]
-    fn the_removal_of_an_ipv6_route_matches_no_other_metric() {
-        let removal = |text| line(Family::Inet6, "route", text).remove;
-        assert_eq!(removal("fd08::/64 dev x metric 5"), "-6 route del fd08::/64 dev x metric 5 protocol 18");
-        assert_eq!(removal("fd09::/64 dev x"), "-6 route del fd09::/64 dev x protocol 18 metric 1024");
+    fn lines_of_earlier_releases_keep_their_meaning() {
+        let entry = |arguments| IpLine::from_state_file(&format!("-4 route del {arguments}")).unwrap().entry;
+        for (old, new) in [
+            ("10.0.0.0/8 dev x protocol 18", "10.0.0.0/8 dev x scope link"),
+            ("local 10.0.0.1 dev lo protocol 18", "local 10.0.0.1 dev lo scope host table local"),
+            ("10.0.0.0/8 tos 10 via 10.0.0.1 protocol 18", "10.0.0.0/8 tos 0x10 via 10.0.0.1"),
+            (
+                "10.0.0.0/8 encap seg6 mode encap segs fd00::1 via 10.0.0.1 protocol 18",
+                "10.0.0.0/8 encap mpls 0 via 10.0.0.1",
+            ),
+        ] {
+            assert_eq!(entry(old), route(new).entry, "{old}");
+        }
     }
 }

@@ -218,11 +218,7 @@ impl<S: ConfigSource> Daemon<S> {
             Wakeup::ScriptEnd => self.notify_queue.notifier.process_events(clock::now()),
             Wakeup::Handover => self.receive_handover(clock::now()),
             Wakeup::SplitBrain => self.receive_split_brain(),
-            Wakeup::Routes => {
-                let now = clock::now();
-                self.reconciler.poll_routes(&self.network.host, now);
-                self.take_host_events(now);
-            }
+            Wakeup::Routes => self.reconciler.poll_routes(clock::now()),
             Wakeup::Packet(key) => self.receive(key),
         }
     }

@@ -18,9 +18,6 @@ use crate::protocol::event::Input;
 const TIME_SLICE: Duration = Duration::from_millis(1);
 /// The polling interval while a step waits for IPv6 addresses to become usable. Most take a fraction of this.
 const ADDRESS_POLL_INTERVAL: Duration = Duration::from_micros(100);
-const ROUTE_POLL_INTERVAL: Duration = Duration::from_micros(500);
-/// A new master delays gratuitous ARP for at most this long to have its routes in place when the traffic arrives.
-const MAX_ROUTE_WAIT: Duration = Duration::from_millis(50);
 
 impl<S: ConfigSource> Daemon<S> {
     /// Returns when [`Self::work`] has something to do.
@@ -61,13 +58,6 @@ impl<S: ConfigSource> Daemon<S> {
             Step::Acquire | Step::Release => {
                 if !self.reconciler.advance(instance.id, &mut self.network, now) {
                     instance.work.put_back(step, None);
-                } else if step == Step::Acquire {
-                    instance.work.put_back(Step::AwaitRoutes(now + MAX_ROUTE_WAIT), None);
-                }
-            }
-            Step::AwaitRoutes(until) => {
-                if now < until && self.reconciler.is_busy(instance.id) {
-                    instance.work.put_back(step, Some(now + ROUTE_POLL_INTERVAL));
                 }
             }
             Step::StartConnectionSync => self.hand_over(at, HandoverEvent::VipsAdded, now),

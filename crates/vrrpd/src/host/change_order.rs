@@ -2,6 +2,8 @@
 
 use std::collections::{BTreeSet, VecDeque};
 
+use lvs_core::routing::Entry;
+
 use crate::config::{Vip, Vmac};
 use crate::host::addresses::AddressId;
 use crate::host::desired_state::{DesiredState, Presence};
@@ -31,6 +33,10 @@ pub enum Operation {
     RemoveAddress(AddressId),
     /// Remove a VMAC, unless another instance needs it.
     RemoveVmac(Vmac),
+    /// Add the desired route or rule with this index, unless it exists.
+    AddIpLine(usize),
+    /// Remove a route or rule, unless another instance or the static configuration needs it.
+    RemoveIpLine(Box<Entry>),
 }
 
 /// Returns the operations in execution order. New addresses are added before old ones are removed wherever the kernel allows

@@ -99,6 +99,11 @@ impl DesiredState {
         }
     }
 
+    /// Returns the routes and rules that must not be removed.
+    pub fn kept_ip_lines(&self) -> &[IpLine] {
+        if self.presence.keeps() { &self.ip_lines } else { &[] }
+    }
+
     /// Returns the addresses that must not be removed.
     pub fn kept_addresses(&self) -> &[Vip] {
         if self.presence.keeps() { &self.addresses } else { &[] }

@@ -3,9 +3,8 @@
 use std::fmt::Display;
 
 use lvs_core::sys::netlink::NetlinkError;
+use lvs_core::sys::rtnl::UnknownName;
 use nix::errno::Errno;
-
-use crate::host::routes::ip_command::IpError;
 
 /// A change to the host failed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -19,9 +18,9 @@ pub enum HostError {
     /// The kernel rejected a request.
     #[error(transparent)]
     Netlink(#[from] NetlinkError),
-    /// `ip` failed.
+    /// A route or rule has a name that the host does not know.
     #[error(transparent)]
-    Ip(#[from] IpError),
+    UnknownName(#[from] UnknownName),
     /// Another error, with the action that failed.
     #[error("cannot {0}: {1}")]
     Action(String, Box<HostError>),
@@ -48,7 +47,7 @@ impl HostError {
         match self {
             Self::Netlink(e) | Self::FilterInstall(e) | Self::FilterRemove(e) => Some(e.errno),
             Self::Action(_, cause) => cause.errno(),
-            Self::NoInterface(_) | Self::VmacInUse(_) | Self::Ip(_) => None,
+            Self::NoInterface(_) | Self::VmacInUse(_) | Self::UnknownName(_) => None,
         }
     }
 

@@ -8,11 +8,10 @@ use std::fmt;
 use lvs_core::sys::rtnl::{Change, Link};
 use nix::errno::Errno;
 
-use crate::config::Spec;
+use crate::config::{IpLine, Spec};
 use crate::host::addresses::AddressId;
 use crate::host::error::HostError;
 use crate::host::network_io::NetworkIo;
-use crate::host::routes::ip_command;
 use crate::host::state_file::SavedState;
 use crate::host::vmac;
 use crate::process::vrid_lock::VridLocks;
@@ -89,7 +88,7 @@ pub fn remove_vmacs_and_routes(
 ) -> Vec<HostError> {
     let links = vmac::leftovers(&network.host, specs).into_iter().cloned().collect();
     let lines = specs.iter().flat_map(|spec| &spec.ip_lines).filter(|line| line.is_marked());
-    remove_links_and_lines(links, lines.map(|line| line.remove.as_str()).collect(), network, report)
+    remove_links_and_lines(links, lines, network, report)
 }
 
 /// Removes the addresses, VMACs, routes and rules in the state file, except those of routers that another daemon runs now.
@@ -113,15 +112,20 @@ pub fn remove_recorded(
         links.extend(
             record.links.iter().filter_map(|(name, mac)| vmac::find(&network.host, name, *mac)).cloned(),
         );
-        lines.extend(record.lines.iter().map(String::as_str));
+        for text in &record.lines {
+            match IpLine::from_state_file(text) {
+                Some(line) => lines.push(line),
+                None => log::warn!("the state file lists an unknown kind of route or rule; try: ip {text}"),
+            }
+        }
     }
-    errors.extend(remove_links_and_lines(links, lines, network, report));
+    errors.extend(remove_links_and_lines(links, lines.iter(), network, report));
     errors
 }
 
-fn remove_links_and_lines(
+fn remove_links_and_lines<'a>(
     links: Vec<Link>,
-    lines: Vec<&str>,
+    lines: impl Iterator<Item = &'a IpLine>,
     network: &mut NetworkIo,
     report: &mut dyn FnMut(Leftover),
 ) -> Vec<HostError> {
@@ -135,9 +139,14 @@ fn remove_links_and_lines(
             Err(e) => errors.push(e),
         }
     }
-    match ip_command::remove_leftovers(lines) {
-        Ok(removed) => removed.into_iter().map(Leftover::Other).for_each(report),
-        Err(e) => errors.push(HostError::during("remove routes and rules", e)),
+    for line in lines {
+        // A route cannot outlive its interface, and nothing was installed with a name that is not defined.
+        let Ok(entry) = network.rtnl.resolve(&line.entry) else { continue };
+        match network.rtnl.remove_entry(&entry) {
+            Ok(true) => report(Leftover::Other(line.to_string())),
+            Ok(false) => {}
+            Err(e) => errors.push(HostError::during(format!("remove {line}"), e)),
+        }
     }
     errors
 }

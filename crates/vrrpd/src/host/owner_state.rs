@@ -6,15 +6,17 @@ use lvs_core::time::Time;
 
 use crate::host::addresses::AddressId;
 use crate::host::change_order::{Operation, Owned, plan};
-use crate::host::desired_state::{DesiredState, Presence};
+use crate::host::desired_state::DesiredState;
 use crate::host::error::HostError;
 use crate::host::repair_limit::RepairLimit;
+use crate::host::routes::InstalledLines;
 use crate::host::snapshot::HostSnapshot;
 
 #[derive(Default)]
 pub(super) struct Owner {
     pub(super) desired: DesiredState,
     pub(super) owned: Owned,
+    pub(super) ip_lines: InstalledLines,
     /// The desired addresses that could not be added.
     pub(super) failures: BTreeMap<AddressId, HostError>,
     pub(super) vmac_error: Option<HostError>,
@@ -32,12 +34,12 @@ pub(super) struct Owner {
     pub(super) is_recorded: bool,
     /// The next reconciliation also verifies the sysctls of the VMACs.
     pub(super) checks_vmac_settings: bool,
+    /// The next reconciliation also verifies the routes and rules.
+    pub(super) checks_ip_lines: bool,
     /// The instance is gone. This record is dropped once its addresses and VMACs have been removed.
     pub(super) is_removed: bool,
     /// True if the instance's VMACs may transmit.
     pub(super) transmits: bool,
-    /// The number of the route worker request that applies the last change to the desired routes and rules.
-    pub(super) route_request: u64,
     pub(super) repairs: RepairLimit,
 }
 
@@ -45,10 +47,8 @@ pub(super) struct Owner {
 pub(super) struct Outcome {
     pub(super) added_address: bool,
     pub(super) created_vmac: bool,
-    /// Log messages for addresses that someone else had removed.
+    /// Log messages for addresses, routes and rules that someone else had removed.
     pub(super) restored: Vec<String>,
-    /// The desired routes and rules have changed.
-    pub(super) changed_ip_lines: bool,
 }
 
 impl Owner {
@@ -58,7 +58,6 @@ impl Owner {
         let new = &self.desired;
         self.is_recorded &=
             (&old.addresses, &old.ip_lines, &old.vmacs) == (&new.addresses, &new.ip_lines, &new.vmacs);
-        self.outcome.changed_ip_lines |= !old.ip_lines.is_empty() || !new.ip_lines.is_empty();
         self.failures.retain(|id, _| new.kept_addresses().iter().any(|vip| id.is(vip)));
         for vmac in &new.vmacs {
             if !self.owned.vmacs.contains(vmac) {
@@ -72,7 +71,7 @@ impl Owner {
     /// when all planned operations are done.
     pub(super) fn next_operation(&mut self, host: &HostSnapshot) -> Option<Operation> {
         if self.pass.is_none() {
-            let pass = plan(&self.desired, &self.owned, host);
+            let mut pass = plan(&self.desired, &self.owned, host);
             // A failure that needs no retry has been resolved by someone else.
             let added = |op: &Operation| {
                 if let Operation::AddAddress(index) = op { self.desired.addresses.get(*index) } else { None }
@@ -82,14 +81,13 @@ impl Owner {
                 self.failures.retain(|address, _| retried.contains(address));
             }
             self.vmac_error.take_if(|_| !pass.contains(&Operation::CreateVmacs));
+            // The kernel deletes routes together with their source address.
+            let is_check =
+                std::mem::take(&mut self.checks_ip_lines) || pass.iter().any(|op| added(op).is_some());
+            pass.extend(self.ip_lines.plan(&self.desired, is_check));
             (self.pass, self.is_outdated) = (Some(pass), false);
         }
         self.pass.as_mut()?.pop_front()
-    }
-
-    /// Returns true once the desired addresses are set, which the routes may depend on.
-    pub(super) fn is_ready_for_routes(&self) -> bool {
-        self.desired.presence == Presence::Present && !self.is_changed
     }
 
     /// Returns true if the kernel rejects an address without `no_track`, or the VMAC that it belongs on.
@@ -104,6 +102,7 @@ impl Owner {
 mod tests {
     use super::*;
     use crate::config::Vip;
+    use crate::host::desired_state::Presence;
 
     #[test]
     fn a_failed_address_that_is_no_longer_desired_is_not_retried() {

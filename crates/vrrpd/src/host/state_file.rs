@@ -55,7 +55,7 @@ pub struct Record {
     pub addresses: Vec<AddressId>,
     /// The name and MAC address of each of the router's VMACs.
     pub links: Vec<(String, Mac)>,
-    /// The `ip` commands that remove the router's routes and rules.
+    /// The router's routes and rules, as [`IpLine::remove`](crate::config::IpLine::remove).
     pub lines: Vec<String>,
 }
 

@@ -20,10 +20,8 @@ const MAX_FIRST_ADVERT_DELAY: Duration = Duration::from_millis(100);
 pub enum Step {
     /// Prepare the connection handover for traffic to the VIPs, which are added next.
     PrepareHandover,
-    /// Let the reconciler set the addresses. The step repeats for each operation.
+    /// Let the reconciler set the addresses, routes and rules. The step repeats for each operation.
     Acquire,
-    /// Wait for the routes and rules, at most until this time.
-    AwaitRoutes(Time),
     /// Switch the kernel's connection sync to the master role, now that the VIPs are set.
     StartConnectionSync,
     /// Wait until the IPv6 VIPs are usable, at most until this time.

@@ -7,7 +7,7 @@ use super::virtual_server::block::read as read_virtual_server;
 use super::virtual_server::group;
 use super::vrrp_instance::auth_hmac::{AuthHmacReader, ReadKeyFile};
 use super::vrrp_instance::block::read as read_instance;
-use super::{garp, global_defs, ip_rules, static_blocks, tracked_items, vrrp_sync_group};
+use super::{garp, global_defs, routes_and_rules, static_blocks, tracked_items, vrrp_sync_group};
 use crate::conf::findings::Findings;
 use crate::conf::model::{Config, Global, LeftOut, Outline, Settings, Ssl};
 use crate::conf::schema::health_check_keywords::SSL_ROWS;
@@ -28,7 +28,7 @@ pub(in crate::conf) fn config(
         findings,
         global: Global::default(),
         settings: Settings::default(),
-        preferences: [ip_rules::FIRST_RULE_PREFERENCE; 2],
+        preferences: [routes_and_rules::FIRST_RULE_PREFERENCE; 2],
         auth_hmac: AuthHmacReader::default(),
     };
     cx.auth_hmac.read_key_file = read_key_file;

@@ -15,7 +15,7 @@ const BATCH_SIZE: usize = 128;
 
 /// An rtnetlink connection for reading and changing links, addresses, routes and rules.
 pub struct Rtnl {
-    netlink: Netlink,
+    pub(super) netlink: Netlink,
 }
 
 impl Rtnl {

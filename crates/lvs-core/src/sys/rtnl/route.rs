@@ -13,7 +13,7 @@ use crate::nlattr::Attr;
 use crate::sys::rtnl::address::{ip, octets};
 
 /// Returns a header for `family` in which all other fields are zero.
-fn empty_header(family: Family) -> RtmsgBuilder {
+pub(super) fn empty_header(family: Family) -> RtmsgBuilder {
     RtmsgBuilder::default()
         .rtm_family(header::encode_family(family))
         .rtm_dst_len(0)

@@ -3,9 +3,12 @@
 use std::io;
 use std::os::fd::{AsFd, BorrowedFd};
 
+use neli::consts::rtnl::Rtm;
 use nix::errno::Errno;
 use socket2::{SockFilter, SockRef};
 
+use super::Route;
+use crate::addr::Prefix;
 use crate::sys::netlink::{Netlink, NetlinkError};
 
 /// RTNLGRP_* of routes and rules, IPv4 and IPv6.
@@ -34,9 +37,23 @@ impl DeletionMonitor {
     /// # Errors
     /// Reading from the netlink socket fails.
     pub fn any(&mut self) -> Result<bool, NetlinkError> {
+        self.read(|_| {})
+    }
+
+    /// Like [`DeletionMonitor::any`], and calls `each` with the destination of every deleted route.
+    ///
+    /// # Errors
+    /// Reading from the netlink socket fails.
+    pub fn read(&mut self, mut each: impl FnMut(Prefix)) -> Result<bool, NetlinkError> {
         let mut any = false;
         loop {
-            match self.netlink.notifications(|_| any = true) {
+            let read = self.netlink.notifications(|m| {
+                any = true;
+                if let Some(route) = Route::decode(m.body).filter(|_| m.kind == u16::from(Rtm::Delroute)) {
+                    each(route.to);
+                }
+            });
+            match read {
                 Ok(true) => {}
                 Ok(false) => return Ok(any),
                 Err(e) if e.errno == Errno::ENOBUFS => any = true,

@@ -5,6 +5,7 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use lvs_core::ipvs::plan::Daemon;
+use lvs_core::routing::Entry;
 use lvs_core::time::Time;
 
 use super::{Event, Reconciler};
@@ -14,7 +15,6 @@ use crate::host::change_order::Operation;
 use crate::host::error::log_attempt;
 use crate::host::network_io::NetworkIo;
 use crate::host::owner_state::Owner;
-use crate::host::routes::tracker::WantedLine;
 use crate::host::snapshot::HostSnapshot;
 use crate::host::vmac;
 use crate::instance::OwnerId;
@@ -38,6 +38,8 @@ impl Reconciler {
             Some(Operation::AddAddress(index)) => self.add_address(id, index, network),
             Some(Operation::RemoveAddress(address)) => self.remove_address(id, address, network),
             Some(Operation::RemoveVmac(vmac)) => self.remove_vmac(id, &vmac, network),
+            Some(Operation::AddIpLine(index)) => self.add_ip_line(id, index, network),
+            Some(Operation::RemoveIpLine(entry)) => self.remove_ip_line(id, &entry, network),
             None => {
                 self.finish_pass(id, network, now);
                 return true;
@@ -66,10 +68,8 @@ impl Reconciler {
             // Routes of any owner may depend on the addresses that came or went.
             self.routes.request_check(now);
         }
-        if outcome.changed_ip_lines {
-            owner.route_request = self.routes.request_update();
-        }
-        let has_failed = !owner.failures.is_empty() || owner.vmac_error.is_some();
+        let has_failed =
+            !owner.failures.is_empty() || owner.vmac_error.is_some() || owner.ip_lines.has_failed();
         let again = owner.is_outdated.then(|| owner.repairs.next_allowed(now));
         self.schedule(id, again.or(has_failed.then(|| now + RETRY_INTERVAL)));
         self.events.extend(outcome.added_address.then_some(Event::AddressesAdded(id)));
@@ -78,9 +78,6 @@ impl Reconciler {
         if was_changed {
             self.shared_is_outdated = true;
             self.state_file.mark_stale();
-        }
-        if outcome.changed_ip_lines {
-            self.start_route_job(&network.host, now);
         }
     }
 
@@ -125,6 +122,35 @@ impl Reconciler {
         network.garp.forget(address.prefix.addr);
         if let Err(e) = network.remove_address(&address) {
             log::error!("{name}: {e}");
+        }
+    }
+
+    fn add_ip_line(&mut self, id: OwnerId, index: usize, network: &mut NetworkIo) {
+        if self.owners.get(&id).is_some_and(|owner| !owner.is_recorded) {
+            self.save(&network.host);
+        }
+        let Some(Owner { desired, ip_lines, outcome, .. }) = self.owners.get_mut(&id) else { return };
+        let Some(line) = desired.ip_lines.get(index) else { return };
+        if ip_lines.install(&desired.name, line, &mut network.rtnl) {
+            outcome.restored.push(format!("{line} was gone"));
+        }
+        // Whether an entry without the mark is ours can change at any time.
+        if !line.is_marked() {
+            self.state_file.mark_stale();
+        }
+    }
+
+    fn remove_ip_line(&mut self, id: OwnerId, entry: &Entry, network: &mut NetworkIo) {
+        let (mut old_owner, mut heir) = (None, None);
+        for (other, owner) in &mut self.owners {
+            if *other == id {
+                old_owner = Some(owner);
+            } else if owner.desired.kept_ip_lines().iter().any(|line| line.entry == *entry) {
+                heir = Some(&mut owner.ip_lines);
+            }
+        }
+        if let Some(Owner { desired, ip_lines, .. }) = old_owner {
+            ip_lines.remove(&desired.name, entry, heir, &mut network.rtnl);
         }
     }
 
@@ -206,8 +232,7 @@ impl Reconciler {
     /// is complete.
     pub(super) fn reconcile_shared(&mut self, network: &mut NetworkIo, now: Time) {
         self.shared_is_outdated = false;
-        self.owners
-            .retain(|_, o| !o.is_removed || o.due.is_some() || !self.routes.has_completed(o.route_request));
+        self.owners.retain(|_, o| !o.is_removed || o.due.is_some());
         let required = self.owners.values().flat_map(|owner| &owner.desired.sysctls).collect();
         let writes = self.sysctls.prepare(&required, &network.host, now);
         if !writes.is_empty() {
@@ -221,37 +246,6 @@ impl Reconciler {
             log::error!("{e}");
         }
         self.reconcile_sync_daemons(&network.host);
-    }
-
-    /// Hands the pending work on routes and rules to the worker thread, unless it is busy.
-    pub(super) fn start_route_job(&mut self, host: &HostSnapshot, now: Time) {
-        if self.routes.deadline().is_none_or(|due| due > now) {
-            return;
-        }
-        if self
-            .owners
-            .values()
-            .any(|o| o.is_ready_for_routes() && !o.is_recorded && !o.desired.ip_lines.is_empty())
-        {
-            self.save(host);
-        }
-        let owners = self.owners.iter().filter(|(_, owner)| owner.desired.presence.keeps());
-        let wanted = owners.flat_map(|(id, owner)| {
-            let (desired, install) = (&owner.desired, owner.is_ready_for_routes());
-            desired.ip_lines.iter().map(move |line| WantedLine { line, owner: *id, desired, install })
-        });
-        self.routes.start_job(wanted, now);
-        self.state_file.mark_stale();
-    }
-
-    /// Reads the kernel's reports of deleted routes and rules, and the result of the worker thread.
-    pub fn poll_routes(&mut self, host: &HostSnapshot, now: Time) {
-        let Some(restored) = self.routes.poll(now) else { return };
-        self.events.extend(restored.into_iter().map(|(id, message)| Event::Restored(id, vec![message])));
-        let with_lines = self.owners.iter().filter(|(_, owner)| !owner.desired.ip_lines.is_empty());
-        self.events.extend(with_lines.map(|(id, _)| Event::Settled(*id)));
-        self.state_file.mark_stale();
-        self.start_route_job(host, now);
     }
 }
 

@@ -38,12 +38,13 @@ impl Reconciler {
                 |address: &AddressId| static_config.addresses.iter().any(|vip| address.is(vip));
             let (inherited, obsolete) = record.addresses.drain(..).partition(is_configured);
             record.addresses = obsolete;
-            self.owners.entry(OwnerId::STATIC).or_default().owned.addresses.extend::<Vec<_>>(inherited);
+            let owner = self.owners.entry(OwnerId::STATIC).or_default();
+            owner.owned.addresses.extend::<Vec<_>>(inherited);
             static_config
                 .ip_lines
                 .iter()
                 .filter(|line| record.lines.contains(&line.remove))
-                .for_each(|l| self.routes.inherit(l));
+                .for_each(|l| owner.ip_lines.inherit(l));
             record
                 .lines
                 .retain(|recorded| !static_config.ip_lines.iter().any(|line| line.remove == *recorded));
@@ -112,9 +113,6 @@ impl Reconciler {
         for owner in self.owners.values() {
             self.add_to_record(records.entry(&owner.desired.claim).or_default(), owner, host);
         }
-        for (claim, line) in self.routes.owned() {
-            records.entry(claim).or_default().lines.push(line.remove.clone());
-        }
         let saved = SavedState {
             sysctls: self.sysctls.changed().to_vec(),
             sync_daemons: self.sync_daemons.owned().to_vec(),
@@ -134,7 +132,6 @@ impl Reconciler {
         let desired = owner.desired.addresses.iter().map(AddressId::of);
         record.addresses.extend(desired.filter(will_own).chain(owner.owned.addresses.iter().cloned()));
         record.links.extend(owner.owned.vmacs.iter().map(|vmac| (vmac.name.clone(), vmac.mac)));
-        let lines = owner.desired.ip_lines.iter().filter(|line| !self.routes.is_foreign(line));
-        record.lines.extend(lines.map(|line| line.remove.clone()));
+        record.lines.extend(owner.ip_lines.owned(&owner.desired).map(|line| line.remove.clone()));
     }
 }

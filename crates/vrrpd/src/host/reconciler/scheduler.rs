@@ -17,7 +17,7 @@ use crate::host::interface_sysctls::Sysctls;
 use crate::host::network_io::NetworkIo;
 use crate::host::no_accept::AcceptFilter;
 use crate::host::owner_state::Owner;
-use crate::host::routes::tracker::Routes;
+use crate::host::routes::RouteWatch;
 use crate::host::state_file::StateFile;
 use crate::host::sync_daemons::SyncDaemons;
 use crate::instance::{Instance, OwnerId};
@@ -45,7 +45,7 @@ pub struct Reconciler {
     queue: BTreeSet<(Time, OwnerId)>,
     /// Addresses that the host had before an address owner (priority 255) listed them. They are never removed.
     pub(super) host_addresses: BTreeSet<IpAddr>,
-    pub(super) routes: Routes,
+    pub(super) routes: RouteWatch,
     pub(super) sysctls: Sysctls,
     pub(super) filter: AcceptFilter,
     pub(super) sync_daemons: SyncDaemons,
@@ -66,7 +66,7 @@ impl Reconciler {
             owners: BTreeMap::new(),
             queue: BTreeSet::new(),
             host_addresses: BTreeSet::new(),
-            routes: Routes::new()?,
+            routes: RouteWatch::new()?,
             sysctls: Sysctls::default(),
             filter: AcceptFilter::new(name),
             sync_daemons: SyncDaemons::default(),
@@ -172,6 +172,25 @@ impl Reconciler {
         due.into_iter().for_each(|(id, due)| self.schedule(id, Some(due)));
     }
 
+    /// Reads the kernel's reports of deleted routes and rules.
+    pub fn poll_routes(&mut self, now: Time) {
+        let mut destinations = BTreeSet::new();
+        self.routes.read(now, |to| _ = destinations.insert(to));
+        self.owners.values_mut().for_each(|owner| owner.ip_lines.on_deleted(&destinations));
+    }
+
+    fn check_ip_lines(&mut self, now: Time) {
+        self.routes.start_check(now);
+        let mut due = Vec::new();
+        for (id, owner) in
+            self.owners.iter_mut().filter(|(_, owner)| !owner.desired.kept_ip_lines().is_empty())
+        {
+            (owner.is_outdated, owner.checks_ip_lines) = (true, true);
+            due.push(*id);
+        }
+        due.into_iter().for_each(|id| self.schedule(id, Some(now)));
+    }
+
     /// Returns when [`Reconciler::step`] has work.
     pub fn deadline(&self) -> Option<Time> {
         earliest([
@@ -191,7 +210,7 @@ impl Reconciler {
         } else if self.shared_is_outdated {
             self.reconcile_shared(network, now);
         } else if is_due(self.routes.deadline()) {
-            self.start_route_job(&network.host, now);
+            self.check_ip_lines(now);
         } else if is_due(self.state_file.deadline()) {
             self.save(&network.host);
         } else if self.next_audit <= now {
@@ -206,12 +225,7 @@ impl Reconciler {
 
     /// Blocks until the desired state is applied. Only for use while no router runs.
     pub fn settle(&mut self, network: &mut NetworkIo) {
-        while !self.is_settled() {
-            if !self.step(network, clock::now()) {
-                self.routes.wait_for_job();
-                self.poll_routes(&network.host, clock::now());
-            }
-        }
+        while !self.is_settled() && self.step(network, clock::now()) {}
     }
 
     /// Removes everything that vrrpd has set. Blocks until that is done.
@@ -219,15 +233,6 @@ impl Reconciler {
         let ids: Vec<OwnerId> = self.owners.keys().copied().collect();
         ids.into_iter().for_each(|id| self.remove(id, clock::now()));
         self.settle(network);
-        if self.routes.owned().next().is_some() {
-            // `ip` failed. If it fails again, the state file keeps the lines for `vrrpd flush` and the next start.
-            let request = self.routes.request_update();
-            while !self.routes.has_completed(request) {
-                self.start_route_job(&network.host, clock::now());
-                self.routes.wait_for_job();
-                self.poll_routes(&network.host, clock::now());
-            }
-        }
         self.reconcile_shared(network, clock::now());
         if let Err(e) = self.filter.remove_table() {
             log::error!("{e}");
@@ -238,9 +243,7 @@ impl Reconciler {
     /// Returns true if the last change to the desired state of an instance or the static configuration is not
     /// completely applied yet.
     pub fn is_busy(&self, id: OwnerId) -> bool {
-        self.owners
-            .get(&id)
-            .is_some_and(|owner| owner.is_changed || !self.routes.has_completed(owner.route_request))
+        self.owners.get(&id).is_some_and(|owner| owner.is_changed)
     }
 
     /// Returns true if every change of the desired state has been applied or has failed.
@@ -264,9 +267,12 @@ impl Reconciler {
 
     /// Describes the routes and rules of an instance or the static configuration that could not be set.
     pub fn failed_ip_lines(&self, id: OwnerId) -> Vec<String> {
-        let owner = self.owners.get(&id).filter(|owner| owner.desired.presence.keeps());
-        let lines = owner.into_iter().flat_map(|owner| &owner.desired.ip_lines);
-        lines.filter_map(|line| Some(format!("{line}: {}", self.routes.error(line)?))).collect()
+        let Some(Owner { desired, ip_lines, .. }) = self.owners.get(&id) else { return Vec::new() };
+        desired
+            .kept_ip_lines()
+            .iter()
+            .filter_map(|line| Some(format!("{line}: {}", ip_lines.error(line)?)))
+            .collect()
     }
 
     /// Returns true if the kernel rejects one of the instance's addresses that do not have `no_track`.

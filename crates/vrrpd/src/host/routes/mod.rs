@@ -1,10 +1,7 @@
-//! Routes and rules. The configuration uses iproute2's syntax with all of its options, so they are applied by running `ip`.
-//!
-//! [`tracker`] records what is installed, `install_remove` applies a batch of changes on a worker thread, and
-//! [`ip_command`] runs the program.
+//! Routes and rules: what one owner has installed, and when to check that they still exist.
 
-mod exact_match;
-mod install_remove;
-pub mod ip_command;
-mod recheck_schedule;
-pub mod tracker;
+mod installed;
+mod watch;
+
+pub(super) use installed::InstalledLines;
+pub(super) use watch::RouteWatch;

@@ -1,0 +1,199 @@
+//! Reads the lines of `virtual_routes`, `virtual_rules` and their static counterparts.
+//!
+//! keepalived's dialect is translated into that of `ip`, which [`Entry::parse`] validates.
+
+use super::context::Context;
+use crate::addr::{Family, Prefix};
+use crate::conf::model::{Extra, Route, Rule};
+use crate::conf::syntax::Stmt;
+use crate::conf::{At, Place};
+use crate::routing::uapi::{PRIORITY, fra};
+use crate::routing::{Entry, Object, ParseError, number, time};
+
+/// The preference of the first rule that specifies none.
+pub(super) const FIRST_RULE_PREFERENCE: u32 = 16384;
+/// keepalived raises shorter times in TCP metrics to this (measured).
+const MIN_TIME_MS: u32 = 200;
+/// The options of a next hop that take one value.
+const HOP_OPTIONS: [&str; 4] = ["via", "dev", "weight", "realms"];
+/// The rule options that are suggested for a misspelled one.
+const COMMON_RULE_OPTIONS: [&str; 10] =
+    ["from", "to", "fwmark", "iif", "oif", "table", "lookup", "preference", "priority", "ipproto"];
+
+/// A route or rule line, split into the arguments for `ip` and keepalived's own options.
+#[derive(Default)]
+struct Line {
+    words: Extra,
+    no_track: bool,
+    track_group: Option<At<String>>,
+    family: Option<Family>,
+}
+
+impl Context<'_> {
+    /// Parses a line of `virtual_routes` or `static_routes`.
+    pub(super) fn route(&mut self, s: Stmt<'_>) -> Option<Route> {
+        let mut line = self.line(s);
+        self.drop_options_after_next_hops(&mut line.words);
+        line.words = translate_gateways(line.words);
+        let route = self.entry(Object::Route, &line)?;
+        let Line { mut words, no_track, track_group, .. } = line;
+        if let Some(why) = route.route_defect() {
+            self.skip_line("never-accepted", s.place(0), why, "correct the line");
+            return None;
+        }
+        if route.interfaces().next().is_none() && !no_track && !words.iter().any(|w| w.as_str() == "nexthop")
+        {
+            let message =
+                "the route names no interface, so a failure of its interface is not detected".to_owned();
+            self.findings
+                .warning("untracked-route", s.place(0), message)
+                .help("add dev INTERFACE, or no_track");
+        }
+        if let Some(network) = route.to.filter(|to| to.addr.is_ipv4()) {
+            let has_host_bits = |p: Prefix| p.len == network.len && p != network && network.contains(p.addr);
+            if let Some(word) = words.iter_mut().find(|word| word.parse().is_ok_and(has_host_bits)) {
+                let message =
+                    format!("{} has host bits set: {network} is used as the destination", word.value);
+                self.findings.warning("host-bits", word.place, message).help(format!("write {network}"));
+                word.value = network.to_string();
+            }
+        }
+        Some(Route { family: route.family, words, no_track, track_group })
+    }
+
+    /// Parses a line of `virtual_rules` or `static_rules`.
+    pub(super) fn rule(&mut self, s: Stmt<'_>) -> Option<Rule> {
+        let line = self.line(s);
+        let rule = self.entry(Object::Rule, &line)?;
+        let Line { mut words, no_track, track_group, .. } = line;
+        if !rule.has(PRIORITY) {
+            if rule.has(fra::GOTO) {
+                self.skip_line(
+                    "rule-preference",
+                    s.place(0),
+                    "a rule with goto needs a preference",
+                    "add preference N",
+                );
+                return None;
+            }
+            // As in keepalived (measured), each family counts down through the file, so later rules match first.
+            let next = &mut self.preferences[usize::from(rule.family == Family::Inet6)];
+            let number = std::mem::replace(next, next.saturating_sub(1)).to_string();
+            let message = format!("the rule has no preference: it gets {number}");
+            self.findings.warning("rule-preference", s.place(0), message).help("add preference N");
+            words.extend(["preference".to_owned(), number].map(At::assumed));
+        }
+        Some(Rule { family: rule.family, words, no_track, track_group })
+    }
+
+    fn entry(&mut self, object: Object, line: &Line) -> Option<Entry> {
+        line.words.first()?;
+        let words: Vec<&str> = line.words.iter().map(|word| word.as_str()).collect();
+        let report = |e: &ParseError| {
+            let near = crate::text::nearest(words[e.word], COMMON_RULE_OPTIONS.into_iter());
+            let help = match (object, near) {
+                (Object::Route, _) => "write it as for `ip route add`, with long names".to_owned(),
+                (_, Some(near)) if e.code == "unknown-option" => format!("did you mean '{near}'?"),
+                _ => "write it as for `ip rule add`, with long names".to_owned(),
+            };
+            self.skip_line(e.code, line.words[e.word].place, &e.to_string(), &help);
+        };
+        Entry::parse(object, line.family, &words).inspect_err(report).ok()
+    }
+
+    fn skip_line(&mut self, code: &'static str, place: Place, why: &str, help: &str) {
+        self.findings.warning(code, place, format!("{why}; the line is skipped")).help(help);
+    }
+
+    /// Takes keepalived's own options out of a line, and rewrites the values that it reads differently from `ip`.
+    fn line(&mut self, s: Stmt<'_>) -> Line {
+        let mut words = (0..).map_while(|n| Self::text(s, n)).peekable();
+        let mut line = Line { no_track: words.clone().any(|w| w.as_str() == "no_track"), ..Line::default() };
+        while let Some(mut word) = words.next() {
+            let option =
+                line.words.iter().rev().map(|w| w.as_str()).find(|w| *w != "lock").unwrap_or_default();
+            let next = words.peek().map(|next| next.as_str());
+            match (option, word.as_str()) {
+                (_, "no_track") => continue,
+                (_, "track_group") => {
+                    line.track_group = words.next();
+                    continue;
+                }
+                // Here a family applies only to the gateway.
+                ("via" | "gw" | "or", _) | (_, "lock") => {}
+                (_, "inet" | "inet6") => {
+                    line.family = (word.as_str() == "inet6").then_some(Family::Inet6);
+                    continue;
+                }
+                (_, "protocol")
+                    if !line.no_track && next.is_some_and(|p| !matches!(p, "18" | "keepalived")) =>
+                {
+                    let message = "protocol has no effect without no_track, as in keepalived".to_owned();
+                    self.findings
+                        .warning("no-effect", word.place, message)
+                        .help("add no_track, or write proto");
+                    words.next();
+                    continue;
+                }
+                (_, "features") if next.is_some_and(|feature| !matches!(feature, "ecn" | "lock")) => {
+                    self.findings.warning(
+                        "unknown-option",
+                        word.place,
+                        "the only route feature is ecn".to_owned(),
+                    );
+                    words.next();
+                    continue;
+                }
+                // `ip` reads these as hexadecimal numbers.
+                ("tos" | "dsfield" | "tc", value) => {
+                    word.value = number::<u8>(value).map_or(value.to_owned(), |tos| format!("{tos:#04x}"));
+                }
+                (option, value)
+                    if time(option, value).is_some_and(|(units, per_ms)| units < MIN_TIME_MS * per_ms) =>
+                {
+                    let message = format!("{option} {value} is raised to {MIN_TIME_MS}ms, as in keepalived");
+                    self.findings.warning("no-effect", word.place, message);
+                    word.value = format!("{MIN_TIME_MS}ms");
+                }
+                _ => {}
+            }
+            line.words.push(word);
+        }
+        line
+    }
+
+    /// Drops everything from the first option of the whole route that follows a `nexthop`, as keepalived does.
+    fn drop_options_after_next_hops(&mut self, words: &mut Extra) {
+        let Some(mut n) = words.iter().position(|word| word.as_str() == "nexthop") else { return };
+        while let Some(word) = words.get(n) {
+            n += match word.as_str() {
+                // An encapsulation has options with the same names as those of a route.
+                "encap" => return,
+                "nexthop" | "onlink" => 1,
+                "via" if words.get(n + 1).is_some_and(|next| next.starts_with("inet")) => 3,
+                option if HOP_OPTIONS.contains(&option) => 2,
+                other => {
+                    let message = format!("'{other}' and the rest of the line have no effect after nexthop");
+                    self.findings
+                        .warning("no-effect", word.place, message)
+                        .help("move it before the first nexthop");
+                    return words.truncate(n);
+                }
+            };
+        }
+    }
+}
+
+/// Translates `gw A` to `via A`, and `via A or B` to two next hops.
+fn translate_gateways(words: Extra) -> Extra {
+    let has_hops = words.iter().any(|w| w.as_str() == "or");
+    let mut out = Vec::with_capacity(words.len());
+    for word in words {
+        let is_gateway = matches!(word.as_str(), "gw" | "via" | "or");
+        if is_gateway && has_hops {
+            out.push(At::new("nexthop".to_owned(), word.place));
+        }
+        out.push(if is_gateway { At::new("via".to_owned(), word.place) } else { word });
+    }
+    out
+}

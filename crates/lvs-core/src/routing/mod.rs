@@ -1,0 +1,24 @@
+//! Routes and policy routing rules as values.
+//!
+//! An [`Entry`] is a parsed line in the syntax of `ip route` or `ip rule`. It may name interfaces and tables, so it
+//! becomes a [`Resolved`] entry when it is installed. The kernel reports its own entries in that form too.
+
+mod encap;
+mod entry;
+#[cfg(any(feature = "sys", test))]
+mod resolved;
+mod route;
+mod rule;
+pub(crate) mod uapi;
+mod words;
+
+pub use entry::{Entry, Object};
+#[cfg(feature = "sys")]
+pub(crate) use entry::{Namespace, Placement};
+#[cfg(any(feature = "sys", test))]
+pub use resolved::Resolved;
+pub use words::ParseError;
+pub(crate) use words::{number, time};
+
+#[cfg(test)]
+mod tests;
