@@ -3,6 +3,7 @@
 use anyhow::anyhow;
 use lvs_core::conf::schema::Tool;
 use lvs_core::conf::{Config, Diag, Parsed};
+use lvs_core::runtime::cli::BraceTolerance;
 use lvs_core::runtime::config;
 
 use crate::checks::http;
@@ -13,9 +14,10 @@ use crate::config::{build_checks, via_vip};
 ///
 /// At startup, blocks with errors are skipped as long as one valid virtual server remains. On reload, any error rejects
 /// the whole configuration.
-pub(crate) fn load(path: &str, at_start: bool) -> anyhow::Result<Parsed> {
+pub(crate) fn load(path: &str, at_start: bool, braces: &BraceTolerance) -> anyhow::Result<Parsed> {
     let read = config::load_parsed(path, Tool::Tcpcheck, Some(http::validate_regex));
-    let parsed = read.map_err(|why| anyhow!("{path}: {why}"))?;
+    let mut parsed = read.map_err(|why| anyhow!("{path}: {why}"))?;
+    braces.apply(&parsed.config, &mut parsed.findings);
     let nothing = parsed.config.virtual_servers.is_empty();
     let stops = |d: &&Diag| d.stops(Tool::Tcpcheck, at_start && !nothing);
     let errors: Vec<_> = parsed.findings.iter().filter(stops).map(ToString::to_string).collect();

@@ -8,7 +8,7 @@ use std::time::Duration;
 use clap::{Args, ValueHint};
 use lvs_core::conf::Parsed;
 use lvs_core::ipvs::table::ServiceFlags;
-use lvs_core::runtime::cli::ConfigId;
+use lvs_core::runtime::cli::{BraceTolerance, ConfigId};
 use lvs_core::runtime::config::DEFAULT_PATH;
 use lvs_core::runtime::daemon::metrics_server;
 use lvs_core::time::parse_duration;
@@ -26,6 +26,8 @@ pub(crate) struct WatchArgs {
     pub config: String,
     #[command(flatten)]
     pub id: ConfigId,
+    #[command(flatten)]
+    pub braces: BraceTolerance,
     /// Update the kernel's IPVS table from the configuration and the health checks
     #[arg(long)]
     pub ipvs: bool,
@@ -108,7 +110,7 @@ impl WatchArgs {
     /// With `--announce`, servers must pass a check before they are used, and checks run wherever the VIP is. Scheduler mh
     /// also gets its fallback flag, without which it would refuse the clients of a drained server.
     pub(crate) fn load(&self, at_start: bool) -> anyhow::Result<Parsed> {
-        let mut parsed = config::load(&self.config, at_start)?;
+        let mut parsed = config::load(&self.config, at_start, &self.braces)?;
         let Parsed { config, findings, .. } = &mut parsed;
         // --by-vip prevents the forwarding loop that this finding warns about.
         findings.retain(|finding| !self.by_vip || finding.code != "circle");

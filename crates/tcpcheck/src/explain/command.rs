@@ -10,7 +10,7 @@ use anyhow::bail;
 use clap::{Args, ValueHint};
 use lvs_core::conf::schema::Tool;
 use lvs_core::conf::{Config, Parsed};
-use lvs_core::runtime::cli::{ConfigId, dynamic_candidates};
+use lvs_core::runtime::cli::{BraceTolerance, ConfigId, dynamic_candidates};
 use lvs_core::runtime::config::{DEFAULT_PATH, enter_namespace, host_name};
 use lvs_core::runtime::daemon::log::wall_clock;
 use lvs_core::sys::clock;
@@ -56,10 +56,15 @@ pub(crate) fn run(args: &ExplainArgs) -> anyhow::Result<u8> {
     if let Err(e) = enter_namespace(&path) {
         print_error("tcpcheck", e);
     }
-    let Parsed { mut config, findings, .. } = config::load(&path, true).map_err(|why| {
-        let is_guessed = args.config.is_none() && !Path::new(&path).exists();
-        UsageError(if is_guessed { format!("{why}; name yours with --config FILE") } else { why.to_string() })
-    })?;
+    let Parsed { mut config, findings, .. } =
+        config::load(&path, true, &BraceTolerance::default()).map_err(|why| {
+            let is_guessed = args.config.is_none() && !Path::new(&path).exists();
+            UsageError(if is_guessed {
+                format!("{why}; name yours with --config FILE")
+            } else {
+                why.to_string()
+            })
+        })?;
     config::disable_init_files(&mut config);
     let (programs, notes) = Programs::prepare(&mut config);
     let programs = Arc::new(programs);

@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 
 use clap::{Args, Parser, Subcommand};
-use lvs_core::runtime::cli::{CheckArgs, CompletionsArgs, ConfigId, dynamic_candidates};
+use lvs_core::runtime::cli::{BraceTolerance, CheckArgs, CompletionsArgs, ConfigId, dynamic_candidates};
 use lvs_core::runtime::daemon::metrics_server;
 
 use super::single_router::RouterArgs;
@@ -107,6 +107,8 @@ pub(super) struct DaemonArgs {
     pub(super) config: Option<PathBuf>,
     #[command(flatten)]
     pub(super) id: ConfigId,
+    #[command(flatten)]
+    pub(super) braces: BraceTolerance,
     /// Lower an instance's priority while tcpcheck finds no healthy real server for its VIPs
     #[arg(long)]
     pub(super) follow_checks: bool,

@@ -66,7 +66,7 @@ pub(super) fn daemon(run: DaemonArgs) -> ExitCode {
         log::error!("{e}");
     }
     let origin = match run.config {
-        Some(path) => Origin::ConfigFile(ConfigFile::new(path)),
+        Some(path) => Origin::ConfigFile(ConfigFile::new(path).with_braces(run.braces)),
         None => Origin::Options(Box::new(run.router)),
     };
     let source = CliConfigSource {

@@ -15,6 +15,7 @@ use std::time::Duration;
 
 use lvs_core::conf::Config;
 use lvs_core::conf::schema::Tool;
+use lvs_core::runtime::cli::BraceTolerance;
 use lvs_core::runtime::config;
 use lvs_core::runtime::daemon::systemd::Systemd;
 use lvs_core::runtime::notify::startup_shutdown::LifecycleScripts;
@@ -64,6 +65,7 @@ pub(super) fn pid_file_in_use(options: &Options) -> Option<PathBuf> {
 /// The parent process, which other programs see as keepalived.
 pub(super) struct Supervisor {
     file: PathBuf,
+    braces: BraceTolerance,
     children: Vec<Supervised>,
     signals: Signals,
     poll: Poll,
@@ -114,6 +116,7 @@ impl Supervisor {
         let systemd = Systemd::from_env(clock::now());
         Ok(Self {
             file: options.file.clone(),
+            braces: BraceTolerance::enabled(),
             children,
             signals,
             poll,
@@ -158,7 +161,9 @@ impl Supervisor {
 
     /// Reads the configuration and decides which children must run. An unreadable file changes nothing.
     fn select_children(&mut self) {
-        match config::load(&self.file.to_string_lossy()) {
+        let mut loaded = config::load(&self.file.to_string_lossy());
+        loaded.iter_mut().for_each(|(config, findings)| self.braces.apply(config, findings));
+        match loaded {
             // A top-level error may hide blocks. Running children report it and keep their configuration.
             Ok((_, findings))
                 if self.children.iter().any(|child| child.running.is_some())
@@ -297,7 +302,11 @@ impl Supervised {
     fn start(&self, poll: &Poll) -> io::Result<(Child, OwnedFd)> {
         let mut command = Command::new(program(self.name));
         // Only the parent reports to systemd.
-        command.args(&self.args).env_remove("NOTIFY_SOCKET").env_remove("WATCHDOG_USEC");
+        command
+            .args(&self.args)
+            .arg(BraceTolerance::FLAG)
+            .env_remove("NOTIFY_SOCKET")
+            .env_remove("WATCHDOG_USEC");
         child::reset_sigmask_and_scheduler(&mut command);
         child::terminate_with_parent(&mut command);
         if let Some(end) = &self.stop_pipe {

@@ -6,6 +6,7 @@ use anyhow::{Context, Result, anyhow, bail};
 use lvs_core::conf::model::LeftOut;
 use lvs_core::conf::schema::{TOP, Tool};
 use lvs_core::conf::{Diag, Parsed, Severity};
+use lvs_core::runtime::cli::BraceTolerance;
 use lvs_core::runtime::config as conf;
 use lvs_core::runtime::daemon::dump_files::DumpFiles;
 use lvs_core::runtime::loaded_config::LoadedConfig;
@@ -19,19 +20,26 @@ pub struct ConfigFile {
     path: PathBuf,
     /// True after the first successful read. From then on any error rejects the whole file.
     running: bool,
+    braces: BraceTolerance,
 }
 
 impl ConfigFile {
     /// Creates a source for `path` without reading it.
     pub fn new(path: PathBuf) -> Self {
-        Self { path, running: false }
+        Self { path, running: false, braces: BraceTolerance::default() }
+    }
+
+    /// Sets whether unmatched braces are accepted.
+    pub fn with_braces(self, braces: BraceTolerance) -> Self {
+        Self { braces, ..self }
     }
 
     fn load(&self) -> Result<(DaemonConfig, Vec<Diag>, Vec<LeftOut>)> {
         let path = self.path.to_str().context("the file's name is not UTF-8")?;
         let parsed = conf::load_parsed(path, Tool::Vrrpd, None).map_err(|e| anyhow!("{path}: {e}"))?;
         let dump_files = DumpFiles::of(&parsed);
-        let Parsed { config, auth_hmac, findings, .. } = parsed;
+        let Parsed { config, auth_hmac, mut findings, .. } = parsed;
+        self.braces.apply(&config, &mut findings);
         // At startup, invalid blocks are skipped as long as one valid instance remains.
         let is_startup = !self.running && !config.instances.is_empty();
         if findings.iter().any(|f| f.stops(Tool::Vrrpd, is_startup)) {

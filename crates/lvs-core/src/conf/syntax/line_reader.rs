@@ -251,8 +251,9 @@ fn report_syntax_error(error: SyntaxError, findings: &mut Findings) {
         SyntaxError::Close(p) => findings
             .error("extra-brace", p, "this '}' has no matching '{'".to_owned())
             .help("remove it, or add the '{' that it should close"),
-        SyntaxError::Unclosed(p) => findings
+        SyntaxError::Unclosed(p, last) => findings
             .error("missing-brace", p, "the block that begins here is never closed".to_owned())
+            .related_location("its last statement", last)
             .help("add the missing '}' to this block or to one inside it; the block is read up to the end of the file"),
         SyntaxError::Quote(p) => findings
             .warning("missing-quote", p, "the quote that begins here is not closed on its line".to_owned())

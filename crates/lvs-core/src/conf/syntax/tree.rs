@@ -43,8 +43,8 @@ pub(crate) enum SyntaxError {
     Open(Place),
     /// A `}` without a matching `{`.
     Close(Place),
-    /// The `{` of this block is never closed.
-    Unclosed(Place),
+    /// The `{` of this block is never closed. The second location is that of the block's last statement.
+    Unclosed(Place, Place),
     /// A quote that is not closed on its line.
     Quote(Place),
     /// Blocks that are nested too deeply. Their contents are dropped.
@@ -147,8 +147,8 @@ impl Builder {
     pub(crate) fn end(mut self) -> (Tree, Vec<SyntaxError>) {
         self.end_line();
         while let Some((node, place)) = self.open.pop() {
-            self.errors.push(SyntaxError::Unclosed(place));
             self.end_block(node);
+            self.errors.push(SyntaxError::Unclosed(place, self.tree.last_statement(node)));
         }
         (self.tree, self.errors)
     }
@@ -160,6 +160,16 @@ impl Tree {
         let words = self.words.len() as u32;
         self.nodes.push(Node { words, count: 0, end: 0, block: false, close: 0 });
         self.nodes.len() as u32 - 1
+    }
+
+    /// Returns the location of the last statement in a block, which must extend to the end of the tree.
+    fn last_statement(&self, block: u32) -> Place {
+        let (mut next, mut last) = (block + 1, Place::NONE);
+        while let Some(node) = self.nodes.get(next as usize) {
+            last = self.words.get(node.words as usize).map_or(last, |word| word.place);
+            next = node.end.max(next + 1);
+        }
+        last
     }
 
     /// Returns the top-level statements.

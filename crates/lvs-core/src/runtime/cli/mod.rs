@@ -1,11 +1,13 @@
 //! The command-line parts that all commands share: usage errors, `--config-id`, `check` and `completions`.
 
+mod brace_tolerance;
 mod check_args;
 mod completions;
 mod config_id;
 mod doc_checks;
 mod usage_errors;
 
+pub use brace_tolerance::BraceTolerance;
 pub use check_args::{CheckArgs, ReportArgs, formats};
 pub use completions::{Candidate, CompletionsArgs, dynamic_candidates, interfaces, typed_option_value};
 pub use config_id::ConfigId;
