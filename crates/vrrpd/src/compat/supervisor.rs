@@ -346,7 +346,12 @@ fn vrrpd(options: &Options) -> Supervised {
         file: options.file.clone(),
         pid_file: options.vrrp_pid_file.clone(),
         block: "vrrp_instance",
-        blocks: |config| config.instances.len(),
+        blocks: |config| {
+            config.instances.len()
+                + config.static_addresses.len()
+                + config.static_routes.len()
+                + config.static_rules.len()
+        },
         allowed: !options.check || options.vrrp,
         wanted: false,
         running: None,
