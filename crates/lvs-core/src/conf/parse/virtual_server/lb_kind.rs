@@ -26,7 +26,15 @@ impl Context<'_> {
             n += 1;
             match word {
                 "type" => {
-                    kind = s.get(n).unwrap_or("ipip");
+                    kind = s.get(n).unwrap_or_default();
+                    if !matches!(kind, "ipip" | "gue" | "gre") {
+                        let message = format!("'{kind}' is not a tunnel type; ipip is used");
+                        let help = "write type ipip, type gue port N or type gre";
+                        self.findings
+                            .warning("unknown-option", s.place(n), message)
+                            .help(help)
+                            .for_all_tools();
+                    }
                     n += 1;
                 }
                 "port" => {
