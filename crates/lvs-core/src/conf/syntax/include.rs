@@ -62,15 +62,22 @@ impl Reader<'_, '_> {
         }
     }
 
-    /// Reports a failed include. Like keepalived, a daemon starts without the file unless a checked form such as `includer` is used.
+    /// Reports a failed include. Like keepalived, a daemon starts without the file unless the keyword checks
+    /// for this kind of failure (measured).
     fn report_include(&mut self, keyword: &str, what: &str, error: &IncludeError, place: Place) {
         let message = format!("{keyword} {}: {error}", plain(what.to_owned()));
+        let is_checked = match (keyword, error) {
+            ("includea", _) | ("includer", IncludeError::Unreadable(_)) => true,
+            ("includem" | "includew", IncludeError::Missing(_)) => !what.contains('{'),
+            ("includeb", IncludeError::Missing(_)) => what.contains('{'),
+            _ => false,
+        };
         match error {
             IncludeError::TooLarge(_) => {
                 self.stopped = true;
                 self.findings.error("too-large", place, message)
             }
-            _ if keyword != "include" => self.findings.error("include-missing", place, message),
+            _ if is_checked => self.findings.error("include-missing", place, message),
             IncludeError::Missing(_) => self.findings.warning("include-missing", place, message),
             IncludeError::Unreadable(_) => self.findings.reload_error("include-missing", place, message),
         };

@@ -183,6 +183,7 @@ fn error_stops_only_affected_tools() {
     let brace = valid_service("10.0.0.1 80").trim_end().trim_end_matches('}').to_owned();
     for tool in [Tool::Vrrpd, Tool::Tcpcheck, Tool::Ipvsctl, Tool::RsPrep] {
         assert_eq!(stops(&brace, tool, true), ["missing-brace"]);
-        assert_eq!(stops("includer nowhere.conf\n", tool, true), ["include-missing"]);
+        assert_eq!(stops("includem nowhere.conf\n", tool, true), ["include-missing"]);
+        assert_eq!(stops("includer conf.d/*\nglobal_defs {\n}\n", tool, false), [""; 0]);
     }
 }
