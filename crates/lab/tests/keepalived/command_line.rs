@@ -87,8 +87,23 @@ fn start_and_stop(host: &Host, keepalived: &str, (line, parent, child): (&str, &
 fn version_signum_and_config_test_match_keepalived() {
     let host = host();
     let good = file(100, "");
+    let tracked =
+        "vrrp_script c {\n script /opt/later\n}\n".to_owned() + &file(100, "track_script {\n c\n }");
+    let service = |kind: &str| {
+        format!(
+            "virtual_server 10.0.0.1 80 {{\n lb_algo rr\n lb_kind {kind}\n protocol TCP\n \
+             real_server 10.0.0.2 80 {{\n MISC_CHECK {{\n misc_path /opt/later\n }}\n }}\n}}\n"
+        )
+    };
     let files = [
         (good.clone(), true),
+        ("include /opt/later/*.conf\n".to_owned(), true),
+        (file(100, "notify_master /opt/later"), true),
+        (format!("global_defs {{\n dynamic_interfaces\n}}\n{}", good.replace("ens192", "eth9")), true),
+        (format!("net_namespace later\n{}", good.replace("ens192", "eth9")), true),
+        (tracked, false),
+        (service("DR"), true),
+        (service("TUN type geu port 6080"), false),
         (good.replace("priority", "priorty"), false),
         (good.replace("ens192", "eth9"), false),
         (
