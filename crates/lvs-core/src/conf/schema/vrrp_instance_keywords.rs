@@ -68,7 +68,7 @@ static AUTHENTICATION: Block = Block {
 #[rustfmt::skip]
 static AUTH_HMAC: Block = Block { name: "auth_hmac", keywords: &[&[
     keyword("key", "ID VALUE", "a key with an ID from 1 to 255; VALUE is 32 to 64 bytes as text, as hex:DIGITS, or in file:/PATH, which holds either form; may be repeated"),
-    keyword("active_key", "ID", "the key that signs; required with several keys"),
+    keyword("active_key", "ID", "the key that signs; required with several keys, and always by keepalived"),
     keyword("mode", "enforce|permissive|receive-only", "enforce signs and requires signatures; permissive signs and also accepts unsigned advertisements; receive-only accepts both and does not sign; default enforce"),
     keyword("anti_replay", "time|monotonic", "sequence numbers must grow, and with time they must also be within time_window of the local clock; default time"),
     keyword("time_window", "SECONDS", "1 to 300; default three advertisement intervals, at least 5"),

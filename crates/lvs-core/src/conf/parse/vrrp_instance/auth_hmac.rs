@@ -182,7 +182,15 @@ fn active_key(cx: &mut Context<'_>, lines: &Lines, block: Place) -> Option<u8> {
         (_, None) => error(cx, block, "the block has no key", KEY_HELP),
         (Some(id), _) if lines.ids.contains(&id) => return Some(*id),
         (Some(id), _) => error(cx, id.place, &format!("there is no key {}", *id), KEY_HELP),
-        (None, Some(first)) if lines.ids.len() == 1 || !signs => return Some(*first),
+        (None, Some(first)) if !signs => return Some(*first),
+        (None, Some(first)) if lines.ids.len() == 1 => {
+            let message =
+                "without active_key, keepalived does not sign: a pair with keepalived has two masters";
+            cx.findings
+                .warning("no-active-key", block, message.to_owned())
+                .help(format!("add active_key {first}"));
+            return Some(*first);
+        }
         (None, _) => error(cx, block, "there are several keys, but no active_key", "add active_key ID"),
     }
     None
@@ -247,7 +255,7 @@ mod tests {
         let parsed = parse_instance(
             "authentication {\nauth_type PASS\nauth_pass x\n}\nauth_hmac {\nkey 1 file:/public\n}",
         );
-        assert_eq!(codes(&parsed), ["auth-hmac-password", "exposed-key"]);
+        assert_eq!(codes(&parsed), ["auth-hmac-password", "no-active-key", "exposed-key"]);
         assert_eq!(parsed.config.instances[0].authentication, None);
     }
 
