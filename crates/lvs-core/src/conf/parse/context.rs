@@ -1,5 +1,7 @@
 //! The state that block readers share.
 
+use std::collections::HashSet;
+
 use super::vrrp_instance::auth_hmac::AuthHmacReader;
 use crate::conf::findings::Findings;
 use crate::conf::model::{Global, Settings};
@@ -12,5 +14,7 @@ pub(super) struct Context<'a> {
     pub(super) settings: Settings,
     /// The preference for the next IPv4 and IPv6 rule that specifies none.
     pub(in crate::conf) preferences: [u32; 2],
+    /// The names that sync groups list as their members.
+    pub(super) grouped: HashSet<String>,
     pub(super) auth_hmac: AuthHmacReader,
 }

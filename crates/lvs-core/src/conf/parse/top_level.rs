@@ -1,5 +1,7 @@
 //! Dispatches the top-level blocks to their readers.
 
+use std::collections::HashSet;
+
 use super::context::Context;
 use super::keyword_lookup::Known;
 use super::values::name;
@@ -29,6 +31,7 @@ pub(in crate::conf) fn config(
         global: Global::default(),
         settings: Settings::default(),
         preferences: [routes_and_rules::FIRST_RULE_PREFERENCE; 2],
+        grouped: HashSet::new(),
         auth_hmac: AuthHmacReader::default(),
     };
     cx.auth_hmac.read_key_file = read_key_file;
@@ -46,6 +49,10 @@ pub(in crate::conf) fn config(
     for s in statements.iter().filter(|s| s.key == "global_defs") {
         global_defs::read(&mut cx, s.stmt);
     }
+    let lists =
+        statements.iter().filter(|s| s.key == block_names::SYNC_GROUP).flat_map(|s| s.stmt.children());
+    cx.grouped =
+        lists.filter(|s| s.key() == "group").flat_map(super::values::names).map(|name| name.value).collect();
     garp::finish_garp_defaults(&mut cx);
     // Only a limited number of findings is kept, and thousands of virtual servers must not crowd out those of other blocks.
     statements.sort_by_key(|s| s.key == block_names::SERVER);

@@ -15,6 +15,13 @@ use crate::conf::syntax::Stmt;
 use crate::conf::validate::priority_and_preempt::{default_master_priority, preemption};
 use crate::conf::validate::strict_mode;
 
+/// Returns true if more than its VIPs would be lost with the instance. keepalived runs it in any case.
+fn has_other_work(cx: &Context<'_>, instance: &Instance) -> bool {
+    cx.grouped.contains(instance.name.as_str())
+        || instance.excluded.len() + instance.routes.len() + instance.rules.len() > 0
+        || instance.notify.commands().next().is_some()
+}
+
 /// Completes an instance. Returns `None` if an error makes it unusable.
 pub(super) fn finish(cx: &mut Context<'_>, mut d: Draft<'_>, stmt: Stmt<'_>) -> Option<Instance> {
     let title = format!("vrrp_instance {}", d.out.name.value);
@@ -40,7 +47,7 @@ pub(super) fn finish(cx: &mut Context<'_>, mut d: Draft<'_>, stmt: Stmt<'_>) -> 
     }
     read_vips(cx, &mut d);
     select_family(cx, &mut d);
-    if d.out.addresses.is_empty() && !d.vips.is_empty() {
+    if d.out.addresses.is_empty() && !d.vips.is_empty() && !has_other_work(cx, &d.out) {
         // A master without VIPs would keep the other router from serving them.
         let message = format!("{title} has no address that can be set; it is left out");
         let help = "fix the lines in its virtual_ipaddress";

@@ -62,6 +62,17 @@ fn invalid_address_options_are_reported() {
 }
 
 #[test]
+fn an_instance_without_a_valid_address_runs_if_more_depends_on_it() {
+    let group = "vrrp_sync_group G {\ngroup {\nA\n}\n}\n";
+    let lines = ["notify_master /bin/true", "virtual_routes {\n10.1.0.0/16 dev eth0\n}"];
+    for text in [router("A", "") + group, router("A", lines[0]), router("A", lines[1])] {
+        let (config, codes) = read(&text.replace("10.0.0.9", "XXXX"));
+        assert_eq!(config.instances.len(), 1, "{text}: {codes:?}");
+        assert!(codes.contains(&"bad-address"), "{codes:?}");
+    }
+}
+
+#[test]
 fn native_ipv6_before_the_addresses_makes_an_ipv6_router() {
     let addresses = "10.0.0.9\nfe80::9\n2001:db8::9";
     let text = router("A", "").replace("10.0.0.9", addresses);
