@@ -312,6 +312,13 @@ fn group_expands_to_services() {
 }
 
 #[test]
+fn netmask_does_not_apply_to_a_group() {
+    let mut vs = VirtualServer { granularity: at(0xffff_ff00), persistence: Some(at(50)), ..pair() };
+    vs.target = at(Target::Group("g".to_owned()));
+    assert_eq!(service(&vs, Family::Inet).netmask, u32::MAX);
+}
+
+#[test]
 fn netmask_requires_persistence() {
     let plain = VirtualServer { granularity: at(0xffff_ff00), ..pair() };
     assert_eq!(service(&plain, Family::Inet).netmask, u32::MAX);

@@ -7,7 +7,7 @@ use super::health_and_quorum::{Health, ServerHealth, ServiceHealth};
 use super::service_keys::keys;
 use crate::addr::{Endpoint, Family};
 use crate::conf::Config;
-use crate::conf::model::{RealServer, Sorry, VirtualServer};
+use crate::conf::model::{RealServer, Sorry, Target, VirtualServer};
 use crate::ipvs::table::{Forward, Server, Service, ServiceEntry, ServiceKey, Table};
 
 /// Returns the desired table for a configuration and the health of its real servers.
@@ -75,8 +75,8 @@ pub fn entries<'a>(
 
 pub(super) fn service(vs: &VirtualServer, family: Family) -> Service {
     let persistence = vs.persistence.map(|p| *p);
-    // The mask applies only with persistence, and only to the family that it was configured for.
-    let written = persistence.is_some() && family == vs.family;
+    // keepalived ignores the mask for the services of a group (measured).
+    let written = persistence.is_some() && !matches!(*vs.target, Target::Group(_)) && family == vs.family;
     Service {
         scheduler: (*vs.scheduler).clone(),
         flags: *vs.flags,

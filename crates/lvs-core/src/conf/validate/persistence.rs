@@ -25,6 +25,11 @@ pub(in crate::conf) fn require_persistence_for_all_ports(
 
 /// Enables persistence if only `persistence_granularity` is set.
 pub(in crate::conf) fn granularity_implies_persistence(findings: &mut Findings, vs: &mut VirtualServer) {
+    if vs.granularity.is_written() && matches!(*vs.target, Target::Group(_)) {
+        let message = "as in keepalived, the mask has no effect on the services of a virtual_server_group";
+        let help = "write a virtual_server block for each service";
+        findings.warning("no-effect", vs.granularity.place, message.to_owned()).help(help);
+    }
     if vs.granularity.is_written() && vs.persistence.is_none() {
         let message = format!(
             "persistence_granularity without a timeout implies persistence_timeout {DEFAULT_PERSISTENCE_SECS}"
