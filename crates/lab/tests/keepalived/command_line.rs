@@ -3,7 +3,7 @@
 use std::thread;
 
 use lab::fixtures::vrrp_routers::{file, holds};
-use lab::{Host, SECONDS, wait};
+use lab::{Host, SECONDS, Signal, wait};
 
 use crate::{BINARIES, CONF, PID, VRRP_PID, host, pid, read_proc};
 
@@ -156,5 +156,22 @@ fn version_signum_and_config_test_match_keepalived() {
     for word in ["STOP", "RELOAD", "DATA", "STATS", "STATS_CLEAR", "JSON", "NONSENSE"] {
         let [theirs, ours] = signum(word);
         assert_eq!(theirs, ours, "{word}");
+    }
+}
+
+#[test]
+fn an_unclosed_block_and_static_addresses_alone_are_served() {
+    let host = host();
+    let text =
+        |last: u8| format!("static_ipaddress {{\n 10.9.0.{last}/32 dev ens192\n 10.9.0.9/32 dev ens192\n");
+    let has = |last: u8| host.ok("ip -o address").contains(&format!("10.9.0.{last}/32"));
+    for keepalived in BINARIES {
+        host.write(CONF, &text(1));
+        let parent = host.spawn(&format!("{keepalived} -n -l -P"));
+        wait(20 * SECONDS, keepalived, || has(1));
+        host.write(CONF, &text(2));
+        parent.signal(Signal::SIGHUP);
+        wait(20 * SECONDS, &format!("{keepalived} to reload"), || has(2) && !has(1));
+        assert_eq!(parent.stop(20 * SECONDS), 0, "{}", parent.log());
     }
 }
