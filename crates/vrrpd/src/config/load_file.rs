@@ -40,8 +40,11 @@ impl ConfigFile {
         let dump_files = DumpFiles::of(&parsed);
         let Parsed { config, auth_hmac, mut findings, .. } = parsed;
         self.braces.apply(&config, &mut findings);
-        // At startup, invalid blocks are skipped as long as one valid instance remains.
-        let is_startup = !self.running && !config.instances.is_empty();
+        // At startup, invalid blocks and lines are skipped as long as one valid instance remains, or, in a file
+        // without instances, one static entry.
+        let statics = config.static_addresses.len() + config.static_routes.len() + config.static_rules.len();
+        let is_static_only = statics > 0 && config.left_out.iter().all(|left| left.block != "vrrp_instance");
+        let is_startup = !self.running && (!config.instances.is_empty() || is_static_only);
         if findings.iter().any(|f| f.stops(Tool::Vrrpd, is_startup)) {
             let ours = findings.iter().filter(|f| f.concerns(Tool::Vrrpd));
             let lines: Vec<String> = ours.map(ToString::to_string).collect();
