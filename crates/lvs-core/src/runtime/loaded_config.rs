@@ -145,8 +145,8 @@ mod tests {
 
     #[test]
     fn only_changes_that_matter_to_the_daemon_count() {
-        let dir = std::env::temp_dir().join(format!("lvs-loaded-config-{}", std::process::id()));
-        fs::create_dir_all(&dir).unwrap();
+        let temp = tempfile::tempdir().unwrap();
+        let dir = temp.path().to_owned();
         let file = dir.join("keepalived.conf");
         fs::write(&file, CONFIG).unwrap();
         let loaded = [Tool::Vrrpd, Tool::Tcpcheck].map(|tool| (LoadedConfig::read(&file, tool), tool));
@@ -165,6 +165,5 @@ mod tests {
         assert_eq!(changed(&CONFIG.replace("one", "two"), false), [None; 2]);
         fs::write(dir.join("new.servers"), "real_server 10.0.0.2 80 {\n}\n").unwrap();
         assert_eq!(changed(CONFIG, true), [Some(false), Some(true)]);
-        fs::remove_dir_all(dir).unwrap();
     }
 }

@@ -90,7 +90,8 @@ mod tests {
 
     #[test]
     fn one_holder_at_a_time() {
-        let path = std::env::temp_dir().join(format!("lvs-lock-{}", std::process::id()));
+        let temp = tempfile::tempdir().unwrap();
+        let path = temp.path().join("lock");
         let first = Lock::try_take(&path).unwrap();
         assert!(first.is_some());
         assert!(Lock::try_take(&path).unwrap().is_none());
@@ -99,7 +100,6 @@ mod tests {
         assert!(shared.iter().all(Option::is_some) && Lock::try_take(&path).unwrap().is_none());
         drop(shared);
         assert!(Lock::try_take(&path).unwrap().is_some());
-        fs::remove_file(&path).unwrap();
     }
 
     #[test]

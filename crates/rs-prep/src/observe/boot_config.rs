@@ -191,7 +191,8 @@ mod tests {
 
     #[test]
     fn backup_files_are_ignored() {
-        let root = std::env::temp_dir().join(format!("rs-prep-boot-{}", std::process::id()));
+        let temp = tempfile::tempdir().unwrap();
+        let root = temp.path().join("prep-boot");
         let write = |file: &str| {
             let path = root.join(file);
             fs::create_dir_all(path.parent().unwrap()).unwrap();
@@ -209,7 +210,6 @@ mod tests {
         assert_eq!(mentioning_file(), None);
         write("etc/network/interfaces");
         assert!(mentioning_file().is_some_and(|file| file.ends_with("etc/network/interfaces")));
-        fs::remove_dir_all(root).unwrap();
     }
 
     #[test]

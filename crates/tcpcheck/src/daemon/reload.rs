@@ -155,8 +155,8 @@ mod tests {
 
     #[test]
     fn failure_just_before_reload_runs_the_right_script() {
-        let dir = std::env::temp_dir().join(format!("tcpcheck-reload-{}", std::process::id()));
-        fs::create_dir_all(&dir).unwrap();
+        let temp = tempfile::tempdir().unwrap();
+        let dir = temp.path().to_owned();
         let (path, log_path) = (dir.join("conf"), dir.join("log"));
         let user = nix::unistd::User::from_uid(nix::unistd::Uid::effective()).unwrap().unwrap().name;
         let write = |ports: [u16; 2]| {
@@ -193,6 +193,5 @@ mod tests {
             Poll::new().unwrap().wait(Some(soon), &mut Vec::new()).unwrap();
         }
         assert_eq!(logged(), "80\n");
-        fs::remove_dir_all(dir).unwrap();
     }
 }

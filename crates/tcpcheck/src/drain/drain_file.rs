@@ -43,7 +43,8 @@ mod tests {
         let text = "# au\u{df}er Dienst\n10.0.0.1:80 # Platte\nnonsense\n10.0.0.2\n";
         let utf16 = |unit: fn(u16) -> [u8; 2]| text.encode_utf16().flat_map(unit).collect::<Vec<u8>>();
         let latin1: Vec<u8> = text.chars().map(|c| u8::try_from(u32::from(c)).unwrap()).collect();
-        let path = std::env::temp_dir().join(format!("lvs-drained-{}", std::process::id()));
+        let temp = tempfile::tempdir().unwrap();
+        let path = temp.path().join("drained");
         for (how, bytes) in [
             ("UTF-8", text.as_bytes().to_vec()),
             ("UTF-8 with BOM", [b"\xef\xbb\xbf", text.as_bytes()].concat()),
@@ -62,6 +63,5 @@ mod tests {
                 "{how}: {notes:?}"
             );
         }
-        std::fs::remove_file(path).unwrap();
     }
 }

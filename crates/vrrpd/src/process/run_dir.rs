@@ -89,13 +89,12 @@ fn with_hint(e: &io::Error) -> String {
 
 #[cfg(test)]
 mod tests {
-    use std::fs;
-
     use super::*;
 
     #[test]
     fn name_is_locked_until_dropped() {
-        let run = std::env::temp_dir().join(format!("vrrpd-place-{}", std::process::id()));
+        let temp = tempfile::tempdir().expect("a temporary directory");
+        let run = temp.path().join("place");
         let first = RunDir::take(&run, "vrrpd").expect("the name is free");
         assert_eq!(first.socket, socket(&run, "vrrpd").expect("the socket path is valid"));
         let taken = RunDir::take(&run, "vrrpd").expect_err("the name is locked");
@@ -104,6 +103,5 @@ mod tests {
         RunDir::take(&run, "other").expect("another name is free");
         drop(first);
         RunDir::take(&run, "vrrpd").expect("the lock was released");
-        fs::remove_dir_all(run).expect("the temporary directory can be removed");
     }
 }

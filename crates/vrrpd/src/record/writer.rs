@@ -170,7 +170,8 @@ mod tests {
 
     #[test]
     fn recording_is_bounded_private_and_resumable() {
-        let path = std::env::temp_dir().join(format!("vrrpd-record-{}", std::process::id()));
+        let temp = tempfile::tempdir().expect("a temporary directory");
+        let path = temp.path().join("record");
         fs::write(&path, "half a line").expect("the temporary file can be created");
         let mut recorder = Recorder::create(&path).expect("the recording can be created");
         recorder.left = 100;
@@ -185,6 +186,5 @@ mod tests {
         assert_eq!(text.lines().next(), Some(r#"{"at":0,"because":"ens192 is down"}"#));
         let mode = fs::metadata(&path).expect("the recording exists").permissions().mode();
         assert_eq!(mode & 0o777, 0o600);
-        fs::remove_file(&path).expect("the recording can be removed");
     }
 }

@@ -1,37 +1,30 @@
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
-use std::path::PathBuf;
 
 use super::disk::path_to_string;
 use super::*;
 use crate::conf::schema::Tool;
 use crate::conf::{Loader, MAX_FILE_BYTES};
 
-struct TempDir(PathBuf);
+struct ConfigDir(tempfile::TempDir);
 
-impl TempDir {
-    fn new(name: &str) -> Self {
-        let path = std::env::temp_dir().join(format!("lvs-conf-{name}-{}", std::process::id()));
-        fs::create_dir_all(path.join("conf.d")).unwrap();
-        Self(path)
+impl ConfigDir {
+    fn new() -> Self {
+        let dir = tempfile::tempdir().unwrap();
+        fs::create_dir(dir.path().join("conf.d")).unwrap();
+        Self(dir)
     }
 
     fn write(&self, name: &str, text: &str) -> String {
-        let path = self.0.join(name);
+        let path = self.0.path().join(name);
         fs::write(&path, text).unwrap();
         path_to_string(path)
     }
 }
 
-impl Drop for TempDir {
-    fn drop(&mut self) {
-        let _ = fs::remove_dir_all(&self.0);
-    }
-}
-
 #[test]
 fn include_patterns_are_relative_to_the_including_file() {
-    let dir = TempDir::new("include");
+    let dir = ConfigDir::new();
     let main = dir.write("main.conf", "include conf.d/{a,b}*.conf\n");
     for (file, id) in [("a1", 1), ("b1", 2), ("c1", 3)] {
         let text =
@@ -56,7 +49,7 @@ fn include_patterns_are_relative_to_the_including_file() {
 
 #[test]
 fn include_cycle_is_an_error() {
-    let dir = TempDir::new("cycle");
+    let dir = ConfigDir::new();
     let main = dir.write("main.conf", "include main.conf\n");
     let (_, findings) = load(&main).unwrap();
     assert_eq!(findings.iter().map(|d| d.code).collect::<Vec<_>>(), ["include-cycle"]);
@@ -69,7 +62,7 @@ fn missing_file_has_a_plain_error() {
 
 #[test]
 fn missing_or_unsafe_program_is_reported() {
-    let dir = TempDir::new("programs");
+    let dir = ConfigDir::new();
     let executable = dir.write("here", "");
     fs::set_permissions(&executable, fs::Permissions::from_mode(0o755)).unwrap();
     let service = |program: &str| {
@@ -103,7 +96,7 @@ fn missing_or_unsafe_program_is_reported() {
 
 #[test]
 fn missing_vrrp_notify_script_is_reported() {
-    let dir = TempDir::new("scripts");
+    let dir = ConfigDir::new();
     let router = "interface lo\nvirtual_router_id 5\npriority 9\nvirtual_ipaddress {\n10.0.0.1\n}";
     let text = format!("vrrp_instance V {{\n{router}\nnotify_master /nowhere/there\n}}\n");
     let (_, findings) = load_and_validate(&dir.write("main.conf", &text), None).unwrap();
@@ -113,10 +106,10 @@ fn missing_vrrp_notify_script_is_reported() {
 
 #[test]
 fn include_past_a_limit_stops_every_tool() {
-    let dir = TempDir::new("limits");
-    fs::File::create(dir.0.join("huge")).unwrap().set_len(MAX_FILE_BYTES as u64 + 1).unwrap();
+    let dir = ConfigDir::new();
+    fs::File::create(dir.0.path().join("huge")).unwrap().set_len(MAX_FILE_BYTES as u64 + 1).unwrap();
     for name in ["a", "b", "c", "d"] {
-        std::os::unix::fs::symlink(".", dir.0.join("conf.d").join(name)).unwrap();
+        std::os::unix::fs::symlink(".", dir.0.path().join("conf.d").join(name)).unwrap();
     }
     let endless_search = format!("conf.d/{}x", "*/".repeat(12));
     for pattern in ["huge".to_owned(), "{a,b}".repeat(40), "{a}".repeat(100_000), endless_search] {
@@ -129,8 +122,8 @@ fn include_past_a_limit_stops_every_tool() {
 
 #[test]
 fn unreadable_include_stops_a_reload_but_not_a_start() {
-    let dir = TempDir::new("unreadable");
-    std::os::unix::fs::symlink("loop", dir.0.join("loop")).unwrap();
+    let dir = ConfigDir::new();
+    std::os::unix::fs::symlink("loop", dir.0.path().join("loop")).unwrap();
     for (pattern, stops_reload) in
         [("loop", true), ("loop/*.conf", true), ("absent", false), ("absent/*", false)]
     {
@@ -146,7 +139,7 @@ fn unreadable_include_stops_a_reload_but_not_a_start() {
 
 #[test]
 fn patterns_match_files_in_order() {
-    let dir = TempDir::new("[glob]");
+    let dir = ConfigDir::new();
     let [b, a, top] = ["conf.d/b.conf", "conf.d/a.conf", "top.conf"].map(|name| dir.write(name, ""));
     let find = |pattern: &str| Disk::default().find(&top, pattern).unwrap();
     assert_eq!(find("*/?.conf"), [a.clone(), b.clone()]);

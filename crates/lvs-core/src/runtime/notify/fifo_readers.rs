@@ -152,8 +152,8 @@ mod tests {
 
     #[test]
     fn reader_gets_every_line_and_stops_with_its_pipe() {
-        let dir = std::env::temp_dir().join(format!("lvs-pipes-{}", std::process::id()));
-        fs::create_dir_all(&dir).unwrap();
+        let temp = tempfile::tempdir().unwrap();
+        let dir = temp.path().to_owned();
         let at = |name: &str| dir.join(name).display().to_string();
         let fifo = Fifo { path: At::assumed(at("pipe")), user: None, group: None, script: None };
         // The reader exits after each line, and logs when it is terminated.
@@ -183,6 +183,5 @@ mod tests {
             pipes.is_empty() && Path::new(&at("pipe")).exists(),
             "the FIFO is kept, because another daemon may share it"
         );
-        fs::remove_dir_all(&dir).unwrap();
     }
 }

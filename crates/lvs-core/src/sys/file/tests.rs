@@ -5,29 +5,9 @@ use std::io::{self, ErrorKind, Read, Write};
 use std::os::fd::AsRawFd;
 use std::os::unix::fs::{FileTypeExt, PermissionsExt};
 use std::os::unix::net::UnixStream;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use super::*;
-
-struct TempDir(PathBuf);
-
-impl TempDir {
-    fn new(name: &str) -> Self {
-        let path = std::env::temp_dir().join(format!("lvs-file-{name}-{}", std::process::id()));
-        create_dirs(&path).unwrap();
-        Self(path)
-    }
-
-    fn join(&self, name: &str) -> PathBuf {
-        self.0.join(name)
-    }
-}
-
-impl Drop for TempDir {
-    fn drop(&mut self) {
-        fs::remove_dir_all(&self.0).unwrap();
-    }
-}
 
 fn mode(path: &Path) -> u32 {
     fs::metadata(path).unwrap().permissions().mode() & 0o7777
@@ -39,11 +19,11 @@ fn unsafe_reason<T>(result: io::Result<T>) -> Option<UnsafePath> {
 
 #[test]
 fn replace_sets_the_mode_and_leaves_no_temporary_file() {
-    let dir = TempDir::new("replace");
-    create_dirs(dir.join("taken/full")).unwrap();
-    let path = dir.join("state");
+    let dir = tempfile::tempdir().unwrap();
+    create_dirs(dir.path().join("taken/full")).unwrap();
+    let path = dir.path().join("state");
     fs::write(&path, "old").unwrap();
-    fs::write(dir.join(&format!(".state.{}", std::process::id())), "left by a killed process").unwrap();
+    fs::write(dir.path().join(format!(".state.{}", std::process::id())), "left by a killed process").unwrap();
     replace_file(&path, b"new", 0o600).unwrap();
     assert_eq!((read_to_string(&path).unwrap().as_str(), mode(&path)), ("new", 0o600));
     replace_run_file(&path, b"newer").unwrap();
@@ -51,18 +31,18 @@ fn replace_sets_the_mode_and_leaves_no_temporary_file() {
     replace_file(&path, b"", 0o666).unwrap();
     assert_eq!(mode(&path), 0o644);
     // Only the rename fails here.
-    replace_file(&dir.join("taken"), b"new", 0o600).unwrap_err();
-    let mut left: Vec<_> = list_dir(&dir.0).unwrap().collect();
+    replace_file(&dir.path().join("taken"), b"new", 0o600).unwrap_err();
+    let mut left: Vec<_> = list_dir(dir.path()).unwrap().collect();
     left.sort();
     assert_eq!(left, ["state", "taken"]);
 }
 
 #[test]
 fn paths_resolve_as_in_the_kernel() {
-    let dir = TempDir::new("resolve");
+    let dir = tempfile::tempdir().unwrap();
     // The layout of a Kubernetes ConfigMap volume.
-    create_dirs(dir.join("..2026/sub")).unwrap();
-    fs::write(dir.join("..2026/conf"), "text").unwrap();
+    create_dirs(dir.path().join("..2026/sub")).unwrap();
+    fs::write(dir.path().join("..2026/conf"), "text").unwrap();
     for (link, target) in [
         ("..data", "..2026"),
         ("conf", "..data/conf"),
@@ -70,11 +50,11 @@ fn paths_resolve_as_in_the_kernel() {
         ("loop", "loop"),
         ("gone", "x"),
     ] {
-        symlink(target, dir.join(link)).unwrap();
+        symlink(target, dir.path().join(link)).unwrap();
     }
     for name in ["conf", "sub/../conf", ".//conf", "conf/", "conf/x", "sub", "loop", "gone", "gone/x", ""] {
         let outcome = |result: io::Result<Vec<u8>>| result.map_err(|e| e.raw_os_error());
-        assert_eq!(outcome(read(dir.join(name))), outcome(fs::read(dir.join(name))), "{name}");
+        assert_eq!(outcome(read(dir.path().join(name))), outcome(fs::read(dir.path().join(name))), "{name}");
     }
     assert_eq!(read("").unwrap_err().kind(), ErrorKind::NotFound);
     assert_eq!(read("Cargo.toml").unwrap(), fs::read("Cargo.toml").unwrap());
@@ -82,24 +62,24 @@ fn paths_resolve_as_in_the_kernel() {
 
 #[test]
 fn output_replaces_the_target_of_a_link() {
-    let dir = TempDir::new("output");
-    create_dirs(dir.join("far")).unwrap();
-    symlink("b", dir.join("a")).unwrap();
-    symlink(dir.join("far/x.prom"), dir.join("b")).unwrap();
+    let dir = tempfile::tempdir().unwrap();
+    create_dirs(dir.path().join("far")).unwrap();
+    symlink("b", dir.path().join("a")).unwrap();
+    symlink(dir.path().join("far/x.prom"), dir.path().join("b")).unwrap();
     // The links dangle at first.
     for text in ["one\n", "two\n"] {
-        write_output(&dir.join("a"), text.as_bytes()).unwrap();
-        assert_eq!(fs::read_to_string(dir.join("far/x.prom")).unwrap(), text);
-        assert!(dir.join("a").is_symlink() && dir.join("b").is_symlink());
+        write_output(&dir.path().join("a"), text.as_bytes()).unwrap();
+        assert_eq!(fs::read_to_string(dir.path().join("far/x.prom")).unwrap(), text);
+        assert!(dir.path().join("a").is_symlink() && dir.path().join("b").is_symlink());
     }
-    assert_eq!(list_dir(dir.join("far")).unwrap().count(), 1);
-    assert_eq!(write_output(&dir.0, b"text").unwrap_err().kind(), ErrorKind::IsADirectory);
+    assert_eq!(list_dir(dir.path().join("far")).unwrap().count(), 1);
+    assert_eq!(write_output(dir.path(), b"text").unwrap_err().kind(), ErrorKind::IsADirectory);
 }
 
 #[test]
 fn pipes_and_devices_are_opened_only_on_request() {
-    let dir = TempDir::new("streams");
-    let fifo = dir.join("fifo");
+    let dir = tempfile::tempdir().unwrap();
+    let fifo = dir.path().join("fifo");
     assert!(create_fifo(&fifo).unwrap());
     assert!(!create_fifo(&fifo).unwrap());
     for path in [&fifo, Path::new("/dev/zero")] {
@@ -131,31 +111,34 @@ fn process_substitution_is_readable() {
 
 #[test]
 fn hard_link_in_a_shared_directory_is_not_truncated() {
-    let dir = TempDir::new("hard-link");
-    replace_file(&dir.join("secret"), b"precious", 0o600).unwrap();
-    fs::hard_link(dir.join("secret"), dir.join("link")).unwrap();
-    assert_eq!(read(dir.join("link")).unwrap(), b"precious");
-    fs::set_permissions(&dir.0, fs::Permissions::from_mode(0o1777)).unwrap();
-    assert_eq!(unsafe_reason(read(dir.join("link"))), Some(UnsafePath::HardLink));
-    assert_eq!(unsafe_reason(Open::write().truncate().open(dir.join("link"))), Some(UnsafePath::HardLink));
-    assert_eq!(fs::read(dir.join("secret")).unwrap(), b"precious");
+    let dir = tempfile::tempdir().unwrap();
+    replace_file(&dir.path().join("secret"), b"precious", 0o600).unwrap();
+    fs::hard_link(dir.path().join("secret"), dir.path().join("link")).unwrap();
+    assert_eq!(read(dir.path().join("link")).unwrap(), b"precious");
+    fs::set_permissions(dir.path(), fs::Permissions::from_mode(0o1777)).unwrap();
+    assert_eq!(unsafe_reason(read(dir.path().join("link"))), Some(UnsafePath::HardLink));
+    assert_eq!(
+        unsafe_reason(Open::write().truncate().open(dir.path().join("link"))),
+        Some(UnsafePath::HardLink)
+    );
+    assert_eq!(fs::read(dir.path().join("secret")).unwrap(), b"precious");
 }
 
 #[test]
 fn world_writable_run_directory_is_restricted_unless_sticky() {
-    let dir = TempDir::new("run");
+    let dir = tempfile::tempdir().unwrap();
     for (before, after) in [(0o777, 0o755), (0o1777, 0o1777), (0o770, 0o770)] {
-        fs::set_permissions(&dir.0, fs::Permissions::from_mode(before)).unwrap();
-        create_run_dir(&dir.0).unwrap();
-        assert_eq!(mode(&dir.0), after);
+        fs::set_permissions(dir.path(), fs::Permissions::from_mode(before)).unwrap();
+        create_run_dir(dir.path()).unwrap();
+        assert_eq!(mode(dir.path()), after);
     }
 }
 
 #[test]
 fn socket_below_a_shared_directory_gets_its_mode_and_accepts_clients() {
-    let dir = TempDir::new("socket");
-    fs::set_permissions(&dir.0, fs::Permissions::from_mode(0o1777)).unwrap();
-    let _listener = bind_socket(&dir.join("s"), 0o666).unwrap();
-    assert_eq!(mode(&dir.join("s")), 0o666);
-    UnixStream::connect(pin_socket(&dir.join("s")).unwrap().path()).unwrap();
+    let dir = tempfile::tempdir().unwrap();
+    fs::set_permissions(dir.path(), fs::Permissions::from_mode(0o1777)).unwrap();
+    let _listener = bind_socket(&dir.path().join("s"), 0o666).unwrap();
+    assert_eq!(mode(&dir.path().join("s")), 0o666);
+    UnixStream::connect(pin_socket(&dir.path().join("s")).unwrap().path()).unwrap();
 }

@@ -125,7 +125,8 @@ mod tests {
 
     #[test]
     fn state_expires_only_with_a_record_of_another_boot() {
-        let dir = std::env::temp_dir().join(format!("lvs-expiry-{}", std::process::id()));
+        let temp = tempfile::tempdir().unwrap();
+        let dir = temp.path().join("expiry");
         let name = netns::name().unwrap();
         let state = [dir.join(format!("vrrpd-{name}.json")), dir.join(format!("drained-{name}/server"))];
         fs::create_dir_all(state[1].parent().unwrap()).unwrap();
@@ -137,6 +138,5 @@ mod tests {
         fs::write(dir.join(format!(".first-use-{name}.lock")), "another-boot 2147483647\n").unwrap();
         prepare(&dir).unwrap();
         assert!(state.iter().all(|path| !path.exists()));
-        fs::remove_dir_all(dir).unwrap();
     }
 }

@@ -36,8 +36,8 @@ fn script_subject_names_the_server() {
 
 #[test]
 fn queued_scripts_start_before_shutdown() {
-    let dir = std::env::temp_dir().join(format!("tcpcheck-notify-{}", std::process::id()));
-    fs::create_dir_all(&dir).unwrap();
+    let temp = tempfile::tempdir().unwrap();
+    let dir = temp.path().to_owned();
     let begun = || fs::read_to_string(dir.join("begun")).unwrap_or_default().lines().count();
     let mut config = config(40, &format!("echo begun >>{}/begun", dir.display()));
     let mut notify = Notifications::new(None, true).unwrap();
@@ -51,5 +51,4 @@ fn queued_scripts_start_before_shutdown() {
         assert!(clock::now() < end, "{} of 40 scripts have started", begun());
         Poll::new().unwrap().wait(Some(clock::now() + Duration::from_millis(20)), &mut Vec::new()).unwrap();
     }
-    fs::remove_dir_all(&dir).unwrap();
 }

@@ -123,13 +123,12 @@ fn promtool_accepts_output() {
 
 #[test]
 fn output_file_is_replaced_atomically() {
-    let dir = std::env::temp_dir().join(format!("ipvsctl-metrics-{}", std::process::id()));
-    fs::create_dir(&dir).unwrap();
+    let temp = tempfile::tempdir().unwrap();
+    let dir = temp.path().to_owned();
     let path = dir.join("ipvs.prom");
     for text in ["one\n", "two\n"] {
         write_output(&path, text.as_bytes()).unwrap();
         assert_eq!(fs::read_to_string(&path).unwrap(), text);
     }
     assert_eq!(fs::read_dir(&dir).unwrap().count(), 1);
-    fs::remove_dir_all(&dir).unwrap();
 }

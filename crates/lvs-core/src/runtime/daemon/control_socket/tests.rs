@@ -6,26 +6,6 @@ use super::*;
 use crate::sys::clock;
 use crate::sys::poll::{Interest, Poll};
 
-struct TempDir(PathBuf);
-
-impl TempDir {
-    fn new(name: &str) -> Self {
-        let path = std::env::temp_dir().join(format!("lvs-lines-{name}-{}", std::process::id()));
-        fs::create_dir_all(&path).unwrap();
-        Self(path)
-    }
-
-    fn socket(&self) -> PathBuf {
-        self.0.join("sock")
-    }
-}
-
-impl Drop for TempDir {
-    fn drop(&mut self) {
-        let _ = fs::remove_dir_all(&self.0);
-    }
-}
-
 fn listen(path: &Path) -> io::Result<LineServer> {
     LineServer::listen(path, 0o600, 2)
 }
@@ -62,11 +42,11 @@ fn finish(server: &mut LineServer) {
 
 #[test]
 fn non_socket_path_is_not_replaced() {
-    let dir = TempDir::new("file");
-    let file = dir.0.join("precious");
+    let dir = tempfile::tempdir().unwrap();
+    let file = dir.path().join("precious");
     fs::write(&file, "data").unwrap();
-    let long = dir.0.join("x".repeat(120));
-    for path in [&file, &dir.0, &long, &dir.0.join("none/sock")] {
+    let long = dir.path().join("x".repeat(120));
+    for path in [&file, dir.path(), &long, &dir.path().join("none/sock")] {
         assert!(listen(path).is_err(), "{}", path.display());
     }
     assert_eq!(fs::read_to_string(&file).unwrap(), "data");
@@ -74,8 +54,8 @@ fn non_socket_path_is_not_replaced() {
 
 #[test]
 fn only_a_stale_socket_is_replaced() {
-    let dir = TempDir::new("taken");
-    let path = dir.socket();
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("sock");
     let first = listen(&path).unwrap();
     assert_eq!(fs::metadata(&path).unwrap().permissions().mode() & 0o777, 0o600);
     assert_eq!(listen(&path).err().map(|e| e.kind()), Some(ErrorKind::AddrInUse));
@@ -87,10 +67,10 @@ fn only_a_stale_socket_is_replaced() {
 
 #[test]
 fn drop_removes_only_its_own_socket() {
-    let dir = TempDir::new("own");
-    let path = dir.socket();
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("sock");
     let server = listen(&path).unwrap();
-    fs::rename(&path, dir.0.join("moved")).unwrap();
+    fs::rename(&path, dir.path().join("moved")).unwrap();
     let _other = UnixListener::bind(&path).unwrap();
     drop(server);
     assert!(path.exists());
@@ -98,12 +78,12 @@ fn drop_removes_only_its_own_socket() {
 
 #[test]
 fn responses_can_be_large_late_and_out_of_order() {
-    let dir = TempDir::new("late");
-    let mut server = listen(&dir.socket()).unwrap();
-    let clients = ["first", "second"].map(|request| spawn_client(&dir.socket(), request));
+    let dir = tempfile::tempdir().unwrap();
+    let mut server = listen(&dir.path().join("sock")).unwrap();
+    let clients = ["first", "second"].map(|request| spawn_client(&dir.path().join("sock"), request));
     let requests = requests(&mut server, 2);
     // Both slots hold clients that wait for a response, so a third client is rejected.
-    let third = spawn_client(&dir.socket(), "third");
+    let third = spawn_client(&dir.path().join("sock"), "third");
     while !third.is_finished() {
         assert_eq!(server.requests(), []);
     }
@@ -121,10 +101,10 @@ fn responses_can_be_large_late_and_out_of_order() {
 
 #[test]
 fn partial_requests_are_dropped_and_idle_clients_evicted() {
-    let dir = TempDir::new("half");
-    let mut server = listen(&dir.socket()).unwrap();
+    let dir = tempfile::tempdir().unwrap();
+    let mut server = listen(&dir.path().join("sock")).unwrap();
     let connect = |text: &str| {
-        let mut client = UnixStream::connect(dir.socket()).unwrap();
+        let mut client = UnixStream::connect(dir.path().join("sock")).unwrap();
         client.write_all(text.as_bytes()).unwrap();
         client
     };
@@ -152,8 +132,8 @@ fn partial_requests_are_dropped_and_idle_clients_evicted() {
 
 #[test]
 fn client_errors_are_distinguishable() {
-    let dir = TempDir::new("none");
-    let path = dir.socket();
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("sock");
     let error_kind = || request(&path, "status", Duration::from_millis(50)).unwrap_err().kind();
     assert_eq!(error_kind(), ErrorKind::NotFound);
     drop(UnixListener::bind(&path).unwrap());

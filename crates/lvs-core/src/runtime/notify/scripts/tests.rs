@@ -1,5 +1,4 @@
 use std::fs;
-use std::path::PathBuf;
 use std::time::Duration;
 
 use super::*;
@@ -9,18 +8,16 @@ use crate::sys::clock;
 use crate::sys::poll::{Interest, Poll};
 
 /// A directory in which scripts append to a log and wait for a file called `gate`.
-struct TempDir(PathBuf);
+struct ScriptDir(tempfile::TempDir);
 
-impl TempDir {
-    fn new(name: &str) -> Self {
-        let path = std::env::temp_dir().join(format!("lvs-scripts-{name}-{}", std::process::id()));
-        fs::create_dir_all(&path).unwrap();
-        Self(path)
+impl ScriptDir {
+    fn new() -> Self {
+        Self(tempfile::tempdir().unwrap())
     }
 
     /// Returns a script that logs `word` and then waits for the gate.
     fn job(&self, word: &str) -> Job {
-        let dir = self.0.display();
+        let dir = self.0.path().display();
         job(&[
             "/bin/sh",
             "-c",
@@ -29,18 +26,12 @@ impl TempDir {
     }
 
     fn lines(&self) -> Vec<String> {
-        let text = fs::read_to_string(self.0.join("log")).unwrap_or_default();
+        let text = fs::read_to_string(self.0.path().join("log")).unwrap_or_default();
         text.lines().map(str::to_owned).collect()
     }
 
     fn open_the_gate(&self) {
-        fs::write(self.0.join("gate"), "").unwrap();
-    }
-}
-
-impl Drop for TempDir {
-    fn drop(&mut self) {
-        let _ = fs::remove_dir_all(&self.0);
+        fs::write(self.0.path().join("gate"), "").unwrap();
     }
 }
 
@@ -59,7 +50,7 @@ fn until<K: Ord + Display>(scripts: &mut NotifyScripts<K>, condition: impl Fn(&N
 
 #[test]
 fn scripts_of_one_subject_run_in_order() {
-    let dir = TempDir::new("order");
+    let dir = ScriptDir::new();
     let mut scripts = NotifyScripts::new(32).unwrap();
     for word in ["down", "up", "down", "up"] {
         scripts.push("web1", dir.job(word), Time::ZERO);
@@ -75,7 +66,7 @@ fn scripts_of_one_subject_run_in_order() {
 
 #[test]
 fn concurrency_is_limited_and_all_scripts_run() {
-    let dir = TempDir::new("rack");
+    let dir = ScriptDir::new();
     let mut scripts = NotifyScripts::new(4).unwrap();
     (0..10).for_each(|n| scripts.push(n, dir.job("begun"), Time::ZERO));
     until(&mut scripts, |_| dir.lines().len() == 4);
@@ -87,8 +78,9 @@ fn concurrency_is_limited_and_all_scripts_run() {
 
 #[test]
 fn failure_is_recorded_after_the_queue_has_stopped_waiting_for_the_script() {
-    let dir = TempDir::new("late");
-    let text = format!("until test -e {}/gate; do sleep 0.02; done; echo late >&2; exit 4", dir.0.display());
+    let dir = ScriptDir::new();
+    let text =
+        format!("until test -e {}/gate; do sleep 0.02; done; echo late >&2; exit 4", dir.0.path().display());
     let mut scripts = NotifyScripts::new(4).unwrap();
     scripts.push_as("VI", "notify_master", job(&["/bin/sh", "-c", &text]), Time::ZERO);
     scripts.process_events(Time::ZERO + SCRIPT_TIMEOUT);
@@ -103,7 +95,7 @@ fn failure_is_recorded_after_the_queue_has_stopped_waiting_for_the_script() {
 
 #[test]
 fn hung_script_is_overtaken_even_at_the_concurrency_limit() {
-    let dir = TempDir::new("hung");
+    let dir = ScriptDir::new();
     let mut scripts = NotifyScripts::new(1).unwrap();
     scripts.push("VI_2", dir.job("backup"), Time::ZERO);
     scripts.push("VI_1", dir.job("other"), Time::ZERO);

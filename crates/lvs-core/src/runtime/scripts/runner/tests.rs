@@ -53,8 +53,8 @@ fn program_reaped_elsewhere_is_reported() {
 
 #[test]
 fn signal_kills_the_whole_process_group() {
-    let dir = std::env::temp_dir().join(format!("lvs-children-{}", std::process::id()));
-    fs::create_dir_all(&dir).unwrap();
+    let temp = tempfile::tempdir().unwrap();
+    let dir = temp.path().to_owned();
     let file = dir.join("pid");
     // The child of the script ignores SIGTERM; the script itself does not.
     let script = format!(
@@ -77,13 +77,13 @@ fn signal_kills_the_whole_process_group() {
     while !gone() {
         assert!(clock::now() < end, "the grandchild must be killed");
     }
-    fs::remove_dir_all(dir).unwrap();
 }
 
 #[test]
 fn start_failure_reports_errno() {
     let mut children = Children::new().unwrap();
-    let script = std::env::temp_dir().join(format!("lvs-children-bad-{}", std::process::id()));
+    let temp = tempfile::tempdir().unwrap();
+    let script = temp.path().join("children-bad");
     fs::write(&script, "#!/bin/sh\n").unwrap();
     fs::set_permissions(&script, fs::Permissions::from_mode(0o755)).unwrap();
     let job = job(&[&script.display().to_string()]);
@@ -93,7 +93,6 @@ fn start_failure_reports_errno() {
     let ended = next(&mut children);
     assert_eq!(ended[0].0, number);
     assert_eq!(ended[0].1.to_string(), "not started: No such file or directory (os error 2)");
-    fs::remove_file(script).unwrap();
 }
 
 /// Runs a shell command with captured standard error, and waits for it.
@@ -120,8 +119,8 @@ fn captures_the_last_line_of_more_output_than_a_pipe_holds() {
 
 #[test]
 fn background_process_can_write_to_stderr_after_script_and_daemon_are_gone() {
-    let dir = std::env::temp_dir().join(format!("lvs-children-service-{}", std::process::id()));
-    fs::create_dir_all(&dir).unwrap();
+    let temp = tempfile::tempdir().unwrap();
+    let dir = temp.path().to_owned();
     let service = "timeout 30 sh -c 'until test -e go; do sleep 0.02; done' && seq 100000 >&2 && touch done";
     let mut children = Children::new().unwrap();
     let exit = run_captured(&mut children, &format!("cd {}; ({service}) &", dir.display()));
@@ -133,5 +132,4 @@ fn background_process_can_write_to_stderr_after_script_and_daemon_are_gone() {
         assert!(clock::now() < deadline, "the service was killed or is blocked");
         Poll::new().unwrap().wait(Some(clock::now() + Duration::from_millis(20)), &mut Vec::new()).unwrap();
     }
-    fs::remove_dir_all(dir).unwrap();
 }

@@ -28,7 +28,8 @@ fn resume_skips_replaced_server() {
 
 #[test]
 fn saved_weight_round_trips() {
-    let dir = std::env::temp_dir().join(format!("ipvsctl-drain-{}", std::process::id()));
+    let temp = tempfile::tempdir().unwrap();
+    let dir = temp.path().join("drain");
     let saved = SavedWeights::below(&dir, "net-1");
     let target = &one()[0];
     assert_eq!(saved.get(&target.key, target.endpoint).unwrap(), None);
@@ -41,12 +42,12 @@ fn saved_weight_round_trips() {
     assert!(saved.forget(&target.key, target.endpoint).unwrap());
     assert!(!saved.forget(&target.key, target.endpoint).unwrap());
     assert_eq!(saved.get(&target.key, target.endpoint).unwrap(), None);
-    std::fs::remove_dir_all(&dir).unwrap();
 }
 
 #[test]
 fn table_changes_discard_saved_weight() {
-    let dir = std::env::temp_dir().join(format!("ipvsctl-after-{}", std::process::id()));
+    let temp = tempfile::tempdir().unwrap();
+    let dir = temp.path().join("after");
     let saved = SavedWeights::below(&dir, "net-1");
     let target = &one()[0];
     let (key, server) = (target.key, target.endpoint);
@@ -71,5 +72,4 @@ fn table_changes_discard_saved_weight() {
         );
         assert_eq!(saved.get(&target.key, target.endpoint).unwrap(), None, "{op}");
     }
-    std::fs::remove_dir_all(&dir).unwrap();
 }
