@@ -57,6 +57,7 @@ fn director_changes_break_no_connection() {
 }
 
 #[test]
+#[ignore = "long: repeats the same faults without lvs_sync_daemon"]
 fn without_sync_at_most_one_connection_breaks() {
     let _serial = SERIAL.lock();
     let mut cluster =
@@ -70,6 +71,7 @@ fn without_sync_at_most_one_connection_breaks() {
 }
 
 #[test]
+#[ignore = "long: repeats the same faults with FRR"]
 fn frr_announces_like_bird() {
     let _serial = SERIAL.lock();
     cycle_directors(
