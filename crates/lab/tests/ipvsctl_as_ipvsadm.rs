@@ -128,7 +128,7 @@ fn connection_listing_matches_ipvsadm() {
     wait(10 * SECONDS, "an IPv4 request succeeds", || client.run("lab get 10.0.0.111:80").status == 0);
     wait(10 * SECONDS, "an IPv6 request succeeds", || client.run("lab get [fd00::111]:80").status == 0);
     let invite = b"INVITE sip:a@b SIP/2.0\r\nCall-ID: call-1@host\r\n\r\n";
-    client.on_net(|| std::net::UdpSocket::bind("10.0.0.50:0")?.send_to(invite, "10.0.0.111:5060")).unwrap();
+    client.on_net(|| UdpSocket::bind("10.0.0.50:0")?.send_to(invite, "10.0.0.111:5060")).unwrap();
     let listed = director.ok("ipvsadm -Lnc --persistent-conn");
     assert!(listed.lines().count() >= 6 && listed.contains("sip"), "{listed}");
     for options in [
