@@ -118,3 +118,24 @@ fn commands_target_configured_instance_not_leaving_one() {
     daemon.signal(Signal::SIGTERM);
     assert_eq!(daemon.wait_for_exit(20 * SECONDS), 0);
 }
+
+#[test]
+fn release_that_requires_a_successor_keeps_the_vip_without_one() {
+    let [a, b] = routers(
+        [&file(150, ""), &file(100, "")]
+            .map(|f| f.replace("_int 0.1", "_int 0.5"))
+            .each_ref()
+            .map(String::as_str),
+    );
+    let _first = a.spawn(VRRPD);
+    wait(20 * SECONDS, "the VIP", || holds(&a));
+    let alone = a.run("vrrpd release --require-successor");
+    assert!(alone.status == 1 && alone.stderr.contains("no other router takes over"), "{alone}");
+    wait(20 * SECONDS, "the VIP to stay", || a.ok("vrrpd status").contains("VI_1: MASTER") && holds(&a));
+    assert!(!a.ok("vrrpd status").contains("maintenance"));
+
+    let _second = b.spawn(VRRPD);
+    wait(20 * SECONDS, "a backup", || b.run("vrrpd status").stdout.contains("master     192.168.15.100"));
+    a.ok("vrrpd release --require-successor");
+    assert!(holds(&b) && a.ok("vrrpd status").contains("VI_1: RELEASED"));
+}

@@ -50,8 +50,14 @@ pub(super) enum Subcommands {
     #[command(after_help = "Example: vrrpd snmp")]
     Snmp(SocketArgs),
     /// Fail over to another router and stay out of the election (maintenance mode)
-    #[command(after_help = "Example: vrrpd release VI_1")]
-    Release(InstanceArgs),
+    #[command(after_help = "Example: vrrpd release --require-successor VI_1")]
+    Release {
+        #[command(flatten)]
+        args: InstanceArgs,
+        /// If no other router takes over, keep the VIPs and fail
+        #[arg(long)]
+        require_successor: bool,
+    },
     /// End maintenance mode and rejoin the election
     #[command(after_help = "Example: vrrpd resume VI_1")]
     Resume(InstanceArgs),

@@ -29,7 +29,9 @@ pub fn run(args: impl IntoIterator<Item = OsString>) -> ExitCode {
         Some(Subcommands::IsMaster(args)) => is_master::run(&args.target.socket, args.instance.as_deref()),
         Some(Subcommands::Metrics(target)) => client::metrics(&target.socket),
         Some(Subcommands::Snmp(target)) => snmp_pass_persist::serve(&target.socket),
-        Some(Subcommands::Release(args)) => release::release(&args.target.socket, args.instance),
+        Some(Subcommands::Release { args, require_successor }) => {
+            release::release(&args.target.socket, args.instance.as_deref(), require_successor)
+        }
         Some(Subcommands::Resume(args)) => {
             client::execute(&args.target.socket, &Command::Resume(args.instance))
         }

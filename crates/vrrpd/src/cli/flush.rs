@@ -81,7 +81,7 @@ fn remove_recorded(
 ) -> Result<StateFile, HostError> {
     let (mut state_file, saved) = StateFile::open(run_dir);
     leftovers::remove_recorded(&saved, network, vrid_locks, report).into_iter().try_for_each(Err)?;
-    sync_daemons::stop_handover_receiver(report);
+    sync_daemons::stop_handover_daemons(report);
     let sync_daemons = sync_daemons::stop_recorded(saved.sync_daemons, report);
     // With nothing required, this restores every setting.
     Sysctls::inherit(saved.sysctls, clock::now()).prepare(&BTreeSet::new(), &network.host, clock::now());

@@ -15,7 +15,7 @@ use lvs_core::runtime::cli::ConfigId;
 use lvs_core::runtime::config::{DEFAULT_PATH, enter_namespace};
 use lvs_core::runtime::daemon::log as logger;
 use lvs_core::sys::clock;
-use lvs_core::sys::poll::{Poll, Signals};
+use lvs_core::sys::poll::Signals;
 use lvs_core::sys::process::child::reset_sigmask_and_scheduler;
 use lvs_core::sys::rtnl::Rtnl;
 use lvs_core::sys::signals::ReceivedSignal;
@@ -23,15 +23,13 @@ use lvs_core::text::pluralize;
 use nix::sys::signal::Signal;
 
 use super::output::{print, print_error};
+use super::progress_line::ProgressLine;
 use crate::config::load_file::ConfigFile;
 use crate::config::{ConfigSource, DaemonConfig, Spec, Vip};
 use crate::handover::{IPVS, KeepalivedHandover};
 use crate::host::snapshot::HostSnapshot;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
-/// When the connection table is sent, in milliseconds after the VIPs were removed. The next master starts its sync
-/// receiver when the priority-0 advertisement arrives, later on a busy host, and takes over after 0.5 s or more.
-const SEND_TIMES_MS: [u64; 4] = [50, 300, 800, 1500];
 /// How long the VIPs may remain after the command has exited.
 const REMOVAL_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -101,12 +99,25 @@ fn hand_over(config: &DaemonConfig, args: &[OsString]) -> Result<(ExitStatus, us
     let signals = Signals::new(&[Signal::SIGHUP, Signal::SIGINT, Signal::SIGTERM])?;
     reset_sigmask_and_scheduler(&mut command);
     let mut transfer = KeepalivedHandover::prepare(config, &vips)?;
+    copy_connections(&mut transfer, &signals)?;
+    transfer.mute();
     let mut child = command.spawn().with_context(program_name)?;
-    let sent =
-        wait_until_gone(specs, &mut child, &signals).and_then(|()| Ok(send_connections(&mut transfer)?));
+    let sent = wait_until_gone(specs, &mut child, &signals, &mut transfer)
+        .and_then(|()| Ok(transfer.finish()? as usize));
     drop(transfer);
     let status = child.wait()?;
     Ok((status, sent?))
+}
+
+/// Waits until the connections are copied, which can take minutes on a large table.
+fn copy_connections(transfer: &mut KeepalivedHandover, signals: &Signals) -> Result<()> {
+    let mut progress = ProgressLine::default();
+    while let Some(copy) = transfer.copy() {
+        ensure!(signals.next()?.is_none(), "interrupted before the command was run");
+        progress.show(copy);
+        transfer.run_for(POLL_INTERVAL)?;
+    }
+    Ok(())
 }
 
 /// Returns the VIPs that are on their configured interfaces. A director that is also a real server has them
@@ -121,8 +132,12 @@ fn held(specs: &[Spec]) -> io::Result<BTreeSet<IpAddr>> {
 ///
 /// # Errors
 /// The command fails, or the VIPs remain after it has exited.
-fn wait_until_gone(specs: &[Spec], child: &mut Child, signals: &Signals) -> Result<()> {
-    let mut poll = Poll::new()?;
+fn wait_until_gone(
+    specs: &[Spec],
+    child: &mut Child,
+    signals: &Signals,
+    transfer: &mut KeepalivedHandover,
+) -> Result<()> {
     let mut end = None;
     // A failed read of the addresses is retried.
     while !held(specs).is_ok_and(|vips| vips.is_empty()) {
@@ -138,20 +153,7 @@ fn wait_until_gone(specs: &[Spec], child: &mut Child, signals: &Signals) -> Resu
         if signals.next()? == Some(Signal::SIGTERM) && end.is_none() {
             ReceivedSignal::new(Signal::SIGTERM as i32).forward_to(child.id());
         }
-        poll.wait(Some(now + POLL_INTERVAL), &mut Vec::new())?;
+        transfer.run_for(POLL_INTERVAL)?;
     }
     Ok(())
-}
-
-/// Sends the connection table several times. Returns the number of connections in the last successful round.
-fn send_connections(transfer: &mut KeepalivedHandover) -> io::Result<usize> {
-    let (begin, mut poll, mut sent) = (clock::now(), Poll::new()?, Ok(0));
-    for (round, at) in (1..).zip(SEND_TIMES_MS) {
-        poll.wait(Some(begin + Duration::from_millis(at)), &mut Vec::new())?;
-        sent = match (transfer.send(round == SEND_TIMES_MS.len()), sent) {
-            (Err(_), Ok(before)) if before > 0 => Ok(before),
-            (now, _) => now,
-        };
-    }
-    sent
 }

@@ -7,6 +7,7 @@ mod flush;
 mod handover;
 mod is_master;
 mod output;
+mod progress_line;
 mod release;
 mod single_router;
 mod snmp_pass_persist;

@@ -1,60 +1,115 @@
 //! `vrrpd release`: enters maintenance mode and waits until the VIPs have moved.
 
 use std::process::ExitCode;
+use std::thread;
 use std::time::Duration;
 
+use anyhow::{Context, Result, bail};
 use lvs_core::sys::clock;
-use lvs_core::sys::poll::Poll;
-use lvs_core::time::Time;
 
 use super::client::{change, finish, read};
 use super::output::print_error;
+use super::progress_line::ProgressLine;
 use crate::protocol::event::State;
-use crate::report::Router;
 use crate::report::control_protocol::Command;
+use crate::report::{Report, Router};
 
-const RELEASE_POLL_INTERVAL: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
+/// Limits the wait once the connections are copied. Without a successor, a router leaves only after two advertisement
+/// intervals.
+const TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Limits the wait of `vrrpd release`. Without a successor, a router leaves only after two advertisement intervals.
-const RELEASE_TIMEOUT: Duration = Duration::from_secs(10);
-
-/// Runs `vrrpd release`. Waits until the VIPs have moved, and warns about those that no other router took over.
-pub(super) fn release(socket: &str, instance: Option<String>) -> ExitCode {
-    let started = clock::now();
-    let result = change(socket, &Command::Release(instance));
-    if result.is_ok() {
-        for router in without_successor(socket, started) {
-            let (name, vips) = (router.name, router.vips.join(" "));
-            print_error(format!(
-                "{name}: no other router takes over: {vips} is on no host now; 'vrrpd resume' takes it back"
-            ));
-        }
-    }
-    finish(result)
+/// Runs `vrrpd release`. Waits until the VIPs have moved, and reports what did not move with them.
+pub(super) fn release(socket: &str, instance: Option<&str>, requires_successor: bool) -> ExitCode {
+    finish(run(socket, instance, requires_successor))
 }
 
-/// Waits for the handovers that began after `started`. Returns the instances that received no advertisement from a
-/// successor.
-fn without_successor(socket: &str, started: Time) -> Vec<Router> {
-    let mut without_successor = Vec::new();
-    let Ok(mut poll) = Poll::new() else { return without_successor };
-    let mut leaving: Vec<String> = Vec::new();
-    loop {
-        // If the daemon was stopped meanwhile, there is nothing to report.
-        let Ok(report) = read(socket) else { return without_successor };
-        let now = clock::now();
-        let waited = now.since(started).as_secs_f64();
-        let is_leaving = |router: &Router| router.state == State::Leaving.name();
-        let has_successor = |router: &Router| router.peers.iter().any(|peer| peer.age < waited);
-        // A retired instance with the same name may have been leaving since an earlier reload.
-        let ours = report.instances.into_iter().filter(|r| !is_leaving(r) || r.age <= waited);
-        let (still, others): (Vec<_>, Vec<_>) = ours.partition(is_leaving);
-        let is_abandoned = |r: &Router| leaving.contains(&r.name) && !r.vips.is_empty() && !has_successor(r);
-        without_successor.extend(others.into_iter().filter(is_abandoned));
-        let is_over = still.is_empty() || now >= started + RELEASE_TIMEOUT;
-        if is_over || poll.wait(Some(now + RELEASE_POLL_INTERVAL), &mut Vec::new()).is_err() {
-            return without_successor;
-        }
-        leaving = still.into_iter().map(|r| r.name).collect();
+fn run(socket: &str, instance: Option<&str>, requires_successor: bool) -> Result<String> {
+    let before = requires_successor.then(|| read(socket)).transpose()?;
+    if let Some(router) = before.as_ref().and_then(|before| without_master(before, instance)) {
+        bail!("{}: nothing is released, because no other router is master", router.name);
     }
+    let started = clock::now();
+    let done = change(socket, &Command::Release(instance.map(str::to_owned)))?;
+    let waited = || clock::now().since(started).as_secs_f64();
+    let report = match wait(socket, waited, requires_successor) {
+        Ok(report) => report,
+        Err(e) if requires_successor => return Err(e.context("cannot tell whether another router took over")),
+        // The daemon was stopped meanwhile, so there is nothing to report.
+        Err(_) => return Ok(done),
+    };
+    let abandoned: Vec<&Router> = report.instances.iter().filter(|r| is_abandoned(r, waited())).collect();
+    if let Some(before) = before.filter(|_| !abandoned.is_empty()) {
+        take_back(socket, instance, &before, &abandoned).context("no other router takes over")?;
+        let names: Vec<&str> = abandoned.iter().map(|router| router.name.as_str()).collect();
+        bail!(
+            "{}: no other router takes over, so this host keeps the VIPs; check the backup",
+            names.join(", ")
+        );
+    }
+    for Router { name, vips, .. } in abandoned {
+        let vips = vips.join(" ");
+        print_error(format!(
+            "{name}: no other router takes over: {vips} is on no host now; 'vrrpd resume' takes it back"
+        ));
+    }
+    let last = report.handover.and_then(|handover| handover.last);
+    last.iter().filter(|last| last.lost > 0 && last.age <= waited()).for_each(print_error);
+    Ok(done)
+}
+
+/// Waits for the handovers that began in the last `waited` seconds, and returns the status after them. With
+/// `returns_early`, it does not wait for a router without a successor to remove its VIPs.
+fn wait(socket: &str, waited: impl Fn() -> f64, returns_early: bool) -> Result<Report> {
+    let (mut end, mut progress) = (clock::now() + TIMEOUT, ProgressLine::default());
+    loop {
+        let report = read(socket)?;
+        // A retired instance with the same name may have been leaving since an earlier reload.
+        let is_leaving = |router: &&Router| router.state == State::Leaving.name() && router.age <= waited();
+        let leaving: Vec<&Router> = report.instances.iter().filter(is_leaving).collect();
+        let handover = report.handover.as_ref();
+        if let Some(copy) = handover.and_then(|handover| handover.copy) {
+            end = clock::now() + TIMEOUT;
+            progress.show(copy);
+        }
+        let is_hopeless = |r: &&Router| is_abandoned(r, waited()) && r.age > latest_takeover(r);
+        let is_over = if returns_early && !leaving.is_empty() {
+            leaving.iter().all(is_hopeless)
+        } else {
+            clock::now() >= end
+        };
+        if is_over || leaving.is_empty() && !handover.is_some_and(|handover| handover.in_progress) {
+            return Ok(report);
+        }
+        thread::sleep(POLL_INTERVAL);
+    }
+}
+
+/// Returns the seconds after priority 0 by which any backup has taken over: the longest skew time and a margin.
+fn latest_takeover(router: &Router) -> f64 {
+    let skew = if router.protocol == 2 { 1.0 } else { router.interval };
+    skew + router.interval / 2.0
+}
+
+/// Returns true if the router sent priority 0 in the last `waited` seconds and has heard no other router since.
+fn is_abandoned(router: &Router, waited: f64) -> bool {
+    let left = router.transitions.iter().rfind(|t| t.to == State::Leaving.name() && t.age <= waited);
+    let has_successor = |since: f64| router.peers.iter().any(|peer| peer.priority > 0 && peer.age < since);
+    !router.vips.is_empty() && left.is_some_and(|left| !has_successor(left.age))
+}
+
+/// Returns a selected router that is about to become master itself.
+fn without_master<'a>(report: &'a Report, instance: Option<&str>) -> Option<&'a Router> {
+    let mut selected =
+        report.instances.iter().filter(|router| instance.is_none_or(|name| name == router.name));
+    selected.find(|router| router.state == State::Backup.name() && router.master.is_none())
+}
+
+/// Undoes the release. If something was released before, only the abandoned instances are resumed.
+fn take_back(socket: &str, instance: Option<&str>, before: &Report, abandoned: &[&Router]) -> Result<()> {
+    let resume = |name: Option<&str>| change(socket, &Command::Resume(name.map(str::to_owned))).map(drop);
+    if before.instances.iter().any(|router| router.state == State::Released.name()) {
+        return abandoned.iter().try_for_each(|router| resume(Some(&router.name)));
+    }
+    resume(instance)
 }

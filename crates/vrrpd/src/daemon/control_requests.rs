@@ -7,6 +7,7 @@ use lvs_core::time::Time;
 
 use super::Daemon;
 use crate::config::{ConfigSource, DaemonConfig};
+use crate::handover::Departure;
 use crate::host::state_file::SaveError;
 use crate::host::sync_daemons;
 use crate::instance::{configured_specs, select};
@@ -84,6 +85,7 @@ impl<S: ConfigSource> Daemon<S> {
         let report = Report::new(instances, |script| self.watch.last_result(script), moment);
         Report {
             connection_sync: self.handover.connection_sync(),
+            handover: self.handover.status(&self.instances, &self.network.host, moment.now),
             host_released: self.maintenance.is_host_released(),
             notify: self.notify_queue.notifier.status(),
             ..report
@@ -132,12 +134,14 @@ impl<S: ConfigSource> Daemon<S> {
         self.apply_maintenance(Some(event), now);
     }
 
-    fn apply_maintenance(&mut self, event: Option<&str>, now: Time) {
+    pub(super) fn apply_maintenance(&mut self, event: Option<&str>, now: Time) {
         let released = self.maintenance.released(&configured_specs(&self.instances));
+        let is_delayed = self.waits_for_copy(Departure::Release, |spec| released.contains(&spec.name), now);
         for at in select(&self.instances, None) {
             let (name, router) = (&self.instances[at].spec.name, &self.instances[at].router);
             let release = released.contains(name);
-            if release == router.is_released() || router.state() == State::Stopped {
+            let waits = release && is_delayed && router.state() == State::Master;
+            if waits || release == router.is_released() || router.state() == State::Stopped {
                 continue;
             }
             if let Some(event) = event.filter(|_| release) {

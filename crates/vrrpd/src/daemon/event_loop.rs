@@ -16,7 +16,7 @@ use lvs_core::time::{Time, earliest};
 
 use crate::config::{ConfigSource, DaemonConfig};
 use crate::daemon::sync_group_events::GroupChanges;
-use crate::handover::Handover;
+use crate::handover::{Departure, Handover};
 use crate::host::network_io::NetworkIo;
 use crate::host::reconciler::Reconciler;
 use crate::instance::{Deadlines, Instance};
@@ -67,6 +67,8 @@ pub(super) struct ProcessState {
     /// The result of a reload. It is reported once the host is in the new state.
     pub(super) reload_result: Option<anyhow::Result<String>>,
     pub(super) stopping: bool,
+    /// A release or a stop that waits for the connections to be copied.
+    pub(super) delayed: Option<Departure>,
     /// The time of the last stop request, and whether the parent process sent it.
     pub(super) last_stop: Option<(Time, bool)>,
 }
@@ -79,6 +81,7 @@ impl ProcessState {
             state_changed: true,
             reload_result: None,
             stopping: false,
+            delayed: None,
             last_stop: None,
         }
     }
@@ -229,6 +232,11 @@ impl<S: ConfigSource> Daemon<S> {
         if self.handover.deadline().is_some_and(|due| due <= now) {
             self.handover.tick(&self.instances, |i| self.split_brain.has_conflict(i), &mut self.network, now);
             self.update_sync_daemons();
+            match self.process.delayed.take() {
+                Some(Departure::Release) => self.apply_maintenance(None, now),
+                Some(Departure::Stop) => self.stop_after_copy(now),
+                None => {}
+            }
         }
         if self.split_brain.deadline().is_some_and(|due| due <= now) {
             self.tick_split_brain(now);

@@ -6,8 +6,8 @@ use lvs_core::sys::clock;
 use lvs_core::time::Time;
 
 use super::Daemon;
-use crate::config::ConfigSource;
-use crate::handover::HandoverEvent;
+use crate::config::{ConfigSource, Spec};
+use crate::handover::{Departure, HandoverEvent};
 use crate::instance::stats::Transition;
 use crate::instance::step_queue::Step;
 use crate::instance::{Instance, log_messages};
@@ -152,6 +152,24 @@ impl<S: ConfigSource> Daemon<S> {
         self.update_sync_daemons();
     }
 
+    /// Returns true if the masters for which `departs` returns true should wait until their connections are copied. The
+    /// event loop then tries the departure again.
+    pub(super) fn waits_for_copy(
+        &mut self,
+        departure: Departure,
+        departs: impl Fn(&Spec) -> bool,
+        now: Time,
+    ) -> bool {
+        let is_departing = |i: &Instance| i.router.state() == State::Master && departs(&i.spec);
+        let masters: Vec<usize> =
+            (0..self.instances.len()).filter(|at| is_departing(&self.instances[*at])).collect();
+        let waits = self.handover.delays(departure, &masters, &self.instances, &self.network.host, now);
+        if waits && self.process.delayed != Some(Departure::Stop) {
+            self.process.delayed = Some(departure);
+        }
+        waits
+    }
+
     /// Applies the handover's decision about the kernel's sync daemons.
     pub(super) fn update_sync_daemons(&mut self) {
         self.reconciler.set_sync_daemons(self.handover.desired_sync_daemons(), &self.network.host);
@@ -164,7 +182,7 @@ impl<S: ConfigSource> Daemon<S> {
     /// Receives handover messages from other directors. The previous master may have answered ARP requests after our last
     /// gratuitous ARP, so that is repeated once it reports that it has stopped answering.
     pub(super) fn receive_handover(&mut self, now: Time) {
-        for vip in self.handover.receive(now) {
+        for vip in self.handover.receive(&self.instances, &self.network.host, now) {
             let holds = |i: &Instance| i.router.state() == State::Master && i.spec.has_vip(vip);
             if let Some(at) = self.instances.iter().position(holds) {
                 self.handle_input(at, Input::Garp, now);

@@ -10,6 +10,7 @@ use lvs_core::time::Time;
 use super::Daemon;
 use crate::compat::dump_formats;
 use crate::config::ConfigSource;
+use crate::handover::Departure;
 use crate::instance::log_messages;
 use crate::protocol::event::Input;
 
@@ -57,7 +58,26 @@ impl<S: ConfigSource> Daemon<S> {
         let again = std::mem::replace(&mut self.process.stopping, true);
         if again {
             log::warn!("asked to stop again: not waiting for a successor");
+            if self.process.delayed.take() == Some(Departure::Stop) {
+                self.stop_routers(false, now);
+            }
+            self.stop_routers(true, now);
+            self.handover.end(&mut self.network.rtnl);
+            self.update_sync_daemons();
+        } else {
+            self.stop_after_copy(now);
         }
+        self.runtime.begin_shutdown("vrrpd is shutting down and cannot reload its configuration");
+    }
+
+    /// Stops the routers, unless the masters must first copy their connections.
+    pub(super) fn stop_after_copy(&mut self, now: Time) {
+        if !self.waits_for_copy(Departure::Stop, |_| true, now) {
+            self.stop_routers(false, now);
+        }
+    }
+
+    fn stop_routers(&mut self, again: bool, now: Time) {
         for at in 0..self.instances.len() {
             // A retired instance is already stopping.
             if again || !self.instances[at].retired {
@@ -65,11 +85,6 @@ impl<S: ConfigSource> Daemon<S> {
             }
         }
         self.propagate_groups(now);
-        self.runtime.begin_shutdown("vrrpd is shutting down and cannot reload its configuration");
-        if again {
-            self.handover.end(&mut self.network.rtnl);
-            self.update_sync_daemons();
-        }
     }
 }
 

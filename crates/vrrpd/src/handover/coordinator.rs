@@ -1,11 +1,11 @@
 //! Routes the events of VRRP instances to the sending side, the receiving side and the sync daemons.
 
 use std::io;
-use std::net::IpAddr;
 use std::os::fd::{AsFd, BorrowedFd};
 use std::path::Path;
 use std::time::Duration;
 
+use lvs_core::addr::Endpoint;
 use lvs_core::conf::model::SyncDaemon;
 use lvs_core::ipvs::plan::Daemon;
 use lvs_core::sys::netlink::NetlinkError;
@@ -13,25 +13,31 @@ use lvs_core::sys::poll::Poll;
 use lvs_core::sys::rtnl::Rtnl;
 use lvs_core::time::{Time, earliest};
 
-use crate::config::Balanced;
+use crate::config::{Balanced, Spec};
+use crate::handover::control::{Channels, Kind, Peers, key};
+use crate::handover::negotiation::FROM_MASTER;
 use crate::handover::quiesce::Quiescer;
-use crate::handover::receive::StateReceiver;
+use crate::handover::receive::{Predecessor, StateReceiver};
 use crate::handover::resync::{Plan, Resync};
-use crate::handover::send::{StateSender, addresses};
+use crate::handover::send::{StateSender, Surroundings, addresses};
 use crate::handover::services::ServiceCache;
 use crate::handover::sync_daemon_roles::SyncDaemons;
-use crate::handover::{IPVS, conn_reuse_mode, receive, send};
+use crate::handover::{IPVS, conn_reuse_mode, receive, send, sync_threshold};
 use crate::host::network_io::NetworkIo;
 use crate::host::snapshot::HostSnapshot;
 use crate::instance::Instance;
 use crate::protocol::event::State;
 use crate::protocol::timers::handover;
+use crate::protocol::transition_reason::Cause;
 use crate::report::ConnectionSync;
 
 /// How long a new master schedules no new connections to the old one, which might forward them again.
 const QUIESCE_TIME: Duration = Duration::from_secs(1);
 /// The longer quiesce time after the master was lost. If only its vrrpd died, its IPVS forwards until vrrpd restarts.
 const QUIESCE_TIME_AFTER_CRASH: Duration = Duration::from_secs(3);
+
+/// Many instances often change state together, and share the review that follows.
+const REVIEW_DELAY: Duration = Duration::from_millis(10);
 
 /// An event of a VRRP instance that affects the connection handover.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -50,17 +56,21 @@ pub enum HandoverEvent {
 
 /// Coordinates the connection handovers and the connection sync of all instances.
 pub struct Handover {
-    poll: Poll,
-    services: ServiceCache,
-    receiver: StateReceiver,
-    sender: StateSender,
+    pub(super) poll: Poll,
+    pub(super) services: ServiceCache,
+    pub(super) receiver: StateReceiver,
+    pub(super) sender: StateSender,
+    pub(super) channels: Channels,
+    pub(super) peers: Peers,
+    /// When the channels are next checked and the offers sent.
+    pub(super) next_review: Time,
     quiescer: Quiescer,
-    daemons: SyncDaemons,
+    pub(super) daemons: SyncDaemons,
     /// A reload has changed `lvs_sync_daemon` during a takeover. The kernel's sync daemons stay as they are until the
     /// takeover ends, because it depends on the running receiver.
     defers_sync_daemons: bool,
     resync: Resync,
-    is_disabled: bool,
+    pub(super) is_disabled: bool,
 }
 
 impl Handover {
@@ -74,6 +84,9 @@ impl Handover {
             services: ServiceCache::default(),
             receiver: StateReceiver::new(),
             sender: StateSender::default(),
+            channels: Channels::default(),
+            peers: Peers::default(),
+            next_review: Time::ZERO,
             quiescer: Quiescer::default(),
             daemons: SyncDaemons::default(),
             defers_sync_daemons: false,
@@ -82,19 +95,22 @@ impl Handover {
         })
     }
 
-    /// Undoes what an earlier run has changed for a handover: `conn_reuse_mode`, and the policy rules that would drop
+    /// Undoes what an earlier run has changed for a handover: the sysctls, and the policy rules that would drop
     /// this host's replies. Returns the number of rules.
     ///
     /// # Errors
     /// Fails if the kernel refuses to delete a rule.
     pub fn clean(rtnl: &mut Rtnl) -> Result<usize, NetlinkError> {
         conn_reuse_mode::restore();
+        sync_threshold::restore();
         receive::clean(rtnl)
     }
 
     /// Applies the `lvs_sync_daemon` setting. `always` is that setting if it names no instance.
     pub fn configure(&mut self, always: Option<SyncDaemon>, balanced: Balanced, instances: &[Instance]) {
         self.services.configure(balanced);
+        self.sender.retain(|leaving| instances.iter().any(|i| key(&i.spec) == Some(leaving)));
+        self.next_review = Time::ZERO;
         let has_changed = self.daemons.configure(always, instances);
         self.defers_sync_daemons |= has_changed && !self.receiver.is_idle();
         self.resync.on_configure();
@@ -127,31 +143,37 @@ impl Handover {
         let instance = &instances[at];
         self.resync.on_change();
         match event {
-            HandoverEvent::TakeoverExpected(wait) => self.expect(instance, instances, wait, network, now),
+            HandoverEvent::TakeoverExpected(wait) => {
+                if self.on_predecessor(instance, instances, wait, &network.host, now)
+                    && instance.router.master().is_some()
+                {
+                    self.request_copy(instance, instances, &network.host);
+                }
+            }
             HandoverEvent::AddingVips => {
                 // A router that has won its election can wait for its sync group longer than a takeover stays expected.
                 if instance.router.predecessor().is_some() && !self.receiver.is_taking_over(&instance.spec) {
-                    self.expect(instance, instances, Duration::ZERO, network, now);
+                    self.on_predecessor(instance, instances, Duration::ZERO, &network.host, now);
                 }
-                self.begin_takeover(instance, network, now);
+                self.begin_takeover(instance, instances, network, now);
             }
             HandoverEvent::VipsAdded => self.update_sync_daemons(at, instances),
             HandoverEvent::Transition(from, to) => {
                 self.on_transition(at, instances, (from, to), network, now);
             }
             HandoverEvent::VipsRemoved => {
-                if self.sender.is_leaving(&instance.spec)
-                    || self.has_connections(at, instances, &network.host, now)
-                {
-                    let target = self.daemons.target(instance, instances, &network.host);
-                    self.sender.on_vips_removed(instance, target, now);
-                }
+                let target = self.daemons.target(instance, instances, &network.host);
+                let needs_sender = self.sender.on_vips_removed(&instance.spec, target, now);
                 self.quiescer.restore_by(instance.source, now + send::RELAY_DURATION);
                 if instance.spec.sync_daemon.is_some()
                     && instance.router.state() != State::Master
                     && !self.daemons.stop_forwarding_later(now)
                 {
-                    self.update_sync_daemons(at, instances);
+                    if needs_sender {
+                        self.daemons.stop_forwarding_at = Some(now + send::FLUSH_TIME);
+                    } else {
+                        self.update_sync_daemons(at, instances);
+                    }
                 }
             }
         }
@@ -170,33 +192,88 @@ impl Handover {
         self.is_enabled() && self.services.current(instances, host, now).load(&vips).has_entries
     }
 
-    fn is_enabled(&self) -> bool {
+    pub(super) fn is_enabled(&self) -> bool {
         !self.is_disabled && Path::new(IPVS).exists()
     }
 
-    fn expect(
+    /// Prepares to take over within `wait` from a live master. Returns false if no service could use the VIPs.
+    fn on_predecessor(
         &mut self,
         instance: &Instance,
         instances: &[Instance],
         wait: Duration,
+        host: &HostSnapshot,
+        now: Time,
+    ) -> bool {
+        let spec = &instance.spec;
+        let may_serve = self.receiver.is_taking_over(spec)
+            || self.is_enabled() && self.services.current(instances, host, now).may_serve(&addresses([spec]));
+        if may_serve {
+            self.channels.open(&self.daemons.target(instance, instances, host), host, &self.poll);
+            // Services that may be another program's are left alone until the old master speaks of them.
+            if self.services.is_configured(spec) || self.peers.has_heard(key(spec), &FROM_MASTER, now) {
+                self.expect(instance, instances, wait, host, now);
+            }
+        }
+        may_serve
+    }
+
+    fn begin_takeover(
+        &mut self,
+        instance: &Instance,
+        instances: &[Instance],
         network: &mut NetworkIo,
         now: Time,
     ) {
-        if self.is_enabled() {
-            let target = self.daemons.target(instance, instances, &network.host);
-            let services = self.services.current(instances, &network.host, now);
-            self.receiver.expect(instance, target, now + wait, &self.poll, network, &services);
-        }
-    }
-
-    fn begin_takeover(&mut self, instance: &Instance, network: &mut NetworkIo, now: Time) {
         if self.daemons.allows_dual_role(&instance.spec) {
             let time =
                 if instance.router.predecessor().is_some() { QUIESCE_TIME } else { QUIESCE_TIME_AFTER_CRASH };
-            self.quiescer.quiesce(instance.router.last_master(), now + time);
+            self.quiescer.quiesce(
+                instance.router.last_master(),
+                self.services.site(instances, &network.host),
+                now + time,
+            );
         }
-        let keeps_replies = self.daemons.runs_always();
-        self.receiver.begin(instance, keeps_replies, &self.poll, network, now);
+        let Instance { spec, router, .. } = instance;
+        let predecessor = match router.takeover_cause(now) {
+            _ if self.peers.has_heard(key(spec), &[Kind::Offer], now) => Predecessor::Offering,
+            Cause::Preempted { .. } => Predecessor::Preempted,
+            _ => Predecessor::Silent,
+        };
+        let keeps_replies = self.daemons.runs_always() && receive::serves(spec, &network.host);
+        let ports = if keeps_replies { Vec::new() } else { self.balanced_ports(spec, now) };
+        self.receiver.begin(instance, predecessor, ports, &self.poll, network, now);
+    }
+
+    /// Returns the TCP ports of the instance's VIPs on which the old master may have connections.
+    fn balanced_ports(&self, spec: &Spec, now: Time) -> Vec<Endpoint> {
+        let (services, vips) = (self.services.latest(), addresses([spec]));
+        if !self.peers.has_heard(key(spec), &FROM_MASTER, now) {
+            return services.ports(&vips);
+        }
+        let in_use = self.peers.heard(key(spec), &FROM_MASTER, now).flat_map(|heard| &heard.endpoints);
+        services.tcp_ports(&vips).chain(in_use.copied().filter(|port| vips.contains(&port.addr))).collect()
+    }
+
+    /// Starts the handover of an instance that is no longer master. It holds its VIPs until `end`, if at all.
+    fn leave(
+        &mut self,
+        instance: &Instance,
+        instances: &[Instance],
+        end: Option<Time>,
+        host: &HostSnapshot,
+        now: Time,
+    ) {
+        let (spec, services) = (&instance.spec, self.services.current(instances, host, now));
+        let load = services.load(&addresses([spec]));
+        if self.hands_over(spec, load) {
+            let target = self.daemons.target(instance, instances, host);
+            self.channels.open(&target, host, &self.poll);
+            self.sender.leave(spec, target, instance.router.state() == State::Leaving, services, now);
+            end.into_iter().for_each(|end| self.sender.relay(instance, end, &self.poll));
+        } else if load.stranded > 0 {
+            self.sender.strand(load, now);
+        }
     }
 
     /// Starts sending connections or switches the sync daemons, as a state transition requires.
@@ -214,17 +291,15 @@ impl Handover {
             (State::Master, State::Backup) => Some(now + send::RELAY_DURATION),
             _ => None,
         };
-        if let Some(end) = end {
-            let vips = addresses([&instance.spec]);
-            if self.is_enabled()
-                && self.services.current(instances, &network.host, now).load(&vips).has_movable_server
-            {
-                let target = self.daemons.target(instance, instances, &network.host);
-                self.sender.leave(instance, target, to == State::Leaving, end, &self.poll, now);
-            }
-            if self.daemons.allows_dual_role(&instance.spec) {
-                self.quiescer.quiesce(instance.source, end);
-            }
+        self.next_review = self.next_review.min(now + REVIEW_DELAY);
+        if to == State::Master {
+            self.sender.stay(&instance.spec);
+            self.services.deadline = self.services.deadline.min(self.next_review);
+        } else if from == State::Master && self.is_enabled() {
+            self.leave(instance, instances, end, &network.host, now);
+        }
+        if let Some(end) = end.filter(|_| self.daemons.allows_dual_role(&instance.spec)) {
+            self.quiescer.quiesce(instance.source, self.services.site(instances, &network.host), end);
         }
         // Sync daemons switch roles only after the VIPs have actually been removed or added.
         let Instance { router, work, .. } = instance;
@@ -252,13 +327,6 @@ impl Handover {
         }
     }
 
-    /// Reads captured packets, relayed packets and handover notices. Returns one VIP of each instance whose old master
-    /// has reported that it removed all its VIPs.
-    pub fn receive(&mut self, now: Time) -> Vec<IpAddr> {
-        self.sender.receive();
-        self.receiver.receive(now)
-    }
-
     /// Returns true while this host still sends connections or forwards packets for its successor.
     pub fn is_handing_over(&self) -> bool {
         self.sender.is_handing_over() || self.daemons.stop_forwarding_at.is_some()
@@ -267,6 +335,7 @@ impl Handover {
     /// Returns the time at which [`Handover::tick`] is due.
     pub fn deadline(&self) -> Option<Time> {
         earliest([
+            Some(self.next_review.min(self.services.deadline)),
             self.receiver.deadline(),
             self.sender.deadline(),
             self.quiescer.deadline(),
@@ -291,23 +360,25 @@ impl Handover {
                 self.update_sync_daemons(at, instances);
             }
         }
-        self.sender.tick(|| self.services.site(instances, &network.host), now);
+        if self.services.deadline <= now {
+            let is_enabled = self.is_enabled();
+            if self.services.tick(|cache| is_enabled.then(|| cache.site(instances, &network.host)), now) {
+                self.next_review = now;
+            }
+        }
+        if self.next_review <= now {
+            self.review(instances, &network.host, now);
+        }
+        let (peers, channels, has_sync_daemon) = (&self.peers, &self.channels, self.daemons.is_configured());
+        self.sender.tick(Surroundings { peers, channels, poll: &self.poll, has_sync_daemon }, now);
         self.quiescer.tick(now);
         self.receiver.tick(&mut network.rtnl, now);
         self.defers_sync_daemons &= !self.receiver.is_idle();
         if self.resync.deadline().is_some_and(|due| due <= now) {
             let is_taking_over = |i: &Instance| self.receiver.is_taking_over(&i.spec);
-            self.resync.apply(
-                Plan::new(
-                    self.daemons.always(),
-                    || self.services.site(instances, &network.host),
-                    instances,
-                    is_taking_over,
-                    has_conflict,
-                    &network.host,
-                ),
-                now,
-            );
+            let plan =
+                Plan::new(self.daemons.always(), instances, is_taking_over, has_conflict, &network.host);
+            self.resync.apply(plan, || self.services.site(instances, &network.host), now);
         }
     }
 

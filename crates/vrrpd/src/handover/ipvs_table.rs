@@ -25,3 +25,9 @@ pub(super) fn open() -> Result<Client, TableError> {
 pub(super) fn apply(client: &mut Client, ops: &[Op]) -> Result<(), TableError> {
     Ok(client.apply(ops).into_iter().collect::<Result<(), _>>()?)
 }
+
+/// Applies one operation. The error has the kernel's error number.
+pub(super) fn apply_op(op: Op) -> Result<(), IpvsError> {
+    let client = Client::open().map_err(|e| IpvsError { errno: 0, text: e.to_string() });
+    client?.apply(&[op]).into_iter().collect()
+}

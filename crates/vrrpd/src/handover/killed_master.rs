@@ -4,7 +4,6 @@
 //! new connections then loop between them. The next start or `vrrpd flush` hands over and stops the forwarding.
 
 use std::io;
-use std::thread::JoinHandle;
 use std::time::Duration;
 
 use lvs_core::conf::model::SyncDaemon;
@@ -15,8 +14,8 @@ use lvs_core::time::Time;
 
 use crate::config::{Balanced, Spec, Vip};
 use crate::handover::quiesce::QuiescedHost;
-use crate::handover::send::{Selection, addresses, start};
-use crate::handover::services::Site;
+use crate::handover::send::{Pass, Progress, Selection, addresses, send_connections};
+use crate::handover::services::{Services, Site};
 use crate::handover::sync_daemon_roles::{ARP_SETTLE_TIME, is_backup_only};
 use crate::handover::sync_target::SyncTarget;
 use crate::host::network_io::NetworkIo;
@@ -48,8 +47,9 @@ pub fn settle(specs: &[Spec], balanced: &Balanced, network: &mut NetworkIo) -> V
         for instance in &mut instances {
             instance.find_interface(&network.host);
         }
-        quiesced.extend(instances.iter().find_map(|i| QuiescedHost::new(i.source?, Time::ZERO).ok()?));
-        send_to_successor(&instances, Site::new(balanced, specs, &network.host), daemon, &network.host);
+        let site = Site::new(balanced, specs, &network.host);
+        quiesced.extend(instances.iter().find_map(|i| QuiescedHost::new(i.source?, &site, Time::ZERO).ok()?));
+        send_to_successor(&instances, site, daemon, &network.host);
         removed = hand_over(&mut instances, network).unwrap_or_else(|e| {
             log::error!("cannot hand over for the run that was killed: {e}");
             Vec::new()
@@ -70,9 +70,11 @@ fn send_to_successor(instances: &[Instance], site: Site, daemon: &SyncDaemon, ho
     let vips = addresses(instances.iter().map(|i| &i.spec));
     let selection = Selection { vips, ..Selection::default() };
     let to = instances.first().map(|i| SyncTarget::of(&i.spec, Some(daemon), host));
-    let thread = to.map(|to| start([(to, selection)].into(), site));
-    // The thread logs its own errors.
-    let _ = thread.map(|thread| thread.map(JoinHandle::join));
+    let transfers = to.map(|to| (to, selection)).into_iter().collect();
+    let send = |services| send_connections(Pass::Moving, &transfers, &services, &Progress::default());
+    if let Err(e) = Services::read(site).and_then(send) {
+        log::warn!("cannot send the connections to the successor, which will reset them: {e}");
+    }
 }
 
 /// Sends priority 0 for each instance, waits for successors until the handover timeout, and removes the VIPs.

@@ -15,6 +15,7 @@ use lvs_core::time::Time;
 
 use crate::handover::conn_reuse_mode::ConnReuseModeGuard;
 use crate::handover::ipvs_table::{READ_PAUSE_FACTOR, TableError, apply, open};
+use crate::handover::services::Site;
 
 /// The minimum interval between checks that a quiesced host's real servers still have weight 0.
 const RECHECK_INTERVAL: Duration = Duration::from_millis(50);
@@ -28,11 +29,11 @@ pub(super) struct QuiescedHost {
 }
 
 impl QuiescedHost {
-    /// Sets weight 0 on this host's real servers in every service that has another active server. Returns `None` if no
+    /// Sets weight 0 on this host's real servers in each of our services that has another active server. Returns `None` if no
     /// weight had to change.
-    pub(super) fn new(host: IpAddr, until: Time) -> Result<Option<Self>, TableError> {
+    pub(super) fn new(host: IpAddr, site: &Site, until: Time) -> Result<Option<Self>, TableError> {
         let mut client = open()?;
-        let servers = servers_to_quiesce(&client.read()?, host);
+        let servers = servers_to_quiesce(&client.read()?, site, host);
         let ops: Vec<Op> = servers
             .iter()
             .map(|(key, endpoint, server)| Op::EditServer(*key, *endpoint, Server { weight: 0, ..*server }))
@@ -60,6 +61,7 @@ impl QuiescedHost {
 #[derive(Default)]
 pub(super) struct Quiescer {
     hosts: Vec<QuiescedHost>,
+    site: Site,
     reuse_mode: Option<ConnReuseModeGuard>,
     /// When to check for real servers that `tcpcheck --by-vip` has added since the VIP arrived.
     next_check: Time,
@@ -67,8 +69,9 @@ pub(super) struct Quiescer {
 
 impl Quiescer {
     /// Quiesces the real servers with the address `host` until the given time.
-    pub(super) fn quiesce(&mut self, host: Option<IpAddr>, until: Time) {
+    pub(super) fn quiesce(&mut self, host: Option<IpAddr>, site: Site, until: Time) {
         let Some(host) = host else { return };
+        self.site = site;
         self.hosts.iter_mut().filter(|s| s.host == host).for_each(|s| s.until = until);
         self.add(host, until);
         if self.reuse_mode.is_none() && !self.hosts.is_empty() {
@@ -81,7 +84,7 @@ impl Quiescer {
 
     fn add(&mut self, host: IpAddr, until: Time) {
         let started = clock::now();
-        match QuiescedHost::new(host, until) {
+        match QuiescedHost::new(host, &self.site, until) {
             Ok(quiesced) => self.hosts.extend(quiesced),
             Err(e) => log::warn!("new connections may fail in the handover: {e}"),
         }
@@ -130,10 +133,10 @@ impl Quiescer {
     }
 }
 
-/// Returns the active real servers with this address, in services that also have an active server elsewhere.
-fn servers_to_quiesce(table: &Table, address: IpAddr) -> Vec<(ServiceKey, Endpoint, Server)> {
+/// Returns the active real servers with this address, in our services that also have an active server elsewhere.
+fn servers_to_quiesce(table: &Table, site: &Site, address: IpAddr) -> Vec<(ServiceKey, Endpoint, Server)> {
     let mut found = Vec::new();
-    for (key, entry) in &table.services {
+    for (key, entry) in table.services.iter().filter(|(key, _)| site.may_own(key)) {
         let serving = entry.servers.iter().filter(|(_, server)| server.weight > 0);
         let (ours, others): (Vec<_>, Vec<_>) = serving.partition(|(endpoint, _)| endpoint.addr == address);
         if !others.is_empty() {
@@ -151,9 +154,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn last_active_server_is_never_quiesced() {
+    fn last_active_servers_and_foreign_services_are_never_quiesced() {
         let mut table = Table::default();
-        for (vip, servers) in [(111, [(1, 1), (2, 1)]), (112, [(1, 1), (2, 0)])] {
+        for (vip, servers) in [(111, [(1, 1), (2, 1)]), (112, [(1, 1), (2, 0)]), (113, [(1, 1), (2, 1)])] {
             let mut entry = ServiceEntry::new(Service::new("rr", Family::Inet));
             let server = |(last, weight): &(u8, u32)| {
                 (Endpoint::new([10, 0, 0, *last], 80), Server::new(Forward::Route, *weight))
@@ -161,7 +164,9 @@ mod tests {
             entry.servers = servers.iter().map(server).collect();
             table.services.insert(ServiceKey::tcp([10, 0, 0, vip], 80), entry);
         }
-        let quiesced = servers_to_quiesce(&table, [10, 0, 0, 1].into());
+        let mut site = Site::default();
+        site.vips.extend([111, 112].map(|last| IpAddr::from([10, 0, 0, last])));
+        let quiesced = servers_to_quiesce(&table, &site, [10, 0, 0, 1].into());
         assert_eq!(quiesced.len(), 1, "{quiesced:?}");
         assert_eq!(quiesced[0].0, ServiceKey::tcp([10, 0, 0, 111], 80));
     }

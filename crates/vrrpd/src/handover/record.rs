@@ -10,6 +10,8 @@ use crate::handover::tcp_packet::TCP;
 const MARK: Range<usize> = 16..20;
 /// The position of the client's address, which the virtual address and the server's address follow.
 const ADDRESSES: usize = 24;
+/// The bits of the second 16-bit field that hold the size of a record.
+const SIZE: u16 = 0x0fff;
 const TYPE_INET6: u8 = 1;
 /// IP_VS_CONN_F_FWD_MASK, and two of its values.
 const METHOD: u32 = 0x7;
@@ -65,7 +67,37 @@ impl Record {
     }
 }
 
+/// Returns the records of a sync message of version 1, each with its padding.
+pub(super) fn split(message: &[u8]) -> impl Iterator<Item = &[u8]> {
+    let mut rest = if let [0, _, _, _, _, 1, _, _, records @ ..] = message { records } else { &[] };
+    std::iter::from_fn(move || {
+        let size = u16::from_be_bytes(*rest.get(2..)?.first_chunk()?) & SIZE;
+        let (record, next) = rest.split_at_checked(usize::from(size).next_multiple_of(4).max(ADDRESSES))?;
+        rest = next;
+        Some(record)
+    })
+}
+
 /// Removes the firewall mark from a record. The receiver then forwards the connection without binding it to a service.
 pub(super) fn clear_mark(bytes: &mut [u8]) {
     bytes.get_mut(MARK).into_iter().for_each(|mark| mark.fill(0));
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_message_is_split_into_whole_records() {
+        let mut record =
+            vec![0, TCP, 0, 36, 0, 0, 0, 3, 0, 1, 15, 160, 0, 80, 0, 80, 0, 0, 0, 7, 0, 0, 3, 132];
+        record.extend([192, 0, 2, 1, 10, 0, 0, 10, 10, 0, 0, 4]);
+        let message = [&[0, 0, 0, 80, 2, 1, 0, 0], &record[..], &record[..]].concat();
+        for length in 0..=message.len() {
+            assert_eq!(split(&message[..length]).count(), length.saturating_sub(8) / 36);
+        }
+        let parsed = Record::parse(&record).unwrap();
+        assert_eq!((parsed.mark, parsed.vip), (7, Endpoint::new([10, 0, 0, 10], 80)));
+        assert!((0..36).all(|length| Record::parse(&record[..length]).is_none()));
+    }
 }

@@ -34,7 +34,7 @@ pub(super) struct SyncDaemons {
     roles: Option<&'static [DaemonRole]>,
     /// A new master keeps its receiver while the previous master is still sending its connections.
     keeps_receiver: bool,
-    /// When a former master starts its receiver and so, with `backup_only`, stops forwarding.
+    /// When a former master stops its sender, starts its receiver and so, with `backup_only`, stops forwarding.
     pub(super) stop_forwarding_at: Option<Time>,
 }
 
@@ -71,6 +71,11 @@ impl SyncDaemons {
     /// Returns the `lvs_sync_daemon` setting if it names no instance.
     pub(super) fn always(&self) -> Option<&SyncDaemon> {
         self.always.as_ref()
+    }
+
+    /// Returns true if the configuration has `lvs_sync_daemon`.
+    pub(super) fn is_configured(&self) -> bool {
+        self.always.is_some() || self.followed.is_some()
     }
 
     /// Returns true if both sync daemons run regardless of the VRRP state.

@@ -1,5 +1,6 @@
 //! The destination of connection state: the kernel's default sync group, or the one that `lvs_sync_daemon` sets.
 
+use std::collections::BTreeSet;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
@@ -8,7 +9,7 @@ use lvs_core::conf::model::SyncDaemon;
 use lvs_core::ipvs::wire::sync::{GROUP, Notice, PORT, Packer};
 use lvs_core::sys::ethernet::direct;
 use lvs_core::sys::ethernet::sender::FrameSender;
-use lvs_core::sys::socket::multicast::{Listener, MulticastSender};
+use lvs_core::sys::socket::multicast::MulticastSender;
 use lvs_core::sys::socket::raw::Route;
 use nix::libc;
 
@@ -101,20 +102,20 @@ impl SyncTarget {
         if let Some((link, own)) = self.unnumbered {
             return Ok(SyncSocket::Unnumbered(FrameSender::open()?, link, own));
         }
-        self.udp_sender().map(SyncSocket::Socket)
-    }
-
-    fn udp_sender(&self) -> io::Result<MulticastSender> {
-        let sender = MulticastSender::open(&self.interface, self.to)?;
-        self.hops.map_or(Ok(()), |hops| sender.set_hops(hops))?;
-        Ok(sender)
+        self.remote_sender().map(SyncSocket::Socket)
     }
 
     /// Opens a socket that sends to other hosts only. A local receiver would overwrite live connections with their copies.
     pub(super) fn remote_sender(&self) -> io::Result<MulticastSender> {
-        let sender = self.udp_sender()?;
+        let sender = MulticastSender::open(&self.interface, self.to)?;
+        self.hops.map_or(Ok(()), |hops| sender.set_hops(hops))?;
         sender.disable_loopback()?;
         Ok(sender)
+    }
+
+    /// Returns this target without its sync ID, which control messages do not have.
+    pub(super) fn channel(&self) -> Self {
+        Self { id: 0, ..self.clone() }
     }
 
     pub(super) fn id(&self) -> u8 {
@@ -131,23 +132,16 @@ impl SyncTarget {
     }
 
     /// Sends a handover notice about `vips` to this target.
-    pub(super) fn notify(
-        &self,
-        notice: Notice,
-        vips: impl IntoIterator<Item = IpAddr>,
-        sender: &SyncSocket,
-    ) -> io::Result<()> {
-        notice.messages(self.id, vips).iter().try_for_each(|message| sender.send(message))
+    pub(super) fn notify(&self, notice: Notice, vips: &BTreeSet<IpAddr>) -> io::Result<()> {
+        if vips.is_empty() {
+            return Ok(());
+        }
+        let sender = self.sender()?;
+        notice.messages(self.id, vips.iter().copied()).iter().try_for_each(|message| sender.send(message))
     }
 
     pub(super) fn interface(&self) -> &str {
         &self.interface
-    }
-
-    /// Opens a socket that receives the messages sent to this target.
-    pub(super) fn listener(&self, host: &HostSnapshot) -> io::Result<Listener> {
-        let link = host.link(&self.interface).ok_or_else(|| io::Error::from(io::ErrorKind::NotFound))?;
-        Listener::open(&self.interface, link.index, self.to)
     }
 }
 

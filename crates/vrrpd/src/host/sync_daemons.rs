@@ -14,8 +14,9 @@ use crate::config::DaemonConfig;
 use crate::host::leftovers::Leftover;
 use crate::host::snapshot::HostSnapshot;
 
-/// Marks the temporary receiver of a planned handover as vrrpd's. The kernel reports a receiver's TTL but does not use it.
-pub const HANDOVER_RECEIVER_TTL: u8 = 112;
+/// Marks the temporary sync daemons of a planned handover as vrrpd's. The TTL has no effect on a receiver, or on a sender
+/// that uses the loopback interface.
+pub const HANDOVER_TTL: u8 = 112;
 
 /// An IPVS sync daemon that vrrpd has started or adopted. It is part of the state file.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -189,9 +190,21 @@ pub fn replace_all(desired: Vec<Daemon>, host: &HostSnapshot) {
     daemons.apply(&operations);
 }
 
-/// Stops the receiver that a killed vrrpd started for a planned handover.
-pub fn stop_handover_receiver(report: &mut dyn FnMut(Leftover)) {
-    stop(|d| d.role == DaemonRole::Backup && d.sync_id == 0 && d.ttl == HANDOVER_RECEIVER_TTL, report);
+/// Stops the sync daemons that a killed vrrpd started for a planned handover.
+pub fn stop_handover_daemons(report: &mut dyn FnMut(Leftover)) {
+    stop(
+        |d| is_handover_sender(d) || d.role == DaemonRole::Backup && d.sync_id == 0 && d.ttl == HANDOVER_TTL,
+        report,
+    );
+}
+
+/// Stops the sender of a planned handover, unless `lvs_sync_daemon` has replaced it.
+pub fn stop_handover_sender() {
+    stop(is_handover_sender, &mut drop);
+}
+
+fn is_handover_sender(daemon: &Daemon) -> bool {
+    (daemon.role, daemon.interface.as_str(), daemon.ttl) == (DaemonRole::Master, "lo", HANDOVER_TTL)
 }
 
 /// Stops the daemons of a killed vrrpd and returns those that must keep running: with `backup_only`, the receiver is what keeps

@@ -65,6 +65,8 @@ pub enum Input {
     GroupMaster,
     /// Another member of the sync group lost its election, so the router becomes backup.
     GroupBackup,
+    /// Restarts the master down timer of a backup that is about to preempt, because the master needs more time.
+    DeferPreemption,
 }
 
 /// The combined result of an instance's tracked interfaces, scripts, files and other objects.

@@ -224,6 +224,7 @@ impl Router {
             Input::Reached if self.state == State::Master => self.reassert_master(now, out),
             Input::GroupMaster if self.state == State::Backup => self.become_master(Cause::Group, now, out),
             Input::GroupBackup if self.state == State::Master => self.follow_group(now, out),
+            Input::DeferPreemption => self.defer_preemption(now),
             Input::Resume
             | Input::Restored
             | Input::Garp

@@ -5,6 +5,7 @@
 
 pub(crate) mod connection_sync;
 pub mod control_protocol;
+pub mod handover;
 pub mod metrics;
 mod status_builder;
 mod status_json;

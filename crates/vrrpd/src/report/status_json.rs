@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::instance::Instance;
 use crate::instance::stats::Counters;
+use crate::report::handover::HandoverStatus;
 use crate::report::{ConnectionSync, status_builder};
 use crate::split_brain::ConflictState;
 
@@ -36,6 +37,9 @@ pub struct Report {
     /// The state of connection sync; absent without `lvs_sync_daemon`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub connection_sync: Option<ConnectionSync>,
+    /// The state of the connection handover; absent without load-balanced services.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub handover: Option<HandoverStatus>,
     /// The notify scripts that have failed.
     #[serde(flatten)]
     pub notify: NotifyStatus,
@@ -251,6 +255,7 @@ impl Report {
             groups: status_builder::groups(&instances),
             instances,
             connection_sync: None,
+            handover: None,
             notify: NotifyStatus::default(),
         }
     }

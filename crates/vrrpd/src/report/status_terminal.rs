@@ -80,10 +80,10 @@ fn colorize(line: &str) -> String {
     let Some((subject, rest)) = line.split_once(": ") else { return line.to_owned() };
     let state = rest.split(" for ").next().and_then(|state| state.split(" (").next()).unwrap_or(rest);
     let color = match state {
-        "MASTER" | "in sync" => GREEN,
+        "MASTER" | "in sync" | "ready" => GREEN,
         "BACKUP" => CYAN,
         "FAULT" | "down" => RED,
-        "INIT" | "LEAVING" | "RELEASED" | "STOP" | "MIXED" | "syncing" | "unconfirmed" => YELLOW,
+        "INIT" | "LEAVING" | "RELEASED" | "STOP" | "MIXED" | "syncing" | "unconfirmed" | "blocked" => YELLOW,
         _ => return line.to_owned(),
     };
     format!("{subject}: {}{}", paint(state, color), &rest[state.len()..])

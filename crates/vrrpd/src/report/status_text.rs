@@ -26,6 +26,9 @@ impl fmt::Display for Report {
         if let Some(sync) = &self.connection_sync {
             write!(f, "\n{sync}")?;
         }
+        if let Some(handover) = &self.handover {
+            write!(f, "\n{handover}")?;
+        }
         if !self.notify.notify_failures.is_empty() {
             write!(f, "\n{}", self.notify)?;
         }

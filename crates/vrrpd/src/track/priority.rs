@@ -150,6 +150,11 @@ impl TrackedPriority {
         self.base != OWNER && self.entries.iter().any(|e| e.effect() == Effect::Last)
     }
 
+    /// Returns true if a tracked object has failed or lowers the priority.
+    pub fn is_degraded(&self) -> bool {
+        self.entries.iter().any(|e| e.state == TrackState::Down || matches!(e.effect(), Effect::Weight(..0)))
+    }
+
     /// Returns all tracked objects.
     pub fn entries(&self) -> &[Entry] {
         &self.entries

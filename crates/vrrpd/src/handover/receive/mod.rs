@@ -7,5 +7,6 @@ mod receiver;
 mod suppress_resets;
 mod takeover_timeouts;
 
-pub(super) use receiver::StateReceiver;
+pub(super) use receiver::{StateReceiver, serves};
 pub(super) use suppress_resets::{ReplyMute, clean};
+pub(super) use takeover_timeouts::Predecessor;

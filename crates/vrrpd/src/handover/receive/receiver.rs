@@ -1,45 +1,37 @@
 //! Runs the takeovers of all instances and controls the kernel's receiver for them.
 
-use std::collections::BTreeMap;
-use std::collections::btree_map::Entry;
-use std::net::IpAddr;
 use std::time::Duration;
 
+use lvs_core::addr::Endpoint;
 use lvs_core::ipvs::plan::{Daemon, DaemonRole, Op};
 use lvs_core::ipvs::wire::sync::Notice;
-use lvs_core::ipvs::{Ipvs, IpvsError};
-use lvs_core::sys::netlink::ipvs::Client;
 use lvs_core::sys::poll::{Interest, Poll};
 use lvs_core::sys::rtnl::Rtnl;
-use lvs_core::sys::socket::multicast::Listener;
 use lvs_core::time::Time;
 use nix::errno::Errno;
 
 use super::capture_replay::{Capture, Directors};
 use super::ftp_templates::FtpServices;
 use super::suppress_resets::ReplyMute;
-use super::takeover_timeouts::{FIRST_NOTICE_TIMEOUT, Takeover};
+use super::takeover_timeouts::{FIRST_NOTICE_TIMEOUT, Predecessor, Takeover};
 use crate::config::Spec;
+use crate::handover::ipvs_table::apply_op;
 use crate::handover::send::addresses;
 use crate::handover::services::Services;
 use crate::handover::sync_daemon_roles::is_backup_only;
-use crate::handover::sync_target::SyncTarget;
 use crate::host::network_io::NetworkIo;
-use crate::host::sync_daemons::HANDOVER_RECEIVER_TTL;
+use crate::host::snapshot::HostSnapshot;
+use crate::host::sync_daemons::HANDOVER_TTL;
 use crate::instance::Instance;
 
 /// How long after a takeover FTP templates may still arrive.
 const FTP_TEMPLATE_WINDOW: Duration = Duration::from_secs(3);
-/// Larger than any IPVS sync message.
-const MAX_MESSAGE_BYTES: usize = 2048;
 
 /// The receiving side of all handovers in progress.
 pub(in crate::handover) struct StateReceiver {
     takeovers: Vec<Takeover>,
     reply_mute: ReplyMute,
     ftp: FtpServices,
-    /// Sockets that receive the old masters' handover notices.
-    listeners: BTreeMap<SyncTarget, Listener>,
     /// The sync ID of the kernel's backup sync daemon, if it must be stopped when the last takeover ends.
     receiver: Option<u32>,
     /// True if starting that daemon has failed. It is not retried until the current takeovers have ended.
@@ -52,64 +44,50 @@ impl StateReceiver {
             takeovers: Vec::new(),
             reply_mute: ReplyMute::default(),
             ftp: FtpServices::new(),
-            listeners: BTreeMap::new(),
             receiver: None,
             has_start_failed: false,
         }
     }
 
-    /// Prepares for a takeover at `begin` from a master that has resigned or is being preempted.
-    pub(in crate::handover) fn expect(
-        &mut self,
-        instance: &Instance,
-        target: SyncTarget,
-        begin: Time,
-        poll: &Poll,
-        network: &mut NetworkIo,
-        services: &Services,
-    ) {
-        let spec = &instance.spec;
-        let vips = addresses([spec]);
-        if services.has_ftp(&vips) {
+    /// Prepares for a takeover at `begin`, or extends the wait for one. Returns false if the kernel's receiver does not
+    /// start.
+    pub(in crate::handover) fn expect(&mut self, spec: &Spec, services: &Services, begin: Time) -> bool {
+        if services.has_ftp(&addresses([spec])) {
             self.ftp.expect(begin + FTP_TEMPLATE_WINDOW);
         }
-        // With `backup_only`, the kernel forwards nothing while its receiver runs, which would lose more than it saves.
-        if is_backup_only() || !services.may_serve(&vips) {
-            return;
+        // With `backup_only`, the kernel forwards nothing while its receiver runs. That of `lvs_sync_daemon` must stop
+        // when the VIPs are added.
+        if is_backup_only() {
+            return true;
         }
-        self.takeovers.retain(|t| !t.belongs_to(spec));
-        self.takeovers.push(Takeover::new(spec, services.ports(&vips), begin + FIRST_NOTICE_TIMEOUT));
-        // A host that is also a real server must keep answering the old master's clients until it takes over.
-        if !serves(spec, network) {
-            self.reply_mute.mute(services.ports(&vips), &mut network.rtnl);
-        }
-        if let Entry::Vacant(free) = self.listeners.entry(target) {
-            let listener = free.key().listener(&network.host);
-            match listener.and_then(|l| poll.add(&l, 0, Interest::Read).map(|()| l)) {
-                Ok(listener) => drop(free.insert(listener)),
-                Err(e) => log::debug!("{}: cannot listen for the old master's connections: {e}", spec.name),
-            }
+        let until = begin + FIRST_NOTICE_TIMEOUT;
+        self.takeovers.retain(|t| !t.belongs_to(spec) || t.is_pending());
+        match self.takeovers.iter_mut().find(|t| t.belongs_to(spec)) {
+            Some(takeover) => takeover.until = takeover.until.max(until),
+            None => self.takeovers.push(Takeover::new(spec, until)),
         }
         self.start_receiver(spec);
+        !self.has_start_failed
     }
 
-    /// Starts the takeover just before the VIPs are added. If this host is also a real server, its TCP replies from the
-    /// VIPs are dropped meanwhile, unless `keeps_replies` is true.
+    /// Starts the takeover just before the VIPs are added. If connections may still arrive, TCP replies from `ports` are
+    /// dropped meanwhile.
     pub(in crate::handover) fn begin(
         &mut self,
         instance: &Instance,
-        keeps_replies: bool,
+        predecessor: Predecessor,
+        ports: Vec<Endpoint>,
         poll: &Poll,
         network: &mut NetworkIo,
         now: Time,
     ) {
         let spec = &instance.spec;
         let Some(takeover) = self.takeovers.iter_mut().find(|t| t.belongs_to(spec)) else { return };
-        let serves = serves(spec, network);
-        if serves && !keeps_replies {
-            self.reply_mute.mute(takeover.ports.iter().copied(), &mut network.rtnl);
+        takeover.begin(predecessor, serves(spec, &network.host), now);
+        if takeover.until <= now || self.has_start_failed {
+            return;
         }
-        takeover.begin(serves, now);
+        self.reply_mute.mute(ports, &mut network.rtnl);
         let (Some(link), Some(to)) = (instance.link, instance.source) else { return };
         let Some(from) = instance.router.predecessor() else { return };
         let capture = Capture::open(&spec.interface, link, Directors { to, from }, now);
@@ -129,20 +107,20 @@ impl StateReceiver {
         self.takeovers.is_empty()
     }
 
-    /// Reads captured packets and handover notices. Returns one VIP of each takeover whose final notice has arrived.
-    pub(in crate::handover) fn receive(&mut self, now: Time) -> Vec<IpAddr> {
+    /// Returns true if a takeover of this instance is using the kernel's receiver.
+    pub(in crate::handover) fn is_receiving(&self, spec: &Spec) -> bool {
+        self.is_taking_over(spec) && !self.has_start_failed
+    }
+
+    /// Reads captured packets.
+    pub(in crate::handover) fn receive(&mut self) {
         let captures = self.takeovers.iter_mut().filter_map(|t| t.capture.as_mut());
         captures.for_each(|c| c.receive(|vip, port| self.reply_mute.covers(vip, port)));
-        let (mut given_up, mut buffer) = (Vec::new(), [0; MAX_MESSAGE_BYTES]);
-        for listener in self.listeners.values() {
-            while let Some(message) = listener.receive(&mut buffer) {
-                let Some((notice, vips)) = Notice::read(message) else { continue };
-                let mut is_last =
-                    |vip: &IpAddr| self.takeovers.iter_mut().any(|t| t.on_notice(notice, *vip, now));
-                given_up.extend(vips.into_iter().filter(|vip| is_last(vip)));
-            }
-        }
-        given_up
+    }
+
+    /// Handles the old master's notice about an instance. Returns true if it is the final notice of a takeover.
+    pub(in crate::handover) fn on_notice(&mut self, spec: &Spec, notice: Notice, now: Time) -> bool {
+        self.takeovers.iter_mut().find(|t| t.belongs_to(spec)).is_some_and(|t| t.on_notice(notice, now))
     }
 
     /// Returns the time at which [`StateReceiver::tick`] is due.
@@ -157,10 +135,13 @@ impl StateReceiver {
         if self.ftp.due.is_some_and(|due| due <= now) {
             self.ftp.update();
         }
-        self.takeovers.retain(|t| t.until > now);
+        let (over, left): (Vec<_>, _) = self.takeovers.drain(..).partition(|t| t.until <= now);
+        self.takeovers = left;
         self.reply_mute.keep(|vip| self.takeovers.iter().any(|t| t.concerns(vip)), rtnl);
+        // Clients whose connections did not arrive now get their reset, without waiting for a retransmission.
+        over.into_iter().filter_map(|t| t.capture).for_each(|mut capture| capture.replay());
         if self.takeovers.is_empty() {
-            self.stop_listening();
+            self.stop_receiver();
         }
     }
 
@@ -168,7 +149,7 @@ impl StateReceiver {
     pub(in crate::handover) fn end(&mut self, rtnl: &mut Rtnl) {
         self.takeovers.clear();
         self.reply_mute.end(rtnl);
-        self.stop_listening();
+        self.stop_receiver();
     }
 
     /// Starts the kernel's backup sync daemon. One that is already running, for whatever reason, is used instead.
@@ -184,7 +165,7 @@ impl StateReceiver {
             max_len: 0,
             group: None,
             port: 0,
-            ttl: HANDOVER_RECEIVER_TTL,
+            ttl: HANDOVER_TTL,
         };
         match apply_op(Op::StartDaemon(daemon)) {
             Ok(()) => self.receiver = Some(0),
@@ -206,8 +187,7 @@ impl StateReceiver {
         self.receiver.is_some()
     }
 
-    fn stop_listening(&mut self) {
-        self.listeners.clear();
+    fn stop_receiver(&mut self) {
         self.has_start_failed = false;
         let stopped = self.receiver.take().map(|id| apply_op(Op::StopDaemon(DaemonRole::Backup, id)));
         if let Some(Err(e)) = stopped {
@@ -217,11 +197,6 @@ impl StateReceiver {
 }
 
 /// Returns true if this host is also a real server for one of the instance's VIPs.
-fn serves(spec: &Spec, network: &NetworkIo) -> bool {
-    spec.vips.iter().any(|v| network.host.serves(v.prefix.addr))
-}
-
-fn apply_op(op: Op) -> Result<(), IpvsError> {
-    let client = Client::open().map_err(|e| IpvsError { errno: 0, text: e.to_string() });
-    client?.apply(&[op]).into_iter().collect()
+pub(in crate::handover) fn serves(spec: &Spec, host: &HostSnapshot) -> bool {
+    spec.vips.iter().any(|v| host.serves(v.prefix.addr))
 }

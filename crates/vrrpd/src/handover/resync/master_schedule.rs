@@ -17,9 +17,11 @@ const MIN_PAUSE: Duration = Duration::from_secs(1);
 /// [`REQUEST_COST`].
 const REQUEST_BURST: u32 = 3;
 const REQUEST_COST: Duration = Duration::from_secs(10);
-/// The intervals between periodic transfers and, on average, between requested ones are at least this multiple of a
-/// transfer's duration. This limits the load of a large table.
-const IDLE_FACTOR: u32 = 9;
+/// Transfers use at most this fraction of one core on average: 4%.
+const REST_FACTOR: u32 = 25;
+/// The CPU time that a transfer may use before it must rest. A backup that has asked for the table gets more.
+const PERIODIC_BURST: Duration = Duration::from_millis(200);
+const REQUESTED_BURST: Duration = Duration::from_secs(3);
 /// The pause between two batches of a transfer while no backup reports losses.
 const BATCH_PAUSE: Duration = Duration::from_millis(2);
 /// Each failed transfer doubles the pause between batches, up to this many times.
@@ -45,6 +47,8 @@ pub(super) struct Master {
     pause_until: Time,
     /// The time at which the full burst of requests is available again.
     budget_full_at: Time,
+    /// The time at which the CPU time that transfers have used is made up for.
+    rested_at: Time,
     last_duration: Duration,
     is_serving_request: bool,
 }
@@ -56,6 +60,7 @@ impl Master {
             next_refresh: now + MIN_REFRESH_INTERVAL,
             pause_until: now,
             budget_full_at: now,
+            rested_at: now,
             last_duration: Duration::ZERO,
             is_serving_request: false,
         }
@@ -75,37 +80,48 @@ impl Master {
         self.backups.iter().map(|(address, report)| (*address, report.progress))
     }
 
+    fn may_serve_request(&self, now: Time) -> bool {
+        self.backups.values().any(|report| report.progress == Progress::Incomplete)
+            && self.budget_full_at.since(now) <= REQUEST_COST * (REQUEST_BURST - 1)
+    }
+
     /// Returns true if a transfer must start now. The caller reports its end with [`Self::on_transfer_end`].
     pub(super) fn start_transfer(&mut self, now: Time) -> bool {
-        let cost = REQUEST_COST.max(self.last_duration * IDLE_FACTOR);
-        let is_requested = self.backups.values().any(|report| report.progress == Progress::Incomplete);
-        let has_budget = self.budget_full_at.since(now) <= cost * (REQUEST_BURST - 1);
         if now < self.pause_until {
             return false;
         }
-        self.is_serving_request = is_requested && has_budget;
+        self.is_serving_request = self.may_serve_request(now);
         if self.is_serving_request {
-            self.budget_full_at = self.budget_full_at.max(now) + cost;
+            self.budget_full_at = self.budget_full_at.max(now) + REQUEST_COST;
         }
-        self.is_serving_request || now >= self.next_refresh
+        self.is_serving_request || now >= self.next_refresh.max(self.resumes_at())
+    }
+
+    /// Returns true if a slow periodic transfer should begin again, for a backup that has missed its start.
+    pub(super) fn restarts_transfer(&self, now: Time) -> bool {
+        !self.is_serving_request && now < self.resumes_at() && self.may_serve_request(now)
+    }
+
+    /// Accounts for the CPU time that a batch has used.
+    pub(super) fn charge(&mut self, cpu_time: Duration, now: Time) {
+        self.rested_at = self.rested_at.max(now) + cpu_time * REST_FACTOR;
+    }
+
+    /// Returns the earliest time of the next batch.
+    pub(super) fn resumes_at(&self) -> Time {
+        self.rested_at - if self.is_serving_request { REQUESTED_BURST } else { PERIODIC_BURST } * REST_FACTOR
     }
 
     pub(super) fn on_transfer_end(&mut self, duration: Duration, interval: Duration, now: Time) {
-        if self.is_serving_request {
-            // The request was charged before the duration was known.
-            let charged = REQUEST_COST.max(self.last_duration * IDLE_FACTOR);
-            self.budget_full_at = self.budget_full_at + (duration * IDLE_FACTOR).saturating_sub(charged);
-        }
         self.last_duration = duration;
         self.pause_until = now + MIN_PAUSE;
-        // The kernel's listing skips entries if the table shrinks while it is read, so a requested transfer is repeated early.
-        let interval = if self.is_serving_request { MIN_REFRESH_INTERVAL } else { interval };
-        self.next_refresh = now + interval.max(duration * IDLE_FACTOR);
+        // The kernel's listing can skip entries if the table shrinks, so a requested transfer is repeated early.
+        self.next_refresh = now + if self.is_serving_request { MIN_REFRESH_INTERVAL } else { interval };
     }
 
     /// Estimates the longest time until an entry that is sent now is sent again.
-    pub(super) fn horizon(&self, interval: Duration) -> Duration {
-        interval.max(self.last_duration * IDLE_FACTOR) + self.last_duration + 2 * MIN_PAUSE
+    pub(super) fn horizon(&self, interval: Duration, now: Time) -> Duration {
+        interval + self.rested_at.since(now) + 2 * (self.last_duration + MIN_PAUSE)
     }
 
     pub(super) fn batch_pause(&self) -> Duration {
@@ -121,15 +137,14 @@ mod tests {
     const STEP: Duration = Duration::from_millis(100);
 
     /// Returns the start times of the transfers in one hour, in seconds.
-    fn simulate(duration: Duration, requests: impl Fn(u64) -> bool) -> Vec<u64> {
+    fn simulate(requests: impl Fn(u64) -> bool) -> Vec<u64> {
         let (mut master, mut now, mut starts) = (Master::new(Time::ZERO), Time::ZERO, Vec::new());
         while let second @ ..3600 = now.since(Time::ZERO).as_secs() {
             let progress = if requests(second) { Progress::Incomplete } else { Progress::Complete };
             master.on_report([192, 0, 2, 1].into(), progress, 0, now);
             if master.start_transfer(now) {
                 starts.push(second);
-                now = now + duration;
-                master.on_transfer_end(duration, MAX_REFRESH_INTERVAL, now);
+                master.on_transfer_end(Duration::ZERO, MAX_REFRESH_INTERVAL, now);
             }
             now = now + STEP;
         }
@@ -138,22 +153,28 @@ mod tests {
 
     #[test]
     fn a_request_is_served_at_once_and_repeated_once() {
-        let starts = simulate(Duration::ZERO, |second| second == 40);
+        let starts = simulate(|second| second == 40);
         assert_eq!(starts[..6], [2, 32, 40, 42, 72, 102]);
     }
 
     #[test]
     fn a_request_flood_causes_two_transfers_in_ten_seconds() {
-        let transfers = simulate(Duration::ZERO, |_| true).len();
+        let transfers = simulate(|_| true).len();
         assert!((360..=725).contains(&transfers), "{transfers}");
     }
 
     #[test]
-    fn a_large_table_leaves_the_master_mostly_idle() {
-        let duration = Duration::from_secs(20);
-        let busy_percent = |flood| simulate(duration, |_| flood).len() * 20 * 100 / 3600;
-        assert!(busy_percent(false) <= 10, "{}", busy_percent(false));
-        assert!(busy_percent(true) <= 22, "{}", busy_percent(true));
+    fn an_endless_transfer_uses_less_than_five_percent_of_a_core() {
+        for progress in [Progress::Complete, Progress::Incomplete] {
+            let (mut master, mut now, mut used) = (Master::new(Time::ZERO), Time::ZERO, Duration::ZERO);
+            master.on_report([192, 0, 2, 1].into(), progress, 0, now);
+            master.start_transfer(now);
+            while now.since(Time::ZERO) < Duration::from_secs(600) {
+                master.charge(STEP, now + STEP);
+                (used, now) = (used + STEP, master.resumes_at().max(now + STEP));
+            }
+            assert!((20..30).contains(&used.as_secs()), "{progress:?}: {used:?}");
+        }
     }
 
     #[test]

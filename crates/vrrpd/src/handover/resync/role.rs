@@ -7,7 +7,6 @@ use lvs_core::conf::model::SyncDaemon;
 
 use super::message::Cluster;
 use crate::handover::send::addresses;
-use crate::handover::services::Site;
 use crate::handover::sync_target::SyncTarget;
 use crate::host::snapshot::HostSnapshot;
 use crate::instance::Instance;
@@ -31,7 +30,6 @@ pub(in crate::handover) struct Plan {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Scope {
     vips: BTreeSet<IpAddr>,
-    pub(super) site: Site,
     is_master_of_all: bool,
     /// `lvs_sync_daemon` names an instance, so only this node sends and it does not receive.
     pub(super) is_sole_sender: bool,
@@ -51,7 +49,6 @@ impl Plan {
     /// `always` is that setting if it names no instance.
     pub(in crate::handover) fn new(
         always: Option<&SyncDaemon>,
-        site: impl FnOnce() -> Site,
         instances: &[Instance],
         is_taking_over: impl Fn(&Instance) -> bool,
         has_conflict: impl Fn(&Instance) -> bool,
@@ -70,7 +67,6 @@ impl Plan {
         let has_role = |role: &dyn Fn(&Instance) -> bool| named.map_or_else(|| current().any(role), role);
         let scope = has_role(&is_master).then(|| Scope {
             vips: addresses(current().filter(|i| is_master(i)).map(|i| &i.spec)),
-            site: site(),
             is_master_of_all: current().all(is_master),
             is_sole_sender: named.is_some(),
         });
@@ -92,7 +88,7 @@ mod tests {
     fn connections_that_another_director_may_forward_are_not_sent() {
         let [own, service, marked] = [1, 2, 3].map(|last| IpAddr::from([10, 0, 0, last]));
         let sent = |is_master_of_all, is_sole_sender| {
-            let scope = Scope { vips: [own].into(), site: Site::default(), is_master_of_all, is_sole_sender };
+            let scope = Scope { vips: [own].into(), is_master_of_all, is_sole_sender };
             [own, service, marked].map(|address| scope.includes(address, address == service))
         };
         assert_eq!(sent(true, true), [true, true, true]);

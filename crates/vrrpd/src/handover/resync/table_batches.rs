@@ -1,23 +1,22 @@
 //! Streams the kernel's connection table in small batches, so that memory use does not depend on its size.
 
-use std::fs::File;
-use std::io::{self, BufReader};
+use std::io;
 use std::time::Duration;
 
-use lvs_core::ipvs::connection::{PATH, next_line, parse};
+use lvs_core::ipvs::connection::parse;
 use lvs_core::ipvs::wire::sync::{Packer, Refresh};
-use lvs_core::sys::file;
 use lvs_core::sys::sysctl::{self, Key};
 
 use super::role::Scope;
-use crate::handover::services::Services;
+use crate::handover::listing::Listing;
+use crate::handover::services::{Services, Site};
 
 /// Table entries per batch. With IPv4 they fill 7 datagrams; the kernel's receive queue holds about 90 by default.
 const BATCH_ENTRIES: usize = 256;
 
 /// One pass over the connection table.
 pub(super) struct Transfer {
-    table: BufReader<File>,
+    table: Listing,
     services: Services,
     refresh: Refresh,
     /// The number of connections and templates sent so far.
@@ -26,13 +25,13 @@ pub(super) struct Transfer {
 
 impl Transfer {
     /// Starts a transfer of the connection table. `horizon` is the longest time until the next transfer.
-    pub(super) fn open(scope: &Scope, horizon: Duration) -> io::Result<Self> {
+    pub(super) fn open(scope: &Scope, site: Site, horizon: Duration) -> io::Result<Self> {
         let persist_mode = sysctl::read(&Key::path("net/ipv4/vs/sync_persist_mode"));
         let refresh = Refresh::new(horizon)
             .extend_established(scope.is_sole_sender)
             .templates_only(matches!(persist_mode, Ok(Some(mode)) if mode != 0));
-        let services = Services::read_all(scope.site.clone())?;
-        Ok(Self { table: BufReader::new(file::open(PATH)?), services, refresh, connections: 0 })
+        let services = Services::read_all(site)?;
+        Ok(Self { table: Listing::open()?, services, refresh, connections: 0 })
     }
 
     /// Sends the next batch. Returns true at the end of the table.
@@ -44,10 +43,10 @@ impl Transfer {
         mut packer: Packer,
         mut send: impl FnMut(&[u8]),
     ) -> io::Result<bool> {
-        let (mut buffer, mut is_done) = (Vec::new(), false);
+        let mut is_done = false;
         let is_sent = |address| scope.includes(address, self.services.has_address(address));
         for _ in 0..BATCH_ENTRIES {
-            let Some(line) = next_line(&mut self.table, &mut buffer)? else {
+            let Some(line) = self.table.next_line()? else {
                 is_done = true;
                 break;
             };

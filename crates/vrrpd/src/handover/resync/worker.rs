@@ -12,6 +12,7 @@ use lvs_core::sys::netlink::ipvs::Client;
 use lvs_core::sys::poll::readable_within;
 use lvs_core::sys::socket::multicast::{Listener, MulticastSender};
 use lvs_core::time::Time;
+use nix::time::{ClockId, clock_gettime};
 
 use super::backup_progress::Backup;
 use super::master_schedule::{Master, refresh_interval};
@@ -19,6 +20,7 @@ use super::message::{HEARTBEAT_INTERVAL, Message, Progress};
 use super::receiver_check::{Problem, ReceiverProbe};
 use super::role::{Plan, Scope};
 use super::table_batches::Transfer;
+use crate::handover::services::Site;
 use crate::report::connection_sync::{Condition, SyncStatus, TransferSummary};
 
 /// Datagrams that are read before timers are checked again.
@@ -46,6 +48,7 @@ pub(super) struct Worker {
     /// Sends a backup's reports. It is separate from `sender`, whose datagrams the backups count.
     report_sender: MulticastSender,
     status: SharedStatus,
+    site: Arc<Mutex<Site>>,
     stop: Receiver<()>,
     error_log: RateLimiter,
 }
@@ -71,11 +74,26 @@ struct Receiving {
 }
 
 impl Worker {
-    pub(super) fn open(plan: Plan, link: u32, status: SharedStatus, stop: Receiver<()>) -> io::Result<Self> {
+    pub(super) fn open(
+        plan: Plan,
+        link: u32,
+        status: SharedStatus,
+        site: Arc<Mutex<Site>>,
+        stop: Receiver<()>,
+    ) -> io::Result<Self> {
         let listener = Listener::open(plan.target.interface(), link, plan.target.group())?;
         let sender = plan.target.remote_sender()?;
         let report_sender = plan.target.remote_sender()?;
-        Ok(Self { plan, listener, sender, report_sender, status, stop, error_log: RateLimiter::default() })
+        Ok(Self {
+            plan,
+            listener,
+            sender,
+            report_sender,
+            status,
+            site,
+            stop,
+            error_log: RateLimiter::default(),
+        })
     }
 
     pub(super) fn run(mut self) {
@@ -98,11 +116,10 @@ impl Worker {
             }
             self.publish(sending.as_ref(), receiving.as_ref());
 
-            let batch_pause =
-                sending.as_ref().filter(|s| s.transfer.is_some()).map(|s| s.master.batch_pause());
-            if batch_pause.is_none() {
-                readable_within(&self.listener, next_heartbeat.since(clock::now()));
-            }
+            let master = sending.as_ref().filter(|s| s.transfer.is_some()).map(|s| &s.master);
+            let wake = master.map_or(next_heartbeat, |master| master.resumes_at().min(next_heartbeat));
+            readable_within(&self.listener, wake.since(clock::now()));
+            let batch_pause = master.map(Master::batch_pause);
             if self.stop.recv_timeout(batch_pause.unwrap_or(RECEIVE_PAUSE)) != Err(RecvTimeoutError::Timeout)
             {
                 return;
@@ -155,10 +172,18 @@ impl Worker {
             sending.master.expire_peers(now);
             self.send_control(Message::Heartbeat { sequence: sending.sequence }, &mut sending.sequence);
         }
-        if sending.transfer.is_none() && !sending.master.start_transfer(now) {
+        sending.transfer.take_if(|_| sending.master.restarts_transfer(now));
+        let is_due = match sending.transfer {
+            Some(_) => now >= sending.master.resumes_at(),
+            None => sending.master.start_transfer(now),
+        };
+        if !is_due {
             return;
         }
-        if let Err(e) = self.advance_transfer(sending, now) {
+        let before = cpu_time();
+        let result = self.advance_transfer(sending, now);
+        sending.master.charge(cpu_time().saturating_sub(before), clock::now());
+        if let Err(e) = result {
             let error = format!("cannot read the connection table: {e}");
             if self.error_log.pass(now).is_some() {
                 log::warn!("lvs_sync_daemon: {error}; idle connections may not survive a failover");
@@ -175,7 +200,9 @@ impl Worker {
             None => {
                 let mut client = Client::open().map_err(io::Error::other)?;
                 sending.interval = refresh_interval(client.timeouts().map_err(io::Error::other)?);
-                let transfer = Transfer::open(&sending.scope, sending.master.horizon(sending.interval))?;
+                let site = self.site.lock().unwrap_or_else(PoisonError::into_inner).clone();
+                let transfer =
+                    Transfer::open(&sending.scope, site, sending.master.horizon(sending.interval, now))?;
                 self.send_control(Message::Begin { sequence: sending.sequence }, &mut sending.sequence);
                 (transfer, now)
             }
@@ -231,6 +258,11 @@ impl Worker {
             status.peers = peers.into_iter().map(|(address, _)| address).collect();
         }
     }
+}
+
+/// Returns the CPU time that this thread has used.
+fn cpu_time() -> Duration {
+    clock_gettime(ClockId::CLOCK_THREAD_CPUTIME_ID).map_or(Duration::ZERO, Duration::from)
 }
 
 impl Sending {

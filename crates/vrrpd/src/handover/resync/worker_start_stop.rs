@@ -2,6 +2,7 @@
 
 use std::io;
 use std::sync::mpsc::{self, Sender};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
@@ -10,6 +11,7 @@ use lvs_core::time::Time;
 
 use super::role::Plan;
 use super::worker::{SharedStatus, Worker};
+use crate::handover::services::Site;
 use crate::report::connection_sync::{Condition, ConnectionSync};
 
 /// How often the worker thread's settings and role are recomputed without a known change.
@@ -28,6 +30,7 @@ pub(in crate::handover) struct Resync {
     /// Dropping the sender stops the thread.
     worker: Option<(Sender<()>, JoinHandle<()>)>,
     status: SharedStatus,
+    site: Arc<Mutex<Site>>,
     next_review: Option<Time>,
     error_log: RateLimiter,
 }
@@ -49,7 +52,10 @@ impl Resync {
     }
 
     /// Stops the worker thread if its settings or role have changed, and starts one if `plan` needs it.
-    pub(in crate::handover) fn apply(&mut self, plan: Option<Plan>, now: Time) {
+    pub(in crate::handover) fn apply(&mut self, plan: Option<Plan>, site: impl FnOnce() -> Site, now: Time) {
+        if plan.as_ref().is_some_and(|plan| plan.scope.is_some()) {
+            *self.site.lock().unwrap_or_else(PoisonError::into_inner) = site();
+        }
         if plan != self.plan {
             (self.plan, self.worker, self.settled_at) = (plan, None, now + SETTLE_TIME);
             let is_down = self.plan.as_ref().is_some_and(|plan| plan.link.is_none());
@@ -77,7 +83,7 @@ impl Resync {
         };
         let Some(link) = plan.link else { return Ok(()) };
         let (stop_sender, stop) = mpsc::channel();
-        let worker = Worker::open(plan.clone(), link, self.status.clone(), stop)?;
+        let worker = Worker::open(plan.clone(), link, self.status.clone(), Arc::clone(&self.site), stop)?;
         let builder = thread::Builder::new().name("resync".to_owned()).stack_size(STACK_BYTES);
         self.worker = Some((stop_sender, builder.spawn(|| worker.run())?));
         Ok(())

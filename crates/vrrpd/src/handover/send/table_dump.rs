@@ -1,136 +1,154 @@
 //! Reads the kernel's connection table and sends it. A thread does this, so a large table cannot delay advertisements.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::io::{self, BufReader};
-use std::net::IpAddr;
+use std::io;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
-use lvs_core::ipvs::connection::{Connection, PATH, next_line, parse};
-use lvs_core::ipvs::wire::sync::{Notice, Packer, records};
+use lvs_core::ipvs::connection::{Connection, parse};
+use lvs_core::ipvs::wire::sync::{Notice, records};
 use lvs_core::sys::clock;
-use lvs_core::sys::file;
 
-use crate::config::Spec;
+use super::outbox::{Fate, Outbox, PendingTransfers};
+use crate::handover::listing::{Listing, table_size};
 use crate::handover::services::{Services, Site};
-use crate::handover::sync_target::{SyncSocket, SyncTarget};
 
-/// The time limit for reading the connection table; the successor waits slightly longer. Reading is slow because the
-/// kernel walks the whole table for each page of output.
-const READ_TIMEOUT: Duration = Duration::from_secs(2);
-/// The number of table lines read between two checks of the time limit.
-const LINES_PER_CLOCK_CHECK: usize = 256;
+/// Table entries per batch. With IPv4 they fill 7 datagrams; the kernel's receive queue holds about 90 by default.
+const BATCH_ENTRIES: u32 = 256;
+/// The pause after that many were sent, in which the receiver catches up.
+const BATCH_PAUSE: Duration = Duration::from_millis(2);
 /// Small, because `mlockall` locks the whole stack.
 const STACK_BYTES: usize = 128 * 1024;
 
-/// Selects the connections to send to one target.
-#[derive(Default)]
-pub(in crate::handover) struct Selection {
-    /// The VIPs whose connections are sent.
-    pub(in crate::handover) vips: BTreeSet<IpAddr>,
-    /// The subset of `vips` that this host has removed. A final notice for them follows the connections.
-    pub(in crate::handover) given_up: BTreeSet<IpAddr>,
+/// The purpose of a pass over the table.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::handover) enum Pass {
+    /// Finds out whether the table is small enough to be listed again when the VIPs move.
+    Trial,
+    /// Copies a large table while this host serves. Closing connections, which are most of it, are left out.
+    Long,
+    /// Runs while the VIPs move, and includes the notices. The successor waits slightly longer than it may take.
+    Moving,
 }
 
-impl Selection {
-    /// Returns true if connections to `addr` are sent.
-    ///
-    /// An address outside all instances is included, because it reached a firewall mark service through a route to some
-    /// VIP. The exception is a service's own address, which other directors may serve too.
-    fn includes(&self, addr: IpAddr, services: &Services) -> bool {
-        self.vips.contains(&addr) || !services.site.vips.contains(&addr) && !services.has_address(addr)
+impl Pass {
+    fn limit(self) -> Duration {
+        match self {
+            Self::Trial => Duration::from_millis(250),
+            Self::Long => Duration::MAX,
+            Self::Moving => Duration::from_secs(2),
+        }
     }
 }
 
-/// The connections that are waiting to be sent, by target.
-pub(in crate::handover) type PendingTransfers = BTreeMap<SyncTarget, Selection>;
-
-/// Returns the VIPs of all given instances.
-pub(in crate::handover) fn addresses<'a>(specs: impl IntoIterator<Item = &'a Spec>) -> BTreeSet<IpAddr> {
-    specs.into_iter().flat_map(|spec| &spec.vips).map(|vip| vip.prefix.addr).collect()
+/// What a pass has achieved so far.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(in crate::handover) struct Tally {
+    /// The connections and templates that were sent.
+    pub(in crate::handover) entries: u32,
+    /// The open connections among them.
+    pub(super) open: u32,
+    /// The open connections to real servers that the successor does not know.
+    pub(super) unknown_server: u32,
+    pub(super) percent: u8,
+    /// True once every entry of the table has been read.
+    pub(super) is_complete: bool,
+    pub(super) error: Option<String>,
 }
 
-/// Notifies the successor that the connections of `vips` will follow, which extends its wait.
-pub(super) fn announce_transfer(target: &SyncTarget, vips: impl Iterator<Item = IpAddr>) -> io::Result<()> {
-    target.notify(Notice::Telling, vips, &target.sender()?)
+/// The tally of a pass, shared with its thread.
+#[derive(Clone, Default)]
+pub(in crate::handover) struct Progress(Arc<Mutex<Tally>>);
+
+impl Progress {
+    pub(in crate::handover) fn lock(&self) -> MutexGuard<'_, Tally> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn is_abandoned(&self) -> bool {
+        Arc::strong_count(&self.0) == 1
+    }
 }
 
-/// Starts a thread that sends each target its connections.
-///
-/// # Errors
-/// Fails if the thread cannot be started.
-pub(in crate::handover) fn start(selection: PendingTransfers, site: Site) -> io::Result<JoinHandle<()>> {
-    thread::Builder::new().name("handover".to_owned()).stack_size(STACK_BYTES).spawn(move || {
-        if let Err(e) = Services::read(site).and_then(|services| send_connections(&selection, &services)) {
-            log::warn!("cannot send the connections to the successor, which will reset them: {e}");
-        }
-    })
+/// A pass that runs in a thread. Dropping it ends the pass.
+pub(super) struct Job {
+    thread: Option<JoinHandle<()>>,
+    pub(super) progress: Progress,
 }
 
-/// The state of a running transfer to one target.
-struct Transfer<'a> {
-    target: &'a SyncTarget,
-    selection: &'a Selection,
-    sender: SyncSocket,
-    packer: Packer,
-    sent: usize,
+impl Job {
+    pub(super) fn start(pass: Pass, transfers: PendingTransfers, site: Site) -> Self {
+        let progress = Progress::default();
+        let shared = progress.clone();
+        let run = move || {
+            let services = Services::read(site);
+            let result = services.and_then(|services| send_connections(pass, &transfers, &services, &shared));
+            shared.lock().error = result.err().map(|e| e.to_string());
+        };
+        let thread = thread::Builder::new().name("handover".to_owned()).stack_size(STACK_BYTES).spawn(run);
+        let thread = thread.inspect_err(|e| progress.lock().error = Some(e.to_string())).ok();
+        Self { thread, progress }
+    }
+
+    pub(super) fn is_finished(&self) -> bool {
+        self.thread.as_ref().is_none_or(JoinHandle::is_finished)
+    }
 }
 
-/// Sends each target its connections and returns their total.
+/// Sends each target its connections.
 ///
 /// # Errors
 /// Fails if the connections cannot be read or sent.
 pub(in crate::handover) fn send_connections(
-    selection: &PendingTransfers,
+    pass: Pass,
+    transfers: &PendingTransfers,
     services: &Services,
-) -> io::Result<usize> {
-    let transfers = selection.iter().map(|(target, selection)| Transfer::open(target, selection));
-    let mut transfers = transfers.collect::<io::Result<Vec<_>>>()?;
-    let begin = clock::now();
-    let mut lines = BufReader::new(file::open(PATH)?);
-    let mut line = Vec::new();
-    let mut seen = 0;
-    while let Some(line) = next_line(&mut lines, &mut line)? {
-        if let Some(c) = parse(&line) {
-            transfers.iter_mut().try_for_each(|transfer| transfer.push(&c, services))?;
-        }
-        seen += 1;
-        if seen % LINES_PER_CLOCK_CHECK == 0 && clock::now() - begin > READ_TIMEOUT {
-            log::warn!(
-                "sent only the first {seen} connections to the successor: reading the table takes too long"
-            );
-            break;
-        }
-    }
-    transfers.into_iter().map(Transfer::finish).sum()
+    progress: &Progress,
+) -> io::Result<()> {
+    let notified = || transfers.iter().filter(|_| pass == Pass::Moving);
+    notified().try_for_each(|(target, selection)| target.notify(Notice::Telling, &selection.vips))?;
+    let listed = send_listing(pass, &mut Outbox::open(transfers)?, services, progress);
+    notified().try_for_each(|(target, selection)| target.notify(Notice::GivenUp, &selection.given_up))?;
+    listed
 }
 
-impl<'a> Transfer<'a> {
-    fn open(target: &'a SyncTarget, selection: &'a Selection) -> io::Result<Self> {
-        let sender = target.sender()?;
-        target.notify(Notice::Telling, selection.vips.iter().copied(), &sender)?;
-        Ok(Self { target, selection, sender, packer: target.packer(), sent: 0 })
+fn send_listing(pass: Pass, outbox: &mut Outbox, services: &Services, progress: &Progress) -> io::Result<()> {
+    let size = if pass == Pass::Long { table_size()? } else { u64::MAX };
+    let (mut listing, mut tally, begin) = (Listing::open()?, Tally::default(), clock::now());
+    let (mut is_over, mut paused_at) = (false, 0);
+    while !is_over {
+        for _ in 0..BATCH_ENTRIES {
+            let Some(line) = listing.next_line()? else {
+                (is_over, tally.is_complete) = (true, listing.is_exact);
+                break;
+            };
+            if let Some(c) = parse(&line).filter(|c| pass != Pass::Long || c.state != "FIN_WAIT") {
+                send(&c, outbox, services, &mut tally)?;
+            }
+        }
+        // A record that waits here could overtake the kernel's report that its connection has closed.
+        outbox.flush()?;
+        tally.percent = (listing.lines() * 100 / size.max(1)).min(99) as u8;
+        progress.lock().clone_from(&tally);
+        if tally.entries - paused_at >= BATCH_ENTRIES {
+            paused_at = tally.entries;
+            thread::sleep(BATCH_PAUSE);
+        }
+        is_over |= clock::now() - begin > pass.limit() || pass == Pass::Long && progress.is_abandoned();
     }
+    Ok(())
+}
 
-    fn push(&mut self, c: &Connection<'_>, services: &Services) -> io::Result<()> {
-        // Templates of firewall mark services have no address, so every target gets them.
-        if c.protocol != "IP" && !self.selection.includes(c.virtual_service.addr, services) {
-            return Ok(());
-        }
-        let mut records = services.records(c, records).into_iter().peekable();
-        self.sent += usize::from(records.peek().is_some());
-        records.filter_map(|record| self.packer.push(&record)).try_for_each(|full| self.sender.send(&full))
+fn send(c: &Connection<'_>, outbox: &mut Outbox, services: &Services, tally: &mut Tally) -> io::Result<()> {
+    let mut fate = Fate::NotSelected;
+    for record in services.records(c, records) {
+        fate = outbox.push(&record, services)?;
     }
-
-    fn finish(mut self) -> io::Result<usize> {
-        self.packer.finish().map_or(Ok(()), |last| self.sender.send(&last))?;
-        let vips = &self.selection.given_up;
-        if !vips.is_empty() {
-            self.target.notify(Notice::GivenUp, vips.iter().copied(), &self.sender)?;
-        }
-        if self.sent > 0 {
-            log::info!("{} connections sent to the successor on {}", self.sent, self.target.interface());
-        }
-        Ok(self.sent)
+    let open = u32::from(c.client.port != 0 && matches!(c.state, "ESTABLISHED" | "UDP"));
+    match fate {
+        Fate::Sent => (tally.entries, tally.open) = (tally.entries + 1, tally.open + open),
+        Fate::UnknownServer => tally.unknown_server += open,
+        Fate::NotSelected => {}
     }
+    Ok(())
 }

@@ -10,4 +10,4 @@ mod survey;
 
 pub(super) use cache::ServiceCache;
 pub(super) use site::Site;
-pub(super) use survey::Services;
+pub(super) use survey::{Load, Services};

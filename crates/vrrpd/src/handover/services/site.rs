@@ -3,6 +3,8 @@
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
+use lvs_core::ipvs::table::ServiceKey;
+
 use crate::config::{Balanced, Spec};
 use crate::host::snapshot::HostSnapshot;
 
@@ -31,6 +33,19 @@ impl Site {
         let others = host.addresses().filter(|a| !homes.contains(&(a.prefix.addr, Some(a.link))));
         let (kept, local) = others.map(|a| a.prefix.addr).partition(|address| vips.contains(address));
         Self { balanced: balanced.clone(), vips, kept, local }
+    }
+
+    /// Returns false for a service that is evidently another program's. Without any `virtual_server`, every firewall
+    /// mark may be ours.
+    pub(in crate::handover) fn may_own(&self, key: &ServiceKey) -> bool {
+        match key {
+            ServiceKey::Addr { vip, .. } => {
+                self.vips.contains(&vip.addr) || self.balanced.addresses.contains(&vip.addr)
+            }
+            ServiceKey::Mark { mark, .. } => {
+                self.balanced.marks.contains(mark) || self.balanced == Balanced::default()
+            }
+        }
     }
 
     /// Returns true if another director can forward a connection for `vip` to `server`.

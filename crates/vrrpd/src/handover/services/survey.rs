@@ -46,6 +46,7 @@ pub(in crate::handover) struct Load {
 #[derive(Default)]
 pub(in crate::handover) struct Services {
     pub(in crate::handover) site: Site,
+    /// Sorted by address, after the firewall marks.
     listed: Vec<Listed>,
     /// The addresses of all services, including those of other programs.
     addresses: BTreeSet<IpAddr>,
@@ -74,8 +75,9 @@ impl Services {
         client.services(|service| all.push(service)).map_err(io::Error::other)?;
         all.retain(|service| mark(&service.key) != Some(FTP_MARK));
         let keys: BTreeSet<ServiceKey> = all.iter().map(|service| service.key).collect();
-        let has_marks = keys.iter().any(|key| mark(key).is_some());
-        let marked = if has_marks { sample(&keys)? } else { BTreeMap::new() };
+        let has_unnamed_ports =
+            keys.iter().any(|key| !matches!(key, ServiceKey::Addr { vip, .. } if vip.port != FTP));
+        let marked = if has_unnamed_ports { sample(&keys)? } else { BTreeMap::new() };
         let mut listed = Vec::new();
         for service in all {
             if takes_all || address(&service.key).is_none_or(|vip| site.vips.contains(&vip)) {
@@ -89,6 +91,7 @@ impl Services {
     }
 
     fn indexed(mut self, takes_all: bool) -> Self {
+        self.listed.sort_by_key(|(service, _)| address(&service.key));
         let is_used = |l: &&Listed| takes_all || mark(&l.0.key).is_none() || self.is_ours(l, &self.site.vips);
         let used: Vec<&Listed> = self.listed.iter().filter(is_used).collect();
         let mut marks: BTreeMap<u32, Vec<&Listed>> = BTreeMap::new();
@@ -100,6 +103,22 @@ impl Services {
         let counters = self.marks.iter().map(|(mark, (counts, _))| (*mark, counts.clone())).collect();
         self.resolved = firewall_marks::resolve(&self.marked, counters);
         self
+    }
+
+    /// Returns the firewall marks and the services on `vips`.
+    fn on(&self, vips: &BTreeSet<IpAddr>) -> impl Iterator<Item = &Listed> {
+        [None].into_iter().chain(vips.iter().copied().map(Some)).flat_map(|vip| {
+            let first = self.listed.partition_point(|(service, _)| address(&service.key) < vip);
+            self.listed[first..].iter().take_while(move |(service, _)| address(&service.key) == vip)
+        })
+    }
+
+    /// Returns the sampled destinations on `vips`.
+    fn sampled(&self, vips: &BTreeSet<IpAddr>) -> impl Iterator<Item = (&Destination, &Counts)> {
+        let ports =
+            |is_tcp, addr| (is_tcp, Endpoint { addr, port: 0 })..=(is_tcp, Endpoint { addr, port: u16::MAX });
+        let ranges = vips.iter().flat_map(move |vip| [true, false].map(|is_tcp| ports(is_tcp, *vip)));
+        ranges.flat_map(|range| self.marked.range(range))
     }
 
     /// Returns true if the service is ours and receives packets for one of `vips`.
@@ -119,14 +138,13 @@ impl Services {
 
     /// Returns true if the sample has a marked connection from one of `vips` to this server.
     fn is_sampled(&self, server: &ServerState, vips: &BTreeSet<IpAddr>) -> bool {
-        let mut ours = self.marked.iter().filter(|((_, vip), _)| vips.contains(&vip.addr));
-        ours.any(|(_, counts)| counts.contains_key(&server.endpoint.addr))
+        self.sampled(vips).any(|(_, counts)| counts.contains_key(&server.endpoint.addr))
     }
 
     /// Returns what our services on `vips` have to hand over.
     pub(in crate::handover) fn load(&self, vips: &BTreeSet<IpAddr>) -> Load {
         let mut load = Load::default();
-        for (service, servers) in self.listed.iter().filter(|listed| self.is_ours(listed, vips)) {
+        for (service, servers) in self.on(vips).filter(|listed| self.is_ours(listed, vips)) {
             let is_udp = matches!(service.key, ServiceKey::Addr { protocol: Protocol::Udp, .. });
             for server in servers {
                 let is_nat = server.server.forward == Forward::Masq;
@@ -148,9 +166,7 @@ impl Services {
 
     /// Returns true if a service could receive packets for one of `vips`, whoever owns it.
     pub(in crate::handover) fn may_serve(&self, vips: &BTreeSet<IpAddr>) -> bool {
-        let mut families = self.listed.iter().filter(|l| mark(&l.0.key).is_some()).map(|l| l.0.key.family());
-        !self.addresses.is_disjoint(vips)
-            || families.any(|family| vips.iter().any(|vip| Family::of(*vip) == family))
+        self.on(vips).any(|(service, _)| vips.iter().any(|vip| Family::of(*vip) == service.key.family()))
     }
 
     /// Returns true if `address` is that of a service.
@@ -160,16 +176,30 @@ impl Services {
 
     /// Returns the addresses and ports of the TCP services on `vips`. Port 0 means all ports.
     pub(in crate::handover) fn tcp_ports(&self, vips: &BTreeSet<IpAddr>) -> impl Iterator<Item = Endpoint> {
-        self.listed.iter().filter_map(|(service, _)| match service.key {
-            ServiceKey::Addr { protocol: Protocol::Tcp, vip } if vips.contains(&vip.addr) => Some(vip),
+        self.on(vips).filter_map(|(service, _)| match service.key {
+            ServiceKey::Addr { protocol: Protocol::Tcp, vip } => Some(vip),
             _ => None,
         })
+    }
+
+    /// Returns the TCP ports of `vips` that have connections through a firewall mark or for FTP data.
+    pub(in crate::handover) fn unnamed_ports(
+        &self,
+        vips: &BTreeSet<IpAddr>,
+    ) -> impl Iterator<Item = Endpoint> {
+        self.sampled(vips).filter(|((is_tcp, _), _)| *is_tcp).map(|((_, vip), _)| *vip)
+    }
+
+    /// Returns the addresses of the real servers that are configured or in the table.
+    pub(in crate::handover) fn server_addresses(&self) -> BTreeSet<IpAddr> {
+        let listed = self.listed.iter().flat_map(|(_, servers)| servers).map(|server| server.endpoint.addr);
+        listed.chain(self.site.balanced.servers.iter().copied()).collect()
     }
 
     /// Returns the TCP ports of `vips` that our services may use.
     pub(in crate::handover) fn ports(&self, vips: &BTreeSet<IpAddr>) -> Vec<Endpoint> {
         let is_marked = |listed: &Listed| mark(&listed.0.key).is_some() && self.is_ours(listed, vips);
-        if self.has_ftp(vips) || self.listed.iter().any(is_marked) {
+        if self.has_ftp(vips) || self.on(vips).any(is_marked) {
             return vips.iter().map(|vip| Endpoint { addr: *vip, port: 0 }).collect();
         }
         self.tcp_ports(vips).collect()

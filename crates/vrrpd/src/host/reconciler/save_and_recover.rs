@@ -56,7 +56,7 @@ impl Reconciler {
             log::warn!("{what} was left by an earlier run, and is not in the configuration: removed");
         }));
         errors.iter().for_each(|e| log::error!("cannot remove what an earlier run has left: {e}"));
-        sync_daemons::stop_handover_receiver(&mut Leftover::log);
+        sync_daemons::stop_handover_daemons(&mut Leftover::log);
         locks.keep(specs.iter().copied());
         self.sysctls = Sysctls::inherit(saved.sysctls, clock::now());
         self.sync_daemons = SyncDaemons::inherit(saved.sync_daemons);

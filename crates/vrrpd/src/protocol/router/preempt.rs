@@ -30,6 +30,12 @@ impl Router {
         false
     }
 
+    pub(super) fn defer_preemption(&mut self, now: Time) {
+        if let (State::Backup, MasterStatus::Lower(..)) = (self.state, self.master_seen) {
+            self.timers.master_down = self.timers.master_down.map(|_| self.master_down_at(now));
+        }
+    }
+
     /// Cancels a pending preemption if the reloaded parameters have `nopreempt` or a `preempt_delay`.
     pub(super) fn keep_lower_master(&mut self, now: Time) {
         let is_blocked = !self.params.preempt || self.params.preempt_delay > Duration::ZERO;

@@ -9,6 +9,12 @@ const OTHER_VIP: [u8; 4] = [10, 0, 0, 11];
 const LOCAL: [u8; 4] = [10, 0, 0, 1];
 const REMOTE: [u8; 4] = [10, 0, 0, 4];
 
+impl Services {
+    pub(in crate::handover) fn with_addresses(vips: BTreeSet<IpAddr>, addresses: BTreeSet<IpAddr>) -> Self {
+        Self { site: Site { vips, ..Site::default() }, addresses, ..Self::default() }
+    }
+}
+
 fn listed(key: ServiceKey, server: [u8; 4], active: u32) -> Listed {
     let (service, stats) = (Service::new("rr", Family::Inet), Stats::default());
     let (endpoint, server) = (Endpoint::new(server, 80), Server::new(Forward::Route, 1));

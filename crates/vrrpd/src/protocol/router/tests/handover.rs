@@ -133,3 +133,13 @@ fn advertisement_in_flight_is_not_a_successor() {
     fixture.tick();
     assert_eq!(fixture.router.state(), State::Stopped);
 }
+
+#[test]
+fn only_a_preemption_can_be_deferred() {
+    for (priority, takeover) in [(50, 6.609_375), (0, 3.609_375)] {
+        let mut fixture = Fixture::priority(100);
+        fixture.input(3.0, advert(100, priority));
+        fixture.input(3.0, Input::DeferPreemption);
+        assert_eq!(fixture.until(State::Master), takeover, "priority {priority}");
+    }
+}

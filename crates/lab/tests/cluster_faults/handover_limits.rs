@@ -1,0 +1,163 @@
+//! Planned failover on a large table, and where connections cannot or must not be handed over.
+
+#![allow(clippy::unwrap_used)]
+
+use std::io::{self, Read, Write};
+use std::net::{Ipv4Addr, TcpStream, UdpSocket};
+use std::time::Duration;
+
+use lab::fixtures::vrrp_routers::{VRRPD, file, holds, routers};
+use lab::tools::traffic::connect;
+use lab::{Daemon, Host, SECONDS, pause, wait};
+use lvs_core::ipvs::wire::sync::{GROUP, Packer};
+use serde_json::Value;
+use socket2::SockRef;
+
+const TIMEOUT: Duration = Duration::from_secs(30);
+const SERVER: &str = "192.168.15.102";
+/// More than any kernel lists in the time that a handover allows for a small table.
+const CLOSED_ENTRIES: u32 = 30_000;
+
+/// Two directors with a configured service on port 80, a real server and a client.
+struct Cluster {
+    directors: [Host; 2],
+    routers: [Daemon; 2],
+    client: Host,
+    _server: (Host, Daemon),
+}
+
+impl Cluster {
+    /// `servers` has the real server of each director's table. `prepare` runs on both before vrrpd starts.
+    fn start(servers: [&str; 2], prepare: impl Fn(&Host)) -> Self {
+        let config = |priority, server| {
+            file(priority, "").replace("advert_int 0.1", "advert_int 0.3")
+                + &format!(
+                    "virtual_server 192.168.15.111 80 {{\nprotocol TCP\nreal_server {server} 80 {{\n}}\n}}\n"
+                )
+        };
+        let directors = routers([&config(150, servers[0]), &config(100, servers[1])]);
+        let client = directors[0].lab().host("client", &["192.168.8.50/21"]);
+        let server = directors[0].lab().host("r102", &[&format!("{SERVER}/21")]);
+        server.ok("rs-prep up 192.168.15.111");
+        let echo = server.serve("lab echo r102 80");
+        for (director, server) in directors.iter().zip(servers) {
+            let table = format!("-A -t 192.168.15.111:80 -s rr\n-a -t 192.168.15.111:80 -r {server} -g\n");
+            assert_eq!(director.input("ipvsctl -R", &table).status, 0);
+            prepare(director);
+        }
+        let routers = directors.each_ref().map(|director| director.spawn(VRRPD));
+        wait(TIMEOUT, "the first master", || holds(&directors[0]) && !holds(&directors[1]));
+        Self { directors, routers, client, _server: (server, echo) }
+    }
+
+    fn connect(&self) -> TcpStream {
+        let stream =
+            self.client.on_net(|| connect("192.168.15.111:80".parse().unwrap(), None, TIMEOUT).unwrap());
+        request(&stream).unwrap();
+        stream
+    }
+
+    fn handover(&self, director: usize) -> Value {
+        let status: Value =
+            serde_json::from_str(&self.directors[director].ok("vrrpd status --json")).unwrap();
+        status["handover"].clone()
+    }
+
+    /// Creates entries in FIN_WAIT through the kernel's sync receiver.
+    fn close_connections(&self, director: &Host) {
+        director.ok("ipvsctl --start-daemon backup --mcast-interface ens192 --mcast-port 9000");
+        let socket = self.client.on_net(|| UdpSocket::bind("0.0.0.0:0").unwrap());
+        SockRef::from(&socket).set_multicast_if_v4(&Ipv4Addr::new(192, 168, 8, 50)).unwrap();
+        let mut packer = Packer::new(0);
+        for n in 0..CLOSED_ENTRIES {
+            let head = [0, 6, 0, 36, 0, 0, 1, 3, 0, 4, 4, 0, 0, 80, 0, 80, 0, 0, 0, 0, 0, 0, 3, 0];
+            let ends = [192, 168, 15, 111, 192, 168, 15, 102];
+            if let Some(message) = packer.push(&[&head[..], &(0xc612_0000 + n).to_be_bytes(), &ends].concat())
+            {
+                socket.send_to(&message, (GROUP, 9000)).unwrap();
+            }
+            if n % 1000 == 0 {
+                pause(Duration::from_millis(10));
+            }
+        }
+        director.ok("ipvsctl --stop-daemon backup");
+    }
+
+    fn logs(&self) -> String {
+        self.routers.each_ref().map(Daemon::log).join("\n")
+    }
+}
+
+fn request(mut stream: &TcpStream) -> io::Result<()> {
+    stream.write_all(b"x\n")?;
+    stream.read_exact(&mut [0; 7])
+}
+
+#[test]
+fn a_large_table_is_copied_before_the_vip_moves() {
+    let cluster = Cluster::start([SERVER; 2], |_| ());
+    let [master, backup] = &cluster.directors;
+    let settings = || master.sh("ipvsctl -L --daemon; cat /proc/sys/net/ipv4/vs/sync_*").stdout;
+    let before = settings();
+    wait(TIMEOUT, "both to be ready", || [0, 1].iter().all(|n| cluster.handover(*n)["state"] == "ready"));
+    cluster.close_connections(master);
+    let mut streams: Vec<_> = (0..10).map(|_| cluster.connect()).collect();
+    let release = master.spawn("vrrpd release");
+    // Only the kernel can report the connections that begin after the listing.
+    while release.running() {
+        streams.push(cluster.connect());
+        pause(SECONDS / 10);
+    }
+    assert_eq!(release.wait_for_exit(TIMEOUT), 0);
+    assert!(holds(backup) && cluster.logs().contains("the connection table is large"), "{}", cluster.logs());
+    assert_eq!(streams.iter().filter(|stream| request(stream).is_err()).count(), 0, "{}", cluster.logs());
+    assert_eq!(cluster.handover(0)["last"]["lost"], 0);
+    assert_eq!(settings(), before);
+}
+
+/// The first pair is the usual one for MySQL: the only real server of each host is the host itself.
+#[test]
+fn connections_that_cannot_move_are_reset_and_reported() {
+    for (server, reason) in [("192.168.15.100", "is this host"), (SERVER, "does not have their real server")]
+    {
+        let cluster = Cluster::start([server, "192.168.15.101"], |_| ());
+        let _local = cluster.directors[0].serve("lab echo d100 80");
+        let stream = cluster.connect();
+        let release = cluster.directors[0].run("vrrpd release");
+        assert!(
+            release.stderr.contains("up to 1 not handed over") && release.stderr.contains(reason),
+            "{release}"
+        );
+        assert_eq!(
+            request(&stream).unwrap_err().kind(),
+            io::ErrorKind::ConnectionReset,
+            "{}",
+            cluster.logs()
+        );
+    }
+}
+
+/// The directors also have another program's firewall mark.
+#[test]
+fn a_blocked_sync_port_is_reported_and_silences_nothing() {
+    let cluster = Cluster::start([SERVER; 2], |director| {
+        director.ok("tc qdisc add dev ens192 clsact");
+        director
+            .ok("tc filter add dev ens192 ingress protocol ip flower ip_proto udp dst_port 8848 action drop");
+        assert_eq!(director.input("ipvsctl -R", "-A -f 7 -s rr\n-a -f 7 -r 10.244.0.6:80 -i\n").status, 0);
+    });
+    for (director, cause) in [(0, "no_answer"), (1, "no_offer")] {
+        let handover = cluster.handover(director);
+        assert!(handover["cause"] == cause && handover["detail"].to_string().contains("8848"), "{handover}");
+    }
+    let (stream, rules) = (cluster.connect(), cluster.directors[1].spawn("ip monitor rule"));
+    let release = cluster.directors[0].run("vrrpd release");
+    assert!(
+        release.stderr.contains("up to 1 not handed over") && release.stderr.contains("8848"),
+        "{release}"
+    );
+    assert_eq!(request(&stream).unwrap_err().kind(), io::ErrorKind::ConnectionReset);
+    cluster.directors[1].ok("ip rule add from 203.0.113.1 lookup 9");
+    rules.wait_for_line("203.0.113.1", TIMEOUT);
+    assert!(!rules.log().contains("blackhole"), "{}", rules.log());
+}

@@ -1,0 +1,135 @@
+//! The format of the control messages. Each is an IPVS sync message without connections, which the kernel ignores:
+//!
+//! ```text
+//! IPVS header (8 bytes) | "handover" | kind | number of VIPs | VIPs | endpoints
+//! ```
+//!
+//! VIPs and endpoints have 16 bytes for an IPv6 or IPv4-mapped address, and two for a port.
+
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+
+use lvs_core::addr::Endpoint;
+use lvs_core::ipvs::wire::sync::Notice;
+
+use crate::config::Spec;
+
+const MAGIC: &[u8; 8] = b"handover";
+const ITEM_BYTES: usize = 18;
+/// With these limits, a message fits into an Ethernet frame.
+const MAX_VIPS: usize = 12;
+pub(in crate::handover) const MAX_ENDPOINTS: usize = 64;
+
+/// What a message says about its VIPs. The number is the value on the wire.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(in crate::handover) enum Kind {
+    /// The master would hand its connections over.
+    Offer = 1,
+    /// A backup could take them.
+    Accept = 2,
+    /// A backup has no service for them.
+    NoServices = 3,
+    /// A backup's kernel would stop forwarding while it receives them.
+    BackupOnly = 4,
+    /// A backup is about to preempt the master, and asks for a copy.
+    Request = 5,
+    /// The master is copying its table, and asks not to be preempted meanwhile.
+    Copying = 6,
+    /// The master is copying its table, but has a failure that should move the VIPs without delay.
+    CopyingUrgently = 7,
+    /// A backup's kernel is receiving. The endpoints are the real servers that it knows, or none if there are too many.
+    Receiving = 8,
+    /// The master has copied what it can, and will send the rest when it has removed the VIPs.
+    Copied = 9,
+    /// [`Notice::Telling`], which has its own format.
+    Telling,
+    /// [`Notice::GivenUp`], which has its own format.
+    GivenUp,
+}
+
+impl Kind {
+    const NUMBERED: [Self; 9] = [
+        Self::Offer,
+        Self::Accept,
+        Self::NoServices,
+        Self::BackupOnly,
+        Self::Request,
+        Self::Copying,
+        Self::CopyingUrgently,
+        Self::Receiving,
+        Self::Copied,
+    ];
+}
+
+/// A control message about the instances that have one of `vips`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(in crate::handover) struct Message {
+    pub(in crate::handover) kind: Kind,
+    pub(in crate::handover) vips: BTreeSet<IpAddr>,
+    /// From a master, the ports in use that no service names, such as those of a firewall mark.
+    pub(in crate::handover) endpoints: Vec<Endpoint>,
+}
+
+/// Returns the VIP that stands for an instance in control messages.
+pub(in crate::handover) fn key(spec: &Spec) -> Option<IpAddr> {
+    spec.vips.iter().map(|vip| vip.prefix.addr).min()
+}
+
+impl Message {
+    pub(super) fn encode(&self) -> Vec<Vec<u8>> {
+        let vips: Vec<Endpoint> = self.vips.iter().map(|vip| Endpoint { addr: *vip, port: 0 }).collect();
+        let datagram = |vips: &[Endpoint]| {
+            let counts = [self.kind as u8, vips.len() as u8];
+            let mut bytes = [&[0, 0, 0, 0, 0, 1, 0, 0][..], MAGIC, &counts].concat();
+            for item in vips.iter().chain(self.endpoints.iter().take(MAX_ENDPOINTS)) {
+                bytes.extend(match item.addr {
+                    IpAddr::V4(address) => address.to_ipv6_mapped().octets(),
+                    IpAddr::V6(address) => address.octets(),
+                });
+                bytes.extend(item.port.to_be_bytes());
+            }
+            let size = bytes.len() as u16;
+            bytes[2..4].copy_from_slice(&size.to_be_bytes());
+            bytes
+        };
+        vips.chunks(MAX_VIPS).map(datagram).collect()
+    }
+
+    /// Returns `None` for connection data and for unknown messages.
+    pub(super) fn decode(datagram: &[u8]) -> Option<Self> {
+        if let Some((notice, vips)) = Notice::read(datagram) {
+            let kind = if notice == Notice::GivenUp { Kind::GivenUp } else { Kind::Telling };
+            return Some(Self { kind, vips: vips.into_iter().collect(), endpoints: Vec::new() });
+        }
+        let ([kind, count], items) = datagram.get(8..)?.strip_prefix(MAGIC)?.split_first_chunk()?;
+        let kind = Kind::NUMBERED.into_iter().find(|known| *known as u8 == *kind)?;
+        let mut items = items.chunks_exact(ITEM_BYTES).filter_map(|item| {
+            let addr = IpAddr::from(*item.first_chunk::<16>()?).to_canonical();
+            Some(Endpoint { addr, port: u16::from_be_bytes(*item.last_chunk()?) })
+        });
+        let vips = items.by_ref().take((*count).into()).map(|vip| vip.addr).collect();
+        Some(Self { kind, vips, endpoints: items.take(MAX_ENDPOINTS).collect() })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_largest_messages_fit_a_frame_and_round_trip() {
+        let endpoints = vec!["[2001:db8::1]:443".parse::<Endpoint>().unwrap(); MAX_ENDPOINTS];
+        let vips: BTreeSet<_> = (0..30).map(|last| IpAddr::from([10, 0, 0, last])).collect();
+        for kind in Kind::NUMBERED {
+            let mut received = BTreeSet::new();
+            for bytes in (Message { kind, vips: vips.clone(), endpoints: endpoints.clone() }).encode() {
+                assert!(bytes.len() <= 1400 && bytes[4] == 0, "the kernel finds no connection in it");
+                assert!((0..18).all(|length| Message::decode(&bytes[..length]).is_none()));
+                let message = Message::decode(&bytes).unwrap();
+                assert_eq!((message.kind, &message.endpoints), (kind, &endpoints));
+                received.extend(message.vips);
+            }
+            assert_eq!(received, vips);
+        }
+    }
+}

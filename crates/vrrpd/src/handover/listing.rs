@@ -1,0 +1,144 @@
+//! Reads the kernel's connection table without skipping entries.
+//!
+//! Before Linux 6.14, the kernel finds each page of the listing by counting entries from the start. That takes time
+//! proportional to the square of the table's size, and for each earlier entry that expires meanwhile, a later one is
+//! skipped. The entries are in the order of a hash, so the reader can go back by the proportion that the table shrank.
+
+use std::borrow::Cow;
+use std::fs::File;
+use std::io::{self, BufRead, BufReader, Seek, SeekFrom};
+use std::time::Duration;
+
+use lvs_core::ipvs::connection::{PATH, next_line};
+use lvs_core::sys::netlink::ipvs::Client;
+use lvs_core::sys::{clock, file};
+use lvs_core::time::Time;
+
+/// Holds a page of any architecture, so that the buffer runs empty exactly when the kernel has to count again.
+const BUFFER_BYTES: usize = 64 * 1024;
+/// This many slow reads in a row show a kernel that counts from the start, and a table large enough for that to matter.
+const SLOW_READS: u32 = 8;
+const SLOW_READ: Duration = Duration::from_micros(500);
+const MIN_CHECK_INTERVAL: Duration = Duration::from_millis(20);
+/// The pause between two checks of the table's size is at least this multiple of a check's duration.
+const CHECK_PAUSE_FACTOR: u32 = 4;
+/// On a table that changes faster than it can be read, going back must end: after this multiple of its size.
+const MAX_REREAD_FACTOR: u64 = 2;
+
+/// A place in the listing.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+struct Position {
+    lines: u64,
+    bytes: u64,
+}
+
+impl Position {
+    /// Returns a place that is not behind this one's entry after the table has shrunk from `before` to `after` entries.
+    fn after_shrinking(self, before: u64, after: u64) -> Self {
+        // How many of the expired entries were in front is random. This is four standard deviations.
+        let margin = 2 * (before - after).isqrt();
+        let lines = (self.lines * after / before).saturating_sub(margin + 1);
+        Self { lines, bytes: self.bytes * lines / self.lines.max(1) }
+    }
+}
+
+/// One pass over the connection table. Entries may appear more than once.
+pub(super) struct Listing {
+    table: BufReader<File>,
+    line: Vec<u8>,
+    position: Position,
+    slow_reads: u32,
+    /// The position and the size of the table at the last check.
+    checkpoint: Option<(Position, u64)>,
+    next_check: Time,
+    reread_lines: u64,
+    /// False if entries may have been skipped.
+    pub(super) is_exact: bool,
+}
+
+impl Listing {
+    pub(super) fn open() -> io::Result<Self> {
+        Ok(Self {
+            table: BufReader::with_capacity(BUFFER_BYTES, file::open(PATH)?),
+            line: Vec::new(),
+            position: Position::default(),
+            slow_reads: 0,
+            checkpoint: None,
+            next_check: Time::ZERO,
+            reread_lines: 0,
+            is_exact: true,
+        })
+    }
+
+    /// Returns the number of lines in front of the next one.
+    pub(super) fn lines(&self) -> u64 {
+        self.position.lines
+    }
+
+    /// Returns the next line, or `None` at the end.
+    pub(super) fn next_line(&mut self) -> io::Result<Option<Cow<'_, str>>> {
+        if self.table.buffer().is_empty() && self.is_exact {
+            self.read_page()?;
+        }
+        let line = next_line(&mut self.table, &mut self.line)?;
+        self.position.lines += 1;
+        self.position.bytes += line.as_ref().map_or(0, |line| line.len() as u64);
+        Ok(line)
+    }
+
+    fn read_page(&mut self) -> io::Result<()> {
+        let started = clock::now();
+        let is_end = self.table.fill_buf()?.is_empty();
+        let now = clock::now();
+        if self.slow_reads < SLOW_READS {
+            self.slow_reads = if now - started > SLOW_READ { self.slow_reads + 1 } else { 0 };
+        } else if is_end || now >= self.next_check {
+            let size = table_size()?;
+            let end = clock::now();
+            self.next_check = end + ((end - now) * CHECK_PAUSE_FACTOR).max(MIN_CHECK_INTERVAL);
+            if let Some((position, before)) = self.checkpoint.filter(|(_, before)| size < *before) {
+                self.go_back(position.after_shrinking(before, size), before)?;
+            }
+            self.checkpoint = Some((self.position, size));
+        }
+        Ok(())
+    }
+
+    fn go_back(&mut self, to: Position, size: u64) -> io::Result<()> {
+        self.is_exact = self.reread_lines <= MAX_REREAD_FACTOR * size;
+        if self.is_exact {
+            self.reread_lines += self.position.lines.saturating_sub(to.lines);
+            self.table.seek(SeekFrom::Start(to.bytes))?;
+            let rest_of_line = self.table.skip_until(b'\n')?;
+            self.position = Position { lines: to.lines + 1, bytes: to.bytes + rest_of_line as u64 };
+        }
+        Ok(())
+    }
+}
+
+/// Returns the number of entries in the connection table, according to the counters of all real servers.
+pub(super) fn table_size() -> io::Result<u64> {
+    let mut client = Client::open().map_err(io::Error::other)?;
+    let (mut keys, mut size) = (Vec::new(), 0);
+    client.services(|service| keys.push(service.key)).map_err(io::Error::other)?;
+    for key in &keys {
+        let counted = client.servers(key, |server| {
+            size += [server.active, server.inactive, server.persistent].map(u64::from).iter().sum::<u64>();
+        });
+        counted.map_err(io::Error::other)?;
+    }
+    Ok(size)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_reader_goes_back_by_the_expired_entries_in_front_of_it_and_a_margin() {
+        let half = Position { lines: 50_000, bytes: 50_000 * 68 };
+        assert_eq!(half.after_shrinking(100_000, 98_400), Position { lines: 49_119, bytes: 49_119 * 68 });
+        assert_eq!(half.after_shrinking(100_000, 0), Position::default());
+        assert_eq!(Position::default().after_shrinking(1, 0), Position::default());
+    }
+}
