@@ -1,5 +1,4 @@
-# The nfpm definition from which scripts/package builds the .deb and .rpm, using the tree of `scripts/install
-# --destdir`.
+# The package lvs-tools, for nfpm. packaging/assemble generates the scripts that it names.
 name: lvs-tools
 arch: ${ARCH}
 version: ${VERSION}
@@ -27,7 +26,6 @@ overrides:
 contents:
   - {src: "${ROOT}/usr", dst: /usr, type: tree, expand: true}
   - {dst: /etc/keepalived, type: dir}
-scripts:
-  postinstall: packaging/postinstall
-  preremove: packaging/preremove
-  postremove: packaging/postremove
+scripts: {postinstall: postinstall, preremove: preremove, postremove: postremove}
+rpm:
+  buildhost: localhost

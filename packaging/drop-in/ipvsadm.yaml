@@ -1,4 +1,4 @@
-# The package lvs-tools-ipvsadm, for nfpm. packaging/drop-in/build generates the scripts and units that it names.
+# The package lvs-tools-ipvsadm, for nfpm. packaging/assemble generates the scripts and units that it names.
 name: lvs-tools-ipvsadm
 arch: all
 version: ${VERSION}
@@ -25,6 +25,7 @@ overrides:
     depends: ["lvs-tools >= ${VERSION}"]
     # rpm has no diversions.
     conflicts: [ipvsadm]
-    scripts: {preremove: rpm_preun}
+    scripts: {preinstall: pre, preremove: preun}
 rpm:
-  scripts: {posttrans: rpm_posttrans}
+  buildhost: localhost
+  scripts: {posttrans: posttrans}

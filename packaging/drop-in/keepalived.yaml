@@ -1,4 +1,4 @@
-# The package lvs-tools-keepalived, for nfpm. packaging/drop-in/build generates the scripts and units that it names.
+# The package lvs-tools-keepalived, for nfpm. packaging/assemble generates the scripts and units that it names.
 name: lvs-tools-keepalived
 arch: all
 version: ${VERSION}
@@ -14,9 +14,11 @@ description: |
 provides: [keepalived]
 contents:
   - {src: vrrpd, dst: /usr/sbin/keepalived, type: symlink}
-  - {src: keepalived.service, dst: /usr/lib/systemd/system/keepalived.service, file_info: {mode: 0644}}
-  # Debian's genhash is a link to keepalived, and must keep pointing to the original.
-  - {src: ../sbin/keepalived.distrib, dst: /usr/bin/genhash, type: symlink, packager: deb}
+  - {src: ../sbin/keepalived, dst: /usr/bin/genhash, type: symlink}
+  - {src: keepalived.debian.service, dst: /usr/lib/systemd/system/keepalived.service, packager: deb, file_info: {mode: 0644}}
+  - {src: keepalived.service, dst: /usr/lib/systemd/system/keepalived.service, packager: rpm, file_info: {mode: 0644}}
+  # RHEL's place for scripts.
+  - {dst: /usr/libexec/keepalived, type: dir, packager: rpm}
 overrides:
   deb:
     depends: ["lvs-tools (>= ${VERSION})"]
@@ -25,6 +27,10 @@ overrides:
     depends: ["lvs-tools >= ${VERSION}"]
     # rpm has no diversions.
     conflicts: [keepalived]
-    scripts: {preremove: rpm_preun}
+    scripts: {preinstall: pre, preremove: preun}
+deb:
+  # The original package has been upgraded or removed.
+  triggers: {interest_noawait: [/usr/sbin/keepalived, /usr/sbin/keepalived.distrib]}
 rpm:
-  scripts: {posttrans: rpm_posttrans}
+  buildhost: localhost
+  scripts: {posttrans: posttrans}

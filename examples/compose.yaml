@@ -1,0 +1,14 @@
+# keepalived's replacement in a container: docker compose up -d
+# packaging/image builds the image. For virtual servers, first run `modprobe ip_vs` on the host.
+services:
+  keepalived:
+    image: localhost/lvs-tools:latest
+    network_mode: host
+    cap_drop: [ALL]
+    # Scripts that run as another user also need SETUID, SETGID and KILL.
+    cap_add: [NET_ADMIN, NET_RAW]
+    read_only: true
+    tmpfs: [/run, /tmp]
+    volumes:
+      - /etc/keepalived:/etc/keepalived:ro
+    restart: unless-stopped
