@@ -1,4 +1,11 @@
-# A Debian image with the package that ./scripts/package built. See doc/install.md for how to run it.
-FROM debian:stable-slim
-COPY target/package/*.deb /tmp/
-RUN apt-get update && apt-get install -y --no-install-recommends /tmp/*_$(dpkg --print-architecture).deb iproute2 && rm -rf /tmp/*.deb /var/lib/apt/lists/*
+# The image that packaging/image builds. The context is target/package/, so Docker can build it too:
+#   docker build -t localhost/lvs-tools -f packaging/Dockerfile target/package
+ARG BASE=debian:12-slim
+FROM $BASE
+# iproute2 sets routes and rules, OpenSSL serves HTTPS checks, and check scripts call curl, killall and pgrep.
+RUN --mount=type=bind,target=/packages apt-get update && apt-get upgrade -y && \
+    apt-get install -y --no-install-recommends /packages/lvs-tools_*_$(dpkg --print-architecture).deb /packages/lvs-tools-*_all.deb \
+      iproute2 ca-certificates curl psmisc procps && \
+    apt-get clean && rm -rf /var/lib/apt/lists/*
+HEALTHCHECK --interval=10s --timeout=5s CMD ["vrrpd", "status"]
+CMD ["keepalived", "--dont-fork", "--log-console"]
