@@ -11,6 +11,7 @@ mod duplicate_vrid;
 mod email;
 mod firewall_drops_vrrp;
 mod health_checks;
+mod ineffective_trackers;
 mod lvs_sync_daemon;
 mod missing_interfaces;
 mod missing_programs;

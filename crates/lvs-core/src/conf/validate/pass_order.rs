@@ -4,6 +4,7 @@ use super::duplicate_names::drop_duplicates;
 use super::duplicate_vrid::reject_duplicate_vrids;
 use super::email::undeliverable_email;
 use super::health_checks::{invalid_regexes, missing_health_check, note_detection_times, port_zero_checks};
+use super::ineffective_trackers::{ineffective_weights, untracked_scripts};
 use super::lvs_sync_daemon::sync_daemon;
 use super::missing_interfaces::missing_interfaces;
 use super::missing_programs::{
@@ -61,11 +62,13 @@ pub(in crate::conf) fn advise(config: &Config, env: &Env, findings: &mut Finding
         missing_vips(config, instance, findings);
         default_priority(instance, findings);
         vip_placement(instance, findings);
+        ineffective_weights(config, instance, findings);
         strict_drops_packets(instance, findings);
         if let Some(host) = host {
             missing_interfaces(config, instance, host, findings);
         }
     }
+    untracked_scripts(config, findings);
     exposed_passwords(config, host, findings);
     lvs_sync_daemon::note_missing_sync(config, findings);
     findings.set_block(None);

@@ -36,6 +36,7 @@ fn unrunnable_tracked_and_notify_scripts_warn() {
         reported(&text, Some(host()), true),
         [
             "2 no-program: /no/a: cannot be run: No such file: vrrp_script chk is disabled, and the instances that track it ignore it",
+            "4 untracked-script: nothing tracks vrrp_script unused: it never runs, and cannot move the VIP",
             "12 no-program: /no/b: cannot be run: No such file: this notify script will not run",
             "21 no-program: /no/c: cannot be run: No such file: this notify script will not run",
         ]

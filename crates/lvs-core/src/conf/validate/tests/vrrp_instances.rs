@@ -14,6 +14,20 @@ fn nopreempt_with_state_master_warns() {
 }
 
 #[test]
+fn script_that_cannot_move_the_vip_warns() {
+    let warnings = |weight: i32, lines: &str| {
+        let text = format!("vrrp_script web {{\nscript /bin/true\nweight {weight}\n}}\n{}", instance(lines));
+        let all = reported(&text, None, true);
+        Vec::from_iter(all.iter().map(|line| line.split([' ', ':']).nth(1).unwrap().to_owned()))
+    };
+    assert_eq!(warnings(-20, "nopreempt\ntrack_script {\nweb\n}"), ["weight-no-failover"]);
+    assert_eq!(warnings(0, "nopreempt\ntrack_script {\nweb\n}"), [""; 0]);
+    assert_eq!(warnings(-20, "nopreempt\ntrack_script {\nweb weight 0\n}"), [""; 0]);
+    assert_eq!(warnings(-20, "track_script {\nweb\n}"), [""; 0]);
+    assert_eq!(warnings(0, ""), ["untracked-script"]);
+}
+
+#[test]
 fn strict_rules_are_explained() {
     let text = format!(
         "global_defs {{\nvrrp_strict\n}}\n{}",
