@@ -8,6 +8,7 @@ use lvs_core::ipvs::plan::Op;
 use lvs_core::ipvs::table::ServiceKey;
 use lvs_core::ipvs::{Ipvs, ServerState};
 use lvs_core::runtime::cli::dynamic_candidates;
+use lvs_core::runtime::ownership::service_owner;
 use lvs_core::runtime::ownership::table_owner::{Owner, OwnerError};
 use lvs_core::sys::clock;
 use lvs_core::sys::netlink::ipvs::Client;
@@ -75,7 +76,8 @@ impl ServersArgs {
             Ok(_) => Ok(targets),
             Err(OwnerError::Taken(who)) => {
                 let servers: Vec<_> = named().map(ToString::to_string).collect();
-                Err(Failure::Refused(table_owned_message(&who, subcommand, &servers.join(" "))))
+                let is_tcpcheck = service_owner::any_claimed();
+                Err(Failure::Refused(table_owned_message(&who, is_tcpcheck, subcommand, &servers.join(" "))))
             }
             Err(e) => Err(Failure::Refused(e.to_string())),
         }
@@ -83,8 +85,8 @@ impl ServersArgs {
 }
 
 /// Returns the error message for a table that `who` owns, with the alternative to use.
-fn table_owned_message(who: &str, subcommand: &str, servers: &str) -> String {
-    if who.starts_with("tcpcheck") {
+fn table_owned_message(who: &str, is_tcpcheck: bool, subcommand: &str, servers: &str) -> String {
+    if is_tcpcheck {
         format!(
             "{who} manages this table and would restore the weight; use instead: tcpcheck {subcommand} {servers}"
         )

@@ -172,6 +172,11 @@ pub(super) fn first() -> Option<String> {
     others(0).next().map(|claim| claim.who)
 }
 
+/// Returns true if a running process owns services of the IPVS table, which only tcpcheck does.
+pub fn any_claimed() -> bool {
+    first().is_some()
+}
+
 /// Returns the name and services of each running process that shares the IPVS table, except the one numbered `own`.
 fn others(own: usize) -> impl Iterator<Item = Claim> {
     let files = (1..).map_while(|slot| Some((slot, file(slot).ok().filter(|path| path.exists())?)));

@@ -39,9 +39,9 @@ fn opening_message_warns_about_dh() {
 fn table_owner_is_named() {
     let server = "192.168.15.102";
     assert!(
-        table_owned_message("tcpcheck (process 7)", "resume", server)
+        table_owned_message("tcpcheck (process 7)", true, "resume", server)
             .ends_with("tcpcheck resume 192.168.15.102")
     );
-    let other = table_owned_message("ipvsctl apply (process 8)", "drain", server);
+    let other = table_owned_message("ipvsctl apply (process 8)", false, "drain", server);
     assert!(other.starts_with("ipvsctl apply (process 8) manages") && !other.contains("tcpcheck"), "{other}");
 }
