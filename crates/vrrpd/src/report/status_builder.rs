@@ -99,6 +99,7 @@ fn conflicts(i: &Instance, split_brain: Option<&ConflictState>) -> Vec<AddressCo
         mac: r.claim.mac.to_string(),
         host: r.host,
         advice: r.advice(&i.spec, i.source),
+        cause: r.cause().to_owned(),
     };
     split_brain.into_iter().flat_map(ConflictState::conflicts).map(conflict).collect()
 }

@@ -169,6 +169,9 @@ pub struct AddressConflict {
     pub host: Option<IpAddr>,
     /// The likely cause of the conflict and how to fix it.
     pub advice: String,
+    /// The code of that cause: `silent`, `firewall`, `rejected`, `other_vrid`, `other_group` or `one_way`.
+    #[serde(default)]
+    pub cause: String,
 }
 
 /// A router from which advertisements were accepted.

@@ -42,6 +42,18 @@ impl Conflict {
         matches!(self.certainty, Certainty::Ambiguous { .. })
     }
 
+    /// Returns a stable code for the cause that [`Self::advice`] describes.
+    pub fn cause(&self) -> &'static str {
+        match self.evidence {
+            None => "silent",
+            Some((_, AdvertOutcome::Dropped)) => "firewall",
+            Some((_, AdvertOutcome::Rejected(_))) => "rejected",
+            Some((_, AdvertOutcome::OtherVrid(_))) => "other_vrid",
+            Some((_, AdvertOutcome::OtherGroup(_))) => "other_group",
+            Some((_, AdvertOutcome::Accepted)) => "one_way",
+        }
+    }
+
     /// States the cause if it is known, and otherwise lists the candidates. `own` is the router's source address.
     pub fn advice(&self, spec: &Spec, own: Option<IpAddr>) -> String {
         let Some((from, outcome)) = self.evidence else { return self.candidates(spec, own) };
