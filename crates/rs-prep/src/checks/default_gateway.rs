@@ -15,10 +15,12 @@ use crate::observe::route_lookups::routers;
 pub(super) fn findings(host: &HostState, expected: &Expected, observed: &Observed) -> Vec<Finding> {
     let mut found: Vec<_> = observed.routing.no_route.iter().map(|family| no_gateway(*family)).collect();
     let is_vip = |gateway| expected.vips.iter().any(|vip| vip.addr == gateway);
-    let through = routers(host, &observed.routing).into_iter().map(|router| router.gateway);
+    let drops = |gateway: &IpAddr| !observed.routers.forwarding.contains(gateway);
+    let through = routers(host, &observed.routing).into_iter().map(|router| router.gateway).filter(drops);
     let directors = through.filter(|gateway| expected.directors.contains(gateway) || is_vip(*gateway));
     found.extend(directors.map(|gateway| gateway_director(gateway, "is a director")));
-    found.extend(observed.routers.directors.iter().map(|DirectorGateway { gateway, vip }| {
+    let holders = observed.routers.directors.iter().filter(|director| drops(&director.gateway));
+    found.extend(holders.map(|DirectorGateway { gateway, vip }| {
         gateway_director(*gateway, &format!("is the director: it answers ARP for {vip} with its own MAC"))
     }));
     found

@@ -18,6 +18,8 @@ pub(crate) struct NatRole {
     pub services: BTreeSet<(Protocol, Endpoint)>,
     /// The VIPs of those services.
     pub vips: BTreeSet<IpAddr>,
+    /// The address and port of one such TCP service.
+    pub tcp_service: Option<Endpoint>,
     /// The addresses that VRRP moves between the directors.
     pub floating: Vec<IpAddr>,
 }
@@ -31,7 +33,12 @@ impl NatRole {
             let servers = service.real_servers.iter().filter(|server| *server.forward == Forward::Masq);
             for server in servers.filter(|server| is_rip(host, server.endpoint.addr)) {
                 role.services.insert((*service.protocol, *server.endpoint));
-                role.vips.extend(service_vips(config, service).found.iter().map(|(vip, _)| *vip));
+                for (vip, port) in service_vips(config, service).found {
+                    role.vips.insert(vip);
+                    if *service.protocol == Protocol::Tcp && port != 0 {
+                        role.tcp_service.get_or_insert(Endpoint::new(vip, port));
+                    }
+                }
             }
         }
         role

@@ -6,12 +6,14 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow};
 use lvs_core::addr::{Endpoint, Mac};
+use lvs_core::ipvs::table::Forward;
 use lvs_core::runtime::cli::{dynamic_candidates, interfaces};
 use serde::Serialize;
 
 use super::vip_args::{self, address};
 use crate::error::{FAILURE, SUCCESS};
 use crate::finding::{self, Finding};
+use crate::firewall;
 use crate::host::HostState;
 use crate::host::kernel::{Kernel, ipvs_table};
 use crate::output::Output;
@@ -89,7 +91,14 @@ struct ServerReport<'a> {
 /// # Errors
 /// Fails if the real servers cannot be determined or the interface cannot be used.
 pub(crate) fn probe(args: &Args, out: &mut Output) -> Result<u8> {
-    let table = ipvs_table();
+    let mut table = ipvs_table();
+    let needs_rules = table.services.iter().any(|(key, entry)| {
+        key.vip().is_none_or(|at| {
+            at.addr == args.vip && entry.servers.values().any(|s| s.forward == Forward::Masq)
+        })
+    });
+    let rules = needs_rules.then(firewall::list_rules).flatten();
+    targets::resolve_marks(&mut table, args.vip, rules.as_ref().map_or(&[], |rules| &rules.marks));
     let mut servers = targets::find(args.vip, args.port, &args.real_server, args.config.as_deref(), &table)?;
     let host = Kernel::open()?.read()?;
     let (others, own) = targets::others(&host, servers.targets);
@@ -104,7 +113,7 @@ pub(crate) fn probe(args: &Args, out: &mut Output) -> Result<u8> {
     let mut wire = PacketSocket::on(&device)?;
     let survey =
         run_survey(&mut wire, &host, &table, args.vip, &servers, args.config.as_deref(), args.timeout)?;
-    let routed = syn_nat_tunnel::probe(&host, args.vip, &servers.routed, args.timeout)?;
+    let routed = syn_nat_tunnel::probe(&host, args.vip, &servers.routed, rules.as_ref(), args.timeout)?;
     let mut found = findings::evaluate(&survey);
     found.extend(routed.iter().filter_map(|result| result.finding(args.vip)));
     let well = finding::ready(&found);

@@ -1,5 +1,7 @@
 //! Lists the firewall rules and classifies those that affect a real server.
 
+use std::net::IpAddr;
+
 use lvs_core::runtime::firewall::{self, Chain, Ruleset, Syntax};
 
 use super::{ArpRule, DnatRule, MarkRule, mark_rules};
@@ -63,6 +65,22 @@ impl Rules {
         } else {
             self.add_filter_rule(&words, &rule);
         }
+    }
+
+    /// Returns true if a rule may rewrite the source of clients' packets that leave on `device` for the real server `rip`.
+    /// Rules for certain source networks do not count: they serve containers and the real servers' own connections.
+    pub(crate) fn masquerades(&self, device: &str, rip: IpAddr) -> bool {
+        self.nat.iter().any(|rule| {
+            let words: Vec<_> = rule.split_whitespace().map(|word| word.trim_matches('"')).collect();
+            let find = |names: &[&str]| words.iter().position(|word| names.contains(word));
+            let is_negated = |at: usize| words[..at].last() == Some(&"!") || words.get(at + 1) == Some(&"!=");
+            let is_all = |at: usize| words.get(at + 1).is_some_and(|net| net.ends_with("/0"));
+            find(&["snat", "masquerade", "SNAT", "MASQUERADE"]).is_some()
+                && find(&["-s", "saddr"]).is_none_or(|at| is_negated(at) || is_all(at))
+                && find(&["-o", "oif", "oifname"])
+                    .is_none_or(|at| is_negated(at) || words.get(at + 1) == Some(&device))
+                && mark_rules::destination_matches(rule, rip).unwrap_or(true)
+        })
     }
 
     /// Classifies a rule that is not a NAT or ARP rule.

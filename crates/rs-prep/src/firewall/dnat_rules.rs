@@ -65,7 +65,7 @@ impl DnatRule {
 }
 
 /// Extracts the protocols from `-p tcp`, `tcp dport 80` or `meta l4proto { tcp, udp }`.
-fn protocols(words: &[&str]) -> Vec<Protocol> {
+pub(super) fn protocols(words: &[&str]) -> Vec<Protocol> {
     let named = |word: &&str| match word.trim_end_matches(',') {
         "tcp" => Some(Protocol::Tcp),
         "udp" => Some(Protocol::Udp),
@@ -76,7 +76,7 @@ fn protocols(words: &[&str]) -> Vec<Protocol> {
 }
 
 /// Extracts the ports from `--dport 80`, `--dports 80,8000:8010`, `dport 80` or `dport { 80, 8000-8010 }`.
-fn ports(words: &[&str]) -> Vec<RangeInclusive<u16>> {
+pub(super) fn ports(words: &[&str]) -> Vec<RangeInclusive<u16>> {
     let Some(at) = words.iter().position(|word| ["--dport", "--dports", "dport"].contains(word)) else {
         return Vec::new();
     };

@@ -2,7 +2,10 @@
 
 use std::net::IpAddr;
 
-use lvs_core::addr::{Family, Prefix};
+use lvs_core::addr::{Endpoint, Family, Prefix};
+use lvs_core::ipvs::table::{Protocol, ServiceKey};
+
+use super::dnat_rules::{ports, protocols};
 
 /// A firewall rule that sets a packet mark.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -33,6 +36,16 @@ impl MarkRule {
     /// Returns true if the rule's destination includes `addr`, or if it has no destination match.
     pub(crate) fn applies_to(&self, addr: IpAddr) -> bool {
         destination_matches(&self.rule, addr).unwrap_or(true)
+    }
+
+    /// Returns one service at `vip` whose packets the rule marks, if the rule names that address. Its port is 0 if the
+    /// rule covers all ports.
+    pub(crate) fn service_at(&self, vip: IpAddr) -> Option<ServiceKey> {
+        let words: Vec<_> = self.rule.split_whitespace().collect();
+        let protocol = protocols(&words).first().copied().unwrap_or(Protocol::Tcp);
+        let port = ports(&words).first().map_or(0, |range| *range.start());
+        destination_matches(&self.rule, vip)?
+            .then(|| ServiceKey::Addr { protocol, vip: Endpoint::new(vip, port) })
     }
 }
 

@@ -63,7 +63,7 @@ pub(crate) fn observe(kernel: &mut Kernel, host: &HostState, expected: &Expected
     Observed {
         listeners: listeners(),
         rules: firewall::list_rules(),
-        routers: gateway_arp_query::query(host, expected, &routing),
+        routers: gateway_arp_query::query_with_forwarding(host, expected, &routing),
         routing,
         nat_replies: nat_reply_path::reply_paths(kernel, host, &expected.nat),
         rp_filter_drops: drops(&file::read_to_string("/proc/net/netstat").unwrap_or_default()),

@@ -4,9 +4,10 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
-use lvs_core::addr::Mac;
+use lvs_core::addr::{Endpoint, Mac};
 use lvs_core::sys::clock;
-use lvs_core::sys::ethernet::{self, ParsedFrame};
+use lvs_core::sys::ethernet::channel::PORTS;
+use lvs_core::sys::ethernet::{self, ParsedFrame, Path};
 
 use super::route_lookups::{PacketRoutes, Router, routers};
 use crate::cluster::expected::Expected;
@@ -27,6 +28,8 @@ pub(crate) struct Gateways {
     pub directors: Vec<DirectorGateway>,
     /// Messages about gateways that could not be identified.
     pub unknown: Vec<String>,
+    /// Directors that forward packets from their own VIP, as they do with `accept_local`.
+    pub forwarding: Vec<IpAddr>,
 }
 
 /// A gateway that is currently the director.
@@ -55,6 +58,44 @@ pub(crate) fn query(host: &HostState, expected: &Expected, routing: &PacketRoute
         }
     }
     found
+}
+
+/// Like [`query`], and also tests whether the gateways that are directors forward replies.
+pub(crate) fn query_with_forwarding(
+    host: &HostState,
+    expected: &Expected,
+    routing: &PacketRoutes,
+) -> Gateways {
+    let mut found = query(host, expected, routing);
+    let Some(vip) = expected.vips.iter().map(|vip| vip.addr).find(IpAddr::is_ipv4) else { return found };
+    for router in routers(host, routing) {
+        let held = found.directors.iter().find(|director| director.gateway == router.gateway);
+        let vip =
+            held.map(|director| director.vip).or(expected.directors.contains(&router.gateway).then_some(vip));
+        // A gateway that cannot be tested is reported as one that drops replies.
+        if vip.is_some_and(|vip| forwards_replies(host, router, vip).unwrap_or(false)) {
+            found.forwarding.push(router.gateway);
+        }
+    }
+    found
+}
+
+/// Sends the gateway an RST from `vip` to this host's own address, and returns true if the gateway forwards it back.
+fn forwards_replies(host: &HostState, router: Router<'_>, vip: IpAddr) -> Result<bool> {
+    let own =
+        host.addresses.iter().find(|own| own.device == router.device && own.prefix.contains(router.gateway));
+    let (Some(own), Some(&(_, mac))) = (own, query_router(host, router, &[])?.first()) else {
+        return Ok(false);
+    };
+    let mut wire = PacketSocket::on(router.device)?;
+    let [from, to] = [vip, own.prefix.addr].map(|addr| Endpoint::new(addr, *PORTS.start()));
+    wire.send(&ethernet::rst(&Path { own: wire.mac, mac, from, to }, 0))?;
+    let mut is_back = false;
+    wire.listen(clock::now() + TIMEOUT, |_, packet| {
+        is_back = matches!(packet, ParsedFrame::Tcp { from: sender, .. } if sender == from);
+        Ok(is_back)
+    })?;
+    Ok(is_back)
 }
 
 /// Resolves the gateway's address and the VIPs, and returns every reply.

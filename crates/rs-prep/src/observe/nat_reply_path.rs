@@ -2,9 +2,11 @@
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
+use std::time::Duration;
 
 use lvs_core::addr::Family;
 use lvs_core::sys::rtnl::Flow;
+use lvs_core::sys::socket::tcp;
 
 use super::gateway_arp_query;
 use super::route_lookups::{PacketRoutes, ReplyRoute, distant};
@@ -13,6 +15,9 @@ use crate::cluster::nat_role::NatRole;
 use crate::cluster::vip::Vip;
 use crate::host::HostState;
 use crate::host::kernel::{Kernel, RouteLookup};
+
+const ATTEMPTS: usize = 3;
+const TIMEOUT: Duration = Duration::from_millis(300);
 
 /// The gateway through which a NAT real server replies to clients on remote networks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -26,6 +31,8 @@ pub(crate) enum NextHop {
     /// The gateway is a host that does not hold the VIP.
     Other(IpAddr),
     Unknown(IpAddr),
+    /// The gateway does not matter: the director rewrites the source address (SNAT), so replies are addressed to it.
+    Translated,
 }
 
 /// The path of the replies from one address of this host.
@@ -47,7 +54,22 @@ impl ReplyPath {
 
 pub(super) fn reply_paths(kernel: &mut Kernel, host: &HostState, role: &NatRole) -> Vec<ReplyPath> {
     let rips: BTreeSet<_> = role.services.iter().map(|(_, endpoint)| endpoint.addr).collect();
-    rips.into_iter().map(|rip| ReplyPath { rip, next_hop: next_hop(kernel, host, role, rip) }).collect()
+    let mut paths: Vec<_> =
+        rips.into_iter().map(|rip| ReplyPath { rip, next_hop: next_hop(kernel, host, role, rip) }).collect();
+    let bypasses = |path: &ReplyPath| {
+        matches!(path.next_hop, NextHop::Missing | NextHop::Other(_) | NextHop::Unknown(_))
+    };
+    if paths.iter().any(bypasses) && is_served_through_vip(host, role) {
+        paths.iter_mut().filter(|path| bypasses(path)).for_each(|path| path.next_hop = NextHop::Translated);
+    }
+    paths
+}
+
+/// Returns true if this host is served as a client of its own service. Without SNAT it is not, because the real
+/// server's reply would bypass the director. Several attempts make the director try several real servers.
+fn is_served_through_vip(host: &HostState, role: &NatRole) -> bool {
+    let service = role.tcp_service.filter(|service| host.addresses_of(service.addr).next().is_none());
+    service.is_some_and(|service| (0..ATTEMPTS).all(|_| tcp::probe(service, TIMEOUT).is_ok()))
 }
 
 fn next_hop(kernel: &mut Kernel, host: &HostState, role: &NatRole, rip: IpAddr) -> NextHop {

@@ -2,8 +2,9 @@
 
 use std::net::IpAddr;
 
-use lvs_core::addr::{Endpoint, Mac};
+use lvs_core::addr::{Endpoint, Family, Mac};
 use lvs_core::shell;
+use lvs_core::sys::sysctl::Key;
 
 use crate::cluster::vip;
 use crate::finding::Finding;
@@ -123,9 +124,54 @@ fn server_findings(survey: &Survey, server: &Server) -> Vec<Finding> {
     let conclusive =
         server.ports.iter().filter(|tested| !(announces && silent(tested) || is_scheduled(tested)));
     let ports = conclusive.filter_map(|tested| {
-        unknown_responder(survey, rip, tested).or_else(|| port_finding(vip, rip, tested))
+        unknown_responder(survey, rip, tested)
+            .or_else(|| filtered_port(vip, server, tested))
+            .or_else(|| port_finding(vip, rip, tested))
     });
-    duplicate_address(survey, server).into_iter().chain(ports).collect()
+    let lacks_vip = server.ports.is_empty() && server.has_vip == Some(false) && !announces;
+    let missing = lacks_vip.then(|| {
+        Finding::error("vip-missing", &rip, format!("{rip} responds at its own address, but not at {vip}"))
+            .advice(format!("on {rip}: rs-prep check --fix {vip}"))
+    });
+    let others = [duplicate_address(survey, server), missing, lost_replies(survey, server)];
+    others.into_iter().flatten().chain(ports).collect()
+}
+
+/// Warns about a port that is silent at the VIP although the server has that address.
+fn filtered_port(vip: IpAddr, server: &Server, tested: &PortResult) -> Option<Finding> {
+    let (rip, at) = (server.rip, Endpoint::new(server.rip, tested.port));
+    let is_filtered =
+        (tested.rip, tested.vip, server.has_vip) == (PortState::Open, PortState::Silent, Some(true));
+    is_filtered.then(|| {
+        let sentence = format!(
+            "{at}: RIP open, VIP silent: its firewall drops this port of the VIP, at least from this host"
+        );
+        Finding::warning("vip-filtered", &at, sentence).advice(format!(
+            "on {rip}: check that the firewall admits the clients to {}",
+            Endpoint::new(vip, tested.port)
+        ))
+    })
+}
+
+fn lost_replies(survey: &Survey, server: &Server) -> Option<Finding> {
+    let (rip, device) = (server.rip, &survey.device);
+    server.loses_replies.then(|| {
+        let sentence = format!(
+            "{rip} replies through this director, which drops packets from its own VIP {}",
+            survey.vip
+        );
+        let settings =
+            [("accept_local", device.as_str(), 1), ("forwarding", device, 1), ("rp_filter", device, 2)];
+        let settings = settings.map(|(name, scope, value)| {
+            shell::word(&format!("{}={value}", Key::conf(Family::of(survey.vip), scope, name))).into_owned()
+        });
+        let finding = Finding::error("gateway-director", &rip, sentence)
+            .advice(format!("on {rip}, if it has another router: ip route replace default via ROUTER"));
+        finding.command(match survey.vip {
+            IpAddr::V4(_) => format!("sysctl -w {}", settings.join(" ")),
+            IpAddr::V6(_) => "sysctl -w net.ipv6.conf.all.forwarding=1".to_owned(),
+        })
+    })
 }
 
 /// Reports a real server address with several MAC addresses. The director uses whichever answered last.

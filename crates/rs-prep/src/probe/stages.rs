@@ -28,11 +28,20 @@ pub(crate) fn run_survey(
     let holders = servers.holders.iter().filter(|rip| host.addresses_of(**rip).next().is_none());
     for (rip, selected) in targets.chain(holders.map(|rip| (*rip, false))) {
         if survey.servers.iter().all(|server| server.rip != rip) {
-            survey.servers.push(Server { rip, selected, macs: Vec::new(), ports: Vec::new() });
+            survey.servers.push(Server {
+                rip,
+                selected,
+                macs: Vec::new(),
+                ports: Vec::new(),
+                has_vip: None,
+                loses_replies: false,
+            });
         }
     }
     address_resolution::resolve(wire, host, &mut survey, timeout)?;
     vrrp_masters::find(wire, host, &mut survey, file, timeout)?;
     syn_direct_routing::test_ports(wire, host, &mut survey, &servers.targets, timeout)?;
+    syn_direct_routing::test_vip_presence(wire, host, &mut survey, timeout)?;
+    syn_direct_routing::test_reply_path(wire, host, &mut survey, timeout)?;
     Ok(survey)
 }

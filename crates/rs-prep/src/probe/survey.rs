@@ -38,6 +38,11 @@ pub(crate) struct Server {
     pub macs: Vec<Mac>,
     /// The results of the port tests.
     pub ports: Vec<PortResult>,
+    /// Whether the server responds at the VIP on a port without a service. `None` if that was not tested, or if it does
+    /// not respond at its own address either.
+    pub has_vip: Option<bool>,
+    /// True if the server sends its replies to distant clients through this host, whose kernel drops them.
+    pub loses_replies: bool,
 }
 
 /// The result of testing one port of a real server at the VIP and at its own address.

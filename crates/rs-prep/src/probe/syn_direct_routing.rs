@@ -8,12 +8,17 @@ use lvs_core::addr::{Endpoint, Mac};
 use lvs_core::sys::clock;
 use lvs_core::sys::ethernet::channel::PORTS;
 use lvs_core::sys::ethernet::{self, ParsedFrame, Path};
+use lvs_core::sys::rtnl::{Flow, Rtnl};
 
 use crate::host::HostState;
 use crate::probe::address_resolution::record_claim;
 use crate::probe::packet_socket::{PacketSocket, RESEND_AFTER};
 use crate::probe::survey::{PortResult, PortState, Server, Survey};
+use crate::probe::syn_nat_tunnel::{UNUSED_PORT, distant_client};
 use crate::probe::targets::ProbeTarget;
+
+/// How long to wait for replies that, on most networks, go to the router instead.
+const REPLY_PATH_TIMEOUT: Duration = Duration::from_millis(100);
 
 /// A SYN probe and its response.
 struct SynProbe {
@@ -30,6 +35,81 @@ pub(super) fn test_ports(
     timeout: Duration,
 ) -> Result<()> {
     let mut probes = probes(wire.mac, host, survey, services)?;
+    exchange(wire, host, survey, &mut probes, timeout)?;
+    record(survey, &probes);
+    Ok(())
+}
+
+/// Tests whether the servers have the VIP where the port tests cannot tell: for UDP and other services without such a
+/// test, and where a firewall may drop the service's port. A host that has an address refuses a SYN to an unused port.
+pub(super) fn test_vip_presence(
+    wire: &mut PacketSocket,
+    host: &HostState,
+    survey: &mut Survey,
+    timeout: Duration,
+) -> Result<()> {
+    let is_filtered = |tested: &PortResult| (tested.rip, tested.vip) == (PortState::Open, PortState::Silent);
+    let in_doubt = survey.selected().filter(|server| {
+        (server.ports.is_empty() || server.ports.iter().any(is_filtered))
+            && !is_master(survey, server)
+            && source(host, survey, server.rip).is_some()
+    });
+    let targets: Vec<_> =
+        in_doubt.map(|server| ProbeTarget { rip: server.rip, port: Some(UNUSED_PORT) }).collect();
+    let mut probes = probes(wire.mac, host, survey, &targets)?;
+    exchange(wire, host, survey, &mut probes, timeout)?;
+    for pair in probes.chunks_exact(2) {
+        let [vip, rip] = pair else { continue };
+        survey.servers[vip.server].has_vip = vip.answer.or(rip.answer).map(|_| vip.answer.is_some());
+    }
+    Ok(())
+}
+
+/// Finds the servers whose replies to distant clients come back to this director, if its kernel would drop them
+/// because their source, the VIP, is a local address.
+pub(super) fn test_reply_path(
+    wire: &mut PacketSocket,
+    host: &HostState,
+    survey: &mut Survey,
+    timeout: Duration,
+) -> Result<()> {
+    let Some(client) = distant_client(host, survey.vip).filter(|_| survey.held_here) else { return Ok(()) };
+    let probe = |((server, found), number): ((usize, &Server), u16)| {
+        let port = found.ports.iter().find(|tested| tested.vip == PortState::Open).map(|tested| tested.port);
+        let port = port.or((found.has_vip == Some(true)).then_some(UNUSED_PORT))?;
+        let (from, to) = (Endpoint::new(client, number), Endpoint::new(survey.vip, port));
+        Some(SynProbe {
+            server,
+            path: Path { own: wire.mac, mac: *found.macs.first()?, from, to },
+            answer: None,
+        })
+    };
+    let mut probes: Vec<_> =
+        survey.servers.iter().enumerate().zip(source_ports()).filter_map(probe).collect();
+    let sequence = exchange(wire, host, survey, &mut probes, timeout.min(REPLY_PATH_TIMEOUT))?;
+    let (returned, passed): (Vec<_>, Vec<_>) = probes.iter().partition(|probe| probe.answer.is_some());
+    for probe in passed {
+        // Without this, the server would retransmit its SYN-ACK to the router.
+        wire.send(&ethernet::rst(&probe.path, sequence.wrapping_add(1)))?;
+    }
+    if !returned.is_empty() {
+        let reply = Flow { to: client, from: Some(survey.vip), on: Some(wire.link()) };
+        // A director without a default route may still have routes to its clients.
+        let mut rtnl = Rtnl::open()?;
+        let is_dropped = rtnl.route_to(client).is_ok() && rtnl.lookup_route(&reply).is_err();
+        returned.iter().for_each(|probe| survey.servers[probe.server].loses_replies = is_dropped);
+    }
+    Ok(())
+}
+
+/// Sends the SYNs until each has a response or `timeout` passes. Returns their sequence number.
+fn exchange(
+    wire: &mut PacketSocket,
+    host: &HostState,
+    survey: &mut Survey,
+    probes: &mut [SynProbe],
+    timeout: Duration,
+) -> Result<u32> {
     let start = clock::now();
     let sequence = start.as_nanos() as u32;
     let deadlines = RESEND_AFTER.iter().filter(|after| **after < timeout).map(|after| start + *after);
@@ -46,20 +126,24 @@ pub(super) fn test_ports(
             // The real server may send an ARP request before it replies, which reveals whether it uses the VIP as the
             // sender.
             record_claim(host, survey, packet);
-            handle_response(wire, &mut probes, packet, survey)?;
+            handle_response(wire, probes, packet, survey)?;
             Ok(probes.iter().all(|probe| probe.answer.is_some()))
         })?;
     }
-    record(survey, &probes);
-    Ok(())
+    Ok(sequence)
+}
+
+/// Returns the source ports in an order that varies between runs, because a server may still have a half-open
+/// connection from the last one.
+fn source_ports() -> impl Iterator<Item = u16> {
+    let start = clock::now().as_nanos() / 1000 % PORTS.len() as u64;
+    PORTS.cycle().skip(start as usize).take(PORTS.len())
 }
 
 /// Builds two probes per target: one to the VIP, followed by one to the real server's own address.
 fn probes(own: Mac, host: &HostState, survey: &Survey, services: &[ProbeTarget]) -> Result<Vec<SynProbe>> {
     let mut probes = Vec::new();
-    // Vary the source ports between runs, because a server may still have a half-open connection from the last one.
-    let start = clock::now().as_nanos() / 1000 % PORTS.len() as u64;
-    let mut numbers = PORTS.cycle().skip(start as usize).take(PORTS.len());
+    let mut numbers = source_ports();
     for service in services {
         let Some(port) = service.port else { continue };
         let found = survey.servers.iter().enumerate().find(|(_, server)| server.rip == service.rip);

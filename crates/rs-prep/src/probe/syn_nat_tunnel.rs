@@ -23,11 +23,16 @@ use serde::Serialize;
 use super::packet_socket::{PacketSocket, RESEND_AFTER};
 use super::survey::PortState;
 use crate::finding::Finding;
+use crate::firewall::Rules;
 use crate::host::HostState;
 
 const ETHERNET_HEADER_BYTES: usize = 14;
 const IPPROTO_IPIP: u8 = 4;
 const IPPROTO_IPV6: u8 = 41;
+/// The discard port. A SYN to it shows, by the RST, whether a host has an address and which way its replies go.
+pub(super) const UNUSED_PORT: u16 = 9;
+/// The UDP ports of protocols without replies: SNMP traps, syslog, NetFlow, IPFIX, sFlow, StatsD, GELF and collectd.
+const ONE_WAY_PORTS: [u16; 10] = [162, 514, 2055, 4739, 5140, 6343, 8125, 9995, 12201, 25826];
 
 /// A real server behind NAT or a tunnel.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -42,7 +47,10 @@ pub(crate) struct RoutedServer {
 enum Method {
     Nat,
     Tunnel,
-    /// The server cannot be probed: it uses UDP, SCTP, the wildcard port, GUE, GRE or mixed address families.
+    /// NAT with UDP, SCTP or the wildcard port. A SYN tests only the path of the replies.
+    #[serde(rename = "unsupported")]
+    NatPath,
+    /// The server cannot be probed: its tunnel carries no TCP port, or it uses GUE, GRE or mixed address families.
     Unsupported,
 }
 
@@ -55,8 +63,13 @@ pub(crate) struct RoutedResult {
     rip: Option<PortState>,
     /// The response to the simulated client.
     client: Option<PortState>,
+    /// For NAT, whether replies to distant clients come back through this director.
+    replies_return: Option<bool>,
     #[serde(skip)]
     is_on_link: bool,
+    /// True if a SNAT rule would apply to the clients' packets, were `net.ipv4.vs.conntrack` on.
+    #[serde(skip)]
+    has_idle_snat: bool,
 }
 
 fn as_text<S: serde::Serializer>(endpoint: &Endpoint, serializer: S) -> Result<S::Ok, S::Error> {
@@ -76,6 +89,7 @@ pub(crate) fn servers(table: &Table, vip: IpAddr, port: Option<u16>) -> Vec<Rout
                 protocol == Protocol::Tcp && endpoint.port != 0 && endpoint.addr.is_ipv4() == vip.is_ipv4();
             let method = match server.forward {
                 Forward::Masq if has_syn => Method::Nat,
+                Forward::Masq if endpoint.addr.is_ipv4() == vip.is_ipv4() => Method::NatPath,
                 Forward::Tunnel(Tunnel::Ipip) if has_syn => Method::Tunnel,
                 Forward::Masq | Forward::Tunnel(_) => Method::Unsupported,
                 _ => continue,
@@ -99,7 +113,7 @@ struct Syn {
     response: Option<PortState>,
 }
 
-/// Probes the servers, each on the interface that its route leads through.
+/// Probes the servers, each on the interface that its route leads through. `rules` is `None` if they are unknown.
 ///
 /// # Errors
 /// The routes cannot be read, or an interface cannot be used.
@@ -107,10 +121,14 @@ pub(crate) fn probe(
     host: &HostState,
     vip: IpAddr,
     servers: &[RoutedServer],
+    rules: Option<&Rules>,
     timeout: Duration,
 ) -> Result<Vec<RoutedResult>> {
     let mut rtnl = Rtnl::open()?;
-    let expects_replies = expects_nat_replies(host, vip);
+    let holds_vip = host.addresses_of(vip).next().is_some();
+    // SNAT rules apply to load-balanced connections only with this setting.
+    let has_conntrack =
+        matches!(sysctl::read(&Key::path("net/ipv4/vs/conntrack")), Ok(Some(value)) if value != 0);
     let mut results = Vec::new();
     let mut by_device: BTreeMap<&str, Vec<Syn>> = BTreeMap::new();
     for &server in servers {
@@ -121,7 +139,9 @@ pub(crate) fn probe(
             server,
             rip: route.is_none().then_some(PortState::Silent),
             client: None,
+            replies_return: None,
             is_on_link,
+            has_idle_snat: false,
         });
         let Some(route) =
             route.filter(|route| route.kind != RouteKind::Local && server.method != Method::Unsupported)
@@ -137,12 +157,14 @@ pub(crate) fn probe(
             continue;
         };
         let next_hop = route.gateway.unwrap_or(rip);
+        let port = if server.method == Method::NatPath { UNUSED_PORT } else { server.endpoint.port };
+        let masquerades = rules.map(|rules| rules.masquerades(&nic.name, rip));
         let plain = || Syn {
             result,
             is_client: false,
             next_hop,
             from,
-            to: server.endpoint,
+            to: Endpoint::new(rip, port),
             tunnel: None,
             response: None,
         };
@@ -156,7 +178,10 @@ pub(crate) fn probe(
                 tunnel,
                 ..plain()
             });
-        } else if expects_replies && is_on_link {
+        } else if has_conntrack && masquerades != Some(false) {
+            results[result].replies_return = masquerades;
+        } else if holds_vip {
+            results[result].has_idle_snat = masquerades == Some(true);
             syns.extend(distant_client(host, rip).map(|from| Syn { is_client: true, from, ..plain() }));
         }
     }
@@ -169,18 +194,11 @@ pub(crate) fn probe(
             *slot = Some(syn.response.unwrap_or(PortState::Silent));
         }
     }
-    Ok(results)
-}
-
-/// Returns true if NAT real servers must route their replies through this host: it holds `vip`, and
-/// `net.ipv4.vs.conntrack` is off. With conntrack the director may apply SNAT, which needs no gateway on the server.
-fn expects_nat_replies(host: &HostState, vip: IpAddr) -> bool {
-    let may_snat = matches!(sysctl::read(&Key::path("net/ipv4/vs/conntrack")), Ok(Some(value)) if value != 0);
-    host.addresses_of(vip).next().is_some() && !may_snat
+    Ok(results.into_iter().map(RoutedResult::concluded).collect())
 }
 
 /// Returns a documentation address (RFC 5737, RFC 3849) outside this host's networks, so that no real host gets the reply.
-fn distant_client(host: &HostState, rip: IpAddr) -> Option<IpAddr> {
+pub(super) fn distant_client(host: &HostState, rip: IpAddr) -> Option<IpAddr> {
     let v4 = [[203, 0, 113, 254], [198, 51, 100, 254], [192, 0, 2, 254]].map(IpAddr::from);
     let v6 = [0xffff, 0xfffe].map(|net| IpAddr::from([0x2001, 0xdb8, net, 0, 0, 0, 0, 0xfe]));
     let is_distant = |addr: &IpAddr| host.addresses.iter().all(|own| !own.prefix.contains(*addr));
@@ -243,10 +261,49 @@ fn exchange(wire: &mut PacketSocket, syns: &mut [Syn], timeout: Duration) -> Res
 }
 
 impl RoutedResult {
+    /// Derives `replies_return`, and removes the responses that say nothing about the service.
+    fn concluded(mut self) -> Self {
+        let responds = |state: PortState| state != PortState::Silent;
+        if self.server.method != Method::Tunnel && self.rip.is_some_and(responds) {
+            self.replies_return = self.client.map(responds).or(self.replies_return);
+        }
+        if self.server.method == Method::NatPath {
+            (self.rip, self.client) = (None, None);
+        }
+        self
+    }
+
+    /// Reports a NAT server whose replies do not come back.
+    fn reply_finding(&self) -> Finding {
+        let at = self.server.endpoint;
+        let bypass = format!("{at}: its replies to distant clients do not come back through this director");
+        // A router may drop the simulated client's packets, or route only the real clients' networks back.
+        let is_certain =
+            self.is_on_link && !(self.server.method == Method::NatPath && ONE_WAY_PORTS.contains(&at.port));
+        let new = if is_certain { Finding::error } else { Finding::warning };
+        if self.has_idle_snat {
+            let sentence =
+                format!("{bypass}: the SNAT rule has no effect on IPVS while net.ipv4.vs.conntrack is 0");
+            return new("nat-conntrack", &at, sentence)
+                .command("sysctl -w net.ipv4.vs.conntrack=1".to_owned());
+        }
+        new("nat-gateway", &at, bypass).advice(if self.is_on_link {
+            format!(
+                "on {}: ip route replace default via DIRECTOR, using the directors' floating address",
+                at.addr
+            )
+        } else {
+            format!("on the routers before {}: route the clients' networks through the directors", at.addr)
+        })
+    }
+
     /// Returns the finding that the responses indicate, or `None` if the server works or was not probed.
     pub(crate) fn finding(&self, vip: IpAddr) -> Option<Finding> {
         use PortState::{Closed, Open, Silent};
         let rip = self.server.endpoint.addr;
+        if self.replies_return == Some(false) && self.rip != Some(Closed) {
+            return Some(self.reply_finding());
+        }
         let (code, cause, advice) = match (self.rip?, self.client, self.server.method) {
             (_, Some(Open), _) | (Open, None, _) => return None,
             (Closed, ..) => ("no-service", "nothing listens on the port", "start the service".to_owned()),
@@ -254,11 +311,6 @@ impl RoutedResult {
                 "no-service",
                 "it is down or unreachable, or a firewall drops the port",
                 "start the service".to_owned(),
-            ),
-            (Open, Some(Silent), Method::Nat) => (
-                "nat-gateway",
-                "its replies to distant clients do not come back through this director",
-                "ip route replace default via DIRECTOR, using the directors' floating address".to_owned(),
             ),
             (Open, Some(Closed), Method::Nat) => {
                 ("nat-refused", "it rejects distant clients", "check the firewall".to_owned())
@@ -304,13 +356,17 @@ mod tests {
     fn client_path_is_blamed_only_when_the_server_itself_responds() {
         let code = |method, rip, client| {
             let server = RoutedServer { endpoint: Endpoint::new([10, 0, 0, 2], 80), method };
-            RoutedResult { server, rip, client, is_on_link: true }
+            RoutedResult { server, rip, client, replies_return: None, is_on_link: true, has_idle_snat: false }
+                .concluded()
                 .finding([10, 0, 0, 1].into())
                 .map(|found| found.code)
         };
         assert_eq!(code(Method::Nat, Some(Open), Some(Open)), None);
         assert_eq!(code(Method::Nat, Some(Open), None), None);
         assert_eq!(code(Method::Unsupported, None, None), None);
+        assert_eq!(code(Method::NatPath, Some(Closed), Some(Closed)), None);
+        assert_eq!(code(Method::NatPath, Some(Silent), Some(Silent)), None);
+        assert_eq!(code(Method::NatPath, Some(Closed), Some(Silent)), Some("nat-gateway"));
         assert_eq!(code(Method::Nat, Some(Open), Some(Silent)), Some("nat-gateway"));
         assert_eq!(code(Method::Nat, Some(Silent), Some(Silent)), Some("no-service"));
         assert_eq!(code(Method::Tunnel, Some(Open), Some(Silent)), Some("tunnel-broken"));

@@ -4,7 +4,7 @@ use std::net::IpAddr;
 use std::path::Path;
 
 use anyhow::{Result, bail};
-use lvs_core::addr::Endpoint;
+use lvs_core::addr::{Endpoint, Family};
 use lvs_core::conf::Config;
 use lvs_core::conf::model::VirtualServer;
 use lvs_core::desired;
@@ -14,6 +14,7 @@ use crate::cluster::config_file;
 use crate::cluster::role;
 use crate::cluster::service_vips::service_vips;
 use crate::error::UsageError;
+use crate::firewall::MarkRule;
 use crate::host::HostState;
 use crate::probe::syn_nat_tunnel::{self, RoutedServer};
 
@@ -75,6 +76,22 @@ pub(crate) fn find(
             bail!("{at}: no real server is known; specify --real-server RIP or --config FILE")
         }
         _ => Ok(RealServers { targets: found, holders, routed }),
+    }
+}
+
+/// Lists each firewall mark service of `table` also under the address and port that its marking rule names, if that
+/// address is `vip`.
+pub(crate) fn resolve_marks(table: &mut Table, vip: IpAddr, rules: &[MarkRule]) {
+    for rule in rules {
+        let marked = table.services.get(&ServiceKey::Mark { mark: rule.mark, family: Family::of(vip) });
+        let Some((key, mut entry)) = rule.service_at(vip).zip(marked.cloned()) else { continue };
+        let port = key.vip().map_or(ANY_PORT, |at| at.port);
+        let servers = entry.servers.into_iter().map(|(at, server)| {
+            let keeps_port = at.port == ANY_PORT || keeps_vip(server.forward);
+            (if keeps_port { Endpoint::new(at.addr, port) } else { at }, server)
+        });
+        entry.servers = servers.collect();
+        table.services.insert(key, entry);
     }
 }
 

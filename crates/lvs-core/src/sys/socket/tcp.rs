@@ -13,6 +13,9 @@ use socket2::{Domain, Protocol, Socket, Type};
 use crate::addr::Endpoint;
 #[doc(hidden)]
 pub use crate::compat::in_sys_socket_tcp::*;
+use crate::sys::clock;
+use crate::sys::ethernet::channel::PORTS;
+use crate::sys::poll::{Interest, Poll};
 
 /// The destination and options of an outgoing connection.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -146,6 +149,25 @@ pub fn check_source(source: &Source) -> io::Result<()> {
     new_socket(&Dial::to(Endpoint::new(source.addr.unwrap_or(any), 0)).from(source.clone())).map(drop)
 }
 
+/// Tests whether `to` answers a SYN with a SYN-ACK, and aborts the handshake with an RST.
+///
+/// The server's application does not see the connection, so it neither logs it nor counts it as an error, as MySQL
+/// would. The source port is one of [`PORTS`], by which a probe can be told from a client.
+///
+/// # Errors
+/// The connection was refused, the host is unreachable, or there was no response within `timeout`.
+pub fn probe(to: Endpoint, timeout: Duration) -> io::Result<()> {
+    let start = clock::now();
+    let port = PORTS.start() + (start.as_nanos() / 1000 % PORTS.len() as u64) as u16;
+    let socket = new_socket(&Dial::to(to).from(Source { port, ..Source::default() }))?;
+    socket.set_tcp_quickack(false)?;
+    let ConnectProgress::Pending(connecting) = Connecting::connect(socket, to)? else { return Ok(()) };
+    let (mut poll, mut events) = (Poll::new()?, Vec::new());
+    poll.add(&connecting, 0, Interest::Write)?;
+    poll.wait(Some(start + timeout), &mut events)?;
+    if events.is_empty() { Err(io::ErrorKind::TimedOut.into()) } else { connecting.outcome() }
+}
+
 fn new_socket(dial: &Dial) -> io::Result<Socket> {
     let domain = Domain::for_address(dial.to.into());
     let socket = Socket::new(domain, Type::STREAM.nonblocking(), Some(Protocol::TCP))?;
@@ -198,6 +220,18 @@ mod tests {
     use std::net::{Ipv4Addr, TcpListener};
 
     use super::*;
+
+    #[test]
+    fn probe_is_invisible_to_the_application() {
+        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
+        listener.set_nonblocking(true).unwrap();
+        let to = Endpoint::new(Ipv4Addr::LOCALHOST, listener.local_addr().unwrap().port());
+        // A thread that is descheduled for 200 ms lets the delayed ACK through, so one clean attempt suffices.
+        let is_invisible = |_| probe(to, Duration::from_secs(30)).is_ok() && listener.accept().is_err();
+        assert!((0..5).any(is_invisible));
+        drop(listener);
+        assert_eq!(probe(to, Duration::from_secs(30)).unwrap_err().kind(), io::ErrorKind::ConnectionRefused);
+    }
     use crate::sys::poll::{Interest, Poll};
 
     fn local(port: u16) -> Endpoint {

@@ -11,6 +11,8 @@ fn server(last: u8, ports: &[PortResult]) -> Server {
         selected: true,
         macs: vec![mac(last)],
         ports: ports.to_vec(),
+        has_vip: None,
+        loses_replies: false,
     }
 }
 
@@ -35,6 +37,18 @@ fn codes(survey: &Survey) -> Vec<&'static str> {
     let found = evaluate(survey);
     assert!(found.iter().all(|finding| !finding.advice.is_empty()), "{found:?}");
     found.iter().map(|finding| finding.code).collect()
+}
+
+#[test]
+fn firewall_is_told_from_a_missing_vip() {
+    let silent = PortResult { port: 80, rip: PortState::Open, vip: PortState::Silent, unknown_mac: None };
+    let found = |ports: &[PortResult], has_vip| {
+        codes(&Survey { servers: vec![Server { has_vip, ..server(102, ports) }], ..survey() })
+    };
+    assert_eq!(found(&[silent], Some(true)), ["vip-filtered"]);
+    assert_eq!(found(&[silent], None), ["vip-missing"]);
+    assert_eq!(found(&[], Some(false)), ["vip-missing"]);
+    assert_eq!(found(&[], None), [""; 0]);
 }
 
 #[test]
