@@ -65,16 +65,22 @@ enum Command {
 pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
     let args: Vec<_> = args.into_iter().collect();
     // Nagios would read status 2 as CRITICAL.
-    let failure = if args.iter().any(|arg| arg == "--nagios") { NAGIOS_UNKNOWN } else { USAGE_ERROR };
+    let is_nagios = args.iter().any(|arg| arg == "--nagios");
+    let failure = if is_nagios { NAGIOS_UNKNOWN } else { USAGE_ERROR };
     ExitCode::from(match parse::<Cli>(TOOL, args) {
         Ok(cli) => run(&cli).unwrap_or_else(|error| {
-            if !cli.nagios || print(&format!("LVS UNKNOWN - {error:#}\n")).is_err() {
+            if !cli.nagios || print(&output_formats::nagios_error(&format!("{error:#}"))).is_err() {
                 print_error(TOOL, format_args!("{error:#}"));
             }
             failure
         }),
         Err(0) => 0,
-        Err(_) => failure,
+        Err(_) => {
+            // The reason is already on standard error, which Nagios does not show.
+            let _ = is_nagios
+                .then(|| print(&output_formats::nagios_error("invalid arguments; see lvs-doctor --help")));
+            failure
+        }
     })
 }
 

@@ -3,18 +3,27 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::path::Path;
+use std::sync::mpsc;
+use std::thread;
 use std::time::Duration;
 
 use anyhow::{Result, bail};
-use lvs_core::addr::Prefix;
+use lvs_core::addr::{Mac, Prefix};
+use lvs_core::conf::Config;
 use lvs_core::runtime::config;
+use lvs_core::runtime::firewall::{Ruleset, rulesets};
 use lvs_core::sys::clock;
 use lvs_core::sys::poll::Poll;
+use lvs_core::sys::process::deployment::Deployment;
 use lvs_core::sys::process::discovery;
+use lvs_core::sys::rtnl::Link;
 use lvs_core::time::Time;
+use serde::de::DeserializeOwned;
 
 use crate::config_summary::ConfigSummary;
 use crate::evidence::{CheckStatus, Evidence, Failure, Findings, Outcome, Table, VrrpStatus};
+use crate::floating::{self, is_link_local};
+use crate::observe::{connections, network, programs, requests, sockets};
 use crate::subprocess::Job;
 
 /// The time limit for all subprocesses, which keeps a run under 5 seconds. Unfinished checks are reported as unknown.
@@ -23,6 +32,8 @@ const TIME_LIMIT: Duration = Duration::from_millis(4700);
 const CONFIG_LOOKUP_TIMEOUT: Duration = Duration::from_secs(1);
 /// The maximum delay from the start of the run to the second `vrrpd status` call.
 const MAX_SAMPLE_DELAY: Duration = Duration::from_millis(3500);
+/// How long the probes wait for the firewall rules, which name the VIPs of firewall mark services.
+const RULES_TIMEOUT: Duration = Duration::from_secs(2);
 const PROBE_TIMEOUT: &str = "500ms";
 /// The maximum number of `rs-prep probe` commands, each of which is a separate process.
 const MAX_PROBES: usize = 64;
@@ -34,30 +45,37 @@ const MAX_PROBES: usize = 64;
 pub(crate) fn collect(file: Option<&str>, id: Option<String>) -> Result<Evidence> {
     let start = clock::now();
     let deadline = start + TIME_LIMIT;
-    let mut vrrp = Job::<VrrpStatus>::start("vrrpd", &["status"]);
-    let mut checks = Job::<CheckStatus>::start("tcpcheck", &["status"]);
+    let socket_options =
+        ["vrrpd", "tcpcheck"].into_iter().filter_map(|name| Some((name, socket_option(name)?))).collect();
+    let mut vrrp = start_status::<VrrpStatus>("vrrpd", &socket_options);
+    let mut checks = start_status::<CheckStatus>("tcpcheck", &socket_options);
     let lookup = start + CONFIG_LOOKUP_TIMEOUT;
     let vrrp_before = vrrp.peek(lookup).cloned();
     let sampled_at = clock::now();
-    let daemons =
+    let statuses =
         [vrrp_before.as_ref().map(|status| &status.daemon), checks.peek(lookup).map(|status| &status.daemon)];
-    let has_daemon = daemons.iter().any(Option::is_some);
-    let loaded = daemons.into_iter().flatten().filter_map(|daemon| daemon.config.clone()).next_back();
+    let has_daemon = statuses.iter().any(Option::is_some);
+    let loaded = statuses.into_iter().flatten().filter_map(|daemon| daemon.config.clone()).next_back();
     config::set_config_id(id.or(loaded.as_ref().map(|config| config.id.clone())));
 
     let mut evidence = Evidence {
         host: config::host_name(),
         addresses: config::addresses(),
-        processes: ["vrrpd", "tcpcheck", "keepalived"].into_iter().filter(|name| is_running(name)).collect(),
+        processes: ["vrrpd", "tcpcheck", "keepalived"]
+            .into_iter()
+            .filter(|name| !daemons(name).is_empty())
+            .collect(),
         config_file: file
             .map(str::to_owned)
             .or(loaded.map(|config| config.file))
             .unwrap_or_else(|| config::DEFAULT_PATH.to_owned()),
+        deployment: Deployment::detect(),
+        socket_options,
         vrrp_before,
         ..Evidence::default()
     };
     match load(&evidence.config_file) {
-        Ok(setup) => evidence.setup = Some(setup),
+        Ok(config) => (evidence.setup, evidence.config) = (Some(ConfigSummary::of(&config)), Some(config)),
         Err(failure) if file.is_some() => bail!("{}", failure.reason),
         Err(failure) if Path::new(&evidence.config_file).try_exists().unwrap_or(true) => {
             evidence.failures.push(failure);
@@ -73,6 +91,8 @@ pub(crate) fn collect(file: Option<&str>, id: Option<String>) -> Result<Evidence
     let config_args = if evidence.setup.is_some() { config_args.as_slice() } else { &[] };
 
     let real_server = is_real_server.then(|| Job::start("rs-prep", &[&["check"], config_args].concat()));
+    evidence.rules =
+        within(clock::now() + RULES_TIMEOUT, || rulesets().map(|listed| Ruleset::parse(&listed))).flatten();
     if evidence.is_director || evidence.setup.is_none() {
         collect_director(&mut evidence, config_args, deadline);
     }
@@ -83,10 +103,11 @@ pub(crate) fn collect(file: Option<&str>, id: Option<String>) -> Result<Evidence
             Some((sampled_at + sample_interval(before)).min(start + MAX_SAMPLE_DELAY)),
             &mut Vec::new(),
         )?;
-        vrrp = Job::start("vrrpd", &["status"]);
+        vrrp = start_status("vrrpd", &evidence.socket_options);
     }
     // A slow probe may have used up the time, which must not make the daemon look unresponsive.
     let status_deadline = deadline.max(clock::now() + Duration::from_millis(200));
+    evidence.connections = sample_connections(&evidence, status_deadline);
     let vrrp = vrrp.finish(status_deadline).or_else(|failure| evidence.vrrp_before.clone().ok_or(failure));
     evidence.vrrp = vrrp.map_err(|failure| evidence.status_failures.insert("vrrpd", failure)).ok();
     evidence.checks =
@@ -94,25 +115,69 @@ pub(crate) fn collect(file: Option<&str>, id: Option<String>) -> Result<Evidence
     Ok(evidence)
 }
 
-/// Returns true if the daemon runs. Clients of the same name, such as our own `status` jobs, do not count.
-fn is_running(name: &'static str) -> bool {
-    discovery::running(&[name]).into_iter().any(|(_, pid)| {
-        let line = std::fs::read(format!("/proc/{pid}/cmdline")).unwrap_or_default();
-        let first_argument = line.split(|byte| *byte == 0).nth(1).unwrap_or_default();
-        match name {
-            "vrrpd" => first_argument.starts_with(b"-"),
-            "tcpcheck" => first_argument == b"watch",
-            _ => true,
-        }
-    })
+/// Runs `work` in a thread, and gives up on it at `deadline`.
+fn within<T: Send + 'static>(deadline: Time, work: impl FnOnce() -> T + Send + 'static) -> Option<T> {
+    let (sender, receiver) = mpsc::channel();
+    thread::spawn(move || sender.send(work()).is_ok());
+    receiver.recv_timeout(deadline.since(clock::now())).ok()
 }
 
-fn load(file: &str) -> Outcome<ConfigSummary> {
+fn sample_connections(evidence: &Evidence, deadline: Time) -> Vec<connections::Entry> {
+    let is_balancing = evidence.table.as_ref().is_some_and(|table| !table.services.is_empty());
+    is_balancing.then(|| within(deadline, connections::sample)).flatten().unwrap_or_default()
+}
+
+/// Finds the local services, and sends a request to those of the floating IPs.
+fn observe_services(evidence: &mut Evidence, deadline: Time) {
+    let config = evidence.config.clone();
+    let observed = within(deadline, move || {
+        let processes = programs::processes();
+        let scripts = config.as_ref().map(programs::script_texts).unwrap_or_default();
+        (sockets::listeners(&processes), sockets::connections(), programs::stopped_proxy(&processes), scripts)
+    });
+    let Some(observed) = observed else {
+        return evidence.failures.push(Failure::new("listeners", "no answer in time".to_owned()));
+    };
+    (evidence.listeners, evidence.peers, evidence.stopped_proxy, evidence.scripts) = observed;
+    evidence.requests = requests::send(floating::request_targets(evidence));
+    let queries = floating::dns_targets(evidence).into_iter().take_while(|_| clock::now() < deadline);
+    evidence.dns_responders =
+        queries.filter_map(|(from, vip)| Some((vip, requests::dns_responder(from, vip)?))).collect();
+}
+
+/// Returns the arguments of each running daemon of this name. Clients, such as our own `status` jobs, do not count.
+fn daemons(name: &'static str) -> Vec<Vec<String>> {
+    let all = discovery::running(&[name]).into_iter().map(|(_, pid)| {
+        let line = std::fs::read(format!("/proc/{pid}/cmdline")).unwrap_or_default();
+        String::from_utf8_lossy(&line).split('\0').skip(1).map(str::to_owned).collect::<Vec<_>>()
+    });
+    let is_daemon = |args: &Vec<String>| match name {
+        "vrrpd" => args.first().is_some_and(|first| first.starts_with('-')),
+        "tcpcheck" => args.first().is_some_and(|first| first == "watch"),
+        _ => true,
+    };
+    all.filter(is_daemon).collect()
+}
+
+/// Returns the `--socket` option of the daemon, if only one runs and its socket is not the default. `keepalived -r FILE`
+/// starts vrrpd that way.
+fn socket_option(name: &'static str) -> Option<String> {
+    let [args] = &daemons(name)[..] else { return None };
+    let separate = args.iter().skip_while(|arg| *arg != "--socket").nth(1).map(String::as_str);
+    let socket = separate.or_else(|| args.iter().find_map(|arg| arg.strip_prefix("--socket=")))?;
+    (socket != name).then(|| format!("--socket={socket}"))
+}
+
+fn start_status<T: DeserializeOwned>(name: &str, options: &BTreeMap<&str, String>) -> Job<T> {
+    Job::start(name, &Vec::from_iter(["status"].into_iter().chain(options.get(name).map(String::as_str))))
+}
+
+fn load(file: &str) -> Outcome<Config> {
     let failure = |reason: &str| Failure::new("configuration", format!("{file}: {reason}"));
     if Path::new(file).metadata().is_ok_and(|metadata| !metadata.is_file()) {
         return Err(failure("not a regular file"));
     }
-    config::load(file).map(|(config, _)| ConfigSummary::of(&config)).map_err(|reason| failure(&reason))
+    config::load(file).map(|(config, _)| config).map_err(|reason| failure(&reason))
 }
 
 fn keep<T>(outcome: Outcome<T>, failures: &mut Vec<Failure>) -> Option<T> {
@@ -134,6 +199,7 @@ fn collect_director(evidence: &mut Evidence, config_args: &[&str], deadline: Tim
     // ipvsctl would load the module.
     let is_loaded = Path::new("/proc/net/ip_vs").exists();
     let has_services = evidence.setup.as_ref().is_some_and(|setup| !setup.services.is_empty());
+    evidence.lacks_ipvs = has_services && !is_loaded && !programs::has_ipvs_module();
     let may_have_table = is_loaded && (has_services || evidence.setup.is_none());
     let table = may_have_table.then(|| Job::start("ipvsctl", &["list"]));
     let settings = may_have_table.then(|| Job::start("ipvsctl", &["settings"]));
@@ -142,6 +208,11 @@ fn collect_director(evidence: &mut Evidence, config_args: &[&str], deadline: Tim
     let is_balancing =
         has_services || evidence.table.as_ref().is_some_and(|table| !table.services.is_empty());
     evidence.is_director |= is_balancing;
+
+    let floating =
+        evidence.setup.iter().flat_map(|setup| &setup.instances).flat_map(|instance| &instance.vips);
+    evidence.network = network::read(&floating.copied().chain(evidence.balanced_vips()).collect());
+    evidence.earlier_connections = sample_connections(evidence, deadline);
 
     let mut targets = probe_arguments(evidence, config_args);
     if targets.len() > MAX_PROBES {
@@ -157,6 +228,7 @@ fn collect_director(evidence: &mut Evidence, config_args: &[&str], deadline: Tim
         )
     };
     let probes: Vec<_> = targets.iter().map(probe).collect();
+    observe_services(evidence, deadline);
     let failures = &mut evidence.failures;
     evidence.config_findings =
         config.and_then(|job| keep(job.finish_lines(deadline), failures)).unwrap_or_default();
@@ -172,7 +244,13 @@ fn probe_arguments(evidence: &Evidence, config_args: &[&str]) -> Vec<Vec<String>
     for vip in configured.filter(|service| !service.servers.is_empty()).filter_map(|service| service.vip) {
         probes.insert((vip, 0), config_args.iter().map(|&arg| arg.to_owned()).collect());
     }
-    let listed = evidence.table.iter().flat_map(|table| &table.services).filter(|_| evidence.setup.is_none());
+    let listed = evidence.table.iter().flat_map(|table| &table.services);
+    for service in listed.clone().filter(|service| service.mark.is_some() && !service.servers.is_empty()) {
+        for vip in evidence.vips_of(service) {
+            probes.entry((vip, 0)).or_default();
+        }
+    }
+    let listed = listed.filter(|_| evidence.setup.is_none());
     for service in
         listed.filter(|service| service.protocol.as_deref() == Some("tcp") && !service.servers.is_empty())
     {
@@ -182,14 +260,33 @@ fn probe_arguments(evidence: &Evidence, config_args: &[&str]) -> Vec<Vec<String>
     }
     let probed: BTreeSet<IpAddr> = probes.keys().map(|(vip, _)| *vip).collect();
     let running = evidence.vrrp_before.iter().flat_map(|status| &status.instances).filter_map(|instance| {
-        let vip = instance.addresses.first()?;
-        Some((vip.address.parse::<Prefix>().ok()?.addr, vip.interface.clone()))
+        let mut vips =
+            instance.addresses.iter().filter_map(|vip| Some((vip.address.parse::<Prefix>().ok()?.addr, vip)));
+        let (addr, vip) = vips.find(|(addr, _)| !is_link_local(*addr))?;
+        Some((addr, below_vmac(evidence, &vip.interface, &instance.interface)))
     });
     let stopped =
         evidence.setup.iter().flat_map(|setup| &setup.instances).filter(|_| evidence.vrrp_before.is_none());
-    let stopped = stopped.filter_map(|instance| Some((*instance.vips.first()?, instance.interface.clone()?)));
+    let stopped = stopped.filter_map(|instance| {
+        Some((*instance.vips.iter().find(|vip| !is_link_local(**vip))?, instance.interface.clone()?))
+    });
+    // A link that is down is reported as the instance's fault.
+    let is_down = |name: &str| evidence.network.links.iter().any(|link| link.name == name && !link.usable());
+    let running = running.filter(|(_, interface)| !is_down(interface));
     for (vip, interface) in running.chain(stopped).filter(|(vip, _)| !probed.contains(vip)) {
         probes.insert((vip, 0), vec![format!("--dev={interface}")]);
     }
     probes.into_iter().map(|((vip, _), args)| [vec![vip.to_string()], args].concat()).collect()
+}
+
+/// Returns the parent of `device` if that is a VMAC interface, else `device`. The master ignores frames from its own
+/// virtual MAC address. `base` is the interface of the VRRP instance.
+fn below_vmac(evidence: &Evidence, device: &str, base: &str) -> String {
+    let links = &evidence.network.links;
+    let Some(link) = links.iter().find(|link| link.name == device) else { return base.to_owned() };
+    let parent = links
+        .iter()
+        .find(|parent| Some(parent.index) == link.parent && link.kind.as_deref() == Some("macvlan"));
+    let is_vmac = |parent: &&Link| parent.name == base || link.mac.is_some_and(Mac::is_virtual_router);
+    parent.filter(is_vmac).unwrap_or(link).name.clone()
 }

@@ -6,7 +6,8 @@ use anyhow::{Context, Result, ensure};
 
 use crate::config_summary::{ConfigSummary, Instance, Keywords};
 use crate::report::Severity::{Critical, Note, Warning};
-use crate::report::{Director, Problems, Report};
+use crate::report::{Director, Problem, Problems, Report};
+use crate::verdict::Verdict;
 
 const ALIGN: &str = "make the configurations agree and reload";
 
@@ -16,6 +17,7 @@ struct Node<'a> {
     host: &'a str,
     state: &'a Director,
     setup: &'a ConfigSummary,
+    notes: &'a [Problem],
 }
 
 /// Compares the reports of several directors and returns the problems that would break a failover.
@@ -35,7 +37,7 @@ pub(crate) fn compare(reports: &[Report]) -> Result<Report> {
             nodes.iter().all(|node: &Node<'_>| node.state.addresses != state.addresses),
             "two of the reports are from {host}"
         );
-        nodes.push(Node { host, state, setup });
+        nodes.push(Node { host, state, setup, notes: &report.notes });
         // Only the daemons can tell that passwords differ, or that the compared files are not the loaded ones.
         let is_shared =
             |code: &str| ["password-mismatch", "advert-rejected", "config-changed"].contains(&code);
@@ -47,6 +49,16 @@ pub(crate) fn compare(reports: &[Report]) -> Result<Report> {
                 &format!("{host}: {}", problem.cause),
                 &problem.fix,
             );
+        }
+        // A master whose clients fail is not healthy, however well the directors agree.
+        let is_failing =
+            report.services.iter().any(|service| service.held_here && service.verdict == Verdict::Failing);
+        let is_own = |problem: &&Problem| {
+            !is_shared(&problem.code) && !["split-brain", "two-holders"].contains(&&*problem.code)
+        };
+        if let Some(problem) = report.problems.first().filter(|_| is_failing).filter(is_own) {
+            let (cause, fix) = (format!("{host}: {}", problem.cause), format!("on {host}: {}", problem.fix));
+            found.0.push(Problem { cause, fix, ..problem.clone() });
         }
         for check in report
             .unknown
@@ -60,6 +72,7 @@ pub(crate) fn compare(reports: &[Report]) -> Result<Report> {
         for b in &nodes[index + 1..] {
             for (one, other) in [(*a, *b), (*b, *a)] {
                 missing(one, other, &mut found);
+                small_weights(one, other, &mut found);
             }
             differences(*a, *b, &mut found);
         }
@@ -133,6 +146,28 @@ fn missing(one: Node<'_>, other: Node<'_>, found: &mut Problems) {
     }
 }
 
+/// Notes the instances in which `one` still has the higher priority when all its weighted scripts and processes fail.
+fn small_weights(one: Node<'_>, other: Node<'_>, found: &mut Problems) {
+    for instance in &one.setup.instances {
+        let theirs = counterpart(instance, other).and_then(|theirs| theirs.priorities);
+        let Some((ours, theirs)) = instance.priorities.zip(theirs) else { continue };
+        if ours.failed < ours.healthy && ours.failed > theirs.healthy {
+            let (name, [a, b]) = (&instance.name, [one.host, other.host]);
+            let cause = format!(
+                "{name}: the weights cannot move the VIP: a failure leaves {a} at priority {}, above the {} of {b}",
+                ours.failed, theirs.healthy
+            );
+            found.add(
+                Note,
+                "weight-no-failover",
+                name,
+                &cause,
+                "remove the weights on both, or make them larger",
+            );
+        }
+    }
+}
+
 /// Reports the settings that both directors have, but with different values.
 fn differences(a: Node<'_>, b: Node<'_>, found: &mut Problems) {
     let mut check = |code, subject: &str, ours: &Keywords, theirs: &Keywords| {
@@ -186,11 +221,16 @@ fn election(instance: &Instance, nodes: &[Node<'_>], found: &mut Problems) {
     let states: Vec<_> = nodes.iter().filter_map(state).collect();
     let masters = states.iter().filter(|(_, state)| state == "MASTER").count();
     let present: BTreeSet<_> = states.iter().map(|(_, state)| state.as_str()).collect();
+    let has_replica = nodes.iter().any(|node| {
+        let name = counterpart(instance, *node).map(|theirs| &theirs.name);
+        node.notes.iter().any(|note| note.code == "replica" && Some(&note.subject) == name)
+    });
     let (severity, code, what) = match masters {
         _ if states.len() < 2 || present.contains("LEAVING") => return,
         0 => (Critical, "no-holder", "has no master"),
         1 if present.contains("BACKUP") => return,
         1 if present.contains("RELEASED") => (Note, "released", "has no backup until it is resumed"),
+        1 if has_replica => (Note, "replica", "has no backup until a replica is promoted"),
         1 => (Warning, "no-standby", "has no backup"),
         _ => (Critical, "split-brain", "has several masters"),
     };

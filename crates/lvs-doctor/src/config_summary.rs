@@ -30,8 +30,17 @@ pub(crate) struct Instance {
     pub vips: BTreeSet<IpAddr>,
     pub peers: BTreeSet<IpAddr>,
     pub keywords: Keywords,
+    #[serde(default)]
+    pub priorities: Option<Priorities>,
     #[serde(skip)]
     pub interface: Option<String>,
+}
+
+/// The priority of an instance while all its scripts and tracked processes work, and while all of them fail.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(crate) struct Priorities {
+    pub healthy: i32,
+    pub failed: i32,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -114,7 +123,15 @@ fn instance(instance: &model::Instance) -> Instance {
         instance.unicast.iter().flat_map(|unicast| &unicast.peers).map(|peer| *peer.addr).collect();
     let authentication =
         instance.authentication.as_ref().map_or("none", |auth| if auth.ah { "AH" } else { "PASS" });
+    let weights =
+        instance.track.scripts.iter().chain(&instance.track.processes).map(|tracked| tracked.weight.value);
+    let with = |applies: fn(i32) -> bool| {
+        let applied = weights.clone().filter(|weight| applies(weight.value));
+        let sum: i32 = applied.map(|weight| if weight.reverse { -weight.value } else { weight.value }).sum();
+        (i32::from(*instance.priority) + sum).clamp(1, 254)
+    };
     Instance {
+        priorities: Some(Priorities { healthy: with(i32::is_positive), failed: with(i32::is_negative) }),
         name: instance.name.value.clone(),
         vips: instance.addresses.iter().chain(&instance.excluded).map(|vip| vip.prefix.addr).collect(),
         keywords: keywords([

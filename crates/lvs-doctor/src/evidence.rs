@@ -1,11 +1,22 @@
-//! The input of the diagnosis: the parts of the other commands' JSON that it reads. Their manual pages document the fields.
+//! The input of the diagnosis: what was observed on this host, and the parts of the other commands' JSON that it reads.
+//! Their manual pages document the fields.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
+use lvs_core::addr::Endpoint;
+use lvs_core::conf::Config;
+use lvs_core::ipvs::Stats;
+use lvs_core::runtime::firewall::Ruleset;
+use lvs_core::sys::process::deployment::Deployment;
 use serde::Deserialize;
 
 use crate::config_summary::ConfigSummary;
+use crate::mark_rules;
+use crate::observe::connections::Entry;
+use crate::observe::network::Network;
+use crate::observe::requests::Answer;
+use crate::observe::sockets::Listener;
 
 /// The parsed output of a command, or why there is none.
 pub(crate) type Outcome<T> = Result<T, Failure>;
@@ -32,6 +43,10 @@ pub(crate) struct Evidence {
     pub processes: BTreeSet<&'static str>,
     pub is_director: bool,
     pub config_file: String,
+    /// The `--socket` option that selects a daemon, if it needs one.
+    pub socket_options: BTreeMap<&'static str, String>,
+    pub deployment: Deployment,
+    pub config: Option<Config>,
     pub setup: Option<ConfigSummary>,
     pub config_findings: Vec<ConfigFinding>,
     /// Why a daemon's status is missing, by daemon.
@@ -46,6 +61,59 @@ pub(crate) struct Evidence {
     pub real_server: Option<Findings>,
     /// The other commands that failed.
     pub failures: Vec<Failure>,
+    pub network: Network,
+    /// The firewall rules; `None` if they cannot be listed.
+    pub rules: Option<Ruleset>,
+    pub listeners: Vec<Listener>,
+    /// The local endpoints and the peers of some TCP connections.
+    pub peers: BTreeSet<(Endpoint, IpAddr)>,
+    /// A proxy whose unit is enabled, but which does not run.
+    pub stopped_proxy: Option<&'static str>,
+    /// The command line and text of each tracked script. They may contain passwords.
+    pub scripts: BTreeMap<String, String>,
+    /// The answers to requests for the ports of floating IPs.
+    pub requests: BTreeMap<Endpoint, Answer>,
+    /// The source address of the response to a DNS query, by the floating IP that it was sent to.
+    pub dns_responders: BTreeMap<IpAddr, IpAddr>,
+    /// True if IPVS is neither in the kernel nor among the modules that this host can load.
+    pub lacks_ipvs: bool,
+    /// Samples of the IPVS connection table, from before and after the probes.
+    pub earlier_connections: Vec<Entry>,
+    pub connections: Vec<Entry>,
+}
+
+impl Evidence {
+    /// Returns the name of the VRRP instance that moves `vip`.
+    pub(crate) fn instance_of(&self, vip: IpAddr) -> Option<&str> {
+        let mut instances = self.setup.iter().flat_map(|setup| &setup.instances);
+        instances.find(|instance| instance.vips.contains(&vip)).map(|instance| instance.name.as_str())
+    }
+
+    /// Returns vrrpd's latest status of an instance.
+    pub(crate) fn status_of(&self, name: &str) -> Option<&Instance> {
+        self.vrrp
+            .as_ref()
+            .or(self.vrrp_before.as_ref())?
+            .instances
+            .iter()
+            .find(|instance| instance.name == name)
+    }
+
+    /// Returns the address of a service, or those that the rules for its firewall mark name.
+    pub(crate) fn vips_of(&self, service: &TableService) -> BTreeSet<IpAddr> {
+        let marked = service.mark.zip(self.rules.as_ref()).map(|(mark, rules)| mark_rules::vips(rules, mark));
+        let is_ipv6 = service.family.as_deref() == Some("inet6");
+        marked.into_iter().flatten().filter(|vip| vip.is_ipv6() == is_ipv6).chain(service.address).collect()
+    }
+
+    /// Returns the VIPs of the virtual services in the configuration and in the IPVS table.
+    pub(crate) fn balanced_vips(&self) -> BTreeSet<IpAddr> {
+        let configured =
+            self.setup.iter().flat_map(|setup| setup.services.values()).filter_map(|service| service.vip);
+        let listed =
+            self.table.iter().flat_map(|table| &table.services).flat_map(|service| self.vips_of(service));
+        configured.chain(listed).collect()
+    }
 }
 
 /// The JSON output of `vrrpd status`.
@@ -53,6 +121,7 @@ pub(crate) struct Evidence {
 pub(crate) struct VrrpStatus {
     pub instances: Vec<Instance>,
     pub connection_sync: Option<ConnectionSync>,
+    pub handover: Option<Handover>,
     #[serde(flatten)]
     pub daemon: Daemon,
 }
@@ -87,6 +156,17 @@ pub(crate) struct ConnectionSync {
     pub detail: String,
 }
 
+/// Whether a planned failover would keep the open connections.
+#[derive(Clone, Debug, Deserialize)]
+pub(crate) struct Handover {
+    pub state: String,
+    pub cause: Option<String>,
+    pub detail: String,
+    pub interface: Option<String>,
+    pub group: Option<IpAddr>,
+    pub port: Option<u16>,
+}
+
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default)]
 pub(crate) struct Instance {
@@ -94,7 +174,9 @@ pub(crate) struct Instance {
     pub state: String,
     pub age: f64,
     pub interval: f64,
-    pub why: String,
+    pub interface: String,
+    pub priority: u8,
+    pub master: Option<IpAddr>,
     pub faults: Vec<String>,
     pub tracked: Vec<Tracker>,
     pub addresses: Vec<Vip>,
@@ -128,6 +210,8 @@ pub(crate) struct Conflict {
     pub mac: String,
     pub host: Option<String>,
     pub advice: String,
+    #[serde(default)]
+    pub cause: String,
 }
 
 #[derive(Clone, Debug, Deserialize)]
@@ -177,6 +261,14 @@ pub(crate) struct Reason {
 pub(crate) struct Table {
     pub daemons: Vec<serde::de::IgnoredAny>,
     pub services: Vec<TableService>,
+    pub timeouts: Timeouts,
+}
+
+/// The timeouts of TCP connections, in seconds.
+#[derive(Clone, Copy, Debug, Default, Deserialize)]
+pub(crate) struct Timeouts {
+    pub tcp: u64,
+    pub tcp_fin: u64,
 }
 
 #[derive(Debug, Deserialize)]
@@ -187,12 +279,15 @@ pub(crate) struct TableService {
     pub mark: Option<u32>,
     pub family: Option<String>,
     pub servers: Vec<TableServer>,
+    #[serde(default)]
+    pub stats: Stats,
 }
 
 #[derive(Debug, Deserialize)]
 pub(crate) struct TableServer {
     pub address: IpAddr,
     pub port: u16,
+    pub forward: String,
     pub weight: u32,
     pub upper_threshold: u64,
     pub active_connections: u64,
@@ -228,6 +323,29 @@ pub(crate) struct Findings {
     pub vips: Vec<String>,
     pub findings: Vec<Finding>,
     pub not_checked: Vec<String>,
+    pub vip: Option<IpAddr>,
+    pub servers: Vec<DirectServer>,
+    pub routed: Vec<RoutedServer>,
+}
+
+#[derive(Debug, Deserialize)]
+pub(crate) struct DirectServer {
+    pub rip: IpAddr,
+    pub ports: Vec<ProbedPort>,
+}
+
+#[derive(Debug, Deserialize)]
+pub(crate) struct ProbedPort {
+    pub port: u16,
+    pub vip: String,
+}
+
+#[derive(Debug, Deserialize)]
+pub(crate) struct RoutedServer {
+    pub server: String,
+    pub rip: Option<String>,
+    pub client: Option<String>,
+    pub replies_return: Option<bool>,
 }
 
 #[derive(Debug, Deserialize)]

@@ -1,7 +1,7 @@
 //! Reports whether an LVS cluster is healthy, and if not, why.
 //!
-//! The checks live in `vrrpd`, `tcpcheck`, `ipvsctl` and `rs-prep`. `collect` runs those commands and parses their JSON into
-//! `evidence`. `diagnose` and `compare` are pure functions that turn it into a `report`, and `output_formats` formats the report.
+//! `collect` gathers the `evidence`: the JSON output of `vrrpd`, `tcpcheck`, `ipvsctl` and `rs-prep`, and what `observe` reads
+//! from the kernel about the clients. `diagnose` and `compare` are pure functions that turn it into a `report`, and `output_formats` formats the report.
 
 mod cli;
 mod collect;
@@ -9,10 +9,14 @@ mod compare;
 mod config_summary;
 mod diagnose;
 mod evidence;
+mod floating;
+mod mark_rules;
+mod observe;
 mod output_formats;
 mod problem;
 mod ranking_and_effects;
 mod report;
 mod subprocess;
+mod verdict;
 
 pub use cli::main;

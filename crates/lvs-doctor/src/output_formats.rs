@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use lvs_core::prometheus::{Kind, Labels, Metrics};
 use lvs_core::text::{plain, pluralize};
 
-use crate::report::{Problem, Report, Severity, Status};
+use crate::report::{Problem, Report, Severity, Status, Survival};
+use crate::verdict::Verdict;
 
 /// The maximum number of problems in the text output, so that it fits on one screen. The JSON output has all of them.
 const MAX_PROBLEMS: usize = 5;
@@ -15,45 +16,107 @@ fn severity_name(problem: &Problem) -> &'static str {
     if problem.severity == Severity::Critical { "critical" } else { "warning" }
 }
 
-/// Returns the verdict and then each problem. Problems with the same code are shown once, with a count.
+fn count(report: &Report, verdict: Verdict) -> usize {
+    report.services.iter().filter(|service| service.verdict == verdict).count()
+}
+
+/// Returns the problems that no other problem explains.
+fn causes(report: &Report) -> Vec<&Problem> {
+    report.problems.iter().filter(|problem| problem.symptom_of.is_none()).collect()
+}
+
+/// Returns the verdict. It is a bare "healthy" only if nothing was left untested.
+fn summary(report: &Report) -> String {
+    let share =
+        |verdict| format!("{} of {}", count(report, verdict), pluralize(report.services.len(), "service"));
+    let mut untested =
+        report.services.iter().filter(|service| service.verdict == Verdict::NotTested).peekable();
+    let has_gap = untested.peek().is_some();
+    let problems = pluralize(causes(report).len(), "problem");
+    match report.status {
+        Status::Healthy if untested.any(|service| service.held_here) => {
+            format!("no problem found, but {} NOT TESTED", share(Verdict::NotTested))
+        }
+        Status::Healthy if has_gap => {
+            format!("healthy, but {} not tested on this backup", share(Verdict::NotTested))
+        }
+        Status::Healthy if report.roles == ["real server"] => {
+            "healthy, but the VIP can only be tested on the master".to_owned()
+        }
+        Status::Healthy => "healthy".to_owned(),
+        Status::Unknown => "UNKNOWN, no problem found but not everything was checked".to_owned(),
+        _ if count(report, Verdict::Failing) > 0 => {
+            format!("NOT HEALTHY, {problems}, {} FAILING", share(Verdict::Failing))
+        }
+        _ if has_gap => format!("NOT HEALTHY, {problems}, {} not tested", share(Verdict::NotTested)),
+        _ => format!("NOT HEALTHY, {problems}"),
+    }
+}
+
+/// Returns the verdict and then each problem. Problems with the same code are shown once, with a count. While clients
+/// fail, nothing else is shown.
 pub(crate) fn text(report: &Report) -> String {
     let states = report.director.iter().flat_map(|director| &director.states).take(MAX_LINES);
     let about: Vec<_> =
         report.roles.iter().cloned().chain(states.map(|(name, state)| format!("{name} {state}"))).collect();
-    let verdict = match report.status {
-        Status::Healthy => "healthy".to_owned(),
-        Status::Unknown => "UNKNOWN, no problem found but not everything was checked".to_owned(),
-        _ => format!("NOT HEALTHY, {}", pluralize(report.problems.len(), "problem")),
-    };
     let about = if about.is_empty() { String::new() } else { format!(" ({})", about.join(", ")) };
-    let mut lines = vec![format!("{}{about}: {verdict}", report.host)];
-    let groups: Vec<_> =
-        report.problems.chunk_by(|a, b| a.code == b.code && a.severity == b.severity).collect();
+    let mut lines = vec![format!("{}{about}: {}", report.host, summary(report))];
+    problems(report, &mut lines);
+    list(&mut lines, &report.unknown, |check| format!("unknown: {}: {}", check.subject, check.cause));
+    if report.status != Status::Critical {
+        let served: Vec<_> =
+            report.services.iter().filter(|service| service.verdict == Verdict::Served).collect();
+        list(&mut lines, &served, |service| format!("served: {}: {}", service.name, service.reason));
+        let (untested, notes): (Vec<_>, Vec<_>) =
+            report.notes.iter().partition(|note| note.code == "not-tested");
+        list(&mut lines, &untested, |note| {
+            format!("not tested: {}: {} ({})", note.subject, note.cause, note.fix)
+        });
+        list(&mut lines, &notes, |note| format!("note: {} ({})", note.cause, note.fix));
+    }
+    if report.problems.is_empty() {
+        let has_sync =
+            report.director.iter().flat_map(|director| &director.config).any(|config| config.sync.is_some());
+        let crash = report.crash.as_ref().filter(|crash| has_sync || crash.connections_survive == Some(true));
+        for (event, survival) in
+            [("a planned failover", report.planned_failover.as_ref()), ("a crash", crash)]
+        {
+            let Some(Survival { connections_survive, reason }) = survival else { continue };
+            let answer =
+                connections_survive.map_or("unconfirmed", |survive| if survive { "yes" } else { "no" });
+            lines.push(format!("Open connections survive {event}: {answer}, {reason}"));
+        }
+    }
+    lines.into_iter().map(|line| plain(line) + "\n").collect()
+}
+
+fn problems(report: &Report, lines: &mut Vec<String>) {
+    let causes = causes(report);
+    let groups: Vec<_> = causes.chunk_by(|a, b| a.code == b.code && a.severity == b.severity).collect();
     for group in groups.iter().take(MAX_PROBLEMS) {
-        let problem = &group[0];
+        let problem = group[0];
         lines.push(format!("{} [{}] {}", severity_name(problem), problem.code, problem.cause));
         if group.len() > MAX_LINES {
             lines.push(format!("    also:   {} more like this (--json lists them)", group.len() - 1));
         } else {
             lines.extend(group[1..].iter().map(|other| format!("    also:   {}", other.cause)));
         }
-        lines.extend([format!("    effect: {}", problem.effect), format!("    fix:    {}", problem.fix)]);
+        let is_result = |other: &&Problem| {
+            other.symptom_of.as_ref() == Some(&problem.code) && other.severity == Severity::Critical
+        };
+        let effect = match report.problems.iter().find(is_result) {
+            Some(symptom) => &symptom.cause,
+            None => &problem.effect,
+        };
+        lines.extend([format!("    effect: {effect}"), format!("    fix:    {}", problem.fix)]);
     }
     if groups.len() > MAX_PROBLEMS {
         let codes: Vec<_> = groups[MAX_PROBLEMS..].iter().map(|group| group[0].code.as_str()).collect();
         lines.push(format!("more problems (--json lists them): {}", codes.join(", ")));
     }
-    list(&mut lines, &report.unknown, |check| format!("unknown: {}: {}", check.subject, check.cause));
-    list(&mut lines, &report.notes, |note| format!("note: {} ({})", note.cause, note.fix));
-    if let Some(crash) = &report.crash {
-        let answer =
-            crash.connections_survive.map_or("unconfirmed", |survive| if survive { "yes" } else { "no" });
-        lines.push(format!("Open connections survive a crash: {answer}, {}", crash.reason));
-    }
-    lines.into_iter().map(|line| plain(line) + "\n").collect()
 }
 
-fn list(lines: &mut Vec<String>, items: &[Problem], line: impl Fn(&Problem) -> String) {
+fn list<T>(lines: &mut Vec<String>, items: &[T], line: impl Fn(&T) -> String) {
     lines.extend(items.iter().take(MAX_LINES).map(line));
     if items.len() > MAX_LINES {
         lines.push(format!("    and {} more (--json lists them)", items.len() - MAX_LINES));
@@ -70,7 +133,7 @@ pub(crate) fn nagios(report: &Report) -> String {
     };
     let worst = report.problems.iter().chain(&report.unknown).next();
     // A pipe character starts the performance data.
-    let summary = worst.map_or("healthy".to_owned(), |problem| plain(problem.cause.replace('|', "/")));
+    let summary = worst.map_or_else(|| summary(report), |problem| plain(problem.cause.replace('|', "/")));
     let (problems, unknown) = (report.problems.len(), report.unknown.len());
     format!(
         "LVS {word} - {summary} | problems={problems};;;0 unknown={unknown};;;0\n{}",
@@ -78,11 +141,22 @@ pub(crate) fn nagios(report: &Report) -> String {
     )
 }
 
+/// Returns the status line for a run that produced no report.
+pub(crate) fn nagios_error(reason: &str) -> String {
+    format!("LVS UNKNOWN - {}\n", plain(reason.replace('|', "/").replace('\n', " ")))
+}
+
 pub(crate) fn metrics(report: &Report) -> String {
     let mut out = Metrics::default();
     let is_healthy = u8::from(report.status == Status::Healthy);
     out.single("lvs_doctor_healthy", Kind::Gauge, "1 if every check ran and found no problem.", is_healthy);
     out.single("lvs_doctor_unknown_checks", Kind::Gauge, "Checks that could not run.", report.unknown.len());
+    out.family("lvs_doctor_services", Kind::Gauge, "Services by verdict.");
+    for (verdict, name) in
+        [(Verdict::Served, "served"), (Verdict::Failing, "failing"), (Verdict::NotTested, "not-tested")]
+    {
+        out.sample("lvs_doctor_services", &Labels::default().with("verdict", name), count(report, verdict));
+    }
     let mut counts = BTreeMap::new();
     for problem in &report.problems {
         *counts.entry((&problem.code, severity_name(problem))).or_insert(0_usize) += 1;

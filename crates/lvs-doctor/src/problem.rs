@@ -26,4 +26,7 @@ pub(crate) struct Problem {
     pub cause: String,
     pub effect: String,
     pub fix: String,
+    /// The code of the problem that explains this one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub symptom_of: Option<String>,
 }

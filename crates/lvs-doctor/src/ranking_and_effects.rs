@@ -6,43 +6,46 @@ use crate::problem::{Problem, Severity};
 
 /// Problem codes with their effect. Within one severity, problems are listed in this order.
 const EFFECTS: &[(&str, &str)] = &[
+    ("no-ipvs", "no virtual service works"),
     ("config-invalid no-interface", "the next reload fails, and a restart leaves out the affected blocks"),
     (
         "daemon-stopped daemon-unresponsive",
         "this director neither fails over nor removes dead real servers reliably",
     ),
     (
-        "password-mismatch advert-rejected vrrp-firewall advert-not-sent",
+        "source-missing password-mismatch advert-rejected vrrp-firewall advert-not-sent",
         "the directors can both become master",
     ),
     ("vrid-conflict", "a failover moves the wrong addresses, or none"),
-    ("vrrp-fault released", "this director cannot take over"),
+    ("tracker-needs-vip vrrp-fault released", "this director cannot take over"),
     ("vip-unset route-unset strict-accept strict-no-accept", "clients cannot reach the address"),
     (
         "leak announces arp-ignore arp-announce vip-on-nic proxy-arp proxy-entry",
         "clients bypass the director",
     ),
     ("split-brain two-holders", "clients alternate between two hosts, and their connections break"),
-    ("no-holder", "no client reaches the VIP"),
+    ("vip-not-moved no-holder vip-unreachable", "no client reaches the VIP"),
     ("notify-failed", "whatever the script should have moved or started is missing"),
     (
-        "firewall forward_firewall forwarding ipvs-off service-missing no-protocol",
+        "firewall forward_firewall forwarding ipvs-off no-mark-rule table-conflict service-missing no-protocol not-accepting reply-source",
         "no client of the service is served",
     ),
     ("conn_max nf_conntrack_max overloaded", "new connections are dropped"),
     (
-        "gc_thresh3 no-route not-connected port-differs check-port quorum-unreachable",
+        "gc_thresh3 no-route not-connected port-differs check-port check-protocol quorum-unreachable",
         "healthy real servers get no clients",
     ),
     ("circle own-table two-servers", "some new connections fail"),
     (
-        "device-down arp-mute vip-missing no-tunnel tunnel-rp-filter tunnel-broken rp-filter rip-only no-listener",
-        "clients sent to this real server fail",
+        "device-down arp-mute vip-missing vip-filtered no-tunnel tunnel-rp-filter tunnel-broken rp-filter rip-only no-listener",
+        "clients sent to this host fail",
     ),
     (
-        "nat-gateway nat-refused gateway-director no-gateway nat vip-mask stale-route",
-        "distant clients get no replies from this real server",
+        "nat-conntrack nat-gateway nat-refused gateway-director no-gateway nat vip-mask stale-route",
+        "distant clients get no replies",
     ),
+    ("nat-local-client no-replies", "clients time out"),
+    ("expire_nodest_conn expire_quiescent_template udp-inhibit", "these clients get no replies"),
     ("quorum-lost no-usable-server", "clients are refused, or get the sorry server"),
     ("no-server no-service server-kept", "clients sent to this real server fail"),
     ("server-down server-suspected", "the other real servers carry its load"),
@@ -50,6 +53,7 @@ const EFFECTS: &[(&str, &str)] = &[
     ("tracker-failed no-program", "the VIP may be on a director whose service does not work"),
     ("config-changed changed-by-hand", "the next reload or restart changes the cluster's behaviour"),
     ("sync-down sync-unconfirmed sync-differs", "open connections break if the master crashes"),
+    ("sync-firewall", "open connections break at every failover, even a planned one"),
     (
         "invalid_packets conntrack-invalid",
         "closed connections stay open on the director and the real servers",
@@ -67,17 +71,26 @@ const EFFECTS: &[(&str, &str)] = &[
 
 /// Pairs of problem codes: symptoms and their possible causes. A cause is raised to the severity of its symptom.
 const CAUSES: &[(&str, &str)] = &[
-    ("daemon-stopped", "config-invalid no-interface"),
+    ("daemon-stopped", "no-ipvs config-invalid no-interface"),
     (
         "split-brain two-holders",
-        "password-mismatch advert-rejected vrrp-firewall advert-not-sent instance-differs peer-missing",
+        "stale-vip source-missing password-mismatch advert-rejected vrrp-firewall advert-not-sent instance-differs peer-missing",
     ),
-    ("no-holder", "daemon-stopped vrrp-fault released vrid-conflict vip-unset quorum-lost"),
+    (
+        "no-holder",
+        "vip-not-moved daemon-stopped tracker-needs-vip vrrp-fault released vrid-conflict vip-unset quorum-lost",
+    ),
+    ("vrrp-fault", "tracker-needs-vip source-missing"),
+    ("vrrp-network advert-not-sent", "source-missing"),
     (
         "quorum-lost no-usable-server server-down no-server",
-        "gc_thresh3 no-route not-connected check-port quorum-unreachable",
+        "gc_thresh3 no-route not-connected check-port check-protocol quorum-unreachable",
     ),
     ("no-service vip-missing", "port-differs"),
+    ("service-missing", "daemon-stopped table-conflict"),
+    ("sync-unconfirmed", "sync-firewall"),
+    ("no-listener not-accepting", "tracker-failed"),
+    ("no-replies", "nat-conntrack nat-gateway vip-filtered tunnel-broken no-gateway rp-filter circle"),
 ];
 
 fn has(codes: &str, code: &str) -> bool {
@@ -90,18 +103,26 @@ pub(crate) fn effect(code: &str) -> &'static str {
 
 /// Sorts worst first and removes duplicates.
 pub(crate) fn rank(mut problems: Vec<Problem>) -> Vec<Problem> {
-    let mut explained = BTreeSet::new();
+    let mut explained: BTreeSet<_> =
+        problems.iter().filter_map(|problem| problem.symptom_of.clone()).collect();
     for (symptoms, causes) in CAUSES {
         let worst = problems
             .iter()
             .filter(|problem| has(symptoms, &problem.code))
             .min_by_key(|problem| problem.severity);
         let Some(symptom) = worst.cloned() else { continue };
+        let mut first_cause = None;
         for cause in
             problems.iter_mut().filter(|cause| has(causes, &cause.code) && cause.severity >= symptom.severity)
         {
             (cause.severity, cause.effect) = (symptom.severity, symptom.effect.clone());
             explained.insert(cause.code.clone());
+            first_cause.get_or_insert_with(|| cause.code.clone());
+        }
+        for symptom in
+            problems.iter_mut().filter(|problem| has(symptoms, &problem.code) && first_cause.is_some())
+        {
+            symptom.symptom_of.clone_from(&first_cause);
         }
     }
     let position =
@@ -110,6 +131,11 @@ pub(crate) fn rank(mut problems: Vec<Problem>) -> Vec<Problem> {
     problems.sort_by_cached_key(|p| {
         (p.severity, !explained.contains(&p.code), position(&p.code).unwrap_or(usize::MAX))
     });
+    // The configuration's warning adds nothing to the outage that it predicts.
+    let is_strict = |problem: &Problem| problem.code == "strict-no-accept";
+    let has_outage =
+        problems.iter().any(|problem| is_strict(problem) && problem.severity == Severity::Critical);
+    problems.retain(|problem| !(has_outage && is_strict(problem) && problem.severity != Severity::Critical));
     let mut seen = BTreeSet::new();
     problems.retain(|problem| {
         seen.insert((problem.code.clone(), problem.subject.clone(), problem.cause.clone()))

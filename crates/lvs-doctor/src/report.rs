@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use crate::config_summary::ConfigSummary;
 pub(crate) use crate::problem::{Problem, Severity};
 use crate::ranking_and_effects;
+use crate::verdict::Service;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
@@ -28,7 +29,14 @@ impl Problems {
     pub(crate) fn add(&mut self, severity: Severity, code: &str, subject: &str, cause: &str, fix: &str) {
         let effect = if severity <= Severity::Warning { ranking_and_effects::effect(code) } else { "" };
         let [code, subject, cause, effect, fix] = [code, subject, cause, effect, fix].map(str::to_owned);
-        self.0.push(Problem { code, severity, subject, cause, effect, fix });
+        self.0.push(Problem { code, severity, subject, cause, effect, fix, symptom_of: None });
+    }
+
+    /// Returns the cause of the first critical problem that `is_wanted` accepts.
+    pub(crate) fn critical(&self, is_wanted: impl Fn(&Problem) -> bool) -> Option<&str> {
+        let found =
+            self.0.iter().find(|problem| problem.severity == Severity::Critical && is_wanted(problem));
+        found.map(|problem| problem.cause.as_str())
     }
 
     pub(crate) fn unknown(&mut self, subject: &str, cause: &str) {
@@ -44,13 +52,17 @@ pub(crate) struct Report {
     pub problems: Vec<Problem>,
     pub unknown: Vec<Problem>,
     pub notes: Vec<Problem>,
-    pub crash: Option<Crash>,
+    #[serde(default)]
+    pub services: Vec<Service>,
+    pub crash: Option<Survival>,
+    #[serde(default)]
+    pub planned_failover: Option<Survival>,
     pub director: Option<Director>,
 }
 
-/// Whether open connections would survive a crash of this director.
+/// Whether open connections would survive a crash of this director, or a planned failover.
 #[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct Crash {
+pub(crate) struct Survival {
     pub connections_survive: Option<bool>,
     pub reason: String,
 }

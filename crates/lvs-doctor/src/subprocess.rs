@@ -3,6 +3,7 @@
 use std::io::Read;
 use std::process::{Child, Command, Stdio};
 use std::sync::mpsc::{self, Receiver};
+use std::time::Duration;
 use std::{env, thread};
 
 use lvs_core::sys::clock;
@@ -11,11 +12,21 @@ use serde::de::DeserializeOwned;
 
 use crate::evidence::{Failure, Outcome};
 
+/// `vrrpd status` gives up on a daemon that hangs after this time. Without a daemon, it fails at once.
+const HANG_TIME: Duration = Duration::from_secs(2);
+
+/// What a command printed, and how long it ran.
+struct Output {
+    stdout: String,
+    stderr: String,
+    elapsed: Duration,
+}
+
 /// A running command. It is killed when dropped.
 pub(crate) struct Job<T> {
     /// The command line, for messages.
     name: String,
-    running: Option<(Child, Receiver<[String; 2]>)>,
+    running: Option<(Child, Receiver<Output>)>,
     outcome: Option<Outcome<Vec<T>>>,
 }
 
@@ -29,13 +40,15 @@ impl<T: DeserializeOwned> Job<T> {
         command.args(args).arg("--json").stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
         // The PATH of cron and of monitoring agents often lacks the directories of nft and iptables.
         command.env("PATH", env::var("PATH").unwrap_or_else(|_| "/usr/bin".to_owned()) + ":/usr/sbin:/sbin");
+        let start = clock::now();
         match command.spawn() {
             Ok(mut child) => {
                 let (sender, receiver) = mpsc::channel();
                 let (stdout, stderr) = (child.stdout.take(), child.stderr.take());
                 thread::spawn(move || {
                     let errors = thread::spawn(|| read_all(stderr));
-                    sender.send([read_all(stdout), errors.join().unwrap_or_default()])
+                    let (stdout, stderr) = (read_all(stdout), errors.join().unwrap_or_default());
+                    sender.send(Output { stdout, stderr, elapsed: clock::now().since(start) })
                 });
                 Self { name, running: Some((child, receiver)), outcome: None }
             }
@@ -50,7 +63,7 @@ impl<T: DeserializeOwned> Job<T> {
     pub(crate) fn peek(&mut self, deadline: Time) -> Option<&T> {
         if let (None, Some((_, receiver))) = (&self.outcome, &self.running) {
             let output = receiver.recv_timeout(deadline.since(clock::now())).ok();
-            self.outcome = output.map(|[stdout, stderr]| self.parse(&stdout, &stderr));
+            self.outcome = output.map(|output| self.parse(&output));
         }
         self.outcome.as_ref()?.as_ref().ok()?.first()
     }
@@ -71,9 +84,12 @@ impl<T: DeserializeOwned> Job<T> {
 
     /// Parses the JSON values in `stdout`. The exit status is ignored, because a command also exits with a nonzero
     /// status when it finds a problem.
-    fn parse(&self, stdout: &str, stderr: &str) -> Outcome<Vec<T>> {
-        if let Some(error) = stderr.lines().last().filter(|_| stdout.trim().is_empty()) {
-            return Err(Failure::new(&self.name, error.to_owned()));
+    fn parse(&self, Output { stdout, stderr, elapsed }: &Output) -> Outcome<Vec<T>> {
+        if let Some(error) = stderr.lines().next().filter(|_| stdout.trim().is_empty()) {
+            return Err(Failure {
+                timed_out: *elapsed >= HANG_TIME,
+                ..Failure::new(&self.name, error.to_owned())
+            });
         }
         let values: Result<_, _> = serde_json::Deserializer::from_str(stdout).into_iter().collect();
         values.map_err(|e| Failure::new(&self.name, format!("unexpected output: {e}")))

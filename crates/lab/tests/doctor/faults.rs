@@ -1,6 +1,7 @@
 //! Working clusters are broken in many ways, and `lvs-doctor` must report the true cause first.
 
 use lab::fixtures::doctor_cluster::{DoctorCluster, Fault, Topology, assert_healthy, wait_for_report};
+use lab::{SECONDS, bin, wait};
 
 type Expected<'a> = &'a [(&'a str, &'a str)];
 
@@ -77,12 +78,19 @@ const FLOATING_IP_FAULTS: &[Fault<'_>] = &[
         RELOAD_VRRP, &[("d2", "no-program")]),
     fault("router", "ip address add 10.0.0.100/32 dev ens192", "ip address del 10.0.0.100/32 dev ens192", &[("d2", "two-holders")]),
     fault("d1", "edit 's|#instance|notify_master /bin/false|'; restart_vrrpd", RESTART_VRRP, &[("d1", "notify-failed")]),
+    fault("d1", "stop server; serve 10.0.0.1:80", "stop server; serve 80", &[("d1", "rip-only")]),
     fault("d2 d1", "vrrpd release", "vrrpd resume", &[("d1", "released")]),
 ];
 
 #[test]
 fn direct_routing_real_server_faults() {
-    DoctorCluster::new(Topology::Direct).check_faults(REAL_SERVER_FAULTS);
+    let cluster = DoctorCluster::new(Topology::Direct);
+    cluster.check_faults(REAL_SERVER_FAULTS);
+
+    // The director's fix lets it forward the replies, which the real server must notice.
+    cluster.sh("r1", "ip route replace default via 10.0.0.1");
+    cluster.check_faults(&[fault("d1", ":", "", &[("r1", "gateway-director"), ("d1", "gateway-director")])]);
+    assert!(cluster.serves() && cluster.serves());
 }
 
 #[test]
@@ -123,6 +131,27 @@ fn vrrp_faults() {
 #[test]
 fn floating_ip_faults() {
     DoctorCluster::new(Topology::FloatingIp).check_faults(FLOATING_IP_FAULTS);
+}
+
+#[test]
+fn printed_fix_moves_the_vip_from_a_dead_service() {
+    let cluster = DoctorCluster::new(Topology::FloatingIp);
+    wait_for_report(cluster.host("d2"), "the service", |report| report["services"][0]["verdict"] == "served");
+    let script = format!("{} 127.0.0.1:80 --retries 0", bin("tcpcheck").display());
+    cluster.sh(
+        "d1 d2",
+        &format!(
+            "edit '1i vrrp_script web {{\\nscript \"{script}\"\\nweight -5\\n}}'
+             edit 's/#instance/track_script {{\\nweb\\n}}/'; vrrpd reload"
+        ),
+    );
+    cluster.sh("d1", "stop server");
+    let report = wait_for_report(cluster.host("d1"), "the outage", |report| {
+        report["status"] == "critical" && report["problems"][0]["code"] == "tracker-failed"
+    });
+    assert_eq!(report["services"][0]["verdict"], "failing");
+    cluster.sh("d1", report["problems"][0]["fix"].as_str().unwrap());
+    wait(20 * SECONDS, "the backup to serve clients", || cluster.serves());
 }
 
 #[test]

@@ -2,3 +2,4 @@
 
 mod faults;
 mod healthy;
+mod planned_clusters;

@@ -1,13 +1,18 @@
 //! Rates the findings of `tcpcheck check`.
 
+use lvs_core::conf::model::CheckKind;
+use lvs_core::ipvs::table::Protocol;
+
+use super::trackers;
 use crate::evidence::Evidence;
 use crate::report::Problems;
-use crate::report::Severity::{Critical, Hint, Warning};
+use crate::report::Severity::{Critical, Hint, Note, Warning};
 
 /// Reports the findings of `tcpcheck check` that affect a running cluster. The others are matters of style or hardening.
 pub(super) fn diagnose(evidence: &Evidence, found: &mut Problems) {
     for finding in &evidence.config_findings {
         let (severity, code) = match (finding.severity.as_str(), finding.code.as_str()) {
+            ("error", _) if evidence.processes.is_empty() => (Critical, "config-invalid"),
             ("error", _) => (Warning, "config-invalid"),
             ("warning", "firewall") => (Warning, "vrrp-firewall"),
             ("warning", code @ "ipvs-off") => (Critical, code),
@@ -15,6 +20,7 @@ pub(super) fn diagnose(evidence: &Evidence, found: &mut Problems) {
                 "warning",
                 code @ ("no-interface" | "no-program" | "no-protocol" | "strict-accept" | "strict-no-accept"),
             ) => (Warning, code),
+            ("warning", code @ "weight-no-failover") if !trackers::has_failure(evidence) => (Note, code),
             (_, code) => (Hint, code),
         };
         let place = format!("{}:{}", finding.file, finding.line);
@@ -26,5 +32,36 @@ pub(super) fn diagnose(evidence: &Evidence, found: &mut Problems) {
             &format!("{place}: {}", finding.message),
             finding.help.as_ref().unwrap_or(&check),
         );
+    }
+    tcp_checks_of_udp_services(evidence, found);
+}
+
+/// Offers a cause for real servers that are down: their check connects to the TCP port of the same number. That is
+/// correct for some services, such as DNS.
+fn tcp_checks_of_udp_services(evidence: &Evidence, found: &mut Problems) {
+    let checked = evidence.checks.iter().flat_map(|status| &status.services);
+    let dead: Vec<_> = checked.filter(|service| service.servers.iter().all(|server| !server.up)).collect();
+    let services = evidence.config.iter().flat_map(|config| &config.virtual_servers);
+    for service in services.filter(|service| *service.protocol == Protocol::Udp) {
+        let name = format!("{}/udp", *service.target);
+        let mut checks = service
+            .real_servers
+            .iter()
+            .flat_map(|server| server.checks.iter().map(move |check| (server, check)));
+        let is_wrong = checks.any(|(server, check)| {
+            matches!(check.kind, CheckKind::Tcp | CheckKind::Http(_) | CheckKind::Ssl(_))
+                && *check.probe.connect_to == *server.endpoint
+        });
+        if is_wrong && dead.iter().any(|service| service.name == name) {
+            let cause =
+                format!("{name} is a UDP service, but its health checks connect to that port with TCP");
+            found.add(
+                Hint,
+                "check-protocol",
+                &name,
+                &cause,
+                "give the checks a connect_port, or use UDP_CHECK or DNS_CHECK",
+            );
+        }
     }
 }

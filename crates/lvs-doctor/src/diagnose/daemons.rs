@@ -13,9 +13,9 @@ pub(super) fn diagnose(evidence: &Evidence, found: &mut Problems) {
     };
     for (&name, failure) in &evidence.status_failures {
         let is_running = evidence.processes.contains(name);
-        if is_running && (failure.timed_out || failure.reason.contains("does not answer")) {
+        if is_running && failure.timed_out {
             let cause = format!("{name} is running but does not answer");
-            found.add(Critical, "daemon-unresponsive", name, &cause, &format!("systemctl restart {name}"));
+            found.add(Critical, "daemon-unresponsive", name, &cause, &evidence.deployment.restart(name));
         } else if is_running || failure.timed_out && is_needed(name) {
             found.unknown(&failure.command, &failure.reason);
         } else if is_needed(name) && evidence.processes.contains("keepalived") {
@@ -24,7 +24,9 @@ pub(super) fn diagnose(evidence: &Evidence, found: &mut Problems) {
                 "it does not report its scripts, rejected advertisements or loaded configuration",
             );
         } else if is_needed(name) {
-            let fix = format!("systemctl start {name}; if that fails, see journalctl -u {name}");
+            let fix = evidence.deployment.start(name);
+            let log = evidence.deployment.unit(name).map(|unit| format!("; journalctl -n 20 -u {unit}"));
+            let fix = fix + &log.unwrap_or_default();
             found.add(Critical, "daemon-stopped", name, &format!("{name} is not running"), &fix);
         }
     }

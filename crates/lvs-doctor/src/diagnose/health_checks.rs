@@ -45,6 +45,9 @@ pub(super) fn diagnose(status: &CheckStatus, found: &mut Problems) {
             };
             let fix = format!("tcpcheck {} {address}", if server.drained { "resume" } else { "explain" });
             found.add(severity, code, address, &format!("real server {address} {state}"), &fix);
+            if let Some(problem) = found.0.last_mut().filter(|_| code == "server-down" && !service.quorum) {
+                problem.symptom_of = Some("quorum-lost".to_owned());
+            }
         }
         for rule in &service.by_hand {
             found.add(

@@ -2,12 +2,15 @@
 
 use std::time::Duration;
 
+use lvs_core::shell::word;
+
 use super::{
-    config_findings, connection_sync, daemons, health_checks, ipvs_table, kernel_settings, rs_prep_findings,
-    vrrp,
+    config_findings, connection_sync, daemons, floating_ips, health_checks, ipvs_table, kernel_settings,
+    rs_prep_findings, virtual_services, vrrp,
 };
 use crate::evidence::Evidence;
-use crate::report::{Director, Problems, Report};
+use crate::report::{Director, Problems, Report, Severity};
+use crate::verdict::Verdict;
 
 /// Builds this host's report from the collected data. A VRRP instance that an administrator has released counts as
 /// planned maintenance for up to `max_release`.
@@ -17,7 +20,7 @@ pub(crate) fn diagnose(evidence: &Evidence, max_release: Duration) -> Report {
         let command: Vec<_> = failure.command.split(' ').take_while(|word| !word.starts_with('-')).collect();
         found.unknown(&command.join(" "), &failure.reason);
     }
-    let mut roles = Vec::new();
+    let (mut roles, mut services) = (Vec::new(), Vec::new());
     if evidence.is_director {
         roles.push("director".to_owned());
         daemons::diagnose(evidence, &mut found);
@@ -30,10 +33,19 @@ pub(crate) fn diagnose(evidence: &Evidence, max_release: Duration) -> Report {
         kernel_settings::diagnose(evidence, &mut found);
         connection_sync::diagnose_kernel(evidence, &mut found);
         rs_prep_findings::diagnose_probes(evidence, &mut found);
+        services = virtual_services::diagnose(evidence, &mut found);
+        services.extend(floating_ips::diagnose(evidence, &mut found));
+    }
+    for service in
+        services.iter().filter(|service| service.verdict == Verdict::NotTested && service.held_here)
+    {
+        let test = service.test.as_deref().unwrap_or_default();
+        found.add(Severity::Note, "not-tested", &service.name, &service.reason, test);
     }
     if let Some(check) = &evidence.real_server {
         roles.push("real server".to_owned());
         check.findings.iter().for_each(|finding| rs_prep_findings::add_finding(finding, &mut found));
+        rs_prep_findings::diagnose_firewall(evidence, &mut found);
         check.not_checked.iter().for_each(|what| found.unknown("rs-prep check", what));
     }
     if roles.is_empty() {
@@ -43,6 +55,7 @@ pub(crate) fn diagnose(evidence: &Evidence, max_release: Duration) -> Report {
         );
         found.unknown("role", &cause);
     }
+    add_socket_options(evidence, &mut found);
     let director = evidence.is_director.then(|| Director {
         addresses: evidence.addresses.clone(),
         states: vrrp::states(evidence),
@@ -52,7 +65,19 @@ pub(crate) fn diagnose(evidence: &Evidence, max_release: Duration) -> Report {
     Report {
         roles,
         director,
+        services,
+        planned_failover: connection_sync::planned_failover(evidence),
         crash: connection_sync::crash(evidence),
         ..Report::new(evidence.host.clone(), found)
+    }
+}
+
+/// Completes the fixes that send a command to a daemon with a socket of its own.
+fn add_socket_options(evidence: &Evidence, found: &mut Problems) {
+    for (daemon, option) in &evidence.socket_options {
+        for command in ["status", "reload", "release", "resume"].map(|name| format!("{daemon} {name}")) {
+            let complete = format!("{command} {}", word(option));
+            found.0.iter_mut().for_each(|problem| problem.fix = problem.fix.replace(&command, &complete));
+        }
     }
 }

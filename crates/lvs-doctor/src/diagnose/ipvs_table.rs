@@ -8,7 +8,7 @@ use lvs_core::addr::Endpoint;
 use crate::config_summary::{Service, service_name};
 use crate::evidence::{Evidence, TableServer, TableService};
 use crate::report::Problems;
-use crate::report::Severity::{Critical, Warning};
+use crate::report::Severity::{Critical, Hint, Warning};
 
 /// Checks that each service can take a connection, whichever program maintains the table.
 pub(super) fn diagnose(evidence: &Evidence, found: &mut Problems) {
@@ -32,6 +32,20 @@ pub(super) fn diagnose(evidence: &Evidence, found: &mut Problems) {
             Some(entry) if evidence.checks.is_none() => removed_servers(service, entry, found),
             Some(_) => {}
         }
+    }
+    if evidence.lacks_ipvs {
+        let cause = "the kernel module ip_vs is not loaded, and is not installed here";
+        found.add(Critical, "no-ipvs", "ip_vs", cause, "modprobe ip_vs  # for a container, on its host");
+    }
+    if evidence.network.links.iter().any(|link| link.name == "kube-ipvs0") {
+        let cause = "kube-proxy runs in IPVS mode here, and deletes the services that it does not know";
+        found.add(
+            Hint,
+            "table-conflict",
+            "kube-proxy",
+            cause,
+            "start kube-proxy with --ipvs-exclude-cidrs=VIP/32",
+        );
     }
     let lacks_quorum = found.0.iter().filter(|problem| problem.code == "quorum-lost");
     let lacks_quorum: BTreeSet<_> = lacks_quorum.map(|problem| problem.subject.clone()).collect();
@@ -72,7 +86,7 @@ fn removed_servers(service: &Service, entry: &TableService, found: &mut Problems
 }
 
 impl TableService {
-    fn name(&self) -> String {
+    pub(super) fn name(&self) -> String {
         let vip = self.address.zip(self.port).map(|(address, port)| Endpoint::new(address, port));
         service_name(
             vip.zip(self.protocol.as_deref()),

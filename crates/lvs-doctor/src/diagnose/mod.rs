@@ -1,13 +1,18 @@
 //! Turns the evidence about one host into a report, with one module per source of problems. These modules do no I/O.
 
+mod client_path;
 mod config_findings;
 mod connection_sync;
 mod daemons;
+mod floating_ips;
 mod health_checks;
 mod host;
 mod ipvs_table;
 mod kernel_settings;
 mod rs_prep_findings;
+mod trackers;
+mod traffic;
+mod virtual_services;
 mod vrrp;
 
 pub(crate) use host::diagnose;

@@ -3,18 +3,89 @@
 use std::net::IpAddr;
 
 use lvs_core::addr::{Endpoint, HostPort};
+use lvs_core::desired;
+use lvs_core::ipvs::table::{Forward, ServiceKey};
 
-use super::vrrp;
+use super::traffic::Traffic;
+use super::{client_path, vrrp};
 use crate::evidence::{Evidence, Finding};
 use crate::report::Problems;
-use crate::report::Severity::{Critical, Note, Warning};
+use crate::report::Severity::{self, Critical, Hint, Note, Warning};
 
 /// Reports the findings of the probes, except those that the problems in `found` already cover.
 pub(super) fn diagnose_probes(evidence: &Evidence, found: &mut Problems) {
-    let findings = evidence.probes.iter().flat_map(|probe| &probe.findings);
     let servers = Servers::of(evidence, found);
-    for finding in findings.filter(|finding| is_relevant(evidence, &servers, finding)) {
-        add_finding(finding, found);
+    for probe in &evidence.probes {
+        let has_split_brain = probe.vip.and_then(|vip| evidence.instance_of(vip)).is_some_and(|name| {
+            found.critical(|problem| problem.code == "split-brain" && problem.subject == name).is_some()
+        });
+        for finding in probe.findings.iter().filter(|finding| is_relevant(evidence, &servers, finding)) {
+            match (finding.code.as_str(), finding.severity.as_str()) {
+                ("two-holders", _) if has_split_brain => {}
+                // A simulated client can fail where real ones do not, so these count only if real ones fail too.
+                ("nat-gateway" | "nat-conntrack" | "vip-filtered", "warning") => add(Hint, finding, found),
+                ("nat-gateway" | "nat-conntrack" | "nat-refused" | "vip-missing" | "tunnel-broken", _)
+                    if serves_clients(evidence, probe.vip, &finding.subject) => {}
+                ("two-holders", _) => {
+                    found.add(
+                        Critical,
+                        "two-holders",
+                        &finding.subject,
+                        &finding.sentence,
+                        "on each of them: lvs-doctor",
+                    );
+                }
+                ("no-holder", _) => {
+                    probe.vip.into_iter().for_each(|vip| vip_outside_vrrp(evidence, vip, found));
+                    found.add(
+                        Critical,
+                        "no-holder",
+                        &finding.subject,
+                        &finding.sentence,
+                        "on each director: lvs-doctor",
+                    );
+                }
+                _ => add_finding(finding, found),
+            }
+        }
+    }
+}
+
+/// Explains a VIP that nobody holds, if it is missing from the VRRP instances.
+fn vip_outside_vrrp(evidence: &Evidence, vip: IpAddr, found: &mut Problems) {
+    if evidence.instance_of(vip).is_none()
+        && evidence.setup.as_ref().is_some_and(|setup| !setup.instances.is_empty())
+    {
+        let cause =
+            format!("{vip} has a virtual server, but is in the virtual_ipaddress of no vrrp_instance");
+        let fix = format!("add it there in {} on each director, then: vrrpd reload", evidence.config_file);
+        found.add(Hint, "vip-not-moved", &vip.to_string(), &cause, &fix);
+    }
+}
+
+/// Returns true if the real server `subject` has completed a handshake with a client of `vip` during this run.
+fn serves_clients(evidence: &Evidence, vip: Option<IpAddr>, subject: &str) -> bool {
+    let Ok(subject) = subject.parse::<HostPort>() else { return false };
+    Traffic::all(evidence)
+        .only(|entry| Some(entry.vip.addr) == vip && subject.covers(entry.server))
+        .has_new_success()
+}
+
+/// Reports the services of this real server that its own firewall blocks.
+pub(super) fn diagnose_firewall(evidence: &Evidence, found: &mut Problems) {
+    let table = evidence.config.as_ref().map(desired::with_all_alive).unwrap_or_default();
+    for (key, entry) in &table.services {
+        let ServiceKey::Addr { protocol, vip } = *key else { continue };
+        let is_own = |at: &Endpoint| !at.addr.is_loopback() && evidence.addresses.contains(&at.addr);
+        for (at, server) in entry.servers.iter().filter(|(at, _)| is_own(at) && vip.port != 0) {
+            let to = if server.forward == Forward::Masq { *at } else { vip };
+            let blocked = client_path::blocked(evidence, None, protocol, to);
+            if let Some(blocked) = blocked.filter(|_| !client_path::is_redirected(evidence, to.port)) {
+                let cause =
+                    format!("the firewall drops new connections to {protocol} {to} ({})", blocked.rule);
+                found.add(Critical, "firewall", &to.to_string(), &cause, &blocked.fix);
+            }
+        }
     }
 }
 
@@ -26,7 +97,17 @@ pub(super) fn add_finding(finding: &Finding, found: &mut Problems) {
         (_, "redirected" | "nat" | "arp-rules" | "vip-stranger" | "vip-only" | "conntrack-invalid") => Note,
         _ => Warning,
     };
+    add(severity, finding, found);
+}
+
+fn add(severity: Severity, finding: &Finding, found: &mut Problems) {
     let steps = if finding.commands.is_empty() { &finding.advice } else { &finding.commands };
+    // The second piece of advice for a missing VIP applies only if the first finds nothing.
+    let steps = if finding.code == "vip-missing" && finding.commands.is_empty() {
+        &steps[..steps.len().min(1)]
+    } else {
+        steps
+    };
     found.add(severity, &finding.code, &finding.subject, &finding.sentence, &steps.join("; "));
 }
 
@@ -72,7 +153,13 @@ fn is_relevant(evidence: &Evidence, servers: &Servers, finding: &Finding) -> boo
     }
     let Ok(subject) = finding.subject.parse::<HostPort>() else { return true };
     // A service without a port is probed at the address alone, which covers every port.
-    let is_among = |endpoints: &[Endpoint]| endpoints.iter().any(|endpoint| subject.covers(*endpoint));
+    let is_among = |endpoints: &[Endpoint]| endpoints.iter().any(|endpoint| names(subject, *endpoint));
     let is_duplicate = ["no-server", "no-service"].contains(&code) && is_among(&servers.down);
     !is_duplicate && servers.in_rotation.as_deref().is_none_or(is_among)
+}
+
+/// Returns true if `subject` is the real server `server`, whose port is 0 in a service for all ports or for a firewall mark.
+pub(super) fn names(subject: HostPort, server: Endpoint) -> bool {
+    subject.covers(server)
+        || server.port == 0 && matches!(subject, HostPort::Endpoint(at) if at.addr == server.addr)
 }

@@ -7,6 +7,8 @@ use crate::evidence::{Evidence, Failure};
 use crate::output_formats;
 use crate::report::Status;
 
+mod services;
+
 const HOUR: Duration = Duration::from_secs(3600);
 
 /// A director with two samples of one instance, and the findings of one probe.

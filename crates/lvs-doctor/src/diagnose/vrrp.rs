@@ -3,9 +3,12 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use crate::evidence::{Evidence, Instance};
+use lvs_core::shell::word;
+
+use super::trackers;
+use crate::evidence::{Conflict, Evidence, Instance};
 use crate::report::Problems;
-use crate::report::Severity::{Critical, Note, Warning};
+use crate::report::Severity::{Critical, Hint, Note, Warning};
 
 /// An instance is flapping if it became master this often within `FLAP_WINDOW_INTERVALS` advertisement intervals.
 const FLAP_TAKEOVERS: usize = 4;
@@ -56,8 +59,11 @@ pub(super) fn states(evidence: &Evidence) -> BTreeMap<String, String> {
 pub(super) fn diagnose(evidence: &Evidence, max_release: Duration, found: &mut Problems) {
     for (instance, before) in samples(evidence) {
         state(instance, max_release, found);
+        trackers::diagnose(evidence, instance, found);
         flapping(instance, found);
         addresses(instance, found);
+        own_addresses(evidence, instance, found);
+        instance.rivals.iter().for_each(|conflict| split_brain(evidence, instance, conflict, found));
         let earlier: BTreeMap<_, _> = before.error_counters().collect();
         let increased = instance
             .error_counters()
@@ -77,49 +83,16 @@ pub(super) fn diagnose(evidence: &Evidence, max_release: Duration, found: &mut P
 
 fn state(instance: &Instance, max_release: Duration, found: &mut Problems) {
     let name = &instance.name;
-    let failed = instance
-        .tracked
-        .iter()
-        .filter(|tracker| tracker.standing == "down" || ["fault", "last"].contains(&tracker.effect.as_str()));
-    let failed = failed.map(|tracker| {
-        let result = tracker.last_result.as_ref().unwrap_or(&tracker.standing);
-        format!("{} {} ({result})", tracker.kind, tracker.name)
-    });
-    let failed = failed.collect::<Vec<_>>().join(", ");
     match instance.state.as_str() {
-        "FAULT" => {
-            let what = if failed.is_empty() {
-                format!("{}: {}", instance.faults.join(", "), instance.why)
-            } else {
-                failed
-            };
-            found.add(
-                Warning,
-                "vrrp-fault",
-                name,
-                &format!("{name} is in state FAULT: {what}"),
-                "repair what failed; vrrpd status has details",
-            );
-        }
         "RELEASED" => {
             let severity = if instance.age > max_release.as_secs_f64() { Warning } else { Note };
             let cause = format!(
                 "{name} was released {:.0} min ago and stays out of the election",
                 instance.age / 60.0
             );
-            found.add(severity, "released", name, &cause, &format!("vrrpd resume {name}"));
+            found.add(severity, "released", name, &cause, &format!("vrrpd resume {}", word(name)));
         }
         "INIT" => found.unknown(name, "the instance is still starting"),
-        _ if !failed.is_empty() => {
-            let cause = format!("{name} has a failed tracker: {failed}; its priority is {}", instance.why);
-            found.add(
-                Warning,
-                "tracker-failed",
-                name,
-                &cause,
-                "repair what failed; vrrpd status has details",
-            );
-        }
         _ => {}
     }
 }
@@ -158,14 +131,6 @@ fn addresses(instance: &Instance, found: &mut Problems) {
             );
         }
     }
-    for conflict in &instance.rivals {
-        let cause = format!(
-            "{} also answers for {}",
-            conflict.host.as_ref().unwrap_or(&conflict.mac),
-            conflict.address
-        );
-        found.add(Critical, "split-brain", name, &cause, &conflict.advice);
-    }
     if let Some(trouble) = &instance.trouble {
         found.add(
             Warning,
@@ -177,6 +142,71 @@ fn addresses(instance: &Instance, found: &mut Problems) {
     }
 }
 
+/// Offers two causes for a split brain that lie in this host's addresses.
+fn own_addresses(evidence: &Evidence, instance: &Instance, found: &mut Problems) {
+    let (name, network) = (&instance.name, &evidence.network);
+    let Some(config) = evidence.config.iter().flat_map(|config| &config.instances).find(|i| *i.name == *name)
+    else {
+        return;
+    };
+    if let Some(source) = config.source.as_deref().filter(|source| !evidence.addresses.contains(source)) {
+        let cause =
+            format!("{name} sends its advertisements from {source}, which is not an address of this host");
+        let fix = "correct unicast_src_ip here and unicast_peer on the other hosts, then: vrrpd reload";
+        found.add(Hint, "source-missing", name, &cause, fix);
+    }
+    let vips = config.addresses.iter().chain(&config.excluded).map(|vip| vip.prefix.addr);
+    for vip in vips.filter(|_| ["BACKUP", "FAULT", "RELEASED"].contains(&instance.state.as_str())) {
+        let device = network.vips.get(&vip).map(|held| &held.device);
+        // A backup that is also a real server has the VIP on an interface without ARP.
+        let link = network.links.iter().find(|link| Some(&link.name) == device && link.arp && !link.loopback);
+        if let Some((link, prefix)) = link.zip(network.prefixes.iter().find(|own| own.addr == vip)) {
+            let cause = format!(
+                "{vip} is on {} although {name} is {}: another program has set it",
+                link.name, instance.state
+            );
+            found.add(
+                Hint,
+                "stale-vip",
+                name,
+                &cause,
+                &format!("ip address del {prefix} dev {}", word(&link.name)),
+            );
+        }
+    }
+}
+
+fn split_brain(evidence: &Evidence, instance: &Instance, conflict: &Conflict, found: &mut Problems) {
+    let probes = evidence.probes.iter().filter(|probe| probe.vip == Some(conflict.address));
+    // The probe knows the real servers, and reports the same host with its cause.
+    if probes.flat_map(|probe| &probe.findings).any(|finding| finding.code == "leak") {
+        return;
+    }
+    let other = conflict.host.as_ref().unwrap_or(&conflict.mac);
+    let (why, fix) = match conflict.cause.as_str() {
+        "silent" => (
+            "no advertisement arrives from it, so it runs no VRRP, or a firewall or the network drops the packets",
+            format!(
+                "on {other}: lvs-doctor  # if it is master too and names no cause, use unicast_peer on both"
+            ),
+        ),
+        "firewall" => (
+            "this host's firewall drops its advertisements",
+            format!("vrrpd check {}", word(&evidence.config_file)),
+        ),
+        "one_way" => (
+            "its advertisements arrive, but it ignores or misses those of this host",
+            format!("on {other}: lvs-doctor"),
+        ),
+        _ => (
+            conflict.advice.as_str(),
+            format!("lvs-doctor compare <(lvs-doctor --json) <(ssh {other} lvs-doctor --json)"),
+        ),
+    };
+    let cause = format!("{other} also answers for {}: {why}", conflict.address);
+    found.add(Critical, "split-brain", &instance.name, &cause, &fix);
+}
+
 /// Reports an error counter that is increasing.
 fn advertisements(name: &str, counter: &str, found: &mut Problems) {
     const COMPARE: &str = "lvs-doctor compare <(ssh D1 lvs-doctor --json) <(ssh D2 lvs-doctor --json)";
@@ -184,8 +214,8 @@ fn advertisements(name: &str, counter: &str, found: &mut Problems) {
     let (code, what, fix) = match counter {
         "password" => (
             "password-mismatch",
-            "receives advertisements with another password",
-            "set the same auth_pass on all directors and reload",
+            "receives advertisements with its VRID but another password, from its peer or from another cluster",
+            "set the same auth_pass on all directors, or give the other cluster its own virtual_router_id",
         ),
         "send_errors" => (
             "advert-not-sent",

@@ -1,0 +1,117 @@
+//! `lvs-doctor` finds no problem on any host of the working clusters that the demo builds from a configuration.
+
+use std::fs;
+use std::panic::catch_unwind;
+use std::path::{Path, PathBuf};
+
+use lab::cluster::build::Cluster;
+use lab::cluster::edit_user_config::{Source, adopt};
+use lab::cluster::{Plan, downtime_limits, plan};
+use lab::fixtures::corpus::{Copies, examples, name, outside};
+use lab::fixtures::doctor_cluster::report;
+use lab::fixtures::example_cluster::{FILE, Side};
+use lab::tools::traffic::Traffic;
+use lab::{Host, SECONDS, pause};
+use lvs_core::conf::schema::Tool;
+use lvs_core::conf::{Env, parse};
+use lvs_core::runtime::config::Disk;
+use lvs_core::sys::clock;
+
+const EXAMPLES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../examples");
+
+/// Returns `None` if the daemons would refuse the file, or the lab cannot build its cluster.
+fn planned(file: &Path) -> Option<Plan> {
+    let (name, text) = (file.to_str()?, fs::read(file).ok()?);
+    let (config, findings) = parse(name, &text, &mut Disk::default(), &Env { seed: 1, ..Env::default() });
+    let source = Source::new(name, &text, "", &config, &mut Disk::default());
+    let is_valid = !findings.iter().any(|finding| finding.stops(Tool::Vrrpd, true));
+    let mut plan = plan(vec![(String::new(), config)]).ok().filter(|_| is_valid)?;
+    adopt(&mut plan, &[source]);
+    plan.services
+        .iter()
+        .all(|service| downtime_limits::vip_drop_reason(&plan, service).is_none())
+        .then_some(plan)
+}
+
+/// Calls `check` every second until it returns nothing, for a limited time. Returns its last result.
+fn eventually(mut check: impl FnMut() -> Option<String>) -> Option<String> {
+    let deadline = clock::now() + 30 * SECONDS;
+    loop {
+        let is_last_attempt = clock::now() >= deadline;
+        let complaint = check()?;
+        if is_last_attempt {
+            return Some(complaint);
+        }
+        pause(SECONDS);
+    }
+}
+
+/// Starts the cluster. Returns `None` unless every service answers a client.
+fn working(plan: Plan) -> Option<Cluster> {
+    let mut cluster = Cluster::new(plan, Side::Ours);
+    let config = cluster.directors[0].host.read(FILE);
+    for (number, (host, _)) in cluster.servers.iter().enumerate() {
+        host.ok("mkdir -p /etc/keepalived");
+        host.write(FILE, &config);
+        cluster.vip_setup_commands(number).iter().for_each(|line| drop(host.ok(line)));
+    }
+    (0..cluster.directors.len()).for_each(|number| cluster.start(number));
+    let is_served = cluster.plan.services.iter().all(|service| {
+        let from = if service.address.is_ipv4() { "198.18.0.1" } else { "2001:2::1" };
+        let client = cluster.start_client(service, from, 4, 1000);
+        eventually(|| (Traffic::read(&client.lines_after(0)).ok() < 4).then(String::new)).is_none()
+    });
+    is_served.then_some(cluster)
+}
+
+/// Returns the first complaint of the doctor on any host.
+fn false_alarm(cluster: &Cluster) -> Option<String> {
+    let complaint = |host: &Host| {
+        let report = report(host);
+        (report["status"] != "healthy")
+            .then(|| format!("{}: {} {}", host.name(), report["problems"], report["unknown"]))
+    };
+    let directors = cluster.directors.iter().map(|director| &director.host);
+    let mut hosts = directors.chain(cluster.servers.iter().map(|(host, _)| host));
+    hosts.find_map(|host| eventually(|| complaint(host)))
+}
+
+#[allow(clippy::print_stderr)]
+fn assert_no_false_alarm(files: &[PathBuf]) {
+    let (mut tested, mut alarms) = (0, Vec::new());
+    for file in files {
+        // The lab panics if its kernel lacks something that the file needs.
+        let Some(cluster) = planned(file).and_then(|plan| catch_unwind(|| working(plan)).ok()?) else {
+            continue;
+        };
+        let alarm = false_alarm(&cluster);
+        eprintln!("{}: {}", name(file), alarm.as_deref().unwrap_or("healthy"));
+        alarms.extend(alarm.map(|alarm| format!("{}: {alarm}", name(file))));
+        tested += 1;
+    }
+    assert!(alarms.is_empty(), "{}", alarms.join("\n"));
+    assert!(tested * 2 > files.len(), "only {tested} of {} clusters served their clients", files.len());
+}
+
+#[test]
+fn ipv6_example() {
+    assert_no_false_alarm(&[Path::new(EXAMPLES).join("ipv6.conf")]);
+}
+
+#[test]
+#[ignore = "long: builds a cluster for each example"]
+fn every_example() {
+    assert_no_false_alarm(&examples());
+}
+
+/// `LVS_CORPUS_SHARE=K/N` selects every Nth file, starting with the Kth.
+#[test]
+#[ignore = "long: builds a cluster for each file of the corpus"]
+fn corpus() {
+    let share = std::env::var("LVS_CORPUS_SHARE").unwrap_or_else(|_| "1/1".to_owned());
+    let [first, step] =
+        <[_; 2]>::from(share.split_once('/').unwrap()).map(|number| number.parse::<usize>().unwrap());
+    let Some(files) = outside(&["ok"]) else { return };
+    let copies = Copies::mentioning("virtual", &files).unwrap();
+    assert_no_false_alarm(&Vec::from_iter(copies.files.iter().skip(first - 1).step_by(step).cloned()));
+}

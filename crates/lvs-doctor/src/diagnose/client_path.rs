@@ -1,0 +1,123 @@
+//! What floating IPs and virtual services share: the VIP's holder, the firewall, and the route back to the clients.
+
+use std::net::IpAddr;
+
+use lvs_core::addr::{Endpoint, Family};
+use lvs_core::ipvs::table::Protocol;
+use lvs_core::runtime::firewall::{Inbound, Ruleset};
+use lvs_core::shell::word;
+
+use crate::evidence::Evidence;
+use crate::floating::words;
+use crate::observe::network::DistantClients;
+use crate::problem::Severity;
+use crate::report::Problems;
+
+/// The problems of a VIP or of its VRRP instance that make the clients of all its services fail.
+const VIP_PROBLEMS: [&str; 8] = [
+    "no-holder",
+    "two-holders",
+    "split-brain",
+    "vip-unset",
+    "route-unset",
+    "notify-failed",
+    "leak",
+    "announces",
+];
+
+/// Returns true if this director should serve the clients of `vip`. A backup that is also a real server has the
+/// address too.
+pub(super) fn holds(evidence: &Evidence, vip: IpAddr) -> bool {
+    let state = evidence.instance_of(vip).and_then(|name| evidence.status_of(name));
+    evidence.addresses.contains(&vip)
+        && state.is_none_or(|found| ["MASTER", "LEAVING"].contains(&&*found.state))
+}
+
+/// Returns the cause of a critical problem that affects every service of `vip`.
+pub(super) fn vip_problem<'a>(evidence: &Evidence, vip: IpAddr, found: &'a Problems) -> Option<&'a str> {
+    let probed =
+        evidence.probes.iter().filter(|probe| probe.vip == Some(vip)).flat_map(|probe| &probe.findings);
+    let subjects: Vec<_> =
+        probed.map(|finding| finding.subject.as_str()).chain(evidence.instance_of(vip)).collect();
+    found.critical(|problem| VIP_PROBLEMS.contains(&&*problem.code) && subjects.contains(&&*problem.subject))
+}
+
+/// A firewall rule that certainly drops a packet.
+pub(super) struct Blocked {
+    pub rule: String,
+    /// The command that admits the packet.
+    pub fix: String,
+}
+
+/// Evaluates the firewall for the first packet of a client.
+pub(super) fn blocked(
+    evidence: &Evidence,
+    device: Option<&str>,
+    protocol: Protocol,
+    to: Endpoint,
+) -> Option<Blocked> {
+    let number = u8::try_from(protocol.number()).ok()?;
+    let packet = Inbound::new(device, Family::of(to.addr), number).to(to.addr).port(to.port);
+    let drop = evidence.rules.as_ref()?.drops(&packet).into_iter().next()?;
+    let fix = if drop.is_firewalld {
+        let protocol = protocol.to_string().to_lowercase();
+        format!("firewall-cmd --permanent --add-port={}/{protocol} && firewall-cmd --reload", to.port)
+    } else {
+        drop.chain.accept_command(number, Some(to.port))
+    };
+    Some(Blocked { rule: drop.rule, fix })
+}
+
+/// Returns the rules that change the destination of packets.
+pub(super) fn dnat_rules(evidence: &Evidence) -> impl Iterator<Item = &String> {
+    let rules = evidence.rules.iter().flat_map(Ruleset::chains).flat_map(|chain| &chain.rules);
+    rules.filter(|rule| {
+        words(rule).any(|word| ["dnat", "redirect", "tproxy"].contains(&&*word.to_lowercase()))
+    })
+}
+
+/// Returns true if a rule may redirect `port`, so that the input chains never see it.
+pub(super) fn is_redirected(evidence: &Evidence, port: u16) -> bool {
+    dnat_rules(evidence).flat_map(|rule| words(rule)).any(|word| word.parse() == Ok(port))
+}
+
+/// Reports a route or a filter that shuts out the clients of other networks, and returns a description of it. That is
+/// correct on an isolated network, so it is a problem only with evidence of such clients. `replies_here` is false if the
+/// replies do not pass through this host.
+pub(super) fn distant_clients(
+    evidence: &Evidence,
+    vip: IpAddr,
+    replies_here: bool,
+    severity: Severity,
+    found: &mut Problems,
+) -> Option<String> {
+    let held = evidence.network.vips.get(&vip)?;
+    let (code, cause, fix) = match &held.distant_clients {
+        DistantClients::NoRoute if replies_here => (
+            "no-gateway",
+            "this host has no default route, so only clients on its own networks get replies".to_owned(),
+            format!("ip {}route add default via ROUTER", if vip.is_ipv4() { "" } else { "-6 " }),
+        ),
+        DistantClients::Filtered(other) => (
+            "rp-filter",
+            format!(
+                "rp_filter drops clients of other networks on {}, because the default route uses {other}",
+                held.device
+            ),
+            format!("sysctl -w {}", word(&format!("net/ipv4/conf/{}/rp_filter=2", held.device))),
+        ),
+        _ => return None,
+    };
+    found.add(severity, code, &held.device, &cause, &fix);
+    Some(cause)
+}
+
+/// Returns the command that tests a service from outside.
+pub(super) fn client_test(protocol: Protocol, to: Endpoint) -> String {
+    match (protocol, to.port) {
+        (Protocol::Tcp, 0) => format!("on a client: nc -vz {} PORT", to.addr),
+        (Protocol::Tcp, port) => format!("on a client: nc -vz {} {port}", to.addr),
+        (Protocol::Udp, 53) => format!("on a client: dig @{} . NS", to.addr),
+        _ => format!("on a client, while it sends a request: tcpdump -ni any host {}", to.addr),
+    }
+}

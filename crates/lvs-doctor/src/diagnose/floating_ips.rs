@@ -1,0 +1,393 @@
+//! Decides whether the clients of each floating IP are served: a program listens on the VIP and accepts a request, the
+//! firewall admits its port, and replies have a route.
+
+use std::net::IpAddr;
+
+use lvs_core::addr::Endpoint;
+use lvs_core::ipvs::table::Protocol;
+use lvs_core::shell::word;
+
+use super::client_path::{self, client_test};
+use super::{trackers, vrrp};
+use crate::config_summary::service_name;
+use crate::evidence::Evidence;
+use crate::floating::{self, Floating, SSH_PORT};
+use crate::observe::requests::{Answer, DNS_PORT};
+use crate::observe::sockets::Listener;
+use crate::report::Problems;
+use crate::report::Severity::{Critical, Hint, Note};
+use crate::verdict::{Service, Verdict};
+
+const ON_BACKUP: &str = "on the backup: lvs-doctor";
+const WEB_PORTS: [u16; 2] = [80, 443];
+/// The warnings of `check` about a tracker that has no effect.
+const IDLE_TRACKERS: [&str; 4] = ["unknown-name", "no-program", "weight-in-group", "untracked-script"];
+
+pub(super) fn diagnose(evidence: &Evidence, found: &mut Problems) -> Vec<Service> {
+    let mut services = Vec::new();
+    for floating in floating::instances(evidence) {
+        for &vip in &floating.vips {
+            let ip = FloatingIp { evidence, floating: &floating, vip };
+            let is_held = client_path::holds(evidence, vip);
+            if let Some(cause) = client_path::vip_problem(evidence, vip, found) {
+                services.push(Service { held_here: is_held, ..Service::failing(&vip, cause) });
+            } else if is_held {
+                services.extend(ip.on_master(found));
+            } else {
+                services.push(ip.on_backup(found));
+                services.extend(ip.udp_on_backup());
+            }
+        }
+    }
+    services
+}
+
+struct FloatingIp<'a> {
+    evidence: &'a Evidence,
+    floating: &'a Floating<'a>,
+    vip: IpAddr,
+}
+
+impl FloatingIp<'_> {
+    fn at(&self, port: u16) -> Endpoint {
+        Endpoint::new(self.vip, port)
+    }
+
+    fn answer(&self, listener: &Listener) -> Option<Answer> {
+        self.evidence
+            .requests
+            .get(&self.at(listener.at.port))
+            .copied()
+            .filter(|_| listener.protocol == Protocol::Tcp)
+    }
+
+    /// Returns a port that accepted a request.
+    fn accepted(&self) -> Option<Endpoint> {
+        let mut requests = self.evidence.requests.iter();
+        requests.find(|(to, answer)| to.addr == self.vip && **answer == Answer::Accepted).map(|(to, _)| *to)
+    }
+
+    /// A request from a backup travels the clients' path. The master's firewall may admit only the clients' networks, so
+    /// a failure counts only if the same request to the master's own address succeeds.
+    fn on_backup(&self, found: &mut Problems) -> Service {
+        if let Some(to) = self.accepted() {
+            return Service::served(&to, "the master accepted a connection from this host").elsewhere();
+        }
+        let (evidence, vip) = (self.evidence, self.vip);
+        let master = evidence.status_of(&self.floating.instance.name).and_then(|status| status.master);
+        let answer = |addr, port| evidence.requests.get(&Endpoint::new(addr, port)).copied();
+        let mut ports = evidence.requests.keys().filter(|to| to.addr == vip).map(|to| to.port);
+        let lost = master.and_then(|master| {
+            let is_lost = |port: &u16| {
+                (answer(vip, *port), answer(master, *port)) == (Some(Answer::Silent), Some(Answer::Accepted))
+            };
+            Some(Endpoint::new(master, ports.find(is_lost)?))
+        });
+        let is_meant_to_answer = *self.floating.instance.accept && !vrrp::is_failing_over(evidence);
+        let Some(master) = lost.filter(|_| is_meant_to_answer) else { return Service::on_standby(&vip) };
+        let symptom =
+            format!("{} does not answer, although the master does at {master}", self.at(master.port));
+        if !self.is_on_link() {
+            // Only the clients' routers may have a route to it.
+            let cause = format!("{symptom}: the VIP is outside this host's networks, so it needs a route");
+            let fix = format!("choose a VIP in the network of {}, or route it there", master.addr);
+            found.add(Note, "vip-off-network", &vip.to_string(), &cause, &fix);
+            return Service::on_standby(&vip);
+        }
+        let cause =
+            format!("{symptom}: a cloud, a hypervisor or a firewall does not deliver packets for the VIP");
+        let fix = format!(
+            "allow {vip} on the network ports of both hosts (allowed address pairs, source/destination check)"
+        );
+        found.add(Critical, "vip-unreachable", &vip.to_string(), &cause, &fix);
+        Service::failing(&vip, &cause).elsewhere()
+    }
+
+    /// Of the UDP services, only DNS can be tested.
+    fn udp_on_backup(&self) -> Option<Service> {
+        let listener =
+            self.floating.listeners.iter().find(|l| l.protocol == Protocol::Udp && l.covers(self.vip))?;
+        let name = self.name(listener);
+        let is_served =
+            listener.at.port == DNS_PORT && self.evidence.dns_responders.get(&self.vip) == Some(&self.vip);
+        Some(if is_served {
+            Service::served(&name, "the master answered a query from this host").elsewhere()
+        } else {
+            Service::on_standby(&name)
+        })
+    }
+
+    fn name(&self, listener: &Listener) -> String {
+        service_name(
+            Some((self.at(listener.at.port), &listener.protocol.to_string().to_lowercase())),
+            0,
+            false,
+        )
+    }
+
+    /// Returns a web or DNS port that is open at this host's own address, but not at the VIP. That may be intended.
+    fn closed_port(&self) -> Option<Service> {
+        let own = floating::own_address_beside(self.evidence, self.vip)?;
+        let all = &self.evidence.listeners;
+        let is_closed = |listener: &&Listener| {
+            let port = listener.at.port;
+            listener.at.addr == own
+                && (port == DNS_PORT || WEB_PORTS.contains(&port))
+                && !all.iter().any(|other| other.at.port == port && other.covers(self.vip))
+        };
+        let listener = all.iter().find(is_closed)?;
+        let test = client_test(listener.protocol, self.at(listener.at.port));
+        Some(Service::not_tested(&self.name(listener), &self.bound_elsewhere(listener), &test))
+    }
+
+    fn bound_elsewhere(&self, listener: &Listener) -> String {
+        let (program, to) = (listener.program(), self.at(listener.at.port));
+        format!("{program} listens on {} only, so clients of {to} are refused", listener.at)
+    }
+
+    fn is_on_link(&self) -> bool {
+        self.evidence.network.prefixes.iter().any(|own| own.addr != self.vip && own.contains(self.vip))
+    }
+
+    /// Returns true if another host has, or has just had, a connection to this port of the VIP.
+    fn has_clients(&self, port: u16) -> bool {
+        let mut peers = self.evidence.peers.iter().filter(|(local, _)| *local == self.at(port));
+        peers.any(|(_, peer)| !self.evidence.addresses.contains(peer))
+    }
+
+    /// A request from this host does not show that the network delivers packets for the VIP, so that takes a client.
+    fn accepting(&self, port: u16, program: &str) -> Service {
+        let to = self.at(port);
+        if self.has_clients(port) {
+            return Service::served(&to, &format!("{program} accepts connections and has clients"));
+        }
+        let doubt = if self.is_on_link() { "" } else { ", and the VIP is outside this host's networks" };
+        let reason = format!("{program} accepts connections, but no client has connected lately{doubt}");
+        Service::not_tested(&to, &reason, ON_BACKUP)
+    }
+
+    /// Returns true if the listener is certainly meant for clients of the VIP, which may also be a gateway.
+    fn is_public(&self, listener: &Listener) -> bool {
+        self.floating.is_identified || WEB_PORTS.contains(&listener.at.port) || !self.may_forward()
+    }
+
+    fn on_master(&self, found: &mut Problems) -> Vec<Service> {
+        // A socket for `::` that refuses the request is restricted to IPv6.
+        let is_v6_only = |l: &Listener| {
+            l.at.addr.is_ipv6() && self.vip.is_ipv4() && self.answer(l) == Some(Answer::Refused)
+        };
+        let mut listeners = self.floating.listeners.clone();
+        listeners.retain(|listener| listener.covers(self.vip) && !is_v6_only(listener));
+        listeners.dedup_by_key(|listener| (listener.protocol, listener.at.port));
+        let has_lost_service = self.has_failed_tracker()
+            && !self.floating.tracked_ports.is_empty()
+            && !listeners.iter().any(|listener| self.has_clients(listener.at.port))
+            && self.evidence.listeners.iter().all(|l| !self.floating.tracked_ports.contains(&l.at.port));
+        if listeners.is_empty() || has_lost_service {
+            return Vec::from_iter(self.without_listener(found));
+        }
+        let is_any_admitted = listeners.iter().any(|listener| self.blocked(listener).is_none());
+        let mut services: Vec<_> =
+            listeners.iter().map(|listener| self.port(listener, is_any_admitted, found)).collect();
+        if services.iter().any(|service| service.verdict != Verdict::Failing) {
+            self.add_doubts(&mut services, found);
+        }
+        services.extend(self.closed_port());
+        services
+    }
+
+    /// Lowers the verdicts if some clients cannot reach the VIP, or if other evidence contradicts them.
+    fn add_doubts(&self, services: &mut [Service], found: &mut Problems) {
+        let has_victims = self.evidence.network.has_unroutable_clients;
+        let severity = if has_victims { Critical } else { Hint };
+        let limit = client_path::distant_clients(self.evidence, self.vip, true, severity, found);
+        let is_failing = has_victims && limit.is_some();
+        let stopped = self.evidence.stopped_proxy.filter(|_| !self.floating.is_identified);
+        let doubt = limit
+            .or_else(|| {
+                self.has_failed_tracker().then(|| "a program listens, but a tracker fails".to_owned())
+            })
+            .or_else(|| stopped.map(|proxy| format!("a program listens, but {proxy} is not running")));
+        let Some(doubt) = doubt else { return };
+        for service in services.iter_mut().filter(|service| service.verdict != Verdict::Failing) {
+            let test = client_test(Protocol::Tcp, service.name.parse().unwrap_or(self.at(0)));
+            *service = if is_failing {
+                Service::failing(&service.name, &doubt)
+            } else {
+                Service::not_tested(&service.name, &doubt, &test)
+            };
+        }
+    }
+
+    fn blocked(&self, listener: &Listener) -> Option<client_path::Blocked> {
+        let device = self.evidence.network.vips.get(&self.vip).map(|held| held.device.as_str());
+        let is_redirected = client_path::is_redirected(self.evidence, listener.at.port);
+        client_path::blocked(self.evidence, device, listener.protocol, self.at(listener.at.port))
+            .filter(|_| !is_redirected)
+    }
+
+    fn port(&self, listener: &Listener, is_any_admitted: bool, found: &mut Problems) -> Service {
+        let (to, program) = (self.at(listener.at.port), listener.program());
+        let name = self.name(listener);
+        let not_tested =
+            |reason: &str| Service::not_tested(&name, reason, &client_test(listener.protocol, to));
+        let mut fail = |code, cause: &str, fix: &str| {
+            found.add(Critical, code, &name, cause, fix);
+            Service::failing(&name, cause)
+        };
+        let answer = self.answer(listener);
+        if !*self.floating.instance.accept && answer != Some(Answer::Accepted) && self.is_public(listener) {
+            let keyword = if *self.floating.instance.strict { "vrrp_strict" } else { "no_accept" };
+            let cause = format!("with {keyword}, the master drops the packets for {name}");
+            let fix = format!("remove {keyword} from {}, then: vrrpd reload", self.evidence.config_file);
+            return fail("strict-no-accept", &cause, &fix);
+        }
+        if let Some(blocked) = self.blocked(listener) {
+            let cause = format!("the firewall drops new connections to {name} ({})", blocked.rule);
+            let is_public = listener.at.addr == self.vip || !is_any_admitted && self.is_public(listener);
+            return if is_public { fail("firewall", &cause, &blocked.fix) } else { not_tested(&cause) };
+        }
+        if let Some(owner) = listener.owner.as_ref().filter(|owner| owner.is_stopped) {
+            let cause = format!("{program} listens on {name}, but a signal has stopped it");
+            return fail("not-accepting", &cause, &format!("kill -CONT {}", owner.pid));
+        }
+        let is_dns = listener.protocol == Protocol::Udp && to.port == DNS_PORT;
+        let responder = self.evidence.dns_responders.get(&self.vip).filter(|_| is_dns);
+        let is_default_source =
+            self.evidence.network.vips.get(&self.vip).is_some_and(|held| held.is_default_source);
+        if let Some(source) = responder.filter(|source| **source != self.vip && !is_default_source) {
+            let cause = format!(
+                "{program} answers queries for {name} from {source}, so clients ignore the responses"
+            );
+            return fail(
+                "reply-source",
+                &cause,
+                &format!("let {program} listen on {} explicitly, and restart it", self.vip),
+            );
+        }
+        let waiting = format!("{} connections to {name} wait for {program} to accept them", listener.backlog);
+        match answer {
+            Some(Answer::Silent) if listener.backlog > 0 => fail("not-accepting", &waiting, &self.release()),
+            _ if listener.backlog > 0 => not_tested(&waiting),
+            _ if responder.is_some() => {
+                Service::not_tested(&name, &format!("{program} answers a query from this host"), ON_BACKUP)
+            }
+            _ if listener.protocol == Protocol::Udp && listener.at.addr.is_unspecified() => {
+                not_tested(&format!(
+                    "{program} listens on all addresses, so it may reply from this host's own address, which clients ignore"
+                ))
+            }
+            _ if self.evidence.rules.is_none() => not_tested("the firewall rules cannot be listed"),
+            Some(Answer::Accepted) => self.accepting(to.port, program),
+            Some(_) => not_tested(&format!("{program} listens, but a connection from this host fails")),
+            None => not_tested(&format!("{program} listens, but no request was sent")),
+        }
+    }
+
+    /// Returns `None` for a VIP that is only the gateway of NAT real servers.
+    fn without_listener(&self, found: &mut Problems) -> Option<Service> {
+        let (evidence, vip) = (self.evidence, self.vip);
+        if let Some(to) = self.accepted().filter(|_| !self.has_failed_tracker()) {
+            return Some(self.accepting(to.port, "a program"));
+        }
+        // An invalid block may be the virtual server of this VIP.
+        let is_load_balancer = evidence.checks.is_some()
+            || evidence
+                .config
+                .as_ref()
+                .is_some_and(|config| !config.virtual_servers.is_empty() || !config.left_out.is_empty());
+        if is_load_balancer && self.forwards() {
+            return None;
+        }
+        let elsewhere =
+            self.floating.listeners.iter().filter(|l| !l.covers(vip) || l.at.addr.is_ipv6() && vip.is_ipv4());
+        let elsewhere = elsewhere
+            .filter(|l| !l.at.addr.is_loopback() || self.floating.tracked_ports.contains(&l.at.port));
+        let elsewhere = elsewhere.min_by_key(|listener| (listener.at.addr.is_loopback(), listener.protocol));
+        let (code, cause, fix) = match (elsewhere, evidence.stopped_proxy) {
+            (_, Some(proxy)) => (
+                "no-listener",
+                format!("nothing serves {vip}: {proxy} is not running"),
+                format!("systemctl start {proxy}"),
+            ),
+            (Some(listener), _) if !self.has_failed_tracker() => (
+                "rip-only",
+                self.bound_elsewhere(listener),
+                format!("let it listen on {} or on all addresses, and restart it", self.at(listener.at.port)),
+            ),
+            _ => {
+                let at = self
+                    .floating
+                    .tracked_ports
+                    .first()
+                    .map_or(vip.to_string(), |port| self.at(*port).to_string());
+                ("no-listener", format!("no service listens on {at}"), self.release())
+            }
+        };
+        let is_spare = is_load_balancer
+            || self
+                .floating
+                .listeners
+                .iter()
+                .any(|l| l.at.addr != vip && self.floating.vips.contains(&l.at.addr));
+        let is_meant_to_listen =
+            self.has_failed_tracker() || self.floating.is_identified || evidence.stopped_proxy.is_some();
+        let has_ssh = evidence
+            .listeners
+            .iter()
+            .any(|l| (l.at.port == SSH_PORT || l.program() == "sshd") && l.covers(vip));
+        let has_other_use = self.may_forward()
+            || !self.floating.instance.routes.is_empty()
+            || has_ssh && code == "no-listener";
+        if is_spare || has_other_use && !is_meant_to_listen {
+            return Some(Service::not_tested(&vip, &cause, &client_test(Protocol::Tcp, self.at(0))));
+        }
+        found.add(Critical, code, &vip.to_string(), &cause, &fix);
+        if code == "no-listener" {
+            self.blame_idle_tracker(found);
+        }
+        Some(Service::failing(&vip, &cause))
+    }
+
+    /// Makes a tracker that cannot work the cause of the problem found last, if the instance has no other tracker.
+    fn blame_idle_tracker(&self, found: &mut Problems) {
+        let name = &self.floating.instance.name;
+        let mut tracked = self.evidence.status_of(name).into_iter().flat_map(|status| &status.tracked);
+        if tracked.any(|tracker| tracker.watches_service() && tracker.standing != "off") {
+            return;
+        }
+        let position =
+            IDLE_TRACKERS.iter().find_map(|code| found.0.iter().position(|problem| problem.code == *code));
+        let Some((symptom, earlier)) = found.0.split_last_mut() else { return };
+        let Some(idle) = position.and_then(|at| earlier.get_mut(at)) else { return };
+        symptom.symptom_of = Some(idle.code.clone());
+        if idle.severity != Critical {
+            let command = symptom.fix.split("  #").next().unwrap_or_default();
+            (idle.severity, idle.effect) = (Critical, symptom.effect.clone());
+            idle.fix = format!("{command}  # then: {}", idle.fix);
+        }
+    }
+
+    fn release(&self) -> String {
+        if self.evidence.vrrp.is_none() {
+            return "start or restart the service".to_owned();
+        }
+        format!(
+            "vrrpd release {}  # moves the VIP to the backup; then repair the service here",
+            word(&self.floating.instance.name)
+        )
+    }
+
+    fn has_failed_tracker(&self) -> bool {
+        trackers::has_failed_service(self.evidence, &self.floating.instance.name)
+    }
+
+    fn forwards(&self) -> bool {
+        self.evidence.network.vips.get(&self.vip).is_some_and(|held| held.forwards)
+    }
+
+    /// Returns true if the VIP may be a gateway, or may lead to a container or another host.
+    fn may_forward(&self) -> bool {
+        self.forwards() || client_path::dnat_rules(self.evidence).next().is_some()
+    }
+}

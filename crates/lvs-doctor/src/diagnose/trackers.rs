@@ -1,0 +1,216 @@
+//! Diagnoses failed trackers: why an instance is in FAULT, or why a master keeps the VIP.
+
+use std::borrow::Cow;
+use std::net::IpAddr;
+
+use lvs_core::addr::Endpoint;
+use lvs_core::conf::model;
+use lvs_core::shell::word;
+
+use crate::evidence::{Evidence, Instance, Tracker};
+use crate::floating;
+use crate::observe::programs::PROXIES;
+use crate::observe::requests::Answer;
+use crate::report::Problems;
+use crate::report::Severity::{Hint, Note, Warning};
+
+/// The ports of SQL Server, Oracle, MySQL, PostgreSQL, Redis and MongoDB.
+const DATABASE_PORTS: [u16; 6] = [1433, 1521, 3306, 5432, 6379, 27017];
+
+fn failed(instance: &Instance) -> impl Iterator<Item = &Tracker> {
+    instance
+        .tracked
+        .iter()
+        .filter(|tracker| tracker.standing == "down" || ["fault", "last"].contains(&tracker.effect.as_str()))
+}
+
+/// Returns true if a tracker of any instance has failed.
+pub(super) fn has_failure(evidence: &Evidence) -> bool {
+    evidence.vrrp.iter().flat_map(|status| &status.instances).flat_map(failed).next().is_some()
+}
+
+/// Returns true if a script or a process that the instance tracks has failed.
+pub(super) fn has_failed_service(evidence: &Evidence, name: &str) -> bool {
+    evidence.status_of(name).into_iter().flat_map(failed).any(Tracker::watches_service)
+}
+
+impl Tracker {
+    pub(super) fn watches_service(&self) -> bool {
+        ["script", "process"].contains(&self.kind.as_str())
+    }
+}
+
+pub(super) fn diagnose(evidence: &Evidence, instance: &Instance, found: &mut Problems) {
+    let name = &instance.name;
+    let config =
+        evidence.config.iter().flat_map(|config| &config.instances).find(|found| *found.name == *name);
+    let what: Vec<_> = failed(instance).map(|tracker| describe(evidence, tracker)).collect();
+    let what = what.join(", ");
+    match instance.state.as_str() {
+        "FAULT" => fault(evidence, instance, config, &what, found),
+        "RELEASED" | "INIT" => {}
+        _ if what.is_empty() => {}
+        "MASTER" if is_answering(evidence, name) => {
+            let cause = format!(
+                "{name}: {what} fails although the VIP accepts connections, so the tracker may be at fault"
+            );
+            found.add(Warning, "tracker-failed", name, &cause, &repair(evidence, instance));
+        }
+        "MASTER" => {
+            let why = match instance.priority {
+                u8::MAX => "priority 255 never changes".to_owned(),
+                _ if config.is_some_and(|config| !*config.preempt) => {
+                    "a weight only lowers the priority, which moves nothing with nopreempt".to_owned()
+                }
+                priority => format!(
+                    "no backup beats its priority of {priority}, so the weight is too small, or the backup is down, fails too or has nopreempt"
+                ),
+            };
+            let cause = format!("{name} keeps the VIP although {what} fails: {why}");
+            let fix = format!(
+                "vrrpd release {}  # moves the VIP now; without a weight, a failure always moves it",
+                word(name)
+            );
+            found.add(Warning, "tracker-failed", name, &cause, &fix);
+        }
+        _ => {
+            let cause = format!(
+                "{name} could take over although {what} fails; its priority is {}",
+                instance.priority
+            );
+            found.add(Warning, "tracker-failed", name, &cause, &repair(evidence, instance));
+        }
+    }
+}
+
+/// Returns true if the service that an instance tracks accepts connections at a VIP.
+fn is_answering(evidence: &Evidence, name: &str) -> bool {
+    let floating =
+        floating::instances(evidence).into_iter().find(|floating| *floating.instance.name == *name);
+    floating.is_some_and(|floating| {
+        let mut accepted = evidence.requests.iter().filter(|(_, answer)| **answer == Answer::Accepted);
+        (floating.is_identified || floating.tracked_ports.is_empty())
+            && has_failed_service(evidence, name)
+            && accepted.any(|(to, _)| floating.vips.contains(&to.addr))
+    })
+}
+
+fn fault(
+    evidence: &Evidence,
+    instance: &Instance,
+    config: Option<&model::Instance>,
+    what: &str,
+    found: &mut Problems,
+) {
+    let name = &instance.name;
+    let vips: Vec<_> =
+        config.iter().flat_map(|config| &config.addresses).map(|vip| vip.prefix.addr).collect();
+    let is_unheld = |vip: &IpAddr| {
+        let mut findings = evidence.probes.iter().flat_map(|probe| &probe.findings);
+        findings.any(|finding| finding.code == "no-holder" && finding.subject == vip.to_string())
+    };
+    let has_master = !vips.iter().any(is_unheld);
+    let floating =
+        floating::instances(evidence).into_iter().find(|floating| *floating.instance.name == *name);
+    let service =
+        floating.iter().flat_map(|floating| &floating.listeners).filter(|l| !l.at.addr.is_loopback());
+    let ports: Vec<_> = service.map(|listener| listener.at.port).collect();
+    let is_script = instance.faults == ["script"];
+    // A replica's database runs, and its script fails because it is not the primary.
+    let runs_service = floating.as_ref().is_some_and(|floating| {
+        let is_replicated =
+            !*floating.instance.preempt || ports.iter().any(|port| DATABASE_PORTS.contains(port));
+        is_replicated && !ports.is_empty() && (floating.is_identified || floating.tracked_ports.is_empty())
+    });
+    if is_script && has_master && runs_service && evidence.stopped_proxy.is_none() {
+        let cause = format!("{name} is in state FAULT while its service runs, as on a replica: {what} fails");
+        return found.add(
+            Note,
+            "replica",
+            name,
+            &cause,
+            "no action, unless this host should be able to take over",
+        );
+    }
+    let mut cause = match (what, instance.faults.join(", ")) {
+        ("", faults) if faults == "link" => {
+            format!("{name} is in state FAULT: {} is down or missing", instance.interface)
+        }
+        ("", faults) if faults == "source" => {
+            format!("{name} is in state FAULT: {} lacks the source address", instance.interface)
+        }
+        ("", faults) => format!("{name} is in state FAULT: {faults}"),
+        _ => format!("{name} is in state FAULT: {what} fails"),
+    };
+    if !what.is_empty()
+        && !has_master
+        && floating.is_some()
+        && ports.is_empty()
+        && !evidence.network.allows_nonlocal_bind
+    {
+        cause += "; a service that binds to the VIP cannot start without sysctl net.ipv4.ip_nonlocal_bind=1";
+    }
+    found.add(Warning, "vrrp-fault", name, &cause, &repair(evidence, instance));
+    for tracker in failed(instance).filter(|_| !has_master) {
+        let text = evidence.scripts.get(&tracker.name).map_or("", String::as_str);
+        if let Some(vip) = vips.iter().find(|vip| floating::words(text).any(|word| word == vip.to_string())) {
+            let cause = format!(
+                "script {} tests the VIP {vip}, which no host takes until the script succeeds",
+                tracker.name
+            );
+            found.add(
+                Hint,
+                "tracker-needs-vip",
+                name,
+                &cause,
+                "let the script test 127.0.0.1 or this host's own address",
+            );
+        }
+    }
+}
+
+/// Returns the command that repairs the first failure or shows its reason.
+fn repair(evidence: &Evidence, instance: &Instance) -> String {
+    let link =
+        |name: &str| format!("ip link set {} up  # if it is up, check its cable or its name", word(name));
+    match (failed(instance).next(), evidence.stopped_proxy) {
+        (None, _) if instance.faults == ["link"] => link(&instance.interface),
+        (Some(tracker), _) if tracker.kind == "interface" => link(&tracker.name),
+        (Some(_), Some(proxy)) => format!("systemctl start {proxy}"),
+        (Some(tracker), None) => match command(evidence, tracker) {
+            Some((command, true)) => format!("{command}  # shows why it fails"),
+            _ => "vrrpd status".to_owned(),
+        },
+        (None, _) => "vrrpd status".to_owned(),
+    }
+}
+
+/// Describes a tracker: `script web (/etc/check.sh: exit status 1)`.
+fn describe(evidence: &Evidence, tracker: &Tracker) -> String {
+    let command = command(evidence, tracker)
+        .map(|(text, is_whole)| if is_whole { text + ": " } else { text + " ...: " });
+    let result = tracker.last_result.as_ref().unwrap_or(&tracker.standing);
+    format!("{} {} ({}{result})", tracker.kind, tracker.name, command.unwrap_or_default())
+}
+
+/// Returns a script's command line up to the first argument that could be a password, and whether that is all of it.
+fn command(evidence: &Evidence, tracker: &Tracker) -> Option<(String, bool)> {
+    let mut scripts = evidence.config.iter().flat_map(|config| &config.scripts);
+    let words =
+        &scripts.find(|script| tracker.kind == "script" && *script.name == tracker.name)?.command.argv;
+    let is_harmless = |word: &&String| {
+        let is_path = (word.starts_with('/') || word.starts_with("http")) && !word.contains(['@', '?', ' ']);
+        let is_option =
+            word.strip_prefix("--").is_some_and(|name| ["timeout", "retries", "quiet"].contains(&name));
+        let is_short = word.len() <= 2 && !["-p", "-a"].contains(&word.as_str());
+        is_path
+            || is_option
+            || is_short
+            || PROXIES.contains(&word.as_str())
+            || word.parse::<Endpoint>().is_ok()
+    };
+    let (program, arguments) = words.split_first()?;
+    let shown = [program].into_iter().chain(arguments.iter().take_while(is_harmless));
+    let shown: Vec<Cow<'_, str>> = shown.map(|text| word(text)).collect();
+    Some((shown.join(" "), shown.len() == words.len()))
+}

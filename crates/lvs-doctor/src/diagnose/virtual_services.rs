@@ -1,0 +1,332 @@
+//! Decides whether the clients of each virtual service are served, from their connections, the probes and the problems
+//! found so far.
+
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+
+use lvs_core::addr::{Endpoint, HostPort, Prefix};
+use lvs_core::ipvs::table::Protocol;
+
+use super::client_path::{self, client_test};
+use super::traffic::Traffic;
+use super::{rs_prep_findings, vrrp};
+use crate::evidence::{Evidence, TableServer, TableService};
+use crate::mark_rules;
+use crate::observe::connections::Entry;
+use crate::problem::Problem;
+use crate::report::Problems;
+use crate::report::Severity::{Critical, Hint, Note, Warning};
+use crate::verdict::Service;
+
+/// A completed connection is evidence for this many seconds.
+const MAX_SUCCESS_AGE: u64 = 10;
+/// Problems of the host that affect every service, and those that affect every service with NAT.
+const HOST_PROBLEMS: [&str; 3] = ["ipvs-off", "conn_max", "nf_conntrack_max"];
+const NAT_PROBLEMS: [&str; 2] = ["forwarding", "forward_firewall"];
+/// Each service is compared with every sampled connection and every problem.
+const MAX_SERVICES: usize = 500;
+
+pub(super) fn diagnose(evidence: &Evidence, found: &mut Problems) -> Vec<Service> {
+    let listed = || evidence.table.iter().flat_map(|table| &table.services);
+    let mut services = Vec::new();
+    for (number, table) in listed().enumerate() {
+        services.push(if number < MAX_SERVICES {
+            VirtualService::new(evidence, table).verdict(found)
+        } else {
+            Service::not_tested(&table.name(), "there are too many services", "ipvsctl top")
+        });
+    }
+    let names: BTreeSet<_> = listed().map(TableService::name).collect();
+    for (name, service) in
+        evidence.setup.iter().flat_map(|setup| &setup.services).filter(|(name, _)| !names.contains(*name))
+    {
+        services.push(match found.critical(|problem| problem.subject == *name) {
+            Some(cause) => Service::failing(name, cause),
+            None if service.vip.is_some_and(|vip| !client_path::holds(evidence, vip)) => {
+                Service::on_standby(name)
+            }
+            None => Service::not_tested(name, "it was not found in the IPVS table", "ipvsctl -Ln"),
+        });
+    }
+    services
+}
+
+struct VirtualService<'a> {
+    evidence: &'a Evidence,
+    table: &'a TableService,
+    name: String,
+    /// The service's address, or those that the rules for its firewall mark name.
+    vips: BTreeSet<IpAddr>,
+    /// The real servers that get new clients.
+    servers: Vec<&'a TableServer>,
+    traffic: Traffic<'a>,
+}
+
+impl<'a> VirtualService<'a> {
+    fn new(evidence: &'a Evidence, table: &'a TableService) -> Self {
+        let servers = table.servers.iter().filter(|server| server.weight > 0).collect();
+        let (name, vips, traffic) = (table.name(), evidence.vips_of(table), Traffic::of(evidence, table));
+        Self { evidence, table, name, vips, servers, traffic }
+    }
+
+    fn protocol(&self) -> Protocol {
+        match self.table.protocol.as_deref() {
+            Some("udp") => Protocol::Udp,
+            Some("sctp") => Protocol::Sctp,
+            _ => Protocol::Tcp,
+        }
+    }
+
+    fn has_nat(&self) -> bool {
+        self.servers.iter().any(|server| server.is_nat())
+    }
+
+    fn is_held(&self) -> bool {
+        if self.vips.is_empty() {
+            let states = vrrp::states(self.evidence);
+            return states.is_empty() || states.values().any(|state| state == "MASTER");
+        }
+        self.vips.iter().any(|vip| client_path::holds(self.evidence, *vip))
+    }
+
+    fn verdict(&self, found: &mut Problems) -> Service {
+        let name = &self.name;
+        let is_held = self.is_held();
+        self.missing_mark_rule(is_held, found);
+        if let Some(cause) =
+            self.vips.iter().find_map(|vip| client_path::vip_problem(self.evidence, *vip, found))
+        {
+            return Service { held_here: is_held, ..Service::failing(name, cause) };
+        }
+        if !is_held {
+            return Service::on_standby(name);
+        }
+        self.stranded_clients(found);
+        let replies_here = self.has_nat() || self.servers.iter().any(|server| self.is_local(server));
+        let limit = self
+            .vips
+            .iter()
+            .find_map(|vip| client_path::distant_clients(self.evidence, *vip, replies_here, Hint, found));
+        if self.known_cause(found).is_none() {
+            self.stalled_handshakes(found);
+        }
+        if let Some(cause) = self.known_cause(found) {
+            return Service::failing(name, cause);
+        }
+        let success = self.traffic.last_success().filter(|age| *age <= MAX_SUCCESS_AGE);
+        if let Some(age) =
+            success.filter(|age| self.traffic.last_attempt().is_none_or(|attempt| attempt >= *age))
+        {
+            return Service::served(name, &format!("a client's connection was active {age} s ago"));
+        }
+        if self.protocol() == Protocol::Udp && self.has_nat() && self.table.stats.packets_out_per_second > 0 {
+            return Service::served(name, "replies to clients pass through this director");
+        }
+        let reason = match (limit, self.servers.iter().find(|server| !self.is_proven(server))) {
+            (Some(limit), _) => limit,
+            _ if self.protocol() != Protocol::Tcp => {
+                format!("no client's request can be simulated for {}", self.protocol())
+            }
+            _ if self.vips.is_empty() => {
+                "no client has connected lately, and no rule names the mark's VIP".to_owned()
+            }
+            _ if self.evidence.rules.is_none() => "the firewall rules cannot be listed".to_owned(),
+            (None, Some(server)) => {
+                format!(
+                    "no client has connected lately, and the probe of {} is not conclusive",
+                    server.address
+                )
+            }
+            (None, None) => return Service::served(name, "each real server accepts a simulated client"),
+        };
+        let test = match self.vips.first() {
+            Some(vip) => client_test(self.protocol(), Endpoint::new(*vip, self.table.port.unwrap_or(0))),
+            None => "connect from a client, then here: lvs-doctor".to_owned(),
+        };
+        Service::not_tested(name, &reason, &test)
+    }
+
+    fn is_local(&self, server: &TableServer) -> bool {
+        server.address.is_loopback() || self.evidence.addresses.contains(&server.address)
+    }
+
+    /// Returns the cause of a critical problem that affects this service.
+    fn known_cause<'p>(&self, found: &'p Problems) -> Option<&'p str> {
+        let is_blocked = || {
+            let to = self.table.address.zip(self.table.port).map(|(vip, port)| Endpoint::new(vip, port));
+            to.is_some_and(|to| {
+                to.port == 0 || client_path::blocked(self.evidence, None, self.protocol(), to).is_some()
+            })
+        };
+        let names_server = |problem: &Problem| {
+            let subject = problem.subject.parse::<HostPort>();
+            subject.is_ok_and(|subject| self.servers.iter().any(|server| server.is_named_by(subject)))
+        };
+        found.critical(|problem| {
+            let code = problem.code.as_str();
+            problem.subject == self.name
+                || names_server(problem)
+                || HOST_PROBLEMS.contains(&code)
+                || NAT_PROBLEMS.contains(&code) && self.has_nat()
+                || code == "firewall" && is_blocked()
+        })
+    }
+
+    /// Returns true if a probe has shown that the server accepts a client's SYN, and that its reply finds its way.
+    fn is_proven(&self, server: &TableServer) -> bool {
+        if self.is_local(server) {
+            let to = if server.is_nat() { Some(server.address) } else { self.table.address };
+            let mut listeners = self.evidence.listeners.iter().filter(|l| l.protocol == Protocol::Tcp);
+            return listeners.any(|l| l.at.port == server.port && to.is_some_and(|to| l.covers(to)));
+        }
+        let mut probes =
+            self.evidence.probes.iter().filter(|probe| probe.vip.is_some_and(|vip| self.vips.contains(&vip)));
+        probes.any(|probe| {
+            let mut direct = probe
+                .servers
+                .iter()
+                .filter(|found| found.rip == server.address)
+                .flat_map(|found| &found.ports);
+            let mut routed = probe
+                .routed
+                .iter()
+                .filter(|found| found.server.parse().is_ok_and(|at| server.is_named_by(at)));
+            direct
+                .any(|tested| tested.vip == "open" && self.table.port.is_none_or(|port| port == tested.port))
+                || routed.any(|found| {
+                    found.client.as_deref() == Some("open")
+                        || found.rip.as_deref() == Some("open") && found.replies_return == Some(true)
+                })
+        })
+    }
+
+    fn missing_mark_rule(&self, is_held: bool, found: &mut Problems) {
+        let Some((mark, rules)) = self.table.mark.zip(self.evidence.rules.as_ref()) else { return };
+        // tc and eBPF programs can set marks too.
+        let has_packets = self.table.stats.packets_in_per_second > 0;
+        if mark_rules::setting(rules, mark).next().is_none() && !has_packets {
+            let instances = self.evidence.setup.iter().flat_map(|setup| &setup.instances);
+            let is_ipv6 = self.table.family.as_deref() == Some("inet6");
+            let vips: Vec<_> = instances
+                .flat_map(|instance| &instance.vips)
+                .filter(|vip| vip.is_ipv6() == is_ipv6)
+                .collect();
+            let vip = if let [vip] = vips[..] { vip.to_string() } else { "VIP".to_owned() };
+            let tool = if is_ipv6 { "ip6tables" } else { "iptables" };
+            found.add(
+                if is_held { Critical } else { Warning },
+                "no-mark-rule",
+                &self.name,
+                &format!("no firewall rule sets mark {mark}, so no packet reaches the service {}", self.name),
+                &format!("{tool} -t mangle -A PREROUTING -d {vip} -j MARK --set-mark {mark}  # or restore the saved rules"),
+            );
+        }
+    }
+
+    /// Reports clients whose handshakes never complete: those on a NAT server's network, or those of any server.
+    fn stalled_handshakes(&self, found: &mut Problems) {
+        let name = &self.name;
+        let usable = self.traffic.only(|entry| self.servers.iter().any(|server| server.has(entry)));
+        let networks = self.evidence.network.prefixes.iter().filter(|_| self.has_nat());
+        let is_local =
+            |net: &Prefix, entry: &Entry| net.contains(entry.client.addr) && net.contains(entry.server.addr);
+        for net in networks.filter(|net| net.addr.is_ipv4()) {
+            let local = usable.only(|entry| is_local(net, entry));
+            if let Some(entry) = local.stalled().and(local.entries.first()) {
+                let cause = format!(
+                    "clients of {name} such as {} are on the real servers' network, so the replies bypass the director and its NAT",
+                    entry.client.addr
+                );
+                let fix = format!(
+                    "sysctl -w net.ipv4.vs.conntrack=1 && iptables -t nat -A POSTROUTING -s {net} -d {net} -m ipvs --ipvs -j MASQUERADE"
+                );
+                return found.add(Critical, "nat-local-client", name, &cause, &fix);
+            }
+        }
+        let stalled = |traffic: Traffic<'a>| {
+            Some((traffic.stalled()?, *traffic.entries.iter().find(|e| e.state == "SYN_RECV")?))
+        };
+        let on_server = |server: &&TableServer| stalled(usable.only(|entry| server.has(entry)));
+        let on_all = stalled(usable.clone());
+        let Some((count, example)) = on_all.or_else(|| self.servers.iter().find_map(on_server)) else {
+            return;
+        };
+        let (client, server) = (example.client.addr, example.server.addr);
+        let scope = if on_all.is_some() { String::new() } else { format!(" on {server}") };
+        let is_nat = self.servers.iter().any(|found| found.has(example) && found.is_nat());
+        let (why, fix) = if is_nat {
+            (
+                format!("{server} may have a route to {client} that bypasses this director"),
+                format!("on {server}: ip route get {client}  # must lead through the director"),
+            )
+        } else {
+            ("the SYN or its reply is lost".to_owned(), format!("on {server}: lvs-doctor"))
+        };
+        let cause = format!("the last {count} connections to {name}{scope} never completed: {why}");
+        found.add(Critical, "no-replies", name, &cause, &fix);
+    }
+
+    /// Reports clients that IPVS keeps sending to a real server that is down.
+    fn stranded_clients(&self, found: &mut Problems) {
+        let is_off =
+            |name| self.evidence.settings.iter().any(|setting| setting.name == name && setting.value == 0);
+        let is_down = |entry: &Entry| {
+            found.0.iter().any(|p| p.code == "server-down" && p.subject == entry.server.to_string())
+        };
+        let stranded =
+            self.traffic.only(|entry| is_down(entry) && !self.servers.iter().any(|server| server.has(entry)));
+        let is_listed = |entry: &Entry| self.table.servers.iter().any(|server| server.has(entry));
+        let first = |keep: &dyn Fn(&Entry) -> bool| {
+            stranded.entries.iter().find(|entry| keep(entry)).map(|entry| entry.server)
+        };
+        let mut report = |severity, code: &str, server: Option<Endpoint>, who: &str, why: &str| {
+            if let Some(server) = server {
+                let cause = format!(
+                    "{who} of {} stay with the failed real server {server}, because {why}",
+                    self.name
+                );
+                let command = if code == "udp-inhibit" {
+                    "remove inhibit_on_failure from this service, and reload".to_owned()
+                } else {
+                    format!("sysctl -w net.ipv4.vs.{code}=1")
+                };
+                found.add(severity, code, &self.name, &cause, &command);
+            }
+        };
+        if is_off("expire_nodest_conn") {
+            let why = "net.ipv4.vs.expire_nodest_conn is 0";
+            let udp = first(&|entry| entry.state == "UDP" && !is_listed(entry));
+            report(Warning, "expire_nodest_conn", udp, "UDP clients that keep their port", why);
+            let tcp = first(&|entry| entry.state == "ESTABLISHED" && !is_listed(entry));
+            report(Note, "expire_nodest_conn", tcp, "open connections", why);
+        }
+        if is_off("expire_quiescent_template") {
+            let persistent = first(&|entry| entry.client.port == 0 && is_listed(entry));
+            let why = "net.ipv4.vs.expire_quiescent_template is 0";
+            report(Critical, "expire_quiescent_template", persistent, "persistent clients", why);
+        }
+        let udp = first(&|entry| entry.state == "UDP" && entry.client.port != 0 && is_listed(entry));
+        report(
+            Warning,
+            "udp-inhibit",
+            udp,
+            "UDP clients that keep their port",
+            "it remains in the table at weight 0",
+        );
+    }
+}
+
+impl TableServer {
+    fn is_nat(&self) -> bool {
+        self.forward == "masq"
+    }
+
+    fn has(&self, entry: &Entry) -> bool {
+        self.address == entry.server.addr
+            && (!self.is_nat() || self.port == 0 || self.port == entry.server.port)
+    }
+
+    fn is_named_by(&self, subject: HostPort) -> bool {
+        rs_prep_findings::names(subject, Endpoint::new(self.address, self.port))
+    }
+}

@@ -1,0 +1,186 @@
+//! Works out which VIPs are floating IPs, and which local service belongs to each. The configuration does not say that,
+//! so it is inferred from the listening sockets and from what the trackers test.
+
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+
+use lvs_core::addr::Endpoint;
+use lvs_core::conf::model::{Instance, Tracking};
+use lvs_core::ipvs::table::Protocol;
+
+use crate::evidence::Evidence;
+use crate::observe::programs::PROXIES;
+use crate::observe::requests::DNS_PORT;
+use crate::observe::sockets::Listener;
+
+pub(crate) const SSH_PORT: u16 = 22;
+/// The ports of what runs on any host: SSH, DHCP, rpcbind, NTP, SNMP, chrony, mDNS, LLMNR, NRPE, IPVS sync,
+/// node_exporter and the Zabbix agent.
+const HOST_PORTS: [u16; 13] = [SSH_PORT, 68, 111, 123, 161, 323, 546, 5353, 5355, 5666, 8848, 9100, 10050];
+/// An unconnected UDP socket from this port upwards belongs to a client.
+const FIRST_EPHEMERAL_PORT: u16 = 32768;
+/// The number of ports of one VIP that get a request.
+const MAX_PORTS: usize = 8;
+
+/// A VRRP instance with VIPs that no virtual service uses.
+pub(crate) struct Floating<'a> {
+    pub instance: &'a Instance,
+    pub vips: Vec<IpAddr>,
+    /// The local ports that the tracked scripts connect to.
+    pub tracked_ports: BTreeSet<u16>,
+    /// The listeners that may be the service: those of the tracked programs if there are any, else all.
+    pub listeners: Vec<&'a Listener>,
+    /// True if `listeners` are those of the tracked programs.
+    pub is_identified: bool,
+}
+
+pub(crate) fn is_link_local(addr: IpAddr) -> bool {
+    matches!(addr, IpAddr::V6(addr) if addr.is_unicast_link_local())
+}
+
+pub(crate) fn instances(evidence: &Evidence) -> Vec<Floating<'_>> {
+    let balanced = evidence.balanced_vips();
+    let all = evidence.config.iter().flat_map(|config| &config.instances).map(|instance| {
+        let vips = instance.addresses.iter().chain(&instance.excluded).map(|vip| vip.prefix.addr);
+        let vips = vips.filter(|vip| !balanced.contains(vip) && !is_link_local(*vip)).collect();
+        Floating::new(evidence, instance, vips)
+    });
+    all.filter(|floating| !floating.vips.is_empty()).collect()
+}
+
+/// Returns the ports to send a request to. A backup tries those of its own copy of the service, at the VIP and at
+/// the master's own address.
+pub(crate) fn request_targets(evidence: &Evidence) -> BTreeSet<Endpoint> {
+    let mut targets = BTreeSet::new();
+    for floating in instances(evidence) {
+        let status = evidence.status_of(&floating.instance.name).filter(|status| status.state == "BACKUP");
+        let master = status.and_then(|status| status.master).filter(|master| !is_link_local(*master));
+        for &vip in &floating.vips {
+            let tcp = floating.listeners.iter().filter(|l| l.protocol == Protocol::Tcp && l.covers(vip));
+            let ports = floating.tracked_ports.iter().copied().chain(tcp.map(|listener| listener.at.port));
+            for port in ports.take(MAX_PORTS) {
+                targets.extend([vip].into_iter().chain(master).map(|addr| Endpoint::new(addr, port)));
+            }
+        }
+    }
+    targets
+}
+
+/// Returns the floating IPs that have a DNS server, each after an address of this host from which to query it.
+pub(crate) fn dns_targets(evidence: &Evidence) -> Vec<(IpAddr, IpAddr)> {
+    let mut targets = Vec::new();
+    for floating in instances(evidence) {
+        let is_dns = |listener: &Listener| listener.protocol == Protocol::Udp && listener.at.port == DNS_PORT;
+        let served = floating
+            .vips
+            .iter()
+            .filter(|vip| floating.listeners.iter().any(|l| is_dns(l) && l.covers(**vip)));
+        targets.extend(served.filter_map(|vip| Some((own_address_beside(evidence, *vip)?, *vip))));
+    }
+    targets
+}
+
+/// Returns this host's own address in the network of `vip`.
+pub(crate) fn own_address_beside(evidence: &Evidence, vip: IpAddr) -> Option<IpAddr> {
+    let mut own = evidence.network.prefixes.iter().filter(|own| evidence.instance_of(own.addr).is_none());
+    own.find(|own| own.contains(vip)).map(|own| own.addr)
+}
+
+impl<'a> Floating<'a> {
+    fn new(evidence: &'a Evidence, instance: &'a Instance, vips: Vec<IpAddr>) -> Self {
+        let text = tracker_text(evidence, instance);
+        let tracked_ports =
+            local_ports(&text, |addr| evidence.addresses.contains(&addr) || vips.contains(&addr));
+        let on_tracked_port = |listener: &Listener| tracked_ports.contains(&listener.at.port);
+        let owners =
+            evidence.listeners.iter().filter(|l| on_tracked_port(l)).filter_map(|l| l.owner.as_ref());
+        let named = words(&text).filter(|word| PROXIES.contains(word));
+        let programs: BTreeSet<_> = owners.map(|owner| owner.name.as_str()).chain(named).collect();
+        let is_tracked =
+            |listener: &&Listener| on_tracked_port(listener) || programs.contains(listener.program());
+        let all = evidence.listeners.iter().filter(|l| {
+            on_tracked_port(l) || vips.contains(&l.at.addr) && l.protocol == Protocol::Tcp || is_service(l)
+        });
+        // A health endpoint on the loopback interface does not show which program serves the clients.
+        let is_identified = all.clone().filter(is_tracked).any(|listener| !listener.at.addr.is_loopback());
+        let listeners = all.filter(|listener| !is_identified || is_tracked(listener)).collect();
+        Self { instance, vips, tracked_ports, listeners, is_identified }
+    }
+}
+
+fn is_service(listener: &Listener) -> bool {
+    let is_client = listener.protocol == Protocol::Udp && listener.at.port >= FIRST_EPHEMERAL_PORT;
+    let is_ours = ["vrrpd", "tcpcheck", "keepalived"].iter().any(|name| listener.program().starts_with(name));
+    !(is_client || is_ours || HOST_PORTS.contains(&listener.at.port) || listener.program() == "sshd")
+}
+
+/// Returns what an instance and its sync group track.
+pub(crate) fn tracking<'a>(
+    evidence: &'a Evidence,
+    instance: &'a Instance,
+) -> impl Iterator<Item = &'a Tracking> {
+    let groups = evidence.config.iter().flat_map(|config| &config.sync_groups);
+    let groups =
+        groups.filter(|group| group.members.iter().any(|member| member.value == instance.name.value));
+    groups.map(|group| &group.track).chain([&instance.track])
+}
+
+/// Returns the text of the scripts and the names of the processes that an instance tracks.
+fn tracker_text(evidence: &Evidence, instance: &Instance) -> String {
+    let blocks = || evidence.config.iter().flat_map(|config| &config.track_processes);
+    let mut parts = Vec::new();
+    for track in tracking(evidence, instance) {
+        parts.extend(
+            track.scripts.iter().filter_map(|script| evidence.scripts.get(script.name.as_str())).cloned(),
+        );
+        let tracked =
+            blocks().filter(|block| track.processes.iter().any(|p| p.name.value == block.name.value));
+        parts.extend(tracked.map(|block| block.process.join(" ")));
+    }
+    parts.join("\n")
+}
+
+/// Splits a script into names and IPv4 addresses.
+pub(crate) fn words(text: &str) -> impl Iterator<Item = &str> {
+    text.split(|c: char| !c.is_alphanumeric() && c != '.').filter(|word| !word.is_empty())
+}
+
+/// Returns the ports that a script names after a local address, as in `localhost:80`, `/dev/tcp/127.0.0.1/80`,
+/// `nc -z 127.0.0.1 80` or `https://localhost/`.
+fn local_ports(text: &str, is_own: impl Fn(IpAddr) -> bool) -> BTreeSet<u16> {
+    let is_local =
+        |word: &str| word == "localhost" || word.parse().is_ok_and(|a: IpAddr| a.is_loopback() || is_own(a));
+    let mut ports = BTreeSet::new();
+    for line in text.replace("[::1]", "localhost").lines() {
+        let words: Vec<_> = words(line).collect();
+        for at in (0..words.len()).filter(|at| is_local(words[*at])) {
+            let default = match words[..at].last() {
+                Some(&"http") => Some(80),
+                Some(&"https") => Some(443),
+                _ => None,
+            };
+            // Smaller numbers are file descriptors, as in `2>&1`.
+            let written = words.get(at + 1).and_then(|word| word.parse().ok()).filter(|port| *port > 2);
+            ports.extend(written.or(default));
+        }
+    }
+    ports
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn finds_the_local_ports_of_a_script() {
+        for (text, expected) in [
+            ("tcpcheck 127.0.0.1:443 --timeout 1", &[443][..]),
+            ("bash -c '</dev/tcp/localhost/3306'\nnc -z 127.0.0.1 53", &[53, 3306]),
+            ("curl -sf http://localhost/ 2>&1", &[80]),
+            ("curl -k https://[::1]:6443/healthz", &[6443]),
+            ("curl http://10.9.9.9:80; ping 127.0.0.1; killall -0 haproxy", &[]),
+        ] {
+            assert_eq!(Vec::from_iter(local_ports(text, |_| false)), expected, "{text}");
+        }
+    }
+}

@@ -1,0 +1,7 @@
+//! Reads what the kernel knows about the clients and their path: sockets, IPVS connections, routes and firewall rules.
+
+pub(crate) mod connections;
+pub(crate) mod network;
+pub(crate) mod programs;
+pub(crate) mod requests;
+pub(crate) mod sockets;

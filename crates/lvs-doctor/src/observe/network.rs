@@ -1,0 +1,99 @@
+//! Reads the interfaces, and the route that replies from each VIP take.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
+
+use lvs_core::addr::{Family, Prefix};
+use lvs_core::sys::file;
+use lvs_core::sys::rtnl::{Flow, Link, RouteKind, Rtnl};
+use lvs_core::sys::sysctl::{self, Key};
+
+#[derive(Debug, Default)]
+pub(crate) struct Network {
+    pub links: Vec<Link>,
+    /// This host's addresses with their prefix lengths.
+    pub prefixes: Vec<Prefix>,
+    /// The VIPs that are on this host.
+    pub vips: BTreeMap<IpAddr, HeldVip>,
+    /// True if a listener has ever dropped a SYN, apparently because there was no route to the client.
+    pub has_unroutable_clients: bool,
+    /// True if programs may bind to an IPv4 address that the host does not have.
+    pub allows_nonlocal_bind: bool,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct HeldVip {
+    pub device: String,
+    /// True if the interface forwards packets, so that the VIP may be a gateway.
+    pub forwards: bool,
+    /// True if the kernel chooses the VIP as the source of packets to distant clients.
+    pub is_default_source: bool,
+    pub distant_clients: DistantClients,
+}
+
+/// Whether clients beyond this host's own networks can use a VIP.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) enum DistantClients {
+    #[default]
+    Routed,
+    /// There is no default route.
+    NoRoute,
+    /// Replies would leave through this other interface, so strict reverse path filtering drops the requests.
+    Filtered(String),
+}
+
+/// Reads the state of the network. It is empty if netlink fails.
+pub(crate) fn read(vips: &BTreeSet<IpAddr>) -> Network {
+    let Ok(mut rtnl) = Rtnl::open() else { return Network::default() };
+    let (links, addresses) = (rtnl.links().unwrap_or_default(), rtnl.addresses().unwrap_or_default());
+    let held = addresses.iter().filter(|own| vips.contains(&own.prefix.addr)).filter_map(|own| {
+        let (vip, link) = (own.prefix.addr, links.iter().find(|link| link.index == own.link)?);
+        let forwards = setting(&Key::conf(Family::of(vip), &link.name, "forwarding")) != 0;
+        let distant_clients = distant_clients(&mut rtnl, &links, link, vip);
+        let is_default_source =
+            rtnl.route_to(distant(vip)).ok().flatten().is_some_and(|route| route.source == Some(vip));
+        Some((vip, HeldVip { device: link.name.clone(), forwards, is_default_source, distant_clients }))
+    });
+    let counters = ["snmp", "netstat"].map(|name| file::read_to_string(format!("/proc/net/{name}")));
+    let counters: String = counters.into_iter().flatten().collect();
+    Network {
+        vips: held.collect(),
+        prefixes: addresses.iter().map(|own| own.prefix).collect(),
+        has_unroutable_clients: counter(&counters, "OutNoRoutes") > 0
+            && counter(&counters, "ListenDrops") > counter(&counters, "ListenOverflows"),
+        allows_nonlocal_bind: setting(&Key::path("net/ipv4/ip_nonlocal_bind")) != 0,
+        links,
+    }
+}
+
+fn setting(key: &Key) -> i32 {
+    sysctl::read(key).ok().flatten().unwrap_or(0)
+}
+
+/// Returns a documentation address of the same family, which stands for any distant client in route lookups.
+fn distant(vip: IpAddr) -> IpAddr {
+    match vip {
+        IpAddr::V4(_) => IpAddr::from([203, 0, 113, 254]),
+        IpAddr::V6(_) => IpAddr::from([0x2001, 0xdb8, 0xffff, 0, 0, 0, 0, 0xfe]),
+    }
+}
+
+fn distant_clients(rtnl: &mut Rtnl, links: &[Link], link: &Link, vip: IpAddr) -> DistantClients {
+    let route = rtnl.lookup_route(&Flow { to: distant(vip), from: Some(vip), on: None }).ok().flatten();
+    let Some(route) = route.filter(|route| !matches!(route.kind, RouteKind::Other(_))) else {
+        return DistantClients::NoRoute;
+    };
+    let filter = |scope| setting(&Key::conf(Family::Inet, scope, "rp_filter"));
+    let is_strict = vip.is_ipv4() && link.arp && !link.loopback && filter("all").max(filter(&link.name)) == 1;
+    match links.iter().find(|out| Some(out.index) == route.link) {
+        Some(out) if is_strict && out.index != link.index => DistantClients::Filtered(out.name.clone()),
+        _ => DistantClients::Routed,
+    }
+}
+
+/// Finds a counter in /proc/net/snmp or netstat, where a line of names precedes each line of values.
+fn counter(text: &str, name: &str) -> u64 {
+    let lines = text.lines().zip(text.lines().skip(1));
+    let mut pairs = lines.flat_map(|(names, values)| names.split(' ').zip(values.split(' ')));
+    pairs.find(|(found, _)| *found == name).and_then(|(_, value)| value.parse().ok()).unwrap_or(0)
+}

@@ -1,0 +1,47 @@
+//! Sends TCP connection requests and DNS queries to floating IPs.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io::ErrorKind;
+use std::net::{IpAddr, UdpSocket};
+use std::thread;
+use std::time::Duration;
+
+use lvs_core::addr::Endpoint;
+use lvs_core::sys::socket::tcp;
+
+const TIMEOUT: Duration = Duration::from_millis(500);
+pub(crate) const DNS_PORT: u16 = 53;
+/// A query for the address of `localhost`, without recursion. Any response will do, even a refusal.
+const DNS_QUERY: &[u8] = b"ld\0\0\0\x01\0\0\0\0\0\0\x09localhost\0\0\x01\0\x01";
+/// Each request has its own thread.
+const MAX_REQUESTS: usize = 64;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Answer {
+    Accepted,
+    Refused,
+    /// There was no response, or the request could not be sent.
+    Silent,
+}
+
+/// Sends the requests concurrently. The servers' applications do not see them.
+pub(crate) fn send(targets: BTreeSet<Endpoint>) -> BTreeMap<Endpoint, Answer> {
+    let request = |to| match tcp::probe(to, TIMEOUT) {
+        Ok(()) => Answer::Accepted,
+        Err(error) if error.kind() == ErrorKind::ConnectionRefused => Answer::Refused,
+        Err(_) => Answer::Silent,
+    };
+    let start = |to| thread::Builder::new().spawn(move || (to, request(to))).ok();
+    let running: Vec<_> = targets.into_iter().take(MAX_REQUESTS).filter_map(start).collect();
+    running.into_iter().filter_map(|thread| thread.join().ok()).collect()
+}
+
+/// Sends a DNS query from the address `from` to `vip`, and returns the source address of the response.
+pub(crate) fn dns_responder(from: IpAddr, vip: IpAddr) -> Option<IpAddr> {
+    let socket = UdpSocket::bind((from, 0)).ok()?;
+    socket.set_read_timeout(Some(TIMEOUT)).ok()?;
+    socket.send_to(DNS_QUERY, (vip, DNS_PORT)).ok()?;
+    let mut id = [0; 2];
+    let (_, responder) = socket.recv_from(&mut id).ok()?;
+    DNS_QUERY.starts_with(&id).then_some(responder.ip())
+}

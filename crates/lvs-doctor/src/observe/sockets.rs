@@ -1,0 +1,134 @@
+//! Lists the listening sockets with their programs, and some of the TCP connections.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs::{self, File};
+use std::io::{BufRead, BufReader};
+use std::net::{IpAddr, Ipv6Addr};
+
+use lvs_core::addr::Endpoint;
+use lvs_core::ipvs::table::Protocol;
+
+use super::programs::Process;
+
+/// Socket states in /proc/net: TCP_LISTEN, and TCP_CLOSE for an unconnected UDP socket.
+const LISTEN: &str = "0A";
+const UNCONNECTED: &str = "07";
+/// The states of a TCP connection whose handshake has completed: ESTABLISHED, FIN_WAIT1, FIN_WAIT2 and TIME_WAIT.
+const CONNECTED: [&str; 4] = ["01", "04", "05", "06"];
+/// A busy proxy has very many connections, and a sample shows which ports have clients.
+const MAX_CONNECTIONS: usize = 4000;
+/// A program opens its listening sockets first, and a busy proxy has very many others.
+const MAX_DESCRIPTORS: usize = 256;
+
+/// A listening TCP socket or an unconnected UDP socket.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Listener {
+    pub protocol: Protocol,
+    pub at: Endpoint,
+    /// The number of TCP connections that wait to be accepted.
+    pub backlog: u32,
+    /// The process, if it is visible to this user and in this container.
+    pub owner: Option<Process>,
+}
+
+impl Listener {
+    /// Returns true if the socket may receive packets for `addr`. Whether `::` covers IPv4 is not visible here.
+    pub(crate) fn covers(&self, addr: IpAddr) -> bool {
+        self.at.addr == addr || self.at.addr.is_unspecified() && (self.at.addr.is_ipv6() || addr.is_ipv4())
+    }
+
+    /// Returns the name of the program, for messages.
+    pub(crate) fn program(&self) -> &str {
+        self.owner.as_ref().map_or("a program", |owner| &owner.name)
+    }
+}
+
+/// Returns the listeners of this network namespace, ordered by port.
+pub(crate) fn listeners(processes: &[Process]) -> Vec<Listener> {
+    let mut found = BTreeMap::new();
+    for (name, protocol) in
+        [("tcp", Protocol::Tcp), ("tcp6", Protocol::Tcp), ("udp", Protocol::Udp), ("udp6", Protocol::Udp)]
+    {
+        let Ok(file) = File::open(format!("/proc/net/{name}")) else { continue };
+        let lines = BufReader::new(file).lines().map_while(Result::ok).skip(1);
+        let parsed = lines.map(|line| parse(&line, protocol));
+        // The kernel lists the listening TCP sockets before the connections.
+        found.extend(parsed.take_while(|socket| socket.is_some() || protocol == Protocol::Udp).flatten());
+    }
+    for process in processes {
+        let descriptors = fs::read_dir(format!("/proc/{}/fd", process.pid)).into_iter().flatten().flatten();
+        for target in descriptors.take(MAX_DESCRIPTORS).filter_map(|entry| entry.path().read_link().ok()) {
+            let listener = target.to_str().and_then(|target| found.get_mut(target));
+            // A socket that several processes share works as long as one of them runs.
+            if let Some(listener) = listener.filter(|l| l.owner.as_ref().is_none_or(|owner| owner.is_stopped))
+            {
+                listener.owner = Some(process.clone());
+            }
+        }
+    }
+    let mut listeners: Vec<_> = found.into_values().collect();
+    listeners.sort_by_key(|listener| (listener.at.port, listener.protocol, listener.at.addr));
+    listeners.dedup_by_key(|listener| (listener.protocol, listener.at));
+    listeners
+}
+
+/// Returns the local endpoint and the peer of some TCP connections, including those that closed in the last minute.
+pub(crate) fn connections() -> BTreeSet<(Endpoint, IpAddr)> {
+    let files = ["tcp", "tcp6"].into_iter().filter_map(|name| File::open(format!("/proc/net/{name}")).ok());
+    let connection = |line: String| {
+        let [_, local, peer, state, ..] = line.split_whitespace().collect::<Vec<_>>()[..] else {
+            return None;
+        };
+        CONNECTED.contains(&state).then_some((endpoint(local)?, endpoint(peer)?.addr))
+    };
+    let sample = |file| {
+        BufReader::new(file).lines().map_while(Result::ok).filter_map(connection).take(MAX_CONNECTIONS)
+    };
+    files.flat_map(sample).collect()
+}
+
+/// Parses a line of /proc/net/tcp or udp. Returns the socket's name in /proc/PID/fd and the listener, if it is one.
+fn parse(line: &str, protocol: Protocol) -> Option<(String, Listener)> {
+    let words: Vec<_> = line.split_whitespace().collect();
+    let [_, local, _, state, queues, _, _, _, _, inode, ..] = words[..] else { return None };
+    let is_tcp = protocol == Protocol::Tcp;
+    let at = endpoint(local).filter(|_| state == if is_tcp { LISTEN } else { UNCONNECTED })?;
+    let backlog = if is_tcp { u32::from_str_radix(queues.split_once(':')?.1, 16).ok()? } else { 0 };
+    Some((format!("socket:[{inode}]"), Listener { protocol, at, backlog, owner: None }))
+}
+
+fn endpoint(text: &str) -> Option<Endpoint> {
+    let (addr, port) = text.split_once(':')?;
+    Some(Endpoint::new(address(addr)?, u16::from_str_radix(port, 16).ok()?))
+}
+
+/// Parses an address that is written as 32-bit hex words in native byte order.
+fn address(text: &str) -> Option<IpAddr> {
+    let word = |n: usize| u32::from_str_radix(text.get(n * 8..n * 8 + 8)?, 16).ok().map(u32::to_ne_bytes);
+    if text.len() == 8 {
+        return word(0).map(IpAddr::from);
+    }
+    let bytes: [u8; 16] = [word(0)?, word(1)?, word(2)?, word(3)?].as_flattened().try_into().ok()?;
+    Some(Ipv6Addr::from(bytes).to_canonical())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::net::{TcpListener, TcpStream};
+
+    use super::*;
+    use crate::observe::programs::processes;
+
+    #[test]
+    fn finds_own_listener_with_its_backlog() {
+        let socket = TcpListener::bind("127.0.0.1:0").unwrap();
+        let at = socket.local_addr().unwrap();
+        let _client = TcpStream::connect(at).unwrap();
+        let own: Vec<_> =
+            processes().into_iter().filter(|process| process.pid == std::process::id()).collect();
+        let all = listeners(&own);
+        let found =
+            all.iter().find(|l| l.protocol == Protocol::Tcp && l.at == Endpoint::new(at.ip(), at.port()));
+        assert_eq!(found.map(|l| (l.backlog, l.owner.as_ref())), Some((1, own.first())));
+    }
+}

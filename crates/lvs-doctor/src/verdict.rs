@@ -1,0 +1,55 @@
+//! Whether the clients of one service are served.
+
+use serde::{Deserialize, Serialize};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Verdict {
+    Served,
+    /// Some or all clients fail. The report has a critical problem that says why.
+    Failing,
+    NotTested,
+}
+
+/// A virtual service, a floating IP, or one port of a floating IP.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Service {
+    pub name: String,
+    pub verdict: Verdict,
+    /// The evidence for the verdict, or why there is none.
+    pub reason: String,
+    /// The command that would test the service; only for [`Verdict::NotTested`].
+    pub test: Option<String>,
+    /// False if another director should have the VIP.
+    pub held_here: bool,
+}
+
+impl Service {
+    pub(crate) fn served(name: &impl ToString, evidence: &str) -> Self {
+        Self {
+            name: name.to_string(),
+            verdict: Verdict::Served,
+            reason: evidence.to_owned(),
+            test: None,
+            held_here: true,
+        }
+    }
+
+    pub(crate) fn failing(name: &impl ToString, evidence: &str) -> Self {
+        Self { verdict: Verdict::Failing, ..Self::served(name, evidence) }
+    }
+
+    pub(crate) fn not_tested(name: &impl ToString, reason: &str, test: &str) -> Self {
+        Self { verdict: Verdict::NotTested, test: Some(test.to_owned()), ..Self::served(name, reason) }
+    }
+
+    /// Returns the verdict of a host that does not have the VIP and has no evidence.
+    pub(crate) fn on_standby(name: &impl ToString) -> Self {
+        Self::not_tested(name, "another director has the VIP", "on the master: lvs-doctor").elsewhere()
+    }
+
+    /// Marks the VIP as another director's.
+    pub(crate) fn elsewhere(self) -> Self {
+        Self { held_here: false, ..self }
+    }
+}
