@@ -30,7 +30,11 @@ fn option(rule: &mut Entry, word: &str, words: &mut Words<'_>) -> Result<()> {
         "tos" | "dsfield" => rule.tos = words.id(Namespace::Tos)?,
         "proto" | "protocol" => rule.protocol = words.id(Namespace::Protocol)?,
         "preference" | "priority" | "order" | "pref" => set(PRIORITY, Value::number(words.number(u32::MAX)?)),
-        "table" | "lookup" => set(TABLE, Value::U32(words.id(Namespace::Table)?)),
+        "table" | "lookup" => match words.id(Namespace::Table)? {
+            // The kernel would pick an unused table, and another one for every attempt.
+            Id::Number(0) => return Err(words.error("never-accepted", "a rule cannot look up table 0")),
+            table => set(TABLE, Value::U32(table)),
+        },
         "l3mdev" => set(fra::L3MDEV, Value::U8(Id::Number(1))),
         "iif" | "dev" => set(fra::IIFNAME, Value::Interface(words.interface()?)),
         "oif" => set(fra::OIFNAME, Value::Interface(words.interface()?)),
@@ -47,10 +51,10 @@ fn option(rule: &mut Entry, word: &str, words: &mut Words<'_>) -> Result<()> {
         "tun_id" | "tunnel-id" => set(fra::TUN_ID, words.tunnel_id()?),
         "realms" => set(FLOW, words.realms()?),
         "suppress_prefixlength" | "sup_pl" => {
-            set(fra::SUPPRESS_PREFIXLEN, Value::number(words.number(u32::MAX)?))
+            set(fra::SUPPRESS_PREFIXLEN, Value::number(words.number(u32::MAX)?));
         }
         "suppress_ifgroup" | "sup_group" => {
-            set(fra::SUPPRESS_IFGROUP, Value::U32(words.id(Namespace::Group)?))
+            set(fra::SUPPRESS_IFGROUP, Value::U32(words.id(Namespace::Group)?));
         }
         "goto" => {
             set(fra::GOTO, Value::number(words.number(u32::MAX)?));

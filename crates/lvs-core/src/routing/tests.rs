@@ -33,6 +33,7 @@ fn an_error_names_its_word() {
         ("route 10.0.0.0/8 via fd00::1", 2, "never-accepted"),
         ("route 10.0.0.0/8 nexthop dev a weight 257", 5, "never-accepted"),
         ("route 10.0.0.0/8 dev a scope 256", 4, "never-accepted"),
+        ("rule table unspec", 1, "never-accepted"),
         ("rule table 5 sport", 2, "missing-value"),
     ] {
         let error = parse(line).unwrap_err();

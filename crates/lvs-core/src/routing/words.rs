@@ -205,7 +205,7 @@ fn id(namespace: Namespace, word: &str) -> Option<Id> {
 /// Looks up the names that also work on a host without iproute2's files.
 fn builtin(namespace: Namespace, name: &str) -> Option<u32> {
     let names: &[(&str, u32)] = match namespace {
-        Namespace::Table => &[("default", 253), ("main", 254), ("local", 255)],
+        Namespace::Table => &[("unspec", 0), ("default", 253), ("main", 254), ("local", 255)],
         Namespace::Scope => &[("global", 0), ("site", 200), ("link", 253), ("host", 254), ("nowhere", 255)],
         Namespace::Protocol => &[("kernel", 2), ("boot", 3), ("static", 4), ("keepalived", 18)],
         Namespace::IpProtocol => &[("icmp", 1), ("tcp", 6), ("udp", 17), ("ipv6-icmp", 58), ("sctp", 132)],

@@ -105,7 +105,7 @@ impl InstalledLines {
             line.object == Object::Rule && self.rules.iter().flatten().any(|found| new.is_rule(found));
         let result = if !exists && rtnl.add_entry(&new, true)? {
             (Status::Alone, true)
-        } else if *before == Status::Alone && line.object == Object::Route {
+        } else if *before == Status::Alone {
             (Status::Alone, false)
         } else if !exists && rtnl.add_entry(&new, false)? {
             (Status::Beside, true)
