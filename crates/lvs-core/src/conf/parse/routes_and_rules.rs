@@ -2,6 +2,8 @@
 //!
 //! keepalived's dialect is translated into that of `ip`, which [`Entry::parse`] validates.
 
+use std::net::IpAddr;
+
 use super::context::Context;
 use crate::addr::{Family, Prefix};
 use crate::conf::model::{Extra, Route, Rule};
@@ -144,22 +146,30 @@ impl Context<'_> {
                     words.next();
                     continue;
                 }
-                // `ip` reads these as hexadecimal numbers.
-                ("tos" | "dsfield" | "tc", value) => {
-                    word.value = number::<u8>(value).map_or(value.to_owned(), |tos| format!("{tos:#04x}"));
-                }
-                (option, value)
-                    if time(option, value).is_some_and(|(units, per_ms)| units < MIN_TIME_MS * per_ms) =>
-                {
-                    let message = format!("{option} {value} is raised to {MIN_TIME_MS}ms, as in keepalived");
-                    self.findings.warning("no-effect", word.place, message);
-                    word.value = format!("{MIN_TIME_MS}ms");
-                }
-                _ => {}
+                (option, _) => word.value = self.translate_value(option, &word),
             }
             line.words.push(word);
         }
         line
+    }
+
+    /// Returns the word that means to `ip` what `word` means to keepalived after `option`.
+    fn translate_value(&mut self, option: &str, word: &At<String>) -> String {
+        let value = word.as_str();
+        if let ("tos" | "dsfield" | "tc", Some(tos)) = (option, number::<u8>(value)) {
+            format!("{tos:#04x}")
+        } else if time(option, value).is_some_and(|(units, per_ms)| units < MIN_TIME_MS * per_ms) {
+            let message = format!("{option} {value} is raised to {MIN_TIME_MS}ms, as in keepalived");
+            self.findings.warning("no-effect", word.place, message);
+            format!("{MIN_TIME_MS}ms")
+        } else if let Some(host) = address_with_bad_length(value) {
+            let message =
+                format!("{value} has no valid prefix length: it means only {host}, as in keepalived");
+            self.findings.warning("bad-address", word.place, message).help("write ADDRESS/LENGTH");
+            host.to_string()
+        } else {
+            value.to_owned()
+        }
     }
 
     /// Drops everything from the first option of the whole route that follows a `nexthop`, as keepalived does.
@@ -182,6 +192,10 @@ impl Context<'_> {
             };
         }
     }
+}
+
+fn address_with_bad_length(word: &str) -> Option<IpAddr> {
+    word.split_once('/')?.0.parse().ok().filter(|_| word.parse::<Prefix>().is_err())
 }
 
 /// Translates `gw A` to `via A`, and `via A or B` to two next hops.

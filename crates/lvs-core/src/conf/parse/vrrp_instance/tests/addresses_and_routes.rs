@@ -96,6 +96,7 @@ fn invalid_routes_and_rules_are_skipped() {
             "10.9.0.0/24 via 10.0.0.1 src 10.0.0.9 dev eth0",
             Some("10.9.0.0/24 via 10.0.0.1 src 10.0.0.9 dev eth0"),
         ),
+        ("10.9.0.1/255.255.255.255 dev eth0", Some("10.9.0.1 dev eth0")),
         ("blackhole 10.9.0.0/24", Some("blackhole 10.9.0.0/24")),
         ("10.9.0.0/24 via 2001:db8::1 dev eth0", None),
         ("2001:db8::/32 via 10.0.0.1 dev eth0", None),
