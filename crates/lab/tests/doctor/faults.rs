@@ -34,7 +34,7 @@ const DIRECTOR_FAULTS: &[Fault<'_>] = &[
     fault("d1", "edit 's/#check/connect_port 81/'; tcpcheck reload", RELOAD_CHECKS, &[("d1", "quorum-lost")]),
     fault("d1", "edit '/protocol TCP/d'; tcpcheck reload", RELOAD_CHECKS, &[("d1", "no-protocol")]),
     fault("d1", "edit 's/10.0.0.100 80/10.0.0.100 8080/'; tcpcheck reload", RELOAD_CHECKS, &[("d1", "port-differs")]),
-    fault("d1", "edit 's/10.0.0.100 80/10.0.0.99 80/'; tcpcheck reload", RELOAD_CHECKS, &[("d1", "no-holder")]),
+    fault("d1", "edit 's/10.0.0.100 80/10.0.0.99 80/'; tcpcheck reload", RELOAD_CHECKS, &[("d1", "vip-not-moved")]),
     fault("d1", "tcpcheck drain 10.0.0.11 10.0.0.12", "tcpcheck resume 10.0.0.11 10.0.0.12", &[("d1", "no-usable-server")]),
     fault("d1", "signal STOP tcpcheck", "signal CONT tcpcheck", &[("d1", "daemon-unresponsive")]),
 ];
