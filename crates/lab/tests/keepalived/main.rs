@@ -1,6 +1,7 @@
 //! vrrpd invoked as keepalived, for software that starts and signals keepalived and reads its files. The tests act as
 //! such software, against keepalived first and then against vrrpd.
 
+mod abilities;
 mod auth_ah;
 mod command_line;
 mod confinement;

@@ -97,6 +97,15 @@ fn exercise_unit(host: &Host, which: &str) {
     host.write(CONF, &cloudstack("        192.168.15.112/32 brd 192.168.15.255 dev ens192\n"));
     ok("systemctl reload keepalived");
     wait("the new VIP", &has_second_vip);
+    if which == ours() {
+        host.write(CONF, &cloudstack("").replace("51", "999"));
+        assert_ne!(run("systemctl reload keepalived").status, 0, "{}", log());
+        // No tcpcheck runs, and the advice for that must not stop VRRP.
+        host.write(CONF, &cloudstack(""));
+        let error = run(&format!("{} status", bin("tcpcheck").display())).stderr;
+        ok(&error[error.rfind("systemctl").expect(&error)..]);
+        assert!(holds(host) && !has_second_vip(), "{error}{}", log());
+    }
     // CloudStack runs this check on a router whose heartbeat has stopped.
     ok("tr '\\0' ' ' </proc/$(pgrep -o -x keepalived)/cmdline | grep -q '/keepalived --'");
     ok("systemctl stop keepalived");

@@ -64,9 +64,18 @@ pub(super) enum Subcommands {
     /// Send gratuitous ARP for the VIPs to refresh ARP caches
     #[command(after_help = "Example: vrrpd garp VI_1")]
     Garp(InstanceArgs),
-    /// Reload the configuration of a running daemon
-    #[command(after_help = "Example: vrrpd reload")]
-    Reload(SocketArgs),
+    /// Reload the configuration and wait for the result (exit status 1 if it is refused)
+    #[command(after_help = "Example: vrrpd reload --all")]
+    Reload {
+        /// Reload whatever runs here: the keepalived command, or tcpcheck and vrrpd
+        #[arg(long)]
+        all: bool,
+        /// Reload the keepalived command that has this process ID
+        #[arg(long, conflicts_with_all = ["all", "socket"], value_parser = clap::value_parser!(i32).range(1..))]
+        pid: Option<i32>,
+        #[command(flatten)]
+        target: SocketArgs,
+    },
     /// Remove the addresses, routes, rules and interfaces that a killed daemon left behind
     #[command(after_help = "Example: vrrpd flush --config /etc/keepalived/keepalived.conf")]
     Flush {

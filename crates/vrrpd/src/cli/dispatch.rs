@@ -10,7 +10,7 @@ use lvs_core::runtime::cli::parse;
 use super::args::{Cli, Subcommands};
 use super::output::print_error;
 use super::start_daemon::daemon;
-use super::{client, flush, handover, is_master, release, snmp_pass_persist, status, usage_hints};
+use super::{client, flush, handover, is_master, release, reload, snmp_pass_persist, status, usage_hints};
 use crate::report::control_protocol::Command;
 
 /// Runs the command line and returns the exit status: 0 for success, 1 for failure, 2 for invalid arguments or configuration.
@@ -36,7 +36,9 @@ pub fn run(args: impl IntoIterator<Item = OsString>) -> ExitCode {
             client::execute(&args.target.socket, &Command::Resume(args.instance))
         }
         Some(Subcommands::Garp(args)) => client::execute(&args.target.socket, &Command::Garp(args.instance)),
-        Some(Subcommands::Reload(target)) => client::execute(&target.socket, &Command::Reload),
+        Some(Subcommands::Reload { pid: Some(pid), .. }) => reload::process(pid),
+        Some(Subcommands::Reload { all: true, target, .. }) => reload::all(&target.socket),
+        Some(Subcommands::Reload { target, .. }) => client::execute(&target.socket, &Command::Reload),
         Some(Subcommands::Flush { config, id, target }) => {
             id.apply();
             flush::flush(config, &target.socket)

@@ -9,6 +9,7 @@ mod is_master;
 mod output;
 mod progress_line;
 mod release;
+mod reload;
 mod single_router;
 mod snmp_pass_persist;
 mod start_daemon;

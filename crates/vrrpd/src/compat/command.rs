@@ -68,6 +68,7 @@ fn execute(mut options: Options) -> io::Result<u8> {
     if let Some(word) = &options.signum {
         return signum(word);
     }
+    options.read_environment(std::env::var_os)?;
     config::set_config_id(options.config_id.clone());
     if let Some(name) = &options.namespace {
         netns::enter(name).map_err(|e| io::Error::new(e.kind(), format!("network namespace {name}: {e}")))?;

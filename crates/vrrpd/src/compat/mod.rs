@@ -3,11 +3,15 @@
 //! Under the name `keepalived`, the binary supervises `vrrpd` and `tcpcheck` as child processes. [`dump_formats`] and
 //! [`snmp_mib`] present the state of vrrpd in keepalived's formats.
 
+mod child_arguments;
+mod child_status;
 mod command;
 mod config_test;
 pub mod dump_formats;
 mod genhash;
 pub(crate) mod options;
+pub(crate) mod parent_socket;
+mod pending_loads;
 mod pid_file;
 pub mod snmp_mib;
 mod supervisor;

@@ -10,6 +10,7 @@ use lvs_core::conf::model::Settings;
 use lvs_core::runtime::config::DEFAULT_PATH;
 use nix::unistd::geteuid;
 
+use super::child_arguments::Extra;
 use crate::report::control_protocol;
 
 /// The program name that selects keepalived's command line.
@@ -25,7 +26,8 @@ const MAX_SOCKET_NAME: usize = 40;
 
 /// VRRP failover and health checks with the command line of keepalived
 ///
-/// Starts vrrpd if the configuration has a vrrp_instance, and tcpcheck if it has a virtual_server.
+/// Starts vrrpd if the configuration has a vrrp_instance or static addresses, routes or rules, and tcpcheck if it has a virtual_server. The environment
+/// variables VRRPD_OPTIONS and TCPCHECK_OPTIONS hold further options for them.
 #[derive(Debug, Parser)]
 #[command(name = "keepalived", disable_version_flag = true, args_override_self = true)]
 #[command(
@@ -97,6 +99,12 @@ pub(crate) struct Options {
     /// The name of vrrpd's control socket
     #[arg(skip)]
     pub socket: String,
+    /// `VRRPD_OPTIONS`
+    #[arg(skip)]
+    pub vrrpd: Extra,
+    /// `TCPCHECK_OPTIONS`
+    #[arg(skip)]
+    pub tcpcheck: Extra,
     /// Which of the three pid files have their default path
     #[arg(skip)]
     default_pid_files: [bool; 3],
@@ -165,6 +173,37 @@ impl Options {
             .map(|id| matches.value_source(id) != Some(ValueSource::CommandLine));
         let options = Self::from_arg_matches(&matches)?;
         Ok(Self { without_effect, default_pid_files, socket: socket(&options.vrrp_pid_file), ..options })
+    }
+
+    /// Reads the options for the children. `env` looks up an environment variable.
+    pub(super) fn read_environment(
+        &mut self,
+        env: impl Fn(&'static str) -> Option<OsString>,
+    ) -> io::Result<()> {
+        for (variable, extra) in
+            [("VRRPD_OPTIONS", &mut self.vrrpd), ("TCPCHECK_OPTIONS", &mut self.tcpcheck)]
+        {
+            *extra = Extra::parse(variable, env(variable))?;
+            // All three processes must read the same configuration.
+            if let Some(option) =
+                ["--config", "-f", "--config-id", "-i"].into_iter().find(|o| extra.get(o).is_some())
+            {
+                return Err(io::Error::other(format!(
+                    "{variable} must not contain {option}: give keepalived -f or -i instead"
+                )));
+            }
+        }
+        if let Some(name) = self.vrrpd.get("--socket") {
+            name.clone_into(&mut self.socket);
+        }
+        Ok(())
+    }
+
+    /// Returns the socket name that follows from vrrpd's pid file, if `instance` has renamed that file. The first such daemon
+    /// in a network namespace keeps the default name, so that it answers `vrrpd status`.
+    pub(super) fn spare_socket(&self) -> Option<String> {
+        let is_renamed = self.vrrp_pid_file.file_name() != Path::new(VRRP_PID_FILE).file_name();
+        (is_renamed && self.socket == control_protocol::NAME).then(|| socket(&self.vrrp_pid_file))
     }
 
     /// Moves and renames the default pid files for a network namespace, `instance` and `use_pid_dir`. Returns their directory

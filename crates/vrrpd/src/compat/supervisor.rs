@@ -1,5 +1,5 @@
 //! Supervises vrrpd and tcpcheck: starts those that the configuration needs, writes their pid files, forwards signals, and
-//! restarts a child that exits.
+//! restarts a child that exits or hangs.
 //!
 //! tcpcheck clears the IPVS table when it stops, so it must outlive vrrpd, which holds the VIPs until it has handed the
 //! connections over. The order must also hold if this process is killed, or if all three are signaled together. tcpcheck
@@ -9,14 +9,16 @@ use std::env;
 use std::ffi::OsString;
 use std::io;
 use std::os::fd::OwnedFd;
+use std::os::unix::net::UnixDatagram;
 use std::path::PathBuf;
-use std::process::{Child, Command};
+use std::process::{Child, Command, ExitStatus};
 use std::time::Duration;
 
-use lvs_core::conf::Config;
 use lvs_core::conf::schema::Tool;
+use lvs_core::conf::{Config, Diag};
 use lvs_core::runtime::cli::BraceTolerance;
 use lvs_core::runtime::config;
+use lvs_core::runtime::daemon::control_socket::LineServer;
 use lvs_core::runtime::daemon::systemd::Systemd;
 use lvs_core::runtime::notify::startup_shutdown::LifecycleScripts;
 use lvs_core::sys::clock;
@@ -30,8 +32,13 @@ use nix::fcntl::OFlag;
 use nix::libc;
 use nix::unistd::pipe2;
 
+use super::child_status::{ChildStatus, Load};
 use super::options::Options;
+use super::pending_loads::{PendingLoads, Waiter};
 use super::pid_file::{has_live_supervisor, running, write_pid};
+use super::{child_arguments, parent_socket};
+use crate::process::run_dir;
+use crate::report::control_protocol::{self, Response};
 
 /// The shortest time between two starts of a child.
 const RESTART_DELAY: Duration = Duration::from_secs(1);
@@ -39,6 +46,7 @@ const RESTART_DELAY: Duration = Duration::from_secs(1);
 const EXIT_PERMANENT_ERROR: i32 = 2;
 
 const STOP: ReceivedSignal = ReceivedSignal::new(libc::SIGTERM);
+const RELOAD: ReceivedSignal = ReceivedSignal::new(libc::SIGHUP);
 const KILL: ReceivedSignal = ReceivedSignal::new(libc::SIGKILL);
 /// How long a daemon whose keepalived parent was killed may take to exit before it gets SIGTERM. SIGKILL follows after
 /// the same time again.
@@ -48,6 +56,12 @@ const ORPHAN_TIMEOUT: Duration = Duration::from_secs(5);
 const STOP_TIMEOUT: Duration = Duration::from_secs(85);
 /// The time between warnings that another keepalived runs the same child.
 const CONFLICT_LOG_INTERVAL: Duration = Duration::from_secs(60);
+/// How long a child may be silent before it is killed, as in the separate units. `WatchdogSec=` in the unit overrides it.
+const WATCHDOG_TIMEOUT: Duration = Duration::from_secs(30);
+/// How long the report of readiness to systemd waits for the children. systemd would stop a service that never reports.
+const READY_TIMEOUT: Duration = Duration::from_secs(10);
+const MAX_NOTIFICATION_BYTES: usize = 32 << 10;
+const SHUTTING_DOWN: &str = "keepalived is shutting down and cannot reload its configuration";
 
 /// Returns the path of `name` in this executable's directory if it exists there, or else `name` for a PATH search.
 pub(super) fn program(name: &str) -> PathBuf {
@@ -75,21 +89,39 @@ pub(super) struct Supervisor {
     status: Option<u8>,
     /// When the children are killed if they have not stopped.
     kill_at: Option<Time>,
+    /// When to report readiness at the latest. `None` once the startup is over.
+    ready_by: Option<Time>,
+    control: Option<LineServer>,
+    pending: PendingLoads,
+}
+
+/// A running child process.
+struct Process {
+    child: Child,
+    /// Becomes readable when the process exits.
+    _exit: OwnedFd,
+    notifications: UnixDatagram,
+    status: ChildStatus,
 }
 
 /// A child daemon, which may or may not be running.
 struct Supervised {
     name: &'static str,
+    tool: Tool,
     args: Vec<OsString>,
+    /// The arguments to use instead if another daemon has the default control socket.
+    spare_args: Option<Vec<OsString>>,
+    /// True if `VRRPD_OPTIONS` or `TCPCHECK_OPTIONS` adds to `args`.
+    has_extra_options: bool,
     file: PathBuf,
     pid_file: PathBuf,
-    /// The keyword of the blocks that this child handles. `blocks` counts them in a configuration.
+    /// The keyword of the blocks that this child handles.
     block: &'static str,
-    blocks: fn(&Config) -> usize,
+    has_work: Box<dyn Fn(&Config) -> bool>,
     /// False if `--vrrp` or `--check` excludes this child.
     allowed: bool,
     wanted: bool,
-    running: Option<(Child, OwnedFd)>,
+    running: Option<Process>,
     /// This child's end of the pipe that orders the stop. Closed here when shutdown begins.
     stop_pipe: Option<OwnedFd>,
     /// The earliest time of the next start.
@@ -124,6 +156,9 @@ impl Supervisor {
             lifecycle_scripts: LifecycleScripts::default(),
             status: None,
             kill_at: None,
+            ready_by: None,
+            control: None,
+            pending: PendingLoads::default(),
         })
     }
 
@@ -135,32 +170,115 @@ impl Supervisor {
         self.select_children();
         self.lifecycle_scripts.run_startup_until_stop(&self.signals);
         self.handle_signals();
-        self.systemd.ready();
+        if let Err(e) = self.listen() {
+            log::warn!("cannot create the control socket: {e}: only SIGHUP can reload");
+        }
+        self.ready_by = Some(clock::now() + READY_TIMEOUT);
+        self.wait_for_children(Waiter::Startup, Time::ZERO, Vec::new());
         let mut events = Vec::new();
         loop {
             let now = clock::now();
             for child in &mut self.children {
-                child.start_if_due(now, &self.poll);
+                if let Err(e) = child.start_if_due(now, &self.poll) {
+                    log::error!("{} cannot be started: {e}", child.name);
+                    self.pending.record(
+                        child.name,
+                        &Load { began: now, result: Err(format!("cannot be started: {e}")) },
+                    );
+                }
             }
+            self.report_progress(now);
             let is_running = self.children.iter().any(|child| child.running.is_some());
             if let Some(status) = self.status.filter(|_| !is_running) {
                 self.lifecycle_scripts.run_shutdown();
                 return Ok(status);
             }
-            let next = self.children.iter().filter(|c| c.wanted && c.running.is_none()).map(|c| c.not_before);
-            self.poll.wait(next.chain(self.systemd.deadline()).chain(self.kill_at).min(), &mut events)?;
+            let own = [self.systemd.deadline(), self.kill_at, self.ready_by];
+            self.poll.wait(
+                self.children.iter().map(Supervised::deadline).chain(own).flatten().min(),
+                &mut events,
+            )?;
             if self.kill_at.take_if(|at| *at <= clock::now()).is_some() {
                 log::error!("a child has not stopped within {STOP_TIMEOUT:?}: killing it");
                 self.children.iter().for_each(|child| child.send(KILL));
             }
             self.systemd.tick(clock::now());
             self.handle_signals();
+            self.serve_requests();
+            self.children.iter_mut().for_each(|child| child.watch(&mut self.pending));
             self.reap();
         }
     }
 
+    fn listen(&mut self) -> io::Result<()> {
+        let control = parent_socket::listen()?;
+        self.poll.add(&control, 0, Interest::Read)?;
+        self.control = Some(control);
+        Ok(())
+    }
+
+    fn serve_requests(&mut self) {
+        if self.control.as_ref().is_some_and(|control| !control.exists() && control.is_idle()) {
+            // Another process has deleted the socket. After a failure, the next wakeup tries again.
+            let _ = self.listen();
+        }
+        for request in self.control.as_mut().map(LineServer::requests).unwrap_or_default() {
+            match control_protocol::parse(&request) {
+                Ok(control_protocol::Command::Reload) if self.status.is_none() => {
+                    let since = clock::now();
+                    let errors = self.reload();
+                    self.wait_for_children(Waiter::Client(request.client), since, errors);
+                }
+                Ok(control_protocol::Command::Reload) => {
+                    self.respond(request.client, Err(SHUTTING_DOWN.to_owned()))
+                }
+                _ => self.respond(request.client, Err("not understood".to_owned())),
+            }
+        }
+    }
+
+    fn respond(&mut self, client: u64, result: Result<(), String>) {
+        let response = Response::of(&result.map(|()| format!("{} is reloaded", self.file.display())));
+        if let Some(control) = &mut self.control {
+            control.respond(client, response);
+        }
+    }
+
+    /// Makes `waiter` wait until every child has started, reloaded or stopped.
+    fn wait_for_children(&mut self, waiter: Waiter, since: Time, errors: Vec<String>) {
+        let involved = self.children.iter().filter(|child| child.wanted || child.running.is_some());
+        self.pending.add(waiter, since, involved.map(|child| child.name).collect(), errors);
+    }
+
+    /// Reports finished starts and reloads to their clients, and the state of the children to systemd.
+    fn report_progress(&mut self, now: Time) {
+        while let Some((waiter, result)) = self.pending.take_finished() {
+            match waiter {
+                Waiter::Startup => self.ready_by = self.ready_by.map(|_| now),
+                Waiter::Client(client) => self.respond(client, result),
+            }
+        }
+        // A start that has failed with an error is never reported as ready.
+        if self.ready_by.take_if(|by| *by <= now).is_some() && self.status.is_none_or(|status| status == 0) {
+            self.systemd.ready();
+        }
+        let summaries =
+            self.children.iter().filter_map(|child| Some(child.running.as_ref()?.status.summary.as_str()));
+        self.systemd.status(|| summaries.filter(|text| !text.is_empty()).collect::<Vec<_>>().join("; "));
+    }
+
+    /// Starts, reloads and stops children as the configuration requires. Returns the errors that no child will report.
+    fn reload(&mut self) -> Vec<String> {
+        let errors = self.select_children();
+        self.children.iter().for_each(|child| child.send(if child.wanted { RELOAD } else { STOP }));
+        errors
+    }
+
     /// Reads the configuration and decides which children must run. An unreadable file changes nothing.
-    fn select_children(&mut self) {
+    ///
+    /// Returns the errors that no running child will refuse: a starting child skips invalid blocks.
+    fn select_children(&mut self) -> Vec<String> {
+        let mut errors = Vec::new();
         let mut loaded = config::load(&self.file.to_string_lossy());
         loaded.iter_mut().for_each(|(config, findings)| self.braces.apply(config, findings));
         match loaded {
@@ -170,15 +288,27 @@ impl Supervisor {
                     && findings
                         .iter()
                         .any(|f| f.stops(Tool::Vrrpd, false) && f.stops(Tool::Tcpcheck, false)) => {}
-            Ok((config, _)) => {
+            Ok((config, findings)) => {
                 self.children.iter_mut().for_each(|child| child.wanted = child.is_needed(&config));
                 self.lifecycle_scripts = LifecycleScripts::all(&config);
+                let is_unreported = |finding: &&Diag| {
+                    let mut affected =
+                        self.children.iter().filter(|c| c.allowed && finding.stops(c.tool, false)).peekable();
+                    affected.peek().is_some()
+                        && affected.all(|child| !child.wanted || child.running.is_none())
+                };
+                errors.extend(findings.iter().filter(is_unreported).map(ToString::to_string));
             }
-            Err(why) => log::error!("{}: {why}", self.file.display()),
+            Err(why) => {
+                log::error!("{}: {why}", self.file.display());
+                let has_child = self.children.iter().any(|child| child.running.is_some());
+                errors.extend((!has_child).then(|| format!("{}: {why}", self.file.display())));
+            }
         }
         if !self.children.iter().any(|child| child.wanted) {
             log::warn!("{} has no work for vrrpd or tcpcheck: waiting for SIGHUP", self.file.display());
         }
+        errors
     }
 
     fn handle_signals(&mut self) {
@@ -192,10 +322,7 @@ impl Supervisor {
             SignalCommand::Stop => self.stop(0),
             // Ignore reloads during shutdown.
             SignalCommand::Reload if self.status.is_some() => {}
-            SignalCommand::Reload => {
-                self.select_children();
-                self.children.iter().for_each(|child| child.send(if child.wanted { signal } else { STOP }));
-            }
+            SignalCommand::Reload => drop(self.reload()),
             SignalCommand::Data => self.children.iter().for_each(|child| child.send(signal)),
             // Only vrrpd has these dump files.
             SignalCommand::Stats | SignalCommand::StatsClear | SignalCommand::Json => {
@@ -207,6 +334,7 @@ impl Supervisor {
 
     fn stop(&mut self, status: u8) {
         self.systemd.stopping();
+        self.pending.cancel(SHUTTING_DOWN);
         self.status = self.status.or(Some(status));
         self.kill_at.get_or_insert(clock::now() + STOP_TIMEOUT);
         for child in &mut self.children {
@@ -220,27 +348,44 @@ impl Supervisor {
     fn reap(&mut self) {
         for at in 0..self.children.len() {
             let child = &mut self.children[at];
-            let Some(status) = child.running.as_mut().and_then(|(process, _)| process.try_wait().ok()?)
-            else {
-                continue;
-            };
+            let Some(process) = &mut child.running else { continue };
+            let Ok(Some(status)) = process.child.try_wait() else { continue };
+            let started = process.status.started;
             child.running = None;
             let _ = file::remove(&child.pid_file); // It may never have been written.
-            if !child.wanted {
-                continue;
-            }
-            if status.code() == Some(EXIT_PERMANENT_ERROR) {
-                log::error!(
-                    "{} cannot start (see its error above): fix the cause and send SIGHUP",
-                    child.name
-                );
-                child.wanted = false;
-                if self.children.iter().all(|child| !child.wanted) {
-                    self.stop(2);
-                }
+            if child.wanted {
+                self.handle_failure(at, status, started);
             } else {
-                log::warn!("{} ended ({status}): starting it again", child.name);
+                self.pending.record(child.name, &Load { began: clock::now(), result: Ok(()) });
             }
+        }
+    }
+
+    /// Decides what follows the unrequested exit of a child that was `started` at this time.
+    fn handle_failure(&mut self, at: usize, status: ExitStatus, started: Time) {
+        let (child, result) =
+            (&mut self.children[at], Err(format!("has ended ({status}); the log has the reason")));
+        if status.code() != Some(EXIT_PERMANENT_ERROR) {
+            log::warn!("{} ended ({status}): starting it again", child.name);
+            return self.pending.record(child.name, &Load { began: started, result });
+        }
+        let is_socket_taken =
+            || run_dir::socket(run_dir::shared(), control_protocol::NAME).is_ok_and(|path| path.exists());
+        if let Some(args) = child.spare_args.take_if(|_| is_socket_taken()) {
+            log::info!(
+                "starting {} again with a control socket that is named after its pid file",
+                child.name
+            );
+            (child.args, child.not_before) = (args, Time::ZERO);
+            return;
+        }
+        log::error!("{} cannot start (see its error above): fix the cause and send SIGHUP", child.name);
+        child.wanted = false;
+        self.pending.record(child.name, &Load { began: clock::now(), result });
+        // Only a restart can fix a wrong option, and half a director must not take the VIPs from a whole one.
+        let may_be_option = child.has_extra_options && self.ready_by.is_some();
+        if may_be_option || self.children.iter().all(|child| !child.wanted) {
+            self.stop(2);
         }
     }
 }
@@ -249,23 +394,47 @@ impl Supervised {
     /// Returns true if the configuration needs this child. Invalid blocks count too, so that the child reports them.
     fn is_needed(&self, config: &Config) -> bool {
         let left_out = config.left_out.iter().any(|left| left.block == self.block);
-        self.allowed && (left_out || (self.blocks)(config) > 0)
+        self.allowed && (left_out || (self.has_work)(config))
     }
 
-    fn start_if_due(&mut self, now: Time, poll: &Poll) {
+    /// Returns when the child must be started, or when its watchdog acts.
+    fn deadline(&self) -> Option<Time> {
+        self.running
+            .as_ref()
+            .map_or(self.wanted.then_some(self.not_before), |process| process.status.deadline())
+    }
+
+    /// Handles the child's notifications, and kills it if it hangs.
+    fn watch(&mut self, pending: &mut PendingLoads) {
+        let Some(process) = &mut self.running else { return };
+        let (now, mut buffer) = (clock::now(), vec![0; MAX_NOTIFICATION_BYTES]);
+        while let Ok(length) = process.notifications.recv(&mut buffer) {
+            if let Some(load) = process.status.handle(&String::from_utf8_lossy(&buffer[..length]), now) {
+                pending.record(self.name, &load);
+            }
+        }
+        if process.status.take_hang(now) {
+            log::error!(
+                "{} hangs: it has not responded for {:?}, and is killed",
+                self.name,
+                watchdog_timeout()
+            );
+            self.send(KILL);
+        }
+    }
+
+    fn start_if_due(&mut self, now: Time, poll: &Poll) -> io::Result<()> {
         if !self.wanted || self.running.is_some() || self.not_before > now {
-            return;
+            return Ok(());
         }
         if let Some(earlier_pid) = self.earlier_pid() {
             self.wait_for(earlier_pid, now);
-            return;
+            return Ok(());
         }
         (self.orphan, self.next_warning) = (None, None);
         self.not_before = now + RESTART_DELAY;
-        match self.start(poll) {
-            Ok(running) => self.running = Some(running),
-            Err(e) => log::error!("{} cannot be started: {e}", self.name),
-        }
+        self.running = Some(self.start(poll, now)?);
+        Ok(())
     }
 
     /// Returns the PID of a child that another keepalived has started with the same configuration.
@@ -299,14 +468,14 @@ impl Supervised {
         }
     }
 
-    fn start(&self, poll: &Poll) -> io::Result<(Child, OwnedFd)> {
+    fn start(&self, poll: &Poll, now: Time) -> io::Result<Process> {
         let mut command = Command::new(program(self.name));
         // Only the parent reports to systemd.
-        command
-            .args(&self.args)
-            .arg(BraceTolerance::FLAG)
-            .env_remove("NOTIFY_SOCKET")
-            .env_remove("WATCHDOG_USEC");
+        command.args(&self.args).env_remove("NOTIFY_SOCKET");
+        let (notifications, theirs) = UnixDatagram::pair()?;
+        [&notifications, &theirs].into_iter().try_for_each(|socket| socket.set_nonblocking(true))?;
+        poll.add(&notifications, 1, Interest::Read)?;
+        child::pass_notify_socket(&mut command, theirs, watchdog_timeout());
         child::reset_sigmask_and_scheduler(&mut command);
         child::terminate_with_parent(&mut command);
         if let Some(end) = &self.stop_pipe {
@@ -324,34 +493,46 @@ impl Supervised {
         if let Err(e) = write_pid(&self.pid_file, process.id()) {
             log::error!("{e}: {} runs without a pid file", self.name);
         }
-        Ok((process, watched?))
+        Ok(Process {
+            child: process,
+            _exit: watched?,
+            notifications,
+            status: ChildStatus::new(watchdog_timeout(), now),
+        })
     }
 
     fn send(&self, signal: ReceivedSignal) {
-        if let Some((process, _)) = &self.running {
-            signal.forward_to(process.id());
+        if let Some(process) = &self.running {
+            signal.forward_to(process.child.id());
         }
     }
 }
 
+fn watchdog_timeout() -> Duration {
+    let micros = env::var("WATCHDOG_USEC").ok().and_then(|micros| micros.parse().ok());
+    micros.filter(|micros| *micros > 0).map_or(WATCHDOG_TIMEOUT, Duration::from_micros)
+}
+
 fn vrrpd(options: &Options) -> Supervised {
-    let mut args: Vec<OsString> = vec!["--config".into(), options.file.clone().into()];
-    args.extend(["--socket".into(), options.socket.clone().into()]);
-    if options.log_detail {
-        args.push("--verbose".into());
-    }
+    // With --announce, tcpcheck runs the sync daemons.
+    let runs_sync = options.tcpcheck.get("--announce").is_none();
+    let has_work = move |config: &Config| {
+        !config.instances.is_empty()
+            || !config.static_addresses.is_empty()
+            || !config.static_routes.is_empty()
+            || !config.static_rules.is_empty()
+            || runs_sync && config.global.sync_daemon.as_ref().is_some_and(|sync| sync.instance.is_empty())
+    };
     Supervised {
         name: "vrrpd",
-        args: with_id(args, options),
+        tool: Tool::Vrrpd,
+        args: child_arguments::vrrpd(options, &options.socket),
+        spare_args: options.spare_socket().map(|socket| child_arguments::vrrpd(options, &socket)),
+        has_extra_options: !options.vrrpd.is_empty(),
         file: options.file.clone(),
         pid_file: options.vrrp_pid_file.clone(),
         block: "vrrp_instance",
-        blocks: |config| {
-            config.instances.len()
-                + config.static_addresses.len()
-                + config.static_routes.len()
-                + config.static_rules.len()
-        },
+        has_work: Box::new(has_work),
         allowed: !options.check || options.vrrp,
         wanted: false,
         running: None,
@@ -363,18 +544,16 @@ fn vrrpd(options: &Options) -> Supervised {
 }
 
 fn tcpcheck(options: &Options) -> Supervised {
-    let mut args: Vec<OsString> = ["watch", "--ipvs", "--config"].map(OsString::from).into();
-    args.push(options.file.clone().into());
-    if !options.dont_release_ipvs {
-        args.push("--clear-on-exit".into());
-    }
     Supervised {
         name: "tcpcheck",
-        args: with_id(args, options),
+        tool: Tool::Tcpcheck,
+        args: child_arguments::tcpcheck(options),
+        spare_args: None,
+        has_extra_options: !options.tcpcheck.is_empty(),
         file: options.file.clone(),
         pid_file: options.checkers_pid_file.clone(),
         block: "virtual_server",
-        blocks: |config| config.virtual_servers.len(),
+        has_work: Box::new(|config| !config.virtual_servers.is_empty()),
         allowed: !options.vrrp || options.check,
         wanted: false,
         running: None,
@@ -383,9 +562,4 @@ fn tcpcheck(options: &Options) -> Supervised {
         orphan: None,
         next_warning: None,
     }
-}
-
-fn with_id(mut args: Vec<OsString>, options: &Options) -> Vec<OsString> {
-    args.extend(options.config_id.iter().flat_map(|id| ["--config-id".into(), id.into()]));
-    args
 }

@@ -227,7 +227,7 @@ impl<C: Send + 'static> DaemonRuntime<C> {
 
     /// Reports the result of a reload to systemd and to the clients that requested it.
     pub fn reloaded(&mut self, result: &Result<String, String>) {
-        self.systemd.ready();
+        self.systemd.reloaded(result);
         let requesters = self.reload.finish();
         self.report_reload(&requesters, result);
     }

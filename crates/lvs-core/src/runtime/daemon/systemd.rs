@@ -1,6 +1,6 @@
 //! Sends readiness, status and watchdog notifications to systemd (sd_notify(3)).
 //!
-//! Outside a systemd service, every function does nothing.
+//! Under the `keepalived` command, its parent process receives them instead. Without either, every function does nothing.
 
 use std::ffi::OsString;
 use std::io;
@@ -9,7 +9,11 @@ use std::os::unix::ffi::OsStrExt;
 use std::os::unix::net::{SocketAddr, UnixDatagram};
 use std::time::Duration;
 
+use crate::sys::process::pid1_init;
 use crate::time::Time;
+
+/// The longest reason for a refused reload that is sent. A datagram must fit into the socket's buffer.
+const MAX_REASON_CHARS: usize = 8000;
 
 /// The connection to systemd.
 #[derive(Debug, Default)]
@@ -22,8 +26,11 @@ pub struct Systemd {
 }
 
 impl Systemd {
-    /// Connects to the socket in `NOTIFY_SOCKET`, if that is set.
+    /// Connects to the socket in `NOTIFY_SOCKET`, if that is set, or to the `keepalived` command that has started this daemon.
     pub fn from_env(now: Time) -> Self {
+        if let Some((socket, micros)) = pid1_init::notify_socket() {
+            return Self::with_socket(socket.try_clone().ok().map(UnixDatagram::from), *micros, now);
+        }
         let for_us = std::env::var("WATCHDOG_PID").map_or(true, |p| p == std::process::id().to_string());
         let micros = std::env::var("WATCHDOG_USEC").ok().filter(|_| for_us).and_then(|t| t.parse().ok());
         Self::new(std::env::var_os("NOTIFY_SOCKET"), micros, now)
@@ -39,6 +46,10 @@ impl Systemd {
                 None
             }
         });
+        Self::with_socket(socket, watchdog_micros, now)
+    }
+
+    fn with_socket(socket: Option<UnixDatagram>, watchdog_micros: Option<u64>, now: Time) -> Self {
         let interval = watchdog_micros.filter(|t| *t > 0).map(|t| Duration::from_micros(t) / 2);
         let interval = interval.filter(|_| socket.is_some());
         Self { socket, interval, next: interval.map(|i| now + i), status: String::new() }
@@ -52,6 +63,14 @@ impl Systemd {
     /// Reports that a reload started at the time `monotonic`. [`Systemd::ready`] reports its end.
     pub fn reloading(&mut self, monotonic: Time) {
         self.send(&format!("RELOADING=1\nMONOTONIC_USEC={}", monotonic.as_nanos() / 1000));
+    }
+
+    /// Reports the end of a reload. The `keepalived` command also gets the reason for a refusal, to pass it on to its client.
+    pub(super) fn reloaded(&mut self, result: &Result<String, String>) {
+        if let Some(why) = result.as_ref().err().filter(|_| pid1_init::is_supervised()) {
+            self.send(&format!("X_REFUSED={why:.MAX_REASON_CHARS$}"));
+        }
+        self.ready();
     }
 
     /// Reports that the daemon is shutting down.

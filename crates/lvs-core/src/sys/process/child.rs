@@ -4,6 +4,7 @@
 use std::fs::File;
 use std::io::{self, Read, Write};
 use std::os::fd::{AsRawFd, FromRawFd, OwnedFd, RawFd};
+use std::os::unix::net::UnixDatagram;
 use std::os::unix::process::CommandExt;
 use std::process::{Child, Command, Output, Stdio};
 use std::time::Duration;
@@ -27,6 +28,10 @@ use crate::time::Time;
 pub(super) const SUPERVISOR_PID: &str = "LVS_SUPERVISOR_PID";
 /// The environment variable in which [`pass_stop_pipe`] passes a descriptor's number to a daemon.
 pub(super) const STOP_PIPE: &str = "LVS_STOP_PIPE";
+/// The environment variable in which [`pass_notify_socket`] passes a descriptor's number to a daemon.
+pub(super) const NOTIFY_FD: &str = "LVS_NOTIFY_FD";
+/// systemd's environment variable for the watchdog timeout, in microseconds.
+pub(super) const WATCHDOG_USEC: &str = "WATCHDOG_USEC";
 
 /// Resets the child's signal mask and scheduling policy. Otherwise it would inherit the daemon's blocked signals, and
 /// so ignore SIGTERM, as well as its real-time priority.
@@ -84,7 +89,18 @@ pub fn terminate_with_parent(command: &mut Command) {
 /// Passes one end of a pipe to a supervised daemon, which gets it from
 /// [`stop_pipe`](crate::sys::process::pid1_init::stop_pipe).
 pub fn pass_stop_pipe(command: &mut Command, end: OwnedFd) {
-    command.env(STOP_PIPE, end.as_raw_fd().to_string());
+    pass_descriptor(command, STOP_PIPE, end);
+}
+
+/// Makes a supervised daemon send its systemd notifications to this connected socket, with a ping well within `watchdog`.
+/// Unlike a named socket, it works across network namespaces and is not visible to scripts.
+pub fn pass_notify_socket(command: &mut Command, socket: UnixDatagram, watchdog: Duration) {
+    command.env(WATCHDOG_USEC, watchdog.as_micros().to_string());
+    pass_descriptor(command, NOTIFY_FD, socket.into());
+}
+
+fn pass_descriptor(command: &mut Command, variable: &str, end: OwnedFd) {
+    command.env(variable, end.as_raw_fd().to_string());
     // SAFETY: between fork and exec only async-signal-safe calls are allowed; this is a plain system call.
     unsafe { command.pre_exec(move || Ok(fcntl(&end, FcntlArg::F_SETFD(FdFlag::empty())).map(drop)?)) };
 }

@@ -123,7 +123,7 @@ impl Deployment {
         match (self.unit(daemon), self) {
             (Some(unit), _) => format!("systemctl reload {unit}"),
             (None, Self::SeparateCommands) => format!("{daemon} reload"),
-            (None, _) => "kill -HUP $(cat /run/keepalived.pid)".to_owned(),
+            (None, _) => "vrrpd reload --all".to_owned(),
         }
     }
 

@@ -3,6 +3,7 @@
 
 use std::env;
 use std::os::fd::{AsFd, BorrowedFd, FromRawFd, OwnedFd, RawFd};
+use std::str::FromStr;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -15,11 +16,12 @@ use nix::sys::wait::{WaitPidFlag, WaitStatus, waitpid};
 use nix::unistd::{ForkResult, Pid, fork, geteuid, getppid, getuid, setpgid};
 
 use super::capabilities;
-use super::child::{STOP_PIPE, SUPERVISOR_PID, reset_sigchld};
+use super::child::{NOTIFY_FD, STOP_PIPE, SUPERVISOR_PID, WATCHDOG_USEC, reset_sigchld};
 use crate::sys::signals;
 
 static SUPERVISED: AtomicBool = AtomicBool::new(false);
 static STOP_PIPE_END: OnceLock<OwnedFd> = OnceLock::new();
+static NOTIFY_SOCKET: OnceLock<(OwnedFd, Option<u64>)> = OnceLock::new();
 
 /// Prepares signal handling. A daemon calls this first, while it has a single thread.
 ///
@@ -47,27 +49,39 @@ pub fn stop_pipe() -> Option<BorrowedFd<'static>> {
     STOP_PIPE_END.get().map(AsFd::as_fd)
 }
 
-/// Takes ownership of the inherited stop pipe, and keeps it from the scripts that this daemon starts.
-fn adopt_stop_pipe() {
-    let Some(fd) = env::var(STOP_PIPE).ok().and_then(|fd| fd.parse::<RawFd>().ok()) else { return };
-    // SAFETY: this is the only thread, so nothing else reads the environment. `fcntl` takes only integers, and succeeds
-    // only for an open descriptor. The supervisor has passed that descriptor, so nothing else in this process owns it.
-    unsafe {
-        env::remove_var(STOP_PIPE);
-        if libc::fcntl(fd, libc::F_SETFD, libc::FD_CLOEXEC) == 0 {
-            STOP_PIPE_END.get_or_init(|| OwnedFd::from_raw_fd(fd));
-        }
-    }
+/// Returns the socket on which the `keepalived` command receives this daemon's notifications, and its watchdog timeout in
+/// microseconds.
+pub(crate) fn notify_socket() -> Option<&'static (OwnedFd, Option<u64>)> {
+    NOTIFY_SOCKET.get()
+}
+
+/// Reads a number from the environment, and keeps it from the scripts that this daemon starts.
+fn take_variable<T: FromStr>(name: &str) -> Option<T> {
+    let value = env::var(name).ok()?;
+    // SAFETY: this is the only thread, so nothing else reads the environment.
+    unsafe { env::remove_var(name) };
+    value.parse().ok()
+}
+
+/// Takes ownership of the inherited descriptor that `variable` names, and keeps it from the scripts that this daemon starts.
+fn adopt(variable: &str) -> Option<OwnedFd> {
+    let fd: RawFd = take_variable(variable)?;
+    // SAFETY: `fcntl` takes only integers, and succeeds only for an open descriptor. The supervisor has passed that
+    // descriptor, so nothing else in this process owns it.
+    unsafe { (libc::fcntl(fd, libc::F_SETFD, libc::FD_CLOEXEC) == 0).then(|| OwnedFd::from_raw_fd(fd)) }
 }
 
 /// Restores the parent-death signal and core dumps if the `keepalived` command started this daemon. The kernel resets
 /// both in `execve`, because the daemon regains the capabilities that its parent has dropped.
 fn follow_supervisor() {
-    let Some(supervisor) = env::var(SUPERVISOR_PID).ok().and_then(|pid| pid.parse().ok()) else { return };
-    // SAFETY: this is the only thread, so nothing else reads the environment.
-    unsafe { env::remove_var(SUPERVISOR_PID) };
+    let Some(supervisor) = take_variable(SUPERVISOR_PID) else { return };
     SUPERVISED.store(true, Ordering::Relaxed);
-    adopt_stop_pipe();
+    if let Some(end) = adopt(STOP_PIPE) {
+        STOP_PIPE_END.get_or_init(|| end);
+    }
+    if let Some(socket) = adopt(NOTIFY_FD) {
+        NOTIFY_SOCKET.get_or_init(|| (socket, take_variable(WATCHDOG_USEC)));
+    }
     // None of these calls can fail with these arguments.
     let _ = set_pdeathsig(Signal::SIGTERM);
     if geteuid().is_root() && getuid().is_root() {
