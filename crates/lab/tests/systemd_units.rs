@@ -24,7 +24,7 @@ fn start(host: &Host, unit: &str, file: &str) -> Daemon {
         |name: &str| text.lines().find_map(|l| l.strip_prefix(name)).expect("a setting of the unit");
     let allowed = setting("CapabilityBoundingSet=").to_lowercase().replace("cap_", "+").replace(' ', ",");
     let command = setting("ExecStart=").replace("/etc/keepalived/keepalived.conf", "/run/unit.conf");
-    let command = command.trim_end_matches(" $OPTIONS"); // The test passes no options.
+    let command = command.split(" $").next().unwrap_or_default(); // The test passes no options.
     host.write("/run/unit.conf", file);
     host.spawn(&format!("setpriv --no-new-privs --bounding-set=-all,{allowed} {command}"))
 }
