@@ -56,12 +56,12 @@ def connect(count: int) -> list[socket.socket]:
 
 
 def hold() -> None:
-    """Keeps busy and idle connections, and opens one more in each round, until the file `done` exists."""
+    """Keeps busy and idle connections until the file `done` exists. Once `begun` does, each round opens one more."""
     busy, idle, new = answering(connect(CONNECTIONS)), answering(connect(CONNECTIONS)), []
     open("ready", "w").close()
     while not os.path.exists("done"):
         busy = answering(busy)
-        new += connect(1)
+        new += connect(int(os.path.exists("begun")))
         time.sleep(2)
     kept = [len(answering(connections)) for connections in (busy, idle, new)]
     print(f"keeps {kept[0]} busy and {kept[1]} idle of {CONNECTIONS} each, and {kept[2]} of {len(new)} new")
