@@ -1,11 +1,11 @@
 //! `vrrpd release`: enters maintenance mode and waits until the VIPs have moved.
 
 use std::process::ExitCode;
-use std::thread;
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
 use lvs_core::sys::clock;
+use lvs_core::sys::poll::Poll;
 
 use super::client::{change, finish, read};
 use super::output::print_error;
@@ -62,6 +62,7 @@ fn run(socket: &str, instance: Option<&str>, requires_successor: bool) -> Result
 /// `returns_early`, it does not wait for a router without a successor to remove its VIPs.
 fn wait(socket: &str, waited: impl Fn() -> f64, returns_early: bool) -> Result<Report> {
     let (mut end, mut progress) = (clock::now() + TIMEOUT, ProgressLine::default());
+    let mut poll = Poll::new()?;
     loop {
         let report = read(socket)?;
         // A retired instance with the same name may have been leaving since an earlier reload.
@@ -81,7 +82,7 @@ fn wait(socket: &str, waited: impl Fn() -> f64, returns_early: bool) -> Result<R
         if is_over || leaving.is_empty() && !handover.is_some_and(|handover| handover.in_progress) {
             return Ok(report);
         }
-        thread::sleep(POLL_INTERVAL);
+        poll.wait(Some(clock::now() + POLL_INTERVAL), &mut Vec::new())?;
     }
 }
 

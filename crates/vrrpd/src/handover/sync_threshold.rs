@@ -47,7 +47,7 @@ pub(super) fn restore() {
 }
 
 fn mark([threshold, period]: [u32; 2]) -> Option<u32> {
-    (threshold < LIMIT && period < LIMIT).then(|| MARK | (threshold << BITS) | period)
+    (threshold < LIMIT && period < LIMIT).then_some(MARK | (threshold << BITS) | period)
 }
 
 fn unmark([marked, period]: [u32; 2]) -> Option<[u32; 2]> {

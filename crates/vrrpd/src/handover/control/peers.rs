@@ -36,7 +36,7 @@ impl Peers {
         match all.iter().position(|old| (old.from, old.kind) == (from, kind)) {
             Some(at) => (all[at].last, all[at].endpoints) = (now, endpoints),
             None if all.len() < MAX_ENTRIES => {
-                all.push(Heard { from, kind, first: now, last: now, endpoints })
+                all.push(Heard { from, kind, first: now, last: now, endpoints });
             }
             None => {}
         }

@@ -8,6 +8,7 @@ use std::time::Duration;
 use lvs_core::ipvs::connection::{Connection, parse};
 use lvs_core::ipvs::wire::sync::{Notice, records};
 use lvs_core::sys::clock;
+use lvs_core::sys::poll::Poll;
 
 use super::outbox::{Fate, Outbox, PendingTransfers};
 use crate::handover::listing::{Listing, table_size};
@@ -115,7 +116,7 @@ pub(in crate::handover) fn send_connections(
 fn send_listing(pass: Pass, outbox: &mut Outbox, services: &Services, progress: &Progress) -> io::Result<()> {
     let size = if pass == Pass::Long { table_size()? } else { u64::MAX };
     let (mut listing, mut tally, begin) = (Listing::open()?, Tally::default(), clock::now());
-    let (mut is_over, mut paused_at) = (false, 0);
+    let (mut is_over, mut paused_at, mut poll) = (false, 0, Poll::new()?);
     while !is_over {
         for _ in 0..BATCH_ENTRIES {
             let Some(line) = listing.next_line()? else {
@@ -132,7 +133,7 @@ fn send_listing(pass: Pass, outbox: &mut Outbox, services: &Services, progress: 
         progress.lock().clone_from(&tally);
         if tally.entries - paused_at >= BATCH_ENTRIES {
             paused_at = tally.entries;
-            thread::sleep(BATCH_PAUSE);
+            poll.wait(Some(clock::now() + BATCH_PAUSE), &mut Vec::new())?;
         }
         is_over |= clock::now() - begin > pass.limit() || pass == Pass::Long && progress.is_abandoned();
     }
