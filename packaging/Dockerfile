@@ -2,7 +2,7 @@
 #   docker build -t localhost/lvs-tools -f packaging/Dockerfile target/package
 ARG BASE=debian:12-slim
 FROM $BASE
-# iproute2 sets routes and rules, OpenSSL serves HTTPS checks, and check scripts call curl, killall and pgrep.
+# Scripts call ip, curl, killall and pgrep. curl also brings OpenSSL, which HTTPS checks need.
 RUN --mount=type=bind,target=/packages apt-get update && apt-get upgrade -y && \
     apt-get install -y --no-install-recommends /packages/lvs-tools_*_$(dpkg --print-architecture).deb /packages/lvs-tools-*_all.deb \
       iproute2 ca-certificates curl psmisc procps && \

@@ -9,8 +9,8 @@ use super::{BINARIES, CONF, host};
 /// Moves all pid files into a volume.
 const MOVED: &str = "-n -l -p /tmp/volume/p -r /tmp/volume/vrrp.pid -c /tmp/volume/c";
 const AS_USER: &str = "setpriv --reuid 65532 --regid 65532 --clear-groups";
-/// A route needs `ip`, and a virtual server needs tcpcheck. Neither program has file capabilities.
 const ROUTE: &str = "virtual_routes {\n 10.9.0.0/16 dev ens192\n }";
+/// A virtual server needs tcpcheck, which has no file capabilities.
 const SERVICE: &str = "virtual_server 192.168.15.111 80 {\n lb_algo rr\n lb_kind DR\n protocol TCP\n real_server 192.168.15.2 80 {\n }\n}\n";
 
 fn serves(host: &Host) -> bool {

@@ -87,7 +87,7 @@ pub(crate) fn confine() -> io::Result<()> {
 }
 
 /// Lets the programs that this thread starts use its network capabilities. A user other than root may have them from the
-/// file capabilities of this program only, which the other daemon and `ip` lack.
+/// file capabilities of this program only, which the other daemon and `nft` lack.
 fn pass_on_network_capabilities() {
     if geteuid().is_root() {
         return;
