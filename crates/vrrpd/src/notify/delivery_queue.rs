@@ -1,4 +1,7 @@
 //! Delays each event until the host reflects it, so that a notify script finds the VIPs already added or removed.
+//!
+//! The exception is a master that keeps its VIPs for a successor. Its event is delivered with priority 0, so that its script
+//! can give up a disk or an address before the successor's `notify_master` takes it.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -39,7 +42,7 @@ impl QueuedEvent {
 
     /// Returns the state of a sync group, if all of its members are in the same state.
     fn of_group(instances: &[Instance], group: &str) -> Option<Self> {
-        let mut states = instances.iter().filter(|i| is_member(i, group)).map(|i| i.router.state());
+        let mut states = instances.iter().filter(|i| is_member(i, group)).map(|i| i.router.target_state());
         let first = states.next()?;
         let event = Event::of(first).filter(|_| states.all(|state| state == first))?;
         // A group has no priority; keepalived passes 0.
@@ -77,6 +80,7 @@ impl NotifyQueue {
     pub(crate) fn push_state(&mut self, instances: &[Instance], at: usize, to: State) {
         let instance = &instances[at];
         let has_same_name = |i: &Instance| !i.retired && i.spec.name == instance.spec.name;
+        let to = if to == State::Leaving { instance.router.target_state() } else { to };
         let event = match to {
             // A new instance has taken the name, and the reload has already reported the deletion.
             _ if instance.retired && instances.iter().any(has_same_name) => None,
@@ -100,7 +104,7 @@ impl NotifyQueue {
     /// Writes the state of every instance and group to the FIFOs again, without running scripts.
     pub(crate) fn repeat_states(&mut self, instances: &[Instance]) {
         for (at, instance) in instances.iter().enumerate().filter(|(_, i)| !i.retired) {
-            let Some(event) = Event::of(instance.router.state()) else { continue };
+            let Some(event) = Event::of(instance.router.target_state()) else { continue };
             // A group follows its last member.
             let is_last = |group: &&str| !instances[at + 1..].iter().any(|i| is_member(i, group));
             let group = instance.spec.sync_group.as_deref().filter(is_last);

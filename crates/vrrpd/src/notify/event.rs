@@ -56,7 +56,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn handover_is_reported_only_when_complete() {
+    fn states_that_keepalived_lacks_are_not_reported() {
         assert_eq!(Event::of(State::Leaving), None);
         assert_eq!(Event::of(State::Released), Some(Event::Backup));
         assert_eq!(Event::of(State::Stopped), Some(Event::Stop));

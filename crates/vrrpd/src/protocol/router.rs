@@ -125,6 +125,11 @@ impl Router {
         self.state
     }
 
+    /// Returns the state that follows the handover while the router is leaving, and otherwise its current state.
+    pub fn target_state(&self) -> State {
+        if self.state == State::Leaving { self.leave_to } else { self.state }
+    }
+
     /// Returns the time at which the router entered its current state.
     pub fn since(&self) -> Time {
         self.since
