@@ -1,7 +1,7 @@
 //! Orders the notify scripts of one subject, such as a VRRP instance or a real server.
 //!
 //! A script starts when its predecessor has exited, so that the last state change takes effect last. A slow predecessor is
-//! overtaken within a second and keeps running, because the next script may be the one that moves an address.
+//! overtaken after a second and keeps running, because the next script may be the one that moves an address.
 
 #![cfg_attr(not(feature = "sys"), allow(dead_code, reason = "only `runtime` lets scripts overtake"))]
 
@@ -30,14 +30,15 @@ const MAX_WAITING: usize = 64;
 pub struct Queue<T> {
     /// Each waiting script, with the time at which it began to wait for an earlier one.
     waiting: VecDeque<(T, Option<Time>)>,
-    /// The ID of the running script and the time at which it stops blocking the queue.
+    /// The ID of the running script and the time at which it started.
     running: Option<(u64, Time)>,
     lost: u64,
+    max_delay: Duration,
 }
 
 impl<T> Default for Queue<T> {
     fn default() -> Self {
-        Self { waiting: VecDeque::new(), running: None, lost: 0 }
+        Self { waiting: VecDeque::new(), running: None, lost: 0, max_delay: MAX_DELAY }
     }
 }
 
@@ -64,14 +65,19 @@ impl<T> Queue<T> {
         self.waiting.iter_mut().for_each(|(_, since)| *since = None);
     }
 
-    /// Returns when the next script must start even if the current one is still running, so that no script waits longer
-    /// than [`MAX_DELAY`].
+    /// Shortens the wait for predecessors to [`HEAD_START`], because the daemon is about to exit.
+    pub(crate) fn hurry(&mut self) {
+        self.max_delay = HEAD_START;
+    }
+
+    /// Returns when the next script must start even if the current one is still running. No script waits longer than
+    /// [`MAX_DELAY`], and none waits for a script that has been running for that long.
     pub(crate) fn overtake_at(&self) -> Option<Time> {
-        self.running?;
+        let slow_at = self.running?.1 + MAX_DELAY;
         let due = |(ahead, (_, since)): (u32, &(T, Option<Time>))| {
-            since.map(|since| since + MAX_DELAY.saturating_sub(HEAD_START * ahead.min(MAX_HEAD_STARTS)))
+            since.map(|since| since + self.max_delay.saturating_sub(HEAD_START * ahead.min(MAX_HEAD_STARTS)))
         };
-        (0..).zip(&self.waiting).filter_map(due).min()
+        (0..).zip(&self.waiting).filter_map(due).min().map(|at| at.min(slow_at))
     }
 
     /// Stops waiting for the running script if the next one is due. Returns true if it did.
@@ -86,7 +92,7 @@ impl<T> Queue<T> {
 
     /// Records that a script was started with the ID `number`.
     pub fn started(&mut self, number: u64, now: Time) {
-        self.running = Some((number, now + SCRIPT_TIMEOUT));
+        self.running = Some((number, now));
     }
 
     /// Records that the script with the ID `number` exited. Returns true if it was blocking this queue.
@@ -96,12 +102,12 @@ impl<T> Queue<T> {
 
     /// Unblocks the queue and returns true if the running script has exceeded its timeout. The script is not killed.
     pub fn expire_running(&mut self, now: Time) -> bool {
-        self.running.take_if(|(_, until)| *until <= now).is_some()
+        self.running.take_if(|(_, start)| *start + SCRIPT_TIMEOUT <= now).is_some()
     }
 
     /// Returns when the running script times out, at which point [`Queue::expire_running`] should be called.
     pub fn deadline(&self) -> Option<Time> {
-        self.running.map(|(_, until)| until)
+        self.running.map(|(_, start)| start + SCRIPT_TIMEOUT)
     }
 
     /// Returns true if a script is waiting to start.
@@ -182,6 +188,15 @@ mod tests {
         assert_eq!(start_times(1), [1000]);
         assert_eq!(start_times(3), [800, 900, 1000]);
         assert_eq!(start_times(64)[57..], [500, 500, 600, 700, 800, 900, 1000]);
+    }
+
+    #[test]
+    fn script_that_never_ends_does_not_delay_later_events() {
+        let (mut q, later) = (Queue::default(), Time::ZERO + 5 * MAX_DELAY);
+        q.started(1, Time::ZERO);
+        q.push("fault");
+        q.start_delay_timers(later);
+        assert!(q.overtake(later));
     }
 
     #[test]

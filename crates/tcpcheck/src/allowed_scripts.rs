@@ -9,6 +9,7 @@ use lvs_core::conf::{At, Config};
 use lvs_core::runtime::scripts::accounts::Accounts;
 use lvs_core::runtime::scripts::job::{Job, ScriptPolicy};
 use lvs_core::runtime::scripts::script_warnings;
+use lvs_core::sys::process::pid1_init;
 
 use crate::log_lines::LogLines;
 
@@ -116,6 +117,8 @@ impl Validator {
                 let text =
                     weakness.map(|weakness| format!("{weakness} (enable_script_security would refuse it)"));
                 self.messages.extend(text.map(|text| LocatedMessage { level: Level::Warn, place, text }));
+                // On its own, tcpcheck leaves the table in place when it stops, and lets its notify scripts finish.
+                let job = if pid1_init::is_supervised() { job.ending_with_daemon() } else { job };
                 self.allowed.insert(program, job);
                 true
             }

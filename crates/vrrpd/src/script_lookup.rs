@@ -64,7 +64,8 @@ pub fn pipes(global: &Global) -> impl Iterator<Item = &Fifo> {
 }
 
 fn resolve(command: &Command, global: &Global, accounts: &mut Accounts) -> Resolved {
-    ScriptPolicy::new(global).prepare_with_accounts(command, accounts).map_err(Arc::new)
+    let (job, warning) = ScriptPolicy::new(global).prepare_with_accounts(command, accounts)?;
+    Ok((job.ending_with_daemon(), warning))
 }
 
 #[cfg(test)]

@@ -65,3 +65,53 @@ fn startup_and_shutdown_scripts_run_once_around_both_children() {
         assert_eq!(events(&host), "up 0 0\ndown 0 0\n", "{keepalived}");
     }
 }
+
+/// The address owner is master at once, and with this interval it would wait 80 s for a successor.
+fn slow_master(lines: &str) -> String {
+    file(255, lines).replace("advert_int 0.1", "advert_int 40")
+}
+
+#[test]
+fn vip_goes_at_once_and_scripts_are_terminated() {
+    let host = host();
+    host.script(
+        "/run/bin/forever",
+        "trap 'echo $1 terminated >>/run/events; exit' TERM\n\
+         echo $1 $(ip -o address | grep -c 15.111) >>/run/events; while :; do sleep 1 & wait; done",
+    );
+    host.script("/run/bin/check", "! grep -q master /run/events || exec /run/bin/forever check");
+    let scripts = "notify_master \"/run/bin/forever master\"\n notify_stop \"/run/bin/forever stop\"\n \
+                   track_script {\n chk\n }";
+    let check = "vrrp_script chk {\n script /run/bin/check\n timeout 100\n}\n";
+    host.write(CONF, &format!("global_defs {{\n script_user root\n}}\n{check}{}", slow_master(scripts)));
+    host.write("/run/events", "");
+    let parent = host.spawn(&format!("{} -n -l", BINARIES[1]));
+    wait(20 * SECONDS, "the scripts", || events(&host) == "master 1\ncheck 1\n");
+    assert_eq!(parent.stop(9 * SECONDS), 0, "{}", parent.log());
+    assert!(!holds(&host), "{}", parent.log());
+    wait(20 * SECONDS, "the scripts to be terminated", || {
+        let events = events(&host);
+        ["check terminated", "master terminated"].iter().all(|line| events.contains(line))
+            && host.run("pgrep -f bin/forever").status == 1
+    });
+    assert!(!events(&host).contains("stop 1"), "notify_stop must find the VIP removed");
+}
+
+#[test]
+fn notify_scripts_start_before_a_successor_takes_over() {
+    let host = host();
+    host.script("/run/bin/note", "echo $3 >>/run/events");
+    host.write(CONF, &slow_master("notify /run/bin/note root"));
+    let vrrpd = host.spawn(&format!("vrrpd --config {CONF}"));
+    let is_last = |state: &str| events(&host).lines().last() == Some(state);
+    wait(20 * SECONDS, "MASTER", || is_last("MASTER"));
+    let _release = host.spawn("vrrpd release");
+    wait(20 * SECONDS, "BACKUP", || is_last("BACKUP"));
+    host.ok("vrrpd resume");
+    wait(20 * SECONDS, "MASTER again", || is_last("MASTER"));
+    vrrpd.signal(lab::Signal::SIGTERM);
+    wait(20 * SECONDS, "STOP", || is_last("STOP"));
+    assert!(holds(&host), "{}", vrrpd.log());
+    assert_eq!(vrrpd.stop(20 * SECONDS), 0, "{}", vrrpd.log());
+    assert_eq!(events(&host).matches("STOP").count(), 1);
+}

@@ -1,6 +1,6 @@
 //! MISC_CHECK: runs commands and interprets their exit statuses. Commands are spawned outside the event loop's thread.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::io;
 use std::os::fd::{AsFd, BorrowedFd};
 use std::sync::Arc;
@@ -23,13 +23,15 @@ pub struct MiscCheck {
     pub dynamic: bool,
 }
 
-/// The running MISC_CHECK commands. Dropping this kills them and their child processes.
+/// The running MISC_CHECK commands. Dropping this ends them and their child processes.
 pub(crate) struct Commands {
     programs: Arc<Programs>,
     children: Children,
     running: HashMap<u64, RunningCommand>,
-    /// Commands that were killed after a timeout and have not exited yet.
+    /// Commands that were terminated after a timeout and have not exited yet.
     killed: Killed,
+    /// When to send SIGKILL to each terminated command, earliest first.
+    kill_queue: VecDeque<(Time, u64)>,
 }
 
 /// A command whose outcome a check waits for.
@@ -51,7 +53,13 @@ impl Commands {
     /// Creates an empty set. Fails if the process is out of descriptors.
     pub(crate) fn new() -> io::Result<Self> {
         let children = Children::new()?;
-        Ok(Self { programs: Arc::default(), children, running: HashMap::new(), killed: Killed::default() })
+        Ok(Self {
+            programs: Arc::default(),
+            children,
+            running: HashMap::new(),
+            killed: Killed::default(),
+            kill_queue: VecDeque::new(),
+        })
     }
 
     /// Sets the programs that may be run.
@@ -75,12 +83,30 @@ impl Commands {
         Ok(Started::Running(number))
     }
 
-    /// Kills a command and its child processes if it is still running.
-    pub(crate) fn kill(&mut self, number: u64, now: Time) {
+    /// Ends a command and its child processes if it is still running. SIGTERM comes first, so that a script can remove its
+    /// lock file.
+    pub(crate) fn terminate(&mut self, number: u64, now: Time) {
         if let Some(run) = self.running.remove(&number) {
-            self.children.signal(number, Signal::SIGKILL);
-            self.killed.add(number, run.misc, now);
+            self.children.signal(number, Signal::SIGTERM);
+            self.killed.add(number, run.misc, now + KILL_DELAY);
+            self.kill_queue.push_back((now + KILL_DELAY, number));
         }
+    }
+
+    /// Asks all commands to exit, because the daemon is stopping.
+    pub(crate) fn terminate_all(&mut self) {
+        self.children.terminate_all();
+    }
+
+    /// Returns when [`Commands::kill_overdue`] must next be called.
+    pub(crate) fn deadline(&self) -> Option<Time> {
+        self.kill_queue.front().map(|(at, _)| *at)
+    }
+
+    /// Kills the commands that have not exited after SIGTERM.
+    pub(crate) fn kill_overdue(&mut self, now: Time) {
+        let due = self.kill_queue.partition_point(|(at, _)| *at <= now);
+        self.kill_queue.drain(..due).for_each(|(_, number)| self.children.signal(number, Signal::SIGKILL));
     }
 
     /// Returns the outcome of a command that timed out. If the command never started, the outcome is inconclusive.
@@ -137,16 +163,16 @@ impl AsFd for Commands {
 
 impl Drop for Commands {
     fn drop(&mut self) {
-        for number in self.running.keys() {
-            self.children.signal(*number, Signal::SIGKILL);
-        }
+        self.terminate_all();
     }
 }
 
+/// The time between SIGTERM and SIGKILL, as in keepalived.
+const KILL_DELAY: Duration = Duration::from_secs(2);
 /// A killed process that has not exited after this time is considered stuck in the kernel.
 const KILL_GRACE_PERIOD: Duration = Duration::from_secs(1);
 
-/// Commands that were killed but have not exited, with the time of the kill.
+/// Commands that were terminated but have not exited, with the time of their SIGKILL.
 ///
 /// A process blocked on a dead NFS server cannot exit until that server is back. Its command is not started again
 /// meanwhile, or every attempt would leave another process behind.

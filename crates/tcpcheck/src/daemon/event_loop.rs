@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::io;
+use std::os::fd::OwnedFd;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -80,6 +81,8 @@ pub(crate) struct Daemon {
     pub(super) inconclusive_log: RateLimiter,
     /// Passive failure detection. `None` without `--ipvs`, or if it is disabled.
     pub(super) passive: Option<Detector>,
+    /// Under the `keepalived` command, the pipe whose end stops this daemon.
+    stop_pipe: Option<OwnedFd>,
     pub(super) stop: bool,
 }
 
@@ -111,7 +114,8 @@ impl Daemon {
             runtime.watch_deletions(run_dir::LVS.path());
         }
         engine.watch(&runtime, RUNTIME_EVENTS, Interest::Read)?;
-        if let Some(pipe) = pid1_init::stop_pipe() {
+        let stop_pipe = pid1_init::take_stop_pipe();
+        if let Some(pipe) = &stop_pipe {
             engine.watch(pipe, STOP_PIPE, Interest::Read)?;
         }
         let announcer =
@@ -139,6 +143,7 @@ impl Daemon {
             shortage_log: RateLimiter::default(),
             inconclusive_log: RateLimiter::default(),
             passive,
+            stop_pipe,
             stop: false,
         })
     }
@@ -285,7 +290,7 @@ impl Daemon {
     fn handle_signal(&mut self, signal: ReceivedSignal) {
         match signal.command() {
             // vrrpd may have received the same signal, and needs the IPVS table until the VIPs have moved.
-            SignalCommand::Stop if pid1_init::stop_pipe().is_some() && !signal.by_parent => {
+            SignalCommand::Stop if self.stop_pipe.is_some() && !signal.by_parent => {
                 log::info!("{signal}: running until keepalived and its vrrpd have stopped");
             }
             SignalCommand::Stop => {

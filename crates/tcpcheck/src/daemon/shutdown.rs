@@ -14,6 +14,8 @@ impl Daemon {
     /// Shuts down. The table stays unless `--clear-on-exit` or `lvs_flush_on_stop` is set, in which case `omega` applies too.
     pub(super) fn shut_down(&mut self) {
         self.runtime.begin_shutdown("the daemon is shutting down and cannot reload");
+        self.engine.terminate_commands();
+        self.notify.begin_shutdown(clock::now());
         let flush = *self.monitor.config().global.flush_on_stop;
         let clear = self.args.clear_on_exit || flush != FlushOnStop::Nothing;
         self.end_announcing();

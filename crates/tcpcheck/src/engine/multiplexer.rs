@@ -135,6 +135,11 @@ impl Engine {
         self.commands.set_programs(programs);
     }
 
+    /// Asks the running MISC_CHECK commands to exit, because the daemon is stopping.
+    pub(crate) fn terminate_commands(&mut self) {
+        self.commands.terminate_all();
+    }
+
     /// Sets the configured VIPs, which `--via vip` must not use as source addresses.
     pub(crate) fn set_vips(&mut self, vips: BTreeSet<IpAddr>) {
         self.frame_probes.set_vips(vips);
@@ -238,7 +243,8 @@ impl Engine {
         ready: &mut Vec<Event>,
     ) -> io::Result<()> {
         let own = if self.budget.can_start() { Some(Time::ZERO) } else { self.timers.next() };
-        let deadline = [own, until, self.files.deadline()].into_iter().flatten().min();
+        let deadline =
+            [own, until, self.files.deadline(), self.commands.deadline()].into_iter().flatten().min();
         let mut events = std::mem::take(&mut self.events);
         let waited = self.poll.wait(deadline, &mut events);
         let now = clock::now();
@@ -258,6 +264,7 @@ impl Engine {
         if self.files.deadline().is_some_and(|due| due <= now) {
             self.read_files(now);
         }
+        self.commands.kill_overdue(now);
         self.handle_due(now, done);
         self.start_queued(done);
         self.poll_unwatched(done);
@@ -333,7 +340,7 @@ impl Engine {
                 Running::Frame(port) => self.frame_probes.end(port, failed),
                 Running::Ping(ping) => self.pings.end(ping),
                 Running::DatagramRequest(request) => self.datagrams.end(request, failed),
-                Running::Command(number) => self.commands.kill(number, now),
+                Running::Command(number) => self.commands.terminate(number, now),
             }
             self.budget.release();
         }

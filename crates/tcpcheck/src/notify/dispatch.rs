@@ -10,10 +10,12 @@ use lvs_core::conf::model::Command;
 use lvs_core::desired::Health;
 use lvs_core::ipvs::table::{ServiceKey, Table};
 use lvs_core::runtime::daemon::line_queue::SendError;
+use lvs_core::runtime::notify::KEEPALIVED_EXIT_DELAY;
 use lvs_core::runtime::notify::mail::Mailer;
 use lvs_core::runtime::notify::{NotifyPipes, NotifyScripts, NotifyStatus};
 use lvs_core::sys::clock;
 use lvs_core::sys::poll::{Interest, Poll};
+use lvs_core::sys::process::pid1_init;
 use lvs_core::time::Time;
 use nix::sys::signal::Signal;
 
@@ -46,7 +48,7 @@ impl Notifications {
             manages_table,
             programs: Arc::default(),
             scripts: NotifyScripts::new(MAX_CONCURRENT_SCRIPTS)?,
-            pipes: NotifyPipes::new(Signal::SIGKILL)?,
+            pipes: NotifyPipes::new(Signal::SIGTERM)?,
             mailer: Mailer::default(),
         })
     }
@@ -67,6 +69,11 @@ impl Notifications {
             let failed = self.pipes.configure_with_accounts(wanted, &mut self.programs.accounts());
             failed.iter().for_each(|why| log::error!("cannot open a notification FIFO: {why}"));
         }
+    }
+
+    /// Starts the shutdown. From now on, a notify script waits only briefly for earlier ones.
+    pub(crate) fn begin_shutdown(&mut self, now: Time) {
+        self.scripts.begin_shutdown(now);
     }
 
     /// Sends an event to every destination.
@@ -152,7 +159,8 @@ impl Notifications {
         }
     }
 
-    /// Waits briefly for queued scripts to start and for standard output to be flushed. The scripts outlive the daemon.
+    /// Waits briefly for queued scripts to start and for standard output to be flushed. The scripts outlive the daemon,
+    /// except under the `keepalived` command, which gives them and the FIFO readers a fixed time.
     pub(crate) fn finish(&mut self) {
         if let Err(e) = self.begin_all_scripts() {
             log::error!("cannot start the remaining notify scripts: {e}");
@@ -168,6 +176,14 @@ impl Notifications {
         let end = clock::now() + SHUTDOWN_WAIT;
         while clock::now() < end && !self.scripts.has_started_all() {
             poll.wait(Some(self.scripts.deadline().map_or(end, |at| at.min(end))), &mut Vec::new())?;
+            self.scripts.process_events(clock::now());
+        }
+        let end = clock::now() + KEEPALIVED_EXIT_DELAY;
+        while pid1_init::is_supervised()
+            && clock::now() < end
+            && !(self.scripts.is_idle() && self.pipes.is_empty())
+        {
+            poll.wait(Some(end), &mut Vec::new())?;
             self.scripts.process_events(clock::now());
         }
         Ok(())

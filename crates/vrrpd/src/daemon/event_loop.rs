@@ -11,7 +11,8 @@ use lvs_core::runtime::daemon::events::DaemonRuntime;
 use lvs_core::runtime::loaded_config::LoadedConfig;
 use lvs_core::runtime::notify::startup_shutdown::LifecycleScripts;
 use lvs_core::sys::clock;
-use lvs_core::sys::poll::Poll;
+use lvs_core::sys::poll::{Interest, Poll};
+use lvs_core::sys::process::pid1_init;
 use lvs_core::time::{Time, earliest};
 
 use crate::config::{ConfigSource, DaemonConfig};
@@ -22,6 +23,7 @@ use crate::host::reconciler::Reconciler;
 use crate::instance::{Deadlines, Instance};
 use crate::maintenance::Maintenance;
 use crate::notify::delivery_queue::NotifyQueue;
+use crate::notify::exit_wait::{ExitWait, Progress};
 use crate::process::realtime::Realtime;
 use crate::process::vrid_lock::VridLocks;
 use crate::protocol::event::{Input, State};
@@ -152,14 +154,36 @@ impl<S: ConfigSource> Daemon<S> {
         self.handover.end(&mut self.network.rtnl);
         self.update_sync_daemons();
         self.reconciler.shut_down(&mut self.network);
+        // Under the `keepalived` command, tcpcheck may now clear the IPVS table.
+        drop(pid1_init::take_stop_pipe());
+        self.finish_notifications()?;
         self.process.lifecycle_scripts.run_shutdown();
         Ok(())
     }
 
-    fn finished(&mut self) -> bool {
+    /// Delivers the last events and gives their scripts time. They may query the daemon, so it still answers requests.
+    fn finish_notifications(&mut self) -> io::Result<()> {
+        let (mut poll, mut events) = (Poll::new()?, Vec::new());
+        poll.add(&self.runtime, Wakeup::Runtime.token(), Interest::Read)?;
+        poll.add(&self.notify_queue.notifier, Wakeup::ScriptEnd.token(), Interest::Read)?;
+        self.notify_queue.deliver_all();
+        let mut wait = ExitWait::new(pid1_init::is_supervised(), clock::now());
+        while let Some(until) = wait.until(self.notify_queue.notifier.progress(), clock::now()) {
+            let timers = [Some(until), self.runtime.deadline(), self.notify_queue.notifier.deadline()];
+            poll.wait(earliest(timers), &mut events)?;
+            self.handle_runtime_events();
+            self.notify_queue.notifier.process_events(clock::now());
+        }
+        if self.notify_queue.notifier.progress() != Progress::Done {
+            log::warn!("notify scripts are still running: sending them SIGTERM");
+        }
+        Ok(())
+    }
+
+    fn finished(&self) -> bool {
         let has_ended = |i: &Instance| i.router.state() == State::Stopped && i.work.is_empty();
         let ended = self.process.stopping && self.instances.iter().all(has_ended);
-        ended && !self.handover.is_handing_over() && self.notify_queue.is_ready_for_shutdown(clock::now())
+        ended && !self.handover.is_handing_over()
     }
 
     /// If the process was stalled past a router's deadline, reads all queued advertisements before any timer fires. A backup
@@ -199,7 +223,7 @@ impl<S: ConfigSource> Daemon<S> {
             self.handover.deadline(),
             self.split_brain.deadline(),
             self.watch.deadline(),
-            self.notify_queue.deadline(),
+            self.notify_queue.notifier.deadline(),
             self.runtime.deadline(),
         ])
     }

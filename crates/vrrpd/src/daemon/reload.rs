@@ -126,7 +126,8 @@ impl<S: ConfigSource> Daemon<S> {
         log::info!("{} ends: {why}", old.name);
         let has_successor = successor.is_some();
         self.instances[at].retired = true;
-        self.handle_input(at, Input::Stop, now);
+        let input = self.stop_input(now);
+        self.handle_input(at, input, now);
         // Scripts identify instances by name, so the old one is reported as deleted before the new one starts.
         if has_successor && self.instances[at].router.state() != State::Stopped {
             self.notify_queue.push(&self.instances[at], Event::Deleted);

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use lvs_core::runtime::daemon::dump_files::Dump;
 use lvs_core::sys::clock;
+use lvs_core::sys::process::pid1_init;
 use lvs_core::sys::signals::{ReceivedSignal, SignalCommand};
 use lvs_core::time::Time;
 
@@ -55,6 +56,8 @@ impl<S: ConfigSource> Daemon<S> {
         if let Some(result) = self.process.reload_result.take() {
             self.runtime.reloaded(&result.map_err(|e| e.to_string()));
         }
+        self.watch.stop_scripts();
+        self.notify_queue.notifier.begin_shutdown(now);
         let again = std::mem::replace(&mut self.process.stopping, true);
         if again {
             log::warn!("asked to stop again: not waiting for a successor");
@@ -78,13 +81,26 @@ impl<S: ConfigSource> Daemon<S> {
     }
 
     fn stop_routers(&mut self, again: bool, now: Time) {
+        let input = self.stop_input(now);
         for at in 0..self.instances.len() {
             // A retired instance is already stopping.
             if again || !self.instances[at].retired {
-                self.handle_one(at, Input::Stop, now);
+                self.handle_one(at, input.clone(), now);
             }
         }
         self.propagate_groups(now);
+    }
+
+    /// Returns the input that stops a router. Sites that run the `keepalived` command expect the VIPs to go at once, so
+    /// there the routers wait for a successor only if there are connections to hand over. All of them wait then, because
+    /// those connections may also need another instance's VIP as their gateway.
+    pub(super) fn stop_input(&mut self, now: Time) -> Input {
+        let has_connections = |at: usize| {
+            self.instances[at].router.holds_vips()
+                && self.handover.has_connections(at, &self.instances, &self.network.host, now)
+        };
+        let waits = !pid1_init::is_supervised() || (0..self.instances.len()).any(has_connections);
+        if waits { Input::Stop } else { Input::StopNow }
     }
 }
 

@@ -4,10 +4,9 @@
 //! can give up a disk or an address before the successor's `notify_master` takes it.
 
 use std::collections::VecDeque;
-use std::time::Duration;
 
 use lvs_core::sys::clock;
-use lvs_core::time::{Time, earliest};
+use lvs_core::time::Time;
 
 use super::Event;
 use super::notifier::Notifier;
@@ -16,15 +15,10 @@ use crate::host::reconciler::Reconciler;
 use crate::instance::Instance;
 use crate::protocol::event::State;
 
-/// How long shutdown waits for notify scripts. Scripts that take longer keep running after the daemon has exited.
-const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(10);
-
 /// The events that wait for delivery, and the notifier that delivers them.
 pub(crate) struct NotifyQueue {
     pub(crate) notifier: Notifier,
     waiting: VecDeque<QueuedEvent>,
-    /// Set once all instances have stopped.
-    shutdown_deadline: Option<Time>,
 }
 
 struct QueuedEvent {
@@ -63,17 +57,7 @@ fn is_member(instance: &Instance, group: &str) -> bool {
 
 impl NotifyQueue {
     pub(crate) fn new(notifier: Notifier) -> Self {
-        Self { notifier, waiting: VecDeque::new(), shutdown_deadline: None }
-    }
-
-    /// Returns when the notifier or the shutdown timeout next needs attention.
-    pub(crate) fn deadline(&self) -> Option<Time> {
-        earliest([self.notifier.deadline(), self.shutdown_deadline])
-    }
-
-    /// Returns true if an event has not been delivered yet.
-    pub(crate) fn is_waiting(&self) -> bool {
-        !self.waiting.is_empty()
+        Self { notifier, waiting: VecDeque::new() }
     }
 
     /// Queues the transition of `instances[at]` to the state `to`.
@@ -134,15 +118,10 @@ impl NotifyQueue {
         }
     }
 
-    /// Returns true once all scripts have exited, or [`SHUTDOWN_TIMEOUT`] after the first call.
-    pub(crate) fn is_ready_for_shutdown(&mut self, now: Time) -> bool {
-        let deadline = *self.shutdown_deadline.get_or_insert(now + SHUTDOWN_TIMEOUT);
-        if !self.is_waiting() && self.notifier.is_idle() {
-            return true;
+    /// Delivers the remaining events. Call this when the host has been cleaned up.
+    pub(crate) fn deliver_all(&mut self) {
+        for QueuedEvent { kind, name, event, priority } in self.waiting.drain(..) {
+            self.notifier.notify(kind, &name, event, priority, clock::now());
         }
-        if now >= deadline {
-            log::warn!("notify scripts are still running: exiting without waiting for them");
-        }
-        now >= deadline
     }
 }

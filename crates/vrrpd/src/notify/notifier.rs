@@ -15,6 +15,7 @@ use lvs_core::time::Time;
 use nix::sys::signal::Signal;
 
 use super::event::Event;
+use super::exit_wait::Progress;
 use super::fifo_line::fifo_line;
 use super::mail_text::email;
 use super::script_args::{ScriptCall, script_calls};
@@ -161,9 +162,20 @@ impl Notifier {
         self.scripts.status()
     }
 
-    /// Returns true if no script is queued or being waited for.
-    pub fn is_idle(&self) -> bool {
-        self.scripts.is_idle()
+    /// Starts the shutdown. From now on, a script waits only briefly for earlier ones.
+    pub fn begin_shutdown(&mut self, now: Time) {
+        self.scripts.begin_shutdown(now);
+    }
+
+    /// Returns how far the scripts have got.
+    pub(crate) fn progress(&self) -> Progress {
+        if self.scripts.is_idle() {
+            Progress::Done
+        } else if self.scripts.has_started_all() {
+            Progress::Running
+        } else {
+            Progress::Queued
+        }
     }
 }
 

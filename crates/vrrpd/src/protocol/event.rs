@@ -50,8 +50,10 @@ pub enum Input {
     Release,
     /// Ends maintenance mode.
     Resume,
-    /// Hands the VIPs over and shuts down (the Shutdown event of the RFC).
+    /// Hands the VIPs over and shuts down.
     Stop,
+    /// Shuts down without waiting for a successor (the Shutdown event of the RFC).
+    StopNow,
     /// Sends priority 0 once, so that even a `nopreempt` backup takes over. The router stays master if none does.
     GiveWay,
     /// VIPs that were removed externally have been restored and need gratuitous ARP.

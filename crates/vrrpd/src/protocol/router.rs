@@ -220,6 +220,7 @@ impl Router {
             Input::Reload(params) => self.reload(*params, now),
             Input::Release => self.leave(State::Released, Cause::Released, now, out),
             Input::Stop => self.leave(State::Stopped, Cause::Stopping, now, out),
+            Input::StopNow => self.stop_now(now, out),
             Input::Resume if matches!(self.state, State::Released) => self.elect(Cause::Resumed, now, out),
             Input::Resume if self.state == State::Leaving && self.leave_to == State::Released => {
                 self.resume_while_leaving(now, out);

@@ -12,4 +12,4 @@ pub mod startup_shutdown;
 
 pub use failures::{NotifyFailure, NotifyStatus};
 pub use fifo_readers::NotifyPipes;
-pub use scripts::NotifyScripts;
+pub use scripts::{KEEPALIVED_EXIT_DELAY, NotifyScripts};

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::io;
 use std::os::fd::{AsFd, BorrowedFd};
+use std::time::Duration;
 
 use super::failures::{Failures, NotifyFailure, NotifyStatus};
 use crate::conf::model::Command;
@@ -15,6 +16,10 @@ use crate::runtime::scripts::runner::{Children, RunResult};
 use crate::script_queue::{Queue, SCRIPT_TIMEOUT};
 use crate::sys::clock;
 use crate::time::Time;
+
+/// keepalived exits this long after it has started its last notify scripts, whether or not they have ended. Those scripts,
+/// the readers of its FIFOs and whatever follows the stop can rely on that time.
+pub const KEEPALIVED_EXIT_DELAY: Duration = Duration::from_secs(1);
 
 /// The running and queued notify scripts. `K` identifies a subject, such as an instance, and names it in the log.
 pub struct NotifyScripts<K> {
@@ -25,6 +30,7 @@ pub struct NotifyScripts<K> {
     running: BTreeMap<u64, Run>,
     failures: Failures,
     max_concurrent: usize,
+    is_stopping: bool,
 }
 
 /// Identifies a run of a script in the log and in the status.
@@ -58,6 +64,7 @@ impl<K: Ord + Display> NotifyScripts<K> {
             running: BTreeMap::new(),
             failures: Failures::default(),
             max_concurrent,
+            is_stopping: false,
         })
     }
 
@@ -91,6 +98,12 @@ impl<K: Ord + Display> NotifyScripts<K> {
         self.failures.retain(keep);
     }
 
+    /// Starts the shutdown. From now on, a script waits only briefly for earlier ones.
+    pub fn begin_shutdown(&mut self, now: Time) {
+        self.is_stopping = true;
+        self.start_waiting(now);
+    }
+
     /// Returns the current failures.
     pub fn status(&self) -> NotifyStatus {
         self.failures.status()
@@ -100,6 +113,9 @@ impl<K: Ord + Display> NotifyScripts<K> {
         let running = self.queues.values().filter(|q| q.deadline().is_some()).count();
         let mut room = self.max_concurrent.saturating_sub(running);
         for (subject, queue) in &mut self.queues {
+            if self.is_stopping {
+                queue.hurry();
+            }
             if queue.overtake(now) {
                 log::info!("{subject}: a notify script is still running; starting the next one");
                 // The next script inherits the slot.

@@ -100,7 +100,10 @@ impl ScriptPolicy {
         }
         match writable {
             Some(writable) if self.security => Err(ProgramError::Writable(writable).into()),
-            writable => Ok((Job { program, argv, run_as, bad_shebang }, writable.map(|h| h.to_string()))),
+            writable => Ok((
+                Job { program, argv, run_as, bad_shebang, ends_with_daemon: false },
+                writable.map(|h| h.to_string()),
+            )),
         }
     }
 }
@@ -128,6 +131,7 @@ pub struct Job {
     run_as: Option<RunAs>,
     /// The `#!` line named a missing interpreter or ended in CR when the configuration was loaded.
     bad_shebang: bool,
+    ends_with_daemon: bool,
 }
 
 impl Job {
@@ -136,6 +140,12 @@ impl Job {
         let mut job = self.clone();
         job.argv.extend(arguments);
         job
+    }
+
+    /// Makes the program receive SIGTERM if it is still running when the daemon exits or is killed, as under keepalived.
+    /// The processes that the program has started are not signaled.
+    pub fn ending_with_daemon(self) -> Self {
+        Self { ends_with_daemon: true, ..self }
     }
 
     /// Returns the command line, for messages.
@@ -183,6 +193,9 @@ impl Job {
             child::run_as(&mut process, *uid, *gid, groups);
         }
         child::reset_sigmask_and_scheduler(&mut process);
+        if self.ends_with_daemon {
+            child::terminate_with_thread(&mut process);
+        }
         process
     }
 }

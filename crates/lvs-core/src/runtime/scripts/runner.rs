@@ -21,8 +21,10 @@ use nix::sys::signal::Signal;
 pub use crate::compat::in_runtime_scripts_runner::*;
 use crate::runtime::scripts::job::{self, Job};
 use crate::runtime::scripts::stderr::{LastLine, StderrPipe};
+use crate::sys::clock;
 use crate::sys::poll::{Event, Interest, Poll};
 use crate::sys::process::{child, privileged_launcher, thread};
+use crate::time::Time;
 
 /// The poll token of the thread that starts programs. Each program uses its number as its token.
 const WAKE_TOKEN: u64 = u64::MAX - 1;
@@ -32,6 +34,8 @@ const STACK_BYTES: usize = 128 * 1024;
 const STDERR: u64 = 1 << 62;
 /// How long dropping [`Children`] waits for each pending program start, which may hang on a slow disk.
 const DROP_TIMEOUT: Duration = Duration::from_secs(1);
+/// How long the programs may take to exit after [`Children::terminate_all`].
+const TERMINATE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The outcome of running a program.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -119,6 +123,8 @@ pub struct Children {
     /// Programs handed to the starter thread, each with the signal to send once it has started.
     starting: BTreeMap<u64, Option<Signal>>,
     next: u64,
+    /// Set by [`Children::terminate_all`].
+    kill_at: Option<Time>,
 }
 
 impl Children {
@@ -134,6 +140,7 @@ impl Children {
             running: BTreeMap::new(),
             starting: BTreeMap::new(),
             next: 0,
+            kill_at: None,
         })
     }
 
@@ -189,6 +196,20 @@ impl Children {
             running.was_signalled = true;
             job::signal(&running.child, signal);
         }
+    }
+
+    /// Sends SIGTERM to all programs, because the daemon is stopping. Dropping the set then waits until a second after
+    /// this call, and kills those that are left. Further calls have no effect.
+    pub fn terminate_all(&mut self) {
+        if self.kill_at.is_none() {
+            self.kill_at = Some(clock::now() + TERMINATE_TIMEOUT);
+            self.signal_all(Signal::SIGTERM);
+        }
+    }
+
+    fn signal_all(&mut self, signal: Signal) {
+        let numbers: Vec<u64> = self.running.keys().chain(self.starting.keys()).copied().collect();
+        numbers.into_iter().for_each(|number| self.signal(number, signal));
     }
 
     /// Returns true if no program is running or starting.
@@ -296,9 +317,18 @@ impl Children {
     }
 }
 
-/// Programs that are still running continue, and can still write to standard error.
+/// Without [`Children::terminate_all`], programs that are still running continue, and can still write to standard error.
 impl Drop for Children {
     fn drop(&mut self) {
+        if let Some(kill_at) = self.kill_at {
+            while !self.is_idle()
+                && clock::now() < kill_at
+                && self.poll.wait(Some(kill_at), &mut self.events).is_ok()
+            {
+                self.exits();
+            }
+            self.signal_all(Signal::SIGKILL);
+        }
         while let Some(&number) = self.running.keys().next() {
             self.forget(number);
         }

@@ -50,10 +50,11 @@ pub fn drop_unneeded() -> Result<(), CapsError> {
     restrict(&effective, regains_on_exec().then_some(&permitted))
 }
 
-/// Like [`drop_unneeded`], for the thread that starts scripts.
+/// Like [`drop_unneeded`], for the thread that starts scripts. It keeps its permitted set, because the kernel clears the
+/// parent-death signal of a script that gains capabilities when it is executed.
 pub(super) fn keep_for_scripts() -> Result<(), CapsError> {
     let kept = KEPT.into_iter().chain([FOR_SCRIPTS]).collect();
-    restrict(&kept, regains_on_exec().then_some(&kept))
+    restrict(&kept, None)
 }
 
 /// Drops the capabilities that a process does not need to supervise the daemons. The daemons that it starts still get

@@ -71,14 +71,20 @@ pub(crate) fn run_as(command: &mut Command, uid: u32, gid: u32, groups: &[u32]) 
 /// Call this after [`reset_sigmask_and_scheduler`]. It blocks SIGTERM until the child is ready for it in
 /// [`init::start`](crate::sys::process::pid1_init::start).
 pub fn terminate_with_parent(command: &mut Command) {
-    let parent = Pid::this();
     let mut term = SigSet::empty();
     term.add(Signal::SIGTERM);
-    command.env(SUPERVISOR_PID, parent.to_string());
+    command.env(SUPERVISOR_PID, Pid::this().to_string());
+    // SAFETY: between fork and exec only async-signal-safe calls are allowed; this is a plain system call.
+    unsafe { command.pre_exec(move || Ok(term.thread_block()?)) };
+    terminate_with_thread(command);
+}
+
+/// Makes the child receive SIGTERM when the spawning thread ends. Call this after [`run_as`], which would undo it.
+pub(crate) fn terminate_with_thread(command: &mut Command) {
+    let parent = Pid::this();
     // SAFETY: between fork and exec only async-signal-safe calls are allowed; these are plain system calls.
     unsafe {
         command.pre_exec(move || {
-            term.thread_block()?;
             set_pdeathsig(Signal::SIGTERM)?;
             // A parent that has already died triggers no signal.
             if getppid() == parent { Ok(()) } else { Err(Errno::ESRCH.into()) }
@@ -87,7 +93,7 @@ pub fn terminate_with_parent(command: &mut Command) {
 }
 
 /// Passes one end of a pipe to a supervised daemon, which gets it from
-/// [`stop_pipe`](crate::sys::process::pid1_init::stop_pipe).
+/// [`take_stop_pipe`](crate::sys::process::pid1_init::take_stop_pipe).
 pub fn pass_stop_pipe(command: &mut Command, end: OwnedFd) {
     pass_descriptor(command, STOP_PIPE, end);
 }

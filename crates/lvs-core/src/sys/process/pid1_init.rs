@@ -2,10 +2,10 @@
 #![allow(unsafe_code)]
 
 use std::env;
-use std::os::fd::{AsFd, BorrowedFd, FromRawFd, OwnedFd, RawFd};
+use std::os::fd::{FromRawFd, OwnedFd, RawFd};
 use std::str::FromStr;
-use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Mutex, OnceLock};
 
 use nix::errno::Errno;
 use nix::libc;
@@ -20,7 +20,7 @@ use super::child::{NOTIFY_FD, STOP_PIPE, SUPERVISOR_PID, WATCHDOG_USEC, reset_si
 use crate::sys::signals;
 
 static SUPERVISED: AtomicBool = AtomicBool::new(false);
-static STOP_PIPE_END: OnceLock<OwnedFd> = OnceLock::new();
+static STOP_PIPE_END: Mutex<Option<OwnedFd>> = Mutex::new(None);
 static NOTIFY_SOCKET: OnceLock<(OwnedFd, Option<u64>)> = OnceLock::new();
 
 /// Prepares signal handling. A daemon calls this first, while it has a single thread.
@@ -43,10 +43,10 @@ pub fn is_supervised() -> bool {
     SUPERVISED.load(Ordering::Relaxed)
 }
 
-/// Returns this daemon's end of the pipe with which the `keepalived` command orders the stop of its children. The read end
-/// becomes readable when the daemon that holds the write end has exited, and the command is stopping or was killed.
-pub fn stop_pipe() -> Option<BorrowedFd<'static>> {
-    STOP_PIPE_END.get().map(AsFd::as_fd)
+/// Takes this daemon's end of the pipe with which the `keepalived` command orders the stop of its children. The read end
+/// becomes readable when the daemon that holds the write end has closed it, and the command is stopping or was killed.
+pub fn take_stop_pipe() -> Option<OwnedFd> {
+    STOP_PIPE_END.lock().ok()?.take()
 }
 
 /// Returns the socket on which the `keepalived` command receives this daemon's notifications, and its watchdog timeout in
@@ -76,8 +76,8 @@ fn adopt(variable: &str) -> Option<OwnedFd> {
 fn follow_supervisor() {
     let Some(supervisor) = take_variable(SUPERVISOR_PID) else { return };
     SUPERVISED.store(true, Ordering::Relaxed);
-    if let Some(end) = adopt(STOP_PIPE) {
-        STOP_PIPE_END.get_or_init(|| end);
+    if let Ok(mut end) = STOP_PIPE_END.lock() {
+        *end = adopt(STOP_PIPE);
     }
     if let Some(socket) = adopt(NOTIFY_FD) {
         NOTIFY_SOCKET.get_or_init(|| (socket, take_variable(WATCHDOG_USEC)));

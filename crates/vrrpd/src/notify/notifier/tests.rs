@@ -50,7 +50,7 @@ fn run(notifier: &mut Notifier, now: Time) {
     let end = clock::now() + Duration::from_secs(10);
     let mut poll = Poll::new().unwrap();
     poll.add(&*notifier, 1, Interest::Read).unwrap();
-    while !notifier.is_idle() {
+    while notifier.progress() != Progress::Done {
         assert!(clock::now() < end, "the scripts must finish within ten seconds");
         poll.wait(Some(end), &mut Vec::new()).unwrap();
         notifier.process_events(now);

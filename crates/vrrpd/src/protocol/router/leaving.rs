@@ -40,6 +40,16 @@ impl Router {
         }
     }
 
+    pub(super) fn stop_now(&mut self, now: Time, out: &mut Vec<Action>) {
+        match self.state {
+            State::Stopped => return,
+            State::Master => out.extend([Action::Advertise(0), Action::DropVips]),
+            State::Leaving => out.push(Action::DropVips),
+            State::Init | State::Backup | State::Fault | State::Released => (),
+        }
+        self.enter(State::Stopped, Cause::Stopping, now, out);
+    }
+
     /// Returns true if an advertisement received now can be from a successor. One that arrives before the shortest
     /// possible skew time was already in flight when priority 0 was sent.
     fn may_be_successor(&self, now: Time) -> bool {

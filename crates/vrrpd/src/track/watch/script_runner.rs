@@ -34,6 +34,7 @@ pub(super) struct ScriptRunner {
     /// Starts and reaps the script processes. Created when the first script is configured.
     children: Option<Children>,
     actions: Vec<Action>,
+    is_stopped: bool,
 }
 
 impl ScriptRunner {
@@ -71,13 +72,23 @@ impl ScriptRunner {
         }
     }
 
+    /// Terminates the running scripts, ignores their results and starts no more.
+    pub(super) fn stop(&mut self) {
+        self.is_stopped = true;
+        self.children.iter_mut().for_each(Children::terminate_all);
+    }
+
     pub(super) fn deadline(&self) -> Option<Time> {
-        self.entries.iter().filter(|e| e.job.is_some()).map(|e| e.check.deadline()).min()
+        self.entries.iter().filter(|e| e.job.is_some() && !self.is_stopped).map(|e| e.check.deadline()).min()
     }
 
     pub(super) fn process_events(&mut self, now: Time, changes: &mut Vec<TrackChange>) {
         let Some(children) = &mut self.children else { return };
-        for exit in children.exits() {
+        let exits = children.exits();
+        if self.is_stopped {
+            return;
+        }
+        for exit in exits {
             if let Some(entry) = self.entries.iter_mut().find(|e| e.run == Some(exit.number)) {
                 entry.run = None;
                 let no_interpreter =
@@ -113,13 +124,10 @@ impl ScriptRunner {
     }
 }
 
-/// Kills running scripts, so that none outlives the daemon.
+/// Ends running scripts, so that none outlives the daemon.
 impl Drop for ScriptRunner {
     fn drop(&mut self) {
-        let runs: Vec<u64> = self.entries.iter().filter_map(|e| e.run).collect();
-        for run in runs {
-            self.signal(run, Signal::SIGKILL);
-        }
+        self.stop();
     }
 }
 

@@ -91,6 +91,11 @@ impl TrackWatcher {
         self.bfd.configure(&blocks.bfd, |fd| poll.add(fd, 4, Interest::Read));
     }
 
+    /// Terminates the tracked scripts, because the daemon is stopping. Each keeps its last state.
+    pub fn stop_scripts(&mut self) {
+        self.scripts.stop();
+    }
+
     /// Returns when [`TrackWatcher::process_events`] must next be called.
     pub fn deadline(&self) -> Option<Time> {
         earliest([self.scripts.deadline(), self.files.deadline(), self.processes.deadline()])

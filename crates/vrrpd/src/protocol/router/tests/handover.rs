@@ -40,6 +40,19 @@ fn preempted_master_drops_vips_on_stop_release_or_fault() {
 }
 
 #[test]
+fn stop_now_sends_priority_zero_and_drops_vips() {
+    let mut fixture = Fixture::master(100);
+    assert_eq!(fixture.input(4.0, Input::StopNow)[..2], [Action::Advertise(0), Action::DropVips]);
+    assert_eq!((fixture.router.state(), fixture.router.deadline()), (State::Stopped, None));
+    assert_eq!(fixture.input(4.1, Input::StopNow), []);
+
+    let mut released = Fixture::master(100);
+    released.input(4.0, Input::Release);
+    assert_eq!(released.input(4.1, Input::StopNow)[0], Action::DropVips);
+    assert_eq!(released.router.state(), State::Stopped);
+}
+
+#[test]
 fn stop_sends_priority_zero_and_keeps_vips_until_successor() {
     let mut fixture = Fixture::master(100);
     let out = fixture.input(4.0, Input::Stop);
