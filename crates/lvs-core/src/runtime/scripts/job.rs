@@ -9,7 +9,7 @@
 use std::io;
 use std::os::fd::OwnedFd;
 use std::os::unix::process::CommandExt;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::{Child, Command as Process, Stdio};
 
 use nix::sys::signal::{Signal, killpg};
@@ -101,7 +101,14 @@ impl ScriptPolicy {
         match writable {
             Some(writable) if self.security => Err(ProgramError::Writable(writable).into()),
             writable => Ok((
-                Job { program, argv, run_as, bad_shebang, ends_with_daemon: false },
+                Job {
+                    program,
+                    argv,
+                    run_as,
+                    bad_shebang,
+                    must_be_secure: root && self.security,
+                    ends_with_daemon: false,
+                },
                 writable.map(|h| h.to_string()),
             )),
         }
@@ -123,7 +130,7 @@ fn for_shell(argv: &[String]) -> Vec<String> {
 /// A validated program with its arguments and credentials, ready to run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Job {
-    /// The resolved path, so that the validated file runs even if a symbolic link changes later.
+    /// The file that the configured path led to when the configuration was loaded.
     program: PathBuf,
     /// The arguments. The first keeps the configured name, on which multi-call programs depend.
     argv: Vec<String>,
@@ -131,6 +138,8 @@ pub struct Job {
     run_as: Option<RunAs>,
     /// The `#!` line named a missing interpreter or ended in CR when the configuration was loaded.
     bad_shebang: bool,
+    /// Root runs the program, and `enable_script_security` is set.
+    must_be_secure: bool,
     ends_with_daemon: bool,
 }
 
@@ -179,9 +188,17 @@ impl Job {
         self.process().stderr(stderr).spawn()
     }
 
+    /// Returns the file that the configured path leads to now, if that passes validation. Deployment tools replace a script
+    /// by changing a symbolic link, and then delete the old file.
+    fn current_program(&self) -> Option<PathBuf> {
+        let ResolvedProgram { program, parts } = script_security::resolve(Path::new(self.name())).ok()?;
+        script_security::check_executable(&parts).ok()?;
+        (!self.must_be_secure || script_security::first_writable(&parts).is_none()).then_some(program)
+    }
+
     /// Builds the command. It inherits the daemon's working directory, as in keepalived; under systemd that is `/`.
     fn process(&self) -> Process {
-        let mut process = Process::new(&self.program);
+        let mut process = Process::new(self.current_program().as_ref().unwrap_or(&self.program));
         process
             .arg0(self.name())
             .args(self.argv.get(1..).unwrap_or_default())

@@ -104,17 +104,29 @@ fn relative_path_is_made_absolute() {
 }
 
 #[test]
-fn validated_file_runs_after_its_link_changes() {
+fn changed_link_is_followed_if_its_target_is_valid() {
     let dir = std::env::temp_dir().join(format!("lvs-script-link-{}", std::process::id()));
     fs::create_dir_all(&dir).unwrap();
     let link = dir.join("chk");
-    symlink("/bin/sh", &link).unwrap();
-    let link_path = link.display().to_string();
-    let job = job(&[&link_path, "-c", "test \"$0\" = \"$NAME\""]);
-    assert!(job.line().starts_with(&link_path), "{}", job.line());
-    fs::remove_file(&link).unwrap();
-    symlink("/bin/false", &link).unwrap();
-    assert!(job.process().env("NAME", &link_path).status().unwrap().success());
+    let publish = |status: i32, mode: u32| {
+        let target = dir.join(status.to_string());
+        // A child writes the file, because another thread's fork could hold it open for writing during the exec.
+        let write = format!("printf '#!/bin/sh\\nexit {status}\\n' >{}", target.display());
+        assert!(Process::new("sh").args(["-c", &write]).status().unwrap().success());
+        fs::set_permissions(&target, fs::Permissions::from_mode(mode)).unwrap();
+        let _ = fs::remove_file(&link);
+        symlink(target, &link).unwrap();
+    };
+    publish(1, 0o755);
+    let job = job(&[&link.display().to_string()]);
+    let run = |job: &Job| job.start().unwrap().wait().unwrap().code();
+    publish(2, 0o755);
+    assert_eq!(run(&job), Some(2));
+    publish(3, 0o644);
+    assert_eq!(run(&job), Some(1), "the new target is not executable");
+    publish(4, 0o777);
+    assert_eq!(run(&job), Some(4));
+    assert_eq!(run(&Job { must_be_secure: true, ..job }), Some(1), "anyone can change the new target");
     fs::remove_dir_all(dir).unwrap();
 }
 
