@@ -1,15 +1,17 @@
 //! Watches the files of `track_file` with inotify and reads their values.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::ffi::OsString;
 use std::io::{self, Read, Write};
 use std::os::fd::{AsFd, BorrowedFd};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use nix::sys::inotify::{AddWatchFlags, InitFlags, Inotify, WatchDescriptor};
+use nix::sys::inotify::{AddWatchFlags, InitFlags, Inotify, InotifyEvent, WatchDescriptor};
 
 use crate::conf::decode;
 use crate::conf::model::TrackFile;
+use crate::runtime::scripts::security::MAX_LINKS;
 use crate::sys::file::{self, Open};
 use crate::time::Time;
 
@@ -44,8 +46,9 @@ pub struct TrackedFiles {
     entries: Vec<Entry>,
     /// Created when the first file is configured.
     inotify: Option<Inotify>,
-    /// Directories are watched instead of files, because replacing a file would end a watch on it.
-    directories: BTreeMap<PathBuf, WatchDescriptor>,
+    /// The names that matter in each watched directory. Files are not watched themselves, because replacing one would
+    /// end the watch.
+    directories: BTreeMap<WatchDescriptor, BTreeSet<OsString>>,
     retry: Option<Time>,
 }
 
@@ -71,25 +74,39 @@ impl TrackedFiles {
         }
         self.entries = files.iter().map(entry).collect();
         self.watch_directories(now);
+        self.entries.iter_mut().for_each(|entry| entry.value = entry.read());
     }
 
-    /// Watches the directories that are not watched yet, and schedules a retry if one fails.
+    /// Watches the directories that the paths lead through now, and no others. Schedules a retry if one cannot be watched,
+    /// or if a path has changed meanwhile.
     fn watch_directories(&mut self, now: Time) {
         let flags = AddWatchFlags::IN_CLOSE_WRITE
+            | AddWatchFlags::IN_CREATE
             | AddWatchFlags::IN_MOVE
+            | AddWatchFlags::IN_MOVE_SELF
             | AddWatchFlags::IN_DELETE
             | AddWatchFlags::IN_ONLYDIR;
-        self.retry = None;
-        let directories: Vec<PathBuf> = self.entries.iter().map(|e| parent(&e.path)).collect();
-        for directory in directories {
-            if self.directories.contains_key(&directory) {
-                continue;
-            }
-            match self.inotify.as_ref().map(|i| i.add_watch(&directory, flags)) {
-                Some(Ok(wd)) => drop(self.directories.insert(directory, wd)),
-                _ => self.retry = Some(now + RETRY_INTERVAL),
+        let find = || self.entries.iter().flat_map(|entry| deciding_entries(&entry.path)).collect::<Vec<_>>();
+        let (paths, old) = (find(), std::mem::take(&mut self.directories));
+        let mut is_complete = true;
+        for (directory, name) in paths.iter().filter_map(|path| path.parent().zip(path.file_name())) {
+            match self.inotify.as_ref().map(|i| i.add_watch(directory, flags)) {
+                Some(Ok(wd)) => _ = self.directories.entry(wd).or_default().insert(name.to_owned()),
+                _ => is_complete = false,
             }
         }
+        for wd in old.into_keys().filter(|wd| !self.directories.contains_key(wd)) {
+            // This fails if the directory is gone.
+            let _ = self.inotify.as_ref().map(|i| i.rm_watch(wd));
+        }
+        self.retry = (!is_complete || paths != find()).then(|| now + RETRY_INTERVAL);
+    }
+
+    /// Returns true unless the event is about an unrelated file. Reading then could catch a tracked file half written.
+    fn is_relevant(&self, event: &InotifyEvent) -> bool {
+        let names = self.directories.get(&event.wd);
+        event.mask.contains(AddWatchFlags::IN_Q_OVERFLOW)
+            || names.is_some_and(|names| event.name.as_ref().is_none_or(|name| names.contains(name)))
     }
 
     /// Returns the latest time at which [`Self::process_events`] must be called.
@@ -104,10 +121,7 @@ impl TrackedFiles {
             if events.is_empty() {
                 break;
             }
-            needs_read = true;
-            // The directory was removed or replaced.
-            let gone = |wd| events.iter().any(|e| e.wd == wd && e.mask.contains(AddWatchFlags::IN_IGNORED));
-            self.directories.retain(|_, wd| !gone(*wd));
+            needs_read |= events.iter().any(|event| self.is_relevant(event));
         }
         if needs_read {
             self.watch_directories(now);
@@ -142,16 +156,21 @@ impl TrackedFiles {
 
 fn entry(f: &TrackFile) -> Entry {
     let path = PathBuf::from(f.path.as_str());
-    let mut entry = Entry { name: f.name.value.clone(), path, value: 0, is_unreadable: false };
-    entry.value = entry.read();
-    entry
+    Entry { name: f.name.value.clone(), path, value: 0, is_unreadable: false }
 }
 
-fn parent(path: &Path) -> PathBuf {
-    match path.parent() {
-        Some(p) if !p.as_os_str().is_empty() => p.to_path_buf(),
-        _ => PathBuf::from("."),
+/// Returns the directory entries that decide what `path` contains: each symbolic link on the way, and then the file or the
+/// first component that is missing.
+fn deciding_entries(path: &Path) -> Vec<PathBuf> {
+    let mut path = std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
+    let mut entries = Vec::new();
+    while entries.len() <= MAX_LINKS {
+        let first = path.ancestors().filter(|p| p.is_symlink() || !p.exists()).last().unwrap_or(&path);
+        entries.push(first.to_owned());
+        let (Ok(target), Ok(rest)) = (first.read_link(), path.strip_prefix(first)) else { break };
+        path = first.with_file_name(target).components().chain(rest.components()).collect();
     }
+    entries
 }
 
 fn read(path: &Path) -> io::Result<i64> {

@@ -129,7 +129,7 @@ pub struct ResolvedProgram {
 }
 
 /// The kernel's limit for symbolic links in one path.
-const MAX_LINKS: usize = 40;
+pub(crate) const MAX_LINKS: usize = 40;
 
 /// Resolves a program's path one link at a time, as the kernel does. Every directory on the way is recorded, because
 /// write access to any of them allows redirecting the path.
