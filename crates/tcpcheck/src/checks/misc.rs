@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use lvs_core::conf::model::Command;
+use lvs_core::rate_limit::RateLimiter;
 use lvs_core::runtime::scripts::runner::{Children, Exit, RunResult};
 use lvs_core::time::Time;
 use nix::sys::signal::Signal;
@@ -23,6 +24,13 @@ pub struct MiscCheck {
     pub dynamic: bool,
 }
 
+impl MiscCheck {
+    /// Returns the program without its arguments, which may contain secrets.
+    fn program(&self) -> &str {
+        self.command.argv.first().map_or("", String::as_str)
+    }
+}
+
 /// The running MISC_CHECK commands. Dropping this ends them and their child processes.
 pub(crate) struct Commands {
     programs: Arc<Programs>,
@@ -32,13 +40,14 @@ pub(crate) struct Commands {
     killed: Killed,
     /// When to send SIGKILL to each terminated command, earliest first.
     kill_queue: VecDeque<(Time, u64)>,
+    /// Limits the log lines about commands that cannot be started.
+    not_started_log: RateLimiter,
 }
 
 /// A command whose outcome a check waits for.
 struct RunningCommand {
     check: u32,
     misc: Arc<MiscCheck>,
-    bad_shebang: bool,
 }
 
 /// The result of starting a command.
@@ -59,6 +68,7 @@ impl Commands {
             running: HashMap::new(),
             killed: Killed::default(),
             kill_queue: VecDeque::new(),
+            not_started_log: RateLimiter::default(),
         })
     }
 
@@ -77,9 +87,8 @@ impl Commands {
             let why = "the command that was killed still hangs (a dead NFS server?): it is not started again";
             return Ok(Started::Done(Outcome::Fail(Reason::Answer(why.to_owned()))));
         }
-        let bad_shebang = job.has_bad_shebang();
         let number = self.children.start_captured(job)?;
-        self.running.insert(number, RunningCommand { check, misc: Arc::clone(misc), bad_shebang });
+        self.running.insert(number, RunningCommand { check, misc: Arc::clone(misc) });
         Ok(Started::Running(number))
     }
 
@@ -119,12 +128,18 @@ impl Commands {
     }
 
     /// Returns the checks whose commands have exited, with their outcomes. The caller fills in the latency.
-    pub(crate) fn ended(&mut self) -> Vec<(u32, Outcome)> {
+    pub(crate) fn ended(&mut self, now: Time) -> Vec<(u32, Outcome)> {
         let mut outcomes = Vec::new();
         for Exit { number, end, stderr, .. } in self.children.exits() {
             self.killed.ended(number);
             if let Some(run) = self.running.remove(&number) {
-                outcomes.push((run.check, outcome(end, stderr, &run)));
+                let outcome = outcome(end, stderr, &run.misc);
+                let is_unchecked =
+                    matches!((end, &outcome), (RunResult::NotStarted(_), Outcome::Pass { .. }));
+                if is_unchecked && self.not_started_log.pass(now).is_some() {
+                    log::warn!("MISC_CHECK {}: {end}; counted as passed", run.misc.program());
+                }
+                outcomes.push((run.check, outcome));
             }
         }
         outcomes
@@ -132,22 +147,21 @@ impl Commands {
 }
 
 /// Maps a command's end to an outcome. Status 0 passes. With `misc_dynamic`, 2 to 255 pass and set the weight to status - 2.
-fn outcome(end: RunResult, stderr: Option<String>, run: &RunningCommand) -> Outcome {
-    let (misc, latency) = (&run.misc, Duration::ZERO);
+fn outcome(end: RunResult, stderr: Option<String>, misc: &MiscCheck) -> Outcome {
+    let latency = Duration::ZERO;
     match end {
         RunResult::Status(0) => Outcome::pass(latency),
         RunResult::Status(n @ 2..=255) if misc.dynamic => {
             Outcome::Pass { latency, weight: u32::try_from(n - 2).ok().map(RequestedWeight::Is) }
         }
-        // keepalived counts a script without its interpreter as passed.
-        _ if run.bad_shebang && end.is_not_found() => Outcome::pass(latency),
-        // A local lack of processes or a missing program is not a failure of the server.
+        // A local lack of processes is not a failure of the server.
         RunResult::NotStarted(errno) if matches!(Outcome::from_errno(errno), Outcome::Unknown(_)) => {
             Outcome::from_errno(errno)
         }
-        RunResult::NotStarted(_) => Outcome::Unknown(Reason::Answer(format!("the command was {end}"))),
+        // As in keepalived. A missing or forbidden program would otherwise keep all its servers out.
+        RunResult::NotStarted(_) => Outcome::pass(latency),
         _ => {
-            let program = misc.command.argv.first().map_or("", String::as_str);
+            let program = misc.program();
             let stderr = stderr.map(|line| format!(": {line}")).unwrap_or_default();
             Outcome::Fail(Reason::Answer(format!("the command failed: {end} ({program}{stderr})")))
         }
@@ -235,11 +249,11 @@ mod tests {
     }
 
     #[test]
-    fn script_with_a_bad_shebang_passes_only_if_it_cannot_start() {
-        let run = |bad_shebang| RunningCommand { check: 0, misc: misc("/etc/check"), bad_shebang };
-        let not_found = RunResult::NotStarted(nix::libc::ENOENT);
-        assert!(matches!(outcome(not_found, None, &run(true)), Outcome::Pass { .. }));
-        assert!(matches!(outcome(RunResult::Status(127), None, &run(true)), Outcome::Fail(_)));
-        assert!(matches!(outcome(not_found, None, &run(false)), Outcome::Unknown(_)));
+    fn command_that_cannot_start_passes_unless_the_host_lacks_resources() {
+        let of = |end| outcome(end, None, &misc("/etc/check"));
+        assert!(matches!(of(RunResult::NotStarted(nix::libc::ENOENT)), Outcome::Pass { .. }));
+        assert!(matches!(of(RunResult::NotStarted(nix::libc::EACCES)), Outcome::Pass { .. }));
+        assert!(matches!(of(RunResult::NotStarted(nix::libc::EAGAIN)), Outcome::Unknown(_)));
+        assert!(matches!(of(RunResult::Status(127)), Outcome::Fail(_)));
     }
 }

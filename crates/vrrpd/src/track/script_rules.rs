@@ -28,10 +28,9 @@ pub enum Outcome {
     Signal(i32),
     /// The script exceeded its timeout.
     TimedOut,
-    /// The script could not be started, for this reason.
+    /// The script could not be started, for this reason. This counts as a success, as in keepalived: the cause is
+    /// usually the same on all routers, and none would keep the VIPs.
     NotStarted(String),
-    /// The kernel could not start the script because of its `#!` line. This counts as a success, as in keepalived.
-    NoInterpreter,
     /// The host lacked the resources to start the script. This counts as neither success nor failure.
     NoResources(String),
     /// The script exited, but its status could not be read, for this reason.
@@ -41,7 +40,7 @@ pub enum Outcome {
 impl Outcome {
     /// Returns true if the run counts towards `rise`.
     pub fn is_success(&self) -> bool {
-        matches!(self, Self::Status(0) | Self::NoInterpreter)
+        matches!(self, Self::Status(0) | Self::NotStarted(_))
     }
 
     /// Describes the run as keepalived's log does.
@@ -74,8 +73,7 @@ impl fmt::Display for Outcome {
             Self::Status(status) => write!(f, "exit status {status}"),
             Self::Signal(number) => write!(f, "ended by signal {number}"),
             Self::TimedOut => f.write_str("not done in time"),
-            Self::NotStarted(why) => write!(f, "not started: {why}"),
-            Self::NoInterpreter => f.write_str("not started: interpreter not found; counted as a success"),
+            Self::NotStarted(why) => write!(f, "not started: {why}; counted as a success"),
             Self::NoResources(why) => write!(f, "this host cannot run it: {why}"),
             Self::Unknown(why) => write!(f, "ended, its status is not known: {why}"),
         }

@@ -92,6 +92,7 @@ impl ScriptPolicy {
             std::path::absolute(&written).map_err(|error| ProgramError::Missing { path: written, error })?;
         let ResolvedProgram { program, parts } = script_security::resolve(&written)?;
         script_security::check_executable(&parts)?;
+        run_as.iter().try_for_each(|user| script_security::check_permissions(&parts, user))?;
         let bad_shebang = check_interpreter(&program).is_err();
         let root = run_as.as_ref().map_or_else(|| geteuid().is_root(), |user| user.uid == 0);
         let writable = script_security::first_writable(&parts).filter(|_| root);
@@ -206,7 +207,7 @@ impl Job {
             .stdin(Stdio::null())
             .stdout(Stdio::null())
             .stderr(Stdio::null());
-        if let Some(RunAs { uid, gid, groups }) = &self.run_as {
+        if let Some(RunAs { uid, gid, groups, .. }) = &self.run_as {
             child::run_as(&mut process, *uid, *gid, groups);
         }
         child::reset_sigmask_and_scheduler(&mut process);

@@ -15,6 +15,7 @@ pub(super) const DEFAULT_USER: &str = "keepalived_script";
 /// The credentials that a program runs with.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct RunAs {
+    pub(super) name: String,
     pub(super) uid: u32,
     pub(super) gid: u32,
     /// The supplementary groups, which replace root's.
@@ -50,6 +51,11 @@ impl ScriptPolicy {
         let is_current_user = user.uid == geteuid() && gid == getegid() && !keeps_groups;
         let groups =
             if keeps_groups || self.all_groups { accounts.groups_of(&user, gid) } else { Vec::new() };
-        Ok((!is_current_user).then_some(RunAs { uid: user.uid.as_raw(), gid: gid.as_raw(), groups }))
+        Ok((!is_current_user).then_some(RunAs {
+            name: user.name,
+            uid: user.uid.as_raw(),
+            gid: gid.as_raw(),
+            groups,
+        }))
     }
 }

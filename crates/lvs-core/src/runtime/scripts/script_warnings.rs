@@ -1,6 +1,6 @@
 //! Warns about scripts that are run but will not work as intended.
 //!
-//! These are scripts with an unusable `#!` line, and scripts that stop, kill or look for keepalived while the daemons run under
+//! These are scripts with an unusable `#!` line or on a `noexec` mount, and scripts that stop, kill or look for keepalived while the daemons run under
 //! their own names.
 
 use std::collections::{HashMap, HashSet};
@@ -22,8 +22,8 @@ const CODE: &str = "script-uses-keepalived";
 const HELP: &str = "install the package lvs-tools-keepalived and run keepalived.service (doc/migration.md), or change the script; \
                     a check gives up the VIP by exiting with status 1";
 
-const SHEBANG_CODE: &str = "no-program";
-const SHEBANG_HELP: &str = "fix the first line of the script; as in keepalived, a check that cannot start counts as passed, \
+const UNSTARTABLE_CODE: &str = "no-program";
+const UNSTARTABLE_HELP: &str = "as in keepalived, a check that cannot start counts as passed, \
                             and otherwise its exit status counts";
 
 /// Only this much of a script is searched.
@@ -34,9 +34,9 @@ pub fn startup_warnings(config: &Config, daemon: Tool) -> Vec<String> {
     let line = |(place, message): (Place, String), code: &str, help: &str| {
         format!("{}: {message} [{code}]; {help}", config.files.show(place))
     };
-    let mut lines: Vec<String> = bad_shebangs(config, daemon)
+    let mut lines: Vec<String> = unstartable(config, daemon)
         .into_iter()
-        .map(|found| line(found, SHEBANG_CODE, SHEBANG_HELP))
+        .map(|found| line(found, UNSTARTABLE_CODE, UNSTARTABLE_HELP))
         .collect();
     if !pid1_init::is_supervised() {
         lines.extend(audit(config, daemon).into_iter().map(|found| line(found, CODE, HELP)));
@@ -48,8 +48,10 @@ pub fn startup_warnings(config: &Config, daemon: Tool) -> Vec<String> {
 pub(crate) fn findings(config: &Config, mut source: impl FnMut(&str) -> Vec<u8>) -> Vec<Diag> {
     let mut findings = Vec::new();
     for daemon in [Tool::Vrrpd, Tool::Tcpcheck] {
-        let found =
-            [(SHEBANG_CODE, SHEBANG_HELP, bad_shebangs(config, daemon)), (CODE, HELP, audit(config, daemon))];
+        let found = [
+            (UNSTARTABLE_CODE, UNSTARTABLE_HELP, unstartable(config, daemon)),
+            (CODE, HELP, audit(config, daemon)),
+        ];
         for (code, help, messages) in found {
             for (place, message) in messages {
                 if findings.iter().any(|known: &Diag| known.message == message) {
@@ -70,14 +72,14 @@ pub(crate) fn findings(config: &Config, mut source: impl FnMut(&str) -> Vec<u8>)
     findings
 }
 
-/// Returns one message for each script with an unusable `#!` line, with the first place that names it.
-fn bad_shebangs(config: &Config, daemon: Tool) -> Vec<(Place, String)> {
+/// Returns one message for each script that the kernel may not start, with the first place that names it.
+fn unstartable(config: &Config, daemon: Tool) -> Vec<(Place, String)> {
     let mut seen = HashSet::new();
     let mut found = Vec::new();
     for command in commands(config, daemon) {
         let Some(program) = command.argv.first().filter(|program| seen.insert(*program)) else { continue };
         let Ok(path) = security::find(program) else { continue };
-        if let Err(problem) = check_interpreter(&path) {
+        if let Err(problem) = security::check_mount(&path).and_then(|()| check_interpreter(&path)) {
             found.push((command.argv.place, problem.to_string()));
         }
     }

@@ -8,11 +8,15 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Component, Path, PathBuf};
 use std::{fs, io};
 
+use nix::sys::statvfs::{FsFlags, statvfs};
+
 use super::path_search::PATH;
 pub use super::path_search::find;
+use super::script_user::RunAs;
 #[doc(hidden)]
 pub use crate::compat::in_runtime_scripts_security::*;
 use crate::shell;
+use crate::sys::file;
 
 /// Permission bits of a file's mode.
 const GROUP_WRITES: u32 = 0o020;
@@ -210,6 +214,54 @@ pub(crate) fn check_executable(parts: &[Part]) -> Result<(), ProgramError> {
         Some(p) if p.mode & ANYONE_EXECUTES == 0 => Err(ProgramError::NotExecutable(p.path.clone())),
         _ => Ok(()),
     }
+}
+
+/// Checks that `user` may enter each directory from [`resolve`] and execute the program.
+///
+/// # Errors
+/// The mode of a component forbids it, and no access control list may say otherwise.
+pub(super) fn check_permissions(parts: &[Part], user: &RunAs) -> Result<(), ProgramError> {
+    let is_link = |part: &Part| part.mode == 0;
+    let denies = |part: &&Part| !is_link(part) && !may_execute(part, user) && !file::has_acl(&part.path);
+    let Some((denied, program)) = parts.iter().find(denies).zip(parts.last()) else { return Ok(()) };
+    let (class, quoted) = (permission_class(denied, user).0, shell::path(&denied.path));
+    let (what, bits) =
+        if denied.directory { (format!("enter {quoted}"), "x") } else { ("execute it".to_owned(), "rx") };
+    let why = format!("user {} may not {what}; try: chmod {class}+{bits} {quoted}", user.name);
+    Err(ProgramError::Missing {
+        path: program.path.clone(),
+        error: io::Error::new(io::ErrorKind::PermissionDenied, why),
+    })
+}
+
+fn may_execute(part: &Part, user: &RunAs) -> bool {
+    user.uid == 0 || part.mode & permission_class(part, user).1 != 0
+}
+
+/// Returns chmod's letter for the permissions that apply to `user`, and their execute bit.
+fn permission_class(part: &Part, user: &RunAs) -> (char, u32) {
+    if part.uid == user.uid {
+        ('u', 0o100)
+    } else if part.gid == user.gid || user.groups.contains(&part.gid) {
+        ('g', 0o010)
+    } else {
+        ('o', 0o001)
+    }
+}
+
+/// Checks that the program's file system allows execution.
+///
+/// # Errors
+/// It is mounted with `noexec`.
+pub(super) fn check_mount(program: &Path) -> Result<(), ProgramError> {
+    if !statvfs(program).is_ok_and(|mount| mount.flags().contains(FsFlags::ST_NOEXEC)) {
+        return Ok(());
+    }
+    let error = io::Error::new(
+        io::ErrorKind::PermissionDenied,
+        "its file system is mounted with noexec; move it elsewhere",
+    );
+    Err(ProgramError::Missing { path: program.to_owned(), error })
 }
 
 /// Returns the first component that a user other than root can modify.

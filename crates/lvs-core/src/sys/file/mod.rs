@@ -7,6 +7,7 @@
 //! A rejected path yields an [`std::io::Error`] that wraps an [`UnsafePath`]. `scripts/lab/layers` checks that the commands use this module
 //! instead of `std::fs`.
 
+mod acl;
 mod directory;
 mod fifo_and_socket;
 mod open;
@@ -15,6 +16,7 @@ mod replace;
 mod resolve;
 mod trust_policy;
 
+pub(crate) use acl::has_acl;
 pub use directory::{create_dirs, create_run_dir, list_dir, remove, remove_dir, rename, symlink};
 pub(crate) use fifo_and_socket::{bind_socket, create_fifo, pin_file, pin_socket};
 pub use open::{Open, open};

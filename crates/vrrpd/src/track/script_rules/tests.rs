@@ -117,11 +117,11 @@ fn init_fail_presumes_failure() {
 }
 
 #[test]
-fn start_failure_counts_as_a_failed_run() {
+fn start_failure_counts_as_a_success() {
     let mut c = ScriptCheck::new(rules(), at(0));
     tick(&mut c, 0);
     let outcome = Outcome::NotStarted("No such file".to_owned());
-    assert_eq!(end(&mut c, outcome.clone()), [Action::Changed(TrackState::Down)]);
+    assert_eq!(end(&mut c, outcome.clone()), [Action::Changed(TrackState::Up)]);
     assert_eq!(c.last(), Some(&outcome));
 }
 

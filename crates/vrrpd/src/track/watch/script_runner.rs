@@ -91,9 +91,7 @@ impl ScriptRunner {
         for exit in exits {
             if let Some(entry) = self.entries.iter_mut().find(|e| e.run == Some(exit.number)) {
                 entry.run = None;
-                let no_interpreter =
-                    exit.end.is_not_found() && entry.job.as_ref().is_some_and(Job::has_bad_shebang);
-                let outcome = if no_interpreter { Outcome::NoInterpreter } else { exit.end.into() };
+                let outcome = Outcome::from(exit.end);
                 if let (Some(Outcome::Status(before)), Outcome::Status(status)) =
                     (entry.check.last(), &outcome)
                 {
@@ -206,7 +204,7 @@ impl Entry {
     }
 
     fn has_failed(&self) -> bool {
-        self.check.last().is_some_and(|outcome| !outcome.is_success())
+        self.check.last().is_some_and(|outcome| *outcome != Outcome::Status(0))
     }
 
     /// Describes the last run: `exit status 1 (/etc/check: connection refused)`.

@@ -195,6 +195,28 @@ fn colon_group_keeps_supplementary_groups() {
 }
 
 #[test]
+fn program_that_its_user_cannot_execute_is_rejected() {
+    let dir = std::env::temp_dir().join(format!("lvs-script-modes-{}", std::process::id()));
+    let path = dir.join("chk");
+    fs::create_dir_all(&dir).unwrap();
+    fs::write(&path, "#!/bin/sh\n").unwrap();
+    let c =
+        Command { user: Some(At::assumed("nobody".to_owned())), ..command(&[&path.display().to_string()]) };
+    for (dir_mode, mode, fix) in [
+        (0o711, 0o755, None),
+        (0o755, 0o744, Some(format!("may not execute it; try: chmod o+rx {}", path.display()))),
+        (0o750, 0o755, Some(format!("try: chmod o+x {}", dir.display()))),
+    ] {
+        fs::set_permissions(&dir, fs::Permissions::from_mode(dir_mode)).unwrap();
+        fs::set_permissions(&path, fs::Permissions::from_mode(mode)).unwrap();
+        let error = ScriptPolicy::default().prepare(&c).err().map(|e| e.to_string());
+        assert_eq!(error.is_some(), fix.is_some(), "{error:?}");
+        assert!(error.iter().zip(&fix).all(|(error, fix)| error.ends_with(fix)), "{error:?}");
+    }
+    fs::remove_dir_all(dir).unwrap();
+}
+
+#[test]
 fn fifo_is_rejected_without_blocking() {
     let path = std::env::temp_dir().join(format!("lvs-script-fifo-{}", std::process::id()));
     nix::unistd::mkfifo(&path, nix::sys::stat::Mode::S_IRWXU).unwrap();
