@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use lvs_core::addr::Endpoint;
 use lvs_core::conf::model::BfdSession;
-use lvs_core::sys::socket::tcp::Dial;
+use lvs_core::sys::socket::tcp::{Dial, Source};
 
 use crate::checks::datagram::dns::DnsCheck;
 use crate::checks::datagram::udp::UdpCheck;
@@ -40,6 +40,20 @@ pub enum Task {
 }
 
 impl Task {
+    /// Returns the source settings of the check's packets, if it has any.
+    pub(crate) fn source(&self) -> Option<&Source> {
+        let dial = match self {
+            Self::Tcp(dial) | Self::Ping(dial) => dial,
+            Self::Vip(via) => &via.dial,
+            Self::Http(http) => &http.dial,
+            Self::Udp(udp) => &udp.dial,
+            Self::Smtp(smtp) => &smtp.dial,
+            Self::Dns(dns) => &dns.dial,
+            Self::File(_) | Self::Bfd(_) | Self::Misc(_) => return None,
+        };
+        dial.source.as_deref()
+    }
+
     /// Returns true if the check's outcomes can change the weights of its servers.
     pub(crate) fn sets_weights(&self) -> bool {
         match self {

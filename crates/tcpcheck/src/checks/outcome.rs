@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use lvs_core::sys::poll::Interest;
 use nix::libc::{
-    EADDRNOTAVAIL, EAGAIN, ECONNREFUSED, ECONNRESET, EHOSTUNREACH, EMFILE, ENETUNREACH, ENFILE, ENOBUFS,
-    ENOMEM, ENOSYS, ETIMEDOUT,
+    EADDRINUSE, EADDRNOTAVAIL, EAGAIN, ECONNREFUSED, ECONNRESET, EHOSTUNREACH, EMFILE, ENETUNREACH, ENFILE,
+    ENOBUFS, ENOMEM, ENOSYS, ETIMEDOUT,
 };
 
 /// The outcome of one check attempt.
@@ -66,12 +66,12 @@ impl Outcome {
 
     /// Classifies the errno of a failed system call.
     ///
-    /// A missing source address or route counts as a failure of the server: clients' traffic would fail in the same way.
+    /// A missing route counts as a failure of the server: clients' traffic would fail in the same way.
     pub(crate) fn from_errno(errno: i32) -> Self {
         let reason = Reason::from_errno(errno);
         match errno {
-            // ENOSYS means that the kernel lacks a feature that the check needs.
-            EMFILE | ENFILE | ENOMEM | ENOBUFS | EAGAIN | ENOSYS => Self::Unknown(reason),
+            // ENOSYS: the kernel lacks a feature that the check needs. EADDRINUSE: `bind_port` is taken.
+            EMFILE | ENFILE | ENOMEM | ENOBUFS | EAGAIN | ENOSYS | EADDRINUSE => Self::Unknown(reason),
             _ => Self::Fail(reason),
         }
     }

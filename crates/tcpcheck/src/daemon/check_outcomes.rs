@@ -2,6 +2,7 @@
 
 use lvs_core::conf::findings::report::pluralize;
 use lvs_core::rate_limit::RateLimiter;
+use lvs_core::sys::socket::tcp::{self, Source};
 use lvs_core::time::Time;
 
 use super::Daemon;
@@ -9,9 +10,12 @@ use crate::checks::outcome::{Outcome, Reason};
 use crate::engine::Finished;
 
 impl Daemon {
-    pub(super) fn handle_outcome(&mut self, ended: Finished) {
+    pub(super) fn handle_outcome(&mut self, mut ended: Finished) {
         if self.passive.as_mut().is_some_and(|p| p.handle(&ended, &mut self.monitor, &mut self.engine)) {
             return;
+        }
+        if let Some(source) = self.monitor.check(ended.check).and_then(|check| check.key.task.source()) {
+            ended.outcome = excuse_missing_source(ended.outcome, source);
         }
         match &ended.outcome {
             Outcome::Fail(why) => self.log_failure(ended.check, why),
@@ -37,6 +41,14 @@ impl Daemon {
     }
 }
 
+/// Makes a failure inconclusive if this host cannot use the check's source address, interface or mark. A backup lacks a
+/// floating `bindto` address, and must have the complete table when it takes over.
+fn excuse_missing_source(outcome: Outcome, source: &Source) -> Outcome {
+    let Outcome::Fail(_) = outcome else { return outcome };
+    let errno = tcp::check_source(&Source { port: 0, ..source.clone() }).err().and_then(|e| e.raw_os_error());
+    errno.map_or(outcome, |errno| Outcome::Unknown(Reason::from_errno(errno)))
+}
+
 /// Returns the log line for a check that could not run, at most once a minute. A resource shortage affects thousands at once.
 fn inconclusive_line(limit: &mut RateLimiter, why: &Reason, now: Time) -> Option<String> {
     let more = match limit.pass(now)? {
@@ -51,6 +63,16 @@ fn inconclusive_line(limit: &mut RateLimiter, why: &Reason, now: Time) -> Option
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn failure_counts_only_if_the_source_is_usable() {
+        let excuse = |source| excuse_missing_source(Outcome::Fail(Reason::TimedOut), &source);
+        let from = |addr: [u8; 4]| Source { addr: Some(addr.into()), ..Source::default() };
+        assert_eq!(excuse(from([127, 0, 0, 1])), Outcome::Fail(Reason::TimedOut));
+        assert_eq!(excuse(from([192, 0, 2, 77])), Outcome::Unknown(Reason::Source));
+        let no_device = Source { device: Some("no-such-if".to_owned()), ..Source::default() };
+        assert!(matches!(excuse(no_device), Outcome::Unknown(_)));
+    }
 
     #[test]
     fn inconclusive_checks_are_logged_once_a_minute() {
