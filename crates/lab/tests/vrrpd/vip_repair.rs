@@ -84,3 +84,26 @@ fn rejected_vip_causes_failover() {
     wait(10 * SECONDS, "all VIPs", || !reports_rejection());
     assert_eq!(high.stop(10 * SECONDS), 0);
 }
+
+/// NetworkManager removes an interface's addresses and adds them again. The VIP on the second interface stays meanwhile.
+#[test]
+fn vip_never_replaces_the_own_address_as_the_source() {
+    let host =
+        router(&file(100, "virtual_ipaddress_excluded {\n 192.168.15.112/21\n 10.0.0.9/24 dev back\n }"));
+    host.nic("back", &["10.0.0.1/24"]);
+    host.ok("sysctl -w net.ipv4.conf.all.promote_secondaries=1");
+    let _daemon = host.spawn(VRRPD);
+    let serves_from = |own: &str, to: &str| {
+        let has_vips = holds(&host) && host.ok("ip -o address").contains("10.0.0.9/24");
+        has_vips && host.ok(&format!("ip route get {to}")).contains(&format!("src {own} "))
+    };
+    wait(20 * SECONDS, "the VIPs", || serves_from("10.0.0.1", "10.0.0.5"));
+    host.ok("ip address del 10.0.0.1/24 dev back");
+    host.ok("ip address add 10.0.0.2/24 dev back");
+    wait(20 * SECONDS, "the new address to be the source", || serves_from("10.0.0.2", "10.0.0.5"));
+
+    host.ok("ip address del 192.168.15.100/21 dev ens192");
+    wait(20 * SECONDS, "a host without an address to give up the VIPs", || !holds(&host));
+    host.ok("ip address add 192.168.15.100/21 dev ens192");
+    wait(20 * SECONDS, "the old source", || serves_from("192.168.15.100", "192.168.15.5"));
+}

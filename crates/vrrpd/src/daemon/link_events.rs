@@ -7,6 +7,7 @@ use lvs_core::time::Time;
 
 use crate::config::ConfigSource;
 use crate::daemon::{Daemon, Wakeup};
+use crate::host::interface_and_source::floating_addresses;
 use crate::host::vmac;
 use crate::host::vrrp_sockets::VrrpSocket;
 use crate::protocol::event::Input;
@@ -16,8 +17,9 @@ impl<S: ConfigSource> Daemon<S> {
     pub(super) fn find_interfaces(&mut self) {
         self.network.has_changed_addresses = false;
         let now = clock::now();
+        let floating = floating_addresses(&self.instances);
         for at in 0..self.instances.len() {
-            let moved = self.instances[at].find_interface(&self.network.host);
+            let moved = self.instances[at].find_interface(&self.network.host, &floating);
             self.handle_input(at, Input::Source(self.instances[at].source), now);
             if moved || !self.network.is_listening(&self.instances[at]) {
                 self.open_sockets(at);
@@ -88,6 +90,7 @@ impl<S: ConfigSource> Daemon<S> {
         if !changes.is_empty() {
             self.handover.on_link_change();
             self.reconciler.observe(&changes, clock::now());
+            self.reconciler.restore_primary_addresses(&mut self.network, clock::now());
             self.find_interfaces();
         }
     }

@@ -1,19 +1,34 @@
 //! Finds an instance's interface and source address in the [`HostSnapshot`], and sets a fault if either is unusable.
 
+use std::collections::HashSet;
+use std::net::IpAddr;
+
 use lvs_core::sys::rtnl::Link;
 use lvs_core::sys::sysctl::{self, Key};
 
 use crate::host::snapshot::HostSnapshot;
 use crate::instance::Instance;
+use crate::protocol::params::OWNER;
 use crate::track::{Kind, TrackState};
+
+/// Returns the VIPs that move between hosts. Those of an address owner are the host's own.
+pub(crate) fn floating_addresses(instances: &[Instance]) -> HashSet<IpAddr> {
+    let floating = instances.iter().filter(|instance| instance.spec.params.priority != OWNER);
+    floating.flat_map(|instance| &instance.spec.vips).map(|vip| vip.prefix.addr).collect()
+}
 
 impl Instance {
     /// Updates the instance's interface index and source address. Returns true if the index has changed.
-    pub fn find_interface(&mut self, host: &HostSnapshot) -> bool {
+    ///
+    /// No `floating` address can become the source. As with keepalived, a host that has lost its own address gives up the VIPs.
+    pub fn find_interface(&mut self, host: &HostSnapshot, floating: &HashSet<IpAddr>) -> bool {
         let link = host.link(&self.spec.interface).map(|l| l.index);
-        let own = link.and_then(|l| host.primary(l, self.spec.family, |a| self.spec.has_vip(a)));
-        // An address owner may have no address besides its VIPs (RFC 9568 6.4.1).
-        let only = || link.and_then(|l| host.primary(l, self.spec.family, |_| false));
+        let own = link.and_then(|l| {
+            host.primary(l, self.spec.family, |a| floating.contains(&a) || self.spec.has_vip(a))
+        });
+        // An address owner may have no address besides its VIPs (RFC 9568 6.4.1). A reload can turn the source into a VIP.
+        let may_use = |a| self.spec.params.priority == OWNER || self.source == Some(a);
+        let only = || link.and_then(|l| host.primary(l, self.spec.family, |a| !may_use(a)));
         self.source = self.spec.source.or(own).or_else(only);
         std::mem::replace(&mut self.link, link) != link
     }

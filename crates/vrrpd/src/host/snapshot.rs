@@ -36,7 +36,7 @@ impl HostSnapshot {
         &self.links
     }
 
-    /// Returns the addresses of all interfaces.
+    /// Returns all addresses, oldest first.
     pub fn addresses(&self) -> impl Iterator<Item = &Address> {
         self.addresses.values()
     }

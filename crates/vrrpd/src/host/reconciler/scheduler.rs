@@ -17,6 +17,7 @@ use crate::host::interface_sysctls::Sysctls;
 use crate::host::network_io::NetworkIo;
 use crate::host::no_accept::AcceptFilter;
 use crate::host::owner_state::Owner;
+use crate::host::primary_address::HostSubnets;
 use crate::host::routes::RouteWatch;
 use crate::host::state_file::StateFile;
 use crate::host::sync_daemons::SyncDaemons;
@@ -46,6 +47,7 @@ pub struct Reconciler {
     /// Addresses that the host had before an address owner (priority 255) listed them. They are never removed.
     pub(super) host_addresses: BTreeSet<IpAddr>,
     pub(super) routes: RouteWatch,
+    host_subnets: HostSubnets,
     pub(super) sysctls: Sysctls,
     pub(super) filter: AcceptFilter,
     pub(super) sync_daemons: SyncDaemons,
@@ -67,6 +69,7 @@ impl Reconciler {
             queue: BTreeSet::new(),
             host_addresses: BTreeSet::new(),
             routes: RouteWatch::new()?,
+            host_subnets: HostSubnets::default(),
             sysctls: Sysctls::default(),
             filter: AcceptFilter::new(name),
             sync_daemons: SyncDaemons::default(),
@@ -86,6 +89,7 @@ impl Reconciler {
         now: Time,
     ) {
         self.find_host_addresses(instances, network);
+        self.restore_primary_addresses(network, now);
         self.set_desired(OwnerId::STATIC, DesiredState::of_static(static_config), now);
         instances.iter().for_each(|instance| self.set_desired(instance.id, DesiredState::of(instance), now));
         self.routes.watch(instances.iter().flat_map(|i| &i.spec.ip_lines).chain(&static_config.ip_lines));
@@ -158,6 +162,24 @@ impl Reconciler {
             self.compare_all(changes.iter().any(alters_settings), now);
         }
         self.shared_is_outdated |= !changes.is_empty();
+    }
+
+    /// Removes the VIPs that have displaced the host's primary address in their subnet, and schedules adding them again.
+    pub fn restore_primary_addresses(&mut self, network: &mut NetworkIo, now: Time) {
+        let instances = self.owners.values().filter(|owner| owner.desired.adopts_addresses);
+        let vips = instances.flat_map(|owner| &owner.owned.addresses).collect();
+        let displacing = self.host_subnets.displacing_vips(&network.host, &vips);
+        let Some(primary) = displacing.last() else { return };
+        log::warn!(
+            "{primary} has displaced this host's own address as the primary one: adding the subnet's VIPs again"
+        );
+        for address in &displacing {
+            match network.remove_address(address) {
+                Ok(_) => self.owners.values_mut().for_each(|owner| _ = owner.owned.addresses.remove(address)),
+                Err(e) => log::error!("{e}"),
+            }
+        }
+        self.compare_all(false, now);
     }
 
     fn compare_all(&mut self, with_vmac_settings: bool, now: Time) {
