@@ -107,3 +107,16 @@ fn vip_never_replaces_the_own_address_as_the_source() {
     host.ok("ip address add 192.168.15.100/21 dev ens192");
     wait(20 * SECONDS, "the old source", || serves_from("192.168.15.100", "192.168.15.5"));
 }
+
+#[test]
+fn vmac_avoids_the_name_of_a_foreign_interface() {
+    let host = router(&file(100, "use_vmac"));
+    host.ok("ip link add vrrp.51 link ens192 type macvlan");
+    let daemon = host.spawn(VRRPD);
+    wait(20 * SECONDS, "the VIP on another VMAC", || {
+        host.run("ip address show dev vrrp1.51").stdout.contains(VIP)
+    });
+    assert_eq!(daemon.stop(20 * SECONDS), 0);
+    let links = host.ok("ip -o link");
+    assert!(links.contains("vrrp.51") && !links.contains("vrrp1.51"), "{links}");
+}

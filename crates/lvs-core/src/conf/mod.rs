@@ -37,7 +37,7 @@ pub use pipeline::parse_folded;
 pub(crate) use pipeline::parse_with;
 pub use pipeline::{Parsed, parse, parse_with_auth};
 pub use syntax::{IncludeError, Loader, NoFiles, decode, decoded};
-pub use validate::both_roles;
+pub use validate::{avoid_vmac_names, both_roles};
 
 #[cfg(test)]
 mod tests;

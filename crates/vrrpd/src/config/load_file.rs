@@ -3,14 +3,16 @@
 use std::path::PathBuf;
 
 use anyhow::{Context, Result, anyhow, bail};
-use lvs_core::conf::model::LeftOut;
+use lvs_core::addr::{Family, Mac};
+use lvs_core::conf::model::{Instance, LeftOut};
 use lvs_core::conf::schema::{TOP, Tool};
-use lvs_core::conf::{Diag, Parsed, Severity};
+use lvs_core::conf::{Config, Diag, Parsed, Severity, avoid_vmac_names};
 use lvs_core::runtime::cli::BraceTolerance;
 use lvs_core::runtime::config as conf;
 use lvs_core::runtime::daemon::dump_files::DumpFiles;
 use lvs_core::runtime::loaded_config::LoadedConfig;
 use lvs_core::runtime::scripts::script_warnings;
+use lvs_core::sys::rtnl::Rtnl;
 
 use crate::config::{self, ConfigSource, DaemonConfig, StaticConfig};
 
@@ -38,7 +40,7 @@ impl ConfigFile {
         let path = self.path.to_str().context("the file's name is not UTF-8")?;
         let parsed = conf::load_parsed(path, Tool::Vrrpd, None).map_err(|e| anyhow!("{path}: {e}"))?;
         let dump_files = DumpFiles::of(&parsed);
-        let Parsed { config, auth_hmac, mut findings, .. } = parsed;
+        let Parsed { mut config, auth_hmac, mut findings, .. } = parsed;
         self.braces.apply(&config, &mut findings);
         // At startup, invalid blocks and lines are skipped as long as one valid instance remains, or, in a file
         // without instances, one static entry.
@@ -50,6 +52,7 @@ impl ConfigFile {
             let lines: Vec<String> = ours.map(ToString::to_string).collect();
             bail!("{}", lines.join("\n"));
         }
+        avoid_foreign_interfaces(&mut config);
         let daemon_config = config::from_keepalived_conf(&config, &auth_hmac);
         if daemon_config.instances.is_empty()
             && daemon_config.sync_daemon.is_none()
@@ -62,6 +65,23 @@ impl ConfigFile {
         let left_out = config.left_out.iter().filter(|l| ours(l)).cloned().collect();
         Ok((DaemonConfig { dump_files, ..daemon_config }, findings, left_out))
     }
+}
+
+/// Renames the VMACs whose default names belong to other programs' interfaces, as keepalived does.
+fn avoid_foreign_interfaces(config: &mut Config) {
+    let has_vmac =
+        |i: &Instance| i.vmac.is_some() || i.addresses.iter().chain(&i.excluded).any(|a| a.vmac.is_some());
+    if !config.instances.iter().any(has_vmac) {
+        return;
+    }
+    let configured: Vec<Mac> = config.instances.iter().filter_map(|i| Some(*i.vmac.as_ref()?.mac)).collect();
+    let is_vmac = |mac: Mac| {
+        let standard = [Family::Inet, Family::Inet6].map(|family| Mac::virtual_router(family, mac.0[5]));
+        standard.contains(&mac) || configured.contains(&mac)
+    };
+    // Without the list, the default names stay, and a conflict is reported when the VMAC is created.
+    let links = Rtnl::open().ok().and_then(|mut rtnl| rtnl.links().ok()).unwrap_or_default();
+    avoid_vmac_names(config, links.into_iter().filter(|l| !l.mac.is_some_and(is_vmac)).map(|l| l.name));
 }
 
 impl ConfigSource for ConfigFile {

@@ -30,6 +30,7 @@ mod virtual_servers;
 mod vmac_names;
 
 pub use director_as_real_server::both_roles;
+pub use vmac_names::avoid_vmac_names;
 
 #[cfg(test)]
 mod tests;

@@ -53,11 +53,17 @@ pub(super) fn drop_duplicate_names(findings: &mut Findings, instances: &mut [Ins
 
 /// Generates the missing VMAC names of the remaining instances.
 pub(super) fn set_names(config: &mut Config) {
+    avoid_vmac_names(config, []);
+}
+
+/// Generates the VMAC names that the configuration leaves open anew, and skips the `taken` ones.
+pub fn avoid_vmac_names(config: &mut Config, taken: impl IntoIterator<Item = String>) {
     let global = &config.global;
     let own_prefix = global.vmac_prefix.as_ref().map_or("vrrp", |p| p.as_str());
     let prefix = global.vmac_addr_prefix.as_ref().map_or(own_prefix, |p| p.as_str());
     let own = config.instances.iter().filter_map(|i| i.vmac.as_ref());
-    let mut names = Names(own.filter(|v| v.name.is_written()).map(|v| v.name.value.clone()).collect());
+    let mut names =
+        Names(own.filter(|v| v.name.is_written()).map(|v| v.name.value.clone()).chain(taken).collect());
     for i in &mut config.instances {
         name_instance_vmac(i, own_prefix, &mut names);
         name_addresses(i, prefix, &mut names);
