@@ -17,6 +17,13 @@ fn failures_are_reported_with_exit_status_and_stderr() {
         wait(20 * SECONDS, &format!("'{text}' from {command}"), || host.run(command).stdout.contains(text));
     };
 
+    let hides_stderr_from_other_users = |daemon: &str| {
+        host.ok(&format!("install -m 755 {} /run/client", lab::bin(daemon).display()));
+        let status =
+            host.run("setpriv --reuid 65534 --regid 65534 --clear-groups /run/client status --json").stdout;
+        assert!(status.contains("exit status 3") && !status.contains("denied"), "{status}");
+    };
+
     let vrrpd = host.spawn(VRRPD);
     let failure = "VI_1: notify_master script /etc/fail failed: exit status 3: master denied";
     let warning = "line 3 of /etc/fail stops, kills or looks for keepalived";
@@ -29,6 +36,7 @@ fn failures_are_reported_with_exit_status_and_stderr() {
     shows("vrrpd status", "last run: exit status 3: check denied");
     shows("vrrpd status --json", "\"master denied\"");
     shows("vrrpd metrics", "vrrpd_notify_script_failed{subject=\"VI_1\",keyword=\"notify_master\"} 1");
+    hides_stderr_from_other_users("vrrpd");
     host.ok("vrrpd release");
     wait(20 * SECONDS, "the next transition to clear the failure", || {
         !host.ok("vrrpd metrics").contains("notify_master")
@@ -43,4 +51,5 @@ fn failures_are_reported_with_exit_status_and_stderr() {
     shows("tcpcheck status", failure);
     shows("tcpcheck status --json", "\"down denied\"");
     shows("tcpcheck metrics", "tcpcheck_notify_script_failures_total 1");
+    hides_stderr_from_other_users("tcpcheck");
 }

@@ -13,7 +13,7 @@ use lvs_core::time::Time;
 use nix::sys::signal::Signal;
 
 use crate::allowed_scripts::Programs;
-use crate::checks::outcome::{Outcome, Reason, RequestedWeight};
+use crate::checks::outcome::{FailedCommand, Outcome, Reason, RequestedWeight};
 
 /// The parameters of a MISC_CHECK, whose outcome is the exit status of a command.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -160,11 +160,11 @@ fn outcome(end: RunResult, stderr: Option<String>, misc: &MiscCheck) -> Outcome 
         }
         // As in keepalived. A missing or forbidden program would otherwise keep all its servers out.
         RunResult::NotStarted(_) => Outcome::pass(latency),
-        _ => {
-            let program = misc.program();
-            let stderr = stderr.map(|line| format!(": {line}")).unwrap_or_default();
-            Outcome::Fail(Reason::Answer(format!("the command failed: {end} ({program}{stderr})")))
-        }
+        _ => Outcome::Fail(Reason::Command(Box::new(FailedCommand {
+            program: misc.program().to_owned(),
+            end,
+            stderr,
+        }))),
     }
 }
 

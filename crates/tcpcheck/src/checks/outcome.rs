@@ -4,6 +4,7 @@ use std::fmt;
 use std::io::{self, ErrorKind};
 use std::time::Duration;
 
+use lvs_core::runtime::scripts::runner::RunResult;
 use lvs_core::sys::poll::Interest;
 use nix::libc::{
     EADDRINUSE, EADDRNOTAVAIL, EAGAIN, ECONNREFUSED, ECONNRESET, EHOSTUNREACH, EMFILE, ENETUNREACH, ENFILE,
@@ -100,11 +101,33 @@ pub(crate) enum Reason {
     Errno(i32),
     /// The server was down when the daemon started, or has not passed a check yet.
     Unknown,
-    /// A failure described in text, such as a wrong HTTP status, digest or exit status.
+    /// A failure described in text, such as a wrong HTTP status or digest.
     Answer(String),
+    /// A MISC_CHECK command failed.
+    Command(Box<FailedCommand>),
+}
+
+/// How a MISC_CHECK command failed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct FailedCommand {
+    pub program: String,
+    pub end: RunResult,
+    /// The last line of its standard error.
+    pub stderr: Option<String>,
 }
 
 impl Reason {
+    /// Describes the reason for a client of the control socket. Only a privileged one sees a command's standard error,
+    /// which may contain secrets.
+    pub(crate) fn for_client(&self, is_privileged: bool) -> String {
+        match self {
+            Self::Command(failed) if !is_privileged => {
+                Self::Command(Box::new(FailedCommand { stderr: None, ..(**failed).clone() })).to_string()
+            }
+            _ => self.to_string(),
+        }
+    }
+
     /// Maps an errno to a failure reason.
     pub(crate) fn from_errno(errno: i32) -> Self {
         match errno {
@@ -128,7 +151,7 @@ impl Reason {
             Self::Source => "source",
             Self::Errno(_) => "error",
             Self::Unknown => "unknown",
-            Self::Answer(_) => "answer",
+            Self::Answer(_) | Self::Command(_) => "answer",
         }
     }
 }
@@ -151,6 +174,10 @@ impl fmt::Display for Reason {
             Self::Errno(n) => write!(f, "{}", io::Error::from_raw_os_error(*n)),
             Self::Unknown => f.write_str("not yet known to be alive"),
             Self::Answer(text) => f.write_str(text),
+            Self::Command(failed) => {
+                let stderr = failed.stderr.as_ref().map(|line| format!(": {line}")).unwrap_or_default();
+                write!(f, "the command failed: {} ({}{stderr})", failed.end, failed.program)
+            }
         }
     }
 }

@@ -114,14 +114,16 @@ pub(crate) struct Check {
 }
 
 impl Status {
-    /// Takes a snapshot of the monitor. `in_flight` and `limit` come from the engine.
-    pub(crate) fn of(monitor: &Monitor, in_flight: usize, limit: usize, now: Time) -> Self {
+    /// Takes a snapshot of the monitor. `in_flight` and `limit` come from the engine. `trusted` is true for a client
+    /// that may see what scripts have printed.
+    pub(crate) fn of(monitor: &Monitor, in_flight: usize, limit: usize, trusted: bool, now: Time) -> Self {
         let config = monitor.config();
         let service = |(v, vs): (usize, &lvs_core::conf::model::VirtualServer)| {
             let health = &monitor.health().services[v];
             let each = vs.real_servers.iter().zip(&health.servers).enumerate();
-            let servers =
-                each.map(|(r, (s, h))| server(monitor, ServerId { vs: v as u32, rs: r as u32 }, s, h, now));
+            let servers = each.map(|(r, (s, h))| {
+                server(monitor, ServerId { vs: v as u32, rs: r as u32 }, s, h, trusted, now)
+            });
             let sorry = vs.sorry.is_some() && !health.quorum;
             let by_hand = monitor.manual_edits_in(v).map(ToString::to_string).collect();
             Service { name: name(vs), quorum: health.quorum, sorry, servers: servers.collect(), by_hand }
@@ -155,6 +157,7 @@ fn server(
     id: ServerId,
     server: &lvs_core::conf::model::RealServer,
     health: &ServerHealth,
+    trusted: bool,
     now: Time,
 ) -> Server {
     Server {
@@ -167,8 +170,10 @@ fn server(
         kept: health.kept,
         since: ago(monitor.changed(id), now),
         drained_for: health.drained.then(|| ago(monitor.drain_changed(id), now)),
-        died: monitor.died(id).map(|(at, why)| Outage { since: ago(*at, now), reason: why.to_string() }),
-        checks: monitor.checks_of(id).map(|c| check(c, now)).collect(),
+        died: monitor
+            .died(id)
+            .map(|(at, why)| Outage { since: ago(*at, now), reason: why.for_client(trusted) }),
+        checks: monitor.checks_of(id).map(|c| check(c, trusted, now)).collect(),
         connections: None,
     }
 }
@@ -178,10 +183,10 @@ fn ago(then: Time, now: Time) -> f64 {
     (now.since(then).as_secs_f64() * 10.0).round() / 10.0
 }
 
-fn check(c: &MonitoredCheck, now: Time) -> Check {
+fn check(c: &MonitoredCheck, trusted: bool, now: Time) -> Check {
     let (latency_ms, reason) = match &c.last {
         Some(Outcome::Pass { latency, .. }) => (Some((latency.as_secs_f64() * 1e6).round() / 1e3), None),
-        Some(Outcome::Fail(why) | Outcome::Unknown(why)) => (None, Some(why.to_string())),
+        Some(Outcome::Fail(why) | Outcome::Unknown(why)) => (None, Some(why.for_client(trusted))),
         None => (None, None),
     };
     Check {

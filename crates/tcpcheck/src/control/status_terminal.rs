@@ -191,7 +191,7 @@ mod tests {
         monitor.set_drains(DrainList::parse("192.168.15.109").0, at(10_750));
         monitor.observe(2, Outcome::Fail(Reason::Refused), at(10_988));
         monitor.settle();
-        let mut status = Status::of(&monitor, 0, 0, at(11_000));
+        let mut status = Status::of(&monitor, 0, 0, true, at(11_000));
         let counts =
             [(412, 1280), (17, 3), (0, 0)].map(|(active, inactive)| Connections { active, inactive });
         status.set_connections(&[counts.to_vec()]);

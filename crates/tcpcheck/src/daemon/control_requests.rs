@@ -59,7 +59,7 @@ impl Daemon {
         match line {
             "status" | STATUS_WITH_CONNECTIONS => {
                 let config = self.loaded_config.as_ref().map(|config| config.for_client(trusted));
-                let mut status = Status { config, ..self.status() };
+                let mut status = Status { config, ..self.status(trusted) };
                 let read_counts = || Counts::read(self.monitor.config(), &self.monitor.keys);
                 if let Some(counts) = (line == STATUS_WITH_CONNECTIONS).then(read_counts).flatten() {
                     status.set_connections(&counts.seen);
@@ -78,13 +78,14 @@ impl Daemon {
         }
     }
 
-    fn status(&self) -> Status {
-        let status = Status::of(&self.monitor, self.engine.in_flight(), self.engine.limit(), clock::now());
-        Status { notify: self.notify.status(), ..status }
+    fn status(&self, trusted: bool) -> Status {
+        let status =
+            Status::of(&self.monitor, self.engine.in_flight(), self.engine.limit(), trusted, clock::now());
+        Status { notify: self.notify.status().for_client(trusted), ..status }
     }
 
     /// Returns the daemon's metrics in Prometheus text format.
     pub(super) fn metrics(&self) -> String {
-        metrics::metrics(&self.monitor, &self.status())
+        metrics::metrics(&self.monitor, &self.status(false))
     }
 }

@@ -45,8 +45,10 @@ impl<S: ConfigSource> Daemon<S> {
 
     /// Responds to a control socket request. The response to a reload is sent when the reload has finished.
     fn serve(&mut self, request: &Request) {
-        let response = control_protocol::parse(request)
-            .map_or_else(|e| Some(Response::Refused(e.to_string())), |command| self.execute_command(command));
+        let response = control_protocol::parse(request).map_or_else(
+            |e| Some(Response::Refused(e.to_string())),
+            |command| self.execute_command(command, request.trusted),
+        );
         match response {
             Some(Response::Status(mut report)) => {
                 report.config = self.loaded_config.as_ref().map(|config| config.for_client(request.trusted));
@@ -58,12 +60,12 @@ impl<S: ConfigSource> Daemon<S> {
     }
 
     /// Executes a command. Returns `None` for a reload, whose response is deferred.
-    fn execute_command(&mut self, command: Command) -> Option<Response> {
+    fn execute_command(&mut self, command: Command, trusted: bool) -> Option<Response> {
         if command != Command::Status {
             self.recording.cause(&command);
         }
         Some(match command {
-            Command::Status => Response::Status(Box::new(self.report())),
+            Command::Status => Response::Status(Box::new(self.report_for(trusted))),
             Command::Release(name) => self.apply_to_instances(
                 name,
                 &Input::Release,
@@ -79,15 +81,21 @@ impl<S: ConfigSource> Daemon<S> {
         })
     }
 
+    /// Returns the report for the metrics and the dump files.
     pub(super) fn report(&self) -> Report {
+        self.report_for(false)
+    }
+
+    /// Only a `trusted` client sees the scripts' standard error, which may contain secrets.
+    fn report_for(&self, trusted: bool) -> Report {
         let moment = Moment { now: clock::now(), unix: clock::unix().as_secs_f64() };
         let instances = self.instances.iter().map(|i| (i, self.split_brain.state(i)));
-        let report = Report::new(instances, |script| self.watch.last_result(script), moment);
+        let report = Report::new(instances, |script| self.watch.last_result(script, trusted), moment);
         Report {
             connection_sync: self.handover.connection_sync(),
             handover: self.handover.status(&self.instances, &self.network.host, moment.now),
             host_released: self.maintenance.is_host_released(),
-            notify: self.notify_queue.notifier.status(),
+            notify: self.notify_queue.notifier.status().for_client(trusted),
             ..report
         }
     }

@@ -46,6 +46,13 @@ pub struct NotifyStatus {
 }
 
 impl NotifyStatus {
+    /// Returns the status for a client of the control socket. Only a privileged one sees the scripts' standard error, which
+    /// may contain secrets.
+    pub fn for_client(mut self, is_privileged: bool) -> Self {
+        self.notify_failures.iter_mut().for_each(|failure| _ = failure.stderr.take_if(|_| !is_privileged));
+        self
+    }
+
     /// Appends the metrics, with names that start with `daemon`.
     pub fn write_metrics(&self, daemon: &str, out: &mut Metrics) {
         let name = format!("{daemon}_notify_script_failed");

@@ -123,8 +123,8 @@ impl TrackWatcher {
     }
 
     /// Describes the last run of a script, for `vrrpd status`.
-    pub fn last_result(&self, script: &str) -> Option<String> {
-        self.scripts.last_result(script)
+    pub fn last_result(&self, script: &str, with_stderr: bool) -> Option<String> {
+        self.scripts.last_result(script, with_stderr)
     }
 }
 

@@ -27,7 +27,7 @@ fn script_state_follows_its_exit_status_and_a_rejected_script_is_off() {
     watch.configure(&blocks, clock::now());
     until(&mut watch, "chk", TrackState::Down);
     until(&mut watch, "none", TrackState::Off);
-    assert_eq!(watch.last_result("chk").as_deref(), Some("exit status 1"));
+    assert_eq!(watch.last_result("chk", true).as_deref(), Some("exit status 1"));
     fs::write(&flag, "").unwrap();
     until(&mut watch, "chk", TrackState::Up);
     watch.configure(&blocks, clock::now());
@@ -75,7 +75,7 @@ fn timeout_kills_the_process_group() {
         assert!(clock::now() < end, "the grandchild is still running");
         watch.process_events(clock::now(), &mut Vec::new());
     }
-    assert_eq!(watch.last_result("chk").as_deref(), Some("not done in time"));
+    assert_eq!(watch.last_result("chk", true).as_deref(), Some("not done in time"));
 }
 
 /// The expected states were measured with keepalived 2.2.7.
