@@ -72,6 +72,9 @@ pub struct Garp {
     /// False only when replaying a recording from an older vrrpd, which sent them in addition.
     #[serde(default)]
     pub spread: bool,
+    /// If true and `master_repeat` is 1, the follow-up packet comes late. False only when replaying an older recording.
+    #[serde(default)]
+    pub late_follow_up: bool,
 }
 
 impl Default for Garp {
@@ -86,6 +89,7 @@ impl Default for Garp {
             lower_prio_delay: five,
             extra_if: Duration::ZERO,
             spread: true,
+            late_follow_up: true,
         }
     }
 }

@@ -17,6 +17,8 @@ const FINAL_GARP_DELAY: Duration = Duration::from_millis(100);
 /// While a keepalived host still has the VIPs, its kernel replies to the first burst from the same virtual MAC address,
 /// and the switch learns the wrong port. That host removes the VIPs a moment later.
 const FOLLOW_UP_GARP_DELAY: Duration = Duration::from_micros(6250);
+/// The delay of the follow-up if `garp_master_repeat` is 1. Sites choose that for switches that limit ARP packets per second.
+const LATE_GARP_DELAY: Duration = Duration::from_millis(1500);
 
 impl Router {
     /// Sends a new master's first gratuitous ARP burst. Returns the delay of the first follow-up packet, if any.
@@ -26,6 +28,7 @@ impl Router {
             (None, all) => (all, None),
             (Some(_), all) if !garp.spread => (all, Some(FOLLOW_UP_GARP_DELAY)),
             // The last follow-up is always sent, because the old master answers ARP for a moment after the burst.
+            (Some(_), 1) if garp.late_follow_up => (1, Some(LATE_GARP_DELAY)),
             (Some(_), all @ 0..=2) => (all.min(1), Some(FINAL_GARP_DELAY)),
             (Some(_), 3) => (1, Some(FOLLOW_UP_GARP_DELAY * 4)),
             (Some(_), all) => (all - 3, Some(FOLLOW_UP_GARP_DELAY)),

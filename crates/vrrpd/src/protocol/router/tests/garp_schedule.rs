@@ -85,7 +85,7 @@ fn takeover_after_priority_zero_sends_follow_up_garps() {
 
 #[test]
 fn takeover_from_a_live_master_keeps_to_the_configured_number_of_announcements() {
-    for (master_repeat, expected) in [(1, 2), (2, 2), (3, 3), (4, 4), (5, 5), (9, 9)] {
+    for (master_repeat, expected) in [(1, 1), (2, 2), (3, 3), (4, 4), (5, 5), (9, 9)] {
         let mut router =
             Router::new(Params { garp: Garp { master_repeat, ..Garp::default() }, ..Params::default() });
         let mut out = Vec::new();
@@ -98,6 +98,9 @@ fn takeover_from_a_live_master_keeps_to_the_configured_number_of_announcements()
             }
         }
         assert_eq!(garps(&out), expected, "garp_master_repeat {master_repeat}");
+        out.clear();
+        router.handle(Input::Tick, at(5.2), &mut out);
+        assert_eq!(garps(&out), u32::from(master_repeat == 1), "a single packet is followed up late");
     }
 }
 
