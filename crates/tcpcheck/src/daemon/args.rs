@@ -11,6 +11,7 @@ use lvs_core::ipvs::table::ServiceFlags;
 use lvs_core::runtime::cli::{BraceTolerance, ConfigId};
 use lvs_core::runtime::config::DEFAULT_PATH;
 use lvs_core::runtime::daemon::metrics_server;
+use lvs_core::sys::process::pid1_init;
 use lvs_core::time::parse_duration;
 
 use crate::checks::hold_down::HoldDown;
@@ -69,9 +70,9 @@ pub(crate) struct WatchArgs {
     /// [also: TCPCHECK_NO_SUSPICION=1]
     #[arg(long)]
     pub no_suspicion: bool,
-    /// Start attempts early by a random amount of up to this percentage of the interval
-    #[arg(long, default_value_t = 5, value_name = "PERCENT", value_parser = clap::value_parser!(u8).range(0..=50))]
-    pub jitter: u8,
+    /// Start attempts early by a random amount of up to this percentage of the interval [default: 5; under keepalived, 0]
+    #[arg(long, value_name = "PERCENT", value_parser = clap::value_parser!(u8).range(0..=50))]
+    pub jitter: Option<u8>,
     /// How to close the connection of a passed attempt
     #[arg(long, value_enum, default_value_t = Close::Fin)]
     pub close: Close,
@@ -131,7 +132,8 @@ impl WatchArgs {
         Options {
             rise: self.rise,
             hold_down: self.hold_down.map(|base| HoldDown::new(base, self.hold_down_max)),
-            jitter_percent: self.jitter,
+            // Jitter raises the rate of checks, and a backend's rate limit may just admit keepalived's.
+            jitter_percent: self.jitter.unwrap_or(if pid1_init::is_supervised() { 0 } else { 5 }),
             slow_start: self.slow_start,
             brake_percent: self.brake,
             reset: self.close == Close::Rst,
