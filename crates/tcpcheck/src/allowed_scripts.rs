@@ -42,8 +42,7 @@ impl Programs {
             if let Some(command) = &fifo.script {
                 validator.allow(command, "no reader is started for the FIFO");
             }
-            // Only fill the cache here. Errors are reported when the FIFO is opened.
-            let _ = validator.accounts.owner_of(&fifo);
+            validator.scripts.cache_owner(&fifo, &mut validator.accounts);
         }
         let place = |messages: LocatedMessage| {
             (messages.level, format!("{}: {}", config.files.show(messages.place), messages.text))

@@ -40,10 +40,7 @@ impl Programs {
         for command in commands {
             found.entry(command.clone()).or_insert_with(|| resolve(command, global, &mut accounts));
         }
-        for fifo in pipes(global) {
-            // An unknown user is reported when the FIFO is opened.
-            let _ = accounts.owner_of(fifo);
-        }
+        cache_owners(global, &mut accounts);
         Self { found: Arc::new(found), accounts: Arc::new(accounts) }
     }
 
@@ -52,15 +49,21 @@ impl Programs {
         self.found.get(command).cloned().unwrap_or_else(|| resolve(command, global, &mut Accounts::default()))
     }
 
-    /// Returns the cached users and groups.
-    pub fn accounts(&self) -> Accounts {
-        Accounts::clone(&self.accounts)
+    /// Returns the cached users and groups, and looks up the owners of the notify FIFOs now if they are not cached.
+    pub fn accounts(&self, global: &Global) -> Accounts {
+        let mut accounts = Accounts::clone(&self.accounts);
+        cache_owners(global, &mut accounts);
+        accounts
     }
 }
 
 /// Returns the notify FIFOs that vrrpd writes to.
 pub fn pipes(global: &Global) -> impl Iterator<Item = &Fifo> {
     [&global.notify_fifo, &global.vrrp_fifo].into_iter().flatten()
+}
+
+fn cache_owners(global: &Global, accounts: &mut Accounts) {
+    pipes(global).for_each(|fifo| ScriptPolicy::new(global).cache_owner(fifo, accounts));
 }
 
 fn resolve(command: &Command, global: &Global, accounts: &mut Accounts) -> Resolved {
@@ -81,9 +84,9 @@ mod tests {
         let fifo = Fifo { path, user: name("root"), group: name("0"), script: None };
         let programs =
             Programs::find([].iter(), &Global { vrrp_fifo: Some(fifo.clone()), ..Global::default() });
-        let mut after = programs.accounts();
+        let mut after = Accounts::clone(&programs.accounts);
         assert_eq!(after.owner_of(&fifo).unwrap(), (Some(0), Some(0)));
-        assert_eq!(after, programs.accounts(), "the owner must already be cached");
+        assert_eq!(after, *programs.accounts, "the owner must already be cached");
         assert_ne!(after, Accounts::default());
     }
 }

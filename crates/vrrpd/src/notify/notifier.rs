@@ -93,7 +93,8 @@ impl Notifier {
         self.mail = scripts.global.mail.clone();
         self.mailer.configure(&scripts.global);
         let pipes = pipes(&scripts.global).map(|fifo| (fifo.clone(), reader(fifo, scripts)));
-        for why in self.pipes.configure_with_accounts(pipes, &mut scripts.programs.accounts()) {
+        for why in self.pipes.configure_with_accounts(pipes, &mut scripts.programs.accounts(&scripts.global))
+        {
             log::error!("cannot write state changes to a notify FIFO: {why}");
         }
     }

@@ -16,6 +16,8 @@ pub struct Accounts {
     groups: HashMap<String, Option<Gid>>,
     /// The group list for each user name and primary group.
     memberships: HashMap<(String, Gid), Vec<u32>>,
+    /// The owner and group of a notification pipe that names none.
+    pub(super) default_owner: (Option<u32>, Option<u32>),
 }
 
 impl Accounts {
@@ -39,6 +41,9 @@ impl Accounts {
     /// # Errors
     /// There is no such user or group.
     pub fn owner_of(&mut self, fifo: &Fifo) -> Result<(Option<u32>, Option<u32>), ScriptError> {
+        if fifo.user.is_none() {
+            return Ok(self.default_owner);
+        }
         let [user, group] = [&fifo.user, &fifo.group].map(|name| name.as_ref().map(|n| n.value.as_str()));
         self.owner(user, group)
     }

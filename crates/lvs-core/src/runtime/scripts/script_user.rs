@@ -6,7 +6,8 @@
 use nix::unistd::{getegid, geteuid};
 
 use super::job::{ScriptError, ScriptPolicy};
-use crate::conf::model::Command;
+use crate::conf::At;
+use crate::conf::model::{Command, Fifo};
 use crate::runtime::scripts::accounts::Accounts;
 
 /// The user who runs scripts when the configuration names none; keepalived has the same.
@@ -23,6 +24,16 @@ pub(super) struct RunAs {
 }
 
 impl ScriptPolicy {
+    /// Looks up the owner of a notification pipe and caches it in `accounts`. As in keepalived, it defaults to the user of
+    /// scripts, so that they can read the pipe. An unknown user is reported when the pipe is opened or a script is prepared.
+    pub fn cache_owner(&self, fifo: &Fifo, accounts: &mut Accounts) {
+        let any_script = Command { argv: At::default(), user: None, group: None };
+        let user = self.resolve_user(&any_script, accounts).ok().flatten();
+        accounts.default_owner =
+            user.filter(|_| geteuid().is_root()).map(|user| (user.uid, user.gid)).unzip();
+        let _ = accounts.owner_of(fifo);
+    }
+
     /// Returns the credentials for a command, or `None` if it runs with the daemon's own.
     pub(super) fn resolve_user(
         &self,
