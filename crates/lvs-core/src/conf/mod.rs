@@ -19,6 +19,7 @@ mod pipeline;
 pub mod print;
 pub mod schema;
 mod syntax;
+mod umask;
 mod validate;
 
 #[doc(hidden)]
@@ -37,6 +38,7 @@ pub use pipeline::parse_folded;
 pub(crate) use pipeline::parse_with;
 pub use pipeline::{Parsed, parse, parse_with_auth};
 pub use syntax::{IncludeError, Loader, NoFiles, decode, decoded};
+pub use umask::parse_umask;
 pub use validate::{avoid_vmac_names, both_roles};
 
 #[cfg(test)]

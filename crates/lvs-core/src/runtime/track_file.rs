@@ -13,6 +13,7 @@ use crate::conf::decode;
 use crate::conf::model::TrackFile;
 use crate::runtime::scripts::security::MAX_LINKS;
 use crate::sys::file::{self, Open};
+use crate::sys::process::pid1_init;
 use crate::time::Time;
 
 /// How often to retry a directory that cannot be watched.
@@ -182,8 +183,10 @@ fn read(path: &Path) -> io::Result<i64> {
 /// Creates the file with its initial value if `init_file` is set.
 fn initialise(f: &TrackFile) {
     let Some((value, overwrite)) = f.init.as_ref().map(|i| i.value) else { return };
+    // The `keepalived` command has a strict umask, which a site may relax so that its applications can write the file.
+    let mode = if pid1_init::is_supervised() { 0o666 } else { 0o644 };
     let options =
-        if overwrite { Open::write().create(0o644).truncate() } else { Open::write().create_new(0o644) };
+        if overwrite { Open::write().create(mode).truncate() } else { Open::write().create_new(mode) };
     let created = options.open(f.path.as_str()).and_then(|mut file| writeln!(file, "{value}"));
     match created {
         Err(e) if e.kind() != io::ErrorKind::AlreadyExists => {

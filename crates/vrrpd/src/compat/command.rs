@@ -18,6 +18,7 @@ use lvs_core::sys::process::daemonize::{Detached, Starter, detach};
 use lvs_core::sys::process::{capabilities, pid1_init};
 use lvs_core::sys::run_dir::Fallback;
 use nix::libc;
+use nix::sys::stat::{Mode, umask};
 
 use super::options::{NAME, Options};
 use super::pid_file::{running, write_pid};
@@ -32,6 +33,9 @@ pub(crate) const VERSION: &str = concat!(
     env!("CARGO_PKG_VERSION"),
     ")\n\nvrrpd and tcpcheck, which run as keepalived 2.2.7 does\n\nconfigure options: --enable-snmp --enable-json\n"
 );
+
+/// keepalived's file creation mask, which its scripts inherit.
+const DEFAULT_UMASK: u32 = 0o177;
 
 // keepalived's exit statuses.
 const EXIT_USAGE: u8 = 1;
@@ -109,6 +113,9 @@ fn execute(mut options: Options) -> io::Result<u8> {
         let created = file::create_dirs(directory);
         created.map_err(|e| io::Error::new(e.kind(), format!("{}: {e}", directory.display())))?;
     }
+    umask(Mode::from_bits_truncate(
+        options.umask.or(settings.umask.map(|mask| *mask)).unwrap_or(DEFAULT_UMASK),
+    ));
     let status = serve(&options, starter);
     // Another daemon in the same namespace may still have files there.
     let _ = pid_directory.map(file::remove_dir);

@@ -75,6 +75,9 @@ pub(crate) struct Options {
     /// Keep the IPVS table on exit
     #[arg(short = 'I', long)]
     pub dont_release_ipvs: bool,
+    /// File creation mask of scripts, such as 022 [default: the configuration's umask, else 0177]
+    #[arg(short = 'u', long, value_name = "MASK", value_parser = lvs_core::conf::parse_umask)]
+    pub umask: Option<u32>,
     /// Run in this network namespace
     #[arg(short = 's', long, value_name = "NAME")]
     pub namespace: Option<String>,
@@ -140,7 +143,6 @@ const WITHOUT_EFFECT: &[(Option<char>, &str, Takes, &str)] = &[
     (Some('A'), "snmp-agent-socket", Value, "snmpd queries 'vrrpd snmp': see vrrpd(8)"),
     (Some('g'), "log-file", Value, "the log goes to syslog, or with -l to standard error"),
     (None, "flush-log-file", Nothing, "the log goes to syslog, or with -l to standard error"),
-    (Some('u'), "umask", Value, "each file is created with a fixed mode"),
     (Some('m'), "core-dump", Nothing, "the system's core dump settings apply"),
     (Some('M'), "core-dump-pattern", Optional, "the system's core dump settings apply"),
     (None, "perf", Optional, "it is for keepalived's developers"),

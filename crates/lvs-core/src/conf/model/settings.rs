@@ -24,6 +24,8 @@ pub struct Settings {
     pub stats_file_location: Option<At<String>>,
     /// `json_file_location`.
     pub json_file_location: Option<At<String>>,
+    /// `umask`.
+    pub umask: Option<At<u32>>,
     /// The settings of each `vrrp_instance`, by name.
     pub vrrp_instances: BTreeMap<String, InstanceSettings>,
 }

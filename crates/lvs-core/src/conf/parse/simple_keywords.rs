@@ -23,6 +23,7 @@ impl Context<'_> {
             Value::Seconds(field, range) => self.set_seconds(s, range, (field.set)(to)),
             Value::Count(field, range) => self.set_count(s, range.clone(), (field.set)(to)),
             Value::Number(field, range) => *(field.set)(to) = self.count(s, 1, range.clone()),
+            Value::Mask(field) => *(field.set)(to) = self.mask(s),
             Value::Burst(field) => self.set_garp_repeat(s, (field.set)(to)),
             Value::Text(field, _) => *(field.set)(to) = Self::text(s, 1),
             Value::Address(field) => *(field.set)(to) = self.address(s, 1),
@@ -51,6 +52,18 @@ impl Context<'_> {
     pub(super) fn warn_repeated(&mut self, s: Stmt<'_>) {
         let message = format!("{} is already set in this block: this line has no effect", s.key());
         self.findings.warning("written-twice", s.place(0), message).help("remove one of the two lines");
+    }
+
+    fn mask(&mut self, s: Stmt<'_>) -> Option<At<u32>> {
+        let words: Vec<String> = (1..).map_while(|at| Some(Self::text(s, at)?.value)).collect();
+        match crate::conf::parse_umask(&words.join(" ")) {
+            Ok(mask) => Some(At::new(mask, s.place(1))),
+            Err(help) => {
+                let message = format!("{} is not a file creation mask; the line is skipped", words.join(" "));
+                self.findings.warning("bad-number", s.place(1), message).help(help);
+                None
+            }
+        }
     }
 
     fn pipe_reader(&mut self, s: Stmt<'_>, to: &mut Option<Fifo>) {

@@ -44,6 +44,9 @@ impl Writer {
             Value::Number(field, _) => {
                 (field.get)(block).iter().for_each(|n| self.line(format_args!("{key} {}", **n)));
             }
+            Value::Mask(field) => {
+                (field.get)(block).iter().for_each(|mask| self.line(format_args!("{key} 0{:o}", **mask)));
+            }
             Value::Text(field, _) => {
                 let (value, defaults) = ((field.get)(block), (field.get)(defaults));
                 self.optional(key, value.as_ref().filter(|_| value != defaults));

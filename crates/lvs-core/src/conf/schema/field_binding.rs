@@ -47,6 +47,8 @@ pub(crate) enum Value<B: 'static> {
     Count(Field<B, At<u32>>, RangeInclusive<u32>),
     /// An integer within the given range, stored in an optional field.
     Number(Field<B, Option<At<u32>>>, RangeInclusive<u32>),
+    /// A file creation mask.
+    Mask(Field<B, Option<At<u32>>>),
     /// The number of packets in a burst. 0 is treated as 1.
     Burst(Field<B, At<u32>>),
     /// One word. The string is the argument's placeholder in the manual.
@@ -82,6 +84,7 @@ impl<B> Row<B> {
             Value::Flag(_) | Value::Not(_) => "",
             Value::Seconds(..) => "SECONDS",
             Value::Count(..) | Value::Number(..) | Value::Burst(_) => "N",
+            Value::Mask(_) => "MODE ...",
             Value::Address(_) => "IP",
             Value::Command(_) | Value::PipeReader(_) => "COMMAND ...",
             Value::Weight(..) => "N [reverse]",

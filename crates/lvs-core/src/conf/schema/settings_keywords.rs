@@ -17,6 +17,7 @@ pub(crate) const TOP_LEVEL: Rows<Settings> = &[&[
 pub(crate) const GLOBAL_DEFS: Rows<Settings> = &[&[
     Row::used(DAEMONS, "data_use_instance", Switch(field!(data_use_instance)), "insert net_namespace and instance into the names of the dump files, as in keepalived.NAME.data; default off"),
     Row::used(DAEMONS, "state_file_location", Text(field!(state_file_location), "PATH"), "file for the dump that SIGUSR1 requests, or its directory with a final /; tcpcheck adds _checker to a file's name; default /tmp/"),
+    Row::used(DAEMONS, "umask", Mask(field!(umask)), "under the name keepalived, the file creation mask of scripts, FIFOs and init_file, such as 022 or IWGRP | IWOTH; read at startup; default 0177"),
     Row::used(VRRP, "stats_file_location", Text(field!(stats_file_location), "PATH"), "like state_file_location, for keepalived.stats"),
     Row::used(VRRP, "json_file_location", Text(field!(json_file_location), "PATH"), "like state_file_location, for keepalived.json"),
 ]];

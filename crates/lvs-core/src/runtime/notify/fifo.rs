@@ -12,6 +12,7 @@ use crate::conf::model::Fifo;
 use crate::runtime::scripts::accounts::Accounts;
 use crate::shell;
 use crate::sys::file::{Open, create_fifo};
+use crate::sys::process::pid1_init;
 
 /// A pipe that is open for writing, whether or not anyone reads it.
 #[derive(Debug)]
@@ -22,7 +23,8 @@ pub struct Pipe {
 }
 
 impl Pipe {
-    /// Opens the pipe. A missing pipe is created with mode 0600 and the configured owner.
+    /// Opens the pipe. A missing pipe is created with the configured owner and mode 0600. Under the `keepalived` command,
+    /// its `umask` can make the pipe readable for others.
     ///
     /// # Errors
     /// The owner does not exist, the path is not a named pipe, or a system call fails.
@@ -38,7 +40,8 @@ impl Pipe {
         let path = fifo.path.value.clone();
         let fail = |e: io::Error| format!("{path}: {e}");
         let (uid, gid) = accounts.owner_of(fifo).map_err(|e| format!("{path}: {e}"))?;
-        let created = create_fifo(path.as_ref()).map_err(fail)?;
+        let mode = if pid1_init::is_supervised() { 0o644 } else { 0o600 };
+        let created = create_fifo(path.as_ref(), mode).map_err(fail)?;
         let metadata = std::fs::metadata(&path).map_err(fail)?;
         if !metadata.file_type().is_fifo() {
             return Err(format!("{path} is not a named pipe; try: rm {}", shell::path(&path)));

@@ -71,13 +71,13 @@ pub(crate) fn bind_socket(path: &Path, mode: u32) -> io::Result<UnixListener> {
 }
 
 /// Creates a named pipe with mode 0600. Returns false if the name already exists.
-pub(crate) fn create_fifo(path: &Path) -> io::Result<bool> {
+pub(crate) fn create_fifo(path: &Path, mode: u32) -> io::Result<bool> {
     let at = Location::resolve(path, Resolve::Entry)?;
     if at.file.is_some() {
         return Ok(false);
     }
     at.trust.modify(&at.dir.inode)?;
-    match mkfifoat(&at.dir.fd, &*at.name, Mode::S_IRUSR | Mode::S_IWUSR) {
+    match mkfifoat(&at.dir.fd, &*at.name, Mode::from_bits_truncate(mode)) {
         Ok(()) => Ok(true),
         Err(Errno::EEXIST) => Ok(false),
         Err(e) => Err(e.into()),

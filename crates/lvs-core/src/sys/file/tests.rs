@@ -80,8 +80,8 @@ fn output_replaces_the_target_of_a_link() {
 fn pipes_and_devices_are_opened_only_on_request() {
     let dir = tempfile::tempdir().unwrap();
     let fifo = dir.path().join("fifo");
-    assert!(create_fifo(&fifo).unwrap());
-    assert!(!create_fifo(&fifo).unwrap());
+    assert!(create_fifo(&fifo, 0o600).unwrap());
+    assert!(!create_fifo(&fifo, 0o600).unwrap());
     for path in [&fifo, Path::new("/dev/zero")] {
         assert_eq!(unsafe_reason(open(path)), Some(UnsafePath::WrongType("regular file")));
         assert_eq!(

@@ -34,7 +34,6 @@ pub(super) const PROCESS: &[Row<Global>] = &[
     Row::unsupported("vrrp_process_name", Discarded("[NAME]"), "name of a child process", FIXED_NAMES),
     Row::unsupported("checker_process_name", Discarded("[NAME]"), "name of a child process", FIXED_NAMES),
     Row::ignored("bfd_process_name", Discarded("[NAME]"), "name of a child process"),
-    Row::unsupported("umask", Discarded("MODE ..."), "file creation mask", "files are created with fixed modes, and scripts do not get this mask; set it in the scripts"),
     Row::unsupported("random_seed", Discarded("N"), "seed for random numbers", "${_RANDOM} differs between hosts and between reloads"),
 ];
 
