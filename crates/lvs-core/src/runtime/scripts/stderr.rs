@@ -1,11 +1,12 @@
 //! Captures the last line that a script writes to standard error.
 //!
 //! A service that the script starts inherits the pipe, and would get SIGPIPE if the read end were closed. A pipe that still has
-//! writers is therefore handed to a `cat` process, which discards the output and outlives the daemon.
+//! writers is therefore handed to a `cat` process, which discards the output and outlives the daemon. A daemon that is killed
+//! cannot do that, so the script's end is also open for reading. The pipe's buffer then takes what is still written.
 
 use std::fs::{File, Permissions};
 use std::io::{self, ErrorKind, Read};
-use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
+use std::os::fd::{AsFd, AsRawFd, BorrowedFd, OwnedFd};
 use std::os::unix::fs::PermissionsExt;
 use std::os::unix::process::CommandExt;
 use std::process::{Command, Stdio};
@@ -33,7 +34,9 @@ impl StderrPipe {
         let read = File::from(read);
         // `echo >/dev/stderr` opens the pipe again, which a script of another user must be allowed to do.
         read.set_permissions(Permissions::from_mode(0o622))?;
-        Ok((Self(read), write))
+        let both =
+            File::options().read(true).write(true).open(format!("/proc/self/fd/{}", write.as_raw_fd()));
+        Ok((Self(read), both.map_or(write, OwnedFd::from)))
     }
 
     /// Reads what is available. Returns false once all writers have closed the pipe.
@@ -121,6 +124,13 @@ mod tests {
         assert_eq!(last(&[b" \n\n"]), None);
         assert_eq!(last(&[b"one\n  tw", b"o words \r\n \n"]).unwrap(), "two words");
         assert_eq!(last(&[b"10%\r20%\rno newline"]).unwrap(), "no newline");
+    }
+
+    #[test]
+    fn script_can_write_after_the_daemon_is_gone() {
+        let (read, write) = StderrPipe::new().unwrap();
+        drop(read);
+        io::Write::write_all(&mut File::from(write), b"still here\n").unwrap();
     }
 
     #[test]
