@@ -109,6 +109,18 @@ fn vip_never_replaces_the_own_address_as_the_source() {
 }
 
 #[test]
+fn untracked_vip_returns_after_a_brief_loss_of_all_addresses() {
+    let host = router(&file(100, "").replace("15.111", "15.111 no_track"));
+    let daemon = host.spawn(VRRPD);
+    wait(20 * SECONDS, "the VIP", || holds(&host));
+    daemon.signal(lab::Signal::SIGSTOP);
+    host.ok("ip -4 address flush dev ens192");
+    host.ok("ip address add 192.168.15.100/21 dev ens192");
+    daemon.signal(lab::Signal::SIGCONT);
+    wait(20 * SECONDS, "the VIP again", || holds(&host));
+}
+
+#[test]
 fn vmac_avoids_the_name_of_a_foreign_interface() {
     let host = router(&file(100, "use_vmac"));
     host.ok("ip link add vrrp.51 link ens192 type macvlan");

@@ -74,7 +74,22 @@ impl<S: ConfigSource> Daemon<S> {
         self.apply_changes(links.into_iter().map(Change::Link).collect());
     }
 
-    fn apply_changes(&mut self, mut changes: Vec<Change>) {
+    /// Applies changes in batches that end where an instance loses its source address. The instance then enters FAULT even
+    /// if the address is already back, and afterwards sets its `no_track` entries again, which went with the address.
+    fn apply_changes(&mut self, changes: Vec<Change>) {
+        let mut batch = Vec::new();
+        for change in changes {
+            let is_source = |addr| self.instances.iter().any(|instance| instance.source == Some(addr));
+            let ends_batch = matches!(&change, Change::AddressGone(gone) if is_source(gone.prefix.addr));
+            batch.push(change);
+            if ends_batch {
+                self.apply_batch(std::mem::take(&mut batch));
+            }
+        }
+        self.apply_batch(batch);
+    }
+
+    fn apply_batch(&mut self, mut changes: Vec<Change>) {
         changes.retain(|change| {
             self.recording.cause(change);
             if let Change::LinkGone(link) = change {
