@@ -82,6 +82,7 @@ impl<S: ConfigSource> Daemon<S> {
         self.update_sync_daemons();
         self.watch.configure(&config.tracked, now);
         self.notify_queue.notifier.configure(&config.notify);
+        self.notify_queue.adopt_groups(&self.instances);
         self.restore_maintenance("reload", now);
         self.load_track_states();
         self.find_interfaces();

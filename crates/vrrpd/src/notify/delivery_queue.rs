@@ -3,7 +3,7 @@
 //! The exception is a master that keeps its VIPs for a successor. Its event is delivered with priority 0, so that its script
 //! can give up a disk or an address before the successor's `notify_master` takes it.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 
 use lvs_core::sys::clock;
 use lvs_core::time::Time;
@@ -83,6 +83,17 @@ impl NotifyQueue {
     pub(crate) fn push_group(&mut self, instances: &[Instance], at: usize) {
         let group = instances.get(at).and_then(|i| i.spec.sync_group.as_deref());
         self.waiting.extend(group.and_then(|group| QueuedEvent::of_group(instances, group)));
+    }
+
+    /// Keeps a sync group that a reload has formed from running instances from reporting a state that has not changed.
+    pub(crate) fn adopt_groups(&mut self, instances: &[Instance]) {
+        let groups: BTreeSet<&str> = instances.iter().filter_map(|i| i.spec.sync_group.as_deref()).collect();
+        for current in groups.into_iter().filter_map(|group| QueuedEvent::of_group(instances, group)) {
+            if !self.waiting.iter().any(|queued| (queued.kind, &queued.name) == (current.kind, &current.name))
+            {
+                self.notifier.assume_group_state(&current.name, current.event);
+            }
+        }
     }
 
     /// Writes the state of every instance and group to the FIFOs again, without running scripts.

@@ -142,6 +142,13 @@ impl Notifier {
         self.write(kind, name, event, priority);
     }
 
+    /// Records the state of a sync group that has reported none yet, without notifying anyone.
+    pub fn assume_group_state(&mut self, name: &str, event: Event) {
+        if let Some(entry) = self.subjects.get_mut(&Subject(SubjectKind::Group, name.to_owned())) {
+            entry.last.get_or_insert(event);
+        }
+    }
+
     /// Writes an event to the FIFOs without running scripts or sending email.
     pub fn write(&mut self, kind: SubjectKind, name: &str, event: Event, priority: u8) {
         self.pipes.write(&fifo_line(kind, name, event, priority));
