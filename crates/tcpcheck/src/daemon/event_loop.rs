@@ -117,6 +117,8 @@ impl Daemon {
         let stop_pipe = pid1_init::take_stop_pipe();
         if let Some(pipe) = &stop_pipe {
             engine.watch(pipe, STOP_PIPE, Interest::Read)?;
+            // The pipe also reports the parent's death. That signal would come too early, and can look like a stop request.
+            nix::sys::prctl::set_pdeathsig(None)?;
         }
         let announcer =
             args.announce.as_deref().map(Announcer::open).transpose().map_err(io::Error::other)?;
