@@ -33,15 +33,16 @@ pub(super) const NOTIFY_FD: &str = "LVS_NOTIFY_FD";
 /// systemd's environment variable for the watchdog timeout, in microseconds.
 pub(super) const WATCHDOG_USEC: &str = "WATCHDOG_USEC";
 
-/// Resets the child's signal mask and scheduling policy. Otherwise it would inherit the daemon's blocked signals, and
-/// so ignore SIGTERM, as well as its real-time priority.
+/// Resets the child's signals and scheduling policy. Otherwise it would inherit the daemon's blocked signals, and so ignore
+/// SIGTERM, as well as its real-time priority and the signals that `nohup` or `&` made it ignore.
 pub fn reset_sigmask_and_scheduler(command: &mut Command) {
     let normal = libc::sched_param { sched_priority: 0 };
-    // SAFETY: between fork and exec only async-signal-safe calls are allowed; these are two plain system calls.
+    // SAFETY: between fork and exec only async-signal-safe calls are allowed; these are plain system calls.
     unsafe {
         command.pre_exec(move || {
             // If this fails, the child just keeps the daemon's policy.
             libc::sched_setscheduler(0, libc::SCHED_OTHER, &normal);
+            Signal::iterator().for_each(|signal| _ = libc::signal(signal as i32, libc::SIG_DFL));
             Ok(SigSet::empty().thread_set_mask()?)
         });
     }
@@ -299,6 +300,21 @@ mod tests {
             assert_eq!(result.err().map(|e| e.kind()), Some(io::ErrorKind::TimedOut), "{text}");
         }
         assert!(clock::now() - begin < Duration::from_secs(500));
+    }
+
+    #[test]
+    fn a_child_ignores_no_signal() {
+        let mut command = Command::new("grep");
+        command.args(["SigIgn", "/proc/self/status"]);
+        // SAFETY: `signal` is async-signal-safe.
+        unsafe {
+            command.pre_exec(|| {
+                libc::signal(libc::SIGHUP, libc::SIG_IGN);
+                Ok(())
+            });
+        }
+        reset_sigmask_and_scheduler(&mut command);
+        assert!(command.output().unwrap().stdout.ends_with(b"0000\n"));
     }
 
     #[test]
