@@ -25,6 +25,7 @@ garp_group interfaces = garp_timing:garp_and_startup_timing
 top track_group = track_interfaces:static_address_interface_faults_track_group
 track_group group = track_interfaces:static_address_interface_faults_track_group
 global_defs fifo_write_vrrp_states_on_reload = track_reload:fifo_write_states_on_reload
+global_defs umask = script_environment:fifo_belongs_to_the_script_user_and_umask_applies
 top static_ipaddress = static_entries:static_entries_and_scripts_match_keepalived
 top static_routes = static_entries:static_entries_and_scripts_match_keepalived
 top net_namespace = static_entries:net_namespace_is_honored
@@ -179,7 +180,8 @@ const NEWER_THAN_PEER: [&str; 4] =
     ["auth_hmac", "set_supplementary_groups", "v3_checksum_as_v2", "vrrp_delay_after_boot"];
 
 /// The other files whose tests run one configuration with both programs.
-const SCENARIO_FILES: [(&str, &str); 13] = [
+const SCENARIO_FILES: [(&str, &str); 14] = [
+    ("script_environment", include_str!("../keepalived/script_environment.rs")),
     ("garp_timing", include_str!("garp_timing.rs")),
     ("unicast_validation", include_str!("unicast_validation.rs")),
     ("scripts", include_str!("scripts.rs")),

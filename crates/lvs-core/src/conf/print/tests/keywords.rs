@@ -51,6 +51,7 @@ fn samples(keyword: &Keyword) -> Vec<String> {
         "vrrp_mcast_group6" => &["ff02::9"],
         "payload" | "require_reply" => &["01 ab"],
         "sorry_server_lvs_method" | "lvs_method" => &["TUN type gue port 9 csum"],
+        "umask" => &["IWGRP | IWOTH"],
         "use_vmac" => &["name v1 group g1"],
         _ => &[],
     };

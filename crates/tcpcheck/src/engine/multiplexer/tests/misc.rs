@@ -9,8 +9,8 @@ fn exit_status_decides_misc_check() {
         run_check(&format!("MISC_CHECK {{\nmisc_path \"{command}\"\nuser {user}\nmisc_timeout 5\n{more}\n}}"))
     };
     assert!(matches!(run("/bin/true", ""), Outcome::Pass { weight: None, .. }));
-    let Outcome::Fail(Reason::Answer(why)) = run("/bin/false", "") else { panic!("it passed") };
-    assert!(why.contains("exit status 1"), "{why}");
+    let Outcome::Fail(why) = run("/bin/false", "") else { panic!("it passed") };
+    assert!(why.to_string().contains("exit status 1"), "{why}");
     assert!(matches!(
         run("/bin/sh -c 'exit 42'", "misc_dynamic"),
         Outcome::Pass { weight: Some(RequestedWeight::Is(40)), .. }
