@@ -210,7 +210,9 @@ impl FloatingIp<'_> {
             .or_else(|| stopped.map(|proxy| format!("a program listens, but {proxy} is not running")));
         let Some(doubt) = doubt else { return };
         for service in services.iter_mut().filter(|service| service.verdict != Verdict::Failing) {
-            let test = client_test(Protocol::Tcp, service.name.parse().unwrap_or(self.at(0)));
+            let udp = service.name.strip_suffix("/udp");
+            let protocol = if udp.is_some() { Protocol::Udp } else { Protocol::Tcp };
+            let test = client_test(protocol, udp.unwrap_or(&service.name).parse().unwrap_or(self.at(0)));
             *service = if is_failing {
                 Service::failing(&service.name, &doubt)
             } else {

@@ -31,6 +31,9 @@ pub(crate) fn send(targets: BTreeSet<Endpoint>) -> BTreeMap<Endpoint, Answer> {
         Err(error) if error.kind() == ErrorKind::ConnectionRefused => Answer::Refused,
         Err(_) => Answer::Silent,
     };
+    // One lost packet must not look like an outage.
+    let request =
+        move |to| Some(request(to)).filter(|first| *first != Answer::Silent).unwrap_or_else(|| request(to));
     let start = |to| thread::Builder::new().spawn(move || (to, request(to))).ok();
     let running: Vec<_> = targets.into_iter().take(MAX_REQUESTS).filter_map(start).collect();
     running.into_iter().filter_map(|thread| thread.join().ok()).collect()
