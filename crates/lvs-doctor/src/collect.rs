@@ -74,14 +74,7 @@ pub(crate) fn collect(file: Option<&str>, id: Option<String>) -> Result<Evidence
         vrrp_before,
         ..Evidence::default()
     };
-    match load(&evidence.config_file) {
-        Ok(config) => (evidence.setup, evidence.config) = (Some(ConfigSummary::of(&config)), Some(config)),
-        Err(failure) if file.is_some() => bail!("{}", failure.reason),
-        Err(failure) if Path::new(&evidence.config_file).try_exists().unwrap_or(true) => {
-            evidence.failures.push(failure);
-        }
-        Err(_) => {}
-    }
+    add_config(&mut evidence, file.is_some())?;
     let has_daemon = has_daemon || !evidence.processes.is_empty();
     let is_real_server =
         evidence.setup.as_ref().map_or(!has_daemon, |setup| setup.has_real_server(&evidence.addresses));
@@ -113,6 +106,19 @@ pub(crate) fn collect(file: Option<&str>, id: Option<String>) -> Result<Evidence
     evidence.checks =
         checks.finish(deadline).map_err(|failure| evidence.status_failures.insert("tcpcheck", failure)).ok();
     Ok(evidence)
+}
+
+/// Loads the configuration file. It may be missing, unless the user named it.
+fn add_config(evidence: &mut Evidence, is_named: bool) -> Result<()> {
+    match load(&evidence.config_file) {
+        Ok(config) => (evidence.setup, evidence.config) = (Some(ConfigSummary::of(&config)), Some(config)),
+        Err(failure) if is_named => bail!("{}", failure.reason),
+        Err(failure) if Path::new(&evidence.config_file).try_exists().unwrap_or(true) => {
+            evidence.failures.push(failure);
+        }
+        Err(_) => {}
+    }
+    Ok(())
 }
 
 /// Runs `work` in a thread, and gives up on it at `deadline`.

@@ -95,6 +95,20 @@ fn is_answering(evidence: &Evidence, name: &str) -> bool {
     })
 }
 
+fn fault_cause(instance: &Instance, what: &str) -> String {
+    let name = &instance.name;
+    match (what, instance.faults.join(", ")) {
+        ("", faults) if faults == "link" => {
+            format!("{name} is in state FAULT: {} is down or missing", instance.interface)
+        }
+        ("", faults) if faults == "source" => {
+            format!("{name} is in state FAULT: {} lacks the source address", instance.interface)
+        }
+        ("", faults) => format!("{name} is in state FAULT: {faults}"),
+        _ => format!("{name} is in state FAULT: {what} fails"),
+    }
+}
+
 fn fault(
     evidence: &Evidence,
     instance: &Instance,
@@ -132,16 +146,7 @@ fn fault(
             "no action, unless this host should be able to take over",
         );
     }
-    let mut cause = match (what, instance.faults.join(", ")) {
-        ("", faults) if faults == "link" => {
-            format!("{name} is in state FAULT: {} is down or missing", instance.interface)
-        }
-        ("", faults) if faults == "source" => {
-            format!("{name} is in state FAULT: {} lacks the source address", instance.interface)
-        }
-        ("", faults) => format!("{name} is in state FAULT: {faults}"),
-        _ => format!("{name} is in state FAULT: {what} fails"),
-    };
+    let mut cause = fault_cause(instance, what);
     if !what.is_empty()
         && !has_master
         && floating.is_some()

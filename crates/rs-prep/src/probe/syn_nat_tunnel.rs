@@ -152,10 +152,8 @@ pub(crate) fn probe(
         let Some(nic) = nic else { continue };
         // A tunnel server holds the VIP itself and would not reply to it.
         let own = host.addresses.iter().filter(|own| own.device == nic.name).map(|own| own.prefix.addr);
-        let mut sources = route.source.into_iter().chain(own);
-        let Some(from) = sources.find(|addr| *addr != vip && addr.is_ipv4() == rip.is_ipv4()) else {
-            continue;
-        };
+        let is_usable = |addr: &IpAddr| *addr != vip && addr.is_ipv4() == rip.is_ipv4();
+        let Some(from) = route.source.into_iter().chain(own).find(is_usable) else { continue };
         let next_hop = route.gateway.unwrap_or(rip);
         let port = if server.method == Method::NatPath { UNUSED_PORT } else { server.endpoint.port };
         let masquerades = rules.map(|rules| rules.masquerades(&nic.name, rip));
@@ -172,12 +170,8 @@ pub(crate) fn probe(
         syns.push(plain());
         if server.method == Method::Tunnel {
             let tunnel = Some(Route { src: from, dst: rip, ttl: 64, id: 0 });
-            syns.push(Syn {
-                is_client: true,
-                to: Endpoint::new(vip, server.endpoint.port),
-                tunnel,
-                ..plain()
-            });
+            let to = Endpoint::new(vip, server.endpoint.port);
+            syns.push(Syn { is_client: true, to, tunnel, ..plain() });
         } else if has_conntrack && masquerades != Some(false) {
             results[result].replies_return = masquerades;
         } else if holds_vip {
@@ -185,6 +179,15 @@ pub(crate) fn probe(
             syns.extend(distant_client(host, rip).map(|from| Syn { is_client: true, from, ..plain() }));
         }
     }
+    conclude(by_device, results, timeout)
+}
+
+/// Sends the SYNs of each device and enters the answers in `results`.
+fn conclude(
+    by_device: BTreeMap<&str, Vec<Syn>>,
+    mut results: Vec<RoutedResult>,
+    timeout: Duration,
+) -> Result<Vec<RoutedResult>> {
     for (device, mut syns) in by_device {
         syns.truncate(PORTS.len());
         exchange(&mut PacketSocket::on(device)?, &mut syns, timeout)?;
