@@ -71,7 +71,36 @@ fn systemd_starts_reloads_and_stops_with_each_unit() {
         host.write("/etc/systemd/system/keepalived.service", &unit);
         exercise_unit(&host, &unit);
     }
+    follow_the_doctor(&host);
     super::script_privileges::check_units(&host, BIN_DIR);
+}
+
+/// The fixes that lvs-doctor prints for a stopped and for a hung daemon must leave keepalived.service running.
+fn follow_the_doctor(host: &Host) {
+    let ok = |line: &str| {
+        let answer = systemd::run(host, line);
+        assert_eq!(answer.status, 0, "{answer}");
+    };
+    let fix = |code: &str| {
+        let answer = systemd::run(host, &format!("{} --json", bin("lvs-doctor").display()));
+        let report: serde_json::Value = serde_json::from_str(&answer.stdout).expect(&answer.stderr);
+        assert_eq!(report["problems"][0]["code"], code, "{answer}");
+        report["problems"][0]["fix"].as_str().expect("a problem has a fix").to_owned()
+    };
+    let follow = |fix: &str| {
+        ok(fix);
+        ok("systemctl is-active keepalived");
+        wait(40 * SECONDS, &format!("the VIP after '{fix}'"), || holds(host));
+    };
+    host.write("/etc/systemd/system/keepalived.service", &ours());
+    host.write(CONF, &file(100, ""));
+    ok("systemctl daemon-reload && systemctl enable keepalived");
+    follow(&fix("daemon-stopped"));
+    ok("kill -STOP $(cat /run/vrrp.pid)");
+    let restart = fix("daemon-unresponsive");
+    ok("kill -CONT $(cat /run/vrrp.pid)");
+    follow(&restart);
+    ok("systemctl disable --now keepalived");
 }
 
 fn exercise_unit(host: &Host, which: &str) {
