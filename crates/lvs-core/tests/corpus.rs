@@ -13,7 +13,7 @@ use lvs_core::conf::print::print;
 use lvs_core::conf::{Config, Diag, Env, NoFiles, Severity, parse};
 
 /// Lines that keepalived complains about and we do not, with the reason.
-const KNOWN_DIFFERENCES: [(&str, &[u32], &str); 9] = [
+const KNOWN_DIFFERENCES: [(&str, &[u32], &str); 10] = [
     ("032.conf", &[], UNDEFINED),
     ("039.conf", &[39], UNDEFINED),
     ("047.conf", &[], UNDEFINED),
@@ -23,6 +23,7 @@ const KNOWN_DIFFERENCES: [(&str, &[u32], &str); 9] = [
     ("070.conf", &[132], NO_USER),
     ("064.conf", &[80, 168], AFTER_BLOCK),
     ("066.conf", &[45], AFTER_BLOCK),
+    ("misspelt.conf", &[9], AFTER_BLOCK),
 ];
 const UNDEFINED: &str =
     "${NAME} is not defined; we report it at its use, whereas keepalived parses its braces as a block";

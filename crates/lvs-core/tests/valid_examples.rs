@@ -15,7 +15,7 @@ const DEMO_CONFIG: &str = "seed-keepalived.conf";
 fn examples_have_no_warnings_or_errors() {
     let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../examples");
     let entries = fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path());
-    let paths: Vec<_> = entries.filter(|path| path.is_file()).collect();
+    let paths: Vec<_> = entries.filter(|path| path.extension().is_some_and(|e| e == "conf")).collect();
     assert!(paths.len() >= 8, "examples are missing: {paths:?}");
 
     for path in paths {
