@@ -230,7 +230,7 @@ impl Supervisor {
                     self.wait_for_children(Waiter::Client(request.client), since, errors);
                 }
                 Ok(control_protocol::Command::Reload) => {
-                    self.respond(request.client, Err(SHUTTING_DOWN.to_owned()))
+                    self.respond(request.client, Err(SHUTTING_DOWN.to_owned()));
                 }
                 _ => self.respond(request.client, Err("not understood".to_owned())),
             }

@@ -35,10 +35,10 @@ impl<S: ConfigSource> Daemon<S> {
                 self.instances.iter().for_each(log_messages::summary);
             }
             SignalCommand::Json => {
-                self.dump_files.write(signal, Dump::Json, &dump_formats::json(&self.report()))
+                self.dump_files.write(signal, Dump::Json, &dump_formats::json(&self.report()));
             }
             SignalCommand::Stats => {
-                self.dump_files.write(signal, Dump::Stats, &dump_formats::stats(&self.report()))
+                self.dump_files.write(signal, Dump::Stats, &dump_formats::stats(&self.report()));
             }
             SignalCommand::StatsClear => {
                 self.dump_files.write(signal, Dump::Stats, &dump_formats::stats(&self.report()));

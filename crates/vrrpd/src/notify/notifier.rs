@@ -114,7 +114,7 @@ impl Notifier {
         if matches!(event, Event::Master | Event::Backup | Event::Fault) {
             match kind {
                 SubjectKind::Instance => {
-                    keepalived_log::instance_state(name, event.name(), entry.last.is_none())
+                    keepalived_log::instance_state(name, event.name(), entry.last.is_none());
                 }
                 SubjectKind::Group => keepalived_log::group_state(name, event.name()),
             }
