@@ -114,8 +114,7 @@ impl<S: ConfigSource> Daemon<S> {
         self.handle_input(at, Input::Advert(validated.advert()), now);
         // Only an advertisement defers a preemption, so a master that dies during its copy is replaced as usual.
         let Instance { router, spec, .. } = &self.instances[at];
-        let is_near = router.takes_over_in(now).is_some_and(|wait| wait < 2 * validated.advert().interval);
-        if is_near && router.master().is_some() && self.handover.delays_preemption(spec, now) {
+        if router.master().and(router.predecessor()).is_some() && self.handover.delays_preemption(spec, now) {
             self.handle_input(at, Input::DeferPreemption, now);
         }
         Ok(())
