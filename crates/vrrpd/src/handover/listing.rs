@@ -18,7 +18,8 @@ use lvs_core::time::Time;
 const BUFFER_BYTES: usize = 64 * 1024;
 /// This many slow reads in a row show a kernel that counts from the start, and a table large enough for that to matter.
 const SLOW_READS: u32 = 8;
-const SLOW_READ: Duration = Duration::from_micros(500);
+/// A read is slow if it takes this multiple of the fastest one. Going back costs a newer kernel much and gains nothing.
+const SLOW_READ_FACTOR: u32 = 10;
 const MIN_CHECK_INTERVAL: Duration = Duration::from_millis(20);
 /// The pause between two checks of the table's size is at least this multiple of a check's duration.
 const CHECK_PAUSE_FACTOR: u32 = 4;
@@ -47,6 +48,7 @@ pub(super) struct Listing {
     table: BufReader<File>,
     line: Vec<u8>,
     position: Position,
+    fastest_read: Duration,
     slow_reads: u32,
     /// The position and the size of the table at the last check.
     checkpoint: Option<(Position, u64)>,
@@ -62,6 +64,7 @@ impl Listing {
             table: BufReader::with_capacity(BUFFER_BYTES, file::open(PATH)?),
             line: Vec::new(),
             position: Position::default(),
+            fastest_read: Duration::MAX,
             slow_reads: 0,
             checkpoint: None,
             next_check: Time::ZERO,
@@ -91,7 +94,9 @@ impl Listing {
         let is_end = self.table.fill_buf()?.is_empty();
         let now = clock::now();
         if self.slow_reads < SLOW_READS {
-            self.slow_reads = if now - started > SLOW_READ { self.slow_reads + 1 } else { 0 };
+            self.fastest_read = self.fastest_read.min(now - started);
+            let is_slow = now - started > self.fastest_read * SLOW_READ_FACTOR;
+            self.slow_reads = if is_slow { self.slow_reads + 1 } else { 0 };
         } else if is_end || now >= self.next_check {
             let size = table_size()?;
             let end = clock::now();
