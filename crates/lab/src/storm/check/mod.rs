@@ -1,5 +1,6 @@
 //! The invariants, as pure functions of what the operator ordered and what was observed.
 
+mod doctor;
 mod election;
 mod expected;
 mod growth;
@@ -13,6 +14,7 @@ mod violation;
 pub use growth::{Trend, Usage};
 pub use violation::{Invariant, Violation};
 
+pub(crate) use doctor::{check_alarm, check_no_alarm};
 pub(crate) use expected::{Expected, Outcome};
 pub(crate) use growth::check_growth;
 pub(crate) use lifecycle::{ExitContext, check_exit, check_stopped};

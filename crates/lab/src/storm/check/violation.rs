@@ -45,6 +45,8 @@ keywords! {
         Growth = "growth",
         /// A site observes the same as under keepalived, except for the intended differences.
         Parity = "parity",
+        /// `lvs-doctor` reports no problem on a converged cluster, and a critical one while clients fail.
+        Doctor = "doctor",
         /// The test environment itself worked. A violation of this invariant does not indicate a bug in the daemons.
         Lab = "lab",
     }

@@ -11,9 +11,9 @@ use super::network::set_link;
 use super::process::Loaded;
 use super::site;
 use crate::pause;
-use crate::storm::check::{Invariant, Violation};
+use crate::storm::check::{Invariant, Violation, check_alarm, check_no_alarm};
 use crate::storm::plan::topology::NIC;
-use crate::storm::plan::{Action, DaemonOp, HostOp, Schedule, Step, UpDown};
+use crate::storm::plan::{Action, DaemonOp, HostOp, Node, Schedule, Step, UpDown};
 
 /// The default time that a cluster has to converge. An idle machine needs less than 15 seconds.
 pub const CONVERGENCE_TIMEOUT: Duration = Duration::from_secs(60);
@@ -48,6 +48,7 @@ pub fn run(schedule: &Schedule, timeout: Duration) -> Report {
         cluster.start_traffic();
         let has_converged = cluster.play(&schedule.steps, timeout);
         let requests = cluster.stop_traffic();
+        cluster.consult_doctor(has_converged, timeout);
         if has_converged {
             cluster.measure();
             cluster.shut_down();
@@ -98,6 +99,16 @@ impl Cluster {
                 return false;
             }
             pause(CHECK_INTERVAL);
+        }
+    }
+
+    fn consult_doctor(&self, has_converged: bool, timeout: Duration) {
+        let hosts = self.hosts.iter().filter(|(node, _)| !matches!(node, Node::Client | Node::Sorry));
+        let hosts = hosts.map(|(_, host)| host);
+        if has_converged {
+            self.journal.report(check_no_alarm(hosts, timeout));
+        } else {
+            self.journal.report(check_alarm(hosts, &self.check(Duration::ZERO)));
         }
     }
 
