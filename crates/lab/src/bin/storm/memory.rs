@@ -1,4 +1,5 @@
-//! The long run: one cluster whose daemons never restart, under continuous operations and faults.
+//! The long run: one cluster whose daemons never restart, under continuous operations and faults. Each round begins with
+//! a timed failover.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -32,6 +33,7 @@ pub(crate) fn run(duration: Duration, options: &Options) -> Result<bool> {
     let (start, mut total_steps, mut failed_rounds) = (clock::now(), 0, 0);
     for round in (1..).take_while(|_| clock::now() < start + duration) {
         let steps = endurance_round(&settings, round, INCIDENTS_PER_ROUND);
+        cluster.time_a_failover();
         cluster.play(&steps, options.timeout());
         total_steps += steps.len();
         let mut line = format!("{:5} s, {total_steps} steps", clock::now().since(start).as_secs());

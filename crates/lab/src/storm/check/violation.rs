@@ -41,6 +41,8 @@ keywords! {
         Lossless = "lossless",
         /// Stopped daemons leave nothing behind except the unchanged IPVS table.
         Stopped = "stopped",
+        /// A backup takes over within the master down interval.
+        OnTime = "on-time",
         /// Memory and file descriptors stay bounded.
         Growth = "growth",
         /// A site observes the same as under keepalived, except for the intended differences.

@@ -4,8 +4,10 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
 
 use lvs_core::sys::clock;
+use lvs_core::sys::rtnl::Rtnl;
 
 use super::Cluster;
+use super::director::DirectorHost;
 use super::journal::Journal;
 use super::network::set_link;
 use super::process::Loaded;
@@ -13,12 +15,14 @@ use super::site;
 use crate::pause;
 use crate::storm::check::{Invariant, Violation, check_alarm, check_no_alarm};
 use crate::storm::plan::topology::NIC;
-use crate::storm::plan::{Action, DaemonOp, HostOp, Node, Schedule, Step, UpDown};
+use crate::storm::plan::{Action, DaemonOp, HostOp, Instance, Node, Schedule, Step, UpDown};
 
 /// The default time that a cluster has to converge. An idle machine needs less than 15 seconds.
 pub const CONVERGENCE_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long the invariants must hold. This is longer than the master down interval.
 const STABLE_TIME: Duration = Duration::from_secs(4);
+/// Three advertisement intervals, the skew time of priority 100, and the lab's latency.
+const FAILOVER_TIME: Duration = Duration::from_millis(3000 + 610 + 600);
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The result of a run.
@@ -109,6 +113,27 @@ impl Cluster {
             self.journal.report(check_no_alarm(hosts, timeout));
         } else {
             self.journal.report(check_alarm(hosts, &self.check(Duration::ZERO)));
+        }
+    }
+
+    /// Disconnects the master of the first instance, and records a violation unless another director takes over on time.
+    /// The next steps begin with that fault.
+    pub fn time_a_failover(&mut self) {
+        let holds_vip = |director: &DirectorHost| {
+            let addresses = director.host.on_net(|| Rtnl::open().ok()?.addresses().ok());
+            addresses.iter().flatten().any(|address| address.prefix.addr == Instance::A.vip())
+        };
+        let Some((&master, _)) = self.directors.iter().find(|(_, director)| holds_vip(director)) else {
+            return;
+        };
+        self.apply(&Action::Cable(Node::Director(master), UpDown::Down));
+        let deadline = clock::now() + FAILOVER_TIME;
+        while !self.directors.iter().any(|(id, director)| *id != master && holds_vip(director)) {
+            if clock::now() > deadline {
+                let detail = format!("no director took over from {master} within {FAILOVER_TIME:?}");
+                return self.journal.report([Invariant::OnTime.violated(detail)]);
+            }
+            pause(CHECK_INTERVAL / 50);
         }
     }
 
