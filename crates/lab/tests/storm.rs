@@ -85,6 +85,14 @@ fn every_cluster_layout_converges() {
     );
 }
 
+/// In release 0.2.0, these sites lose their routes without `ip`, run `notify_stop` too late, and fail over when a script is updated.
+#[test]
+fn sites_observe_only_the_intended_differences_from_keepalived() {
+    for seed in [4, 199] {
+        assert_passes(&generate(Mode::Diff, seed, 3).to_string());
+    }
+}
+
 /// The unit tests cover each invariant with constructed snapshots. This test shows that real damage gets into snapshots.
 #[test]
 fn damage_to_a_real_cluster_is_detected() {

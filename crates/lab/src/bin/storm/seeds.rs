@@ -54,7 +54,14 @@ pub(crate) fn play(schedules: &[(String, Schedule)], options: &Options) -> bool 
 
 fn describe(name: &str, schedule: &Schedule, report: &Report, options: &Options) -> String {
     let (layout, steps) = (schedule.settings.layout(), schedule.steps.len());
-    let summary = format!("{name}: layout {layout}, {steps} steps, {} requests", report.requests);
+    let mut summary = format!("{name}: layout {layout}, {steps} steps");
+    if !schedule.settings.is_compared() {
+        summary += &format!(", {} requests", report.requests);
+    }
+    if report.violations.is_empty() && report.unconfirmed > 0 {
+        let log = options.save_log(name, &report.log);
+        return format!("ok     {summary}, {} differences in only one play; {log}", report.unconfirmed);
+    }
     if report.violations.is_empty() {
         return format!("ok     {summary}");
     }

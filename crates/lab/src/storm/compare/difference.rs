@@ -31,8 +31,9 @@ pub(super) fn differences(theirs: &Observation, ours: &Observation) -> Vec<Diffe
     let compare = |key: &Key| {
         let [theirs, ours] =
             [&their_values, &our_values].map(|all| all.get(key).cloned().unwrap_or_default());
-        // Whether a script has run at all is a topic of its own.
-        let is_comparable = key.topic != Topic::Context || !(theirs.is_empty() || ours.is_empty());
+        // Whether a script has run at all, and who has answered a connection, are topics of their own.
+        let is_comparable = !matches!(key.topic, Topic::Context | Topic::Connection)
+            || !(theirs.is_empty() || ours.is_empty());
         (theirs != ours && is_comparable).then(|| Difference { key: key.clone(), theirs, ours })
     };
     let mut found: Vec<_> = keys.into_iter().filter_map(compare).collect();

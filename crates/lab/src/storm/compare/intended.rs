@@ -25,6 +25,17 @@ pub const INTENDED: &[Intended] = &[
         covers: |_, d| d.key.topic == Topic::Connection && d.ours == "kept",
     },
     Intended {
+        behavior: "A master with load-balanced connections keeps its VIPs and its table during a stop until its successor has taken over.",
+        reason: "It serves clients meanwhile, and hands their connections over.",
+        diverges: false,
+        covers: |step, d| {
+            let waits = ["move", "exit", "script shutdown", "script RS", "script VS", "fifo RS", "fifo VS"];
+            let is_later = matches!(d.key.topic, Topic::Order | Topic::Delay)
+                && waits.iter().any(|kind| d.key.subject.starts_with(kind));
+            is_later && is_stop(step) && step.settings.layout() != Layout::Vrrp
+        },
+    },
+    Intended {
         behavior: "Restores a deleted VIP or route, and applies a reload, without an election.",
         reason: "The master keeps serving, where keepalived drops its VIPs for up to 4 s.",
         diverges: false,
@@ -37,10 +48,27 @@ pub const INTENDED: &[Intended] = &[
         covers: |step, d| spares_an_election(step) && d.key.topic == Topic::Client && step.ours.serves_all(),
     },
     Intended {
-        behavior: "When a reload changes a VIP's prefix, label or interface, adds the new address before it removes the old one.",
+        behavior: "When a reload changes a VIP's prefix or interface, adds the new address before it removes the old one.",
         reason: "The VIP is never absent.",
         diverges: false,
         covers: |step, d| is_reload(step) && d.is(Topic::Move, "removed, added", ""),
+    },
+    Intended {
+        behavior: "Applies a changed `label` when it next adds the VIP.",
+        reason: "Linux cannot relabel an address, so keepalived removes the VIP for a moment. No traffic depends on a label.",
+        diverges: false,
+        covers: |step, d| {
+            let unlabeled = |text: &str| text.replace(":A\"", "\"").replace(":B\"", "\"");
+            let has_changed =
+                step.earlier.iter().any(|a| matches!(a, Action::Set(setting) if setting.name() == "vip"));
+            has_changed && d.key.topic == Topic::Address && unlabeled(&d.theirs) == unlabeled(&d.ours)
+        },
+    },
+    Intended {
+        behavior: "`keepalived -t` passes a file for which the original only has advice, for example on script security.",
+        reason: "Both programs serve that file.",
+        diverges: false,
+        covers: |step, d| d.is(Topic::Exit, "refused", "accepted") && step.settings.text("typo") == "none",
     },
     Intended {
         behavior: "Keeps running if `startup_script` or `shutdown_script` is unusable at a reload.",
@@ -61,6 +89,16 @@ pub const INTENDED: &[Intended] = &[
                 || ["arp_filter", "arp_ignore"].into_iter().any(is_parent);
             (is_unset && d.is(Topic::Sysctl, "1", "0"))
                 || (d.key.subject.ends_with("arp_ignore") && uses_vmac(step) && d.is(Topic::Sysctl, "0", "1"))
+        },
+    },
+    Intended {
+        behavior: "Removes its VMACs sooner during a stop.",
+        reason: "keepalived leaves them behind if its container ends within a second.",
+        diverges: false,
+        covers: |step, d| {
+            let is_vmac =
+                matches!(d.key.topic, Topic::Interface | Topic::Sysctl) && d.key.subject.contains("vrrp.");
+            is_vmac && d.ours.is_empty() && matches!(step.action, Action::Site(SiteOp::Abort, _))
         },
     },
     Intended {
@@ -111,6 +149,24 @@ pub const INTENDED: &[Intended] = &[
         covers: |step, d| {
             let is_receiver = d.key.subject == "sync" && d.theirs.is_empty() && !d.ours.contains("Master");
             is_receiver && step.settings.layout() == Layout::Local
+        },
+    },
+    Intended {
+        behavior: "Leaves its children's pid files if the parent is killed.",
+        reason: "The parent's pid file is then stale under keepalived too. The next start needs them to wait for the old children.",
+        diverges: false,
+        covers: |step, d| {
+            let has_parent_file = step
+                .theirs
+                .state
+                .keys()
+                .any(|key| key.host == d.key.host && key.subject.ends_with("keepalived.pid"));
+            let was_killed = matches!(step.action, Action::Site(SiteOp::Orphan, _));
+            d.key.topic == Topic::File
+                && d.key.subject.ends_with(".pid")
+                && d.theirs.is_empty()
+                && was_killed
+                && has_parent_file
         },
     },
 ];

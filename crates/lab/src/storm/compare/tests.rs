@@ -26,7 +26,7 @@ fn observation(lines: &[&str]) -> Observation {
 
 fn judge(action: &str, theirs: &[&str], ours: &[&str]) -> Verdict {
     let (settings, action) = (&"compare=1".parse().unwrap(), &action.parse().unwrap());
-    Step { settings, action, theirs: &observation(theirs), ours: &observation(ours) }.judge()
+    Step { settings, earlier: &[], action, theirs: &observation(theirs), ours: &observation(ours) }.judge()
 }
 
 fn unlisted(action: &str, theirs: &[&str], ours: &[&str]) -> Vec<Topic> {

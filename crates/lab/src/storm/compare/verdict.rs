@@ -7,6 +7,8 @@ use crate::storm::plan::{Action, Settings};
 /// An action and what both sites observed after it.
 pub(crate) struct Step<'a> {
     pub(crate) settings: &'a Settings,
+    /// The actions before this one.
+    pub(crate) earlier: &'a [Action],
     pub(crate) action: &'a Action,
     pub(crate) theirs: &'a Observation,
     pub(crate) ours: &'a Observation,

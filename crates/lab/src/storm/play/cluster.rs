@@ -94,8 +94,8 @@ impl Cluster {
     }
 
     pub(super) fn start_service(&mut self, node: Node) {
-        let udp_address =
-            if self.layout() == Layout::Nat { node.address(Family::Inet) } else { Instance::A.vip() };
+        let has_vip = self.layout() != Layout::Nat && !self.expected.settings.has_own_server();
+        let udp_address = if has_vip { Instance::A.vip() } else { node.address(Family::Inet) };
         let udp = Some(SocketAddr::new(udp_address, UDP_PORT));
         let host = &self.hosts[&node];
         self.services.entry(node).or_insert_with(|| Responder::start(host, &[MAIN_PORT, SECOND_PORT], udp));

@@ -32,6 +32,8 @@ pub struct Report {
     pub violations: Vec<Violation>,
     /// The number of requests in the background traffic.
     pub requests: u64,
+    /// The number of differences from keepalived that appeared in only one of two plays.
+    pub unconfirmed: usize,
     /// The actions and the logs of all daemons, in chronological order.
     pub log: String,
 }
@@ -39,9 +41,10 @@ pub struct Report {
 /// Plays a schedule on a new cluster. `timeout` limits each wait for convergence.
 pub fn run(schedule: &Schedule, timeout: Duration) -> Report {
     let journal = Journal::default();
+    let mut unconfirmed = 0;
     let play = || {
         if schedule.settings.is_compared() {
-            site::compare(schedule, &journal);
+            unconfirmed = site::compare(schedule, &journal);
             return 0;
         }
         let mut cluster = Cluster::with_journal(&schedule.settings, journal.clone());
@@ -65,7 +68,7 @@ pub fn run(schedule: &Schedule, timeout: Duration) -> Report {
         journal.report([Invariant::Lab.violated(message.to_owned())]);
         0
     });
-    Report { violations: journal.take_violations(), requests, log: journal.take_log() }
+    Report { violations: journal.take_violations(), requests, unconfirmed, log: journal.take_log() }
 }
 
 impl Cluster {

@@ -19,9 +19,9 @@ const TIMEOUT: Duration = Duration::from_millis(1500);
 /// The kernel synchronizes a connection only after its first packets.
 const REQUESTS_PER_CONNECTION: usize = 3;
 
-/// The connections that stay open from one step to the next.
+/// The connections that stay open from one step to the next, each with the name of the host that answers it.
 #[derive(Default)]
-pub(super) struct Clients(BTreeMap<SocketAddr, TcpStream>);
+pub(super) struct Clients(BTreeMap<SocketAddr, (TcpStream, String)>);
 
 impl Clients {
     /// Uses the open connections and replaces them. The calling thread must be in the client's network namespace.
@@ -40,14 +40,21 @@ impl Clients {
             let start = |target| {
                 let old = previous.remove(&target);
                 scope.spawn(move || {
-                    (target, old.map(|old| tcp_request(&old)), open(settings.layout(), target))
+                    (
+                        target,
+                        old.map(|(stream, name)| (tcp_request(&stream), name)),
+                        open(settings.layout(), target),
+                    )
                 })
             };
             for thread in targets.into_iter().map(start).collect::<Vec<_>>() {
                 let (target, old, new) = thread.join().expect("a client thread");
-                if let Some(old) = old {
+                if let Some((old, name)) = old {
                     let fate = old.map_or_else(|error| failure(&error), |_| "kept");
-                    state.insert(Topic::Connection.key(Node::Client, target), fate.to_owned());
+                    state.insert(
+                        Topic::Connection.key(Node::Client, format!("{target} to {name}")),
+                        fate.to_owned(),
+                    );
                 }
                 let answer = match &new {
                     Err(error) => failure(error),
@@ -56,7 +63,7 @@ impl Clients {
                     Ok((_, name)) => name,
                 };
                 state.insert(Topic::Client.key(Node::Client, target), answer.to_owned());
-                self.0.extend(new.map(|(stream, _)| (target, stream)));
+                self.0.extend(new.map(|new| (target, new)));
             }
         });
         state

@@ -10,14 +10,18 @@ use crate::storm::plan::{Action, DaemonOp, Program, Schedule};
 use crate::storm::play::journal::Journal;
 
 /// Reports the differences that appear in two plays. A single play can differ because one side lost a race.
-pub(in crate::storm::play) fn compare(schedule: &Schedule, journal: &Journal) {
+/// Returns the number of differences that appeared in only one play.
+pub(in crate::storm::play) fn compare(schedule: &Schedule, journal: &Journal) -> usize {
     let first = play(schedule, journal);
     if first.is_empty() {
-        return;
+        return 0;
     }
     journal.note("playing again to confirm the differences".to_owned());
     let is_confirmed = |violation: &Violation| first.iter().any(|earlier| earlier.is_like(violation));
-    journal.report(play(schedule, journal).into_iter().filter(is_confirmed));
+    let (confirmed, others): (Vec<_>, Vec<_>) = play(schedule, journal).into_iter().partition(is_confirmed);
+    let unconfirmed = first.len().saturating_sub(confirmed.len()) + others.len();
+    journal.report(confirmed);
+    unconfirmed
 }
 
 fn play(schedule: &Schedule, journal: &Journal) -> Vec<Violation> {
@@ -30,15 +34,22 @@ fn play(schedule: &Schedule, journal: &Journal) -> Vec<Violation> {
     let on_each = |op| original.directors().iter().map(move |d| Action::Daemon(op, *d, Program::Vrrpd));
     let steps = schedule.steps.iter().map(|step| step.action.clone());
     let (mut violations, mut reported) = (Vec::new(), BTreeSet::new());
-    for action in on_each(DaemonOp::Start).chain(steps).chain(on_each(DaemonOp::Stop)) {
-        let [theirs, ours] = take_step(&mut twins, &action);
-        let step = Step { settings: twins[1].settings(), action: &action, theirs: &theirs, ours: &ours };
+    let actions: Vec<_> = on_each(DaemonOp::Start).chain(steps).chain(on_each(DaemonOp::Stop)).collect();
+    for (index, action) in actions.iter().enumerate() {
+        let [theirs, ours] = take_step(&mut twins, action);
+        let step = Step {
+            settings: twins[1].settings(),
+            earlier: &actions[..index],
+            action,
+            theirs: &theirs,
+            ours: &ours,
+        };
         let Verdict { intended, unlisted, has_diverged } = step.judge();
         intended
             .iter()
-            .for_each(|difference| journal.note(format!("intended: {}", describe(difference, &action))));
+            .for_each(|difference| journal.note(format!("intended: {}", describe(difference, action))));
         for difference in unlisted {
-            let detail = describe(&difference, &action);
+            let detail = describe(&difference, action);
             journal.note(format!("DIFFERENT {detail}"));
             violations.extend(reported.insert(difference.key).then(|| Invariant::Parity.violated(detail)));
         }

@@ -18,6 +18,8 @@ use crate::{SECONDS, pause};
 const QUIET_TIME: Duration = Duration::from_secs(5);
 /// The additional time that a periodic check may need to notice a change.
 const DETECTION_TIME: Duration = Duration::from_secs(4);
+/// The default of `startup_script_timeout`.
+const STARTUP_SCRIPT_TIMEOUT: Duration = Duration::from_secs(10);
 /// The time after which a site that never settles is observed anyway.
 const STEP_TIMEOUT: Duration = Duration::from_secs(40);
 /// The time that a container's entry point leaves between SIGTERM and its own exit.
@@ -68,14 +70,22 @@ impl Twin {
     }
 
     fn settle(&mut self, start: Time, action: &Action) {
-        let is_polled = match action {
-            Action::Service(..) => true,
-            Action::Script(..) | Action::Site(SiteOp::Publish | SiteOp::Uninstall, _) => {
-                self.settings().tracking() != Tracking::Off
+        let settings = self.settings();
+        let silence = match action {
+            Action::Service(..) => DETECTION_TIME,
+            Action::Script(..) | Action::Site(SiteOp::Publish | SiteOp::Uninstall, _)
+                if settings.tracking() != Tracking::Off =>
+            {
+                DETECTION_TIME
             }
-            _ => false,
+            Action::Daemon(DaemonOp::Start, ..) | Action::Site(SiteOp::Restart, _)
+                if settings.is_on("lifecycle") && settings.text("hook") == "endless" =>
+            {
+                STARTUP_SCRIPT_TIMEOUT
+            }
+            _ => Duration::ZERO,
         };
-        let earliest = clock::now() + if is_polled { DETECTION_TIME } else { Duration::ZERO };
+        let earliest = clock::now() + silence;
         loop {
             self.settings().directors().iter().for_each(|id| self.watch(*id));
             let end = (self.recording.last_activity().max(earliest) + QUIET_TIME).min(start + STEP_TIMEOUT);
@@ -102,6 +112,14 @@ impl Twin {
         self.cluster.apply(action);
         match *action {
             Action::Daemon(DaemonOp::Stop, id, _) => self.wait_for_exit(id),
+            Action::Daemon(DaemonOp::Start, id, _) => {
+                // On a busy machine, a start can take longer than the quiet time.
+                self.cluster
+                    .director(id)
+                    .processes
+                    .values_mut()
+                    .for_each(|process| process.wait_until_logged("\n"));
+            }
             Action::Site(op, id) => self.operate(op, id),
             _ => {}
         }
