@@ -93,6 +93,11 @@ fn sites_observe_only_the_intended_differences_from_keepalived() {
     }
 }
 
+#[test]
+fn killing_the_parent_frees_the_vip_beside_a_fifo_of_another_user() {
+    assert_passes("compare=1 fifo=foreign; 0 orphan d1");
+}
+
 /// The unit tests cover each invariant with constructed snapshots. This test shows that real damage gets into snapshots.
 #[test]
 fn damage_to_a_real_cluster_is_detected() {

@@ -6,6 +6,7 @@ use std::fs::{File, Metadata};
 use std::io::{self, ErrorKind, Write};
 use std::os::unix::fs::{FileTypeExt, MetadataExt, fchown};
 
+use nix::sys::prctl::{get_pdeathsig, set_pdeathsig};
 use nix::unistd::{Uid, setfsuid};
 
 use crate::conf::model::Fifo;
@@ -81,10 +82,12 @@ fn open(path: &str, metadata: &Metadata) -> io::Result<File> {
     let open = || Open::fifo().open(path);
     match open() {
         Err(e) if e.kind() == ErrorKind::PermissionDenied => {
-            // The file system UID is per thread.
+            // The file system UID is per thread. Changing it clears the signal that stops a daemon whose parent dies.
+            let parent_death_signal = get_pdeathsig()?;
             let before = setfsuid(Uid::from_raw(metadata.uid()));
             let file = open();
             setfsuid(before);
+            set_pdeathsig(parent_death_signal)?;
             file
         }
         opened => opened,
