@@ -131,15 +131,15 @@ pub const INTENDED: &[Intended] = &[
         covers: |step, d| d.theirs.is_empty() && (is_lost_hook(step, d) || is_lost_fifo(step, d)),
     },
     Intended {
-        behavior: "Lets a stop script finish, and a FIFO's reader take the last line.",
-        reason: "keepalived kills them halfway.",
+        behavior: "Lets a FIFO's reader take the last line during a stop.",
+        reason: "keepalived kills the reader first.",
         diverges: false,
         covers: |step, d| {
             let has_last_line = d.key.topic == Topic::Fifo
                 && d.ours
                     .strip_prefix(&d.theirs)
                     .is_some_and(|rest| rest.trim_start_matches(", ").starts_with("STOP"));
-            is_stop(step) && (d.is(Topic::Script, "start", "start, end") || has_last_line)
+            is_stop(step) && has_last_line
         },
     },
     Intended {
