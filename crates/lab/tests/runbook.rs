@@ -66,7 +66,7 @@ fn runbook_sets_up_and_operates_cluster() {
             run_line(&master.host, line);
         }
     }
-    for section in ["Fail over manually", "Drain a real server"] {
+    for section in ["Fail over manually", "Drain a real server", "Change the configuration"] {
         commands(OPERATING, section).into_iter().for_each(|line| run_line(&master.host, line));
     }
     assert!(
@@ -185,12 +185,14 @@ fn migration_and_rollback_break_no_connection() {
     };
     assert!(send_one_request());
     let clients = ClientLoad::start(&cluster.client, service, 20);
-    run_lines(&backup, &blocks("Separate units: migrate the backup")[0]);
-    run_lines(&master, &blocks("Separate units: migrate the master")[0]);
+    let steps = blocks("Migrate to the separate units");
+    run_lines(&backup, &steps[0]);
+    run_lines(&master, &steps[1]);
     wait_for_single_master();
     assert!(send_one_request(), "the idle connection survives the migration");
-    let rollback = blocks("Separate units: roll back");
-    for (director, lines) in [&backup, &master, &backup].into_iter().zip(&rollback) {
+    // The rollback shares its first step with that of the drop-in packages.
+    let drop_in_steps = blocks("Migrate with the drop-in packages");
+    for (director, lines) in [(&backup, &drop_in_steps[2]), (&master, &steps[2]), (&backup, &steps[3])] {
         run_lines(director, lines);
         wait_for_single_master();
     }
