@@ -37,7 +37,7 @@ pub(crate) fn note(instance: &mut Instance, note: &Note, now: Time) {
     let name = &instance.spec.name;
     match note {
         Note::Tolerated { .. } => log::info!("{name}: {note}"),
-        Note::Overslept { .. } => log::warn!("{name}: {note}"),
+        Note::Stalled { .. } => log::warn!("{name}: {note}"),
         // A lower-priority master that does not receive our advertisements repeats this indefinitely.
         Note::LowerMaster { .. } => {
             if let Some(suppressed) = instance.stats.count_lower_master(now) {

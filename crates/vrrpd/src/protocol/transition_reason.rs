@@ -41,7 +41,8 @@ pub enum Cause {
         theirs: u8,
     },
     /// Another master has a higher priority, or the same and a higher address.
-    Outdone {
+    #[serde(rename = "outdone")]
+    HigherPriority {
         /// The address of the other master.
         master: IpAddr,
         /// The priority of the other master.
@@ -86,10 +87,10 @@ impl fmt::Display for Cause {
             Self::Preempted { master, theirs } => {
                 write!(f, "{master} is master with the lower priority {theirs}")
             }
-            Self::Outdone { master, theirs, ours } if theirs == ours => {
+            Self::HigherPriority { master, theirs, ours } if theirs == ours => {
                 write!(f, "{master} is master with the same priority {theirs} and a higher address")
             }
-            Self::Outdone { master, theirs, ours } => {
+            Self::HigherPriority { master, theirs, ours } => {
                 write!(f, "{master} is master with priority {theirs}, ours is {ours}")
             }
             Self::Failed { .. } => f.write_str("something tracked has failed"),
@@ -116,7 +117,8 @@ pub enum Note {
         theirs: u8,
     },
     /// The process was stalled for longer than the master down interval.
-    Overslept {
+    #[serde(rename = "overslept")]
+    Stalled {
         /// The delay of the advertisement that was due.
         late: Duration,
     },
@@ -137,7 +139,7 @@ impl fmt::Display for Note {
             Self::LowerMaster { from, theirs } => {
                 write!(f, "{from} claims to be master with the lower priority {theirs}: answered")
             }
-            Self::Overslept { late } => {
+            Self::Stalled { late } => {
                 write!(f, "this process was stalled: the advertisement is {:.2} s late", late.as_secs_f64())
             }
             Self::Tolerated { master, theirs, wait: None } => {

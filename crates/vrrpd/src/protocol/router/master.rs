@@ -51,7 +51,7 @@ impl Router {
         self.timers.advert = Some(if now - due < interval { due + interval } else { now + interval });
         if now - due > self.master_down_interval() {
             // Another router may have been master during the stall and changed the neighbors' ARP caches.
-            out.push(Action::Note(Note::Overslept { late: now - due }));
+            out.push(Action::Note(Note::Stalled { late: now - due }));
             self.send_garp_burst(out);
         }
     }
@@ -72,7 +72,7 @@ impl Router {
                 self.reassert_master(now, out);
             }
         } else if is_preempted {
-            let cause = Cause::Outdone { master: advert.src, theirs: advert.priority, ours };
+            let cause = Cause::HigherPriority { master: advert.src, theirs: advert.priority, ours };
             self.step_down(advert, cause, now, out);
         } else {
             self.respond_to_lower_master(advert, now, out);

@@ -99,7 +99,7 @@ fn master_handles_advertisements() {
 #[test]
 fn preempted_master_advertises_once_and_keeps_vips_briefly() {
     let mut fixture = Fixture::master(100);
-    let cause = Cause::Outdone { master: ip(100), theirs: 150, ours: 100 };
+    let cause = Cause::HigherPriority { master: ip(100), theirs: 150, ours: 100 };
     assert_eq!(
         fixture.input(4.0, advert(100, 150)),
         [Action::Enter { from: State::Master, to: State::Backup, cause }, Action::Advertise(100)]

@@ -112,7 +112,7 @@ fn delays_do_not_accumulate_and_stall_triggers_garp() {
     assert_eq!(fixture.router.deadline(), Some(at(5.609_375)));
     let out = fixture.input(30.0, Input::Tick).to_vec();
     assert_eq!(out[0], Action::Advertise(100));
-    assert!(out.iter().any(|a| matches!(a, Action::Note(Note::Overslept { .. }))));
+    assert!(out.iter().any(|a| matches!(a, Action::Note(Note::Stalled { .. }))));
     assert!(out.contains(&Action::Garp(5)));
 }
 
