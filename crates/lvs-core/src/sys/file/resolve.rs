@@ -158,11 +158,9 @@ fn create_dir(parent: &Handle, name: &OsStr, trust: &Trust) -> io::Result<()> {
         Err(Errno::EEXIST) => return Ok(()),
         result => result?,
     }
-    // Undo a strict umask, unless another user could have swapped the directory in the meantime.
-    if trust.is_shared(&parent.inode) && !parent.inode.has(libc::S_ISVTX) {
-        return Ok(());
-    }
-    change_dir_mode(parent, name, |mode| mode | DIR_MODE)
+    // Undo a strict umask. If another user could have swapped the directory in the meantime, only its owner gains access.
+    let is_swappable = trust.is_shared(&parent.inode) && !parent.inode.has(libc::S_ISVTX);
+    change_dir_mode(parent, name, |mode| mode | if is_swappable { libc::S_IRWXU } else { DIR_MODE })
 }
 
 /// Changes the permission bits of the directory `name`, without following a link.
