@@ -30,7 +30,10 @@ fn removed_instance_is_notified_and_others_unaffected() {
         }
         assert!(!s.script_calls().contains(&"E fault".to_owned()), "{:?}", s.script_calls());
         assert_eq!(s.states("A"), ["BACKUP 100", "MASTER 100"], "{:?}", s.program);
-        assert_eq!(s.host.ok("ip -o -4 address show dev ens192").matches("/32").count(), 1);
+        // The scripts start when priority 0 is sent, while vrrpd still keeps the VIPs for a successor.
+        s.wait("only the VIP of A", || {
+            s.host.ok("ip -o -4 address show dev ens192").matches("/32").count() == 1
+        });
     });
 }
 
