@@ -1,6 +1,6 @@
 //! `ipvsctl apply` and `-R`: pruning, interruption and normalization.
 
-use lab::{Lab, SECONDS, Signal, wait};
+use lab::{Daemon, Host, Lab, SECONDS, Signal, pause};
 
 use crate::Cluster;
 
@@ -38,6 +38,19 @@ fn many_rules() -> String {
     rules
 }
 
+/// Signals a command once it has added the first of [`many_rules`]. It runs in short steps, so that it cannot finish first.
+fn interrupt_midway(director: &Host, command: &Daemon, signal: Signal) {
+    command.signal(Signal::SIGSTOP);
+    while director.run("ipvsadm -Ln -t 10.9.0.1:80").status != 0 {
+        assert!(command.running(), "{}", command.log());
+        command.signal(Signal::SIGCONT);
+        pause(SECONDS / 200);
+        command.signal(Signal::SIGSTOP);
+    }
+    command.signal(signal);
+    command.signal(Signal::SIGCONT);
+}
+
 #[test]
 fn interrupted_apply_reports_progress_and_rolls_back() {
     let director = Lab::new().host("d100", &["192.168.15.100/21"]);
@@ -46,10 +59,7 @@ fn interrupted_apply_reports_progress_and_rolls_back() {
     director.write("/run/many.rules", &many_rules());
     for (signal, rollback) in [(Signal::SIGINT, " --rollback"), (Signal::SIGTERM, "")] {
         let apply = director.spawn(&format!("ipvsctl apply{rollback} /run/many.rules"));
-        wait(20 * SECONDS, "the first service is added", || {
-            director.run("ipvsadm -Ln -t 10.9.0.1:80").status == 0
-        });
-        apply.signal(signal);
+        interrupt_midway(&director, &apply, signal);
         assert_eq!(apply.wait_for_exit(60 * SECONDS), 1);
         let last = if rollback.is_empty() {
             "completed changes were kept; use --rollback"
@@ -77,10 +87,7 @@ fn interrupted_restore_leaves_no_service_without_scheduler() {
     let director = Lab::new().host("d100", &["192.168.15.100/21"]);
     director.write("/run/many.rules", &many_rules().replace("-s rr", "-s mh"));
     let restore = director.spawn(&["sh", "-c", "exec ipvsctl -R </run/many.rules"]);
-    wait(20 * SECONDS, "the first service is added", || {
-        director.run("ipvsadm -Ln -t 10.9.0.1:80").status == 0
-    });
-    restore.signal(Signal::SIGTERM);
+    interrupt_midway(&director, &restore, Signal::SIGTERM);
     restore.wait_for_exit(60 * SECONDS);
     let saved = director.ok("ipvsadm -Sn");
     assert!(saved.contains("-s mh") && !saved.contains("-s none"), "{saved}");

@@ -103,12 +103,9 @@ fn drain_is_refused_when_table_has_an_owner() {
     let cluster = Cluster::new("-s rr");
     cluster.director.ok("ipvsctl drain -r 192.168.15.102");
     cluster.director.ok("ipvsctl drain -r 192.168.15.102 --undo");
-    let lock =
-        cluster.director.ok("ls /run/lvs").lines().find(|l| l.starts_with("table-")).unwrap_or("").to_owned();
-    let script =
-        format!("exec 9<>/run/lvs/{lock}; flock 9; echo 'tcpcheck (process 7)' >&9; echo held; sleep 1000");
-    let owner = cluster.director.spawn(&["bash", "-c", &script]);
-    owner.wait_for_line("held", 10 * SECONDS);
+    cluster.director.write("/run/table.conf", &cluster.director.ok("ipvsctl export -f keepalived"));
+    let owner = cluster.director.spawn("tcpcheck watch --ipvs --config /run/table.conf");
+    owner.wait_for_line("watching", 10 * SECONDS);
     let refused = cluster.director.run("ipvsctl drain -r 192.168.15.102");
     assert_eq!(refused.status, 1, "{refused}");
     assert!(refused.stderr.contains("tcpcheck drain 192.168.15.102"), "{refused}");
