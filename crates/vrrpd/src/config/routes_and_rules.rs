@@ -1,6 +1,8 @@
 //! Configured routes and rules, and their form in the state file.
 
+use std::collections::BTreeSet;
 use std::fmt;
+use std::net::IpAddr;
 
 use lvs_core::addr::Family;
 use lvs_core::conf::model;
@@ -29,20 +31,37 @@ impl IpLine {
         routes: impl IntoIterator<Item = &'a model::Route>,
         rules: impl IntoIterator<Item = &'a model::Rule>,
     ) -> Vec<Self> {
-        let routes = routes.into_iter().map(|r| Self::new(Object::Route, r.family, &r.words, r.no_track));
-        let rules = rules.into_iter().map(|r| Self::new(Object::Rule, r.family, &r.words, r.no_track));
+        let routes: Vec<_> = routes.into_iter().collect();
+        let gateways: BTreeSet<IpAddr> = routes
+            .iter()
+            .flat_map(|route| route.words.windows(2))
+            .filter_map(|pair| pair[1].parse().ok().filter(|_| pair[0].as_str() == "via"))
+            .collect();
+        let routes =
+            routes.iter().map(|r| Self::new(Object::Route, r.family, &r.words, r.no_track, &gateways));
+        let rules =
+            rules.into_iter().map(|r| Self::new(Object::Rule, r.family, &r.words, r.no_track, &gateways));
         // The configuration parser has skipped the invalid lines.
         routes.chain(rules).flatten().collect()
     }
 
-    fn new(object: Object, family: Family, words: &model::Extra, no_track: bool) -> Option<Self> {
+    fn new(
+        object: Object,
+        family: Family,
+        words: &model::Extra,
+        no_track: bool,
+        gateways: &BTreeSet<IpAddr>,
+    ) -> Option<Self> {
         let mut words: Vec<&str> = words.iter().map(|word| word.as_str()).collect();
         let noun = if object == Object::Route { "route" } else { "rule" };
         // keepalived rejects `proto`, so such a line was written for `ip`.
         let is_keepalived_route = object == Object::Route && !words.contains(&"proto");
         add_default(&mut words, &["protocol", "proto"], "18");
         let description = format!("{noun} {}", words.join(" "));
-        if is_keepalived_route {
+        // The kernel finds a gateway only through a route with scope link, which is the default of `ip`.
+        let destination = Entry::parse(object, Some(family), &words).ok()?.route_destination();
+        let leads_to_gateway = destination.is_some_and(|to| to.is_host() && gateways.contains(&to.addr));
+        if is_keepalived_route && !leads_to_gateway {
             add_keepalived_defaults(&mut words, family);
         }
         let entry = Entry::parse(object, Some(family), &words).ok()?;
@@ -108,7 +127,7 @@ pub(crate) mod tests {
 
     pub(crate) fn route(text: &str) -> IpLine {
         let words = text.split(' ').map(|word| At::assumed(word.to_owned())).collect();
-        IpLine::new(Object::Route, Family::Inet, &words, false).unwrap()
+        IpLine::new(Object::Route, Family::Inet, &words, false, &BTreeSet::new()).unwrap()
     }
 
     #[test]
@@ -132,6 +151,17 @@ pub(crate) mod tests {
             assert_eq!((&line.remove, line.is_marked()), (&format!("-4 route del {arguments}"), is_marked));
             assert_eq!(IpLine::from_state_file(&line.remove).unwrap().entry, line.entry);
         }
+    }
+
+    #[test]
+    fn a_host_route_to_a_gateway_keeps_scope_link() {
+        let routes = ["192.0.2.1/32 dev x", "192.0.2.2/32 dev x", "default via 192.0.2.1"].map(|text| {
+            let words = text.split(' ').map(|word| At::assumed(word.to_owned())).collect();
+            model::Route { family: Family::Inet, words, no_track: false, track_group: None }
+        });
+        let lines = IpLine::all(&routes, []);
+        assert_eq!(lines[0].entry, route("192.0.2.1/32 dev x scope link").entry);
+        assert_eq!(lines[1].entry, route("192.0.2.2/32 dev x scope global").entry);
     }
 
     #[test]
