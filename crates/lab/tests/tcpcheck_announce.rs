@@ -192,7 +192,7 @@ fn restart_after_kill_reconciles_vips() {
     watch.kill();
     let watch = director.watch("--announce vip1");
     wait(SECONDS, "the VIP is removed from the old interface", || !has_vip(&director.host, "10.0.0.200"));
-    assert!(director.host.ok("ip -o address show dev vip1").contains(" 10.0.0.200/32"));
+    wait(10 * SECONDS, "the VIP on the new interface", || director.host.has_address("vip1", "10.0.0.200/32"));
     assert_eq!(watch.stop(10 * SECONDS), 0);
     assert!(!director.host.ok("ip -o address show dev vip1").contains(" 10.0.0.200/32"));
     assert!(director.table().contains("-r 10.0.0.1:80"), "without --clear-on-exit the table stays");

@@ -41,8 +41,7 @@ fn dump_files_match_keepalived() {
     assert_eq!(seen[0], seen[1]);
 }
 
-const TRACKED: &str = "instance a\nglobal_defs {\n script_user root\n data_use_instance\n}\n\
-    vrrp_script ok {\n script \"/usr/bin/test -e /run/ok\"\n interval 1\n timeout 60\n weight 20\n}\n\
+const TRACKED: &str = "vrrp_script ok {\n script \"/usr/bin/test -e /run/ok\"\n interval 1\n timeout 60\n weight 20\n}\n\
     vrrp_instance VI_2 {\n interface ens192\n virtual_router_id 52\n version 3\n advert_int 0.1\n \
     virtual_ipaddress {\n 192.168.15.112\n }\n}\n\
     vrrp_instance VI_3 {\n interface ens192\n virtual_router_id 53\n version 3\n advert_int 0.1\n \
@@ -54,7 +53,8 @@ const TRACKED: &str = "instance a\nglobal_defs {\n script_user root\n data_use_i
 fn log_lines_and_file_names_match_keepalived() {
     let [theirs, ours] = BINARIES.map(|keepalived| {
         let host = host();
-        host.write(CONF, &(TRACKED.to_owned() + &file(100, "track_script {\n ok\n }")));
+        let head = "instance a\nglobal_defs {\n script_user root\n data_use_instance\n}\n";
+        host.write(CONF, &(head.to_owned() + TRACKED + &file(100, "track_script {\n ok\n }")));
         host.write("/run/ok", "");
         let daemon = host.spawn(&format!("{keepalived} -n -l"));
         let expect = |lines: &[&str]| {
@@ -98,6 +98,17 @@ fn log_lines_and_file_names_match_keepalived() {
     let mut rest = theirs.lines();
     for line in ours.lines() {
         assert!(rest.any(|other| other == line), "keepalived lacks '{line}' at this place:\n{theirs}");
+    }
+}
+
+#[test]
+fn pid_directory_matches_keepalived() {
+    for keepalived in BINARIES {
+        let host = host();
+        host.write(CONF, &format!("use_pid_dir\n{}", file(100, "")));
+        let _daemon = host.spawn(&format!("{keepalived} -n -l"));
+        wait(20 * SECONDS, keepalived, || holds(&host));
+        assert_eq!(host.ok("ls /run/keepalived"), "keepalived.pid\nvrrp.pid\n", "{keepalived}");
     }
 }
 

@@ -26,6 +26,9 @@ top track_group = track_interfaces:static_address_interface_faults_track_group
 track_group group = track_interfaces:static_address_interface_faults_track_group
 global_defs fifo_write_vrrp_states_on_reload = track_reload:fifo_write_states_on_reload
 global_defs umask = script_environment:fifo_belongs_to_the_script_user_and_umask_applies
+top instance = monitoring:log_lines_and_file_names_match_keepalived
+global_defs data_use_instance = monitoring:log_lines_and_file_names_match_keepalived
+top use_pid_dir = monitoring:pid_directory_matches_keepalived
 top static_ipaddress = static_entries:static_entries_and_scripts_match_keepalived
 top static_routes = static_entries:static_entries_and_scripts_match_keepalived
 top net_namespace = static_entries:net_namespace_is_honored
@@ -176,11 +179,19 @@ bfd_instance weight = track_bfd:bfd_session_adjusts_priority_or_faults
 ";
 
 /// Keywords that Debian 12's keepalived does not know.
-const NEWER_THAN_PEER: [&str; 4] =
-    ["auth_hmac", "set_supplementary_groups", "v3_checksum_as_v2", "vrrp_delay_after_boot"];
+const NEWER_THAN_PEER: [&str; 7] = [
+    "auth_hmac",
+    "json_file_location",
+    "state_file_location",
+    "stats_file_location",
+    "set_supplementary_groups",
+    "v3_checksum_as_v2",
+    "vrrp_delay_after_boot",
+];
 
 /// The other files whose tests run one configuration with both programs.
-const SCENARIO_FILES: [(&str, &str); 14] = [
+const SCENARIO_FILES: [(&str, &str); 15] = [
+    ("monitoring", include_str!("../keepalived/monitoring.rs")),
     ("script_environment", include_str!("../keepalived/script_environment.rs")),
     ("garp_timing", include_str!("garp_timing.rs")),
     ("unicast_validation", include_str!("unicast_validation.rs")),

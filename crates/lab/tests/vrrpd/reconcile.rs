@@ -69,17 +69,18 @@ fn foreign_addresses_routes_and_settings_survive_a_stop_and_a_crash() {
 
 #[test]
 fn a_foreign_macvlan_and_the_arp_setting_of_a_real_server_are_left_alone() {
-    let host = router(&file(100, "use_vmac"));
-    host.ok("ip link add vrrp.51 link ens192 type macvlan");
+    // vrrpd would avoid a default name that is taken, but this one is configured.
+    let host = router(&file(100, "use_vmac taken"));
+    host.ok("ip link add taken link ens192 type macvlan");
     host.ok("ip address add 10.3.0.1/32 dev lo");
-    let before = host.ok("ip -o link show vrrp.51");
+    let before = host.ok("ip -o link show taken");
     let daemon = host.spawn(VRRPD);
-    daemon.wait_for_line("cannot make vrrp.51 on ens192", 10 * SECONDS);
+    daemon.wait_for_line("cannot make taken on ens192", 10 * SECONDS);
     wait(10 * SECONDS, "the status to report the rejected address", || {
         host.ok("vrrpd status").contains("the kernel refuses an address")
     });
     assert_eq!(daemon.stop(10 * SECONDS), 0);
-    assert_eq!(host.ok("ip -o link show vrrp.51"), before);
+    assert_eq!(host.ok("ip -o link show taken"), before);
     assert_eq!(host.ok("sysctl -n net.ipv4.conf.ens192.arp_ignore").trim(), "1");
 }
 
