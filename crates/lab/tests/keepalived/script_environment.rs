@@ -1,6 +1,6 @@
 //! What scripts and FIFO readers find when they run.
 
-use lab::fixtures::vrrp_routers::file;
+use lab::fixtures::vrrp_routers::{file, holds};
 use lab::{SECONDS, wait};
 
 use crate::{BINARIES, CONF, host};
@@ -22,6 +22,22 @@ fn fifo_belongs_to_the_script_user_and_umask_applies() {
                 host.run("cat /tmp/seen").stdout == expected
             });
             assert_eq!(parent.stop(20 * SECONDS), 0, "{}", parent.log());
+        }
+    }
+}
+
+#[test]
+fn a_failing_check_without_a_shebang_costs_no_vip() {
+    for keepalived in BINARIES {
+        let host = host();
+        host.write("/etc/check", "exit 1\n");
+        host.ok("chmod 755 /etc/check");
+        let script = "global_defs {\n script_user root\n}\nvrrp_script c {\n script /etc/check\n}\n";
+        host.write(CONF, &(script.to_owned() + &file(100, "track_script {\n c\n }")));
+        let daemon = host.spawn(&format!("{keepalived} -n -l"));
+        wait(20 * SECONDS, keepalived, || holds(&host));
+        if keepalived == BINARIES[1] {
+            daemon.wait_for_line("its first line is not #!", 20 * SECONDS);
         }
     }
 }

@@ -87,7 +87,7 @@ impl Commands {
             let why = "the command that was killed still hangs (a dead NFS server?): it is not started again";
             return Ok(Started::Done(Outcome::Fail(Reason::Answer(why.to_owned()))));
         }
-        let number = self.children.start_captured(job)?;
+        let number = self.children.start_captured(job.into_check())?;
         self.running.insert(number, RunningCommand { check, misc: Arc::clone(misc) });
         Ok(Started::Running(number))
     }

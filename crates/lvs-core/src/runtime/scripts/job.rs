@@ -12,6 +12,7 @@ use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command as Process, Stdio};
 
+use nix::errno::Errno;
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::{Pid, geteuid};
 
@@ -24,9 +25,9 @@ use crate::conf::model::{Command, Global};
 use crate::runtime::scripts::accounts::Accounts;
 use crate::runtime::scripts::script_user::{DEFAULT_USER, RunAs};
 use crate::runtime::scripts::security::{self as script_security, ProgramError, ResolvedProgram};
-use crate::runtime::scripts::shebang::check_interpreter;
+use crate::runtime::scripts::shebang::{self, check_interpreter};
 use crate::shell;
-use crate::sys::process::child;
+use crate::sys::process::{child, pid1_init};
 
 /// The reason why a program is rejected.
 #[derive(Debug, thiserror::Error)]
@@ -109,6 +110,7 @@ impl ScriptPolicy {
                     bad_shebang,
                     must_be_secure: root && self.security,
                     ends_with_daemon: false,
+                    needs_shebang: false,
                 },
                 writable.map(|h| h.to_string()),
             )),
@@ -142,6 +144,8 @@ pub struct Job {
     /// Root runs the program, and `enable_script_security` is set.
     must_be_secure: bool,
     ends_with_daemon: bool,
+    /// A script without a `#!` line fails to start, instead of being passed to /bin/sh.
+    needs_shebang: bool,
 }
 
 impl Job {
@@ -158,6 +162,12 @@ impl Job {
         Self { ends_with_daemon: true, ..self }
     }
 
+    /// Marks the program as a health check. keepalived cannot start a check without a `#!` line and counts it as passed, so a
+    /// site may never have noticed that it fails. Under the `keepalived` command, such a check does not start either.
+    pub fn into_check(self) -> Self {
+        Self { needs_shebang: pid1_init::is_supervised(), ..self }
+    }
+
     /// Returns the command line, for messages.
     pub fn line(&self) -> String {
         self.argv.join(" ")
@@ -169,7 +179,7 @@ impl Job {
     /// # Errors
     /// The process cannot be spawned.
     pub fn start(&self) -> io::Result<Child> {
-        self.process().spawn()
+        self.spawn(&mut self.process())
     }
 
     /// Returns the program's path as the configuration names it, without the arguments, which may contain secrets.
@@ -186,7 +196,14 @@ impl Job {
 
     /// Like [`Job::start`], with standard error redirected.
     pub(super) fn start_with_stderr(&self, stderr: OwnedFd) -> io::Result<Child> {
-        self.process().stderr(stderr).spawn()
+        self.spawn(self.process().stderr(stderr))
+    }
+
+    fn spawn(&self, process: &mut Process) -> io::Result<Child> {
+        if self.needs_shebang && shebang::is_missing(process.get_program().as_ref()) {
+            return Err(Errno::ENOEXEC.into());
+        }
+        process.spawn()
     }
 
     /// Returns the file that the configured path leads to now, if that passes validation. Deployment tools replace a script

@@ -13,7 +13,7 @@ use crate::conf::model::{CheckKind, Command, Notify};
 use crate::conf::schema::Tool;
 use crate::conf::{Config, Diag, Excerpt, Place, Severity};
 use crate::keepalived_in_scripts::find_keepalived_use;
-use crate::runtime::scripts::shebang::check_interpreter;
+use crate::runtime::scripts::shebang::{self, check_interpreter};
 use crate::sys::file;
 use crate::sys::process::{discovery, pid1_init};
 use crate::text::lossy;
@@ -81,6 +81,12 @@ fn unstartable(config: &Config, daemon: Tool) -> Vec<(Place, String)> {
         let Ok(path) = security::find(program) else { continue };
         if let Err(problem) = security::check_mount(&path).and_then(|()| check_interpreter(&path)) {
             found.push((command.argv.place, problem.to_string()));
+        } else if shebang::is_missing(&path) {
+            let message = format!(
+                "{}: keepalived cannot start it, because its first line is not #!/bin/sh or similar",
+                path.display()
+            );
+            found.push((command.argv.place, message));
         }
     }
     found

@@ -7,6 +7,14 @@ use super::path_search::find;
 use super::security::ProgramError;
 use crate::sys::file;
 
+/// Returns true for a file that is neither a binary nor has a `#!` line. The kernel refuses to execute it, and the C library
+/// then passes it to /bin/sh.
+pub(crate) fn is_missing(program: &Path) -> bool {
+    let mut head = Vec::new();
+    let read = file::open(program).and_then(|file| file.take(4).read_to_end(&mut head));
+    read.is_ok() && !head.starts_with(b"#!") && head != b"\x7fELF"
+}
+
 /// Checks that the interpreter in a script's `#!` line exists.
 ///
 /// # Errors

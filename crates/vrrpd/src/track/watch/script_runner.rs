@@ -205,7 +205,7 @@ impl Entry {
 
     /// Starts a run. If it cannot be passed to the starter thread, it later counts as timed out.
     fn start(&mut self, job: Job, children: &mut Children) {
-        let run = children.start_captured(job);
+        let run = children.start_captured(job.into_check());
         self.run = run.map_err(|e| log::error!("vrrp_script {}: {e}", *self.script.name)).ok();
     }
 
