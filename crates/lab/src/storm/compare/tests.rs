@@ -16,7 +16,11 @@ fn observation(lines: &[&str]) -> Observation {
         let (key, text) = (topic.key(host, Vec::from_iter(words).join(" ")), text.to_owned());
         match at {
             Some(at) => {
-                observation.events.push(Event { at: Duration::from_secs_f64(at.parse().unwrap()), key, text })
+                observation.events.push(Event {
+                    at: Duration::from_secs_f64(at.parse().unwrap()),
+                    key,
+                    text,
+                });
             }
             None => drop(observation.state.insert(key, text)),
         }

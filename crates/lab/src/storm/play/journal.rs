@@ -30,8 +30,9 @@ impl Journal {
         self.note_at(clock::now(), text);
     }
 
-    pub(super) fn note_at(&self, at: Time, text: String) {
-        self.entries().lines.push((at, self.label.clone() + &text));
+    pub(super) fn note_at(&self, at: Time, mut text: String) {
+        text.insert_str(0, &self.label);
+        self.entries().lines.push((at, text));
     }
 
     pub(super) fn report(&self, violations: impl IntoIterator<Item = Violation>) {

@@ -65,7 +65,7 @@ impl HealthCheckMonitor {
             if events.iter().any(|e| e.mask.contains(AddWatchFlags::IN_IGNORED)) {
                 let again = self.open.as_ref().map_or(Ok(()), |(inotify, _)| watch_directory(inotify));
                 again.unwrap_or_else(|e| {
-                    log::error!("--follow-checks: {}: {e}", run_dir::LVS.path().display())
+                    log::error!("--follow-checks: {}: {e}", run_dir::LVS.path().display());
                 });
                 changed = true;
             }

@@ -113,7 +113,7 @@ pub(super) fn disturb(op: SiteOp, host: &Host, node: Node, settings: &Settings) 
             Ok(rtnl.add_address(&own)?)
         }),
         SiteOp::DeleteVip => {
-            with_link(host, "lo", |rtnl, lo| remove_addresses(rtnl, |a| a.link != lo && a.prefix == vip))
+            with_link(host, "lo", |rtnl, lo| remove_addresses(rtnl, |a| a.link != lo && a.prefix == vip));
         }
         SiteOp::AddVip => with_link(host, NIC, |rtnl, link| {
             let is_present = rtnl.addresses()?.iter().any(|address| address.prefix.addr == vip.addr);

@@ -12,6 +12,7 @@ use crate::storm::compare::{Observation, Topic};
 use crate::storm::plan::{Action, DaemonOp, Director, Node, Program, Settings, SiteOp, Tracking};
 use crate::storm::play::Cluster;
 use crate::storm::play::journal::Journal;
+use crate::storm::play::process::Process;
 use crate::{SECONDS, pause};
 
 /// A site has settled when nothing has happened for this long. It is longer than the master down interval.
@@ -160,7 +161,7 @@ impl Twin {
     fn wait_for_exit(&mut self, id: Director) {
         let deadline = clock::now() + STEP_TIMEOUT;
         let process = self.cluster.director(id).processes.get(&Program::Vrrpd);
-        while process.is_some_and(|process| process.is_running()) && clock::now() < deadline {
+        while process.is_some_and(Process::is_running) && clock::now() < deadline {
             pause(SECONDS / 20);
         }
         self.watch(id);
