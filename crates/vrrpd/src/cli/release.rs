@@ -15,6 +15,8 @@ use crate::report::control_protocol::Command;
 use crate::report::{Report, Router};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
+/// The status rounds ages to this, so an event of our own release can seem to be older than the release.
+const AGE_RESOLUTION: Duration = Duration::from_millis(1);
 /// Limits the wait once the connections are copied. Without a successor, a router leaves only after two advertisement
 /// intervals.
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -31,7 +33,7 @@ fn run(socket: &str, instance: Option<&str>, requires_successor: bool) -> Result
     }
     let started = clock::now();
     let done = change(socket, &Command::Release(instance.map(str::to_owned)))?;
-    let waited = || clock::now().since(started).as_secs_f64();
+    let waited = || (clock::now().since(started) + AGE_RESOLUTION).as_secs_f64();
     let report = match wait(socket, waited, requires_successor) {
         Ok(report) => report,
         Err(e) if requires_successor => return Err(e.context("cannot tell whether another router took over")),
