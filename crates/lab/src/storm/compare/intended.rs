@@ -161,7 +161,8 @@ pub const INTENDED: &[Intended] = &[
                 .state
                 .keys()
                 .any(|key| key.host == d.key.host && key.subject.ends_with("keepalived.pid"));
-            let was_killed = matches!(step.action, Action::Site(SiteOp::Orphan, _));
+            let mut so_far = step.earlier.iter().chain([step.action]);
+            let was_killed = so_far.any(|action| matches!(action, Action::Site(SiteOp::Orphan, _)));
             d.key.topic == Topic::File
                 && d.key.subject.ends_with(".pid")
                 && d.theirs.is_empty()
