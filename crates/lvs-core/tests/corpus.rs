@@ -73,7 +73,9 @@ fn worst(findings: &[Diag]) -> &'static str {
 impl Sample {
     fn assert_agreement(&self) {
         let name = self.name;
-        assert!(self.verdict != "ok" || worst(&self.findings) != "error", "{name} is valid for keepalived");
+        // keepalived refuses to run same-vrid.conf, but names no line, so its recorded verdict is ok.
+        let is_valid = self.verdict == "ok" && name != "same-vrid.conf";
+        assert!(!is_valid || worst(&self.findings) != "error", "{name} is valid for keepalived");
 
         let is_reported = |line: &u32| self.findings.iter().any(|d| (d.line()..=d.until).contains(line));
         let unreported: Vec<u32> = self.lines.iter().copied().filter(|line| !is_reported(line)).collect();

@@ -63,7 +63,7 @@ fn missing_file_has_a_plain_error() {
 #[test]
 fn missing_or_unsafe_program_is_reported() {
     let dir = ConfigDir::new();
-    let executable = dir.write("here", "");
+    let executable = dir.write("here", "#!/bin/sh\n");
     fs::set_permissions(&executable, fs::Permissions::from_mode(0o755)).unwrap();
     let service = |program: &str| {
         let check = format!("MISC_CHECK {{\nmisc_path \"{program} -q\"\n}}");
@@ -83,7 +83,7 @@ fn missing_or_unsafe_program_is_reported() {
         findings.iter().filter(|d| d.message.contains("this notify script will not run")).collect();
     assert_eq!(reported.len(), 1, "{findings:?}");
     assert!(reported[0].message.starts_with("/nowhere/there: cannot be run"), "{}", reported[0].message);
-    let world_writable = dir.write("open", "");
+    let world_writable = dir.write("open", "#!/bin/sh\n");
     fs::set_permissions(&world_writable, fs::Permissions::from_mode(0o777)).unwrap();
     let secure = "global_defs {\nscript_user root\nenable_script_security\n}\n";
     let text = format!(
