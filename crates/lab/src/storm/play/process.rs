@@ -140,6 +140,9 @@ impl Process {
     }
 
     fn signal_children(&self, pid_files: &[&str], signal: Signal) {
+        if !self.host.is_on() {
+            return;
+        }
         // The numbers are valid only on the host. A child that is not running has no file.
         let pids: Vec<_> =
             pid_files.iter().filter_map(|file| fs::read_to_string(self.host.path(file)).ok()).collect();
