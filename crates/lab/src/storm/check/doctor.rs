@@ -9,11 +9,13 @@ use super::{Invariant, Violation};
 use crate::{Host, SECONDS, pause};
 
 /// Problems that are true of a converged storm cluster.
-const EXPECTED: [&str; 9] = [
+const EXPECTED: [&str; 10] = [
     // The schedule's failovers, manual changes and closed connections.
     "flapping",
     "changed-by-hand",
     "conn_tab_bits",
+    // A manual change can leave a service below its quorum. The table invariant checks when that is right.
+    "quorum-lost",
     // A change that concerns one daemon is not loaded into the other.
     "config-changed",
     // keepalived as a peer may answer ARP from its virtual and its own MAC. The holders have their own invariant.
