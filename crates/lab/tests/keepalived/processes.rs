@@ -145,6 +145,7 @@ fn multiple_daemons_share_table_as_in_octavia() {
         }
         host.ok(&["sh", "-c", "kill $(cat /run/one.pid)"]);
         wait(20 * SECONDS, "only the second daemon's service to remain", || served([false, true]));
+        wait(20 * SECONDS, "the first daemon to exit", || pid(&host, "/run/one.pid").is_none());
         // Restarted with the same paths, the daemon finds its saved state.
         start("one", 8001);
         wait(20 * SECONDS, "both services again", || served([true, true]));
