@@ -241,7 +241,8 @@ pub const INTENDED: &[Intended] = &[
     Intended {
         behavior: "Runs scripts and FIFOs that keepalived cannot set up: a notify, startup or shutdown script without `#!`, one that is found through \
                    `PATH` for another user, and a FIFO if `keepalived_script` does not exist.",
-        reason: "The configuration asks for them, and they run with no more privileges than it grants. keepalived 2.1.5 runs those from `PATH` too.",
+        reason: "keepalived fails to do what the configuration asks for. They get only the privileges and timeouts that it grants, so a start or \
+                 stop waits for its script as usual. keepalived 2.1.5 runs those from `PATH` too.",
         diverges: false,
         covers: |step, d| {
             let has_waited = matches!(d.key.topic, Topic::Order | Topic::Delay)
@@ -258,10 +259,11 @@ pub const INTENDED: &[Intended] = &[
         diverges: false,
         covers: |step, d| {
             let other_lines: Vec<_> = d.ours.split(", ").filter(|line| !line.starts_with("STOP")).collect();
+            let reloads = |action: &Action| is_daemon_op(action, DaemonOp::Hup, d.key.host);
             let is_cut_off = d.theirs.is_empty()
                 && step.settings.layout() != Layout::Vrrp
                 && step.settings.text("fifo") == "script"
-                && step.so_far().any(|action| matches!(action, Action::Daemon(DaemonOp::Hup, ..)));
+                && (reloads(step.action) || since_start(step, d.key.host).any(reloads));
             d.key.topic == Topic::Fifo
                 && (is_cut_off || (is_stop(step) && other_lines.join(", ") == d.theirs))
         },
@@ -480,7 +482,11 @@ fn has_only_another_role(d: &Difference) -> bool {
 }
 
 fn is_kill(action: &Action, host: Node) -> bool {
-    matches!(*action, Action::Daemon(DaemonOp::Kill, director, _) if host == Node::Director(director))
+    is_daemon_op(action, DaemonOp::Kill, host)
+}
+
+fn is_daemon_op(action: &Action, op: DaemonOp, host: Node) -> bool {
+    matches!(*action, Action::Daemon(other, director, _) if other == op && host == Node::Director(director))
 }
 
 fn is_site_op(action: &Action, op: SiteOp, host: Node) -> bool {
@@ -538,17 +544,16 @@ fn is_only_shorter(theirs: &str, ours: &str) -> bool {
 
 /// Returns true if the target of the script behind `setting` was replaced after the host's last start.
 fn is_relinked(step: &Step<'_>, host: Node, setting: &str) -> bool {
-    let on_host = |director| host == Node::Director(director);
-    let last = step.earlier.iter().rev().find_map(|action| match *action {
-        Action::Site(SiteOp::Publish, director) if on_host(director) => Some(true),
-        Action::Daemon(DaemonOp::Start, director, _) | Action::Site(SiteOp::Restart, director)
-            if on_host(director) =>
-        {
-            Some(false)
-        }
-        _ => None,
-    });
-    step.settings.text(setting) == "linked" && last == Some(true)
+    step.settings.text(setting) == "linked"
+        && since_start(step, host).any(|action| is_site_op(action, SiteOp::Publish, host))
+}
+
+/// Returns the earlier actions that came after the host's last start.
+fn since_start<'a>(step: &Step<'a>, host: Node) -> impl Iterator<Item = &'a Action> {
+    let is_start = move |action| {
+        is_daemon_op(action, DaemonOp::Start, host) || is_site_op(action, SiteOp::Restart, host)
+    };
+    step.earlier.iter().rev().take_while(move |action| !is_start(action))
 }
 
 /// Returns true if the difference shows that keepalived no longer works on an interface that was created again.

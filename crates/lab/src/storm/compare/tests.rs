@@ -1,5 +1,5 @@
+use std::fs;
 use std::time::Duration;
-use std::{env, fs};
 
 use super::*;
 use crate::storm::plan::{Director, Node};
@@ -30,8 +30,12 @@ fn observation(lines: &[&str]) -> Observation {
 
 /// Compares the results of the last of some actions, which are separated by semicolons.
 fn judge(actions: &str, theirs: &[&str], ours: &[&str]) -> Verdict {
+    judge_with("compare=1", actions, theirs, ours)
+}
+
+fn judge_with(settings: &str, actions: &str, theirs: &[&str], ours: &[&str]) -> Verdict {
     let actions: Vec<_> = actions.split(';').map(|action| action.parse().unwrap()).collect();
-    let (settings, (action, earlier)) = (&"compare=1".parse().unwrap(), actions.split_last().unwrap());
+    let (settings, (action, earlier)) = (&settings.parse().unwrap(), actions.split_last().unwrap());
     Step {
         settings,
         old_settings: settings,
@@ -116,17 +120,24 @@ fn split_brain_after_a_reload_excuses_only_keepalived() {
 }
 
 #[test]
+fn a_reload_excuses_missing_fifo_lines_only_on_its_host_and_until_a_restart() {
+    let is_excused = |earlier| {
+        let (actions, line) = (format!("{earlier}; link d1 up"), "1 d1 fifo INSTANCE A = MASTER");
+        judge_with("compare=1 layout=dr fifo=script", &actions, &[], &[line]).unlisted.is_empty()
+    };
+    assert!(is_excused("hup d1 vrrpd"));
+    assert!(!is_excused("hup d2 vrrpd"));
+    assert!(!is_excused("hup d1 vrrpd; restart d1"));
+}
+
+#[test]
 fn the_manual_lists_exactly_the_intended_differences() {
     const PATH: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../doc/differences.md");
     const HEADER: &str = "| lvs-tools | Why that is never worse |\n|---|---|\n";
     let page = fs::read_to_string(PATH).unwrap();
-    let (before, rest) = page.split_once(HEADER).unwrap();
-    let (_, after) = rest.split_once("\n\n").unwrap();
-    let rows: String =
-        INTENDED.iter().map(|entry| format!("| {} | {} |\n", entry.behavior, entry.reason)).collect();
-    let wanted = format!("{before}{HEADER}{rows}\n{after}");
-    if env::var_os("LVS_UPDATE_GOLDEN").is_some() {
-        return fs::write(PATH, wanted).unwrap();
-    }
-    assert!(page == wanted, "doc/differences.md is outdated; run this test with LVS_UPDATE_GOLDEN=1");
+    let (_, rest) = page.split_once(HEADER).unwrap();
+    let (table, _) = rest.split_once("\n\n").unwrap();
+    let rows =
+        Vec::from_iter(INTENDED.iter().map(|entry| format!("| {} | {} |", entry.behavior, entry.reason)));
+    assert!(table.lines().eq(&rows), "doc/differences.md must have these rows:\n{}", rows.join("\n"));
 }
