@@ -35,7 +35,7 @@ const ELECTION: &[Row<Instance>] = &[
     used("state", Custom("MASTER|BACKUP"), "initial state; the election decides which router becomes master; default BACKUP"),
     used("interface", Text(field!(interface), "IF"), "interface for advertisements; required"),
     used("virtual_router_id", Custom("N"), "VRID, 1 to 255, identical on all routers of the instance; required"),
-    used("priority", Custom("N"), "1 to 255; the router with the highest priority becomes master; default 100"),
+    used("priority", Custom("N"), "1 to 255; the router with the highest priority becomes master; default 100, or 255 with state MASTER"),
     used("advert_int", Custom("SECONDS"), "advertisement interval: whole seconds in version 2, 0.01 to 40.95 in version 3; default 1"),
     used("version", Custom("2|3"), "protocol version; default: vrrp_version, for IPv6 3"),
     used("authentication", Custom(""), "a password, version 2 only").with(&AUTHENTICATION),
@@ -50,7 +50,7 @@ const ELECTION: &[Row<Instance>] = &[
     Row::ignored("higher_prio_send_advert", Switch(field!(higher_prio_send_advert)), "send a final advertisement before becoming backup, which vrrpd always does"),
     used("down_timer_adverts", Count(field!(down_timer_adverts), 1..=100), "missed advertisements before failover, 1 to 100; default 3"),
     Row::ignored("timer_expired_backup", Discarded("[PRIORITY]"), "become backup after a stall; vrrpd instead processes the missed advertisements before it sends any"),
-    Row::ignored("skip_check_adv_addr", Switch(field!(skip_check_adv_addr)), "compare VIP lists only when the master changes; vrrpd reports a mismatch but accepts the advertisement"),
+    Row::ignored("skip_check_adv_addr", Switch(field!(skip_check_adv_addr)), "compare VIP lists only when the master changes; vrrpd has its own rule for lists that differ"),
 ];
 
 static AUTHENTICATION: Block = Block {

@@ -11,7 +11,7 @@ pub(super) const VRRP_DEFAULTS: &[Row<Global>] = &[
     used("vrrp_strict", Switch(field!(strict)), "strict mode (RFC compliance): no authentication, no unicast, and the VIPs do not accept packets; default off"),
     used("vrrp_mcast_group4", Custom("IP"), "multicast group; default 224.0.0.18"),
     used("vrrp_mcast_group6", Custom("IP"), "multicast group; default ff02::12"),
-    Row::ignored("vrrp_skip_check_adv_addr", Switch(field!(skip_check_adv_addr)), "compare VIP lists only when the master changes; vrrpd reports a mismatch but accepts the advertisement"),
+    Row::ignored("vrrp_skip_check_adv_addr", Switch(field!(skip_check_adv_addr)), "compare VIP lists only when the master changes; vrrpd has its own rule for lists that differ"),
     used("vrrp_check_unicast_src", Switch(field!(check_unicast_src)), "a unicast advertisement must come from a peer; default off"),
     used("vrrp_garp_master_delay", Seconds(field!(garp.master_delay), ANY_DURATION), "delay before the second burst of gratuitous ARP; default 5"),
     used("vrrp_garp_master_repeat", Burst(field!(garp.master_repeat)), "gratuitous ARP packets per burst; default 5"),
