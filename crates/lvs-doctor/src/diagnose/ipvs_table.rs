@@ -8,7 +8,7 @@ use lvs_core::addr::Endpoint;
 use crate::config_summary::{Service, service_name};
 use crate::evidence::{Evidence, TableServer, TableService};
 use crate::report::Problems;
-use crate::report::Severity::{Critical, Hint, Warning};
+use crate::report::Severity::{Critical, Hint, Note, Warning};
 
 /// Checks that each service can take a connection, whichever program maintains the table.
 pub(super) fn diagnose(evidence: &Evidence, found: &mut Problems) {
@@ -73,8 +73,10 @@ fn host_causes(evidence: &Evidence, found: &mut Problems) {
     }
     if evidence.network.links.iter().any(|link| link.name == "kube-ipvs0") {
         let cause = "kube-proxy runs in IPVS mode here, and deletes the services that it does not know";
+        // tcpcheck may restore a service before its absence is seen, and kube-proxy may be set up to spare it.
+        let has_own_services = evidence.setup.as_ref().is_some_and(|setup| !setup.services.is_empty());
         found.add(
-            Hint,
+            if has_own_services { Note } else { Hint },
             "table-conflict",
             "kube-proxy",
             cause,
