@@ -7,6 +7,7 @@ use std::net::IpAddr;
 use lvs_core::addr::{Endpoint, HostPort, Prefix};
 use lvs_core::ipvs::table::Protocol;
 use lvs_core::runtime::firewall::Ruleset;
+use lvs_core::shell::word;
 
 use super::client_path::{self, client_test};
 use super::traffic::Traffic;
@@ -116,6 +117,7 @@ impl<'a> VirtualService<'a> {
         }
         self.stranded_clients(found);
         self.abandoned_connections(found);
+        self.flows_to_dead_host(found);
         self.idle_connections(found);
         let replies_here = self.has_nat() || self.servers.iter().any(|server| self.is_local(server));
         let limit = self
@@ -410,6 +412,39 @@ impl<'a> VirtualService<'a> {
             let fix = "sysctl -w net.ipv4.vs.expire_nodest_conn=1  # resets them; next time, run tcpcheck drain first";
             found.add(Warning, "expire_nodest_conn", &self.name, &cause, fix);
         }
+    }
+
+    /// Reports UDP clients that still send to a server of weight 0 whose host is gone, if no health check has noticed.
+    fn flows_to_dead_host(&self, found: &mut Problems) {
+        let timeout = self.evidence.table.as_ref().map_or(0, |table| table.timeouts.udp);
+        let flows = self.traffic.only(|entry| {
+            entry.state == "UDP" && entry.client.port != 0 && entry.expires + MAX_ABANDONED_AGE >= timeout
+        });
+        let dead = self.table.servers.iter().find(|server| {
+            server.weight == 0
+                && server.stats.packets_in > server.stats.packets_out
+                && flows.entries.iter().any(|flow| server.has(flow))
+                && !self.is_local(server)
+                && self.evidence.network.is_silent_neighbour(server.address)
+        });
+        let is_known = found.0.iter().any(|p| p.subject == self.name && p.code == "udp-inhibit");
+        let Some(server) = dead.filter(|_| !is_known) else { return };
+        let (name, server) = (&self.name, Endpoint::new(server.address, server.port));
+        let cause = format!(
+            "UDP clients of {name} that keep their port stay with {server}, which is at weight 0 and whose host does not answer"
+        );
+        let service = match (self.table.address.zip(self.table.port), self.table.mark) {
+            (Some((vip, port)), _) => format!("-u {}", word(&Endpoint::new(vip, port).to_string())),
+            (None, mark) => {
+                let is_ipv6 = self.table.family.as_deref() == Some("inet6");
+                format!("-f {}{}", mark.unwrap_or(0), if is_ipv6 { " -6" } else { "" })
+            }
+        };
+        let fix = format!(
+            "sysctl -w net.ipv4.vs.expire_nodest_conn=1 && ipvsctl -d {service} -r {}",
+            word(&server.to_string())
+        );
+        found.add(Warning, "udp-inhibit", name, &cause, &fix);
     }
 
     /// Points out the idle timeout if the clients seem to keep idle connections. An expired one leaves no trace.

@@ -35,6 +35,13 @@ impl Network {
         let index = self.vips.get(&vip).map(|held| held.link);
         self.links.iter().any(|link| Some(link.index) == index && link.arp && !link.loopback)
     }
+
+    /// Returns true if `addr` is on one of this host's Ethernet networks, but its MAC address is not known.
+    pub(crate) fn is_silent_neighbour(&self, addr: IpAddr) -> bool {
+        let has_arp = |index| self.links.iter().any(|link| link.index == index && link.arp);
+        !self.neighbours.contains(&addr)
+            && self.placements.iter().any(|(own, link)| own.contains(addr) && has_arp(*link))
+    }
 }
 
 #[derive(Clone, Debug, Default)]

@@ -218,6 +218,23 @@ fn arp_leak_is_one_problem() {
 }
 
 #[test]
+fn udp_clients_of_a_drained_server_are_a_problem_only_if_its_host_is_gone() {
+    for (expires, answers_arp, has_problem) in [(290, false, true), (290, true, false), (100, false, false)] {
+        let mut evidence = balancer("udp", &[("9.9.9.9:1000", "UDP", expires)]);
+        let drained = json!({"address": "10.1.0.3", "port": 80, "forward": "masq", "weight": 0,
+            "upper_threshold": 0, "active_connections": 0, "inactive_connections": 1});
+        let servers = &mut evidence.table.as_mut().unwrap().services[0].servers;
+        servers.push(from_value(drained).unwrap());
+        servers[1].stats.packets_in = 3;
+        evidence.connections[0].server = "10.1.0.3:80".parse().unwrap();
+        evidence.network.links.push(Link { index: 2, arp: true, ..Link::default() });
+        evidence.network.placements.push(("10.1.0.1/24".parse().unwrap(), 2));
+        evidence.network.neighbours.extend(answers_arp.then_some(evidence.connections[0].server.addr));
+        assert_verdict(&evidence, NotTested, if has_problem { &["udp-inhibit"] } else { &[] });
+    }
+}
+
+#[test]
 fn firewall_that_blocks_the_handover_is_named() {
     let handover = json!({"state": "unconfirmed", "cause": "no_answer", "detail": "", "interface": "eth0",
         "group": "224.0.0.81", "port": 8848});
