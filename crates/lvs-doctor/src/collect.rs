@@ -194,7 +194,7 @@ fn test_services(evidence: &mut Evidence, failed_servers: &[Endpoint]) {
     (
         evidence.requests,
         evidence.proxy_errors,
-        evidence.dns_responders,
+        evidence.dns_responses,
         evidence.failing_attempts,
         evidence.undelivered,
     ) = thread::scope(|scope| {
@@ -204,11 +204,11 @@ fn test_services(evidence: &mut Evidence, failed_servers: &[Endpoint]) {
         let open =
             answers.iter().filter(|(to, answer)| vips.contains(&to.addr) && **answer == Answer::Accepted);
         let errors = requests::for_each(open.map(|(to, _)| *to), requests::proxy_error);
-        let responders = requests::for_each(floating::dns_targets(evidence), |vip| {
-            requests::dns_responder(floating::own_address_beside(evidence, vip)?, vip)
+        let responses = requests::for_each(floating::dns_targets(evidence), |vip| {
+            requests::query_dns(floating::own_address_beside(evidence, vip)?, vip)
         });
         let attempts = watch.join().unwrap_or_default().into_values().flatten().collect();
-        (answers, errors, responders, attempts, ping.join().unwrap_or_default().into_keys().collect())
+        (answers, errors, responses, attempts, ping.join().unwrap_or_default().into_keys().collect())
     });
 }
 

@@ -17,7 +17,7 @@ use crate::mark_rules;
 use crate::observe::connections::Entry;
 use crate::observe::network::Network;
 use crate::observe::programs::Privileges;
-use crate::observe::requests::Answer;
+use crate::observe::requests::{Answer, DnsResponse};
 use crate::observe::sockets::Listener;
 
 /// The name under which a failure to read the sockets and processes is reported.
@@ -96,8 +96,8 @@ pub(crate) struct Evidence {
     pub sources: BTreeMap<IpAddr, IpAddr>,
     /// The responses of web servers on floating IPs which suggest that their backends have failed.
     pub proxy_errors: BTreeMap<Endpoint, String>,
-    /// The source address of the response to a DNS query, by the floating IP that it was sent to.
-    pub dns_responders: BTreeMap<IpAddr, IpAddr>,
+    /// The response to a DNS query, by the floating IP that it was sent to.
+    pub dns_responses: BTreeMap<IpAddr, DnsResponse>,
     /// True if IPVS is neither in the kernel nor among the modules that this host can load.
     pub lacks_ipvs: bool,
     pub privileges: Privileges,

@@ -21,6 +21,8 @@ use crate::script_text::words;
 use crate::verdict::{Service, Verdict};
 
 const ON_BACKUP: &str = "on the backup: lvs-doctor";
+/// A working server may also respond so to a query without recursion, or for a name outside its zones.
+const DNS_FAILURE: &str = "answers a query with SERVFAIL, so its upstream servers may be down";
 const WEB_PORTS: [u16; 2] = [80, 443];
 /// The warnings of `check` about a tracker that has no effect.
 const IDLE_TRACKERS: [&str; 6] =
@@ -200,12 +202,14 @@ impl FloatingIp<'_> {
         let listener =
             self.floating.listeners.iter().find(|l| l.protocol == Protocol::Udp && l.covers(self.vip))?;
         let name = self.name(listener);
-        let is_served =
-            listener.at.port == DNS_PORT && self.evidence.dns_responders.get(&self.vip) == Some(&self.vip);
-        Some(if is_served {
-            Service::served(&name, "the master answered a query from this host").elsewhere()
-        } else {
-            Service::on_standby(&name)
+        let response = self.evidence.dns_responses.get(&self.vip);
+        Some(match response.filter(|response| listener.at.port == DNS_PORT && response.source == self.vip) {
+            Some(response) if response.is_failure => {
+                let test = client_test(Protocol::Udp, self.at(DNS_PORT));
+                Service::not_tested(&name, &format!("the master {DNS_FAILURE}"), &test).elsewhere()
+            }
+            Some(_) => Service::served(&name, "the master answered a query from this host").elsewhere(),
+            None => Service::on_standby(&name),
         })
     }
 
@@ -419,10 +423,11 @@ impl FloatingIp<'_> {
             return fail("not-accepting", &cause, &format!("kill -CONT {}", owner.pid));
         }
         let is_dns = listener.protocol == Protocol::Udp && to.port == DNS_PORT;
-        let responder = self.evidence.dns_responders.get(&self.vip).filter(|_| is_dns);
+        let response = self.evidence.dns_responses.get(&self.vip).filter(|_| is_dns);
+        let responder = response.map(|response| response.source);
         let is_default_source =
             self.evidence.network.vips.get(&self.vip).is_some_and(|held| held.is_default_source);
-        if let Some(source) = responder.filter(|source| **source != self.vip && !is_default_source) {
+        if let Some(source) = responder.filter(|source| *source != self.vip && !is_default_source) {
             let cause = format!(
                 "{program} answers queries for {name} from {source}, so clients ignore the responses"
             );
@@ -432,6 +437,9 @@ impl FloatingIp<'_> {
         match answer {
             Some(Answer::Silent) if listener.backlog > 0 => fail("not-accepting", &waiting, &self.release()),
             _ if listener.backlog > 0 => not_tested(&waiting),
+            _ if response.is_some_and(|response| response.is_failure) => {
+                not_tested(&format!("{program} {DNS_FAILURE}"))
+            }
             _ if responder.is_some() => {
                 Service::not_tested(&name, &format!("{program} answers a query from this host"), ON_BACKUP)
             }

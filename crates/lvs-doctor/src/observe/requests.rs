@@ -18,8 +18,9 @@ const PING_ID: u16 = 0x6c64;
 /// Bad Gateway, Service Unavailable and Gateway Timeout.
 const GATEWAY_ERRORS: std::ops::RangeInclusive<u16> = 502..=504;
 pub(crate) const DNS_PORT: u16 = 53;
-/// A query for the address of `localhost`, without recursion. Any response will do, even a refusal.
+/// A query for the address of `localhost`, without recursion. A working server may refuse it.
 const DNS_QUERY: &[u8] = b"ld\0\0\0\x01\0\0\0\0\0\0\x09localhost\0\0\x01\0\x01";
+const SERVFAIL: u8 = 2;
 /// Each request has its own thread.
 const MAX_REQUESTS: usize = 64;
 
@@ -93,12 +94,20 @@ pub(crate) fn misses_vip(gateway: IpAddr, own: IpAddr, vip: IpAddr) -> bool {
         .all(|(from, replies)| ping(from) == Some(replies))
 }
 
-/// Sends a DNS query from the address `from` to `vip`, and returns the source address of the response.
-pub(crate) fn dns_responder(from: IpAddr, vip: IpAddr) -> Option<IpAddr> {
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct DnsResponse {
+    pub source: IpAddr,
+    /// True for SERVFAIL.
+    pub is_failure: bool,
+}
+
+/// Sends a DNS query from the address `from` to `vip`.
+pub(crate) fn query_dns(from: IpAddr, vip: IpAddr) -> Option<DnsResponse> {
     let socket = UdpSocket::bind((from, 0)).ok()?;
     socket.set_read_timeout(Some(TIMEOUT)).ok()?;
     socket.send_to(DNS_QUERY, (vip, DNS_PORT)).ok()?;
-    let mut id = [0; 2];
-    let (_, responder) = socket.recv_from(&mut id).ok()?;
-    DNS_QUERY.starts_with(&id).then_some(responder.ip())
+    let mut header = [0; 4];
+    let (_, responder) = socket.recv_from(&mut header).ok()?;
+    let response = DnsResponse { source: responder.ip(), is_failure: header[3] & 0x0f == SERVFAIL };
+    DNS_QUERY.starts_with(&header[..2]).then_some(response)
 }

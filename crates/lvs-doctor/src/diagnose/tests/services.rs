@@ -12,7 +12,7 @@ use crate::config_summary::ConfigSummary;
 use crate::observe::connections::Entry;
 use crate::observe::network::{DistantClients, HeldVip};
 use crate::observe::programs::Process;
-use crate::observe::requests::Answer;
+use crate::observe::requests::{Answer, DnsResponse};
 use crate::observe::sockets::Listener;
 use crate::verdict::Verdict::{self, Failing, NotTested, Served};
 
@@ -139,10 +139,26 @@ fn tracker_that_cannot_run_is_blamed_for_a_vip_that_stays() {
 fn dns_response_must_come_from_the_vip() {
     let mut evidence = master("", &["0.0.0.0:53"]);
     evidence.listeners[0].protocol = Protocol::Udp;
-    evidence.dns_responders.insert(VIP.into(), [10, 0, 0, 2].into());
+    evidence
+        .dns_responses
+        .insert(VIP.into(), DnsResponse { source: [10, 0, 0, 2].into(), is_failure: false });
     assert_verdict(&evidence, Failing, &["reply-source"]);
-    evidence.dns_responders.insert(VIP.into(), VIP.into());
+    evidence.dns_responses.insert(VIP.into(), DnsResponse { source: VIP.into(), is_failure: false });
     assert_verdict(&evidence, NotTested, &[]);
+}
+
+#[test]
+fn servfail_does_not_count_as_serving() {
+    for (state, is_failure) in [("MASTER", false), ("MASTER", true), ("BACKUP", false), ("BACKUP", true)] {
+        let status = json!({"name": "V", "state": state});
+        let Evidence { vrrp, vrrp_before, .. } = director(&status, &status, &[]);
+        let mut evidence = Evidence { vrrp, vrrp_before, requests: [].into(), ..master("", &["0.0.0.0:53"]) };
+        evidence.listeners[0].protocol = Protocol::Udp;
+        evidence.dns_responses.insert(VIP.into(), DnsResponse { source: VIP.into(), is_failure });
+        let text = text(&evidence);
+        assert_eq!(text.contains("SERVFAIL"), is_failure, "{text}");
+        assert_eq!(text.contains("served:"), state == "BACKUP" && !is_failure, "{text}");
+    }
 }
 
 #[test]
