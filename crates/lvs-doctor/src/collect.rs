@@ -89,7 +89,9 @@ pub(crate) fn collect(file: Option<&str>, id: Option<String>) -> Result<Evidence
     let config_args = ["--config", &config_args[0], "--config-id", &config_args[1]];
     let config_args = if evidence.setup.is_some() { config_args.as_slice() } else { &[] };
 
-    let real_server = is_real_server.then(|| Job::start("rs-prep", &[&["check"], config_args].concat()));
+    // Without a configuration, rs-prep checks the VIPs that it finds on this host.
+    let check_args = [&["check"][..], if evidence.needs_unnamed_vips() { &[] } else { config_args }].concat();
+    let real_server = is_real_server.then(|| Job::start("rs-prep", &check_args));
     evidence.rules =
         within(clock::now() + RULES_TIMEOUT, || rulesets().map(|listed| Ruleset::parse(&listed))).flatten();
     if evidence.is_director || evidence.setup.is_none() {

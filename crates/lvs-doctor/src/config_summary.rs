@@ -90,10 +90,23 @@ impl ConfigSummary {
 
     /// Returns true if one of `addresses` belongs to a real server.
     pub(crate) fn has_real_server(&self, addresses: &BTreeSet<IpAddr>) -> bool {
-        let mut servers = self.services.values().flat_map(|service| service.servers.keys());
-        servers.any(|server| {
-            server.parse().is_ok_and(|at: Endpoint| !at.addr.is_loopback() && addresses.contains(&at.addr))
-        })
+        !self.memberships(addresses).is_empty()
+    }
+
+    /// Returns true if the real server with these `addresses` needs VIPs, but its services have only firewall marks.
+    pub(crate) fn omits_vips_of(&self, addresses: &BTreeSet<IpAddr>) -> bool {
+        let own = self.memberships(addresses);
+        !own.is_empty() && own.iter().all(|(service, server)| service.vip.is_none() && server.method != "NAT")
+    }
+
+    /// Returns the real servers that have one of `addresses`, each with its service.
+    fn memberships(&self, addresses: &BTreeSet<IpAddr>) -> Vec<(&Service, &Server)> {
+        let is_own = |at: Endpoint| !at.addr.is_loopback() && addresses.contains(&at.addr);
+        let all = self.services.values().flat_map(|service| {
+            let own = service.servers.iter().filter(|(at, _)| at.parse().is_ok_and(is_own));
+            own.map(move |(_, server)| (service, server))
+        });
+        all.collect()
     }
 }
 

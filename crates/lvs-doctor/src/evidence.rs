@@ -114,6 +114,11 @@ impl Evidence {
         self.failures.iter().any(|failure| failure.command == LISTENERS)
     }
 
+    /// Returns true if this host is a real server whose VIPs the configuration does not name.
+    pub(crate) fn needs_unnamed_vips(&self) -> bool {
+        self.setup.as_ref().is_some_and(|setup| setup.omits_vips_of(&self.addresses))
+    }
+
     /// Returns the name of the VRRP instance that moves `vip`.
     pub(crate) fn instance_of(&self, vip: IpAddr) -> Option<&str> {
         let mut instances = self.setup.iter().flat_map(|setup| &setup.instances);

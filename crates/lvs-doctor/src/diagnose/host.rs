@@ -43,6 +43,10 @@ pub(crate) fn diagnose(evidence: &Evidence, max_release: Duration) -> Report {
     }
     if roles.is_empty() && evidence.start_failure.is_some() {
         daemons::stopped(evidence, "vrrpd", &mut found);
+    } else if roles.is_empty() && evidence.needs_unnamed_vips() {
+        let cause =
+            "this host is a real server of a firewall mark, but no VIP was found on it; try rs-prep up VIP";
+        found.unknown("role", cause);
     } else if roles.is_empty() {
         let cause = format!(
             "no daemon, IPVS service or VIP found, and nothing to go by in {}; try --config",

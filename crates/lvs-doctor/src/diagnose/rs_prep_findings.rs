@@ -204,7 +204,17 @@ pub(super) fn diagnose_real_server(evidence: &Evidence, check: &Findings, found:
         .filter(|finding| !is_intended(&finding.code))
         .for_each(|finding| add_finding(finding, found));
     diagnose_firewall(evidence, found);
-    check.not_checked.iter().for_each(|what| found.unknown("rs-prep check", what));
+    // For NAT services with firewall marks, rs-prep lists the real server's endpoints. It has no VIP by which to
+    // recognize the director, however well the cluster works.
+    let has_only_marks = check.vips.iter().any(|name| name.parse::<Endpoint>().is_ok());
+    for what in &check.not_checked {
+        if has_only_marks && what.starts_with("nat-gateway:") {
+            let cause = "a firewall mark names no VIP, so the default gateway may not be the director";
+            found.add(Note, "not-tested", "default gateway", cause, "on the master: lvs-doctor");
+        } else {
+            found.unknown("rs-prep check", what);
+        }
+    }
 }
 
 /// Reports the services of this real server that its own firewall blocks.

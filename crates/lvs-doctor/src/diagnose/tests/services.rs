@@ -223,17 +223,6 @@ fn udp_client_of_a_removed_server_is_explained() {
 }
 
 #[test]
-fn arp_leak_is_one_problem() {
-    let rival = json!({"address": "10.0.0.1", "mac": "", "advice": "", "cause": "silent"});
-    let status = json!({"name": "V", "state": "MASTER", "rivals": [rival]});
-    for (finding, expected) in [("leak", "leak"), ("two-holders", "split-brain")] {
-        let Evidence { vrrp, mut probes, .. } = director(&status, &status, &[(finding, "10.0.0.1")]);
-        probes[0].vip = Some(VIP.into());
-        assert_verdict(&Evidence { vrrp, probes, ..master("", &["0.0.0.0:80"]) }, Failing, &[expected]);
-    }
-}
-
-#[test]
 fn udp_clients_of_a_drained_server_are_a_problem_only_if_its_host_is_gone() {
     for (expires, answers_arp, has_problem) in [(290, false, true), (290, true, false), (100, false, false)] {
         let mut evidence = balancer("udp", &[("9.9.9.9:1000", "UDP", expires)]);
@@ -247,6 +236,17 @@ fn udp_clients_of_a_drained_server_are_a_problem_only_if_its_host_is_gone() {
         evidence.network.placements.push(("10.1.0.1/24".parse().unwrap(), 2));
         evidence.network.neighbours.extend(answers_arp.then_some(evidence.connections[0].server.addr));
         assert_verdict(&evidence, NotTested, if has_problem { &["udp-inhibit"] } else { &[] });
+    }
+}
+
+#[test]
+fn arp_leak_is_one_problem() {
+    let rival = json!({"address": "10.0.0.1", "mac": "", "advice": "", "cause": "silent"});
+    let status = json!({"name": "V", "state": "MASTER", "rivals": [rival]});
+    for (finding, expected) in [("leak", "leak"), ("two-holders", "split-brain")] {
+        let Evidence { vrrp, mut probes, .. } = director(&status, &status, &[(finding, "10.0.0.1")]);
+        probes[0].vip = Some(VIP.into());
+        assert_verdict(&Evidence { vrrp, probes, ..master("", &["0.0.0.0:80"]) }, Failing, &[expected]);
     }
 }
 
@@ -333,6 +333,18 @@ fn nat_gateway_is_a_problem_only_if_real_clients_fail() {
     never_replied.table.as_mut().unwrap().services[0].servers[0].stats.packets_in = 3;
     assert_verdict(&never_replied, Failing, &["nat-gateway"]);
     assert!(text(&never_replied).contains("MASQUERADE"));
+}
+
+#[test]
+fn nat_server_of_a_firewall_mark_need_not_identify_its_gateway() {
+    for (name, skipped, status) in [
+        ("10.1.0.2:0", "nat-gateway: why", Status::Healthy),
+        ("10.1.0.2:0", "nat, arp-rules: why", Status::Unknown),
+        ("10.0.0.1", "nat-gateway: why", Status::Unknown),
+    ] {
+        let real_server = from_value(json!({"vips": [name], "not_checked": [skipped]})).unwrap();
+        assert_eq!(diagnose(&Evidence { real_server, ..Evidence::default() }, HOUR).status, status);
+    }
 }
 
 #[test]
