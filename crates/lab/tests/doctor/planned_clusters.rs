@@ -7,18 +7,20 @@ use std::path::{Path, PathBuf};
 
 use lab::cluster::build::Cluster;
 use lab::cluster::edit_user_config::{Source, adopt};
-use lab::cluster::{Plan, Server, downtime_limits, plan};
+use lab::cluster::{Machine, MarkRule, Plan, Server, downtime_limits, plan};
 use lab::fixtures::corpus::{Copies, examples, name, outside};
 use lab::fixtures::doctor_cluster::report;
 use lab::fixtures::example_cluster::{FILE, Side};
 use lab::tools::traffic::Traffic;
 use lab::{Host, SECONDS, pause};
+use lvs_core::addr::Family;
 use lvs_core::conf::schema::Tool;
 use lvs_core::conf::{Env, parse};
 use lvs_core::desired;
-use lvs_core::ipvs::table::ServiceKey;
+use lvs_core::ipvs::table::{Forward, ServiceEntry, ServiceKey};
 use lvs_core::runtime::config::Disk;
 use lvs_core::sys::clock;
+use lvs_core::sys::rtnl::Rtnl;
 
 const EXAMPLES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../examples");
 
@@ -49,6 +51,50 @@ fn eventually(mut check: impl FnMut() -> Option<String>) -> Option<String> {
     }
 }
 
+/// Prepares the directors that are also real servers of a firewall mark with direct routing, which the configuration
+/// cannot express. Each needs the VIP as a backup too, and must not schedule what another director has forwarded.
+fn prepare_serving_directors(cluster: &Cluster) {
+    for (director, planned) in cluster.directors.iter().zip(&cluster.plan.directors) {
+        let table = desired::with_all_alive(&planned.config);
+        for MarkRule { mark, vip, .. } in &planned.marks {
+            let key = ServiceKey::Mark { mark: *mark, family: Family::of(vip.addr) };
+            let is_direct = routes_directly_to(&table.services[&key], &planned.machine);
+            if !is_direct || planned.config.instances.is_empty() {
+                continue;
+            }
+            director.host.ok(&format!("rs-prep up {}", vip.addr));
+            let tables = if vip.addr.is_ipv4() { "iptables-legacy" } else { "ip6tables-legacy" };
+            let links = cluster.directors.iter().flat_map(|other| {
+                other.host.on_net(|| Rtnl::open().expect("netlink").links().expect("links"))
+            });
+            for mac in links.filter(|link| link.arp).filter_map(|link| link.mac) {
+                director
+                    .host
+                    .ok(&format!("{tables} -t mangle -I PREROUTING -m mac --mac-source {mac} -j ACCEPT"));
+            }
+        }
+    }
+}
+
+/// The plan gives no VIP to the servers of a mark that no client uses. They get the floating address of their network.
+fn prepare_servers_of_unused_marks(cluster: &Cluster) {
+    let config = &cluster.plan.directors[0].config;
+    let table = desired::with_all_alive(config);
+    for ((host, _), Server { machine, vips }) in cluster.servers.iter().zip(&cluster.plan.servers) {
+        let is_member = table.services.values().any(|service| routes_directly_to(service, machine));
+        let mut floating = config.instances.iter().flat_map(|i| &i.addresses).map(|vip| vip.prefix.addr);
+        let vip = floating.find(|vip| machine.interfaces.values().flatten().any(|own| own.contains(*vip)));
+        if let Some(vip) = vip.filter(|_| is_member && vips.is_empty()) {
+            host.ok(&format!("rs-prep up {vip}"));
+        }
+    }
+}
+
+fn routes_directly_to(service: &ServiceEntry, machine: &Machine) -> bool {
+    let is_own = |addr| machine.interfaces.values().flatten().any(|own| own.addr == addr);
+    service.servers.iter().any(|(at, server)| server.forward == Forward::Route && is_own(at.addr))
+}
+
 /// Starts the cluster. Returns `None` unless every service answers a client, and its directors can elect one master.
 fn working(plan: Plan) -> Option<Cluster> {
     let mut cluster = Cluster::new(plan, Side::Ours);
@@ -69,6 +115,8 @@ fn working(plan: Plan) -> Option<Cluster> {
             }
         }
     }
+    prepare_serving_directors(&cluster);
+    prepare_servers_of_unused_marks(&cluster);
     (0..cluster.directors.len()).for_each(|number| cluster.start(number));
     let is_served = cluster.plan.services.iter().all(|service| {
         let from = if service.address.is_ipv4() { "198.18.0.1" } else { "2001:2::1" };
