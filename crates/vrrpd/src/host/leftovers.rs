@@ -4,14 +4,17 @@
 //! have run before. Each function calls `report` for every object that it removed.
 
 use std::fmt;
+use std::net::IpAddr;
 
-use lvs_core::sys::rtnl::{Change, Link};
+use lvs_core::addr::Family;
+use lvs_core::sys::rtnl::{Address, Change, Link};
 use nix::errno::Errno;
 
 use crate::config::{IpLine, Spec};
 use crate::host::addresses::AddressId;
 use crate::host::error::HostError;
 use crate::host::network_io::NetworkIo;
+use crate::host::snapshot::HostSnapshot;
 use crate::host::state_file::SavedState;
 use crate::host::vmac;
 use crate::process::vrid_lock::VridLocks;
@@ -46,7 +49,7 @@ impl fmt::Display for Leftover {
     }
 }
 
-/// Removes the VIPs of these instances, except those of an address owner and those for which `keep` returns true.
+/// Removes the VIPs of these instances, except the host's own addresses and those for which `keep` returns true.
 ///
 /// # Errors
 /// An existing VIP cannot be removed, or the process may not change addresses.
@@ -56,17 +59,13 @@ pub fn remove_vips(
     keep: impl Fn(&AddressId) -> bool,
     report: &mut dyn FnMut(Leftover),
 ) -> Result<(), HostError> {
-    let owners = || specs.iter().filter(|spec| spec.params.priority == OWNER);
+    let own: Vec<_> = specs.iter().flat_map(|spec| own_addresses(spec, &network.host)).collect();
     let mut is_permitted = false;
     for (spec, vip) in specs.iter().flat_map(|spec| spec.vips.iter().map(move |vip| (spec, vip))) {
         let address = AddressId::of(vip);
         let exists = address.exists(&network.host);
         // Removing one absent address reveals a missing privilege before the first election.
-        let skip = if exists {
-            keep(&address) || owners().any(|owner| owner.has_vip(vip.prefix.addr))
-        } else {
-            is_permitted
-        };
+        let skip = if exists { keep(&address) || own.contains(&vip.prefix.addr) } else { is_permitted };
         if skip {
             continue;
         }
@@ -78,6 +77,21 @@ pub fn remove_vips(
         is_permitted |= network.host.link(&vip.dev).is_some();
     }
     Ok(())
+}
+
+/// Returns the VIPs of an address owner that are the host's own addresses: the interface's first IPv4 address, and IPv6 addresses
+/// that were added with duplicate address detection. Any other was left by a killed master, and must go when the instance stops.
+fn own_addresses(spec: &Spec, host: &HostSnapshot) -> Vec<IpAddr> {
+    let Some(link) = host.link(&spec.interface).filter(|_| spec.params.priority == OWNER) else {
+        return Vec::new();
+    };
+    let first = host.primary(link.index, Family::Inet, |_| false);
+    let is_own = |address: &&Address| match address.prefix.addr {
+        IpAddr::V4(_) => Some(address.prefix.addr) == first,
+        IpAddr::V6(_) => address.flags & Address::NODAD == 0,
+    };
+    let existing = spec.vips.iter().filter_map(|vip| host.address(link.index, vip.prefix, vip.peer));
+    existing.filter(is_own).map(|address| address.prefix.addr).collect()
 }
 
 /// Removes the VMACs of these instances, and those of their routes and rules that carry vrrpd's protocol number. Returns the errors.
