@@ -93,6 +93,37 @@ fn slow_master(lines: &str) -> String {
     file(255, lines).replace("advert_int 0.1", "advert_int 40")
 }
 
+/// A killed container leaves the VIP, but no state file.
+#[test]
+fn priority_255_starts_as_master_and_gives_up_a_leftover_vip() {
+    for keepalived in BINARIES {
+        let host = host();
+        host.script("/run/bin/note", "echo $3 >>/run/events");
+        host.write(CONF, &slow_master("notify /run/bin/note root"));
+        host.ok("ip address add 192.168.15.111/32 dev ens192");
+        let parent = host.spawn(&format!("{keepalived} -n -l"));
+        wait(20 * SECONDS, "MASTER", || events(&host).contains("MASTER"));
+        assert_eq!(events(&host), "MASTER\n", "{keepalived}");
+        assert_eq!(parent.stop(20 * SECONDS), 0, "{}", parent.log());
+        assert!(!holds(&host), "{keepalived}: {}", parent.log());
+    }
+}
+
+#[test]
+fn priority_255_leaves_the_own_addresses_of_the_host() {
+    let host = host();
+    host.ok("ip address add 2001:db8::5/64 dev ens192");
+    let addresses = || host.ok("ip -brief address show dev ens192 scope global");
+    let before = addresses();
+    let own = Vec::from_iter(before.split_whitespace().skip(2));
+    let vips = format!("{}\n }}\n virtual_ipaddress_excluded {{\n {}", own[0], own[1..].join("\n"));
+    host.write(CONF, &slow_master("").replace("192.168.15.111", &vips));
+    let parent = host.spawn(&format!("{} -n -l", BINARIES[1]));
+    wait(20 * SECONDS, "MASTER", || parent.log().contains("Entering MASTER STATE"));
+    assert_eq!(parent.stop(20 * SECONDS), 0, "{}", parent.log());
+    assert_eq!(addresses(), before, "{}", parent.log());
+}
+
 #[test]
 fn vip_goes_at_once_and_scripts_are_terminated() {
     let host = host();

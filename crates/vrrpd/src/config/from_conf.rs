@@ -5,7 +5,7 @@ use std::net::{IpAddr, Ipv4Addr};
 use std::time::Duration;
 
 use lvs_core::addr::Family;
-use lvs_core::conf::model::{self, Broadcast, Reference, Tracking, VrrpVersion};
+use lvs_core::conf::model::{self, Broadcast, InitialState, Reference, Tracking, VrrpVersion};
 use lvs_core::conf::schema::Tool;
 use lvs_core::conf::{At, Config};
 use lvs_core::runtime::daemon::dump_files::DumpFiles;
@@ -18,7 +18,7 @@ use crate::config::notify::NotifyConfig;
 use crate::config::notify::SubjectKind;
 use crate::config::split_brain_mode;
 use crate::protocol::packet::{AUTH_DATA, Auth, Version};
-use crate::protocol::params::{Garp, Params};
+use crate::protocol::params::{Garp, OwnerElection, Params};
 use crate::protocol::validate::{AdvertFilter, Peer};
 use crate::track::watch::TrackedBlocks;
 
@@ -133,6 +133,12 @@ fn spec(
             in_sync_group: group.is_some(),
             unicast: instance.unicast.as_ref().is_some_and(|u| !u.peers.is_empty()),
             use_vmac: instance.vmac.is_some(),
+            owner_election: match *instance.state {
+                InitialState::Backup if instance.state.is_written() || group.is_some() => {
+                    OwnerElection::AtStartAndAfterFault
+                }
+                _ => OwnerElection::AfterFault,
+            },
         },
         advert_filter: advert_filter(config, instance, version),
         old_checksum: instance.unicast.as_ref().and_then(|u| u.old_checksum).is_some_and(|old| *old),

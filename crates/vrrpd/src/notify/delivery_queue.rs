@@ -14,6 +14,7 @@ use crate::config::notify::SubjectKind;
 use crate::host::reconciler::Reconciler;
 use crate::instance::Instance;
 use crate::protocol::event::State;
+use crate::protocol::params::OWNER;
 
 /// The events that wait for delivery, and the notifier that delivers them.
 pub(crate) struct NotifyQueue {
@@ -71,6 +72,10 @@ impl NotifyQueue {
             State::Stopped if instance.retired => Some(Event::Deleted),
             to => Event::of(to),
         };
+        // An address owner only passes through BACKUP. That state's script could finish last, and undo `notify_master`.
+        if to == State::Master && instance.spec.params.priority == OWNER {
+            self.waiting.retain(|queued| queued.event != Event::Backup || !queued.is_about(instance));
+        }
         self.waiting.extend(event.map(|event| QueuedEvent::of_instance(instance, event)));
     }
 

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::protocol::packet::Version;
 
-/// The priority of the address owner, which becomes master immediately and always preempts (RFC 9568 5.2.4).
+/// The priority of the address owner, which can become master without an election, and always preempts (RFC 9568 5.2.4).
 pub const OWNER: u8 = 255;
 
 /// Parameters of one virtual router; a reload replaces them as a whole.
@@ -44,6 +44,24 @@ pub struct Params {
     /// True if the VIPs use the virtual router MAC address.
     #[serde(default, rename = "on_vmac")]
     pub use_vmac: bool,
+    /// When priority 255 waits for an election like any other.
+    #[serde(default)]
+    pub owner_election: OwnerElection,
+}
+
+/// When the address owner takes part in an election, instead of becoming master at once.
+///
+/// Most sites use priority 255 for a floating address. Their scripts rely on keepalived's pause between BACKUP and MASTER.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum OwnerElection {
+    /// The behavior in the recordings of releases up to 0.2.0.
+    #[default]
+    Never,
+    /// When it recovers from a fault.
+    AfterFault,
+    /// Also when it starts: with an explicit `state BACKUP`, or in a sync group without `state MASTER`.
+    AtStartAndAfterFault,
 }
 
 /// The schedule for gratuitous ARP. All counts are packets per VIP.
@@ -110,6 +128,7 @@ impl Default for Params {
             in_sync_group: false,
             unicast: false,
             use_vmac: false,
+            owner_election: OwnerElection::AfterFault,
         }
     }
 }

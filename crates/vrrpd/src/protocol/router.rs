@@ -26,7 +26,7 @@ use std::time::Duration;
 use lvs_core::time::Time;
 
 use crate::protocol::event::{Action, Input, State, Tracked};
-use crate::protocol::params::{OWNER, Params};
+use crate::protocol::params::{OWNER, OwnerElection, Params};
 use crate::protocol::timers::{Timers, master_down};
 use crate::protocol::transition_reason::Cause;
 use crate::protocol::validate::Advert;
@@ -251,15 +251,21 @@ impl Router {
         self.elect(Cause::Started, now, out);
     }
 
-    /// Joins the election as backup. A faulty router enters Fault instead, and the address owner wins immediately.
+    /// Joins the election as backup. A faulty router enters Fault instead, and the address owner may win immediately.
     fn elect(&mut self, cause: Cause, now: Time, out: &mut Vec<Action>) {
         if self.tracked.faults != 0 {
             return self.enter(State::Fault, Cause::Failed { faults: self.tracked.faults }, now, out);
         }
         self.become_backup(cause, now, out);
-        if self.tracked.priority == OWNER && self.is_starting_up(now) {
+        let waits = match self.params.owner_election {
+            OwnerElection::Never => false,
+            OwnerElection::AfterFault => cause == Cause::Recovered,
+            OwnerElection::AtStartAndAfterFault => cause != Cause::Resumed,
+        };
+        let skips_election = self.tracked.priority == OWNER && !waits;
+        if skips_election && self.is_starting_up(now) {
             self.timers.master_down = Some(self.startup_until);
-        } else if self.tracked.priority == OWNER {
+        } else if skips_election {
             self.win(Cause::Owner, now, out);
         } else {
             self.seek_peers(now, out);

@@ -52,6 +52,22 @@ fn address_owner_becomes_master_immediately() {
     assert_eq!(fixture.out.iter().filter(|a| **a == Action::Advertise(255)).count(), 1);
 }
 
+#[test]
+fn address_owner_waits_for_an_election_where_keepalived_does() {
+    for (owner_election, at_start, after_fault) in [
+        (OwnerElection::Never, State::Master, State::Master),
+        (OwnerElection::AfterFault, State::Master, State::Backup),
+        (OwnerElection::AtStartAndAfterFault, State::Backup, State::Backup),
+    ] {
+        let mut fixture = Fixture::new(Params { priority: OWNER, owner_election, ..Params::default() });
+        assert_eq!(fixture.router.state(), at_start, "{owner_election:?}");
+        fixture.input(1.0, Input::Track(Tracked { priority: OWNER, faults: 1 }));
+        fixture.until(State::Fault);
+        fixture.input(9.0, Input::Track(Tracked { priority: OWNER, faults: 0 }));
+        assert_eq!(fixture.router.state(), after_fault, "{owner_election:?}");
+    }
+}
+
 /// RFC 9568 6.4.2: the effect of each kind of advertisement, received at 3 s, on a backup with priority 100.
 #[test]
 fn backup_handles_advertisements() {
