@@ -281,6 +281,9 @@ impl Settings {
     pub(crate) fn priority(&self, director: Director, instance: Instance) -> u8 {
         // On a compared site, no election may be a race.
         let is_preferred = self.is_compared() && director == Director::D1;
+        if is_preferred && instance == Instance::A && self.text("start") == "owner" {
+            return 255;
+        }
         let priority: u8 = if is_preferred { 120 } else { self.get(&format!("priority.{director}")) };
         let is_reversed = instance == Instance::B && self.is_on("crossed") && !self.is_on("group");
         if is_reversed { 240 - priority } else { priority }

@@ -84,7 +84,8 @@ pub(super) const SITE_KNOBS: &[Knob] = &[
     knob("fifo", &["none", "none", "script", "foreign"], FIXED),
     // `startup_script` and `shutdown_script`.
     knob("lifecycle", RARELY, FIXED),
-    knob("start", &["backup", "backup", "master", "delayed"], FIXED),
+    // With `owner`, instance A has priority 255 on d1.
+    knob("start", &["backup", "owner", "master", "delayed"], FIXED),
     knob("vip", &["plain", "plain", "label", "dev", "excluded", "no-track"], VRRPD),
     knob("route", ROUTES, VRRPD),
     knob("rule", &["none", "none", "none", "from", "to", "fwmark"], VRRPD),
