@@ -86,6 +86,23 @@ fn group_weights_apply_and_member_weights_do_not() {
 }
 
 #[test]
+fn weights_of_interfaces_and_processes_count_in_group() {
+    let file = [
+        GLOBALS,
+        "vrrp_track_process p {\n process not-running\n}\nvrrp_sync_group G {\n group {\n A\n B\n }\n}\n",
+        &instance("A", 51, 100, "track_interface {\n ens224 weight -30\n }"),
+        &instance("B", 52, 100, "track_process {\n p weight -20\n }"),
+    ]
+    .concat();
+    both(&file, |s| {
+        s.until_master("A", 100);
+        s.until_master("B", 80);
+        s.host.ok("ip link set ens224 down");
+        s.until_master("A", 70);
+    });
+}
+
+#[test]
 fn file_weight_is_ignored_in_group() {
     let file = [
         GLOBALS,

@@ -255,6 +255,6 @@ pub struct SyncGroup {
     pub track: Tracking,
     /// The notify scripts and email alert setting.
     pub notify: Notify,
-    /// `sync_group_tracking_weight`: apply tracking weights. Without it they are treated as 0.
+    /// `sync_group_tracking_weight`: apply the weights of the members' scripts, files and BFD sessions too.
     pub tracking_weight: At<bool>,
 }

@@ -188,7 +188,7 @@ const MISC_INSTANCE: &[Row<Instance>] = &[
 const GROUP: &[Row<SyncGroup>] = &[
     used("group", Custom(""), "the instances").with(&MEMBERS),
     Row::ignored("global_tracking", Discarded(""), "obsolete; use the group's own track_ blocks"),
-    used("sync_group_tracking_weight", Flag(field!(tracking_weight)), "apply the tracking weights of the members; by default they are treated as 0"),
+    used("sync_group_tracking_weight", Flag(field!(tracking_weight)), "apply the weights of the members' scripts, files and BFD sessions, which otherwise do nothing"),
 ];
 
 static MEMBERS: Block = Block::list("group");

@@ -139,7 +139,7 @@ fn inapplicable_address_options_are_dropped() {
 }
 
 #[test]
-fn sync_group_ignores_weights_by_default() {
+fn sync_group_ignores_weights_of_scripts_and_files_by_default() {
     let things = "vrrp_script s {\nscript /bin/true\nweight 5\n}\ntrack_file f {\nfile /f\n}\n\
                   track_file g {\nfile /g\nweight 3 reverse\n}\nvrrp_track_process p {\nprocess x\nweight 1\n}\n";
     let tracks = "track_script {\ns\n}\ntrack_file {\nf\ng\n}\ntrack_process {\np\n}\ntrack_interface {\neth1 weight -9\neth2\n}";
@@ -154,11 +154,12 @@ fn sync_group_ignores_weights_by_default() {
     let all = |list: &[Reference]| -> Vec<_> {
         list.iter().map(|r| (r.name.value.clone(), r.weight.value.value, r.weight.reverse)).collect()
     };
-    assert_eq!((track.scripts.len(), track.processes.len()), (0, 0));
+    assert!(track.scripts.is_empty());
+    assert_eq!(all(&track.processes), [("p".to_owned(), 1, false)]);
     assert_eq!(all(&track.files), [("f".to_owned(), 0, false), ("g".to_owned(), 0, true)]);
-    assert_eq!(all(&track.interfaces), [("eth2".to_owned(), 0, false)]);
+    assert_eq!(all(&track.interfaces), [("eth1".to_owned(), -9, false), ("eth2".to_owned(), 0, false)]);
     let reported: Vec<_> = findings.iter().filter(|d| d.code == "weight-in-group").collect();
-    assert_eq!(reported.len(), 5, "{reported:?}");
+    assert_eq!(reported.len(), 3, "{reported:?}");
     for words in ["V is in vrrp_sync_group G", "weights are ignored"] {
         assert!(reported.iter().all(|d| d.message.contains(words)), "{reported:?}");
     }

@@ -2,9 +2,8 @@
 //! pull the members toward different states.
 //!
 //! Measured with keepalived 2.2.7: a weighted script has no effect. A file without a weight on its tracking line is
-//! treated as weight 0, so a nonzero value causes FAULT; with a weight there, it has no effect. For interfaces
-//! keepalived logs that the weight is ignored but still changes the priority, as it does for processes. Here neither
-//! has an effect.
+//! treated as weight 0, so a nonzero value causes FAULT; with a weight there, it has no effect. The weights of interfaces
+//! and processes still change the priority, although keepalived logs that it ignores those of interfaces.
 
 use std::collections::HashMap;
 
@@ -13,7 +12,7 @@ use crate::conf::At;
 use crate::conf::findings::Findings;
 use crate::conf::model::{Config, Reference, Weight};
 
-/// Removes and reports the weighted `track_*` entries of instances whose sync group lacks `sync_group_tracking_weight`.
+/// Removes and reports the weighted scripts, files and BFD sessions of instances whose sync group lacks `sync_group_tracking_weight`.
 pub(super) fn ignore_weights(findings: &mut Findings, config: &mut Config) {
     // Only the first group of each instance applies.
     let groups = config.sync_groups.iter().rev().flat_map(|g| g.members.iter().map(move |m| (m.as_str(), g)));
@@ -29,8 +28,7 @@ pub(super) fn ignore_weights(findings: &mut Findings, config: &mut Config) {
             file.weight = At::assumed(Weight { value: 0, ..*file.weight });
         }
         let t = &mut i.track;
-        let lists = [&mut t.interfaces, &mut t.scripts, &mut t.files, &mut t.processes, &mut t.bfd];
-        for list in lists {
+        for list in [&mut t.scripts, &mut t.files, &mut t.bfd] {
             list.retain(|r| {
                 let is_kept = is_kept(r);
                 if !is_kept {
