@@ -19,7 +19,7 @@ impl<S: ConfigSource> Daemon<S> {
     pub(super) fn find_interfaces(&mut self) {
         self.network.has_changed_addresses = false;
         let now = clock::now();
-        let floating = floating_addresses(&self.instances);
+        let floating = floating_addresses(&self.instances, &self.reconciler);
         let statics = self.reconciler.static_addresses().collect();
         for at in 0..self.instances.len() {
             let moved = self.instances[at].find_interface(&self.network.host, &floating, &statics);

@@ -6,15 +6,19 @@ use std::net::IpAddr;
 use lvs_core::sys::rtnl::Link;
 use lvs_core::sys::sysctl::{self, Key};
 
+use crate::host::addresses::AddressId;
+use crate::host::reconciler::Reconciler;
 use crate::host::snapshot::HostSnapshot;
 use crate::instance::Instance;
 use crate::protocol::params::OWNER;
 use crate::track::{Kind, TrackState};
 
-/// Returns the VIPs that move between hosts. Those of an address owner are the host's own.
-pub(crate) fn floating_addresses(instances: &[Instance]) -> HashSet<IpAddr> {
-    let floating = instances.iter().filter(|instance| instance.spec.params.priority != OWNER);
-    floating.flat_map(|instance| &instance.spec.vips).map(|vip| vip.prefix.addr).collect()
+/// Returns the VIPs that move between hosts. Those of an address owner are the host's own, unless vrrpd has added them.
+pub(crate) fn floating_addresses(instances: &[Instance], reconciler: &Reconciler) -> HashSet<IpAddr> {
+    let vips = instances.iter().flat_map(|i| i.spec.vips.iter().map(|vip| (vip, i.spec.params.priority)));
+    vips.filter(|(vip, priority)| *priority != OWNER || reconciler.owns(&AddressId::of(vip)))
+        .map(|(vip, _)| vip.prefix.addr)
+        .collect()
 }
 
 impl Instance {
@@ -35,7 +39,8 @@ impl Instance {
                 .or_else(|| host.primary(l, self.spec.family, is_vip))
         });
         // An address owner may have no address besides its VIPs (RFC 9568 6.4.1). A reload can turn the source into a VIP.
-        let may_use = |a| self.spec.params.priority == OWNER || self.source == Some(a);
+        let is_own = |a| self.spec.params.priority == OWNER && !floating.contains(&a);
+        let may_use = |a| is_own(a) || self.source == Some(a);
         let only = || link.and_then(|l| host.primary(l, self.spec.family, |a| !may_use(a)));
         self.source = self.spec.source.or(own).or_else(only);
         std::mem::replace(&mut self.link, link) != link

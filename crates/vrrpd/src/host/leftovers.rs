@@ -6,7 +6,6 @@
 use std::fmt;
 use std::net::IpAddr;
 
-use lvs_core::addr::Family;
 use lvs_core::sys::rtnl::{Address, Change, Link};
 use nix::errno::Errno;
 
@@ -79,15 +78,17 @@ pub fn remove_vips(
     Ok(())
 }
 
-/// Returns the VIPs of an address owner that are the host's own addresses: the interface's first IPv4 address, and IPv6 addresses
+/// Returns the VIPs of an address owner that are the host's own addresses: the interface's first global IPv4 address, and IPv6 addresses
 /// that were added with duplicate address detection. Any other was left by a killed master, and must go when the instance stops.
 fn own_addresses(spec: &Spec, host: &HostSnapshot) -> Vec<IpAddr> {
     let Some(link) = host.link(&spec.interface).filter(|_| spec.params.priority == OWNER) else {
         return Vec::new();
     };
-    let first = host.primary(link.index, Family::Inet, |_| false);
+    let first = host
+        .addresses()
+        .find(|a| a.link == link.index && a.prefix.addr.is_ipv4() && a.scope == Address::GLOBAL);
     let is_own = |address: &&Address| match address.prefix.addr {
-        IpAddr::V4(_) => Some(address.prefix.addr) == first,
+        IpAddr::V4(_) => first.is_some_and(|first| first.prefix == address.prefix),
         IpAddr::V6(_) => address.flags & Address::NODAD == 0,
     };
     let existing = spec.vips.iter().filter_map(|vip| host.address(link.index, vip.prefix, vip.peer));

@@ -130,7 +130,7 @@ impl Reconciler {
         self.schedule(id, Some(now));
     }
 
-    pub(super) fn owns(&self, address: &AddressId) -> bool {
+    pub(crate) fn owns(&self, address: &AddressId) -> bool {
         self.owners.values().any(|owner| owner.owned.addresses.contains(address))
     }
 
@@ -186,8 +186,8 @@ impl Reconciler {
 
     /// Moves the VIPs that have displaced the host's primary address in their subnet behind it.
     pub fn restore_primary_addresses(&mut self, network: &mut NetworkIo, now: Time) {
-        let instances = self.owners.values().filter(|owner| owner.desired.adopts_addresses);
-        let vips = instances.flat_map(|owner| &owner.owned.addresses).collect();
+        let instances = self.owners.iter().filter(|(id, _)| **id != OwnerId::STATIC);
+        let vips = instances.flat_map(|(_, owner)| &owner.owned.addresses).collect();
         let displacing = self.host_subnets.displacing_vips(&network.host, &vips);
         let Some(primary) = displacing.last() else { return };
         log::warn!(
