@@ -105,6 +105,13 @@ fn tracked_blocks(config: &Config) -> TrackedBlocks {
     }
 }
 
+fn owner_election(instance: &model::Instance) -> OwnerElection {
+    match *instance.state {
+        InitialState::Backup => OwnerElection::AtStartAndAfterFault,
+        InitialState::Master => OwnerElection::AfterFault,
+    }
+}
+
 fn spec(
     config: &Config,
     instance: &model::Instance,
@@ -133,12 +140,7 @@ fn spec(
             in_sync_group: group.is_some(),
             unicast: instance.unicast.as_ref().is_some_and(|u| !u.peers.is_empty()),
             use_vmac: instance.vmac.is_some(),
-            owner_election: match *instance.state {
-                InitialState::Backup if instance.state.is_written() || group.is_some() => {
-                    OwnerElection::AtStartAndAfterFault
-                }
-                _ => OwnerElection::AfterFault,
-            },
+            owner_election: owner_election(instance),
         },
         advert_filter: advert_filter(config, instance, version),
         old_checksum: instance.unicast.as_ref().and_then(|u| u.old_checksum).is_some_and(|old| *old),

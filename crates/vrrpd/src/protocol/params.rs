@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::protocol::packet::Version;
 
-/// The priority of the address owner, which can become master without an election, and always preempts (RFC 9568 5.2.4).
+/// The priority of the address owner, which can become master without an election (RFC 9568 5.2.4).
 pub const OWNER: u8 = 255;
 
 /// Parameters of one virtual router; a reload replaces them as a whole.
@@ -60,7 +60,7 @@ pub enum OwnerElection {
     Never,
     /// When it recovers from a fault.
     AfterFault,
-    /// Also when it starts: with an explicit `state BACKUP`, or in a sync group without `state MASTER`.
+    /// Also when it starts, because of an explicit `state BACKUP`.
     AtStartAndAfterFault,
 }
 

@@ -408,6 +408,16 @@ pub const INTENDED: &[Intended] = &[
         },
     },
     Intended {
+        behavior: "A sync group whose members all have priority 255 starts as master, without `BACKUP`.",
+        reason: "It serves sooner. keepalived does the same with `state MASTER` or a tracked script, and otherwise waits one interval.",
+        diverges: true,
+        covers: |step, d| {
+            let is_alone = step.settings.is_on("group") && step.settings.instances() == [Instance::A];
+            let is_sooner = d.is(Topic::Log, "BACKUP, MASTER", "MASTER") && starts_a_script(step);
+            is_alone && is_sooner && step.settings.text("start") == "owner" && step.serves_as_well()
+        },
+    },
+    Intended {
         behavior: "Logs `Entering FAULT STATE` for every member of a sync group.",
         reason: "keepalived omits the line for a member that has the same fault. The states and scripts are the same.",
         diverges: false,

@@ -169,6 +169,16 @@ fn sync_group_ignores_weights_of_scripts_and_files_by_default() {
 }
 
 #[test]
+fn priority_255_implies_state_master() {
+    let state_and_delay = |state: &str| {
+        let instance = first_instance(&format!("{state}\npriority 255\npreempt_delay 5")).0.unwrap();
+        (*instance.state, instance.preempt_delay.as_secs())
+    };
+    assert_eq!(state_and_delay(""), (InitialState::Master, 0));
+    assert_eq!(state_and_delay("state BACKUP"), (InitialState::Backup, 5));
+}
+
+#[test]
 fn garp_repeat_is_at_least_one() {
     let (i, reported) =
         first_instance("garp_master_repeat 0\ngarp_master_refresh_repeat 0\ngarp_lower_prio_repeat 0");

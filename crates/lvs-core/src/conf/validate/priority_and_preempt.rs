@@ -13,7 +13,7 @@ pub(super) fn default_priority(i: &Instance, findings: &mut Findings) {
     }
 }
 
-/// `state MASTER` without a priority means priority 255 (measured with keepalived 2.2.7).
+/// `state MASTER` without a priority means priority 255, and the reverse (measured with keepalived 2.2.7).
 pub(in crate::conf) fn default_master_priority(
     findings: &mut Findings,
     i: &mut Instance,
@@ -25,6 +25,9 @@ pub(in crate::conf) fn default_master_priority(
         let help = "write a priority from 1 to 254, higher than that of the other routers";
         findings.warning("master-255", i.state.place, message.to_owned()).help(help);
         i.priority = At::assumed(255);
+    }
+    if i.priority.value == 255 && !i.state.is_written() {
+        i.state = At::assumed(InitialState::Master);
     }
 }
 
