@@ -120,7 +120,7 @@ fn file_weight_is_ignored_in_group() {
         if s.program == Program::Vrrpd {
             let log = s.daemon.log();
             assert!(
-                log.contains("A is in vrrp_sync_group G, where weights are ignored: f is tracked"),
+                log.contains("A is in vrrp_sync_group G, where this weight is ignored: f is tracked"),
                 "{log}"
             );
         }

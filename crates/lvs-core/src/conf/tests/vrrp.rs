@@ -160,7 +160,7 @@ fn sync_group_ignores_weights_of_scripts_and_files_by_default() {
     assert_eq!(all(&track.interfaces), [("eth1".to_owned(), -9, false), ("eth2".to_owned(), 0, false)]);
     let reported: Vec<_> = findings.iter().filter(|d| d.code == "weight-in-group").collect();
     assert_eq!(reported.len(), 3, "{reported:?}");
-    for words in ["V is in vrrp_sync_group G", "weights are ignored"] {
+    for words in ["V is in vrrp_sync_group G", "this weight is ignored"] {
         assert!(reported.iter().all(|d| d.message.contains(words)), "{reported:?}");
     }
     assert!(

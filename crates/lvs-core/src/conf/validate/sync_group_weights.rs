@@ -54,7 +54,7 @@ fn report_ignored_weight(
     consequence: &str,
 ) {
     let message = format!(
-        "{instance} is in vrrp_sync_group {group}, where weights are ignored: {} {consequence}",
+        "{instance} is in vrrp_sync_group {group}, where this weight is ignored: {} {consequence}",
         what.name.value
     );
     let help = format!("add sync_group_tracking_weight to {group}, or give it weight 0");
