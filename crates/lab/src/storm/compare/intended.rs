@@ -328,8 +328,8 @@ pub const INTENDED: &[Intended] = &[
     },
     Intended {
         behavior: "Keeps the host's own address primary when that is removed and added again.",
-        reason: "Under keepalived a VIP can become primary, and the host's connections from it break at the next failover.",
-        diverges: false,
+        reason: "Under keepalived a VIP can become primary. The next failover then breaks the host's connections from it, and can delete the host's address.",
+        diverges: true,
         covers: |step, d| {
             let own = d.key.host.address(Family::Inet).to_string();
             let is_displaced = |site: &Observation| {
@@ -340,7 +340,7 @@ pub const INTENDED: &[Intended] = &[
                 Topic::Route => d.key.subject == "10.0.0.0/24" && d.ours.contains(&format!("src {own} ")),
                 _ => false,
             };
-            follows && is_displaced(step.theirs) && !is_displaced(step.ours)
+            follows && is_displaced(step.theirs) && !is_displaced(step.ours) && step.serves_as_well()
         },
     },
     Intended {

@@ -281,8 +281,9 @@ impl Settings {
     pub(crate) fn priority(&self, director: Director, instance: Instance) -> u8 {
         // On a compared site, no election may be a race.
         let is_preferred = self.is_compared() && director == Director::D1;
-        if is_preferred && instance == Instance::A && self.text("start") == "owner" {
-            return 255;
+        if self.is_compared() && instance == Instance::A && self.text("start") == "owner" {
+            // With a larger gap, the phase of the advertisements would decide whether a short outage causes a failover.
+            return if is_preferred { 255 } else { 235 };
         }
         let priority: u8 = if is_preferred { 120 } else { self.get(&format!("priority.{director}")) };
         let is_reversed = instance == Instance::B && self.is_on("crossed") && !self.is_on("group");
