@@ -10,7 +10,7 @@ use lvs_core::addr::Family;
 use super::observation::{is_failure, is_vip};
 use super::{Difference, Event, Key, Observation, Step, Topic};
 use crate::storm::plan::topology::MOVING_VIP;
-use crate::storm::plan::{Action, DaemonOp, HostOp, Instance, Layout, Node, SiteOp, UpDown};
+use crate::storm::plan::{Action, DaemonOp, Director, HostOp, Instance, Layout, Node, SiteOp, UpDown};
 
 /// The destination of the site's static route.
 const STATIC_ROUTE: &str = "10.6.0.0/24";
@@ -571,7 +571,12 @@ fn is_stuck_after_replug(step: &Step<'_>, d: &Difference) -> bool {
     let was_replugged = |host| {
         step.so_far().any(|action| matches!(*action, Action::Host(HostOp::Replug, director) if host == Node::Director(director)))
     };
-    let may_preempt = !step.settings.is_on("nopreempt") && step.settings.text("start") != "delayed";
+    let may_preempt = match step.settings.text("start") {
+        // Both override `nopreempt`.
+        "owner" | "master" if d.key.host == Node::Director(Director::D1) => true,
+        "delayed" => false,
+        _ => !step.settings.is_on("nopreempt"),
+    };
     let is_unserved = || step.theirs.holders(&d.key.subject).next().is_none();
     let is_preempted =
         || step.theirs.events.iter().any(|e| e.key == Topic::Move.key(d.key.host, &d.key.subject));
