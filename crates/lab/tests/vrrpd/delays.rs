@@ -71,9 +71,10 @@ fn check_preemption(high: Program, low: Program) {
         [started, started_at].map(|since| (clock::now() - since).as_secs_f64())
     });
     let logs = || format!("{high:?} above {low:?}: {took:?}\n{}\n{}", higher.log(), lower.log());
-    // A takeover needs three intervals plus skew, plus any preempt_delay.
+    // A takeover needs three intervals plus skew, plus any preempt_delay. That can end up to an interval after the last
+    // advertisement that restarted the timer.
     let [[plain_max, plain_min], [delayed_max, delayed_min]] = took;
-    assert!(plain_max > 0.3 && plain_min < 3.0 && delayed_max > 3.3 && delayed_min < 6.0, "{}", logs());
+    assert!(plain_max > 0.3 && plain_min < 3.0 && delayed_max > 3.2 && delayed_min < 6.0, "{}", logs());
     assert!(holds(&low_host, 3) && !holds(&high_host, 3), "{}", logs());
     // The delay does not apply when the master is gone.
     low_host.power_off();
