@@ -35,7 +35,7 @@ pub mod storm;
 pub mod tools;
 
 pub use crate::machine::Host;
-pub use crate::machine::binary_paths::bin;
+pub use crate::machine::binary_paths::{bin, source};
 pub use crate::machine::command::{CommandLine, Output};
 pub use crate::machine::daemon::{Daemon, Line, Signal};
 pub use crate::machine::kernel_features::{has_inet_nftables, lacks_firewall};

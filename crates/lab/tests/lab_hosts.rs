@@ -105,7 +105,7 @@ fn the_kernel_has_ipvs_with_every_scheduler() {
 fn packages_installed_for_the_tests_do_not_enable_their_services() {
     let lab = Lab::new();
     let host = lab.bare_host("h");
-    let shims = concat!(env!("CARGO_MANIFEST_DIR"), "/../../scripts/lab/no-services");
+    let shims = &lab::source("scripts/lab/no-services");
     let is_enabled_by_postinst = |unit: &str, path: &str| {
         host.write(
             &format!("/etc/systemd/system/{unit}"),

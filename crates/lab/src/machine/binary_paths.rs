@@ -1,4 +1,4 @@
-//! Locates the workspace's binaries.
+//! Locates the workspace's binaries and source files.
 
 use std::env;
 use std::os::unix::process::CommandExt;
@@ -14,6 +14,12 @@ pub fn bin(name: &str) -> PathBuf {
     let path = directory().join(name);
     assert!(path.is_file(), "no {}: build it first: cargo build --workspace --bins", path.display());
     path
+}
+
+/// Returns the path at which every host can read this file of the checkout. See `scripts/lab/relocate`.
+pub fn source(path: &str) -> String {
+    let top = env::var("LVS_LAB_CHECKOUT");
+    format!("{}/{path}", top.as_deref().unwrap_or(concat!(env!("CARGO_MANIFEST_DIR"), "/../..")))
 }
 
 /// Returns the directory of the workspace's binaries. Test executables are in its `deps` subdirectory.

@@ -1,6 +1,5 @@
 //! A simulated machine, and the commands that tests run on it.
 
-use std::env;
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt;
 use std::path::PathBuf;
@@ -225,7 +224,7 @@ impl Host {
         let mut words = words.iter();
         let mut command = super::binary_paths::command(words.next().map_or("true", String::as_str));
         command.args(words).stdin(stdin).stdout(Stdio::piped()).stderr(Stdio::piped());
-        command.env("LC_ALL", "C").current_dir(env::current_dir().unwrap_or_default());
+        command.env("LC_ALL", "C").current_dir("/");
         let child = self.namespaces().start(&mut command);
         child.unwrap_or_else(|e| {
             let what = command.get_program().to_string_lossy();

@@ -22,8 +22,6 @@ use lvs_core::runtime::config::Disk;
 use lvs_core::sys::clock;
 use lvs_core::sys::rtnl::Rtnl;
 
-const EXAMPLES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../examples");
-
 /// Returns `None` if the daemons would refuse the file, or the lab cannot build its cluster.
 fn planned(file: &Path) -> Option<Plan> {
     let (name, text) = (file.to_str()?, fs::read(file).ok()?);
@@ -201,7 +199,7 @@ fn assert_no_false_alarm(files: &[PathBuf]) {
 
 #[test]
 fn ipv6_example() {
-    assert_no_false_alarm(&[Path::new(EXAMPLES).join("ipv6.conf")]);
+    assert_no_false_alarm(&[lab::source("examples/ipv6.conf").into()]);
 }
 
 #[test]

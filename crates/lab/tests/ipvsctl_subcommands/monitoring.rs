@@ -14,7 +14,8 @@ fn metrics_pass_promtool() {
         cluster.director.ok("ipvsctl metrics").contains(row)
     });
     cluster.director.ok("ipvsctl metrics --output /run/ipvs.prom");
-    let validation = cluster.director.sh("$(../../scripts/lab/find-promtool) check metrics </run/ipvs.prom");
+    let validation =
+        cluster.director.sh("$($LVS_LAB_CHECKOUT/scripts/lab/find-promtool) check metrics </run/ipvs.prom");
     assert_eq!(
         (validation.status, validation.stdout.as_str(), validation.stderr.as_str()),
         (0, "", ""),

@@ -135,8 +135,8 @@ fn record_of_killed_run_survives_restart() {
 #[test]
 fn release_does_not_pass_to_a_later_namespace_of_the_same_number() {
     let host = router(&file(100, ""));
-    let source = concat!(env!("CARGO_MANIFEST_DIR"), "/../../scripts/lab/linux-4.18-syscalls.c");
-    host.ok(&["cc", "-o", "/run/old-linux", source]);
+    let source = lab::source("scripts/lab/linux-4.18-syscalls.c");
+    host.ok(&["cc", "-o", "/run/old-linux", &source]);
     let start = || host.spawn(&format!("/run/old-linux {VRRPD}"));
     let daemon = start();
     wait(10 * SECONDS, "the VIP", || holds(&host));

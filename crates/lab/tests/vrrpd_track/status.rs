@@ -35,7 +35,8 @@ fn status_shows_state_history_and_reason() {
     {
         assert!(metrics.lines().any(|l| l == line), "{line}\n{metrics}");
     }
-    let validation = s.host.sh("vrrpd metrics | $(../../scripts/lab/find-promtool) check metrics");
+    let validation =
+        s.host.sh("vrrpd metrics | $($LVS_LAB_CHECKOUT/scripts/lab/find-promtool) check metrics");
     assert_eq!(
         (validation.status, validation.stdout.as_str(), validation.stderr.as_str()),
         (0, "", ""),
