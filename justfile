@@ -2,7 +2,7 @@
 build:
     cargo build --workspace --bins
 
-# Runs every check and every test.
+# Runs the unit tests, and lab tests of each command and of a whole cluster.
 test:
     ./scripts/test
 

@@ -20,6 +20,4 @@ jobs:
       - uses: actions/checkout@v4
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: rustup component add clippy rustfmt
-      - run: ./scripts/test
-        env:
-          CARGO_PROFILE_DEV_DEBUG: "0"
+      - run: .ci/run
