@@ -5,16 +5,16 @@ use std::time::Duration;
 
 use lvs_core::conf::findings::report::{Format, report};
 use lvs_core::conf::print::print;
-use lvs_core::conf::{Config, Diag, Env, NoFiles, Severity, parse};
+use lvs_core::conf::{Config, Diag, Env, NoFiles, Parsed, Severity, parse_with_auth};
 use nix::time::{ClockId, clock_gettime};
 
 /// The CPU time limit is a base plus an amount per byte, about ten times what valid files need when instrumented.
 const BASE_TIME_LIMIT: Duration = Duration::from_millis(200);
 const TIME_LIMIT_PER_BYTE: Duration = Duration::from_micros(100);
 
-fn read(text: &[u8]) -> (Config, Vec<Diag>) {
+fn read(text: &[u8]) -> Parsed {
     let env = Env { id: "me".to_owned(), ..Env::default() };
-    parse("f", text, &mut NoFiles, &env)
+    parse_with_auth("f", text, &mut NoFiles, &env)
 }
 
 /// Returns the CPU time used by this thread.
@@ -42,27 +42,28 @@ pub fn conf(text: &[u8]) {
 }
 
 fn check_invariants(text: &[u8]) {
-    let (config, findings) = read(text);
+    let parsed = read(text);
+    let Parsed { config, findings, .. } = &parsed;
     let lines = text.iter().filter(|b| **b == b'\n').count() + 1;
-    for d in &findings {
+    for d in findings {
         if let Some(e) = &d.at {
             assert!((1..=lines).contains(&(e.place.line as usize)), "{d}");
         }
     }
     for format in [Format::Text, Format::Json] {
-        report(None, "f", &findings, "", format, false);
+        report(None, "f", findings, "", format, false);
     }
     // After an error, a block that others refer to may be missing.
     if findings.iter().all(|d| d.severity != Severity::Error) {
-        assert_round_trip(&config);
+        assert_round_trip(config);
     }
     // Building vrrpd's setup must not panic either.
-    let _ = vrrpd::config::from_keepalived_conf(&config, &Default::default());
+    let _ = vrrpd::config::from_keepalived_conf(&parsed);
 }
 
 fn assert_round_trip(config: &Config) {
     let printed = print(config);
-    let (reparsed, findings) = read(printed.as_bytes());
+    let (reparsed, findings) = read(printed.as_bytes()).into();
     let errors: Vec<&Diag> = findings.iter().filter(|d| d.severity == Severity::Error).collect();
     assert!(errors.is_empty(), "the printed configuration is invalid: {errors:?}\n{printed}");
     // The outline differs, because printing omits statements without effect.

@@ -12,6 +12,7 @@
 
 pub mod addr;
 mod compat;
+pub mod compatibility;
 pub mod conf;
 pub mod desired;
 pub mod draining;

@@ -3,13 +3,13 @@
 use std::collections::{HashMap, HashSet};
 
 use log::Level;
+use lvs_core::compatibility::Compatibility;
 use lvs_core::conf::model::{CheckKind, Command, Fifo};
 use lvs_core::conf::schema::Tool;
 use lvs_core::conf::{At, Config};
 use lvs_core::runtime::scripts::accounts::Accounts;
 use lvs_core::runtime::scripts::job::{Job, ScriptPolicy};
 use lvs_core::runtime::scripts::script_warnings;
-use lvs_core::sys::process::pid1_init;
 
 use crate::log_lines::LogLines;
 
@@ -19,13 +19,15 @@ pub(crate) struct Programs {
     allowed: HashMap<Command, Job>,
     /// The cached accounts for scripts and FIFOs, so that no lookup blocks the event loop.
     accounts: Accounts,
+    compatibility: Compatibility,
 }
 
 impl Programs {
     /// Resolves and validates the programs of a configuration. The notes report rejected programs and those that non-root users
     /// can modify. As in keepalived, a MISC_CHECK with a rejected program is removed, so its server counts as up.
-    pub(crate) fn prepare(config: &mut Config) -> (Self, LogLines) {
-        let mut validator = Validator { scripts: ScriptPolicy::new(&config.global), ..Validator::default() };
+    pub(crate) fn prepare(config: &mut Config, compatibility: Compatibility) -> (Self, LogLines) {
+        let scripts = ScriptPolicy::new(&config.global).with_compatibility(compatibility);
+        let mut validator = Validator { scripts, compatibility, ..Validator::default() };
         for vs in &mut config.virtual_servers {
             for command in vs.notifiers() {
                 validator.allow(command, "this notify script is skipped");
@@ -47,11 +49,11 @@ impl Programs {
         let place = |messages: LocatedMessage| {
             (messages.level, format!("{}: {}", config.files.show(messages.place), messages.text))
         };
-        let audit = script_warnings::startup_warnings(config, Tool::Tcpcheck)
+        let audit = script_warnings::startup_warnings_as(compatibility, config, Tool::Tcpcheck)
             .into_iter()
             .map(|line| (Level::Warn, line));
         (
-            Self { allowed: validator.allowed, accounts: validator.accounts },
+            Self { allowed: validator.allowed, accounts: validator.accounts, compatibility },
             validator.messages.into_iter().map(place).chain(audit).collect(),
         )
     }
@@ -60,6 +62,11 @@ impl Programs {
     pub(crate) fn job(&self, command: &Command) -> Option<Job> {
         let job = self.allowed.get(&program(command))?;
         Some(job.with(command.argv.iter().skip(1).cloned()))
+    }
+
+    /// Returns the compatibility for which the programs were prepared.
+    pub(crate) fn compatibility(&self) -> Compatibility {
+        self.compatibility
     }
 
     /// Returns a copy of the account cache.
@@ -90,6 +97,7 @@ fn program(command: &Command) -> Command {
 struct Validator {
     scripts: ScriptPolicy,
     accounts: Accounts,
+    compatibility: Compatibility,
     allowed: HashMap<Command, Job>,
     refused: HashSet<Command>,
     messages: Vec<LocatedMessage>,
@@ -115,7 +123,11 @@ impl Validator {
             Ok((job, weakness)) => {
                 self.messages.extend(weakness.map(|text| LocatedMessage { level: Level::Warn, place, text }));
                 // On its own, tcpcheck leaves the table in place when it stops, and lets its notify scripts finish.
-                let job = if pid1_init::is_supervised() { job.ending_with_daemon() } else { job };
+                let job = if self.compatibility.terminates_scripts_at_stop() {
+                    job.ending_with_daemon()
+                } else {
+                    job
+                };
                 self.allowed.insert(program, job);
                 true
             }

@@ -6,6 +6,7 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
+use lvs_core::compatibility::Compatibility;
 use lvs_core::conf::model::{Command, Fifo, Global};
 use lvs_core::runtime::scripts::accounts::Accounts;
 use lvs_core::runtime::scripts::job::{Job, ScriptError, ScriptPolicy};
@@ -16,6 +17,8 @@ pub type Resolved = Result<(Job, Option<String>), Arc<ScriptError>>;
 /// A cache of resolved programs and accounts.
 #[derive(Clone, Debug, Default)]
 pub struct Programs {
+    /// The name under which the daemon runs.
+    pub compatibility: Compatibility,
     found: Arc<HashMap<Command, Resolved>>,
     /// The users of the scripts and the owners of the FIFOs.
     accounts: Arc<Accounts>,
@@ -34,19 +37,27 @@ impl PartialEq for Programs {
 }
 
 impl Programs {
+    /// Creates an empty cache.
+    pub fn new(compatibility: Compatibility) -> Self {
+        Self { compatibility, ..Self::default() }
+    }
+
     /// Resolves `commands` and the owners of the notify FIFOs.
-    pub fn find<'c>(commands: impl Iterator<Item = &'c Command>, global: &Global) -> Self {
+    pub fn find<'c>(&self, commands: impl Iterator<Item = &'c Command>, global: &Global) -> Self {
         let (mut found, mut accounts) = (HashMap::new(), Accounts::default());
         for command in commands {
-            found.entry(command.clone()).or_insert_with(|| resolve(command, global, &mut accounts));
+            found.entry(command.clone()).or_insert_with(|| self.resolve(command, global, &mut accounts));
         }
         cache_owners(global, &mut accounts);
-        Self { found: Arc::new(found), accounts: Arc::new(accounts) }
+        Self { compatibility: self.compatibility, found: Arc::new(found), accounts: Arc::new(accounts) }
     }
 
     /// Returns the cached result for a command, or resolves the command now if it is not cached.
     pub fn get(&self, command: &Command, global: &Global) -> Resolved {
-        self.found.get(command).cloned().unwrap_or_else(|| resolve(command, global, &mut Accounts::default()))
+        self.found
+            .get(command)
+            .cloned()
+            .unwrap_or_else(|| self.resolve(command, global, &mut Accounts::default()))
     }
 
     /// Returns the cached users and groups, and looks up the owners of the notify FIFOs now if they are not cached.
@@ -54,6 +65,12 @@ impl Programs {
         let mut accounts = Accounts::clone(&self.accounts);
         cache_owners(global, &mut accounts);
         accounts
+    }
+
+    fn resolve(&self, command: &Command, global: &Global, accounts: &mut Accounts) -> Resolved {
+        let policy = ScriptPolicy::new(global).with_compatibility(self.compatibility);
+        let (job, warning) = policy.prepare_with_accounts(command, accounts)?;
+        Ok((job.ending_with_daemon(), warning))
     }
 }
 
@@ -64,11 +81,6 @@ pub fn pipes(global: &Global) -> impl Iterator<Item = &Fifo> {
 
 fn cache_owners(global: &Global, accounts: &mut Accounts) {
     pipes(global).for_each(|fifo| ScriptPolicy::new(global).cache_owner(fifo, accounts));
-}
-
-fn resolve(command: &Command, global: &Global, accounts: &mut Accounts) -> Resolved {
-    let (job, warning) = ScriptPolicy::new(global).prepare_with_accounts(command, accounts)?;
-    Ok((job.ending_with_daemon(), warning))
 }
 
 #[cfg(test)]
@@ -82,8 +94,8 @@ mod tests {
         let name = |text: &str| Some(At::assumed(text.to_owned()));
         let path = At::assumed("/run/pipe".to_owned());
         let fifo = Fifo { path, user: name("root"), group: name("0"), script: None };
-        let programs =
-            Programs::find([].iter(), &Global { vrrp_fifo: Some(fifo.clone()), ..Global::default() });
+        let programs = Programs::default()
+            .find([].iter(), &Global { vrrp_fifo: Some(fifo.clone()), ..Global::default() });
         let mut after = Accounts::clone(&programs.accounts);
         assert_eq!(after.owner_of(&fifo).unwrap(), (Some(0), Some(0)));
         assert_eq!(after, *programs.accounts, "the owner must already be cached");

@@ -10,6 +10,7 @@ use lvs_core::ipvs::table::Table;
 use lvs_core::rule::IgnoredOption;
 use lvs_core::runtime::config as conf_file;
 use lvs_core::runtime::config::{Disk, env};
+use lvs_core::sys::process::deployment::Deployment;
 use lvs_core::sys::resolver::System;
 use lvs_core::text::lossy;
 
@@ -89,7 +90,8 @@ fn content(file: &str, strictness: Strictness) -> Result<Content, Failure> {
     let text = lossy(&bytes);
     match detect_format(&text) {
         InputFormat::Keepalived => {
-            let mut parsed = conf::parse_with_auth(name, &bytes, &mut Disk::default(), &env());
+            let compatibility = Deployment::detect().compatibility();
+            let mut parsed = conf::parse_as(compatibility, name, &bytes, &mut Disk::default(), &env());
             let (config, mut findings) = (&parsed.config, std::mem::take(&mut parsed.findings));
             if config.outline.known == 0 {
                 return Err(Failure::Usage(unrecognized_format(name, &text, &findings)));

@@ -7,7 +7,8 @@ use std::sync::{Mutex, PoisonError};
 
 use lab::fixtures::corpus::{self, Copies};
 use lvs_core::conf::Config;
-use lvs_core::runtime::config::load;
+use lvs_core::conf::schema::Tool;
+use lvs_core::runtime::config::load_parsed;
 
 mod forms;
 mod ours;
@@ -113,8 +114,9 @@ impl Difference {
 /// Returns the differences for one file.
 fn differences(file: &Path) -> Vec<Difference> {
     let name = title(file);
-    let (config, _) = load(&file.to_string_lossy()).expect("a readable file");
-    let mut ours = ours::routers(&config);
+    let parsed = load_parsed(&file.to_string_lossy(), Tool::Tcpcheck, None).expect("a readable file");
+    let mut ours = ours::routers(&parsed);
+    let config = parsed.config;
     let dump = match dump(file, &interfaces(&config)) {
         Ok(dump) => dump,
         // keepalived rejects the file or keeps crashing on it. Any other failure is a bug in this test.

@@ -32,12 +32,11 @@ pub use limits::MAX_FILE_BYTES;
 pub use model::Config;
 #[cfg(any(feature = "sys", test))]
 pub(crate) use parse::vrrp_instance::auth_hmac::KeyFile;
-pub(crate) use pipeline::Dialect;
 #[allow(deprecated)]
 pub use pipeline::parse_folded;
 #[cfg(any(feature = "sys", test))]
 pub(crate) use pipeline::parse_with;
-pub use pipeline::{Parsed, parse, parse_with_auth};
+pub use pipeline::{Parsed, parse, parse_as, parse_with_auth};
 pub use syntax::{IncludeError, Loader, NoFiles, decode, decoded};
 pub use umask::parse_umask;
 pub use validate::{avoid_vmac_names, both_roles};

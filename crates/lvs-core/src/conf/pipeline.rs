@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::{Config, Diag, Env, Loader, findings, syntax};
+use crate::compatibility::Compatibility;
 use crate::conf::model::{AuthHmacBlocks, Settings};
 use crate::conf::parse::top_level;
 use crate::conf::parse::vrrp_instance::auth_hmac;
@@ -30,6 +31,8 @@ pub struct Parsed {
     pub auth_hmac: AuthHmacBlocks,
     /// The errors, warnings and notes.
     pub findings: Vec<Diag>,
+    /// The name for which the configuration was parsed.
+    pub compatibility: Compatibility,
 }
 
 impl From<Parsed> for (Config, Vec<Diag>) {
@@ -38,25 +41,26 @@ impl From<Parsed> for (Config, Vec<Diag>) {
     }
 }
 
-/// Selects what happens to the lines that have a clear meaning, but that keepalived ignores.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Dialect {
-    /// They take effect.
-    Native,
-    /// They are ignored. A site that replaces keepalived has never run with them, so they could take it down.
-    #[cfg_attr(not(feature = "sys"), allow(dead_code))]
-    Keepalived,
-}
-
 /// Parses like [`parse`], and returns the whole result. Key files are not read.
 pub fn parse_with_auth(name: &str, text: &[u8], loader: &mut dyn Loader, env: &Env) -> Parsed {
-    parse_with(None, Dialect::Native, name, text, loader, env)
+    parse_as(Compatibility::Native, name, text, loader, env)
+}
+
+/// Like [`parse_with_auth`], for daemons that run with `compatibility`.
+pub fn parse_as(
+    compatibility: Compatibility,
+    name: &str,
+    text: &[u8],
+    loader: &mut dyn Loader,
+    env: &Env,
+) -> Parsed {
+    parse_with(None, compatibility, name, text, loader, env)
 }
 
 /// Parses a configuration, and reads its `auth_hmac` key files if `read_key_file` is given.
 pub(crate) fn parse_with(
     read_key_file: Option<auth_hmac::ReadKeyFile>,
-    dialect: Dialect,
+    compatibility: Compatibility,
     name: &str,
     text: &[u8],
     loader: &mut dyn Loader,
@@ -66,7 +70,7 @@ pub(crate) fn parse_with(
     let (sources, mut tree) = syntax::read(name, text, loader, env, &mut findings);
     tree.recover_from_missing_braces(&sources, &TOP, inner_block);
     let (mut config, mut settings, auth_hmac) =
-        top_level::config(&sources, &tree, read_key_file, dialect, &mut findings);
+        top_level::config(&sources, &tree, read_key_file, compatibility, &mut findings);
     env.host.iter().for_each(|host| auth_hmac.warn_exposed(&config.files, host, &mut findings));
     pass_order::advise(&config, env, &mut findings);
     let fallback_tool = if config.instances.is_empty() { Tool::Tcpcheck } else { Tool::Vrrpd };
@@ -78,6 +82,7 @@ pub(crate) fn parse_with(
         settings,
         auth_hmac: auth_hmac.blocks,
         findings: findings.finish(&sources, fallback_tool),
+        compatibility,
     }
 }
 

@@ -9,11 +9,11 @@ use std::time::Duration;
 
 use nix::sys::inotify::{AddWatchFlags, InitFlags, Inotify, InotifyEvent, WatchDescriptor};
 
+use crate::compatibility::Compatibility;
 use crate::conf::decode;
 use crate::conf::model::TrackFile;
 use crate::runtime::scripts::security::MAX_LINKS;
 use crate::sys::file::{self, Open};
-use crate::sys::process::pid1_init;
 use crate::time::Time;
 
 /// How often to retry a directory that cannot be watched.
@@ -51,9 +51,15 @@ pub struct TrackedFiles {
     /// end the watch.
     directories: BTreeMap<WatchDescriptor, BTreeSet<OsString>>,
     retry: Option<Time>,
+    compatibility: Compatibility,
 }
 
 impl TrackedFiles {
+    /// Selects the permissions of the files that are created from now on.
+    pub fn set_compatibility(&mut self, compatibility: Compatibility) {
+        self.compatibility = compatibility;
+    }
+
     /// Replaces the tracked files. `watch` registers the descriptor that becomes readable when [`Self::process_events`] has work.
     pub fn configure(
         &mut self,
@@ -71,7 +77,7 @@ impl TrackedFiles {
         }
         let known: Vec<String> = self.entries.iter().map(|e| e.name.clone()).collect();
         for f in files.iter().filter(|f| !known.contains(&f.name)) {
-            initialise(f);
+            initialise(f, self.compatibility.track_file_mode());
         }
         self.entries = files.iter().map(entry).collect();
         self.watch_directories(now);
@@ -181,10 +187,8 @@ fn read(path: &Path) -> io::Result<i64> {
 }
 
 /// Creates the file with its initial value if `init_file` is set.
-fn initialise(f: &TrackFile) {
+fn initialise(f: &TrackFile, mode: u32) {
     let Some((value, overwrite)) = f.init.as_ref().map(|i| i.value) else { return };
-    // The `keepalived` command has a strict umask, which a site may relax so that its applications can write the file.
-    let mode = if pid1_init::is_supervised() { 0o666 } else { 0o644 };
     let options =
         if overwrite { Open::write().create(mode).truncate() } else { Open::write().create_new(mode) };
     let created = options.open(f.path.as_str()).and_then(|mut file| writeln!(file, "{value}"));

@@ -22,7 +22,7 @@ fn read(more: &str) -> Config {
 #[test]
 fn rejected_program_is_reported_once_and_its_check_removed() {
     let mut config = read("");
-    let (programs, messages) = Programs::prepare(&mut config);
+    let (programs, messages) = Programs::prepare(&mut config, Default::default());
     let of = |what: &str| messages.iter().filter(|(_, text)| text.contains(what)).collect::<Vec<_>>();
     assert_eq!(messages.len(), 2, "{messages:?}");
     let [(Level::Error, check)] = of("treats its server as up")[..] else { panic!("{messages:?}") };
@@ -49,7 +49,7 @@ fn fifo_scripts_are_validated() {
         conf::parse("file", text.as_bytes(), &mut NoFiles, &Env::default()).0
     };
     let mut config = read("");
-    let (programs, messages) = Programs::prepare(&mut config);
+    let (programs, messages) = Programs::prepare(&mut config, Default::default());
     let [(Level::Error, text)] = &messages[..] else { panic!("{messages:?}") };
     assert!(text.starts_with("file:4:") && text.ends_with("no reader is started for the FIFO"), "{text}");
     let command = |fifo: &Option<Fifo>| fifo.clone().unwrap().script.unwrap();
@@ -60,7 +60,7 @@ fn fifo_scripts_are_validated() {
     // With a VRRP instance, vrrpd validates and starts the reader of the shared FIFO.
     let instance = "vrrp_instance a {\ninterface lo\nvirtual_router_id 5\n}\n";
     let mut config = read(instance);
-    let (programs, _) = Programs::prepare(&mut config);
+    let (programs, _) = Programs::prepare(&mut config, Default::default());
     assert!(programs.job(&command(&config.global.notify_fifo)).is_none());
 }
 
@@ -73,7 +73,7 @@ fn writable_script_is_reported_once() {
     std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o777)).unwrap();
     let path = path.display();
     let mut config = read(&format!("quorum_up \"{path} up\"\nquorum_down \"{path} down\""));
-    let (programs, messages) = Programs::prepare(&mut config);
+    let (programs, messages) = Programs::prepare(&mut config, Default::default());
     let warnings = messages.iter().filter(|(level, _)| *level == Level::Warn).count();
     assert_eq!(warnings, usize::from(nix::unistd::geteuid().is_root()), "{messages:?}");
     for command in [&config.virtual_servers[0].quorum_up, &config.virtual_servers[0].quorum_down] {

@@ -15,7 +15,7 @@ use crate::config::{build_checks, via_vip};
 /// At startup, blocks with errors are skipped as long as one valid virtual server remains. On reload, any error rejects
 /// the whole configuration.
 pub(crate) fn load(path: &str, at_start: bool, braces: &BraceTolerance) -> anyhow::Result<Parsed> {
-    let read = config::load_parsed(path, Tool::Tcpcheck, Some(http::validate_regex));
+    let read = config::load_as(braces.compatibility(), path, Tool::Tcpcheck, Some(http::validate_regex));
     let mut parsed = read.map_err(|why| anyhow!("{path}: {why}"))?;
     braces.apply(&parsed.config, &mut parsed.findings);
     let nothing = parsed.config.virtual_servers.is_empty();

@@ -3,12 +3,13 @@
 use std::io::{self, ErrorKind};
 use std::path::Path;
 
+use lvs_core::compatibility::Compatibility;
 use lvs_core::runtime::daemon::control_socket::LineServer;
 use lvs_core::runtime::daemon::events;
 
 /// Listens at `path`. Any user may query the daemon, but only root and the daemon's user may change its state.
-pub(crate) fn listen(path: &Path) -> io::Result<Option<LineServer>> {
-    events::listen_if_permitted(path).map_err(|e| {
+pub(crate) fn listen(path: &Path, compatibility: Compatibility) -> io::Result<Option<LineServer>> {
+    events::listen_as(compatibility, path).map_err(|e| {
         let advice =
             if e.kind() == ErrorKind::AddrInUse { "; stop it, or give another --socket" } else { "" };
         io::Error::new(e.kind(), format!("{}: cannot create the control socket: {e}{advice}", path.display()))

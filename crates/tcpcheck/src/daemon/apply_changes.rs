@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 
 use lvs_core::ipvs::table::{ServiceKey, Table};
 use lvs_core::runtime::daemon::log::keepalived_line;
-use lvs_core::sys::process::pid1_init;
 use lvs_core::time::Time;
 
 use super::Daemon;
@@ -59,7 +58,7 @@ impl Daemon {
         });
         let events = self.monitor.take_events();
         events.iter().for_each(|event| self.report(event, now));
-        if pid1_init::is_supervised() {
+        if self.args.compatibility().logs_keepalived_lines() {
             // These come last, so that they are the ones that a full log queue drops.
             let lines = events.iter().flat_map(|event| log_lines::of_event(&self.monitor, event));
             lines.for_each(|line| keepalived_line(format_args!("{line}")));

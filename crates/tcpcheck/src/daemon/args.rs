@@ -6,12 +6,12 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Args, ValueHint};
+use lvs_core::compatibility::Compatibility;
 use lvs_core::conf::Parsed;
 use lvs_core::ipvs::table::ServiceFlags;
 use lvs_core::runtime::cli::{BraceTolerance, ConfigId};
 use lvs_core::runtime::config::DEFAULT_PATH;
 use lvs_core::runtime::daemon::metrics_server;
-use lvs_core::sys::process::pid1_init;
 use lvs_core::time::parse_duration;
 
 use crate::checks::hold_down::HoldDown;
@@ -127,13 +127,17 @@ impl WatchArgs {
         Ok(parsed)
     }
 
+    /// Returns the name under which the daemon runs.
+    pub(crate) fn compatibility(&self) -> Compatibility {
+        self.braces.compatibility()
+    }
+
     /// Returns the flags that affect checks and weights.
     pub(crate) fn options(&self) -> Options {
         Options {
             rise: self.rise,
             hold_down: self.hold_down.map(|base| HoldDown::new(base, self.hold_down_max)),
-            // Jitter raises the rate of checks, and a backend's rate limit may just admit keepalived's.
-            jitter_percent: self.jitter.unwrap_or(if pid1_init::is_supervised() { 0 } else { 5 }),
+            jitter_percent: self.jitter.unwrap_or(self.compatibility().default_jitter_percent()),
             slow_start: self.slow_start,
             brake_percent: self.brake,
             reset: self.close == Close::Rst,

@@ -97,7 +97,7 @@ impl Daemon {
     ) -> io::Result<Self> {
         let mut engine = Engine::new(monitor.checks().count())?;
         engine.set_vips(all_vips(monitor.config()));
-        engine.set_files(&monitor.files());
+        engine.set_files(&monitor.files(), args.compatibility());
         engine.set_bird_socket(args.bird_socket.as_deref());
         engine.set_bfd_sessions(&monitor.bfd_sessions());
         for scripts in notify.descriptors() {
@@ -108,7 +108,7 @@ impl Daemon {
             (None, Some(table)) => Some(run_file(table.owner.place, ".sock")?),
             (None, None) => None,
         };
-        let control = socket.map(|path| control::listen(&path)).transpose()?.flatten();
+        let control = socket.map(|path| control::listen(&path, args.compatibility())).transpose()?.flatten();
         let mut runtime = DaemonRuntime::new(control, control::result, clock::now())?;
         if table.is_some() {
             runtime.watch_deletions(run_dir::LVS.path());

@@ -46,7 +46,7 @@ fn read(args: &WatchArgs, old: CurrentConfig) -> anyhow::Result<PreparedReload> 
     let parsed = args.load(false)?;
     let (dump_files, (mut config, findings)) = (DumpFiles::of(&parsed), parsed.into());
     let mut notes = warnings(&findings, &config, &args.options());
-    let (programs, more) = Programs::prepare(&mut config);
+    let (programs, more) = Programs::prepare(&mut config, args.compatibility());
     notes.extend(more);
     let drains = args.drain_file.as_ref().map(|path| drain_file::load(path, &config));
     let next = NextConfig::new(&old, config);
@@ -97,7 +97,7 @@ impl Daemon {
         }
         let commands = self.monitor.reload(next, self.seed, now);
         self.engine.set_vips(all_vips(self.monitor.config()));
-        self.engine.set_files(&self.monitor.files());
+        self.engine.set_files(&self.monitor.files(), self.args.compatibility());
         self.engine.set_bfd_sessions(&self.monitor.bfd_sessions());
         match drains {
             Some(Ok((drains, notes))) => {
@@ -175,7 +175,7 @@ mod tests {
         let words = ["tcpcheck", "watch", "--config", path.to_str().unwrap()];
         let Some(Action::Watch(args)) = Cli::parse_from(words).action else { unreachable!() };
         let mut config = args.load(true).unwrap().config;
-        let (programs, now) = (Programs::prepare(&mut config).0, clock::now());
+        let (programs, now) = (Programs::prepare(&mut config, Default::default()).0, clock::now());
         let (table, saved_state) = (Table::default(), SavedState::default());
         let (monitor, _) = Monitor::start(config, args.options(), saved_state, &table, 1, now);
         let notify = Notifications::new(None, true).unwrap();

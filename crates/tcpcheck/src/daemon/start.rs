@@ -59,7 +59,7 @@ pub(crate) fn run(args: &WatchArgs) -> anyhow::Result<u8> {
         drains = Some(listed);
     }
     if args.explain {
-        let (_, notes) = Programs::prepare(&mut config);
+        let (_, notes) = Programs::prepare(&mut config, args.compatibility());
         print_all(&notes);
         print_warnings(&notices(&config, &args.options()));
         let found = if args.ipvs { Client::open()?.read()? } else { Table::default() };
@@ -83,10 +83,11 @@ fn watch(
     }
     let missing = left_out(&config);
     print_warnings(&notices(&config, &args.options()));
-    events::init_process("tcpcheck", log::LevelFilter::Info).map_err(anyhow::Error::msg)?;
+    events::init_process_as(args.compatibility(), "tcpcheck", log::LevelFilter::Info)
+        .map_err(anyhow::Error::msg)?;
     missing.iter().for_each(|line| log::error!("{line}"));
     apply_realtime_settings(&config.global);
-    let (programs, notes) = Programs::prepare(&mut config);
+    let (programs, notes) = Programs::prepare(&mut config, args.compatibility());
     log_all(&notes);
     let mut found = Table::default();
     let mut table = None;
@@ -94,7 +95,9 @@ fn watch(
         let mut client = Client::open()?;
         let (owner, read) = claim_and_read(&mut client, || {
             let owner = claim(args, &config)?;
-            LifecycleScripts::new(&config, Tool::Tcpcheck).run_startup();
+            if args.compatibility().daemons_run_lifecycle_scripts() {
+                LifecycleScripts::new(&config, Tool::Tcpcheck).run_startup();
+            }
             Ok(owner)
         })?;
         found = read;
@@ -126,7 +129,7 @@ fn watch(
     daemon.set_programs(programs);
     daemon.execute(commands);
     let status = daemon.run();
-    if args.ipvs {
+    if args.ipvs && args.compatibility().daemons_run_lifecycle_scripts() {
         LifecycleScripts::new(daemon.config(), Tool::Tcpcheck).run_shutdown();
     }
     log::logger().flush();

@@ -8,6 +8,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use lvs_core::compatibility::Compatibility;
 use lvs_core::conf::model::{BfdSession, TrackFile};
 use lvs_core::runtime::bfd::BfdSessions;
 use lvs_core::runtime::track_file::TrackedFiles;
@@ -146,7 +147,8 @@ impl Engine {
     }
 
     /// Sets the files of FILE_CHECKs.
-    pub(crate) fn set_files(&mut self, files: &[TrackFile]) {
+    pub(crate) fn set_files(&mut self, files: &[TrackFile], compatibility: Compatibility) {
+        self.files.set_compatibility(compatibility);
         let poll = &self.poll;
         self.files.configure(files, clock::now(), |fd| poll.add(fd, FILES, Interest::Read));
     }

@@ -15,6 +15,7 @@ use lvs_core::runtime::config::{DEFAULT_PATH, enter_namespace, host_name};
 use lvs_core::runtime::daemon::log::wall_clock;
 use lvs_core::sys::clock;
 use lvs_core::sys::output::{print_error, stdout};
+use lvs_core::sys::process::deployment::Deployment;
 
 use crate::allowed_scripts::Programs;
 use crate::checks::Task;
@@ -56,8 +57,9 @@ pub(crate) fn run(args: &ExplainArgs) -> anyhow::Result<u8> {
     if let Err(e) = enter_namespace(&path) {
         print_error("tcpcheck", e);
     }
-    let Parsed { mut config, findings, .. } =
-        config::load(&path, true, &BraceTolerance::default()).map_err(|why| {
+    let braces = BraceTolerance::from(Deployment::detect().compatibility());
+    let Parsed { mut config, findings, compatibility, .. } =
+        config::load(&path, true, &braces).map_err(|why| {
             let is_guessed = args.config.is_none() && !Path::new(&path).exists();
             UsageError(if is_guessed {
                 format!("{why}; name yours with --config FILE")
@@ -66,7 +68,7 @@ pub(crate) fn run(args: &ExplainArgs) -> anyhow::Result<u8> {
             })
         })?;
     config::disable_init_files(&mut config);
-    let (programs, notes) = Programs::prepare(&mut config);
+    let (programs, notes) = Programs::prepare(&mut config, compatibility);
     let programs = Arc::new(programs);
     let mut out = (!args.json).then(stdout);
     if let Some(out) = &mut out {
@@ -130,7 +132,7 @@ fn once(
 ) -> io::Result<bool> {
     let mut engine = Engine::new(1)?;
     engine.set_programs(Arc::clone(programs));
-    engine.set_files(&config.track_files);
+    engine.set_files(&config.track_files, programs.compatibility());
     engine.set_bfd_sessions(&config.bfd_sessions);
     engine.set_task(0, Arc::clone(&key.task), key.schedule.timeout);
     let begun = clock::now();

@@ -15,7 +15,6 @@ use lvs_core::runtime::notify::mail::Mailer;
 use lvs_core::runtime::notify::{NotifyPipes, NotifyScripts, NotifyStatus};
 use lvs_core::sys::clock;
 use lvs_core::sys::poll::{Interest, Poll};
-use lvs_core::sys::process::pid1_init;
 use lvs_core::time::Time;
 use nix::sys::signal::Signal;
 
@@ -55,6 +54,7 @@ impl Notifications {
 
     /// Sets the programs that may be run. FIFO scripts use them from the next [`Self::configure`].
     pub(crate) fn set_programs(&mut self, programs: Arc<Programs>) {
+        self.pipes.set_compatibility(programs.compatibility());
         self.programs = programs;
     }
 
@@ -179,7 +179,7 @@ impl Notifications {
             self.scripts.process_events(clock::now());
         }
         let end = clock::now() + KEEPALIVED_EXIT_DELAY;
-        while pid1_init::is_supervised()
+        while self.programs.compatibility().terminates_scripts_at_stop()
             && clock::now() < end
             && !(self.scripts.is_idle() && self.pipes.is_empty())
         {

@@ -58,7 +58,7 @@ pub(super) fn daemon(run: DaemonArgs) -> ExitCode {
     // Entering the namespace needs a capability that is dropped next.
     let entered = run.config.as_deref().and_then(Path::to_str).map_or(Ok(()), enter_namespace);
     let level = if run.verbose > 0 { LevelFilter::Debug } else { LevelFilter::Info };
-    if let Err(e) = events::init_process("vrrpd", level) {
+    if let Err(e) = events::init_process_as(run.braces.compatibility(), "vrrpd", level) {
         print_error(&e);
         return ExitCode::FAILURE;
     }

@@ -7,6 +7,7 @@ use std::path::Path;
 use std::process::{Command, ExitCode};
 
 use log::LevelFilter;
+use lvs_core::compatibility::Compatibility;
 use lvs_core::conf::model::Settings;
 use lvs_core::conf::schema::Tool;
 use lvs_core::runtime::cli::BraceTolerance;
@@ -144,7 +145,8 @@ fn flush(options: &Options) -> io::Result<u8> {
 /// Returns the network namespace that the command line or the configuration names, and the configuration's settings.
 fn namespace_and_settings(options: &Options) -> (Option<String>, Settings) {
     let path = options.file.to_str().filter(|_| options.file.is_file());
-    let parsed = path.and_then(|path| config::load_parsed(path, Tool::Tcpcheck, None).ok());
+    let parsed =
+        path.and_then(|path| config::load_as(Compatibility::Keepalived, path, Tool::Tcpcheck, None).ok());
     let (configured, settings) =
         parsed.map(|p| (p.config.global.net_namespace, p.settings)).unwrap_or_default();
     (options.namespace.clone().or(configured.map(|name| name.value)), settings)

@@ -5,6 +5,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::process::Command;
 
+use lvs_core::compatibility::Compatibility;
 use lvs_core::conf::findings::report::{self, Format};
 use lvs_core::conf::model::{self, CheckKind};
 use lvs_core::conf::schema::Tool;
@@ -35,7 +36,7 @@ const FATAL_WARNINGS: [&str; 8] = [
 /// Validates the configuration and returns the exit status. Findings go to `log`, or else to standard error.
 pub(super) fn run(options: &Options, log: Option<&Path>) -> io::Result<u8> {
     let name = options.file.to_string_lossy();
-    let read = config::load_and_validate(&name, None);
+    let read = config::load_and_validate_as(Compatibility::Keepalived, &name, None);
     let (config, findings) =
         read.as_ref().map_or((None, &[][..]), |(config, all)| (Some(config), all.as_slice()));
     let is_bad =

@@ -207,7 +207,9 @@ impl Supervisor {
     /// loses nothing by them.
     fn select_children(&mut self) -> Vec<String> {
         let mut errors = Vec::new();
-        let mut loaded = config::load(&self.file.to_string_lossy());
+        let file = self.file.to_string_lossy();
+        let mut loaded = config::load_as(self.braces.compatibility(), &file, Tool::Tcpcheck, None)
+            .map(|parsed| (parsed.config, parsed.findings));
         if let Ok((config, findings)) = &mut loaded {
             let accepted = self.braces.apply(config, findings);
             errors.extend(

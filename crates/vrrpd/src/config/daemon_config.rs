@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use lvs_core::compatibility::Compatibility;
 use lvs_core::conf::model::SyncDaemon;
 use lvs_core::runtime::daemon::dump_files::DumpFiles;
 use lvs_core::runtime::loaded_config::LoadedConfig;
@@ -10,7 +11,6 @@ use lvs_core::runtime::notify::startup_shutdown::LifecycleScripts;
 use super::notify::NotifyConfig;
 use super::{Balanced, IpLine, Spec, Vip};
 use crate::config::split_brain_mode;
-use crate::script_lookup::Programs;
 use crate::track::watch::{Follower, TrackedBlocks};
 
 /// Provides the configuration at startup and on every reload, from a file or from command-line options.
@@ -25,6 +25,8 @@ pub trait ConfigSource: Clone + Send + 'static {
 /// The complete configuration of the daemon, with all defaults applied.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct DaemonConfig {
+    /// The name under which the daemon runs.
+    pub compatibility: Compatibility,
     /// The virtual routers, in the file's order.
     pub instances: Vec<Spec>,
     /// Static addresses, routes and rules.
@@ -62,7 +64,7 @@ impl DaemonConfig {
     #[must_use]
     pub fn with_programs(mut self) -> Self {
         let tracked = self.tracked.scripts.iter().map(|script| &script.command);
-        let programs = Programs::find(self.notify.commands().chain(tracked), &self.notify.global);
+        let programs = self.notify.programs.find(self.notify.commands().chain(tracked), &self.notify.global);
         self.tracked.programs = programs.clone();
         self.notify.programs = programs;
         self

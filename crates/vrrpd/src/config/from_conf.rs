@@ -7,7 +7,7 @@ use std::time::Duration;
 use lvs_core::addr::Family;
 use lvs_core::conf::model::{self, Broadcast, InitialState, Reference, Tracking, VrrpVersion};
 use lvs_core::conf::schema::Tool;
-use lvs_core::conf::{At, Config};
+use lvs_core::conf::{At, Config, Parsed};
 use lvs_core::runtime::daemon::dump_files::DumpFiles;
 use lvs_core::runtime::notify::startup_shutdown::LifecycleScripts;
 use lvs_core::sys::rtnl::Address;
@@ -20,12 +20,15 @@ use crate::config::split_brain_mode;
 use crate::protocol::packet::{AUTH_DATA, Auth, Version};
 use crate::protocol::params::{Garp, OwnerElection, Params};
 use crate::protocol::validate::{AdvertFilter, Peer};
+use crate::script_lookup::Programs;
 use crate::track::watch::TrackedBlocks;
 
 /// Extracts the settings that vrrpd uses from a parsed configuration.
-pub fn from_keepalived_conf(config: &Config, auth_hmac: &model::AuthHmacBlocks) -> DaemonConfig {
+pub fn from_keepalived_conf(parsed: &Parsed) -> DaemonConfig {
+    let (config, auth_hmac, compatibility) = (&parsed.config, &parsed.auth_hmac, parsed.compatibility);
     let (global, gateways) = (&config.global, IpLine::gateways(config));
     DaemonConfig {
+        compatibility,
         origin: None,
         dump_files: DumpFiles::default(),
         instances: config
@@ -37,9 +40,13 @@ pub fn from_keepalived_conf(config: &Config, auth_hmac: &model::AuthHmacBlocks) 
             addresses: config.static_addresses.iter().map(|s| vip_on(&s.address, &s.address.dev)).collect(),
             ip_lines: IpLine::all(&config.static_routes, &config.static_rules, &gateways),
         },
-        lifecycle_scripts: LifecycleScripts::new(config, Tool::Vrrpd),
-        tracked: tracked_blocks(config),
-        notify: scripts(config),
+        lifecycle_scripts: if compatibility.daemons_run_lifecycle_scripts() {
+            LifecycleScripts::new(config, Tool::Vrrpd)
+        } else {
+            LifecycleScripts::default()
+        },
+        tracked: TrackedBlocks { programs: Programs::new(compatibility), ..tracked_blocks(config) },
+        notify: NotifyConfig { programs: Programs::new(compatibility), ..scripts(config) },
         realtime: RealtimeConfig {
             priority: global.rt_priority.as_ref().map(|p| p.value),
             max_auto_priority: *global.max_auto_priority,

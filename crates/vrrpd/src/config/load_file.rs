@@ -6,7 +6,7 @@ use anyhow::{Context, Result, anyhow, bail};
 use lvs_core::addr::{Family, Mac};
 use lvs_core::conf::model::{Instance, LeftOut};
 use lvs_core::conf::schema::{TOP, Tool};
-use lvs_core::conf::{Config, Diag, Parsed, Severity, avoid_vmac_names};
+use lvs_core::conf::{Config, Diag, Severity, avoid_vmac_names};
 use lvs_core::runtime::cli::BraceTolerance;
 use lvs_core::runtime::config as conf;
 use lvs_core::runtime::daemon::dump_files::DumpFiles;
@@ -38,10 +38,13 @@ impl ConfigFile {
 
     fn load(&self) -> Result<(DaemonConfig, Vec<Diag>, Vec<LeftOut>)> {
         let path = self.path.to_str().context("the file's name is not UTF-8")?;
-        let parsed = conf::load_parsed(path, Tool::Vrrpd, None).map_err(|e| anyhow!("{path}: {e}"))?;
+        let compatibility = self.braces.compatibility();
+        let mut parsed =
+            conf::load_as(compatibility, path, Tool::Vrrpd, None).map_err(|e| anyhow!("{path}: {e}"))?;
         let dump_files = DumpFiles::of(&parsed);
-        let Parsed { mut config, auth_hmac, mut findings, .. } = parsed;
-        self.braces.apply(&config, &mut findings);
+        let mut findings = std::mem::take(&mut parsed.findings);
+        let config = &mut parsed.config;
+        self.braces.apply(config, &mut findings);
         // At startup, invalid blocks and lines are skipped as long as one valid instance remains, or, in a file
         // without instances, one static entry.
         let statics = config.static_addresses.len() + config.static_routes.len() + config.static_rules.len();
@@ -52,17 +55,19 @@ impl ConfigFile {
             let lines: Vec<String> = ours.map(ToString::to_string).collect();
             bail!("{}", lines.join("\n"));
         }
-        avoid_foreign_interfaces(&mut config);
-        let daemon_config = config::from_keepalived_conf(&config, &auth_hmac);
+        avoid_foreign_interfaces(config);
+        let daemon_config = config::from_keepalived_conf(&parsed);
         if daemon_config.instances.is_empty()
             && daemon_config.sync_daemon.is_none()
             && daemon_config.static_config == StaticConfig::default()
         {
             bail!("{path}: there is no vrrp_instance in it: nothing to do");
         }
-        script_warnings::startup_warnings(&config, Tool::Vrrpd).iter().for_each(|line| log::warn!("{line}"));
+        for line in script_warnings::startup_warnings_as(compatibility, &parsed.config, Tool::Vrrpd) {
+            log::warn!("{line}");
+        }
         let ours = |l: &LeftOut| TOP.find(l.block).is_some_and(|k| k.status.is_used_by(Tool::Vrrpd));
-        let left_out = config.left_out.iter().filter(|l| ours(l)).cloned().collect();
+        let left_out = parsed.config.left_out.iter().filter(|l| ours(l)).cloned().collect();
         Ok((DaemonConfig { dump_files, ..daemon_config }, findings, left_out))
     }
 }

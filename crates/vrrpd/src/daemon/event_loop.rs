@@ -6,6 +6,7 @@
 use std::io;
 use std::time::Duration;
 
+use lvs_core::compatibility::Compatibility;
 use lvs_core::runtime::daemon::dump_files::DumpFiles;
 use lvs_core::runtime::daemon::events::DaemonRuntime;
 use lvs_core::runtime::loaded_config::LoadedConfig;
@@ -61,6 +62,7 @@ pub struct Daemon<S> {
 
 /// The lifecycle state of the process.
 pub(super) struct ProcessState {
+    pub(super) compatibility: Compatibility,
     pub(super) realtime: Realtime,
     /// The startup and shutdown scripts.
     pub(super) lifecycle_scripts: LifecycleScripts,
@@ -76,8 +78,13 @@ pub(super) struct ProcessState {
 }
 
 impl ProcessState {
-    pub(super) fn new(lifecycle_scripts: LifecycleScripts, realtime: Realtime) -> Self {
+    pub(super) fn new(
+        compatibility: Compatibility,
+        lifecycle_scripts: LifecycleScripts,
+        realtime: Realtime,
+    ) -> Self {
         Self {
+            compatibility,
             lifecycle_scripts,
             realtime,
             state_changed: true,
@@ -172,7 +179,7 @@ impl<S: ConfigSource> Daemon<S> {
         poll.add(&self.runtime, Wakeup::Runtime.token(), Interest::Read)?;
         poll.add(&self.notify_queue.notifier, Wakeup::ScriptEnd.token(), Interest::Read)?;
         self.notify_queue.deliver_all();
-        let mut wait = ExitWait::new(pid1_init::is_supervised(), clock::now());
+        let mut wait = ExitWait::new(self.process.compatibility.terminates_scripts_at_stop(), clock::now());
         while let Some(until) = wait.until(self.notify_queue.notifier.progress(), clock::now()) {
             let timers = [Some(until), self.runtime.deadline(), self.notify_queue.notifier.deadline()];
             poll.wait(earliest(timers), &mut events)?;

@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use lvs_core::runtime::daemon::dump_files::Dump;
 use lvs_core::sys::clock;
-use lvs_core::sys::process::pid1_init;
 use lvs_core::sys::signals::{ReceivedSignal, SignalCommand};
 use lvs_core::time::Time;
 
@@ -99,7 +98,8 @@ impl<S: ConfigSource> Daemon<S> {
             self.instances[at].router.holds_vips()
                 && self.handover.has_connections(at, &self.instances, &self.network.host, now)
         };
-        let waits = !pid1_init::is_supervised() || (0..self.instances.len()).any(has_connections);
+        let waits = self.process.compatibility.always_waits_for_successor()
+            || (0..self.instances.len()).any(has_connections);
         if waits { Input::Stop } else { Input::StopNow }
     }
 }

@@ -4,6 +4,7 @@ use std::io;
 use std::path::Path;
 
 use anyhow::Context;
+use lvs_core::compatibility::Compatibility;
 use lvs_core::conf::model::SyncDaemon;
 use lvs_core::runtime::daemon::control_socket::LineServer;
 use lvs_core::runtime::daemon::events::{self, DaemonRuntime};
@@ -41,7 +42,7 @@ impl<S: ConfigSource> Daemon<S> {
     pub fn start(mut source: S, name: &str, record: Option<&Path>) -> Result<Self, StartError> {
         let config = source.read()?;
         // The lock comes first: two daemons would remove each other's addresses.
-        let (control, state_file, saved) = lock_run_dir(name)?;
+        let (control, state_file, saved) = lock_run_dir(name, config.compatibility)?;
         config.lifecycle_scripts.run_startup();
         sync_daemons::load_module(&config);
         let mut network =
@@ -72,7 +73,11 @@ impl<S: ConfigSource> Daemon<S> {
             loaded_config: config.origin,
             dump_files: config.dump_files,
             poll,
-            process: ProcessState::new(config.lifecycle_scripts, Realtime::new(config.realtime)),
+            process: ProcessState::new(
+                config.compatibility,
+                config.lifecycle_scripts,
+                Realtime::new(config.realtime),
+            ),
             deadlines: vec![Deadlines::default(); instances.len()],
             instances,
             groups: GroupChanges::default(),
@@ -140,9 +145,12 @@ fn record_to(path: &Path) -> anyhow::Result<Recorder> {
 }
 
 /// Locks the daemon's name, opens the control socket, and reads the state file of the previous run.
-fn lock_run_dir(name: &str) -> Result<(Option<LineServer>, StateFile, SavedState), StartError> {
+fn lock_run_dir(
+    name: &str,
+    compatibility: Compatibility,
+) -> Result<(Option<LineServer>, StateFile, SavedState), StartError> {
     let run_dir = RunDir::take(run_dir::shared(), name).map_err(|e| StartError::run_dir(name, &e))?;
-    let control = events::listen_if_permitted(&run_dir.socket)
+    let control = events::listen_as(compatibility, &run_dir.socket)
         .map_err(|e| StartError::io("open the control socket", &e))?;
     let (state_file, saved) = StateFile::open(run_dir);
     Ok((control, state_file, saved))

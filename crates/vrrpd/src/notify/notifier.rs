@@ -93,6 +93,7 @@ impl Notifier {
         }
         self.mail = scripts.global.mail.clone();
         self.mailer.configure(&scripts.global);
+        self.pipes.set_compatibility(scripts.programs.compatibility);
         let pipes = pipes(&scripts.global).map(|fifo| (fifo.clone(), reader(fifo, scripts)));
         for why in self.pipes.configure_with_accounts(pipes, &mut scripts.programs.accounts(&scripts.global))
         {

@@ -4,16 +4,16 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use lvs_core::addr::Family;
 use lvs_core::conf::model::{InitialState, Instance, Reference};
-use lvs_core::conf::{At, Config};
+use lvs_core::conf::{At, Parsed};
 use vrrpd::config::{Spec, Vip, from_keepalived_conf};
 use vrrpd::protocol::packet::{Auth, Version};
 
 use super::Fields;
 
 /// Returns the virtual routers of a configuration by name.
-pub(super) fn routers(config: &Config) -> BTreeMap<String, Fields> {
-    let setup = from_keepalived_conf(config, &Default::default());
-    let pairs = config.instances.iter().zip(&setup.instances);
+pub(super) fn routers(parsed: &Parsed) -> BTreeMap<String, Fields> {
+    let setup = from_keepalived_conf(parsed);
+    let pairs = parsed.config.instances.iter().zip(&setup.instances);
     pairs.map(|(instance, spec)| (spec.name.clone(), fields(instance, spec))).collect()
 }
 

@@ -3,14 +3,14 @@
 use std::collections::HashSet;
 
 use super::vrrp_instance::auth_hmac::AuthHmacReader;
-use crate::conf::Dialect;
+use crate::compatibility::Compatibility;
 use crate::conf::findings::Findings;
 use crate::conf::model::{Global, Settings};
 
 /// The state that all block readers share.
 pub(super) struct Context<'a> {
     pub(in crate::conf) findings: &'a mut Findings,
-    pub(super) dialect: Dialect,
+    pub(super) compatibility: Compatibility,
     /// `global_defs`, complete before any other block is read.
     pub(in crate::conf) global: Global,
     pub(super) settings: Settings,

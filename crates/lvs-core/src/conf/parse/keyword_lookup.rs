@@ -2,9 +2,9 @@
 
 use super::context::Context;
 use super::virtual_server::real_server;
+use crate::conf::Place;
 use crate::conf::schema::{Block, Keyword, Status, block_names};
 use crate::conf::syntax::Stmt;
-use crate::conf::{Dialect, Place};
 
 /// A statement with a recognized keyword.
 #[derive(Clone, Copy)]
@@ -34,7 +34,11 @@ impl Context<'_> {
             return None;
         }
         match keyword.status {
-            Status::Old("retry") if block.name == "TCP_CHECK" && self.dialect == Dialect::Keepalived => None,
+            Status::Old("retry")
+                if block.name == "TCP_CHECK" && self.compatibility.ignores_nb_get_retry() =>
+            {
+                None
+            }
             Status::Old(key) => Some(Known { key, stmt }),
             Status::Foreign(_) => None,
             _ => Some(Known { key: keyword.name, stmt }),

@@ -10,6 +10,7 @@ use super::virtual_server::group;
 use super::vrrp_instance::auth_hmac::{AuthHmacReader, ReadKeyFile};
 use super::vrrp_instance::block::read as read_instance;
 use super::{garp, global_defs, routes_and_rules, static_blocks, tracked_items, vrrp_sync_group};
+use crate::compatibility::Compatibility;
 use crate::conf::findings::Findings;
 use crate::conf::model::{Config, Global, LeftOut, Outline, Settings, Ssl};
 use crate::conf::schema::health_check_keywords::SSL_ROWS;
@@ -17,19 +18,19 @@ use crate::conf::schema::{block_names, settings_keywords};
 use crate::conf::syntax::{Sources, Stmt, Tree};
 use crate::conf::validate::drop_invalid_blocks::{names, service_of};
 use crate::conf::validate::pass_order;
-use crate::conf::{At, Dialect, Place, schema};
+use crate::conf::{At, Place, schema};
 
 /// Builds the configuration from a syntax tree.
 pub(in crate::conf) fn config(
     sources: &Sources<'_>,
     tree: &Tree,
     read_key_file: Option<ReadKeyFile>,
-    dialect: Dialect,
+    compatibility: Compatibility,
     findings: &mut Findings,
 ) -> (Config, Settings, AuthHmacReader) {
     let mut cx = Context {
         findings,
-        dialect,
+        compatibility,
         global: Global::default(),
         settings: Settings::default(),
         preferences: [routes_and_rules::FIRST_RULE_PREFERENCE; 2],
@@ -68,7 +69,7 @@ pub(in crate::conf) fn config(
         }
     }
     config.global = std::mem::take(&mut cx.global);
-    pass_order::resolve(cx.findings, &mut config, dialect);
+    pass_order::resolve(cx.findings, &mut config, compatibility);
     cx.findings.set_block(None);
     (config, cx.settings, cx.auth_hmac)
 }

@@ -2,7 +2,6 @@
 
 use super::context::Context;
 use crate::conf::At;
-use crate::conf::Dialect;
 use crate::conf::model::{Reference, Tracking, Weight};
 use crate::conf::syntax::Stmt;
 use crate::conf::validate::track_references::{INHERITED_REVERSE, INHERITED_WEIGHT};
@@ -74,7 +73,7 @@ impl Context<'_> {
                 self.findings
                     .warning("missing-value", s.place(1), message)
                     .help("write weight N, or nothing");
-                (self.dialect == Dialect::Native).then_some(At::assumed(INHERITED_WEIGHT))?
+                (!self.compatibility.drops_misplaced_trackers()).then_some(At::assumed(INHERITED_WEIGHT))?
             }
             Some("weight") => {
                 let mut weight = self.weight(s, 2, max).unwrap_or(At::assumed(INHERITED_WEIGHT));

@@ -22,15 +22,16 @@ use super::{
     director_as_real_server, firewall_drops_vrrp, health_checks, lvs_sync_daemon, sync_group_weights,
     track_references, virtual_servers, vmac_names,
 };
+use crate::compatibility::Compatibility;
+use crate::conf::Env;
 use crate::conf::findings::Findings;
 use crate::conf::model::Config;
 use crate::conf::schema::block_names::{
     BFD, INSTANCE, SCRIPT, SERVER, SERVER_GROUP, SYNC_GROUP, TRACK_FILE, TRACK_PROCESS,
 };
-use crate::conf::{Dialect, Env};
 
 /// Validates and resolves all references between blocks.
-pub(in crate::conf) fn resolve(findings: &mut Findings, config: &mut Config, dialect: Dialect) {
+pub(in crate::conf) fn resolve(findings: &mut Findings, config: &mut Config, compatibility: Compatibility) {
     let left = &mut config.left_out;
     drop_duplicates(findings, INSTANCE, &mut config.instances, left, |i| &i.name);
     drop_duplicates(findings, SCRIPT, &mut config.scripts, left, |s| &s.name);
@@ -45,7 +46,7 @@ pub(in crate::conf) fn resolve(findings: &mut Findings, config: &mut Config, dia
     vmac_names::leave_out_shared(findings, &mut config.instances, &mut config.left_out);
     vmac_names::drop_duplicate_names(findings, &mut config.instances);
     vmac_names::set_names(config);
-    track_references::resolve(findings, config, dialect);
+    track_references::resolve(findings, config, compatibility);
     members(findings, config);
     sync_group_weights::ignore_weights(findings, config);
     sync_daemon(findings, config);

@@ -2,10 +2,11 @@
 
 use std::collections::HashMap;
 
+use crate::compatibility::Compatibility;
 use crate::conf::findings::Findings;
 use crate::conf::model::{Config, Reference, Tracking, Weight};
 use crate::conf::schema::block_names::{BFD, SCRIPT, TRACK_FILE, TRACK_PROCESS};
-use crate::conf::{At, Dialect, Place};
+use crate::conf::{At, Place};
 
 /// Placeholder for the tracked item's own weight, until references are resolved.
 pub(in crate::conf) const INHERITED_WEIGHT: Weight = Weight { value: i32::MAX, reverse: false };
@@ -15,8 +16,8 @@ pub(in crate::conf) const INHERITED_WEIGHT: Weight = Weight { value: i32::MAX, r
 pub(in crate::conf) const INHERITED_REVERSE: i32 = 1 << 16;
 
 /// Resolves every tracking line, and drops those with unknown names.
-pub(super) fn resolve(findings: &mut Findings, config: &mut Config, dialect: Dialect) {
-    let known = Names::of(config, dialect);
+pub(super) fn resolve(findings: &mut Findings, config: &mut Config, compatibility: Compatibility) {
+    let known = Names::of(config, compatibility);
     for i in &mut config.instances {
         let own = i.interface.as_ref().map(|i| i.value.clone());
         tracking(findings, &i.name.value, &mut i.track, &known, own.as_deref());
@@ -42,8 +43,8 @@ struct TrackedItems {
 }
 
 impl Names {
-    fn of(config: &Config, dialect: Dialect) -> Self {
-        let with = |valid| TrackedItems { valid, may_be_below: dialect == Dialect::Native };
+    fn of(config: &Config, compatibility: Compatibility) -> Self {
+        let with = |valid| TrackedItems { valid, may_be_below: !compatibility.drops_misplaced_trackers() };
         let scripts = config.scripts.iter().map(|s| (s.name.value.clone(), (s.weight.value, s.name.place)));
         let files = config.track_files.iter().map(|f| (f.name.value.clone(), (f.weight.value, f.name.place)));
         let processes = config.track_processes.iter();

@@ -5,9 +5,11 @@ use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use clap::Args;
 
 use super::reload_errors::{self, DaemonPart, identity};
+use crate::compatibility::Compatibility;
 use crate::conf::{Config, Diag, Severity};
 
-/// The option with which the `keepalived` command makes its daemons accept unmatched braces. Clones share their state.
+/// The option with which the `keepalived` command selects its daemons' [`Compatibility`], and the errors that they have
+/// accepted because of it. Clones share their state.
 #[derive(Clone, Debug, Default, Args)]
 pub struct BraceTolerance {
     #[arg(long, hide = true)]
@@ -20,6 +22,12 @@ pub struct BraceTolerance {
     running_with: Arc<Mutex<Option<[DaemonPart; 2]>>>,
 }
 
+impl From<Compatibility> for BraceTolerance {
+    fn from(compatibility: Compatibility) -> Self {
+        Self { tolerate_braces: compatibility.tolerates_errors(), ..Self::default() }
+    }
+}
+
 impl BraceTolerance {
     /// The command-line flag.
     pub const FLAG: &str = "--tolerate-braces";
@@ -27,6 +35,11 @@ impl BraceTolerance {
     /// Returns the value that [`BraceTolerance::FLAG`] selects.
     pub fn enabled() -> Self {
         Self { tolerate_braces: true, ..Self::default() }
+    }
+
+    /// Returns the compatibility that the command line selects.
+    pub fn compatibility(&self) -> Compatibility {
+        if self.tolerate_braces { Compatibility::Keepalived } else { Compatibility::Native }
     }
 
     /// Turns the errors about braces into warnings if the daemon should use the configuration despite them.
@@ -38,7 +51,7 @@ impl BraceTolerance {
     /// At a reload, errors within blocks become warnings too, unless they are new and may have removed something in use.
     /// Returns the new errors that were accepted.
     pub fn apply(&self, config: &Config, findings: &mut [Diag]) -> Vec<Diag> {
-        if !self.tolerate_braces {
+        if !self.compatibility().tolerates_errors() {
             return Vec::new();
         }
         let is_about_brace = |d: &Diag| matches!(d.code, "missing-brace" | "extra-brace");

@@ -10,6 +10,7 @@ use crate::conf::RegexValidator;
 use crate::conf::findings::report::Format;
 use crate::conf::schema::Tool;
 use crate::runtime::config::{DEFAULT_PATH, enter_namespace, run_check_accepting};
+use crate::sys::process::deployment::Deployment;
 
 /// Validate a configuration; exit with 2 on errors, with 1 on warnings under --strict, otherwise with 0
 #[derive(Clone, Debug, Args)]
@@ -70,7 +71,8 @@ impl CheckArgs {
             // Without permission to enter the namespace, the check runs in the current one.
             let _ = enter_namespace(file);
         }
-        run_check_accepting(Some(tool), file, self.report.format(), self.report.accepted_if_strict(), regex)
+        let (format, strict) = (self.report.format(), self.report.accepted_if_strict());
+        run_check_accepting(Deployment::detect().compatibility(), Some(tool), file, format, strict, regex)
     }
 }
 

@@ -1,6 +1,7 @@
 //! Runs the `check` subcommand: validates a configuration, prints the findings and returns the exit status.
 
-use super::validate_on_host::{load_and_validate, validate_with_table};
+use super::validate_on_host::{load_and_validate, load_and_validate_as, validate_with_table};
+use crate::compatibility::Compatibility;
 use crate::conf::RegexValidator;
 use crate::conf::findings::report::{self, Format, Report};
 use crate::conf::schema::Tool;
@@ -28,11 +29,12 @@ pub fn run_check_for(
     strict: bool,
     regex: Option<RegexValidator>,
 ) -> u8 {
-    run_check_accepting(tool, path, format, strict.then_some(&[]), regex)
+    run_check_accepting(Compatibility::Native, tool, path, format, strict.then_some(&[]), regex)
 }
 
 /// Like [`run_check_for`]. With `strict`, warnings fail the check unless their code is in the list.
 pub(crate) fn run_check_accepting(
+    compatibility: Compatibility,
     tool: Option<Tool>,
     path: &str,
     format: Format,
@@ -41,9 +43,9 @@ pub(crate) fn run_check_accepting(
 ) -> u8 {
     // A check for all commands also covers the IPVS table.
     let read = if tool == Some(report::ALL) {
-        validate_with_table(path, regex).map_err(String::from)
+        validate_with_table(compatibility, path, regex).map_err(String::from)
     } else {
-        load_and_validate(path, regex)
+        load_and_validate_as(compatibility, path, regex)
     };
     let findings = read.as_ref().map_or(&[][..], |(_, findings)| findings);
     let strict = strict.is_some_and(|accepted| report::has_unaccepted_warning(findings, accepted));

@@ -6,9 +6,9 @@ use std::path::Path;
 use super::disk::{Disk, read_up_to};
 use super::hmac_key_files::read_key_file;
 use super::host_id::env;
+use crate::compatibility::Compatibility;
 use crate::conf::schema::Tool;
-use crate::conf::{self, Config, Diag, Dialect, Env, MAX_FILE_BYTES, Parsed, RegexValidator};
-use crate::sys::process::pid1_init;
+use crate::conf::{self, Config, Diag, Env, MAX_FILE_BYTES, Parsed, RegexValidator};
 use crate::text::lossy;
 
 /// The default configuration file.
@@ -23,10 +23,22 @@ pub(super) const INCLUDE: &str = "include";
 /// # Errors
 /// Fails when the file itself cannot be read; the reason is a clause such as `no such file`.
 pub fn load_parsed(path: &str, tool: Tool, regex: Option<RegexValidator>) -> io::Result<Parsed> {
+    load_as(Compatibility::Native, path, tool, regex)
+}
+
+/// Like [`load_parsed`], for daemons that run with `compatibility`.
+///
+/// # Errors
+/// As [`load_parsed`].
+pub fn load_as(
+    compatibility: Compatibility,
+    path: &str,
+    tool: Tool,
+    regex: Option<RegexValidator>,
+) -> io::Result<Parsed> {
     let text = read_up_to(MAX_FILE_BYTES, Path::new(path)).map_err(io::Error::other)?;
     let keys = if tool == Tool::Vrrpd { Some(read_key_file as _) } else { None };
-    let dialect = if pid1_init::is_supervised() { Dialect::Keepalived } else { Dialect::Native };
-    Ok(conf::parse_with(keys, dialect, path, &text, &mut Disk::default(), &Env { regex, ..env() }))
+    Ok(conf::parse_with(keys, compatibility, path, &text, &mut Disk::default(), &Env { regex, ..env() }))
 }
 
 /// Like [`load_parsed`], for callers that need only the [`Config`] and the findings.

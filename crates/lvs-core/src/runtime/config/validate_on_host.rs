@@ -12,6 +12,7 @@ use super::disk::{Disk, ReadError, read_up_to};
 use super::hmac_key_files;
 use super::host_id::env;
 use super::load_file::{INCLUDE, mentions};
+use crate::compatibility::Compatibility;
 use crate::conf::model::{CheckKind, Command};
 use crate::conf::{self, Config, Diag, Env, Host, Loader, MAX_FILE_BYTES, RegexValidator};
 use crate::runtime::config::table_facts::{RecordingLoader, host};
@@ -30,18 +31,31 @@ const PROGRAM_KEYWORDS: [&str; 4] = ["misc_path", "notify", "quorum_", "script"]
 /// # Errors
 /// As [`load`](super::load).
 pub fn load_and_validate(path: &str, regex: Option<RegexValidator>) -> Result<(Config, Vec<Diag>), String> {
+    load_and_validate_as(Compatibility::Native, path, regex)
+}
+
+/// Like [`load_and_validate`], for daemons that run with `compatibility`.
+///
+/// # Errors
+/// As [`load`](super::load).
+pub fn load_and_validate_as(
+    compatibility: Compatibility,
+    path: &str,
+    regex: Option<RegexValidator>,
+) -> Result<(Config, Vec<Diag>), String> {
     let text = read_up_to(MAX_FILE_BYTES, Path::new(path))?;
-    Ok(validate(path, &text, &mut Disk::default(), regex))
+    Ok(validate(compatibility, path, &text, &mut Disk::default(), regex))
 }
 
 /// Like [`load_and_validate`], and adds warnings about the IPVS table that the configuration describes.
 pub(super) fn validate_with_table(
+    compatibility: Compatibility,
     path: &str,
     regex: Option<RegexValidator>,
 ) -> Result<(Config, Vec<Diag>), ReadError> {
     let text = read_up_to(MAX_FILE_BYTES, Path::new(path))?;
     let mut loader = RecordingLoader::default();
-    let (config, findings) = validate(path, &text, &mut loader, regex);
+    let (config, findings) = validate(compatibility, path, &text, &mut loader, regex);
     loader.texts.insert(path.to_owned(), text);
     let located = Located::of_config(&config, findings, loader.texts);
     let all = warnings(&located, &host(&located));
@@ -50,10 +64,21 @@ pub(super) fn validate_with_table(
 
 /// Parses `text` and validates it against this host. Included files are read through `loader`.
 pub fn validate_text(name: &str, text: &[u8], loader: &mut dyn Loader) -> (Config, Vec<Diag>) {
-    validate(name, text, loader, None)
+    validate_text_as(Compatibility::Native, name, text, loader)
+}
+
+/// Like [`validate_text`], for daemons that run with `compatibility`.
+pub fn validate_text_as(
+    compatibility: Compatibility,
+    name: &str,
+    text: &[u8],
+    loader: &mut dyn Loader,
+) -> (Config, Vec<Diag>) {
+    validate(compatibility, name, text, loader, None)
 }
 
 fn validate(
+    compatibility: Compatibility,
     name: &str,
     text: &[u8],
     loader: &mut dyn Loader,
@@ -65,8 +90,8 @@ fn validate(
     let interfaces = interfaces();
     let mut dropped_vrrp = Vec::new();
     if mentions(text, &[INCLUDE, "vrrp_instance"]) || mentions(text, &PROGRAM_KEYWORDS) {
-        let (config, _) = conf::parse(name, text, &mut disk, &env());
-        refused = rejected_programs(&config);
+        let config = conf::parse_as(compatibility, name, text, &mut disk, &env()).config;
+        refused = rejected_programs(&config, compatibility);
         dropped_vrrp = firewall::dropped_advertisements(&config, &interfaces);
     }
     let files = disk.found.into_iter().chain([name.to_owned()]);
@@ -76,7 +101,7 @@ fn validate(
     let host = Host { interfaces, exposed, refused, addresses: addresses(), backup_only, dropped_vrrp };
     let (config, mut findings) = conf::parse_with(
         Some(hmac_key_files::read_key_file),
-        conf::Dialect::Native,
+        compatibility,
         name,
         text,
         loader,
@@ -85,15 +110,13 @@ fn validate(
     .into();
     let source =
         |file: &str| if file == name { text.to_vec() } else { loader.read(file).unwrap_or_default() };
-    findings.extend(script_warnings::findings(&config, source));
+    findings.extend(script_warnings::findings(&config, compatibility, source));
     (config, findings)
 }
 
 /// Returns the check, tracking and notify programs that would be rejected, each with the reason.
-fn rejected_programs(config: &Config) -> BTreeMap<String, String> {
-    let mut scripts = ScriptPolicy::new(&config.global);
-    scripts.allows_unsafe_links |=
-        *config.global.script_security && script_warnings::host_uses_keepalived_name();
+fn rejected_programs(config: &Config, compatibility: Compatibility) -> BTreeMap<String, String> {
+    let scripts = ScriptPolicy::new(&config.global).with_compatibility(compatibility);
     let checks = config.virtual_servers.iter().flat_map(|vs| &vs.real_servers).flat_map(|rs| &rs.checks);
     let checks = checks.filter_map(|check| match &check.kind {
         CheckKind::Misc(misc) => Some(&misc.command),

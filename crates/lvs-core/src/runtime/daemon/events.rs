@@ -15,11 +15,11 @@ use log::LevelFilter;
 
 #[doc(hidden)]
 pub use crate::compat::in_runtime_daemon_events::*;
+use crate::compatibility::Compatibility;
 use crate::runtime::daemon::control_socket::{LineServer, Request};
 use crate::runtime::daemon::metrics_server::MetricsServer;
 use crate::runtime::daemon::systemd::Systemd;
 use crate::sys::poll::{Interest, Poll};
-use crate::sys::process::pid1_init;
 use crate::sys::process::{capabilities, memory, privileged_launcher};
 use crate::sys::signals::{ReceivedSignal, Signals};
 use crate::time::{Time, earliest};
@@ -69,10 +69,23 @@ pub struct DaemonRuntime<C> {
 /// # Errors
 /// Returns a message that names the step that failed.
 pub fn init_process(tool: &'static str, level: LevelFilter) -> Result<(), String> {
+    init_process_as(Compatibility::Native, tool, level)
+}
+
+/// Like [`init_process`], for a daemon that runs with `compatibility`.
+///
+/// # Errors
+/// As [`init_process`].
+pub fn init_process_as(
+    compatibility: Compatibility,
+    tool: &'static str,
+    level: LevelFilter,
+) -> Result<(), String> {
     memory::shrink_heaps_eagerly();
     privileged_launcher::init().map_err(|e| format!("cannot start the script launcher: {e}"))?;
     let confined = capabilities::confine();
-    crate::runtime::daemon::log::init(tool, level).map_err(|e| format!("cannot start the log: {e}"))?;
+    crate::runtime::daemon::log::init_as(compatibility, tool, level)
+        .map_err(|e| format!("cannot start the log: {e}"))?;
     if let Err(e) = confined {
         log::warn!("cannot drop capabilities ({e}): keeping them; does SELinux or seccomp deny capset?");
     }
@@ -88,13 +101,12 @@ pub fn listen(path: &Path) -> io::Result<LineServer> {
 }
 
 /// Like [`listen`], but a daemon under the `keepalived` command runs without the socket if it may not create one.
-/// keepalived needs none, so its SELinux policy allows none.
 ///
 /// # Errors
 /// As [`LineServer::listen`].
-pub fn listen_if_permitted(path: &Path) -> io::Result<Option<LineServer>> {
+pub fn listen_as(compatibility: Compatibility, path: &Path) -> io::Result<Option<LineServer>> {
     match listen(path) {
-        Err(e) if e.kind() == io::ErrorKind::PermissionDenied && pid1_init::is_supervised() => {
+        Err(e) if e.kind() == io::ErrorKind::PermissionDenied && !compatibility.requires_control_socket() => {
             log::warn!(
                 "{}: {e}: running without a control socket, so 'status' will not work",
                 path.display()
@@ -103,6 +115,12 @@ pub fn listen_if_permitted(path: &Path) -> io::Result<Option<LineServer>> {
         }
         result => result.map(Some),
     }
+}
+
+#[doc(hidden)]
+#[deprecated(note = "use `listen_as`")]
+pub fn listen_if_permitted(path: &Path) -> io::Result<Option<LineServer>> {
+    listen_as(Compatibility::Native, path)
 }
 
 impl<C: Send + 'static> DaemonRuntime<C> {

@@ -17,8 +17,8 @@ use log::{Level, LevelFilter, Log, Metadata, Record};
 use nix::sys::time::TimeSpec;
 use nix::time::{ClockId, clock_gettime};
 
+use crate::compatibility::Compatibility;
 use crate::runtime::daemon::line_queue::LineQueue;
-use crate::sys::process::pid1_init;
 use crate::text::printable;
 
 /// At 100 bytes per line, this bounds the queue to about 100 KiB.
@@ -42,6 +42,7 @@ struct Logger {
     tool: &'static str,
     level: LevelFilter,
     style: Style,
+    compatibility: Compatibility,
     queue: LineQueue,
     /// Lines dropped since the last report.
     dropped: Arc<AtomicU64>,
@@ -54,7 +55,15 @@ struct Logger {
 /// # Errors
 /// When the writing thread cannot be started, or a logger is installed already.
 pub fn init(tool: &'static str, level: LevelFilter) -> io::Result<()> {
-    let logger = Logger::start(tool, level, style_of_stderr(), io::stderr())?;
+    init_as(Compatibility::Native, tool, level)
+}
+
+pub(super) fn init_as(
+    compatibility: Compatibility,
+    tool: &'static str,
+    level: LevelFilter,
+) -> io::Result<()> {
+    let logger = Logger { compatibility, ..Logger::start(tool, level, style_of_stderr(), io::stderr())? };
     log::set_boxed_logger(Box::new(logger)).map_err(io::Error::other)?;
     log::set_max_level(level);
     Ok(())
@@ -63,9 +72,7 @@ pub fn init(tool: &'static str, level: LevelFilter) -> io::Result<()> {
 /// Logs a line in keepalived's wording and under the name of its child process, if this daemon runs under the `keepalived`
 /// command. Alerts and scripts search for these lines.
 pub fn keepalived_line(text: fmt::Arguments<'_>) {
-    if pid1_init::is_supervised() {
-        log::info!(target: KEEPALIVED, "{text}");
-    }
+    log::info!(target: KEEPALIVED, "{text}");
 }
 
 impl Logger {
@@ -84,13 +91,14 @@ impl Logger {
         let queue = LineQueue::start("log", MAX_QUEUED_LINES, true, out, move |out| {
             report_dropped_lines(out, &lost, style, tool);
         })?;
-        Ok(Self { tool, level, style, queue, dropped })
+        Ok(Self { tool, level, style, compatibility: Compatibility::Native, queue, dropped })
     }
 }
 
 impl Log for Logger {
     fn enabled(&self, metadata: &Metadata<'_>) -> bool {
         metadata.level() <= self.level
+            && (metadata.target() != KEEPALIVED || self.compatibility.logs_keepalived_lines())
     }
 
     fn log(&self, record: &Record<'_>) {

@@ -67,7 +67,7 @@ impl Systemd {
 
     /// Reports the end of a reload. The `keepalived` command also gets the reason for a refusal, to pass it on to its client.
     pub(super) fn reloaded(&mut self, result: &Result<String, String>) {
-        if let Some(why) = result.as_ref().err().filter(|_| pid1_init::is_supervised()) {
+        if let (Err(why), Some(_)) = (result, pid1_init::notify_socket()) {
             self.send(&format!("X_REFUSED={why:.MAX_REASON_CHARS$}"));
         }
         self.ready();

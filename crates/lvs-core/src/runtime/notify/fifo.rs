@@ -9,11 +9,11 @@ use std::os::unix::fs::{FileTypeExt, MetadataExt, fchown};
 use nix::sys::prctl::{get_pdeathsig, set_pdeathsig};
 use nix::unistd::{Uid, setfsuid};
 
+use crate::compatibility::Compatibility;
 use crate::conf::model::Fifo;
 use crate::runtime::scripts::accounts::Accounts;
 use crate::shell;
 use crate::sys::file::{Open, create_fifo};
-use crate::sys::process::pid1_init;
 
 /// A pipe that is open for writing, whether or not anyone reads it.
 #[derive(Debug)]
@@ -24,8 +24,7 @@ pub struct Pipe {
 }
 
 impl Pipe {
-    /// Opens the pipe. A missing pipe is created with the configured owner and mode 0600. Under the `keepalived` command,
-    /// its `umask` can make the pipe readable for others.
+    /// Opens the pipe. A missing pipe is created with the configured owner and mode 0600.
     ///
     /// # Errors
     /// The owner does not exist, the path is not a named pipe, or a system call fails.
@@ -38,11 +37,18 @@ impl Pipe {
     /// # Errors
     /// As [`Pipe::open`].
     pub fn open_with_accounts(fifo: &Fifo, accounts: &mut Accounts) -> Result<Self, String> {
+        Self::open_as(Compatibility::Native, fifo, accounts)
+    }
+
+    pub(super) fn open_as(
+        compatibility: Compatibility,
+        fifo: &Fifo,
+        accounts: &mut Accounts,
+    ) -> Result<Self, String> {
         let path = fifo.path.value.clone();
         let fail = |e: io::Error| format!("{path}: {e}");
         let (uid, gid) = accounts.owner_of(fifo).map_err(|e| format!("{path}: {e}"))?;
-        let mode = if pid1_init::is_supervised() { 0o644 } else { 0o600 };
-        let created = create_fifo(path.as_ref(), mode).map_err(fail)?;
+        let created = create_fifo(path.as_ref(), compatibility.fifo_mode()).map_err(fail)?;
         let metadata = std::fs::metadata(&path).map_err(fail)?;
         if !metadata.file_type().is_fifo() {
             return Err(format!("{path} is not a named pipe; try: rm {}", shell::path(&path)));

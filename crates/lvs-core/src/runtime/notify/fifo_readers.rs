@@ -5,6 +5,7 @@ use std::os::fd::{AsFd, BorrowedFd};
 
 use nix::sys::signal::Signal;
 
+use crate::compatibility::Compatibility;
 use crate::conf::model::Fifo;
 use crate::runtime::notify::fifo::Pipe;
 use crate::runtime::scripts::accounts::Accounts;
@@ -17,6 +18,7 @@ pub struct NotifyPipes {
     pipes: Vec<Target>,
     /// The signal that stops a reader when its pipe is closed.
     end: Signal,
+    compatibility: Compatibility,
 }
 
 /// A pipe, and the script that reads it.
@@ -35,7 +37,12 @@ impl NotifyPipes {
     /// # Errors
     /// Out of descriptors.
     pub fn new(end: Signal) -> io::Result<Self> {
-        Ok(Self { children: Children::new()?, pipes: Vec::new(), end })
+        Ok(Self { children: Children::new()?, pipes: Vec::new(), end, compatibility: Compatibility::Native })
+    }
+
+    /// Selects the permissions of the pipes that are created from now on.
+    pub fn set_compatibility(&mut self, compatibility: Compatibility) {
+        self.compatibility = compatibility;
     }
 
     /// Opens the given pipes, starts their readers and closes all other pipes. A reader gets the pipe's path as its
@@ -57,7 +64,7 @@ impl NotifyPipes {
                 self.pipes.push(Target { reader, ..old.swap_remove(at) });
                 continue;
             }
-            match Pipe::open_with_accounts(&fifo, accounts) {
+            match Pipe::open_as(self.compatibility, &fifo, accounts) {
                 Ok(pipe) => self.pipes.push(Target { fifo, pipe, reader, running: None }),
                 Err(why) => failed.push(why),
             }

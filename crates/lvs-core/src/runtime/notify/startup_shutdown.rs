@@ -7,6 +7,7 @@ use nix::sys::signal::Signal;
 
 #[doc(hidden)]
 pub use crate::compat::in_runtime_notify_startup_shutdown::*;
+use crate::compatibility::Compatibility;
 use crate::conf::Config;
 use crate::conf::model::{Command, Global};
 use crate::conf::schema::Tool;
@@ -14,7 +15,6 @@ use crate::runtime::scripts::job::{Job, ScriptPolicy};
 use crate::runtime::scripts::runner::{Children, RunResult};
 use crate::sys::clock;
 use crate::sys::poll::{Interest, Poll};
-use crate::sys::process::pid1_init;
 use crate::sys::signals::{SignalCommand, Signals};
 
 /// The time between SIGTERM and SIGKILL for a script that must end, as in keepalived.
@@ -32,13 +32,13 @@ pub struct LifecycleScripts {
 
 impl LifecycleScripts {
     /// Selects the scripts for `tool`. Both daemons read the same file, but each script must run once: vrrpd runs them
-    /// if it has instances or static entries, and tcpcheck otherwise. Under the `keepalived` command, neither does.
+    /// if it has instances or static entries, and tcpcheck otherwise.
     pub fn new(config: &Config, tool: Tool) -> Self {
         let has_static = !config.static_addresses.is_empty()
             || !config.static_routes.is_empty()
             || !config.static_rules.is_empty();
         let runner = if has_static || !config.instances.is_empty() { Tool::Vrrpd } else { Tool::Tcpcheck };
-        if runner == tool && !pid1_init::is_supervised() {
+        if runner == tool {
             Self::with_policy(config, ScriptPolicy::new(&config.global))
         } else {
             Self::default()
@@ -47,8 +47,7 @@ impl LifecycleScripts {
 
     /// Selects both scripts, for the `keepalived` command. It runs them before and after both daemons.
     pub fn all(config: &Config) -> Self {
-        let mut policy = ScriptPolicy::new(&config.global);
-        policy.allows_unsafe_links = true;
+        let policy = ScriptPolicy::new(&config.global).with_compatibility(Compatibility::Keepalived);
         Self::with_policy(config, policy)
     }
 

@@ -21,13 +21,14 @@ pub use crate::compat::in_runtime_scripts_job::*;
 #[doc(hidden)]
 pub use crate::compat::job::*;
 
+use crate::compatibility::Compatibility;
 use crate::conf::model::{Command, Global};
 use crate::runtime::scripts::accounts::Accounts;
 use crate::runtime::scripts::script_user::{DEFAULT_USER, RunAs};
 use crate::runtime::scripts::security::{self as script_security, ProgramError, ResolvedProgram};
 use crate::runtime::scripts::shebang::{self, check_interpreter};
 use crate::shell;
-use crate::sys::process::{child, pid1_init};
+use crate::sys::process::child;
 
 /// The reason why a program is rejected.
 #[derive(Debug, thiserror::Error)]
@@ -62,9 +63,7 @@ pub struct ScriptPolicy {
     pub(super) group: Option<String>,
     pub(super) security: bool,
     pub(super) all_groups: bool,
-    /// True under the `keepalived` command. Like the original, it runs a safe file behind a link that another user can change.
-    /// The job does not follow such a change.
-    pub(crate) allows_unsafe_links: bool,
+    pub(super) compatibility: Compatibility,
 }
 
 impl ScriptPolicy {
@@ -75,8 +74,13 @@ impl ScriptPolicy {
             group: global.script_group.as_ref().map(|g| g.value.clone()),
             security: *global.script_security,
             all_groups: *global.all_groups,
-            allows_unsafe_links: pid1_init::is_supervised(),
+            compatibility: Compatibility::Native,
         }
+    }
+
+    /// Returns the policy for daemons that run with `compatibility`.
+    pub fn with_compatibility(self, compatibility: Compatibility) -> Self {
+        Self { compatibility, ..self }
     }
 
     /// Finds the program, validates its path and looks up its user. The second value is a warning if root will run a
@@ -109,7 +113,10 @@ impl ScriptPolicy {
         let root = run_as.as_ref().map_or_else(|| geteuid().is_root(), |user| user.uid == 0);
         let writable = script_security::first_writable(&parts).filter(|_| root);
         let is_missed_by_keepalived = !root && argv.first().is_some_and(|name| !name.contains('/'));
-        let is_pinned = self.security && self.allows_unsafe_links && writable.is_some() && is_safe(&program);
+        let is_pinned = self.security
+            && self.compatibility.allows_unsafe_links()
+            && writable.is_some()
+            && is_safe(&program);
         if let Some(first) = argv.first_mut() {
             // An interpreter may find its libraries through its name, so that must not lead through an unsafe link either.
             *first = if is_pinned { &program } else { &written }.display().to_string();
@@ -127,6 +134,7 @@ impl ScriptPolicy {
                     must_be_secure: root && self.security,
                     ends_with_daemon: false,
                     needs_shebang: false,
+                    compatibility: self.compatibility,
                 },
                 writable.map(|component| format!("{component}{remark}")),
             )),
@@ -170,6 +178,7 @@ pub struct Job {
     ends_with_daemon: bool,
     /// A script without a `#!` line fails to start, instead of being passed to /bin/sh.
     needs_shebang: bool,
+    compatibility: Compatibility,
 }
 
 impl Job {
@@ -189,7 +198,7 @@ impl Job {
     /// Marks the program as a health check. keepalived cannot start a check without a `#!` line and counts it as passed, so a
     /// site may never have noticed that it fails. Under the `keepalived` command, such a check does not start either.
     pub fn into_check(self) -> Self {
-        Self { needs_shebang: pid1_init::is_supervised(), ..self }
+        Self { needs_shebang: self.compatibility.skips_checks(), ..self }
     }
 
     /// Returns true if the failures of this health check must not count until it has succeeded once.
@@ -197,7 +206,7 @@ impl Job {
     /// keepalived 2.2.7 and later disable a check that is found through `PATH` for another user than root, so it may never
     /// have worked, like `killall -0 haproxy`. Version 2.1.5 runs it, so the `keepalived` command cannot disable it either.
     pub fn must_succeed_first(&self) -> bool {
-        self.is_missed_by_keepalived && pid1_init::is_supervised()
+        self.is_missed_by_keepalived && self.compatibility.skips_checks()
     }
 
     /// Returns the command line, for messages.

@@ -9,13 +9,13 @@ use std::io::Read;
 use std::path::Path;
 
 use super::security;
+use crate::compatibility::Compatibility;
 use crate::conf::model::{CheckKind, Command, Notify};
 use crate::conf::schema::Tool;
 use crate::conf::{Config, Diag, Excerpt, Place, Severity};
 use crate::keepalived_in_scripts::find_keepalived_use;
 use crate::runtime::scripts::shebang::{self, check_interpreter};
 use crate::sys::file;
-use crate::sys::process::{discovery, pid1_init};
 use crate::text::lossy;
 
 const CODE: &str = "script-uses-keepalived";
@@ -31,6 +31,11 @@ const MAX_SCRIPT_BYTES: u64 = 256 * 1024;
 
 /// Returns the warnings about scripts that a daemon logs when it loads `config`.
 pub fn startup_warnings(config: &Config, daemon: Tool) -> Vec<String> {
+    startup_warnings_as(Compatibility::Native, config, daemon)
+}
+
+/// Like [`startup_warnings`], for a daemon that runs with `compatibility`.
+pub fn startup_warnings_as(compatibility: Compatibility, config: &Config, daemon: Tool) -> Vec<String> {
     let line = |(place, message): (Place, String), code: &str, help: &str| {
         format!("{}: {message} [{code}]; {help}", config.files.show(place))
     };
@@ -38,14 +43,18 @@ pub fn startup_warnings(config: &Config, daemon: Tool) -> Vec<String> {
         .into_iter()
         .map(|found| line(found, UNSTARTABLE_CODE, UNSTARTABLE_HELP))
         .collect();
-    if !pid1_init::is_supervised() {
+    if compatibility.warns_about_keepalived_in_scripts() {
         lines.extend(audit(config, daemon).into_iter().map(|found| line(found, CODE, HELP)));
     }
     lines
 }
 
 /// Returns the findings for `check`. `source` returns the text of a configuration file by its name.
-pub(crate) fn findings(config: &Config, mut source: impl FnMut(&str) -> Vec<u8>) -> Vec<Diag> {
+pub(crate) fn findings(
+    config: &Config,
+    compatibility: Compatibility,
+    mut source: impl FnMut(&str) -> Vec<u8>,
+) -> Vec<Diag> {
     let mut findings = Vec::new();
     for daemon in [Tool::Vrrpd, Tool::Tcpcheck] {
         let found = [
@@ -66,7 +75,7 @@ pub(crate) fn findings(config: &Config, mut source: impl FnMut(&str) -> Vec<u8>)
             }
         }
     }
-    if findings.iter().any(|finding| finding.code == CODE) && host_uses_keepalived_name() {
+    if !compatibility.warns_about_keepalived_in_scripts() {
         findings.retain(|finding| finding.code != CODE);
     }
     findings
@@ -90,22 +99,6 @@ fn unstartable(config: &Config, daemon: Tool) -> Vec<(Place, String)> {
         }
     }
     found
-}
-
-/// Returns true if the daemons run under the `keepalived` command, judging by the running processes or else by what is installed.
-pub(crate) fn host_uses_keepalived_name() -> bool {
-    let is_ours = |path: &str| fs::canonicalize(path).is_ok_and(|path| path.ends_with("vrrpd"));
-    // Our `keepalived` process has no CAP_NET_ADMIN, so discovery ignores it. It is found as the parent of a daemon.
-    let is_supervised = |pid: u32| {
-        let status = fs::read_to_string(format!("/proc/{pid}/status")).unwrap_or_default();
-        let parent = status.lines().find_map(|line| line.strip_prefix("PPid:")).unwrap_or_default().trim();
-        let name = fs::read_to_string(format!("/proc/{parent}/comm")).unwrap_or_default();
-        name.trim_end() == "keepalived"
-    };
-    let mut running = discovery::running(&["vrrpd", "tcpcheck"]);
-    running.retain(|(_, pid)| *pid != std::process::id());
-    running.iter().any(|(_, pid)| is_supervised(*pid))
-        || is_ours("/usr/sbin/keepalived") && running.iter().all(|(name, _)| *name != "vrrpd")
 }
 
 /// Returns one warning for each script that stops, kills or looks for a process named keepalived, with the first
@@ -212,8 +205,10 @@ mod tests {
             path.display()
         );
         let config = parse("f", text.as_bytes(), &mut NoFiles, &Env::default()).0;
-        let (found, logged) =
-            (findings(&config, |_| text.clone().into_bytes()), startup_warnings(&config, Tool::Vrrpd));
+        let (found, logged) = (
+            findings(&config, Compatibility::Native, |_| text.clone().into_bytes()),
+            startup_warnings(&config, Tool::Vrrpd),
+        );
         assert_eq!(found.iter().map(|f| (f.code, f.line())).collect::<Vec<_>>(), [("no-program", 2)]);
         assert!(matches!(&logged[..], [line] if line.contains("/no/such/python")), "{logged:?}");
     }

@@ -7,6 +7,7 @@ use std::fs;
 use std::path::Path;
 
 use super::discovery;
+use crate::compatibility::Compatibility;
 use crate::sys::file;
 
 const KEEPALIVED: &str = "keepalived";
@@ -53,11 +54,9 @@ struct Host {
 impl Deployment {
     /// Inspects this host. What runs counts most, then what is enabled, then what is installed. Any user may call this.
     pub fn detect() -> Self {
-        let is_drop_in =
-            |dir| fs::canonicalize(Path::new(dir).join(KEEPALIVED)).is_ok_and(|p| p.ends_with("vrrpd"));
         Self::of(Host {
             has_systemd: Path::new("/run/systemd/system").exists(),
-            has_drop_in: ["/usr/sbin", "/usr/local/sbin"].into_iter().any(is_drop_in),
+            has_drop_in: has_drop_in(),
             has_keepalived_process: discovery::runs_as_root(KEEPALIVED) || original().is_some(),
             keepalived: evidence(&["keepalived.service"]),
             separate: evidence(&SEPARATE_UNITS),
@@ -83,6 +82,18 @@ impl Deployment {
             Self::SeparateUnits
         } else {
             Self::SeparateCommands
+        }
+    }
+
+    /// Returns the compatibility with which our daemons run on this host. The original keepalived does not count.
+    pub fn compatibility(self) -> Compatibility {
+        match self {
+            Self::KeepalivedUnit { running } | Self::KeepalivedCommand { running }
+                if has_drop_in() || running && original().is_none() =>
+            {
+                Compatibility::Keepalived
+            }
+            _ => Compatibility::Native,
         }
     }
 
@@ -140,6 +151,12 @@ impl Deployment {
             (None, _) => start,
         }
     }
+}
+
+fn has_drop_in() -> bool {
+    let is_drop_in =
+        |dir| fs::canonicalize(Path::new(dir).join(KEEPALIVED)).is_ok_and(|p| p.ends_with("vrrpd"));
+    ["/usr/sbin", "/usr/local/sbin"].into_iter().any(is_drop_in)
 }
 
 /// Returns the PID of the original keepalived. The drop-in's own process gives up the capability that this looks for.

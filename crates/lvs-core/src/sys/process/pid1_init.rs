@@ -39,6 +39,7 @@ pub fn start() -> Option<u8> {
 }
 
 /// Returns true if this daemon is a child of the `keepalived` command.
+#[deprecated(note = "pass a `Compatibility`")]
 pub fn is_supervised() -> bool {
     SUPERVISED.load(Ordering::Relaxed)
 }

@@ -33,7 +33,7 @@ fn run_check(check: &str) -> Outcome {
     let env = lvs_core::conf::Env::default();
     let (mut config, findings) =
         lvs_core::conf::parse("test", text.as_bytes(), &mut lvs_core::conf::NoFiles, &env);
-    let (programs, _) = Programs::prepare(&mut config);
+    let (programs, _) = Programs::prepare(&mut config, Default::default());
     let mut wanted =
         crate::config::build_checks::configured_checks(&config, &crate::config::options::Options::default());
     assert_eq!(wanted.len(), 1, "{findings:?} {:?}", crate::config::build_checks::unsupported(&config));

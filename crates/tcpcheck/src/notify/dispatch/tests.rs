@@ -41,7 +41,7 @@ fn queued_scripts_start_before_shutdown() {
     let begun = || fs::read_to_string(dir.join("begun")).unwrap_or_default().lines().count();
     let mut config = config(40, &format!("echo begun >>{}/begun", dir.display()));
     let mut notify = Notifications::new(None, true).unwrap();
-    notify.set_programs(Arc::new(Programs::prepare(&mut config).0));
+    notify.set_programs(Arc::new(Programs::prepare(&mut config, Default::default()).0));
     let services = vec![ServiceHealth { quorum: true, servers: vec![ServerHealth::new(true); 40] }];
     notify.run_omega(&config, &Health { services }, clock::now());
     notify.finish();

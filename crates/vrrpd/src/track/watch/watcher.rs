@@ -85,6 +85,7 @@ impl TrackWatcher {
     pub fn configure(&mut self, blocks: &TrackedBlocks, now: Time) {
         let poll = &self.poll;
         self.scripts.configure(blocks, now, |fd| poll.add(fd, 0, Interest::Read));
+        self.files.set_compatibility(blocks.programs.compatibility);
         self.files.configure(&blocks.files, now, |fd| poll.add(fd, 1, Interest::Read));
         self.processes.configure(&blocks.processes, now, |fd| poll.add(fd, 2, Interest::Read));
         self.checks.configure(&blocks.followers, |fd| poll.add(fd, 3, Interest::Read));

@@ -4,6 +4,7 @@ use std::net::Ipv4Addr;
 
 use super::real_server;
 use crate::addr::{Endpoint, Family};
+use crate::conf::At;
 use crate::conf::model::{Check, DEFAULT_WEIGHT, Sorry, Target, VirtualServer};
 use crate::conf::parse::context::Context;
 use crate::conf::parse::values::{DEFAULT_RETRY_RANGE, MAX_WEIGHT, on};
@@ -14,7 +15,6 @@ use crate::conf::syntax::Stmt;
 use crate::conf::validate::duplicate_servers::drop_duplicate_real_servers;
 use crate::conf::validate::quorum::cap_quorum;
 use crate::conf::validate::{persistence, protocol_and_scheduler};
-use crate::conf::{At, Dialect};
 use crate::ipvs::scheduler::Scheduler;
 use crate::ipvs::table::{Forward, Protocol, ServiceFlags};
 
@@ -126,10 +126,9 @@ fn balancing<'t>(cx: &mut Context<'_>, key: &str, s: Stmt<'t>, d: &mut Draft<'t>
 fn flags(cx: &mut Context<'_>, key: &str, s: Stmt<'_>, to: &mut VirtualServer) -> bool {
     let flag = if key == "ops" { Some(ServiceFlags::ONE_PACKET) } else { Scheduler::flag(key) };
     let Some(flag) = flag else { return false };
-    // A different hash would send clients to other servers than a keepalived peer does.
     let is_foreign =
         key != "ops" && !key.starts_with("flag-") && !Scheduler::flags_of(&to.scheduler).contains(&key);
-    if is_foreign && cx.dialect == Dialect::Keepalived {
+    if is_foreign && cx.compatibility.ignores_misplaced_scheduler_flags() {
         let message =
             format!("{key} does not follow its scheduler's lb_algo line; it has no effect, as in keepalived");
         cx.findings.warning("no-effect", s.place(0), message).help("move it below that line, or remove it");

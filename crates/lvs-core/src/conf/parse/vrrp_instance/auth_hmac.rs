@@ -223,7 +223,7 @@ mod tests {
     fn parse_text(text: &str) -> Parsed {
         parse_with(
             Some(read_key_file),
-            crate::conf::Dialect::Native,
+            crate::compatibility::Compatibility::Native,
             "f",
             text.as_bytes(),
             &mut NoFiles,

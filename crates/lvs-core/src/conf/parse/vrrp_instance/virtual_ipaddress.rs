@@ -4,11 +4,11 @@ use std::net::{IpAddr, Ipv4Addr};
 
 use super::block::Draft;
 use crate::addr::{Family, Prefix};
+use crate::conf::At;
 use crate::conf::model::{Address, Broadcast};
 use crate::conf::parse::context::Context;
 use crate::conf::parse::values::MAX_INTERFACE_NAME_BYTES;
 use crate::conf::syntax::Stmt;
-use crate::conf::{At, Dialect};
 
 /// Scopes by name, with the kernel's numbers.
 const SCOPES: [(&str, u8); 5] =
@@ -117,7 +117,7 @@ impl Context<'_> {
             "label" => vip.label = value(n),
             "scope" => vip.scope = self.scope(s, n + 1).unwrap_or(vip.scope),
             "brd" | "broadcast" => vip.broadcast = self.broadcast(s, n + 1, *vip.prefix),
-            "peer" if self.dialect == Dialect::Keepalived => self.keepalived_peer(s, n + 1, vip),
+            "peer" if self.compatibility.ignores_peer_prefix() => self.keepalived_peer(s, n + 1, vip),
             "peer" => vip.peer = self.prefix(s, n + 1),
             // keepalived accepts and ignores this for IPv4.
             "preferred_lft" if Family::of(vip.prefix.addr) == Family::Inet => {}
