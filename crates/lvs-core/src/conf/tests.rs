@@ -2,6 +2,7 @@
 
 mod findings;
 mod health_checks;
+mod lenient_values;
 mod routes;
 mod services;
 mod syntax;

@@ -16,11 +16,47 @@ pub(super) const MAX_WEIGHT: u32 = i32::MAX as u32;
 pub(super) const DEFAULT_RETRY_RANGE: RangeInclusive<u32> = 1..=u32::MAX;
 /// The longest accepted duration: what fits into keepalived's 32-bit microseconds.
 const MAX_DURATION: Duration = Duration::from_micros(4_294_967_295);
+/// Keywords and options that get their default if other characters follow the number, as in `priority 50;`. Under keepalived 2.2.7
+/// such a value has no effect either, and both hosts of a mixed pair must agree.
+const EXACT_NUMBERS: &str = "priority virtual_router_id advert_int preempt_delay unicast_ttl min_ttl max_ttl vrrp_startup_delay \
+    vrrp_garp_interval vrrp_gna_interval delay fork_delay terminate_delay lvs_sync_daemon lvs_timeouts port persistence_timeout \
+    retry regex_min_offset regex_max_offset min_reply_length max_reply_length";
 
 impl Context<'_> {
     /// Parses word `n` as an integer within a range.
     pub(super) fn number(&mut self, s: Stmt<'_>, n: usize, range: RangeInclusive<i64>) -> Option<At<i64>> {
-        let text = s.get(n)?;
+        let text = self.integer_word(s, n)?;
+        self.number_from(text, s, n, range)
+    }
+
+    /// Returns word `n`. If it only starts with an integer, as in `weight 5;`, returns that integer, like keepalived.
+    pub(super) fn integer_word<'t>(&mut self, s: Stmt<'t>, n: usize) -> Option<&'t str> {
+        let word = s.get(n)?;
+        let suffix = word.trim_start_matches(['-', '+']).trim_start_matches(|c: char| c.is_ascii_digit());
+        let number = word.strip_suffix(suffix)?;
+        let has_suffix = parse_integer(word).is_none() && parse_integer(number).is_some();
+        Some(if has_suffix && self.ignore_suffix(s, n, number) { number } else { word })
+    }
+
+    /// Returns true, with a warning, if the keyword lets word `n` count as the `number` that it starts with.
+    fn ignore_suffix(&mut self, s: Stmt<'_>, n: usize, number: &str) -> bool {
+        let option = s.get(n.saturating_sub(1));
+        if EXACT_NUMBERS.split(' ').any(|name| name == s.key() || Some(name) == option) {
+            return false;
+        }
+        let message = format!("'{}' is not a number; it is read as {number}", s.get(n).unwrap_or_default());
+        self.findings.warning("bad-number", s.place(n), message).help(format!("write {number} alone"));
+        true
+    }
+
+    /// Parses all of `text`, which comes from word `n`, as an integer within a range.
+    pub(super) fn number_from(
+        &mut self,
+        text: &str,
+        s: Stmt<'_>,
+        n: usize,
+        range: RangeInclusive<i64>,
+    ) -> Option<At<i64>> {
         match parse_integer(text) {
             Some(value) if range.contains(&value) => Some(At::new(value, s.place(n))),
             Some(_) => {
@@ -59,7 +95,12 @@ impl Context<'_> {
         min: Duration,
         max: Duration,
     ) -> Option<At<Duration>> {
-        let text = s.get(n)?;
+        let mut text = s.get(n)?;
+        // Any other suffix may be another unit, as in `500ms`.
+        let number = text.trim_end_matches([';', ',', 's']);
+        if number != text && parse_seconds(number).is_some() && self.ignore_suffix(s, n, number) {
+            text = number;
+        }
         let range =
             || format!("write seconds from {} to {}", min.as_secs_f64(), max.min(MAX_DURATION).as_secs_f64());
         match parse_seconds(text) {
@@ -194,7 +235,8 @@ impl Context<'_> {
 
     /// Parses an argument that must be one of a fixed set of words.
     pub(super) fn choice<T: Copy>(&mut self, s: Stmt<'_>, n: usize, choices: &[(&str, T)]) -> Option<At<T>> {
-        let text = s.get(n)?;
+        let is_numeric = choices.iter().all(|(name, _)| parse_integer(name).is_some());
+        let text = if is_numeric { self.integer_word(s, n)? } else { s.get(n)? };
         if let Some((_, value)) = choices.iter().find(|(name, _)| *name == text) {
             return Some(At::new(*value, s.place(n)));
         }

@@ -115,7 +115,12 @@ fn balancing<'t>(cx: &mut Context<'_>, key: &str, s: Stmt<'t>, d: &mut Draft<'t>
         "persistence_timeout" => d.out.persistence = cx.persistence(s),
         "persistence_granularity" => d.granularity = Some(s),
         "ip_family" => d.family = cx.choice(s, 1, &[("inet", Family::Inet), ("inet6", Family::Inet6)]),
-        "weight" => cx.set_count(s, 0..=MAX_WEIGHT, &mut d.weight),
+        // Unlike every other weight, this one is ignored by keepalived if characters follow the number.
+        "weight" => {
+            if let Some(weight) = cx.number_from(s.get(1).unwrap_or_default(), s, 1, 0..=MAX_WEIGHT.into()) {
+                d.weight = At::new(weight.value as u32, weight.place);
+            }
+        }
         "retry" => cx.set_count(s, DEFAULT_RETRY_RANGE, &mut d.check.retry),
         "real_server" => d.servers.push(s),
         _ => return false,
@@ -220,7 +225,7 @@ impl Context<'_> {
     }
 
     fn mark_target(&mut self, s: Stmt<'_>) -> Option<At<Target>> {
-        let Some(mark) = s.get(2).and_then(|m| m.parse().ok()).filter(|m| *m > 0) else {
+        let Some(mark) = self.integer_word(s, 2).and_then(|m| m.parse().ok()).filter(|m| *m > 0) else {
             let message = format!("virtual_server fwmark needs a mark; {SKIPPED}");
             self.block_error("bad-mark", s, s.place(2), message, "write a number from 1 to 4294967295");
             return None;
