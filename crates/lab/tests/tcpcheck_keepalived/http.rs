@@ -47,6 +47,13 @@ fn http_cases() -> Vec<CheckCase> {
         plain("regex differs in case, caseless", 1001, "path /\nregex Page\nregex_options caseless", "a"),
         plain("regex with lookahead", 1001, "path /\nregex \"pa(?=ge)\"", "a"),
         plain("regex with backreference", 1001, "path /\nregex \"(.)ag\\\\1\"", ""),
+        plain(
+            "two regex_options lines",
+            1001,
+            "path /\nregex Page\nregex_options caseless\nregex_options dotall",
+            "a",
+        ),
+        plain("the first of two status_code lines", 1002, "path /\nstatus_code 404\nstatus_code 301", "a"),
         plain("a folded header", 1010, "path /", "a"),
         plain("a space before the colon", 1011, "path /", "a"),
         plain("300 headers", 1012, "path /", "a"),
@@ -73,6 +80,7 @@ fn tcp_cases() -> Vec<CheckCase> {
     vec![
         check_case("a connection", connect("connect_port 1001"), "a"),
         check_case("a connection to another address", connect("connect_port 1001\nconnect_ip 10.0.0.77"), ""),
+        check_case("a port with a semicolon", connect("connect_port 1001;"), "a"),
         check_case("a connection to another port", connect("connect_port 1009"), ""),
         CheckCase {
             service: "protocol UDP",

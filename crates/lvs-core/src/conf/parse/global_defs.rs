@@ -51,7 +51,7 @@ fn vrrp_or_lvs_keyword(cx: &mut Context<'_>, key: &str, s: Stmt<'_>, g: &mut Glo
             let daemon = sync_daemon(cx, s);
             cx.set_sync_daemon(daemon, s, &mut g.sync_daemon);
         }
-        "lvs_timeouts" => g.timeouts = Some(timeouts(cx, s)),
+        "lvs_timeouts" => g.timeouts = Some(timeouts(cx, s, g.timeouts.unwrap_or_default().value)),
         "lvs_flush_on_stop" => {
             let own = cx.choice(s, 1, &[("VS", FlushOnStop::Own)]);
             let all = s.get(1).is_none().then(|| At::new(FlushOnStop::All, s.place(0)));
@@ -102,8 +102,8 @@ fn auto_priority(cx: &mut Context<'_>, s: Stmt<'_>, to: &mut At<u32>) {
     *to = max.unwrap_or(*to);
 }
 
-fn timeouts(cx: &mut Context<'_>, s: Stmt<'_>) -> At<Timeouts> {
-    let mut out = Timeouts::default();
+/// Adds the values of an `lvs_timeouts` line to those of the earlier ones.
+fn timeouts(cx: &mut Context<'_>, s: Stmt<'_>, mut out: Timeouts) -> At<Timeouts> {
     let mut n = 1;
     while let Some(word) = s.get(n) {
         let slot = match word {

@@ -61,6 +61,7 @@ pub(super) fn track_file(cx: &mut Context<'_>, stmt: Stmt<'_>) -> Option<TrackFi
         match key {
             "file" if out.path.is_written() => cx.warn_repeated(s),
             "file" => out.path = Context::text(s, 1).unwrap_or_default(),
+            "weight" if out.weight.is_written() => cx.warn_repeated(s),
             "init_file" => out.init = Some(init_file(cx, s)),
             _ if cx.row(FILE_ROWS, key, s, &mut out) => {}
             other => cx.assert_unused(other, keywords),
@@ -93,6 +94,7 @@ pub(super) fn process(cx: &mut Context<'_>, stmt: Stmt<'_>) -> Option<TrackProce
         match key {
             "process" if !out.process.is_empty() => cx.warn_repeated(s),
             "process" => out.process = At::new(cx.process_words(s), s.place(1)),
+            "weight" if out.weight.is_written() => cx.warn_repeated(s),
             "param_match" => {
                 let choices = [("initial", Some("initial")), ("partial", Some("partial")), ("exact", None)];
                 let found = cx.choice(s, 1, &choices);

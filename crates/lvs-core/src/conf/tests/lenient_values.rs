@@ -50,3 +50,23 @@ fn default_stays_where_keepalived_does_not_use_the_number() {
         assert_eq!(meaning(block, line), meaning(block, ""), "{line}");
     }
 }
+
+#[test]
+fn repeated_keyword_adds_up_or_keeps_its_first_value() {
+    let url = SERVER.replace("LINES", "HTTP_GET {\nurl {\nregex x\nLINES\n}\n}");
+    let dns = SERVER.replace("LINES", "DNS_CHECK {\nLINES\n}");
+    let digests = ["a", "b"].map(|digit| format!("digest {}\n", digit.repeat(32)));
+    for (block, repeated, single) in [
+        (GLOBAL, "lvs_timeouts tcp 77\nlvs_timeouts udp 88", "lvs_timeouts tcp 77 udp 88"),
+        (&url, "status_code 200\nstatus_code 301-302", "status_code 200 301-302"),
+        (&url, "regex_options caseless\nregex_options dotall", "regex_options caseless dotall"),
+        (&url, &digests.concat(), &digests[0]),
+        (&dns, "name a\nname b", "name a"),
+        (INSTANCE, "version 3\nversion 2", "version 3"),
+        ("track_file F {\nfile /f\nLINES\n}", "weight 3\nweight 4", "weight 3"),
+        ("vrrp_track_process P {\nprocess p\nLINES\n}", "weight 3\nweight 4", "weight 3"),
+    ] {
+        assert_eq!(meaning(block, repeated), meaning(block, single));
+        assert_ne!(meaning(block, repeated), meaning(block, ""));
+    }
+}

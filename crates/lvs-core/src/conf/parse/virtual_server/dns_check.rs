@@ -15,6 +15,7 @@ pub(super) fn line(cx: &mut Context<'_>, key: &str, s: Stmt<'_>, to: &mut Dns) -
             let kind = typed.map(|kind| At::new(kind, s.place(1)));
             to.kind = kind.or_else(|| cx.choice(s, 1, &known)).unwrap_or(to.kind);
         }
+        "name" if to.name.is_written() => cx.warn_repeated(s),
         "name" => {
             if let Some(name) = cx.domain(s) {
                 to.name = name;

@@ -32,9 +32,10 @@ fn url(cx: &mut Context<'_>, stmt: Stmt<'_>) -> Option<Url> {
         let (key, s) = (s.key, s.stmt);
         match key {
             "path" => out.path = Context::text(s, 1).unwrap_or(out.path),
+            "digest" if out.digest.is_some() => cx.warn_repeated(s),
             "digest" => out.digest = cx.digest(s),
-            "status_code" => out.status = cx.statuses(s),
-            "regex_options" => out.regex_options = (1..s.len()).filter_map(|n| Context::text(s, n)).collect(),
+            "status_code" => out.status.extend(cx.statuses(s)),
+            "regex_options" => out.regex_options.extend((1..s.len()).filter_map(|n| Context::text(s, n))),
             _ if cx.row(URL_ROWS, key, s, &mut out) => {}
             other => cx.assert_unused(other, keywords),
         }

@@ -80,6 +80,7 @@ fn election_keyword<'t>(cx: &mut Context<'_>, key: &str, s: Stmt<'t>, d: &mut Dr
             d.no_version_2 = true;
             d.native = Some(s.place(0)).filter(|_| d.vips.is_empty() && d.peer.is_none());
         }
+        "version" if d.version.is_some() => cx.warn_repeated(s),
         "version" => {
             d.version = cx.choice(s, 1, &[("2", VrrpVersion::V2), ("3", VrrpVersion::V3)]);
             d.no_version_2 |= !d.vips.is_empty() || d.peer.is_some() || d.out.source.is_some();
