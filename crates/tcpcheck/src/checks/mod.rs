@@ -12,6 +12,7 @@ pub(crate) mod latency_histogram;
 pub(crate) mod misc;
 pub(crate) mod outcome;
 pub(crate) mod ping;
+mod read_available;
 pub(crate) mod schedule;
 pub mod smtp;
 pub(crate) mod tcp_attempt;

@@ -1,6 +1,6 @@
 //! SMTP_CHECK: waits for the greeting, then sends HELO and QUIT and validates each reply.
 
-use std::io::{self, ErrorKind, Read, Write};
+use std::io::{self, Write};
 use std::net::TcpStream;
 use std::os::fd::{AsFd, BorrowedFd};
 use std::sync::Arc;
@@ -10,6 +10,7 @@ use lvs_core::runtime::config::host_name;
 use lvs_core::sys::socket::tcp::{self, Connecting, Dial};
 
 use crate::checks::outcome::{Outcome, Progress, Reason};
+use crate::checks::read_available::read_available;
 
 /// The maximum size of a reply. RFC 5321 section 4.5.3.1.5 allows 512 bytes per line.
 const MAX_REPLY_BYTES: usize = 16 * 1024;
@@ -79,7 +80,7 @@ impl SmtpSession {
 
     /// Processes the received replies and sends the next command. Returns the result once the session is over.
     fn advance(&mut self) -> io::Result<Option<Result<(), SmtpError>>> {
-        let mut has_ended = self.read()?;
+        let mut has_ended = read_available(&self.stream, &mut self.received, MAX_REPLY_BYTES)?;
         loop {
             let reply = match Reply::read(&self.received) {
                 Ok(Some(reply)) => reply,
@@ -105,21 +106,6 @@ impl SmtpSession {
             // replies and closed.
             has_ended |= self.stream.write_all(command.as_bytes()).is_err();
         }
-    }
-
-    /// Reads the available bytes. Returns true if the server has closed or reset the connection.
-    fn read(&mut self) -> io::Result<bool> {
-        let mut buffer = [0; 1024];
-        while self.received.len() < MAX_REPLY_BYTES {
-            match self.stream.read(&mut buffer) {
-                Ok(0) => return Ok(true),
-                Ok(n) => self.received.extend_from_slice(&buffer[..n]),
-                Err(e) if e.kind() == ErrorKind::WouldBlock => break,
-                Err(_) if !self.received.is_empty() => return Ok(true),
-                Err(e) => return Err(e),
-            }
-        }
-        Ok(false)
     }
 }
 

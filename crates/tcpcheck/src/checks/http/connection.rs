@@ -37,14 +37,6 @@ impl Connection {
         }
     }
 
-    /// Reads the available bytes. Returns 0 when the server has closed the connection.
-    pub(crate) fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        match self {
-            Self::Plain(stream) => stream.read(buffer),
-            Self::Tls(stream) => stream.read(buffer),
-        }
-    }
-
     /// Returns the socket readiness to wait for.
     pub(crate) fn interest(&self, is_request_sent: bool) -> Interest {
         match self {
@@ -75,6 +67,15 @@ impl Connection {
     pub(crate) fn close(&mut self) {
         if let Self::Tls(stream) = self {
             stream.close();
+        }
+    }
+}
+
+impl Read for Connection {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        match self {
+            Self::Plain(stream) => stream.read(buffer),
+            Self::Tls(stream) => stream.read(buffer),
         }
     }
 }

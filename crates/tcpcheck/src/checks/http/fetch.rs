@@ -11,6 +11,7 @@ use super::regex_thread::Search;
 use super::{HttpCheck, HttpError, MAX_RESPONSE_BYTES, Response};
 use crate::checks::http::connection::Connection;
 use crate::checks::outcome::{Outcome, Progress, Reason};
+use crate::checks::read_available::read_available;
 
 /// One attempt of an HTTP_GET or SSL_GET.
 pub(crate) struct Fetch {
@@ -171,17 +172,7 @@ impl Fetch {
     /// Reads the available bytes. Returns true if the server has closed or reset the connection.
     fn read(&mut self) -> io::Result<bool> {
         let Phase::Transfer(connection) = &mut self.phase else { return Ok(true) };
-        let mut buffer = [0; 16 * 1024];
-        while self.response.len() < MAX_RESPONSE_BYTES {
-            match connection.read(&mut buffer) {
-                Ok(0) => return Ok(true),
-                Ok(n) => self.response.extend_from_slice(&buffer[..n]),
-                Err(e) if e.kind() == ErrorKind::WouldBlock => break,
-                Err(_) if !self.response.is_empty() => return Ok(true),
-                Err(e) => return Err(e),
-            }
-        }
-        Ok(false)
+        read_available(connection, &mut self.response, MAX_RESPONSE_BYTES)
     }
 
     fn next_page(&mut self) -> io::Result<Step> {
