@@ -20,7 +20,7 @@ const MAX_REPLY_BYTES: usize = 16 * 1024;
 pub struct SmtpCheck {
     /// The mail server.
     pub dial: Dial,
-    /// The name to send with HELO. The default is the local host name.
+    /// The name to send with HELO. The default is the host name, if that is fully qualified.
     pub helo: Option<String>,
 }
 
@@ -95,7 +95,7 @@ impl SmtpSession {
             self.received.drain(..length);
             let (command, next) = match self.awaits {
                 Awaited::Greeting => {
-                    let name = self.smtp.helo.clone().unwrap_or_else(host_name);
+                    let name = self.smtp.helo.clone().unwrap_or_else(|| default_helo(host_name()));
                     (format!("HELO {name}\r\n"), Awaited::Helo)
                 }
                 Awaited::Helo => ("QUIT\r\n".to_owned(), Awaited::Quit),
@@ -109,18 +109,24 @@ impl SmtpSession {
     }
 }
 
+/// Returns the host name if it is fully qualified, as a server may demand (RFC 5321 section 2.3.5). Otherwise, returns the name
+/// that servers know from keepalived.
+fn default_helo(host: String) -> String {
+    if host.contains('.') && !host.starts_with("localhost") {
+        host
+    } else {
+        "smtpchecker.keepalived.org".to_owned()
+    }
+}
+
 impl Awaited {
-    /// Returns the prefix for error messages and the required reply code.
-    fn expected(self) -> (&'static str, u16) {
-        match self {
+    fn validate(self, reply: &Reply<'_>) -> Result<(), SmtpError> {
+        let (what, code) = match self {
             Self::Greeting => ("greeting", 220),
             Self::Helo => ("HELO answered with", 250),
-            Self::Quit => ("QUIT answered with", 221),
-        }
-    }
-
-    fn validate(self, reply: &Reply<'_>) -> Result<(), SmtpError> {
-        let (what, code) = self.expected();
+            // Simple mail filters answer every command with 250.
+            Self::Quit => return Ok(()),
+        };
         if reply.code == code {
             Ok(())
         } else {
@@ -206,6 +212,21 @@ mod tests {
             250,
             "without a text, and with a bare line feed"
         );
+    }
+
+    #[test]
+    fn default_helo_is_fully_qualified() {
+        assert_eq!(default_helo("lb1.example.com".to_owned()), "lb1.example.com");
+        for host in ["lb1", "", "localhost.localdomain"] {
+            assert_eq!(default_helo(host.to_owned()), "smtpchecker.keepalived.org");
+        }
+    }
+
+    #[test]
+    fn only_quit_may_get_any_reply() {
+        let reply = Reply::read(b"502 what?\r\n").unwrap().unwrap();
+        let steps = [Awaited::Greeting, Awaited::Helo, Awaited::Quit];
+        assert_eq!(steps.map(|step| step.validate(&reply).is_ok()), [false, false, true]);
     }
 
     #[test]

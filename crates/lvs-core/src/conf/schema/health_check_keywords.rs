@@ -114,7 +114,7 @@ const MISC: &[Row<Misc>] = &[
 
 #[rustfmt::skip]
 const SMTP: &[Keyword] = &[
-    Keyword::used(CHECK, "helo_name", "NAME", "name to send in HELO; default: smtp_helo_name"),
+    Keyword::used(CHECK, "helo_name", "NAME", "name to send in HELO; default: smtp_helo_name, or the host name if it is fully qualified, or smtpchecker.keepalived.org"),
     Keyword::used(CHECK, "host", "", "obsolete: repeats this check for another address; write a separate SMTP_CHECK instead").with(&SMTP_HOST),
 ];
 
