@@ -8,21 +8,24 @@ use lvs_core::conf::model::{Dns, DnsType, ReplyByte};
 use lvs_core::sys::socket::tcp::Dial;
 use tcpcheck::checks::datagram::dns::DnsCheck;
 use tcpcheck::checks::datagram::udp::Reply;
-use tcpcheck::checks::http::{MAX_RESPONSE_BYTES, Response};
+use tcpcheck::checks::http::Response;
 use tcpcheck::checks::smtp;
 
-/// Parses an HTTP response, both complete and truncated.
+/// Parses an HTTP response, both at once and in pieces.
 pub fn http(bytes: &[u8]) {
-    let at_eof = Response::read(bytes, true);
-    assert!(!matches!(at_eof, Ok(None)), "a response at EOF is complete or invalid");
-    if let Ok(Some(response)) = &at_eof {
-        assert!(response.body.len() <= bytes.len().min(MAX_RESPONSE_BYTES));
-    }
-    // A response that is already complete must keep its status when more bytes follow.
-    let early =
-        (0..bytes.len()).rev().take(64).filter_map(|n| Response::read(&bytes[..n], false).ok().flatten());
-    for response in early {
-        assert_eq!(Response::read(bytes, false).ok().flatten().map(|a| a.status), Some(response.status));
+    let parse = |piece_size: usize| {
+        let mut response = Response::new(true);
+        for piece in bytes.chunks(piece_size) {
+            response.push(piece, false).ok()?;
+        }
+        response.push(&[], true).ok()?;
+        assert!(response.is_complete(), "a response at EOF is complete or invalid");
+        assert!(response.body.len() <= bytes.len());
+        Some((response.status, response.digests(), response.body, response.truncation))
+    };
+    let at_once = parse(usize::MAX);
+    if let Some(in_pieces) = parse(1 + bytes.len() / 64) {
+        assert_eq!(Some(in_pieces), at_once);
     }
 }
 

@@ -54,6 +54,7 @@ fn http_cases() -> Vec<CheckCase> {
             "a",
         ),
         plain("the first of two status_code lines", 1002, "path /\nstatus_code 404\nstatus_code 301", "a"),
+        plain("regex for a header", 1001, "path /\nregex \"Connection: close\"", "a"),
         plain("a folded header", 1010, "path /", "a"),
         plain("a space before the colon", 1011, "path /", "a"),
         plain("300 headers", 1012, "path /", "a"),

@@ -46,6 +46,8 @@ pub(crate) enum Progress {
     Watch(Interest),
     /// Register the attempt's new descriptor for these events, and restart the timeout.
     WatchNew(Interest),
+    /// An HTTP check has started or finished a regex search, and waits for another descriptor. The timeout keeps running.
+    Switch,
     /// Report this outcome, because the attempt has finished.
     Done(Outcome),
 }

@@ -6,7 +6,7 @@ use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::{anyhow, bail, ensure};
+use anyhow::{anyhow, bail};
 use clap::Parser;
 use lvs_core::addr::Endpoint;
 use lvs_core::conf::At;
@@ -16,11 +16,10 @@ use lvs_core::sys::output::{print, print_error, usage};
 use lvs_core::sys::poll::{Interest, Poll};
 use lvs_core::sys::socket::tcp::{Dial, Source};
 use lvs_core::time::parse_duration;
-use md5::{Digest, Md5};
 
 use crate::checks::http::fetch::Fetch;
 use crate::checks::http::tls::Tls;
-use crate::checks::http::{HttpCheck, MAX_RESPONSE_BYTES, Response};
+use crate::checks::http::{HttpCheck, Response};
 use crate::checks::outcome::{Outcome, Progress};
 
 /// The program name that selects this command.
@@ -79,15 +78,12 @@ pub(crate) fn run(args: &[OsString]) -> ExitCode {
 
 fn output(args: &Args) -> anyhow::Result<String> {
     let check = Arc::new(check(args));
-    let bytes = fetch(&check, args.timeout).map_err(|e| anyhow!("{}: {e}", check.dial.to))?;
-    ensure!(
-        bytes.len() < MAX_RESPONSE_BYTES,
-        "the page is larger than the 1 MiB that a health check reads: choose a smaller one"
-    );
-    let response = Response::read(&bytes, true)?.ok_or_else(|| anyhow!("the response is incomplete"))?;
+    let response = fetch(&check, args.timeout).map_err(|e| anyhow!("{}: {e}", check.dial.to))?;
     // keepalived includes the chunk size lines, and tcpcheck accepts that too.
-    let digest: String =
-        Md5::digest(response.raw.unwrap_or(&response.body)).iter().map(|b| format!("{b:02x}")).collect();
+    let [as_received, _] = response.digests().unwrap_or_default();
+    let digest: String = as_received.iter().map(|b| format!("{b:02x}")).collect();
+    let body = if response.offset == 0 { &response.body[..] } else { b"(the body is too large to print)" };
+    let bytes = [&response.head, body].concat();
     let shown =
         if args.verbose { String::from_utf8_lossy(&bytes).replace('\r', "") + "\n" } else { String::new() };
     Ok(format!("{shown}{digest}\n"))
@@ -109,15 +105,15 @@ fn check(args: &Args) -> HttpCheck {
     HttpCheck::new(dial, &http, args.use_ssl.then(Tls::anonymous))
 }
 
-/// Returns the bytes of the response.
-fn fetch(check: &Arc<HttpCheck>, timeout: Duration) -> anyhow::Result<Vec<u8>> {
-    let (mut fetch, mut poll, end) = (Fetch::begin(check)?, Poll::new()?, clock::now() + timeout);
+fn fetch(check: &Arc<HttpCheck>, timeout: Duration) -> anyhow::Result<Response> {
+    let (mut fetch, mut poll, end) =
+        (Fetch::begin(check)?.with_digests(), Poll::new()?, clock::now() + timeout);
     poll.add(&fetch, 0, Interest::Write)?;
     let mut events = Vec::new();
     while clock::now() < end {
         poll.wait(Some(end), &mut events)?;
         match events.first().map(|_| fetch.ready(Duration::ZERO)) {
-            Some(Progress::Done(Outcome::Pass { .. })) => return Ok(fetch.response().to_vec()),
+            Some(Progress::Done(Outcome::Pass { .. })) => return Ok(fetch.response().clone()),
             Some(Progress::Done(Outcome::Fail(why) | Outcome::Unknown(why))) => bail!("{why}"),
             Some(Progress::Watch(interest)) => poll.modify(&fetch, 0, interest)?,
             _ => {}

@@ -290,6 +290,12 @@ impl Engine {
                 Ok(()) => self.timers.set(check, now + slot.timeout),
                 Err(e) => self.report(check, Outcome::from_error(&e), now, done),
             },
+            Progress::Switch => {
+                let Attempt::HttpCheck(fetch) = attempt else { return };
+                if let Err(e) = fetch.switch(&self.poll, u64::from(check)) {
+                    self.report(check, Outcome::from_error(&e), now, done);
+                }
+            }
             Progress::Done(outcome) => self.report(check, outcome, now, done),
         }
     }

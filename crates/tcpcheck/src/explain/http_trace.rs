@@ -10,7 +10,6 @@ use lvs_core::sys::poll::{Interest, Poll};
 use lvs_core::sys::tls::Negotiated;
 use lvs_core::time::Time;
 
-use crate::checks::http::connection::Connection;
 use crate::checks::http::fetch::Fetch;
 use crate::checks::http::{HttpCheck, Page, Response};
 use crate::checks::outcome::{Outcome, Progress, Reason};
@@ -46,7 +45,8 @@ struct Seen {
     from: Option<SocketAddr>,
     negotiated: Option<Negotiated>,
     is_request_sent: bool,
-    raw_response: Vec<u8>,
+    /// The status code once the response has begun, or 0 while its headers are incomplete.
+    status: Option<u16>,
 }
 
 struct Steps<'a, W> {
@@ -99,6 +99,7 @@ impl<W: Write> Steps<'_, W> {
                 }
                 Progress::Done(outcome) => return Ok(outcome),
                 Progress::WatchNew(interest) => poll.add(&fetch, 0, interest)?,
+                Progress::Switch => fetch.switch(&poll, 0)?,
                 Progress::Wait | Progress::RestartTimeout => {}
             }
         }
@@ -107,8 +108,7 @@ impl<W: Write> Steps<'_, W> {
     /// Reports the steps completed since the last call.
     fn report_progress(&mut self, http: &HttpCheck, fetch: &Fetch) -> io::Result<()> {
         let page = &http.pages[0];
-        if let (None, Some(from)) = (self.seen.from, fetch.connection().and_then(Connection::connected_from))
-        {
+        if let (None, Some(from)) = (self.seen.from, fetch.connection().connected_from()) {
             self.seen.from = Some(from);
             self.report_step(format_args!("connected, from {}", from.ip()))?;
             if http.tls.is_some() {
@@ -121,9 +121,7 @@ impl<W: Write> Steps<'_, W> {
                 ))?;
             }
         }
-        if let (None, Some(negotiated)) =
-            (&self.seen.negotiated, fetch.connection().and_then(Connection::negotiated))
-        {
+        if let (None, Some(negotiated)) = (&self.seen.negotiated, fetch.connection().negotiated()) {
             self.report_step(format_args!(
                 "the server takes {} with {}",
                 negotiated.version, negotiated.suite
@@ -138,23 +136,22 @@ impl<W: Write> Steps<'_, W> {
             self.report_step(format_args!("asks"))?;
             self.reporter.quote(&String::from_utf8_lossy(&page.request))?;
         }
-        let raw_response = fetch.response();
-        if self.seen.raw_response.is_empty() && !raw_response.is_empty() {
+        let response = fetch.response();
+        if !response.head.is_empty() && self.seen.status.replace(response.status).is_none() {
             self.report_step(format_args!("the answer begins"))?;
-            self.reporter.quote(&beginning(raw_response))?;
+            self.reporter.quote(&beginning(response))?;
             self.reporter.quote(&format!("wanted: {}", wanted(page)))?;
         }
-        self.seen.raw_response = raw_response.to_vec();
         Ok(())
     }
 }
 
 /// Returns the headers of a response and the start of its body.
-fn beginning(raw_response: &[u8]) -> String {
-    let head = raw_response.windows(4).position(|w| w == b"\r\n\r\n").map_or(0, |at| at + 4);
-    let most = head + MAX_BODY_BYTES_SHOWN;
-    let text = String::from_utf8_lossy(&raw_response[..raw_response.len().min(most)]).replace('\r', "");
-    if raw_response.len() > most { text + "\n.." } else { text }
+fn beginning(response: &Response) -> String {
+    let most = MAX_BODY_BYTES_SHOWN + if response.status == 0 { 0 } else { response.head.len() };
+    let bytes = [&response.head[..], &response.body].concat();
+    let text = String::from_utf8_lossy(&bytes[..bytes.len().min(most)]).replace('\r', "");
+    if bytes.len() > most { text + "\n.." } else { text }
 }
 
 /// Describes the requirements for a page's response.
@@ -173,9 +170,7 @@ impl Seen {
         if self.from.is_none() {
             return lines;
         }
-        let status =
-            Response::read(&self.raw_response, true).ok().flatten().map(|raw_response| raw_response.status);
-        if matches!(status, Some(301..=308)) {
+        if matches!(self.status, Some(301..=308)) {
             lines.push("A browser follows this redirect, but the check does not: use the target path, or accept the status with status_code.");
         }
         let by_address = format!("\r\nHost: {}\r\n", http.dial.to);

@@ -5,10 +5,11 @@ use std::os::fd::{AsFd, BorrowedFd};
 use std::sync::Arc;
 use std::time::Duration;
 
-use lvs_core::sys::poll::Interest;
+use lvs_core::sys::poll::{Interest, Poll};
 
+use super::regex::Accepted;
 use super::regex_thread::Search;
-use super::{HttpCheck, HttpError, MAX_RESPONSE_BYTES, Response};
+use super::{HttpCheck, Response, WINDOW_BYTES};
 use crate::checks::http::connection::Connection;
 use crate::checks::outcome::{Outcome, Progress, Reason};
 use crate::checks::read_available::read_available;
@@ -18,71 +19,76 @@ pub(crate) struct Fetch {
     http: Arc<HttpCheck>,
     /// The index of the page that is being fetched.
     page: usize,
-    phase: Phase,
+    connection: Connection,
+    /// The running regex search. The connection is not read meanwhile.
+    search: Option<Search>,
+    /// The result of the latest search.
+    accepted: Accepted,
     /// The events that the engine waits for on the connection.
     interest: Interest,
     /// The number of request bytes written so far.
     sent: usize,
-    response: Vec<u8>,
-}
-
-/// What an attempt waits for.
-enum Phase {
-    Transfer(Connection),
-    Search(Search),
+    response: Response,
 }
 
 impl Fetch {
     /// Starts connecting for the first page. The socket becomes writable when the connection is established or refused.
     pub(crate) fn begin(http: &Arc<HttpCheck>) -> io::Result<Self> {
-        let connection = connect(http, 0)?;
-        let (http, interest) = (Arc::clone(http), Interest::Write);
+        Self::of_page(http, 0)
+    }
+
+    fn of_page(http: &Arc<HttpCheck>, page: usize) -> io::Result<Self> {
+        let server_name = http.pages[page].server_name.as_deref();
         Ok(Self {
-            http,
-            page: 0,
-            phase: Phase::Transfer(connection),
-            interest,
+            http: Arc::clone(http),
+            page,
+            connection: Connection::begin(&http.dial, http.tls.as_ref(), server_name)?,
+            search: None,
+            accepted: Ok(None),
+            interest: Interest::Write,
             sent: 0,
-            response: Vec::new(),
+            response: Response::new(http.pages[page].digest.is_some()),
         })
+    }
+
+    /// Makes a new attempt read all of its first page and compute the digests, although it has none to compare.
+    pub(crate) fn with_digests(self) -> Self {
+        Self { response: Response::new(true), ..self }
     }
 
     pub(crate) fn ready(&mut self, elapsed: Duration) -> Progress {
         match self.step() {
             Ok(Step::More) => {
-                let interest =
-                    self.connection().map_or(Interest::Read, |c| c.interest(self.is_request_sent()));
+                let interest = self.connection.interest(self.is_request_sent());
                 let same = std::mem::replace(&mut self.interest, interest) == interest;
                 if same { Progress::Wait } else { Progress::Watch(interest) }
             }
-            Ok(Step::NextPage) => {
-                self.interest = Interest::Write;
-                Progress::WatchNew(Interest::Write)
-            }
-            Ok(Step::Searching) => Progress::WatchNew(Interest::Read),
+            Ok(Step::NextPage) => Progress::WatchNew(Interest::Write),
+            Ok(Step::Switch) => Progress::Switch,
             Ok(Step::Passed) => Progress::Done(Outcome::pass(elapsed)),
             Ok(Step::Failed(why)) => {
-                self.close();
+                self.connection.close();
                 Progress::Done(Outcome::Fail(Reason::Answer(why)))
             }
             Err(e) => Progress::Done(Outcome::from_error(&e)),
         }
     }
 
-    /// Returns the connection of the current page, or `None` while the regex search of its response is running.
-    pub(crate) fn connection(&self) -> Option<&Connection> {
-        match &self.phase {
-            Phase::Transfer(connection) => Some(connection),
-            Phase::Search(_) => None,
-        }
+    /// Handles [`Progress::Switch`]: watches a new search instead of the connection, or the connection again.
+    pub(crate) fn switch(&self, poll: &Poll, token: u64) -> io::Result<()> {
+        let Some(search) = &self.search else { return poll.add(&self.connection, token, self.interest) };
+        poll.remove(&self.connection)?;
+        poll.add(search, token, Interest::Read)
+    }
+
+    /// Returns the connection of the current page.
+    pub(crate) fn connection(&self) -> &Connection {
+        &self.connection
     }
 
     /// Returns why the attempt fails if its timeout expires now.
     pub(crate) fn timeout_reason(&self) -> Reason {
-        match self.phase {
-            Phase::Transfer(_) => Reason::TimedOut,
-            Phase::Search(_) => Reason::Answer(self.slow_regex()),
-        }
+        if self.search.is_some() { Reason::Answer(self.slow_regex()) } else { Reason::TimedOut }
     }
 
     fn slow_regex(&self) -> String {
@@ -97,66 +103,74 @@ impl Fetch {
         self.sent
     }
 
-    /// Returns the response bytes received so far.
-    pub(crate) fn response(&self) -> &[u8] {
+    /// Returns the response, as far as it has arrived.
+    pub(crate) fn response(&self) -> &Response {
         &self.response
     }
 
     fn step(&mut self) -> io::Result<Step> {
+        if let Some(search) = self.search.take() {
+            self.accepted = search.result();
+            return self.finish_window(Step::Switch);
+        }
         let http = Arc::clone(&self.http);
         let page = &http.pages[self.page];
-        if let Phase::Search(search) = &self.phase {
-            return self.conclude(search.result());
-        }
+        let mut bytes = Vec::new();
         let ended = if self.is_request_sent() {
-            self.read()?
+            match read_available(&mut self.connection, &mut bytes, WINDOW_BYTES) {
+                Err(_) if !self.response.head.is_empty() => true,
+                ended => ended?,
+            }
         } else {
             let Err(e) = self.send_request(&page.request) else { return Ok(Step::More) };
             // Some servers respond and close without reading the request. Their response still counts.
-            if self.read().is_err() || self.response.is_empty() {
+            if read_available(&mut self.connection, &mut bytes, WINDOW_BYTES).is_err() || bytes.is_empty() {
                 return Err(e);
             }
             true
         };
-        match Response::read(&self.response, ended) {
-            Err(why) => Ok(Step::Failed(format!("{}: {why}", page.path))),
-            Ok(None) => Ok(Step::More),
-            Ok(Some(response)) => {
-                if let Some(pattern) = &page.pattern {
-                    if pattern.overdue.any() {
-                        return Ok(Step::Failed(self.slow_regex()));
-                    }
-                    // If no thread can be started, searching here is better than failing a healthy server.
-                    if let Ok(search) =
-                        Search::begin(&http, self.page, self.response.clone(), &pattern.overdue)
-                    {
-                        self.close();
-                        self.phase = Phase::Search(search);
-                        return Ok(Step::Searching);
-                    }
-                }
-                self.conclude(page.validate(&response))
+        if let Err(why) = self.response.push(&bytes, ended) {
+            return Ok(Step::Failed(format!("{}: {why}", page.path)));
+        }
+        if !self.response.is_complete() && self.response.body.len() < WINDOW_BYTES {
+            return Ok(Step::More);
+        }
+        if let (Some(pattern), Ok(None)) = (&page.pattern, &self.accepted) {
+            if pattern.overdue.any() {
+                return Ok(Step::Failed(self.slow_regex()));
             }
+            self.search = Search::begin(pattern, self.response.clone()).ok();
+            if self.search.is_some() {
+                return Ok(Step::Switch);
+            }
+            // If no thread can be started, searching here is better than failing a healthy server.
+            self.accepted = pattern.accepts(&self.response);
         }
+        self.finish_window(Step::More)
     }
 
-    fn conclude(&mut self, validation: Result<(), HttpError>) -> io::Result<Step> {
-        match validation {
-            Ok(()) => self.next_page(),
-            Err(why) => Ok(Step::Failed(why.to_string())),
+    /// Validates the page, or returns `read_on` if the rest of the body matters. An endless stream can therefore pass.
+    fn finish_window(&mut self, read_on: Step) -> io::Result<Step> {
+        let page = &self.http.pages[self.page];
+        let is_undecided = page.pattern.is_some() && self.accepted == Ok(None);
+        if !self.response.is_complete() && (is_undecided || self.response.digests().is_some()) {
+            self.response.slide_window();
+            return Ok(read_on);
         }
-    }
-
-    fn close(&mut self) {
-        if let Phase::Transfer(connection) = &mut self.phase {
-            connection.close();
+        if let Err(why) = page.validate(&self.response, &self.accepted) {
+            return Ok(Step::Failed(why.to_string()));
         }
+        self.connection.close();
+        if self.page + 1 == self.http.pages.len() {
+            return Ok(Step::Passed);
+        }
+        *self = Self::of_page(&self.http, self.page + 1)?;
+        Ok(Step::NextPage)
     }
 
     fn send_request(&mut self, request: &[u8]) -> io::Result<()> {
-        let Phase::Transfer(connection) = &mut self.phase else { return Ok(()) };
         while let Some(rest) = request.get(self.sent..).filter(|r| !r.is_empty()) {
-            match connection.write(rest) {
+            match self.connection.write(rest) {
                 Ok(n) => self.sent += n,
                 Err(e) if e.kind() == ErrorKind::WouldBlock => break,
                 Err(e) => return Err(e),
@@ -168,43 +182,18 @@ impl Fetch {
     fn is_request_sent(&self) -> bool {
         self.sent >= self.http.pages[self.page].request.len()
     }
-
-    /// Reads the available bytes. Returns true if the server has closed or reset the connection.
-    fn read(&mut self) -> io::Result<bool> {
-        let Phase::Transfer(connection) = &mut self.phase else { return Ok(true) };
-        read_available(connection, &mut self.response, MAX_RESPONSE_BYTES)
-    }
-
-    fn next_page(&mut self) -> io::Result<Step> {
-        self.close();
-        self.page += 1;
-        if self.page == self.http.pages.len() {
-            return Ok(Step::Passed);
-        }
-        self.phase = Phase::Transfer(connect(&self.http, self.page)?);
-        self.sent = 0;
-        self.response.clear();
-        Ok(Step::NextPage)
-    }
 }
 
 enum Step {
     More,
-    Searching,
+    Switch,
     NextPage,
     Passed,
     Failed(String),
 }
 
-fn connect(http: &HttpCheck, page: usize) -> io::Result<Connection> {
-    Connection::begin(&http.dial, http.tls.as_ref(), http.pages[page].server_name.as_deref())
-}
-
 impl AsFd for Fetch {
     fn as_fd(&self) -> BorrowedFd<'_> {
-        match &self.phase {
-            Phase::Transfer(connection) => connection.as_fd(),
-            Phase::Search(search) => search.as_fd(),
-        }
+        self.connection.as_fd()
     }
 }

@@ -12,7 +12,7 @@ pub mod tls;
 mod validate_response;
 
 pub use error::HttpError;
-pub use parse_response::{MAX_RESPONSE_BYTES, Response};
+pub use parse_response::{Response, WINDOW_BYTES};
 pub use regex::{Pattern, validate_regex};
 pub use request::{HttpCheck, Page};
 

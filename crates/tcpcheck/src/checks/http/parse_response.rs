@@ -1,57 +1,158 @@
-//! Parses HTTP responses incrementally, up to a size limit.
+//! Parses an HTTP response as a stream. Only the headers and a window of the body are kept.
 
-use std::borrow::Cow;
+use md5::{Digest, Md5};
 
 use super::HttpError;
 
-/// The maximum number of bytes read from one response.
-pub const MAX_RESPONSE_BYTES: usize = 1 << 20;
-/// An HTTP response that is complete or has been truncated.
-#[derive(Debug, PartialEq, Eq)]
-pub struct Response<'a> {
-    /// The status code.
+/// The size at which the window of the body is full. It also limits the headers.
+pub const WINDOW_BYTES: usize = 1 << 20;
+/// How much of the body a regex is sure to see before and after the start of a match.
+pub(super) const CONTEXT_BYTES: usize = 64 << 10;
+/// How much is kept of a line between chunks. Only the size at its start matters.
+const MAX_CHUNK_LINE_BYTES: usize = 64;
+
+/// An HTTP response, as far as it has arrived.
+#[derive(Clone, Debug, Default)]
+pub struct Response {
+    /// The status code, or 0 while the headers are incomplete.
     pub status: u16,
-    /// The body, with any chunked encoding removed.
-    pub body: Cow<'a, [u8]>,
-    /// The body as received, if it used chunked encoding.
-    pub raw: Option<&'a [u8]>,
+    /// The status line and the headers.
+    pub head: Vec<u8>,
+    /// The current window of the body, with any chunked encoding removed.
+    pub body: Vec<u8>,
+    /// The number of body bytes before the window.
+    pub offset: usize,
     /// A description of the truncation, if the response ended before its announced length.
     pub truncation: Option<String>,
+    /// The digests of the body as received and as decoded, if they are wanted.
+    digests: Option<[Md5; 2]>,
+    next: Part,
+    chunk_line: Vec<u8>,
 }
 
-impl<'a> Response<'a> {
-    /// Parses the bytes received so far. `ended` is true if the server has closed the connection. Returns `None` if more
-    /// bytes are needed.
+/// The parts of a response (RFC 9112 sections 6.3 and 7.1). A number counts the bytes that are still missing.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+enum Part {
+    #[default]
+    Head,
+    Body(usize),
+    BodyUntilClose,
+    ChunkSize,
+    Chunk(usize),
+    ChunkEnd,
+    BrokenChunk,
+    Trailer,
+    End,
+}
+
+impl Response {
+    /// Creates a response of which nothing has arrived.
+    pub fn new(needs_digests: bool) -> Self {
+        Self { digests: needs_digests.then(Default::default), ..Self::default() }
+    }
+
+    /// Parses the next bytes. `ended` is true if the server has closed the connection after them.
     ///
     /// # Errors
-    /// Fails if the bytes are not an HTTP response or its headers are incomplete.
-    pub fn read(bytes: &'a [u8], ended: bool) -> Result<Option<Self>, HttpError> {
-        let Some(Head { status, length, chunked, size }) = Head::read(bytes)? else {
-            return match (ended, bytes.is_empty()) {
-                (true, true) => Err(HttpError::NoResponse),
-                (true, false) => Err(HttpError::TruncatedHeaders),
-                _ if bytes.len() >= MAX_RESPONSE_BYTES => Err(HttpError::HeadersTooLarge),
-                _ => Ok(None),
-            };
-        };
-        let rest = &bytes[size..];
-        let is_final = ended || bytes.len() >= MAX_RESPONSE_BYTES;
-        // Reaching our own size limit does not count as truncation.
-        let is_below_limit = bytes.len() < MAX_RESPONSE_BYTES;
-        // These responses end with their headers, whatever those announce (RFC 9112 section 6.3).
-        let (chunked, length) =
-            if matches!(status, 204 | 304) { (false, Some(0)) } else { (chunked, length) };
-        if chunked {
-            let (body, error) = decode_chunked(rest);
-            let is_whole = error.is_none();
-            let (body, raw, truncation) = (Cow::Owned(body), Some(rest), error.filter(|_| is_below_limit));
-            return Ok((is_whole || is_final).then_some(Self { status, body, raw, truncation }));
+    /// Fails if the bytes are not an HTTP response, or if its headers are truncated or too large.
+    pub fn push(&mut self, mut bytes: &[u8], ended: bool) -> Result<(), HttpError> {
+        if self.next == Part::Head {
+            bytes = self.push_head(bytes)?;
         }
-        let body = length.and_then(|n| rest.get(..n));
-        let truncation = length.filter(|_| is_below_limit && body.is_none());
-        let truncation = truncation.map(|n| format!("the answer was cut: {} of {n} bytes", rest.len()));
-        let body = body.or(is_final.then_some(rest));
-        Ok(body.map(|body| Self { status, body: Cow::Borrowed(body), raw: None, truncation }))
+        while !bytes.is_empty() && !self.is_complete() {
+            let used = match self.next {
+                Part::Body(missing) | Part::Chunk(missing) => {
+                    self.push_data(&bytes[..missing.min(bytes.len())])
+                }
+                Part::BodyUntilClose => self.push_data(bytes),
+                _ => self.push_chunk_line(bytes),
+            };
+            if let Some([received, _]) = &mut self.digests {
+                received.update(&bytes[..used]);
+            }
+            bytes = &bytes[used..];
+        }
+        if ended { self.end() } else { Ok(()) }
+    }
+
+    /// Returns true if no more bytes belong to the response.
+    pub fn is_complete(&self) -> bool {
+        matches!(self.next, Part::End | Part::Body(0))
+    }
+
+    /// Returns the MD5 digests of the body as received and as decoded, if they were requested.
+    pub fn digests(&self) -> Option<[[u8; 16]; 2]> {
+        Some(self.digests.clone()?.map(|digest| digest.finalize().into()))
+    }
+
+    /// Discards the window, except for the part that is not searched yet and the context before that.
+    pub(super) fn slide_window(&mut self) {
+        let discarded = self.body.len().saturating_sub(2 * CONTEXT_BYTES);
+        self.body.drain(..discarded);
+        self.offset += discarded;
+    }
+
+    /// Returns the bytes that follow the headers.
+    fn push_head<'a>(&mut self, bytes: &'a [u8]) -> Result<&'a [u8], HttpError> {
+        let earlier = self.head.len();
+        self.head.extend_from_slice(bytes);
+        let Some(Head { status, length, chunked, size }) = Head::read(&self.head)? else {
+            return if self.head.len() < WINDOW_BYTES { Ok(&[]) } else { Err(HttpError::HeadersTooLarge) };
+        };
+        self.head.truncate(size);
+        self.status = status;
+        self.next = match status {
+            // These responses end with their headers, whatever those announce.
+            204 | 304 => Part::End,
+            _ if chunked => Part::ChunkSize,
+            _ => length.map_or(Part::BodyUntilClose, Part::Body),
+        };
+        Ok(&bytes[size - earlier..])
+    }
+
+    /// Adds to the body, and returns the number of bytes used.
+    fn push_data(&mut self, data: &[u8]) -> usize {
+        self.body.extend_from_slice(data);
+        if let Some([_, decoded]) = &mut self.digests {
+            decoded.update(data);
+        }
+        match &mut self.next {
+            Part::Chunk(missing) if *missing == data.len() => self.next = Part::ChunkEnd,
+            Part::Body(missing) | Part::Chunk(missing) => *missing -= data.len(),
+            _ => {}
+        }
+        data.len()
+    }
+
+    /// Parses up to one line of the chunked encoding, and returns the number of bytes used.
+    fn push_chunk_line(&mut self, bytes: &[u8]) -> usize {
+        let end = line(bytes).map(|(_, length)| length);
+        let room = MAX_CHUNK_LINE_BYTES - self.chunk_line.len();
+        self.chunk_line.extend_from_slice(&bytes[..end.unwrap_or(bytes.len()).min(room)]);
+        let Some(used) = end else { return bytes.len() };
+        self.next = match (self.next, &self.chunk_line[..]) {
+            (Part::ChunkSize, line) => chunk(line),
+            (Part::ChunkEnd, _) => Part::ChunkSize,
+            (Part::Trailer, b"\n" | b"\r\n") => Part::End,
+            (same, _) => same,
+        };
+        self.chunk_line.clear();
+        used
+    }
+
+    fn end(&mut self) -> Result<(), HttpError> {
+        let length = self.offset + self.body.len();
+        self.truncation = match std::mem::replace(&mut self.next, Part::End) {
+            Part::Head if self.head.is_empty() => return Err(HttpError::NoResponse),
+            Part::Head => return Err(HttpError::TruncatedHeaders),
+            Part::End | Part::Body(0) | Part::BodyUntilClose => None,
+            Part::Body(missing) => {
+                Some(format!("the answer was cut: {length} of {} bytes", length + missing))
+            }
+            Part::BrokenChunk => Some(format!("a broken chunk after {length} bytes")),
+            _ => Some(format!("the answer was cut after {length} bytes, before its last chunk")),
+        };
+        Ok(())
     }
 }
 
@@ -114,32 +215,12 @@ fn status(line: &[u8]) -> Option<u16> {
     code.get(..3)?.parse().ok().filter(|code| *code >= 100)
 }
 
-/// Decodes a chunked body (RFC 9112 section 7.1). Also returns a description of the problem if the body is incomplete.
-fn decode_chunked(mut bytes: &[u8]) -> (Vec<u8>, Option<String>) {
-    let mut body = Vec::new();
-    while let Some((size_line, start)) = line(bytes) {
-        let digits = size_line.iter().take_while(|b| b.is_ascii_hexdigit()).count();
-        let Ok(size) = usize::from_str_radix(&String::from_utf8_lossy(&size_line[..digits]), 16) else {
-            let error = format!("a broken chunk after {} bytes", body.len());
-            return (body, Some(error));
-        };
-        let trailer = &bytes[start..];
-        if size == 0 && has_empty_line(trailer) {
-            return (body, None);
-        }
-        let chunk = &trailer[..size.min(trailer.len())];
-        body.extend_from_slice(chunk);
-        if size == 0 || chunk.len() < size {
-            break;
-        }
-        // Skip the line terminator after the chunk data.
-        bytes = line(&trailer[size..]).map_or(&[][..], |(_, length)| &trailer[size + length..]);
+/// Returns the part that follows the size line of a chunk.
+fn chunk(size_line: &[u8]) -> Part {
+    let digits = size_line.iter().take_while(|b| b.is_ascii_hexdigit()).count();
+    match usize::from_str_radix(&String::from_utf8_lossy(&size_line[..digits]), 16) {
+        Ok(0) => Part::Trailer,
+        Ok(size) => Part::Chunk(size),
+        Err(_) => Part::BrokenChunk,
     }
-    let error = format!("the answer was cut after {} bytes, before its last chunk", body.len());
-    (body, Some(error))
-}
-
-/// Returns true if a trailer section is complete. Like the headers, it may use bare line feeds.
-fn has_empty_line(trailer: &[u8]) -> bool {
-    trailer.split_inclusive(|byte| *byte == b'\n').any(|line| matches!(line, b"\n" | b"\r\n"))
 }

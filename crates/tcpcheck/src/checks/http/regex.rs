@@ -1,12 +1,16 @@
-//! `regex` and its options: compiles the pattern and matches it against a response body.
+//! `regex` and its options: compiles the pattern and matches it against a response.
 
 use std::hash::{Hash, Hasher};
 
 use fancy_regex::{BytesMode, Regex, RegexBuilder, RegexInput};
 use lvs_core::conf::model::Url;
 
-use super::HttpError;
+use super::parse_response::CONTEXT_BYTES;
 use super::regex_thread::Overdue;
+use super::{HttpError, Response};
+
+/// Whether a response passes its regex, or `None` if that depends on the rest of the body.
+pub(super) type Accepted = Result<Option<bool>, HttpError>;
 
 /// A compiled `regex` with its options.
 #[derive(Clone, Debug)]
@@ -52,21 +56,44 @@ impl Pattern {
         })
     }
 
-    /// Returns true if the body matches at an allowed offset. `regex_no_match` inverts the result.
-    ///
-    /// # Errors
-    /// The search exceeds the backtracking limit.
-    pub fn accepts(&self, body: &[u8]) -> Result<bool, HttpError> {
+    /// Searches the current window of a response for a match at an allowed offset. `regex_no_match` inverts the result.
+    /// Fails if the search exceeds the backtracking limit.
+    pub(super) fn accepts(&self, response: &Response) -> Accepted {
+        let Response { body, offset, .. } = response;
+        // A match that starts close to an edge belongs to the adjacent window, which has its context.
+        let first = self.from.saturating_sub(*offset).max(if *offset == 0 { 0 } else { CONTEXT_BYTES });
+        let edge = body.len().saturating_sub(if response.is_complete() { 0 } else { CONTEXT_BYTES });
+        let last = self.to.map_or(usize::MAX, |to| to.saturating_sub(*offset));
         // PCRE's `$` also matches before the last line end.
-        let bodies = [Some(body), body.strip_suffix(b"\n")];
-        for body in bodies.into_iter().flatten().filter(|body| body.len() >= self.from) {
-            let input = RegexInput::new(body).from_pos(self.from);
-            let found = self.compiled.find_input(input).map_err(|e| HttpError::RegexLimit(e.to_string()))?;
-            if found.is_some_and(|found| self.to.is_none_or(|to| found.start() <= to)) {
-                return Ok(!self.inverted);
+        for text in [Some(&body[..]), body.strip_suffix(b"\n")].into_iter().flatten() {
+            if first <= text.len() && self.find(text, first)?.is_some_and(|start| start <= last.min(edge)) {
+                return Ok(Some(!self.inverted));
             }
         }
-        Ok(self.inverted)
+        if self.matches_header(&response.head)? {
+            return Ok(Some(!self.inverted));
+        }
+        Ok((response.is_complete() || last <= edge).then_some(self.inverted))
+    }
+
+    /// Returns true if the pattern matches a header that it names, or the status line if it contains `HTTP` or `200 OK`.
+    ///
+    /// keepalived searches all headers, so that `OK` passes any body, and `ok` any response that sets a cookie.
+    fn matches_header(&self, head: &[u8]) -> Result<bool, HttpError> {
+        let mentioned = self.text.to_ascii_lowercase().replace("200 ok", "http");
+        for line in String::from_utf8_lossy(head).lines() {
+            let Some((name, _)) = line.split_once([':', '/']) else { continue };
+            if mentioned.contains(&name.to_ascii_lowercase()) && self.find(line.as_bytes(), 0)?.is_some() {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Returns the start of the first match at or after `from`.
+    fn find(&self, text: &[u8], from: usize) -> Result<Option<usize>, HttpError> {
+        let found = self.compiled.find_input(RegexInput::new(text).from_pos(from));
+        Ok(found.map_err(|e| HttpError::RegexLimit(e.to_string()))?.map(|found| found.start()))
     }
 
     fn key(&self) -> (&str, &[String], bool, usize, Option<usize>) {

@@ -7,7 +7,8 @@ use std::sync::{Arc, Mutex};
 
 use lvs_core::sys::process::background_task::Background;
 
-use super::{HttpCheck, HttpError, Response};
+use super::regex::Accepted;
+use super::{HttpError, Pattern, Response};
 
 const STACK_BYTES: usize = 512 * 1024;
 
@@ -37,9 +38,9 @@ impl Drop for OverdueGuard {
     }
 }
 
-/// The validation of one response in the background. Its descriptor becomes readable when the result is ready.
+/// The search of one window in the background. Its descriptor becomes readable when the result is ready.
 pub(super) struct Search {
-    work: Background<Result<(), HttpError>>,
+    work: Background<Accepted>,
     overdue: Overdue,
     /// Holds the guard that counts this search as overdue. It is shared with the search thread, so the guard lives
     /// until that thread has finished.
@@ -47,24 +48,19 @@ pub(super) struct Search {
 }
 
 impl Search {
-    /// Starts validating a complete response to the page with this index.
-    pub(super) fn begin(
-        check: &Arc<HttpCheck>,
-        page: usize,
-        bytes: Vec<u8>,
-        overdue: &Overdue,
-    ) -> io::Result<Self> {
+    /// Starts searching the current window of a response.
+    pub(super) fn begin(pattern: &Arc<Pattern>, response: Response) -> io::Result<Self> {
         let guard = Arc::new(Mutex::new(None));
-        let (check, thread_guard) = (Arc::clone(check), Arc::clone(&guard));
+        let (thread_pattern, thread_guard) = (Arc::clone(pattern), Arc::clone(&guard));
         let work = Background::spawn("regex", STACK_BYTES, move || {
             let _guard = thread_guard;
-            Response::read(&bytes, true)?.map_or(Ok(()), |response| check.pages[page].validate(&response))
+            thread_pattern.accepts(&response)
         })?;
-        Ok(Self { work, overdue: overdue.clone(), guard })
+        Ok(Self { work, overdue: pattern.overdue.clone(), guard })
     }
 
     /// Returns the result. Call it once the descriptor is readable.
-    pub(super) fn result(&self) -> Result<(), HttpError> {
+    pub(super) fn result(&self) -> Accepted {
         self.work.value().unwrap_or(Err(HttpError::SearchFailed))
     }
 }

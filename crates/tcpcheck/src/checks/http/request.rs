@@ -1,5 +1,7 @@
 //! Builds the requests of an HTTP_GET or SSL_GET: the request line, the Host header and the other headers.
 
+use std::sync::Arc;
+
 use lvs_core::conf::model::{Http, HttpVersion, Url};
 use lvs_core::sys::socket::tcp::Dial;
 
@@ -32,7 +34,7 @@ pub struct Page {
     /// The required MD5 digest of the body.
     pub digest: Option<[u8; 16]>,
     /// The `regex` that the body must match, or must not match with `regex_no_match`.
-    pub pattern: Option<Pattern>,
+    pub pattern: Option<Arc<Pattern>>,
 }
 
 impl HttpCheck {
@@ -50,7 +52,7 @@ impl HttpCheck {
 
 impl Page {
     pub(super) fn new(dial: &Dial, http: &Http, url: &Url) -> Self {
-        let pattern = url.regex.as_ref().and_then(|regex| Pattern::new(regex, url).ok());
+        let pattern = url.regex.as_ref().and_then(|regex| Pattern::new(regex, url).ok()).map(Arc::new);
         let digest = url.digest.as_ref().map(|d| **d);
         let status = accepted_status(url);
         let path = url.path.value.clone();

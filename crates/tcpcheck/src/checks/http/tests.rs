@@ -35,6 +35,15 @@ fn page(change: impl FnOnce(&mut Url)) -> Page {
     Page::new(&Dial::to(Endpoint::new(std::net::Ipv4Addr::LOCALHOST, 80)), &http, &url(change))
 }
 
+/// Parses the bytes that have arrived. Returns `None` if more are needed.
+fn parse(bytes: &[u8], ended: bool) -> Result<Option<Response>, HttpError> {
+    let mut response = Response::new(true);
+    response.push(bytes, ended)?;
+    Ok(response.is_complete().then_some(response))
+}
+
 fn validated(page: &Page, raw_response: &str) -> Result<(), String> {
-    page.validate(&Response::read(raw_response.as_bytes(), true).unwrap().unwrap()).map_err(|e| e.to_string())
+    let response = parse(raw_response.as_bytes(), true).unwrap().unwrap();
+    let accepted = page.pattern.as_ref().map_or(Ok(None), |pattern| pattern.accepts(&response));
+    page.validate(&response, &accepted).map_err(|e| e.to_string())
 }

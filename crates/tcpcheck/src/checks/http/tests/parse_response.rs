@@ -11,14 +11,14 @@ fn partial_response_needs_more_bytes() {
     ];
     for (raw_response, body) in cases {
         for truncation in 0..raw_response.len() {
-            let read = Response::read(&raw_response.as_bytes()[..truncation], false).unwrap();
-            assert_eq!(read, None, "{truncation} bytes of {raw_response:?}");
+            let read = parse(&raw_response.as_bytes()[..truncation], false).unwrap();
+            assert!(read.is_none(), "{truncation} bytes of {raw_response:?}");
         }
-        assert_eq!(Response::read(raw_response.as_bytes(), false).unwrap().unwrap().body, body.as_bytes());
+        assert_eq!(parse(raw_response.as_bytes(), false).unwrap().unwrap().body, body.as_bytes());
     }
     let open = b"HTTP/1.0 200 OK\r\n\r\nwell";
-    assert_eq!(Response::read(open, false), Ok(None), "the body ends when the connection closes");
-    assert_eq!(Response::read(open, true).unwrap().unwrap().body, &b"well"[..]);
+    assert!(parse(open, false).unwrap().is_none(), "the body ends when the connection closes");
+    assert_eq!(parse(open, true).unwrap().unwrap().body, &b"well"[..]);
 }
 
 /// keepalived behaves the same way, except for 1xx responses; the lab's tcpcheck_keepalived.rs compares both.
@@ -33,11 +33,11 @@ fn malformed_headers_are_tolerated() {
         &many,
     ] {
         let raw_response = format!("HTTP/1.1 200 OK\r\n{unusual}Content-Length : 4\r\n\r\nwell");
-        let read = Response::read(raw_response.as_bytes(), false).unwrap().unwrap();
+        let read = parse(raw_response.as_bytes(), false).unwrap().unwrap();
         assert_eq!((read.status, &*read.body), (200, &b"well"[..]), "{unusual:?}");
     }
     let early = "HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 103 Early Hints\r\nLink: </a>\r\n\r\n";
-    assert_eq!(Response::read(early.as_bytes(), false), Ok(None));
+    assert!(parse(early.as_bytes(), false).unwrap().is_none());
     assert_eq!(validated(&page(|_| {}), &format!("{early}HTTP/1.1 200 OK\r\n\r\n")), Ok(()));
     assert_eq!(validated(&page(|_| {}), "HTTP/1.0 200\n\nwell"), Ok(()));
     let broken = "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\nzz\r\n";
@@ -51,18 +51,18 @@ fn non_http_input_is_an_error() {
     for bytes in
         [&b"SSH-2.0-OpenSSH\r\n"[..], b"SSH", b"\0\0\0", b"HTTP/1.1\r\n\r\n", b"HTTP/1.1  200 OK\r\n\r\n"]
     {
-        assert!(Response::read(bytes, false).is_err(), "{bytes:?}");
+        assert!(parse(bytes, false).is_err(), "{bytes:?}");
     }
-    assert_eq!(Response::read(b"", true), Err(HttpError::NoResponse));
+    assert_eq!(parse(b"", true).unwrap_err(), HttpError::NoResponse);
     let huge = b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\nffffffffffffffff\r\nx";
-    assert!(Response::read(huge, true).unwrap().is_some());
+    assert!(parse(huge, true).unwrap().is_some());
 }
 
 #[test]
 fn response_without_a_body_ends_with_its_headers() {
     for status in [204, 304] {
         let head = format!("HTTP/1.1 {status} X\r\nTransfer-Encoding: chunked\r\n\r\n");
-        let response = Response::read(head.as_bytes(), false).unwrap().expect("complete");
+        let response = parse(head.as_bytes(), false).unwrap().expect("complete");
         assert_eq!((response.status, response.truncation), (status, None));
     }
 }
@@ -70,5 +70,18 @@ fn response_without_a_body_ends_with_its_headers() {
 #[test]
 fn chunks_may_end_with_bare_line_feeds() {
     let bytes = b"HTTP/1.1 200 OK\nTransfer-Encoding: chunked\n\n2\nok\n1\n!\n0\n\n";
-    assert_eq!(&*Response::read(bytes, false).unwrap().expect("complete").body, b"ok!");
+    assert_eq!(&*parse(bytes, false).unwrap().expect("complete").body, b"ok!");
+}
+
+#[test]
+fn response_may_arrive_byte_by_byte() {
+    let bytes =
+        b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nwe\r\n02;x=y\r\nll\r\n0\r\nX: 1\r\n\r\n";
+    let mut response = Response::new(true);
+    for byte in bytes {
+        assert!(!response.is_complete());
+        response.push(&[*byte], false).unwrap();
+    }
+    assert!(response.is_complete() && response.body == b"well");
+    assert_eq!(response.digests(), parse(bytes, false).unwrap().unwrap().digests());
 }

@@ -102,3 +102,26 @@ fn slow_regex_fails_only_its_own_check() {
         "{outcome:?}"
     );
 }
+
+#[test]
+fn large_page_is_judged_to_its_end() {
+    use md5::{Digest, Md5};
+    let body = "<p>text</p>\n".repeat(300_000) + "last words";
+    let digest: String = Md5::digest(&body).iter().map(|byte| format!("{byte:02x}")).collect();
+    for rest in [
+        format!("\r\n{body}"),
+        format!("Content-Length: {}\r\n\r\n{body}", body.len()),
+        format!("Transfer-Encoding: chunked\r\n\r\n{:x}\r\n{body}\r\n0\r\n\r\n", body.len()),
+    ] {
+        let port = pages(vec![&*format!("HTTP/1.1 200 OK\r\n{rest}").leak(); 3]);
+        let get = |lines: &str| {
+            run_check(&format!(
+                "HTTP_GET {{\nconnect_port {port}\nconnect_timeout 60\nurl {{\n{lines}\n}}\n}}"
+            ))
+        };
+        assert!(matches!(get(&format!("digest {digest}\nregex ^<p>")), Outcome::Pass { .. }));
+        assert!(matches!(get("regex words"), Outcome::Pass { .. }));
+        let why = "/: the response body fails the regex check".to_owned();
+        assert_eq!(get("regex words\nregex_no_match"), Outcome::Fail(Reason::Answer(why)));
+    }
+}
