@@ -18,7 +18,7 @@ lab file="" name="":
 demo *options:
     ./scripts/demo {{options}}
 
-# Benchmarks against keepalived and ipvsadm: just bench [--qemu] [cluster|ipvsctl|vrrpd|tcpcheck|rs-prep|conf].
+# Benchmarks against keepalived and ipvsadm: just bench [--qemu] [PART...].
 bench *parts:
     ./scripts/bench {{parts}}
 

@@ -6,7 +6,6 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
-use lab::tools::check_cpu_baseline::CheckType;
 use lab::tools::http_server::Behavior;
 use lab::tools::smtp_server;
 use lab::tools::traffic::ClientProtocol;
@@ -26,7 +25,7 @@ const USAGE: &str = "usage: lab SUBCOMMAND
   echo-client ADDRESS:PORT [FROM]              keep one connection to 'lab echo' busy
   vrrp-flood INTERFACE VRID RATE SECONDS       send invalid VRRP packets
   arp-flood ADDRESS INTERFACE RATE [MAC FROM]  send ARP requests or neighbor solicitations
-  check-baseline ADDRESS PORT COUNT [ping|HEX] make only the system calls of health checks
+  check-baseline ADDRESS PORT COUNT            make only the system calls of TCP checks
   print-datagrams PATH                         print sd_notify messages
   occupy-sockets NAME...                       occupy abstract Unix socket names
 PROTOCOL is 'banner' for 'lab server', and 'tcp' or 'udp' for 'lab app'.";
@@ -69,19 +68,11 @@ fn run(words: &[&str]) -> Result<()> {
             rate.parse().context("RATE")?,
             Duration::from_secs(seconds.parse().context("SECONDS")?),
         ),
-        ["check-baseline", first, port, count, check_type @ ..] => {
-            let check_type = match check_type {
-                [] => CheckType::Connection,
-                ["ping"] => CheckType::Ping,
-                hex => CheckType::Datagram(bytes(&hex.concat())?),
-            };
-            lab::tools::check_cpu_baseline::run(
-                &check_type,
-                first.parse().context("ADDRESS")?,
-                port.parse()?,
-                count.parse()?,
-            )
-        }
+        ["check-baseline", first, port, count] => lab::tools::check_cpu_baseline::run(
+            first.parse().context("ADDRESS")?,
+            port.parse()?,
+            count.parse()?,
+        ),
         ["arp-flood", target, device, rate, syn @ ..] => arp_flood(target, device, rate, syn),
         ["http", port, status] => lab::tools::http_server::run(port.parse()?, status, Behavior::Plain),
         ["http", port, status, "tls"] => lab::tools::http_server::run(port.parse()?, status, Behavior::Tls),
@@ -101,12 +92,6 @@ fn run(words: &[&str]) -> Result<()> {
         ["client", service, options @ ..] => client(service, options),
         _ => bail!(USAGE),
     }
-}
-
-/// Decodes a hexadecimal string.
-fn bytes(hex: &str) -> Result<Vec<u8>> {
-    let byte = |at| u8::from_str_radix(hex.get(at..at + 2).unwrap_or_default(), 16).context("HEX");
-    (0..hex.len()).step_by(2).map(byte).collect()
 }
 
 fn arp_flood(target: &str, device: &str, rate: &str, syn: &[&str]) -> Result<()> {

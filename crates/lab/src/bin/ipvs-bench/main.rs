@@ -1,9 +1,7 @@
 //! The guest side of `scripts/bench ipvsctl`: compares ipvsctl with ipvsadm and with prebuilt netlink batches.
 //!
-//! Each result is the median wall time of interleaved runs. `ipvs-bench ready FILE` sends prebuilt batches, and
-//! `ipvs-bench hashed` implements `scripts/bench hashed`.
+//! Each result is the median wall time of interleaved runs. `ipvs-bench ready FILE` sends prebuilt batches.
 
-mod hash_schedulers;
 mod measure;
 mod namespace;
 mod prebuilt_batches;
@@ -22,10 +20,7 @@ fn main() -> ExitCode {
     let words: Vec<String> = std::env::args().skip(1).collect();
     let done = match words.iter().map(String::as_str).collect::<Vec<_>>().as_slice() {
         ["ready", file] => prebuilt_batches::send_file(Path::new(file)),
-        ["hashed"] => in_temp_dir(|directory| {
-            hash_schedulers::load_methods(directory).and_then(|()| hash_schedulers::schedulers(directory))
-        }),
-        _ => in_temp_dir(measure_all),
+        _ => measure_all(),
     };
     match done {
         Ok(()) => ExitCode::SUCCESS,
@@ -42,12 +37,9 @@ pub(crate) fn print_line(line: &str) -> Result<()> {
     Ok(writeln!(std::io::stdout().lock(), "{line}")?)
 }
 
-/// Runs a measurement with a temporary directory.
-fn in_temp_dir(measure: fn(&Path) -> Result<()>) -> Result<()> {
-    measure(tempfile::tempdir()?.path())
-}
-
-fn measure_all(directory: &Path) -> Result<()> {
+fn measure_all() -> Result<()> {
+    let temporary = tempfile::tempdir()?;
+    let directory = temporary.path();
     let files = Files::write(directory)?;
     loads(&files)?;
     Namespace::fresh(|| lists(&files))?;
@@ -64,7 +56,7 @@ struct Files {
 
 impl Files {
     fn write(directory: &Path) -> Result<Self> {
-        let text = Shape { services: 1020, servers: 10 }.rules("rr");
+        let text = Shape { services: 1020, servers: 10 }.rules();
         let files = Self {
             rules: directory.join("rules"),
             ready: directory.join("ready"),
@@ -158,7 +150,7 @@ fn memory(directory: &Path) -> Result<()> {
     let mut peaks = vec![Vec::new(); 5];
     for services in sizes {
         let file = directory.join("many");
-        std::fs::write(&file, Shape { services, servers: 1000 }.rules("rr"))?;
+        std::fs::write(&file, Shape { services, servers: 1000 }.rules())?;
         Namespace::fresh(|| {
             let lines = [&["-R"][..], &["-Ln"], &["-Sn"], &["-Ln", "--stats"], &["list", "--json"]];
             for (words, peaks) in lines.into_iter().zip(&mut peaks) {

@@ -4,7 +4,6 @@
 
 mod false_positives;
 mod harm;
-mod many_services;
 mod server_failures;
 
 use std::io::Write;
@@ -23,11 +22,7 @@ fn main() -> ExitCode {
             let span = minutes.parse().context("MINUTES").map(|m: u64| Duration::from_secs(60 * m));
             span.and_then(false_positives::measure)
         }
-        ["clients", first, services] => first
-            .parse()
-            .context("ADDRESS")
-            .and_then(|first| many_services::run(first, services.parse().context("SERVICES")?)),
-        _ => Err(anyhow::anyhow!("failures ROUNDS, harm, mixed MINUTES, or clients ADDRESS SERVICES")),
+        _ => Err(anyhow::anyhow!("failures ROUNDS, harm, or mixed MINUTES")),
     };
     match done {
         Ok(()) => ExitCode::SUCCESS,
