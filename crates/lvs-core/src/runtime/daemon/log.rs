@@ -12,6 +12,7 @@ use std::io::{self, Write};
 use std::os::fd::AsFd;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::{Duration, UNIX_EPOCH};
 
 use log::{Level, LevelFilter, Log, Metadata, Record};
 use nix::sys::time::TimeSpec;
@@ -172,30 +173,12 @@ fn mark(level: Level) -> &'static str {
 /// Returns the current UTC time in RFC 3339 format, with milliseconds.
 pub fn wall_clock() -> String {
     let now = clock_gettime(ClockId::CLOCK_REALTIME).unwrap_or(TimeSpec::new(0, 0));
-    utc(now.tv_sec(), now.tv_nsec() / 1_000_000)
+    utc(now.into())
 }
 
-/// Formats a Unix time as `2026-11-22T18:22:13.123Z`.
-fn utc(seconds: i64, millis: i64) -> String {
-    let (days, rest) = (seconds.div_euclid(86_400), seconds.rem_euclid(86_400));
-    let (year, month, day) = civil_date(days);
-    let (hour, minute, second) = (rest / 3600, rest / 60 % 60, rest % 60);
-    format!("{year:04}-{month:02}-{day:02}T{hour:02}:{minute:02}:{second:02}.{millis:03}Z")
-}
-
-/// Converts days since 1970 to a Gregorian year, month and day. Internally, years start in March, which puts the leap
-/// day last.
-fn civil_date(days: i64) -> (i64, i64, i64) {
-    const DAYS_IN_400_YEARS: i64 = 146_097;
-    let days = days + 719_468; // from 0000-03-01
-    let era = days.div_euclid(DAYS_IN_400_YEARS);
-    let day = days.rem_euclid(DAYS_IN_400_YEARS);
-    let year = (day - day / 1460 + day / 36_524 - day / 146_096) / 365;
-    let of_year = day - (365 * year + year / 4 - year / 100);
-    let month = (5 * of_year + 2) / 153;
-    let of_month = of_year - (153 * month + 2) / 5 + 1;
-    let (month, carry) = if month < 10 { (month + 3, 0) } else { (month - 9, 1) };
-    (year + era * 400 + carry, month, of_month)
+/// Formats a Unix time as `2026-11-22T18:22:13.123Z`. Linux keeps its clock within the years that this format allows.
+fn utc(time: Duration) -> String {
+    humantime::format_rfc3339_millis(UNIX_EPOCH + time).to_string()
 }
 
 /// Selects the journal format if standard error is connected to systemd's journal. `JOURNAL_STREAM` is inherited even

@@ -102,6 +102,6 @@ fn dates_agree_with_the_calendar() {
         (4107542400, "2100-03-01T00:00:00.007Z"),
         (1_735_689_599, "2024-12-31T23:59:59.007Z"),
     ] {
-        assert_eq!(utc(seconds, 7), text);
+        assert_eq!(utc(Duration::new(seconds, 7_000_000)), text);
     }
 }
