@@ -1,19 +1,16 @@
 //! ICMP echo requests to any number of hosts over one socket.
 
-use std::io::{self, IoSliceMut};
+use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd};
 
-use nix::libc;
-use nix::sys::socket::{
-    ControlMessageOwned, MsgFlags, SockaddrStorage, recvfrom, recvmsg, setsockopt, sockopt,
-};
+use nix::sys::socket::{SockaddrStorage, recvfrom, setsockopt, sockopt};
 use pnet::packet::util::checksum;
 use socket2::{Domain, Protocol, Socket, Type};
 
 use super::raw::Received;
 use super::tcp::{Source, set_device_and_mark};
-use super::{Icmp4Filter, Icmp6Filter};
+use super::{Icmp4Filter, Icmp6Filter, error_queue};
 use crate::addr::Family;
 
 /// The request payload, which has the same size as that of ping(8).
@@ -120,23 +117,12 @@ impl EchoSocket {
     /// queued.
     pub fn receive_error(&self) -> Option<Echo> {
         let mut buffer = [0; 256];
-        let mut control = nix::cmsg_space!(libc::sock_extended_err, libc::sockaddr_in6);
         loop {
-            let mut slices = [IoSliceMut::new(&mut buffer)];
-            let flags = MsgFlags::MSG_ERRQUEUE | MsgFlags::MSG_DONTWAIT;
-            let fd = self.socket.as_raw_fd();
-            let message = recvmsg::<SockaddrStorage>(fd, &mut slices, Some(&mut control), flags).ok()?;
-            let errno = message.cmsgs().into_iter().flatten().find_map(|c| match c {
-                ControlMessageOwned::Ipv4RecvErr(e, _) | ControlMessageOwned::Ipv6RecvErr(e, _) => {
-                    i32::try_from(e.ee_errno).ok()
-                }
-                _ => None,
-            });
-            let length = message.bytes;
-            let sequence =
-                buffer.get(..length).and_then(|m| request_sequence(self.family, self.identifier, m));
-            if let (Some(sequence), Some(errno)) = (sequence, errno) {
-                return Some(Echo { sequence, from: Err(errno) });
+            let failed = error_queue::receive(&self.socket, &mut buffer)?;
+            if let Some(sequence) =
+                request_sequence(self.family, self.identifier, buffer.get(..failed.length)?)
+            {
+                return Some(Echo { sequence, from: Err(failed.errno) });
             }
         }
     }

@@ -4,10 +4,10 @@ use std::io::{self, IoSliceMut};
 use std::net::{IpAddr, SocketAddr};
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd};
 
-use nix::libc;
-use nix::sys::socket::{ControlMessageOwned, MsgFlags, SockaddrStorage, recvmsg, setsockopt, sockopt};
+use nix::sys::socket::{MsgFlags, SockaddrStorage, recvmsg, setsockopt, sockopt};
 use socket2::{Domain, Protocol, Socket, Type};
 
+use super::error_queue;
 use super::tcp::{Source, apply_source};
 use crate::addr::Endpoint;
 
@@ -59,19 +59,10 @@ impl DatagramSocket {
     /// Returns the destination and errno of the next datagram that failed with an ICMP error, if any. The descriptor
     /// reports an error while one is queued.
     pub fn receive_error(&self) -> Option<(Endpoint, i32)> {
-        let mut control = nix::cmsg_space!(libc::sock_extended_err, libc::sockaddr_in6);
         loop {
-            let flags = MsgFlags::MSG_ERRQUEUE | MsgFlags::MSG_DONTWAIT;
-            let message =
-                recvmsg::<SockaddrStorage>(self.0.as_raw_fd(), &mut [], Some(&mut control), flags).ok()?;
-            let errno = message.cmsgs().into_iter().flatten().find_map(|c| match c {
-                ControlMessageOwned::Ipv4RecvErr(e, _) | ControlMessageOwned::Ipv6RecvErr(e, _) => {
-                    i32::try_from(e.ee_errno).ok()
-                }
-                _ => None,
-            });
-            if let (Some(to), Some(errno)) = (message.address.and_then(endpoint), errno) {
-                return Some((to, errno));
+            let failed = error_queue::receive(&self.0, &mut [])?;
+            if let Some(to) = failed.destination.and_then(endpoint) {
+                return Some((to, failed.errno));
             }
         }
     }
@@ -116,7 +107,7 @@ mod tests {
             assert_eq!((socket.receive(&mut buffer), &buffer), (Some((listening, 6)), b"answ"));
             socket.send(closed, b"well?").unwrap();
             poll.wait(None, &mut Vec::new()).unwrap();
-            assert_eq!(socket.receive_error(), Some((closed, libc::ECONNREFUSED)));
+            assert_eq!(socket.receive_error(), Some((closed, nix::libc::ECONNREFUSED)));
             assert_eq!(socket.receive_error(), None);
         }
     }
