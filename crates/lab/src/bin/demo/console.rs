@@ -11,6 +11,8 @@ use lvs_core::time::Time;
 
 /// The number of columns at which explanations are wrapped.
 const WIDTH: usize = 100;
+/// Puts commands and their output below the title of their step.
+const INDENT: &str = "           ";
 
 /// A text style on a terminal.
 #[derive(Clone, Copy)]
@@ -111,12 +113,20 @@ impl Console {
         self.timestamped(Verbosity::Details, clock::now(), &self.paint(paint, text));
     }
 
-    /// Runs a command, and logs it and its output as details.
-    pub(crate) fn command(&self, host: &Host, line: &str) -> Output {
+    /// Prints a command as if it had been typed on `host`.
+    pub(crate) fn prompt(&self, level: Verbosity, host: &Host, line: &str) {
+        self.write(
+            level,
+            &self.paint(Paint::Tool, format_args!("{INDENT}{}# {}", host.name(), line.trim_end())),
+        );
+    }
+
+    /// Runs a command, and prints it and its output.
+    pub(crate) fn command(&self, level: Verbosity, host: &Host, line: &str) -> Output {
         let output = host.run(line);
-        self.detail(Paint::Tool, &format!("{}# {line}", host.name()));
+        self.prompt(level, host, line);
         for text in output.stdout.lines().chain(output.stderr.lines()) {
-            self.write(Verbosity::Details, &format!("             {text}"));
+            self.write(level, &format!("{INDENT}{text}"));
         }
         output
     }

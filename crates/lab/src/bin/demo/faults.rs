@@ -12,7 +12,7 @@ use lvs_core::sys::clock;
 use lvs_core::time::Time;
 
 use crate::connection_survival::OpenConnections;
-use crate::console::Paint;
+use crate::console::{Paint, Verbosity};
 use crate::report::Span;
 use crate::simulation::{Clients, Simulation};
 use crate::timeline::Second;
@@ -131,7 +131,7 @@ fn crash_servers(sim: &mut Simulation<'_>, alive: &[bool]) -> Vec<Row> {
     });
     rows.extend(persistent_client_rows(sim, &victims, begin));
     rows.extend(table_update_rows(sim, &victims, Fault::ServerRemoved, begin.0, &removed_at));
-    sim.show_table();
+    sim.show_table(Verbosity::Details);
     sim.show_diagnosis();
     let begin = apply_to_victims(sim, &victims, true, "application restarted", |sim, machine_index| {
         sim.cluster.serve(machine_index);

@@ -5,7 +5,7 @@ use std::time::Duration;
 use lab::fixtures::scale_out::{OPEN_CONNECTIONS, Routing, ScaleOutCluster, VIP, guide};
 use lab::tools::failover_clients::ClientImpact;
 
-use crate::console::{Console, Paint};
+use crate::console::{Console, Paint, Verbosity};
 
 /// The maximum time from a VIP withdrawal until the router stops using that director.
 const MAX_WITHDRAWAL_TIME: Duration = Duration::from_millis(200);
@@ -22,10 +22,10 @@ pub(crate) fn run(mut console: Console) -> bool {
     console.paragraph(Paint::Plain, "  ", "A client, a router, the directors d1 to d3 and the real servers s1 to s4, as in doc/scale-out.md. \
          tcpcheck manages the IPVS table and the VIP, BIRD announces the VIP, and the router distributes the flows.");
     let mut cluster = ScaleOutCluster::new(&[Routing::Bird; 3], &guide(300));
-    console.command(&cluster.router, &format!("ip route show {VIP}"));
-    console.command(&cluster.directors[0].host, "ipvsctl -Ln");
+    console.command(Verbosity::Steps, &cluster.router, &format!("ip route show {VIP}"));
+    console.command(Verbosity::Steps, &cluster.directors[0].host, "ipvsctl -Ln");
     for director in &cluster.directors {
-        console.command(&director.host, "ipvsctl hash-check");
+        console.command(Verbosity::Steps, &director.host, "ipvsctl hash-check");
     }
     log_daemons(&mut console, &cluster);
     let agree = cluster.hashes_agree();
@@ -81,7 +81,7 @@ fn during(
     console.detail(paint, &format!("{word}  {what}"));
     act(cluster);
     log_daemons(console, cluster);
-    console.command(&cluster.router, &format!("ip route show {VIP}"));
+    console.command(Verbosity::Steps, &cluster.router, &format!("ip route show {VIP}"));
 }
 
 /// Logs the new output of each director's tcpcheck.

@@ -14,7 +14,7 @@ use lvs_core::sys::clock;
 use lvs_core::time::Time;
 
 use crate::connection_survival::Survival;
-use crate::console::{Console, Paint};
+use crate::console::{Console, Paint, Verbosity};
 use crate::faults::Row;
 use crate::report::Span;
 
@@ -139,7 +139,7 @@ impl Clients {
 }
 
 impl Simulation<'_> {
-    /// Configures the VIPs on every real server, as an admin would. Logs the commands for the first server.
+    /// Configures the VIPs on every real server, as an admin would. Prints the commands for the first server.
     fn prepare(&mut self) {
         let all: Vec<usize> = (0..self.cluster.servers.len()).collect();
         let shown = all.iter().find(|n| !self.cluster.vip_setup_commands(**n).is_empty()).copied();
@@ -150,7 +150,7 @@ impl Simulation<'_> {
             for line in self.cluster.vip_setup_commands(number) {
                 let host = &self.cluster.servers[number].0;
                 if Some(number) == shown {
-                    self.console.command(host, &line);
+                    self.console.command(Verbosity::Steps, host, &line);
                 } else if host.run(&line).status != 0 {
                     self.console.status(Paint::Bad, &format!("{}: failed: {line}", host.name()));
                 }
@@ -167,6 +167,12 @@ impl Simulation<'_> {
         let non_preempting: Vec<IpAddr> = non_preempting.map(|service| service.address.ip()).collect();
         for number in 0..self.cluster.directors.len() {
             self.cluster.start(number);
+            let director = &self.cluster.directors[number];
+            for (name, line) in director.commands() {
+                if director.daemons().any(|(started, _)| started == name) {
+                    self.console.prompt(Verbosity::Steps, &director.host, &line);
+                }
+            }
             self.watch(START_TIMEOUT, |sim| non_preempting.iter().all(|vip| sim.cluster.holds(0, *vip)));
         }
     }
@@ -212,7 +218,7 @@ impl Simulation<'_> {
             Paint::Plain,
             &format!("sending {rate} requests per second to each service, from eight addresses"),
         );
-        self.show_table();
+        self.show_table(Verbosity::Steps);
         alive
     }
 
@@ -221,12 +227,12 @@ impl Simulation<'_> {
     }
 
     /// Shows the first director's table, if the file has services.
-    pub(crate) fn show_table(&mut self) {
+    pub(crate) fn show_table(&mut self, level: Verbosity) {
         let program = if self.side == Side::Ours { "ipvsctl -Ln" } else { "ipvsadm -Ln" };
         let master = self.cluster.directors.iter().find(|d| d.host.is_on());
         let has_services = !self.cluster.plan.directors[0].config.virtual_servers.is_empty();
         if let Some(director) = master.filter(|_| has_services) {
-            self.console.command(&director.host, program);
+            self.console.command(level, &director.host, program);
         }
     }
 
@@ -234,7 +240,7 @@ impl Simulation<'_> {
     pub(crate) fn show_diagnosis(&mut self) {
         let director = self.cluster.directors.iter().find(|director| director.host.is_on());
         if let Some(director) = director.filter(|_| self.side == Side::Ours) {
-            self.console.command(&director.host, "lvs-doctor");
+            self.console.command(Verbosity::Details, &director.host, "lvs-doctor");
         }
     }
 

@@ -4,7 +4,7 @@ use lab::fixtures::example_cluster::Side;
 use lab::fixtures::two_machine_faults::FAULTS;
 use lab::fixtures::two_machines::{TwoMachines, config};
 
-use crate::console::{Console, Paint};
+use crate::console::{Console, Paint, Verbosity};
 
 const INDENT: &str = "               ";
 
@@ -15,7 +15,7 @@ pub(crate) fn run(console: &Console) -> bool {
     machines.start();
     console.line("  a (the master) and b are both director and real server, as in doc/two-machines.md.");
     for director in &machines.machines {
-        console.command(&director.host, "ipvsctl -Ln");
+        console.command(Verbosity::Steps, &director.host, "ipvsctl -Ln");
     }
     console.heading("Report: 60 open connections and 50 new connections per second");
     let mut good = true;
