@@ -1,0 +1,80 @@
+//! The guest side of `scripts/bench cluster`: measures how long clients fail after each fault, beside keepalived.
+//!
+//! An outage depends on when the fault falls between two advertisements or health checks. Every program therefore gets each
+//! fault at the same fractions of that interval, counted from a packet on the wire.
+
+mod site;
+
+use std::io::{Write, stdout};
+use std::time::Duration;
+
+use anyhow::{Result, bail};
+use lab::{SECONDS, pause};
+use lvs_core::sys::clock;
+
+use site::{Fault, Program, Site};
+
+/// The moments of the faults, as fractions of the interval.
+const PHASES: [f64; 5] = [0.1, 0.3, 0.5, 0.7, 0.9];
+
+fn main() -> Result<()> {
+    let arguments: Vec<String> = std::env::args().skip(1).collect();
+    match arguments.as_slice() {
+        [file] => measure_outages(&std::fs::read_to_string(file)?),
+        [file, minutes] => count_false_alarms(&std::fs::read_to_string(file)?, minutes.parse()?),
+        _ => bail!("usage: outages FILE [MINUTES without a fault]"),
+    }
+}
+
+fn measure_outages(config: &str) -> Result<()> {
+    writeln!(
+        stdout(),
+        "| Fault | Program | New clients: mean, worst | Persistent clients |\n|---|---|---|---|"
+    )?;
+    for fault in [Fault::MasterLosesPower, Fault::MasterStops, Fault::ServerCrashes, Fault::ServerVanishes] {
+        for program in [Program::Separate, Program::DropIn, Program::Keepalived] {
+            let (mut new, mut persistent) = (Vec::new(), Vec::new());
+            for phase in PHASES {
+                let mut site = Site::start(config, program);
+                let failed_at = site.inject(fault, phase)?;
+                new.push(site.new_clients.outage(failed_at)?);
+                persistent.push(site.persistent_clients.outage(failed_at)?);
+            }
+            writeln!(stdout(), "| {fault:?} | {program:?} | {} | {} |", summary(&new), summary(&persistent))?;
+        }
+    }
+    Ok(())
+}
+
+fn summary(outages: &[Duration]) -> String {
+    let mean = outages.iter().sum::<Duration>() / outages.len() as u32;
+    let worst = outages.iter().max().unwrap_or(&Duration::ZERO);
+    format!("{:.2} s, {:.2} s", mean.as_secs_f64(), worst.as_secs_f64())
+}
+
+/// Runs two healthy clusters side by side, with clients and a busy loop on each master. Both commands write the same log lines.
+fn count_false_alarms(config: &str, minutes: u32) -> Result<()> {
+    let programs = [Program::DropIn, Program::Keepalived];
+    let sites = programs.map(|program| Site::start(config, program));
+    let _busy_loops =
+        sites.each_ref().map(|site| site.master.host.spawn(&["sh", "-c", "while :; do :; done"]));
+    let start = clock::now();
+    pause(minutes * 60 * SECONDS);
+    writeln!(
+        stdout(),
+        "| In {minutes} min | Failovers | Removed servers | Failed requests |\n|---|---|---|---|"
+    )?;
+    for (program, site) in programs.iter().zip(&sites) {
+        let failovers = site.backup.count_log_lines(start, "Entering MASTER STATE");
+        let removals = site.master.count_log_lines(start, "Removing service");
+        let mut requests = site.new_clients.requests_since(start);
+        requests.0.extend(site.persistent_clients.requests_since(start).0);
+        writeln!(
+            stdout(),
+            "| {program:?} | {failovers} | {removals} | {} of {} |",
+            requests.failed(),
+            requests.0.len()
+        )?;
+    }
+    Ok(())
+}

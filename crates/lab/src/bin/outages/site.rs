@@ -1,0 +1,160 @@
+//! The example cluster with clients on port 443, and the faults that the benchmark injects.
+
+use std::io::Read;
+use std::time::Duration;
+
+use anyhow::{Context, Result, bail};
+use lab::fixtures::example_cluster::{CLIENTS, ExampleCluster, FILE, RealServer, Side, VIP};
+use lab::tools::traffic::Traffic;
+use lab::{Daemon, Host, SECONDS, Signal, bin, pause, wait};
+use lvs_core::conf::{Config, Env, NoFiles, parse};
+use lvs_core::sys::clock;
+use lvs_core::time::Time;
+use socket2::{Domain, Protocol, Socket, Type};
+
+const MASTER_ADDRESS: [u8; 4] = [192, 168, 15, 100];
+const NEW_CLIENTS: &str = "198.18.0.0/16";
+const IPPROTO_VRRP: i32 = 112;
+
+/// What runs on the directors.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Program {
+    Separate,
+    DropIn,
+    Keepalived,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Fault {
+    MasterLosesPower,
+    MasterStops,
+    ServerCrashes,
+    ServerVanishes,
+}
+
+pub(crate) struct Site {
+    pub(crate) new_clients: Clients,
+    pub(crate) persistent_clients: Clients,
+    pub(crate) master: Director,
+    pub(crate) backup: Director,
+    /// The first one suffers the faults.
+    servers: [RealServer; 2],
+    config: Config,
+    _cluster: ExampleCluster,
+}
+
+impl Site {
+    /// Returns when the cluster has served its clients for a few seconds.
+    pub(crate) fn start(config: &str, program: Program) -> Self {
+        let cluster = ExampleCluster::new(Side::Ours);
+        // The clients' host is also the gateway.
+        cluster.client.ok("ip address add 192.168.8.1/21 dev ens192");
+        cluster.client.ok(&format!("ip route add local {NEW_CLIENTS} dev lo"));
+        let servers = [109, 110].map(|last| cluster.real_server(last));
+        for server in &servers {
+            server.host.ok(&format!("rs-prep up {VIP}"));
+        }
+        let master = Director::start(cluster.director(100).host, config, program);
+        wait(30 * SECONDS, "the VIP", || master.host.has_address("ens192", &format!("{VIP}/32")));
+        let backup_config =
+            config.replace("priority 100", "priority 90").replace("state MASTER", "state BACKUP");
+        let backup = Director::start(cluster.director(101).host, &backup_config, program);
+        let new_clients = Clients::start(&cluster.client, NEW_CLIENTS);
+        let persistent_clients = Clients::start(&cluster.client, CLIENTS);
+        pause(4 * SECONDS);
+        for clients in [&new_clients, &persistent_clients] {
+            wait(30 * SECONDS, "answers from both servers", || {
+                let requests = clients.requests_since(clock::now() - 2 * SECONDS);
+                requests.failed() == 0 && requests.by_server().len() == 2
+            });
+        }
+        let (config, _) = parse(FILE, config.as_bytes(), &mut NoFiles, &Env::default());
+        Self { new_clients, persistent_clients, master, backup, servers, config, _cluster: cluster }
+    }
+
+    /// Injects a fault at `phase` of the interval after the master's next advertisement or check, and returns its time.
+    pub(crate) fn inject(&mut self, fault: Fault, phase: f64) -> Result<Time> {
+        let interval = match fault {
+            Fault::MasterLosesPower | Fault::MasterStops => {
+                wait_for_packet_of_master(&self.backup.host, IPPROTO_VRRP.into())?;
+                *self.config.instances[0].advert_interval
+            }
+            Fault::ServerCrashes | Fault::ServerVanishes => {
+                wait_for_packet_of_master(&self.servers[0].host, Protocol::TCP)?;
+                *self.config.virtual_servers[0].delay_loop
+            }
+        };
+        pause(interval.mul_f64(phase));
+        let now = clock::now();
+        match fault {
+            Fault::MasterLosesPower => self.master.host.power_off(),
+            Fault::MasterStops => self.master.daemons[0].signal(Signal::SIGTERM),
+            Fault::ServerCrashes => self.servers[0].kill_service(),
+            Fault::ServerVanishes => self.servers[0].host.unplug(),
+        }
+        Ok(now)
+    }
+}
+
+fn wait_for_packet_of_master(host: &Host, protocol: Protocol) -> Result<()> {
+    let mut socket = host.on_net(|| Socket::new(Domain::IPV4, Type::RAW, Some(protocol)))?;
+    socket.set_read_timeout(Some(60 * SECONDS))?;
+    let mut header = [0; 20];
+    while header[12..16] != MASTER_ADDRESS {
+        socket.read_exact(&mut header).context("no packet from the master")?;
+    }
+    Ok(())
+}
+
+pub(crate) struct Director {
+    /// The first one runs VRRP.
+    daemons: Vec<Daemon>,
+    pub(crate) host: Host,
+}
+
+impl Director {
+    fn start(host: Host, config: &str, program: Program) -> Self {
+        host.write(FILE, config);
+        let daemons = match program {
+            Program::Separate => {
+                vec![host.spawn(&["vrrpd", "--config", FILE]), host.spawn("tcpcheck watch --ipvs")]
+            }
+            Program::DropIn => {
+                host.ok(&format!("ln -s {} /etc/keepalived/keepalived", bin("vrrpd").display()));
+                vec![host.spawn("/etc/keepalived/keepalived -n -l -G")]
+            }
+            Program::Keepalived => vec![host.spawn("keepalived -n -l -G")],
+        };
+        Self { daemons, host }
+    }
+
+    pub(crate) fn count_log_lines(&self, since: Time, text: &str) -> usize {
+        self.daemons[0].lines().iter().filter(|line| line.at >= since && line.text.contains(text)).count()
+    }
+}
+
+/// Clients that together send 40 requests per second.
+pub(crate) struct Clients(Daemon);
+
+impl Clients {
+    fn start(host: &Host, addresses: &str) -> Self {
+        Self(host.spawn(&format!("lab client {VIP}:443 --from {addresses} --rate 40 --timeout 300")))
+    }
+
+    pub(crate) fn requests_since(&self, start: Time) -> Traffic {
+        Traffic::read(&self.0.lines()).between(start, clock::now())
+    }
+
+    /// Waits until requests succeed again, and returns the time from the fault to the start of the last failed one.
+    pub(crate) fn outage(&self, failed_at: Time) -> Result<Duration> {
+        while clock::now() < failed_at + 120 * SECONDS {
+            // The newest requests may not have timed out yet.
+            let end = clock::now() - SECONDS / 2;
+            if let Some(outage) = self.requests_since(failed_at).failed_for(failed_at, end) {
+                return Ok(outage);
+            }
+            pause(SECONDS);
+        }
+        bail!("the clients still fail after two minutes")
+    }
+}
