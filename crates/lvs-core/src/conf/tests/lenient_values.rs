@@ -10,7 +10,7 @@ const SERVICE: &str = "virtual_server 10.0.0.1 80 {\nLINES\nreal_server 10.0.0.2
 const SERVER: &str = "virtual_server 10.0.0.1 80 {\nreal_server 10.0.0.2 80 {\nLINES\n}\n}";
 
 fn meaning(block: &str, lines: &str) -> String {
-    print(&read(&block.replace("LINES", lines)).0)
+    print::print(&read(&block.replace("LINES", lines)).0)
 }
 
 #[test]
