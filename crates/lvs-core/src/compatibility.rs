@@ -100,6 +100,12 @@ impl Compatibility {
         self == Self::Native
     }
 
+    /// Returns true if a server that was manually deleted or set to weight 0 no longer counts for the quorum. Scripts that were
+    /// written for keepalived drain servers in that way, and expect the others to go on serving.
+    pub fn manual_edits_affect_quorum(self) -> bool {
+        self == Self::Native
+    }
+
     /// Returns the default of `--jitter`. Jitter raises the rate of checks, and a backend's limit may just admit keepalived's.
     pub fn default_jitter_percent(self) -> u8 {
         if self == Self::Keepalived { 0 } else { 5 }

@@ -3,6 +3,7 @@
 
 mod abilities;
 mod auth_ah;
+mod balancing;
 mod command_line;
 mod confinement;
 mod daemonize;

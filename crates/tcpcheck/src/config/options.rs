@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use lvs_core::compatibility::Compatibility;
+
 use crate::checks::hold_down::HoldDown;
 
 /// The flags of `tcpcheck watch` that affect checks and weights.
@@ -21,6 +23,8 @@ pub(crate) struct Options {
     pub reset: bool,
     /// Which address of a real server is checked.
     pub via: Via,
+    /// The name under which the daemon runs.
+    pub compatibility: Compatibility,
 }
 
 /// Which address of a real server is checked.
@@ -52,6 +56,7 @@ impl Default for Options {
             brake_percent: None,
             reset: false,
             via: Via::Rip,
+            compatibility: Compatibility::default(),
         }
     }
 }

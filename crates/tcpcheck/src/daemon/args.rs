@@ -142,6 +142,7 @@ impl WatchArgs {
             brake_percent: self.brake,
             reset: self.close == Close::Rst,
             via: self.via,
+            compatibility: self.compatibility(),
         }
     }
 }

@@ -44,12 +44,15 @@ impl Monitor {
         let i = v as usize;
         let vs = &self.config.virtual_servers[i];
         let sorry = vs.sorry.is_some();
-        // A server that was manually set to weight 0 counts as drained.
         let zero_weight: Vec<bool> = (0..vs.real_servers.len())
             .map(|r| self.is_manually_idle(ServerId { vs: v, rs: r as u32 }))
             .collect();
         let mut counted = self.health.services[i].clone();
-        counted.servers.iter_mut().zip(&zero_weight).for_each(|(h, zero_weight)| h.drained |= *zero_weight);
+        if self.options.compatibility.manual_edits_affect_quorum() {
+            for (health, is_idle) in counted.servers.iter_mut().zip(&zero_weight) {
+                health.drained |= *is_idle;
+            }
+        }
         let gained = counted.update_quorum(vs);
         self.health.services[i].quorum = counted.quorum;
         // While the sorry server is active, the real servers have no clients, so the brake keeps none of them.

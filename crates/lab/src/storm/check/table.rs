@@ -10,7 +10,7 @@ use super::expected::ManualChange;
 use super::{Expected, Invariant, ServiceStatus, Snapshot, Violation};
 use crate::storm::plan::config::PERSISTENCE_TIMEOUT;
 use crate::storm::plan::topology::{ALL_VIPS, ANNOUNCE_INTERFACE, MAIN_PORT};
-use crate::storm::plan::{Director, DrainMode, Layout, Node, Server, VirtualService};
+use crate::storm::plan::{Director, DrainMode, Layout, Node, Server, Software, VirtualService};
 
 /// The weights of a service's real servers, by address and port.
 type Weights = BTreeMap<String, u32>;
@@ -84,7 +84,8 @@ fn check_weights(
     status: &ServiceStatus,
 ) -> Option<Violation> {
     let cases = combinations(expected, director, service);
-    let allowed: BTreeSet<_> = cases.iter().map(|case| quorum_and_weights(expected, service, case)).collect();
+    let allowed: BTreeSet<_> =
+        cases.iter().map(|case| quorum_and_weights(expected, director, service, case)).collect();
     let actual = (status.quorum, weights(entry));
     Invariant::Table.require(allowed.contains(&actual), || {
         format!("{service} on {director} has (quorum, weights) {actual:?}, expected one of {allowed:?}")
@@ -95,14 +96,14 @@ fn check_weights(
 pub(super) fn may_lack_quorum(expected: &Expected, director: Director, service: VirtualService) -> bool {
     combinations(expected, director, service)
         .iter()
-        .any(|cases| !quorum_and_weights(expected, service, cases).0)
+        .any(|cases| !quorum_and_weights(expected, director, service, cases).0)
 }
 
 /// Returns true if the failed servers, drains and manual changes allow a service to have no real server that gets new clients.
 pub(super) fn may_lack_servers(expected: &Expected, director: Director, service: VirtualService) -> bool {
-    combinations(expected, director, service)
-        .iter()
-        .any(|cases| quorum_and_weights(expected, service, cases).1.values().all(|weight| *weight == 0))
+    combinations(expected, director, service).iter().any(|cases| {
+        quorum_and_weights(expected, director, service, cases).1.values().all(|weight| *weight == 0)
+    })
 }
 
 /// Returns every allowed combination of drains and manual changes, each with one entry per real server.
@@ -128,10 +129,16 @@ fn combinations(expected: &Expected, director: Director, service: VirtualService
     all
 }
 
-fn quorum_and_weights(expected: &Expected, service: VirtualService, cases: &[ServerCase]) -> (bool, Weights) {
+fn quorum_and_weights(
+    expected: &Expected,
+    director: Director,
+    service: VirtualService,
+    cases: &[ServerCase],
+) -> (bool, Weights) {
     let settings = &expected.settings;
     let counts = |case: &&ServerCase| {
-        let is_idle = matches!(case.manual, ManualChange::Weight(0) | ManualChange::Deleted);
+        let is_idle = matches!(case.manual, ManualChange::Weight(0) | ManualChange::Deleted)
+            && settings.software(director) != Software::DropIn;
         expected.is_up(case.server) && case.drain.is_none() && !is_idle
     };
     let live_weight: u32 = cases.iter().filter(counts).map(|case| settings.weight(case.server)).sum();

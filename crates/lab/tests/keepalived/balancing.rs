@@ -1,0 +1,43 @@
+//! The IPVS table and its notifications, where sites rely on the details of keepalived.
+
+use lab::fixtures::checker_pair::{expect, recorded_calls, server, service};
+use lab::{Daemon, Host, SECONDS, pause, wait};
+
+use crate::{BINARIES, CONF, host};
+
+/// Starts the health checker on a new host whose table already has `rules`. `/run/note` records its arguments.
+fn start(program: &str, rules: &str, config: &str) -> (Host, Daemon) {
+    let host = host();
+    host.script("/run/note", "echo \"$@\" >>/run/notes");
+    host.script(
+        "/run/reader",
+        "trap '' TERM; while read -r line; do echo \"$line\" >>/run/notes; done <\"$1\"",
+    );
+    host.write(CONF, &format!("global_defs {{\nscript_user root\n}}\n{config}"));
+    assert_eq!(host.input("ipvsadm -R", rules).status, 0);
+    let daemon = host.spawn(&format!("{program} -G -n -l --check"));
+    (host, daemon)
+}
+
+#[track_caller]
+fn expect_calls(program: &str, host: &Host, calls: &[&str]) {
+    wait(20 * SECONDS, &format!("{program} to report {calls:?}"), || {
+        recorded_calls(host).len() >= calls.len()
+    });
+    assert_eq!(recorded_calls(host), calls, "{program}");
+}
+
+#[test]
+fn manual_drain_keeps_the_quorum() {
+    let lines =
+        "quorum 2\nsorry_server 10.0.0.9 8000\nquorum_up \"/run/note up\"\nquorum_down \"/run/note down\"";
+    for program in BINARIES {
+        let (host, _daemon) = start(program, "", &service(8000, lines, &[1, 2].map(|n| server(n, 8000, ""))));
+        expect_calls(program, &host, &["up"]);
+        host.ok("ipvsadm -e -t 10.0.0.100:8000 -r 10.0.0.1 -g -w 0");
+        // This is longer than two resyncs.
+        pause(25 * SECONDS);
+        expect(program, &host, "after the drain", &[("the service", "a=0 b")]);
+        expect_calls(program, &host, &["up"]);
+    }
+}
