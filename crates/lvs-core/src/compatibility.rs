@@ -106,6 +106,12 @@ impl Compatibility {
         self == Self::Native
     }
 
+    /// Returns true if real servers are added in the order of the file instead of by address. With a hashing scheduler, the
+    /// order decides which server a client gets.
+    pub fn adds_servers_in_file_order(self) -> bool {
+        self == Self::Keepalived
+    }
+
     /// Returns the default of `--jitter`. Jitter raises the rate of checks, and a backend's limit may just admit keepalived's.
     pub fn default_jitter_percent(self) -> u8 {
         if self == Self::Keepalived { 0 } else { 5 }

@@ -41,3 +41,22 @@ fn manual_drain_keeps_the_quorum() {
         expect_calls(program, &host, &["up"]);
     }
 }
+
+/// The kernel derives its hash slots from this order.
+#[test]
+fn servers_are_added_in_file_order_and_never_moved() {
+    let existing = "-A -t 10.0.0.100:8000 -s sh\n-a -t 10.0.0.100:8000 -r 10.0.0.2 -g\n";
+    for program in BINARIES {
+        for (scheduler, rules, newest_first) in
+            [("sh", "", "219"), ("mh", "", "219"), ("sh", existing, "192")]
+        {
+            let servers = [9, 1, 2].map(|n| server(n, 8000, ""));
+            let (host, _daemon) =
+                start(program, rules, &service(8000, &format!("lb_algo {scheduler}"), &servers));
+            expect(program, &host, "at the start", &[("the service", "a b s")]);
+            let table = host.ok("ipvsadm -Ln --nosort");
+            let order: String = table.split("-> 10.0.0.").skip(1).map(|rest| &rest[..1]).collect();
+            assert_eq!(order, newest_first, "{program}: {table}");
+        }
+    }
+}

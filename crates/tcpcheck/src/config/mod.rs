@@ -5,6 +5,7 @@
 pub(crate) mod build_checks;
 mod load;
 pub(crate) mod options;
+pub(crate) mod server_order;
 pub(crate) mod service_names;
 pub(crate) mod via_vip;
 

@@ -26,7 +26,13 @@ impl Daemon {
         let kept = kept.filter_map(|op| Some(log_line(op, self.monitor.record_manual_edit(op)?))).collect();
         shortened(kept).for_each(|line| log::info!("{line}"));
         let mut want = self.monitor.table();
-        keep_sh_slots(self.monitor.config(), self.monitor.health(), &self.monitor.keys, &mut want);
+        keep_sh_slots(
+            self.monitor.config(),
+            self.monitor.health(),
+            &self.monitor.keys,
+            &self.monitor.order,
+            &mut want,
+        );
         Some(want)
     }
 

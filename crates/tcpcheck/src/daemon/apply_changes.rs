@@ -39,6 +39,7 @@ impl Daemon {
             }
             printed = self.notify.prints_table().then(|| (want.clone(), gone.clone()));
             if let Some(table) = &mut self.table {
+                table.set_order(&self.monitor.order);
                 table.apply(want, &gone, now);
             }
         }
@@ -73,6 +74,7 @@ impl Daemon {
         let (mut want, mut gone) = (self.monitor.table(), BTreeSet::new());
         self.adapt_to_host(&mut want, &mut gone);
         if let Some(table) = &mut self.table {
+            table.set_order(&self.monitor.order);
             table.apply(want, &gone, now);
         }
     }
@@ -80,7 +82,13 @@ impl Daemon {
     /// Adapts the wanted services to this host: to its kernel's `sh` slots, and to the VIPs that it holds (`--by-vip`).
     pub(super) fn adapt_to_host(&self, want: &mut Table, gone: &mut BTreeSet<ServiceKey>) {
         if self.args.ipvs {
-            keep_sh_slots(self.monitor.config(), self.monitor.health(), &self.monitor.keys, want);
+            keep_sh_slots(
+                self.monitor.config(),
+                self.monitor.health(),
+                &self.monitor.keys,
+                &self.monitor.order,
+                want,
+            );
         }
         if let Some(local_vips) = &self.local_vips {
             local_vips.restrict(want, gone);

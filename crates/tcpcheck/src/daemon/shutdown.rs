@@ -21,7 +21,13 @@ impl Daemon {
         self.end_announcing();
         if let (Some(local_vips), Some(table)) = (&self.local_vips, self.table.as_mut().filter(|_| !clear)) {
             let (mut want, mut gone) = (self.monitor.table(), BTreeSet::new());
-            keep_sh_slots(self.monitor.config(), self.monitor.health(), &self.monitor.keys, &mut want);
+            keep_sh_slots(
+                self.monitor.config(),
+                self.monitor.health(),
+                &self.monitor.keys,
+                &self.monitor.order,
+                &mut want,
+            );
             local_vips.restrict(&mut want, &mut gone);
             local_vips.prepare_shutdown(&mut want);
             table.apply(want, &gone, clock::now());

@@ -10,10 +10,18 @@ use lvs_core::ipvs::scheduler::Hashing;
 use lvs_core::ipvs::table::{Server, ServiceEntry, ServiceKey, Table};
 use lvs_core::sys::netlink::ipvs::Client;
 
+use crate::config::server_order::ServerOrder;
+
 /// Adjusts the weights of the `sh` services in `want` that have drained servers, so that the clients of the other
 /// servers do not move. The hash slots depend on the kernel's order of the servers, which is read for these services
 /// only.
-pub(crate) fn keep_sh_slots(config: &Config, health: &Health, keys: &[Vec<ServiceKey>], want: &mut Table) {
+pub(crate) fn keep_sh_slots(
+    config: &Config,
+    health: &Health,
+    keys: &[Vec<ServiceKey>],
+    order: &ServerOrder,
+    want: &mut Table,
+) {
     let services = config.virtual_servers.iter().zip(&health.services);
     for (index, (vs, health)) in services.enumerate() {
         let servers = vs.real_servers.iter().zip(&health.servers);
@@ -29,7 +37,7 @@ pub(crate) fn keep_sh_slots(config: &Config, health: &Health, keys: &[Vec<Servic
                 .iter()
                 .map(|(s, h)| (table_endpoint(*s.endpoint, *s.forward, key), h.weight.unwrap_or(*s.weight)));
             match kernel_order(key) {
-                Ok(listed) => adjust(entry, &listed, &weights.collect()),
+                Ok(listed) => adjust(entry, &listed, &weights.collect(), |e| order.position(*key, e)),
                 Err(e) => log::error!(
                     "{key}: cannot read the order of its servers, so a drain may move clients: {e}"
                 ),
@@ -46,7 +54,12 @@ fn kernel_order(key: &ServiceKey) -> anyhow::Result<Vec<(Endpoint, Server)>> {
 
 /// Adjusts one `sh` service so that its undrained servers keep their hash slots. `listed` has the servers in the
 /// kernel's order, and `drained` has the normal weights of the drained ones.
-fn adjust(entry: &mut ServiceEntry, listed: &[(Endpoint, Server)], drained: &HashMap<Endpoint, u32>) {
+fn adjust(
+    entry: &mut ServiceEntry,
+    listed: &[(Endpoint, Server)],
+    drained: &HashMap<Endpoint, u32>,
+    position: impl Fn(Endpoint) -> Option<usize>,
+) {
     // A drained server usually goes down for its maintenance, and removing it would shift all slots. With persistence it is
     // removed anyway, to release the clients that are bound to it.
     if entry.service.persistence.is_none() {
@@ -54,10 +67,12 @@ fn adjust(entry: &mut ServiceEntry, listed: &[(Endpoint, Server)], drained: &Has
             entry.servers.entry(*endpoint).or_insert(Server { weight: 0, ..*server });
         }
     }
-    // Missing servers are added in the order of their addresses, each at the head of the kernel's list.
-    let added = entry.servers.keys().rev().filter(|new| listed.iter().all(|(endpoint, _)| endpoint != *new));
+    // Missing servers are added in the order of their `position`, each at the head of the kernel's list.
+    let mut added: Vec<_> =
+        entry.servers.keys().filter(|new| listed.iter().all(|(e, _)| e != *new)).collect();
+    added.sort_by_key(|endpoint| position(**endpoint));
     let staying = listed.iter().map(|(endpoint, _)| endpoint).filter(|e| entry.servers.contains_key(e));
-    let order: Vec<Endpoint> = added.chain(staying).copied().collect();
+    let order: Vec<Endpoint> = added.into_iter().rev().chain(staying).copied().collect();
     let usual =
         |e: &Endpoint| drained.get(e).map_or((entry.servers[e].weight, false), |weight| (*weight, true));
     let weights = sh_weights(&order.iter().map(usual).collect::<Vec<_>>());
@@ -82,7 +97,7 @@ mod tests {
         let service = Service { persistence, ..Service::new("sh", Family::Inet) };
         let mut entry = ServiceEntry { service, servers: wanted.iter().map(server).collect() };
         let listed: Vec<_> = listed.iter().map(|last| server(&(*last, 10))).collect();
-        adjust(&mut entry, &listed, &[(server(&(1, 0)).0, 10)].into());
+        adjust(&mut entry, &listed, &[(server(&(1, 0)).0, 10)].into(), |_| None);
         entry.servers.values().map(|server| server.weight).collect()
     }
 

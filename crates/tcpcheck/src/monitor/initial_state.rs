@@ -16,6 +16,7 @@ use crate::checks::latency_histogram::Histogram;
 use crate::checks::up_down_state::{CheckState, InitialState};
 use crate::config::build_checks::{ConfiguredCheck, ServerId, configured_checks, servers};
 use crate::config::options::Options;
+use crate::config::server_order::ServerOrder;
 use crate::drain::drain_list::{DrainList, DrainMode};
 use crate::monitor::deferred_mh_services::DeferredServices;
 use crate::monitor::event::EventKind;
@@ -84,6 +85,7 @@ impl Monitor {
             reserved: kept,
             options,
             keys: Vec::new(),
+            order: Arc::default(),
             health: Health::default(),
             servers: Vec::new(),
             checks: Vec::new(),
@@ -227,6 +229,9 @@ impl Monitor {
             self.reserved.remove(key);
         }
         self.dirty = (0..config.virtual_servers.len() as u32).collect();
+        if self.options.compatibility.adds_servers_in_file_order() {
+            self.order = Arc::new(ServerOrder::of_file(&config, &keys));
+        }
         (self.config, self.keys) = (Arc::new(config), keys);
     }
 

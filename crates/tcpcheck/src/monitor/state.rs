@@ -17,6 +17,7 @@ use crate::checks::outcome::{Outcome, Reason, RequestedWeight};
 use crate::checks::up_down_state::CheckState;
 use crate::config::build_checks::{CheckKey, ServerId};
 use crate::config::options::Options;
+use crate::config::server_order::ServerOrder;
 use crate::config::service_names::name;
 use crate::drain::drain_list::DrainList;
 use crate::monitor::deferred_mh_services::DeferredServices;
@@ -51,6 +52,7 @@ pub(crate) struct Monitor {
     pub(super) options: Options,
     /// The IPVS services of each virtual server.
     pub keys: Vec<Vec<ServiceKey>>,
+    pub order: Arc<ServerOrder>,
     pub health: Health,
     /// The state of each real server, indexed by virtual server.
     pub servers: Vec<Vec<Server>>,

@@ -2,6 +2,7 @@
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use lvs_core::ipvs::load::Ops;
 use lvs_core::ipvs::op_list::OpList;
@@ -9,6 +10,7 @@ use lvs_core::ipvs::plan::{Op, Scope, changes, step};
 use lvs_core::ipvs::table::{Forward, Server, ServiceKey, Table, Tunnel};
 use lvs_core::ipvs::{Ipvs, IpvsError};
 
+use crate::config::server_order::ServerOrder;
 use crate::monitor::manual_edits::detect;
 use crate::scale_out::mh_order::{IdleWeights, order_for_mh};
 
@@ -21,6 +23,8 @@ pub(crate) struct Reconciler<I> {
     to_remove: BTreeSet<ServiceKey>,
     /// The configured weights of servers with weight 0. Set only if `mh` tables must match across directors.
     idle_weights: Option<IdleWeights>,
+    /// The order in which servers are added otherwise.
+    pub(super) order: Arc<ServerOrder>,
     /// Services that were deleted or flushed since the last read. Their next state does not count as a manual edit.
     cleared: BTreeSet<ServiceKey>,
     /// True if the last resync found servers that another program had set to weight 0, and left it to the next resync
@@ -44,6 +48,7 @@ impl<I: Ipvs> Reconciler<I> {
             mirror,
             to_remove: BTreeSet::new(),
             idle_weights: None,
+            order: Arc::default(),
             cleared: BTreeSet::new(),
             is_decision_deferred: false,
             has_only_ipip: false,
@@ -73,7 +78,7 @@ impl<I: Ipvs> Reconciler<I> {
         let ops = changes(&self.mirror, want, &scope);
         match &self.idle_weights {
             Some(idle_weights) => order_for_mh(ops, &self.mirror, want, idle_weights),
-            None => ops.collect(),
+            None => self.order.arrange(ops),
         }
     }
 

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::io::{BufRead, BufReader};
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::Duration;
 
 use lvs_core::ipvs::plan::{Op, Timeouts};
@@ -16,6 +17,7 @@ use lvs_core::sys::netlink::ipvs::Client;
 use lvs_core::text::pluralize;
 use lvs_core::time::Time;
 
+use crate::config::server_order::ServerOrder;
 use crate::scale_out::mh_order::IdleWeights;
 use crate::table::competing_programs::competitors;
 use crate::table::reconcile::{Keep, Reconciler, RejectedOp};
@@ -94,6 +96,11 @@ impl KernelTable {
     /// as on other directors.
     pub(crate) fn set_idle_weights(&mut self, idle_weights: IdleWeights) {
         self.reconciler.set_idle_weights(idle_weights);
+    }
+
+    /// Sets the order in which later writes add servers.
+    pub(crate) fn set_order(&mut self, order: &Arc<ServerOrder>) {
+        self.reconciler.order = Arc::clone(order);
     }
 
     /// Returns true if the kernel had this service at the last read or write.
