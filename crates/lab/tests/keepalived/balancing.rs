@@ -60,3 +60,19 @@ fn servers_are_added_in_file_order_and_never_moved() {
         }
     }
 }
+
+#[test]
+fn restored_rules_get_the_notifications_of_a_start() {
+    let rules = "-A -t 10.0.0.100:8000 -s rr\n-a -t 10.0.0.100:8000 -r 10.0.0.1 -g\n";
+    let servers = [(1, true), (2, false)].map(|(n, passes)| {
+        let notify = format!("notify_up \"/run/note {n} up\"\nnotify_down \"/run/note {n} down\"");
+        server(n, 8000, &format!("{notify}\nMISC_CHECK {{\nmisc_path /bin/{passes}\n}}"))
+    });
+    for program in BINARIES {
+        for (alpha, calls) in [("alpha", &["1 up", "2 down", "quorum"][..]), ("", &["2 down", "quorum"])] {
+            let config = service(8000, &format!("{alpha}\nquorum_up \"/run/note quorum\""), &servers);
+            let (host, _daemon) = start(program, rules, &config);
+            expect_calls(program, &host, calls);
+        }
+    }
+}

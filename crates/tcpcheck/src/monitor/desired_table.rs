@@ -66,7 +66,7 @@ impl Monitor {
         for ((known, h), zero_weight) in self.servers[i].iter_mut().zip(&health.servers).zip(zero_weight) {
             known.serves = open && (h.up || h.kept) && !zero_weight;
         }
-        match gained {
+        match self.quorum_change_to_report(i, counted, gained) {
             Some(true) => self.add_event(v, EventKind::QuorumGained),
             Some(false) => self.add_event(v, EventKind::QuorumLost(sorry)),
             None => {}

@@ -19,7 +19,6 @@ use crate::config::options::Options;
 use crate::config::server_order::ServerOrder;
 use crate::drain::drain_list::{DrainList, DrainMode};
 use crate::monitor::deferred_mh_services::DeferredServices;
-use crate::monitor::event::EventKind;
 use crate::monitor::manual_edits::edit;
 
 /// An instruction from the monitor to the engine.
@@ -36,6 +35,8 @@ pub(crate) enum EngineCommand {
 pub(crate) struct SavedState {
     /// The services that the daemon owned, so that those no longer configured can be removed.
     pub owned: BTreeSet<ServiceKey>,
+    /// The other services in the table. No notify script has run for them.
+    pub foreign: BTreeSet<ServiceKey>,
     /// The list of drained servers.
     pub drains: DrainList,
     /// The manual edits in effect, each with the server's configured weight at that time.
@@ -96,6 +97,7 @@ impl Monitor {
             slow_starts: slow_start::SlowStarts::default(),
             latencies: Histogram::default(),
             failures: 0,
+            unreported_quorums: BTreeSet::new(),
             suspended: BTreeSet::new(),
             deferred: DeferredServices::default(),
             config: Arc::default(),
@@ -130,10 +132,7 @@ impl Monitor {
         monitor.restore_manual_edits(saved_state.edits, found);
         monitor.restore_service_edits(saved_state.service_edits, found);
         monitor.continue_slow_starts(&weights, now);
-        (0..serving.len()).filter(|v| serving[*v].is_none()).for_each(|v| monitor.add_initial_sorry_event(v));
-        if *monitor.config.global.rs_init_notifies {
-            monitor.add_initial_up_events();
-        }
+        monitor.add_startup_events(&serving, &saved_state.foreign);
         (monitor, commands)
     }
 
@@ -142,26 +141,6 @@ impl Monitor {
         let found = serving.iter().map(|s| s.iter().flatten().copied());
         for (servers, found) in self.servers.iter_mut().zip(found) {
             servers.iter_mut().zip(found).for_each(|(server, serves)| server.serves = serves);
-        }
-    }
-
-    /// Adds the event of a new virtual server whose sorry server takes over at once, as keepalived does. A new virtual server
-    /// without a sorry server has no event until its quorum changes.
-    fn add_initial_sorry_event(&mut self, v: usize) {
-        let vs = &self.config.virtual_servers[v];
-        let gained = self.health.services[v].clone().update_quorum(vs) == Some(true);
-        if !gained && vs.sorry.is_some() {
-            self.add_event(v as u32, EventKind::QuorumLost(true));
-        }
-    }
-
-    /// Adds an event for every real server that is up at startup (`rs_init_notifies`).
-    fn add_initial_up_events(&mut self) {
-        let config = Arc::clone(&self.config);
-        for (id, _, server) in servers(&config) {
-            if self.health.services[id.vs as usize].servers[id.rs as usize].up {
-                self.add_event(id.vs, EventKind::Found(id, *server.endpoint));
-            }
         }
     }
 

@@ -16,6 +16,7 @@ pub(crate) mod record_outcome;
 pub(crate) mod reload_carry_over;
 mod reload_matching;
 pub(crate) mod slow_start;
+mod startup_events;
 mod state;
 
 pub(crate) use crate::monitor::initial_state::{EngineCommand, SavedState};

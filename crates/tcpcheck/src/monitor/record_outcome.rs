@@ -51,10 +51,11 @@ impl Monitor {
         }
         watched.last = Some(outcome);
         let is_suspended = watched.servers.iter().all(|id| self.suspended.contains(&id.vs));
-        if changed {
-            for id in watched.servers.clone().iter() {
-                self.update(*id, now);
+        for id in watched.servers.clone() {
+            if changed {
+                self.update(id, now);
             }
+            self.report_confirmed_state(id);
         }
         if let Some((servers, rest)) = held {
             servers
@@ -89,13 +90,16 @@ impl Monitor {
         }
     }
 
+    /// Returns why a real server is down, if it is. A failed check is a better reason than one that has not run yet.
+    pub(super) fn down_reason(&self, id: ServerId) -> Option<Reason> {
+        self.checks_of(id).filter_map(MonitoredCheck::down_reason).min_by_key(|why| *why == Reason::Unknown)
+    }
+
     /// Records that a real server went up or down, updates its slow start, and adds the event.
     pub(super) fn changed_state(&mut self, id: ServerId, now: Time) {
         let (v, r) = (id.vs as usize, id.rs as usize);
         let up = self.health.services[v].servers[r].up;
-        // Prefer the reason of a failed check to that of a check that has not run yet.
-        let reasons = self.checks_of(id).filter_map(MonitoredCheck::down_reason);
-        let reason = reasons.min_by_key(|why| *why == Reason::Unknown);
+        let reason = self.down_reason(id);
         let endpoint = self.endpoint(id);
         if let Some(whole) = self.options.slow_start {
             self.health.services[v].servers[r].share = self.slow_starts.changed(id, up, now, whole);
@@ -103,6 +107,7 @@ impl Monitor {
         let is_deferred = self.is_deferred(v);
         let server = &mut self.servers[v][r];
         server.changed = now;
+        server.unreported = false;
         let kind = match reason {
             Some(why) if !up => {
                 server.died = Some(Box::new((now, why.clone())));

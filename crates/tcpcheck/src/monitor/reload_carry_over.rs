@@ -93,6 +93,7 @@ impl Monitor {
             let old = &old_servers[old_id.vs as usize][old_id.rs as usize];
             let new = &mut self.servers[id.vs as usize][id.rs as usize];
             (new.changed, new.drain_changed, new.serves) = (old.changed, old.drain_changed, old.serves);
+            new.unreported = old.unreported;
             new.died.clone_from(&old.died);
             let old = &old_health.services[old_id.vs as usize].servers[old_id.rs as usize];
             let new = &mut self.health.services[id.vs as usize].servers[id.rs as usize];

@@ -73,6 +73,8 @@ pub(crate) struct Monitor {
     pub(super) failures: u64,
     /// Virtual servers whose checks are suspended.
     pub(super) suspended: BTreeSet<u32>,
+    /// The first service of each virtual server that another program has set up, until an event has reported its quorum.
+    pub(super) unreported_quorums: BTreeSet<ServiceKey>,
     pub deferred: DeferredServices,
 }
 
@@ -87,6 +89,8 @@ pub(crate) struct Server {
     pub drain_changed: Time,
     /// True if the server counts as down only because of `alpha` and no event has reported that.
     pub(super) unproven: bool,
+    /// True if the server's state comes from another program's table, and its first check results need an event.
+    pub(super) unreported: bool,
     /// When and why the server last went down.
     pub(super) died: Option<Box<(Time, Reason)>>,
     /// True if the server gets clients in the latest table. At startup, that is the kernel's existing table.

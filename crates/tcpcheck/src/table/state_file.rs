@@ -88,7 +88,7 @@ pub(crate) fn load(path: &Path) -> anyhow::Result<PreviousDaemon> {
                 drains,
                 edits: by_hand,
                 service_edits: saved.edited_services,
-                zero_weights_are_temporary: false,
+                ..SavedState::default()
             };
             Ok(PreviousDaemon { saved_state, config: saved.config })
         }

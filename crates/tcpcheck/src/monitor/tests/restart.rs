@@ -101,3 +101,26 @@ fn startup_events_require_rs_init_notifies() {
     assert_eq!(log("global_defs {\n rs_init_notifies\n}\n"), [up(1), up(2)]);
     assert!(log("").is_empty());
 }
+
+#[test]
+fn table_of_another_program_stays_and_is_reported_once_it_is_checked() {
+    let table = Fixture::new(&pair("")).table;
+    let start = |flags| {
+        let saved_state =
+            SavedState { foreign: table.services.keys().copied().collect(), ..SavedState::default() };
+        let (monitor, _) =
+            Monitor::start(config(&pair(flags)), Options::default(), saved_state, &table, 1, Time::ZERO);
+        let mut fixture = Fixture { monitor, table: table.clone(), now: Time::ZERO, log: Vec::new() };
+        fixture.flush();
+        assert_eq!(fixture.table, table);
+        fixture
+    };
+    let gained = "10.0.0.100:80: quorum gained";
+    assert_eq!(start("").log, [gained]);
+    let mut alpha = start("alpha \n quorum 2");
+    alpha.pass_server("10.0.0.1");
+    alpha.reload(&pair("alpha \n quorum 2"));
+    alpha.outcomes("10.0.0.2", &[fail(), pass(), pass()]);
+    let up = |last| format!("10.0.0.100:80: real server 10.0.0.{last}:80 is up");
+    assert_eq!(alpha.log, [&up(1), &up(2), gained]);
+}
