@@ -76,3 +76,20 @@ fn restored_rules_get_the_notifications_of_a_start() {
         }
     }
 }
+
+#[test]
+fn omega_writes_to_the_fifo() {
+    let fifo = "global_defs {\nlvs_notify_fifo /run/fifo\nlvs_notify_fifo_script /run/reader\n}\n";
+    let config = format!("{fifo}{}", service(8000, "omega", &[server(1, 8000, "")]));
+    let lines = [
+        "RS [10.0.0.1]:tcp:8000 [10.0.0.100]:tcp:8000 DOWN",
+        "VS [10.0.0.100]:tcp:8000 DOWN",
+        "VS [10.0.0.100]:tcp:8000 UP",
+    ];
+    for program in BINARIES {
+        let (host, daemon) = start(program, "", &config);
+        expect_calls(program, &host, &lines[2..]);
+        assert_eq!(daemon.stop(10 * SECONDS), 0);
+        expect_calls(program, &host, &lines);
+    }
+}

@@ -47,9 +47,9 @@ pub(crate) enum EventKind {
     Suspected(ServerId, Endpoint, Reason, bool),
     /// A suspected real server got its weight back.
     Cleared(ServerId, Endpoint),
-    /// A reload removed a real server that was up.
+    /// A reload or a stop removed a real server that was up.
     Left(ServerId, Endpoint),
-    /// A reload removed a virtual server that had its quorum.
+    /// A reload or a stop removed a virtual server that had its quorum.
     QuorumLeft,
 }
 

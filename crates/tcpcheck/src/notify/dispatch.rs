@@ -87,15 +87,20 @@ impl Notifications {
             _ => {}
         }
         if self.manages_table {
-            if let Some(line) = (!self.pipes.is_empty()).then(|| fifo::line(config, event)).flatten() {
-                self.pipes.write(&line);
-            }
-            if let Some(call) = scripts::of_event(config, event) {
-                self.run(call, now);
-            }
+            self.notify_programs(config, event, now);
             if let Some(mail) = mail::mail(config, health, event) {
                 self.mailer.send(mail);
             }
+        }
+    }
+
+    /// Writes an event to the FIFOs and runs its script.
+    fn notify_programs(&mut self, config: &Config, event: &Event, now: Time) {
+        if let Some(line) = (!self.pipes.is_empty()).then(|| fifo::line(config, event)).flatten() {
+            self.pipes.write(&line);
+        }
+        if let Some(call) = scripts::of_event(config, event) {
+            self.run(call, now);
         }
     }
 
@@ -152,10 +157,10 @@ impl Notifications {
         self.pipes.process_events();
     }
 
-    /// Runs the down scripts that `omega` requests at shutdown.
+    /// Runs the down scripts and writes the FIFO lines that `omega` requests at shutdown.
     pub(crate) fn run_omega(&mut self, config: &Config, health: &Health, now: Time) {
-        for call in scripts::at_stop(config, health) {
-            self.run(call, now);
+        for event in scripts::events_at_stop(config, health) {
+            self.notify_programs(config, &event, now);
         }
     }
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use lvs_core::addr::Endpoint;
 use lvs_core::conf::Config;
-use lvs_core::conf::model::{Command, RealServer};
+use lvs_core::conf::model::Command;
 use lvs_core::desired::Health;
 
 use crate::config::build_checks::ServerId;
@@ -62,22 +62,21 @@ pub(super) fn of_event<'a>(config: &'a Config, event: &Event) -> Option<ScriptCa
     Some(ScriptCall { subject: subject(&event.service, server), keyword, command })
 }
 
-/// Returns the scripts that `omega` runs at shutdown. As in keepalived, these are `notify_down` of each server in service,
-/// then `quorum_down`, even if the quorum is already lost.
-pub(super) fn at_stop<'a>(config: &'a Config, health: &'a Health) -> Vec<ScriptCall<'a>> {
-    let each = config.virtual_servers.iter().zip(&health.services).filter(|(vs, _)| *vs.omega);
-    each.flat_map(|(vs, h)| {
-        let name = name(vs);
-        let open = h.quorum || vs.sorry.is_none();
-        let live = vs.real_servers.iter().zip(&h.servers).filter(move |(_, h)| open && h.up);
-        let quorum =
-            ScriptCall { subject: name.clone(), keyword: "quorum_down", command: vs.quorum_down.as_ref() };
-        let down = move |(s, _): (&'a RealServer, _)| ScriptCall {
-            subject: subject(&name, Some(*s.endpoint)),
-            keyword: "notify_down",
-            command: s.notify_down.as_deref(),
-        };
-        live.map(down).chain([quorum])
-    })
-    .collect()
+/// Returns the events that `omega` reports at shutdown. As in keepalived, each server in service goes down, and then the
+/// quorum, even if that is already lost.
+pub(super) fn events_at_stop(config: &Config, health: &Health) -> Vec<Event> {
+    let mut events = Vec::new();
+    for (v, (vs, health)) in (0..).zip(config.virtual_servers.iter().zip(&health.services)) {
+        if !*vs.omega {
+            continue;
+        }
+        let mut add = |kind| events.push(Event { vs: v, service: name(vs), kind });
+        for (rs, (server, state)) in (0..).zip(vs.real_servers.iter().zip(&health.servers)) {
+            if state.up && (health.quorum || vs.sorry.is_none()) {
+                add(EventKind::Left(ServerId { vs: v, rs }, *server.endpoint));
+            }
+        }
+        add(EventKind::QuorumLeft);
+    }
+    events
 }
