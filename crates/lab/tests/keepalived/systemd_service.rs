@@ -72,6 +72,7 @@ fn systemd_starts_reloads_and_stops_with_each_unit() {
         exercise_unit(&host, &unit);
     }
     follow_the_doctor(&host);
+    restart_after_signals(&host);
     super::script_privileges::check_units(&host, BIN_DIR);
 }
 
@@ -101,6 +102,32 @@ fn follow_the_doctor(host: &Host) {
     ok("kill -CONT $(cat /run/vrrp.pid)");
     follow(&restart);
     ok("systemctl disable --now keepalived");
+}
+
+/// The service returns after a crash. After SIGKILL, it returns only if the site's override says so.
+fn restart_after_signals(host: &Host) {
+    let run = |line: &str| systemd::run(host, line).stdout;
+    let main_pid = || run("systemctl show -p MainPID --value keepalived");
+    let directory = "/etc/systemd/system/keepalived.service.d";
+    host.ok(&format!("mkdir {directory}"));
+    for (setting, signal, state) in [
+        ("", "ABRT", "active"),
+        ("", "KILL", "failed"),
+        ("Restart=always", "KILL", "active"),
+        ("Restart=on-failure", "KILL", "active"),
+    ] {
+        host.write(&format!("{directory}/site.conf"), &format!("[Service]\n{setting}\n"));
+        run("systemctl daemon-reload && systemctl start keepalived");
+        wait(40 * SECONDS, "the VIP", || holds(host));
+        let before = main_pid();
+        run(&format!("systemctl kill --kill-who=main -s {signal} keepalived"));
+        wait(40 * SECONDS, &format!("{state} after {signal} with '{setting}'"), || {
+            main_pid() != before
+                && run("systemctl is-active keepalived").trim() == state
+                && holds(host) == (state == "active")
+        });
+    }
+    run(&format!("systemctl stop keepalived; rm -r {directory}; systemctl daemon-reload"));
 }
 
 fn exercise_unit(host: &Host, which: &str) {
