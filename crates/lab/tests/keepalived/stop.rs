@@ -93,14 +93,23 @@ fn slow_master(lines: &str) -> String {
     file(255, lines).replace("advert_int 0.1", "advert_int 40")
 }
 
-/// A killed container leaves the VIP, but no state file.
+/// A killed container leaves the VIP, but no state file. Before Linux 5.18, only that file identifies the VIP.
 #[test]
 fn priority_255_starts_as_master_and_gives_up_a_leftover_vip() {
     for keepalived in BINARIES {
         let host = host();
         host.script("/run/bin/note", "echo $3 >>/run/events");
         host.write(CONF, &slow_master("notify /run/bin/note root"));
-        host.ok("ip address add 192.168.15.111/32 dev ens192");
+        let killed =
+            host.spawn(&format!("unshare --pid --fork --kill-child --mount-proc {keepalived} -n -l"));
+        wait(20 * SECONDS, "the first MASTER", || events(&host).contains("MASTER"));
+        killed.kill();
+        wait(20 * SECONDS, "the container to end", || host.run("pgrep -x keepalived|vrrpd").status == 1);
+        assert!(holds(&host), "{keepalived}");
+        host.ok(&["sh", "-c", "rm /run/events /run/*.pid"]);
+        if host.sh("printf '5.18\\n%s\\n' $(uname -r) | sort -CV").status == 0 {
+            host.ok("rm -rf /run/vrrpd");
+        }
         let parent = host.spawn(&format!("{keepalived} -n -l"));
         wait(20 * SECONDS, "MASTER", || events(&host).contains("MASTER"));
         assert_eq!(events(&host), "MASTER\n", "{keepalived}");
@@ -113,15 +122,24 @@ fn priority_255_starts_as_master_and_gives_up_a_leftover_vip() {
 fn priority_255_leaves_the_own_addresses_of_the_host() {
     let host = host();
     host.ok("ip address add 2001:db8::5/64 dev ens192");
+    host.ok("ip address add 2001:db8::6/64 dev ens192 nodad");
+    host.ok("ip address add 198.51.100.20/24 dev ens192");
     let addresses = || host.ok("ip -brief address show dev ens192 scope global");
     let before = addresses();
     let own = Vec::from_iter(before.split_whitespace().skip(2));
     let vips = format!("{}\n }}\n virtual_ipaddress_excluded {{\n {}", own[0], own[1..].join("\n"));
-    host.write(CONF, &slow_master("").replace("192.168.15.111", &vips));
-    let parent = host.spawn(&format!("{} -n -l", BINARIES[1]));
-    wait(20 * SECONDS, "MASTER", || parent.log().contains("Entering MASTER STATE"));
-    assert_eq!(parent.stop(20 * SECONDS), 0, "{}", parent.log());
-    assert_eq!(addresses(), before, "{}", parent.log());
+    host.write(CONF, &slow_master("track_interface {\n lo\n }").replace("192.168.15.111", &vips));
+    for has_fault in [false, true] {
+        let parent = host.spawn(&format!("{} -n -l", BINARIES[1]));
+        parent.wait_for_line("Entering MASTER STATE", 20 * SECONDS);
+        if has_fault {
+            host.ok("ip link set lo down");
+            parent.wait_for_line("Entering FAULT STATE", 20 * SECONDS);
+        }
+        assert_eq!(parent.stop(20 * SECONDS), 0, "{}", parent.log());
+        host.ok(&format!("{} --cleanup", BINARIES[1]));
+        assert_eq!(addresses(), before, "{}", parent.log());
+    }
 }
 
 #[test]

@@ -9,7 +9,7 @@ use lvs_core::sys::sysctl::{self, Key};
 use nix::errno::Errno;
 use serde::{Deserialize, Serialize};
 
-use crate::config::{Vip, Vmac};
+use crate::config::{IpLine, Vip, Vmac};
 use crate::host::error::HostError;
 use crate::host::network_io::NetworkIo;
 use crate::host::snapshot::HostSnapshot;
@@ -53,9 +53,11 @@ impl fmt::Display for AddressId {
 impl NetworkIo {
     /// Adds an address for an instance that has these VMACs. Returns false if it existed already.
     ///
+    /// With `mark`, a later run can tell the address from the host's own even without the state file.
+    ///
     /// # Errors
     /// The interface is missing, or the kernel rejects the address.
-    pub fn add_vip(&mut self, vip: &Vip, vmacs: &[Vmac]) -> Result<bool, HostError> {
+    pub fn add_vip(&mut self, vip: &Vip, vmacs: &[Vmac], mark: bool) -> Result<bool, HostError> {
         let link = vmac::vip_link(vip, vmacs, &self.host).ok_or_else(|| match self.host.link(&vip.dev) {
             Some(_) => HostError::VmacInUse(vip.dev.clone()),
             None => HostError::NoInterface(vip.dev.clone()),
@@ -69,7 +71,7 @@ impl NetworkIo {
             lifetimes: vip.preferred.map(|preferred| (preferred, u32::MAX)),
             ..Address::new(link.index, vip.prefix)
         };
-        match self.rtnl.add_address(&address) {
+        match self.rtnl.add_marked_address(&address, protocol(mark)) {
             Ok(()) => {
                 self.note_own_change(&Change::Address(address));
                 Ok(true)
@@ -124,14 +126,21 @@ impl NetworkIo {
         let found = self.host.link(&id.dev).and_then(|link| self.host.address(link.index, id.prefix, None));
         let Some(found) = found else { return Ok(()) };
         let address = Address { flags: found.flags | Address::SECONDARY, ..found.clone() };
+        let protocol = protocol(self.marked_addresses()?.contains(&id.prefix.addr));
         // A copy keeps the address local meanwhile. Otherwise the kernel would delete all routes that have it as their source.
         let copy = Address::new(address.link, Prefix { len: 32, ..id.prefix });
         let has_copy = self.rtnl.add_address(&copy).is_ok();
-        let result = self.remove_address(id).and_then(|_| Ok(self.rtnl.add_address(&address)?));
+        let result =
+            self.remove_address(id).and_then(|_| Ok(self.rtnl.add_marked_address(&address, protocol)?));
         if has_copy {
             self.rtnl.remove_address(&copy)?;
         }
         result.map(|()| self.note_own_change(&Change::Address(address)))
+    }
+
+    /// Returns the addresses that [`Self::add_vip`] has marked, in this run or an earlier one.
+    pub(super) fn marked_addresses(&mut self) -> Result<Vec<IpAddr>, HostError> {
+        Ok(self.rtnl.marked_addresses(IpLine::PROTOCOL)?.iter().map(|address| address.prefix.addr).collect())
     }
 
     /// Returns true if a configured address is on its interface.
@@ -143,4 +152,8 @@ impl NetworkIo {
     fn note_own_change(&mut self, change: &Change) {
         self.has_changed_addresses |= self.host.apply(change);
     }
+}
+
+fn protocol(mark: bool) -> u8 {
+    if mark { IpLine::PROTOCOL } else { 0 }
 }

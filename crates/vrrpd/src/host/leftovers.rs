@@ -6,14 +6,13 @@
 use std::fmt;
 use std::net::IpAddr;
 
-use lvs_core::sys::rtnl::{Address, Change, Link};
+use lvs_core::sys::rtnl::{Change, Link};
 use nix::errno::Errno;
 
 use crate::config::{IpLine, Spec};
 use crate::host::addresses::AddressId;
 use crate::host::error::HostError;
 use crate::host::network_io::NetworkIo;
-use crate::host::snapshot::HostSnapshot;
 use crate::host::state_file::SavedState;
 use crate::host::vmac;
 use crate::process::vrid_lock::VridLocks;
@@ -58,7 +57,7 @@ pub fn remove_vips(
     keep: impl Fn(&AddressId) -> bool,
     report: &mut dyn FnMut(Leftover),
 ) -> Result<(), HostError> {
-    let own: Vec<_> = specs.iter().flat_map(|spec| own_addresses(spec, &network.host)).collect();
+    let own = own_addresses(specs, network)?;
     let mut is_permitted = false;
     for (spec, vip) in specs.iter().flat_map(|spec| spec.vips.iter().map(move |vip| (spec, vip))) {
         let address = AddressId::of(vip);
@@ -78,21 +77,15 @@ pub fn remove_vips(
     Ok(())
 }
 
-/// Returns the VIPs of an address owner that are the host's own addresses: the interface's first global IPv4 address, and IPv6 addresses
-/// that were added with duplicate address detection. Any other was left by a killed master, and must go when the instance stops.
-fn own_addresses(spec: &Spec, host: &HostSnapshot) -> Vec<IpAddr> {
-    let Some(link) = host.link(&spec.interface).filter(|_| spec.params.priority == OWNER) else {
-        return Vec::new();
-    };
-    let first = host
-        .addresses()
-        .find(|a| a.link == link.index && a.prefix.addr.is_ipv4() && a.scope == Address::GLOBAL);
-    let is_own = |address: &&Address| match address.prefix.addr {
-        IpAddr::V4(_) => first.is_some_and(|first| first.prefix == address.prefix),
-        IpAddr::V6(_) => address.flags & Address::NODAD == 0,
-    };
-    let existing = spec.vips.iter().filter_map(|vip| host.address(link.index, vip.prefix, vip.peer));
-    existing.filter(is_own).map(|address| address.prefix.addr).collect()
+/// Returns the VIPs of address owners that may be the host's own addresses, because they lack vrrpd's mark.
+fn own_addresses(specs: &[&Spec], network: &mut NetworkIo) -> Result<Vec<IpAddr>, HostError> {
+    let owners = specs.iter().filter(|spec| spec.params.priority == OWNER);
+    let mut own: Vec<IpAddr> = owners.flat_map(|spec| &spec.vips).map(|vip| vip.prefix.addr).collect();
+    if !own.is_empty() {
+        let marked = network.marked_addresses()?;
+        own.retain(|address| !marked.contains(address));
+    }
+    Ok(own)
 }
 
 /// Removes the VMACs of these instances, and those of their routes and rules that carry vrrpd's protocol number. Returns the errors.

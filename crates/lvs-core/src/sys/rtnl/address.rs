@@ -10,6 +10,9 @@ use crate::addr::{Family, Prefix};
 use crate::nlattr;
 use crate::nlattr::Attr;
 
+/// The attribute that says which program has added an address.
+const IFA_PROTO: u16 = 11;
+
 /// An address of an interface. The kernel chooses defaults for the fields that are `None`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Address {
@@ -100,6 +103,17 @@ impl Address {
             nlattr::put(&mut b, u16::from(Ifa::Cacheinfo), words.as_flattened());
         }
         b
+    }
+
+    pub(super) fn encode_with_protocol(&self, protocol: u8) -> Vec<u8> {
+        let mut body = self.encode();
+        nlattr::put_u8(&mut body, IFA_PROTO, protocol);
+        body
+    }
+
+    pub(super) fn decode_protocol(body: &[u8]) -> Option<u8> {
+        let (_, attributes) = header::decode::<Ifaddrmsg>(body)?;
+        nlattr::attrs(attributes).find(|a| a.kind == IFA_PROTO)?.u8()
     }
 
     /// Parses the body of RTM_NEWADDR or RTM_DELADDR. Returns `None` for other families.

@@ -102,6 +102,19 @@ impl Rtnl {
         self.change(Rtm::Newaddr, CREATE | EXCL, &address.encode())
     }
 
+    /// Like [`Self::add_address`], and marks the address with a protocol number unless that is 0. Linux before 5.18 ignores
+    /// the number.
+    pub fn add_marked_address(&mut self, address: &Address, protocol: u8) -> Result<(), NetlinkError> {
+        self.change(Rtm::Newaddr, CREATE | EXCL, &address.encode_with_protocol(protocol))
+    }
+
+    /// Returns the addresses that are marked with this protocol number.
+    pub fn marked_addresses(&mut self, protocol: u8) -> Result<Vec<Address>, NetlinkError> {
+        self.list(Rtm::Getaddr, &Address::query(), |m| {
+            if Address::decode_protocol(m.body)? == protocol { Address::decode(m.body) } else { None }
+        })
+    }
+
     /// Adds addresses in batches, and calls `on_error` with the index of each that fails.
     pub fn add_addresses(
         &mut self,

@@ -92,12 +92,13 @@ impl Reconciler {
         }
         let Some(owner) = self.owners.get_mut(&id) else { return };
         let Some(vip) = owner.desired.addresses.get(index) else { return };
-        let (address, result) = (AddressId::of(vip), network.add_vip(vip, &owner.desired.vmacs));
+        let belongs_to_host = self.host_addresses.contains(&vip.prefix.addr);
+        let mark = id != OwnerId::STATIC && !owner.desired.adopts_addresses && !belongs_to_host;
+        let (address, result) = (AddressId::of(vip), network.add_vip(vip, &owner.desired.vmacs, mark));
         let previous = owner.failures.remove(&address);
         log_attempt(&owner.desired.name, vip, previous.as_ref(), result.as_ref().err());
         match result {
             Ok(added) => {
-                let belongs_to_host = self.host_addresses.contains(&vip.prefix.addr);
                 let existed = belongs_to_host || owner.owned.addresses.contains(&address);
                 if added && existed && previous.is_none() {
                     let message = format!("{} was removed from {} by someone else", vip.prefix, vip.dev);

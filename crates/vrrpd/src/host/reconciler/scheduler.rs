@@ -114,8 +114,9 @@ impl Reconciler {
     fn find_host_addresses(&mut self, instances: &[Instance], network: &NetworkIo) {
         self.host_addresses.retain(|addr| instances.iter().any(|i| i.spec.has_vip(*addr)));
         for vip in instances.iter().filter(|i| i.spec.params.priority == OWNER).flat_map(|i| &i.spec.vips) {
-            if network.has_vip(vip) && !self.owns(&AddressId::of(vip)) {
-                self.host_addresses.insert(vip.prefix.addr);
+            let belongs_to_host = network.has_vip(vip) && !self.owns(&AddressId::of(vip));
+            if belongs_to_host && self.host_addresses.insert(vip.prefix.addr) {
+                log::info!("{vip} existed already: with priority 255, it stays after a fault or a stop");
             }
         }
     }
