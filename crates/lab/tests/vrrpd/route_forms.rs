@@ -95,3 +95,23 @@ fn a_reload_removes_exactly_the_lines_that_are_gone() {
     assert_eq!(daemon.stop(10 * SECONDS), 0);
     assert_eq!(shown(&host), before);
 }
+
+#[test]
+fn an_interface_may_be_named_like_an_option() {
+    let names = ["inet", "inet6", "gw", "or", "nexthop", "proto", "protocol", "no_track", "dev"];
+    let routes = names.map(|name| format!("10.1.0.0/16 dev {name} metric 7"));
+    let rules = names.map(|name| format!("iif {name} table 5 priority 20"));
+    let host = router(&config(&routes.each_ref().map(String::as_str), &rules.each_ref().map(String::as_str)));
+    for name in names {
+        host.ok(&format!("ip link add name {name} up link ens192 type macvlan"));
+    }
+    let _daemon = host.spawn(VRRPD);
+    for name in names {
+        wait_for(&host, "-4 route", &format!("10.1.0.0/16 dev {name} proto 18 metric 7"));
+        wait_for(&host, "-4 rule", &format!("iif {name} lookup 5 proto 18"));
+    }
+}
+
+fn wait_for(host: &Host, list: &str, line: &str) {
+    wait(20 * SECONDS, line, || host.ok(&format!("ip -N {list}")).contains(line));
+}

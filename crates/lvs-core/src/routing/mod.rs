@@ -17,7 +17,7 @@ pub use entry::{Entry, Object};
 pub(crate) use entry::{Namespace, Placement};
 #[cfg(any(feature = "sys", test))]
 pub use resolved::Resolved;
-pub use words::ParseError;
+pub use words::{ParseError, without_names};
 pub(crate) use words::{number, time};
 
 #[cfg(test)]

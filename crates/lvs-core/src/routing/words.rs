@@ -6,6 +6,8 @@ use super::entry::{Id, Namespace, Value};
 use crate::addr::{Family, Prefix};
 
 const MAX_INTERFACE_NAME_BYTES: usize = 15;
+const OPTIONS_WITH_NAME: [&str; 10] =
+    ["dev", "iif", "oif", "vrf", "table", "lookup", "realms", "proto", "protocol", "track_group"];
 
 /// A line is not a valid route or rule.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -130,6 +132,17 @@ impl<'a> Words<'a> {
         }
         Err(self.error("never-accepted", "the line mixes IPv4 and IPv6 addresses"))
     }
+}
+
+/// Returns the words of a route or rule, with an empty word in place of each name. A search for an option in the result does not
+/// find an interface or table that is named like it.
+pub fn without_names<'a>(words: impl IntoIterator<Item = &'a str>) -> Vec<&'a str> {
+    let mut result = Vec::new();
+    for word in words {
+        let is_name = result.last().is_some_and(|option| OPTIONS_WITH_NAME.contains(option));
+        result.push(if is_name { "" } else { word });
+    }
+    result
 }
 
 /// Parses a prefix. The inner `None` stands for all addresses of either family.

@@ -6,7 +6,7 @@ use std::net::IpAddr;
 
 use lvs_core::addr::Family;
 use lvs_core::conf::{Config, model};
-use lvs_core::routing::{Entry, Object};
+use lvs_core::routing::{Entry, Object, without_names};
 
 /// A configured route or policy rule.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -61,7 +61,7 @@ impl IpLine {
         let mut words: Vec<&str> = words.iter().map(|word| word.as_str()).collect();
         let noun = if object == Object::Route { "route" } else { "rule" };
         // keepalived rejects `proto`, so such a line was written for `ip`.
-        let is_keepalived_route = object == Object::Route && !words.contains(&"proto");
+        let is_keepalived_route = object == Object::Route && find(&words, &["proto"]).is_none();
         add_default(&mut words, &["protocol", "proto"], "18");
         let description = format!("{noun} {}", words.join(" "));
         // The kernel finds a gateway only through a route with scope link, which is the default of `ip`.
@@ -95,8 +95,8 @@ impl IpLine {
 
     /// Returns true if this is a route with `src` and this address.
     pub fn has_source(&self, address: IpAddr) -> bool {
-        let mut words = self.description.split(' ').skip_while(|word| *word != "src");
-        words.nth(1).is_some_and(|word| word.parse() == Ok(address))
+        let words: Vec<&str> = self.description.split(' ').collect();
+        value(&words, &["src"]).is_some_and(|word| word.parse() == Ok(address))
     }
 
     /// Returns true if the route or rule carries [`IpLine::PROTOCOL`].
@@ -111,9 +111,18 @@ impl fmt::Display for IpLine {
     }
 }
 
+/// Returns the position of the first of these options.
+fn find(words: &[&str], options: &[&str]) -> Option<usize> {
+    without_names(words.iter().copied()).iter().position(|word| options.contains(word))
+}
+
+fn value<'a>(words: &[&'a str], options: &[&str]) -> Option<&'a str> {
+    words.get(find(words, options)? + 1).copied()
+}
+
 /// States the defaults in which keepalived differs from `ip` (measured). The state file has those of `ip`.
 fn add_keepalived_defaults(words: &mut Vec<&str>, family: Family) {
-    let has = |any: &[&str]| words.iter().any(|word| any.contains(word));
+    let has = |any: &[&str]| find(words, any).is_some();
     match (has(&["local", "broadcast", "anycast"]), family) {
         // keepalived cannot install this route, because its default scope is too wide.
         (true, Family::Inet) if !has(&["scope"]) => {}
@@ -125,8 +134,8 @@ fn add_keepalived_defaults(words: &mut Vec<&str>, family: Family) {
 
 /// Adds the option `names[0]` unless the line has one of `names`. It goes before any next hops, as `ip` requires.
 fn add_default<'a>(words: &mut Vec<&'a str>, names: &[&'a str], value: &'a str) {
-    if !words.iter().any(|word| names.contains(word)) {
-        let end = words.iter().position(|word| *word == "nexthop").unwrap_or(words.len());
+    if find(words, names).is_none() {
+        let end = find(words, &["nexthop"]).unwrap_or(words.len());
         words.splice(end..end, [names[0], value]);
     }
 }

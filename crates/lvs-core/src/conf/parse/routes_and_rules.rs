@@ -10,7 +10,7 @@ use crate::conf::model::{Extra, Route, Rule};
 use crate::conf::syntax::Stmt;
 use crate::conf::{At, Place};
 use crate::routing::uapi::{PRIORITY, fra};
-use crate::routing::{Entry, Object, ParseError, number, time};
+use crate::routing::{Entry, Object, ParseError, number, time, without_names};
 
 /// The preference of the first rule that specifies none.
 pub(super) const FIRST_RULE_PREFERENCE: u32 = 16384;
@@ -36,15 +36,14 @@ impl Context<'_> {
     pub(super) fn route(&mut self, s: Stmt<'_>) -> Option<Route> {
         let mut line = self.line(s);
         self.drop_options_after_next_hops(&mut line.words);
-        line.words = translate_gateways(line.words);
+        line.words = translate_gateways(&line.words);
         let route = self.entry(Object::Route, &line)?;
         let Line { mut words, no_track, track_group, .. } = line;
         if let Some(why) = route.route_defect() {
             self.skip_line("never-accepted", s.place(0), why, "correct the line");
             return None;
         }
-        if route.interfaces().next().is_none() && !no_track && !words.iter().any(|w| w.as_str() == "nexthop")
-        {
+        if route.interfaces().next().is_none() && !no_track && !keywords(&words).contains(&"nexthop") {
             let message =
                 "the route names no interface, so a failure of its interface is not detected".to_owned();
             self.findings
@@ -109,16 +108,17 @@ impl Context<'_> {
 
     /// Takes keepalived's own options out of a line, and rewrites the values that it reads differently from `ip`.
     fn line(&mut self, s: Stmt<'_>) -> Line {
-        let mut words = (0..).map_while(|n| Self::text(s, n)).peekable();
-        let mut line = Line { no_track: words.clone().any(|w| w.as_str() == "no_track"), ..Line::default() };
-        while let Some(mut word) = words.next() {
-            let option =
-                line.words.iter().rev().map(|w| w.as_str()).find(|w| *w != "lock").unwrap_or_default();
-            let next = words.peek().map(|next| next.as_str());
-            match (option, word.as_str()) {
+        let written: Extra = (0..).map_while(|n| Self::text(s, n)).collect();
+        let keywords = keywords(&written);
+        let mut line = Line { no_track: keywords.contains(&"no_track"), ..Line::default() };
+        let mut words = written.iter().cloned().enumerate();
+        while let Some((n, mut word)) = words.next() {
+            let option = keywords[..n].iter().copied().rfind(|w| *w != "lock").unwrap_or_default();
+            let next = written.get(n + 1).map(|next| next.as_str());
+            match (option, keywords[n]) {
                 (_, "no_track") => continue,
                 (_, "track_group") => {
-                    line.track_group = words.next();
+                    line.track_group = words.next().map(|(_, name)| name);
                     continue;
                 }
                 // Here a family applies only to the gateway.
@@ -174,7 +174,7 @@ impl Context<'_> {
 
     /// Drops everything from the first option of the whole route that follows a `nexthop`, as keepalived does.
     fn drop_options_after_next_hops(&mut self, words: &mut Extra) {
-        let Some(mut n) = words.iter().position(|word| word.as_str() == "nexthop") else { return };
+        let Some(mut n) = keywords(words).iter().position(|word| *word == "nexthop") else { return };
         while let Some(word) = words.get(n) {
             n += match word.as_str() {
                 // An encapsulation has options with the same names as those of a route.
@@ -194,20 +194,25 @@ impl Context<'_> {
     }
 }
 
+fn keywords(words: &Extra) -> Vec<&str> {
+    without_names(words.iter().map(|word| word.as_str()))
+}
+
 fn address_with_bad_length(word: &str) -> Option<IpAddr> {
     word.split_once('/')?.0.parse().ok().filter(|_| word.parse::<Prefix>().is_err())
 }
 
 /// Translates `gw A` to `via A`, and `via A or B` to two next hops.
-fn translate_gateways(words: Extra) -> Extra {
-    let has_hops = words.iter().any(|w| w.as_str() == "or");
+fn translate_gateways(words: &Extra) -> Extra {
+    let keywords = keywords(words);
+    let has_hops = keywords.contains(&"or");
     let mut out = Vec::with_capacity(words.len());
-    for word in words {
-        let is_gateway = matches!(word.as_str(), "gw" | "via" | "or");
+    for (word, keyword) in words.iter().zip(keywords) {
+        let is_gateway = matches!(keyword, "gw" | "via" | "or");
         if is_gateway && has_hops {
             out.push(At::new("nexthop".to_owned(), word.place));
         }
-        out.push(if is_gateway { At::new("via".to_owned(), word.place) } else { word });
+        out.push(if is_gateway { At::new("via".to_owned(), word.place) } else { word.clone() });
     }
     out
 }
