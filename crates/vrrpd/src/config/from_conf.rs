@@ -1,6 +1,5 @@
 //! Converts a parsed keepalived.conf into a [`DaemonConfig`].
 
-use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr};
 use std::time::Duration;
 
@@ -12,6 +11,7 @@ use lvs_core::runtime::daemon::dump_files::DumpFiles;
 use lvs_core::runtime::notify::startup_shutdown::LifecycleScripts;
 use lvs_core::sys::rtnl::Address;
 
+use super::routes_and_rules::Gateways;
 use super::{Balanced, DaemonConfig, GarpIntervals, IpLine, LinkDelay, Spec, StaticConfig, Vip, Vmac};
 use crate::config::RealtimeConfig;
 use crate::config::notify::NotifyConfig;
@@ -26,7 +26,7 @@ use crate::track::watch::TrackedBlocks;
 /// Extracts the settings that vrrpd uses from a parsed configuration.
 pub fn from_keepalived_conf(parsed: &Parsed) -> DaemonConfig {
     let (config, auth_hmac, compatibility) = (&parsed.config, &parsed.auth_hmac, parsed.compatibility);
-    let (global, gateways) = (&config.global, IpLine::gateways(config));
+    let (global, gateways) = (&config.global, Gateways::of(config));
     DaemonConfig {
         compatibility,
         origin: None,
@@ -123,7 +123,7 @@ fn spec(
     config: &Config,
     instance: &model::Instance,
     auth_hmac: Option<&model::AuthHmac>,
-    gateways: &BTreeSet<IpAddr>,
+    gateways: &Gateways,
 ) -> Spec {
     let interface = instance.interface.as_ref().map(|i| i.value.clone()).unwrap_or_default();
     let group = config.sync_groups.iter().find(|g| g.members.iter().any(|m| m.value == instance.name.value));
@@ -297,7 +297,7 @@ fn other_links(config: &Config, instance: &model::Instance, own: &str) -> Vec<St
     let lines = IpLine::all(
         instance.routes.iter().chain(static_routes),
         instance.rules.iter().chain(static_rules),
-        &BTreeSet::new(),
+        &Gateways::default(),
     );
     let vmac = instance.vmac.as_ref().map(|v| v.name.as_str());
     let mut other_links: Vec<String> = addresses

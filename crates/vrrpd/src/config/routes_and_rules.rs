@@ -4,9 +4,42 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::net::IpAddr;
 
-use lvs_core::addr::Family;
+use lvs_core::addr::{Family, Prefix};
 use lvs_core::conf::{Config, model};
 use lvs_core::routing::{Entry, Object, without_names};
+
+const INTERFACE: &[&str] = &["dev", "oif"];
+
+/// The IPv4 gateways of all routes in a configuration, each with its interface if the route names one.
+#[derive(Default)]
+pub struct Gateways(BTreeSet<(IpAddr, Option<String>)>);
+
+impl Gateways {
+    /// Collects the gateways of the static and virtual routes.
+    pub fn of(config: &Config) -> Self {
+        let mut gateways = BTreeSet::new();
+        for route in
+            config.instances.iter().flat_map(|instance| &instance.routes).chain(&config.static_routes)
+        {
+            let words: Vec<&str> = route.words.iter().map(|word| word.as_str()).collect();
+            for hop in words.split(|word| *word == "nexthop") {
+                if let Some(Ok(gateway)) = value(hop, &["inet"]).or(value(hop, &["via"])).map(str::parse) {
+                    gateways.insert((IpAddr::V4(gateway), value(hop, INTERFACE).map(str::to_owned)));
+                }
+            }
+        }
+        Self(gateways)
+    }
+
+    /// Returns true if a gateway may depend on a route to `network` on the interface `dev`.
+    fn are_behind(&self, network: Prefix, dev: Option<&str>) -> bool {
+        self.0.iter().any(|(gateway, interface)| match interface {
+            Some(interface) => network.contains(*gateway) && dev == Some(interface),
+            // A default route must not draw the gateways of other interfaces to its own.
+            None => network.contains(*gateway) && network.len > 0,
+        })
+    }
+}
 
 /// A configured route or policy rule.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -26,22 +59,11 @@ impl IpLine {
     /// The protocol number that marks routes and rules as ours, unless they name their own (`RTPROT_KEEPALIVED`).
     pub const PROTOCOL: u8 = 18;
 
-    /// Returns the gateways of all routes in a configuration.
-    pub fn gateways(config: &Config) -> BTreeSet<IpAddr> {
-        let routes =
-            config.instances.iter().flat_map(|instance| &instance.routes).chain(&config.static_routes);
-        let words = routes.flat_map(|route| route.words.windows(2));
-        words
-            .filter(|pair| matches!(pair[0].as_str(), "via" | "inet"))
-            .filter_map(|pair| pair[1].parse().ok())
-            .collect()
-    }
-
-    /// Converts routes and rules, keeping their order. A host route to one of `gateways` gets scope link.
+    /// Converts routes and rules, keeping their order. A route that leads to one of `gateways` gets scope link.
     pub fn all<'a>(
         routes: impl IntoIterator<Item = &'a model::Route>,
         rules: impl IntoIterator<Item = &'a model::Rule>,
-        gateways: &BTreeSet<IpAddr>,
+        gateways: &Gateways,
     ) -> Vec<Self> {
         let routes =
             routes.into_iter().map(|r| Self::new(Object::Route, r.family, &r.words, r.no_track, gateways));
@@ -56,7 +78,7 @@ impl IpLine {
         family: Family,
         words: &model::Extra,
         no_track: bool,
-        gateways: &BTreeSet<IpAddr>,
+        gateways: &Gateways,
     ) -> Option<Self> {
         let mut words: Vec<&str> = words.iter().map(|word| word.as_str()).collect();
         let noun = if object == Object::Route { "route" } else { "rule" };
@@ -66,7 +88,8 @@ impl IpLine {
         let description = format!("{noun} {}", words.join(" "));
         // The kernel finds a gateway only through a route with scope link, which is the default of `ip`.
         let destination = Entry::parse(object, Some(family), &words).ok()?.route_destination();
-        let leads_to_gateway = destination.is_some_and(|to| to.is_host() && gateways.contains(&to.addr));
+        let leads_to_gateway =
+            destination.is_some_and(|to| gateways.are_behind(to, value(&words, INTERFACE)));
         if is_keepalived_route && !leads_to_gateway {
             add_keepalived_defaults(&mut words, family);
         }
@@ -148,7 +171,7 @@ pub(crate) mod tests {
 
     pub(crate) fn route(text: &str) -> IpLine {
         let words = text.split(' ').map(|word| At::assumed(word.to_owned())).collect();
-        IpLine::new(Object::Route, Family::Inet, &words, false, &BTreeSet::new()).unwrap()
+        IpLine::new(Object::Route, Family::Inet, &words, false, &Gateways::default()).unwrap()
     }
 
     #[test]
@@ -175,14 +198,16 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn a_host_route_to_a_gateway_keeps_scope_link() {
-        let text = "static_routes {\n192.0.2.1/32 dev x\n192.0.2.2/32 dev x\n}\n\
+    fn a_route_to_a_gateway_keeps_scope_link() {
+        let text = "static_routes {\n192.0.2.1/32 dev x\n192.0.2.2/32 dev x\n192.0.2.0/24 dev x\ndefault dev y\n}\n\
                     vrrp_instance V {\ninterface x\nvirtual_router_id 1\nvirtual_ipaddress {\n10.0.0.1\n}\n\
                     virtual_routes {\ndefault via 192.0.2.1\n}\n}\n";
         let (config, _) = parse("f", text.as_bytes(), &mut NoFiles, &Env::default());
-        let lines = IpLine::all(&config.static_routes, [], &IpLine::gateways(&config));
+        let lines = IpLine::all(&config.static_routes, [], &Gateways::of(&config));
         assert_eq!(lines[0].entry, route("192.0.2.1/32 dev x scope link").entry);
         assert_eq!(lines[1].entry, route("192.0.2.2/32 dev x scope global").entry);
+        assert_eq!(lines[2].entry, route("192.0.2.0/24 dev x scope link").entry);
+        assert_eq!(lines[3].entry, route("default dev y scope global").entry);
     }
 
     #[test]
