@@ -3,7 +3,7 @@
 //! Attributes are appended to the caller's buffer, so even a large table needs no allocation per attribute.
 
 /// Set in an attribute's type when attributes are nested in it.
-const NESTED: u16 = 0x8000;
+pub(crate) const NESTED: u16 = 0x8000;
 /// The type without the flags NESTED and NET_BYTEORDER.
 const TYPE_MASK: u16 = 0x3fff;
 /// The size of the length and type fields that precede the payload.

@@ -102,7 +102,11 @@ impl<E, F: FnMut(Namespace, &str) -> Result<u32, E>> Resolver<F> {
 
 fn encode(attributes: &BTreeMap<u16, Vec<u8>>) -> Vec<u8> {
     let mut bytes = Vec::new();
-    attributes.iter().for_each(|(kind, payload)| nlattr::put(&mut bytes, *kind, payload));
+    for (&kind, payload) in attributes {
+        // The newer encapsulations require this flag. In a rule, the same number is an attribute of one byte.
+        let flag = if kind == rta::ENCAP && payload.len() > 1 { nlattr::NESTED } else { 0 };
+        nlattr::put(&mut bytes, kind | flag, payload);
+    }
     bytes
 }
 

@@ -216,7 +216,7 @@ impl DraftHop {
                 }
                 self.gateway = Some(gateway).filter(|gateway| !gateway.is_unspecified());
             }
-            "dev" | "oif" => set(rta::OIF, Value::U32(Id::Name(Namespace::Interface, words.interface()?))),
+            "dev" | "oif" => set(rta::OIF, words.interface_index()?),
             "realms" => set(FLOW, words.realms()?),
             "encap" => {
                 let (kind, attributes) = encap::parse(words)?;

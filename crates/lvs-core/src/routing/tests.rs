@@ -49,6 +49,41 @@ fn labels_and_locators_are_in_network_order() {
     assert_eq!(payload("route fd00::/64 encap ila 2001:db8:0:1 dev a"), [0x20, 1, 0xd, 0xb8, 0, 0, 0, 1]);
 }
 
+/// The expected bytes are those that iproute2 6.1 sends. The test kernels have no segment routing.
+#[test]
+#[cfg(target_endian = "little")]
+fn encapsulations_are_encoded_as_by_ip() {
+    let (one, two, zero) = (format!("fd{:030}", 1), format!("fd{:030}", 2), "0".repeat(32));
+    for (encap, expected) in [
+        ("seg6 mode encap segs fd00::1,fd00::2", format!("30000100010000000004040101000000{two}{one}")),
+        (
+            "seg6 mode inline segs fd00::1 hmac 7",
+            format!("58000100000000000009040101080000{zero}{one}0526000000000007{zero}{zero}"),
+        ),
+        ("seg6local action End.DT6 table 5", "08000100070000000800030005000000".to_owned()),
+        ("seg6local action End.DX4 nh4 10.0.0.1", "0800010006000000080004000a000001".to_owned()),
+        (
+            "seg6local action End.B6 srh segs fd00::1",
+            format!("08000100090000002c0002000004040101000000{zero}{one}"),
+        ),
+        (
+            "seg6local action End.B6.Encaps srh segs fd00::1",
+            format!("080001000a0000001c0002000002040000000000{one}"),
+        ),
+        ("rpl segs fd00::1,fd00::2", format!("2c0001000004030200000000{two}{one}")),
+        ("ip6 id 1 key csum seq", "0c000100000000000000000106000600000d0000".to_owned()),
+        (
+            "ila 1:2:3:4 csum-mode no-action ident-type use-format hook-type input",
+            "0c0001000001000200030004050007000200000005000800200000000500090001000000".to_owned(),
+        ),
+    ] {
+        let route = resolve(&format!("route fd09::/64 encap {encap} dev a"));
+        let hex: Vec<String> =
+            route.attributes[&rta::ENCAP].iter().map(|byte| format!("{byte:02x}")).collect();
+        assert_eq!(hex.concat(), expected, "{encap}");
+    }
+}
+
 #[test]
 fn an_entry_with_a_further_attribute_is_another_one() {
     for (line, extras) in [

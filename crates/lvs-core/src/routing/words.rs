@@ -74,6 +74,16 @@ impl<'a> Words<'a> {
         self.value(&format!("a number from 0 to {max}"), |word| number(word).filter(|n| *n <= max))
     }
 
+    /// Reads one of `names`, and returns its index.
+    pub(super) fn choice(&mut self, names: &[&str]) -> Result<u8> {
+        let index = |word| names.iter().position(|name| *name == word)?.try_into().ok();
+        self.value(&format!("one of {}", names.join(", ")), index)
+    }
+
+    pub(super) fn interface_index(&mut self) -> Result<Value> {
+        Ok(Value::U32(Id::Name(Namespace::Interface, self.interface()?)))
+    }
+
     pub(super) fn byte(&mut self) -> Result<Value> {
         Ok(Value::U8(Id::Number(self.number(u8::MAX.into())?)))
     }

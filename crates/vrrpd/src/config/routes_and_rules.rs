@@ -225,7 +225,7 @@ pub(crate) mod tests {
             ("local 10.0.0.1 dev lo protocol 18", "local 10.0.0.1 dev lo scope host table local"),
             ("10.0.0.0/8 tos 10 via 10.0.0.1 protocol 18", "10.0.0.0/8 tos 0x10 via 10.0.0.1"),
             (
-                "10.0.0.0/8 encap seg6 mode encap segs fd00::1 via 10.0.0.1 protocol 18",
+                "10.0.0.0/8 encap bpf xmit obj a.o section b via 10.0.0.1 protocol 18",
                 "10.0.0.0/8 encap mpls 0 via 10.0.0.1",
             ),
         ] {

@@ -78,7 +78,7 @@ static AUTH_HMAC: Block = Block { name: "auth_hmac", keywords: &[&[
 const ADDRESSES: &[Row<Instance>] = &[
     used("virtual_ipaddress", Custom(""), "the VIPs, advertised in this order: ADDR[/LEN] [brd A|+|-] [dev IF] [scope S] [label L] [peer A] [use_vmac] [home] [mngtmpaddr] [noprefixroute] [autojoin] [no_track] [preferred_lft N|forever]").with(&VIRTUAL_IPADDRESS),
     used("virtual_ipaddress_excluded", Custom(""), "VIPs that are not advertised").with(&EXCLUDED),
-    used("virtual_routes", Custom(""), "routes that the master installs, in `ip route` syntax; the default scope is global (link if the gateway of another route lies in the destination), encap takes mpls, ip, ip6 and ila, and add or append changes the default of prepending").with(&ROUTES),
+    used("virtual_routes", Custom(""), "routes that the master installs, in `ip route` syntax; the default scope is global (link if the gateway of another route lies in the destination), encap takes mpls, ip, ip6, ila, seg6, seg6local and rpl, and add or append changes the default of prepending").with(&ROUTES),
     used("virtual_rules", Custom(""), "policy routing rules that the master installs, in `ip rule` syntax").with(&RULES),
     Row::ignored("no_virtual_ipaddress", Discarded(""), "the instance intentionally has no VIP; vrrpd does not require this keyword"),
     used("promote_secondaries", Flag(field!(promote_secondaries)), "enable the interface's promote_secondaries sysctl, so that removing an address does not remove the others in its subnet"),
