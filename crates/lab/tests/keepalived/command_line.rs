@@ -175,3 +175,23 @@ fn an_unclosed_block_and_static_addresses_alone_are_served() {
         assert_eq!(parent.stop(20 * SECONDS), 0, "{}", parent.log());
     }
 }
+
+#[test]
+fn options_are_read_as_by_getopt() {
+    let host = host();
+    host.write("/tmp/bad.conf", &file(100, "no_such_keyword 1"));
+    for keepalived in BINARIES {
+        for (options, log) in [
+            ("-t -Dlf", "stderr"),
+            ("-Dt/tmp/out.txt -f", "out.txt"),
+            ("-tcheck.txt -f", "check.txt"),
+            ("-tresult -i -x -f", "result"),
+            ("--config-t --log-det --use", "stderr"),
+        ] {
+            let test =
+                |conf| host.sh(&format!("cd /tmp; rm -f {log}; {keepalived} {options} {conf} 2>stderr"));
+            assert_eq!([CONF, "bad.conf"].map(|conf| test(conf).status), [0, 5], "{keepalived} {options}");
+            host.ok(&format!("grep no_such_keyword /tmp/{log}"));
+        }
+    }
+}

@@ -14,8 +14,9 @@ pub(super) const NAME: &str = "genhash";
 
 /// Returns genhash's own arguments if this command line runs it.
 pub(super) fn arguments(args: &[OsString]) -> Option<&[OsString]> {
+    let is_long_option = |word: &str| word.starts_with("--g") && "--genhash".starts_with(word);
     match args {
-        [_, option, rest @ ..] if option == "--genhash" || option == "-T" => Some(rest),
+        [_, option, rest @ ..] if option == "-T" || option.to_str().is_some_and(is_long_option) => Some(rest),
         [program, rest @ ..] if Path::new(program).ends_with(NAME) => Some(rest),
         _ => None,
     }

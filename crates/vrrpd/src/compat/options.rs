@@ -2,10 +2,11 @@
 
 use std::ffi::OsString;
 use std::io;
+use std::os::unix::ffi::OsStringExt;
 use std::path::{self, Path, PathBuf};
 
 use clap::parser::ValueSource;
-use clap::{Arg, ArgAction, CommandFactory, FromArgMatches, Parser};
+use clap::{Arg, ArgAction, Command, CommandFactory, FromArgMatches, Parser};
 use lvs_core::conf::model::Settings;
 use lvs_core::runtime::config::DEFAULT_PATH;
 use nix::unistd::geteuid;
@@ -29,7 +30,12 @@ const MAX_SOCKET_NAME: usize = 40;
 /// Starts vrrpd if the configuration has a vrrp_instance or static addresses, routes or rules, and tcpcheck if it has a virtual_server. The environment
 /// variables VRRPD_OPTIONS and TCPCHECK_OPTIONS hold further options for them.
 #[derive(Debug, Parser)]
-#[command(name = "keepalived", disable_version_flag = true, args_override_self = true)]
+#[command(
+    name = "keepalived",
+    disable_version_flag = true,
+    args_override_self = true,
+    infer_long_args = true
+)]
 #[command(
     after_help = "With -T or --genhash as the first option, print the digest of a page: keepalived --genhash --help"
 )]
@@ -166,7 +172,13 @@ impl Options {
                 Optional => arg.value_name("WORD").num_args(0..=1).require_equals(true),
             });
         }
-        let matches = command.try_get_matches_from(args.into_iter().map(normalize_config_test))?;
+        // As for getopt, the word after an option is its value, whatever it begins with.
+        let command = command.mut_args(|arg| {
+            let needs_value = arg.get_action().takes_values() && !arg.is_require_equals_set();
+            arg.allow_hyphen_values(needs_value)
+        });
+        let args: Vec<OsString> = args.into_iter().map(|word| mark_optional_value(&command, word)).collect();
+        let matches = command.try_get_matches_from(args)?;
         let given =
             WITHOUT_EFFECT.iter().filter(|o| matches.value_source(o.1) == Some(ValueSource::CommandLine));
         let without_effect =
@@ -253,10 +265,24 @@ fn socket(pid_file: &Path) -> String {
     pid_file.file_name().unwrap_or_default().to_string_lossy().chars().take(MAX_SOCKET_NAME).collect()
 }
 
-/// Rewrites `-tFILE` to `-t=FILE`, because clap requires `=` before an optional value.
-fn normalize_config_test(word: OsString) -> OsString {
-    let file = word.to_str().and_then(|w| w.strip_prefix("-t")).filter(|file| file.starts_with('/'));
-    file.map(|file| format!("-t={file}").into()).unwrap_or(word)
+/// Rewrites `-DtFILE` to `-Dt=FILE`, because clap requires `=` before an optional value.
+fn mark_optional_value(command: &Command, word: OsString) -> OsString {
+    let find = |letter: u8| command.get_arguments().find(|arg| arg.get_short() == Some(letter.into()));
+    let is_flag = |letter: &u8| find(*letter).is_some_and(|arg| !arg.get_action().takes_values());
+    let mut word = word.into_vec();
+    let at = 1 + word.iter().skip(1).take_while(|letter| is_flag(letter)).count();
+    if let (Some(b'-'), Some([letter, value @ ..])) = (word.first(), word.get(at..)) {
+        let needs_sign = match value {
+            [] | [b'=', ..] => false,
+            // `-tf FILE` tests that file. With getopt, it would test the default one and log to a file named `f`.
+            [flags @ .., b'f'] => !flags.iter().all(is_flag),
+            _ => true,
+        };
+        if needs_sign && find(*letter).is_some_and(Arg::is_require_equals_set) {
+            word.insert(at + 1, b'=');
+        }
+    }
+    OsString::from_vec(word)
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -309,6 +335,20 @@ mod tests {
             "repeated and ignored options are accepted"
         );
         assert!(read("keepalived --no-such").is_err() && read("keepalived word").is_err());
+    }
+
+    #[test]
+    fn only_an_optional_value_is_split_from_its_option() {
+        for (options, log) in
+            [("-tf t", None), ("-tlf t", None), ("-t -ft", None), ("-t=a -Mb -f t", Some("a"))]
+        {
+            let read = read(&format!("keepalived {options}")).unwrap();
+            assert_eq!(
+                (read.file, read.config_test),
+                ("t".into(), Some(log.map(PathBuf::from))),
+                "{options}"
+            );
+        }
     }
 
     #[test]
