@@ -41,6 +41,11 @@ impl Compatibility {
         self == Self::Keepalived
     }
 
+    /// `default via inet6 ADDRESS` is an IPv6 route. Otherwise, it is an IPv4 route with an IPv6 gateway.
+    pub(crate) fn takes_route_family_from_gateway(self) -> bool {
+        self == Self::Keepalived
+    }
+
     /// Unmatched braces are accepted, and so are errors in a reload that remove nothing.
     #[cfg(feature = "sys")]
     pub(crate) fn tolerates_errors(self) -> bool {

@@ -1,7 +1,7 @@
 //! The forms of routes and rules, and reloads that change them, compared with keepalived.
 
 use lab::fixtures::vrrp_routers::{FILE, Program, VRRPD, file, router};
-use lab::{Host, SECONDS, wait};
+use lab::{Daemon, Host, SECONDS, bin, wait};
 
 const ROUTES: [&str; 17] = [
     "10.1.0.0/16 dev ens192",
@@ -49,6 +49,11 @@ fn shown(host: &Host) -> Vec<String> {
     text.lines().filter(|line| !line.contains("proto kernel")).map(str::to_owned).collect()
 }
 
+fn start_drop_in(host: &Host) -> Daemon {
+    host.ok(&["ln", "-s", &bin("vrrpd").display().to_string(), "/run/keepalived"]);
+    host.spawn(&format!("/run/keepalived -n -l -f {FILE}"))
+}
+
 #[test]
 fn every_form_is_installed_as_by_keepalived() {
     let [theirs, ours] = [Program::Keepalived, Program::Vrrpd].map(|program| {
@@ -56,7 +61,7 @@ fn every_form_is_installed_as_by_keepalived() {
         host.ok("mkdir -p /etc/iproute2");
         host.write("/etc/iproute2/rt_tables", "254 main\n100 uplink\n");
         let before = shown(&host);
-        let daemon = program.start(&host);
+        let daemon = if program == Program::Vrrpd { start_drop_in(&host) } else { program.start(&host) };
         wait(20 * SECONDS, &format!("{program:?}: all routes and rules"), || {
             shown(&host).len() == before.len() + ROUTES.len() + RULES.len()
         });

@@ -37,6 +37,7 @@ impl Context<'_> {
         let mut line = self.line(s);
         self.drop_options_after_next_hops(&mut line.words);
         line.words = translate_gateways(&line.words);
+        line.family = line.family.or_else(|| self.family_of_default_route(&line.words));
         let route = self.entry(Object::Route, &line)?;
         let Line { mut words, no_track, track_group, .. } = line;
         if let Some(why) = route.route_defect() {
@@ -60,6 +61,19 @@ impl Context<'_> {
             }
         }
         Some(Route { family: route.family, words, no_track, track_group })
+    }
+
+    /// Chooses the family of a route such as `default via inet6 ADDRESS`, which is valid in both.
+    fn family_of_default_route(&mut self, words: &Extra) -> Option<Family> {
+        let place = words[keywords(words).iter().position(|word| *word == "inet6")?].place;
+        let words: Vec<&str> = words.iter().map(|word| word.as_str()).collect();
+        for family in [Family::Inet, Family::Inet6] {
+            Entry::parse(Object::Route, Some(family), &words).ok()?;
+        }
+        let message =
+            "this is an IPv6 route for the keepalived command, but an IPv4 route for vrrpd".to_owned();
+        self.findings.warning("ambiguous", place, message).help("begin the line with inet or inet6");
+        Some(if self.compatibility.takes_route_family_from_gateway() { Family::Inet6 } else { Family::Inet })
     }
 
     /// Parses a line of `virtual_rules` or `static_rules`.

@@ -59,7 +59,11 @@ pub(super) fn route_or_rule(
     track_group: Option<&At<String>>,
 ) -> String {
     let mut line = words.iter().map(|w| quote(w)).collect::<Vec<_>>().join(" ");
-    line.push_str(if family == Family::Inet6 { " inet6" } else { "" });
+    if family == Family::Inet6 {
+        line.push_str(" inet6");
+    } else if line.contains("via inet6") {
+        line.push_str(" inet");
+    }
     line.push_str(if no_track { " no_track" } else { "" });
     line + &track_group_suffix(track_group)
 }
