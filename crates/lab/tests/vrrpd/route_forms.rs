@@ -117,6 +117,26 @@ fn an_interface_may_be_named_like_an_option() {
     }
 }
 
+#[test]
+fn routes_that_were_written_for_ip_are_installed() {
+    let routes = [
+        "198.51.100.0/24 dev ens192",
+        "203.0.113.0/24 via 198.51.100.1 dev ens192",
+        "10.1.0.0/16 tos 10 dev ens192",
+        "default via inet6 fe80::1 dev ens192",
+    ];
+    for is_drop_in in [false, true] {
+        let host = router(&config(&routes, &[]));
+        let before = shown(&host);
+        let daemon = if is_drop_in { start_drop_in(&host) } else { host.spawn(VRRPD) };
+        wait_for(&host, "-4 route", routes[1]);
+        wait_for(&host, "-4 route", "10.1.0.0/16 tos 0x10");
+        wait_for(&host, if is_drop_in { "-6 route" } else { "-4 route" }, "fe80::1 dev ens192");
+        assert_eq!(daemon.stop(10 * SECONDS), 0);
+        assert_eq!(shown(&host), before);
+    }
+}
+
 fn wait_for(host: &Host, list: &str, line: &str) {
     wait(20 * SECONDS, line, || host.ok(&format!("ip -N {list}")).contains(line));
 }

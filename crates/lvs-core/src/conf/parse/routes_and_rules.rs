@@ -16,6 +16,8 @@ use crate::routing::{Entry, Object, ParseError, number, time, without_names};
 pub(super) const FIRST_RULE_PREFERENCE: u32 = 16384;
 /// keepalived raises shorter times in TCP metrics to this (measured).
 const MIN_TIME_MS: u32 = 200;
+/// A route or rule cannot select packets by these bits of the type of service.
+const ECN_BITS: u8 = 0b11;
 /// The options of a next hop that take one value.
 const HOP_OPTIONS: [&str; 4] = ["via", "dev", "weight", "realms"];
 /// The rule options that are suggested for a misspelled one.
@@ -50,6 +52,11 @@ impl Context<'_> {
             self.findings
                 .warning("untracked-route", s.place(0), message)
                 .help("add dev INTERFACE, or no_track");
+        }
+        if is_local_in_main_table(&keywords(&words), route.family) {
+            let message =
+                "this route goes into table main, as in keepalived; ip would use table local".to_owned();
+            self.findings.warning("ambiguous", s.place(0), message).help("add table main or table local");
         }
         if let Some(network) = route.to.filter(|to| to.addr.is_ipv4()) {
             let has_host_bits = |p: Prefix| p.len == network.len && p != network && network.contains(p.addr);
@@ -160,6 +167,13 @@ impl Context<'_> {
                     words.next();
                     continue;
                 }
+                (_, "rto_min") if next != Some("lock") => {
+                    let message = "rto_min has no effect without lock, as in keepalived".to_owned();
+                    self.findings.warning("no-effect", word.place, message).help("write rto_min lock TIME");
+                }
+                ("tos" | "dsfield" | "tc", _) => {
+                    word.value = self.tos(&word, !keywords[..n].contains(&"encap"));
+                }
                 (option, _) => word.value = self.translate_value(option, &word),
             }
             line.words.push(word);
@@ -170,9 +184,7 @@ impl Context<'_> {
     /// Returns the word that means to `ip` what `word` means to keepalived after `option`.
     fn translate_value(&mut self, option: &str, word: &At<String>) -> String {
         let value = word.as_str();
-        if let ("tos" | "dsfield" | "tc", Some(tos)) = (option, number::<u8>(value)) {
-            format!("{tos:#04x}")
-        } else if time(option, value).is_some_and(|(units, per_ms)| units < MIN_TIME_MS * per_ms) {
+        if time(option, value).is_some_and(|(units, per_ms)| units < MIN_TIME_MS * per_ms) {
             let message = format!("{option} {value} is raised to {MIN_TIME_MS}ms, as in keepalived");
             self.findings.warning("no-effect", word.place, message);
             format!("{MIN_TIME_MS}ms")
@@ -184,6 +196,24 @@ impl Context<'_> {
         } else {
             value.to_owned()
         }
+    }
+
+    /// Returns a type of service in hexadecimal. keepalived reads a plain number as decimal, and `ip` as hexadecimal.
+    fn tos(&mut self, word: &At<String>, is_selector: bool) -> String {
+        let Some(mut tos) = number::<u8>(word) else { return word.value.clone() };
+        let is_usable = |tos: u8| !is_selector || tos & ECN_BITS == 0;
+        match u8::from_str_radix(word, 16) {
+            Ok(hex) if hex != tos && is_usable(hex) => {
+                let help = format!("write {hex:#04x} for what it means to ip, or {tos:#04x} for keepalived");
+                if !is_usable(tos) {
+                    tos = hex;
+                }
+                let message = format!("tos {} is read as {tos:#04x}", word.value);
+                self.findings.warning("ambiguous", word.place, message).help(help);
+            }
+            _ => {}
+        }
+        format!("{tos:#04x}")
     }
 
     /// Drops everything from the first option of the whole route that follows a `nexthop`, as keepalived does.
@@ -210,6 +240,13 @@ impl Context<'_> {
 
 fn keywords(words: &Extra) -> Vec<&str> {
     without_names(words.iter().map(|word| word.as_str()))
+}
+
+fn is_local_in_main_table(keywords: &[&str], family: Family) -> bool {
+    let has = |any: &[&str]| keywords.iter().any(|word| any.contains(word));
+    has(&["local", "broadcast"])
+        && !has(&["table", "vrf", "proto"])
+        && (family == Family::Inet6 || has(&["scope"]))
 }
 
 fn address_with_bad_length(word: &str) -> Option<IpAddr> {

@@ -1,4 +1,5 @@
 use super::*;
+use crate::compatibility::Compatibility;
 
 #[test]
 fn routes_accept_keepalived_syntax() {
@@ -72,4 +73,38 @@ fn route_metric_may_be_locked() {
     let (config, findings) =
         read(&router("virtual_routes {\n10.1.0.0/16 dev eth0 mtu lock 1400 advmss lock 900\n}"));
     assert_eq!((config.instances[0].routes.len(), findings.len()), (1, 0), "{findings:?}");
+}
+
+#[test]
+fn lines_that_ip_reads_differently_are_named() {
+    for (line, words, code) in [
+        ("default tos 10", "default tos 0x10", "ambiguous"),
+        ("default tos 20", "default tos 0x14", "ambiguous"),
+        ("default tos 16", "default tos 0x10", ""),
+        ("default tos 0x20", "default tos 0x20", ""),
+        ("default protocol static", "default", "no-effect"),
+        ("default rtt 10ms", "default rtt 200ms", "no-effect"),
+        ("default rto_min 1s", "default rto_min 1s", "no-effect"),
+        ("default rto_min lock 1s", "default rto_min lock 1s", ""),
+        ("default via inet6 fe80::1", "default via inet6 fe80::1", "ambiguous"),
+        ("inet default via inet6 fe80::1", "default via inet6 fe80::1", ""),
+        ("local fd00::1", "local fd00::1", "ambiguous"),
+    ] {
+        let (config, findings) = read(&format!("static_routes {{\ndev eth0 {line}\n}}\n"));
+        let read: Vec<&str> = config.static_routes[0].words[2..].iter().map(|word| word.as_str()).collect();
+        let codes: String = findings.iter().map(|d| d.code).collect();
+        assert_eq!((read.join(" ").as_str(), codes.as_str()), (words, code), "{line}");
+    }
+}
+
+#[test]
+fn ignored_peer_network_and_waiting_owner_are_named() {
+    for (lines, code) in [
+        ("virtual_ipaddress {\n10.0.0.1/29 peer 10.0.0.8\n}", "no-effect"),
+        ("state BACKUP\npriority 255", "ambiguous"),
+    ] {
+        let keepalived = Compatibility::Keepalived;
+        let parsed = parse_as(keepalived, "f", router(lines).as_bytes(), &mut NoFiles, &Env::default());
+        assert!(parsed.findings.iter().any(|d| d.code == code), "{:?}", parsed.findings);
+    }
 }

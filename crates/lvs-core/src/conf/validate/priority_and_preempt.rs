@@ -28,6 +28,10 @@ pub(in crate::conf) fn default_master_priority(
     }
     if i.priority.value == 255 && !i.state.is_written() {
         i.state = At::assumed(InitialState::Master);
+    } else if i.priority.value == 255 && i.state.value == InitialState::Backup {
+        let message = "with state BACKUP, priority 255 waits for an election, as in keepalived".to_owned();
+        let help = "write state MASTER to take over at once, or a priority below 255";
+        findings.warning("ambiguous", i.state.place, message).help(help);
     }
 }
 

@@ -134,6 +134,12 @@ impl Context<'_> {
             let message = "a peer with a prefix length is ignored".to_owned();
             self.findings.warning("no-effect", s.place(n), message).help("write only the peer's address");
         } else if let Some(peer) = self.prefix(s, n) {
+            if !vip.prefix.is_host() {
+                let message =
+                    format!("/{} has no effect on an address with a peer, as in keepalived", vip.prefix.len);
+                let help = "remove it, and add a route if the peer has a network";
+                self.findings.warning("no-effect", vip.prefix.place, message).help(help);
+            }
             (vip.prefix.value, vip.peer) = (Prefix::host(vip.prefix.addr), Some(peer));
         }
     }
