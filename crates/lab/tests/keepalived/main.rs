@@ -10,6 +10,7 @@ mod daemonize;
 mod dump_parsers;
 mod handover;
 mod monitoring;
+mod pid_files;
 mod processes;
 mod rtnl_lock;
 mod script_environment;

@@ -23,11 +23,11 @@ use nix::libc;
 use nix::sys::stat::{Mode, umask};
 
 use super::options::{NAME, Options};
-use super::pid_file::{running, write_pid};
+use super::pid_file::{PidFile, is_locked, running};
 use super::supervised;
 use super::supervisor::Supervisor;
 use super::syslog::Syslog;
-use super::{config_test, genhash};
+use super::{config_test, genhash, parent_socket};
 
 /// The output of `keepalived --version`. Other programs split the first line at spaces to compare versions, so do not
 /// add spaces to it.
@@ -94,10 +94,14 @@ fn execute(mut options: Options) -> io::Result<u8> {
     }
     let (namespace, settings) = namespace_and_settings(&options);
     let pid_directory = options.place_pid_files(namespace.as_deref(), &settings);
-    let own = running(&options.pid_file, NAME, &options.file).map(|_| options.pid_file.clone());
-    if let Some(pid_file) = own.or_else(|| supervised::pid_file_in_use(&options)) {
-        print_error(NAME, format_args!("daemon is already running according to {}", pid_file.display()));
-        return Ok(0);
+    let _run_dir = Fallback::if_needed(options.fallback_run_dir()?);
+    // This query makes the running parents restore their pid files, in case those were just deleted.
+    let _ = parent_socket::running(None);
+    if is_locked(&options.pid_file) || running(&options.pid_file, NAME, &options.file).is_some() {
+        return Ok(already_running(&options.pid_file));
+    }
+    if let Some(pid_file) = supervised::pid_file_in_use(&options) {
+        return Ok(already_running(&pid_file));
     }
     let starter = if options.dont_fork {
         None
@@ -113,7 +117,6 @@ fn execute(mut options: Options) -> io::Result<u8> {
     }
     // A security policy may forbid this. The daemons report that.
     let _ = capabilities::keep_for_supervisor();
-    let _run_dir = Fallback::if_needed(options.fallback_run_dir()?);
     if let Some(directory) = &pid_directory {
         let created = file::create_dirs(directory);
         created.map_err(|e| io::Error::new(e.kind(), format!("{}: {e}", directory.display())))?;
@@ -125,6 +128,12 @@ fn execute(mut options: Options) -> io::Result<u8> {
     // Another daemon in the same namespace may still have files there.
     let _ = pid_directory.map(file::remove_dir);
     status
+}
+
+/// Reports a second start, and returns keepalived's exit status for it.
+fn already_running(pid_file: &Path) -> u8 {
+    print_error(NAME, format_args!("daemon is already running according to {}", pid_file.display()));
+    0
 }
 
 /// Replaces this process with `vrrpd flush` for the vrrpd that these options start.
@@ -155,7 +164,11 @@ fn namespace_and_settings(options: &Options) -> (Option<String>, Settings) {
 /// Writes the pid file, sets up logging, and supervises vrrpd and tcpcheck until shutdown. Returns the exit status.
 fn serve(options: &Options, starter: Option<Starter>) -> io::Result<u8> {
     let mut parent = Supervisor::new(options)?;
-    write_pid(&options.pid_file, std::process::id())?;
+    let mut pid_file = match PidFile::create(&options.pid_file, std::process::id()) {
+        Ok(pid_file) => pid_file,
+        Err(e) if e.kind() == io::ErrorKind::AlreadyExists => return Ok(already_running(&options.pid_file)),
+        Err(e) => return Err(io::Error::new(e.kind(), format!("{}: {e}", options.pid_file.display()))),
+    };
     let facility = (!options.no_syslog).then_some(options.log_facility);
     // A background daemon must release standard error, because its caller may read until end of file.
     let syslog =
@@ -163,8 +176,8 @@ fn serve(options: &Options, starter: Option<Starter>) -> io::Result<u8> {
     logger::init(NAME, LevelFilter::Info)?;
     options.without_effect.iter().for_each(|line| log::warn!("{line}"));
     starter.map_or(Ok(()), Starter::ready)?;
-    let status = parent.run();
-    let _ = file::remove(&options.pid_file); // The file may have been removed already.
+    let status = parent.run(&mut pid_file);
+    drop(pid_file);
     log::logger().flush();
     syslog.into_iter().for_each(Syslog::end);
     status

@@ -1,34 +1,115 @@
-//! Writes pid files, and finds out whether an existing one names a running daemon.
+//! Owns pid files, and finds out whether an existing one belongs to a running daemon.
+//!
+//! The parent holds a write lock on its own pid file and on those of its children. Unlike a lock from flock(2), it cannot be
+//! taken by a user who may only read the file. An unlocked file is stale, unless it names a child whose parent was killed, or
+//! a keepalived that uses no locks.
 
-use std::io;
+use std::ffi::{OsStr, OsString};
+use std::fs::{File, Permissions};
+use std::io::{self, ErrorKind, Write};
 use std::os::unix::ffi::OsStrExt;
-use std::path::Path;
+use std::os::unix::fs::{MetadataExt, PermissionsExt};
+use std::path::{Path, PathBuf};
 
-use lvs_core::runtime::config;
-use lvs_core::sys::file::{self, replace_run_file};
+use lvs_core::runtime::cli::BraceTolerance;
+use lvs_core::sys::file::{self, Open};
+use nix::fcntl::{FcntlArg, fcntl};
+use nix::libc;
 
-use super::options::NAME;
+use super::options::{NAME, Options};
 
-/// Writes a pid file in keepalived's format.
-///
-/// # Errors
-/// The file cannot be written. The message includes its path.
-pub(super) fn write_pid(path: &Path, pid: u32) -> io::Result<()> {
-    let written = replace_run_file(path, format!("{pid}\n").as_bytes());
-    written.map_err(|e| io::Error::new(e.kind(), format!("{}: {e}", path.display())))
+/// A locked pid file. Dropping it removes the file, unless another one has taken its place.
+pub(super) struct PidFile {
+    path: PathBuf,
+    file: File,
+    pid: u32,
 }
 
-/// Returns the PID in `pid_file` if that process runs `program` with the configuration `file`.
+impl PidFile {
+    /// Writes a pid file in keepalived's format, in place of any stale one.
+    ///
+    /// # Errors
+    /// `AlreadyExists` if another process owns the file, or the error of writing it.
+    pub(super) fn create(path: &Path, pid: u32) -> io::Result<Self> {
+        // The lock on a stale file keeps a simultaneous start from removing the new one.
+        let stale = Open::write().open(path);
+        match &stale {
+            Ok(stale) if !lock(stale, path) => {}
+            Err(_) if path.symlink_metadata().is_err() || is_locked(path) => {}
+            _ => file::remove(path)?,
+        }
+        let file = Open::write().create_new(0o600).open(path)?;
+        if !lock(&file, path) {
+            return Err(ErrorKind::AlreadyExists.into());
+        }
+        let mut owned = Self { path: path.to_owned(), file, pid };
+        owned.file.write_all(format!("{pid}\n").as_bytes())?;
+        owned.file.set_permissions(Permissions::from_mode(0o644))?;
+        Ok(owned)
+    }
+
+    /// Writes the file again if it was deleted. After a failure, the next call tries again.
+    pub(super) fn restore(&mut self) {
+        if !self.path.exists() {
+            if let Ok(restored) = Self::create(&self.path, self.pid) {
+                *self = restored;
+            }
+        }
+    }
+}
+
+impl Drop for PidFile {
+    fn drop(&mut self) {
+        if is_at(&self.file, &self.path) {
+            let _ = file::remove(&self.path); // Without its lock, the file is stale anyway.
+        }
+    }
+}
+
+/// Returns true if a running keepalived holds the lock on this pid file.
+pub(super) fn is_locked(path: &Path) -> bool {
+    file::open(path).is_ok_and(|file| has_other_owner(&file))
+}
+
+/// Locks a file if the file system allows it. Returns false if another process owns it, or if it is no longer at `path`.
+fn lock(file: &File, path: &Path) -> bool {
+    let is_taken = fcntl(file, FcntlArg::F_OFD_SETLK(&whole_file(libc::F_WRLCK))).is_ok();
+    (is_taken || !has_other_owner(file)) && is_at(file, path)
+}
+
+fn has_other_owner(file: &File) -> bool {
+    let mut query = whole_file(libc::F_RDLCK);
+    fcntl(file, FcntlArg::F_OFD_GETLK(&mut query)).is_ok() && i32::from(query.l_type) == libc::F_WRLCK
+}
+
+fn whole_file(kind: i32) -> libc::flock {
+    libc::flock { l_type: kind as i16, l_whence: 0, l_start: 0, l_len: 0, l_pid: 0 }
+}
+
+fn is_at(file: &File, path: &Path) -> bool {
+    let (Ok(open), Ok(named)) = (file.metadata(), path.metadata()) else { return false };
+    (open.dev(), open.ino()) == (named.dev(), named.ino())
+}
+
+/// Returns the PID in `pid_file` if that process runs `program`, and has the configuration `config` or may own the file.
 ///
 /// The PID in a stale file may have been reused, even by the keepalived of another router.
-pub(super) fn running(pid_file: &Path, program: &str, file: &Path) -> Option<u32> {
+pub(super) fn running(pid_file: &Path, program: &str, config: &Path) -> Option<u32> {
     let pid = file::read_to_string(pid_file).ok()?.trim().parse::<u32>().ok()?;
-    let (args, file) = (read_proc(pid, "cmdline"), file.as_os_str().as_bytes());
-    // keepalived may omit the default file from its arguments; its children never do. A zombie keeps its name but has no
-    // arguments.
-    let has_file = program == NAME && file == config::DEFAULT_PATH.as_bytes() && !args.is_empty()
-        || args.split(|byte| *byte == 0).any(|word| word.ends_with(file));
-    (pid != std::process::id() && is_named(pid, program) && has_file).then_some(pid)
+    if pid == std::process::id() || !is_named(pid, program) {
+        return None;
+    }
+    let line = read_proc(pid, "cmdline");
+    // A zombie keeps its name, but has no arguments.
+    let words = line.strip_suffix(b"\0")?.split(|byte| *byte == 0);
+    let args: Vec<OsString> = words.map(|word| OsStr::from_bytes(word).to_owned()).collect();
+    let has_config = args.iter().any(|word| word.as_bytes().ends_with(config.as_os_str().as_bytes()));
+    let may_own = if program == NAME {
+        Options::read(args).is_ok_and(|its| its.file == config || pid_file.ends_with(its.pid_file))
+    } else {
+        args.iter().any(|word| word == BraceTolerance::FLAG) && !has_live_supervisor(pid)
+    };
+    (has_config || may_own).then_some(pid)
 }
 
 /// Returns true if the keepalived process that started `child` is still running.

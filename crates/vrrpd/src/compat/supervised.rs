@@ -9,8 +9,10 @@ use std::path::PathBuf;
 use std::process::{Child, Command};
 use std::time::Duration;
 
+use lvs_core::compatibility::Compatibility;
 use lvs_core::conf::Config;
 use lvs_core::conf::schema::Tool;
+use lvs_core::runtime::config;
 use lvs_core::sys::clock;
 use lvs_core::sys::poll::{Interest, Poll};
 use lvs_core::sys::process::child;
@@ -23,7 +25,7 @@ use super::child_arguments;
 use super::child_status::ChildStatus;
 use super::options::Options;
 use super::pending_loads::PendingLoads;
-use super::pid_file::{has_live_supervisor, running, write_pid};
+use super::pid_file::{PidFile, has_live_supervisor, is_locked, running};
 
 pub(super) const STOP: ReceivedSignal = ReceivedSignal::new(libc::SIGTERM);
 pub(super) const RELOAD: ReceivedSignal = ReceivedSignal::new(libc::SIGHUP);
@@ -46,16 +48,22 @@ pub(super) fn program(name: &str) -> PathBuf {
     sibling.filter(|path| path.is_file()).unwrap_or_else(|| name.into())
 }
 
-/// Returns the pid file of a child that another running keepalived has started with the same configuration.
+/// Returns the pid file of a child that the configuration needs, if another running keepalived owns that file.
 pub(super) fn pid_file_in_use(options: &Options) -> Option<PathBuf> {
-    let mut wanted = [vrrpd(options), tcpcheck(options)].into_iter().filter(|child| child.allowed);
-    let is_taken = |child: &Supervised| child.earlier_pid().is_some_and(has_live_supervisor);
-    wanted.find(is_taken).map(|child| child.pid_file)
+    for child in [vrrpd(options), tcpcheck(options)].into_iter().filter(Supervised::is_taken) {
+        let parsed =
+            config::load_as(Compatibility::Keepalived, options.file.to_str()?, child.tool, None).ok()?;
+        if child.is_needed(&parsed.config) {
+            return Some(child.pid_file);
+        }
+    }
+    None
 }
 
 /// A running child process.
 pub(super) struct Process {
     pub(super) child: Child,
+    pub(super) pid_file: Option<PidFile>,
     /// Becomes readable when the process exits.
     _exit: OwnedFd,
     notifications: UnixDatagram,
@@ -72,7 +80,7 @@ pub(super) struct Supervised {
     /// True if `VRRPD_OPTIONS` or `TCPCHECK_OPTIONS` adds to `args`.
     pub(super) has_extra_options: bool,
     file: PathBuf,
-    pub(super) pid_file: PathBuf,
+    pid_file: PathBuf,
     /// The keyword of the blocks that this child handles.
     block: &'static str,
     has_work: Box<dyn Fn(&Config) -> bool>,
@@ -131,8 +139,13 @@ impl Supervised {
         if !self.wanted || self.running.is_some() || self.not_before > now {
             return Ok(());
         }
-        if let Some(earlier_pid) = self.earlier_pid() {
-            self.wait_for(earlier_pid, now);
+        self.not_before = now + RESTART_DELAY / 10;
+        if self.is_taken() {
+            self.wait_for_other_keepalived(now);
+            return Ok(());
+        }
+        if let Some(orphan) = self.earlier_pid() {
+            self.wait_for_orphan(orphan, now);
             return Ok(());
         }
         (self.orphan, self.next_warning) = (None, None);
@@ -141,26 +154,27 @@ impl Supervised {
         Ok(())
     }
 
-    /// Returns the PID of a child that another keepalived has started with the same configuration.
+    /// Returns the PID of a child that another keepalived has started.
     fn earlier_pid(&self) -> Option<u32> {
         running(&self.pid_file, self.name, &self.file)
     }
 
-    /// Postpones the start while a copy of this daemon from another keepalived is running as PID `orphan`. That process
-    /// is signaled only if its parent is gone.
-    fn wait_for(&mut self, orphan: u32, now: Time) {
-        self.not_before = now + RESTART_DELAY / 10;
-        if has_live_supervisor(orphan) {
-            self.orphan = None;
-            if *self.next_warning.get_or_insert(now + ORPHAN_TIMEOUT) <= now {
-                log::warn!(
-                    "another keepalived runs {} (process {orphan}): waiting for it to exit",
-                    self.name
-                );
-                self.next_warning = Some(now + CONFLICT_LOG_INTERVAL);
-            }
-            return;
+    /// Returns true if another running keepalived owns this child's pid file.
+    fn is_taken(&self) -> bool {
+        is_locked(&self.pid_file) || self.earlier_pid().is_some_and(has_live_supervisor)
+    }
+
+    fn wait_for_other_keepalived(&mut self, now: Time) {
+        self.orphan = None;
+        if *self.next_warning.get_or_insert(now + ORPHAN_TIMEOUT) <= now {
+            let (name, file) = (self.name, self.pid_file.display());
+            log::warn!("another keepalived runs {name} according to {file}: waiting for it to exit");
+            self.next_warning = Some(now + CONFLICT_LOG_INTERVAL);
         }
+    }
+
+    /// Signals the child of a killed keepalived if it takes too long to exit.
+    fn wait_for_orphan(&mut self, orphan: u32, now: Time) {
         let (due, signal) = *self.orphan.get_or_insert((now + ORPHAN_TIMEOUT, STOP));
         if due <= now {
             log::warn!(
@@ -194,11 +208,13 @@ impl Supervised {
             let _ = process.kill();
             let _ = process.wait();
         }
-        if let Err(e) = write_pid(&self.pid_file, process.id()) {
-            log::error!("{e}: {} runs without a pid file", self.name);
+        let pid_file = PidFile::create(&self.pid_file, process.id());
+        if let Err(e) = &pid_file {
+            log::error!("{}: {e}: {} runs without a pid file", self.pid_file.display(), self.name);
         }
         Ok(Process {
             child: process,
+            pid_file: pid_file.ok(),
             _exit: watched?,
             notifications,
             status: ChildStatus::new(watchdog_timeout(), now),

@@ -18,7 +18,6 @@ use lvs_core::runtime::daemon::control_socket::LineServer;
 use lvs_core::runtime::daemon::systemd::Systemd;
 use lvs_core::runtime::notify::startup_shutdown::LifecycleScripts;
 use lvs_core::sys::clock;
-use lvs_core::sys::file;
 use lvs_core::sys::poll::{Interest, Poll};
 use lvs_core::sys::signals::{ReceivedSignal, SignalCommand, Signals};
 use lvs_core::time::Time;
@@ -29,6 +28,7 @@ use super::child_status::Load;
 use super::options::Options;
 use super::parent_socket;
 use super::pending_loads::{PendingLoads, Waiter};
+use super::pid_file::PidFile;
 use super::supervised::{KILL, RELOAD, STOP, Supervised, tcpcheck, vrrpd};
 use crate::process::run_dir;
 use crate::report::control_protocol::{self, Response};
@@ -93,7 +93,7 @@ impl Supervisor {
     ///
     /// # Errors
     /// Polling fails.
-    pub(super) fn run(&mut self) -> io::Result<u8> {
+    pub(super) fn run(&mut self, pid_file: &mut PidFile) -> io::Result<u8> {
         self.select_children();
         self.lifecycle_scripts.run_startup_until_stop(&self.signals);
         self.handle_signals();
@@ -131,9 +131,19 @@ impl Supervisor {
             }
             self.systemd.tick(clock::now());
             self.handle_signals();
+            self.restore_pid_files(pid_file);
             self.serve_requests();
             self.children.iter_mut().for_each(|child| child.watch(&mut self.pending));
             self.reap();
+        }
+    }
+
+    /// Writes deleted pid files again, before any request is answered. After a stop request, they are left to the next daemon.
+    fn restore_pid_files(&mut self, own: &mut PidFile) {
+        if self.status.is_none() {
+            let children =
+                self.children.iter_mut().filter_map(|child| child.running.as_mut()?.pid_file.as_mut());
+            children.chain([own]).for_each(PidFile::restore);
         }
     }
 
@@ -287,7 +297,6 @@ impl Supervisor {
             let Ok(Some(status)) = process.child.try_wait() else { continue };
             let started = process.status.started;
             child.running = None;
-            let _ = file::remove(&child.pid_file); // It may never have been written.
             if child.wanted {
                 self.handle_failure(at, status, started);
             } else {

@@ -1,0 +1,81 @@
+//! The pid files belong to the running daemon, whatever was started, killed or deleted just before.
+
+use lab::fixtures::vrrp_routers::{file, holds};
+use lab::{Daemon, Host, SECONDS, Signal, wait};
+
+use crate::{BINARIES, CONF, PID, VRRP_PID, host, pid, read_proc};
+
+const OURS: &str = BINARIES[1];
+
+fn start(host: &Host, command: &str) -> Daemon {
+    let daemon = host.spawn(&format!("{command} -n -l"));
+    daemon.wait_for_line("Entering MASTER STATE", 30 * SECONDS);
+    daemon
+}
+
+fn pids(host: &Host) -> [u32; 2] {
+    [PID, VRRP_PID].map(|path| pid(host, path).expect(path))
+}
+
+#[test]
+fn a_second_start_changes_nothing() {
+    for keepalived in BINARIES {
+        let host = host();
+        host.write("/run/new.conf", &file(120, ""));
+        let _first = start(&host, keepalived);
+        let before = pids(&host);
+        for line in [
+            format!("{keepalived} -l -f /run/new.conf"),
+            format!("{keepalived} -l -f /run/new.conf -p /run/other.pid"),
+            format!("{OURS} -f /run/new.conf"),
+        ] {
+            let again = host.run(&line);
+            assert!(again.status == 0 && again.stderr.contains("already running"), "{again}");
+            assert_eq!(pids(&host), before, "{line}");
+        }
+        assert!(holds(&host));
+    }
+}
+
+#[test]
+fn one_of_simultaneous_starts_wins_and_keeps_deleted_files() {
+    let host = host();
+    host.write(PID, "1\n");
+    let starts = host.sh(&format!("for n in 1 2 3 4; do {OURS} & done; wait"));
+    assert_eq!(starts.stderr.matches("already running").count(), 3, "{starts}");
+    wait(20 * SECONDS, "the VIP", || holds(&host));
+    let before = pids(&host);
+    let again = host.sh(&format!("rm /run/*.pid; {OURS}"));
+    assert!(again.stderr.contains("already running"), "{again}");
+    assert_eq!(pids(&host), before);
+}
+
+#[test]
+fn a_stopping_daemon_leaves_the_files_of_the_next_one() {
+    let host = host();
+    host.script("/run/bin/last", "touch /run/stopping; while [ -e /run/stopping ]; do sleep 1; done");
+    let global = "global_defs {\n shutdown_script /run/bin/last root\n shutdown_script_timeout 100\n}\n";
+    host.write(CONF, &(global.to_owned() + &file(100, "")));
+    let first = start(&host, OURS);
+    first.signal(Signal::SIGTERM);
+    wait(20 * SECONDS, "the shutdown script", || host.try_read("/run/stopping").is_some());
+    host.ok(&format!("rm {PID}"));
+    let _next = start(&host, OURS);
+    let before = pids(&host);
+    // While it is paused, it cannot restore a file.
+    host.ok(&format!("kill -STOP {}", before[0]));
+    host.ok("rm /run/stopping");
+    assert_eq!(first.wait_for_exit(20 * SECONDS), 0);
+    assert_eq!(pids(&host), before);
+}
+
+#[test]
+fn a_start_with_another_file_replaces_the_child_of_a_killed_parent() {
+    let host = host();
+    host.write("/run/new.conf", &file(120, ""));
+    let first = start(&host, OURS);
+    host.ok(&format!("kill -STOP {}", pids(&host)[1]));
+    first.kill();
+    let _next = start(&host, &format!("{OURS} -f /run/new.conf"));
+    assert!(pids(&host).iter().all(|pid| read_proc(&host, *pid, "cmdline").contains("new.conf")));
+}
