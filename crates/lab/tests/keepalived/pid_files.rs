@@ -25,8 +25,8 @@ fn a_second_start_changes_nothing() {
         let _first = start(&host, keepalived);
         let before = pids(&host);
         for line in [
-            format!("{keepalived} -l -f /run/new.conf"),
-            format!("{keepalived} -l -f /run/new.conf -p /run/other.pid"),
+            format!("{keepalived} -n -l -f /run/new.conf"),
+            format!("{keepalived} -n -l -f /run/new.conf -p /run/other.pid"),
             format!("{OURS} -f /run/new.conf"),
         ] {
             let again = host.run(&line);
@@ -78,4 +78,27 @@ fn a_start_with_another_file_replaces_the_child_of_a_killed_parent() {
     first.kill();
     let _next = start(&host, &format!("{OURS} -f /run/new.conf"));
     assert!(pids(&host).iter().all(|pid| read_proc(&host, *pid, "cmdline").contains("new.conf")));
+}
+
+/// Octavia's health report reads the checker's pid file, also while all members of a pool are disabled.
+#[test]
+fn an_empty_pool_has_a_checker() {
+    let pool =
+        |members| format!("virtual_server 10.0.0.100 53 {{\n lb_kind NAT\n protocol UDP\n {members}\n}}\n");
+    for keepalived in BINARIES {
+        let host = host();
+        host.write(CONF, &pool(""));
+        let parent = host.spawn(&format!("{keepalived} -n -l"));
+        parent.wait_for_line("no real servers", 20 * SECONDS);
+        wait(20 * SECONDS, keepalived, || pid(&host, "/run/checkers.pid").is_some());
+        let checker = pid(&host, "/run/checkers.pid");
+        for members in ["real_server 10.0.0.1 53 {\n}", "", "real_server 10.0.0.1 53 {\n}"] {
+            host.write(CONF, &pool(members));
+            parent.signal(Signal::SIGHUP);
+            wait(20 * SECONDS, keepalived, || {
+                host.ok("ipvsadm -Sn").contains("10.0.0.1:53") != members.is_empty()
+            });
+            assert_eq!(pid(&host, "/run/checkers.pid"), checker, "{}", parent.log());
+        }
+    }
 }

@@ -10,8 +10,8 @@ use std::process::{Child, Command};
 use std::time::Duration;
 
 use lvs_core::compatibility::Compatibility;
-use lvs_core::conf::Config;
 use lvs_core::conf::schema::Tool;
+use lvs_core::conf::{Config, Diag};
 use lvs_core::runtime::config;
 use lvs_core::sys::clock;
 use lvs_core::sys::poll::{Interest, Poll};
@@ -53,7 +53,7 @@ pub(super) fn pid_file_in_use(options: &Options) -> Option<PathBuf> {
     for child in [vrrpd(options), tcpcheck(options)].into_iter().filter(Supervised::is_taken) {
         let parsed =
             config::load_as(Compatibility::Keepalived, options.file.to_str()?, child.tool, None).ok()?;
-        if child.is_needed(&parsed.config) {
+        if child.is_needed(&parsed.config, &parsed.findings) {
             return Some(child.pid_file);
         }
     }
@@ -104,9 +104,12 @@ impl Supervised {
     }
 
     /// Returns true if the configuration needs this child. Invalid blocks count too, so that the child reports them.
-    pub(super) fn is_needed(&self, config: &Config) -> bool {
+    pub(super) fn is_needed(&self, config: &Config, findings: &[Diag]) -> bool {
         let left_out = config.left_out.iter().any(|left| left.block == self.block);
-        self.allowed && (left_out || (self.has_work)(config))
+        // The parser drops a virtual server without real servers, but monitors still expect the pid file.
+        let has_empty_service =
+            self.tool == Tool::Tcpcheck && findings.iter().any(|f| f.code == "no-real-server");
+        self.allowed && (left_out || has_empty_service || (self.has_work)(config))
     }
 
     /// Returns when the child must be started, or when its watchdog acts.

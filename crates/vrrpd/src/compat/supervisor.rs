@@ -234,7 +234,7 @@ impl Supervisor {
                         .iter()
                         .any(|f| f.stops(Tool::Vrrpd, false) && f.stops(Tool::Tcpcheck, false)) => {}
             Ok((config, findings)) => {
-                self.children.iter_mut().for_each(|child| child.wanted = child.is_needed(&config));
+                self.children.iter_mut().for_each(|child| child.wanted = child.is_needed(&config, &findings));
                 self.lifecycle_scripts = LifecycleScripts::all(&config);
                 let is_unreported = |finding: &&Diag| {
                     let mut affected =
