@@ -100,6 +100,11 @@ impl Compatibility {
         self == Self::Keepalived
     }
 
+    /// The mode of a dump file, before the `umask` applies. A site may relax keepalived's strict one for its monitoring.
+    pub(crate) fn dump_mode(self) -> u32 {
+        if self == Self::Keepalived { 0o644 } else { 0o600 }
+    }
+
     /// A daemon fails to start if it may not create its control socket. keepalived's SELinux policy allows none.
     pub(crate) fn requires_control_socket(self) -> bool {
         self == Self::Native

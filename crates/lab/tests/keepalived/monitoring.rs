@@ -142,3 +142,21 @@ fn snmp_pass_persist_responds() {
         "{answer}"
     );
 }
+
+#[test]
+fn dump_files_follow_the_umask() {
+    for keepalived in BINARIES {
+        for (keyword, option, mode) in [("umask 022", "", "644\n"), ("", "--umask=027", "640\n")] {
+            let host = host();
+            host.write(CONF, &format!("global_defs {{\n {keyword}\n}}\n{}", file(100, "")));
+            let _running = host.spawn(&format!("{keepalived} -n -l {option}"));
+            wait(20 * SECONDS, keepalived, || holds(&host));
+            for kind in ["DATA", "STATS", "JSON"] {
+                host.sh(&format!("kill -$({keepalived} --signum={kind}) $(cat {PID})"));
+                let path = format!("/tmp/keepalived.{}", kind.to_lowercase());
+                wait(20 * SECONDS, &path, || host.try_read(&path).is_some_and(|text| !text.is_empty()));
+                assert_eq!(host.ok(&format!("stat -c %a {path}")), mode, "{keepalived}: {path}");
+            }
+        }
+    }
+}

@@ -81,7 +81,7 @@ pub(crate) struct Options {
     /// Keep the IPVS table on exit
     #[arg(short = 'I', long)]
     pub dont_release_ipvs: bool,
-    /// File creation mask of scripts, such as 022 [default: the configuration's umask, else 0177]
+    /// File creation mask of scripts and dumps, such as 022 [default: the configuration's umask, else 0177]
     #[arg(short = 'u', long, value_name = "MASK", value_parser = lvs_core::conf::parse_umask)]
     pub umask: Option<u32>,
     /// Run in this network namespace

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use caps::{CapSet, Capability};
 
+use crate::compatibility::Compatibility;
 use crate::conf::{At, Parsed};
 use crate::sys::clock;
 use crate::sys::file::{self, Open};
@@ -32,14 +33,16 @@ pub struct DumpFiles {
     json: Option<String>,
     /// With `data_use_instance`, the network namespace and the instance name.
     instance: String,
+    compatibility: Compatibility,
 }
 
 impl DumpFiles {
     /// Reads `state_file_location` and its relatives.
-    pub fn of(Parsed { config, settings, .. }: &Parsed) -> Self {
+    pub fn of(Parsed { config, settings, compatibility, .. }: &Parsed) -> Self {
         let text = |setting: &Option<At<String>>| setting.as_ref().map(|text| text.value.clone());
         let names = [&config.global.net_namespace, &settings.instance].into_iter().filter_map(text);
         Self {
+            compatibility: *compatibility,
             state: text(&settings.state_file_location),
             stats: text(&settings.stats_file_location),
             json: text(&settings.json_file_location),
@@ -54,7 +57,7 @@ impl DumpFiles {
         let is_raised = caps::has_cap(None, CapSet::Effective, Capability::CAP_DAC_OVERRIDE)
             .is_ok_and(|has| !has)
             && caps::raise(None, CapSet::Effective, Capability::CAP_DAC_OVERRIDE).is_ok();
-        let result = write_private(&path, text);
+        let result = replace(&path, text, self.compatibility.dump_mode());
         if is_raised {
             // Dropping an effective capability cannot fail.
             let _ = caps::drop(None, CapSet::Effective, Capability::CAP_DAC_OVERRIDE);
@@ -97,15 +100,15 @@ fn before_extension(path: &Path, infix: &str) -> PathBuf {
     path.with_file_name(name)
 }
 
-/// Replaces `path` with a file of mode 0600, without following a symlink. The file is renamed before it is written,
+/// Replaces `path` with a new file, without following a symlink. The file is renamed before it is written,
 /// because readers wait for a close-after-write event under the final name.
-fn write_private(path: &Path, text: &str) -> io::Result<()> {
+fn replace(path: &Path, text: &str, mode: u32) -> io::Result<()> {
     if path.metadata().is_ok_and(|found| !found.is_file()) {
         return Err(io::Error::other("it exists and is not a regular file"));
     }
     let mut new = path.as_os_str().to_owned();
     new.push(format!("{:x}", clock::now().as_nanos()));
-    let mut out = Open::write().create_new(0o600).open(&new)?;
+    let mut out = Open::write().create_new(mode).open(&new)?;
     if let Err(e) = file::rename(&new, path) {
         let _ = file::remove(&new); // The rename error is the one to report.
         return Err(e);
@@ -151,7 +154,7 @@ mod tests {
         let temp = tempfile::tempdir().unwrap();
         let path = temp.path().join("pipe");
         nix::unistd::mkfifo(&path, nix::sys::stat::Mode::S_IRWXU).unwrap();
-        assert!(write_private(&path, "[]\n").is_err() && !path.is_file());
+        assert!(replace(&path, "[]\n", 0o600).is_err() && !path.is_file());
     }
 
     #[test]
@@ -161,7 +164,7 @@ mod tests {
         let (path, other) = (dir.join("keepalived.json"), dir.join("other"));
         fs::write(&other, "precious").unwrap();
         symlink(&other, &path).unwrap();
-        write_private(&path, "[]\n").unwrap();
+        replace(&path, "[]\n", 0o600).unwrap();
         let (text, target) = (fs::read_to_string(&path).unwrap(), fs::read_to_string(&other).unwrap());
         let (mode, files) = (fs::symlink_metadata(&path).unwrap().mode(), fs::read_dir(dir).unwrap().count());
         assert_eq!((text.as_str(), target.as_str()), ("[]\n", "precious"));
