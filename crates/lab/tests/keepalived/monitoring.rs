@@ -160,3 +160,27 @@ fn dump_files_follow_the_umask() {
         }
     }
 }
+
+/// VyOS shows these settings, and compares some of them with numbers.
+#[test]
+fn json_dump_has_the_settings_of_keepalived() {
+    let lines = "nopreempt\n garp_master_repeat 3\n garp_master_refresh 7\n skip_check_adv_addr\n notify_deleted\n \
+                 authentication {\n auth_type PASS\n auth_pass secret\n }\n track_interface {\n lo\n }\n \
+                 virtual_routes {\n 203.0.113.0/24 dev ens192\n }";
+    let [theirs, ours] = BINARIES.map(|keepalived| {
+        let host = host();
+        host.write(CONF, &file(100, lines).replace("version 3\n advert_int 0.1", ""));
+        let _running = host.spawn(&format!("{keepalived} -n -l"));
+        wait(20 * SECONDS, keepalived, || holds(&host));
+        let signal = host.ok(&format!("{keepalived} --signum=JSON"));
+        let text = dump_parsers::request_dump(&host, signal.trim(), PID, "keepalived.json");
+        serde_json::from_str::<serde_json::Value>(&text).expect("JSON")[0]["data"].take()
+    });
+    for (name, value) in theirs.as_object().expect("an instance") {
+        match name.as_str() {
+            "auth_data" => assert!(!ours.to_string().contains("secret")),
+            "last_transition" | "vips" | "vroutes" => assert!(!ours[name].is_null(), "{name}"),
+            _ => assert_eq!(&ours[name], value, "{name}"),
+        }
+    }
+}

@@ -7,6 +7,7 @@ use std::fmt::Write;
 
 use serde_json::{Value, json};
 
+use crate::instance::Instance;
 use crate::report::{Address, Report, Router, Tracker};
 
 /// Maps a state name to keepalived's state number: 0 INIT, 1 BACKUP, 2 MASTER or 3 FAULT.
@@ -24,10 +25,20 @@ fn state_name(state: &str) -> &'static str {
     ["INIT", "BACKUP", "MASTER", "FAULT"][usize::from(state_number(state))]
 }
 
-/// Formats `keepalived.json`: one line with an array of instances.
-pub fn json(report: &Report) -> String {
-    let instances: Vec<Value> = report.instances.iter().map(instance).collect();
-    format!("{}\n", Value::from(instances))
+/// Formats `keepalived.json`: one line with an array of instances. `settings` has their configured values, by name.
+pub fn json(report: &Report, instances: &[Instance], settings: &Value) -> String {
+    let mut all = Vec::new();
+    for router in &report.instances {
+        let mut entry = instance(router);
+        for (name, value) in settings[&router.name].as_object().into_iter().flatten() {
+            entry["data"][name] = value.clone();
+        }
+        if let Some(running) = instances.iter().find(|i| i.spec.name == router.name) {
+            entry["data"]["master_adver_int"] = number(running.router.master_interval().as_secs_f64());
+        }
+        all.push(entry);
+    }
+    format!("{}\n", Value::from(all))
 }
 
 fn instance(r: &Router) -> Value {
@@ -35,6 +46,7 @@ fn instance(r: &Router) -> Value {
     let addresses = |advertised| -> Vec<String> { format_vips(r, advertised).collect() };
     let rejected = |why: &[&str]| count(r, why);
     let c = &r.counters;
+    let master = r.peers.iter().find(|peer| Some(peer.address) == r.master);
     json!({
         "data": {
             "iname": r.name,
@@ -44,6 +56,7 @@ fn instance(r: &Router) -> Value {
             "vrid": r.vrid,
             "base_priority": r.base_priority,
             "effective_priority": r.priority,
+            "master_priority": master.map_or(0, |master| master.priority),
             "vipset": r.addresses.iter().any(|a| a.set),
             "adver_int": number(r.interval),
             "state": state,
@@ -215,7 +228,7 @@ VRRP Instance: VI_1
         {
             state.clone_into(&mut report.instances[0].state);
             assert!(data(&report).contains(&format!("   State = {name}\n   Wantstate = {name}\n")));
-            assert!(json(&report).contains(&format!("\"state\":{number},")));
+            assert!(json(&report, &[], &Value::Null).contains(&format!("\"state\":{number},")));
         }
     }
 

@@ -55,6 +55,8 @@ pub struct DaemonConfig {
     pub no_connection_handover: bool,
     /// Where the dump files are written.
     pub dump_files: DumpFiles,
+    /// The configured values for keepalived.json: an object with the name of each instance as a key.
+    pub dumped_settings: serde_json::Value,
     /// The file that this was read from; `None` for command-line options.
     pub origin: Option<LoadedConfig>,
 }

@@ -11,6 +11,7 @@ use lvs_core::runtime::daemon::dump_files::DumpFiles;
 use lvs_core::runtime::notify::startup_shutdown::LifecycleScripts;
 use lvs_core::sys::rtnl::Address;
 
+use super::dumped_settings;
 use super::routes_and_rules::Gateways;
 use super::{Balanced, DaemonConfig, GarpIntervals, IpLine, LinkDelay, Spec, StaticConfig, Vip, Vmac};
 use crate::config::RealtimeConfig;
@@ -31,6 +32,11 @@ pub fn from_keepalived_conf(parsed: &Parsed) -> DaemonConfig {
         compatibility,
         origin: None,
         dump_files: DumpFiles::default(),
+        dumped_settings: config
+            .instances
+            .iter()
+            .map(|i| (i.name.as_str(), dumped_settings::of(config, i)))
+            .collect(),
         instances: config
             .instances
             .iter()

@@ -2,6 +2,7 @@
 
 mod balanced;
 mod daemon_config;
+mod dumped_settings;
 mod from_conf;
 mod instance_spec;
 pub mod load_file;

@@ -41,6 +41,7 @@ pub struct Daemon<S> {
     pub(super) source: S,
     pub(super) loaded_config: Option<LoadedConfig>,
     pub(super) dump_files: DumpFiles,
+    pub(super) dumped_settings: serde_json::Value,
     pub(super) poll: Poll,
     pub(super) process: ProcessState,
     pub(super) instances: Vec<Instance>,

@@ -49,6 +49,7 @@ impl<S: ConfigSource> Daemon<S> {
         self.process.realtime.change(config.realtime);
         self.process.lifecycle_scripts = config.lifecycle_scripts;
         (self.loaded_config, self.dump_files) = (config.origin, config.dump_files);
+        self.dumped_settings = config.dumped_settings;
         let now = clock::now();
         for Instance { spec, tracking, has_had_own_address, .. } in &mut self.instances {
             // A reload retries rejected addresses, because the admin may have fixed the cause.

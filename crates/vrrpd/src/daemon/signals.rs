@@ -34,7 +34,8 @@ impl<S: ConfigSource> Daemon<S> {
                 self.instances.iter().for_each(log_messages::summary);
             }
             SignalCommand::Json => {
-                self.dump_files.write(signal, Dump::Json, &dump_formats::json(&self.report()));
+                let text = dump_formats::json(&self.report(), &self.instances, &self.dumped_settings);
+                self.dump_files.write(signal, Dump::Json, &text);
             }
             SignalCommand::Stats => {
                 self.dump_files.write(signal, Dump::Stats, &dump_formats::stats(&self.report()));

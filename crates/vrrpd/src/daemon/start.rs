@@ -72,6 +72,7 @@ impl<S: ConfigSource> Daemon<S> {
             source,
             loaded_config: config.origin,
             dump_files: config.dump_files,
+            dumped_settings: config.dumped_settings,
             poll,
             process: ProcessState::new(
                 config.compatibility,

@@ -145,6 +145,11 @@ impl Router {
         &self.params
     }
 
+    /// Returns the advertisement interval of the current master, which may be this router.
+    pub fn master_interval(&self) -> Duration {
+        if self.state == State::Backup { self.master_interval } else { self.params.advert_interval }
+    }
+
     /// Returns the address of the current master, if this router is backup and knows one.
     pub fn master(&self) -> Option<IpAddr> {
         match (self.state, self.master_seen) {
