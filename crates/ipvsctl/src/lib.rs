@@ -3,13 +3,13 @@
 //! If the first argument begins with `-`, or the program is invoked as ipvsadm, ipvsadm-save or ipvsadm-restore, it
 //! runs the ipvsadm-compatible interface (`ipvsadm/`). Any other first argument is a subcommand (`commands/`).
 //!
-//! This library target exists for tests and fuzzing. It is not a stable API.
+//! This library target exists for tests. It is not a stable API.
 
 mod commands;
 mod drain_hash_adjustments;
 mod drain_saved_weights;
 mod error;
-pub mod formats;
+mod formats;
 mod ipvsadm;
 mod output;
 mod rule_tokenizer;

@@ -6,7 +6,7 @@ use lvs_core::sys::netlink::ipvs::Client;
 
 /// A service with its real servers, sorted by address.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Entry {
+pub(crate) struct Entry {
     /// The service with its counters.
     pub service: ServiceState,
     /// The real servers with their counters.
@@ -15,7 +15,7 @@ pub struct Entry {
 
 /// The IPVS state of a network namespace at one moment.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Snapshot {
+pub(crate) struct Snapshot {
     /// The IPVS version and connection table size.
     pub info: Info,
     /// The connection timeouts.
@@ -31,7 +31,7 @@ impl Snapshot {
     ///
     /// # Errors
     /// Fails if a netlink request fails.
-    pub fn read(client: &mut Client) -> Result<Self, IpvsError> {
+    pub(crate) fn read(client: &mut Client) -> Result<Self, IpvsError> {
         let (info, timeouts) = (client.info()?, client.timeouts()?);
         Ok(Self { info, timeouts, daemons: client.daemons()?, entries: entries(client)? })
     }

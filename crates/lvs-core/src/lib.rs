@@ -3,7 +3,7 @@
 //! It has four layers, and each uses only those listed before it:
 //!
 //! 1. Values and algorithms without I/O: [`addr`], [`time`], [`text`], [`ipvs`], [`rule`], [`routing`] and a few others.
-//! 2. The configuration, also without I/O: [`conf`], [`desired`] and [`table_findings`].
+//! 2. The configuration, also without I/O: [`conf`], [`desired`], [`table_file`] and [`table_findings`].
 //! 3. [`sys`] wraps system calls and contains all `unsafe` code. It does not use the configuration.
 //! 4. [`runtime`] loads the configuration and provides daemon services, scripts and notifications.
 //!
@@ -30,6 +30,7 @@ pub mod script_queue;
 pub mod shell;
 #[cfg(feature = "sys")]
 pub mod sys;
+pub mod table_file;
 pub mod table_findings;
 pub mod text;
 pub mod time;

@@ -6,9 +6,9 @@ use lvs_core::ipvs::table::Server;
 use lvs_core::rule::{Dialect, Numeric};
 use lvs_core::sys::netlink::ipvs::Client;
 use lvs_core::sys::output::stdout;
+use lvs_core::table_file::SnapshotDocument;
 
 use crate::error::Failure;
-use crate::formats::json::SnapshotDocument;
 use crate::ipvsadm::list::{Columns, Layout, Print, daemon, heading};
 use crate::output::{print, written};
 use crate::snapshot::Snapshot;
@@ -25,7 +25,8 @@ pub(crate) struct Args {
 pub(super) fn run(args: &Args) -> Result<u8, Failure> {
     let snapshot = Snapshot::read(&mut Client::open()?)?;
     if args.json {
-        json(&SnapshotDocument::from(&snapshot))?;
+        let services: Vec<_> = snapshot.entries.iter().map(|e| (&e.service, &e.servers[..])).collect();
+        json(&SnapshotDocument::new(snapshot.info, snapshot.timeouts, &snapshot.daemons, &services))?;
     } else {
         print(&text(&snapshot).map_err(|_| Failure::Refused("a value cannot be printed".to_owned()))?)?;
     }

@@ -3,17 +3,12 @@
 use std::io::{self, Read};
 
 use lvs_core::conf;
+use lvs_core::table_file::rule_lines::{MAX_LINE_BYTES, long_line};
+use lvs_core::table_file::{InputFormat, detect_format};
 
-use crate::formats::{InputFormat, detect_format};
-
-/// The line length limit. A typical rule line has about 100 bytes.
-pub(crate) const MAX_LINE_BYTES: usize = 1 << 20;
 /// The input size limit: far above what 100,000 real servers need as rule lines, and three times what they need as
 /// JSON.
 const MAX_INPUT_BYTES: usize = 256 << 20;
-
-/// Reading stops after this many invalid rule lines.
-pub(crate) const MAX_BAD_LINES: usize = 1000;
 
 /// An error from reading an input file or standard input.
 #[derive(Debug, thiserror::Error)]
@@ -29,15 +24,6 @@ pub(crate) enum InputError {
     TooLarge,
     #[error("it has more than {} MiB, which is the size limit of a keepalived.conf", conf::LARGEST >> 20)]
     ConfigTooLarge,
-}
-
-pub(crate) fn too_many_bad_lines() -> String {
-    format!("{MAX_BAD_LINES} lines are invalid, so the rest is not read: is this the right file?")
-}
-
-/// Returns the error message for a line above the length limit.
-pub(crate) fn long_line(number: usize) -> String {
-    format!("line {number} has more than 1 MiB, and no line may: is a line end missing?")
 }
 
 /// Reads all of standard input, within the size limits.

@@ -7,14 +7,14 @@ use lvs_core::conf::schema::Tool;
 use lvs_core::conf::{self, Diag, MAX_FILE_BYTES, Severity};
 use lvs_core::desired;
 use lvs_core::ipvs::table::Table;
-use lvs_core::rule::IgnoredOption;
 use lvs_core::runtime::config as conf_file;
 use lvs_core::runtime::config::{Disk, env};
 use lvs_core::sys::process::deployment::Deployment;
 use lvs_core::sys::resolver::System;
+use lvs_core::table_file::{InputFormat, TableFile, detect_format};
 use lvs_core::text::lossy;
 
-use super::{InputFormat, PruneArgs, detect_format, json, prune_safety, rules, unrecognized_format};
+use super::{PruneArgs, prune_safety, unrecognized_format};
 use crate::error::Failure;
 use crate::formats::input_limits::{InputError, standard_input};
 use crate::output::print_error;
@@ -27,14 +27,14 @@ pub(crate) enum Content {
     /// A keepalived.conf, which also has settings that are not part of the table.
     Config(Box<conf::Parsed>),
     /// A table, from JSON or rule lines.
-    Table(Table),
+    Table(TableFile),
 }
 
 impl From<Content> for Table {
     fn from(content: Content) -> Self {
         match content {
             Content::Config(parsed) => desired::with_all_alive(&parsed.config),
-            Content::Table(table) => table,
+            Content::Table(file) => file.table,
         }
     }
 }
@@ -88,50 +88,42 @@ fn content(file: &str, strictness: Strictness) -> Result<Content, Failure> {
     let name = name(file);
     let bytes = bytes(file).map_err(|why| Failure::Usage(format!("{name}: {why}")))?;
     let text = lossy(&bytes);
-    match detect_format(&text) {
-        InputFormat::Keepalived => {
-            let compatibility = Deployment::detect().compatibility();
-            let mut parsed = conf::parse_as(compatibility, name, &bytes, &mut Disk::default(), &env());
-            let (config, mut findings) = (&parsed.config, std::mem::take(&mut parsed.findings));
-            if config.outline.known == 0 {
-                return Err(Failure::Usage(unrecognized_format(name, &text, &findings)));
-            }
-            if strictness == Strictness::Prune {
-                prune_safety::skipped_is_error(&mut findings, &config.outline);
-            }
-            if strictness != Strictness::All {
-                findings.retain(|d| d.concerns(Tool::Ipvsctl));
-            }
-            report(&findings, |d| strictness.stops(d))?;
-            Ok(Content::Config(Box::new(parsed)))
-        }
-        InputFormat::Json => match json::read(&text) {
-            Ok((document, table)) => {
-                warn_ignored(name, &document.dropped(&text));
-                Ok(Content::Table(table))
-            }
-            Err(e) => Err(Failure::Usage(format!("{name}:{}:{}: {}", e.line, e.column, e.text))),
-        },
-        InputFormat::Rules => {
-            let (mut wrong, mut dropped) = (Vec::new(), Vec::new());
-            let table = rules::table(&text, &System, |line, _, found| match found {
-                Ok((_, all)) => dropped.extend(all.into_iter().map(|d| (line, d))),
-                Err((_, why)) => wrong.push(format!("{name}:{line}: {why}")),
-            });
-            if !wrong.is_empty() {
-                return Err(Failure::Usage(wrong.join("\nipvsctl: ")));
-            }
-            warn_ignored(name, &dropped);
-            Ok(Content::Table(table))
-        }
+    if detect_format(&text) != InputFormat::Keepalived {
+        return table_file(name, &text).map(Content::Table);
     }
+    let compatibility = Deployment::detect().compatibility();
+    let mut parsed = conf::parse_as(compatibility, name, &bytes, &mut Disk::default(), &env());
+    let (config, mut findings) = (&parsed.config, std::mem::take(&mut parsed.findings));
+    if config.outline.known == 0 {
+        return Err(Failure::Usage(unrecognized_format(name, &text, &findings)));
+    }
+    if strictness == Strictness::Prune {
+        prune_safety::skipped_is_error(&mut findings, &config.outline);
+    }
+    if strictness != Strictness::All {
+        findings.retain(|d| d.concerns(Tool::Ipvsctl));
+    }
+    report(&findings, |d| strictness.stops(d))?;
+    Ok(Content::Config(Box::new(parsed)))
 }
 
-/// Prints a warning for each ignored setting, with its line number.
-fn warn_ignored(name: &str, dropped: &[(usize, IgnoredOption)]) {
-    for (line, what) in dropped {
-        print_error("ipvsctl", format!("{name}:{line}: {what}"));
+/// Parses rule lines or JSON, and prints each warning as one line.
+fn table_file(name: &str, text: &str) -> Result<TableFile, Failure> {
+    let file = TableFile::parse(name, text, &System);
+    let mut errors = Vec::new();
+    for finding in &file.findings {
+        let (line, message) = (finding.line(), &finding.message);
+        match (&finding.at, &finding.help) {
+            (Some(at), _) if finding.code == "bad-json" => {
+                errors.push(format!("{name}:{line}:{}: {message}", at.place.col))
+            }
+            (_, Some(help)) if finding.severity < Severity::Error => {
+                print_error("ipvsctl", format!("{name}:{line}: {message}; {help}"));
+            }
+            _ => errors.push(format!("{name}:{line}: {message}")),
+        }
     }
+    if errors.is_empty() { Ok(file) } else { Err(Failure::Usage(errors.join("\nipvsctl: "))) }
 }
 
 /// Returns the name to use for a file in messages.

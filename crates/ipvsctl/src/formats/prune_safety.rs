@@ -3,7 +3,7 @@
 use lvs_core::conf::model::Outline;
 use lvs_core::conf::{Diag, Severity};
 
-use super::detect::CODE_INCLUDE_MISSING;
+use super::unknown_format::CODE_INCLUDE_MISSING;
 
 /// The error for an empty table with --prune.
 pub(super) const EMPTY_TABLE_ERROR: &str = "it has no virtual service, and --prune would delete every service of the kernel; to confirm that, add --allow-empty";

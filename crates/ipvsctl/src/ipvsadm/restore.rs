@@ -15,16 +15,19 @@ use lvs_core::rule::{self, Command};
 use lvs_core::sys::netlink::ipvs::BATCH;
 use lvs_core::sys::poll::{self, Signals};
 use lvs_core::sys::resolver::System;
+use lvs_core::table_file::rule_lines::{
+    MAX_BAD_LINES, MAX_LINE_BYTES, is_comment, long_line, too_many_bad_lines, words,
+};
 use lvs_core::text::lossy;
 use nix::sys::signal::Signal;
 
-use crate::formats::input_limits::{MAX_BAD_LINES, MAX_LINE_BYTES, long_line, too_many_bad_lines, whole};
+use crate::formats::input_limits::whole;
 use crate::ipvsadm::exit_status::{ExitError, REFUSED, USAGE};
 use crate::ipvsadm::invocation::Invocation;
 use crate::ipvsadm::notify_tcpcheck;
 use crate::ipvsadm::restore_queue::RestoreQueue;
 use crate::output::print_error;
-use crate::rule_tokenizer::{MAX_WORD_BYTES, is_comment, words, words_with_c_limits};
+use crate::rule_tokenizer::{MAX_WORD_BYTES, words_with_c_limits};
 
 /// The read buffer size, which holds about one batch of lines.
 const READ_BYTES: usize = 16 * 1024;

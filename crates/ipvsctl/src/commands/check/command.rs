@@ -1,19 +1,19 @@
 //! The options and entry point of `check`.
 
-use lvs_core::conf;
 use lvs_core::conf::findings::report;
 use lvs_core::conf::schema::Tool;
+use lvs_core::conf::{self, Diag, Severity};
 use lvs_core::runtime::cli::{ConfigId, ReportArgs};
 use lvs_core::runtime::config::table_facts::{RecordingLoader, host};
 use lvs_core::runtime::config::{env, validate_text_as};
 use lvs_core::sys::output::print_findings;
 use lvs_core::sys::process::deployment::Deployment;
 use lvs_core::sys::resolver::System;
+use lvs_core::table_file::{InputFormat, detect_format, locate};
 use lvs_core::table_findings::{Host, Located, warnings};
 
-use super::source_locations;
 use crate::error::Failure;
-use crate::formats::{self, FileArg, InputFormat, unrecognized_format};
+use crate::formats::{self, FileArg, unrecognized_format};
 use crate::output::{print_error, written};
 
 /// The options of `check`.
@@ -64,26 +64,25 @@ fn is_blank(bytes: &[u8]) -> bool {
 
 fn read(name: &str, bytes: Vec<u8>, no_host: bool) -> Located {
     let text = String::from_utf8_lossy(&bytes);
-    match formats::detect_format(&text) {
-        InputFormat::Json => source_locations::of_json(name, &text),
-        InputFormat::Rules => source_locations::of_rules(name, &text, &System),
-        InputFormat::Keepalived => {
-            let mut loader = RecordingLoader::default();
-            let (config, mut findings) = if no_host {
-                conf::parse(name, &bytes, &mut loader, &env())
-            } else {
-                validate_text_as(Deployment::detect().compatibility(), name, &bytes, &mut loader)
-            };
-            if config.outline.known == 0 {
-                return source_locations::unreadable(unrecognized_format(name, &text, &findings));
-            }
-            // The other tools report the problems in their own blocks.
-            findings.retain(|d| d.concerns(Tool::Ipvsctl));
-            drop(text);
-            loader.texts.insert(name.to_owned(), bytes);
-            Located::of_config(&config, findings, loader.texts)
-        }
+    if detect_format(&text) != InputFormat::Keepalived {
+        return locate(name, &text, &System);
     }
+    let mut loader = RecordingLoader::default();
+    let (config, mut findings) = if no_host {
+        conf::parse(name, &bytes, &mut loader, &env())
+    } else {
+        validate_text_as(Deployment::detect().compatibility(), name, &bytes, &mut loader)
+    };
+    if config.outline.known == 0 {
+        let message = unrecognized_format(name, &text, &findings);
+        let findings = vec![Diag::new(Severity::Error, "not-understood", None, message)];
+        return Located { findings, ..Located::default() };
+    }
+    // The other tools report the problems in their own blocks.
+    findings.retain(|d| d.concerns(Tool::Ipvsctl));
+    drop(text);
+    loader.texts.insert(name.to_owned(), bytes);
+    Located::of_config(&config, findings, loader.texts)
 }
 
 #[cfg(test)]

@@ -3,6 +3,5 @@
 //! [`run`] parses the file, queries this host's routes to the real servers, and passes both to lvs-core's `warnings`.
 
 mod command;
-mod source_locations;
 
 pub(crate) use command::{Args, run};

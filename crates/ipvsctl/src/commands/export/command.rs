@@ -6,10 +6,10 @@ use lvs_core::ipvs::plan::{Scope, diff};
 use lvs_core::ipvs::table::Table;
 use lvs_core::runtime::cli::ConfigId;
 use lvs_core::sys::netlink::ipvs::Client;
+use lvs_core::table_file::to_json;
 
 use super::keepalived::{self, ExportError};
 use crate::error::Failure;
-use crate::formats::json::Document;
 use crate::formats::{self, Content};
 use crate::output::print;
 
@@ -50,7 +50,7 @@ pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
             Content::Config(parsed) => {
                 return print(&lvs_core::conf::print::print_parsed(&parsed)).map(|()| 0);
             }
-            Content::Table(table) => table,
+            Content::Table(file) => file.table,
         },
         Some(file) => formats::table_of(file)?,
         None => Client::open()?.read()?,
@@ -67,7 +67,7 @@ pub(super) fn render(table: &Table, format: Format) -> Result<String, ExportErro
             Ok(ops.iter().map(|op| format!("{op}\n")).collect())
         }
         Format::Json => {
-            let text = serde_json::to_string_pretty(&Document::from(table))?;
+            let text = serde_json::to_string_pretty(&to_json(table))?;
             Ok(text + "\n")
         }
     }

@@ -1,7 +1,6 @@
 //! Helpers for the tests of input files.
 mod detection;
 mod prune;
-mod rule_lines;
 
 use super::*;
 

@@ -14,7 +14,11 @@ use lvs_core::table_findings::{Reach, Texts};
 use super::*;
 
 fn rules(text: &str) -> Located {
-    source_locations::of_rules("rules", text, &NoNames)
+    locate("rules", text, &NoNames)
+}
+
+fn json(text: &str) -> Located {
+    locate("t.json", text, &NoNames)
 }
 
 fn conf(text: &str) -> Located {
@@ -44,7 +48,7 @@ fn connected() -> Host {
 /// Returns the code and line of each warning and error.
 fn codes(located: &Located) -> Vec<(&'static str, u32)> {
     let found = warnings(located, &connected());
-    found.iter().filter(|d| d.severity > conf::Severity::Note).map(|d| (d.code, d.line())).collect()
+    found.iter().filter(|d| d.severity > Severity::Note).map(|d| (d.code, d.line())).collect()
 }
 
 const VALID: &str =

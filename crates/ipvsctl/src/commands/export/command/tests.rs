@@ -27,7 +27,9 @@ fn of_conf(text: &str) -> Table {
 }
 
 fn of_json(text: &str) -> Table {
-    serde_json::from_str::<Document>(text).unwrap().table().unwrap()
+    let file = lvs_core::table_file::TableFile::parse("t.json", text, &NoNames);
+    assert_eq!(file.findings, []);
+    file.table
 }
 
 const ALL: &str = "\

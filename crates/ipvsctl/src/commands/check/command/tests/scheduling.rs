@@ -11,12 +11,12 @@ fn unknown_schedulers_and_engines_are_reported() {
     assert_eq!(with("-s rr -p 60 --pe nosuch"), [("unknown-engine", 1)]);
     let severity = |name: &str| {
         let text = format!("{{\"services\": [{{\"mark\": 5, \"scheduler\": \"{name}\"}}]}}");
-        let found = warnings(&source_locations::of_json("t.json", &text), &connected());
+        let found = warnings(&json(&text), &connected());
         found.iter().find(|d| d.code == "unknown-scheduler").map(|d| (d.severity, d.help.clone().unwrap()))
     };
-    assert_eq!(severity("wrrr"), Some((conf::Severity::Warning, "did you mean 'wrr'?".to_owned())));
+    assert_eq!(severity("wrrr"), Some((Severity::Warning, "did you mean 'wrr'?".to_owned())));
     let long = severity("abcdefghijklmnop").map(|(severity, _)| severity);
-    assert_eq!(long, Some(conf::Severity::Error), "longer than the kernel's field");
+    assert_eq!(long, Some(Severity::Error), "longer than the kernel's field");
 }
 
 #[test]

@@ -12,12 +12,10 @@ fn json_findings_have_lines() {
     let text = "{\"services\": [\n {\"protocol\": \"tcp\", \"address\": \"192.168.15.111\", \"port\": 443, \"scheduler\": \"rr\",\n  \
                 \"servers\": [\n   {\"address\": \"192.168.15.109\", \"port\": 8080, \"forward\": \"METHOD\"},\n   \
                 {\"address\": \"192.168.15.50\"}]},\n {\"mark\": 5}]}\n";
-    let of = |method: &str| codes(&source_locations::of_json("t.json", &text.replace("METHOD", method)));
+    let of = |method: &str| codes(&json(&text.replace("METHOD", method)));
     assert_eq!(of("route"), [("port-differs", 4), ("not-connected", 5), ("no-server", 6)]);
     assert_eq!(of("masq"), [("not-connected", 5), ("no-server", 6)]);
-    let finding =
-        warnings(&source_locations::of_json("t.json", &text.replace("METHOD", "route")), &connected())[0]
-            .to_string();
+    let finding = warnings(&json(&text.replace("METHOD", "route")), &connected())[0].to_string();
     assert!(finding.contains("4 |    {\"address\"") && finding.contains("|    ^"), "{finding}");
 }
 
@@ -39,14 +37,11 @@ fn all_invalid_lines_are_reported() {
 
 #[test]
 fn json_errors_have_one_position() {
-    assert_eq!(
-        codes(&source_locations::of_json("t.json", "{\n \"services\": [\n  {]\n}")),
-        [("bad-json", 3)]
-    );
-    let text = source_locations::of_json("t.json", "{\n \"services\": [\n  {]\n}").findings[0].to_string();
+    assert_eq!(codes(&json("{\n \"services\": [\n  {]\n}")), [("bad-json", 3)]);
+    let text = json("{\n \"services\": [\n  {]\n}").findings[0].to_string();
     assert_eq!(text.matches("line").count(), 0, "the position appears only once: {text}");
     let good = r#"{"services":[{"protocol":"tcp","address":"192.168.15.111","port":443,"scheduler":"rr","servers":[]}]}"#;
-    let found = warnings(&source_locations::of_json("t.json", good), &connected());
+    let found = warnings(&json(good), &connected());
     assert_eq!(found[0].code, "no-server");
     assert!(found[0].message.starts_with("-t 192.168.15.111:443: "), "{}", found[0].message);
 }

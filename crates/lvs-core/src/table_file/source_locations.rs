@@ -1,27 +1,23 @@
 //! Builds tables with source locations from rule lines and JSON.
 
-use lvs_core::conf::findings::report::pluralize;
-use lvs_core::conf::{Diag, Place, Severity};
-use lvs_core::ipvs::plan::Op;
-use lvs_core::ipvs::table::Table;
-use lvs_core::rule::{IgnoredOption, Names};
-use lvs_core::table_findings::{Excerpts, Located};
+use super::json::{self, Positions};
+use super::{InputFormat, detect_format, rule_lines};
+use crate::conf::findings::report::pluralize;
+use crate::conf::{Diag, Place, Severity};
+use crate::ipvs::plan::Op;
+use crate::ipvs::table::Table;
+use crate::rule::{IgnoredOption, Names};
+use crate::table_findings::{Excerpts, Located};
 
-use crate::formats::json::{self, Positions};
-use crate::formats::rules;
-
-/// Returns the result for a file in no known format: an empty table with one error.
-pub(super) fn unreadable(message: String) -> Located {
-    Located {
-        findings: vec![Diag::new(Severity::Error, "not-understood", None, message)],
-        ..Located::default()
-    }
+/// Parses rule lines or JSON like [`super::TableFile::parse`], and records the location of each service and server.
+pub fn locate(name: &str, text: &str, names: &dyn Names) -> Located {
+    if detect_format(text) == InputFormat::Json { of_json(name, text) } else { of_rules(name, text, names) }
 }
 
 /// Parses rule lines, recording the location of each service and server.
-pub(super) fn of_rules(name: &str, text: &str, names: &dyn Names) -> Located {
+fn of_rules(name: &str, text: &str, names: &dyn Names) -> Located {
     let mut located = Located { excerpts: Excerpts::one(name, text), ..Located::default() };
-    let table = rules::table(text, names, |number, line, found| {
+    let table = rule_lines::table(text, names, |number, line, found| {
         let at = place(line, number, 0);
         let (op, all) = match found {
             Ok(found) => found,
@@ -45,7 +41,7 @@ pub(super) fn of_rules(name: &str, text: &str, names: &dyn Names) -> Located {
 }
 
 /// Parses a JSON document, recording the location of each service and server.
-pub(super) fn of_json(name: &str, text: &str) -> Located {
+fn of_json(name: &str, text: &str) -> Located {
     let mut located = Located { excerpts: Excerpts::one(name, text), ..Located::default() };
     let at = |(line, column): (usize, usize)| place("", line, column);
     match json::read(text) {

@@ -4,13 +4,12 @@ mod schema;
 
 use std::collections::BTreeSet;
 
-use lvs_core::ipvs::Info;
-use lvs_core::ipvs::plan::DaemonRole;
 use serde_json::Value;
 
 use super::*;
+use crate::ipvs::plan::DaemonRole;
 
-fn snapshot() -> Snapshot {
+fn entries() -> [(ServiceState, Vec<ServerState>); 2] {
     let stats = Stats { connections: 1 << 40, ..Stats::default() };
     let service = |scheduler: &str, key: ServiceKey| ServiceState {
         key,
@@ -35,21 +34,22 @@ fn snapshot() -> Snapshot {
         server("10.0.0.4", Forward::Tunnel(Tunnel::Ipip)),
         server("10.0.0.5", Forward::Route),
     ];
-    Snapshot {
-        info: Info { version: [1, 2, 1], connection_table_size: 4096 },
-        timeouts: Timeouts { tcp: 900, tcp_fin: 120, udp: 300 },
-        daemons: vec![Daemon {
-            role: DaemonRole::Master,
-            interface: "eth0".into(),
-            sync_id: 1,
-            max_len: 1472,
-            group: None,
-            port: 8848,
-            ttl: 1,
-        }],
-        entries: vec![
-            Entry { service: sh, servers: tunnels.into() },
-            Entry { service: service("rr", mark), servers: vec![server("fd00::1", Forward::Masq)] },
-        ],
-    }
+    [(sh, tunnels.into()), (service("rr", mark), vec![server("fd00::1", Forward::Masq)])]
+}
+
+fn snapshot() -> Value {
+    let info = Info { version: [1, 2, 1], connection_table_size: 4096 };
+    let timeouts = Timeouts { tcp: 900, tcp_fin: 120, udp: 300 };
+    let daemon = Daemon {
+        role: DaemonRole::Master,
+        interface: "eth0".into(),
+        sync_id: 1,
+        max_len: 1472,
+        group: None,
+        port: 8848,
+        ttl: 1,
+    };
+    let entries = entries();
+    let services = entries.each_ref().map(|(service, servers)| (service, &servers[..]));
+    serde_json::to_value(SnapshotDocument::new(info, timeouts, &[daemon], &services)).unwrap()
 }

@@ -1,15 +1,12 @@
 //! Parses the JSON format and converts it to a table.
 
-use lvs_core::addr::{Endpoint, Family};
-use lvs_core::desired::table_endpoint;
-use lvs_core::ipvs::scheduler;
-use lvs_core::ipvs::table::{
-    Forward, Server, Service, ServiceEntry, ServiceFlags, ServiceKey, Table, Tunnel,
-};
-use lvs_core::rule::{IgnoredOption, MAX_TIMEOUT_SECS};
-
 use super::document::{Document, FLAGS, Method, ServerDoc, ServiceDoc, TunnelDoc};
 use super::{Positions, error_messages};
+use crate::addr::{Endpoint, Family};
+use crate::desired::table_endpoint;
+use crate::ipvs::scheduler;
+use crate::ipvs::table::{Forward, Server, Service, ServiceEntry, ServiceFlags, ServiceKey, Table, Tunnel};
+use crate::rule::{IgnoredOption, MAX_TIMEOUT_SECS};
 
 /// The default scheduler, as in rule lines without -s.
 pub(super) fn scheduler() -> String {
@@ -44,7 +41,7 @@ pub(crate) fn read(text: &str) -> Result<(Document, Table), JsonError> {
 
 /// A validation error, with the index of the service and server that caused it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ValidationError {
+pub(super) struct ValidationError {
     service: usize,
     server: Option<usize>,
     reason: InvalidEntry,
@@ -131,7 +128,7 @@ impl Document {
     ///
     /// # Errors
     /// Fails on an incomplete service key, a duplicate service or server, or a persistence timeout out of range.
-    pub fn table(&self) -> Result<Table, ValidationError> {
+    pub(super) fn table(&self) -> Result<Table, ValidationError> {
         let mut table = Table::default();
         for (service, doc) in self.services.iter().enumerate() {
             let invalid = |server, reason| ValidationError { service, server, reason };
@@ -161,18 +158,5 @@ impl Document {
             };
             Some((key, doc.servers.iter().map(server).collect()))
         })
-    }
-
-    /// Returns the warnings about ignored server ports, with their line numbers.
-    pub(crate) fn dropped(&self, text: &str) -> Vec<(usize, IgnoredOption)> {
-        let mut all = Vec::new();
-        for (i, (_, servers)) in self.items().enumerate() {
-            all.extend(servers.into_iter().enumerate().filter_map(|(j, (_, what))| Some((i, j, what?))));
-        }
-        if all.is_empty() {
-            return Vec::new();
-        }
-        let places = Positions::of(text);
-        all.into_iter().map(|(i, j, what)| (places.position(i, Some(j)).0, what)).collect()
     }
 }

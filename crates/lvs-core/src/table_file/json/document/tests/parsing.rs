@@ -4,11 +4,8 @@ use super::*;
 
 #[test]
 fn output_round_trips() {
-    let snapshot = snapshot();
-    let text = serde_json::to_string(&SnapshotDocument::from(&snapshot)).unwrap();
-    let read: Document = serde_json::from_str(&text).unwrap();
-    let states = snapshot.entries.into_iter().map(|e| (e.service, e.servers));
-    assert_eq!(read.table(), Ok(lvs_core::ipvs::table(states)));
+    let read: Document = serde_json::from_str(&snapshot().to_string()).unwrap();
+    assert_eq!(read.table(), Ok(crate::ipvs::table(entries())));
 }
 
 #[test]
@@ -21,8 +18,7 @@ fn optional_fields_have_defaults() {
         "servers": [{"address": "10.0.0.2"}]}, {"mark": 5}]}"#;
     let table = read(shorter).unwrap().1;
     let rules = "-A -t 10.0.0.1:80 -s wlc\n-a -t 10.0.0.1:80 -r 10.0.0.2:80 -g -w 1\n-A -f 5 -s wlc\n";
-    let ops =
-        lvs_core::ipvs::plan::diff(&Default::default(), &table, &lvs_core::ipvs::plan::Scope::Everything);
+    let ops = crate::ipvs::plan::diff(&Default::default(), &table, &crate::ipvs::plan::Scope::Everything);
     assert_eq!(
         ops.iter().map(|op| format!("{op}\n")).collect::<String>(),
         rules,

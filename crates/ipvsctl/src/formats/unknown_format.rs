@@ -1,4 +1,4 @@
-//! Detects the format of an input file, and explains why a file is in no known format.
+//! Explains why a file is in no known format.
 
 use lvs_core::conf::Diag;
 
@@ -11,29 +11,6 @@ const CODE_NOTHING_HERE: &str = "nothing-here";
 
 /// The maximum number of characters that an error message quotes from a file's first line.
 const MAX_QUOTED_CHARS: usize = 40;
-
-/// The format of an input file.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum InputFormat {
-    /// keepalived.conf.
-    Keepalived,
-    /// The JSON of `list --json`.
-    Json,
-    /// Rules in ipvsadm syntax, one per line, as `-S` prints them.
-    Rules,
-}
-
-/// Detects the format from the first line that is neither blank nor a comment.
-pub(crate) fn detect_format(text: &str) -> InputFormat {
-    let mut lines = text.lines().map(str::trim_start);
-    match lines.find(|l| !l.is_empty() && !l.starts_with(['#', '!'])) {
-        Some(line) if line.starts_with(['{', '[']) => InputFormat::Json,
-        Some(line) if line.starts_with('-') || line.starts_with("ipvsadm") => InputFormat::Rules,
-        // An empty file means an empty table in every format.
-        None => InputFormat::Rules,
-        Some(_) => InputFormat::Keepalived,
-    }
-}
 
 /// Returns the error message for a file in no known format. It lists the supported formats and adds a hint.
 pub(crate) fn unrecognized_format(name: &str, text: &str, findings: &[Diag]) -> String {

@@ -2,21 +2,20 @@
 
 use std::net::{IpAddr, Ipv4Addr};
 
-use lvs_core::addr::{Endpoint, Family};
-use lvs_core::ipvs::plan::{Daemon, Timeouts};
-use lvs_core::ipvs::table::{
-    Forward, Protocol, Server, Service, ServiceFlags, ServiceKey, Table, Tunnel, TunnelChecksum,
-};
-use lvs_core::ipvs::{ServerState, ServiceState, Stats};
 use serde::{Deserialize, Serialize, Serializer};
 
 use super::read;
-use crate::snapshot::{Entry, Snapshot};
+use crate::addr::{Endpoint, Family};
+use crate::ipvs::plan::{Daemon, Timeouts};
+use crate::ipvs::table::{
+    Forward, Protocol, Server, Service, ServiceFlags, ServiceKey, Table, Tunnel, TunnelChecksum,
+};
+use crate::ipvs::{Info, ServerState, ServiceState, Stats};
 
 /// The top-level JSON object: the table and, optionally, the rest of the IPVS state.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Document {
+pub(crate) struct Document {
     /// IPVS version, as `1.2.1`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub version: Option<String>,
@@ -36,7 +35,7 @@ pub struct Document {
 /// A virtual service: `protocol`, `address` and `port`, or `mark` and `family`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct ServiceDoc {
+pub(crate) struct ServiceDoc {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) protocol: Option<Protocol>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -96,7 +95,7 @@ pub(super) enum TunnelDoc {
 /// A real server.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct ServerDoc {
+pub(crate) struct ServerDoc {
     pub(super) address: IpAddr,
     /// Defaults to the service's port.
     pub(super) port: Option<u16>,
@@ -123,7 +122,7 @@ pub struct ServerDoc {
 pub(super) const FLAGS: [ServiceFlags; 3] =
     [ServiceFlags::SCHED_1, ServiceFlags::SCHED_2, ServiceFlags::SCHED_3];
 
-/// Serializes a snapshot like a [`Document`], one service at a time, to avoid a second copy of a large table.
+/// Serializes the output of `ipvsctl list --json`, one service at a time, to avoid a second copy of a large table.
 #[derive(Serialize)]
 pub struct SnapshotDocument<'a> {
     version: String,
@@ -131,24 +130,28 @@ pub struct SnapshotDocument<'a> {
     timeouts: Timeouts,
     daemons: &'a [Daemon],
     #[serde(serialize_with = "one_by_one")]
-    services: &'a [Entry],
+    services: &'a [Entry<'a>],
 }
 
-impl<'a> From<&'a Snapshot> for SnapshotDocument<'a> {
-    fn from(s: &'a Snapshot) -> Self {
-        let [major, minor, patch] = s.info.version;
-        Self {
-            version: format!("{major}.{minor}.{patch}"),
-            connection_table_size: s.info.connection_table_size,
-            timeouts: s.timeouts,
-            daemons: &s.daemons,
-            services: &s.entries,
-        }
+/// A service with its real servers.
+type Entry<'a> = (&'a ServiceState, &'a [ServerState]);
+
+impl<'a> SnapshotDocument<'a> {
+    /// Creates the document for the IPVS state of one network namespace.
+    pub fn new(info: Info, timeouts: Timeouts, daemons: &'a [Daemon], services: &'a [Entry<'a>]) -> Self {
+        let [major, minor, patch] = info.version;
+        let version = format!("{major}.{minor}.{patch}");
+        Self { version, connection_table_size: info.connection_table_size, timeouts, daemons, services }
     }
 }
 
-fn one_by_one<S: Serializer>(entries: &[Entry], to: S) -> Result<S::Ok, S::Error> {
-    to.collect_seq(entries.iter().map(ServiceDoc::from))
+fn one_by_one<S: Serializer>(entries: &[Entry<'_>], to: S) -> Result<S::Ok, S::Error> {
+    to.collect_seq(entries.iter().copied().map(ServiceDoc::from))
+}
+
+/// Returns a value that serializes a table like [`SnapshotDocument`], without counters.
+pub fn to_json(table: &Table) -> impl Serialize + use<> {
+    Document::from(table)
 }
 
 /// Converts a table to a document without counters.
@@ -164,8 +167,8 @@ impl From<&Table> for Document {
                 stats: Stats::default(),
             };
             let service = ServiceState { key: *key, service: entry.service.clone(), stats: Stats::default() };
-            let servers = entry.servers.iter().map(state).collect();
-            ServiceDoc::from(&Entry { service, servers }).without_counters()
+            let servers: Vec<_> = entry.servers.iter().map(state).collect();
+            ServiceDoc::from((&service, &servers[..])).without_counters()
         });
         let services = services.collect();
         Self { version: None, connection_table_size: None, timeouts: None, daemons: Vec::new(), services }
@@ -183,9 +186,9 @@ impl ServiceDoc {
     }
 }
 
-impl From<&Entry> for ServiceDoc {
-    fn from(entry: &Entry) -> Self {
-        let ServiceState { key, service, stats } = &entry.service;
+impl From<Entry<'_>> for ServiceDoc {
+    fn from((state, servers): Entry<'_>) -> Self {
+        let ServiceState { key, service, stats } = state;
         let (vip, mark) = match key {
             ServiceKey::Addr { protocol, vip } => (Some((*protocol, *vip)), None),
             ServiceKey::Mark { mark, family } => (None, Some((*mark, *family))),
@@ -202,7 +205,7 @@ impl From<&Entry> for ServiceDoc {
             persistence: service.persistence.map(|t| Persistence::new(t, key.family(), service.netmask)),
             engine: service.engine.clone(),
             stats: Some(*stats),
-            servers: entry.servers.iter().map(ServerDoc::from).collect(),
+            servers: servers.iter().map(ServerDoc::from).collect(),
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use super::*;
 
-const SCHEMA: &str = include_str!("../../../../../schema/list.schema.json");
+const SCHEMA: &str = include_str!("../../../../../../ipvsctl/schema/list.schema.json");
 
 /// Validates against the JSON Schema keywords that our schema uses. Any other keyword panics, so none is skipped.
 fn validate(schema: &Value, root: &Value, value: &Value, at: &str) {
@@ -69,7 +69,7 @@ fn has(value: &Value, names: &Value) -> bool {
 #[test]
 fn output_matches_schema() {
     let schema: Value = serde_json::from_str(SCHEMA).unwrap();
-    let document = serde_json::to_value(SnapshotDocument::from(&snapshot())).unwrap();
+    let document = snapshot();
     validate(&schema, &schema, &document, "$");
     assert_eq!(document["services"][1]["mark"], u64::from(u32::MAX));
     assert_eq!(document["services"][0]["stats"]["connections"], 1u64 << 40);
@@ -79,7 +79,7 @@ fn output_matches_schema() {
 #[should_panic(expected = "missing")]
 fn schema_rejects_missing_field() {
     let schema: Value = serde_json::from_str(SCHEMA).unwrap();
-    let mut document = serde_json::to_value(SnapshotDocument::from(&snapshot())).unwrap();
+    let mut document = snapshot();
     document["services"][0].as_object_mut().unwrap().remove("scheduler");
     validate(&schema, &schema, &document, "$");
 }

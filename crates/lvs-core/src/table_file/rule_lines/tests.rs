@@ -5,8 +5,9 @@ use super::*;
 /// Parses rule lines into a table, or returns the number and error of each invalid line.
 fn lines(text: &str) -> Result<Table, Vec<(usize, String)>> {
     let mut wrong = Vec::new();
-    let table =
-        rules::table(text, &System, |line, _, found| wrong.extend(found.err().map(|(_, e)| (line, e))));
+    let table = table(text, &crate::rule::NoNames, |line, _, found| {
+        wrong.extend(found.err().map(|(_, e)| (line, e)));
+    });
     if wrong.is_empty() { Ok(table) } else { Err(wrong) }
 }
 
@@ -17,7 +18,7 @@ fn rule_lines_make_a_table() {
     let table = lines(text).unwrap();
     assert_eq!(table.services.len(), 2);
     let printed: Vec<String> =
-        lvs_core::ipvs::plan::diff(&Table::default(), &table, &lvs_core::ipvs::plan::Scope::Everything)
+        crate::ipvs::plan::diff(&Table::default(), &table, &crate::ipvs::plan::Scope::Everything)
             .iter()
             .map(ToString::to_string)
             .collect();

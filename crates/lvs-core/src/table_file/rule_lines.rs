@@ -2,12 +2,49 @@
 
 use std::collections::HashMap;
 
-use lvs_core::ipvs::plan::{Op, step};
-use lvs_core::ipvs::table::Table;
-use lvs_core::rule::{Command, IgnoredOption, Names, parse_with_dropped, saved_server};
+use crate::ipvs::plan::{Op, step};
+use crate::ipvs::table::Table;
+use crate::rule::{Command, IgnoredOption, Names, parse_with_dropped, saved_server};
 
-use crate::formats::input_limits::{MAX_BAD_LINES, MAX_LINE_BYTES, long_line, too_many_bad_lines};
-use crate::rule_tokenizer::{is_comment, words};
+/// The token that is ignored in rule lines, as in ipvsadm, so that a line may be a whole shell command.
+const NAME: &str = "ipvsadm";
+/// The line length limit. A typical rule line has about 100 bytes.
+pub const MAX_LINE_BYTES: usize = 1 << 20;
+/// Reading stops after this many invalid rule lines.
+pub const MAX_BAD_LINES: usize = 1000;
+
+/// Splits a line at whitespace, without quoting, and drops every `ipvsadm` token.
+pub fn words(line: &str) -> impl Iterator<Item = &str> {
+    let mut rest = line;
+    // Searching by characters instead of bytes would make reading a rule a third slower.
+    std::iter::from_fn(move || {
+        let start = rest.bytes().position(|b| !is_blank(b))?;
+        let (word, after) =
+            rest[start..].split_at(rest[start..].bytes().position(is_blank).unwrap_or(rest.len() - start));
+        rest = after;
+        Some(word)
+    })
+    .filter(|w| *w != NAME)
+}
+
+fn is_blank(byte: u8) -> bool {
+    matches!(byte, b' ' | b'\t' | b'\r')
+}
+
+/// Returns true if the line is a comment. ipvsadm itself does not support comments.
+pub fn is_comment(line: &str) -> bool {
+    line.trim_start().starts_with('#')
+}
+
+/// Returns the error message for a file with more than [`MAX_BAD_LINES`] errors.
+pub fn too_many_bad_lines() -> String {
+    format!("{MAX_BAD_LINES} lines are invalid, so the rest is not read: is this the right file?")
+}
+
+/// Returns the error message for a line above the length limit.
+pub fn long_line(number: usize) -> String {
+    format!("line {number} has more than 1 MiB, and no line may: is a line end missing?")
+}
 
 /// The result of one line: its operation and warnings, or a finding code and an error message.
 pub(crate) type Found = Result<(Op, Vec<IgnoredOption>), (&'static str, String)>;
@@ -81,3 +118,6 @@ fn conflict_message(table: &Table, op: &Op) -> String {
         other => format!("{other} does not fit the lines before it"),
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,25 @@
+//! Detects the format of a file that describes an IPVS table.
+
+/// The format of an input file.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum InputFormat {
+    /// keepalived.conf.
+    Keepalived,
+    /// The JSON of `list --json`.
+    Json,
+    /// Rules in ipvsadm syntax, one per line, as `-S` prints them.
+    Rules,
+}
+
+/// Detects the format from the first line that is neither blank nor a comment.
+pub fn detect_format(text: &str) -> InputFormat {
+    let mut lines = text.lines().map(str::trim_start);
+    match lines.find(|l| !l.is_empty() && !l.starts_with(['#', '!'])) {
+        Some(line) if line.starts_with(['{', '[']) => InputFormat::Json,
+        Some(line) if line.starts_with('-') || line.starts_with("ipvsadm") => InputFormat::Rules,
+        // An empty file means an empty table in every format.
+        None => InputFormat::Rules,
+        Some(_) => InputFormat::Keepalived,
+    }
+}

@@ -1,0 +1,12 @@
+//! The JSON format that `ipvsctl list --json` prints and `apply` and `diff` read; see ipvsctl's schema/list.schema.json.
+//!
+//! On input, counters are optional, and so is every setting that has a default in rule lines.
+
+mod document;
+mod error_messages;
+mod positions;
+mod read;
+
+pub use document::{SnapshotDocument, to_json};
+pub(super) use positions::Positions;
+pub(super) use read::{JsonError, read};

@@ -1,0 +1,14 @@
+//! Files that hold only an IPVS table: the rule lines of `ipvsctl -Sn`, and the JSON of `ipvsctl list --json`.
+
+mod detect;
+mod json;
+mod parse;
+pub mod rule_lines;
+mod source_locations;
+mod virtual_servers;
+
+pub use detect::{InputFormat, detect_format};
+pub use json::{SnapshotDocument, to_json};
+pub use parse::TableFile;
+pub use source_locations::locate;
+pub use virtual_servers::{PortWithoutNat, virtual_server};
