@@ -20,6 +20,12 @@ pub enum Compatibility {
 
 /// The configuration.
 impl Compatibility {
+    /// Rule lines or JSON can take the place of a keepalived.conf only for tcpcheck under its own name.
+    #[cfg(feature = "sys")]
+    pub(crate) fn reads_table_files(self) -> bool {
+        self == Self::Native
+    }
+
     /// A tracker is dropped if it is defined below its instance, or has `weight` without a number.
     pub(crate) fn drops_misplaced_trackers(self) -> bool {
         self == Self::Keepalived

@@ -25,7 +25,7 @@ pub(crate) struct Cli {
 /// The subcommands of tcpcheck.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Action {
-    /// Run the daemon: health-check the real servers of a keepalived.conf and report or apply each change
+    /// Run the daemon: health-check the real servers of a file and report or apply each change
     #[command(after_help = "Example: tcpcheck watch --config /etc/keepalived/keepalived.conf --ipvs")]
     Watch(Box<WatchArgs>),
     /// Show the health of each real server (exit status 1 if one is down or a quorum is lost)
@@ -46,7 +46,7 @@ pub(crate) enum Action {
     /// Reload the daemon's configuration and report the result
     #[command(after_help = "Example: tcpcheck reload")]
     Reload(SocketArgs),
-    /// Validate a keepalived.conf without changing anything
+    /// Validate a keepalived.conf, rule lines or JSON without changing anything
     #[command(after_help = "Example: tcpcheck check /etc/keepalived/keepalived.conf")]
     Check(CheckArgs),
     /// Print a shell completion script

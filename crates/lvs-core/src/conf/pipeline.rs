@@ -33,6 +33,8 @@ pub struct Parsed {
     pub findings: Vec<Diag>,
     /// The name for which the configuration was parsed.
     pub compatibility: Compatibility,
+    /// True if the file holds rule lines or JSON, so that its health checks are defaults.
+    pub is_table: bool,
 }
 
 impl From<Parsed> for (Config, Vec<Diag>) {
@@ -83,6 +85,7 @@ pub(crate) fn parse_with(
         auth_hmac: auth_hmac.blocks,
         findings: findings.finish(&sources, fallback_tool),
         compatibility,
+        is_table: false,
     }
 }
 

@@ -3,6 +3,7 @@
 //! Only `load` reads configuration files.
 
 pub(crate) mod build_checks;
+pub(crate) mod check_timing;
 mod load;
 pub(crate) mod options;
 pub(crate) mod server_order;

@@ -16,15 +16,18 @@ use lvs_core::time::parse_duration;
 
 use crate::checks::hold_down::HoldDown;
 use crate::config;
+use crate::config::check_timing::CheckTiming;
 use crate::config::options::{Close, Options, Via};
 use crate::notify::events_output::Events;
 
 /// The arguments of `tcpcheck watch`.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct WatchArgs {
-    /// The keepalived.conf that defines the virtual servers
+    /// The virtual servers: a keepalived.conf, or the output of 'ipvsctl -Sn' or 'ipvsctl list --json'
     #[arg(long, short = 'f', value_name = "FILE", default_value = DEFAULT_PATH, value_hint = ValueHint::FilePath)]
     pub config: String,
+    #[command(flatten)]
+    pub timing: CheckTiming,
     #[command(flatten)]
     pub id: ConfigId,
     #[command(flatten)]
@@ -112,6 +115,7 @@ impl WatchArgs {
     /// also gets its fallback flag, without which it would refuse the clients of a drained server.
     pub(crate) fn load(&self, at_start: bool) -> anyhow::Result<Parsed> {
         let mut parsed = config::load(&self.config, at_start, &self.braces)?;
+        self.timing.apply(&mut parsed)?;
         let Parsed { config, findings, .. } = &mut parsed;
         // --by-vip prevents the forwarding loop that this finding warns about.
         findings.retain(|finding| !self.by_vip || finding.code != "circle");

@@ -9,6 +9,8 @@ use super::host_id::env;
 use crate::compatibility::Compatibility;
 use crate::conf::schema::Tool;
 use crate::conf::{self, Config, Diag, Env, MAX_FILE_BYTES, Parsed, RegexValidator};
+use crate::sys::resolver::System;
+use crate::table_file::as_config;
 use crate::text::lossy;
 
 /// The default configuration file.
@@ -19,6 +21,8 @@ pub(super) const INCLUDE: &str = "include";
 
 /// Loads everything that a file and its includes configure. The key files of `auth_hmac` are read only if `tool` is vrrpd.
 /// `regex` validates each `regex` value. An unreadable include or key file is reported as a finding.
+///
+/// Except for vrrpd, the file may also be a [table file](crate::table_file), whose real servers get TCP checks.
 ///
 /// # Errors
 /// Fails when the file itself cannot be read; the reason is a clause such as `no such file`.
@@ -37,6 +41,11 @@ pub fn load_as(
     regex: Option<RegexValidator>,
 ) -> io::Result<Parsed> {
     let text = read_up_to(MAX_FILE_BYTES, Path::new(path)).map_err(io::Error::other)?;
+    if tool != Tool::Vrrpd {
+        if let Some(parsed) = as_config::parse(compatibility, path, &text, &System) {
+            return Ok(parsed);
+        }
+    }
     let keys = if tool == Tool::Vrrpd { Some(read_key_file as _) } else { None };
     Ok(conf::parse_with(keys, compatibility, path, &text, &mut Disk::default(), &Env { regex, ..env() }))
 }

@@ -20,7 +20,9 @@ use crate::runtime::firewall;
 use crate::runtime::scripts::accounts::Accounts;
 use crate::runtime::scripts::job::ScriptPolicy;
 use crate::runtime::scripts::script_warnings;
+use crate::sys::resolver::System;
 use crate::sys::sysctl::{self, Key};
+use crate::table_file::as_config;
 use crate::table_findings::{Located, warnings};
 
 /// The prefixes of the keywords that name a program.
@@ -84,6 +86,9 @@ fn validate(
     loader: &mut dyn Loader,
     regex: Option<RegexValidator>,
 ) -> (Config, Vec<Diag>) {
+    if let Some(parsed) = as_config::parse(compatibility, name, text, &System) {
+        return parsed.into();
+    }
     let mut disk = Disk::default();
     // A first pass finds the files, programs and instances to examine. It is skipped if there can be none.
     let mut refused = BTreeMap::new();

@@ -1,0 +1,140 @@
+//! Reads a table file as a configuration in which every real server has a TCP check.
+
+use std::time::Duration;
+
+use super::{InputFormat, TableFile, detect_format, virtual_server};
+use crate::addr::Endpoint;
+use crate::compatibility::Compatibility;
+use crate::conf::model::{AuthHmacBlocks, Check, Settings, VirtualServer};
+use crate::conf::schema::TOP;
+use crate::conf::{At, Config, Diag, Parsed, Severity};
+use crate::ipvs::table::{Protocol, ServiceKey};
+use crate::rule::Names;
+use crate::text::lossy;
+
+const INTERVAL: Duration = Duration::from_secs(6);
+const TIMEOUT: Duration = Duration::from_secs(3);
+const RETRIES: u32 = 2;
+
+/// Parses rule lines or JSON. Returns `None` if `text` is to be read as a keepalived.conf.
+pub(crate) fn parse(
+    compatibility: Compatibility,
+    name: &str,
+    text: &[u8],
+    names: &dyn Names,
+) -> Option<Parsed> {
+    let text = lossy(text);
+    if !compatibility.reads_table_files() || !is_table(&text) {
+        return None;
+    }
+    let TableFile { table, timeouts, daemons, mut findings } = TableFile::parse(name, &text, names);
+    let mut config = Config::default();
+    config.files.add(name);
+    config.global.timeouts = timeouts.map(At::assumed);
+    if !daemons.is_empty() {
+        let message = format!("{name}: its sync daemons are not started; use 'ipvsctl --start-daemon'");
+        findings.push(Diag::new(Severity::Warning, "sync-daemons-ignored", None, message));
+    }
+    for (key, entry) in &table.services {
+        match virtual_server(key, entry) {
+            Ok(mut service) => {
+                findings.extend(add_checks(key, &mut service));
+                config.virtual_servers.push(service);
+            }
+            Err(_) => {
+                let message =
+                    format!("{name}: {key}: without NAT, give its real servers port {}", key.port());
+                findings.push(Diag::new(Severity::Error, "bad-rule", None, message));
+            }
+        }
+    }
+    let (settings, auth_hmac) = (Settings::default(), AuthHmacBlocks::default());
+    Some(Parsed { config, settings, auth_hmac, findings, compatibility, is_table: true })
+}
+
+/// A keepalived.conf may be empty, or begin with a stray line such as `---`, so the first line alone does not decide.
+fn is_table(text: &str) -> bool {
+    if detect_format(text) == InputFormat::Keepalived {
+        return false;
+    }
+    let mut has_content = false;
+    for word in text.lines().filter_map(|line| line.split_whitespace().next()) {
+        if TOP.find(word).is_some() || word.starts_with("include") || word.starts_with(['@', '$', '~']) {
+            return false;
+        }
+        has_content |= !word.starts_with(['#', '!']);
+    }
+    has_content
+}
+
+/// Gives each real server a TCP check, or returns a warning if such a check could remove healthy servers.
+fn add_checks(key: &ServiceKey, service: &mut VirtualServer) -> Option<Diag> {
+    let why = match key {
+        ServiceKey::Mark { .. } => "a firewall mark has no protocol or port",
+        ServiceKey::Addr { protocol, .. } if *protocol != Protocol::Tcp => "it is not a TCP service",
+        ServiceKey::Addr { .. } if service.real_servers.iter().any(|server| server.endpoint.port == 0) => {
+            "port 0 cannot be connected to"
+        }
+        ServiceKey::Addr { .. } => {
+            service.delay_loop.value = INTERVAL;
+            for server in &mut service.real_servers {
+                server.checks = vec![tcp_check(*server.endpoint)];
+            }
+            return None;
+        }
+    };
+    let message = format!(
+        "{key} gets no TCP check, because {why}; its real servers stay in the table even if they fail"
+    );
+    let help = "convert the file with 'ipvsctl export --format keepalived FILE', and add suitable checks";
+    Some(Diag { help: Some(help.to_owned()), ..Diag::new(Severity::Warning, "no-checker", None, message) })
+}
+
+fn tcp_check(server: Endpoint) -> Check {
+    let mut check = Check::new(server);
+    check.interval.value = INTERVAL;
+    check.warmup.value = INTERVAL;
+    check.probe.timeout.value = TIMEOUT;
+    check.retry.value = RETRIES;
+    check
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::desired::with_all_alive;
+    use crate::rule::NoNames;
+    use crate::table_file::to_json;
+
+    const RULES: &str = "# includes DNS
+        -A -t 10.0.0.1:80 -s sh -p 60 -M 255.255.255.0 -b sh-port
+        -a -t 10.0.0.1:80 -r 10.0.0.2:8080 -m -w 3 -x 9
+        -A -u 10.0.0.1:53
+        -a -u 10.0.0.1:53 -r 10.0.0.2
+        -A -t 10.0.0.1:0 -p
+        -a -t 10.0.0.1:0 -r 10.0.0.2 -w 0
+        -A -f 7 -6
+        -a -f 7 -6 -r [fd00::2]:0 -i";
+
+    #[test]
+    fn table_is_kept_and_only_tcp_ports_are_checked() {
+        let table = TableFile::parse("rules", RULES, &NoNames).table;
+        for text in [RULES, &serde_json::to_string_pretty(&to_json(&table)).unwrap()] {
+            let Parsed { config, findings, .. } =
+                parse(Compatibility::Native, "rules", text.as_bytes(), &NoNames).unwrap();
+            assert_eq!(with_all_alive(&config), table);
+            let checks = config.virtual_servers.iter().flat_map(|vs| &vs.real_servers[0].checks);
+            assert_eq!(Vec::from_iter(checks.map(|c| c.probe.connect_to.to_string())), ["10.0.0.2:8080"]);
+            assert_eq!(Vec::from_iter(findings.iter().map(|f| f.code)), ["no-checker"; 3]);
+        }
+    }
+
+    #[test]
+    fn unusual_keepalived_conf_is_not_a_table() {
+        for text in
+            ["", "! empty\n", "---\nvirtual_server 10.0.0.1 80 {\n}\n", "[root@a]# cat\ninclude *.conf\n"]
+        {
+            assert!(!is_table(text), "{text}");
+        }
+    }
+}
