@@ -1,18 +1,22 @@
 //! Configures one virtual router from command-line options instead of a file.
 
 use std::net::IpAddr;
+use std::path::PathBuf;
 use std::time::Duration;
 
-use anyhow::{Result, anyhow, bail, ensure};
+use anyhow::{Context, Result, anyhow, bail, ensure};
 use clap::Args;
 use lvs_core::addr::{Family, Prefix};
 use lvs_core::runtime::cli::{dynamic_candidates, interfaces};
+use lvs_core::sys::file;
 use lvs_core::time::parse_duration;
 
 use crate::config::{DaemonConfig, Spec, Vip};
 use crate::protocol::packet::{Auth, Version};
 use crate::protocol::params::Params;
 use crate::protocol::validate::AdvertFilter;
+
+const MAX_PASSWORD_FILE_BYTES: usize = 4096;
 
 /// The options that configure one virtual router without a file.
 #[derive(Clone, Debug, Args)]
@@ -38,6 +42,9 @@ pub(super) struct RouterArgs {
     /// The VRRP version 2 password, at most 8 bytes
     #[arg(long, value_name = "TEXT")]
     password: Option<String>,
+    /// Read the password from the first line of this file, to keep it out of the process list
+    #[arg(long, value_name = "FILE", requires = "interface", conflicts_with = "password")]
+    password_file: Option<PathBuf>,
     /// Do not preempt a master with a lower priority
     #[arg(long)]
     nopreempt: bool,
@@ -61,20 +68,35 @@ impl RouterArgs {
         }
         let family = self.vip.first().map_or(Family::Inet, |v| Family::of(v.addr));
         let version = if self.v3 || family == Family::Inet6 { Version::V3 } else { Version::V2 };
-        if version == Version::V3 && self.password.is_some() {
+        let auth = self.auth()?;
+        if version == Version::V3 && auth != Auth::None {
             bail!("--password: version 3 has none, and IPv6 is always version 3: leave it out");
         }
         if version == Version::V2 && self.interval.subsec_nanos() != 0 {
             bail!("--interval: version 2 supports whole seconds only; use --v3");
         }
         Ok(DaemonConfig {
-            instances: vec![self.spec(interface, vrid, family, version)],
+            instances: vec![self.spec(interface, vrid, family, version, auth)],
             ..DaemonConfig::default()
         })
     }
 
-    fn spec(&self, interface: &str, vrid: u8, family: Family, version: Version) -> Spec {
-        let password = |p: &String| std::array::from_fn(|i| p.as_bytes().get(i).copied().unwrap_or(0));
+    fn auth(&self) -> Result<Auth> {
+        let password = match (&self.password, &self.password_file) {
+            (Some(text), _) => text.as_bytes().to_vec(),
+            (None, Some(path)) => {
+                let option = format!("--password-file {}", path.display());
+                let bytes = file::read_input(path, MAX_PASSWORD_FILE_BYTES).context(option.clone())?;
+                let line: Vec<u8> = bytes.into_iter().take_while(|byte| !b"\r\n".contains(byte)).collect();
+                ensure!(!line.is_empty(), "{option}: its first line is empty; write the password there");
+                line
+            }
+            (None, None) => return Ok(Auth::None),
+        };
+        Ok(Auth::Pass(std::array::from_fn(|i| password.get(i).copied().unwrap_or(0))))
+    }
+
+    fn spec(&self, interface: &str, vrid: u8, family: Family, version: Version, auth: Auth) -> Spec {
         let group: IpAddr = match family {
             Family::Inet => [224, 0, 0, 18].into(),
             Family::Inet6 => [0xff02, 0, 0, 0, 0, 0, 0, 0x12].into(),
@@ -91,7 +113,7 @@ impl RouterArgs {
         let advert_filter = AdvertFilter {
             version,
             advert_interval: self.interval,
-            auth: self.password.as_ref().map_or(Auth::None, |p| Auth::Pass(password(p))),
+            auth,
             vips,
             peers: Vec::new(),
             check_source: false,

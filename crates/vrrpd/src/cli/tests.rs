@@ -28,6 +28,15 @@ fn options_configure_one_router() {
 }
 
 #[test]
+fn password_is_the_first_line_of_its_file() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let args = format!("--interface e0 --vrid 1 --vip 10.0.0.1 --password-file {}", file.path().display());
+    assert!(parse_config(&args).unwrap_err().to_string().contains("is empty"));
+    std::fs::write(&file, "secret\r\nmore\n").unwrap();
+    assert_eq!(parse_config(&args).unwrap().instances[0].advert_filter.auth, Auth::Pass(*b"secret\0\0"));
+}
+
+#[test]
 fn invalid_options_are_rejected_with_advice() {
     for (args, advice) in [
         ("--interface e0 --vrid 1 --vip 10.0.0.1/24", "10.0.0.1/32"),
