@@ -23,10 +23,11 @@ fn start(host: &Host, unit: &str, file: &str) -> Daemon {
     let setting =
         |name: &str| text.lines().find_map(|l| l.strip_prefix(name)).expect("a setting of the unit");
     let allowed = setting("CapabilityBoundingSet=").to_lowercase().replace("cap_", "+").replace(' ', ",");
-    let command = setting("ExecStart=").replace("/etc/keepalived/keepalived.conf", "/run/unit.conf");
-    let command = command.split(" $").next().unwrap_or_default(); // The test passes no options.
+    let command = setting("ExecStart=").split(" $").next().unwrap_or_default();
     host.write("/run/unit.conf", file);
-    host.spawn(&format!("setpriv --no-new-privs --bounding-set=-all,{allowed} {command}"))
+    host.spawn(&format!(
+        "setpriv --no-new-privs --bounding-set=-all,{allowed} {command} --config /run/unit.conf"
+    ))
 }
 
 /// Waits until one of the daemon's scripts has written the line `what`.

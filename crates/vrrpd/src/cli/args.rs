@@ -120,8 +120,14 @@ pub(super) struct InstanceArgs {
 #[derive(Debug, Args)]
 pub(super) struct DaemonArgs {
     /// Run the vrrp_instance blocks of this keepalived.conf
-    #[arg(long, short = 'f', value_name = "FILE", required_unless_present = "interface")]
+    #[arg(long, short = 'f', value_name = "FILE", required_unless_present_any = ["interface", "default_config"])]
     pub(super) config: Option<PathBuf>,
+    /// The keepalived.conf to run if neither --config nor --interface is given (for service files)
+    #[arg(long, value_name = "FILE")]
+    pub(super) default_config: Option<PathBuf>,
+    /// Instead of running, do 'vrrpd flush' for a daemon that had these options (for service files)
+    #[arg(long)]
+    pub(super) cleanup: bool,
     #[command(flatten)]
     pub(super) id: ConfigId,
     #[command(flatten)]

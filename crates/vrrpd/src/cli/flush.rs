@@ -8,7 +8,6 @@ use anyhow::anyhow;
 use lvs_core::sys::clock;
 
 use super::output::{print, print_error};
-use crate::config::load_file::ConfigFile;
 use crate::config::{ConfigSource, DaemonConfig, GarpIntervals, Spec};
 use crate::daemon::StartError;
 use crate::handover::{self, Handover};
@@ -23,9 +22,9 @@ use crate::process::run_dir::{self, RunDir};
 use crate::process::vrid_lock::VridLocks;
 
 /// Runs `vrrpd flush`. It fails while a daemon is running, which would restore the addresses.
-pub(super) fn flush(file: Option<ConfigFile>, socket: &str) -> ExitCode {
+pub(super) fn flush(source: Option<impl ConfigSource>, socket: &str) -> ExitCode {
     let mut removed = String::new();
-    let result = flush_all(file, socket, &mut removed);
+    let result = flush_all(source, socket, &mut removed);
     // What was removed before an error is reported too.
     let _ = print(&removed);
     let Err(e) = result else { return ExitCode::SUCCESS };
@@ -38,7 +37,7 @@ pub(super) fn flush(file: Option<ConfigFile>, socket: &str) -> ExitCode {
 #[error("{0:#}")]
 struct InvalidConfig(anyhow::Error);
 
-fn flush_all(file: Option<ConfigFile>, socket: &str, removed: &mut String) -> anyhow::Result<()> {
+fn flush_all(source: Option<impl ConfigSource>, socket: &str, removed: &mut String) -> anyhow::Result<()> {
     // The lock is held until the end, so that no daemon starts meanwhile.
     let run_dir = RunDir::take(run_dir::shared(), socket).map_err(|e| match e.kind() {
         io::ErrorKind::AddrInUse => anyhow!("a vrrpd runs here ({e}) and keeps its addresses: stop it first"),
@@ -46,7 +45,7 @@ fn flush_all(file: Option<ConfigFile>, socket: &str, removed: &mut String) -> an
     })?;
     let mut network =
         NetworkIo::open(GarpIntervals::default()).map_err(|e| StartError::io("open sockets", &e))?;
-    let config = file.map(|mut file| file.read());
+    let config = source.map(|mut source| source.read());
     // These locks are held too, because a daemon with another name may run the same virtual routers.
     let mut vrid_locks = VridLocks::default();
     if let Some(Ok(config)) = &config {

@@ -23,7 +23,7 @@ const MAX_PASSWORD_FILE_BYTES: usize = 4096;
 pub(super) struct RouterArgs {
     /// Run one virtual router on this interface, without a configuration file
     #[arg(long, value_name = "IFACE", conflicts_with = "config", requires_all = ["vrid", "vip"], add = dynamic_candidates(interfaces))]
-    interface: Option<String>,
+    pub(super) interface: Option<String>,
     /// The virtual router ID, the same on all hosts that share the VIPs
     #[arg(long, value_name = "1-255", value_parser = clap::value_parser!(u8).range(1..), requires = "interface")]
     vrid: Option<u8>,

@@ -10,6 +10,7 @@ use lvs_core::runtime::daemon::{events, start_failure};
 use lvs_core::sys::process::pid1_init;
 
 use super::args::DaemonArgs;
+use super::flush::flush;
 use super::output::print_error;
 use super::single_router::RouterArgs;
 use crate::config::load_file::ConfigFile;
@@ -55,18 +56,10 @@ pub(super) fn daemon(run: DaemonArgs) -> ExitCode {
         return ExitCode::from(status);
     }
     run.id.apply();
-    // Entering the namespace needs a capability that is dropped next.
-    let entered = run.config.as_deref().and_then(Path::to_str).map_or(Ok(()), enter_namespace);
-    let level = if run.verbose > 0 { LevelFilter::Debug } else { LevelFilter::Info };
-    if let Err(e) = events::init_process_as(run.braces.compatibility(), "vrrpd", level) {
-        print_error(&e);
-        return ExitCode::FAILURE;
-    }
-    if let Err(e) = entered {
-        log::error!("{e}");
-    }
-    let origin = match run.config {
-        Some(path) => Origin::ConfigFile(ConfigFile::new(path).with_braces(run.braces)),
+    let compatibility = run.braces.compatibility();
+    let path = run.config.or(run.default_config).filter(|_| run.router.interface.is_none());
+    let origin = match &path {
+        Some(path) => Origin::ConfigFile(ConfigFile::new(path.clone()).with_braces(run.braces)),
         None => Origin::Options(Box::new(run.router)),
     };
     let source = CliConfigSource {
@@ -76,6 +69,19 @@ pub(super) fn daemon(run: DaemonArgs) -> ExitCode {
         no_connection_handover: run.no_connection_handover,
         bird_socket: run.bird_socket,
     };
+    // Entering the namespace needs a capability that is dropped next.
+    let entered = path.as_deref().and_then(Path::to_str).map_or(Ok(()), enter_namespace);
+    if run.cleanup {
+        return flush(Some(source), &run.target.socket);
+    }
+    let level = if run.verbose > 0 { LevelFilter::Debug } else { LevelFilter::Info };
+    if let Err(e) = events::init_process_as(compatibility, "vrrpd", level) {
+        print_error(&e);
+        return ExitCode::FAILURE;
+    }
+    if let Err(e) = entered {
+        log::error!("{e}");
+    }
     let status = serve(source, &run.target.socket, run.record.as_deref(), run.metrics_listen);
     log::logger().flush();
     status
