@@ -1,5 +1,5 @@
 //! The command `ipvsctl`, also installed as `ipvsadm`, `ipvsadm-save` and `ipvsadm-restore`.
 
 fn main() -> std::process::ExitCode {
-    ipvsctl::main(std::env::args_os()).into()
+    lvs_core::runtime::cli::finish("ipvsctl", ipvsctl::main(std::env::args_os()).into())
 }

@@ -3,10 +3,9 @@
 use std::fmt;
 use std::io::{self, Stdout, Write};
 
-use lvs_core::sys::output::{self, Output, stdout};
-use lvs_core::sys::terminal::Screen;
+use lvs_core::sys::output::{Output, stdout};
 
-pub(crate) use lvs_core::sys::output::print_error;
+pub(crate) use lvs_core::sys::output::{Results, print_error};
 
 use crate::error::Failure;
 
@@ -69,22 +68,7 @@ impl fmt::Write for OutputBuffer {
     }
 }
 
-/// Writes text to standard output, ignoring a broken pipe.
-pub(crate) fn print(text: &str) -> Result<(), Failure> {
-    written(output::print(text))
-}
-
-/// Writes text with terminal escape sequences. It is not sanitized and must not contain untrusted input.
-pub(crate) fn draw(text: &str) -> Result<(), Failure> {
-    written(Screen::write(text.as_bytes()))
-}
-
-/// Converts the result of a write to standard output, ignoring a broken pipe.
+/// Converts an error of writing to standard output.
 pub(crate) fn written(result: io::Result<()>) -> Result<(), Failure> {
-    match result {
-        Err(e) if e.kind() != io::ErrorKind::BrokenPipe => {
-            Err(Failure::File("standard output".to_owned(), e))
-        }
-        _ => Ok(()),
-    }
+    result.map_err(|e| Failure::File("standard output".to_owned(), e))
 }

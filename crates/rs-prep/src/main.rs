@@ -1,5 +1,5 @@
 //! The rs-prep binary. All logic is in the library.
 
 fn main() -> std::process::ExitCode {
-    rs_prep::main(std::env::args_os())
+    lvs_core::runtime::cli::finish("rs-prep", rs_prep::main(std::env::args_os()))
 }

@@ -1,7 +1,7 @@
 //! Prints results to standard output and notices to standard error.
 
 use std::fmt::Display;
-use std::io::{self, Stdout, Write};
+use std::io::{self, Write};
 
 use lvs_core::sys::output;
 
@@ -9,26 +9,22 @@ use crate::finding::{Finding, Severity};
 
 /// The output streams of one invocation.
 pub(crate) struct Output {
-    out: output::Output<Stdout>,
+    out: output::Results,
     quiet: bool,
 }
 
 impl Output {
     /// Creates the output. `quiet` suppresses success messages.
     pub(crate) fn new(quiet: bool) -> Self {
-        Self { out: output::stdout(), quiet }
+        Self { out: output::Results::stream(), quiet }
     }
 
     /// Prints a line, even with `--quiet`.
     ///
     /// # Errors
-    /// Fails if standard output cannot be written. A closed pipe is ignored.
+    /// Fails only if `text` cannot be formatted. A write error is reported when the command exits.
     pub(crate) fn line(&mut self, text: impl Display) -> io::Result<()> {
-        match writeln!(self.out, "{text}") {
-            // The reader, such as head or a pager, has exited.
-            Err(e) if e.kind() == io::ErrorKind::BrokenPipe => Ok(()),
-            done => done,
-        }
+        writeln!(self.out, "{text}")
     }
 
     /// Prints a success message, unless `--quiet` is set.
@@ -42,7 +38,7 @@ impl Output {
     /// Prints each finding with its remedies.
     ///
     /// # Errors
-    /// As [`Output::line`].
+    /// Fails if standard output cannot be written. A closed pipe is ignored.
     pub(crate) fn findings(&self, findings: &[Finding]) -> io::Result<()> {
         let mut text = String::new();
         for finding in findings {
@@ -55,7 +51,7 @@ impl Output {
                 text += &format!("    fix: {remedy}\n");
             }
         }
-        output::print_findings(&text)
+        if output::Results::is_closed() { Ok(()) } else { output::print_findings(&text) }
     }
 
     /// Prints a notice to standard error.

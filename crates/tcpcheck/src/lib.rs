@@ -28,7 +28,6 @@ mod subcommand_hints;
 mod table;
 
 use std::ffi::OsString;
-use std::io;
 use std::path::Path;
 use std::process::ExitCode;
 
@@ -62,7 +61,6 @@ pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
     };
     match run(cli) {
         Ok(status) => ExitCode::from(status),
-        Err(e) if is_closed_pipe(&e) => ExitCode::SUCCESS,
         Err(e) => {
             print_error("tcpcheck", format_args!("{e:#}"));
             ExitCode::from(if e.is::<UsageError>() { 2 } else { 1 })
@@ -89,11 +87,6 @@ fn run(cli: Cli) -> anyhow::Result<u8> {
         Some(Action::Check(args)) => Ok(args.run(Tool::Tcpcheck, Some(http::validate_regex))),
         Some(Action::Completions(args)) => Ok(args.run(Cli::command()).map(|()| 0)?),
     }
-}
-
-fn is_closed_pipe(e: &anyhow::Error) -> bool {
-    let kind = e.root_cause().downcast_ref::<io::Error>().map(io::Error::kind);
-    kind == Some(io::ErrorKind::BrokenPipe)
 }
 
 #[cfg(test)]

@@ -1,5 +1,5 @@
 //! The command `tcpcheck`; everything is in the library.
 
 fn main() -> std::process::ExitCode {
-    tcpcheck::main(std::env::args_os())
+    lvs_core::runtime::cli::finish("tcpcheck", tcpcheck::main(std::env::args_os()))
 }

@@ -3,11 +3,13 @@
 use std::ffi::OsString;
 use std::process::ExitCode;
 
+use lvs_core::runtime::cli::finish;
+
 fn main() -> ExitCode {
     let args: Vec<OsString> = std::env::args_os().collect();
     if vrrpd::compat::is_invoked_as_keepalived(args.first()) {
-        vrrpd::compat::run(args)
+        finish("keepalived", vrrpd::compat::run(args))
     } else {
-        vrrpd::cli::run(args)
+        finish("vrrpd", vrrpd::cli::run(args))
     }
 }

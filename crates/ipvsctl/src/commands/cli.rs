@@ -10,7 +10,7 @@ use lvs_core::text::nearest;
 
 use super::{apply, check, completions, drain, export, hash_check, list, metrics, settings, top};
 use crate::error::Failure;
-use crate::output::{print, print_error};
+use crate::output::{Results, print_error};
 
 const TOOL: &str = "ipvsctl";
 /// The usage lines for subcommands and for ipvsadm-style options.
@@ -93,7 +93,10 @@ pub(crate) fn main(args: impl IntoIterator<Item = OsString>) -> u8 {
             print_error(TOOL, usage_error(&e));
             e.exit_code().try_into().unwrap_or(2)
         }
-        Err(help) => print(&help.render().to_string()).map_or_else(|e| failed(&e), |()| 0),
+        Err(help) => {
+            Results::print(&help.render().to_string());
+            0
+        }
     }
 }
 

@@ -6,7 +6,7 @@ use lvs_core::text::pluralize;
 use serde_json::json;
 
 use crate::error::Failure;
-use crate::output::print;
+use crate::output::Results;
 
 /// The options of `hash-check`.
 #[derive(Debug, clap::Args)]
@@ -32,7 +32,8 @@ pub(super) fn run(args: &Args) -> Result<u8, Failure> {
         client.servers(&service.key, |s| servers.push(s))?;
         all.push((service, servers));
     }
-    print(&if args.json { json(&all) } else { text(&all, args.services) }).map(|()| 0)
+    Results::print(&if args.json { json(&all) } else { text(&all, args.services) });
+    Ok(0)
 }
 
 fn json(all: &[(ServiceState, Vec<ServerState>)]) -> String {

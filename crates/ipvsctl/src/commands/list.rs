@@ -5,12 +5,11 @@ use std::io::{self, BufWriter, Write};
 use lvs_core::ipvs::table::Server;
 use lvs_core::rule::{Dialect, Numeric};
 use lvs_core::sys::netlink::ipvs::Client;
-use lvs_core::sys::output::stdout;
 use lvs_core::table_file::SnapshotDocument;
 
 use crate::error::Failure;
 use crate::ipvsadm::list::{Columns, Layout, Print, daemon, heading};
-use crate::output::{print, written};
+use crate::output::{Results, written};
 use crate::snapshot::Snapshot;
 
 /// The options of `list`.
@@ -28,13 +27,15 @@ pub(super) fn run(args: &Args) -> Result<u8, Failure> {
         let services: Vec<_> = snapshot.entries.iter().map(|e| (&e.service, &e.servers[..])).collect();
         json(&SnapshotDocument::new(snapshot.info, snapshot.timeouts, &snapshot.daemons, &services))?;
     } else {
-        print(&text(&snapshot).map_err(|_| Failure::Refused("a value cannot be printed".to_owned()))?)?;
+        Results::print(
+            &text(&snapshot).map_err(|_| Failure::Refused("a value cannot be printed".to_owned()))?,
+        );
     }
     Ok(0)
 }
 
 fn json(document: &SnapshotDocument<'_>) -> Result<(), Failure> {
-    let mut out = BufWriter::with_capacity(64 * 1024, stdout());
+    let mut out = BufWriter::with_capacity(64 * 1024, Results::stream());
     let done = serde_json::to_writer_pretty(&mut out, document).map_err(io::Error::from);
     written(done.and_then(|()| writeln!(out)).and_then(|()| out.flush()))
 }

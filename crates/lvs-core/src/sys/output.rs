@@ -4,6 +4,7 @@
 use std::fmt::Display;
 use std::io::{self, IsTerminal, Stderr, Stdout, Write};
 use std::os::fd::{AsFd, BorrowedFd};
+use std::sync::OnceLock;
 
 use super::terminal::Screen;
 #[doc(hidden)]
@@ -63,7 +64,67 @@ pub fn usage(tool: &str, text: &str, is_error: bool) {
     if is_error {
         print_error(tool, text.strip_prefix("error: ").unwrap_or(text));
     } else {
-        let _ = print(text); // A failure to print the help is not worth reporting.
+        Results::print(text);
+    }
+}
+
+/// The first error of writing [`Results`].
+static WRITE_ERROR: OnceLock<io::Error> = OnceLock::new();
+
+/// Standard output for the results of a command, with control characters escaped.
+///
+/// Writing never fails, so it can neither change a verdict nor stop a change halfway. After an error, the rest of the
+/// output is discarded. The error is reported when the command exits, unless it is a closed pipe.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Results;
+
+impl Results {
+    /// Returns the stream.
+    pub fn stream() -> Self {
+        Self
+    }
+
+    /// Writes `text` and flushes it.
+    pub fn print(text: &str) {
+        Self::attempt(|| stdout().write_all(text.as_bytes()));
+        Self::attempt(|| stdout().flush());
+    }
+
+    /// Writes text with terminal sequences. It is not escaped, so it must not contain untrusted input.
+    pub fn draw(text: &str) {
+        Self::attempt(|| Screen::write(text.as_bytes()));
+    }
+
+    /// Returns true if further output is discarded, so that a loop that only prints can end.
+    pub fn is_closed() -> bool {
+        WRITE_ERROR.get().is_some()
+    }
+
+    /// Returns the first write error, unless the reader has only closed the pipe.
+    pub fn error() -> Option<&'static io::Error> {
+        WRITE_ERROR.get().filter(|error| error.kind() != io::ErrorKind::BrokenPipe)
+    }
+
+    pub(crate) fn attempt(write: impl FnOnce() -> io::Result<()>) {
+        if Self::is_closed() {
+            return;
+        }
+        if let Err(error) = write() {
+            WRITE_ERROR.get_or_init(|| error);
+        }
+    }
+}
+
+impl Write for Results {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        Self::attempt(|| stdout().write_all(bytes));
+        Ok(bytes.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Self::attempt(|| stdout().flush());
+        Ok(())
     }
 }
 

@@ -1,6 +1,6 @@
 //! The subcommands that use the daemon's control socket: `status`, `metrics`, `drain`, `resume` and `reload`.
 
-use std::io::{self, ErrorKind, IsTerminal, Write};
+use std::io::{self, ErrorKind, IsTerminal};
 use std::os::fd::AsFd;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -11,11 +11,10 @@ use lvs_core::conf::schema::Tool;
 use lvs_core::runtime::cli::{Candidate, dynamic_candidates, typed_option_value};
 use lvs_core::runtime::daemon::control_socket;
 use lvs_core::sys::clock;
-use lvs_core::sys::output::{print_error, stdout};
+use lvs_core::sys::output::{Results, print_error, stdout};
 use lvs_core::sys::poll::Poll;
 use lvs_core::sys::process::discovery::how_to_start;
 use lvs_core::sys::process::permission_hint::permission_hint;
-use lvs_core::sys::terminal::Screen;
 use lvs_core::text::pluralize;
 use lvs_core::time::parse_duration;
 use nix::sys::signal::{Signal, kill};
@@ -146,7 +145,7 @@ fn describe_socket_error(e: &io::Error, timeout: Duration) -> String {
 /// Runs `tcpcheck status`. Returns 0 if all real servers are up and all services have their quorum, otherwise 1.
 ///
 /// # Errors
-/// Fails if the daemon does not respond or standard output is closed.
+/// Fails if the daemon does not respond.
 pub(crate) fn status(args: &StatusArgs) -> anyhow::Result<u8> {
     let socket = args.daemon.socket.as_deref();
     let on_terminal = !args.json && stdout().as_fd().is_terminal();
@@ -157,23 +156,21 @@ pub(crate) fn status(args: &StatusArgs) -> anyhow::Result<u8> {
             response => response?,
         };
         let mut status: Status = serde_json::from_str(&body)?;
-        let mut out = stdout();
         if args.watch {
             // Moves the cursor home and clears below it, which does not flicker.
-            Screen::write(b"\x1b[H\x1b[J")?;
+            Results::draw("\x1b[H\x1b[J");
         }
         if args.json {
             status.config.iter_mut().for_each(|config| config.compare_with_disk(Tool::Tcpcheck));
-            writeln!(out, "{}", serde_json::to_string_pretty(&status)?)?;
+            Results::print(&(serde_json::to_string_pretty(&status)? + "\n"));
         } else if on_terminal {
             let color = status_terminal::use_color(|name| std::env::var_os(name));
-            // `out` would escape the color codes. The renderer escapes the text itself.
-            Screen::write(status_terminal::render(&status, color).as_bytes())?;
+            // `print` would escape the color codes. The renderer escapes the text itself.
+            Results::draw(&status_terminal::render(&status, color));
         } else {
-            out.write_all(status.text().as_bytes())?;
+            Results::print(&status.text());
         }
-        out.flush()?;
-        if !args.watch {
+        if !args.watch || Results::is_closed() {
             return Ok(u8::from(!status.is_healthy()));
         }
         Poll::new()?.wait(Some(clock::now() + Duration::from_secs(1)), &mut Vec::new())?;
@@ -183,10 +180,10 @@ pub(crate) fn status(args: &StatusArgs) -> anyhow::Result<u8> {
 /// Runs `tcpcheck metrics`.
 ///
 /// # Errors
-/// Fails if the daemon does not respond or standard output is closed.
+/// Fails if the daemon does not respond.
 pub(crate) fn metrics(args: &SocketArgs) -> anyhow::Result<u8> {
     let body = request(args.socket.as_deref(), "metrics")?;
-    stdout().write_all(body.as_bytes())?;
+    Results::print(&body);
     Ok(0)
 }
 
@@ -201,11 +198,11 @@ pub(crate) fn reload(args: &SocketArgs) -> anyhow::Result<u8> {
         main.filter(|_| args.socket.is_none() && run_file(1, ".sock").is_ok_and(|path| !path.exists()))
     {
         kill(Pid::from_raw(main), Signal::SIGHUP)?;
-        writeln!(stdout(), "sent SIGHUP to process {main}; see its log for the result of the reload")?;
+        Results::print(&format!("sent SIGHUP to process {main}; see its log for the result of the reload\n"));
         return Ok(0);
     }
     let body = request_with_timeout(args.socket.as_deref(), "reload", RELOAD_TIMEOUT)?;
-    stdout().write_all(body.as_bytes())?;
+    Results::print(&body);
     Ok(0)
 }
 
@@ -224,7 +221,7 @@ fn change(command: &str, args: &ServersArgs, suffix: &str) -> anyhow::Result<u8>
             if line.starts_with(WARNING_PREFIX) {
                 print_error("tcpcheck", format_args!("{line}"));
             } else {
-                writeln!(stdout(), "{line}")?;
+                Results::print(&format!("{line}\n"));
             }
         }
     }
@@ -263,7 +260,7 @@ pub(crate) fn drain(args: &DrainArgs) -> anyhow::Result<u8> {
                 format_args!("persistence binds {clients} to it, who may still come back"),
             );
         }
-        writeln!(stdout(), "no {}connection is left", if left.inactive > 0 { "open " } else { "" })?;
+        Results::print(&format!("no {}connection is left\n", if left.inactive > 0 { "open " } else { "" }));
     }
     Ok(0)
 }

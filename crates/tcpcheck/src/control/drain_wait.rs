@@ -12,9 +12,8 @@ use lvs_core::ipvs::table::ServiceKey;
 use lvs_core::ipvs::{Ipvs, ServerState};
 use lvs_core::sys::clock;
 use lvs_core::sys::netlink::ipvs::Client;
-use lvs_core::sys::output::stderr;
+use lvs_core::sys::output::{Results, stderr};
 use lvs_core::sys::poll::{Interest, Poll, Signals};
-use lvs_core::sys::terminal::Screen;
 use nix::sys::signal::Signal;
 
 use crate::drain::drain_list::{DrainList, DrainMode, Drained};
@@ -62,7 +61,7 @@ pub(crate) fn wait(
         let signal = signals.next()?;
         let idle = remaining.active == 0 && (skip_inactive || remaining.inactive == 0);
         if idle || now >= end || signal.is_some() {
-            Screen::write(view.clear().as_bytes())?;
+            Results::draw(view.clear());
         }
         if idle {
             return Ok(remaining);
@@ -72,9 +71,9 @@ pub(crate) fn wait(
             None if now >= end => format!("not drained within {}", draining::clock(timeout)),
             None => {
                 match view.show(remaining, now) {
-                    Some(bar) if terminal => Screen::write(bar.as_bytes())?,
+                    Some(bar) if terminal => Results::draw(&bar),
                     // Standard output is reserved for results.
-                    Some(line) => stderr().write_all(line.as_bytes())?,
+                    Some(line) => _ = stderr().write_all(line.as_bytes()),
                     None => {}
                 }
                 poll.wait(Some(end.min(now + INTERVAL)), &mut Vec::new())?;

@@ -14,7 +14,7 @@ use lvs_core::runtime::loaded_config::LoadedConfig;
 use lvs_core::runtime::notify::startup_shutdown::LifecycleScripts;
 use lvs_core::sys::clock;
 use lvs_core::sys::netlink::ipvs::Client;
-use lvs_core::sys::output::{print_error, stdout};
+use lvs_core::sys::output::{Results, print_error};
 use lvs_core::sys::process::memory;
 use lvs_core::sys::sysctl::{self, Key};
 
@@ -65,7 +65,7 @@ pub(crate) fn run(args: &WatchArgs) -> anyhow::Result<u8> {
         let found = if args.ipvs { Client::open()?.read()? } else { Table::default() };
         let (saved_state, notes) = load_saved_state(args, &config, drains, &found, 1)?;
         print_all(&notes);
-        dry_run::print(config, args.options(), saved_state, &found, stdout())?;
+        dry_run::print(config, args.options(), saved_state, &found, Results::stream())?;
         return Ok(0);
     }
     watch(args, config, loaded, dump_files, drains)

@@ -14,7 +14,7 @@ use lvs_core::runtime::cli::{BraceTolerance, ConfigId, dynamic_candidates};
 use lvs_core::runtime::config::{DEFAULT_PATH, enter_namespace, host_name};
 use lvs_core::runtime::daemon::log::wall_clock;
 use lvs_core::sys::clock;
-use lvs_core::sys::output::{print_error, stdout};
+use lvs_core::sys::output::{Results, print_error};
 use lvs_core::sys::process::deployment::Deployment;
 
 use crate::allowed_scripts::Programs;
@@ -70,7 +70,7 @@ pub(crate) fn run(args: &ExplainArgs) -> anyhow::Result<u8> {
     config::disable_init_files(&mut config);
     let (programs, notes) = Programs::prepare(&mut config, compatibility);
     let programs = Arc::new(programs);
-    let mut out = (!args.json).then(stdout);
+    let mut out = (!args.json).then(Results::stream);
     if let Some(out) = &mut out {
         let (version, time) = (env!("CARGO_PKG_VERSION"), wall_clock());
         writeln!(out, "tcpcheck {version} on {}, {time}: {path}", host_name())?;
@@ -103,7 +103,7 @@ pub(crate) fn run(args: &ExplainArgs) -> anyhow::Result<u8> {
         report.checks.push(reporter.check);
     }
     if args.json {
-        writeln!(stdout(), "{}", serde_json::to_string_pretty(&report)?)?;
+        writeln!(Results::stream(), "{}", serde_json::to_string_pretty(&report)?)?;
     }
     Ok(u8::from(!report.passed))
 }

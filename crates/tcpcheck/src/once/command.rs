@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use lvs_core::addr::Endpoint;
 use lvs_core::sys::clock;
-use lvs_core::sys::output::{print_error, stdout};
+use lvs_core::sys::output::{Results, print_error};
 use lvs_core::sys::socket::tcp::{Dial, Source};
 
 use crate::config::options::Close;
@@ -50,7 +50,7 @@ pub(crate) fn run(args: OnceArgs) -> anyhow::Result<u8> {
         print_error("tcpcheck", note);
     }
     let reports = check(&targets, &dial, limits)?;
-    print(&reports, output, stdout())?;
+    print(&reports, output, Results::stream())?;
     Ok(u8::from(!reports.iter().all(|r| r.up)))
 }
 

@@ -4,8 +4,9 @@ use std::process::ExitCode;
 
 use anyhow::{Context, Result, bail};
 use lvs_core::runtime::cli::{Candidate, typed_option_value};
+use lvs_core::sys::output::Results;
 
-use super::output::{print, print_error};
+use super::output::print_error;
 use crate::process::run_dir;
 use crate::report::control_protocol::{self, Command, Response};
 use crate::report::{Report, metrics};
@@ -27,8 +28,7 @@ pub(super) fn read(socket: &str) -> Result<Report> {
 pub(super) fn finish(result: Result<String>) -> ExitCode {
     match result {
         Ok(text) => {
-            // The reader may have closed the pipe, as `head` does.
-            let _ = print(&text);
+            Results::print(&text);
             ExitCode::SUCCESS
         }
         Err(e) => fail(&e),

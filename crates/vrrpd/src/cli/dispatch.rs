@@ -46,7 +46,10 @@ pub fn run(args: impl IntoIterator<Item = OsString>) -> ExitCode {
         }
         Some(Subcommands::Handover(args)) => handover::run(args),
         Some(Subcommands::Check(args)) => ExitCode::from(args.run(Tool::Vrrpd, None)),
-        Some(Subcommands::Completions(args)) => ExitCode::from(u8::from(args.run(Cli::command()).is_err())),
+        Some(Subcommands::Completions(args)) => match args.run(Cli::command()) {
+            Ok(()) => ExitCode::SUCCESS,
+            Err(e) => client::fail(&e.into()),
+        },
         None => daemon(cli.run),
     }
 }

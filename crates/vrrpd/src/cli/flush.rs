@@ -6,8 +6,9 @@ use std::process::ExitCode;
 
 use anyhow::anyhow;
 use lvs_core::sys::clock;
+use lvs_core::sys::output::Results;
 
-use super::output::{print, print_error};
+use super::output::print_error;
 use crate::config::{ConfigSource, DaemonConfig, GarpIntervals, Spec};
 use crate::daemon::StartError;
 use crate::handover::{self, Handover};
@@ -26,7 +27,7 @@ pub(super) fn flush(source: Option<impl ConfigSource>, socket: &str) -> ExitCode
     let mut removed = String::new();
     let result = flush_all(source, socket, &mut removed);
     // What was removed before an error is reported too.
-    let _ = print(&removed);
+    Results::print(&removed);
     let Err(e) = result else { return ExitCode::SUCCESS };
     print_error(&e);
     ExitCode::from(if e.is::<InvalidConfig>() { 2 } else { 1 })

@@ -15,6 +15,7 @@ use lvs_core::runtime::cli::ConfigId;
 use lvs_core::runtime::config::{DEFAULT_PATH, enter_namespace};
 use lvs_core::runtime::daemon::log as logger;
 use lvs_core::sys::clock;
+use lvs_core::sys::output::Results;
 use lvs_core::sys::poll::Signals;
 use lvs_core::sys::process::child::reset_sigmask_and_scheduler;
 use lvs_core::sys::rtnl::Rtnl;
@@ -22,7 +23,7 @@ use lvs_core::sys::signals::ReceivedSignal;
 use lvs_core::text::pluralize;
 use nix::sys::signal::Signal;
 
-use super::output::{print, print_error};
+use super::output::print_error;
 use super::progress_line::ProgressLine;
 use crate::config::load_file::ConfigFile;
 use crate::config::{ConfigSource, DaemonConfig, Spec, Vip};
@@ -72,7 +73,7 @@ fn load_and_hand_over(args: HandoverArgs) -> ExitCode {
     log::set_max_level(LevelFilter::Warn);
     match hand_over(&config, &args.command) {
         Ok((status, sent)) => {
-            let _ = print(&format!("{} sent to the next master\n", pluralize(sent, "connection")));
+            Results::print(&format!("{} sent to the next master\n", pluralize(sent, "connection")));
             ExitCode::from(u8::try_from(status.code().unwrap_or(1)).unwrap_or(1))
         }
         Err(e) => {

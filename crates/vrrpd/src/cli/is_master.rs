@@ -5,10 +5,11 @@ use std::net::IpAddr;
 use std::process::ExitCode;
 
 use anyhow::{Context, Result, ensure};
+use lvs_core::sys::output::Results;
 use nix::ifaddrs::getifaddrs;
 
 use super::client::read;
-use super::output::{print, print_error};
+use super::output::print_error;
 use crate::report::Report;
 
 const EXIT_UNKNOWN: u8 = 2;
@@ -27,7 +28,7 @@ pub(super) fn run(socket: &str, name: Option<&str>) -> ExitCode {
     let is_master = read(socket).and_then(|report| {
         let Answer { state, missing } = answer(&report, name, &local_addresses()?)?;
         // The exit status carries the result.
-        let _ = print(&format!("{state}\n"));
+        Results::print(&format!("{state}\n"));
         if let ("MASTER", Some(vip)) = (state, missing) {
             print_error(format_args!("{vip} is not on this host; 'vrrpd status' shows more"));
         }

@@ -7,11 +7,12 @@ use std::time::Duration;
 use lvs_core::runtime::daemon::control_socket;
 use lvs_core::runtime::ownership::service_owner;
 use lvs_core::sys::clock;
+use lvs_core::sys::output::Results;
 use lvs_core::time::Time;
 use nix::net::if_::if_nametoindex;
 
 use super::client::read;
-use super::output::{print, print_error};
+use super::output::print_error;
 use crate::compat;
 use crate::compat::snmp_mib::{self, Objects};
 
@@ -89,7 +90,8 @@ pub(super) fn serve(socket: &str) -> ExitCode {
             // An empty line ends the session.
             _ => break,
         };
-        if print(&answer).is_err() {
+        Results::print(&answer);
+        if Results::is_closed() {
             break;
         }
     }

@@ -8,16 +8,14 @@ use std::time::Duration;
 use anyhow::{Context, Result};
 use lvs_core::conf::schema::Tool;
 use lvs_core::sys::clock;
-use lvs_core::sys::output::stdout;
+use lvs_core::sys::output::{Results, stdout};
 use lvs_core::sys::poll::Poll;
-use lvs_core::sys::terminal::Screen;
 
 use super::client::{fail, read};
-use super::output::print;
 use crate::report::status_terminal;
 
 /// Moves the cursor to the top left corner and clears the screen.
-const CLEAR: &[u8] = b"\x1b[H\x1b[J";
+const CLEAR: &str = "\x1b[H\x1b[J";
 
 /// Runs `vrrpd status`.
 pub(super) fn status(socket: &str, json: bool, watch: bool) -> ExitCode {
@@ -28,21 +26,20 @@ fn show_status(socket: &str, json: bool, watch: bool) -> Result<()> {
     let is_terminal = stdout().as_fd().is_terminal();
     let color = status_terminal::use_color(|name| std::env::var_os(name));
     let mut poll = watch.then(Poll::new).transpose().context("cannot create a timer")?;
-    let clear = if watch { CLEAR } else { b"" };
+    let clear = if watch { CLEAR } else { "" };
     let mut next = clock::now();
     loop {
         let mut report = read(socket)?;
-        let written = if json {
+        if json {
             report.config.iter_mut().for_each(|config| config.compare_with_disk(Tool::Vrrpd));
-            print(&(serde_json::to_string(&report)? + "\n"))
+            Results::print(&(serde_json::to_string(&report)? + "\n"));
         } else if is_terminal {
             // `print` would escape the color codes. The renderer has escaped everything else.
-            Screen::write(&[clear, status_terminal::render(&report, color).as_bytes()].concat())
+            Results::draw(&format!("{clear}{}", status_terminal::render(&report, color)));
         } else {
-            print(&report.to_string())
-        };
-        // A closed pipe is not an error.
-        let (Ok(()), Some(poll)) = (written, &mut poll) else { return Ok(()) };
+            Results::print(&report.to_string());
+        }
+        let (false, Some(poll)) = (Results::is_closed(), &mut poll) else { return Ok(()) };
         next = next + Duration::from_secs(1);
         poll.wait(Some(next), &mut Vec::new()).context("cannot wait for the next update")?;
     }

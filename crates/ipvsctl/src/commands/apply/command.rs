@@ -16,7 +16,7 @@ use crate::commands::apply::write_and_roll_back::commit;
 use crate::drain_saved_weights::SavedWeights;
 use crate::error::Failure;
 use crate::formats::{self, FileArg, PruneArgs};
-use crate::output::{print, print_error};
+use crate::output::{Results, print_error};
 
 /// The options of `diff`.
 #[derive(Debug, clap::Args)]
@@ -63,12 +63,11 @@ pub(super) fn lines(ops: impl Iterator<Item = Op>) -> String {
 }
 
 /// Prints operations in chunks of 1000 lines, to bound memory use.
-fn print_lines(ops: impl Iterator<Item = Op>) -> Result<(), Failure> {
+fn print_lines(ops: impl Iterator<Item = Op>) {
     let mut ops = ops.peekable();
     while ops.peek().is_some() {
-        print(&lines(ops.by_ref().take(1000)))?;
+        Results::print(&lines(ops.by_ref().take(1000)));
     }
-    Ok(())
 }
 
 /// Prints the rules that `apply` would execute, and returns 1 if there are any. Errors exit with status 2, as in
@@ -80,7 +79,7 @@ pub(crate) fn run_diff(args: &DiffArgs) -> Result<u8, Failure> {
     let now = client.read().map_err(|e| as_usage_error(e.text))?;
     let mut ops = changes(&now, &want, &scope).peekable();
     let differs = ops.peek().is_some();
-    print_lines(ops)?;
+    print_lines(ops);
     Ok(u8::from(differs))
 }
 
@@ -94,7 +93,7 @@ pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
     let mut client = Client::open()?;
     if args.dry_run {
         let now = client.read()?;
-        print_lines(changes(&now, &want, &scope))?;
+        print_lines(changes(&now, &want, &scope));
         return Ok(0);
     }
     let signals = Signals::new(&[Signal::SIGINT, Signal::SIGTERM, Signal::SIGHUP])
@@ -103,9 +102,9 @@ pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
     let ops = commit(&mut client, &want, &scope, args.rollback, &mut || stop_reason(&signals))?;
     forget_drains(&ops);
     if ops.is_empty() {
-        print("nothing to do\n")?;
+        Results::print("nothing to do\n");
     }
-    print_lines(ops.iter())?;
+    print_lines(ops.iter());
     Ok(0)
 }
 

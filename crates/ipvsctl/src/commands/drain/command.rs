@@ -26,7 +26,7 @@ use crate::commands::service_args::{RealServer, ServiceArgs};
 use crate::drain_hash_adjustments::Listing;
 use crate::drain_saved_weights::SavedWeights;
 use crate::error::Failure;
-use crate::output::{draw, print};
+use crate::output::Results;
 use crate::snapshot::entries;
 
 /// How often the connections are counted.
@@ -123,12 +123,12 @@ fn drain_targets(
     }
     let changes: Vec<_> = targets.iter().map(|t| t.set_weight(0)).collect();
     let notes = change(client, saved, &targets, &changes)?;
-    print(&(messages::opening(&targets, quiescent_templates_expire()) + &notes))?;
+    Results::print(&(messages::opening(&targets, quiescent_templates_expire()) + &notes));
     let limits = Limits { timeout: args.wait, skip_inactive: args.skip_inactive };
     let drain = Drain::new(targets, limits, clock::now());
     let mut view = Progress::new(stdout().is_terminal(), drain.begun(), drain.deadline());
     let outcome = wait_for_drain(client, &drain, &mut view, &signals)?;
-    draw(view.clear())?;
+    Results::draw(view.clear());
     let saved_weight = |t: &Target| saved.get(&t.key, t.endpoint).ok().flatten().map(|r| r.weight);
     match outcome {
         Outcome::Drained => finish(client, saved, &drain, args.remove),
@@ -170,7 +170,7 @@ fn wait_for_drain(
             Status::Interfered(changed, left) => return Ok(Outcome::Interfered(changed, left)),
         };
         if let Some(text) = view.show(left, now) {
-            draw(&text)?;
+            Results::draw(&text);
         }
         let next = drain.deadline().map_or(now + POLL_INTERVAL, |d| d.min(now + POLL_INTERVAL));
         poll.wait(Some(next), &mut events).map_err(io)?;
@@ -196,7 +196,7 @@ fn finish(client: &mut Client, saved: &SavedWeights, drain: &Drain, remove: bool
             saved.forget(&target.key, target.endpoint).map_err(saved_weights_error)?;
         }
     }
-    print(&messages::closing(drain, clock::now(), remove))?;
+    Results::print(&messages::closing(drain, clock::now(), remove));
     Ok(0)
 }
 

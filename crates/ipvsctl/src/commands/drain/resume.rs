@@ -7,7 +7,7 @@ use super::messages;
 use crate::commands::drain::targets::Target;
 use crate::drain_saved_weights::{SavedWeight, SavedWeights};
 use crate::error::Failure;
-use crate::output::print;
+use crate::output::Results;
 
 /// The action that `resume` takes for one server.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -54,6 +54,6 @@ pub(crate) fn resume(args: &ServersArgs) -> Result<u8, Failure> {
     for target in &targets {
         saved.forget(&target.key, target.endpoint).map_err(saved_weights_error)?;
     }
-    print(&report)?;
+    Results::print(&report);
     Ok(u8::from(changes.len() < targets.len()))
 }

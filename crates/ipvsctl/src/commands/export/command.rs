@@ -11,7 +11,7 @@ use lvs_core::table_file::to_json;
 use super::keepalived::{self, ExportError};
 use crate::error::Failure;
 use crate::formats::{self, Content};
-use crate::output::print;
+use crate::output::Results;
 
 /// The output format of `export`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
@@ -48,14 +48,16 @@ pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
         Some(file) if args.format == Format::Keepalived => match formats::read(file)? {
             // Keep the parts that are not in the table, such as VRRP instances, health checks and scripts.
             Content::Config(parsed) => {
-                return print(&lvs_core::conf::print::print_parsed(&parsed)).map(|()| 0);
+                Results::print(&lvs_core::conf::print::print_parsed(&parsed));
+                return Ok(0);
             }
             Content::Table(file) => file.table,
         },
         Some(file) => formats::table_of(file)?,
         None => Client::open()?.read()?,
     };
-    print(&render(&table, args.format).map_err(|e| Failure::Refused(e.to_string()))?).map(|()| 0)
+    Results::print(&render(&table, args.format).map_err(|e| Failure::Refused(e.to_string()))?);
+    Ok(0)
 }
 
 /// Formats a table. Fails if the format cannot express it.

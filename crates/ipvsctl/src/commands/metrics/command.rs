@@ -8,7 +8,7 @@ use lvs_core::sys::netlink::ipvs::Client;
 
 use crate::commands::metrics::definitions::render;
 use crate::error::Failure;
-use crate::output::print;
+use crate::output::Results;
 use crate::snapshot::Snapshot;
 
 /// Paths that mean standard output. It must not be replaced even if it is redirected to a file.
@@ -29,7 +29,7 @@ pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
         Some(path) if !STANDARD_OUTPUT.contains(&path.as_os_str().as_bytes()) => {
             write_output(path, text.as_bytes()).map_err(|e| Failure::File(path.display().to_string(), e))?;
         }
-        _ => print(&text)?,
+        _ => Results::print(&text),
     }
     Ok(0)
 }

@@ -13,7 +13,7 @@ use super::neighbour_table::neighbour_limits;
 use super::schedule_icmp::schedule_icmp;
 use super::{connection_table, firewall, host_state, persist};
 use crate::error::Failure;
-use crate::output::print;
+use crate::output::Results;
 use crate::snapshot::Snapshot;
 
 /// The options of `settings`.
@@ -53,7 +53,8 @@ pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
     } else {
         text(&entries)
     };
-    print(&text).map(|()| 0)
+    Results::print(&text);
+    Ok(0)
 }
 
 fn check(snapshot: &Snapshot) -> Result<Vec<Entry>, Failure> {

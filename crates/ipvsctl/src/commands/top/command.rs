@@ -15,7 +15,7 @@ use crate::commands::top::down_servers::HealthPoller;
 use crate::commands::top::rates_and_sorting::{Sample, Sort, can_use_differences, rows};
 use crate::commands::top::screen::{KeyAction, Screen};
 use crate::error::Failure;
-use crate::output::print;
+use crate::output::Results;
 use crate::snapshot::entries;
 
 /// The minimum refresh interval. Listing a large table takes time.
@@ -58,7 +58,8 @@ fn interval(text: &str) -> Result<Duration, IntervalError> {
 pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
     if args.once {
         let sample = sample(&mut Client::open()?, &mut HealthPoller::default())?;
-        return print(&once(&sample, args.sort, args.services)).map(|()| 0);
+        Results::print(&once(&sample, args.sort, args.services));
+        return Ok(0);
     }
     if !stdin().is_terminal() || !stdout().is_terminal() {
         return Err(Failure::Usage("top needs a terminal; 'top --once' prints one frame".to_owned()));

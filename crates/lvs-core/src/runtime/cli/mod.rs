@@ -5,6 +5,7 @@ mod check_args;
 mod completions;
 mod config_id;
 mod doc_checks;
+mod exit;
 mod reload_errors;
 mod usage_errors;
 
@@ -13,6 +14,7 @@ pub use check_args::{CheckArgs, ReportArgs, formats};
 pub use completions::{Candidate, CompletionsArgs, dynamic_candidates, interfaces, typed_option_value};
 pub use config_id::ConfigId;
 pub use doc_checks::{bad_examples, missing_in_manual};
+pub use exit::finish;
 pub use usage_errors::parse;
 
 #[doc(hidden)]

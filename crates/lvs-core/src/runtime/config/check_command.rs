@@ -5,6 +5,7 @@ use crate::compatibility::Compatibility;
 use crate::conf::RegexValidator;
 use crate::conf::findings::report::{self, Format, Report};
 use crate::conf::schema::Tool;
+use crate::sys::output::{Results, print_findings};
 
 /// Loads and validates a configuration, and returns the report of the `check` subcommand.
 pub fn check(path: &str, format: Format, strict: bool) -> Report {
@@ -50,6 +51,6 @@ pub(crate) fn run_check_accepting(
     let findings = read.as_ref().map_or(&[][..], |(_, findings)| findings);
     let strict = strict.is_some_and(|accepted| report::has_unaccepted_warning(findings, accepted));
     let report = report::run_for(tool, path, read, format, strict);
-    let _ = crate::sys::output::print_findings(&report.text); // The exit status carries the result.
+    Results::attempt(|| print_findings(&report.text));
     report.status
 }
