@@ -2,6 +2,7 @@
 
 use std::io;
 use std::os::fd::{AsFd, BorrowedFd};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
@@ -227,8 +228,27 @@ impl Signals {
     /// Returns the next pending signal, if any.
     pub fn next(&self) -> io::Result<Option<Signal>> {
         let info = self.fd.read_signal()?;
+        if info.is_some_and(|i| i.ssi_signo == Signal::SIGINT as u32 && i.ssi_code == nix::libc::SI_KERNEL) {
+            CTRL_C_TYPED.store(true, Ordering::Relaxed);
+        }
         Ok(info.and_then(|i| i32::try_from(i.ssi_signo).ok()).and_then(|n| Signal::try_from(n).ok()))
     }
+}
+
+/// True once [`Signals`] has received a SIGINT from the terminal, as opposed to one that a program sent.
+static CTRL_C_TYPED: AtomicBool = AtomicBool::new(false);
+
+/// Terminates the process with SIGINT if Ctrl-C was typed while that signal was blocked.
+#[cfg(feature = "cli")]
+pub(crate) fn redeliver_ctrl_c() -> io::Result<()> {
+    let signals = Signals::new(&[Signal::SIGINT])?;
+    // The signal may have arrived after the command last looked for one.
+    signals.next()?;
+    if CTRL_C_TYPED.load(Ordering::Relaxed) {
+        nix::sys::signal::raise(Signal::SIGINT)?;
+        signals.unblock()?;
+    }
+    Ok(())
 }
 
 impl AsFd for Signals {

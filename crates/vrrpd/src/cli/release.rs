@@ -3,10 +3,10 @@
 use std::process::ExitCode;
 use std::time::Duration;
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, bail, ensure};
 use lvs_core::sys::clock;
-use lvs_core::sys::poll::Poll;
-use lvs_core::sys::signals::{ReceivedSignal, SignalCommand, Signals};
+use lvs_core::sys::poll::{Poll, Signals};
+use nix::sys::signal::Signal::{SIGHUP, SIGINT, SIGQUIT, SIGTERM};
 
 use super::client::{change, finish, read};
 use super::output::print_error;
@@ -22,7 +22,7 @@ const AGE_RESOLUTION: Duration = Duration::from_millis(1);
 /// intervals.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
-/// The command received SIGINT, SIGTERM or SIGHUP.
+/// The command received SIGINT, SIGTERM, SIGHUP or SIGQUIT.
 #[derive(Debug, thiserror::Error)]
 #[error("interrupted: the release is undone")]
 struct Interrupted;
@@ -38,7 +38,8 @@ fn run(socket: &str, instance: Option<&str>, requires_successor: bool) -> Result
         bail!("{}: nothing is released, because no other router is master", router.name);
     }
     // A release that is left to the daemon would remove the VIPs without a successor.
-    let signals = requires_successor.then(Signals::take).transpose()?;
+    let signals =
+        requires_successor.then(|| Signals::new(&[SIGINT, SIGTERM, SIGHUP, SIGQUIT])).transpose()?;
     let started = clock::now();
     let done = change(socket, &Command::Release(instance.map(str::to_owned)))?;
     let waited = || (clock::now().since(started) + AGE_RESOLUTION).as_secs_f64();
@@ -80,10 +81,8 @@ fn wait(socket: &str, waited: impl Fn() -> f64, signals: Option<&Signals>) -> Re
     let (mut end, mut progress) = (clock::now() + TIMEOUT, ProgressLine::default());
     let mut poll = Poll::new()?;
     loop {
-        if let Some(SignalCommand::Stop | SignalCommand::Reload) =
-            signals.and_then(Signals::next).map(ReceivedSignal::command)
-        {
-            bail!(Interrupted);
+        if let Some(signals) = signals {
+            ensure!(signals.next()?.is_none(), Interrupted);
         }
         let report = read(socket)?;
         // A retired instance with the same name may have been leaving since an earlier reload.
