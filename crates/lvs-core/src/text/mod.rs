@@ -3,10 +3,12 @@
 mod color;
 pub(super) mod sanitize;
 pub(super) mod spelling;
+mod wrap;
 
 pub use color::coloured;
 pub use sanitize::{lossy, plain, plain_lines, printable};
 pub use spelling::{nearest, pluralize};
+pub use wrap::wrap;
 
 #[doc(hidden)]
 pub use crate::compat::in_text::*;

@@ -2,7 +2,7 @@
 
 use std::ffi::OsString;
 
-use lvs_core::text::plain;
+use lvs_core::text::{plain, wrap};
 
 use crate::control::status_json::{Server, Service, Status};
 use crate::control::status_plain::span;
@@ -98,12 +98,9 @@ impl Table {
     /// Appends text, breaking lines at spaces where possible.
     fn add_wrapped(&mut self, indent: usize, text: &str, style: Option<&str>) {
         let text = plain(text.replace(['\n', '\t'], " "));
-        let mut rest = text.as_str();
-        while !rest.is_empty() {
-            let end = line_end(rest, MAX_COLUMNS - indent);
-            let line = self.paint(rest[..end].trim_end(), style);
+        for row in wrap(&text, MAX_COLUMNS - indent, 0) {
+            let line = self.paint(&row, style);
             self.out.extend([" ".repeat(indent).as_str(), &line, "\n"]);
-            rest = rest[end..].trim_start();
         }
     }
 
@@ -112,18 +109,6 @@ impl Table {
             .filter(|_| self.color)
             .map_or_else(|| text.to_owned(), |style| format!("\x1b[{style}m{text}\x1b[0m"))
     }
-}
-
-/// Returns the byte length of the first line of `text`. Non-ASCII characters may be wide, so each counts as two columns.
-fn line_end(text: &str, width: usize) -> usize {
-    let mut columns = 0;
-    for (index, c) in text.char_indices() {
-        columns += if c.is_ascii() { 1 } else { 2 };
-        if columns > width {
-            return text[..index].rfind(' ').filter(|space| *space > 0).unwrap_or(index);
-        }
-    }
-    text.len()
 }
 
 /// Returns the values for [`HEADINGS`]. The latency is that of the server's slowest check.

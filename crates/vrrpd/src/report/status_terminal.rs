@@ -2,7 +2,7 @@
 
 use std::ffi::OsString;
 
-use lvs_core::text::printable;
+use lvs_core::text::{printable, wrap};
 
 use super::Report;
 
@@ -28,7 +28,7 @@ pub fn use_color(env: impl Fn(&str) -> Option<OsString>) -> bool {
 pub fn render(report: &Report, color: bool) -> String {
     let mut out = String::new();
     for line in printable(&report.to_string()).replace('\t', " ").lines() {
-        let rows = wrap(line, hanging_indent(line)).join("\n");
+        let rows = wrap(line, MAX_COLUMNS, hanging_indent(line)).join("\n");
         out += &if color { colorize(&rows) } else { rows };
         out.push('\n');
     }
@@ -43,31 +43,6 @@ fn hanging_indent(line: &str) -> usize {
         _ if has_label => VALUE_COLUMN,
         _ => 2,
     }
-}
-
-/// Breaks a line at spaces, or within a word that is longer than a row.
-fn wrap(line: &str, indent: usize) -> Vec<String> {
-    let (mut rows, mut rest) = (Vec::new(), line.to_owned());
-    while let Some(limit) = first_overflow(&rest) {
-        // A duration such as `3.61 s` stays on one row.
-        let is_break = |at: &usize| *at <= limit && rest[at + 1..].split([' ', ',', ':']).next() != Some("s");
-        let space = rest.rmatch_indices(' ').map(|(at, _)| at).find(is_break);
-        let (row, tail) = rest.split_at(space.filter(|at| *at > indent).unwrap_or(limit));
-        rows.push(row.trim_end().to_owned());
-        rest = format!("{:indent$}{}", "", tail.trim_start());
-    }
-    rows.push(rest);
-    rows
-}
-
-/// Returns the byte offset of the first character beyond [`MAX_COLUMNS`]. Characters from the first East Asian
-/// block on count as two columns, which errs on the safe side.
-fn first_overflow(text: &str) -> Option<usize> {
-    let mut columns = 0;
-    text.char_indices().find_map(|(offset, c)| {
-        columns += if c < '\u{1100}' { 1 } else { 2 };
-        (columns > MAX_COLUMNS).then_some(offset)
-    })
 }
 
 /// Highlights the state in a heading, or the label of a problem.
