@@ -4,6 +4,8 @@ use std::fmt;
 use std::io::{self, Stdout, Write};
 
 use lvs_core::sys::output::{Output, stdout};
+use lvs_core::sys::terminal;
+use lvs_core::text::wrap;
 
 pub(crate) use lvs_core::sys::output::{Results, print_error};
 
@@ -71,4 +73,12 @@ impl fmt::Write for OutputBuffer {
 /// Converts an error of writing to standard output.
 pub(crate) fn written(result: io::Result<()>) -> Result<(), Failure> {
     result.map_err(|e| Failure::File("standard output".to_owned(), e))
+}
+
+/// Wraps a line if standard output is a terminal, and appends a newline. Further rows begin with `indent` spaces.
+pub(crate) fn fit_line(line: &str, indent: usize) -> String {
+    match terminal::size(stdout()) {
+        Some((columns, _)) => wrap(line, columns.into(), indent).join("\n") + "\n",
+        None => format!("{line}\n"),
+    }
 }

@@ -10,12 +10,13 @@ use lvs_core::text::nearest;
 
 use super::{apply, check, completions, drain, export, hash_check, list, metrics, settings, top};
 use crate::error::Failure;
-use crate::output::{Results, print_error};
+use crate::output::{Results, fit_line, print_error};
 
 const TOOL: &str = "ipvsctl";
 /// The usage lines for subcommands and for ipvsadm-style options.
 const USAGE: &str = "ipvsctl SUBCOMMAND [OPTIONS]
-       ipvsctl -A|-a|-L|... [OPTIONS]   (ipvsadm's options; 'ipvsctl -h' lists them)";
+       ipvsctl -A|-a|-L|... [OPTIONS]
+           (ipvsadm's options; 'ipvsctl -h' lists them)";
 
 /// The command line.
 #[derive(Debug, Parser)]
@@ -81,7 +82,8 @@ fn list() -> Vec<(String, String)> {
 
 /// Returns the usage lines and the list of subcommands for `ipvsctl -h`.
 pub(crate) fn help() -> String {
-    let rows: String = list().iter().map(|(name, about)| format!("  {name:<13}{about}\n")).collect();
+    let rows: String =
+        list().iter().map(|(name, about)| fit_line(&format!("  {name:<13}{about}"), 15)).collect();
     format!("Usage: {USAGE}\n\nSubcommands (see 'ipvsctl SUBCOMMAND --help')\n{rows}\n")
 }
 

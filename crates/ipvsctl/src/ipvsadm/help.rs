@@ -3,6 +3,9 @@
 use lvs_core::ipvs::scheduler;
 
 use crate::ipvsadm::program_name::ProgramName;
+use crate::output::fit_line;
+
+const DESCRIPTION_COLUMN: usize = 28;
 
 /// ipvsadm's version line, which scripts parse.
 const IPVSADM: &str = "ipvsadm v1.31 2019/12/24 (compiled with popt and IPVS v1.2.1)\n";
@@ -23,7 +26,9 @@ pub(crate) fn help(out: &mut String, program: ProgramName, subcommand_help: fn()
     if program == ProgramName::Ipvsctl {
         out.push_str(&subcommand_help());
     }
-    out.push_str(&TEXT.replace("SCHEDULERS", &schedulers().join(" ")));
+    for line in TEXT.replace("SCHEDULERS", &schedulers().join(" ")).lines() {
+        out.push_str(&fit_line(line, DESCRIPTION_COLUMN));
+    }
 }
 
 fn schedulers() -> Vec<String> {
@@ -35,32 +40,37 @@ const TEXT: &str = "\
 The first option selects the command. See ipvsctl(8) for details.
 
 Services (SERVICE: -t|-u|--sctp-service ADDRESS:PORT, or -f MARK [-6])
-  -A  --add-service SERVICE [-s SCHEDULER] [-p [SECONDS]] [-M MASK] [--pe ENGINE] [-b FLAGS] [-o]
+  -A  --add-service SERVICE [-s SCHEDULER] [-p [SECONDS]] [-M MASK]
+        [--pe ENGINE] [-b FLAGS] [-o]
   -E  --edit-service SERVICE, options as for -A
   -D  --delete-service SERVICE
   -C  --clear               delete every service
   -Z  --zero [SERVICE]      set counters to zero
 
 Real servers (SERVER: ADDRESS[:PORT])
-  -a  --add-server SERVICE -r SERVER [-g|-i|-m] [-w WEIGHT] [-x UPPER] [-y LOWER]
-        [--tun-type ipip|gue|gre] [--tun-port PORT] [--tun-nocsum|--tun-csum|--tun-remcsum]
+  -a  --add-server SERVICE -r SERVER [-g|-i|-m] [-w WEIGHT] [-x UPPER]
+        [-y LOWER] [--tun-type ipip|gue|gre] [--tun-port PORT]
+        [--tun-nocsum|--tun-csum|--tun-remcsum]
   -e  --edit-server SERVICE -r SERVER, options as for -a
   -d  --delete-server SERVICE -r SERVER
 
 The whole table
-  -L -l  --list [SERVICE] [-n] [--stats|--rate|--thresholds|--persistent-conn|--tun-info] [-X] [--nosort]
+  -L -l  --list [SERVICE] [-n] [-X] [--nosort]
+           [--stats|--rate|--thresholds|--persistent-conn|--tun-info]
          --list -c [--persistent-conn] | --timeout | --daemon
   -S  --save [-n]           print the table as rule lines for -R
   -R  --restore             execute rule lines from standard input
 
 Timeouts and connection synchronisation
   --set TCP TCPFIN UDP      set timeouts in seconds; 0 leaves one unchanged
-  --start-daemon master|backup [--syncid N] [--mcast-interface IF] [--mcast-group ADDRESS]
-        [--mcast-port PORT] [--mcast-ttl N] [--sync-maxlen BYTES]
+  --start-daemon master|backup [--syncid N] [--mcast-interface IF]
+        [--mcast-group ADDRESS] [--mcast-port PORT] [--mcast-ttl N]
+        [--sync-maxlen BYTES]
   --stop-daemon master|backup [--syncid N]
 
 Options
-  -t  --tcp-service    -u  --udp-service    -f  --fwmark-service    -r  --real-server
+  -t  --tcp-service    -u  --udp-service    -f  --fwmark-service
+  -r  --real-server
   -s  --scheduler           SCHEDULERS
   -p  --persistent          keep a client on one server for SECONDS (default 360)
   -M  --netmask             group clients for persistence: 255.255.255.0, or a prefix length for IPv6

@@ -13,7 +13,7 @@ use super::neighbour_table::neighbour_limits;
 use super::schedule_icmp::schedule_icmp;
 use super::{connection_table, firewall, host_state, persist};
 use crate::error::Failure;
-use crate::output::Results;
+use crate::output::{Results, fit_line};
 use crate::snapshot::Snapshot;
 
 /// The options of `settings`.
@@ -76,7 +76,9 @@ fn text(entries: &[Entry]) -> String {
     let mut out = String::new();
     // Writing to a String cannot fail.
     for entry in entries {
-        let _ = writeln!(out, "{} = {}\n    {}", entry.key, entry.value, entry.meaning);
+        out += &fit_line(&format!("{} = {}", entry.key, entry.value), 8);
+        out += &fit_line(&format!("    {}", entry.meaning), 4);
+        // A command stays on one line, so that it can be copied.
         let _ = match (entry.advised, &entry.target, &entry.fix) {
             (Some(value), Target::Sysctl { .. }, _) => writeln!(out, "    advised: {value} (--fix sets it)"),
             (Some(value), _, Some(fix)) => writeln!(out, "    advised: {value}: {fix}"),

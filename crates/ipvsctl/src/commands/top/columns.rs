@@ -83,7 +83,7 @@ impl Frame {
         frame
     }
 
-    fn width(&self) -> usize {
+    pub(super) fn width(&self) -> usize {
         self.names + self.columns.iter().map(|(_, _, width)| width).sum::<usize>()
     }
 

@@ -58,7 +58,8 @@ fn interval(text: &str) -> Result<Duration, IntervalError> {
 pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
     if args.once {
         let sample = sample(&mut Client::open()?, &mut HealthPoller::default())?;
-        Results::print(&once(&sample, args.sort, args.services));
+        let width = terminal::size(stdout()).map(|(columns, _)| columns.into());
+        Results::print(&once(&sample, args.sort, args.services, width));
         return Ok(0);
     }
     if !stdin().is_terminal() || !stdout().is_terminal() {
@@ -67,10 +68,13 @@ pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
     live(&mut Client::open()?, args)
 }
 
-/// Formats one frame as plain text with untruncated names.
-pub(super) fn once(sample: &Sample, sort: Sort, services_only: bool) -> String {
+/// Formats one frame as plain text with all columns, unless they exceed a terminal's `width`.
+pub(super) fn once(sample: &Sample, sort: Sort, services_only: bool, width: Option<usize>) -> String {
     let rows = rows(None, sample, sort, services_only);
-    let frame = Frame::full(&rows);
+    let mut frame = Frame::full(&rows);
+    if let Some(width) = width.filter(|width| frame.width() > *width) {
+        frame = Frame::fitting(&rows, width);
+    }
     let lines = rows.iter().map(|r| frame.line(r));
     std::iter::once(frame.title()).chain(lines).map(|l| l + "\n").collect()
 }

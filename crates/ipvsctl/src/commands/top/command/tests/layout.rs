@@ -4,7 +4,7 @@ use super::*;
 
 #[test]
 fn once_output_has_fixed_columns() {
-    let text = once(&cluster(0, 0), Sort::Name, false);
+    let text = once(&cluster(0, 0), Sort::Name, false, None);
     let lines: Vec<_> = text.lines().collect();
     assert_eq!(lines[0], "Service / real server        Weight Active Inact  Pers Conn/s Pkt/s  In/s Out/s");
     assert_eq!(lines[1], "TCP  192.168.15.111:443           2      5     1     0      0     0     0     0");
@@ -15,18 +15,18 @@ fn once_output_has_fixed_columns() {
 #[test]
 fn removed_servers_are_shown_as_down() {
     let mut now = cluster(0, 0);
-    let before = once(&now, Sort::Name, false);
+    let before = once(&now, Sort::Name, false, None);
     // Server .109 is still in the table, so only .108 gets a new row.
     let down = [108, 109].map(|last| server(last, 0, Stats::default()).endpoint);
     now.down.insert(now.entries[0].service.key, down.into());
-    let text = once(&now, Sort::Name, false);
+    let text = once(&now, Sort::Name, false, None);
     let mut lines: Vec<_> = text.lines().collect();
     assert_eq!(
         lines.remove(2),
         "  -> 192.168.15.108:443        DOWN      0     0     0      0     0     0     0"
     );
     assert_eq!(lines, before.lines().collect::<Vec<_>>());
-    assert!(!once(&now, Sort::Name, true).contains("DOWN"));
+    assert!(!once(&now, Sort::Name, true, None).contains("DOWN"));
     let all = rows(None, &now, Sort::Name, false);
     assert!(
         Frame::fitting(&all, 32).line(&all[1]).ends_with("DOWN"),
