@@ -10,11 +10,10 @@ use lvs_core::draining::{self, Progress, RemainingConnections};
 use lvs_core::ipvs::plan::Op;
 use lvs_core::ipvs::table::ServiceKey;
 use lvs_core::ipvs::{Ipvs, ServerState};
+use lvs_core::runtime::cli::{Wait, WaitError};
 use lvs_core::sys::clock;
 use lvs_core::sys::netlink::ipvs::Client;
 use lvs_core::sys::output::{Results, stderr};
-use lvs_core::sys::poll::{Interest, Poll, Signals};
-use nix::sys::signal::Signal;
 
 use crate::drain::drain_list::{DrainList, DrainMode, Drained};
 use crate::monitor::Monitor;
@@ -49,37 +48,28 @@ pub(crate) fn wait(
     timeout: Duration,
     skip_inactive: bool,
 ) -> anyhow::Result<RemainingConnections> {
-    let signals = Signals::new(&[Signal::SIGINT, Signal::SIGTERM, Signal::SIGHUP])?;
-    let (mut client, mut poll) = (Client::open()?, Poll::new()?);
-    poll.add(&signals, 0, Interest::Read)?;
-    let started = clock::now();
-    let end = started + timeout;
+    let (wait, started) = (Wait::start(timeout)?, clock::now());
+    let mut client = Client::open()?;
     let terminal = stdout().is_terminal();
-    let mut view = Progress::new(terminal, started, Some(end));
+    let mut view = Progress::new(terminal, started, Some(started + timeout));
     loop {
-        let (remaining, now) = (remaining(&mut client, entries)?, clock::now());
-        let signal = signals.next()?;
-        let idle = remaining.active == 0 && (skip_inactive || remaining.inactive == 0);
-        if idle || now >= end || signal.is_some() {
+        let remaining = remaining(&mut client, entries)?;
+        if remaining.active == 0 && (skip_inactive || remaining.inactive == 0) {
             Results::draw(view.clear());
-        }
-        if idle {
             return Ok(remaining);
         }
-        let why = match signal {
-            Some(signal) => format!("ended by {signal}"),
-            None if now >= end => format!("not drained within {}", draining::clock(timeout)),
-            None => {
-                match view.show(remaining, now) {
-                    Some(bar) if terminal => Results::draw(&bar),
-                    // Standard output is reserved for results.
-                    Some(line) => _ = stderr().write_all(line.as_bytes()),
-                    None => {}
-                }
-                poll.wait(Some(end.min(now + INTERVAL)), &mut Vec::new())?;
-                continue;
-            }
+        match view.show(remaining, clock::now()) {
+            Some(bar) if terminal => Results::draw(&bar),
+            // Standard output is reserved for results.
+            Some(line) => _ = stderr().write_all(line.as_bytes()),
+            None => {}
+        }
+        let why = match wait.pause(INTERVAL) {
+            Ok(()) => continue,
+            Err(WaitError::TimedOut) => format!("not drained within {}", draining::clock(timeout)),
+            Err(other) => other.to_string(),
         };
+        Results::draw(view.clear());
         let servers: Vec<_> = drained.iter().map(ToString::to_string).collect();
         let servers = servers.join(" ");
         let hint = if remaining.active == 0 { " (--skip-inactive does not wait for these)" } else { "" };

@@ -8,6 +8,7 @@ mod doc_checks;
 mod exit;
 mod reload_errors;
 mod usage_errors;
+mod wait;
 
 pub use brace_tolerance::BraceTolerance;
 pub use check_args::{CheckArgs, ReportArgs, formats};
@@ -16,6 +17,7 @@ pub use config_id::ConfigId;
 pub use doc_checks::{bad_examples, missing_in_manual};
 pub use exit::finish;
 pub use usage_errors::parse;
+pub use wait::{Wait, WaitError};
 
 #[doc(hidden)]
 pub use crate::compat::in_runtime_cli::*;
