@@ -3,7 +3,8 @@
 use clap::{Parser, Subcommand};
 use lvs_core::runtime::cli::{CheckArgs, CompletionsArgs};
 
-use crate::control::client::{DrainArgs, ServersArgs, SocketArgs, StatusArgs};
+use crate::control::client::{SocketArgs, StatusArgs};
+use crate::control::drain_commands::{DrainArgs, ServersArgs};
 use crate::daemon::args::WatchArgs;
 use crate::explain::ExplainArgs;
 use crate::once::args::OnceArgs;

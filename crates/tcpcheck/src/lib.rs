@@ -40,7 +40,7 @@ use lvs_core::sys::process::pid1_init;
 use crate::checks::http;
 use crate::cli::{Action, Cli};
 use crate::compat::genhash;
-use crate::control::client;
+use crate::control::{client, drain_commands};
 use crate::error::UsageError;
 
 /// Runs tcpcheck and returns its exit status: 0 on success, 1 on failure, 2 for invalid arguments or configuration.
@@ -80,8 +80,8 @@ fn run(cli: Cli) -> anyhow::Result<u8> {
         }
         Some(Action::Status(args)) => client::status(&args),
         Some(Action::Metrics(args)) => client::metrics(&args),
-        Some(Action::Drain(args)) => client::drain(&args),
-        Some(Action::Resume(args)) => client::resume(&args),
+        Some(Action::Drain(args)) => drain_commands::drain(&args),
+        Some(Action::Resume(args)) => drain_commands::resume(&args),
         Some(Action::Explain(args)) => explain::run(&args),
         Some(Action::Reload(args)) => client::reload(&args),
         Some(Action::Check(args)) => Ok(args.run(Tool::Tcpcheck, Some(http::validate_regex))),

@@ -1,4 +1,4 @@
-//! The subcommands that use the daemon's control socket: `status`, `metrics`, `drain`, `resume` and `reload`.
+//! The subcommands that use the daemon's control socket: `status`, `metrics` and `reload`.
 
 use std::io::{self, ErrorKind, IsTerminal};
 use std::os::fd::AsFd;
@@ -8,25 +8,20 @@ use std::time::Duration;
 use anyhow::{anyhow, bail};
 use clap::Args;
 use lvs_core::conf::schema::Tool;
-use lvs_core::runtime::cli::{Candidate, dynamic_candidates, typed_option_value};
+use lvs_core::runtime::cli::{Candidate, typed_option_value};
 use lvs_core::runtime::daemon::control_socket;
 use lvs_core::sys::clock;
-use lvs_core::sys::output::{Results, print_error, stdout};
+use lvs_core::sys::output::{Results, stdout};
 use lvs_core::sys::poll::Poll;
 use lvs_core::sys::process::discovery::how_to_start;
 use lvs_core::sys::process::permission_hint::permission_hint;
-use lvs_core::text::pluralize;
-use lvs_core::time::parse_duration;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
 use crate::config::run_file;
-use crate::control::drain_request::WARNING_PREFIX;
-use crate::control::drain_wait;
 use crate::control::status_json::STATUS_WITH_CONNECTIONS;
 use crate::control::status_json::{Server, Status};
 use crate::control::status_terminal;
-use crate::drain::drain_list::Drained;
 use crate::monitor::event::seconds;
 
 const TIMEOUT: Duration = Duration::from_secs(5);
@@ -61,34 +56,6 @@ pub(crate) struct StatusArgs {
     pub daemon: SocketArgs,
 }
 
-/// The real servers that `tcpcheck drain` or `tcpcheck resume` acts on.
-#[derive(Debug, Args)]
-pub(crate) struct ServersArgs {
-    /// Real servers; an address without a port selects all of its ports
-    #[arg(required = true, value_name = "ADDRESS[:PORT]", add = dynamic_candidates(real_servers))]
-    pub servers: Vec<Drained>,
-    /// The daemon to send the command to
-    #[command(flatten)]
-    pub daemon: SocketArgs,
-}
-
-/// The arguments of `tcpcheck drain`.
-#[derive(Debug, Args)]
-pub(crate) struct DrainArgs {
-    /// The real servers to drain
-    #[command(flatten)]
-    pub change: ServersArgs,
-    /// Wait until no connections remain; exit with status 1 after this time (30s, 10m)
-    #[arg(long, visible_alias = "timeout", value_name = "TIME", value_parser = parse_duration)]
-    pub wait: Option<Duration>,
-    /// With --wait, do not wait for inactive connections (closing TCP connections and all UDP flows)
-    #[arg(long, requires = "wait")]
-    pub skip_inactive: bool,
-    /// Remove the servers from the table at once: their connections end and persistent clients move
-    #[arg(long, conflicts_with = "wait")]
-    pub now: bool,
-}
-
 /// Returns the daemon's real servers for shell completion, or nothing if the daemon does not respond.
 pub(crate) fn real_servers() -> Vec<Candidate> {
     let socket = typed_option_value("--socket").map(PathBuf::from);
@@ -107,7 +74,7 @@ pub(crate) fn real_servers() -> Vec<Candidate> {
 }
 
 /// Sends a request to the daemon and returns the body of its response.
-fn request(socket: Option<&Path>, line: &str) -> anyhow::Result<String> {
+pub(super) fn request(socket: Option<&Path>, line: &str) -> anyhow::Result<String> {
     request_with_timeout(socket, line, TIMEOUT)
 }
 
@@ -203,64 +170,5 @@ pub(crate) fn reload(args: &SocketArgs) -> anyhow::Result<u8> {
     }
     let body = request_with_timeout(args.socket.as_deref(), "reload", RELOAD_TIMEOUT)?;
     Results::print(&body);
-    Ok(0)
-}
-
-/// Runs `tcpcheck resume`.
-///
-/// # Errors
-/// Fails if the daemon does not respond or does not know a server.
-pub(crate) fn resume(args: &ServersArgs) -> anyhow::Result<u8> {
-    change("resume", args, "")
-}
-
-fn change(command: &str, args: &ServersArgs, suffix: &str) -> anyhow::Result<u8> {
-    for server in &args.servers {
-        let body = request(args.daemon.socket.as_deref(), &format!("{command} {server}{suffix}"))?;
-        for line in body.lines() {
-            if line.starts_with(WARNING_PREFIX) {
-                print_error("tcpcheck", format_args!("{line}"));
-            } else {
-                Results::print(&format!("{line}\n"));
-            }
-        }
-    }
-    Ok(0)
-}
-
-/// Returns the IPVS table entries of the selected servers.
-fn entries(args: &ServersArgs) -> anyhow::Result<drain_wait::TableEntries> {
-    let mut entries = drain_wait::TableEntries::new();
-    for server in &args.servers {
-        match request(args.daemon.socket.as_deref(), &format!("places {server}")) {
-            Ok(response) => entries.extend(drain_wait::parse_entries(&response)),
-            // After an upgrade, a daemon of version 0.1 may still be running. It does not support this request.
-            Err(e) if e.to_string().contains("is not understood") => {
-                entries.extend(drain_wait::find_in_table(*server)?);
-            }
-            Err(e) => return Err(e),
-        }
-    }
-    Ok(entries)
-}
-
-/// Runs `tcpcheck drain`. With `--wait`, it waits until the servers have no connections.
-///
-/// # Errors
-/// Fails if the daemon does not respond or does not know a server, or if connections remain after the wait.
-pub(crate) fn drain(args: &DrainArgs) -> anyhow::Result<u8> {
-    change("drain", &args.change, if args.now { " now" } else { "" })?;
-    if let Some(timeout) = args.wait {
-        let left =
-            drain_wait::wait(&args.change.servers, &entries(&args.change)?, timeout, args.skip_inactive)?;
-        if left.persistent > 0 {
-            let clients = pluralize(usize::try_from(left.persistent).unwrap_or(usize::MAX), "client");
-            print_error(
-                "tcpcheck",
-                format_args!("persistence binds {clients} to it, who may still come back"),
-            );
-        }
-        Results::print(&format!("no {}connection is left\n", if left.inactive > 0 { "open " } else { "" }));
-    }
     Ok(0)
 }

@@ -1,6 +1,7 @@
 //! The control socket of the daemon, and the subcommands that use it. A request is one line and gets one response.
 
 pub(crate) mod client;
+pub(crate) mod drain_commands;
 pub(crate) mod drain_request;
 pub(crate) mod drain_wait;
 pub(crate) mod metrics;
