@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use anyhow::{bail, ensure};
 use clap::Args;
 use lvs_core::runtime::cli::dynamic_candidates;
 use lvs_core::sys::output::{Results, print_error};
@@ -9,9 +10,14 @@ use lvs_core::text::pluralize;
 use lvs_core::time::parse_duration;
 
 use super::client::{SocketArgs, real_servers, request};
-use super::drain_request::WARNING_PREFIX;
+use super::drain_request::{REQUIRE_QUORUM, RequestError, WARNING_PREFIX};
 use super::drain_wait;
 use crate::drain::drain_list::Drained;
+
+/// This many IPv6 addresses with ports fit into a request of 4096 bytes.
+const MAX_SERVERS_PER_REQUEST: usize = 80;
+const OLD_DAEMON: &str =
+    "nothing was changed, because the running daemon is too old for this option; restart it";
 
 /// The real servers that `tcpcheck drain` or `tcpcheck resume` acts on.
 #[derive(Debug, Args)]
@@ -39,6 +45,9 @@ pub(crate) struct DrainArgs {
     /// Remove the servers from the table at once: their connections end and persistent clients move
     #[arg(long, conflicts_with = "wait")]
     pub now: bool,
+    /// Change nothing and fail if a service would be left without its quorum or without a real server
+    #[arg(long)]
+    pub require_quorum: bool,
 }
 
 /// Runs `tcpcheck resume`.
@@ -46,21 +55,41 @@ pub(crate) struct DrainArgs {
 /// # Errors
 /// Fails if the daemon does not respond or does not know a server.
 pub(crate) fn resume(args: &ServersArgs) -> anyhow::Result<u8> {
-    change("resume", args, "")
+    change("resume", args, "")?;
+    Ok(0)
 }
 
-fn change(command: &str, args: &ServersArgs, suffix: &str) -> anyhow::Result<u8> {
-    for server in &args.servers {
-        let body = request(args.daemon.socket.as_deref(), &format!("{command} {server}{suffix}"))?;
-        for line in body.lines() {
-            if line.starts_with(WARNING_PREFIX) {
-                print_error("tcpcheck", format_args!("{line}"));
-            } else {
-                Results::print(&format!("{line}\n"));
-            }
+fn change(command: &str, args: &ServersArgs, suffix: &str) -> anyhow::Result<()> {
+    let socket = args.daemon.socket.as_deref();
+    let servers: Vec<String> = args.servers.iter().map(ToString::to_string).collect();
+    let is_guarded = suffix.contains(REQUIRE_QUORUM);
+    if servers.len() <= MAX_SERVERS_PER_REQUEST {
+        match request(socket, &format!("{command} {}{suffix}", servers.join(" "))) {
+            // After an upgrade, an older daemon may still be running. It takes one server per request.
+            Err(e) if e.to_string().contains("is not a real server") => ensure!(!is_guarded, OLD_DAEMON),
+            response => return response.map(|body| print_response(&body)),
         }
     }
-    Ok(0)
+    ensure!(!is_guarded, "--require-quorum takes at most {MAX_SERVERS_PER_REQUEST} addresses at a time");
+    for server in &args.servers {
+        if request(socket, &format!("places {server}")).is_ok_and(|entries| entries.is_empty()) {
+            bail!(RequestError::UnknownServer(*server));
+        }
+    }
+    for server in servers {
+        print_response(&request(socket, &format!("{command} {server}{suffix}"))?);
+    }
+    Ok(())
+}
+
+fn print_response(body: &str) {
+    for line in body.lines() {
+        if line.starts_with(WARNING_PREFIX) {
+            print_error("tcpcheck", line);
+        } else {
+            Results::print(&format!("{line}\n"));
+        }
+    }
 }
 
 /// Returns the IPVS table entries of the selected servers.
@@ -84,7 +113,9 @@ fn entries(args: &ServersArgs) -> anyhow::Result<drain_wait::TableEntries> {
 /// # Errors
 /// Fails if the daemon does not respond or does not know a server, or if connections remain after the wait.
 pub(crate) fn drain(args: &DrainArgs) -> anyhow::Result<u8> {
-    change("drain", &args.change, if args.now { " now" } else { "" })?;
+    let now = if args.now { " now" } else { "" };
+    let guard = if args.require_quorum { REQUIRE_QUORUM } else { "" };
+    change("drain", &args.change, &format!("{now}{guard}"))?;
     if let Some(timeout) = args.wait {
         let left =
             drain_wait::wait(&args.change.servers, &entries(&args.change)?, timeout, args.skip_inactive)?;

@@ -9,6 +9,8 @@ use crate::monitor::Monitor;
 
 /// The prefix of the response lines that the client prints on standard error.
 pub(crate) const WARNING_PREFIX: &str = "warning: ";
+/// The end of a `drain` request that must leave every service its quorum.
+pub(super) const REQUIRE_QUORUM: &str = " quorum";
 
 /// Why the daemon rejects a control request.
 #[derive(Debug, thiserror::Error)]
@@ -21,44 +23,60 @@ pub(crate) enum RequestError {
     UnknownServer(Drained),
     #[error("{0}: its whole host is drained; resume the address without a port")]
     HostIsDrained(Drained),
+    #[error("nothing is drained, because {0} would be left without its quorum; see 'tcpcheck status'")]
+    NoQuorum(String),
 }
 
-/// A valid request to drain or resume a server.
+/// A valid request to drain or resume servers.
 pub(crate) struct DrainRequest {
-    pub server: Drained,
+    pub servers: Vec<Drained>,
     /// The drain list after the request.
     pub drains: DrainList,
-    /// `None` resumes the server.
+    /// `None` resumes the servers.
     mode: Option<DrainMode>,
 }
 
 impl DrainRequest {
-    /// Parses `drain ADDRESS[:PORT] [now]` or `resume ADDRESS[:PORT]`.
+    /// Parses `drain ADDRESS[:PORT]... [now] [quorum]` or `resume ADDRESS[:PORT]...`.
     pub(crate) fn parse(monitor: &Monitor, line: &str) -> Result<Self, RequestError> {
         let (command, arguments) = line.split_once(' ').unwrap_or((line, ""));
-        let (server, mode) = match (command, arguments.strip_suffix(" now")) {
-            ("drain", Some(server)) => (server, Some(DrainMode::Now)),
+        let guarded = arguments.strip_suffix(REQUIRE_QUORUM);
+        let arguments = guarded.unwrap_or(arguments);
+        let (servers, mode) = match (command, arguments.strip_suffix(" now")) {
+            ("drain", Some(servers)) => (servers, Some(DrainMode::Now)),
             ("drain", None) => (arguments, Some(DrainMode::Graceful)),
             ("resume", _) => (arguments, None),
             _ => return Err(RequestError::UnknownCommand(line.to_owned())),
         };
-        let server: Drained = server.parse()?;
-        if monitor.services_with(server).next().is_none() {
-            return Err(RequestError::UnknownServer(server));
+        let servers = servers.split(' ').map(str::parse).collect::<Result<Vec<Drained>, _>>()?;
+        let mut drains = monitor.drains().clone();
+        for &server in &servers {
+            if monitor.services_with(server).next().is_none() {
+                return Err(RequestError::UnknownServer(server));
+            }
+            drains = match mode {
+                Some(mode) => drains.with(server, mode),
+                None => drains.without(server),
+            };
+            if mode.is_none() && drains.still_drains(server) {
+                return Err(RequestError::HostIsDrained(server));
+            }
         }
-        let drains = match mode {
-            Some(mode) => monitor.drains().with(server, mode),
-            None => monitor.drains().without(server),
-        };
-        if mode.is_none() && drains.still_drains(server) {
-            return Err(RequestError::HostIsDrained(server));
+        if guarded.is_some() {
+            let mut services = servers.iter().flat_map(|server| monitor.services_with(*server));
+            if let Some(index) = services.find(|index| monitor.takes_needed_capacity(*index, &drains)) {
+                return Err(RequestError::NoQuorum(name(&monitor.config().virtual_servers[index])));
+            }
         }
-        Ok(Self { server, drains, mode })
+        Ok(Self { servers, drains, mode })
     }
 
     /// Returns the response, with a warning for each effect on other clients. The monitor must have applied the request.
     pub(crate) fn response(&self, monitor: &Monitor) -> String {
-        let server = self.server;
+        self.servers.iter().map(|server| self.describe(*server, monitor)).collect()
+    }
+
+    fn describe(&self, server: Drained, monitor: &Monitor) -> String {
         let services = pluralize(monitor.services_with(server).count(), "service");
         let Some(mode) = self.mode else { return format!("{server} resumed in {services}\n") };
         let mut text = match mode {

@@ -48,7 +48,9 @@ impl Daemon {
             return format!("'{line}' is not done: {why}\n");
         }
         let now = clock::now();
-        self.monitor.replace_manual_edits(request.server);
+        for server in &request.servers {
+            self.monitor.replace_manual_edits(*server);
+        }
         self.monitor.set_drains(request.drains.clone(), now);
         self.apply_changes(now);
         format!("ok\n{}", request.response(&self.monitor))

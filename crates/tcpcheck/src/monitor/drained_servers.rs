@@ -39,6 +39,21 @@ impl Monitor {
         })
     }
 
+    /// Returns true if `drains` takes a working server from this virtual server, and the rest does not make a quorum.
+    pub(crate) fn takes_needed_capacity(&self, index: usize, drains: &DrainList) -> bool {
+        let vs = &self.config.virtual_servers[index];
+        let mut health = self.health.services[index].clone();
+        let mut takes_capacity = false;
+        for (rs, (state, server)) in health.servers.iter_mut().zip(&vs.real_servers).enumerate() {
+            state.drained |= self.is_manually_idle(ServerId { vs: index as u32, rs: rs as u32 });
+            let is_selected = drains.contains(*server.endpoint);
+            takes_capacity |= is_selected && !state.drained && (state.up || state.kept);
+            state.drained |= is_selected || state.suspected;
+        }
+        health.update_quorum(vs);
+        takes_capacity && !health.quorum
+    }
+
     /// Replaces the drain list and adds an event for each server whose state changes.
     pub(crate) fn set_drains(&mut self, drains: DrainList, now: Time) {
         self.drains = drains;
