@@ -4,7 +4,7 @@ use clap::{Parser, Subcommand};
 use lvs_core::runtime::cli::{CheckArgs, CompletionsArgs};
 
 use crate::control::client::{SocketArgs, StatusArgs};
-use crate::control::drain_commands::{DrainArgs, ServersArgs};
+use crate::control::drain_commands::{DrainArgs, ResumeArgs};
 use crate::daemon::args::WatchArgs;
 use crate::explain::ExplainArgs;
 use crate::once::args::OnceArgs;
@@ -39,8 +39,8 @@ pub(crate) enum Action {
     #[command(after_help = "Example: tcpcheck drain 192.168.15.109:443 --wait 10m --skip-inactive")]
     Drain(DrainArgs),
     /// Put drained real servers back into service
-    #[command(after_help = "Example: tcpcheck resume 192.168.15.109:443")]
-    Resume(ServersArgs),
+    #[command(after_help = "Example: tcpcheck resume 192.168.15.109:443 --wait 2m")]
+    Resume(ResumeArgs),
     /// Run the health checks of a real server once and show each step with its timing
     #[command(after_help = "Example: tcpcheck explain 192.168.15.109:443")]
     Explain(ExplainArgs),

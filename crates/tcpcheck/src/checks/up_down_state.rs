@@ -56,6 +56,8 @@ pub(crate) struct CheckState {
     outages: u32,
     /// When the server last went up or down.
     changed: Time,
+    /// When the latest passed attempt began.
+    last_pass_began: Time,
     due: Time,
     random: SplitMix64,
 }
@@ -78,6 +80,7 @@ impl CheckState {
             hold_reported: false,
             outages: 0,
             changed: now,
+            last_pass_began: Time::ZERO,
             due,
             random,
         }
@@ -96,6 +99,11 @@ impl CheckState {
     /// Returns true if a server that is down passes again and only needs more passes to reach `--rise`.
     pub(crate) fn is_rising(&self, now: Time) -> bool {
         !self.up && self.passes > 0 && self.held_down(now).is_none()
+    }
+
+    /// Returns true if the server is up, an attempt that began after `time` has passed, and none has failed since.
+    pub(crate) fn has_passed_since(&self, time: Time) -> bool {
+        self.up && self.failures == 0 && self.last_pass_began > time
     }
 
     /// Returns when the next attempt should start.
@@ -160,7 +168,10 @@ impl CheckState {
                 self.due = now + self.schedule.short_interval();
                 None
             }
-            Outcome::Pass { .. } => self.passed(now),
+            Outcome::Pass { latency, .. } => {
+                self.last_pass_began = now - *latency;
+                self.passed(now)
+            }
             Outcome::Fail(_) => self.failed(now),
         }
     }

@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
-use anyhow::{bail, ensure};
+use anyhow::{Context, anyhow, bail, ensure};
 use clap::Args;
-use lvs_core::runtime::cli::dynamic_candidates;
+use lvs_core::runtime::cli::{Wait, dynamic_candidates};
+use lvs_core::sys::clock;
 use lvs_core::sys::output::{Results, print_error};
 use lvs_core::text::pluralize;
 use lvs_core::time::parse_duration;
@@ -16,8 +17,8 @@ use crate::drain::drain_list::Drained;
 
 /// This many IPv6 addresses with ports fit into a request of 4096 bytes.
 const MAX_SERVERS_PER_REQUEST: usize = 80;
-const OLD_DAEMON: &str =
-    "nothing was changed, because the running daemon is too old for this option; restart it";
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
+const OLD_DAEMON: &str = "the running daemon is too old for this option; restart it";
 
 /// The real servers that `tcpcheck drain` or `tcpcheck resume` acts on.
 #[derive(Debug, Args)]
@@ -50,13 +51,47 @@ pub(crate) struct DrainArgs {
     pub require_quorum: bool,
 }
 
+/// The arguments of `tcpcheck resume`.
+#[derive(Debug, Args)]
+pub(crate) struct ResumeArgs {
+    /// The real servers to resume
+    #[command(flatten)]
+    pub change: ServersArgs,
+    /// Resume only after a new health check has passed, and wait until the servers get clients; exit with status 1 after this time
+    #[arg(long, value_name = "TIME", value_parser = parse_duration)]
+    pub wait: Option<Duration>,
+}
+
 /// Runs `tcpcheck resume`.
 ///
 /// # Errors
-/// Fails if the daemon does not respond or does not know a server.
-pub(crate) fn resume(args: &ServersArgs) -> anyhow::Result<u8> {
+/// Fails if the daemon does not respond or does not know a server, or if a server is not in service after the wait.
+pub(crate) fn resume(ResumeArgs { change: args, wait }: &ResumeArgs) -> anyhow::Result<u8> {
+    let Some(timeout) = *wait else { return change("resume", args, "").map(|()| 0) };
+    let (wait, started) = (Wait::start(timeout)?, clock::now());
+    // A server that is being restarted may still count as up, so it stays drained until it has passed again.
+    let checked = |server| format!("checked {server} {}", clock::now().since(started).as_millis());
+    wait_for_all(args, &wait, checked).context("nothing is resumed")?;
     change("resume", args, "")?;
+    wait_for_all(args, &wait, |server| format!("serving {server}")).context("resumed, but not in service")?;
     Ok(0)
+}
+
+/// Repeats a [readiness](super::readiness) request until all servers are ready in the same round.
+fn wait_for_all(args: &ServersArgs, wait: &Wait, line: impl Fn(Drained) -> String) -> anyhow::Result<()> {
+    'round: loop {
+        for server in &args.servers {
+            let obstacle = match request(args.daemon.socket.as_deref(), &line(*server)) {
+                Err(e) if e.to_string().contains("is not understood") => bail!(OLD_DAEMON),
+                response => response?,
+            };
+            if !obstacle.is_empty() {
+                wait.pause(POLL_INTERVAL).map_err(|why| anyhow!("{why} while waiting for {obstacle}"))?;
+                continue 'round;
+            }
+        }
+        return Ok(());
+    }
 }
 
 fn change(command: &str, args: &ServersArgs, suffix: &str) -> anyhow::Result<()> {

@@ -5,6 +5,7 @@ pub(crate) mod drain_commands;
 pub(crate) mod drain_request;
 pub(crate) mod drain_wait;
 pub(crate) mod metrics;
+pub(crate) mod readiness;
 mod socket;
 pub(crate) mod status_json;
 mod status_plain;

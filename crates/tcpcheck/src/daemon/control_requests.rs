@@ -1,7 +1,7 @@
 //! Responds to the requests on the control socket, and decides who may send each.
 //!
 //! Any user may send `status`, `metrics`, `snmp` for `vrrpd snmp`, and `places ADDRESS[:PORT]` for `drain --wait`. Only root and the daemon's
-//! user may send `drain`, `resume`, `reload`, and `typed RULE`, with which `ipvsctl` reports a manual edit.
+//! user may send `drain`, `resume`, `reload`, the [`readiness`] requests, and `typed RULE`, with which `ipvsctl` reports a manual edit.
 
 use lvs_core::runtime::daemon::control_socket::Request;
 use lvs_core::sys::clock;
@@ -11,8 +11,8 @@ use super::Daemon;
 use crate::compat::snmp_tables::{self, Counters};
 use crate::control::drain_request::DrainRequest;
 use crate::control::drain_wait::format_entries;
-use crate::control::metrics;
 use crate::control::status_json::{STATUS_WITH_CONNECTIONS, Status};
+use crate::control::{metrics, readiness};
 use crate::passive::connection_counts::Counts;
 
 impl Daemon {
@@ -33,6 +33,9 @@ impl Daemon {
         }
         if !trusted {
             return "only root and the daemon's user may run this command\n".to_owned();
+        }
+        if let Some(body) = readiness::respond(&self.monitor, line, clock::now()) {
+            return format!("ok\n{body}");
         }
         if let Some(rule) = line.strip_prefix("typed ") {
             return self
