@@ -2,10 +2,12 @@
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
+use std::time::Duration;
 
 use clap::{Args, Parser, Subcommand};
 use lvs_core::runtime::cli::{BraceTolerance, CheckArgs, CompletionsArgs, ConfigId, dynamic_candidates};
 use lvs_core::runtime::daemon::metrics_server;
+use lvs_core::time::parse_duration;
 
 use super::single_router::RouterArgs;
 use super::{client, handover};
@@ -42,7 +44,16 @@ pub(super) enum Subcommands {
     },
     /// Print the state; exit with 0 if this host is master and holds the VIPs, 1 if not, and 2 if that is unknown
     #[command(after_help = "Example: vrrpd is-master VI_1")]
-    IsMaster(InstanceArgs),
+    IsMaster {
+        #[command(flatten)]
+        args: InstanceArgs,
+        /// Do not print the state
+        #[arg(long, short)]
+        quiet: bool,
+        /// Wait at most this long for this host to become master
+        #[arg(long, value_name = "TIME", value_parser = parse_duration)]
+        wait: Option<Duration>,
+    },
     /// Print the Prometheus metrics of a running daemon
     #[command(after_help = "Example: vrrpd metrics")]
     Metrics(SocketArgs),
@@ -60,7 +71,13 @@ pub(super) enum Subcommands {
     },
     /// End maintenance mode and rejoin the election
     #[command(after_help = "Example: vrrpd resume VI_1")]
-    Resume(InstanceArgs),
+    Resume {
+        #[command(flatten)]
+        args: InstanceArgs,
+        /// Wait until this host is master or follows one; exit with status 1 after this time
+        #[arg(long, value_name = "TIME", value_parser = parse_duration)]
+        wait: Option<Duration>,
+    },
     /// Send gratuitous ARP for the VIPs to refresh ARP caches
     #[command(after_help = "Example: vrrpd garp VI_1")]
     Garp(InstanceArgs),

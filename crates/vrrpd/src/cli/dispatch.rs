@@ -10,7 +10,9 @@ use lvs_core::runtime::cli::parse;
 use super::args::{Cli, Subcommands};
 use super::output::print_error;
 use super::start_daemon::daemon;
-use super::{client, flush, handover, is_master, release, reload, snmp_pass_persist, status, usage_hints};
+use super::{
+    client, flush, handover, is_master, release, reload, resume, snmp_pass_persist, status, usage_hints,
+};
 use crate::config::load_file::ConfigFile;
 use crate::report::control_protocol::Command;
 
@@ -27,15 +29,13 @@ pub fn run(args: impl IntoIterator<Item = OsString>) -> ExitCode {
     };
     match cli.subcommand {
         Some(Subcommands::Status { json, watch, target }) => status::status(&target.socket, json, watch),
-        Some(Subcommands::IsMaster(args)) => is_master::run(&args.target.socket, args.instance.as_deref()),
+        Some(Subcommands::IsMaster { args, quiet, wait }) => is_master::run(&args, quiet, wait),
         Some(Subcommands::Metrics(target)) => client::metrics(&target.socket),
         Some(Subcommands::Snmp(target)) => snmp_pass_persist::serve(&target.socket),
         Some(Subcommands::Release { args, require_successor }) => {
             release::release(&args.target.socket, args.instance.as_deref(), require_successor)
         }
-        Some(Subcommands::Resume(args)) => {
-            client::execute(&args.target.socket, &Command::Resume(args.instance))
-        }
+        Some(Subcommands::Resume { args, wait }) => client::finish(resume::run(&args, wait)),
         Some(Subcommands::Garp(args)) => client::execute(&args.target.socket, &Command::Garp(args.instance)),
         Some(Subcommands::Reload { pid: Some(pid), .. }) => reload::process(pid),
         Some(Subcommands::Reload { all: true, target, .. }) => reload::all(&target.socket),

@@ -3,16 +3,20 @@
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::process::ExitCode;
+use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
+use lvs_core::runtime::cli::Wait;
 use lvs_core::sys::output::Results;
 use nix::ifaddrs::getifaddrs;
 
+use super::args::InstanceArgs;
 use super::client::read;
 use super::output::print_error;
-use crate::report::Report;
+use crate::report::{Report, Router};
 
 const EXIT_UNKNOWN: u8 = 2;
+pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The state of the selected instances.
 #[derive(Debug, PartialEq)]
@@ -24,26 +28,42 @@ struct Answer<'a> {
 }
 
 /// Runs `vrrpd is-master` for an instance or sync group, or for all instances.
-pub(super) fn run(socket: &str, name: Option<&str>) -> ExitCode {
-    let is_master = read(socket).and_then(|report| {
-        let Answer { state, missing } = answer(&report, name, &local_addresses()?)?;
-        // The exit status carries the result.
-        Results::print(&format!("{state}\n"));
+pub(super) fn run(args: &InstanceArgs, quiet: bool, timeout: Option<Duration>) -> ExitCode {
+    match is_master(args, quiet, timeout.unwrap_or_default()) {
+        Ok(_) if Results::error().is_some() => ExitCode::from(EXIT_UNKNOWN),
+        Ok(is_master) => ExitCode::from(u8::from(!is_master)),
+        Err(e) => {
+            print_error(&e);
+            ExitCode::from(EXIT_UNKNOWN)
+        }
+    }
+}
+
+fn is_master(args: &InstanceArgs, quiet: bool, timeout: Duration) -> Result<bool> {
+    // Without a wait, signals keep their default action.
+    let wait = if timeout.is_zero() { None } else { Some(Wait::start(timeout)?) };
+    let pause = || wait.as_ref().is_some_and(|wait| wait.pause(POLL_INTERVAL).is_ok());
+    loop {
+        let report = match read(&args.target.socket) {
+            // The daemon may be starting.
+            Err(_) if pause() => continue,
+            report => report?,
+        };
+        let Answer { state, missing } = answer(&report, args.instance.as_deref(), &local_addresses()?)?;
+        let is_master = state == "MASTER" && missing.is_none();
+        if !is_master && pause() {
+            continue;
+        }
+        if !quiet {
+            Results::print(&format!("{state}\n"));
+        }
         if let ("MASTER", Some(vip)) = (state, missing) {
             print_error(format_args!("{vip} is not on this host; 'vrrpd status' shows more"));
         }
-        Ok(state == "MASTER" && missing.is_none())
-    });
-    ExitCode::from(is_master.map_or_else(
-        |e| {
-            print_error(&e);
-            EXIT_UNKNOWN
-        },
-        |is_master| u8::from(!is_master),
-    ))
+        return Ok(is_master);
+    }
 }
 
-/// `local` are the addresses in the kernel. The daemon reports a VIP as set as soon as it has decided to add it.
 fn answer<'a>(report: &'a Report, name: Option<&str>, local: &BTreeSet<IpAddr>) -> Result<Answer<'a>> {
     ensure!(!report.instances.is_empty(), "vrrpd runs without a vrrp_instance");
     let mut selected: Vec<_> =
@@ -56,14 +76,20 @@ fn answer<'a>(report: &'a Report, name: Option<&str>, local: &BTreeSet<IpAddr>) 
         format!("there is no instance {}; there are: {}", name.unwrap_or_default(), names.join(" "))
     })?;
     let state = if selected.iter().all(|i| i.state == first.state) { &first.state } else { "MIXED" };
+    Ok(Answer { state, missing: selected.iter().find_map(|router| missing_vip(router, local)) })
+}
+
+/// Returns a VIP that is not among the kernel's `local` addresses. The daemon reports a VIP as set as soon as it has
+/// decided to add it.
+pub(super) fn missing_vip<'a>(router: &'a Router, local: &BTreeSet<IpAddr>) -> Option<&'a str> {
     let is_local = |prefix: &str| {
         prefix.split('/').next().and_then(|a| a.parse().ok()).is_some_and(|a| local.contains(&a))
     };
-    let missing = selected.iter().flat_map(|i| &i.addresses).find(|vip| !vip.set || !is_local(&vip.address));
-    Ok(Answer { state, missing: missing.map(|vip| vip.address.as_str()) })
+    let missing = router.addresses.iter().find(|vip| !vip.set || !is_local(&vip.address))?;
+    Some(&missing.address)
 }
 
-fn local_addresses() -> Result<BTreeSet<IpAddr>> {
+pub(super) fn local_addresses() -> Result<BTreeSet<IpAddr>> {
     let all = getifaddrs().context("cannot list this host's addresses")?.filter_map(|entry| entry.address);
     Ok(all
         .filter_map(|a| {
@@ -75,7 +101,6 @@ fn local_addresses() -> Result<BTreeSet<IpAddr>> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::report::Router;
     use crate::report::tests::{after_a_takeover, report};
 
     #[test]

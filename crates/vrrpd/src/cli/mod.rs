@@ -10,6 +10,7 @@ mod output;
 mod progress_line;
 mod release;
 mod reload;
+mod resume;
 mod single_router;
 mod snmp_pass_persist;
 mod start_daemon;

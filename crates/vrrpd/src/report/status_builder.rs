@@ -39,6 +39,7 @@ pub(super) fn router(
         garp_delay: spec.params.garp.master_delay.as_secs_f64(),
         source: i.source,
         master: if i.router.state() == State::Master { i.source } else { i.router.master() },
+        preempting: i.router.is_preempting(),
         group: spec.sync_group.clone(),
         vips: spec.vips.iter().map(|v| v.prefix.to_string()).collect(),
         addresses: spec.vips.iter().map(|v| address(i, v)).collect(),

@@ -82,6 +82,9 @@ pub struct Router {
     pub source: Option<IpAddr>,
     /// The address of the current master, if it is known.
     pub master: Option<IpAddr>,
+    /// True while a backup is about to take over from a master with a lower priority.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub preempting: bool,
     /// The name of the instance's sync group.
     pub group: Option<String>,
     /// The VIPs, such as `192.168.15.111/32`.

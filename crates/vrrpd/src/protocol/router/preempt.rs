@@ -10,6 +10,11 @@ use crate::protocol::transition_reason::Note;
 use crate::protocol::validate::Advert;
 
 impl Router {
+    /// Returns true while this backup is about to take over from a master with a lower priority.
+    pub fn is_preempting(&self) -> bool {
+        matches!((self.state, self.master_seen), (State::Backup, MasterStatus::Lower(..)))
+    }
+
     pub(super) fn may_preempt(&mut self, advert: Advert, now: Time, out: &mut Vec<Action>) -> bool {
         let delay = self.params.preempt_delay;
         let known = matches!(self.master_seen, MasterStatus::Master(addr, _) if addr == advert.src);
