@@ -14,6 +14,7 @@ mod ipvsadm;
 mod output;
 mod rule_tokenizer;
 mod snapshot;
+mod table_lock;
 
 use std::ffi::OsString;
 

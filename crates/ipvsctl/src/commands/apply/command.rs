@@ -7,7 +7,7 @@ use lvs_core::ipvs::op_list::OpList;
 use lvs_core::ipvs::plan::{Op, Scope, changes};
 use lvs_core::ipvs::table::Table;
 use lvs_core::runtime::cli::ConfigId;
-use lvs_core::runtime::ownership::table_owner::{Owner, OwnerError};
+use lvs_core::runtime::ownership::table_owner::OwnerError;
 use lvs_core::sys::netlink::ipvs::Client;
 use lvs_core::sys::poll::Signals;
 use nix::sys::signal::Signal;
@@ -17,6 +17,7 @@ use crate::drain_saved_weights::SavedWeights;
 use crate::error::Failure;
 use crate::formats::{self, FileArg, PruneArgs};
 use crate::output::{Results, print_error};
+use crate::table_lock::TableLock;
 
 /// The options of `diff`.
 #[derive(Debug, clap::Args)]
@@ -96,11 +97,13 @@ pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
         print_lines(changes(&now, &want, &scope));
         return Ok(0);
     }
+    let lock = claim()?;
     let signals = Signals::new(&[Signal::SIGINT, Signal::SIGTERM, Signal::SIGHUP])
         .map_err(|e| Failure::File("signals".to_owned(), e))?;
-    let _owner = claim()?;
     let ops = commit(&mut client, &want, &scope, args.rollback, &mut || stop_reason(&signals))?;
     forget_drains(&ops);
+    // A slow reader of the output must not hold up other changes.
+    drop(lock);
     if ops.is_empty() {
         Results::print("nothing to do\n");
     }
@@ -129,8 +132,8 @@ fn stop_reason(signals: &Signals) -> Option<String> {
 }
 
 /// Takes ownership of the table. Fails if a daemon such as `tcpcheck watch --ipvs` owns it and would undo the change.
-fn claim() -> Result<Owner, Failure> {
-    Owner::claim("ipvsctl apply").map_err(|e| match e {
+fn claim() -> Result<TableLock, Failure> {
+    TableLock::take("ipvsctl apply").map_err(|e| match e {
         OwnerError::Taken(who) => Failure::Refused(format!(
             "{who} manages this table and would undo the change: change its file instead, or stop it first"
         )),

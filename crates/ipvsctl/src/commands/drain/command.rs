@@ -9,7 +9,7 @@ use lvs_core::ipvs::table::ServiceKey;
 use lvs_core::ipvs::{Ipvs, ServerState};
 use lvs_core::runtime::cli::dynamic_candidates;
 use lvs_core::runtime::ownership::service_owner;
-use lvs_core::runtime::ownership::table_owner::{Owner, OwnerError};
+use lvs_core::runtime::ownership::table_owner::OwnerError;
 use lvs_core::sys::clock;
 use lvs_core::sys::netlink::ipvs::Client;
 use lvs_core::sys::poll::{Interest, Poll, Signals};
@@ -28,6 +28,7 @@ use crate::drain_saved_weights::SavedWeights;
 use crate::error::Failure;
 use crate::output::Results;
 use crate::snapshot::entries;
+use crate::table_lock::TableLock;
 
 /// How often the connections are counted.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -65,15 +66,20 @@ pub(crate) struct Args {
 }
 
 impl ServersArgs {
-    /// Returns the selected real servers. Fails if one is missing or another program owns the table.
-    pub(super) fn find(&self, client: &mut Client, subcommand: &str) -> Result<Vec<Target>, Failure> {
+    /// Locks the table and returns the selected real servers. Fails if one is missing or another program owns the table.
+    pub(super) fn find(
+        &self,
+        client: &mut Client,
+        subcommand: &str,
+    ) -> Result<(Vec<Target>, TableLock), Failure> {
         let service = self.service.key()?;
         let named = || self.servers.iter().chain(&self.real_server);
+        let lock = TableLock::take("ipvsctl drain");
         let targets = targets::select(&entries(client)?, service, named().copied())
             .map_err(|e| Failure::Refused(e.to_string()))?;
         // A daemon that owns the table would restore the weight within seconds.
-        match Owner::claim("ipvsctl drain") {
-            Ok(_) => Ok(targets),
+        match lock {
+            Ok(lock) => Ok((targets, lock)),
             Err(OwnerError::Taken(who)) => {
                 let servers: Vec<_> = named().map(ToString::to_string).collect();
                 let is_tcpcheck = service_owner::any_claimed();
@@ -103,15 +109,16 @@ pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
         return resume(&args.which);
     }
     let mut client = Client::open()?;
-    let targets = args.which.find(&mut client, "drain")?;
+    let (targets, lock) = args.which.find(&mut client, "drain")?;
     let saved = SavedWeights::open().map_err(saved_weights_error)?;
-    drain_targets(&mut client, &saved, targets, args)
+    drain_targets(&mut client, &saved, targets, lock, args)
 }
 
 fn drain_targets(
     client: &mut Client,
     saved: &SavedWeights,
     mut targets: Vec<Target>,
+    lock: TableLock,
     args: &Args,
 ) -> Result<u8, Failure> {
     let signals = Signals::new(&[Signal::SIGINT, Signal::SIGTERM, Signal::SIGHUP])
@@ -123,6 +130,7 @@ fn drain_targets(
     }
     let changes: Vec<_> = targets.iter().map(|t| t.set_weight(0)).collect();
     let notes = change(client, saved, &targets, &changes)?;
+    drop(lock);
     Results::print(&(messages::opening(&targets, quiescent_templates_expire()) + &notes));
     let limits = Limits { timeout: args.wait, skip_inactive: args.skip_inactive };
     let drain = Drain::new(targets, limits, clock::now());

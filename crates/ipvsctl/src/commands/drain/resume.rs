@@ -35,7 +35,7 @@ pub(super) fn resume_action(target: &Target, saved: Option<&SavedWeight>) -> Res
 /// Restores the saved weights of drained servers. Returns 1 if any server could not be restored.
 pub(crate) fn resume(args: &ServersArgs) -> Result<u8, Failure> {
     let mut client = Client::open()?;
-    let targets = args.find(&mut client, "resume")?;
+    let (targets, lock) = args.find(&mut client, "resume")?;
     let saved = SavedWeights::open().map_err(saved_weights_error)?;
     let (mut changes, mut report) = (Vec::new(), String::new());
     for target in &targets {
@@ -54,6 +54,7 @@ pub(crate) fn resume(args: &ServersArgs) -> Result<u8, Failure> {
     for target in &targets {
         saved.forget(&target.key, target.endpoint).map_err(saved_weights_error)?;
     }
+    drop(lock);
     Results::print(&report);
     Ok(u8::from(changes.len() < targets.len()))
 }
