@@ -49,7 +49,13 @@ pub(crate) enum Command {
     Drain(drain::Args),
     /// Restore the weight of a drained real server
     #[command(after_help = "Example: ipvsctl resume 192.168.15.109:443")]
-    Resume(drain::ServersArgs),
+    Resume {
+        #[command(flatten)]
+        servers: drain::ServersArgs,
+        /// Succeed also for servers that are in service already
+        #[arg(long)]
+        if_drained: bool,
+    },
     /// Convert the table or a file to keepalived.conf, rule lines or JSON
     #[command(after_help = "Example: ipvsctl export --format keepalived")]
     Export(export::Args),
@@ -138,7 +144,7 @@ fn run(command: &Command) -> Result<u8, Failure> {
         Command::Check(args) => check::run(args),
         Command::Completions(args) => completions::run(args),
         Command::Drain(args) => drain::run(args),
-        Command::Resume(args) => drain::resume(args),
+        Command::Resume { servers, if_drained } => drain::resume(servers, *if_drained),
         Command::Export(args) => export::run(args),
         Command::HashCheck(args) => hash_check::run(args),
         Command::Metrics(args) => metrics::run(args),

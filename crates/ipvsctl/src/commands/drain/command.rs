@@ -60,6 +60,12 @@ pub(crate) struct Args {
     /// Do not wait for inactive connections (closing TCP connections and all UDP flows)
     #[arg(long, conflicts_with = "undo")]
     skip_inactive: bool,
+    /// Do not wait for clients that persistence binds to the servers; they can return until the servers are removed
+    #[arg(long, conflicts_with = "undo")]
+    skip_persistent: bool,
+    /// Change nothing and fail if a service would be left without a real server
+    #[arg(long, conflicts_with = "undo")]
+    require_quorum: bool,
     /// Restore the previous weights, like 'ipvsctl resume'
     #[arg(long)]
     undo: bool,
@@ -106,10 +112,17 @@ fn table_owned_message(who: &str, is_tcpcheck: bool, subcommand: &str, servers: 
 /// Runs `drain`. Fails if a server is missing, the kernel rejects a change, or the drain does not complete.
 pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
     if args.undo {
-        return resume(&args.which);
+        return resume(&args.which, false);
     }
     let mut client = Client::open()?;
     let (targets, lock) = args.which.find(&mut client, "drain")?;
+    if args.require_quorum {
+        if let Some(key) = targets::emptied_service(&entries(&mut client)?, &targets) {
+            return Err(Failure::Refused(format!(
+                "nothing is drained, because {key} would be left without a real server; resume or add another first"
+            )));
+        }
+    }
     let saved = SavedWeights::open().map_err(saved_weights_error)?;
     drain_targets(&mut client, &saved, targets, lock, args)
 }
@@ -132,7 +145,11 @@ fn drain_targets(
     let notes = change(client, saved, &targets, &changes)?;
     drop(lock);
     Results::print(&(messages::opening(&targets, quiescent_templates_expire()) + &notes));
-    let limits = Limits { timeout: args.wait, skip_inactive: args.skip_inactive };
+    let limits = Limits {
+        timeout: args.wait,
+        skip_inactive: args.skip_inactive,
+        skip_persistent: args.skip_persistent,
+    };
     let drain = Drain::new(targets, limits, clock::now());
     let mut view = Progress::new(stdout().is_terminal(), drain.begun(), drain.deadline());
     let outcome = wait_for_drain(client, &drain, &mut view, &signals)?;

@@ -16,6 +16,8 @@ pub(super) struct Limits {
     pub timeout: Option<Duration>,
     /// Whether to ignore inactive connections.
     pub skip_inactive: bool,
+    /// Whether to ignore persistence templates.
+    pub skip_persistent: bool,
 }
 
 /// The state of a drain.
@@ -23,7 +25,7 @@ pub(super) struct Limits {
 pub(super) enum Status {
     /// The drain is still in progress. Holds the remaining connections.
     Waiting(RemainingConnections),
-    /// The drain is complete. Holds the inactive connections that `--skip-inactive` ignored.
+    /// The drain is complete. Holds the connections that the limits ignore.
     Drained(RemainingConnections),
     /// The timeout expired with these connections remaining.
     TimedOut(RemainingConnections),
@@ -99,6 +101,8 @@ impl Drain {
     }
 
     fn done(&self, left: RemainingConnections) -> bool {
-        left.active == 0 && left.persistent == 0 && (left.inactive == 0 || self.limits.skip_inactive)
+        left.active == 0
+            && (left.persistent == 0 || self.limits.skip_persistent)
+            && (left.inactive == 0 || self.limits.skip_inactive)
     }
 }

@@ -32,8 +32,9 @@ pub(super) fn resume_action(target: &Target, saved: Option<&SavedWeight>) -> Res
     }
 }
 
-/// Restores the saved weights of drained servers. Returns 1 if any server could not be restored.
-pub(crate) fn resume(args: &ServersArgs) -> Result<u8, Failure> {
+/// Restores the saved weights of drained servers. Returns 1 if any server could not be restored, except with
+/// `if_drained` one that is in service.
+pub(crate) fn resume(args: &ServersArgs, if_drained: bool) -> Result<u8, Failure> {
     let mut client = Client::open()?;
     let (targets, lock) = args.find(&mut client, "resume")?;
     let saved = SavedWeights::open().map_err(saved_weights_error)?;
@@ -56,5 +57,6 @@ pub(crate) fn resume(args: &ServersArgs) -> Result<u8, Failure> {
     }
     drop(lock);
     Results::print(&report);
-    Ok(u8::from(changes.len() < targets.len()))
+    let expected = targets.iter().filter(|target| !if_drained || target.server.weight == 0).count();
+    Ok(u8::from(changes.len() < expected))
 }

@@ -103,3 +103,17 @@ fn targets_of(
         (true, None) => Err(NotFound::Server(real)),
     }
 }
+
+/// Returns a service in which only `targets` have a weight above 0.
+pub(super) fn emptied_service(entries: &[Entry], targets: &[Target]) -> Option<ServiceKey> {
+    for entry in entries {
+        let key = entry.service.key;
+        let is_target =
+            |server: &ServerState| targets.iter().any(|t| t.key == key && t.endpoint == server.endpoint);
+        let mut in_service = entry.servers.iter().filter(|s| s.server.weight > 0).peekable();
+        if in_service.peek().is_some() && in_service.all(is_target) {
+            return Some(key);
+        }
+    }
+    None
+}

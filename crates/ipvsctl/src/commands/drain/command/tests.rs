@@ -42,7 +42,7 @@ fn real(text: &str) -> RealServer {
 }
 
 fn start_drain(targets: Vec<Target>, timeout: Option<Duration>) -> Drain {
-    Drain::new(targets, Limits { timeout, skip_inactive: false }, Time::ZERO)
+    Drain::new(targets, Limits { timeout, skip_inactive: false, skip_persistent: false }, Time::ZERO)
 }
 
 fn one() -> Vec<Target> {

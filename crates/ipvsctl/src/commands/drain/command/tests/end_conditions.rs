@@ -17,7 +17,8 @@ fn drain_completes_without_connections() {
     // Removing the server would drop the last packets of a closing connection.
     assert_eq!(status_at(&w, 0, [0, 4, 0], 3), Status::Waiting(left(0, 4, 0)));
     assert_eq!(status_at(&w, 0, [0, 0, 0], 4), Status::Drained(left(0, 0, 0)));
-    let skipping = Drain::new(one(), Limits { timeout: None, skip_inactive: true }, Time::ZERO);
+    let skipping =
+        Drain::new(one(), Limits { timeout: None, skip_inactive: true, skip_persistent: false }, Time::ZERO);
     assert_eq!(status_at(&skipping, 0, [0, 4, 0], 3), Status::Drained(left(0, 4, 0)));
     assert!(matches!(status_at(&skipping, 0, [0, 0, 1], 3), Status::Waiting(_)));
 }
