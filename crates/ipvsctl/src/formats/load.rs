@@ -30,11 +30,16 @@ pub(crate) enum Content {
     Table(TableFile),
 }
 
-impl From<Content> for Table {
+impl From<Content> for TableFile {
     fn from(content: Content) -> Self {
         match content {
-            Content::Config(parsed) => desired::with_all_alive(&parsed.config),
-            Content::Table(file) => file.table,
+            Content::Config(parsed) => {
+                let mut file = Self::default();
+                file.table = desired::with_all_alive(&parsed.config);
+                file.timeouts = parsed.config.global.timeouts.map(|timeouts| timeouts.value);
+                file
+            }
+            Content::Table(file) => file,
         }
     }
 }
@@ -45,18 +50,18 @@ impl From<Content> for Table {
 /// # Errors
 /// Fails if the file cannot be read or its table has errors, and lists them all. With --prune, also fails if any part
 /// was skipped or the table is empty.
-pub(crate) fn table(file: &str, prune_args: PruneArgs) -> Result<Table, Failure> {
+pub(crate) fn table(file: &str, prune_args: PruneArgs) -> Result<TableFile, Failure> {
     let strictness = if prune_args.prune { Strictness::Prune } else { Strictness::Table };
-    let table = Table::from(content(file, strictness)?);
-    if prune_args.prune && !prune_args.allow_empty && table.services.is_empty() {
+    let read = TableFile::from(content(file, strictness)?);
+    if prune_args.prune && !prune_args.allow_empty && read.table.services.is_empty() {
         return Err(Failure::Usage(format!("{}: {}", name(file), prune_safety::EMPTY_TABLE_ERROR)));
     }
-    Ok(table)
+    Ok(read)
 }
 
 /// Reads the table from a file like [`table`], without the checks for --prune.
 pub(crate) fn table_of(file: &str) -> Result<Table, Failure> {
-    content(file, Strictness::Table).map(Table::from)
+    Ok(TableFile::from(content(file, Strictness::Table)?).table)
 }
 
 /// Reads a whole file and prints warnings to standard error. Fails on an error in any block.
@@ -115,7 +120,7 @@ fn table_file(name: &str, text: &str) -> Result<TableFile, Failure> {
         let (line, message) = (finding.line(), &finding.message);
         match (&finding.at, &finding.help) {
             (Some(at), _) if finding.code == "bad-json" => {
-                errors.push(format!("{name}:{line}:{}: {message}", at.place.col))
+                errors.push(format!("{name}:{line}:{}: {message}", at.place.col));
             }
             (_, Some(help)) if finding.severity < Severity::Error => {
                 print_error("ipvsctl", format!("{name}:{line}: {message}; {help}"));

@@ -5,13 +5,14 @@ use std::fmt::Write;
 use lvs_core::ipvs::Ipvs;
 use lvs_core::ipvs::op_list::OpList;
 use lvs_core::ipvs::plan::{Op, Scope, changes};
-use lvs_core::ipvs::table::Table;
 use lvs_core::runtime::cli::ConfigId;
 use lvs_core::runtime::ownership::table_owner::OwnerError;
 use lvs_core::sys::netlink::ipvs::Client;
 use lvs_core::sys::poll::Signals;
+use lvs_core::table_file::TableFile;
 use nix::sys::signal::Signal;
 
+use crate::commands::apply::left_out;
 use crate::commands::apply::write_and_roll_back::commit;
 use crate::drain_saved_weights::SavedWeights;
 use crate::error::Failure;
@@ -45,7 +46,7 @@ pub(crate) struct Args {
 
 impl DiffArgs {
     /// Returns the file's table and the scope of services that may be changed.
-    fn read(&self) -> Result<(Table, Scope), Failure> {
+    fn read(&self) -> Result<(TableFile, Scope), Failure> {
         if let Some(text) = self.file.unused_stdin_hint() {
             return Err(Failure::Usage(text.to_owned()));
         }
@@ -78,7 +79,8 @@ pub(crate) fn run_diff(args: &DiffArgs) -> Result<u8, Failure> {
     let as_usage_error = |text: String| Failure::Usage(text);
     let mut client = Client::open().map_err(|e| as_usage_error(e.to_string()))?;
     let now = client.read().map_err(|e| as_usage_error(e.text))?;
-    let mut ops = changes(&now, &want, &scope).peekable();
+    left_out::warn(&want, &mut client).map_err(|e| as_usage_error(e.text))?;
+    let mut ops = changes(&now, &want.table, &scope).peekable();
     let differs = ops.peek().is_some();
     print_lines(ops);
     Ok(u8::from(differs))
@@ -92,15 +94,16 @@ pub(crate) fn run_diff(args: &DiffArgs) -> Result<u8, Failure> {
 pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
     let (want, scope) = args.wanted.read()?;
     let mut client = Client::open()?;
+    left_out::warn(&want, &mut client)?;
     if args.dry_run {
         let now = client.read()?;
-        print_lines(changes(&now, &want, &scope));
+        print_lines(changes(&now, &want.table, &scope));
         return Ok(0);
     }
     let lock = claim()?;
     let signals = Signals::new(&[Signal::SIGINT, Signal::SIGTERM, Signal::SIGHUP])
         .map_err(|e| Failure::File("signals".to_owned(), e))?;
-    let ops = commit(&mut client, &want, &scope, args.rollback, &mut || stop_reason(&signals))?;
+    let ops = commit(&mut client, &want.table, &scope, args.rollback, &mut || stop_reason(&signals))?;
     forget_drains(&ops);
     // A slow reader of the output must not hold up other changes.
     drop(lock);
