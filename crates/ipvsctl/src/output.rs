@@ -82,3 +82,9 @@ pub(crate) fn fit_line(line: &str, indent: usize) -> String {
         None => format!("{line}\n"),
     }
 }
+
+/// Writes a value as one line of JSON.
+pub(crate) fn json_line(out: &mut impl Write, value: &impl serde::Serialize) -> io::Result<()> {
+    serde_json::to_writer(&mut *out, value)?;
+    writeln!(out)
+}

@@ -10,7 +10,7 @@ mod source_locations;
 mod virtual_servers;
 
 pub use detect::{InputFormat, detect_format};
-pub use json::{SnapshotDocument, to_json};
+pub use json::{SnapshotDocument, change_to_json, to_json};
 pub use parse::TableFile;
 pub use source_locations::locate;
 pub use virtual_servers::{PortWithoutNat, virtual_server};

@@ -1,6 +1,7 @@
 //! The options and entry points of `apply` and `diff`.
 
 use std::fmt::Write;
+use std::io::BufWriter;
 
 use lvs_core::ipvs::Ipvs;
 use lvs_core::ipvs::op_list::OpList;
@@ -9,7 +10,7 @@ use lvs_core::runtime::cli::ConfigId;
 use lvs_core::runtime::ownership::table_owner::OwnerError;
 use lvs_core::sys::netlink::ipvs::Client;
 use lvs_core::sys::poll::Signals;
-use lvs_core::table_file::TableFile;
+use lvs_core::table_file::{TableFile, change_to_json};
 use nix::sys::signal::Signal;
 
 use crate::commands::apply::left_out;
@@ -17,12 +18,12 @@ use crate::commands::apply::write_and_roll_back::commit;
 use crate::drain_saved_weights::SavedWeights;
 use crate::error::Failure;
 use crate::formats::{self, FileArg, PruneArgs};
-use crate::output::{Results, print_error};
+use crate::output::{Results, json_line, print_error, written};
 use crate::table_lock::TableLock;
 
-/// The options of `diff`.
+/// The options that `apply` and `diff` share.
 #[derive(Debug, clap::Args)]
-pub(crate) struct DiffArgs {
+struct WantedArgs {
     #[command(flatten)]
     file: FileArg,
     #[command(flatten)]
@@ -31,11 +32,24 @@ pub(crate) struct DiffArgs {
     prune_args: PruneArgs,
 }
 
+/// The options of `diff`.
+#[derive(Debug, clap::Args)]
+pub(crate) struct DiffArgs {
+    #[command(flatten)]
+    wanted: WantedArgs,
+    /// Print one JSON object per change
+    #[arg(long, conflicts_with = "quiet")]
+    json: bool,
+    /// Do not print the changes; only set the exit status
+    #[arg(long, short)]
+    quiet: bool,
+}
+
 /// The options of `apply`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     #[command(flatten)]
-    wanted: DiffArgs,
+    wanted: WantedArgs,
     /// Print the changes as rule lines without applying them
     #[arg(long)]
     dry_run: bool,
@@ -44,7 +58,7 @@ pub(crate) struct Args {
     rollback: bool,
 }
 
-impl DiffArgs {
+impl WantedArgs {
     /// Returns the file's table and the scope of services that may be changed.
     fn read(&self) -> Result<(TableFile, Scope), Failure> {
         if let Some(text) = self.file.unused_stdin_hint() {
@@ -75,15 +89,22 @@ fn print_lines(ops: impl Iterator<Item = Op>) {
 /// Prints the rules that `apply` would execute, and returns 1 if there are any. Errors exit with status 2, as in
 /// diff(1).
 pub(crate) fn run_diff(args: &DiffArgs) -> Result<u8, Failure> {
-    let (want, scope) = args.read()?;
+    let (want, scope) = args.wanted.read()?;
     let as_usage_error = |text: String| Failure::Usage(text);
     let mut client = Client::open().map_err(|e| as_usage_error(e.to_string()))?;
     let now = client.read().map_err(|e| as_usage_error(e.text))?;
     left_out::warn(&want, &mut client).map_err(|e| as_usage_error(e.text))?;
     let mut ops = changes(&now, &want.table, &scope).peekable();
     let differs = ops.peek().is_some();
-    print_lines(ops);
-    Ok(u8::from(differs))
+    if args.json {
+        let mut out = BufWriter::new(Results::stream());
+        for change in ops.filter_map(|op| change_to_json(&op)) {
+            written(json_line(&mut out, &change))?;
+        }
+    } else if !args.quiet {
+        print_lines(ops);
+    }
+    Ok(if Results::error().is_some() { 2 } else { u8::from(differs) })
 }
 
 /// Applies the file to the kernel's table.

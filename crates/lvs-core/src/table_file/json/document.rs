@@ -158,37 +158,23 @@ pub fn to_json(table: &Table) -> impl Serialize + use<> {
 impl From<&Table> for Document {
     fn from(table: &Table) -> Self {
         let services = table.services.iter().map(|(key, entry)| {
-            let state = |(endpoint, server): (&Endpoint, &Server)| ServerState {
-                endpoint: *endpoint,
-                server: *server,
-                active: 0,
-                inactive: 0,
-                persistent: 0,
-                stats: Stats::default(),
-            };
-            let service = ServiceState { key: *key, service: entry.service.clone(), stats: Stats::default() };
-            let servers: Vec<_> = entry.servers.iter().map(state).collect();
-            ServiceDoc::from((&service, &servers[..])).without_counters()
+            let servers = entry.servers.iter().map(|(endpoint, server)| ServerDoc::new(*endpoint, server));
+            ServiceDoc { servers: servers.collect(), ..ServiceDoc::new(key, &entry.service) }
         });
         let services = services.collect();
         Self { version: None, connection_table_size: None, timeouts: None, daemons: Vec::new(), services }
     }
 }
 
-impl ServiceDoc {
-    fn without_counters(mut self) -> Self {
-        self.stats = None;
-        for s in &mut self.servers {
-            s.stats = None;
-            (s.active_connections, s.inactive_connections, s.persistent_connections) = (None, None, None);
-        }
-        self
+impl From<Entry<'_>> for ServiceDoc {
+    fn from((state, servers): Entry<'_>) -> Self {
+        let servers = servers.iter().map(ServerDoc::from).collect();
+        Self { stats: Some(state.stats), servers, ..Self::new(&state.key, &state.service) }
     }
 }
 
-impl From<Entry<'_>> for ServiceDoc {
-    fn from((state, servers): Entry<'_>) -> Self {
-        let ServiceState { key, service, stats } = state;
+impl ServiceDoc {
+    pub(super) fn new(key: &ServiceKey, service: &Service) -> Self {
         let (vip, mark) = match key {
             ServiceKey::Addr { protocol, vip } => (Some((*protocol, *vip)), None),
             ServiceKey::Mark { mark, family } => (None, Some((*mark, *family))),
@@ -204,8 +190,8 @@ impl From<Entry<'_>> for ServiceDoc {
             one_packet: service.flags.has(ServiceFlags::ONE_PACKET),
             persistence: service.persistence.map(|t| Persistence::new(t, key.family(), service.netmask)),
             engine: service.engine.clone(),
-            stats: Some(*stats),
-            servers: servers.iter().map(ServerDoc::from).collect(),
+            stats: None,
+            servers: Vec::new(),
         }
     }
 }
@@ -229,7 +215,19 @@ impl Persistence {
 
 impl From<&ServerState> for ServerDoc {
     fn from(s: &ServerState) -> Self {
-        let (forward, tunnel) = match s.server.forward {
+        Self {
+            active_connections: Some(s.active),
+            inactive_connections: Some(s.inactive),
+            persistent_connections: Some(s.persistent),
+            stats: Some(s.stats),
+            ..Self::new(s.endpoint, &s.server)
+        }
+    }
+}
+
+impl ServerDoc {
+    pub(super) fn new(endpoint: Endpoint, server: &Server) -> Self {
+        let (forward, tunnel) = match server.forward {
             Forward::Masq => (Method::Masq, None),
             Forward::Local => (Method::Local, None),
             Forward::Route => (Method::Route, None),
@@ -237,17 +235,17 @@ impl From<&ServerState> for ServerDoc {
             Forward::Tunnel(tunnel) => (Method::Tunnel, Some(TunnelDoc::from(tunnel))),
         };
         Self {
-            address: s.endpoint.addr,
-            port: Some(s.endpoint.port),
+            address: endpoint.addr,
+            port: Some(endpoint.port),
             forward,
             tunnel,
-            weight: s.server.weight,
-            upper_threshold: s.server.upper,
-            lower_threshold: s.server.lower,
-            active_connections: Some(s.active),
-            inactive_connections: Some(s.inactive),
-            persistent_connections: Some(s.persistent),
-            stats: Some(s.stats),
+            weight: server.weight,
+            upper_threshold: server.upper,
+            lower_threshold: server.lower,
+            active_connections: None,
+            inactive_connections: None,
+            persistent_connections: None,
+            stats: None,
         }
     }
 }

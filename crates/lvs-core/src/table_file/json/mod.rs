@@ -2,11 +2,13 @@
 //!
 //! On input, counters are optional, and so is every setting that has a default in rule lines.
 
+mod change;
 mod document;
 mod error_messages;
 mod positions;
 mod read;
 
+pub use change::change_to_json;
 pub use document::{SnapshotDocument, to_json};
 pub(super) use positions::Positions;
 pub(super) use read::{JsonError, read};
