@@ -8,7 +8,9 @@ use lvs_core::rule::{self, Opt};
 use lvs_core::runtime::cli::CompletionsArgs;
 use lvs_core::text::nearest;
 
-use super::{apply, check, completions, drain, export, hash_check, list, metrics, settings, top};
+use super::{
+    apply, check, completions, connections, drain, export, hash_check, list, metrics, settings, top,
+};
 use crate::error::Failure;
 use crate::output::{Results, fit_line, print_error};
 
@@ -44,6 +46,9 @@ pub(crate) enum Command {
     /// Print a shell completion script
     #[command(after_help = "Example: ipvsctl completions bash")]
     Completions(CompletionsArgs),
+    /// List the connections and persistent clients
+    #[command(after_help = "Example: ipvsctl connections --json")]
+    Connections(connections::Args),
     /// Take a real server out of service without breaking its connections
     #[command(after_help = "Example: ipvsctl drain 192.168.15.109:443 --remove")]
     Drain(drain::Args),
@@ -143,6 +148,7 @@ fn run(command: &Command) -> Result<u8, Failure> {
         Command::Diff(args) => apply::run_diff(args),
         Command::Check(args) => check::run(args),
         Command::Completions(args) => completions::run(args),
+        Command::Connections(args) => connections::run(args),
         Command::Drain(args) => drain::run(args),
         Command::Resume { servers, if_drained } => drain::resume(servers, *if_drained),
         Command::Export(args) => export::run(args),

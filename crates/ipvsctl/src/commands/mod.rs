@@ -7,6 +7,7 @@ mod apply;
 mod check;
 mod cli;
 mod completions;
+mod connections;
 mod drain;
 mod export;
 mod hash_check;
