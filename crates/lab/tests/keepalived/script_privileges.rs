@@ -1,11 +1,11 @@
 //! A script can do under our units what it can do under keepalived's.
 
-use lab::fixtures::systemd;
+use lab::fixtures::systemd::{self, installed};
 use lab::fixtures::vrrp_routers::file;
 use lab::{Host, SECONDS, bin, wait};
 
 use super::CONF;
-use super::systemd_service::{debian, installed};
+use super::systemd_service::debian;
 
 /// A script that records its privileges, mounts a file system, and leaves a background process running. It can be found
 /// only through the daemon's `PATH`.

@@ -2,14 +2,11 @@
 
 use std::fs;
 
-use lab::fixtures::systemd;
+use lab::fixtures::systemd::{self, BIN_DIR, installed};
 use lab::fixtures::vrrp_routers::{file, holds, router};
 use lab::{Host, SECONDS, bin, wait};
 
 use super::CONF;
-
-/// The directory in which the units find the binaries in this test.
-const BIN_DIR: &str = "/etc/bin";
 
 /// Returns Debian's unit, which stops the children together with the parent.
 pub(super) fn debian() -> String {
@@ -25,20 +22,6 @@ const OCTAVIA: &str = "[Service]\nType=forking\nKillMode=process\nPIDFile=/run/o
 /// Returns this project's keepalived unit with installed paths.
 fn ours() -> String {
     installed(include_str!("../../../../systemd/on-demand/keepalived.service"))
-}
-
-/// Makes the commands of a unit absolute, as an installation does.
-pub(super) fn installed(unit: &str) -> String {
-    let line = |line: &str| match line.split_once('=') {
-        Some((key, command))
-            if key.starts_with("Exec") && !command.trim_start_matches(['-', '+']).starts_with('/') =>
-        {
-            let (dash, command) = command.strip_prefix('-').map_or(("", command), |rest| ("-", rest));
-            format!("{key}={dash}{BIN_DIR}/{command}\n")
-        }
-        _ => format!("{line}\n"),
-    };
-    unit.lines().map(line).collect()
 }
 
 /// Returns a configuration in CloudStack's style, with the notify FIFO that TrueNAS creates and reads.
