@@ -1,5 +1,8 @@
-//! Features that the commands share: dynamic shell completion and metrics over HTTP.
+//! Features that the commands share: their use in scripts, shell completion and metrics over HTTP.
 
+mod example_scripts;
 mod invalid_config;
 mod metrics_listen;
+mod scripting;
 mod shell_completion;
+mod unix_rules;

@@ -170,3 +170,14 @@ fn undo_ignores_recreated_server() {
     let undo = director.run(&format!("ipvsctl drain {server} --undo"));
     assert!(undo.stdout.contains("no drain has remembered"), "{undo}");
 }
+
+#[test]
+fn skip_persistent_ends_despite_a_returning_client() {
+    let cluster = Cluster::new("-s rr -p 4");
+    let client = cluster.client.spawn(&format!("lab client {VIP}:80 --rate 1"));
+    let first = client.wait_for_line("ok", 10 * SECONDS).text;
+    let server = if first.ends_with("r102") { "192.168.15.102" } else { "192.168.15.103" };
+    let drain = |option| cluster.drain(&format!("{server} --wait 12s --skip-inactive {option}"));
+    assert_eq!(drain("").wait_for_exit(20 * SECONDS), 1);
+    assert_eq!(drain("--skip-persistent").wait_for_exit(20 * SECONDS), 0);
+}
