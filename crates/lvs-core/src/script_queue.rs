@@ -71,13 +71,13 @@ impl<T> Queue<T> {
     }
 
     /// Returns when the next script must start even if the current one is still running. No script waits longer than
-    /// [`MAX_DELAY`], and none waits for a script that has been running for that long.
+    /// [`MAX_DELAY`].
     pub(crate) fn overtake_at(&self) -> Option<Time> {
-        let slow_at = self.running?.1 + MAX_DELAY;
+        self.running?;
         let due = |(ahead, (_, since)): (u32, &(T, Option<Time>))| {
             since.map(|since| since + self.max_delay.saturating_sub(HEAD_START * ahead.min(MAX_HEAD_STARTS)))
         };
-        (0..).zip(&self.waiting).filter_map(due).min().map(|at| at.min(slow_at))
+        (0..).zip(&self.waiting).filter_map(due).min()
     }
 
     /// Stops waiting for the running script if the next one is due. Returns true if it did.
@@ -191,12 +191,13 @@ mod tests {
     }
 
     #[test]
-    fn script_that_never_ends_does_not_delay_later_events() {
+    fn script_waits_its_second_for_a_slow_predecessor() {
         let (mut q, later) = (Queue::default(), Time::ZERO + 5 * MAX_DELAY);
         q.started(1, Time::ZERO);
-        q.push("fault");
+        q.push("master");
         q.start_delay_timers(later);
-        assert!(q.overtake(later));
+        assert_eq!(q.overtake_at(), Some(later + MAX_DELAY));
+        assert!(q.expire_running(Time::ZERO + SCRIPT_TIMEOUT), "one that never ends delays no later event");
     }
 
     #[test]
