@@ -247,17 +247,23 @@ impl Job {
         process.spawn()
     }
 
-    /// Returns the file that the configured path leads to now, if that passes validation. Deployment tools replace a script
-    /// by changing a symbolic link, and then delete the old file.
-    fn current_program(&self) -> Option<PathBuf> {
-        let ResolvedProgram { program, parts } = script_security::resolve(Path::new(self.name())).ok()?;
-        script_security::check_executable(&parts).ok()?;
-        (!self.must_be_secure || script_security::first_writable(&parts).is_none()).then_some(program)
+    /// Returns the configured path if it still passes validation, and otherwise the file that it led to at first. Deployment
+    /// tools replace a script by changing a symbolic link, and a script sees the path that is executed as `$0`.
+    fn path_to_execute(&self) -> &Path {
+        let configured = Path::new(self.name());
+        let Ok(ResolvedProgram { parts, .. }) = script_security::resolve(configured) else {
+            return &self.program;
+        };
+        let is_unsafe = self.must_be_secure && script_security::first_writable(&parts).is_some();
+        if is_unsafe || script_security::check_executable(&parts).is_err() {
+            return &self.program;
+        }
+        configured
     }
 
     /// Builds the command. It inherits the daemon's working directory, as in keepalived; under systemd that is `/`.
     fn process(&self) -> Process {
-        let mut process = Process::new(self.current_program().as_ref().unwrap_or(&self.program));
+        let mut process = Process::new(self.path_to_execute());
         process
             .arg0(self.name())
             .args(self.argv.get(1..).unwrap_or_default())
