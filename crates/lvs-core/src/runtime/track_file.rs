@@ -14,6 +14,7 @@ use crate::conf::decode;
 use crate::conf::model::TrackFile;
 use crate::runtime::scripts::security::MAX_LINKS;
 use crate::sys::file::{self, Open};
+use crate::sys::process::privileged_launcher;
 use crate::time::Time;
 
 /// How often to retry a directory that cannot be watched.
@@ -191,8 +192,9 @@ fn initialise(f: &TrackFile, mode: u32) {
     let Some((value, overwrite)) = f.init.as_ref().map(|i| i.value) else { return };
     let options =
         if overwrite { Open::write().create(mode).truncate() } else { Open::write().create_new(mode) };
-    let created = options.open(f.path.as_str()).and_then(|mut file| writeln!(file, "{value}"));
-    match created {
+    // Only the launcher may write to another user's directory or file.
+    let path = f.path.value.clone();
+    match privileged_launcher::run(move || writeln!(options.open(path)?, "{value}")) {
         Err(e) if e.kind() != io::ErrorKind::AlreadyExists => {
             log::error!("track_file {}: {} cannot be made: {e}", *f.name, *f.path);
         }

@@ -14,6 +14,7 @@ use crate::conf::model::Fifo;
 use crate::runtime::scripts::accounts::Accounts;
 use crate::shell;
 use crate::sys::file::{Open, create_fifo};
+use crate::sys::process::privileged_launcher;
 
 /// A pipe that is open for writing, whether or not anyone reads it.
 #[derive(Debug)]
@@ -48,7 +49,10 @@ impl Pipe {
         let path = fifo.path.value.clone();
         let fail = |e: io::Error| format!("{path}: {e}");
         let (uid, gid) = accounts.owner_of(fifo).map_err(|e| format!("{path}: {e}"))?;
-        let created = create_fifo(path.as_ref(), compatibility.fifo_mode()).map_err(fail)?;
+        // Only the launcher may write to another user's directory.
+        let name = path.clone();
+        let create = move || create_fifo(name.as_ref(), compatibility.fifo_mode());
+        let created = privileged_launcher::run(create).map_err(fail)?;
         let metadata = std::fs::metadata(&path).map_err(fail)?;
         if !metadata.file_type().is_fifo() {
             return Err(format!("{path} is not a named pipe; try: rm {}", shell::path(&path)));

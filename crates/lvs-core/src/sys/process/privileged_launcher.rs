@@ -1,4 +1,4 @@
-//! The thread from which a confined daemon starts user scripts.
+//! The thread from which a confined daemon starts user scripts, and creates the files that it shares with them.
 //!
 //! Linux keeps capabilities, the bounding set and `no_new_privs` per thread, and a new thread or process inherits them from the
 //! thread that creates it. A daemon starts the launcher before it confines its main thread, so that scripts get the privileges
