@@ -1,6 +1,6 @@
 //! Resolves and validates the scripts of a configuration once, when it is loaded.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeSet, HashMap};
 
 use log::Level;
 use lvs_core::compatibility::Compatibility;
@@ -16,6 +16,8 @@ use crate::log_lines::LogLines;
 /// The programs that may be run, keyed by name, user and group.
 #[derive(Debug, Default)]
 pub(crate) struct Programs {
+    /// The reasons for which programs of health checks were rejected.
+    pub disabled_checks: BTreeSet<String>,
     allowed: HashMap<Command, Job>,
     /// The cached accounts for scripts and FIFOs, so that no lookup blocks the event loop.
     accounts: Accounts,
@@ -28,15 +30,18 @@ impl Programs {
     pub(crate) fn prepare(config: &mut Config, compatibility: Compatibility) -> (Self, LogLines) {
         let scripts = ScriptPolicy::new(&config.global).with_compatibility(compatibility);
         let mut validator = Validator { scripts, compatibility, ..Validator::default() };
+        let mut disabled_checks = BTreeSet::new();
         for vs in &mut config.virtual_servers {
             for command in vs.notifiers() {
                 validator.allow(command, "this notify script is skipped");
             }
             for server in &mut vs.real_servers {
-                server.checks.retain(|check| match &check.kind {
-                    CheckKind::Misc(misc) => validator
-                        .allow(&misc.command, "this health check is disabled and treats its server as up"),
-                    _ => true,
+                server.checks.retain(|check| {
+                    let CheckKind::Misc(misc) = &check.kind else { return true };
+                    let is_allowed = validator
+                        .allow(&misc.command, "this health check is disabled and treats its server as up");
+                    disabled_checks.extend(validator.refused.get(&program(&misc.command)).cloned());
+                    is_allowed
                 });
             }
         }
@@ -53,7 +58,7 @@ impl Programs {
             .into_iter()
             .map(|line| (Level::Warn, line));
         (
-            Self { allowed: validator.allowed, accounts: validator.accounts, compatibility },
+            Self { disabled_checks, allowed: validator.allowed, accounts: validator.accounts, compatibility },
             validator.messages.into_iter().map(place).chain(audit).collect(),
         )
     }
@@ -99,7 +104,7 @@ struct Validator {
     accounts: Accounts,
     compatibility: Compatibility,
     allowed: HashMap<Command, Job>,
-    refused: HashSet<Command>,
+    refused: HashMap<Command, String>,
     messages: Vec<LocatedMessage>,
 }
 
@@ -115,7 +120,7 @@ impl Validator {
     /// error message and describes the effect of a rejection.
     fn allow(&mut self, command: &Command, otherwise: &str) -> bool {
         let program = program(command);
-        if self.allowed.contains_key(&program) || self.refused.contains(&program) {
+        if self.allowed.contains_key(&program) || self.refused.contains_key(&program) {
             return self.allowed.contains_key(&program);
         }
         let place = command.argv.place;
@@ -137,7 +142,7 @@ impl Validator {
                     place,
                     text: format!("{why}: {otherwise}"),
                 });
-                self.refused.insert(program);
+                self.refused.insert(program, why.to_string());
                 false
             }
         }

@@ -1,13 +1,12 @@
 //! MISC_CHECK: runs commands and interprets their exit statuses. Commands are spawned outside the event loop's thread.
 
-use std::collections::{BTreeMap, HashMap, HashSet, VecDeque};
+use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::io;
 use std::os::fd::{AsFd, BorrowedFd};
 use std::sync::Arc;
 use std::time::Duration;
 
 use lvs_core::conf::model::Command;
-use lvs_core::rate_limit::RateLimiter;
 use lvs_core::runtime::scripts::runner::{Children, Exit, RunResult};
 use lvs_core::time::Time;
 use nix::sys::signal::Signal;
@@ -22,11 +21,13 @@ pub struct MiscCheck {
     pub command: Command,
     /// True with `misc_dynamic`: exit statuses 2 to 255 pass and set the weight to the status minus 2.
     pub dynamic: bool,
+    /// The position among its server's checks with this program, which may be as general as `sh` or `curl`.
+    pub position: usize,
 }
 
 impl MiscCheck {
     /// Returns the program without its arguments, which may contain secrets.
-    fn program(&self) -> &str {
+    pub(crate) fn program(&self) -> &str {
         self.command.argv.first().map_or("", String::as_str)
     }
 }
@@ -40,18 +41,12 @@ pub(crate) struct Commands {
     killed: Killed,
     /// When to send SIGKILL to each terminated command, earliest first.
     kill_queue: VecDeque<(Time, u64)>,
-    /// The commands that must succeed before their failures count, and have done so.
-    proven: HashSet<Arc<MiscCheck>>,
-    /// Limits the log lines about commands that count as passed although they have failed.
-    ignored_log: RateLimiter,
 }
 
 /// A command whose outcome a check waits for.
 struct RunningCommand {
     check: u32,
     misc: Arc<MiscCheck>,
-    /// True if a failure counts as passed, because the command has yet to succeed.
-    is_unproven: bool,
 }
 
 /// The result of starting a command.
@@ -72,8 +67,6 @@ impl Commands {
             running: HashMap::new(),
             killed: Killed::default(),
             kill_queue: VecDeque::new(),
-            proven: HashSet::new(),
-            ignored_log: RateLimiter::default(),
         })
     }
 
@@ -88,16 +81,12 @@ impl Commands {
             let why = format!("{}: may not be run", misc.command.argv.join(" "));
             return Ok(Started::Done(Outcome::Unknown(Reason::Answer(why))));
         };
-        let is_unproven = job.must_succeed_first() && !self.proven.contains(misc);
         if self.killed.is_stuck(misc, now) {
-            if is_unproven {
-                return Ok(Started::Done(Outcome::pass(Duration::ZERO)));
-            }
             let why = "the command that was killed still hangs (a dead NFS server?): it is not started again";
             return Ok(Started::Done(Outcome::Fail(Reason::Answer(why.to_owned()))));
         }
-        let number = self.children.start_captured(job.into_check())?;
-        self.running.insert(number, RunningCommand { check, misc: Arc::clone(misc), is_unproven });
+        let number = self.children.start_captured(job)?;
+        self.running.insert(number, RunningCommand { check, misc: Arc::clone(misc) });
         Ok(Started::Running(number))
     }
 
@@ -133,35 +122,16 @@ impl Commands {
             let why = "the command was not started in time: starting another command hangs";
             return Outcome::Unknown(Reason::Answer(why.to_owned()));
         }
-        if self.running.get(&number).is_some_and(|run| run.is_unproven) {
-            return Outcome::pass(Duration::ZERO);
-        }
         Outcome::Fail(Reason::TimedOut)
     }
 
     /// Returns the checks whose commands have exited, with their outcomes. The caller fills in the latency.
-    pub(crate) fn ended(&mut self, now: Time) -> Vec<(u32, Outcome)> {
+    pub(crate) fn ended(&mut self) -> Vec<(u32, Outcome)> {
         let mut outcomes = Vec::new();
         for Exit { number, end, stderr, .. } in self.children.exits() {
             self.killed.ended(number);
             if let Some(run) = self.running.remove(&number) {
-                let (mut outcome, program) = (outcome(end, stderr, &run.misc), run.misc.program());
-                let ignored = match (end, &outcome) {
-                    (RunResult::NotStarted(_), Outcome::Pass { .. }) => Some(""),
-                    (_, Outcome::Fail(_)) if run.is_unproven => {
-                        outcome = Outcome::pass(Duration::ZERO);
-                        Some(" until it succeeds, unless you give its whole path")
-                    }
-                    (_, Outcome::Pass { .. }) if run.is_unproven => {
-                        self.proven.insert(Arc::clone(&run.misc));
-                        None
-                    }
-                    _ => None,
-                };
-                if let Some(until) = ignored.filter(|_| self.ignored_log.pass(now).is_some()) {
-                    log::warn!("MISC_CHECK {program}: {end}; counted as passed{until}");
-                }
-                outcomes.push((run.check, outcome));
+                outcomes.push((run.check, outcome(end, stderr, &run.misc)));
             }
         }
         outcomes
@@ -180,8 +150,6 @@ fn outcome(end: RunResult, stderr: Option<String>, misc: &MiscCheck) -> Outcome 
         RunResult::NotStarted(errno) if matches!(Outcome::from_errno(errno), Outcome::Unknown(_)) => {
             Outcome::from_errno(errno)
         }
-        // As in keepalived. A missing or forbidden program would otherwise keep all its servers out.
-        RunResult::NotStarted(_) => Outcome::pass(latency),
         _ => Outcome::Fail(Reason::Command(Box::new(FailedCommand {
             program: misc.program().to_owned(),
             end,
@@ -238,7 +206,7 @@ mod tests {
 
     fn misc(word: &str) -> Arc<MiscCheck> {
         let command = Command { argv: At::assumed(vec![word.to_owned()]), user: None, group: None };
-        Arc::new(MiscCheck { command, dynamic: false })
+        Arc::new(MiscCheck { command, dynamic: false, position: 0 })
     }
 
     #[test]
@@ -271,10 +239,10 @@ mod tests {
     }
 
     #[test]
-    fn command_that_cannot_start_passes_unless_the_host_lacks_resources() {
+    fn command_that_cannot_start_fails_unless_the_host_lacks_resources() {
         let of = |end| outcome(end, None, &misc("/etc/check"));
-        assert!(matches!(of(RunResult::NotStarted(nix::libc::ENOENT)), Outcome::Pass { .. }));
-        assert!(matches!(of(RunResult::NotStarted(nix::libc::EACCES)), Outcome::Pass { .. }));
+        assert!(matches!(of(RunResult::NotStarted(nix::libc::ENOENT)), Outcome::Fail(_)));
+        assert!(matches!(of(RunResult::NotStarted(nix::libc::EACCES)), Outcome::Fail(_)));
         assert!(matches!(of(RunResult::NotStarted(nix::libc::EAGAIN)), Outcome::Unknown(_)));
         assert!(matches!(of(RunResult::Status(127)), Outcome::Fail(_)));
     }

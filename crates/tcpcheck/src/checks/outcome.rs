@@ -119,6 +119,20 @@ pub(crate) struct FailedCommand {
 }
 
 impl Reason {
+    /// Returns true if a MISC_CHECK command could not be started.
+    pub(crate) fn is_not_started(&self) -> bool {
+        matches!(self, Self::Command(failed) if matches!(failed.end, RunResult::NotStarted(_)))
+    }
+
+    /// Describes for how long this failure of a broken MISC_CHECK does not count.
+    pub(crate) fn excuse(&self) -> &'static str {
+        if self.is_not_started() {
+            "counted as passed until it starts"
+        } else {
+            "counted as passed until it succeeds for a server of this service"
+        }
+    }
+
     /// Describes the reason for a client of the control socket. Only a privileged one sees a command's standard error,
     /// which may contain secrets.
     pub(crate) fn for_client(&self, is_privileged: bool) -> String {

@@ -64,8 +64,11 @@ pub(crate) fn configured_checks(config: &Config, options: &Options) -> Vec<Confi
     let tls = tls::settings(config);
     let mut all = CheckSet::default();
     for (id, vs, server) in servers(config) {
-        for check in &server.checks {
-            let Ok(task) = task(config, check, options, &tls) else { continue };
+        for (at, check) in server.checks.iter().enumerate() {
+            let Ok(mut task) = task(config, check, options, &tls) else { continue };
+            if let Task::Misc(misc) = &mut task {
+                Arc::make_mut(misc).position = count_runs_of(misc.program(), &server.checks[..at]);
+            }
             let log_all_failures = *check.log_all_failures || *config.global.log_all_failures;
             // A BFD_CHECK never passes without BIRD, so it uses `alpha` only if that is explicit, not implied by --announce.
             let is_bfd = matches!(check.kind, CheckKind::Bfd(_));
@@ -83,6 +86,14 @@ pub(crate) fn configured_checks(config: &Config, options: &Options) -> Vec<Confi
         }
     }
     all.all
+}
+
+fn count_runs_of(program: &str, checks: &[Check]) -> usize {
+    let runs = |check: &&Check| match &check.kind {
+        CheckKind::Misc(misc) => misc.command.argv.first().is_some_and(|first| first == program),
+        _ => false,
+    };
+    checks.iter().filter(runs).count()
 }
 
 /// Collects checks and merges duplicates.
@@ -172,9 +183,11 @@ fn task<T: Deref<Target = Tls>>(
             Ok(Task::Bfd(Arc::new(session.clone())))
         }
         CheckKind::Ping => Ok(Task::Ping(ping(dial(check, options)))),
-        CheckKind::Misc(misc) => {
-            Ok(Task::Misc(Arc::new(MiscCheck { command: misc.command.clone(), dynamic: *misc.dynamic })))
-        }
+        CheckKind::Misc(misc) => Ok(Task::Misc(Arc::new(MiscCheck {
+            command: misc.command.clone(),
+            dynamic: *misc.dynamic,
+            position: 0,
+        }))),
         CheckKind::Other(other) => {
             Err(anyhow!("{}_CHECK is not supported", format!("{other:?}").to_uppercase()))
         }

@@ -29,6 +29,9 @@ pub(crate) struct Status {
     pub config: Option<LoadedConfig>,
     /// The virtual servers, in configuration order.
     pub services: Vec<Service>,
+    /// Why each MISC_CHECK program that is not run at all was rejected.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub disabled_checks: Vec<String>,
     /// The notify scripts that have failed.
     #[serde(flatten)]
     pub notify: NotifyStatus,
@@ -111,6 +114,12 @@ pub(crate) struct Check {
     pub reason: Option<String>,
     /// The remaining hold-down time in seconds, for a server that passes again but is still kept out.
     pub held_down: Option<f64>,
+    /// True if the failure of a MISC_CHECK does not count, because it has passed for no server of the service.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub never_passed: bool,
+    /// True if the command of a MISC_CHECK could not be started.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub not_started: bool,
 }
 
 impl Status {
@@ -135,6 +144,7 @@ impl Status {
             limit,
             config: None,
             services,
+            disabled_checks: Vec::new(),
             notify: NotifyStatus::default(),
         }
     }
@@ -184,10 +194,15 @@ fn ago(then: Time, now: Time) -> f64 {
 }
 
 fn check(c: &MonitoredCheck, trusted: bool, now: Time) -> Check {
-    let (latency_ms, reason) = match &c.last {
-        Some(Outcome::Pass { latency, .. }) => (Some((latency.as_secs_f64() * 1e6).round() / 1e3), None),
-        Some(Outcome::Fail(why) | Outcome::Unknown(why)) => (None, Some(why.for_client(trusted))),
-        None => (None, None),
+    let (latency_ms, reason) = match (&c.excused, &c.last) {
+        (Some(why), _) => (None, Some(format!("{}; {}", why.for_client(trusted), why.excuse()))),
+        (_, Some(Outcome::Pass { latency, .. })) => (Some((latency.as_secs_f64() * 1e6).round() / 1e3), None),
+        (_, Some(Outcome::Fail(why) | Outcome::Unknown(why))) => (None, Some(why.for_client(trusted))),
+        (_, None) => (None, None),
+    };
+    let not_started = match &c.last {
+        Some(Outcome::Fail(why)) => why.is_not_started(),
+        _ => c.excused.as_ref().is_some_and(|why| why.is_not_started()),
     };
     Check {
         what: c.key.task.to_string(),
@@ -195,6 +210,8 @@ fn check(c: &MonitoredCheck, trusted: bool, now: Time) -> Check {
         passed: c.passed,
         failed: c.failed,
         failures: c.state.failures(),
+        never_passed: c.excused.is_some() && !not_started,
+        not_started,
         latency_ms,
         reason,
         held_down: c.state.held_down(now).map(|rest| (rest.as_secs_f64() * 10.0).ceil() / 10.0),

@@ -18,6 +18,15 @@ impl Status {
                 let _ = writeln!(out, "  by hand: {rule}");
             }
         }
+        out + &self.script_problems()
+    }
+
+    /// Returns one line for each disabled check and each failed notify script.
+    pub(super) fn script_problems(&self) -> String {
+        let mut out = String::new();
+        for why in &self.disabled_checks {
+            let _ = writeln!(out, "MISC_CHECK disabled: {why}");
+        }
         out + &self.notify.to_string()
     }
 }

@@ -31,7 +31,7 @@ pub(super) fn render(status: &Status, color: bool) -> String {
     let heading = table.row(ADDRESS_HEADING, &HEADINGS.map(str::to_owned), None);
     table.out = table.paint(&heading, Some(DIM)) + "\n";
     status.services.iter().for_each(|service| table.add_service(service));
-    for failure in status.notify.to_string().lines() {
+    for failure in status.script_problems().lines() {
         table.add_wrapped(0, failure, Some(RED));
     }
     table.out

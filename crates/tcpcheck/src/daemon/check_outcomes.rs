@@ -17,6 +17,7 @@ impl Daemon {
         if let Some(source) = self.monitor.check(ended.check).and_then(|check| check.key.task.source()) {
             ended.outcome = excuse_missing_source(ended.outcome, source);
         }
+        ended.outcome = self.monitor.excuse_broken_command(ended.check, ended.outcome, &self.programs);
         match &ended.outcome {
             Outcome::Fail(why) => self.log_failure(ended.check, why),
             Outcome::Unknown(why) => {
@@ -24,12 +25,19 @@ impl Daemon {
                     log::warn!("{line}");
                 }
             }
-            Outcome::Pass { .. } => {}
+            Outcome::Pass { .. } => self.log_excused(ended.check, ended.at),
         }
         if let Some(due) = self.monitor.observe(ended.check, ended.outcome, ended.at) {
             self.engine.schedule(ended.check, due);
         }
         self.stop_awaiting_check(ended.check, ended.at);
+    }
+
+    fn log_excused(&mut self, check: u32, now: Time) {
+        let Some(why) = self.monitor.check(check).and_then(|check| check.excused.as_ref()) else { return };
+        if self.excused_log.pass(now).is_some() {
+            log::warn!("MISC_CHECK: {why}; {}", why.excuse());
+        }
     }
 
     /// Logs a failed attempt on a server that is still up, if `log_all_failures` is set.

@@ -86,7 +86,8 @@ impl Daemon {
     fn status(&self, trusted: bool) -> Status {
         let status =
             Status::of(&self.monitor, self.engine.in_flight(), self.engine.limit(), trusted, clock::now());
-        Status { notify: self.notify.status().for_client(trusted), ..status }
+        let disabled_checks = self.programs.disabled_checks.iter().cloned().collect();
+        Status { disabled_checks, notify: self.notify.status().for_client(trusted), ..status }
     }
 
     /// Returns the daemon's metrics in Prometheus text format.

@@ -79,10 +79,12 @@ pub(crate) struct Daemon {
     shortage_log: RateLimiter,
     /// Limits the log lines about checks that could not run.
     pub(super) inconclusive_log: RateLimiter,
+    pub(super) excused_log: RateLimiter,
     /// Passive failure detection. `None` without `--ipvs`, or if it is disabled.
     pub(super) passive: Option<Detector>,
     /// Under the `keepalived` command, the pipe whose end stops this daemon.
     stop_pipe: Option<OwnedFd>,
+    pub(super) programs: Arc<Programs>,
     pub(super) stop: bool,
 }
 
@@ -144,8 +146,10 @@ impl Daemon {
             quorums: Vec::new(),
             shortage_log: RateLimiter::default(),
             inconclusive_log: RateLimiter::default(),
+            excused_log: RateLimiter::default(),
             passive,
             stop_pipe,
+            programs: Arc::default(),
             stop: false,
         })
     }
@@ -154,7 +158,8 @@ impl Daemon {
     pub(crate) fn set_programs(&mut self, programs: Programs) {
         let programs = Arc::new(programs);
         self.engine.set_programs(Arc::clone(&programs));
-        self.notify.set_programs(programs);
+        self.notify.set_programs(Arc::clone(&programs));
+        self.programs = programs;
     }
 
     /// Starts and stops checks.

@@ -325,7 +325,7 @@ impl Engine {
 
     /// Reports the outcomes of MISC_CHECK commands that have exited.
     fn reap_commands(&mut self, now: Time, done: &mut Vec<Finished>) {
-        for (check, mut outcome) in self.commands.ended(now) {
+        for (check, mut outcome) in self.commands.ended() {
             let State::InFlight(_, since) = &self.slots[check as usize].state else { continue };
             if let Outcome::Pass { latency, .. } = &mut outcome {
                 *latency = now.since(*since);

@@ -23,6 +23,7 @@ use crate::drain::drain_list::DrainList;
 use crate::monitor::deferred_mh_services::DeferredServices;
 use crate::monitor::event::{Event, EventKind};
 use crate::monitor::manual_edits::edit;
+use crate::monitor::provisional_checks::SameCheck;
 use crate::monitor::slow_start;
 
 /// A health check with its current state and counters.
@@ -36,6 +37,8 @@ pub(crate) struct MonitoredCheck {
     pub state: CheckState,
     /// The outcome of the latest attempt.
     pub last: Option<Outcome>,
+    /// Why the latest attempt failed, if it was counted as passed.
+    pub excused: Option<Box<Reason>>,
     /// The number of passed attempts.
     pub passed: u64,
     /// The number of failed attempts.
@@ -71,6 +74,8 @@ pub(crate) struct Monitor {
     pub(super) latencies: Histogram,
     /// The number of failed attempts since startup, including those of removed checks.
     pub(super) failures: u64,
+    /// The provisional checks that have passed.
+    pub(super) proven: BTreeSet<SameCheck>,
     /// Virtual servers whose checks are suspended.
     pub(super) suspended: BTreeSet<u32>,
     /// The first service of each virtual server that another program has set up, until an event has reported its quorum.
