@@ -26,8 +26,13 @@ impl Compatibility {
         self == Self::Native
     }
 
-    /// A tracker is dropped if it is defined below its instance, or has `weight` without a number.
-    pub(crate) fn drops_misplaced_trackers(self) -> bool {
+    /// A check that keepalived never ran is provisional: it may always have failed unnoticed, so until it has passed once,
+    /// its failure cannot take the whole site down. These checks are:
+    ///
+    /// * a script without a `#!` line, or one that is found through `PATH` and not run as root;
+    /// * a tracker that is defined below its instance, or has `weight` without a number;
+    /// * a tracker of a sync group with one member, which keepalived 2.1.5 removes.
+    pub(crate) fn has_provisional_checks(self) -> bool {
         self == Self::Keepalived
     }
 
@@ -62,11 +67,6 @@ impl Compatibility {
 /// Scripts and their files.
 #[cfg(feature = "sys")]
 impl Compatibility {
-    /// A check that keepalived does not run cannot fail.
-    pub(crate) fn skips_checks(self) -> bool {
-        self == Self::Keepalived
-    }
-
     /// `enable_script_security` accepts a safe file behind a link that another user can change. Such a change is not followed.
     pub(crate) fn allows_unsafe_links(self) -> bool {
         self == Self::Keepalived

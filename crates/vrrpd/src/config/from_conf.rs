@@ -23,10 +23,11 @@ use crate::protocol::params::{Garp, OwnerElection, Params};
 use crate::protocol::validate::{AdvertFilter, Peer};
 use crate::script_lookup::Programs;
 use crate::track::watch::TrackedBlocks;
+use crate::track::{Kind, priority};
 
 /// Extracts the settings that vrrpd uses from a parsed configuration.
 pub fn from_keepalived_conf(parsed: &Parsed) -> DaemonConfig {
-    let (config, auth_hmac, compatibility) = (&parsed.config, &parsed.auth_hmac, parsed.compatibility);
+    let (config, compatibility) = (&parsed.config, parsed.compatibility);
     let (global, gateways) = (&config.global, Gateways::of(config));
     DaemonConfig {
         compatibility,
@@ -37,11 +38,7 @@ pub fn from_keepalived_conf(parsed: &Parsed) -> DaemonConfig {
             .iter()
             .map(|i| (i.name.as_str(), dumped_settings::of(config, i)))
             .collect(),
-        instances: config
-            .instances
-            .iter()
-            .map(|i| spec(config, i, auth_hmac.get(&*i.name), &gateways))
-            .collect(),
+        instances: config.instances.iter().map(|i| spec(parsed, i, &gateways)).collect(),
         static_config: StaticConfig {
             addresses: config.static_addresses.iter().map(|s| vip_on(&s.address, &s.address.dev)).collect(),
             ip_lines: IpLine::all(&config.static_routes, &config.static_rules, &gateways),
@@ -125,15 +122,18 @@ fn owner_election(instance: &model::Instance) -> OwnerElection {
     }
 }
 
-fn spec(
-    config: &Config,
-    instance: &model::Instance,
-    auth_hmac: Option<&model::AuthHmac>,
-    gateways: &Gateways,
-) -> Spec {
+fn provisional_trackers(parsed: &Parsed, own: &Tracking, group: &Tracking) -> Vec<(Kind, String)> {
+    let all = priority::references(own).chain(priority::references(group));
+    let provisional = all.filter(|(_, tracker)| parsed.settings.is_provisional(tracker));
+    provisional.map(|(kind, tracker)| (kind, tracker.name.value.clone())).collect()
+}
+
+fn spec(parsed: &Parsed, instance: &model::Instance, gateways: &Gateways) -> Spec {
+    let config = &parsed.config;
     let interface = instance.interface.as_ref().map(|i| i.value.clone()).unwrap_or_default();
     let group = config.sync_groups.iter().find(|g| g.members.iter().any(|m| m.value == instance.name.value));
     let version = version(*instance.version);
+    let sync_group_track = group.map(|g| g.track.clone()).unwrap_or_default();
     Spec {
         name: instance.name.value.clone(),
         interface: interface.clone(),
@@ -159,7 +159,7 @@ fn spec(
         old_checksum: instance.unicast.as_ref().and_then(|u| u.old_checksum).is_some_and(|old| *old),
         pseudo_header: !*instance.v3_checksum_as_v2,
         ah_key: ah(instance).map(|a| a.password.value.clone()),
-        auth_hmac: auth_hmac.cloned(),
+        auth_hmac: parsed.auth_hmac.get(&*instance.name).cloned(),
         mcast_group: *instance.mcast_group,
         unicast_ttl: instance.unicast.as_ref().map_or(255, |u| *u.ttl),
         source: instance.source.as_ref().map(|s| s.value),
@@ -169,7 +169,8 @@ fn spec(
         follows_checks: false,
         other_links: other_links(config, instance, &interface),
         sync_group: group.map(|g| g.name.value.clone()),
-        sync_group_track: group.map(|g| g.track.clone()).unwrap_or_default(),
+        provisional_trackers: provisional_trackers(parsed, &instance.track, &sync_group_track),
+        sync_group_track,
         vips: vips(instance, &interface),
         xmit_base: instance.vmac.as_ref().is_some_and(|v| *v.xmit_base),
         vmac: instance.vmac.as_ref().map(|v| Vmac {

@@ -9,6 +9,7 @@ use super::{IpLine, Vip, Vmac};
 use crate::protocol::params::Params;
 use crate::protocol::validate::{AdvertFilter, IpHeader};
 use crate::protocol::{auth_ah, packet};
+use crate::track::Kind;
 
 /// The configuration of one VRRP instance.
 #[derive(Clone, Debug, PartialEq)]
@@ -53,6 +54,8 @@ pub struct Spec {
     pub sync_group: Option<String>,
     /// The trackers of the sync group.
     pub sync_group_track: Tracking,
+    /// The trackers whose lines keepalived ignores.
+    pub provisional_trackers: Vec<(Kind, String)>,
     /// All addresses to set, including those of `virtual_ipaddress_excluded`.
     pub vips: Vec<Vip>,
     /// `use_vmac`: the macvlan on which the instance sends and receives.
@@ -109,6 +112,7 @@ impl Spec {
             other_links: Vec::new(),
             sync_group: None,
             sync_group_track: Tracking::default(),
+            provisional_trackers: Vec::new(),
             vips,
             vmac: None,
             xmit_base: false,

@@ -9,7 +9,8 @@ use crate::instance::Instance;
 use crate::keepalived_log;
 use crate::notify::Event;
 use crate::protocol::event::{Input, State};
-use crate::track::TrackState;
+use crate::track::priority::Doubt;
+use crate::track::{Kind, TrackState};
 
 impl<S: ConfigSource> Daemon<S> {
     /// Passes the tracked priority and faults to a router, and starts it once all its trackers have a result.
@@ -27,7 +28,7 @@ impl<S: ConfigSource> Daemon<S> {
         if tracked != before {
             self.handle_one(at, Input::Track(tracked), now);
         }
-        if is_demoted && tracked.priority != before.priority {
+        if is_demoted && tracked.priority < before.priority {
             self.handle_one(at, Input::GiveWay, now);
         }
         let state = self.instances[at].router.state();
@@ -57,6 +58,7 @@ impl<S: ConfigSource> Daemon<S> {
                     let kind = change.kind.name();
                     let state = match change.state {
                         TrackState::Value(number) => number.to_string(),
+                        TrackState::Doubtful => "Down".to_owned(),
                         other => format!("{other:?}"),
                     };
                     log::info!("{}: {kind} {} is {state}: {tracking}", spec.name, change.name);
@@ -70,6 +72,14 @@ impl<S: ConfigSource> Daemon<S> {
 
     /// Copies the current state of all trackers into every instance.
     pub(super) fn load_track_states(&mut self) {
+        for Instance { spec, tracking, .. } in &mut self.instances {
+            tracking.set_provisional(|kind, name| match kind {
+                Kind::Script if self.watch.is_provisional(name) => true,
+                // The instance cannot work without the interfaces of its addresses and routes.
+                Kind::Interface if spec.other_links.iter().any(|link| link == name) => false,
+                _ => spec.provisional_trackers.contains(&(kind, name.to_owned())),
+            });
+        }
         for change in self.watch.all() {
             for instance in &mut self.instances {
                 instance.tracking.set(change.kind, &change.name, change.state);
@@ -80,6 +90,9 @@ impl<S: ConfigSource> Daemon<S> {
     /// Passes the tracked priority and faults to every router.
     pub(super) fn update_all_tracked(&mut self, now: Time) {
         for at in 0..self.instances.len() {
+            let doubts = self.members_of(at).into_iter().map(|m| self.instances[m].tracking.own_doubt());
+            let doubt = doubts.max().unwrap_or(Doubt::None);
+            self.instances[at].tracking.set_group_doubt(doubt);
             self.update_tracked(at, now);
         }
         self.propagate_groups(now);

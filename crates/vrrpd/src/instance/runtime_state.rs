@@ -140,9 +140,7 @@ impl Instance {
     /// join the election until its next check.
     pub fn renew_tracking(&mut self) {
         let old = std::mem::replace(&mut self.tracking, tracking(&self.spec));
-        for entry in old.entries() {
-            self.tracking.set(entry.kind, &entry.name, entry.state());
-        }
+        self.tracking.inherit(&old);
         for kind in old.failed() {
             // Without a group nothing would ever clear a fault of the group.
             self.tracking.fail(kind, kind != Kind::Group || self.spec.sync_group.is_some());

@@ -80,6 +80,16 @@ pub struct Tracked {
     pub priority: u8,
     /// A bit mask with one bit per kind of fault; 0 means healthy.
     pub faults: u32,
+    /// A master with at most this priority is a last choice. It is preempted despite `nopreempt` and `preempt_delay`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub last_choice_limit: Option<u8>,
+}
+
+impl Tracked {
+    /// Returns the result for an instance without provisional trackers.
+    pub fn new(priority: u8, faults: u32) -> Self {
+        Self { priority, faults, last_choice_limit: None }
+    }
 }
 
 /// An action that the state machine requests from the daemon. Actions must be executed in order.

@@ -91,7 +91,7 @@ enum MasterStatus {
 impl Router {
     /// Creates a router that waits for [`Input::Start`].
     pub fn new(params: Params) -> Self {
-        let tracked = Tracked { priority: params.priority, faults: 0 };
+        let tracked = Tracked::new(params.priority, 0);
         let master_interval = params.advert_interval;
         Self {
             params,

@@ -78,6 +78,7 @@ fn address(i: &Instance, vip: &Vip) -> Address {
 fn tracker(e: &Entry, runs: impl Fn(&str) -> Option<Runs>, moment: Moment) -> Tracker {
     let runs = if e.kind == Kind::Script { runs(&e.name) } else { None };
     let status = |outcome: &Outcome| if let Outcome::Status(status) = outcome { Some(*status) } else { None };
+    let not_started = runs.as_ref().is_some_and(|runs| matches!(runs.last, Outcome::NotStarted(_)));
     let failure = runs.as_ref().and_then(|runs| runs.last_failure.as_ref());
     Tracker {
         kind: e.kind.name().to_owned(),
@@ -86,7 +87,7 @@ fn tracker(e: &Entry, runs: impl Fn(&str) -> Option<Runs>, moment: Moment) -> Tr
             TrackState::Unknown | TrackState::Presumed => "unknown".to_owned(),
             TrackState::Off => "off".to_owned(),
             TrackState::Up => "up".to_owned(),
-            TrackState::Down => "down".to_owned(),
+            TrackState::Down | TrackState::Doubtful => "down".to_owned(),
             TrackState::Value(n) => n.to_string(),
         },
         effect: match e.effect() {
@@ -97,7 +98,8 @@ fn tracker(e: &Entry, runs: impl Fn(&str) -> Option<Runs>, moment: Moment) -> Tr
             Effect::Last => "last".to_owned(),
         },
         exit_status: runs.as_ref().and_then(|runs| status(&runs.last)),
-        not_started: runs.as_ref().is_some_and(|runs| matches!(runs.last, Outcome::NotStarted(_))),
+        not_started,
+        never_passed: e.is_doubtful() && !not_started,
         last_failure: failure.map(|(at, outcome)| ScriptFailure {
             age: moment.age(*at),
             result: outcome.to_string(),

@@ -156,16 +156,19 @@ pub struct Tracker {
     /// The tracker's state: `up`, `down`, `unknown`, `off`, or the number in a tracked file.
     #[serde(rename = "standing")]
     pub state: String,
-    /// The effect on the instance: `none`, `fault`, `pending`, a signed weight, or `last` for a priority of 1.
+    /// The effect on the instance: `none`, `fault`, `pending`, a signed weight, or `last` for the last choice.
     pub effect: String,
     /// The result of the last run, for a script.
     pub last_result: Option<String>,
     /// The exit status of that run; absent if the script did not exit by itself.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub exit_status: Option<i32>,
-    /// True if that run could not be started, which counts as a success.
+    /// True if that run could not be started, or the script was rejected.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub not_started: bool,
+    /// True if the tracker makes this host the last choice instead of causing a fault, because it has never passed.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub never_passed: bool,
     /// The last time that a script went down; absent if it never has.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_failure: Option<ScriptFailure>,

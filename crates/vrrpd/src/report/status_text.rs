@@ -90,7 +90,8 @@ impl Router {
         for t in &self.tracked {
             let effect = if t.effect == "none" { String::new() } else { format!(": {}", t.effect) };
             let last = t.last_result.as_ref().map(|r| format!(" (last run: {r})")).unwrap_or_default();
-            writeln!(f, "  tracks     {} {} is {}{effect}{last}", t.kind, t.name, t.state)?;
+            let why = if t.never_passed { " choice, because it has never passed" } else { "" };
+            writeln!(f, "  tracks     {} {} is {}{effect}{why}{last}", t.kind, t.name, t.state)?;
         }
         Ok(())
     }

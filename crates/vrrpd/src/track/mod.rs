@@ -2,7 +2,7 @@
 //!
 //! [`watch`] does the I/O. The other modules are pure, and [`TrackedPriority`] combines the results for one instance.
 
-mod priority;
+pub(crate) mod priority;
 pub mod process_rules;
 pub mod script_rules;
 mod state;

@@ -11,6 +11,10 @@
 //! * The effective priority stays between 1 and 254. The address owner's 255 never changes.
 //!
 //! In addition, the priority drops to 1 while no real server is reachable (`--follow-checks`) or the kernel rejects a VIP.
+//!
+//! A provisional object is one that keepalived ignores, so it may fail on every host. Until it has passed once, it makes the instance
+//! the last choice instead of causing a fault. The priority is then 1, plus up to 2 for each weighted object, so that those still
+//! decide between two such hosts.
 
 use std::fmt;
 
@@ -20,6 +24,9 @@ use serde::Serialize;
 use super::{Kind, TrackState};
 use crate::protocol::event::Tracked;
 use crate::protocol::params::OWNER;
+
+/// The most that one object adds to the priority of a last choice.
+const MAX_RANK: i64 = 2;
 
 /// The effect of one tracked object on its instance.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -31,7 +38,7 @@ pub enum Effect {
     Pending,
     /// This value is added to the priority.
     Weight(i32),
-    /// The priority drops to 1, so that any healthy router is preferred.
+    /// The priority drops to about 1, so that any healthy router is preferred.
     Last,
     /// The instance goes to FAULT.
     Fault,
@@ -46,6 +53,8 @@ pub struct Entry {
     pub name: String,
     weight: Weight,
     state: TrackState,
+    is_provisional: bool,
+    has_passed: bool,
 }
 
 impl Entry {
@@ -56,6 +65,29 @@ impl Entry {
 
     /// Returns the object's current effect on the instance.
     pub fn effect(&self) -> Effect {
+        let is_doubtful = self.state == TrackState::Doubtful || self.is_provisional && !self.has_passed;
+        match self.full_effect() {
+            Effect::Fault if is_doubtful => Effect::Last,
+            effect => effect,
+        }
+    }
+
+    /// Returns true if the object would cause a fault if its failure could be trusted.
+    pub fn is_doubtful(&self) -> bool {
+        self.effect() != self.full_effect()
+    }
+
+    /// Returns what the object adds to the priority of a last choice, or `None` if it never adds anything.
+    fn rank(&self) -> Option<i64> {
+        match self.effect() {
+            _ if self.weight.value == 0 && self.kind != Kind::Checks => None,
+            Effect::Weight(1..) => Some(MAX_RANK),
+            Effect::None => Some(1),
+            _ => Some(0),
+        }
+    }
+
+    fn full_effect(&self) -> Effect {
         let demotes = matches!(self.kind, Kind::Checks | Kind::Addresses);
         match self.state {
             TrackState::Down if demotes => Effect::Last,
@@ -63,7 +95,9 @@ impl Entry {
             TrackState::Unknown | TrackState::Presumed if self.weight.value == 0 => Effect::Pending,
             TrackState::Unknown | TrackState::Off => Effect::None,
             TrackState::Up => state_effect(self.weight, true),
-            TrackState::Down | TrackState::Presumed => state_effect(self.weight, false),
+            TrackState::Down | TrackState::Presumed | TrackState::Doubtful => {
+                state_effect(self.weight, false)
+            }
             TrackState::Value(number) => file_effect(self.weight, number),
         }
     }
@@ -93,12 +127,25 @@ fn file_effect(weight: Weight, number: i64) -> Effect {
     }
 }
 
+/// Whether an instance tracks an object whose failure cannot be trusted. The members of a sync group share the greatest value.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Doubt {
+    /// It tracks no such object.
+    None,
+    /// It tracks a provisional object, which may make a peer the last choice.
+    Possible,
+    /// Such an object fails, so the instance is the last choice.
+    LastChoice,
+}
+
 /// The base priority of one instance and the states of everything that it tracks.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TrackedPriority {
     base: u8,
     entries: Vec<Entry>,
     faults: u32,
+    /// The strongest doubt among the members of the sync group.
+    group_doubt: Doubt,
 }
 
 impl TrackedPriority {
@@ -106,30 +153,20 @@ impl TrackedPriority {
     ///
     /// `devs` names the interfaces of the instance's addresses, routes and rules.
     pub fn new(base: u8, own: &Tracking, group: &Tracking, devs: &[String]) -> Self {
-        let mut this = Self { base, entries: Vec::new(), faults: 0 };
+        let mut this = Self { base, entries: Vec::new(), faults: 0, group_doubt: Doubt::None };
         let always = Weight { value: 0, reverse: false };
         devs.iter().for_each(|name| this.push(Kind::Interface, name.clone(), always));
-        for tracking in [own, group] {
-            this.add(Kind::Interface, &tracking.interfaces);
-            this.add(Kind::Script, &tracking.scripts);
-            this.add(Kind::File, &tracking.files);
-            this.add(Kind::Process, &tracking.processes);
-            this.add(Kind::Bfd, &tracking.bfd);
+        for (kind, r) in references(own).chain(references(group)) {
+            if !this.entries.iter().any(|e| e.kind == kind && e.name == *r.name) {
+                this.push(kind, r.name.value.clone(), *r.weight);
+            }
         }
         this
     }
 
-    fn add(&mut self, kind: Kind, references: &[Reference]) {
-        for r in references {
-            let known = self.entries.iter().any(|e| e.kind == kind && e.name == *r.name);
-            if !known {
-                self.push(kind, r.name.value.clone(), *r.weight);
-            }
-        }
-    }
-
     fn push(&mut self, kind: Kind, name: String, weight: Weight) {
-        self.entries.push(Entry { kind, name, weight, state: TrackState::Unknown });
+        let state = TrackState::Unknown;
+        self.entries.push(Entry { kind, name, weight, state, is_provisional: false, has_passed: false });
     }
 
     /// Starts tracking whether any real server behind the instance's VIPs is reachable.
@@ -145,14 +182,59 @@ impl TrackedPriority {
         self.set(Kind::Addresses, instance, if refused { TrackState::Down } else { TrackState::Up })
     }
 
-    /// Returns true if the priority is forced to 1 by [`Effect::Last`].
+    /// Selects the provisional objects.
+    pub fn set_provisional(&mut self, is_provisional: impl Fn(Kind, &str) -> bool) {
+        for e in &mut self.entries {
+            e.is_provisional = is_provisional(e.kind, &e.name);
+        }
+    }
+
+    /// Takes over what was known about the objects before a reload.
+    pub fn inherit(&mut self, old: &Self) {
+        for e in &mut self.entries {
+            if let Some(known) = old.entries.iter().find(|known| known.kind == e.kind && known.name == e.name)
+            {
+                *e = Entry { weight: e.weight, ..known.clone() };
+            }
+        }
+        self.group_doubt = old.group_doubt;
+    }
+
+    /// Returns the doubt that the instance's own objects cause.
+    pub fn own_doubt(&self) -> Doubt {
+        if self.entries.iter().any(Entry::is_doubtful) {
+            Doubt::LastChoice
+        } else if self.entries.iter().any(|e| e.is_provisional && e.weight.value == 0) {
+            Doubt::Possible
+        } else {
+            Doubt::None
+        }
+    }
+
+    /// Sets the doubt of the instance's sync group, which can only fail over as a whole.
+    pub fn set_group_doubt(&mut self, doubt: Doubt) {
+        self.group_doubt = doubt;
+    }
+
+    fn doubt(&self) -> Doubt {
+        self.own_doubt().max(self.group_doubt)
+    }
+
+    /// Returns true if the priority is lowered so that any healthy router is preferred.
     pub fn is_demoted(&self) -> bool {
-        self.base != OWNER && self.entries.iter().any(|e| e.effect() == Effect::Last)
+        self.cannot_serve().is_some() || self.doubt() == Doubt::LastChoice
+    }
+
+    /// Returns the object that forces the priority to 1, if there is one.
+    fn cannot_serve(&self) -> Option<&Entry> {
+        self.entries.iter().find(|e| self.base != OWNER && e.full_effect() == Effect::Last)
     }
 
     /// Returns true if a tracked object has failed or lowers the priority.
     pub fn is_degraded(&self) -> bool {
-        self.entries.iter().any(|e| e.state == TrackState::Down || matches!(e.effect(), Effect::Weight(..0)))
+        self.entries.iter().any(|e| {
+            e.state == TrackState::Down || e.is_doubtful() || matches!(e.effect(), Effect::Weight(..0))
+        })
     }
 
     /// Returns all tracked objects.
@@ -166,6 +248,8 @@ impl TrackedPriority {
         for e in self.entries.iter_mut().filter(|e| e.kind == kind && e.name == name) {
             new |= e.state != state;
             e.state = state;
+            let is_result = matches!(state, TrackState::Up | TrackState::Down | TrackState::Value(_));
+            e.has_passed |= is_result && e.full_effect() != Effect::Fault;
         }
         new
     }
@@ -193,12 +277,18 @@ impl TrackedPriority {
                 Effect::None | Effect::Pending | Effect::Last => (),
             }
         }
-        let priority = match self.base {
-            OWNER => OWNER,
-            _ if self.is_demoted() => 1,
+        let ranks = self.entries.iter().filter_map(Entry::rank);
+        let priority = match self.doubt() {
+            _ if self.cannot_serve().is_some() => 1,
+            Doubt::LastChoice => clamp_priority(sum.min(1 + ranks.clone().sum::<i64>())),
+            _ if self.base == OWNER => OWNER,
             _ => clamp_priority(sum),
         };
-        Tracked { priority, faults }
+        let last_choice_limit = match self.doubt() {
+            Doubt::Possible => Some(clamp_priority(1 + MAX_RANK * ranks.count() as i64)),
+            Doubt::None | Doubt::LastChoice => None,
+        };
+        Tracked { priority, faults, last_choice_limit }
     }
 
     /// Returns true if the instance must wait for the first result of an object with weight 0.
@@ -213,6 +303,18 @@ impl TrackedPriority {
         let named = entries.map(|e| format!("{} {}", e.kind.name(), e.name));
         plain.chain(named).collect::<Vec<_>>().join(", ")
     }
+}
+
+/// Returns the lines of all `track_*` blocks.
+pub(crate) fn references(track: &Tracking) -> impl Iterator<Item = (Kind, &Reference)> {
+    let lists = [
+        (Kind::Interface, &track.interfaces),
+        (Kind::Script, &track.scripts),
+        (Kind::File, &track.files),
+        (Kind::Process, &track.processes),
+        (Kind::Bfd, &track.bfd),
+    ];
+    lists.into_iter().flat_map(|(kind, list)| list.iter().map(move |line| (kind, line)))
 }
 
 /// Keeps the priority off the reserved values 0 and 255 (RFC 9568, section 5.2.4).
@@ -230,7 +332,13 @@ impl fmt::Display for TrackedPriority {
                 write!(f, " {sign} {} ({} {})", w.abs(), e.kind.name(), e.name)?;
             }
         }
-        if let Some(last) = self.entries.iter().find(|e| e.effect() == Effect::Last && self.is_demoted()) {
+        for e in self.entries.iter().filter(|e| e.is_doubtful()) {
+            write!(f, "; last choice until {} {} passes", e.kind.name(), e.name)?;
+        }
+        if self.group_doubt == Doubt::LastChoice {
+            f.write_str("; its sync group is the last choice")?;
+        }
+        if let Some(last) = self.cannot_serve() {
             f.write_str(match last.kind {
                 Kind::Addresses => "; at most 1: the kernel refuses an address (addresses)",
                 _ => "; at most 1: no real server is reached (checks)",

@@ -28,25 +28,19 @@ pub enum Outcome {
     Signal(i32),
     /// The script exceeded its timeout.
     TimedOut,
-    /// The script could not be started, for this reason. This counts as a success, as in keepalived: the cause is
-    /// usually the same on all routers, and none would keep the VIPs.
+    /// The script could not be started, for this reason. As in keepalived, this counts as a success if the script has
+    /// never run: the cause is usually the same on all routers.
     NotStarted(String),
-    /// The host lacked the resources to start the script. This counts as neither success nor failure.
+    /// The host lacked the resources to start the script, or its file is being written. This counts as neither success nor failure.
     NoResources(String),
     /// The script exited, but its status could not be read, for this reason.
     Unknown(String),
 }
 
 impl Outcome {
-    /// Returns true if the run counts towards `rise`.
-    pub fn is_success(&self) -> bool {
-        matches!(self, Self::Status(0) | Self::NotStarted(_))
-    }
-
-    /// Describes the run as keepalived's log does.
+    /// Describes a failed run as keepalived's log does.
     pub(crate) fn in_keepalived_words(&self) -> String {
         match self {
-            _ if self.is_success() => "succeeded".to_owned(),
             Self::Status(status) => format!("failed (exited with status {status})"),
             Self::Signal(number) => format!("failed (due to signal {number})"),
             Self::TimedOut => "timed_out".to_owned(),
@@ -71,7 +65,9 @@ impl From<RunResult> for Outcome {
         match end {
             RunResult::Status(status) => Self::Status(status),
             RunResult::Signal(number) => Self::Signal(number),
-            RunResult::NotStarted(errno) if end.is_host_failure() => Self::NoResources(describe_errno(errno)),
+            RunResult::NotStarted(errno) if end.is_host_failure() || errno == nix::libc::ETXTBSY => {
+                Self::NoResources(describe_errno(errno))
+            }
             RunResult::NotStarted(errno) => Self::NotStarted(describe_errno(errno)),
             RunResult::Unknown(errno) => Self::Unknown(describe_errno(errno)),
         }
@@ -84,7 +80,7 @@ impl fmt::Display for Outcome {
             Self::Status(status) => write!(f, "exit status {status}"),
             Self::Signal(number) => write!(f, "ended by signal {number}"),
             Self::TimedOut => f.write_str("not done in time"),
-            Self::NotStarted(why) => write!(f, "not started: {why}; counted as a success"),
+            Self::NotStarted(why) => write!(f, "not started: {why}"),
             Self::NoResources(why) => write!(f, "this host cannot run it: {why}"),
             Self::Unknown(why) => write!(f, "ended, its status is not known: {why}"),
         }
@@ -117,7 +113,7 @@ pub struct ScriptRules {
     pub fall: u32,
     /// Whether the script counts as failed until its first result.
     pub init_fail: bool,
-    /// Whether the script is ignored until its first success.
+    /// Whether the script is provisional: its failures are [`TrackState::Doubtful`] until it has been up.
     pub must_succeed_first: bool,
 }
 
@@ -158,6 +154,10 @@ pub struct ScriptCheck {
     opposing_results: u32,
     /// Whether the current command has had a result.
     has_result: bool,
+    /// Whether the current command has ever started.
+    has_started: bool,
+    /// Whether the current command has ever brought the script up.
+    has_passed: bool,
     last: Option<Outcome>,
 }
 
@@ -173,6 +173,8 @@ impl ScriptCheck {
             state,
             opposing_results: 0,
             has_result: false,
+            has_started: false,
+            has_passed: false,
             last: None,
         }
     }
@@ -201,6 +203,7 @@ impl ScriptCheck {
     pub fn restart(&mut self, now: Time) {
         (self.run, self.due, self.next) = (Run::Idle, false, now);
         (self.opposing_results, self.has_result) = (0, false);
+        (self.has_started, self.has_passed) = (false, false);
     }
 
     /// Returns when [`ScriptCheck::tick`] must next be called.
@@ -253,17 +256,23 @@ impl ScriptCheck {
     }
 
     fn result(&mut self, outcome: Outcome, out: &mut Vec<Action>) {
-        let is_ignored = self.rules.must_succeed_first && !self.has_result && !outcome.is_success();
-        if is_ignored || matches!(outcome, Outcome::NoResources(_)) {
+        if matches!(outcome, Outcome::NoResources(_)) {
             self.last = Some(outcome);
             // Instances must not wait for such a script. A lack of resources leaves a known state unchanged.
-            if self.state == TrackState::Unknown || is_ignored && self.state != TrackState::Off {
+            if self.state == TrackState::Unknown {
                 self.state = TrackState::Off;
                 out.push(Action::Changed(TrackState::Off));
             }
             return;
         }
-        let to = if outcome.is_success() { TrackState::Up } else { TrackState::Down };
+        let is_success = outcome == Outcome::Status(0);
+        self.has_started |= !matches!(outcome, Outcome::NotStarted(_));
+        let to = match outcome {
+            _ if is_success || !self.has_started => TrackState::Up,
+            Outcome::NotStarted(_) => TrackState::Doubtful,
+            _ if self.rules.must_succeed_first && !self.has_passed => TrackState::Doubtful,
+            _ => TrackState::Down,
+        };
         self.last = Some(outcome);
         let needed = if to == TrackState::Up { self.rules.rise } else { self.rules.fall };
         self.opposing_results = if to == self.state { 0 } else { self.opposing_results + 1 };
@@ -274,6 +283,7 @@ impl ScriptCheck {
             self.opposing_results = 0;
             out.push(Action::Changed(to));
         }
+        self.has_passed |= is_success && self.state == TrackState::Up;
     }
 }
 

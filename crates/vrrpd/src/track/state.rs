@@ -20,7 +20,7 @@ pub enum Kind {
     Source,
     /// A unicast instance has no peer (`unicast_fault_no_peer`).
     Peer,
-    /// Another member of the sync group has a fault.
+    /// Another member of the sync group has a fault, or is the last choice.
     Group,
     /// The health checks of the real servers behind the instance's VIPs (`--follow-checks`).
     Checks,
@@ -83,6 +83,8 @@ pub enum TrackState {
     Up,
     /// The object has failed.
     Down,
+    /// A script has failed, but may do so on every host: it is provisional and has never passed, or it no longer starts.
+    Doubtful,
     /// The number in a tracked file.
     Value(i64),
 }

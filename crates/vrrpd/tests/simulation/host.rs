@@ -125,7 +125,7 @@ impl Leg {
 
     fn tracked(&self, priority: u8) -> Tracked {
         let bit = |on, bit| if on { bit } else { 0 };
-        Tracked { priority, faults: bit(self.own_fault, OWN) | bit(self.group_fault, GROUP) }
+        Tracked::new(priority, bit(self.own_fault, OWN) | bit(self.group_fault, GROUP))
     }
 
     pub(crate) fn state(&self) -> State {

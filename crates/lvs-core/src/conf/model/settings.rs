@@ -3,9 +3,10 @@
 //! The other structs of the model have only public fields, so adding one would break programs that build them. The
 //! structs here are `#[non_exhaustive]` and can grow.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use crate::conf::At;
+use super::Reference;
+use crate::conf::{At, Place};
 
 /// The settings that [`Config`](super::Config) has no field for. Its own fields are those of `global_defs` and the top
 /// level.
@@ -28,6 +29,15 @@ pub struct Settings {
     pub umask: Option<At<u32>>,
     /// The settings of each `vrrp_instance`, by name.
     pub vrrp_instances: BTreeMap<String, InstanceSettings>,
+    /// The locations of the provisional `track_*` lines.
+    pub(crate) provisional_trackers: BTreeSet<Place>,
+}
+
+impl Settings {
+    /// Returns true if keepalived ignores this `track_*` line, so that it must not cause a fault before it has passed once.
+    pub fn is_provisional(&self, tracker: &Reference) -> bool {
+        self.provisional_trackers.contains(&tracker.name.place)
+    }
 }
 
 /// The settings of a `vrrp_instance` that [`Instance`](super::Instance) has no field for.

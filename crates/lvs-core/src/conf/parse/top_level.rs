@@ -69,7 +69,10 @@ pub(in crate::conf) fn config(
         }
     }
     config.global = std::mem::take(&mut cx.global);
-    pass_order::resolve(cx.findings, &mut config, compatibility);
+    pass_order::resolve(cx.findings, &mut config, &mut cx.settings.provisional_trackers);
+    if !compatibility.has_provisional_checks() {
+        cx.settings.provisional_trackers.clear();
+    }
     cx.findings.set_block(None);
     (config, cx.settings, cx.auth_hmac)
 }

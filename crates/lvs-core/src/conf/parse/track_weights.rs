@@ -4,7 +4,7 @@ use super::context::Context;
 use crate::conf::At;
 use crate::conf::model::{Reference, Tracking, Weight};
 use crate::conf::syntax::Stmt;
-use crate::conf::validate::track_references::{INHERITED_REVERSE, INHERITED_WEIGHT};
+use crate::conf::validate::track_references::{INHERITED_REVERSE, INHERITED_WEIGHT, PROVISIONAL};
 
 pub(super) const MAX_WEIGHT: i64 = 254;
 
@@ -67,13 +67,14 @@ impl Context<'_> {
             None => At::assumed(INHERITED_WEIGHT),
             Some("weight") if s.get(2).is_none() => {
                 let message = format!(
-                    "weight has no number: {} is tracked with the weight from its own block, except under the name keepalived",
+                    "weight has no number, so keepalived ignores {}. It is tracked with the weight from its own block; {PROVISIONAL}",
                     name.value
                 );
                 self.findings
                     .warning("missing-value", s.place(1), message)
                     .help("write weight N, or nothing");
-                (!self.compatibility.drops_misplaced_trackers()).then_some(At::assumed(INHERITED_WEIGHT))?
+                self.settings.provisional_trackers.insert(name.place);
+                At::assumed(INHERITED_WEIGHT)
             }
             Some("weight") => {
                 let mut weight = self.weight(s, 2, max).unwrap_or(At::assumed(INHERITED_WEIGHT));

@@ -224,7 +224,7 @@ fn group_address_with_its_own_virtual_server_is_reported() {
 }
 
 #[test]
-fn the_keepalived_command_ignores_what_keepalived_ignores() {
+fn the_keepalived_command_ignores_nb_get_retry_but_no_tracker() {
     use crate::conf::{Env, NoFiles, parse_with};
     let text = "vrrp_script above {\nscript /bin/false\n}\n\
                 vrrp_instance V {\ninterface e\nvirtual_router_id 5\ntrack_script {\nabove weight\nbelow\n}\n}\n\
@@ -237,7 +237,7 @@ fn the_keepalived_command_ignores_what_keepalived_ignores() {
         let checks = &config.virtual_servers[0].real_servers[0].checks;
         (config.instances[0].track.scripts.len(), *checks[0].retry, *checks[1].retry)
     };
-    assert_eq!([Compatibility::Native, Compatibility::Keepalived].map(read), [(2, 9, 9), (0, 1, 9)]);
+    assert_eq!([Compatibility::Native, Compatibility::Keepalived].map(read), [(2, 9, 9), (2, 1, 9)]);
 }
 
 #[test]

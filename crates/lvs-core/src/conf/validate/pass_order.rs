@@ -1,5 +1,7 @@
 //! Runs the rules that need the whole configuration, in order.
 
+use std::collections::BTreeSet;
+
 use super::duplicate_names::drop_duplicates;
 use super::duplicate_vrid::reject_duplicate_vrids;
 use super::email::undeliverable_email;
@@ -16,22 +18,25 @@ use super::protocol_and_scheduler::{active_active_scheduler, udp_inhibit};
 use super::quorum::unreachable_quorum;
 use super::readable_password::exposed_passwords;
 use super::strict_mode::strict_drops_packets;
-use super::sync_group_members::members;
+use super::sync_group_members::{groups_of_one, members};
 use super::vips::{missing_vips, too_many_vips, vip_placement};
 use super::{
     director_as_real_server, firewall_drops_vrrp, health_checks, lvs_sync_daemon, sync_group_weights,
     track_references, virtual_servers, vmac_names,
 };
-use crate::compatibility::Compatibility;
-use crate::conf::Env;
 use crate::conf::findings::Findings;
 use crate::conf::model::Config;
 use crate::conf::schema::block_names::{
     BFD, INSTANCE, SCRIPT, SERVER, SERVER_GROUP, SYNC_GROUP, TRACK_FILE, TRACK_PROCESS,
 };
+use crate::conf::{Env, Place};
 
-/// Validates and resolves all references between blocks.
-pub(in crate::conf) fn resolve(findings: &mut Findings, config: &mut Config, compatibility: Compatibility) {
+/// Validates and resolves all references between blocks. Adds the trackers that keepalived ignores to `provisional`.
+pub(in crate::conf) fn resolve(
+    findings: &mut Findings,
+    config: &mut Config,
+    provisional: &mut BTreeSet<Place>,
+) {
     let left = &mut config.left_out;
     drop_duplicates(findings, INSTANCE, &mut config.instances, left, |i| &i.name);
     drop_duplicates(findings, SCRIPT, &mut config.scripts, left, |s| &s.name);
@@ -46,8 +51,9 @@ pub(in crate::conf) fn resolve(findings: &mut Findings, config: &mut Config, com
     vmac_names::leave_out_shared(findings, &mut config.instances, &mut config.left_out);
     vmac_names::drop_duplicate_names(findings, &mut config.instances);
     vmac_names::set_names(config);
-    track_references::resolve(findings, config, compatibility);
+    track_references::resolve(findings, config, provisional);
     members(findings, config);
+    groups_of_one(findings, config, provisional);
     sync_group_weights::ignore_weights(findings, config);
     sync_daemon(findings, config);
     findings.set_block(Some(SERVER));

@@ -1,11 +1,12 @@
 //! Resolves the members of sync groups and track groups.
 
-use std::collections::HashSet;
+use std::collections::{BTreeSet, HashSet};
 
-use crate::conf::At;
+use super::track_references::PROVISIONAL;
 use crate::conf::findings::Findings;
-use crate::conf::model::Config;
+use crate::conf::model::{Config, Reference, Tracking};
 use crate::conf::schema::block_names::INSTANCE;
+use crate::conf::{At, Place};
 
 /// Reports group members that are not valid instances, and drops empty sync groups.
 pub(super) fn members(findings: &mut Findings, config: &mut Config) {
@@ -48,4 +49,24 @@ pub(super) fn members(findings: &mut Findings, config: &mut Config) {
         }
         !empty
     });
+}
+
+/// Reports the sync groups with one member whose trackers or scripts may never have run, and adds the trackers to `provisional`.
+pub(super) fn groups_of_one(findings: &mut Findings, config: &Config, provisional: &mut BTreeSet<Place>) {
+    for group in config.sync_groups.iter().filter(|group| group.members.len() == 1) {
+        let Tracking { interfaces, scripts, files, processes, bfd } = &group.track;
+        let ignored = format!("{} has one member, so keepalived 2.1.5 ignores", *group.name);
+        for Reference { name, .. } in [interfaces, scripts, files, processes, bfd].into_iter().flatten() {
+            provisional.insert(name.place);
+            let message = format!("{ignored} {}. It is tracked here; {PROVISIONAL}", name.value);
+            findings.note("group-of-one", name.place, message).help("track it in the instance");
+        }
+        if group.notify.commands().next().is_some() {
+            findings.note(
+                "group-of-one",
+                group.name.place,
+                format!("{ignored} its notify scripts. They run here"),
+            );
+        }
+    }
 }

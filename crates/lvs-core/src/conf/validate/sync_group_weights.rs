@@ -28,6 +28,13 @@ pub(super) fn ignore_weights(findings: &mut Findings, config: &mut Config) {
             file.weight = At::assumed(Weight { value: 0, ..*file.weight });
         }
         let t = &mut i.track;
+        for tracker in t.interfaces.iter().chain(&t.processes).filter(|r| !is_kept(r)) {
+            let message = format!(
+                "as in keepalived, the weight of {} counts although {} lacks sync_group_tracking_weight; lvs-tools 0.2.0 ignored it",
+                *tracker.name, *group.name
+            );
+            findings.note("weight-counts", tracker.name.place, message);
+        }
         for list in [&mut t.scripts, &mut t.files, &mut t.bfd] {
             list.retain(|r| {
                 let is_kept = is_kept(r);

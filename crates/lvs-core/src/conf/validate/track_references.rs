@@ -1,8 +1,7 @@
 //! Resolves the items that instances and groups track. A line without a weight inherits the item's own.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 
-use crate::compatibility::Compatibility;
 use crate::conf::findings::Findings;
 use crate::conf::model::{Config, Reference, Tracking, Weight};
 use crate::conf::schema::block_names::{BFD, SCRIPT, TRACK_FILE, TRACK_PROCESS};
@@ -15,15 +14,18 @@ pub(in crate::conf) const INHERITED_WEIGHT: Weight = Weight { value: i32::MAX, r
 /// the tracked item's block.
 pub(in crate::conf) const INHERITED_REVERSE: i32 = 1 << 16;
 
-/// Resolves every tracking line, and drops those with unknown names.
-pub(super) fn resolve(findings: &mut Findings, config: &mut Config, compatibility: Compatibility) {
-    let known = Names::of(config, compatibility);
+/// Explains the effect of a tracker that keepalived ignores.
+pub(in crate::conf) const PROVISIONAL: &str = "under the keepalived command, it makes this host the last choice instead of causing FAULT until it has passed once";
+
+/// Resolves every tracking line, and drops those with unknown names. Adds those that refer to a later block to `provisional`.
+pub(super) fn resolve(findings: &mut Findings, config: &mut Config, provisional: &mut BTreeSet<Place>) {
+    let known = Names::of(config);
     for i in &mut config.instances {
         let own = i.interface.as_ref().map(|i| i.value.clone());
-        tracking(findings, &i.name.value, &mut i.track, &known, own.as_deref());
+        tracking(findings, &i.name.value, &mut i.track, &known, own.as_deref(), provisional);
     }
     for g in &mut config.sync_groups {
-        tracking(findings, &g.name.value, &mut g.track, &known, None);
+        tracking(findings, &g.name.value, &mut g.track, &known, None, provisional);
     }
 }
 
@@ -36,30 +38,32 @@ struct Names {
 }
 
 /// The trackable blocks of one kind, each with its weight and location.
-struct TrackedItems {
-    valid: HashMap<String, (Weight, Place)>,
-    /// True if a line may refer to a block that is defined below it.
-    may_be_below: bool,
-}
+type TrackedItems = HashMap<String, (Weight, Place)>;
 
 impl Names {
-    fn of(config: &Config, compatibility: Compatibility) -> Self {
-        let with = |valid| TrackedItems { valid, may_be_below: !compatibility.drops_misplaced_trackers() };
+    fn of(config: &Config) -> Self {
         let scripts = config.scripts.iter().map(|s| (s.name.value.clone(), (s.weight.value, s.name.place)));
         let files = config.track_files.iter().map(|f| (f.name.value.clone(), (f.weight.value, f.name.place)));
         let processes = config.track_processes.iter();
         let processes = processes.map(|p| (p.name.value.clone(), (p.weight.value, p.name.place)));
         let bfd = config.bfd_sessions.iter().map(|b| (b.name.value.clone(), (b.weight.value, b.name.place)));
         Self {
-            scripts: with(scripts.collect()),
-            files: with(files.collect()),
-            processes: with(processes.collect()),
-            bfd: with(bfd.collect()),
+            scripts: scripts.collect(),
+            files: files.collect(),
+            processes: processes.collect(),
+            bfd: bfd.collect(),
         }
     }
 }
 
-fn tracking(findings: &mut Findings, owner: &str, track: &mut Tracking, known: &Names, own: Option<&str>) {
+fn tracking(
+    findings: &mut Findings,
+    owner: &str,
+    track: &mut Tracking,
+    known: &Names,
+    own: Option<&str>,
+    provisional: &mut BTreeSet<Place>,
+) {
     for r in &mut track.interfaces {
         if r.weight.value == INHERITED_WEIGHT {
             r.weight.value = Weight::default();
@@ -75,10 +79,10 @@ fn tracking(findings: &mut Findings, owner: &str, track: &mut Tracking, known: &
         findings.warning("own-interface", r.name.place, message).help("remove the line");
         false
     });
-    references(findings, owner, SCRIPT, &mut track.scripts, &known.scripts);
-    references(findings, owner, TRACK_FILE, &mut track.files, &known.files);
-    references(findings, owner, TRACK_PROCESS, &mut track.processes, &known.processes);
-    references(findings, owner, BFD, &mut track.bfd, &known.bfd);
+    references(findings, owner, SCRIPT, &mut track.scripts, &known.scripts, provisional);
+    references(findings, owner, TRACK_FILE, &mut track.files, &known.files, provisional);
+    references(findings, owner, TRACK_PROCESS, &mut track.processes, &known.processes, provisional);
+    references(findings, owner, BFD, &mut track.bfd, &known.bfd, provisional);
 }
 
 /// Resolves the weight of a line that has neither `reverse` nor `noreverse`.
@@ -95,14 +99,15 @@ fn references(
     what: &str,
     list: &mut Vec<Reference>,
     known: &TrackedItems,
+    provisional: &mut BTreeSet<Place>,
 ) {
     list.retain_mut(|r| {
-        let Some((weight, place)) = known.valid.get(&r.name.value) else {
+        let Some((weight, place)) = known.get(&r.name.value) else {
             let message = format!(
                 "{owner} tracks {}, but there is no valid {what} of this name; the line is skipped",
                 r.name.value
             );
-            let near = crate::text::nearest(&r.name, known.valid.keys().map(String::as_str));
+            let near = crate::text::nearest(&r.name, known.keys().map(String::as_str));
             let help = near
                 .map_or(format!("add {what} {} {{ ... }}", r.name.value), |n| format!("did you mean '{n}'?"));
             findings.warning("unknown-name", r.name.place, message).help(help);
@@ -114,14 +119,14 @@ fn references(
         inherit_reverse(r, weight.reverse);
         if place.file == r.name.place.file && place.line > r.name.place.line {
             let message = format!(
-                "{} is defined below: keepalived, and our keepalived command, do not find it here and do not track it",
+                "{} is defined below, so keepalived ignores it. It is tracked here; {PROVISIONAL}",
                 r.name.value
             );
             findings
                 .warning("defined-later", r.name.place, message)
                 .help(format!("move the {what} above {owner}"))
                 .related_location("defined here", *place);
-            return known.may_be_below;
+            provisional.insert(r.name.place);
         }
         true
     });

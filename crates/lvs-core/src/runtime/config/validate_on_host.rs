@@ -13,7 +13,8 @@ use super::hmac_key_files;
 use super::host_id::env;
 use super::load_file::{INCLUDE, mentions};
 use crate::compatibility::Compatibility;
-use crate::conf::model::{CheckKind, Command};
+use crate::conf::model::Command;
+use crate::conf::schema::Tool;
 use crate::conf::{self, Config, Diag, Env, Host, Loader, MAX_FILE_BYTES, RegexValidator};
 use crate::runtime::config::table_facts::{RecordingLoader, host};
 use crate::runtime::firewall;
@@ -122,13 +123,8 @@ fn validate(
 /// Returns the check, tracking and notify programs that would be rejected, each with the reason.
 fn rejected_programs(config: &Config, compatibility: Compatibility) -> BTreeMap<String, String> {
     let scripts = ScriptPolicy::new(&config.global).with_compatibility(compatibility);
-    let checks = config.virtual_servers.iter().flat_map(|vs| &vs.real_servers).flat_map(|rs| &rs.checks);
-    let checks = checks.filter_map(|check| match &check.kind {
-        CheckKind::Misc(misc) => Some(&misc.command),
-        _ => None,
-    });
-    let tracked = config.tracked_scripts().map(|s| &s.command);
-    let all = config.notifiers().chain(checks).chain(tracked);
+    let checks = [Tool::Vrrpd, Tool::Tcpcheck].map(|daemon| script_warnings::checks(config, daemon));
+    let all = config.notifiers().chain(checks.concat());
     // Many real servers may share a program, so it is examined once for each user that runs it.
     let each: BTreeMap<String, &Command> = all.map(|c| (c.program_and_user(), c)).collect();
     let mut accounts = Accounts::default();

@@ -12,7 +12,6 @@ use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command as Process, Stdio};
 
-use nix::errno::Errno;
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::{Pid, geteuid};
 
@@ -63,7 +62,7 @@ pub struct ScriptPolicy {
     pub(super) group: Option<String>,
     pub(super) security: bool,
     pub(super) all_groups: bool,
-    pub(super) compatibility: Compatibility,
+    compatibility: Compatibility,
 }
 
 impl ScriptPolicy {
@@ -112,7 +111,9 @@ impl ScriptPolicy {
         let bad_shebang = check_interpreter(&program).is_err();
         let root = run_as.as_ref().map_or_else(|| geteuid().is_root(), |user| user.uid == 0);
         let writable = script_security::first_writable(&parts).filter(|_| root);
-        let is_missed_by_keepalived = !root && argv.first().is_some_and(|name| !name.contains('/'));
+        let is_from_path = argv.first().is_some_and(|name| !name.contains('/'));
+        let is_provisional = self.compatibility.has_provisional_checks()
+            && (is_from_path && !root || shebang::is_missing(&program));
         let is_pinned = self.security
             && self.compatibility.allows_unsafe_links()
             && writable.is_some()
@@ -130,11 +131,9 @@ impl ScriptPolicy {
                     argv,
                     run_as,
                     bad_shebang,
-                    is_missed_by_keepalived,
+                    is_provisional,
                     must_be_secure: root && self.security,
                     ends_with_daemon: false,
-                    needs_shebang: false,
-                    compatibility: self.compatibility,
                 },
                 writable.map(|component| format!("{component}{remark}")),
             )),
@@ -171,14 +170,10 @@ pub struct Job {
     run_as: Option<RunAs>,
     /// The `#!` line named a missing interpreter or ended in CR when the configuration was loaded.
     bad_shebang: bool,
-    /// The program was found through `PATH` for another user than root.
-    is_missed_by_keepalived: bool,
+    is_provisional: bool,
     /// Root runs the program, and `enable_script_security` is set.
     must_be_secure: bool,
     ends_with_daemon: bool,
-    /// A script without a `#!` line fails to start, instead of being passed to /bin/sh.
-    needs_shebang: bool,
-    compatibility: Compatibility,
 }
 
 impl Job {
@@ -195,18 +190,18 @@ impl Job {
         Self { ends_with_daemon: true, ..self }
     }
 
-    /// Marks the program as a health check. keepalived cannot start a check without a `#!` line and counts it as passed, so a
-    /// site may never have noticed that it fails. Under the `keepalived` command, such a check does not start either.
+    #[doc(hidden)]
+    #[deprecated(note = "checks start like any other program")]
     pub fn into_check(self) -> Self {
-        Self { needs_shebang: self.compatibility.skips_checks(), ..self }
+        self
     }
 
-    /// Returns true if the failures of this health check must not count until it has succeeded once.
+    /// Returns true if this program is provisional as a health check: its failures count in full only after a success.
     ///
-    /// keepalived 2.2.7 and later disable a check that is found through `PATH` for another user than root, so it may never
-    /// have worked, like `killall -0 haproxy`. Version 2.1.5 runs it, so the `keepalived` command cannot disable it either.
+    /// keepalived 2.2.7 does not run a check without a `#!` line, or one that is found through `PATH` for another user than
+    /// root. Under the `keepalived` command, such a check may therefore never have worked, like `killall -0 haproxy`.
     pub fn must_succeed_first(&self) -> bool {
-        self.is_missed_by_keepalived && self.compatibility.skips_checks()
+        self.is_provisional
     }
 
     /// Returns the command line, for messages.
@@ -220,7 +215,7 @@ impl Job {
     /// # Errors
     /// The process cannot be spawned.
     pub fn start(&self) -> io::Result<Child> {
-        self.spawn(&mut self.process())
+        self.process().spawn()
     }
 
     /// Returns the program's path as the configuration names it, without the arguments, which may contain secrets.
@@ -237,14 +232,7 @@ impl Job {
 
     /// Like [`Job::start`], with standard error redirected.
     pub(super) fn start_with_stderr(&self, stderr: OwnedFd) -> io::Result<Child> {
-        self.spawn(self.process().stderr(stderr))
-    }
-
-    fn spawn(&self, process: &mut Process) -> io::Result<Child> {
-        if self.needs_shebang && shebang::is_missing(process.get_program().as_ref()) {
-            return Err(Errno::ENOEXEC.into());
-        }
-        process.spawn()
+        self.process().stderr(stderr).spawn()
     }
 
     /// Returns the configured path if it still passes validation, and otherwise the file that it led to at first. Deployment

@@ -8,9 +8,10 @@ use std::fs;
 use std::io::Read;
 use std::path::Path;
 
+use super::job::ScriptPolicy;
 use super::security;
 use crate::compatibility::Compatibility;
-use crate::conf::model::{CheckKind, Command, Notify};
+use crate::conf::model::{CheckKind, Command, Notify, VirtualServer};
 use crate::conf::schema::Tool;
 use crate::conf::{Config, Diag, Excerpt, Place, Severity};
 use crate::keepalived_in_scripts::find_keepalived_use;
@@ -23,8 +24,11 @@ const HELP: &str = "install the package lvs-tools-keepalived and run keepalived.
                     a check gives up the VIP by exiting with status 1";
 
 const UNSTARTABLE_CODE: &str = "no-program";
-const UNSTARTABLE_HELP: &str = "as in keepalived, a check that cannot start counts as passed, \
-                            and otherwise its exit status counts";
+const UNSTARTABLE_HELP: &str =
+    "as in keepalived, a check that has never started counts as passed; otherwise its exit status counts";
+
+const PROVISIONAL_HELP: &str =
+    "give the script a #! line and its whole path, so that it counts in full from the start";
 
 /// Only this much of a script is searched.
 const MAX_SCRIPT_BYTES: u64 = 256 * 1024;
@@ -58,10 +62,16 @@ pub(crate) fn findings(
     let mut findings = Vec::new();
     for daemon in [Tool::Vrrpd, Tool::Tcpcheck] {
         let found = [
-            (UNSTARTABLE_CODE, UNSTARTABLE_HELP, unstartable(config, daemon)),
-            (CODE, HELP, audit(config, daemon)),
+            (Severity::Warning, UNSTARTABLE_CODE, UNSTARTABLE_HELP, unstartable(config, daemon)),
+            (Severity::Warning, CODE, HELP, audit(config, daemon)),
+            (
+                Severity::Note,
+                "provisional-check",
+                PROVISIONAL_HELP,
+                provisional(config, compatibility, daemon),
+            ),
         ];
-        for (code, help, messages) in found {
+        for (severity, code, help, messages) in found {
             for (place, message) in messages {
                 if findings.iter().any(|known: &Diag| known.message == message) {
                     continue;
@@ -69,8 +79,7 @@ pub(crate) fn findings(
                 let file = config.files.name(place.file).to_owned();
                 let index = place.line.saturating_sub(1) as usize;
                 let text = lossy(&source(&file)).lines().nth(index).unwrap_or_default().to_owned();
-                let finding =
-                    Diag::new(Severity::Warning, code, Some(Excerpt { file, place, text }), message);
+                let finding = Diag::new(severity, code, Some(Excerpt { file, place, text }), message);
                 findings.push(Diag { help: Some(help.to_owned()), teller: Some(daemon), ..finding });
             }
         }
@@ -92,10 +101,31 @@ fn unstartable(config: &Config, daemon: Tool) -> Vec<(Place, String)> {
             found.push((command.argv.place, problem.to_string()));
         } else if shebang::is_missing(&path) {
             let message = format!(
-                "{}: keepalived cannot start it, because its first line is not #!/bin/sh or similar",
+                "{}: keepalived cannot start it, because its first line is not #!/bin/sh or similar; /bin/sh runs it here",
                 path.display()
             );
             found.push((command.argv.place, message));
+        }
+    }
+    found
+}
+
+/// Returns one message for each program of a provisional check.
+fn provisional(config: &Config, compatibility: Compatibility, daemon: Tool) -> Vec<(Place, String)> {
+    let policy = ScriptPolicy::new(&config.global).with_compatibility(compatibility);
+    let effect = match daemon {
+        Tool::Vrrpd => "makes this host the last choice instead of causing FAULT until it has passed once",
+        _ => "removes no real server until it has passed for one of the same virtual server",
+    };
+    let mut seen = HashSet::new();
+    let mut found = Vec::new();
+    for command in checks(config, daemon).into_iter().filter(|c| seen.insert(c.program_and_user())) {
+        let Ok((job, _)) = policy.prepare(command) else { continue };
+        if job.must_succeed_first() {
+            found.push((
+                command.argv.place,
+                format!("keepalived does not run {}, so it {effect}", job.name()),
+            ));
         }
     }
     found
@@ -134,20 +164,27 @@ fn commands(config: &Config, daemon: Tool) -> Vec<&Command> {
         [&global.notify_fifo, own_fifo].into_iter().flatten().filter_map(|fifo| fifo.script.as_ref());
     let mut all: Vec<&Command> =
         readers.chain(&global.startup_script).chain(&global.shutdown_script).collect();
+    all.extend(checks(config, daemon));
     if daemon == Tool::Vrrpd {
         let notify =
             config.instances.iter().map(|i| &i.notify).chain(config.sync_groups.iter().map(|g| &g.notify));
-        all.extend(
-            config.tracked_scripts().map(|script| &script.command).chain(notify.flat_map(Notify::commands)),
-        );
-        return all;
+        all.extend(notify.flat_map(Notify::commands));
+    } else {
+        all.extend(config.virtual_servers.iter().flat_map(VirtualServer::notifiers));
     }
-    for service in &config.virtual_servers {
-        let checks = service.real_servers.iter().flat_map(|server| &server.checks);
-        all.extend(service.notifiers().chain(checks.filter_map(|check| match &check.kind {
-            CheckKind::Misc(misc) => Some(&misc.command),
-            _ => None,
-        })));
+    all
+}
+
+/// Returns the commands of a daemon's tracked scripts or `MISC_CHECK`s.
+pub(crate) fn checks(config: &Config, daemon: Tool) -> Vec<&Command> {
+    if daemon == Tool::Vrrpd {
+        return config.tracked_scripts().map(|script| &script.command).collect();
+    }
+    let mut all = Vec::new();
+    for check in config.virtual_servers.iter().flat_map(|vs| &vs.real_servers).flat_map(|rs| &rs.checks) {
+        if let CheckKind::Misc(misc) = &check.kind {
+            all.push(&misc.command);
+        }
     }
     all
 }

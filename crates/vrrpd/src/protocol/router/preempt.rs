@@ -16,6 +16,9 @@ impl Router {
     }
 
     pub(super) fn may_preempt(&mut self, advert: Advert, now: Time, out: &mut Vec<Action>) -> bool {
+        if self.tracked.last_choice_limit.is_some_and(|limit| advert.priority <= limit) {
+            return true;
+        }
         let delay = self.params.preempt_delay;
         let known = matches!(self.master_seen, MasterStatus::Master(addr, _) if addr == advert.src);
         let wait = if !self.params.preempt {

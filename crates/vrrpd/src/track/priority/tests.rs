@@ -19,7 +19,7 @@ fn tracking(base: u8, lines: &[(&str, i32, bool)]) -> TrackedPriority {
 }
 
 fn healthy(priority: u8) -> Tracked {
-    Tracked { priority, faults: 0 }
+    Tracked::new(priority, 0)
 }
 
 #[test]

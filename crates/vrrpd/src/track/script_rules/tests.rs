@@ -126,21 +126,24 @@ fn init_fail_presumes_failure() {
 #[test]
 fn failures_may_count_only_after_the_first_success() {
     let mut c = ScriptCheck::new(ScriptRules { must_succeed_first: true, init_fail: true, ..rules() }, at(0));
-    assert_eq!(run(&mut c, 1), [Action::Changed(TrackState::Off)]);
+    assert_eq!(run(&mut c, 1), [Action::Changed(TrackState::Doubtful)]);
     assert_eq!(run(&mut c, 1), []);
     assert_eq!(run(&mut c, 0), [Action::Changed(TrackState::Up)]);
     assert_eq!(run(&mut c, 1), [Action::Changed(TrackState::Down)]);
     c.restart(c.deadline());
-    assert_eq!(run(&mut c, 1), [Action::Changed(TrackState::Off)], "a new command must succeed too");
+    assert_eq!(run(&mut c, 1), [Action::Changed(TrackState::Doubtful)], "a new command must succeed too");
 }
 
 #[test]
-fn start_failure_counts_as_a_success() {
+fn start_failure_counts_as_a_success_only_if_the_script_has_never_run() {
     let mut c = ScriptCheck::new(rules(), at(0));
     tick(&mut c, 0);
     let outcome = Outcome::NotStarted("No such file".to_owned());
     assert_eq!(end(&mut c, outcome.clone()), [Action::Changed(TrackState::Up)]);
     assert_eq!(c.last(), Some(&outcome));
+    run(&mut c, 0);
+    tick(&mut c, 100_000);
+    assert_eq!(end(&mut c, outcome), [Action::Changed(TrackState::Doubtful)]);
 }
 
 #[test]

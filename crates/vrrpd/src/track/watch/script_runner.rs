@@ -15,10 +15,11 @@ use crate::keepalived_log;
 use crate::track::script_rules::{Action, Outcome, Runs, ScriptCheck, ScriptRules};
 use crate::track::{Kind, TrackState};
 
-/// One tracked script. `job` is `None` if the script was rejected.
+/// One tracked script.
 struct Entry {
     script: Script,
-    job: Option<Job>,
+    /// The program, or the reason why it was rejected.
+    job: Result<Job, String>,
     check: ScriptCheck,
     /// The ID of the current run in [`Children`].
     run: Option<u64>,
@@ -53,7 +54,7 @@ impl ScriptRunner {
         }
         for script in &blocks.scripts {
             // A script that was disabled starts afresh, because its earlier state may be stale.
-            let at = old.iter().position(|e| e.script.name == script.name && e.job.is_some());
+            let at = old.iter().position(|e| e.script.name == script.name && e.job.is_ok());
             let mut entry = at.map(|i| old.swap_remove(i));
             if let Some(other) = entry.as_mut().filter(|e| e.script.command != script.command) {
                 if let Some(run) = other.run.take() {
@@ -81,7 +82,7 @@ impl ScriptRunner {
     }
 
     pub(super) fn deadline(&self) -> Option<Time> {
-        self.entries.iter().filter(|e| e.job.is_some() && !self.is_stopped).map(|e| e.check.deadline()).min()
+        self.entries.iter().filter(|e| e.job.is_ok() && !self.is_stopped).map(|e| e.check.deadline()).min()
     }
 
     pub(super) fn process_events(&mut self, now: Time, changes: &mut Vec<TrackChange>) {
@@ -107,7 +108,7 @@ impl ScriptRunner {
                 entry.log_other_failure(now);
             }
         }
-        for entry in self.entries.iter_mut().filter(|e| e.job.is_some()) {
+        for entry in self.entries.iter_mut().filter(|e| e.job.is_ok()) {
             entry.check.tick(now, &mut self.actions);
             entry.perform(&mut self.actions, children, changes, now);
         }
@@ -117,12 +118,21 @@ impl ScriptRunner {
         self.entries.iter().map(Entry::change).collect()
     }
 
+    pub(super) fn is_provisional(&self, name: &str) -> bool {
+        self.entries
+            .iter()
+            .any(|e| *e.script.name == name && e.job.as_ref().is_ok_and(Job::must_succeed_first))
+    }
+
     pub(super) fn runs(&self, name: &str, with_stderr: bool) -> Option<Runs> {
         let entry = self.entries.iter().find(|e| *e.script.name == name)?;
-        let outcome = entry.check.last()?;
+        let outcome = match &entry.job {
+            Ok(_) => entry.check.last()?.clone(),
+            Err(why) => Outcome::NotStarted(why.clone()),
+        };
         let stderr = entry.stderr.as_ref().filter(|_| with_stderr);
         let text = stderr.map_or_else(|| outcome.to_string(), |line| format!("{outcome}: {line}"));
-        Some(Runs { last_result: text, last: outcome.clone(), last_failure: entry.last_failure.clone() })
+        Some(Runs { last_result: text, last: outcome, last_failure: entry.last_failure.clone() })
     }
 }
 
@@ -134,8 +144,8 @@ impl Drop for ScriptRunner {
 }
 
 /// Applies a `vrrp_script` block to the tracked script `entry`, which keeps its state, or creates a new one.
-fn updated_entry(entry: Option<Entry>, script: &Script, job: Option<Job>, now: Time) -> Entry {
-    let must_succeed_first = job.as_ref().is_some_and(Job::must_succeed_first);
+fn updated_entry(entry: Option<Entry>, script: &Script, job: Result<Job, String>, now: Time) -> Entry {
+    let must_succeed_first = job.as_ref().is_ok_and(Job::must_succeed_first);
     let rules = ScriptRules { must_succeed_first, ..ScriptRules::from(script) };
     match entry {
         Some(mut entry) => {
@@ -154,25 +164,25 @@ fn updated_entry(entry: Option<Entry>, script: &Script, job: Option<Job>, now: T
     }
 }
 
-fn prepare(script: &Script, blocks: &TrackedBlocks) -> Option<Job> {
+fn prepare(script: &Script, blocks: &TrackedBlocks) -> Result<Job, String> {
     let name = &*script.name;
     match blocks.programs.get(&script.command, &blocks.global) {
         Ok((job, warning)) => {
             if let Some(warning) = warning {
                 log::warn!("vrrp_script {name}: {warning}");
             }
-            Some(job)
+            Ok(job)
         }
         Err(why) => {
             log::error!("vrrp_script {name} is switched off, the instances that track it ignore it: {why}");
-            None
+            Err(why.to_string())
         }
     }
 }
 
 impl Entry {
     fn state(&self) -> TrackState {
-        if self.job.is_some() { self.check.state() } else { TrackState::Off }
+        if self.job.is_ok() { self.check.state() } else { TrackState::Off }
     }
 
     fn change(&self) -> TrackChange {
@@ -188,14 +198,14 @@ impl Entry {
     ) {
         for action in actions.drain(..) {
             match (action, self.run, &self.job) {
-                (Action::Start, _, Some(job)) => self.start(job.clone(), children),
+                (Action::Start, _, Ok(job)) => self.start(job.clone(), children),
                 (Action::Terminate, Some(run), _) => {
                     self.stderr = children.stderr(run);
                     children.signal(run, Signal::SIGTERM);
                 }
                 (Action::Kill, Some(run), _) => children.signal(run, Signal::SIGKILL),
                 (Action::Changed(state), ..) => {
-                    if state == TrackState::Down {
+                    if matches!(state, TrackState::Down | TrackState::Doubtful) {
                         self.last_failure = self.check.last().map(|outcome| (now, outcome.clone()));
                     }
                     self.log_state(state, now);
@@ -208,7 +218,7 @@ impl Entry {
 
     /// Starts a run. If it cannot be passed to the starter thread, it later counts as timed out.
     fn start(&mut self, job: Job, children: &mut Children) {
-        let run = children.start_captured(job.into_check());
+        let run = children.start_captured(job);
         self.run = run.map_err(|e| log::error!("vrrp_script {}: {e}", *self.script.name)).ok();
     }
 
@@ -227,15 +237,11 @@ impl Entry {
     fn log_state(&mut self, state: TrackState, now: Time) {
         let (name, last) = (&*self.script.name, self.describe_run());
         if let Some(outcome) = self.check.last().filter(|_| state != TrackState::Off) {
-            keepalived_log::script_state(name, &outcome.in_keepalived_words());
+            let result = if state == TrackState::Up { "succeeded" } else { &outcome.in_keepalived_words() };
+            keepalived_log::script_state(name, result);
         }
         match state {
             TrackState::Up => return log::info!("vrrp_script {name} succeeds"),
-            TrackState::Off if self.job.as_ref().is_some_and(Job::must_succeed_first) => {
-                log::error!(
-                    "vrrp_script {name} is ignored until it succeeds, unless you give its whole path: {last}"
-                );
-            }
             TrackState::Off => {
                 log::error!(
                     "vrrp_script {name}: the instances that track it ignore it until it runs: {last}"

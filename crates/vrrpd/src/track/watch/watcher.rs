@@ -124,6 +124,11 @@ impl TrackWatcher {
         all
     }
 
+    /// Returns true if keepalived would not run this script's program.
+    pub fn is_provisional(&self, script: &str) -> bool {
+        self.scripts.is_provisional(script)
+    }
+
     /// Describes the runs of a script, for `vrrpd status`.
     pub fn runs(&self, script: &str, with_stderr: bool) -> Option<Runs> {
         self.scripts.runs(script, with_stderr)

@@ -61,9 +61,9 @@ fn address_owner_waits_for_an_election_where_keepalived_does() {
     ] {
         let mut fixture = Fixture::new(Params { priority: OWNER, owner_election, ..Params::default() });
         assert_eq!(fixture.router.state(), at_start, "{owner_election:?}");
-        fixture.input(1.0, Input::Track(Tracked { priority: OWNER, faults: 1 }));
+        fixture.input(1.0, Input::Track(Tracked::new(OWNER, 1)));
         fixture.until(State::Fault);
-        fixture.input(9.0, Input::Track(Tracked { priority: OWNER, faults: 0 }));
+        fixture.input(9.0, Input::Track(Tracked::new(OWNER, 0)));
         assert_eq!(fixture.router.state(), after_fault, "{owner_election:?}");
     }
 }
@@ -138,11 +138,11 @@ fn takeover_time_is_known_when_preempting() {
 #[test]
 fn fault_drops_vips_and_ignores_advertisements() {
     let mut fixture = Fixture::master(100);
-    let out = fixture.input(4.0, Input::Track(Tracked { priority: 100, faults: 2 }));
+    let out = fixture.input(4.0, Input::Track(Tracked::new(100, 2)));
     assert_eq!(out[..2], [Action::Advertise(0), Action::DropVips]);
     assert_eq!(fixture.router.deadline(), None);
     assert_eq!(fixture.input(5.0, advert(100, 50)), []);
-    fixture.input(6.0, Input::Track(Tracked { priority: 100, faults: 0 }));
+    fixture.input(6.0, Input::Track(Tracked::new(100, 0)));
     assert_eq!(fixture.router.state(), State::Backup);
     assert_eq!(fixture.router.deadline(), Some(at(9.609_375)));
 }
@@ -151,8 +151,8 @@ fn fault_drops_vips_and_ignores_advertisements() {
 fn nopreempt_applies_after_fault_and_is_logged_once() {
     let mut fixture = Fixture::new(Params { preempt: false, priority: 200, ..Params::default() });
     fixture.until(State::Master);
-    fixture.input(4.0, Input::Track(Tracked { priority: 200, faults: 1 }));
-    fixture.input(5.0, Input::Track(Tracked { priority: 200, faults: 0 }));
+    fixture.input(4.0, Input::Track(Tracked::new(200, 1)));
+    fixture.input(5.0, Input::Track(Tracked::new(200, 0)));
     let first = fixture.input(5.5, advert(100, 50)).to_vec();
     assert_eq!(first, [Action::Note(Note::Tolerated { master: ip(100), theirs: 50, wait: None })]);
     for i in 1..100 {
@@ -196,7 +196,7 @@ fn v3_backup_adopts_master_interval() {
 #[test]
 fn priority_change_adjusts_master_down_timer() {
     let mut fixture = Fixture::priority(100);
-    fixture.input(1.0, Input::Track(Tracked { priority: 228, faults: 0 }));
+    fixture.input(1.0, Input::Track(Tracked::new(228, 0)));
     assert_eq!(fixture.router.deadline(), Some(at(3.0 + 28.0 / 256.0)));
 }
 
@@ -211,8 +211,8 @@ fn unicast_peers_are_solicited_until_election_ends() {
         times.extend(out.contains(&Action::SeekPeers).then_some(when));
     }
     assert_eq!(times, [1.0, 2.0, 3.0]);
-    fixture.input(10.0, Input::Track(Tracked { priority: 200, faults: 1 }));
-    let out = fixture.input(20.0, Input::Track(Tracked { priority: 200, faults: 0 }));
+    fixture.input(10.0, Input::Track(Tracked::new(200, 1)));
+    let out = fixture.input(20.0, Input::Track(Tracked::new(200, 0)));
     assert!(out.contains(&Action::SeekPeers), "peers are solicited when a fault ends: {out:?}");
     fixture.input(20.5, advert(100, 100));
     assert_eq!(fixture.tick().1, [], "no further solicitation");
@@ -244,8 +244,8 @@ fn startup_delay_postpones_election() {
         );
     }
     let mut late = fixture();
-    late.input(4.0, Input::Track(Tracked { priority: 100, faults: 1 }));
-    late.input(4.5, Input::Track(Tracked { priority: 100, faults: 0 }));
+    late.input(4.0, Input::Track(Tracked::new(100, 1)));
+    late.input(4.5, Input::Track(Tracked::new(100, 0)));
     assert_eq!(late.until(State::Master), 8.609_375);
     let mut owner = Fixture::new(Params { startup_delay: 5 * SECOND, priority: OWNER, ..Params::default() });
     assert_eq!(owner.until(State::Master), 5.0);

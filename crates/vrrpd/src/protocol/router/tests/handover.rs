@@ -31,7 +31,7 @@ fn vips_are_ready_before_traffic_moves_from_live_master() {
 
 #[test]
 fn preempted_master_drops_vips_on_stop_release_or_fault() {
-    for input in [Input::Stop, Input::Release, Input::Track(Tracked { priority: 100, faults: 1 })] {
+    for input in [Input::Stop, Input::Release, Input::Track(Tracked::new(100, 1))] {
         let mut fixture = Fixture::master(100);
         fixture.input(4.0, advert(100, 150));
         assert_eq!(fixture.input(4.001, input)[0], Action::DropVips);
