@@ -1,17 +1,18 @@
 //! `keepalived --config-test`: validates the configuration and exits with keepalived's status.
 
 use std::io::{self, Write};
-use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::process::Command;
 
 use lvs_core::compatibility::Compatibility;
 use lvs_core::conf::findings::report::{self, Format};
-use lvs_core::conf::model::{self, CheckKind};
+use lvs_core::conf::model::CheckKind;
 use lvs_core::conf::schema::Tool;
 use lvs_core::conf::{Config, Diag, Severity};
 use lvs_core::runtime::config;
-use lvs_core::runtime::scripts::job;
+use lvs_core::runtime::scripts::accounts::Accounts;
+use lvs_core::runtime::scripts::job::{ScriptError, ScriptPolicy};
+use lvs_core::runtime::scripts::security::ProgramError;
 use lvs_core::sys::file::Open;
 use lvs_core::sys::output::stderr;
 
@@ -33,21 +34,27 @@ const FATAL_WARNINGS: [&str; 8] = [
     "unknown-option",
 ];
 
+/// Identifies the `missing-value` warnings that keepalived's test accepts.
+const TOLERATED_OMISSIONS: [&str; 3] = ["without a valid auth_type", "has no FIFO", "is empty; the line"];
+
+/// The notes about lines that are ignored, or that keepalived or an earlier release reads differently. Like any warning, they
+/// make the test print its findings.
+const REPORTED_NOTES: [&str; 5] =
+    ["group-of-one", "ignored-keyword", "old-keyword", "provisional-check", "weight-counts"];
+
 /// Validates the configuration and returns the exit status. Findings go to `log`, or else to standard error.
 pub(super) fn run(options: &Options, log: Option<&Path>) -> io::Result<u8> {
     let name = options.file.to_string_lossy();
     let read = config::load_and_validate_as(Compatibility::Keepalived, &name, None);
     let (config, findings) =
         read.as_ref().map_or((None, &[][..]), |(config, all)| (Some(config), all.as_slice()));
-    let is_bad =
-        config.is_none_or(|config| is_testable(config) && findings.iter().any(|d| is_fatal(d, config)));
+    let is_bad = config.is_none_or(|config| {
+        is_testable(config) && (findings.iter().any(|d| is_fatal(d, config)) || has_fatal_script(config))
+    });
     let has_errors = findings.iter().any(|d| d.severity == Severity::Error);
     let has_services = config.is_some_and(|config| is_testable(config) && !config.virtual_servers.is_empty());
-    let is_notable = |d: &Diag| {
-        FATAL_WARNINGS.contains(&d.code)
-            || matches!(d.code, "no-program" | "no-interface" | "include-missing")
-    };
-    let is_reported = is_bad || has_errors || findings.iter().any(is_notable);
+    let is_notable = |d: &Diag| d.severity >= Severity::Warning || REPORTED_NOTES.contains(&d.code);
+    let is_reported = is_bad || findings.iter().any(is_notable);
     let mut text =
         if is_reported { report::run(&name, read, Format::Text, true).text } else { String::new() };
     let mut status = if is_bad { EXIT_INVALID_CONFIG } else { 0 };
@@ -83,30 +90,32 @@ fn is_fatal(finding: &Diag, config: &Config) -> bool {
         "include-missing" => finding.stops(Tool::Vrrpd, true),
         // The interfaces of another namespace are not known here.
         "no-interface" => !*config.global.dynamic_interfaces && config.global.net_namespace.is_none(),
-        "no-program" => is_fatal_script(finding, config),
-        code => finding.severity == Severity::Error || FATAL_WARNINGS.contains(&code),
+        _ if finding.severity == Severity::Error => true,
+        "missing-value" => !TOLERATED_OMISSIONS.iter().any(|text| finding.message.contains(text)),
+        // A template has quoted an empty variable.
+        "bad-address" | "bad-choice" => finding.at.as_ref().is_some_and(|at| at.text.contains("\"\"")),
+        code => FATAL_WARNINGS.contains(&code),
     }
 }
 
-/// Returns true for a tracked script that is missing or behind a private directory, and for a tracked script or `MISC_CHECK`
-/// with an unknown user. Notify scripts are not tested.
-fn is_fatal_script(finding: &Diag, config: &Config) -> bool {
-    let place = finding.at.as_ref().map(|at| at.place);
-    if let Some(script) = config.scripts.iter().find(|script| Some(script.command.argv.place) == place) {
-        let is_reachable = |program: &String| {
-            let is_public =
-                |directory: &Path| directory.metadata().is_ok_and(|d| d.permissions().mode() & 0o001 != 0);
-            Path::new(program).exists() && Path::new(program).ancestors().skip(1).all(is_public)
-        };
-        return !script.command.argv.first().is_some_and(is_reachable) || has_unknown_user(&script.command);
+/// Returns true if the daemons would disable a check, or if the default user of scripts does not exist. As in keepalived, the
+/// program of a `MISC_CHECK` may be installed later.
+fn has_fatal_script(config: &Config) -> bool {
+    let policy = ScriptPolicy::new(&config.global).with_compatibility(Compatibility::Keepalived);
+    let mut accounts = Accounts::default();
+    let mut rejection = |command| policy.prepare_with_accounts(command, &mut accounts).err();
+    if config.tracked_scripts().any(|script| rejection(&script.command).is_some()) {
+        return true;
     }
-    let mut checks = config.virtual_servers.iter().flat_map(|vs| &vs.real_servers).flat_map(|rs| &rs.checks);
-    checks.any(|check| {
-        let CheckKind::Misc(misc) = &check.kind else { return false };
-        Some(misc.command.argv.place) == place && has_unknown_user(&misc.command)
-    })
-}
-
-fn has_unknown_user(command: &model::Command) -> bool {
-    command.user.as_ref().is_some_and(|user| job::owner(Some(user), None).is_err())
+    for check in config.virtual_servers.iter().flat_map(|vs| &vs.real_servers).flat_map(|rs| &rs.checks) {
+        let CheckKind::Misc(misc) = &check.kind else { continue };
+        match rejection(&misc.command) {
+            None | Some(ScriptError::Program(ProgramError::NotFound(_))) => {}
+            Some(ScriptError::Program(ProgramError::Missing { error, .. }))
+                if error.kind() == io::ErrorKind::NotFound => {}
+            Some(_) => return true,
+        }
+    }
+    let of_default_user = config.notifiers().find(|command| command.user.is_none());
+    !matches!(of_default_user.and_then(rejection), None | Some(ScriptError::Program(_)))
 }

@@ -74,6 +74,9 @@ impl Context<'_> {
             return None;
         };
         let mut bytes = password.value.into_bytes();
+        if bytes.is_empty() {
+            self.findings.warning("missing-value", password.place, "auth_pass is empty".to_owned());
+        }
         if bytes.len() > 8 {
             let message = "auth_pass is longer than 8 characters: only the first 8 are used".to_owned();
             self.findings
