@@ -66,3 +66,32 @@ fn a_check_that_keepalived_misses_in_the_path_counts_once_it_has_succeeded() {
         }
     }
 }
+
+#[test]
+fn files_are_created_in_the_directory_of_another_user() {
+    for keepalived in BINARIES {
+        let host = host();
+        host.ok("install -d -o nobody -m 755 /run/app");
+        let blocks = "global_defs {\n vrrp_notify_fifo /run/app/events\n}\ntrack_file f {\n file /run/app/unready\n init_file 1\n}\n";
+        host.write(CONF, &(blocks.to_owned() + &file(100, "track_file {\n f weight 0\n }")));
+        let daemon = host.spawn(&format!("{keepalived} -n -l"));
+        daemon.wait_for_line("FAULT", 20 * SECONDS);
+        wait(20 * SECONDS, "the FIFO", || host.run("test -p /run/app/events").status == 0);
+        host.write("/run/app/unready", "0\n");
+        wait(20 * SECONDS, keepalived, || holds(&host));
+    }
+}
+
+#[test]
+fn scripts_see_their_configured_names_and_wait_for_a_slow_predecessor() {
+    let host = host();
+    host.script("/etc/common", "[ $0 = /etc/master ] || sleep 4; echo $0 >>/run/names");
+    host.sh("ln -s common /etc/master; ln -s common /etc/backup");
+    // The election takes 3.6 s.
+    host.write(CONF, &file(100, "notify_master /etc/master\n notify_backup /etc/backup").replace("0.1", "1"));
+    let _daemon = host.spawn(&format!("{} -n -l", BINARIES[1]));
+    wait(20 * SECONDS, "both scripts", || {
+        host.try_read("/run/names").is_some_and(|text| text.lines().count() == 2)
+    });
+    assert_eq!(host.read("/run/names"), "/etc/backup\n/etc/master\n");
+}

@@ -1,0 +1,182 @@
+//! Checks that keepalived ignores must move the VIP if they work, and must not take it away if they always fail.
+
+use lab::fixtures::vrrp_routers::{file, holds, routers};
+use lab::{Daemon, Host, SECONDS, pause, wait};
+
+use crate::{BINARIES, CONF, host, prepare};
+
+const TRACK: &str = "track_script {\n c\n }\n";
+const FROM_PATH: &str = "\"test -e /run/up\"\n user nobody";
+
+fn script(command: &str) -> String {
+    format!("vrrp_script c {{\n script {command}\n}}\n")
+}
+
+/// Returns a configuration for each kind of provisional check. The checks pass while /run/up exists.
+fn sites(priority: u8, lines: &str) -> [String; 6] {
+    let instance = |track: &str| file(priority, &format!("{track}{lines}"));
+    let second = instance("").replace("VI_1", "VI_2").replace("51", "52").replace("111", "112");
+    let ordinary = script("\"/usr/bin/test -e /run/up\"");
+    [
+        script(FROM_PATH) + &instance(TRACK),
+        script("/etc/bare") + &instance(TRACK),
+        instance(TRACK) + &ordinary,
+        ordinary.clone() + &instance("track_script {\n c weight\n }\n"),
+        script(FROM_PATH)
+            + "vrrp_sync_group G {\n group {\n VI_1\n VI_2\n }\n}\n"
+            + &instance(TRACK)
+            + &second,
+        format!("{ordinary}vrrp_sync_group G {{\n group {{\n VI_1\n }}\n {TRACK}}}\n{}", instance("")),
+    ]
+}
+
+fn pair(files: [&str; 2]) -> [Host; 2] {
+    let hosts = routers(files);
+    for (host, text) in hosts.iter().zip(files) {
+        prepare(host, text);
+        host.sh("echo 'test -e /run/up$1' >/etc/bare; chmod 755 /etc/bare");
+    }
+    hosts
+}
+
+fn start(host: &Host) -> Daemon {
+    host.spawn(&format!("{} -n -l", BINARIES[1]))
+}
+
+#[track_caller]
+fn stays_master(master: &Host, backup: &Host, what: &str) {
+    wait(20 * SECONDS, what, || holds(master) && !holds(backup));
+    for _ in 0..20 {
+        pause(SECONDS / 10);
+        assert!(holds(master) && !holds(backup), "{what}");
+    }
+}
+
+#[test]
+fn a_host_whose_check_never_passed_serves_only_without_a_healthy_peer() {
+    for lines in ["", "nopreempt"] {
+        for (high, low) in sites(150, lines).iter().zip(&sites(50, lines)) {
+            let [a, b] = pair([high, low]);
+            let test = a.run(&format!("{} -t", BINARIES[1]));
+            assert!(test.stderr.contains("last choice"), "{test}");
+            let _a = start(&a);
+            stays_master(&a, &b, high);
+            assert!(a.run("vrrpd status --json").stdout.contains("never_passed"), "{high}");
+            b.write("/run/up", "");
+            let daemon = start(&b);
+            stays_master(&b, &a, high);
+            b.ok("rm /run/up");
+            daemon.wait_for_line("Entering FAULT", 20 * SECONDS);
+            b.write(CONF, &low.replace("priority 50", "priority 60"));
+            b.ok("vrrpd reload");
+            stays_master(&a, &b, high);
+            assert!(
+                b.run("vrrpd status").stdout.contains("VI_1: FAULT"),
+                "a reload forgets no success: {high}"
+            );
+        }
+    }
+}
+
+#[test]
+fn a_pair_whose_check_always_fails_keeps_its_vip_through_a_migration() {
+    for lines in ["", "nopreempt"] {
+        // The installed keepalived does run the check of a sync group with one member.
+        for (high, low) in sites(150, lines).iter().zip(&sites(50, lines)).take(5) {
+            let [a, b] = pair([high, low]);
+            let old_a = a.spawn("keepalived -n -l");
+            stays_master(&a, &b, high);
+            let old_b = b.spawn("keepalived -n -l");
+            stays_master(&a, &b, high);
+            old_b.stop(20 * SECONDS);
+            let _b = start(&b);
+            stays_master(&a, &b, high);
+            old_a.stop(20 * SECONDS);
+            assert!(holds(&b), "{high}");
+            let _a = start(&a);
+            stays_master(&b, &a, high);
+        }
+    }
+}
+
+#[test]
+fn a_weighted_check_still_decides_between_two_last_choices() {
+    let weighted = "vrrp_script w {\n script \"/usr/bin/test ! -e /run/dead\"\n weight -20\n}\n";
+    let site = |priority| script(FROM_PATH) + weighted + &file(priority, "track_script {\n c\n w\n }");
+    let [a, b] = pair([&site(100), &site(90)]);
+    let _daemons = [start(&a), start(&b)];
+    for (dead, healthy) in [(&a, &b), (&b, &a)] {
+        dead.write("/run/dead", "");
+        stays_master(healthy, dead, "the healthy host");
+        dead.ok("rm /run/dead");
+    }
+}
+
+#[test]
+fn a_script_that_no_longer_starts_moves_the_vip_but_does_not_remove_it() {
+    let site = |priority| script("/etc/check") + &file(priority, TRACK);
+    let [a, b] = pair([&site(150), &site(50)]);
+    let _daemons = [&a, &b].map(|host| {
+        host.script("/etc/check", "true");
+        start(host)
+    });
+    stays_master(&a, &b, "the preferred host");
+    for host in [&a, &b] {
+        host.ok("rm /etc/check");
+        wait(20 * SECONDS, "the status", || host.run("vrrpd status").stdout.contains("not started"));
+        stays_master(&b, &a, "the host that had its script last");
+    }
+}
+
+#[test]
+fn a_misc_check_counts_once_it_has_passed_for_any_server_of_its_service() {
+    let host = host();
+    let check = |command: &str| format!("MISC_CHECK {{\n misc_path \"{command}\"\n user nobody\n}}\n");
+    let server = |n: u8| {
+        let checks = [&format!("test -e /run/up{n}"), "test -e /never", "/etc/missing"].map(check).concat();
+        format!("real_server 10.9.1.{n} 80 {{\n{checks}}}\n")
+    };
+    let service = |n: u8| {
+        format!(
+            "virtual_server 10.9.0.{n} 80 {{\n protocol TCP\n delay_loop 1\n{}{}}}\n",
+            server(n),
+            server(n + 1)
+        )
+    };
+    host.write(CONF, &(service(1) + &service(3)));
+    let _daemon = start(&host);
+    let status = || host.run("tcpcheck status --json").stdout;
+    let served = || [1, 2, 3, 4].map(|n| host.ok("ipvsadm -Sn").contains(&format!("-r 10.9.1.{n}")));
+    wait(20 * SECONDS, "all checks to fail", || status().matches("never_passed").count() == 8);
+    assert_eq!(served(), [true; 4]);
+    assert!(host.ok("tcpcheck status").contains("MISC_CHECK disabled: /etc/missing"));
+    host.write("/run/up1", "");
+    wait(20 * SECONDS, "one check to count", || status().matches("never_passed").count() == 6);
+    pause(2 * SECONDS);
+    assert_eq!(served(), [true, false, true, true]);
+}
+
+#[test]
+fn a_misc_check_that_no_longer_starts_changes_no_server() {
+    let host = host();
+    host.script("/etc/check", "exit $1");
+    let server = |n: u8| {
+        format!("real_server 10.9.1.1{n} 80 {{\n MISC_CHECK {{\n misc_path \"/etc/check {n}\"\n}}\n}}\n")
+    };
+    host.write(
+        CONF,
+        &format!(
+            "virtual_server 10.9.0.1 80 {{\n protocol TCP\n delay_loop 1\n{}{}}}\n",
+            server(0),
+            server(1)
+        ),
+    );
+    let _daemon = start(&host);
+    let served = || ["10.9.1.10", "10.9.1.11"].map(|server| host.ok("ipvsadm -Sn").contains(server));
+    wait(20 * SECONDS, "one server to fail", || served() == [true, false]);
+    host.ok("rm /etc/check");
+    wait(20 * SECONDS, "the status", || {
+        host.run("tcpcheck status --json").stdout.matches("not_started").count() == 2
+    });
+    assert_eq!(served(), [true, false]);
+}
