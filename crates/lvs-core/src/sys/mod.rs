@@ -11,6 +11,7 @@ pub mod netns;
 pub mod nft;
 pub mod output;
 pub mod poll;
+pub mod proc_net;
 pub mod process;
 pub mod resolver;
 pub mod rtnl;

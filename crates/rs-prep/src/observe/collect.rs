@@ -6,11 +6,10 @@ use std::path::Path;
 use lvs_core::addr::Endpoint;
 use lvs_core::ipvs::plan::DaemonRole;
 use lvs_core::ipvs::table::{Protocol, Table};
-use lvs_core::sys::file;
+use lvs_core::sys::proc_net;
 
 use super::boot_config::{self, BootConfig};
 use super::gateway_arp_query::{self, Gateways};
-use super::listeners::listeners;
 use super::nat_reply_path;
 use super::route_lookups::{self, PacketRoutes};
 use crate::cluster::expected::Expected;
@@ -66,7 +65,7 @@ pub(crate) fn observe(kernel: &mut Kernel, host: &HostState, expected: &Expected
         routers: gateway_arp_query::query_with_forwarding(host, expected, &routing),
         routing,
         nat_replies: nat_reply_path::reply_paths(kernel, host, &expected.nat),
-        rp_filter_drops: drops(&file::read_to_string("/proc/net/netstat").unwrap_or_default()),
+        rp_filter_drops: proc_net::counter("netstat", "IPReversePathFilter"),
         announcing_ifcfg: boot_config::announcing_ifcfg_files(),
         ipvs_table: ipvs_table(),
         sync_daemons: sync_daemons(),
@@ -74,13 +73,9 @@ pub(crate) fn observe(kernel: &mut Kernel, host: &HostState, expected: &Expected
     }
 }
 
-/// Extracts the counter IPReversePathFilter from the two `TcpExt:` lines of /proc/net/netstat.
-fn drops(netstat: &str) -> u64 {
-    let mut lines = netstat.lines().filter(|line| line.starts_with("TcpExt:"));
-    let (Some(names), Some(values)) = (lines.next(), lines.next()) else { return 0 };
-    let pairs = names.split_whitespace().zip(values.split_whitespace());
-    let value = pairs.into_iter().find(|(name, _)| *name == "IPReversePathFilter").map(|(_, value)| value);
-    value.and_then(|value| value.parse().ok()).unwrap_or(0)
+/// Returns the listening TCP sockets and the unconnected UDP sockets.
+pub(crate) fn listeners() -> Vec<(Protocol, Endpoint)> {
+    proc_net::listeners().iter().map(|socket| (socket.protocol, socket.local)).collect()
 }
 
 #[cfg(test)]

@@ -3,9 +3,7 @@
 pub(crate) mod boot_config;
 mod collect;
 pub(crate) mod gateway_arp_query;
-mod listeners;
 pub(crate) mod nat_reply_path;
 pub(crate) mod route_lookups;
 
-pub(crate) use collect::{Observed, observe};
-pub(crate) use listeners::listeners;
+pub(crate) use collect::{Observed, listeners, observe};

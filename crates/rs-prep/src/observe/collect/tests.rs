@@ -10,10 +10,3 @@ fn finds_own_listening_socket() {
             .contains(&(Protocol::Tcp, Endpoint::new([127, 0, 0, 1], port)))
     );
 }
-
-#[test]
-fn parses_reverse_path_counter() {
-    let text = "TcpExt: SyncookiesSent IPReversePathFilter TW\nTcpExt: 1 42 3\nIpExt: InNoRoutes\nIpExt: 0\n";
-    assert_eq!(drops(text), 42);
-    assert_eq!(drops(""), 0);
-}

@@ -3,9 +3,12 @@
 use std::io::{BufRead, BufReader};
 use std::time::Duration;
 
+use lvs_core::addr::Family;
 use lvs_core::ipvs::plan::DaemonRole;
+use lvs_core::ipvs::table::Protocol;
 use lvs_core::sys::file;
 use lvs_core::sys::netlink::ipvs::Client;
+use lvs_core::sys::proc_net::sockets;
 use lvs_core::time::Time;
 
 use crate::handover::IPVS;
@@ -61,24 +64,6 @@ fn lines(path: &str) -> impl Iterator<Item = String> {
 
 /// Sums the drop counters of all UDP sockets on a port.
 fn udp_drops(port: u16) -> u64 {
-    lines("/proc/net/udp").chain(lines("/proc/net/udp6")).filter_map(|line| socket_drops(&line, port)).sum()
-}
-
-fn socket_drops(line: &str, port: u16) -> Option<u64> {
-    let mut fields = line.split_ascii_whitespace();
-    let (_, local_port) = fields.nth(1)?.split_once(':')?;
-    fields.last().filter(|_| u16::from_str_radix(local_port, 16) == Ok(port))?.parse().ok()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn drops_are_read_for_the_sync_port_only() {
-        let line =
-            " 12: 510000E0:2290 00000000:0000 07 00000000:00000000 00:00000000 00000000 0 0 9 2 0000 17";
-        assert_eq!((socket_drops(line, 8848), socket_drops(line, 53)), (Some(17), None));
-        assert_eq!(socket_drops("sl local_address rem_address drops", 8848), None);
-    }
+    let all = sockets(Protocol::Udp, Family::Inet).chain(sockets(Protocol::Udp, Family::Inet6));
+    all.filter(|socket| socket.local.port == port).map(|socket| socket.drops).sum()
 }
