@@ -73,7 +73,7 @@ impl<'a> ArpRules<'a> {
         let rule = self.rules.iter().find(|rule| rule.hides_answers(*vip) || rule.hides_sender(*vip))?;
         let sentence = format!(
             "ARP firewall rules hide the VIP instead of the settings; earlier rules that may accept these packets were not evaluated: {}",
-            rule.rule
+            rule.rule.text
         );
         let advice = format!("verify from another host on the LAN: rs-prep probe {vip} --dev IFACE");
         Some(Finding::warning("arp-rules", vip, sentence).advice(advice))

@@ -1,5 +1,6 @@
 //! Checks for NAT rules that match a VIP, and for rules that drop packets in conntrack state INVALID.
 
+use lvs_core::runtime::firewall::{Action, Field};
 use lvs_core::shell::word;
 
 use crate::checks::redirect;
@@ -18,9 +19,13 @@ const LENIENT_CONNTRACK: [&str; 2] =
 pub(super) fn nat(host: &HostState, expected: &Expected, observed: &Observed) -> Vec<Finding> {
     let mut found = Vec::new();
     for vip in expected.vips.iter().filter(|vip| redirect::rule(host, expected, observed, **vip).is_none()) {
-        let word = vip.addr.to_string();
-        let rules = observed.rules.iter().flat_map(|rules| &rules.nat).filter(|rule| mentions(rule, &word));
-        found.extend(rules.map(|rule| nat_rule(&word, rule)));
+        for rule in observed.rules.iter().flat_map(|rules| &rules.nat) {
+            let field =
+                if matches!(rule.action, Action::Snat(_)) { Field::Source } else { Field::Destination };
+            if rule.addresses(field).contains(&vip.addr) {
+                found.push(nat_rule(&vip.addr.to_string(), field, &rule.text));
+            }
+        }
     }
     found
 }
@@ -47,19 +52,8 @@ pub(super) fn conntrack_invalid(expected: &Expected, observed: &Observed) -> Vec
     found.collect()
 }
 
-fn mentions(rule: &str, addr: &str) -> bool {
-    rule.split_whitespace().any(|word| word.trim_end_matches(',') == addr || host_part(word) == Some(addr))
-}
-
-/// Returns the address part of `ADDR/32` or `ADDR/128`.
-fn host_part(word: &str) -> Option<&str> {
-    word.strip_suffix("/32").or_else(|| word.strip_suffix("/128"))
-}
-
-fn nat_rule(vip: &str, rule: &str) -> Finding {
-    let lower = rule.to_lowercase();
-    let source = lower.contains("snat") || lower.contains("masquerade");
-    if !source {
+fn nat_rule(vip: &str, translated: Field, rule: &str) -> Finding {
+    if translated == Field::Destination {
         let sentence = format!("a NAT rule redirects packets for {vip} away from local listeners: {rule}");
         let advice =
             "this is correct for a service in a container or on another port; otherwise remove the rule";

@@ -64,7 +64,7 @@ fn redirected(host: &HostState, observed: &Observed, served: &VipService) -> Opt
     let sentence = format!(
         "a rule redirects {} to {target}, where no program listens: {}",
         format_service(protocol, service),
-        rule.rule
+        rule.rule.text
     );
     (!has_listener(observed, protocol, target))
         .then(|| Finding::error("no-listener", &service, sentence).advice(listen_advice(rip, target.port)))

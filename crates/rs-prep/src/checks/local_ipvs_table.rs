@@ -136,7 +136,7 @@ fn by_address(key: &ServiceKey, vip: Endpoint, interference: Interference) -> Fi
 }
 
 fn by_mark(key: &ServiceKey, vip: IpAddr, marking: &MarkRule, interference: Interference) -> Finding {
-    let MarkRule { mark, rule } = marking;
+    let (mark, rule) = (marking.mark, &marking.rule.text);
     if let Interference::Refused = interference {
         return refused(key, &vip, &format!(", by the firewall mark {mark} ({rule})"));
     }
@@ -169,7 +169,7 @@ fn delete(key: &ServiceKey) -> String {
 /// assumed to exempt the other director, and `None` is returned.
 fn marking(observed: &Observed, vip: IpAddr, mark: u32) -> Option<&MarkRule> {
     let rules = observed.rules.as_ref().filter(|rules| !rules.has_mac_match)?;
-    rules.marks.iter().find(|marking| marking.mark == mark && marking.applies_to(vip))
+    rules.marks.iter().find(|marking| marking.mark == mark && marking.applies_to(vip) == Some(true))
 }
 
 /// Returns how a service interferes with forwarded packets, or `None` if it delivers all new connections locally.

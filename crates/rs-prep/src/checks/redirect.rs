@@ -24,7 +24,7 @@ pub(super) fn rule<'a>(
     }
     let rule = |(protocol, port)| observed.dnat(protocol, vip.addr, port, false);
     let rules: Option<Vec<_>> = ports.into_iter().map(rule).collect();
-    rules?.first().map(|dnat_rule| dnat_rule.rule.as_str())
+    rules?.first().map(|dnat_rule| dnat_rule.rule.text.as_str())
 }
 
 pub(super) fn finding(vip: Vip, rule: &str) -> Finding {

@@ -84,10 +84,7 @@ fn director(host: &HostState, observed: &Observed, held: &Address) -> Option<Str
 
 /// Returns true if packets for `addr` may get `mark`. Unlistable rules and named sets count as a match.
 fn may_get_mark(observed: &Observed, addr: IpAddr, mark: u32) -> bool {
-    let sets_mark = |marking: &MarkRule| {
-        let uses_named_set = marking.rule.contains(" daddr @");
-        marking.mark == mark && (uses_named_set || marking.applies_to(addr))
-    };
+    let sets_mark = |marking: &MarkRule| marking.mark == mark && marking.applies_to(addr) != Some(false);
     observed.rules.as_ref().is_none_or(|rules| rules.marks.iter().any(sets_mark))
 }
 

@@ -2,15 +2,18 @@
 
 use std::net::IpAddr;
 
-use lvs_core::runtime::firewall::{self, Chain, Ruleset, Syntax};
+use lvs_core::runtime::firewall::{self, Action, Chain, Field, Rule, Ruleset, Syntax};
 
-use super::{ArpRule, DnatRule, MarkRule, mark_rules};
+use super::{ArpRule, DnatRule, MarkRule};
+
+/// The kernel's number for the conntrack state INVALID.
+const INVALID: u16 = 1;
 
 /// Firewall rules by effect. nftables rules are prefixed with family, table and chain; others use iptables-save format.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Rules {
     /// Rules that translate addresses.
-    pub nat: Vec<String>,
+    pub nat: Vec<Rule>,
     /// The NAT rules that rewrite the destination of incoming packets.
     pub dnat: Vec<DnatRule>,
     /// Rules that drop packets in conntrack state INVALID.
@@ -39,81 +42,60 @@ impl Rules {
         Self::classify(&Ruleset::from_saved("ip", text))
     }
 
+    /// Classifies one rule in either syntax. `place` is its family, table and chain.
+    #[cfg(test)]
+    pub(crate) fn from_rule(place: &str, hook: &str, rule: &str) -> Self {
+        let [family, table, chain] = place.split(' ').collect::<Vec<_>>()[..] else { panic!("{place}") };
+        if rule.starts_with("-A ") {
+            return Self::classify(&Ruleset::from_saved(family, &format!("*{table}\n{rule}\n")));
+        }
+        Self::from_nft(&format!(
+            "table {family} {table} {{\nchain {chain} {{\ntype filter hook {hook}\n{rule}\n}}\n}}\n"
+        ))
+    }
+
     fn classify(ruleset: &Ruleset) -> Self {
         let mut rules = Self::default();
         for chain in ruleset.chains() {
-            chain.rules.iter().for_each(|rule| rules.add(chain, rule));
+            for rule in chain.parsed_rules() {
+                rules.add(chain, rule.clone());
+            }
         }
         rules
     }
 
-    fn add(&mut self, chain: &Chain, text: &str) {
-        let words: Vec<_> = text.split_whitespace().collect();
+    fn add(&mut self, chain: &Chain, mut rule: Rule) {
+        if chain.syntax == Syntax::Nft {
+            rule.text = format!("{} {} {} {}", chain.family, chain.table, chain.name, rule.text);
+        }
         let hook = chain.hook.as_deref().unwrap_or_default();
-        let (rule, is_nat) = match chain.syntax {
-            Syntax::Nft => {
-                (format!("{} {} {} {text}", chain.family, chain.table, chain.name), translates(&words))
-            }
-            _ => (text.to_owned(), chain.table == "nat"),
-        };
         if chain.family == "arp" {
-            self.arp.extend(ArpRule::read(hook, &rule));
-        } else if is_nat {
-            self.dnat
-                .extend(DnatRule::read(&words, hook == "prerouting", &rule).filter(|_| hook != "output"));
+            if hook == "input" || hook == "output" {
+                self.arp.push(ArpRule { incoming: hook == "input", rule });
+            }
+        } else if rule.action.is_nat() || chain.syntax == Syntax::Iptables && chain.table == "nat" {
+            if matches!(rule.action, Action::Dnat | Action::Redirect(_)) && hook != "output" {
+                let sees_all_packets = hook == "prerouting" && !rule.tests(Field::AddressType);
+                self.dnat.push(DnatRule { sees_all_packets, rule: rule.clone() });
+            }
             self.nat.push(rule);
         } else {
-            self.add_filter_rule(&words, &rule);
+            self.has_mac_match |= rule.tests(Field::SourceMac);
+            match rule.action {
+                Action::Drop if rule.numbers(Field::State).contains(&INVALID) => self.invalid.push(rule.text),
+                Action::Mark { value, .. } => self.marks.push(MarkRule { mark: value, rule }),
+                _ => {}
+            }
         }
     }
 
     /// Returns true if a rule may rewrite the source of clients' packets that leave on `device` for the real server `rip`.
-    /// Rules for certain source networks do not count: they serve containers and the real servers' own connections.
     pub(crate) fn masquerades(&self, device: &str, rip: IpAddr) -> bool {
         self.nat.iter().any(|rule| {
-            let words: Vec<_> = rule.split_whitespace().map(|word| word.trim_matches('"')).collect();
-            let find = |names: &[&str]| words.iter().position(|word| names.contains(word));
-            let is_negated = |at: usize| words[..at].last() == Some(&"!") || words.get(at + 1) == Some(&"!=");
-            let is_all = |at: usize| words.get(at + 1).is_some_and(|net| net.ends_with("/0"));
-            find(&["snat", "masquerade", "SNAT", "MASQUERADE"]).is_some()
-                && find(&["-s", "saddr"]).is_none_or(|at| is_negated(at) || is_all(at))
-                && find(&["-o", "oif", "oifname"])
-                    .is_none_or(|at| is_negated(at) || words.get(at + 1) == Some(&device))
-                && mark_rules::destination_matches(rule, rip).unwrap_or(true)
+            rule.masquerades_any_source()
+                && rule.admits_interface(Field::OutInterface, device) == Some(true)
+                && rule.admits_address(Field::Destination, rip) == Some(true)
         })
-    }
-
-    /// Classifies a rule that is not a NAT or ARP rule.
-    fn add_filter_rule(&mut self, words: &[&str], rule: &str) {
-        if drops_invalid(words) {
-            self.invalid.push(rule.to_owned());
-        }
-        self.has_mac_match |= mark_rules::matches_source_mac(words);
-        self.marks.extend(MarkRule::read(words, rule));
-    }
-}
-
-fn translates(words: &[&str]) -> bool {
-    let targets = ["snat", "dnat", "masquerade", "redirect", "SNAT", "DNAT", "MASQUERADE", "REDIRECT"];
-    words.iter().any(|word| targets.contains(word))
-}
-
-/// Recognizes `ct state invalid drop` (also as 0x1, in a set or in a `vmap`) and `--ctstate INVALID -j DROP`.
-fn drops_invalid(words: &[&str]) -> bool {
-    let Some(at) = words.iter().rposition(|word| ["state", "--state", "--ctstate"].contains(word)) else {
-        return false;
-    };
-    let rest = &words[at + 1..];
-    let end = match rest.first() {
-        Some(&("{" | "vmap")) => rest.iter().position(|word| *word == "}").unwrap_or(rest.len()),
-        _ => rest.len().min(1),
-    };
-    let invalid = |word: &&str| word.split(',').any(|state| ["invalid", "INVALID", "0x1"].contains(&state));
-    let verdict = |word: &&str| ["drop", "reject", "DROP", "REJECT"].contains(&word.trim_end_matches(','));
-    match rest[..end].iter().position(invalid) {
-        Some(at) if rest.get(at + 1) == Some(&":") => rest.get(at + 2).is_some_and(verdict),
-        Some(_) => rest[end..].iter().any(verdict),
-        None => false,
     }
 }
 

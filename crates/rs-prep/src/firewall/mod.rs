@@ -1,4 +1,4 @@
-//! Parses the nftables, iptables and arptables rules that affect a real server.
+//! Selects the nftables, iptables and arptables rules that affect a real server.
 
 mod arp_rules;
 mod classify;

@@ -2,7 +2,7 @@
 
 use lvs_core::addr::{Endpoint, Family};
 use lvs_core::ipvs::table::{Forward, Protocol, ServiceEntry, ServiceKey, Table};
-use lvs_core::runtime::firewall::{ConnectionState, Dropped, Inbound, Ruleset};
+use lvs_core::runtime::firewall::{Action, ConnectionState, Dropped, Inbound, Ruleset};
 
 use super::entry::{Entry, Severity};
 use super::host_state::NatInterface;
@@ -83,8 +83,7 @@ pub(super) fn check(
         ServiceKey::Mark { .. } => None,
     });
     let services: Vec<_> = services.collect();
-    let all_rules = || rules.chains().iter().flat_map(|chain| &chain.rules);
-    if services.len().saturating_mul(all_rules().count()) > MAX_RULE_EVALUATIONS {
+    if services.len().saturating_mul(rules.rules().count()) > MAX_RULE_EVALUATIONS {
         return vec![unknown("there are too many services and rules to evaluate")];
     }
     let (mut blocked, mut open) = (Vec::new(), Vec::new());
@@ -96,7 +95,7 @@ pub(super) fn check(
     }
     let mut entries = vec![service_ports(&blocked)];
     // Untracked packets are never invalid, and which packets such a rule covers is not evaluated.
-    if all_rules().any(|rule| rule.to_lowercase().contains("notrack")) {
+    if rules.rules().any(|rule| rule.action == Action::Notrack) {
         return entries;
     }
     entries.extend(invalid_packets(rules, &open, keeps_conntrack));

@@ -1,41 +1,86 @@
-//! Translates the iptables rules that [`super::matching`] can evaluate into nft syntax.
+//! Parses a rule in the syntax of `iptables-save` and `arptables-save`.
 
-use super::matching::tokenize;
+use super::rule::{Action, Match, Rule};
+use super::values::{Field, first_port, number};
 
-/// Translates a rule from `iptables-save` to nft syntax. An unsupported option becomes a placeholder token, which the
-/// matcher treats as possibly matching.
-pub(super) fn to_nft(rule: &str) -> String {
-    let mut translated = String::new();
-    let mut tokens = tokenize(rule).into_iter().skip(2);
-    let mut negation = "";
-    while let Some(option) = tokens.next() {
-        let mut value = || tokens.next().unwrap_or_default().to_lowercase();
-        let part = match option {
-            "!" => {
-                negation = "!= ";
-                continue;
+/// The extensions that match every packet unless they have options.
+const PLAIN_EXTENSIONS: [&str; 9] =
+    ["tcp", "udp", "sctp", "multiport", "conntrack", "state", "addrtype", "pkttype", "comment"];
+
+/// Returns `None` for a rule that only counts or logs.
+pub(super) fn parse(text: &str) -> Option<Rule> {
+    let Some(words) = shlex::split(text) else {
+        return Some(Rule { matches: Vec::new(), action: Action::Unknown, text: text.to_owned() });
+    };
+    let mut words = words.iter().map(String::as_str).skip(2);
+    let (mut matches, mut action) = (Vec::new(), None);
+    let (mut target_name, mut is_negated) = ("", false);
+    while let Some(option) = words.next() {
+        match option {
+            "!" => {}
+            "-m" => {
+                if !PLAIN_EXTENSIONS.contains(&words.next()?) {
+                    matches.push(Match::Unknown);
+                }
             }
-            "-m" | "--comment" | "--reject-with" => {
-                tokens.next();
-                continue;
+            // Free text may look like an option.
+            "--comment" | "--log-prefix" | "--nflog-prefix" | "--string" => _ = words.next(),
+            "-j" => {
+                target_name = words.next()?;
+                action = target(target_name);
             }
-            "-i" => format!("iifname {negation}{}", tokens.next().unwrap_or_default().replace('+', "*")),
-            "-p" => format!("meta l4proto {negation}{}", value()),
-            "-d" => format!("daddr {negation}{}", value()),
-            "--dport" | "--dports" => format!("dport {negation}{}", value().replace(':', "-")),
-            "--ctstate" | "--state" => format!("ct state {negation}{}", value()),
-            "--dst-type" => format!("fib daddr type {negation}{}", value()),
-            "--pkt-type" => format!("meta pkttype {negation}{}", value()),
-            "-j" | "-g" => match tokens.next().unwrap_or_default() {
-                target @ ("ACCEPT" | "DROP" | "REJECT" | "RETURN") => target.to_lowercase(),
-                // These targets never end the traversal.
-                "LOG" | "NFLOG" | "MARK" | "CONNMARK" | "TCPMSS" => return String::new(),
-                chain => format!("{} {chain}", if option == "-j" { "jump" } else { "goto" }),
+            "-g" => action = Some(Action::Goto(words.next()?.to_owned())),
+            "--to-ports" if target_name == "REDIRECT" => {
+                action = Some(Action::Redirect(first_port(words.next()?)));
+            }
+            "--to-source" | "--mangle-ip-s" => action = Some(Action::Snat(words.next()?.parse().ok())),
+            "--set-xmark" | "--set-mark" if target_name == "MARK" => action = mark(words.next()?),
+            "--restore-mark" => action = Some(Action::ComputedMark),
+            "--notrack" => action = Some(Action::Notrack),
+            _ => match field(option) {
+                Some(field) => matches.push(Match::parse(field, is_negated, words.next()?)),
+                None if target_name.is_empty() || is_negated => matches.push(Match::Unknown),
+                None => {}
             },
-            _ => "untranslated".to_owned(),
-        };
-        translated = translated + &part + " ";
-        negation = "";
+        }
+        is_negated = option == "!";
     }
-    translated
+    Some(Rule { matches, action: action?, text: text.to_owned() })
+}
+
+fn field(option: &str) -> Option<Field> {
+    Some(match option {
+        "-i" => Field::InInterface,
+        "-o" => Field::OutInterface,
+        "-p" => Field::Protocol,
+        "-s" => Field::Source,
+        "-d" => Field::Destination,
+        "--mac-source" => Field::SourceMac,
+        "--dport" | "--dports" => Field::Port,
+        "--ctstate" | "--state" => Field::State,
+        "--dst-type" => Field::AddressType,
+        "--pkt-type" => Field::PacketType,
+        _ => return None,
+    })
+}
+
+/// Returns the action of a target without its options.
+pub(super) fn target(name: &str) -> Option<Action> {
+    Some(match name {
+        "ACCEPT" => Action::Accept,
+        "DROP" | "REJECT" => Action::Drop,
+        "RETURN" => Action::Return,
+        "DNAT" | "TPROXY" => Action::Dnat,
+        "REDIRECT" => Action::Redirect(None),
+        "SNAT" | "MASQUERADE" => Action::Snat(None),
+        "MARK" | "HMARK" => Action::ComputedMark,
+        "NOTRACK" => Action::Notrack,
+        "LOG" | "NFLOG" | "CONNMARK" | "TCPMSS" | "CT" => return None,
+        chain => Action::Jump(chain.to_owned()),
+    })
+}
+
+fn mark(text: &str) -> Option<Action> {
+    let (value, mask) = text.split_once('/').unwrap_or((text, "0xffffffff"));
+    Some(Action::Mark { value: number(value)?, mask: number(mask)? })
 }

@@ -2,7 +2,18 @@
 
 use std::net::IpAddr;
 
+use super::rule::{Rule, all};
+use super::values::{Field, Value};
 use crate::addr::Family;
+use crate::ipvs::table::Protocol;
+
+/// The way that a packet takes through this host.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Path {
+    Received,
+    Forwarded,
+    Sent,
+}
 
 /// The state that connection tracking assigns to a packet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -24,7 +35,8 @@ pub struct Inbound<'a> {
     pub(super) destination: Option<IpAddr>,
     pub(super) port: Option<u16>,
     pub(super) state: ConnectionState,
-    pub(super) is_forwarded: bool,
+    pub(super) source: Option<IpAddr>,
+    pub(super) path: Path,
 }
 
 impl<'a> Inbound<'a> {
@@ -39,7 +51,8 @@ impl<'a> Inbound<'a> {
             destination: None,
             port: None,
             state: ConnectionState::New,
-            is_forwarded: false,
+            source: None,
+            path: Path::Received,
         }
     }
 
@@ -64,7 +77,46 @@ impl<'a> Inbound<'a> {
     /// Describes a packet that this host routes to another one, so that the forward chains apply instead of the input chains.
     #[must_use]
     pub fn forwarded(self) -> Self {
-        Self { is_forwarded: true, ..self }
+        Self { path: Path::Forwarded, ..self }
+    }
+
+    /// Sets the source address.
+    #[must_use]
+    pub fn source(self, source: IpAddr) -> Self {
+        Self { source: Some(source), ..self }
+    }
+
+    /// Reverses the direction: this host sends the packet through the interface.
+    #[must_use]
+    pub fn sent(self) -> Self {
+        Self { path: Path::Sent, ..self }
+    }
+
+    /// Returns whether the packet meets all conditions of a rule, or `None` if that is unknown.
+    pub(super) fn matches(&self, rule: &Rule) -> Option<bool> {
+        all(rule.matches.iter().map(|condition| condition.test(|field, value| self.has(field, value))))
+    }
+
+    fn has(&self, field: Field, value: &Value) -> Option<bool> {
+        let is_sent = self.path == Path::Sent;
+        match field {
+            Field::InInterface if !is_sent => value.includes_interface(self.interface),
+            Field::OutInterface if is_sent => value.includes_interface(self.interface),
+            Field::Family => value.includes_number(self.family.number()),
+            Field::Protocol => value.includes_number(self.protocol.into()),
+            Field::Source => value.includes_address(self.source?),
+            Field::Destination => value.includes_address(self.destination?),
+            Field::Port if self.port.is_none() && Protocol::from_number(self.protocol.into()).is_none() => {
+                Some(false)
+            }
+            Field::Port => value.includes_number(self.port?),
+            Field::State => value.includes_number(if self.state == ConnectionState::New { 8 } else { 1 }),
+            Field::PacketType => value.includes_number(if self.is_multicast() { 2 } else { 0 }),
+            Field::AddressType if self.path == Path::Received => {
+                value.includes_number(if self.is_multicast() { 5 } else { 2 })
+            }
+            _ => None,
+        }
     }
 
     pub(super) fn is_multicast(&self) -> bool {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::Rulesets;
+use super::{Rule, Rulesets, iptables, nft};
 use crate::addr::Family;
 
 const BUILT_IN_CHAINS: [&str; 5] = ["PREROUTING", "INPUT", "FORWARD", "OUTPUT", "POSTROUTING"];
@@ -35,12 +35,35 @@ pub struct Chain {
     pub drops_by_default: bool,
     /// The rules in order, as listed.
     pub rules: Vec<String>,
+    parsed: Vec<Rule>,
 }
 
 impl Chain {
     fn new(syntax: Syntax, family: &str, table: &str, name: &str) -> Self {
         let (family, table, name) = (family.to_owned(), table.to_owned(), name.to_owned());
-        Self { syntax, family, table, name, hook: None, drops_by_default: false, rules: Vec::new() }
+        Self {
+            syntax,
+            family,
+            table,
+            name,
+            hook: None,
+            drops_by_default: false,
+            rules: Vec::new(),
+            parsed: Vec::new(),
+        }
+    }
+
+    fn push(&mut self, rule: &str) {
+        self.rules.push(rule.to_owned());
+        match self.syntax {
+            Syntax::Nft => self.parsed.extend(nft::parse(rule)),
+            Syntax::Iptables => self.parsed.extend(iptables::parse(rule)),
+        }
+    }
+
+    /// Returns the parsed rules in order. Those that only count or log are left out.
+    pub fn parsed_rules(&self) -> &[Rule] {
+        &self.parsed
     }
 
     /// Returns a command that makes this chain accept an IP protocol, or one destination port of it.
@@ -101,7 +124,7 @@ impl Ruleset {
                     chain.hook = Some((*hook).to_owned());
                     chain.drops_by_default = line.contains("policy drop");
                 }
-                (2, [first, ..], Some(chain)) if *first != "}" => chain.rules.push(line.to_owned()),
+                (2, [first, ..], Some(chain)) if *first != "}" => chain.push(line),
                 _ => {}
             }
             // Comments and log prefixes may contain braces.
@@ -132,10 +155,15 @@ impl Ruleset {
             });
             match policy {
                 Some(policy) => chain.drops_by_default = policy == "DROP",
-                None => chain.rules.push(line.to_owned()),
+                None => chain.push(line),
             }
         }
         Self { chains: chains.into_values().collect() }
+    }
+
+    /// Returns the parsed rules of all chains.
+    pub fn rules(&self) -> impl Iterator<Item = &Rule> {
+        self.chains.iter().flat_map(Chain::parsed_rules)
     }
 
     /// Returns all chains.

@@ -215,3 +215,23 @@ fn ports_and_connection_states_are_matched() {
     let saved = "*filter\n:INPUT ACCEPT [0:0]\n-A INPUT -p tcp -m multiport --dports 70:90,443 -j REJECT\n";
     assert_eq!(Ruleset::from_saved("ip", saved).drops(&web).len(), 1);
 }
+
+#[test]
+fn nat_rule_counts_only_if_the_packet_reaches_it() {
+    let web = Inbound::new("eth0", Family::Inet, 6).to([10, 0, 0, 100].into()).port(80);
+    for (jump, expected) in [
+        ("-m addrtype --dst-type LOCAL", Some(true)),
+        ("-d 10.0.0.2/32", Some(false)),
+        ("! -d 10.0.0.100/32", Some(false)),
+        ("-m set --match-set public dst", None),
+    ] {
+        let dnat = "-A DOCKER ! -i docker0 -p tcp --dport 80 -j DNAT --to-destination 172.17.0.2:80";
+        let rules = Ruleset::from_saved("ip", &format!("*nat\n-A PREROUTING {jump} -j DOCKER\n{dnat}\n"));
+        let found = match rules.translation(&web) {
+            Translation::Yes(_) => Some(true),
+            Translation::No => Some(false),
+            Translation::Unknown => None,
+        };
+        assert_eq!(found, expected, "{jump}");
+    }
+}

@@ -1,10 +1,9 @@
 //! Follows a packet through the chains of a ruleset. A drop is reported only if no rule could have prevented it.
 
-use std::borrow::Cow;
 use std::collections::HashMap;
 
-use super::matching::{Verdict, evaluate};
-use super::{Chain, Inbound, Ruleset, Syntax, iptables};
+use super::packet::Path;
+use super::{Action, Chain, Inbound, Rule, Ruleset, Syntax};
 use crate::addr::Family;
 
 /// The kernel's limit on nested jumps.
@@ -22,20 +21,49 @@ pub struct Dropped<'a> {
     pub is_firewalld: bool,
 }
 
+/// Whether a NAT rule changes a packet.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Translation<'a> {
+    /// This rule does, unless an earlier NAT rule does.
+    Yes(&'a Rule),
+    /// No rule can.
+    No,
+    /// That depends on a condition that cannot be evaluated.
+    Unknown,
+}
+
 impl Ruleset {
     /// Returns each base chain that certainly drops the packet. Acceptance by one chain does not override a drop by another.
     pub fn drops(&self, packet: &Inbound<'_>) -> Vec<Dropped<'_>> {
-        let family = if packet.family == Family::Inet { "ip" } else { "ip6" };
-        let last_hook = if packet.is_forwarded { "forward" } else { "input" };
-        let sees_packet = |chain: &&Chain| {
-            [Some("prerouting"), Some(last_hook)].contains(&chain.hook.as_deref())
-                && [family, "inet"].contains(&&*chain.family)
-        };
-        let dropped = |chain| {
-            let rule = self.dropping_rule(chain, packet)?;
-            Some(Dropped { chain, rule, is_firewalld: self.is_firewalld(&chain.table) })
-        };
-        self.chains().iter().filter(sees_packet).filter_map(dropped).collect()
+        let mut drops = Vec::new();
+        for (chain, outcomes) in self.traverse(packet) {
+            if outcomes.may_pass || outcomes.translated_by.is_some() {
+                continue;
+            }
+            let rule = match outcomes.dropped_by {
+                Some(rule) if !outcomes.may_return => rule.text.as_str(),
+                _ if !chain.drops_by_default => continue,
+                _ if chain.syntax == Syntax::Nft => "policy drop",
+                _ => "policy DROP",
+            };
+            let rule = format!("{} {}: {rule}", chain.family, chain.table);
+            drops.push(Dropped { chain, rule, is_firewalld: self.is_firewalld(&chain.table) });
+        }
+        drops
+    }
+
+    /// Returns whether the packet reaches a NAT rule that matches it.
+    pub fn translation(&self, packet: &Inbound<'_>) -> Translation<'_> {
+        let mut translation = Translation::No;
+        for (_, outcomes) in self.traverse(packet) {
+            match outcomes.translated_by {
+                Some(rule) if !outcomes.may_pass && !outcomes.may_return => return Translation::Yes(rule),
+                Some(_) => translation = Translation::Unknown,
+                None => {}
+            }
+        }
+        translation
     }
 
     /// Returns true if firewalld manages `table`. Its iptables backend adds chains to the standard tables.
@@ -44,74 +72,96 @@ impl Ruleset {
             || self.chains().iter().any(|chain| chain.table == table && chain.name == "INPUT_ZONES")
     }
 
-    fn dropping_rule(&self, base: &Chain, packet: &Inbound<'_>) -> Option<String> {
-        let in_table = |chain: &&Chain| {
-            (chain.syntax, &chain.family, &chain.table) == (base.syntax, &base.family, &base.table)
+    /// Returns each base chain that sees the packet, with what can happen there.
+    fn traverse(&self, packet: &Inbound<'_>) -> Vec<(&Chain, Outcomes<'_>)> {
+        let families = ["inet", if packet.family == Family::Inet { "ip" } else { "ip6" }];
+        let hooks = match packet.path {
+            Path::Received => ["prerouting", "input"],
+            Path::Forwarded => ["prerouting", "forward"],
+            Path::Sent => ["output", "postrouting"],
         };
-        let chains =
-            self.chains().iter().filter(in_table).map(|chain| (chain.name.as_str(), chain)).collect();
-        let rule = match (Traversal { chains, packet, outcomes: HashMap::new() }).run(base, 0) {
-            Outcome::Dropped(rule) => rule,
-            Outcome::Returned if base.drops_by_default && base.syntax == Syntax::Nft => "policy drop",
-            Outcome::Returned if base.drops_by_default => "policy DROP",
-            Outcome::Returned | Outcome::MayPass => return None,
-        };
-        Some(format!("{} {}: {rule}", base.family, base.table))
+        let mut results = Vec::new();
+        for base in self.chains() {
+            let hook = base.hook.as_deref().unwrap_or_default();
+            if !hooks.contains(&hook) || !families.contains(&base.family.as_str()) {
+                continue;
+            }
+            let mut chains = HashMap::new();
+            for chain in self.chains() {
+                if (chain.syntax, &chain.family, &chain.table) == (base.syntax, &base.family, &base.table) {
+                    chains.insert(chain.name.as_str(), chain);
+                }
+            }
+            results.push((base, Traversal { chains, packet, cache: HashMap::new() }.run(base, 0)));
+        }
+        results
     }
 }
 
-/// How a packet leaves a chain.
-#[derive(Clone, Copy)]
-enum Outcome<'a> {
-    /// The packet was accepted, or may have been.
-    MayPass,
-    /// This rule dropped the packet.
-    Dropped(&'a str),
-    /// The packet returned to the calling chain, unless a rule that may or may not match dropped it first.
-    Returned,
+/// The ways in which a packet can leave a chain. There are several if a rule may or may not match.
+#[derive(Clone, Copy, Default)]
+struct Outcomes<'a> {
+    may_pass: bool,
+    may_return: bool,
+    /// The last rule that may drop the packet.
+    dropped_by: Option<&'a Rule>,
+    /// The last rule that may translate the packet.
+    translated_by: Option<&'a Rule>,
 }
 
 /// The traversal of one table by one packet.
 struct Traversal<'a, 'p> {
     chains: HashMap<&'a str, &'a Chain>,
     packet: &'p Inbound<'p>,
-    /// The cached outcome of each chain, so that it is evaluated only once, however many rules jump to it.
-    outcomes: HashMap<&'a str, Outcome<'a>>,
+    /// Each chain is evaluated only once, however many rules jump to it.
+    cache: HashMap<&'a str, Outcomes<'a>>,
 }
 
 impl<'a> Traversal<'a, '_> {
-    fn run(&mut self, chain: &'a Chain, depth: usize) -> Outcome<'a> {
-        for rule in &chain.rules {
-            let text =
-                if chain.syntax == Syntax::Nft { Cow::from(rule) } else { iptables::to_nft(rule).into() };
-            let (verdict, is_certain) = evaluate(&text, self.packet);
-            let outcome = match &verdict {
-                Verdict::Continue => continue,
-                Verdict::Accept => Outcome::MayPass,
-                Verdict::Drop => Outcome::Dropped(rule),
-                Verdict::Return => Outcome::Returned,
-                Verdict::Jump(name) | Verdict::Goto(name) => self.call(name, depth + 1),
-            };
-            match outcome {
-                Outcome::Returned if matches!(verdict, Verdict::Jump(_)) => {}
-                Outcome::Dropped(_) if !is_certain => {}
-                Outcome::Returned if !is_certain => return Outcome::MayPass,
-                outcome => return outcome,
+    fn run(&mut self, chain: &'a Chain, depth: usize) -> Outcomes<'a> {
+        let mut outcomes = Outcomes::default();
+        for rule in chain.parsed_rules() {
+            let is_match = self.packet.matches(rule);
+            match &rule.action {
+                _ if is_match == Some(false) => continue,
+                Action::Mark { .. } | Action::ComputedMark | Action::Notrack => continue,
+                Action::Accept => outcomes.may_pass = true,
+                Action::Drop => outcomes.dropped_by = Some(rule),
+                Action::Return => outcomes.may_return = true,
+                Action::Dnat | Action::Redirect(_) | Action::Snat(_) => outcomes.translated_by = Some(rule),
+                Action::Unknown => {
+                    outcomes.may_pass = true;
+                    continue;
+                }
+                Action::Jump(name) | Action::Goto(name) => {
+                    let called = self.call(name, depth + 1);
+                    outcomes.may_pass |= called.may_pass;
+                    outcomes.dropped_by = called.dropped_by.or(outcomes.dropped_by);
+                    outcomes.translated_by = called.translated_by.or(outcomes.translated_by);
+                    if called.may_return && matches!(rule.action, Action::Jump(_)) {
+                        continue;
+                    }
+                    outcomes.may_return |= called.may_return;
+                }
+            }
+            if is_match == Some(true) {
+                return outcomes;
             }
         }
-        Outcome::Returned
+        Outcomes { may_return: true, ..outcomes }
     }
 
-    fn call(&mut self, name: &str, depth: usize) -> Outcome<'a> {
-        // A name without a chain is an iptables target that is not modelled here.
-        let Some(&chain) = self.chains.get(name).filter(|_| depth <= MAX_JUMP_DEPTH) else {
-            return Outcome::MayPass;
-        };
-        if let Some(outcome) = self.outcomes.get(name) {
-            return *outcome;
+    fn call(&mut self, name: &str, depth: usize) -> Outcomes<'a> {
+        if let Some(outcomes) = self.cache.get(name) {
+            return *outcomes;
         }
-        let outcome = self.run(chain, depth);
-        self.outcomes.insert(&chain.name, outcome);
-        outcome
+        let chain = match self.chains.get(name) {
+            Some(chain) if depth <= MAX_JUMP_DEPTH => *chain,
+            // A name without a chain is an iptables target that is not modelled here.
+            _ => return Outcomes { may_pass: true, may_return: true, ..Outcomes::default() },
+        };
+        let outcomes = self.run(chain, depth);
+        self.cache.insert(&chain.name, outcomes);
+        outcomes
     }
 }

@@ -4,13 +4,16 @@ use super::*;
 fn nat_rules_are_reported_with_delete_commands() {
     let rules = [
         "-A POSTROUTING -s 192.168.15.111/32 -j MASQUERADE",
-        "ip nat postrouting ip saddr 192.168.15.111 masquerade # handle 9",
+        "ip saddr 192.168.15.111 masquerade # handle 9",
         "-A PREROUTING -d 192.168.15.111/32 -p tcp -m tcp --dport 443 -j DNAT --to-destination 172.17.0.2:443",
         "-A POSTROUTING -s 192.168.15.11/32 -j MASQUERADE",
         "-A POSTROUTING -o ens192 -j MASQUERADE",
     ];
     let observed = Observed {
-        rules: Some(Rules { nat: rules.map(str::to_owned).to_vec(), ..Rules::default() }),
+        rules: Some(Rules {
+            nat: rules.map(|rule| Rules::from_rule("ip nat postrouting", "postrouting", rule).nat).concat(),
+            ..Rules::default()
+        }),
         ..Observed::default()
     };
     let found = run_all(&good(), &expected(), &observed);

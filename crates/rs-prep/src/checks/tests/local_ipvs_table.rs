@@ -54,7 +54,8 @@ fn fwmark_service_loops_without_mac_match() {
         let key = ServiceKey::Mark { mark: 7, family: Family::Inet };
         let servers = [("192.168.15.103:0".parse().unwrap(), Server::new(Forward::Route, weight))].into();
         let entry = ServiceEntry { service: Service::new("rr", key.family()), servers };
-        let marks = vec![MarkRule { mark, rule: rule.to_owned() }];
+        let marks =
+            vec![MarkRule { mark, ..Rules::from_rule("ip mangle p", "prerouting", rule).marks.remove(0) }];
         let rules = Some(Rules { marks, has_mac_match, ..Rules::default() });
         Observed { ipvs_table: Table { services: [(key, entry)].into() }, rules, ..Observed::default() }
     };

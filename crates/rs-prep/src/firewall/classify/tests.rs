@@ -1,5 +1,9 @@
 use super::*;
 
+fn texts(rules: &[Rule]) -> Vec<&str> {
+    rules.iter().map(|rule| rule.text.as_str()).collect()
+}
+
 fn nft(text: &str) -> Rules {
     Rules::from_nft(text)
 }
@@ -14,7 +18,9 @@ fn nft_rules_include_chain_and_handle() {
 \t}
 }";
     let want = ["ip nat postrouting ip saddr 192.168.15.111 masquerade # handle 3".to_owned()];
-    assert_eq!(nft(text), Rules { nat: want.into(), ..Rules::default() });
+    let rules = nft(text);
+    assert_eq!(texts(&rules.nat), want);
+    assert_eq!(Rules { nat: Vec::new(), ..rules }, Rules::default());
 }
 
 #[test]
@@ -46,8 +52,9 @@ fn drop_invalid_is_detected_in_every_syntax() {
 #[test]
 fn collects_mark_rules_and_mac_matches() {
     let plain = nft("table ip m {\nchain p {\nip daddr 10.0.0.1 meta mark set 0x7 # handle 2\n}\n}\n");
-    let want = MarkRule { mark: 7, rule: "ip m p ip daddr 10.0.0.1 meta mark set 0x7 # handle 2".to_owned() };
-    assert_eq!((plain.marks, plain.has_mac_match), (vec![want], false));
+    let [MarkRule { mark: 7, rule }] = &plain.marks[..] else { panic!("{plain:?}") };
+    assert_eq!(rule.text, "ip m p ip daddr 10.0.0.1 meta mark set 0x7 # handle 2");
+    assert!(!plain.has_mac_match);
     let saved =
         Rules::from_iptables_save("*mangle\n-A PREROUTING -m mac --mac-source 02:00:00:00:00:01 -j ACCEPT\n");
     assert_eq!((saved.marks, saved.has_mac_match), (Vec::new(), true));
@@ -60,7 +67,7 @@ fn iptables_rules_are_classified_by_table() {
     let rules = Rules::from_iptables_save(&format!(
         "{text}*raw\n-A PREROUTING -m state --state INVALID,NEW -j DROP\n"
     ));
-    assert_eq!(rules.nat, ["-A POSTROUTING -s 192.168.15.111 -j MASQUERADE"]);
+    assert_eq!(texts(&rules.nat), ["-A POSTROUTING -s 192.168.15.111 -j MASQUERADE"]);
     let [first, second] = &rules.invalid[..] else { panic!("{rules:?}") };
     assert!(first.starts_with("-A INPUT") && second.starts_with("-A PREROUTING"), "{rules:?}");
 }
@@ -76,6 +83,6 @@ fn arp_rules_come_only_from_input_and_output_chains() {
         "arp",
         "*filter\n:INPUT ACCEPT\n-A INPUT -j DROP -d 10.0.0.2\n",
     ));
-    let rules: Vec<_> = rules.arp.iter().chain(&saved.arp).map(|rule| rule.rule.as_str()).collect();
+    let rules: Vec<_> = rules.arp.iter().chain(&saved.arp).map(|rule| rule.rule.text.as_str()).collect();
     assert_eq!(rules, ["arp f i arp daddr ip 10.0.0.1 drop", "-A INPUT -j DROP -d 10.0.0.2"]);
 }

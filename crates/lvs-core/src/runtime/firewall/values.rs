@@ -1,0 +1,158 @@
+//! The fields that firewall rules test, and the values that they compare them with.
+//!
+//! nft is run with `-nn`, which prints symbols as numbers. iptables prints names, so both forms are read.
+
+use std::net::IpAddr;
+use std::ops::RangeInclusive;
+
+use crate::addr::Prefix;
+
+/// The names of a field's values, with their numbers.
+type Symbols = &'static [(&'static str, u16)];
+
+const PROTOCOLS: Symbols = &[
+    ("icmp", 1),
+    ("igmp", 2),
+    ("tcp", 6),
+    ("udp", 17),
+    ("dccp", 33),
+    ("gre", 47),
+    ("esp", 50),
+    ("ah", 51),
+    ("icmpv6", 58),
+    ("ipv6-icmp", 58),
+    ("vrrp", 112),
+    ("sctp", 132),
+    ("udplite", 136),
+];
+/// `meta protocol` names the family by its EtherType.
+const FAMILIES: Symbols = &[("ipv4", 2), ("ip", 2), ("0x0800", 2), ("ipv6", 10), ("ip6", 10), ("0x86dd", 10)];
+const PACKET_TYPES: Symbols =
+    &[("host", 0), ("unicast", 0), ("broadcast", 1), ("multicast", 2), ("other", 3)];
+const ADDRESS_TYPES: Symbols =
+    &[("unicast", 1), ("local", 2), ("broadcast", 3), ("anycast", 4), ("multicast", 5)];
+/// Only iptables counts a translated address as a state.
+const STATES: Symbols =
+    &[("invalid", 1), ("established", 2), ("related", 4), ("new", 8), ("untracked", 0x40), ("dnat", 0x80)];
+
+/// A property of a packet that a rule can test. Numbers are those of the kernel.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Field {
+    /// The interface on which the packet arrives.
+    InInterface,
+    /// The interface through which the packet leaves.
+    OutInterface,
+    /// The source MAC address.
+    SourceMac,
+    /// The address family.
+    Family,
+    /// The IP protocol.
+    Protocol,
+    /// The source address, or the sender of an ARP packet.
+    Source,
+    /// The destination address, or the target of an ARP packet.
+    Destination,
+    /// The destination port.
+    Port,
+    /// The connection tracking state.
+    State,
+    /// Whether the frame is unicast, broadcast or multicast.
+    PacketType,
+    /// The type of the route to the destination, such as local.
+    AddressType,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Value {
+    Numbers(RangeInclusive<u16>),
+    Network(Prefix),
+    Addresses(RangeInclusive<IpAddr>),
+    /// A name that may end in a wildcard.
+    Interface(String),
+    /// A named set, or a form that is not understood.
+    Unknown,
+}
+
+impl Value {
+    pub(super) fn parse(field: Field, text: &str) -> Self {
+        let parsed = match field {
+            _ if text.starts_with('@') => None,
+            Field::SourceMac => None,
+            Field::InInterface | Field::OutInterface => Some(Self::Interface(text.replace('"', ""))),
+            Field::Source | Field::Destination => Self::addresses(text),
+            Field::Family => Self::numbers(text, FAMILIES),
+            Field::Protocol => Self::numbers(text, PROTOCOLS),
+            Field::Port => Self::numbers(text, &[]),
+            Field::State => Self::numbers(text, STATES),
+            Field::PacketType => Self::numbers(text, PACKET_TYPES),
+            Field::AddressType => Self::numbers(text, ADDRESS_TYPES),
+        };
+        parsed.unwrap_or(Self::Unknown)
+    }
+
+    fn addresses(text: &str) -> Option<Self> {
+        match text.split_once('-') {
+            Some((first, last)) => Some(Self::Addresses(first.parse().ok()?..=last.parse().ok()?)),
+            None => text.parse().ok().map(Self::Network),
+        }
+    }
+
+    fn numbers(text: &str, symbols: Symbols) -> Option<Self> {
+        if let Some(&(_, number)) = symbols.iter().find(|(name, _)| name.eq_ignore_ascii_case(text)) {
+            return Some(Self::Numbers(number..=number));
+        }
+        let (first, last) = text.split_once(['-', ':']).unwrap_or((text, text));
+        Some(Self::Numbers(number(first)?.try_into().ok()?..=number(last)?.try_into().ok()?))
+    }
+
+    pub(super) fn includes_number(&self, number: u16) -> Option<bool> {
+        let Self::Numbers(range) = self else { return None };
+        Some(range.contains(&number))
+    }
+
+    pub(super) fn includes_address(&self, addr: IpAddr) -> Option<bool> {
+        match self {
+            Self::Network(network) => Some(network.contains(addr)),
+            Self::Addresses(range) => Some(range.contains(&addr)),
+            _ => None,
+        }
+    }
+
+    /// A `name` of `None` stands for any interface except `lo`.
+    pub(super) fn includes_interface(&self, name: Option<&str>) -> Option<bool> {
+        let Self::Interface(pattern) = self else { return None };
+        match pattern.strip_suffix(['*', '+']) {
+            Some(start) => Some(name?.starts_with(start)),
+            None if pattern == "lo" => Some(name == Some("lo")),
+            None => Some(name? == pattern),
+        }
+    }
+
+    pub(super) fn single_address(&self) -> Option<IpAddr> {
+        let Self::Network(network) = self else { return None };
+        network.is_host().then_some(network.addr)
+    }
+
+    pub(super) fn first_number(&self) -> Option<u16> {
+        let Self::Numbers(range) = self else { return None };
+        Some(*range.start())
+    }
+}
+
+/// Parses a decimal or hexadecimal number.
+pub(super) fn number(text: &str) -> Option<u32> {
+    match text.strip_prefix("0x") {
+        Some(digits) => u32::from_str_radix(digits, 16).ok(),
+        None => text.parse().ok(),
+    }
+}
+
+pub(super) fn is_protocol(word: &str) -> bool {
+    PROTOCOLS.iter().any(|(name, _)| *name == word)
+}
+
+/// Parses the target of a redirection: `8080`, `:8080` or `8080-8090`.
+pub(super) fn first_port(text: &str) -> Option<u16> {
+    Value::parse(Field::Port, text.trim_start_matches(':')).first_number()
+}
