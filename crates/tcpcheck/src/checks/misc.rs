@@ -78,7 +78,7 @@ impl Commands {
     /// Starts the command of a check. Fails if the spawning thread cannot be created.
     pub(crate) fn start(&mut self, check: u32, misc: &Arc<MiscCheck>, now: Time) -> io::Result<Started> {
         let Some(job) = self.programs.job(&misc.command) else {
-            let why = format!("{}: may not be run", misc.command.argv.join(" "));
+            let why = format!("{}: may not be run", misc.command.name());
             return Ok(Started::Done(Outcome::Unknown(Reason::Answer(why))));
         };
         if self.killed.is_stuck(misc, now) {

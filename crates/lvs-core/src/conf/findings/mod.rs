@@ -5,7 +5,7 @@ pub(super) mod blocks_without_effect;
 mod collector;
 mod diagnostic;
 mod location;
-mod redact_secrets;
+pub(crate) mod redact_secrets;
 pub mod report;
 
 #[doc(hidden)]

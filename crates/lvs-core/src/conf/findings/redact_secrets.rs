@@ -1,12 +1,37 @@
-//! Hides passwords and `auth_hmac` keys in the source lines that findings show.
+//! Hides passwords, the arguments of scripts and `auth_hmac` keys in the source lines that findings show.
 
 use std::borrow::Cow;
 
 use crate::conf::Excerpt;
 use crate::conf::syntax::chars;
 
+const SCRIPT_KEYWORDS: [&str; 6] =
+    ["script", "misc_path", "quorum_up", "quorum_down", "startup_script", "shutdown_script"];
 /// The text shown instead of a password, whatever its length.
-const MASK: &str = "********";
+pub(crate) const MASK: &str = "********";
+
+/// Returns the first word of a command line, without the value if it assigns a variable.
+pub(crate) fn redact_assignment(word: &str) -> String {
+    match word.split_once('=') {
+        Some((name, _)) if !name.contains('/') => format!("{name}={MASK}"),
+        _ => word.to_owned(),
+    }
+}
+
+/// Returns the byte offset of the arguments or variables in a line that names a script.
+fn arguments_offset(line: &str) -> Option<usize> {
+    let mut rest = line;
+    loop {
+        let (keyword, after) = rest.trim_start().split_once([' ', '\t'])?;
+        rest = after;
+        let is_notify = keyword.starts_with("notify") && keyword != "notify_fifo";
+        if is_notify || keyword.ends_with("fifo_script") || SCRIPT_KEYWORDS.contains(&keyword) {
+            break;
+        }
+    }
+    let (_, arguments) = rest.trim_start().split_once([' ', '\t', '='])?;
+    (!arguments.trim().is_empty()).then_some(line.len() - arguments.len())
+}
 
 impl Excerpt {
     /// Returns the line with any password masked, and the zero-based column and length of the highlighted word in it.
@@ -14,14 +39,15 @@ impl Excerpt {
         let (col, len) = ((self.place.col.max(1) - 1) as usize, usize::from(self.place.len));
         let Some(start) = self.password_offset() else { return (Cow::Borrowed(&self.text), col, len) };
         let before = chars(&self.text.as_bytes()[..start]) as usize;
-        let (col, len) = if col < before { (col, len) } else { (before, MASK.len()) };
+        let (col, len) =
+            if col < before { (col, len.min(before + MASK.len() - col)) } else { (before, MASK.len()) };
         (Cow::Owned(self.text[..start].to_owned() + MASK), col, len)
     }
 
     /// Returns the byte offset of a password in the line. Findings end up in logs and terminals that others can read.
     fn password_offset(&self) -> Option<usize> {
         // Also matches misspellings such as auth_pas and auth_password.
-        let keyword = self.text.find("auth_pa")?;
+        let Some(keyword) = self.text.find("auth_pa") else { return arguments_offset(&self.text) };
         let after = keyword + self.text[keyword..].find([' ', '\t'])?;
         Some(after + self.text[after..].find(|c| c != ' ' && c != '\t')?)
     }

@@ -1,6 +1,7 @@
 //! The command line of a script.
 
 use crate::conf::At;
+use crate::conf::findings::redact_secrets::redact_assignment;
 
 /// A program with its arguments, run without a shell.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
@@ -14,6 +15,11 @@ pub struct Command {
 }
 
 impl Command {
+    /// Returns the program for messages, without the arguments and the value of a variable, which may be secrets.
+    pub fn name(&self) -> String {
+        redact_assignment(self.argv.first().map_or("", String::as_str))
+    }
+
     /// Returns `PROGRAM [USER [GROUP]]`, the parts that determine whether the command may be run.
     pub fn program_and_user(&self) -> String {
         let owner = [&self.user, &self.group].into_iter().flatten().map(|word| word.as_str());

@@ -2,6 +2,7 @@
 
 use super::context::Context;
 use super::values::on;
+use crate::conf::findings::redact_secrets::redact_assignment;
 use crate::conf::model::{Command, Notify};
 use crate::conf::schema::vrrp_instance_keywords::NOTIFY_ROWS;
 use crate::conf::syntax::{Stmt, quoted_words};
@@ -22,10 +23,11 @@ impl Context<'_> {
             self.findings.warning("missing-value", place, message).help("write the path of a program");
             return None;
         };
-        self.warn_shell_syntax(&argv, line, place);
+        let program = redact_assignment(program);
+        self.warn_shell_syntax(&argv, &program, place);
         if program.starts_with("</dev/tcp/") || program.starts_with("</dev/udp/") {
             let message = "only bash supports /dev/tcp: where /bin/sh is another shell (Debian, Ubuntu), this always fails";
-            let help = format!("write {} \"/bin/bash -c '{line}'\"", s.key());
+            let help = format!("write {} \"/bin/bash -c 'COMMAND'\"", s.key());
             self.findings.note("bash-only", place, message.to_owned()).help(help);
         } else if !program.starts_with('/') && !program.starts_with("</") {
             let message = format!("'{program}' is not an absolute path; it is looked up in PATH");
@@ -34,9 +36,9 @@ impl Context<'_> {
         let word = |k: usize| outer.get(k).map(|(at, word)| At::new(word.clone(), s.place_at(n, *at)));
         let (user, group) = (word(1), word(2));
         if let Some(word) = user.as_ref().filter(|w| w.starts_with(['-', '/'])) {
-            let message = format!("'{}' is taken as the user who runs {}", word.value, s.key());
+            let message = format!("the word after {program} is taken as the user who runs {}", s.key());
             let help =
-                format!("put the command with its arguments in double quotes: {} \"{}\"", s.key(), s.rest(n));
+                format!("put the command with its arguments in double quotes: {} \"{program} ...\"", s.key());
             self.findings.warning("unquoted-command", word.place, message).help(help);
         }
         Some(Command { argv: At::new(argv, place), user, group })
@@ -67,14 +69,14 @@ impl Context<'_> {
     }
 
     /// Warns about shell syntax such as pipes, which the program would receive as plain arguments.
-    fn warn_shell_syntax(&mut self, argv: &[String], line: &str, place: Place) {
+    fn warn_shell_syntax(&mut self, argv: &[String], program: &str, place: Place) {
         let shell = |w: &String| {
             matches!(w.as_str(), "|" | "||" | "&&" | ";" | ">" | ">>" | "<" | "&") || w.starts_with("2>")
         };
         if let Some(word) = argv.iter().find(|w| shell(w)) {
             let message =
-                format!("no shell runs this command: '{word}' is passed to {} as an argument", argv[0]);
-            let help = format!("put the line into a script, or write /bin/sh -c '{line}'");
+                format!("no shell runs this command: '{word}' is passed to {program} as an argument");
+            let help = "put the line into a script, or write /bin/sh -c 'COMMAND'";
             self.findings.warning("shell-syntax", place, message).help(help);
         }
     }

@@ -54,10 +54,10 @@ pub(super) fn unrunnable_notify_scripts(config: &Config, host: &Host, findings: 
         let Some((program, why)) = host.refused.get_key_value(&command.program_and_user()) else { continue };
         if reported.insert(program) {
             let message = format!("{why}: this notify script will not run");
-            let user = command.user.as_ref().map(|user| {
-                format!("; '{}' is read as a user name, so an argument belongs inside the quotes", user.value)
-            });
-            let help = format!("{PROGRAM_HELP}{}", user.unwrap_or_default());
+            let mut help = PROGRAM_HELP.to_owned();
+            if command.user.is_some() {
+                help += "; the word after the command is read as a user name";
+            }
             findings.warning("no-program", command.argv.place, message).help(help);
         }
     }

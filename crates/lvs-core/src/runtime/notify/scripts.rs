@@ -82,7 +82,7 @@ impl<K: Ord + Display> NotifyScripts<K> {
 
     /// Records a failure for a script that should run now, but was rejected when the configuration was loaded.
     pub fn skip(&mut self, subject: &K, keyword: &'static str, command: &Command, now: Time) {
-        let script = command.argv.first().cloned().unwrap_or_default();
+        let script = command.name();
         let result =
             "not started: it was rejected when the configuration was loaded; run 'check' for the reason";
         Run { subject: subject.to_string(), keyword, script }.fail(&mut self.failures, result, None, now);

@@ -21,6 +21,7 @@ pub use crate::compat::in_runtime_scripts_job::*;
 pub use crate::compat::job::*;
 
 use crate::compatibility::Compatibility;
+use crate::conf::findings::redact_secrets::MASK;
 use crate::conf::model::{Command, Global};
 use crate::runtime::scripts::accounts::Accounts;
 use crate::runtime::scripts::script_user::{DEFAULT_USER, RunAs};
@@ -36,10 +37,10 @@ pub enum ScriptError {
     #[error(transparent)]
     Program(#[from] ProgramError),
     /// No such user.
-    #[error("there is no user '{0}'; {advice}", advice = advice_for_user(.0))]
+    #[error("there is no user '{0}'; {advice}", advice = advice("useradd", .0))]
     User(String),
     /// No such group.
-    #[error("there is no group '{0}'; try: groupadd --system {quoted}", quoted = shell::word(.0))]
+    #[error("there is no group '{0}'; {advice}", advice = advice("groupadd", .0))]
     Group(String),
     /// `enable_script_security` is set, but there is no user to run the script as.
     #[error(
@@ -48,11 +49,11 @@ pub enum ScriptError {
     NoDefaultUser,
 }
 
-fn advice_for_user(name: &str) -> String {
-    if name.contains(['/', '>', '|']) || name.starts_with('-') {
+fn advice(tool: &str, name: &str) -> String {
+    if name == MASK {
         return "a script's arguments belong inside its quotes".to_owned();
     }
-    format!("try: useradd --system {}", shell::word(name))
+    format!("try: {tool} --system {}", shell::word(name))
 }
 
 /// The policy for running scripts, from `script_user` and `enable_script_security`.

@@ -6,6 +6,7 @@ use std::os::unix::fs::MetadataExt;
 use std::path::PathBuf;
 
 use super::security::{ANYONE_EXECUTES, ProgramError};
+use crate::conf::findings::redact_secrets::redact_assignment;
 
 /// The directories that are searched after those in `$PATH`.
 pub(super) const PATH: [&str; 6] =
@@ -16,6 +17,10 @@ pub(super) const PATH: [&str; 6] =
 /// # Errors
 /// No such program.
 pub fn find(program: &str) -> Result<PathBuf, ProgramError> {
+    let shown = redact_assignment(program);
+    if shown != program {
+        return Err(ProgramError::NotFound(shown));
+    }
     if program.contains('/') {
         return Ok(PathBuf::from(program));
     }

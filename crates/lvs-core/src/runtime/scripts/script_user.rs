@@ -7,6 +7,7 @@ use nix::unistd::{getegid, geteuid};
 
 use super::job::{ScriptError, ScriptPolicy};
 use crate::conf::At;
+use crate::conf::findings::redact_secrets::MASK;
 use crate::conf::model::{Command, Fifo};
 use crate::runtime::scripts::accounts::Accounts;
 
@@ -42,7 +43,7 @@ impl ScriptPolicy {
     ) -> Result<Option<RunAs>, ScriptError> {
         let written = command.user.as_ref().map(|u| u.value.as_str());
         let user = match written.or(self.user.as_deref()) {
-            Some(user) => accounts.user(user)?,
+            Some(user) => accounts.user(user).map_err(|error| redact(error, command))?,
             None => match accounts.user(DEFAULT_USER) {
                 Ok(user) if geteuid().is_root() => user,
                 Err(_) if self.security && geteuid().is_root() => return Err(ScriptError::NoDefaultUser),
@@ -58,7 +59,9 @@ impl ScriptPolicy {
             Some(named) => (Some(named).filter(|g| !g.is_empty()), true),
             None => (group, false),
         };
-        let gid = group.map_or(Ok(user.gid), |name| accounts.group(name))?;
+        let gid = group
+            .map_or(Ok(user.gid), |name| accounts.group(name))
+            .map_err(|error| redact(error, command))?;
         let is_current_user = user.uid == geteuid() && gid == getegid() && !keeps_groups;
         let groups =
             if keeps_groups || self.all_groups { accounts.groups_of(&user, gid) } else { Vec::new() };
@@ -68,5 +71,17 @@ impl ScriptPolicy {
             gid: gid.as_raw(),
             groups,
         }))
+    }
+}
+
+/// Hides an unknown user or group that follows the command on its line. It may be a password that lacks the quotes.
+fn redact(error: ScriptError, command: &Command) -> ScriptError {
+    let start = command.argv.place;
+    let follows =
+        command.user.as_ref().is_some_and(|user| user.place.line == start.line && user.place != start);
+    match error {
+        ScriptError::User(_) if follows => ScriptError::User(MASK.to_owned()),
+        ScriptError::Group(_) if follows => ScriptError::Group(MASK.to_owned()),
+        other => other,
     }
 }

@@ -139,7 +139,8 @@ fn audit(config: &Config, daemon: Tool) -> Vec<(Place, String)> {
     let mut found = Vec::new();
     for command in commands(config, daemon) {
         let line = command.argv.join(" ");
-        let inline = find_keepalived_use(&line).map(|_| format!("the command '{line}'"));
+        let inline =
+            find_keepalived_use(&line).map(|_| format!("the command in line {}", command.argv.place.line));
         // An interpreter or sudo takes the script as an argument.
         let mut files =
             command.argv.iter().enumerate().filter(|(at, word)| *at == 0 || word.starts_with('/'));
@@ -228,7 +229,7 @@ mod tests {
         assert_eq!((vrrpd.len(), tcpcheck.len()), (1, 1), "{vrrpd:?} {tcpcheck:?}");
         assert!(vrrpd[0].starts_with("f:7:"), "{vrrpd:?}");
         assert!(vrrpd[0].contains(&format!("line 2 of {script} stops")), "{vrrpd:?}");
-        assert!(tcpcheck[0].contains("the command 'systemctl stop keepalived'"), "{tcpcheck:?}");
+        assert!(tcpcheck[0].contains("the command in line 12 stops"), "{tcpcheck:?}");
     }
 
     #[test]
