@@ -77,8 +77,9 @@ pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
         Err(0) => 0,
         Err(_) => {
             // The reason is already on standard error, which Nagios does not show.
-            let _ = is_nagios
-                .then(|| print(&output_formats::nagios_error("invalid arguments; see lvs-doctor --help")));
+            if is_nagios {
+                let _ = print(&output_formats::nagios_error("invalid arguments; see lvs-doctor --help"));
+            }
             failure
         }
     })

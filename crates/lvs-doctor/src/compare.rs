@@ -2,15 +2,15 @@
 
 mod own_problems;
 
-use std::collections::BTreeSet;
-
 use anyhow::{Context, Result, ensure};
 
-use crate::config_summary::{ConfigSummary, Instance, Keywords};
+use crate::config_summary::{ConfigSummary, Instance, Keywords, Service};
 use crate::report::Severity::{Critical, Note, Warning};
-use crate::report::{Director, Problem, Problems, Report};
+use crate::report::{Code, Director, Problem, Problems, Report, Subject};
 
-const ALIGN: &str = "vi /etc/keepalived/keepalived.conf  # make the directors agree; then reload";
+const ALIGN: &str = "vi /etc/keepalived/keepalived.conf && vrrpd reload --all  # make the directors agree";
+const USE_UNICAST: &str =
+    "on each director: vi /etc/keepalived/keepalived.conf && vrrpd reload  # list the others in unicast_peer";
 const DIAGNOSE_EACH: &str = "on each director: lvs-doctor";
 
 /// One director's report.
@@ -51,14 +51,11 @@ pub(crate) fn compare(reports: &[Report]) -> Result<Report> {
         }
     }
     for (index, node) in nodes.iter().enumerate() {
-        let is_new = |instance: &&Instance| {
-            nodes[..index].iter().all(|earlier| counterpart(instance, *earlier).is_none())
-        };
-        node.setup
-            .instances
-            .iter()
-            .filter(is_new)
-            .for_each(|instance| election(instance, &nodes, &mut found));
+        for instance in &node.setup.instances {
+            if nodes[..index].iter().all(|earlier| counterpart(instance, *earlier).is_none()) {
+                election(instance, &nodes, &mut found);
+            }
+        }
     }
     own_problems::add(reports, &mut found);
     Ok(Report::new(nodes.iter().map(|node| node.host).collect::<Vec<_>>().join(", "), found))
@@ -66,69 +63,50 @@ pub(crate) fn compare(reports: &[Report]) -> Result<Report> {
 
 /// Finds the same virtual router on another director. Instance names are local and may differ.
 fn counterpart<'a>(instance: &Instance, node: Node<'a>) -> Option<&'a Instance> {
-    let candidates = || node.setup.instances.iter();
-    candidates()
-        .find(|other| !other.vips.is_disjoint(&instance.vips))
-        .or_else(|| candidates().find(|other| other.name == instance.name))
+    let by_address = node.setup.instances.iter().find(|other| !other.vips.is_disjoint(&instance.vips));
+    by_address.or(node.setup.instances.iter().find(|other| other.name == instance.name))
 }
 
 /// Reports the parts of the configuration, such as VRRP instances, that director `one` has and `other` lacks.
 fn missing(one: Node<'_>, other: Node<'_>, nodes: &[Node<'_>], found: &mut Problems) {
-    let mut add = |code, subject: &str, what: &str| {
-        found.add(
-            Warning,
-            code,
-            subject,
-            &format!("{what} is on {} but not on {}", one.host, other.host),
-            ALIGN,
-        );
-    };
+    let (a, b) = (one.host, other.host);
+    let only = format!("on {a} but not on {b}");
     for instance in &one.setup.instances {
         let name = &instance.name;
-        match counterpart(instance, other) {
+        let Some(theirs) = counterpart(instance, other) else {
             // Three directors may form a ring of pairs.
-            None if nodes.iter().filter(|node| counterpart(instance, **node).is_some()).count() > 1 => {}
-            None => add("instance-missing", name, &format!("vrrp_instance {name}")),
-            Some(theirs) => instance
-                .vips
-                .difference(&theirs.vips)
-                .for_each(|vip| add("instance-differs", name, &format!("{name}: VIP {vip}"))),
+            if nodes.iter().filter_map(|node| counterpart(instance, *node)).count() == 1 {
+                let cause = format!("vrrp_instance {name} is {only}");
+                found.add(Warning, Code::InstanceMissing, name, &cause, ALIGN);
+            }
+            continue;
+        };
+        for vip in instance.vips.difference(&theirs.vips) {
+            found.add(Warning, Code::InstanceDiffers, name, &format!("{name}: VIP {vip} is {only}"), ALIGN);
+        }
+        if !instance.peers.is_empty() && instance.peers.is_disjoint(&other.state.addresses) {
+            let cause = format!("{name}: unicast_peer on {a} has no address of {b}");
+            found.add(Warning, Code::PeerMissing, name, &cause, ALIGN);
         }
     }
     for (name, what) in missing_services(one, other) {
-        add("service-differs", name, &what);
+        found.add(Warning, Code::ServiceDiffers, name, &format!("{what} is {only}"), ALIGN);
     }
     if one.setup.sync.is_some() && other.setup.sync.is_none() {
-        add("sync-differs", "lvs_sync_daemon", "lvs_sync_daemon");
+        let cause = format!("lvs_sync_daemon is {only}");
+        found.add(Warning, Code::SyncDiffers, "lvs_sync_daemon", &cause, ALIGN);
     }
-    let unicast = one
-        .setup
-        .instances
-        .iter()
-        .filter(|instance| !instance.peers.is_empty() && counterpart(instance, other).is_some());
-    for instance in unicast.filter(|instance| instance.peers.is_disjoint(&other.state.addresses)) {
-        let cause =
-            format!("{}: unicast_peer on {} has no address of {}", instance.name, one.host, other.host);
-        found.add(Warning, "peer-missing", &instance.name, &cause, ALIGN);
-    }
-    if let (Some(ours), Some(theirs)) = (&one.state.drained, &other.state.drained) {
-        for server in ours.difference(theirs) {
-            let cause = format!("real server {server} is drained on {} but not on {}", one.host, other.host);
-            found.add(
-                Warning,
-                "drain-differs",
-                server,
-                &cause,
-                &format!("on {}: tcpcheck drain {server}", other.host),
-            );
-        }
+    let (Some(ours), Some(theirs)) = (&one.state.drained, &other.state.drained) else { return };
+    for server in ours.difference(theirs) {
+        let cause = format!("real server {server} is drained {only}");
+        found.add(Warning, Code::DrainDiffers, server, &cause, &format!("on {b}: tcpcheck drain {server}"));
     }
 }
 
 /// Returns the virtual servers and real servers that only `one` has, each with the name of its service.
 fn missing_services<'a>(one: Node<'a>, other: Node<'_>) -> Vec<(&'a str, String)> {
     // With this note, a notify script removes the services from a backup to prevent a forwarding loop.
-    if other.setup.services.is_empty() && one.notes.iter().any(|note| note.code == "own-table") {
+    if other.setup.services.is_empty() && one.notes.iter().any(|note| note.code == Code::OwnTable) {
         return Vec::new();
     }
     // Database hosts often list only themselves, for the sake of `notify_down`.
@@ -161,98 +139,89 @@ fn ineffective_settings(one: Node<'_>, other: Node<'_>, found: &mut Problems) {
                 ours.failed, theirs.healthy
             );
             let fix = "remove the weights on both, or make them larger";
-            found.add(Note, "weight-no-failover", name, &cause, fix);
+            found.add(Note, Code::WeightNoFailover, name, &cause, fix);
         }
         if (instance.nopreempt, peer.nopreempt) == (Some(true), Some(false)) && ours.healthy < theirs.healthy
         {
             let cause = format!(
                 "{name}: {b} takes the VIP back when it recovers, because only {a}, with the lower priority, has nopreempt"
             );
-            found.add(
-                Note,
-                "nopreempt-differs",
-                name,
-                &cause,
-                &format!("on {b}: write nopreempt and state BACKUP"),
-            );
+            let fix = format!("on {b}: write nopreempt and state BACKUP, then run vrrpd reload");
+            found.add(Note, Code::NopreemptDiffers, name, &cause, &fix);
         }
     }
 }
 
 /// Reports the settings that both directors have, but with different values.
 fn differences(a: Node<'_>, b: Node<'_>, found: &mut Problems) {
-    let mut check = |code, subject: &str, ours: &Keywords, theirs: &Keywords| {
+    let mut check = |code: Code, subject: &str, ours: &Keywords, theirs: &Keywords| {
         for (keyword, value) in ours {
-            if let Some(other) = theirs.get(keyword).filter(|other| *other != value) {
-                found.add(
-                    Warning,
-                    code,
-                    subject,
-                    &format!("{subject}: {keyword} is {value} on {} but {other} on {}", a.host, b.host),
-                    ALIGN,
-                );
+            let other = theirs.get(keyword).unwrap_or(value);
+            if other != value {
+                let cause =
+                    format!("{subject}: {keyword} is {value} on {} but {other} on {}", a.host, b.host);
+                found.add(Warning, code.clone(), subject, &cause, ALIGN);
             }
         }
     };
     for instance in &a.setup.instances {
-        if let Some(theirs) = counterpart(instance, b) {
-            check("instance-differs", &instance.name, &instance.keywords, &theirs.keywords);
-        }
+        let Some(theirs) = counterpart(instance, b) else { continue };
+        check(Code::InstanceDiffers, &instance.name, &instance.keywords, &theirs.keywords);
     }
     for (name, ours) in &a.setup.services {
         let Some(theirs) = b.setup.services.get(name) else { continue };
-        let [mut left, mut right] = [ours, theirs].map(|service| {
-            let mut keywords = service.keywords.clone();
-            for (address, server) in &service.servers {
-                keywords.insert(format!("lb_kind of {address}"), server.method.clone());
-                // Other schedulers do not tie a client to a server, so directors may weight them differently.
-                keywords.extend(
-                    service.is_hashed().then(|| (format!("weight of {address}"), server.weight.to_string())),
-                );
-            }
-            keywords
-        });
+        let mut keywords = service_keywords(ours);
         if !ours.servers.keys().eq(theirs.servers.keys()) {
-            [&mut left, &mut right]
-                .into_iter()
-                .for_each(|keywords| drop(keywords.remove("real_server order")));
+            keywords.remove("real_server order");
         }
-        check("service-differs", name, &left, &right);
+        check(Code::ServiceDiffers, name, &keywords, &service_keywords(theirs));
     }
     if let (Some(ours), Some(theirs)) = (&a.setup.sync, &b.setup.sync) {
-        check("sync-differs", "lvs_sync_daemon", ours, theirs);
+        check(Code::SyncDiffers, "lvs_sync_daemon", ours, theirs);
     }
+}
+
+fn service_keywords(service: &Service) -> Keywords {
+    let mut keywords = service.keywords.clone();
+    for (address, server) in &service.servers {
+        keywords.insert(format!("lb_kind of {address}"), server.method.clone());
+        // Other schedulers do not tie a client to a server, so directors may weight them differently.
+        if service.is_hashed() {
+            keywords.insert(format!("weight of {address}"), server.weight.to_string());
+        }
+    }
+    keywords
 }
 
 /// Checks that a virtual router has exactly one master and a backup that can take over.
 fn election(instance: &Instance, nodes: &[Node<'_>], found: &mut Problems) {
-    let state = |node: &Node<'_>| {
-        Some((node.host.to_owned(), node.state.states.get(&counterpart(instance, *node)?.name)?.clone()))
+    let (mut states, mut listed, mut has_replica) = (Vec::new(), Vec::new(), false);
+    for node in nodes {
+        let Some(Instance { name, .. }) = counterpart(instance, *node) else { continue };
+        let Some(state) = node.state.states.get(name) else { continue };
+        states.push(state.as_str());
+        listed.push(format!("{state} on {}", node.host));
+        has_replica |= node.notes.iter().any(|n| n.code == Code::Replica && n.subject == Subject::of(name));
+    }
+    let (severity, code, what) = match states.iter().filter(|state| **state == "MASTER").count() {
+        _ if states.len() < 2 || states.contains(&"LEAVING") => return,
+        0 => (Critical, Code::NoHolder, "has no master"),
+        1 if states.contains(&"BACKUP") => return,
+        1 if states.contains(&"RELEASED") => (Note, Code::Released, "has no backup until it is resumed"),
+        1 if has_replica => (Note, Code::Replica, "has no backup until a replica is promoted"),
+        1 => (Warning, Code::NoStandby, "has no backup"),
+        _ => (Critical, Code::SplitBrain, "has several masters"),
     };
-    let states: Vec<_> = nodes.iter().filter_map(state).collect();
-    let masters = states.iter().filter(|(_, state)| state == "MASTER").count();
-    let present: BTreeSet<_> = states.iter().map(|(_, state)| state.as_str()).collect();
-    let has_replica = nodes.iter().any(|node| {
-        let name = counterpart(instance, *node).map(|theirs| &theirs.name);
-        node.notes.iter().any(|note| note.code == "replica" && Some(&note.subject) == name)
-    });
-    let (severity, code, what) = match masters {
-        _ if states.len() < 2 || present.contains("LEAVING") => return,
-        0 => (Critical, "no-holder", "has no master"),
-        1 if present.contains("BACKUP") => return,
-        1 if present.contains("RELEASED") => (Note, "released", "has no backup until it is resumed"),
-        1 if has_replica => (Note, "replica", "has no backup until a replica is promoted"),
-        1 => (Warning, "no-standby", "has no backup"),
-        _ => (Critical, "split-brain", "has several masters"),
-    };
-    let states: Vec<_> = states.iter().map(|(host, state)| format!("{state} on {host}")).collect();
-    found.add(
-        severity,
-        code,
-        &instance.name,
-        &format!("{} {what}: {}", instance.name, states.join(", ")),
-        DIAGNOSE_EACH,
-    );
+    let mut cause = format!("{} {what}: {}", instance.name, listed.join(", "));
+    let mut fix = DIAGNOSE_EACH;
+    if code == Code::SplitBrain
+        && instance.peers.is_empty()
+        && !found.has(&Code::InstanceDiffers, &instance.name)
+    {
+        cause += "; they use multicast, which clouds and some switches drop";
+        fix = USE_UNICAST;
+    }
+    found.add(severity, code, &instance.name, &cause, fix);
 }
 
 #[cfg(test)]

@@ -109,12 +109,16 @@ impl ConfigSummary {
 
     /// Returns the real servers that have one of `addresses`, each with its service.
     fn memberships(&self, addresses: &BTreeSet<IpAddr>) -> Vec<(&Service, &Server)> {
-        let is_own = |at: Endpoint| !at.addr.is_loopback() && addresses.contains(&at.addr);
-        let all = self.services.values().flat_map(|service| {
-            let own = service.servers.iter().filter(|(at, _)| at.parse().is_ok_and(is_own));
-            own.map(move |(_, server)| (service, server))
-        });
-        all.collect()
+        let mut own = Vec::new();
+        for service in self.services.values() {
+            for (name, server) in &service.servers {
+                let Ok(Endpoint { addr, .. }) = name.parse() else { continue };
+                if !addr.is_loopback() && addresses.contains(&addr) {
+                    own.push((service, server));
+                }
+            }
+        }
+        own
     }
 }
 
@@ -151,15 +155,10 @@ fn instance(instance: &model::Instance) -> Instance {
         instance.unicast.iter().flat_map(|unicast| &unicast.peers).map(|peer| *peer.addr).collect();
     let authentication =
         instance.authentication.as_ref().map_or("none", |auth| if auth.ah { "AH" } else { "PASS" });
-    let weights =
-        instance.track.scripts.iter().chain(&instance.track.processes).map(|tracked| tracked.weight.value);
-    let with = |applies: fn(i32) -> bool| {
-        let applied = weights.clone().filter(|weight| applies(weight.value));
-        let sum: i32 = applied.map(|weight| if weight.reverse { -weight.value } else { weight.value }).sum();
-        (i32::from(*instance.priority) + sum).clamp(1, 254)
-    };
+    let group = *instance.mcast_group;
+    let transport = if peers.is_empty() { format!("multicast to {group}") } else { "unicast".to_owned() };
     Instance {
-        priorities: Some(Priorities { healthy: with(i32::is_positive), failed: with(i32::is_negative) }),
+        priorities: Some(priorities(instance)),
         nopreempt: Some(!*instance.preempt),
         name: instance.name.value.clone(),
         vips: instance.addresses.iter().chain(&instance.excluded).map(|vip| vip.prefix.addr).collect(),
@@ -168,18 +167,21 @@ fn instance(instance: &model::Instance) -> Instance {
             ("version", if *instance.version == VrrpVersion::V2 { "2" } else { "3" }.to_owned()),
             ("advert_int", instance.advert_interval.as_secs_f64().to_string()),
             ("auth_type", authentication.to_owned()),
-            (
-                "transport",
-                if peers.is_empty() {
-                    format!("multicast to {}", *instance.mcast_group)
-                } else {
-                    "unicast".to_owned()
-                },
-            ),
+            ("transport", transport),
         ]),
         peers,
         interface: instance.interface.as_ref().map(|name| name.value.clone()),
     }
+}
+
+fn priorities(instance: &model::Instance) -> Priorities {
+    let [mut healthy, mut failed] = [i32::from(*instance.priority); 2];
+    for tracked in instance.track.scripts.iter().chain(&instance.track.processes) {
+        let weight = tracked.weight.value;
+        let affected = if weight.value > 0 { &mut healthy } else { &mut failed };
+        *affected += if weight.reverse { -weight.value } else { weight.value };
+    }
+    Priorities { healthy: healthy.clamp(1, 254), failed: failed.clamp(1, 254) }
 }
 
 fn service(key: &ServiceKey, ServiceEntry { service, servers }: &ServiceEntry) -> (String, Service) {

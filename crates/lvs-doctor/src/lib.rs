@@ -4,20 +4,18 @@
 //! from the kernel about the clients. `diagnose` and `compare` are pure functions that turn it into a `report`, and `output_formats` formats the report.
 
 mod cli;
+mod code;
 mod collect;
 mod compare;
 mod config_summary;
 mod diagnose;
 mod evidence;
 mod floating;
-mod mark_rules;
 mod observe;
 mod output_formats;
 mod problem;
-mod proxy_backends;
-mod ranking_and_effects;
+mod ranking;
 mod report;
-mod script_text;
 mod subprocess;
 mod verdict;
 

@@ -5,14 +5,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use lvs_core::prometheus::{Kind, Labels, Metrics};
 use lvs_core::text::{plain, pluralize};
 
-use crate::report::{Problem, Report, Severity, Status, Survival};
+use crate::report::{Code, Problem, Report, Severity, Status, Survival};
 use crate::verdict::Verdict;
 
 /// The maximum number of problems in the text output, so that it fits on one screen. The JSON output has all of them.
 const MAX_PROBLEMS: usize = 5;
 const MAX_LINES: usize = 3;
-/// The notes about failures that leave no evidence.
-const RISKS: [&str; 3] = ["idle-timeout", "table-conflict", "nat-gateway"];
+/// The notes about failures that cannot be confirmed.
+const RISKS: [Code; 5] =
+    [Code::IdleTimeout, Code::TableConflict, Code::NatGateway, Code::NoReplies, Code::NatLocalClient];
 
 fn severity_name(problem: &Problem) -> &'static str {
     if problem.severity == Severity::Critical { "critical" } else { "warning" }
@@ -38,47 +39,42 @@ fn open_ports(report: &Report) -> String {
     }
 }
 
-/// Returns the verdict. It says "healthy" only if nothing was left untested.
+/// Returns the number of services with a verdict, as in `1 of 2 services`.
+fn share(report: &Report, verdict: Verdict) -> String {
+    format!("{} of {}", count(report, verdict), pluralize(report.services.len(), "service"))
+}
+
 fn summary(report: &Report) -> String {
-    let share =
-        |verdict| format!("{} of {}", count(report, verdict), pluralize(report.services.len(), "service"));
-    let mut untested =
-        report.services.iter().filter(|service| service.verdict == Verdict::NotTested).peekable();
-    let has_gap = untested.peek().is_some();
-    let problems = pluralize(causes(report).len(), "problem");
+    let start = format!("NOT HEALTHY, {}", pluralize(causes(report).len(), "problem"));
+    let [failing, untested] = [share(report, Verdict::Failing), share(report, Verdict::NotTested)];
     match report.status {
-        Status::Healthy if untested.any(|service| service.held_here) => {
-            format!("no problem found, but {} NOT TESTED", share(Verdict::NotTested))
-        }
-        Status::Healthy if has_gap => {
-            format!("no problem found, but {} not tested on this backup", share(Verdict::NotTested))
-        }
-        Status::Healthy
-            if report.notes.iter().any(|note| note.code == "replica") && report.director.is_some() =>
-        {
-            "no problem found if this host is a replica".to_owned()
-        }
-        Status::Healthy if report.services.is_empty() && report.director.is_some() => {
-            "no problem found, but there is no VIP or service to test".to_owned()
-        }
-        Status::Healthy if report.roles == ["real server"] => {
-            "no problem found, but the VIP can only be tested on the master".to_owned()
-        }
-        Status::Healthy
-            if report.director.is_some() && report.services.iter().all(|service| !service.held_here) =>
-        {
-            "no problem found on this backup".to_owned()
-        }
-        Status::Healthy if report.notes.iter().any(|note| RISKS.contains(&note.code.as_str())) => {
-            "no problem found, but some clients may fail".to_owned()
-        }
-        Status::Healthy => format!("healthy{}", open_ports(report)),
+        Status::Healthy => summary_without_problem(report, &untested),
         Status::Unknown => "UNKNOWN, no problem found but not everything was checked".to_owned(),
-        _ if count(report, Verdict::Failing) > 0 => {
-            format!("NOT HEALTHY, {problems}, {} FAILING", share(Verdict::Failing))
-        }
-        _ if has_gap => format!("NOT HEALTHY, {problems}, {} not tested", share(Verdict::NotTested)),
-        _ => format!("NOT HEALTHY, {problems}"),
+        _ if count(report, Verdict::Failing) > 0 => format!("{start}, {failing} FAILING"),
+        _ if count(report, Verdict::NotTested) > 0 => format!("{start}, {untested} not tested"),
+        _ => start,
+    }
+}
+
+/// Says "healthy" only if every service was tested.
+fn summary_without_problem(report: &Report, untested: &str) -> String {
+    let is_director = report.director.is_some();
+    if report.services.iter().any(|service| service.held_here && service.verdict == Verdict::NotTested) {
+        format!("no problem found, but {untested} NOT TESTED")
+    } else if count(report, Verdict::NotTested) > 0 {
+        format!("no problem found, but {untested} not tested on this backup")
+    } else if is_director && report.notes.iter().any(|note| note.code == Code::Replica) {
+        "no problem found if this host is a replica".to_owned()
+    } else if is_director && report.services.is_empty() {
+        "no problem found, but there is no VIP or service to test".to_owned()
+    } else if report.roles == ["real server"] {
+        "no problem found, but the VIP can only be tested on the master".to_owned()
+    } else if is_director && report.services.iter().all(|service| !service.held_here) {
+        "no problem found on this backup".to_owned()
+    } else if report.notes.iter().any(|note| RISKS.contains(&note.code)) {
+        "no problem found, but some clients may fail".to_owned()
+    } else {
+        format!("healthy{}", open_ports(report))
     }
 }
 
@@ -97,7 +93,7 @@ pub(crate) fn text(report: &Report) -> String {
             report.services.iter().filter(|service| service.verdict == Verdict::Served).collect();
         list(&mut lines, &served, |service| format!("served: {}: {}", service.name, service.reason));
         let (untested, notes): (Vec<_>, Vec<_>) =
-            report.notes.iter().partition(|note| note.code == "not-tested");
+            report.notes.iter().partition(|note| note.code == Code::NotTested);
         list(&mut lines, &untested, |note| {
             format!("not tested: {}: {} ({})", note.subject, note.cause, note.fix)
         });
@@ -140,7 +136,7 @@ fn problems(report: &Report, lines: &mut Vec<String>) {
         lines.extend([format!("    effect: {effect}"), format!("    fix:    {}", problem.fix)]);
     }
     if groups.len() > MAX_PROBLEMS {
-        let codes: Vec<_> = groups[MAX_PROBLEMS..].iter().map(|group| group[0].code.as_str()).collect();
+        let codes: Vec<_> = groups[MAX_PROBLEMS..].iter().map(|group| group[0].code.to_string()).collect();
         lines.push(format!("more problems (--json lists them): {}", codes.join(", ")));
     }
 }
@@ -188,15 +184,12 @@ pub(crate) fn metrics(report: &Report) -> String {
     }
     let mut counts = BTreeMap::new();
     for problem in &report.problems {
-        *counts.entry((&problem.code, severity_name(problem))).or_insert(0_usize) += 1;
+        *counts.entry((problem.code.to_string(), severity_name(problem))).or_insert(0_usize) += 1;
     }
     out.family("lvs_doctor_problems", Kind::Gauge, "Problems by code and severity.");
     for ((code, severity), count) in counts {
-        out.sample(
-            "lvs_doctor_problems",
-            &Labels::default().with("code", code).with("severity", severity),
-            count,
-        );
+        let labels = Labels::default().with("code", &code).with("severity", severity);
+        out.sample("lvs_doctor_problems", &labels, count);
     }
     out.text()
 }

@@ -1,6 +1,12 @@
 //! One finding of a diagnosis or comparison.
 
+use std::fmt;
+use std::net::{IpAddr, SocketAddr};
+
+use lvs_core::addr::Endpoint;
 use serde::{Deserialize, Serialize};
+
+use crate::code::Code;
 
 /// The severity of a problem. The variants are ordered worst first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -12,7 +18,7 @@ pub(crate) enum Severity {
     Warning,
     /// The check could not run.
     Unknown,
-    /// A planned state, such as a drain.
+    /// A planned state, such as a drain, or a suspicion that no observation confirms.
     Note,
     /// Harmless by itself; reported only if it explains another problem.
     Hint,
@@ -20,13 +26,51 @@ pub(crate) enum Severity {
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Problem {
-    pub code: String,
+    pub code: Code,
     pub severity: Severity,
-    pub subject: String,
+    pub subject: Subject,
     pub cause: String,
     pub effect: String,
     pub fix: String,
     /// The code of the problem that explains this one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub symptom_of: Option<String>,
+    pub symptom_of: Option<Code>,
+}
+
+/// What a problem is about. In JSON it is a string.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(untagged)]
+pub(crate) enum Subject {
+    /// A VIP or a host.
+    Address(IpAddr),
+    /// A TCP service or a real server.
+    Endpoint(SocketAddr),
+    /// Anything else, such as an instance, a daemon or a line of the configuration.
+    Name(String),
+}
+
+impl Subject {
+    pub(crate) fn of(subject: impl fmt::Display) -> Self {
+        let text = subject.to_string();
+        match (text.parse(), text.parse()) {
+            (Ok(addr), _) => Self::Address(addr),
+            (_, Ok(endpoint)) => Self::Endpoint(endpoint),
+            _ => Self::Name(text),
+        }
+    }
+
+    /// Returns true if this is the real server `server`, whose port is 0 in a service for all ports or for a firewall mark.
+    pub(crate) fn is_server(&self, server: Endpoint) -> bool {
+        match self {
+            Self::Address(addr) => *addr == server.addr,
+            Self::Endpoint(at) => at.ip() == server.addr && [0, at.port()].contains(&server.port),
+            Self::Name(_) => false,
+        }
+    }
+}
+
+impl fmt::Display for Subject {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.serialize(f)
+    }
 }

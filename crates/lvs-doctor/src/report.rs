@@ -1,13 +1,15 @@
 //! The result of a diagnosis or comparison. Its JSON form is stable and documented in lvs-doctor(8).
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Display;
 use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
 
+pub(crate) use crate::code::Code;
 use crate::config_summary::ConfigSummary;
-pub(crate) use crate::problem::{Problem, Severity};
-use crate::ranking_and_effects;
+pub(crate) use crate::problem::{Problem, Severity, Subject};
+use crate::ranking;
 use crate::verdict::Service;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -26,26 +28,39 @@ pub(crate) enum Status {
 pub(crate) struct Problems(pub Vec<Problem>);
 
 impl Problems {
-    pub(crate) fn add(&mut self, severity: Severity, code: &str, subject: &str, cause: &str, fix: &str) {
-        let effect = if severity <= Severity::Warning { ranking_and_effects::effect(code) } else { "" };
-        let [code, subject, cause, effect, fix] = [code, subject, cause, effect, fix].map(str::to_owned);
+    pub(crate) fn add(
+        &mut self,
+        severity: Severity,
+        code: Code,
+        subject: impl Display,
+        cause: &str,
+        fix: &str,
+    ) {
+        let effect = if severity <= Severity::Warning { code.effect() } else { "" };
+        let [cause, effect, fix] = [cause, effect, fix].map(str::to_owned);
+        let subject = Subject::of(subject);
         self.0.push(Problem { code, severity, subject, cause, effect, fix, symptom_of: None });
     }
 
-    /// Marks the problem that was added last as a symptom of the one with this code.
-    pub(crate) fn blame_last_on(&mut self, code: &str) {
-        self.0.last_mut().into_iter().for_each(|problem| problem.symptom_of = Some(code.to_owned()));
+    pub(crate) fn has(&self, code: &Code, subject: impl Display) -> bool {
+        let subject = Subject::of(subject);
+        self.0.iter().any(|problem| problem.code == *code && problem.subject == subject)
     }
 
-    /// Returns the cause of the first critical problem that `is_wanted` accepts.
-    pub(crate) fn critical(&self, is_wanted: impl Fn(&Problem) -> bool) -> Option<&str> {
-        let found =
-            self.0.iter().find(|problem| problem.severity == Severity::Critical && is_wanted(problem));
-        found.map(|problem| problem.cause.as_str())
+    /// Marks the problem that was added last as a symptom of the one with this code.
+    pub(crate) fn blame_last_on(&mut self, code: Code) {
+        if let Some(last) = self.0.last_mut() {
+            last.symptom_of = Some(code);
+        }
+    }
+
+    /// Returns the problems that make clients fail.
+    pub(crate) fn critical(&self) -> impl Iterator<Item = &Problem> {
+        self.0.iter().filter(|problem| problem.severity == Severity::Critical)
     }
 
     pub(crate) fn unknown(&mut self, subject: &str, cause: &str) {
-        self.add(Severity::Unknown, "not-checked", subject, cause, "");
+        self.add(Severity::Unknown, Code::NotChecked, subject, cause, "");
     }
 }
 
@@ -86,24 +101,21 @@ pub(crate) struct Director {
 impl Report {
     /// Ranks the findings and derives the status from the worst one.
     pub(crate) fn new(host: String, found: Problems) -> Self {
-        let all = ranking_and_effects::rank(found.0);
-        let select = |severities: &[Severity]| {
-            all.iter().filter(|p| severities.contains(&p.severity)).cloned().collect()
-        };
+        let all = ranking::rank(found.0);
         let status = match all.first().map(|problem| problem.severity) {
             Some(Severity::Critical) => Status::Critical,
             Some(Severity::Warning) => Status::Warning,
             Some(Severity::Unknown) => Status::Unknown,
             _ => Status::Healthy,
         };
-        let problems = select(&[Severity::Critical, Severity::Warning]);
-        Self {
-            status,
-            host,
-            problems,
-            unknown: select(&[Severity::Unknown]),
-            notes: select(&[Severity::Note]),
-            ..Self::default()
+        let mut report = Self { status, host, ..Self::default() };
+        for problem in all {
+            match problem.severity {
+                Severity::Critical | Severity::Warning => report.problems.push(problem),
+                Severity::Unknown => report.unknown.push(problem),
+                Severity::Note | Severity::Hint => report.notes.push(problem),
+            }
         }
+        report
     }
 }

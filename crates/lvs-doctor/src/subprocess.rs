@@ -10,7 +10,9 @@ use lvs_core::sys::clock;
 use lvs_core::time::Time;
 use serde::de::DeserializeOwned;
 
-use crate::evidence::{Failure, Outcome};
+use crate::evidence::{Failure, Observed};
+
+type Outcome<T> = Result<T, Failure>;
 
 /// `vrrpd status` gives up on a daemon that hangs after this time. Without a daemon, it fails at once.
 const HANG_TIME: Duration = Duration::from_secs(2);
@@ -24,7 +26,7 @@ struct Output {
 
 /// A running command. It is killed when dropped.
 pub(crate) struct Job<T> {
-    /// The command line, for messages.
+    /// The command without its options, for messages.
     name: String,
     running: Option<(Child, Receiver<Output>)>,
     outcome: Option<Outcome<Vec<T>>>,
@@ -33,7 +35,8 @@ pub(crate) struct Job<T> {
 impl<T: DeserializeOwned> Job<T> {
     /// Starts a command with `--json`. A program in the same directory as this one is preferred to one in `PATH`.
     pub(crate) fn start(program: &str, args: &[&str]) -> Self {
-        let name = format!("{program} {}", args.join(" "));
+        let words: Vec<_> = args.iter().copied().take_while(|arg| !arg.starts_with('-')).collect();
+        let name = format!("{program} {}", words.join(" "));
         let sibling =
             env::current_exe().ok().map(|own| own.with_file_name(program)).filter(|path| path.is_file());
         let mut command = Command::new(sibling.unwrap_or_else(|| program.into()));
@@ -71,15 +74,13 @@ impl<T: DeserializeOwned> Job<T> {
     /// Returns every JSON value that the command printed.
     pub(crate) fn finish_lines(mut self, deadline: Time) -> Outcome<Vec<T>> {
         self.peek(deadline);
-        let timed_out =
-            || Failure { timed_out: true, ..Failure::new(&self.name, "no answer in time".to_owned()) };
-        self.outcome.take().unwrap_or_else(|| Err(timed_out()))
+        self.outcome.take().unwrap_or(Err(Failure::timeout(&self.name)))
     }
 
     /// Returns the JSON value that the command printed.
-    pub(crate) fn finish(self, deadline: Time) -> Outcome<T> {
+    pub(crate) fn finish(self, deadline: Time) -> Observed<T> {
         let empty = Failure::new(&self.name, "it printed nothing".to_owned());
-        self.finish_lines(deadline)?.pop().ok_or(empty)
+        self.finish_lines(deadline).and_then(|mut values| values.pop().ok_or(empty)).into()
     }
 
     /// Parses the JSON values in `stdout`. The exit status is ignored, because a command also exits with a nonzero
@@ -99,7 +100,9 @@ impl<T: DeserializeOwned> Job<T> {
 fn read_all(pipe: Option<impl Read>) -> String {
     let mut bytes = Vec::new();
     // Truncated output fails to parse, which is reported.
-    let _ = pipe.map(|mut pipe| pipe.read_to_end(&mut bytes));
+    if let Some(mut pipe) = pipe {
+        let _ = pipe.read_to_end(&mut bytes);
+    }
     String::from_utf8_lossy(&bytes).into_owned()
 }
 

@@ -27,6 +27,9 @@ pub(crate) struct Service {
     /// True for a floating IP, whose configuration does not say which ports should be open.
     #[serde(skip)]
     pub is_floating: bool,
+    /// True if a client from beyond this host's own networks was served.
+    #[serde(skip)]
+    pub has_distant_client: bool,
 }
 
 impl Service {
@@ -38,7 +41,14 @@ impl Service {
             test: None,
             held_here: true,
             is_floating: false,
+            has_distant_client: false,
         }
+    }
+
+    /// Returns the verdict for a service with a real client. `when` completes the sentence.
+    pub(crate) fn served_client(name: &str, has_distant_client: bool, when: &str) -> Self {
+        let origin = if has_distant_client { "another network" } else { "this host's own network" };
+        Self { has_distant_client, ..Self::served(&name, &format!("a client from {origin} {when}")) }
     }
 
     pub(crate) fn failing(name: &impl ToString, evidence: &str) -> Self {

@@ -1,27 +1,33 @@
 //! Passes on the problems that the directors have found by themselves, if they affect the clients or a failover.
 
-use super::DIAGNOSE_EACH;
+use super::{DIAGNOSE_EACH, USE_UNICAST};
 use crate::report::Severity::{Critical, Hint, Warning};
-use crate::report::{Problem, Problems, Report};
+use crate::report::{Code, Problem, Problems, Report, Subject};
 use crate::verdict::Verdict;
 
 /// The problems of the whole cluster that a comparison of the reports does not show.
-const SHARED_PROBLEMS: [&str; 6] =
-    ["password-mismatch", "advert-rejected", "vrid-conflict", "flapping", "mixed-families", "config-changed"];
+const SHARED_PROBLEMS: [Code; 6] = [
+    Code::PasswordMismatch,
+    Code::AdvertRejected,
+    Code::VridConflict,
+    Code::Flapping,
+    Code::MixedFamilies,
+    Code::ConfigChanged,
+];
 /// The warnings of one director that spoil a failover.
-const FAILOVER_PROBLEMS: [&str; 9] = [
-    "no-program",
-    "tracker-failed",
-    "notify-failed",
-    "uplink-down",
-    "vrrp-firewall",
-    "vrrp-network",
-    "no-listener",
-    "advert-not-sent",
-    "advert-nat",
+const FAILOVER_PROBLEMS: [Code; 9] = [
+    Code::NoProgram,
+    Code::TrackerFailed,
+    Code::NotifyFailed,
+    Code::UplinkDown,
+    Code::VrrpFirewall,
+    Code::VrrpNetwork,
+    Code::NoListener,
+    Code::AdvertNotSent,
+    Code::AdvertNat,
 ];
 /// The problems that describe one VIP on several hosts.
-const DUPLICATE_VIP: [&str; 2] = ["split-brain", "two-holders"];
+const DUPLICATE_VIP: [Code; 2] = [Code::SplitBrain, Code::TwoHolders];
 
 pub(super) fn add(reports: &[Report], found: &mut Problems) {
     let is_any_failing = reports.iter().any(has_failing_service);
@@ -36,28 +42,20 @@ fn has_failing_service(report: &Report) -> bool {
 
 fn add_report(report: &Report, is_any_failing: bool, found: &mut Problems) {
     let host = report.host.as_str();
-    let is_shared = |problem: &Problem| SHARED_PROBLEMS.contains(&&*problem.code);
-    for problem in report.problems.iter().filter(|problem| is_shared(problem)) {
-        found.add(
-            Warning,
-            &problem.code,
-            &problem.subject,
-            &format!("{host}: {}", problem.cause),
-            &problem.fix,
-        );
-    }
-    if let Some(problem) = report.problems.first().filter(|problem| !is_shared(problem)) {
-        // The backups would only repeat the problem of a master whose clients fail.
-        let matters = problem.severity == Critical
-            || problem.code == "vrrp-fault"
-            || FAILOVER_PROBLEMS.contains(&&*problem.code);
-        if has_failing_service(report) || matters && !is_any_failing {
+    for (position, problem) in report.problems.iter().enumerate() {
+        let Problem { code, severity, subject, cause, fix, .. } = problem;
+        let matters = *severity == Critical || *code == Code::VrrpFault || FAILOVER_PROBLEMS.contains(code);
+        if SHARED_PROBLEMS.contains(code) {
+            found.add(Warning, code.clone(), subject, &format!("{host}: {cause}"), fix);
+        } else if position == 0 && (has_failing_service(report) || matters && !is_any_failing) {
+            // The backups are left out if they would only repeat the problem of a master whose clients fail.
             add_first_problem(report, problem, found);
         }
     }
-    let is_status = |check: &&Problem| ["keepalived", "vrrpd status"].contains(&check.subject.as_str());
-    for check in report.unknown.iter().filter(is_status) {
-        found.unknown(host, &format!("passwords were not compared: {}: {}", check.subject, check.cause));
+    for Problem { subject, cause, .. } in &report.unknown {
+        if ["keepalived", "vrrpd status"].map(Subject::of).contains(subject) {
+            found.unknown(host, &format!("passwords were not compared: {subject}: {cause}"));
+        }
     }
 }
 
@@ -68,27 +66,28 @@ fn add_first_problem(report: &Report, problem: &Problem, found: &mut Problems) {
     let (cause, fix) = (format!("{host}: {}", problem.cause), place + &problem.fix);
     let is_same = |known: &&mut Problem| {
         known.code == problem.code && known.cause.ends_with(&problem.cause)
-            || [&known.code, &problem.code].iter().all(|code| DUPLICATE_VIP.contains(&code.as_str()))
+            || [&known.code, &problem.code].iter().all(|code| DUPLICATE_VIP.contains(code))
     };
     if let Some(known) = found.0.iter_mut().find(is_same) {
-        if known.fix == DIAGNOSE_EACH && problem.code == "split-brain" && known.subject == problem.subject {
+        let is_generic = [DIAGNOSE_EACH, USE_UNICAST].contains(&known.fix.as_str());
+        if is_generic && problem.code == Code::SplitBrain && known.subject == problem.subject {
             (known.cause, known.fix) = (format!("{}; {cause}", known.cause), fix);
         }
         return;
     }
-    let is_unheld = |known: &&mut Problem| known.code == "no-holder" && problem.code != "no-holder";
-    let unheld = found.0.iter_mut().find(is_unheld).filter(|_| problem.severity == Critical);
+    let is_unheld = |known: &&mut Problem| known.code == Code::NoHolder && problem.code != Code::NoHolder;
+    let unheld = found.0.iter_mut().find(is_unheld);
     let has_failing_clients = report.services.iter().any(|service| service.verdict == Verdict::Failing);
     let severity = match (unheld, problem.severity) {
-        (Some(symptom), own) => {
-            symptom.symptom_of.get_or_insert_with(|| problem.code.clone());
-            own
+        (Some(symptom), Critical) => {
+            symptom.symptom_of.get_or_insert(problem.code.clone());
+            Critical
         }
-        (None, own) if has_failing_clients => own,
-        (None, Critical) => Warning,
-        (None, own) if FAILOVER_PROBLEMS.contains(&&*problem.code) => own,
+        (_, own) if has_failing_clients => own,
+        (_, Critical) => Warning,
+        (_, own) if FAILOVER_PROBLEMS.contains(&problem.code) => own,
         // A fault only matters if it leaves no backup.
-        (None, _) => Hint,
+        _ => Hint,
     };
     found.0.push(Problem { severity, cause, fix, symptom_of: None, ..problem.clone() });
 }

@@ -1,3 +1,5 @@
+use std::collections::BTreeSet;
+
 use lvs_core::conf::{Env, NoFiles, parse};
 
 use super::*;
@@ -63,7 +65,7 @@ fn notify_script_may_remove_the_services_from_the_backup() {
     let mut reports = [report(1, CONFIG, "MASTER"), report(2, without_services, "BACKUP")];
     assert_eq!(compare(&reports).unwrap().problems.len(), 1);
     let mut found = Problems::default();
-    found.add(Note, "own-table", "10.0.0.100:80", "", "");
+    found.add(Note, Code::OwnTable, "10.0.0.100:80", "", "");
     reports[0].notes = found.0;
     assert_eq!(compare(&reports).unwrap().problems.len(), 0);
 }
@@ -105,15 +107,15 @@ fn runtime_state_is_compared() {
 #[test]
 fn problem_of_a_backup_is_passed_on_if_it_affects_a_failover() {
     for (severity, code, expected) in [
-        (Critical, "no-listener", 1),
-        (Warning, "flapping", 1),
-        (Warning, "tracker-failed", 1),
-        (Warning, "vrrp-firewall", 1),
-        (Warning, "vrrp-fault", 0),
-        (Warning, "server-down", 0),
+        (Critical, Code::NoListener, 1),
+        (Warning, Code::Flapping, 1),
+        (Warning, Code::TrackerFailed, 1),
+        (Warning, Code::VrrpFirewall, 1),
+        (Warning, Code::VrrpFault, 0),
+        (Warning, Code::ServerDown, 0),
     ] {
         let mut found = Problems::default();
-        found.add(severity, code, "VI", "it is broken", "");
+        found.add(severity, code.clone(), "VI", "it is broken", "");
         let backup = Report { problems: found.0, ..report(2, CONFIG, "BACKUP") };
         assert_eq!(causes(backup), ["d2: it is broken"][..expected], "{code}");
     }
@@ -124,7 +126,7 @@ fn nopreempt_is_noted_if_only_the_lower_priority_has_it() {
     for (priority, expected) in [(90, &["nopreempt-differs"][..]), (110, &[])] {
         let other = CONFIG.replace("priority 100", &format!("priority {priority}\nnopreempt"));
         let notes = compare(&[report(1, CONFIG, "MASTER"), report(2, &other, "BACKUP")]).unwrap().notes;
-        assert_eq!(Vec::from_iter(notes.iter().map(|note| &note.code)), expected);
+        assert_eq!(Vec::from_iter(notes.iter().map(|note| note.code.to_string())), expected);
     }
 }
 
@@ -132,7 +134,7 @@ fn nopreempt_is_noted_if_only_the_lower_priority_has_it() {
 fn backup_does_not_repeat_the_problem_of_a_failing_master() {
     let with = |report: Report, cause| {
         let mut found = Problems::default();
-        found.add(Critical, "no-listener", "VI", cause, "");
+        found.add(Critical, Code::NoListener, "VI", cause, "");
         Report { problems: found.0, ..report }
     };
     let services = vec![crate::verdict::Service::failing(&"10.0.0.100", "")];
@@ -145,7 +147,7 @@ fn backup_does_not_repeat_the_problem_of_a_failing_master() {
 fn split_brain_is_listed_once_even_if_the_other_master_has_no_report() {
     for state in ["MASTER", "BACKUP"] {
         let mut found = Problems::default();
-        found.add(Critical, "two-holders", "10.0.0.100", "another host answers", "");
+        found.add(Critical, Code::TwoHolders, "10.0.0.100", "another host answers", "");
         assert_eq!(causes(Report { problems: found.0, ..report(2, CONFIG, state) }).len(), 1, "{state}");
     }
 }
@@ -153,7 +155,7 @@ fn split_brain_is_listed_once_even_if_the_other_master_has_no_report() {
 #[test]
 fn fault_explains_a_missing_backup() {
     let mut found = Problems::default();
-    found.add(Warning, "vrrp-fault", "VI", "eth0 is down", "");
+    found.add(Warning, Code::VrrpFault, "VI", "eth0 is down", "");
     let causes = causes(Report { problems: found.0, ..report(2, CONFIG, "FAULT") });
     assert_eq!(causes, ["d2: eth0 is down", "VI has no backup: MASTER on d1, FAULT on d2"]);
 }
@@ -167,7 +169,9 @@ fn instance_needs_only_two_of_three_directors() {
     let codes = |third: &str| {
         let reports =
             [report(1, &multicast, "BACKUP"), report(2, &more, "MASTER"), report(3, third, "BACKUP")];
-        Vec::from_iter(compare(&reports).unwrap().problems.into_iter().map(|problem| problem.code))
+        Vec::from_iter(
+            compare(&reports).unwrap().problems.into_iter().map(|problem| problem.code.to_string()),
+        )
     };
     assert_eq!(codes(&more), [""; 0]);
     assert_eq!(codes(&multicast), ["instance-missing"; 2]);
@@ -176,20 +180,17 @@ fn instance_needs_only_two_of_three_directors() {
 #[test]
 fn cause_of_a_missing_master_comes_first() {
     let mut found = Problems::default();
-    found.add(Critical, "no-interface", "f:3", "there is no ens18", "");
+    found.add(Critical, Code::NoInterface, "f:3", "there is no ens18", "");
     let reports = [report(1, CONFIG, "STOP"), Report { problems: found.0, ..report(2, CONFIG, "STOP") }];
     let problems = compare(&reports).unwrap().problems;
-    assert_eq!(
-        (&*problems[0].code, problems[1].symptom_of.as_deref()),
-        ("no-interface", Some("no-interface"))
-    );
+    assert_eq!((&problems[0].code, &problems[1].symptom_of), (&Code::NoInterface, &Some(Code::NoInterface)));
 }
 
 #[test]
 fn split_brain_gets_only_the_reason_of_its_own_instance() {
     for (instance, has_reason) in [("VI", true), ("OTHER", false)] {
         let mut found = Problems::default();
-        found.add(Critical, "split-brain", instance, "a firewall", "");
+        found.add(Critical, Code::SplitBrain, instance, "a firewall", "");
         let causes = causes(Report { problems: found.0, ..report(2, CONFIG, "MASTER") });
         assert_eq!(causes[0].ends_with("d2: a firewall"), has_reason, "{causes:?}");
     }
@@ -198,7 +199,7 @@ fn split_brain_gets_only_the_reason_of_its_own_instance() {
 #[test]
 fn script_that_cannot_run_is_a_problem_of_the_cluster() {
     let mut found = Problems::default();
-    found.add(Warning, "no-program", "check", "it is disabled", "install it");
+    found.add(Warning, Code::NoProgram, "check", "it is disabled", "install it");
     let backup = Report { problems: found.0, ..report(2, CONFIG, "BACKUP") };
     assert_eq!(causes(backup), ["d2: it is disabled"]);
 }
@@ -206,12 +207,22 @@ fn script_that_cannot_run_is_a_problem_of_the_cluster() {
 #[test]
 fn first_problem_is_the_start_of_a_chain_of_causes() {
     let mut found = Problems::default();
-    found.add(Critical, "no-listener", "10.0.0.100", "nothing listens", "");
-    found.add(Warning, "tracker-failed", "VI", "the script fails", "");
-    found.add(Warning, "missing-command", "web", "curl is missing", "");
+    found.add(Critical, Code::NoListener, "10.0.0.100", "nothing listens", "");
+    found.add(Warning, Code::TrackerFailed, "VI", "the script fails", "");
+    found.add(Warning, Code::ShellSyntax, "web", "no shell runs it", "");
     let problems = Report::new(String::new(), found).problems;
     let services = vec![crate::verdict::Service::failing(&"10.0.0.100", "")];
     let master = Report { problems, services, ..report(1, CONFIG, "MASTER") };
     let text = crate::output_formats::text(&compare(&[master, report(2, CONFIG, "BACKUP")]).unwrap());
-    assert!(text.contains("1 problem") && text.contains("d1: curl is missing"), "{text}");
+    assert!(text.contains("1 problem") && text.contains("d1: no shell runs it"), "{text}");
+}
+
+#[test]
+fn codes_and_subjects_of_other_releases_are_passed_on_unchanged() {
+    for (code, subject) in [("bad-response", "[fd00::1]:80"), ("conn_max", "10.0.0.1"), ("no-vip", "f:3")] {
+        let json = serde_json::json!({"code": code, "severity": "note", "subject": subject, "cause": "", "effect": "", "fix": ""});
+        let problem: Problem = serde_json::from_value(json.clone()).unwrap();
+        assert_eq!([problem.code.to_string(), problem.subject.to_string()], [code, subject]);
+        assert_eq!(serde_json::to_value(problem).unwrap(), json);
+    }
 }

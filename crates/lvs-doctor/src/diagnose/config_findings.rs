@@ -1,108 +1,88 @@
 //! Rates the findings of `tcpcheck check`.
 
-use lvs_core::conf::model::{CheckKind, Command};
+use lvs_core::conf::model::CheckKind;
 use lvs_core::ipvs::table::Protocol;
 use lvs_core::shell::word;
 
-use super::{trackers, vrrp};
+use super::{fixes, vrrp};
 use crate::evidence::{ConfigFinding, Evidence};
-use crate::report::Problems;
 use crate::report::Severity::{self, Critical, Hint, Note, Warning};
+use crate::report::{Code, Problems};
 
-/// Reports the findings of `tcpcheck check` that affect a running cluster. The others are matters of style or hardening.
 pub(super) fn diagnose(evidence: &Evidence, found: &mut Problems) {
-    let has_no_purpose = evidence.setup.as_ref().is_some_and(|setup| {
-        setup.services.is_empty() && setup.instances.iter().all(|instance| instance.vips.is_empty())
-    });
-    for finding in &evidence.config_findings {
-        let (severity, code) = match (finding.severity.as_str(), finding.code.as_str()) {
-            ("error", _) if evidence.processes.is_empty() => (Critical, "config-invalid"),
-            ("error", _) => (Warning, "config-invalid"),
-            ("warning", "firewall") => (Warning, "vrrp-firewall"),
-            ("warning", code @ "ipvs-off") => (Critical, code),
-            (
-                "warning",
-                code @ ("no-interface" | "no-program" | "no-protocol" | "strict-accept" | "strict-no-accept"),
-            ) => (Warning, code),
-            // A VIP or a peer is missing.
-            ("warning", code @ "mixed-families") => (Warning, code),
-            ("warning", code @ "weight-no-failover") if !trackers::has_failure(evidence) => (Note, code),
-            ("warning", code @ "no-vip") if has_no_purpose => (Warning, code),
-            ("warning", code @ ("master-nopreempt" | "master-preempt-delay"))
-                if vrrp::has_preempted(evidence) =>
-            {
-                (Warning, code)
-            }
-            // These lines do not have the effect that the administrator intended.
-            (
-                "warning",
-                code @ ("master-nopreempt"
-                | "master-preempt-delay"
-                | "unknown-name"
-                | "untracked-script"
-                | "weight-in-group"
-                | "no-vip"
-                | "unknown-keyword"
-                | "unknown-option"
-                | "misplaced-keyword"
-                | "written-twice"
-                | "bad-address"
-                | "bad-number"
-                | "out-of-range"
-                | "include-missing"
-                | "missing-brace"
-                | "extra-brace"),
-            ) => (Note, code),
-            (_, code) => (Hint, code),
+    for finding in evidence.config.findings.items() {
+        let (severity, code) = match finding.severity.as_str() {
+            "error" if evidence.daemons.running.is_empty() => (Critical, Code::ConfigInvalid),
+            "error" => (Warning, Code::ConfigInvalid),
+            "warning" if finding.code == Code::Firewall => (Warning, Code::VrrpFirewall),
+            "warning" => (rate_warning(evidence, &finding.code), finding.code.clone()),
+            _ => (Hint, finding.code.clone()),
         };
-        add(severity, code, finding, found);
+        add(evidence, severity, code, finding, found);
     }
     tcp_checks_of_udp_services(evidence, found);
 }
 
-/// Returns the finding that says why a script cannot run.
-pub(super) fn rejection<'a>(evidence: &'a Evidence, command: &Command) -> Option<&'a ConfigFinding> {
-    let mut findings = evidence.config_findings.iter();
-    findings.find(|finding| finding.code == "no-program" && finding.line == command.argv.place.line)
+/// Most warnings are matters of style or hardening, which do not affect a running cluster.
+fn rate_warning(Evidence { config, daemons, .. }: &Evidence, code: &Code) -> Severity {
+    use Code::*;
+    match code {
+        IpvsOff => Critical,
+        NoInterface | NoProgram | NoProtocol | StrictAccept | StrictNoAccept | MixedFamilies => Warning,
+        NoVip if config.summary.services.is_empty() && config.vips().next().is_none() => Warning,
+        MasterNopreempt | MasterPreemptDelay if vrrp::has_preempted(config, daemons) => Warning,
+        // These lines do not have the effect that the administrator intended.
+        MasterNopreempt | MasterPreemptDelay | WeightNoFailover | UnknownName | UntrackedScript
+        | WeightInGroup | NoVip | UnknownKeyword | UnknownOption | MisplacedKeyword | WrittenTwice
+        | BadAddress | BadNumber | OutOfRange | IncludeMissing | MissingBrace | ExtraBrace => Note,
+        _ => Hint,
+    }
 }
 
-pub(super) fn add(severity: Severity, code: &str, finding: &ConfigFinding, found: &mut Problems) {
-    let place = format!("{}:{}", finding.file, finding.line);
-    let edit = format!("vi +{} {}", finding.line, word(&finding.file));
-    let fix = match &finding.help {
-        Some(command) if finding.code == "firewall" => command.clone(),
-        Some(help) => format!("{edit}  # {help}"),
-        None => edit,
+pub(super) fn add(
+    evidence: &Evidence,
+    severity: Severity,
+    code: Code,
+    finding: &ConfigFinding,
+    found: &mut Problems,
+) {
+    let ConfigFinding { file, line, message, help, .. } = finding;
+    let reload = fixes::and_reload(evidence);
+    let fix = match (unexecutable_script(message), help) {
+        (Some(path), _) => format!("chmod +x {}{reload}", word(path)),
+        (_, Some(command)) if code == Code::VrrpFirewall => command.clone(),
+        (_, Some(help)) => format!("vi +{line} {}{reload}  # {help}", word(file)),
+        (_, None) => format!("vi +{line} {}{reload}", word(file)),
     };
-    found.add(severity, code, &place, &format!("{place}: {}", finding.message), &fix);
+    found.add(severity, code, format!("{file}:{line}"), &format!("{file}:{line}: {message}"), &fix);
+}
+
+fn unexecutable_script(message: &str) -> Option<&str> {
+    Some(message.split_once(": not executable; ")?.0)
 }
 
 /// Offers a cause for real servers that are down: their check connects to the TCP port of the same number. That is
 /// correct for some services, such as DNS.
 fn tcp_checks_of_udp_services(evidence: &Evidence, found: &mut Problems) {
-    let checked = evidence.checks.iter().flat_map(|status| &status.services);
-    let dead: Vec<_> = checked.filter(|service| service.servers.iter().all(|server| !server.up)).collect();
-    let services = evidence.config.iter().flat_map(|config| &config.virtual_servers);
-    for service in services.filter(|service| *service.protocol == Protocol::Udp) {
+    for service in evidence.config.virtual_servers().iter().filter(|s| *s.protocol == Protocol::Udp) {
         let name = format!("{}/udp", *service.target);
-        let mut checks = service
-            .real_servers
-            .iter()
-            .flat_map(|server| server.checks.iter().map(move |check| (server, check)));
-        let is_wrong = checks.any(|(server, check)| {
-            matches!(check.kind, CheckKind::Tcp | CheckKind::Http(_) | CheckKind::Ssl(_))
-                && *check.probe.connect_to == *server.endpoint
-        });
-        if is_wrong && dead.iter().any(|service| service.name == name) {
-            let cause =
-                format!("{name} is a UDP service, but its health checks connect to that port with TCP");
-            found.add(
-                Hint,
-                "check-protocol",
-                &name,
-                &cause,
-                &evidence.edit("give the checks a connect_port, or use UDP_CHECK or DNS_CHECK"),
-            );
+        let Some(status) = evidence.daemons.checked_services().iter().find(|s| s.name == name) else {
+            continue;
+        };
+        let mut uses_tcp = false;
+        for server in &service.real_servers {
+            for check in &server.checks {
+                uses_tcp |= is_tcp(&check.kind) && *check.probe.connect_to == *server.endpoint;
+            }
+        }
+        if uses_tcp && status.servers.iter().all(|server| !server.up) {
+            let cause = format!("{name} is a UDP service, but its health checks connect with TCP");
+            let fix = fixes::edit(evidence, "give the checks a connect_port, or use UDP_CHECK or DNS_CHECK");
+            found.add(Hint, Code::CheckProtocol, name, &cause, &fix);
         }
     }
+}
+
+pub(super) fn is_tcp(check: &CheckKind) -> bool {
+    matches!(check, CheckKind::Tcp | CheckKind::Http(_) | CheckKind::Ssl(_))
 }

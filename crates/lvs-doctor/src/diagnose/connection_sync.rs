@@ -3,47 +3,54 @@
 use lvs_core::addr::Endpoint;
 use lvs_core::ipvs::table::Protocol;
 
-use super::client_path::{self, Blocked};
-use super::{trackers, vrrp};
-use crate::config_summary::Service;
-use crate::evidence::Evidence;
+use super::client_path::{Blocked, FirstPacket};
+use super::fixes;
+use crate::config_summary::{ConfigSummary, Service};
+use crate::evidence::{Daemons, Evidence, Ipvs};
 use crate::report::Severity::Warning;
-use crate::report::{Problems, Survival};
+use crate::report::{Code, Problems, Survival};
 
-/// Reports the sync problems that vrrpd has detected.
-pub(super) fn diagnose_vrrpd(evidence: &Evidence, found: &mut Problems) {
-    if let Some((cause, blocked)) = blocked_handover(evidence) {
-        found.add(Warning, "sync-firewall", "handover", &format!("{cause} ({})", blocked.rule), &blocked.fix);
+/// Reports the sync problems that vrrpd has detected, or else a missing sync daemon.
+pub(super) fn diagnose(evidence: &Evidence, found: &mut Problems) {
+    if let Some((cause, Blocked { rule, fix })) = blocked_handover(evidence) {
+        found.add(Warning, Code::SyncFirewall, "handover", &format!("{cause} ({rule})"), &fix);
     }
-    if let Some(sync) = evidence.vrrp.as_ref().and_then(|status| status.connection_sync.as_ref()) {
-        let (code, fix) = match sync.state.as_str() {
-            "down" => ("sync-down", trackers::dead_link(evidence, &sync.interface).1),
-            "unconfirmed" if !vrrp::is_failing_over(evidence) => (
-                "sync-unconfirmed",
-                "on the other director: lvs-doctor  # the network must pass the sync port, UDP 8848"
-                    .to_owned(),
-            ),
-            _ => return,
-        };
-        found.add(Warning, code, "lvs_sync_daemon", &format!("connection sync: {}", sync.detail), &fix);
+    let Some(status) = evidence.daemons.vrrp.get() else {
+        let wants_sync =
+            evidence.config.summary.sync.is_some() && !evidence.config.summary.services.is_empty();
+        if wants_sync && evidence.ipvs.table.get().is_some_and(|table| table.daemons.is_empty()) {
+            let cause = "lvs_sync_daemon is configured, but the kernel runs no sync daemon";
+            let fix = fixes::edit(evidence, "check the interface of lvs_sync_daemon");
+            found.add(Warning, Code::SyncDown, "lvs_sync_daemon", cause, &fix);
+        }
+        return;
+    };
+    let Some(sync) = &status.connection_sync else { return };
+    let cause = format!("connection sync: {}", sync.detail);
+    if sync.state == "down" {
+        let (_, fix) = fixes::dead_link(&evidence.network, &sync.interface);
+        found.add(Warning, Code::SyncDown, "lvs_sync_daemon", &cause, &fix);
+    } else if sync.state == "unconfirmed" && !evidence.daemons.is_failing_over() {
+        let fix = "on the other director: lvs-doctor  # the network must pass the sync port, UDP 8848";
+        found.add(Warning, Code::SyncUnconfirmed, "lvs_sync_daemon", &cause, fix);
     }
 }
 
 /// Returns a description of the firewall rule that keeps the directors from exchanging their connections, if any.
 fn blocked_handover(evidence: &Evidence) -> Option<(String, Blocked)> {
-    let handover = evidence.vrrp.as_ref()?.handover.as_ref()?;
-    let is_unused = handover.state == "off" || handover.cause.as_deref() == Some("local_servers");
-    let to = Endpoint::new(handover.group.filter(|_| !is_unused)?, handover.port?);
-    let blocked = client_path::blocked(evidence, handover.interface.as_deref(), Protocol::Udp, to)?;
-    Some((
-        format!("the firewall drops UDP port {}, over which the directors hand over connections", to.port),
-        blocked,
-    ))
+    let handover = evidence.daemons.vrrp.get()?.handover.as_ref()?;
+    if handover.state == "off" || handover.cause.as_deref() == Some("local_servers") {
+        return None;
+    }
+    let to = Endpoint::new(handover.group?, handover.port?);
+    let packet = FirstPacket::new(&evidence.rules, handover.interface.as_deref(), Protocol::Udp, to)?;
+    let cause = format!("the firewall drops UDP port {}, over which connections are handed over", to.port);
+    Some((cause, packet.blocked()?))
 }
 
 /// Returns whether open connections would survive a planned failover; `None` if vrrpd has none to hand over.
 pub(super) fn planned_failover(evidence: &Evidence) -> Option<Survival> {
-    let handover = evidence.vrrp.as_ref()?.handover.as_ref()?;
+    let handover = evidence.daemons.vrrp.get()?.handover.as_ref()?;
     Some(match blocked_handover(evidence) {
         Some((reason, _)) => Survival { connections_survive: Some(false), reason },
         None => Survival {
@@ -53,33 +60,17 @@ pub(super) fn planned_failover(evidence: &Evidence) -> Option<Survival> {
     })
 }
 
-/// Reports a missing sync daemon from the kernel's state, if vrrpd has no status.
-pub(super) fn diagnose_kernel(evidence: &Evidence, found: &mut Problems) {
-    let wants_sync =
-        evidence.setup.as_ref().is_some_and(|setup| setup.sync.is_some() && !setup.services.is_empty());
-    let is_reported = evidence.vrrp.is_some();
-    if wants_sync && !is_reported && evidence.table.as_ref().is_some_and(|table| table.daemons.is_empty()) {
-        let cause = "lvs_sync_daemon is configured, but the kernel runs no sync daemon";
-        found.add(
-            Warning,
-            "sync-down",
-            "lvs_sync_daemon",
-            cause,
-            &evidence.edit("check the interface of lvs_sync_daemon"),
-        );
-    }
-}
-
 /// Returns whether open connections would survive a crash of this director; `None` if it balances nothing.
-pub(super) fn crash(evidence: &Evidence) -> Option<Survival> {
-    let setup = evidence.setup.as_ref().filter(|setup| evidence.is_director && !setup.services.is_empty())?;
-    let sync = evidence.vrrp.as_ref().and_then(|status| status.connection_sync.as_ref());
+pub(super) fn crash(setup: &ConfigSummary, daemons: &Daemons, ipvs: &Ipvs) -> Option<Survival> {
+    if setup.services.is_empty() {
+        return None;
+    }
+    let sync = daemons.vrrp.get().and_then(|status| status.connection_sync.as_ref());
     let is_stateless = |service: &Service| {
         let is_consistent = service.keywords.get("lb_algo").is_some_and(|scheduler| scheduler == "mh");
         is_consistent && service.servers.values().all(|server| server.method != "NAT")
     };
-    let is_sloppy =
-        evidence.settings.iter().any(|setting| setting.name == "sloppy_tcp" && setting.value != 0);
+    let is_sloppy = ipvs.setting(&Code::SloppyTcp).unwrap_or(0) != 0;
     let (connections_survive, reason) = match sync {
         Some(sync) if sync.state == "in_sync" => (Some(true), "the backup has the connection table"),
         _ if is_sloppy && setup.services.values().all(is_stateless) => {

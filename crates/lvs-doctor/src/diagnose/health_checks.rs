@@ -1,127 +1,142 @@
 //! Diagnoses the real servers and quorums from `tcpcheck status`.
 
-use std::collections::BTreeSet;
+use lvs_core::addr::Endpoint;
+use lvs_core::conf::model::CheckKind;
+use lvs_core::shell::word;
 
-use lvs_core::addr::{Endpoint, HostPort};
-use lvs_core::conf::model::{Check, CheckKind};
-
-use crate::evidence::{CheckStatus, CheckedServer, Evidence};
+use super::{config_findings, fixes};
+use crate::evidence::{CheckedServer, CheckedService, ConfigFinding, Configuration, Evidence};
 use crate::observe::requests::Answer;
-use crate::report::Problems;
 use crate::report::Severity::{Critical, Note, Warning};
+use crate::report::{Code, Problems, Subject};
 
 pub(super) fn diagnose(evidence: &Evidence, found: &mut Problems) {
-    for service in evidence.checks.iter().flat_map(|status| &status.services) {
-        let name = &service.name;
-        let dead = service.servers.iter().find(|server| !server.up);
-        // If drains alone empty the service, the check of the table reports that.
-        if !service.quorum && (dead.is_some() || service.sorry) {
-            let up = service.servers.iter().filter(|server| server.up).count();
-            let example = dead
-                .map(|server| format!("; {}: {}", server.address, failure_reason(evidence, server)))
-                .unwrap_or_default();
-            let sorry = if service.sorry { ", so the sorry server answers" } else { "" };
-            let cause = format!(
-                "{name} has lost its quorum with {up} of {} real servers up{sorry}{example}",
-                service.servers.len()
-            );
-            let fix = dead.map_or("tcpcheck status".to_owned(), |server| {
-                format!("tcpcheck explain {}", server.address)
-            });
-            found.add(Critical, "quorum-lost", name, &cause, &fix);
+    for service in evidence.daemons.checked_services() {
+        if !service.quorum {
+            lost_quorum(evidence, service, found);
         }
         for server in &service.servers {
-            let address = &server.address;
-            let (severity, code, state) = match server {
-                CheckedServer { drained: true, .. } => (Note, "drained", "is drained".to_owned()),
-                CheckedServer { up: false, kept: true, .. } => (
-                    Critical,
-                    "server-kept",
-                    format!("is down but kept by --brake: {}", failure_reason(evidence, server)),
-                ),
-                CheckedServer { up: false, .. } => {
-                    (Warning, "server-down", format!("is down: {}", failure_reason(evidence, server)))
-                }
-                CheckedServer { suspected: Some(why), .. } => {
-                    (Warning, "server-suspected", format!("gets no new clients: {why}"))
-                }
-                _ => continue,
-            };
-            let fix = format!("tcpcheck {} {address}", if server.drained { "resume" } else { "explain" });
-            found.add(severity, code, address, &format!("real server {address} {state}"), &fix);
-            if code == "server-down" && !service.quorum {
-                found.blame_last_on("quorum-lost");
-            }
+            real_server(evidence, service, server, found);
+            ineffective_checks(&evidence.config, server, found);
         }
         for rule in &service.by_hand {
             // A `quorum_up` script may have edited the service, and would do so again after a reboot.
-            let mut configured = evidence.config.iter().flat_map(|config| &config.virtual_servers);
-            let is_scripted = rule.starts_with("-E") && configured.any(|service| service.quorum_up.is_some());
-            found.add(
-                if is_scripted { Note } else { Warning },
-                "changed-by-hand",
-                name,
-                &format!("{name} was changed by hand: {rule}"),
-                &evidence.edit("make the same change there"),
-            );
+            let has_script = evidence.config.virtual_servers().iter().any(|s| s.quorum_up.is_some());
+            let severity = if has_script && rule.starts_with("-E") { Note } else { Warning };
+            let cause = format!("{} was changed by hand: {rule}", service.name);
+            let fix = fixes::edit(evidence, "make the same change there");
+            found.add(severity, Code::ChangedByHand, &service.name, &cause, &fix);
         }
     }
 }
 
-pub(super) fn drained(status: &CheckStatus) -> BTreeSet<String> {
-    let servers = status.services.iter().flat_map(|service| &service.servers);
-    servers.filter(|server| server.drained).map(|server| server.address.clone()).collect()
+fn lost_quorum(evidence: &Evidence, service: &CheckedService, found: &mut Problems) {
+    let CheckedService { name, servers, .. } = service;
+    let up = servers.iter().filter(|server| server.up).count();
+    let mut cause = format!("{name} has lost its quorum with {up} of {} real servers up", servers.len());
+    if service.sorry {
+        cause += ", so the sorry server answers";
+    }
+    // If drains alone empty the service, the check of the table reports that.
+    if let Some(dead) = servers.iter().find(|server| !server.up) {
+        cause += &format!("; {}: {}", dead.address, failure_reason(evidence, dead));
+        found.add(Critical, Code::QuorumLost, name, &cause, &format!("tcpcheck explain {}", dead.address));
+    } else if service.sorry {
+        found.add(Critical, Code::QuorumLost, name, &cause, &resume_command(service));
+    }
+}
+
+/// Returns the command that ends the drains of a service, or that shows its state if there are none.
+pub(super) fn resume_command(service: &CheckedService) -> String {
+    let drained = service.servers.iter().filter(|server| server.drained);
+    let addresses: Vec<_> = drained.map(|server| word(&server.address)).collect();
+    if addresses.is_empty() {
+        return "tcpcheck status".to_owned();
+    }
+    format!("tcpcheck resume {}", addresses.join(" "))
+}
+
+fn real_server(evidence: &Evidence, service: &CheckedService, server: &CheckedServer, found: &mut Problems) {
+    let (address, reason) = (&server.address, failure_reason(evidence, server));
+    let (severity, code, state) = match &server.suspected {
+        _ if server.drained => (Note, Code::Drained, "is drained".to_owned()),
+        _ if !server.up && server.kept => {
+            (Critical, Code::ServerKept, format!("is down but kept by --brake: {reason}"))
+        }
+        _ if !server.up => (Warning, Code::ServerDown, format!("is down: {reason}")),
+        Some(why) => (Warning, Code::ServerSuspected, format!("gets no new clients: {why}")),
+        None => return,
+    };
+    let is_symptom = code == Code::ServerDown && !service.quorum;
+    let fix = format!("tcpcheck {} {address}", if server.drained { "resume" } else { "explain" });
+    found.add(severity, code, address, &format!("real server {address} {state}"), &fix);
+    if is_symptom {
+        found.blame_last_on(Code::QuorumLost);
+    }
+}
+
+/// Reports the check scripts whose failure the running daemon ignores, unless the configuration's findings do.
+fn ineffective_checks(config: &Configuration, server: &CheckedServer, found: &mut Problems) {
+    let address = &server.address;
+    for check in &server.checks {
+        let (what, fix) = if check.never_passed {
+            ("has never passed, so it is ignored", format!("tcpcheck explain {address}"))
+        } else if check.not_started && rejected_check(config, &Subject::of(address)).is_none() {
+            ("cannot start", "tcpcheck reload  # once the script can run".to_owned())
+        } else {
+            continue;
+        };
+        let reason = check.reason.as_deref().unwrap_or("it is disabled");
+        let cause = format!("a MISC_CHECK of {address} {what}: {reason}");
+        found.add(Warning, Code::NoProgram, address, &cause, &fix);
+    }
+}
+
+/// Returns the finding that says why a check script of a real server cannot run.
+pub(super) fn rejected_check<'a>(config: &'a Configuration, server: &Subject) -> Option<&'a ConfigFinding> {
+    config.checks_of(server).iter().find_map(|check| match &check.kind {
+        CheckKind::Misc(misc) => config.rejection(&misc.command),
+        _ => None,
+    })
 }
 
 /// Returns the address and port that the checks of a real server connect to, if none tests the server's own.
-pub(super) fn other_target(evidence: &Evidence, server: HostPort) -> Option<Endpoint> {
-    let checks = evidence.checks_of(server);
-    let is_other = |check: &&Check| {
-        matches!(check.kind, CheckKind::Tcp | CheckKind::Http(_) | CheckKind::Ssl(_))
-            && !server.covers(*check.probe.connect_to)
-    };
-    checks.first().filter(|_| checks.iter().all(is_other)).map(|check| *check.probe.connect_to)
+pub(super) fn other_target(config: &Configuration, server: &Subject) -> Option<Endpoint> {
+    let checks = config.checks_of(server);
+    if checks.iter().any(|c| !config_findings::is_tcp(&c.kind) || server.is_server(*c.probe.connect_to)) {
+        return None;
+    }
+    Some(*checks.first()?.probe.connect_to)
 }
 
-/// Returns the check's own reason, and what a connection to the service's port adds to it.
 fn failure_reason(evidence: &Evidence, server: &CheckedServer) -> String {
     let reason = server.checks.iter().chain(&server.died).find_map(|check| check.reason.as_deref());
-    let Some(reason) = reason else { return "not checked yet".to_owned() };
-    let answer = server.address.parse().ok().and_then(|at| evidence.requests.get_key_value(&at));
-    let source = answer.and_then(|(at, _)| evidence.sources.get(&at.addr));
-    let vip = source.filter(|source| evidence.balanced_vips().contains(source));
-    if let (Some(vip), Some((_, Answer::Silent))) = (vip, answer) {
-        return format!(
-            "{reason}; the checks leave from the VIP {vip}, to which a server that has it too cannot reply"
-        );
+    let reason = reason.unwrap_or("not checked yet");
+    match explain_answer(evidence, &server.address) {
+        Some(more) => format!("{reason}; {more}"),
+        None => reason.to_owned(),
     }
-    match answer {
-        Some((at, Answer::Accepted)) => {
-            let why = other_target(evidence, HostPort::Endpoint(*at))
-                .map_or("so the application fails or hangs, or the check may be wrong".to_owned(), |to| {
-                    format!("but the check connects to {to}")
-                });
-            format!("{reason}; port {} accepts connections, {why}", at.port)
+}
+
+/// Returns what a SYN for the port of a failed server adds to the check's own reason.
+fn explain_answer(evidence: &Evidence, server: &str) -> Option<String> {
+    let at @ Endpoint { addr, port } = server.parse().ok()?;
+    Some(match (evidence.probes.answers.get(&at)?, evidence.probes.sources.get(&addr)) {
+        (Answer::Accepted, _) => match other_target(&evidence.config, &Subject::of(at)) {
+            Some(to) => format!("port {port} accepts connections, but the check connects to {to}"),
+            None => format!("port {port} is open, so the application fails, or the check may be wrong"),
+        },
+        (Answer::Silent, Some(vip)) if evidence.balanced_vips().contains(vip) => {
+            format!("the checks leave from the VIP {vip}, to which a server that has it too cannot reply")
         }
-        Some((at, Answer::Silent)) if evidence.network.neighbours.contains(&at.addr) => {
-            let mut methods = evidence
-                .setup
-                .iter()
-                .flat_map(|setup| setup.services.values())
-                .filter_map(|service| service.servers.get(&server.address));
-            let has_vip = methods.any(|server| server.method != "NAT");
-            let or = if has_vip {
-                ", or the VIP on its loopback interface has a network's prefix length"
-            } else {
-                ""
-            };
-            format!("{reason}; the host is up, so a firewall or NAT rule blocks port {}{or}", at.port)
+        (Answer::Silent, _) if evidence.network.neighbours.contains(&addr) => {
+            format!("the host is up, so a firewall or NAT rule blocks port {port}, or its route is wrong")
         }
-        Some((at, Answer::Refused)) if evidence.addresses.contains(&at.addr) => {
-            let elsewhere = evidence.listeners.iter().find(|l| l.at.port == at.port && !l.covers(at.addr));
-            let why = elsewhere.map(|l| format!("; {} listens on {} only", l.program(), l.at));
-            format!("{reason}{}", why.unwrap_or_default())
+        (Answer::Refused, _) if evidence.network.has(addr) => {
+            let other =
+                evidence.sockets.get()?.listeners.iter().find(|l| l.at.port == port && !l.covers(addr))?;
+            format!("{} listens on {} only", other.program(), other.at)
         }
-        _ => reason.to_owned(),
-    }
+        _ => return None,
+    })
 }

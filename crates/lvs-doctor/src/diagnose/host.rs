@@ -3,96 +3,105 @@
 use std::time::Duration;
 
 use lvs_core::shell::word;
+use lvs_core::text::pluralize;
 
 use super::{
     config_findings, connection_sync, daemons, floating_ips, health_checks, ipvs_table, kernel_settings,
-    rs_prep_findings, virtual_services, vrrp,
+    real_server, rs_prep_findings, virtual_services, vrrp,
 };
-use crate::evidence::Evidence;
-use crate::report::{Director, Problems, Report, Severity};
+use crate::evidence::{Daemons, Evidence};
+use crate::report::{Code, Director, Problems, Report, Severity};
 use crate::verdict::{Service, Verdict};
 
 /// Builds this host's report from the collected data. A VRRP instance that an administrator has released counts as
 /// planned maintenance for up to `max_release`.
 pub(crate) fn diagnose(evidence: &Evidence, max_release: Duration) -> Report {
     let mut found = Problems::default();
-    for failure in &evidence.failures {
-        let command: Vec<_> = failure.command.split(' ').take_while(|word| !word.starts_with('-')).collect();
-        found.unknown(&command.join(" "), &failure.reason);
+    let Evidence { config, daemons, network, ipvs, .. } = evidence;
+    for failure in evidence.failures() {
+        found.unknown(&failure.command, &failure.reason);
     }
     let (mut roles, mut services) = (Vec::new(), Vec::new());
+    let (mut director, mut crash) = (None, None);
     if evidence.is_director {
         roles.push("director".to_owned());
-        daemons::diagnose(evidence, &mut found);
-        config_findings::diagnose(evidence, &mut found);
-        vrrp::diagnose(evidence, max_release, &mut found);
-        connection_sync::diagnose_vrrpd(evidence, &mut found);
-        // The table and the probes skip what the health checks have already reported.
-        health_checks::diagnose(evidence, &mut found);
-        ipvs_table::diagnose(evidence, &mut found);
-        kernel_settings::diagnose(evidence, &mut found);
-        connection_sync::diagnose_kernel(evidence, &mut found);
-        rs_prep_findings::diagnose_probes(evidence, &mut found);
-        services = virtual_services::diagnose(evidence, &mut found);
-        services.extend(floating_ips::diagnose(evidence, &mut found));
+        services = diagnose_director(evidence, max_release, &mut found);
+        let drained = daemons.checked_servers().filter(|server| server.drained);
+        let drained = drained.map(|server| server.address.clone()).collect();
+        director = Some(Director {
+            addresses: network.addresses.clone(),
+            states: vrrp::states(evidence),
+            drained: daemons.checks.get().and(Some(drained)),
+            config: config.model.get().and(Some(config.summary.clone())),
+        });
+        crash = connection_sync::crash(&config.summary, daemons, ipvs);
     }
-    add_untested(&services, &mut found);
-    if let Some(check) = &evidence.real_server {
+    if let Some(check) = evidence.real_server.get() {
         roles.push("real server".to_owned());
-        rs_prep_findings::diagnose_real_server(evidence, check, &mut found);
+        real_server::diagnose(evidence, check, &mut found);
     }
-    if roles.is_empty() && evidence.start_failure.is_some() {
-        daemons::stopped(evidence, "vrrpd", &mut found);
-    } else if roles.is_empty() && evidence.needs_unnamed_vips() {
-        let cause =
-            "this host is a real server of a firewall mark, but no VIP was found on it; try rs-prep up VIP";
-        found.unknown("role", cause);
-    } else if roles.is_empty() {
-        let cause = format!(
-            "no daemon, IPVS service or VIP found, and nothing to go by in {}; try --config",
-            evidence.config_file
-        );
-        found.unknown("role", &cause);
+    if roles.is_empty() {
+        without_role(evidence, &mut found);
     }
-    add_socket_options(evidence, &mut found);
-    let director = evidence.is_director.then(|| Director {
-        addresses: evidence.addresses.clone(),
-        states: vrrp::states(evidence),
-        drained: evidence.checks.as_ref().map(health_checks::drained),
-        config: evidence.setup.clone(),
-    });
-    Report {
-        roles,
-        director,
-        services,
-        planned_failover: connection_sync::planned_failover(evidence),
-        crash: connection_sync::crash(evidence),
-        ..Report::new(evidence.host.clone(), found)
+    add_socket_options(daemons, &mut found);
+    let planned_failover = connection_sync::planned_failover(evidence);
+    Report { roles, director, services, planned_failover, crash, ..Report::new(evidence.host.clone(), found) }
+}
+
+fn diagnose_director(evidence: &Evidence, max_release: Duration, found: &mut Problems) -> Vec<Service> {
+    daemons::diagnose(evidence, found);
+    config_findings::diagnose(evidence, found);
+    vrrp::diagnose(evidence, max_release, found);
+    connection_sync::diagnose(evidence, found);
+    // The table and the probes skip what the health checks have already reported.
+    health_checks::diagnose(evidence, found);
+    ipvs_table::diagnose(evidence, found);
+    kernel_settings::diagnose(&evidence.ipvs, &evidence.network, &evidence.config, found);
+    rs_prep_findings::diagnose(evidence, found);
+    let mut services = virtual_services::diagnose(evidence, found);
+    services.extend(floating_ips::diagnose(evidence, found));
+    add_untested(&services, found);
+    services
+}
+
+fn without_role(evidence: &Evidence, found: &mut Problems) {
+    if evidence.daemons.start_failure.is_some() {
+        daemons::stopped(evidence, "vrrpd", found);
+    } else if evidence.config.summary.omits_vips_of(&evidence.network.addresses) {
+        found.unknown("role", "this real server of a firewall mark has no VIP; try rs-prep up VIP");
+    } else {
+        let cause = "no daemon, IPVS service or VIP found, and nothing to go by in";
+        found.unknown("role", &format!("{cause} {}; try --config", evidence.config.file));
     }
 }
 
-/// Adds a note for each untested service, unless a warning already gives the reason.
+/// Adds a note for each untested service, unless a finding already gives the reason, and one for those that were tested
+/// only from nearby.
 fn add_untested(services: &[Service], found: &mut Problems) {
-    for service in
-        services.iter().filter(|service| service.verdict == Verdict::NotTested && !service.is_on_standby())
-    {
-        if !found
-            .0
-            .iter()
-            .any(|problem| problem.severity == Severity::Warning && problem.cause == service.reason)
-        {
-            let test = service.test.as_deref().unwrap_or_default();
-            found.add(Severity::Note, "not-tested", &service.name, &service.reason, test);
+    for service in services {
+        let (Some(test), false) = (&service.test, service.is_on_standby()) else { continue };
+        let mut shown = found.0.iter().filter(|p| p.severity != Severity::Hint && p.code != Code::NotTested);
+        if !shown.any(|problem| problem.cause == service.reason) {
+            found.add(Severity::Note, Code::NotTested, &service.name, &service.reason, test);
         }
+    }
+    let nearby =
+        services.iter().filter(|s| s.verdict == Verdict::Served && s.held_here && !s.has_distant_client);
+    if let count @ 1.. = nearby.count() {
+        let cause = format!("{} had no such client lately", pluralize(count, "service"));
+        let test = "connect from there, then run lvs-doctor again";
+        found.add(Severity::Note, Code::NotTested, "clients of other networks", &cause, test);
     }
 }
 
 /// Completes the fixes that send a command to a daemon with a socket of its own.
-fn add_socket_options(evidence: &Evidence, found: &mut Problems) {
-    for (daemon, option) in &evidence.socket_options {
-        for command in ["status", "reload", "release", "resume"].map(|name| format!("{daemon} {name}")) {
-            let complete = format!("{command} {}", word(option));
-            found.0.iter_mut().for_each(|problem| problem.fix = problem.fix.replace(&command, &complete));
+fn add_socket_options(daemons: &Daemons, found: &mut Problems) {
+    for (daemon, option) in &daemons.socket_options {
+        for subcommand in ["status", "reload", "release", "resume"] {
+            let command = format!("{daemon} {subcommand}");
+            for problem in &mut found.0 {
+                problem.fix = problem.fix.replace(&command, &format!("{command} {}", word(option)));
+            }
         }
     }
 }

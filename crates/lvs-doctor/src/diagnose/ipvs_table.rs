@@ -3,132 +3,98 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
-use lvs_core::addr::Endpoint;
+use lvs_core::shell::word;
 
-use crate::config_summary::{Service, service_name};
-use crate::evidence::{Evidence, TableServer, TableService};
-use crate::report::Problems;
+use super::{fixes, health_checks};
+use crate::config_summary::Service;
+use crate::evidence::{Evidence, TableService};
 use crate::report::Severity::{Critical, Hint, Note, Warning};
+use crate::report::{Code, Problems};
 
 /// A scheduler would have spread this many connections.
 const MIN_UNEVEN_CONNECTIONS: u64 = 4;
 
 /// Checks that each service can take a connection, whichever program maintains the table.
 pub(super) fn diagnose(evidence: &Evidence, found: &mut Problems) {
-    let Some(table) = &evidence.table else { return };
+    let Some(table) = evidence.ipvs.table.get() else { return };
     let listed: BTreeMap<_, _> = table.services.iter().map(|service| (service.name(), service)).collect();
     // A backup may leave its table empty until it takes over.
-    let is_active = |vip: Option<IpAddr>| vip.is_none_or(|vip| evidence.addresses.contains(&vip));
-    let apply = format!("ipvsctl apply {}", evidence.config_file);
-    let is_stale = evidence.checks.as_ref().and_then(|status| status.daemon.config.as_ref()?.changed_on_disk)
-        == Some(true);
-    let configured = evidence.setup.iter().flat_map(|setup| &setup.services);
-    for (name, service) in configured.filter(|(_, service)| !is_stale && is_active(service.vip)) {
+    let is_active = |vip: Option<IpAddr>| vip.is_none_or(|vip| evidence.network.has(vip));
+    let is_stale = found.has(&Code::ConfigChanged, "tcpcheck");
+    let has_daemon = evidence.daemons.checks.get().is_some();
+    let apply = format!("ipvsctl apply {}", word(&evidence.config.file));
+    for (name, service) in &evidence.config.summary.services {
         match listed.get(name) {
-            None => found.add(
-                Critical,
-                "service-missing",
-                name,
-                &format!("{name} is not in the IPVS table"),
-                &apply,
-            ),
-            Some(entry) if evidence.checks.is_none() => removed_servers(service, entry, found),
-            Some(_) => {}
+            _ if is_stale || !is_active(service.vip) => {}
+            Some(_) if has_daemon => {}
+            Some(entry) => removed_servers(service, entry, found),
+            None => {
+                let fix = if has_daemon { "tcpcheck reload" } else { &apply };
+                let cause = format!("{name} is not in the IPVS table");
+                found.add(Critical, Code::ServiceMissing, name, &cause, fix);
+            }
         }
     }
     host_causes(evidence, found);
-    let lacks_quorum = found.0.iter().filter(|problem| problem.code == "quorum-lost");
-    let lacks_quorum: BTreeSet<_> = lacks_quorum.map(|problem| problem.subject.clone()).collect();
-    for (name, service) in
-        listed.iter().filter(|(name, service)| is_active(service.address) && !lacks_quorum.contains(*name))
-    {
-        let usable: Vec<_> = service.servers.iter().filter(|server| server.weight > 0).collect();
-        let is_full = |server: &&TableServer| {
-            (1..=server.active_connections + server.inactive_connections).contains(&server.upper_threshold)
+    for (name, service) in &listed {
+        if is_active(service.address) && !found.has(&Code::QuorumLost, name) {
+            capacity(evidence, name, service, found);
+        }
+    }
+}
+
+fn capacity(evidence: &Evidence, name: &str, service: &TableService, found: &mut Problems) {
+    let mut usable: Vec<_> = service.servers.iter().filter(|server| server.weight > 0).collect();
+    if usable.is_empty() {
+        let cause = format!("every real server of {name} is removed, drained or at weight 0");
+        let fix = match evidence.daemons.checked_services().iter().find(|checked| checked.name == name) {
+            Some(checked) => health_checks::resume_command(checked),
+            None => "ipvsctl -Ln  # then resume or repair a real server".to_owned(),
         };
-        uneven_load(evidence, service, &usable, found);
-        if !usable.is_empty() {
-            missing_fallback(evidence, service, found);
-        }
-        if usable.is_empty() {
-            let cause = format!("every real server of {name} is removed, drained or at weight 0");
-            found.add(
-                Critical,
-                "no-usable-server",
-                name,
-                &cause,
-                "ipvsctl -Ln  # then resume or repair a real server",
-            );
-        } else if usable.iter().all(is_full) {
-            let cause = format!("every real server of {name} has reached its connection limit");
-            found.add(
-                Critical,
-                "overloaded",
-                name,
-                &cause,
-                &evidence.edit("raise uthreshold or add real servers"),
-            );
-        }
+        return found.add(Critical, Code::NoUsableServer, name, &cause, &fix);
+    }
+    if usable.iter().all(|server| (1..=server.connections()).contains(&server.upper_threshold)) {
+        let cause = format!("every real server of {name} has reached its connection limit");
+        let fix = fixes::edit(evidence, "raise uthreshold or add real servers");
+        found.add(Critical, Code::Overloaded, name, &cause, &fix);
+    }
+    missing_fallback(evidence, name, service, found);
+    // One server with all connections looks like a broken scheduler.
+    let has_choice = usable.len() > 1;
+    usable.retain(|server| server.connections() > 0);
+    let [busy] = usable[..] else { return };
+    if has_choice && service.persistence.is_some() && busy.connections() >= MIN_UNEVEN_CONNECTIONS {
+        let cause = format!("all clients of {name} use {}, because persistence is on", busy.endpoint());
+        let fix = fixes::edit(evidence, "remove persistence_timeout, unless the clients need it");
+        found.add(Note, Code::Persistence, name, &cause, &fix);
     }
 }
 
 /// Reports a hashing scheduler that still selects a real server of weight 0. It gives no share to one that never had a weight.
-fn missing_fallback(evidence: &Evidence, service: &TableService, found: &mut Problems) {
-    let (name, scheduler) = (service.name(), &service.scheduler);
-    let lacks_fallback = ["sh", "mh"].contains(&scheduler.as_str()) && !service.scheduler_flags[0];
-    let idle = service.servers.iter().find(|server| server.weight == 0 && server.stats.connections > 0);
-    if let Some(server) = idle.filter(|_| lacks_fallback) {
-        let cause = format!(
-            "{name} refuses the clients that hash to {}, which is at weight 0, because {scheduler}-fallback is not set",
-            server.endpoint()
-        );
-        found.add(
-            Critical,
-            "no-fallback",
-            &name,
-            &cause,
-            &evidence.edit(&format!("add {scheduler}-fallback to this service")),
-        );
-    }
-}
-
-/// Explains why one of the `usable` real servers has all connections, which looks like a broken scheduler.
-fn uneven_load(evidence: &Evidence, service: &TableService, usable: &[&TableServer], found: &mut Problems) {
-    let connections = |server: &TableServer| server.active_connections + server.inactive_connections;
-    let [busy] = Vec::from_iter(usable.iter().filter(|server| connections(server) > 0))[..] else { return };
-    if service.persistence.is_some() && usable.len() > 1 && connections(busy) >= MIN_UNEVEN_CONNECTIONS {
-        let name = service.name();
-        let cause = format!(
-            "all connections of {name} go to {}, because persistence keeps each client on one server",
-            busy.endpoint()
-        );
-        found.add(
-            Note,
-            "persistence",
-            &name,
-            &cause,
-            &evidence.edit("remove persistence_timeout, unless the clients need it"),
-        );
+fn missing_fallback(evidence: &Evidence, name: &str, service: &TableService, found: &mut Problems) {
+    let Some(idle) = service.servers.iter().find(|s| s.weight == 0 && s.stats.connections > 0) else {
+        return;
+    };
+    if ["sh", "mh"].contains(&service.scheduler.as_str()) && !service.scheduler_flags[0] {
+        let (server, flag) = (idle.endpoint(), format!("{}-fallback", service.scheduler));
+        let cause = format!("without {flag}, {name} refuses the clients that hash to {server} at weight 0");
+        let fix = fixes::edit(evidence, &format!("add {flag} to this service"));
+        found.add(Critical, Code::NoFallback, name, &cause, &fix);
     }
 }
 
 /// Reports what keeps services out of the table on this host.
 fn host_causes(evidence: &Evidence, found: &mut Problems) {
-    if evidence.lacks_ipvs {
+    if evidence.ipvs.is_missing {
         let cause = "the kernel module ip_vs is not loaded, and is not installed here";
-        found.add(Critical, "no-ipvs", "ip_vs", cause, "modprobe ip_vs  # for a container, on its host");
+        found.add(Critical, Code::NoIpvs, "ip_vs", cause, "modprobe ip_vs  # for a container, on its host");
     }
-    if evidence.network.links.iter().any(|link| link.name == "kube-ipvs0") {
-        let cause = "kube-proxy runs in IPVS mode here, and deletes the services that it does not know";
+    if evidence.network.link_named("kube-ipvs0").is_some() {
         // tcpcheck may restore a service before its absence is seen, and kube-proxy may be set up to spare it.
-        let has_own_services = evidence.setup.as_ref().is_some_and(|setup| !setup.services.is_empty());
-        found.add(
-            if has_own_services { Note } else { Hint },
-            "table-conflict",
-            "kube-proxy",
-            cause,
-            "kubectl -n kube-system edit configmap kube-proxy  # add VIP/32 to ipvs.excludeCIDRs",
-        );
+        let severity = if evidence.config.summary.services.is_empty() { Hint } else { Note };
+        let cause = "kube-proxy runs in IPVS mode here, and deletes the services that it does not know";
+        let fix = "kubectl -n kube-system edit configmap kube-proxy  # add VIP/32 to ipvs.excludeCIDRs";
+        found.add(severity, Code::TableConflict, "kube-proxy", cause, fix);
     }
 }
 
@@ -136,21 +102,10 @@ fn host_causes(evidence: &Evidence, found: &mut Problems) {
 fn removed_servers(service: &Service, entry: &TableService, found: &mut Problems) {
     let serving = entry.servers.iter().filter(|server| server.weight > 0);
     let serving: BTreeSet<_> = serving.map(|server| server.endpoint().to_string()).collect();
-    for (address, _) in
-        service.servers.iter().filter(|(address, server)| server.weight > 0 && !serving.contains(*address))
-    {
-        let cause = format!("real server {address} is configured, but removed from the table or at weight 0");
-        found.add(Warning, "server-down", address, &cause, &format!("tcpcheck explain {address}"));
-    }
-}
-
-impl TableService {
-    pub(super) fn name(&self) -> String {
-        let vip = self.address.zip(self.port).map(|(address, port)| Endpoint::new(address, port));
-        service_name(
-            vip.zip(self.protocol.as_deref()),
-            self.mark.unwrap_or(0),
-            self.family.as_deref() == Some("inet6"),
-        )
+    for (address, server) in &service.servers {
+        if server.weight > 0 && !serving.contains(address) {
+            let cause = format!("real server {address} is removed from the table or at weight 0");
+            found.add(Warning, Code::ServerDown, address, &cause, &format!("tcpcheck explain {address}"));
+        }
     }
 }

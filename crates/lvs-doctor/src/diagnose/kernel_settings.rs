@@ -1,20 +1,19 @@
 //! Rates the sysctls and firewall rules that `ipvsctl settings` reports.
 
-use super::vrrp;
-use crate::evidence::Evidence;
-use crate::report::Problems;
+use crate::evidence::{Configuration, Ipvs};
+use crate::observe::network::Network;
 use crate::report::Severity::{Critical, Warning};
+use crate::report::{Code, Problems};
 
-pub(super) fn diagnose(evidence: &Evidence, found: &mut Problems) {
-    let network = &evidence.network;
-    let is_only_director = !vrrp::states(evidence).is_empty()
+pub(super) fn diagnose(ipvs: &Ipvs, network: &Network, config: &Configuration, found: &mut Problems) {
+    let is_only_director = config.needs("vrrpd")
         || !network.vips.is_empty() && network.vips.keys().all(|vip| network.answers_for(*vip));
-    for setting in &evidence.settings {
+    for setting in ipvs.settings.items() {
         let cause = format!("{} = {}: {}", setting.key, setting.value, setting.meaning);
         let cause = if setting.key.contains('.') { &cause } else { &setting.meaning };
         let severity = match setting.severity.as_str() {
             // Directors can share a VIP only without VRRP and ARP.
-            _ if setting.name == "schedule_icmp" && is_only_director => continue,
+            _ if setting.name == Code::ScheduleIcmp && is_only_director => continue,
             "error" => Critical,
             "warning" => Warning,
             "unknown" => {
@@ -23,6 +22,7 @@ pub(super) fn diagnose(evidence: &Evidence, found: &mut Problems) {
             }
             _ => continue,
         };
-        found.add(severity, &setting.name, &setting.key, cause, setting.fix.as_deref().unwrap_or_default());
+        let fix = setting.fix.as_deref().unwrap_or_default();
+        found.add(severity, setting.name.clone(), &setting.key, cause, fix);
     }
 }

@@ -1,9 +1,11 @@
 //! Turns the evidence about one host into a report, with one module per source of problems. These modules do no I/O.
 
+mod advertisements;
 mod client_path;
 mod config_findings;
 mod connection_sync;
 mod daemons;
+mod fixes;
 mod flapping;
 mod floating_ips;
 mod gateways;
@@ -11,12 +13,12 @@ mod health_checks;
 mod host;
 mod ipvs_table;
 mod kernel_settings;
-mod responses;
+mod real_server;
 mod rs_prep_findings;
 mod split_brain;
-mod stray_clients;
 mod trackers;
 mod traffic;
+mod vip_holders;
 mod virtual_services;
 mod vrrp;
 

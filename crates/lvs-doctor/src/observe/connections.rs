@@ -25,22 +25,25 @@ pub(crate) struct Entry {
     pub expires: u64,
 }
 
-/// Returns some entries of real clients, or none if the table cannot be read.
-pub(crate) fn sample() -> Vec<Entry> {
-    let Ok(file) = File::open("/proc/net/ip_vs_conn") else { return Vec::new() };
+/// Returns some entries of real clients, or `None` if the table cannot be read.
+pub(crate) fn sample() -> Option<Vec<Entry>> {
+    let file = File::open("/proc/net/ip_vs_conn").ok()?;
     let (mut table, mut line, mut entries) = (BufReader::new(file), Vec::new(), Vec::new());
     for _ in 0..MAX_ENTRIES {
         let Ok(Some(text)) = connection::next_line(&mut table, &mut line) else { break };
+        let Some(found) = connection::parse(&text) else { continue };
         // The probes of lvs-tools use these ports, and never complete a handshake.
-        let found = connection::parse(&text).filter(|found| !PORTS.contains(&found.client.port));
-        entries.extend(found.map(|found| Entry {
+        if PORTS.contains(&found.client.port) {
+            continue;
+        }
+        entries.push(Entry {
             protocol: found.protocol.to_lowercase(),
             client: found.client,
             vip: found.virtual_service,
             server: found.server,
             state: found.state.to_owned(),
             expires: found.expires,
-        }));
+        });
     }
-    entries
+    Some(entries)
 }

@@ -1,10 +1,8 @@
 //! Reads what the kernel knows about the clients and their path: sockets, IPVS connections, routes and firewall rules.
 
-pub(crate) mod attempts;
 pub(crate) mod connections;
 pub(crate) mod network;
 pub(crate) mod programs;
-pub(crate) mod replies;
 pub(crate) mod requests;
 pub(crate) mod sockets;
 pub(crate) mod vrrp_support;

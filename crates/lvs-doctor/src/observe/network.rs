@@ -4,46 +4,71 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 use lvs_core::addr::{Endpoint, Family, Prefix};
-use lvs_core::sys::file;
 use lvs_core::sys::rtnl::{Address, Flow, Link, RouteKind, Rtnl};
 use lvs_core::sys::sysctl::{self, Key};
+use lvs_core::sys::{file, proc_net};
 
 #[derive(Debug, Default)]
 pub(crate) struct Network {
     pub links: Vec<Link>,
-    /// This host's addresses with their prefix lengths.
-    pub prefixes: Vec<Prefix>,
-    /// The same addresses, with the index of their interface.
-    pub placements: Vec<(Prefix, u32)>,
+    pub addresses: BTreeSet<IpAddr>,
+    /// The addresses that VRRP does not move, each with the index of its interface.
+    pub fixed: Vec<(Prefix, u32)>,
+    /// The same for the addresses of VRRP instances.
+    pub floating: Vec<(Prefix, u32)>,
     /// The hosts that have answered ARP or neighbor discovery lately.
     pub neighbours: BTreeSet<IpAddr>,
     /// The VIPs that are on this host.
     pub vips: BTreeMap<IpAddr, HeldVip>,
-    /// True if a listener has ever dropped a SYN, apparently because there was no route to the client.
-    pub has_unroutable_clients: bool,
     /// True if an IPv4 packet for another host has ever been dropped because forwarding was off.
     pub has_unforwarded_packets: bool,
     /// True if `arp_ignore` is set for any interface.
     pub ignores_arp: bool,
-    /// True if programs may bind to an IPv4 address that the host does not have.
-    pub allows_nonlocal_bind: bool,
     /// True if IPVS sends a new connection to the server of the last one from the same port, whatever its weight.
     pub keeps_server_on_port_reuse: bool,
 }
 
 impl Network {
-    /// Returns true if `vip` is on an interface that answers ARP.
-    pub(crate) fn answers_for(&self, vip: IpAddr) -> bool {
-        let index = self.vips.get(&vip).map(|held| held.link);
-        self.links.iter().any(|link| Some(link.index) == index && link.arp && !link.loopback)
+    pub(crate) fn has(&self, addr: IpAddr) -> bool {
+        self.addresses.contains(&addr)
     }
 
-    /// Returns true if `addr` is on one of this host's Ethernet networks, but its MAC address is not known.
-    pub(crate) fn is_silent_neighbour(&self, addr: IpAddr) -> bool {
-        let has_arp = |index| self.links.iter().any(|link| link.index == index && link.arp);
-        !self.neighbours.contains(&addr)
-            && self.placements.iter().any(|(own, link)| own.contains(addr) && has_arp(*link))
+    pub(crate) fn link(&self, index: u32) -> Option<&Link> {
+        self.links.iter().find(|link| link.index == index)
     }
+
+    pub(crate) fn link_named(&self, name: &str) -> Option<&Link> {
+        self.links.iter().find(|link| link.name == name)
+    }
+
+    /// Returns true if `vip` is on an interface that answers ARP.
+    pub(crate) fn answers_for(&self, vip: IpAddr) -> bool {
+        let Some(held) = self.vips.get(&vip) else { return false };
+        self.link(held.link).is_some_and(has_arp)
+    }
+
+    /// Returns true if `addr` is in a network in which this host has another, fixed address.
+    pub(crate) fn is_on_link(&self, addr: IpAddr) -> bool {
+        self.fixed.iter().any(|(own, _)| own.addr != addr && own.contains(addr))
+    }
+
+    /// Returns the Ethernet interfaces in whose networks `addr` is.
+    pub(crate) fn links_to(&self, addr: IpAddr) -> impl Iterator<Item = &Link> {
+        let beside = self.fixed.iter().filter(move |(own, _)| own.contains(addr));
+        beside.filter_map(|(_, index)| self.link(*index)).filter(|link| has_arp(link))
+    }
+
+    /// Returns the interface in whose network `addr` is, unless it is in that of `device`.
+    pub(crate) fn other_link_to(&self, addr: IpAddr, device: &str) -> Option<&Link> {
+        if is_link_local(addr) || self.links_to(addr).any(|link| link.name == device) {
+            return None;
+        }
+        self.links_to(addr).next()
+    }
+}
+
+pub(crate) fn has_arp(link: &Link) -> bool {
+    link.arp && !link.loopback
 }
 
 #[derive(Clone, Debug, Default)]
@@ -52,8 +77,6 @@ pub(crate) struct HeldVip {
     pub link: u32,
     /// True if the interface forwards packets, so that the VIP may be a gateway.
     pub forwards: bool,
-    /// True if the kernel chooses the VIP as the source of packets to distant clients.
-    pub is_default_source: bool,
     pub distant_clients: DistantClients,
     /// The default gateway and this host's own address towards it, if that gateway should deliver the VIP's packets.
     pub gateway: Option<(IpAddr, IpAddr)>,
@@ -76,58 +99,51 @@ pub(crate) enum DistantClients {
     Asymmetric(String),
 }
 
-/// Reads the state of the network. It is empty if netlink fails.
-pub(crate) fn read(vips: &BTreeSet<IpAddr>) -> Network {
-    let Ok(mut rtnl) = Rtnl::open() else { return Network::default() };
-    let (links, addresses) = (rtnl.links().unwrap_or_default(), rtnl.addresses().unwrap_or_default());
-    let neighbours = [Family::Inet, Family::Inet6].map(|family| rtnl.neighbours(family).unwrap_or_default());
-    let neighbours = neighbours.iter().flatten().map(|neighbour| neighbour.addr).collect();
-    let held = addresses.iter().filter(|own| vips.contains(&own.prefix.addr)).filter_map(|own| {
-        let (vip, link) = (own.prefix.addr, links.iter().find(|link| link.index == own.link)?);
-        let forwards = setting(&Key::conf(Family::of(vip), &link.name, "forwarding")) != 0;
-        let distant_clients = distant_clients(&mut rtnl, &links, link, vip, &addresses);
-        let is_default_source =
-            rtnl.route_to(distant(vip)).ok().flatten().is_some_and(|route| route.source == Some(vip));
-        let gateway = gateway(&mut rtnl, link, own.prefix, &addresses, &neighbours)
-            .filter(|(_, source)| !vips.contains(source));
-        let (device, link) = (link.name.clone(), link.index);
-        Some((vip, HeldVip { device, link, forwards, is_default_source, distant_clients, gateway }))
-    });
-    let counters = ["snmp", "netstat"].map(|name| file::read_to_string(format!("/proc/net/{name}")));
-    let counters: String = counters.into_iter().flatten().collect();
-    let mut scopes = links.iter().map(|link| link.name.as_str()).chain(std::iter::once("all"));
-    let ignores_arp = scopes.any(|scope| setting(&Key::conf(Family::Inet, scope, "arp_ignore")) != 0);
-    Network {
-        vips: held.collect(),
-        prefixes: addresses.iter().map(|own| own.prefix).collect(),
-        placements: addresses.iter().map(|own| (own.prefix, own.link)).collect(),
-        keeps_server_on_port_reuse: matches!(
-            sysctl::read(&Key::path("net/ipv4/vs/conn_reuse_mode")),
-            Ok(Some(0))
-        ),
-        has_unroutable_clients: counter(&counters, "OutNoRoutes") > 0
-            && counter(&counters, "ListenDrops") > counter(&counters, "ListenOverflows"),
-        has_unforwarded_packets: counter(&counters, "InAddrErrors") > 0,
-        ignores_arp,
-        allows_nonlocal_bind: setting(&Key::path("net/ipv4/ip_nonlocal_bind")) != 0,
-        links,
-        neighbours,
+/// Reads the state of the network. VRRP moves the addresses `floating`, and virtual services have those in `balanced`.
+pub(crate) fn read(floating: &BTreeSet<IpAddr>, balanced: &BTreeSet<IpAddr>) -> anyhow::Result<Network> {
+    let mut rtnl = Rtnl::open()?;
+    let reuse_mode = sysctl::read(&Key::path("net/ipv4/vs/conn_reuse_mode"));
+    let mut network = Network {
+        links: rtnl.links()?,
+        keeps_server_on_port_reuse: matches!(reuse_mode, Ok(Some(0))),
+        has_unforwarded_packets: proc_net::counter("snmp", "InAddrErrors") > 0,
+        ..Network::default()
+    };
+    for scope in network.links.iter().map(|link| link.name.as_str()).chain(["all"]) {
+        network.ignores_arp |= setting(&Key::conf(Family::Inet, scope, "arp_ignore")) != 0;
     }
+    for family in [Family::Inet, Family::Inet6] {
+        network.neighbours.extend(rtnl.neighbours(family).unwrap_or_default().iter().map(|host| host.addr));
+    }
+    let (addresses, vips) = (rtnl.addresses()?, floating | balanced);
+    for own in &addresses {
+        let addr = own.prefix.addr;
+        network.addresses.insert(addr);
+        let list = if floating.contains(&addr) { &mut network.floating } else { &mut network.fixed };
+        list.push((own.prefix, own.link));
+        let (true, Some(link)) = (vips.contains(&addr), network.link(own.link)) else { continue };
+        let gateway = gateway(&mut rtnl, link, own.prefix, &addresses, &network.neighbours);
+        let held = HeldVip {
+            device: link.name.clone(),
+            link: link.index,
+            forwards: setting(&Key::conf(Family::of(addr), &link.name, "forwarding")) != 0,
+            distant_clients: distant_clients(&mut rtnl, &network.links, link, addr, &addresses),
+            gateway: gateway.filter(|(_, source)| !vips.contains(source)),
+        };
+        network.vips.insert(addr, held);
+    }
+    Ok(network)
 }
 
 /// Marks the VIPs whose gateway has left the kernel's ARP requests unanswered. It must have been pinged before.
 pub(crate) fn find_dead_gateways(network: &mut Network) {
-    let table = file::read_to_string("/proc/net/arp").unwrap_or_default();
-    let unresolved = table.lines().filter_map(|line| match Vec::from_iter(line.split_whitespace())[..] {
-        [addr, _, "0x0", ..] => addr.parse().ok(),
-        _ => None,
-    });
-    let unresolved: BTreeSet<IpAddr> = unresolved.collect();
-    for held in network.vips.values_mut() {
-        let is_dead =
-            |gateway: &IpAddr| unresolved.contains(gateway) && !network.neighbours.contains(gateway);
-        if let Some(gateway) = held.gateway.map(|(gateway, _)| gateway).filter(is_dead) {
-            held.distant_clients = DistantClients::DeadGateway(gateway);
+    for line in file::read_to_string("/proc/net/arp").unwrap_or_default().lines() {
+        let [unresolved, _, "0x0", ..] = Vec::from_iter(line.split_whitespace())[..] else { continue };
+        for held in network.vips.values_mut() {
+            let Some((gateway, _)) = held.gateway else { continue };
+            if unresolved.parse() == Ok(gateway) && !network.neighbours.contains(&gateway) {
+                held.distant_clients = DistantClients::DeadGateway(gateway);
+            }
         }
     }
 }
@@ -143,7 +159,7 @@ fn setting(key: &Key) -> i32 {
 }
 
 /// Returns an unused address of the same family, which stands for any distant client in route lookups.
-fn distant(vip: IpAddr) -> IpAddr {
+pub(crate) fn distant(vip: IpAddr) -> IpAddr {
     match vip {
         // The former 6to4 relay network. Test sites often use the documentation networks.
         IpAddr::V4(_) => IpAddr::from([192, 88, 99, 254]),
@@ -163,11 +179,11 @@ fn distant_clients(
         return DistantClients::NoRoute;
     };
     let filter = |scope| setting(&Key::conf(Family::Inet, scope, "rp_filter"));
-    let is_strict = vip.is_ipv4() && link.arp && !link.loopback && filter("all").max(filter(&link.name)) == 1;
+    let is_strict = vip.is_ipv4() && has_arp(link) && filter("all").max(filter(&link.name)) == 1;
     match links.iter().find(|out| Some(out.index) == route.link) {
         Some(out) if !out.usable() && out.index != link.index => DistantClients::LinkDown(out.name.clone()),
         Some(out) if is_strict && out.index != link.index => DistantClients::Filtered(out.name.clone()),
-        Some(out) if link.arp && !link.loopback && !is_same_wire(link, out.index, vip, addresses) => {
+        Some(out) if has_arp(link) && !is_same_wire(link, out.index, vip, addresses) => {
             DistantClients::Asymmetric(out.name.clone())
         }
         _ => DistantClients::Routed,
@@ -189,8 +205,10 @@ fn gateway(
     neighbours: &BTreeSet<IpAddr>,
 ) -> Option<(IpAddr, IpAddr)> {
     let route = rtnl.lookup_route(&Flow { to: distant(vip.addr), from: Some(vip.addr), on: None }).ok()??;
-    let is_same_wire = is_same_wire(link, route.link?, vip.addr, addresses);
-    let gateway = route.gateway.filter(|gateway| link.arp && is_same_wire && !is_link_local(*gateway))?;
+    let gateway = route.gateway?;
+    if !link.arp || !is_same_wire(link, route.link?, vip.addr, addresses) || is_link_local(gateway) {
+        return None;
+    }
     // The clients may be in a second network on that wire, which the gateway need not know.
     if !vip.contains(gateway) && neighbours.iter().any(|other| *other != vip.addr && vip.contains(*other)) {
         return None;
@@ -200,11 +218,4 @@ fn gateway(
 
 pub(crate) fn is_link_local(addr: IpAddr) -> bool {
     matches!(addr, IpAddr::V6(addr) if addr.is_unicast_link_local())
-}
-
-/// Finds a counter in /proc/net/snmp or netstat, where a line of names precedes each line of values.
-fn counter(text: &str, name: &str) -> u64 {
-    let lines = text.lines().zip(text.lines().skip(1));
-    let mut pairs = lines.flat_map(|(names, values)| names.split(' ').zip(values.split(' ')));
-    pairs.find(|(found, _)| *found == name).and_then(|(_, value)| value.parse().ok()).unwrap_or(0)
 }

@@ -1,210 +1,179 @@
-//! Judges the programs that listen on a floating IP of this host.
+//! Diagnoses the programs that listen on a floating IP of this host.
 
+use lvs_core::addr::Endpoint;
 use lvs_core::ipvs::table::Protocol;
 
-use super::{FloatingIp, ON_BACKUP, WEB_PORTS, rebind};
-use crate::diagnose::client_path::{self, client_test};
-use crate::floating;
-use crate::observe::network::DistantClients;
-use crate::observe::requests::{Answer, DNS_PORT, Response};
-use crate::observe::sockets::Listener;
-use crate::report::Problems;
-use crate::report::Severity::{Critical, Hint};
-use crate::verdict::{Service, Verdict};
+use super::FloatingIp;
+use crate::diagnose::client_path::{self, FirstPacket, client_test};
+use crate::diagnose::{fixes, gateways};
+use crate::evidence::Tracker;
+use crate::floating::{DATABASE_PORTS, WEB_PORTS};
+use crate::observe::requests::Answer;
+use crate::observe::sockets::{Listener, Progress};
+use crate::report::Severity::{Critical, Note};
+use crate::report::{Code, Problems};
+use crate::verdict::Service;
+
+/// Why no client can use a port.
+struct Obstacle {
+    code: Code,
+    cause: String,
+    fix: String,
+}
+
+fn is_well_known(port: u16) -> bool {
+    WEB_PORTS.contains(&port) || DATABASE_PORTS.contains(&port)
+}
 
 impl FloatingIp<'_> {
-    /// A request from this host does not show that the network delivers packets for the VIP, so that takes a client.
-    pub(super) fn accepting(&self, port: u16, program: &str, found: &mut Problems) -> Service {
-        let to = self.at(port);
-        if let Some(verdict) = self.bad_response(&to.to_string(), to, found) {
-            return verdict;
-        }
-        if self.has_clients(port) {
-            return Service::served(&to, &format!("{program} accepts connections and has clients"));
-        }
-        let doubt = if client_path::is_on_link(self.evidence, self.vip) {
-            ""
-        } else {
-            ", and the VIP is outside this host's networks"
-        };
-        let reason = format!("{program} accepts connections, but no client has connected lately{doubt}");
-        Service::not_tested(&to, &reason, ON_BACKUP)
-    }
-
-    /// Returns true if the listener is certainly meant for clients of the VIP, which may also be a gateway.
-    fn is_public(&self, listener: &Listener) -> bool {
-        self.floating.is_identified || WEB_PORTS.contains(&listener.at.port) || !self.may_forward()
-    }
-
     pub(super) fn on_master(&self, found: &mut Problems) -> Vec<Service> {
-        if let Some(failing) = self.dns_elsewhere(found) {
-            return vec![failing];
+        let (evidence, vip) = (self.evidence, self.vip);
+        if let Some(cause) = gateways::diagnose(evidence, vip, found) {
+            return vec![Service::failing(&vip, &cause)];
         }
-        // A socket for `::` that refuses the request is restricted to IPv6.
-        let is_v6_only = |l: &Listener| {
-            l.at.addr.is_ipv6() && self.vip.is_ipv4() && self.answer(l) == Some(Answer::Refused)
-        };
-        let mut listeners = self.floating.listeners.clone();
-        listeners.retain(|listener| listener.covers(self.vip) && !is_v6_only(listener));
+        let undelivered = client_path::undelivered(evidence, vip, found);
+        let limit = client_path::distant_clients(&evidence.network, vip, true, found).or(undelivered);
+        // Any port counts as a service once it has clients, for example SSH for SFTP.
+        let mut listeners: Vec<_> = self.sockets.listeners.iter().filter(|l| self.is_on_vip(l)).collect();
+        listeners.retain(|listener| self.services.contains(listener) || self.has_clients(listener));
         listeners.dedup_by_key(|listener| (listener.protocol, listener.at.port));
-        let has_lost_service = self.has_failed_tracker()
-            && !self.floating.tracked_ports.is_empty()
-            && !listeners.iter().any(|listener| self.has_clients(listener.at.port))
-            && self.evidence.listeners.iter().all(|l| !self.floating.tracked_ports.contains(&l.at.port));
-        let has_lost_proxy = self.evidence.stopped_proxy.is_some()
-            && !self.evidence.listeners.iter().any(Listener::is_proxy)
-            && (self.evidence.proxy_addresses.contains(&self.vip)
-                || !self.floating.is_identified && !listeners.iter().any(|l| self.has_clients(l.at.port)));
-        if listeners.is_empty() || has_lost_service || has_lost_proxy {
+        if listeners.is_empty() {
             return Vec::from_iter(self.without_listener(found));
         }
-        let is_any_admitted = listeners.iter().any(|listener| self.blocked(listener).is_none());
-        let mut services: Vec<_> =
-            listeners.iter().map(|listener| self.port(listener, is_any_admitted, found)).collect();
-        if services.iter().any(|service| service.verdict != Verdict::Failing) {
-            self.add_doubts(&mut services, found);
-        }
-        self.closed_port(found).into_iter().chain(services).collect()
-    }
-
-    /// Reports a DNS server that works at this host's own address only, if the VIP is evidently meant for it.
-    fn dns_elsewhere(&self, found: &mut Problems) -> Option<Service> {
-        let (evidence, own) = (self.evidence, floating::own_address_beside(self.evidence, self.vip)?);
-        let is_dns = |l: &&Listener| l.protocol == Protocol::Udp && l.at.port == DNS_PORT && l.covers(own);
-        let listener = evidence.listeners.iter().find(is_dns)?;
-        let answers = |addr| evidence.dns_responses.contains_key(&addr);
-        let (cause, fix) = if self.is_closed(DNS_PORT) && self.floating.tracks_dns(evidence, listener) {
-            self.bound_elsewhere(listener)
-        } else if answers(own)
-            && !answers(self.vip)
-            && floating::dns_targets(evidence).contains_key(&self.vip)
-            && *self.floating.instance.accept
-            && self.blocked(listener).is_none()
-        {
-            let cause = format!(
-                "{} answers queries at {own}, but ignores those for the VIP {}",
-                listener.program(),
-                self.vip
-            );
-            (cause, rebind(listener, &format!("{} explicitly", self.vip)))
-        } else {
-            return None;
-        };
-        let name = self.name(listener);
-        found.add(Critical, "rip-only", &name, &cause, &fix);
-        Some(Service::failing(&name, &cause))
-    }
-
-    /// Lowers the verdicts if some clients cannot reach the VIP, or if other evidence contradicts them.
-    fn add_doubts(&self, services: &mut [Service], found: &mut Problems) {
-        let network = &self.evidence.network;
-        // The kernel counts packets without a route, but not those for a gateway that does not answer.
-        let has_route = network
-            .vips
-            .get(&self.vip)
-            .is_some_and(|held| matches!(held.distant_clients, DistantClients::DeadGateway(_)));
-        let has_victims = network.has_unroutable_clients && !has_route;
-        let severity = if has_victims { Critical } else { Hint };
-        let limit = client_path::distant_clients(self.evidence, self.vip, true, severity, found);
-        let is_failing = has_victims && limit.is_some();
-        let stopped =
-            self.evidence.stopped_proxy.filter(|_| !self.evidence.listeners.iter().any(Listener::is_proxy));
-        // The connections that were seen may be a minute old.
-        let gateway = client_path::gateway_that_misses(self.evidence, self.vip);
-        let doubt = limit
-            .or_else(|| {
-                gateway.map(|gateway| format!("the gateway {gateway} does not answer pings from the VIP"))
-            })
-            .or_else(|| {
-                self.has_failed_tracker().then(|| "a program listens, but a tracker fails".to_owned())
-            })
-            .or_else(|| stopped.map(|proxy| format!("a program listens, but {proxy} is not running")));
-        let Some(doubt) = doubt else { return };
-        for service in services.iter_mut().filter(|service| service.verdict != Verdict::Failing) {
-            let udp = service.name.strip_suffix("/udp");
-            let protocol = if udp.is_some() { Protocol::Udp } else { Protocol::Tcp };
-            let test = client_test(protocol, udp.unwrap_or(&service.name).parse().unwrap_or(self.at(0)));
-            *service = if is_failing {
-                Service::failing(&service.name, &doubt)
-            } else {
-                Service::not_tested(&service.name, &doubt, &test)
+        let mut services = Vec::new();
+        for listener in &listeners {
+            let name = self.name(listener);
+            let Some(Obstacle { code, cause, fix }) = self.obstacle(listener) else {
+                self.note_unfinished_connections(self.at(listener), found);
+                services.push(self.open_port(listener, limit.clone()));
+                continue;
             };
+            if code == Code::NotAccepting || self.is_outage(listener, &listeners) {
+                found.add(Critical, code, &name, &cause, &fix);
+                services.push(Service::failing(&name, &cause));
+            } else {
+                found.add(Note, code, &name, &cause, &fix);
+                services.push(self.not_tested(listener, &cause));
+            }
         }
+        services
     }
 
-    fn blocked(&self, listener: &Listener) -> Option<client_path::Blocked> {
-        let device = self.evidence.network.vips.get(&self.vip).map(|held| held.device.as_str());
-        let is_redirected = client_path::is_redirected(self.evidence, listener.at.port);
-        client_path::blocked(self.evidence, device, listener.protocol, self.at(listener.at.port))
-            .filter(|_| !is_redirected)
+    /// A socket for `::` that refuses an IPv4 SYN is restricted to IPv6.
+    fn is_on_vip(&self, listener: &Listener) -> bool {
+        let is_other_family = listener.at.addr.is_ipv6() && self.vip.is_ipv4();
+        listener.covers(self.vip)
+            && !(is_other_family && self.answer(self.vip, listener) == Some(Answer::Refused))
     }
 
-    /// Returns true if connections wait for a program that neither accepts nor answers them.
-    fn hangs(&self, listener: &Listener) -> bool {
-        let response = self.evidence.responses.get(&self.at(listener.at.port));
-        let is_silent = self.answer(listener) == Some(Answer::Silent) || response == Some(&Response::Missing);
-        let is_stuck =
-            self.evidence.stuck_listeners.contains(&listener.at) && response != Some(&Response::Normal);
-        is_stuck || is_silent && listener.backlog > 0
+    fn has_clients(&self, listener: &Listener) -> bool {
+        listener.protocol == Protocol::Tcp && !self.clients(self.at(listener), Progress::Connected).is_empty()
     }
 
-    fn port(&self, listener: &Listener, is_any_admitted: bool, found: &mut Problems) -> Service {
-        let (to, program) = (self.at(listener.at.port), listener.program());
-        let name = self.name(listener);
-        let not_tested =
-            |reason: &str| Service::not_tested(&name, reason, &client_test(listener.protocol, to));
-        let mut fail = |code, cause: &str, fix: &str| {
-            found.add(Critical, code, &name, cause, fix);
-            Service::failing(&name, cause)
-        };
-        let answer = self.answer(listener);
-        if !*self.floating.instance.accept && answer != Some(Answer::Accepted) && self.is_public(listener) {
-            let keyword = if *self.floating.instance.strict { "vrrp_strict" } else { "no_accept" };
+    fn forwards(&self) -> bool {
+        self.evidence.network.vips.get(&self.vip).is_some_and(|held| held.forwards)
+    }
+
+    fn has_failed_tracker(&self) -> bool {
+        let Some(router) = self.evidence.router_of(self.vip) else { return false };
+        router.failed_trackers().any(Tracker::watches_service)
+    }
+
+    fn obstacle(&self, listener: &Listener) -> Option<Obstacle> {
+        let (name, program) = (self.name(listener), listener.program());
+        let answer = self.answer(self.vip, listener);
+        if !*self.instance.accept && answer != Some(Answer::Accepted) {
+            let keyword = if *self.instance.strict { "vrrp_strict" } else { "no_accept" };
             let cause = format!("with {keyword}, the master drops the packets for {name}");
-            return fail("strict-no-accept", &cause, &self.evidence.edit(&format!("remove {keyword}")));
+            let fix = fixes::edit_vrrp(self.evidence, &format!("remove {keyword}"));
+            return Some(Obstacle { code: Code::StrictNoAccept, cause, fix });
         }
-        if let Some(blocked) = self.blocked(listener) {
+        let packet = FirstPacket::to_vip(self.evidence, listener.protocol, self.at(listener));
+        if let Some(blocked) = packet.and_then(FirstPacket::blocked) {
             let cause = format!("the firewall drops new connections to {name} ({})", blocked.rule);
-            let is_public = listener.at.addr == self.vip || !is_any_admitted && self.is_public(listener);
-            return if is_public { fail("firewall", &cause, &blocked.fix) } else { not_tested(&cause) };
+            return Some(Obstacle { code: Code::Firewall, cause, fix: blocked.fix });
         }
-        if let Some(owner) = listener.owner.as_ref().filter(|owner| owner.is_stopped) {
-            let cause = format!("{program} listens on {name}, but a signal has stopped it");
-            return fail("not-accepting", &cause, &format!("kill -CONT {}", owner.pid));
-        }
-        let is_dns = listener.protocol == Protocol::Udp && to.port == DNS_PORT;
-        let response = self.evidence.dns_responses.get(&self.vip).filter(|_| is_dns);
-        let responder = response.map(|response| response.source);
-        let is_default_source =
-            self.evidence.network.vips.get(&self.vip).is_some_and(|held| held.is_default_source);
-        if let Some(source) = responder.filter(|source| *source != self.vip && !is_default_source) {
-            let cause = format!(
-                "{program} answers queries for {name} from {source}, so clients ignore the responses"
-            );
-            return fail("reply-source", &cause, &rebind(listener, &format!("{} explicitly", self.vip)));
-        }
-        let waiting = format!("{} connections to {name} wait for {program} to accept them", listener.backlog);
-        if self.hangs(listener) {
-            let cause = self.unnoticed(&format!("{program} hangs or is overloaded: {waiting}"));
-            return fail("not-accepting", &cause, &self.release());
-        }
-        if let Some(verdict) = response.and_then(|_| self.bad_response(&name, to, found)) {
-            return verdict;
-        }
-        match answer {
-            _ if listener.backlog > 0 => not_tested(&waiting),
-            _ if responder.is_some() => {
-                Service::not_tested(&name, &format!("{program} answers a query from this host"), ON_BACKUP)
+        let (why, fix) = match &listener.owner {
+            Some(owner) if owner.is_stopped => {
+                ("a signal has stopped it", format!("kill -CONT {}", owner.pid))
             }
-            _ if listener.protocol == Protocol::Udp && listener.at.addr.is_unspecified() => {
-                not_tested(&format!(
-                    "{program} listens on all addresses, so it may reply from this host's own address, which clients ignore"
-                ))
+            _ if answer == Some(Answer::Silent) && listener.backlog > 0 => {
+                ("its queue of connections is full", fixes::release(&self.instance.name))
             }
-            _ if self.evidence.rules.is_none() => not_tested("the firewall rules cannot be listed"),
-            Some(Answer::Accepted) => self.accepting(to.port, program, found),
-            Some(_) => not_tested(&format!("{program} listens, but a connection from this host fails")),
-            None => not_tested(&format!("{program} listens, but no request was sent")),
+            _ => return None,
+        };
+        let cause = format!("{program} listens on {name}, but {why}");
+        Some(Obstacle { code: Code::NotAccepting, cause, fix })
+    }
+
+    /// Returns true if the VIP has no use without the port of `blocked`. Sites close statistics ports on purpose, and a
+    /// gateway needs no port at all.
+    fn is_outage(&self, blocked: &Listener, services: &[&Listener]) -> bool {
+        let port = blocked.at.port;
+        let is_open = |l: &Listener| l.at.port != port && self.is_on_vip(l) && self.obstacle(l).is_none();
+        if services.iter().copied().any(is_open) {
+            return false;
         }
+
+        blocked.at.addr == self.vip && blocked.protocol == Protocol::Tcp
+            || !self.forwards() && (is_well_known(port) || !self.sockets.listeners.iter().any(is_open))
+    }
+
+    fn not_tested(&self, listener: &Listener, reason: &str) -> Service {
+        Service::not_tested(&self.name(listener), reason, &client_test(listener.protocol, self.at(listener)))
+    }
+
+    /// A SYN from this host does not show that the network delivers the VIP's packets, so being served takes a client.
+    /// `limit` describes the clients that cannot be served.
+    fn open_port(&self, listener: &Listener, limit: Option<String>) -> Service {
+        let (to, program) = (self.at(listener), listener.program());
+        let clients = self.clients(to, Progress::Connected);
+        let is_distant = clients.keys().any(|client| !self.evidence.network.is_on_link(*client));
+        let Some(packet) = FirstPacket::to_vip(self.evidence, listener.protocol, to) else {
+            return self.not_tested(listener, "the firewall rules cannot be listed");
+        };
+        if let Some(limit) = limit.or(if is_distant { None } else { packet.source_limit() }) {
+            return self.not_tested(listener, &limit);
+        }
+        let doubt = match self.answer(self.vip, listener) {
+            _ if self.has_failed_tracker() => "a tracker fails",
+            _ if listener.backlog > 0 => "connections wait to be accepted",
+            Some(Answer::Refused | Answer::Silent) => "a SYN from this host fails",
+            _ if self.has_clients(listener) => {
+                return Service::served_client(&self.name(listener), is_distant, "has connected lately");
+            }
+            _ if listener.protocol == Protocol::Tcp => "no client has connected lately",
+            _ if listener.at.addr.is_unspecified() => "on all addresses, so it may reply from the wrong one",
+            _ => "only a client can test UDP",
+        };
+        self.not_tested(listener, &format!("{program} listens, but {doubt}"))
+    }
+
+    /// Returns `None` for a VIP that is only the gateway of NAT real servers.
+    fn without_listener(&self, found: &mut Problems) -> Option<Service> {
+        let (vip, is_balancer) = (self.vip, !self.evidence.config.virtual_servers().is_empty());
+        if is_balancer && self.forwards() {
+            return None;
+        }
+        let mut cause = format!("no known service listens on {vip}");
+        let elsewhere = self.services.iter().find(|l| !l.at.addr.is_loopback() || is_well_known(l.at.port));
+        let has_other_vip =
+            self.services.iter().any(|l| self.evidence.config.instance_of(l.at.addr).is_some());
+        let test = client_test(Protocol::Tcp, Endpoint::new(vip, 0));
+        if is_balancer || has_other_vip {
+            return Some(Service::not_tested(&vip, &cause, &test));
+        }
+        if self.has_failed_tracker() {
+            found.add(Critical, Code::NoListener, vip, &cause, &fixes::release(&self.instance.name));
+            return Some(Service::failing(&vip, &cause));
+        }
+        if let Some(listener) = elsewhere {
+            cause += &format!(", and {} listens on {} only", listener.program(), listener.at);
+            let fix = format!("if it is to serve the VIP, let it listen on {}", self.at(listener));
+            found.add(Note, Code::RipOnly, vip, &cause, &fix);
+        } else if !self.forwards() && !self.sockets.listeners.iter().any(|listener| listener.covers(vip)) {
+            found.add(Note, Code::NoListener, vip, &cause, "if it has a service, start it and track it");
+        }
+        Some(Service::not_tested(&vip, &cause, &test))
     }
 }

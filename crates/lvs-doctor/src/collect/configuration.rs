@@ -1,0 +1,77 @@
+//! Finds the configuration that the daemons use, and reads it as they do.
+
+use std::path::Path;
+
+use anyhow::{Result, bail};
+use lvs_core::conf::schema::Tool;
+use lvs_core::conf::{Config, Env, NoFiles, parse};
+use lvs_core::runtime::config;
+
+use crate::config_summary::ConfigSummary;
+use crate::evidence::{CheckStatus, Configuration, Daemons, Failure, Instance, Observed};
+use crate::observe::programs::unit_option;
+
+/// # Errors
+/// The user has named a file that cannot be read. Any other file may be missing.
+pub(super) fn load(
+    named: Option<&str>,
+    id: Option<String>,
+    daemons: &Daemons,
+    checks: Option<&CheckStatus>,
+) -> Result<Configuration> {
+    let of_vrrpd = daemons.vrrp_before.as_ref().and_then(|status| status.daemon.config.as_ref());
+    let loaded = checks.and_then(|status| status.daemon.config.as_ref()).or(of_vrrpd);
+    config::set_config_id(id.or(loaded.map(|loaded| loaded.id.clone())));
+    let file = match (named, loaded) {
+        (Some(file), _) => file.to_owned(),
+        (None, Some(loaded)) => loaded.file.clone(),
+        (None, None) => unit_option("TCPCHECK_OPTIONS", "--config").unwrap_or(config::DEFAULT_PATH.into()),
+    };
+    let mut model = match read(&file, daemons) {
+        Err(failure) if named.is_some() => bail!("{}", failure.reason),
+        Err(_) if matches!(Path::new(&file).try_exists(), Ok(false)) => Observed::Skipped,
+        result => result.into(),
+    };
+    let is_file_read = model.get().is_some();
+    let has_vrrp_options = of_vrrpd.is_none()
+        && (daemons.vrrp_before.is_some() || unit_option("VRRPD_OPTIONS", "--vip").is_some());
+
+    let routers = match (of_vrrpd, daemons.instances()) {
+        (None, [instance]) => Some(from_status(instance)),
+        (Some(own), _) if named.is_none() && own.file != file => read(&own.file, daemons).ok(),
+        _ => None,
+    };
+    match (&mut model, routers) {
+        (Observed::Seen(model), Some(routers)) => model.instances = routers.instances,
+        (Observed::Skipped, Some(routers)) => model = Observed::Seen(routers),
+        _ => {}
+    }
+    let mut summary = model.get().map(ConfigSummary::of).unwrap_or_default();
+    if let (true, [instance]) = (has_vrrp_options, &mut summary.instances[..]) {
+        // The status does not show these.
+        instance.keywords.remove("auth_type");
+        instance.nopreempt = None;
+    }
+    Ok(Configuration { file, is_file_read, has_vrrp_options, model, summary, findings: Observed::Skipped })
+}
+
+fn read(file: &str, daemons: &Daemons) -> Result<Config, Failure> {
+    if Path::new(file).metadata().is_ok_and(|metadata| !metadata.is_file()) {
+        return Err(Failure::new("configuration", format!("{file}: not a regular file")));
+    }
+    match config::load_as(daemons.deployment.compatibility(), file, Tool::Tcpcheck, None) {
+        Ok(parsed) => Ok(parsed.config),
+        Err(error) => Err(Failure::new("configuration", format!("{file}: {error}"))),
+    }
+}
+
+/// Returns the configuration that is equivalent to the options of a vrrpd without a file.
+fn from_status(instance: &Instance) -> Config {
+    let Instance { name, interface, vrid, protocol, priority, interval, addresses, .. } = instance;
+    let vips: String = addresses.iter().map(|vip| vip.address.clone() + "\n").collect();
+    let text = format!(
+        "vrrp_instance {name} {{\ninterface {interface}\nvirtual_router_id {vrid}\nversion {protocol}\n\
+         priority {priority}\nadvert_int {interval}\nvirtual_ipaddress {{\n{vips}}}\n}}\n"
+    );
+    parse("vrrpd", text.as_bytes(), &mut NoFiles, &Env::default()).0
+}

@@ -1,0 +1,122 @@
+//! Finds out why the routers of a VRRP instance miss or reject each other's advertisements.
+
+use std::collections::BTreeMap;
+
+use lvs_core::addr::Family;
+use lvs_core::runtime::firewall::{Action, Inbound, Rule, Translation};
+use lvs_core::shell::word;
+
+use super::fixes;
+use crate::evidence::{Evidence, Instance};
+use crate::observe::vrrp_support::VRRP;
+use crate::report::Severity::{Hint, Warning};
+use crate::report::{Code, Problems};
+
+pub(super) fn diagnose(evidence: &Evidence, instance: &Instance, found: &mut Problems) {
+    let Instance { name, interface, .. } = instance;
+    if let Some(trouble) = &instance.trouble {
+        let fix = format!("tcpdump -ni {}  # check the cable, the VLAN and the firewall", word(interface));
+        found.add(Warning, Code::VrrpNetwork, name, &format!("{name}: {trouble}"), &fix);
+    }
+    own_addresses(evidence, instance, found);
+    unicast_peers(evidence, instance, found);
+    let earlier: BTreeMap<_, _> = evidence.daemons.earlier(instance).error_counters().collect();
+    for (counter, count) in instance.error_counters() {
+        match counter {
+            _ if earlier.get(counter).is_none_or(|before| *before >= count) => {}
+            // Sites that share one file list every host as a unicast_peer, and each then receives its own advertisements.
+            "own_address" if !evidence.config.peers_of(name).is_disjoint(&evidence.network.addresses) => {}
+            "send_errors" => not_sent(evidence, instance, found),
+            _ => rejected(evidence, name, counter, found),
+        }
+    }
+}
+
+/// Offers causes for a split brain that lie in this host's addresses.
+fn own_addresses(evidence: &Evidence, instance: &Instance, found: &mut Problems) {
+    let Instance { name, interface, .. } = instance;
+    let Some(config) = evidence.config.instance(name) else { return };
+    if let Some(source) = config.source.as_deref().filter(|source| !evidence.network.has(**source)) {
+        let cause = format!("{name} advertises from {source}, which is not an address of this host");
+        let fix = fixes::edit(evidence, "correct unicast_src_ip here and unicast_peer on the other hosts");
+        found.add(Hint, Code::SourceMissing, name, &cause, &fix);
+    }
+    if let Some(Rule { text, .. }) = translating_rule(evidence, instance) {
+        let cause = format!("a NAT rule changes the source address of the advertisements of {name} ({text})");
+        found.add(Hint, Code::AdvertNat, name, &cause, "iptables -t nat -I POSTROUTING -p 112 -j ACCEPT");
+    }
+    for address in config.addresses.iter().filter(|address| *address.dev == *interface) {
+        let vip = address.prefix.addr;
+        let Some(link) = evidence.network.other_link_to(vip, interface) else { continue };
+        let cause = format!("{name} uses {interface}, but its VIP {vip} is in the network of {}", link.name);
+        let fix = fixes::edit_vrrp(evidence, &format!("write interface {}", link.name));
+        found.add(Hint, Code::WrongInterface, name, &cause, &fix);
+    }
+}
+
+/// Offers causes for a split brain in a `unicast_peer` that is no other router, or is behind another interface.
+fn unicast_peers(evidence: &Evidence, instance: &Instance, found: &mut Problems) {
+    let (Instance { name, interface, .. }, network) = (instance, &evidence.network);
+    let peers = evidence.config.peers_of(name);
+    let fix = fixes::edit(evidence, "list the other director's address");
+    let are_own = peers.iter().all(|peer| network.has(*peer) || evidence.config.instance_of(*peer).is_some());
+    if are_own && !peers.is_empty() {
+        let cause = format!("the unicast_peer of {name} is this host's own address or a VIP");
+        found.add(Hint, Code::PeerMissing, name, &cause, &fix);
+    }
+    for &peer in peers.difference(&network.addresses) {
+        if instance.state == "MASTER" && peers.is_disjoint(&network.neighbours) && network.is_on_link(peer) {
+            let cause = format!("no host answers for {peer}, the unicast_peer of {name}");
+            found.add(Hint, Code::PeerMissing, name, &cause, &fix);
+        }
+        if let Some(link) = network.other_link_to(peer, interface) {
+            let cause = format!("{name} uses {interface}, but its unicast_peer {peer} is on {}", link.name);
+            let fix = fixes::edit(evidence, &format!("write interface {} on both hosts", link.name));
+            found.add(Hint, Code::PeerOffInterface, name, &cause, &fix);
+        }
+    }
+}
+
+/// Describes an outgoing advertisement for the firewall.
+fn advertisement<'a>(Evidence { config, .. }: &Evidence, instance: &'a Instance) -> Option<Inbound<'a>> {
+    let group = *config.instance(&instance.name)?.mcast_group;
+    let to = config.peers_of(&instance.name).pop_first().unwrap_or(group);
+    Some(Inbound::new(&*instance.interface, Family::of(to), VRRP).source(instance.source?).to(to).sent())
+}
+
+/// Returns an SNAT rule that certainly gives the advertisements another source address.
+fn translating_rule<'a>(evidence: &'a Evidence, instance: &Instance) -> Option<&'a Rule> {
+    let packet = advertisement(evidence, instance)?;
+    let Translation::Yes(rule) = evidence.rules.get()?.translation(&packet) else { return None };
+    let Action::Snat(source) = rule.action else { return None };
+    (source? != instance.source?).then_some(rule)
+}
+
+fn not_sent(evidence: &Evidence, instance: &Instance, found: &mut Problems) {
+    let mut cause = format!("{} cannot send its advertisements", instance.name);
+    let mut fix = "ip route  # must lead to the other directors".to_owned();
+    let query = evidence.rules.get().zip(advertisement(evidence, instance));
+    if let Some(drop) = query.and_then(|(rules, packet)| rules.drops(&packet).pop()) {
+        cause += &format!(": the firewall drops them ({})", drop.rule);
+        fix = drop.chain.accept_command(VRRP, None);
+    }
+    found.add(Warning, Code::AdvertNotSent, &instance.name, &cause, &fix);
+}
+
+/// Reports a counter of rejected advertisements that is increasing.
+fn rejected(evidence: &Evidence, name: &str, counter: &str, found: &mut Problems) {
+    let (code, keyword) = match counter {
+        "password" => (Code::PasswordMismatch, "auth_pass"),
+        "other_vips" | "foreign" => (Code::VridConflict, "virtual_ipaddress"),
+        "interval" => (Code::AdvertRejected, "advert_int"),
+        "version" | "auth_type" => (Code::AdvertRejected, counter),
+        "not_peer" | "group" => (Code::AdvertRejected, "unicast_peer or multicast group"),
+        _ => {
+            let cause = format!("{name} rejects advertisements in this check: {}", counter.replace('_', " "));
+            return found.add(Warning, Code::AdvertRejected, name, &cause, "vrrpd status");
+        }
+    };
+    let cause = format!("{name} receives advertisements with its VRID that do not match its {keyword}");
+    let change = format!("make the directors agree on {keyword}, or give another cluster its own VRID");
+    found.add(Warning, code, name, &cause, &fixes::edit_vrrp(evidence, &change));
+}

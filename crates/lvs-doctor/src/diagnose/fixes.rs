@@ -1,0 +1,64 @@
+//! The commands that several diagnoses print as their fix.
+
+use std::net::IpAddr;
+
+use lvs_core::runtime::config::DEFAULT_PATH;
+use lvs_core::shell::word;
+
+use crate::evidence::Evidence;
+use crate::observe::network::Network;
+use crate::observe::programs::UNIT_OPTIONS;
+
+/// Returns the fix that makes `change` in the configuration, and applies it.
+pub(super) fn edit(evidence: &Evidence, change: &str) -> String {
+    format!("vi {}{}  # {change}", word(&evidence.config.file), and_reload(evidence))
+}
+
+/// The same for a change to a VRRP instance, which may come from options.
+pub(super) fn edit_vrrp(evidence: &Evidence, change: &str) -> String {
+    match evidence.daemons.deployment.unit("vrrpd") {
+        _ if !evidence.config.has_vrrp_options => edit(evidence, change),
+        Some(unit) => format!("vi {UNIT_OPTIONS} && systemctl restart {unit}  # {change}"),
+        None => format!("restart vrrpd with other options, or with --config  # {change}"),
+    }
+}
+
+/// Returns the commands that make the daemons use the file, each after ` && `.
+pub(super) fn and_reload(evidence: &Evidence) -> String {
+    let mut commands = Vec::new();
+    for name in ["tcpcheck", "vrrpd"] {
+        match evidence.daemons.status(name) {
+            Some(status) if status.config.is_some() => commands.push(format!(" && {name} reload")),
+            None if evidence.config.needs(name) => commands.push(format!(" && {}", start(evidence, name))),
+            _ => {}
+        }
+    }
+    commands.dedup();
+    commands.concat()
+}
+
+pub(super) fn start(evidence: &Evidence, daemon: &str) -> String {
+    evidence.daemons.deployment.start(daemon).replace(DEFAULT_PATH, &word(&evidence.config.file))
+}
+
+pub(super) fn release(instance: &str) -> String {
+    format!("vrrpd release {}  # moves the VIP; repair this host, then run vrrpd resume", word(instance))
+}
+
+/// Returns the command that hides the clients' addresses from a NAT server, so that its routes do not matter.
+pub(super) fn snat(server: IpAddr) -> String {
+    let tool = if server.is_ipv4() { "iptables" } else { "ip6tables" };
+    format!("sysctl -w net.ipv4.vs.conntrack=1 && {tool} -t nat -A POSTROUTING -d {server} -j MASQUERADE")
+}
+
+/// Returns what is wrong with an interface that cannot be used, and the fix.
+pub(super) fn dead_link(network: &Network, interface: &str) -> (&'static str, String) {
+    let name = word(interface);
+    match network.link_named(interface) {
+        None => ("does not exist", "ip -brief link  # create it, or correct the configuration".to_owned()),
+        Some(link) if link.up => {
+            ("has no carrier", format!("ethtool {name}  # check its cable and its switch port"))
+        }
+        Some(_) => ("is down", format!("ip link set {name} up")),
+    }
+}

@@ -1,0 +1,66 @@
+//! Diagnoses this host as a real server, from `rs-prep check` and its firewall.
+
+use lvs_core::addr::Endpoint;
+use lvs_core::desired;
+use lvs_core::ipvs::table::{Forward, ServiceKey};
+use lvs_core::runtime::firewall::Rule;
+
+use super::client_path::{Blocked, FirstPacket};
+use super::rs_prep_findings;
+use crate::evidence::{Evidence, Findings};
+use crate::report::Severity::{Critical, Note, Warning};
+use crate::report::{Code, Problems};
+
+pub(super) fn diagnose(evidence: &Evidence, check: &Findings, found: &mut Problems) {
+    let Evidence { config, network, rules, .. } = evidence;
+    // A director without VRRP must answer ARP for its VIPs, also if it is one of their real servers.
+    let must_answer =
+        network.vips.keys().any(|vip| config.instance_of(*vip).is_none() && network.answers_for(*vip));
+    let missing_vips = check.findings.iter().filter(|finding| finding.code == Code::VipMissing).count();
+    let has_backup_script = config.notify_scripts().iter().any(|on| on.backup.is_some() || on.any.is_some());
+    let masquerades = rules.get().is_some_and(|rules| rules.rules().any(Rule::masquerades_any_source));
+    for finding in &check.findings {
+        let severity = match finding.code {
+            Code::ArpIgnore | Code::ArpAnnounce | Code::VipOnNic if must_answer => continue,
+            // The ARP settings do no harm until a VIP has been added.
+            Code::ArpIgnore | Code::ArpAnnounce if missing_vips >= check.vips.len() => Warning,
+            // The script may remove the table when this master becomes backup.
+            Code::OwnTable if finding.severity == "warning" && has_backup_script => Note,
+            // The other director probably has the same rules, which make the replies return to it.
+            Code::NatGateway if evidence.is_director && masquerades => Note,
+            _ => rs_prep_findings::severity(finding),
+        };
+        rs_prep_findings::add(severity, finding, found);
+    }
+    firewall(evidence, found);
+    // For NAT services with firewall marks, rs-prep lists the real server's endpoints. It has no VIP by which to
+    // recognize the director, however well the cluster works.
+    let has_only_marks = check.vips.iter().any(|name| name.parse::<Endpoint>().is_ok());
+    for what in &check.not_checked {
+        if has_only_marks && what.starts_with("nat-gateway: ") {
+            let cause = "a firewall mark names no VIP, so the default gateway may not be the director";
+            found.add(Note, Code::NotTested, "default gateway", cause, "on the master: lvs-doctor");
+        } else {
+            found.unknown("rs-prep check", what);
+        }
+    }
+}
+
+/// Reports the services of this real server that its own firewall blocks.
+fn firewall(Evidence { config, network, rules, .. }: &Evidence, found: &mut Problems) {
+    let table = config.model.get().map(desired::with_all_alive).unwrap_or_default();
+    for (key, entry) in &table.services {
+        let ServiceKey::Addr { protocol, vip } = *key else { continue };
+        for (at, server) in &entry.servers {
+            if at.addr.is_loopback() || !network.has(at.addr) || vip.port == 0 {
+                continue;
+            }
+            let to = if server.forward == Forward::Masq { *at } else { vip };
+            let Some(packet) = FirstPacket::new(rules, None, protocol, to) else { return };
+            if let Some(Blocked { rule, fix }) = packet.blocked() {
+                let cause = format!("the firewall drops new connections to {protocol} {to} ({rule})");
+                found.add(Critical, Code::Firewall, to, &cause, &fix);
+            }
+        }
+    }
+}

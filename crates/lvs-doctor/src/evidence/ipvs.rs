@@ -1,0 +1,149 @@
+//! The state of IPVS: its table, its settings and a sample of its connections.
+
+use std::net::IpAddr;
+
+use lvs_core::addr::Endpoint;
+use lvs_core::ipvs::Stats;
+use lvs_core::ipvs::table::Protocol;
+use serde::Deserialize;
+
+use super::Observed;
+use crate::code::Code;
+use crate::config_summary::service_name;
+use crate::observe::connections::Entry;
+
+#[derive(Debug, Default)]
+pub(crate) struct Ipvs {
+    /// True if IPVS is needed, but is neither in the kernel nor among the modules that this host can load.
+    pub is_missing: bool,
+    pub table: Observed<Table>,
+    pub settings: Observed<Vec<Setting>>,
+    /// Samples of the connection table, from before and after the probes.
+    pub earlier_connections: Observed<Vec<Entry>>,
+    pub connections: Observed<Vec<Entry>>,
+}
+
+impl Ipvs {
+    pub(crate) fn services(&self) -> &[TableService] {
+        self.table.get().map_or(&[], |table| &table.services)
+    }
+
+    pub(crate) fn timeouts(&self) -> Timeouts {
+        self.table.get().map(|table| table.timeouts).unwrap_or_default()
+    }
+
+    pub(crate) fn setting(&self, name: &Code) -> Option<i64> {
+        Some(self.settings.items().iter().find(|setting| setting.name == *name)?.value)
+    }
+}
+
+/// The JSON output of `ipvsctl list`.
+#[derive(Debug, Default, Deserialize)]
+pub(crate) struct Table {
+    pub daemons: Vec<serde::de::IgnoredAny>,
+    pub services: Vec<TableService>,
+    pub timeouts: Timeouts,
+}
+
+/// The timeouts of connections, in seconds.
+#[derive(Clone, Copy, Debug, Default, Deserialize)]
+pub(crate) struct Timeouts {
+    pub tcp: u64,
+    pub tcp_fin: u64,
+    pub udp: u64,
+}
+
+#[derive(Debug, Deserialize)]
+pub(crate) struct TableService {
+    pub protocol: Option<String>,
+    pub address: Option<IpAddr>,
+    pub port: Option<u16>,
+    pub mark: Option<u32>,
+    pub family: Option<String>,
+    #[serde(default)]
+    pub scheduler: String,
+    /// The first is the fallback flag of `sh` and `mh`.
+    #[serde(default)]
+    pub scheduler_flags: [bool; 3],
+    pub persistence: Option<serde::de::IgnoredAny>,
+    pub servers: Vec<TableServer>,
+    #[serde(default)]
+    pub stats: Stats,
+}
+
+impl TableService {
+    pub(crate) fn name(&self) -> String {
+        service_name(self.endpoint().zip(self.protocol.as_deref()), self.mark.unwrap_or(0), self.is_ipv6())
+    }
+
+    pub(crate) fn endpoint(&self) -> Option<Endpoint> {
+        Some(Endpoint::new(self.address?, self.port?))
+    }
+
+    pub(crate) fn is_ipv6(&self) -> bool {
+        self.family.as_deref() == Some("inet6")
+    }
+
+    /// A firewall mark counts as TCP.
+    pub(crate) fn protocol(&self) -> Protocol {
+        match self.protocol.as_deref() {
+            Some("udp") => Protocol::Udp,
+            Some("sctp") => Protocol::Sctp,
+            _ => Protocol::Tcp,
+        }
+    }
+
+    /// Returns the real server of a connection, if it is still in the table.
+    pub(crate) fn server_of(&self, entry: &Entry) -> Option<&TableServer> {
+        self.servers.iter().find(|server| server.has(entry))
+    }
+
+    pub(crate) fn covers(&self, entry: &Entry) -> bool {
+        self.address == Some(entry.vip.addr)
+            && self.protocol.as_ref() == Some(&entry.protocol)
+            && self.port.is_some_and(|port| port == 0 || port == entry.vip.port)
+    }
+}
+
+#[derive(Debug, Deserialize)]
+pub(crate) struct TableServer {
+    pub address: IpAddr,
+    pub port: u16,
+    pub forward: String,
+    pub weight: u32,
+    pub upper_threshold: u64,
+    pub active_connections: u64,
+    pub inactive_connections: u64,
+    #[serde(default)]
+    pub stats: Stats,
+}
+
+impl TableServer {
+    pub(crate) fn is_nat(&self) -> bool {
+        self.forward == "masq"
+    }
+
+    pub(crate) fn has(&self, entry: &Entry) -> bool {
+        self.address == entry.server.addr
+            && (!self.is_nat() || self.port == 0 || self.port == entry.server.port)
+    }
+
+    pub(crate) fn connections(&self) -> u64 {
+        self.active_connections + self.inactive_connections
+    }
+
+    pub(crate) fn endpoint(&self) -> Endpoint {
+        Endpoint::new(self.address, self.port)
+    }
+}
+
+/// One kernel setting or firewall check in the JSON output of `ipvsctl settings`.
+#[derive(Debug, Deserialize)]
+pub(crate) struct Setting {
+    pub name: Code,
+    pub key: String,
+    pub value: i64,
+    pub meaning: String,
+    pub severity: String,
+    pub fix: Option<String>,
+}
