@@ -1,7 +1,8 @@
 //! `lvs-doctor` and `ipvsctl settings` on clusters that a firewall breaks. These tests need a kernel with iptables.
 
-use lab::fixtures::doctor_cluster::{DoctorCluster, Fault, Topology, assert_healthy};
-use lab::{SECONDS, wait};
+use lab::fixtures::doctor_cluster::{DoctorCluster, Fault, Topology, assert_healthy, report};
+
+const WEB: &str = "10.0.0.100:80";
 
 /// Lets the printed fixes, which call `iptables`, reach the only backend that the lab's kernel has.
 const USE_LEGACY: &str = "ln -sf /usr/sbin/iptables-legacy /etc/alternatives/iptables";
@@ -17,7 +18,6 @@ fn check_faults(topology: Topology, faults: &[(&str, &str, &str)]) {
             repair: "",
             expect: &[(on, code)],
         }]);
-        wait(20 * SECONDS, &format!("a client to be served despite {rule}"), || cluster.serves());
         cluster.sh(on, "iptables -F");
     }
 }
@@ -27,7 +27,7 @@ fn printed_fix_repairs_the_firewall() {
     check_faults(
         Topology::Nat,
         &[
-            ("d1", "INPUT -p tcp --dport 80 -j REJECT", "firewall"),
+            ("d1", "INPUT -p tcp --dport 80 -m comment --comment 'no -j ACCEPT' -j REJECT", "firewall"),
             ("d1", "INPUT -m conntrack --ctstate INVALID -j DROP", "invalid_packets"),
             ("d1", "FORWARD -j DROP", "forward_firewall"),
             ("r1", "INPUT -p tcp --dport 80 -j DROP", "firewall"),
@@ -38,7 +38,10 @@ fn printed_fix_repairs_the_firewall() {
 
 #[test]
 fn printed_fix_opens_the_port_of_a_floating_ip() {
-    check_faults(Topology::FloatingIp, &[("d1", "INPUT ! -i lo -p tcp -j REJECT", "firewall")]);
+    check_faults(
+        Topology::FloatingIp,
+        &[("d1", "INPUT ! -i lo -p tcp -m comment --comment 'redirect 80' -j REJECT", "firewall")],
+    );
 }
 
 #[test]
@@ -48,23 +51,42 @@ fn printed_fixes_repair_marks_and_masquerading() {
     cluster.sh("r1 r2", "ip route replace default via 10.0.0.254");
     let cause = "iptables -t nat -A POSTROUTING -j MASQUERADE";
     cluster.check_faults(&[Fault { on: "d1", cause, repair: "", expect: &[("d1", "nat-conntrack")] }]);
-    assert!(cluster.serves());
+    cluster.assert_undisturbed(WEB);
     assert_healthy(cluster.host("r1"), &[]);
 
     let cause = "edit 's/virtual_server 10.0.0.100 80/virtual_server fwmark 7/'; tcpcheck reload";
     let repair = "iptables -t mangle -A PREROUTING -d 10.0.0.100 -p tcp --dport 80 -j MARK --set-mark 7";
     cluster.check_faults(&[Fault { on: "d1", cause, repair, expect: &[("d1", "no-mark-rule")] }]);
-    assert!(cluster.serves());
+    cluster.assert_undisturbed(WEB);
 }
 
 #[test]
-fn redirection_to_a_closed_port_fails_a_floating_ip() {
-    let cluster = DoctorCluster::new(Topology::FloatingIp);
-    cluster.sh("d1", USE_LEGACY);
-    let _client =
-        cluster.host("router").spawn(&["bash", "-c", "while sleep 0.3; do (</dev/tcp/10.0.0.100/81); done"]);
-    let cause = "iptables -t nat -N WEB; iptables -t nat -A PREROUTING -j WEB
-                 iptables -t nat -A WEB -p tcp --dport 81 -j REDIRECT --to-ports 8081";
-    let repair = "iptables -t nat -R WEB 1 -p tcp --dport 81 -j REDIRECT --to-ports 80";
-    cluster.check_faults(&[Fault { on: "d1", cause, repair, expect: &[("d1", "no-replies")] }]);
+fn strangers_and_rules_that_spare_the_clients_are_no_problem() {
+    for topology in [Topology::FloatingIp, Topology::Direct] {
+        let cluster = DoctorCluster::start(topology, USE_LEGACY);
+        let master = cluster.host("d1");
+        cluster.sh(
+            "router",
+            "ip address add 203.0.113.9/32 dev lo; iptables-legacy -A INPUT -d 203.0.113.9 -j DROP",
+        );
+        let strangers = [80, 3306].map(|port| {
+            cluster.host("router").spawn(&format!("lab client 10.0.0.100:{port} --from 203.0.113.9 --rate 2"))
+        });
+        assert_healthy(master, &["no-replies"]);
+        cluster.assert_undisturbed(WEB);
+        drop(strangers);
+
+        cluster.sh(
+            "d1 d2",
+            "iptables -t nat -N DOCKER; iptables -t nat -A PREROUTING -d 10.0.0.0/30 -j DOCKER
+             iptables -t nat -A DOCKER ! -i docker0 -p tcp --dport 80 -j DNAT --to 172.17.0.2:80
+             start statistics lab server statistics 9000; iptables -A INPUT -p tcp --dport 9000 -j DROP
+             iptables -A INPUT -s 10.0.0.0/24,172.16.0.0/24 -j ACCEPT; iptables -P INPUT DROP",
+        );
+        // The earlier clients must no longer count as evidence.
+        lab::pause(130 * lab::SECONDS);
+        let idle = report(master);
+        assert!(idle["status"] == "healthy" && idle["notes"].to_string().contains("admits only"), "{idle}");
+        cluster.assert_undisturbed(WEB);
+    }
 }

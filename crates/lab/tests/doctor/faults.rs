@@ -11,65 +11,67 @@ const fn fault<'a>(on: &'a str, cause: &'a str, repair: &'a str, expect: Expecte
     Fault { on, cause, repair, expect }
 }
 
+/// The repair is the fix that the last of the expected reports has printed.
+const PRINTED: &str = "";
 const RELOAD_CHECKS: &str = "restore; tcpcheck reload";
 const RELOAD_VRRP: &str = "restore; vrrpd reload";
 const RESTART_VRRP: &str = "restore; restart_vrrpd";
-/// A client that retransmits its SYN once, and then starts a new connection.
-const KEEP_TRYING: &[&str] =
-    &["bash", "-c", "while sleep 0.2; do timeout 1.2 bash -c '</dev/tcp/10.0.0.100/80'; done"];
 
 #[rustfmt::skip]
 const REAL_SERVER_FAULTS: &[Fault<'_>] = &[
-    fault("r1", "ip address del 10.0.0.100/32 dev lo", "", &[("d1", "vip-missing"), ("r1", "vip-missing")]),
+    fault("r1", "ip address del 10.0.0.100/32 dev lo", PRINTED, &[("d1", "vip-missing"), ("r1", "vip-missing")]),
     fault("r1", "stop server; serve 10.0.0.11:80", "stop server; serve 80", &[("d1", "rip-only"), ("r1", "rip-only")]),
     fault("r1", "stop server", "serve 80", &[("d1", "server-down"), ("r1", "no-listener")]),
     fault("r1 r2", "stop server", "serve 80", &[("d1", "quorum-lost")]),
     fault("r1", "ip route replace default via 10.0.0.1", "ip route replace default via 10.0.0.254", &[("r1", "gateway-director")]),
     fault("r1", "ip route del default", "ip route add default via 10.0.0.254", &[("r1", "no-gateway")]),
     fault("router", "ip address add 10.0.0.11/32 dev ens192", "ip address del 10.0.0.11/32 dev ens192", &[("d1", "two-servers")]),
-    fault("r1", "sysctl -qw net.ipv4.conf.all.arp_ignore=0 net.ipv4.conf.ens192.arp_ignore=0", "rs-prep check --fix",
-        &[("r1", "arp-ignore"), ("d1", "leak")]),
+    fault("r1", "sysctl -qw net.ipv4.conf.all.arp_ignore=0 net.ipv4.conf.ens192.arp_ignore=0", PRINTED,
+        &[("d1", "leak"), ("r1", "arp-ignore")]),
 ];
 
 #[rustfmt::skip]
 const DIRECTOR_FAULTS: &[Fault<'_>] = &[
-    fault("d1", "stop tcpcheck", "start_tcpcheck", &[("d1", "daemon-stopped")]),
-    fault("d1", "edit 's/lb_algo rr/lb_algo wlc/'", "", &[("d1", "config-changed")]),
-    fault("d1", "restore; edit 's/lb_kind DR/lb_kind DR\\nreal_server nonsense {/'", RELOAD_CHECKS, &[("d1", "config-invalid")]),
+    fault("d1", "stop tcpcheck", PRINTED, &[("d1", "daemon-stopped")]),
+    fault("d1", "edit 's/lb_algo rr/lb_algo wlc/'", PRINTED, &[("d1", "config-changed")]),
+    fault("d1", "restore; edit 's/lb_kind DR/lb_kind DR\\nreal_server nonsense {/'", PRINTED, &[("d1", "config-invalid")]),
     fault("d1", "edit 's/#check/connect_port 81/'; tcpcheck reload", RELOAD_CHECKS, &[("d1", "quorum-lost")]),
-    fault("d1", "edit '/protocol TCP/d'; tcpcheck reload", RELOAD_CHECKS, &[("d1", "no-protocol")]),
-    fault("d1", "edit 's/10.0.0.100 80/10.0.0.100 8080/'; tcpcheck reload", RELOAD_CHECKS, &[("d1", "port-differs")]),
-    fault("d1", "edit 's/10.0.0.100 80/10.0.0.99 80/'; tcpcheck reload", RELOAD_CHECKS, &[("d1", "vip-not-moved")]),
-    fault("d1", "tcpcheck drain 10.0.0.11 10.0.0.12", "tcpcheck resume 10.0.0.11 10.0.0.12", &[("d1", "no-usable-server")]),
+    fault("d1", "edit '/protocol TCP/d'; tcpcheck reload", PRINTED, &[("d1", "no-protocol")]),
+    fault("d1", "edit 's/10.0.0.100 80/10.0.0.100 8080/'; tcpcheck reload", PRINTED, &[("d1", "port-differs")]),
+    fault("d1", "edit 's/10.0.0.100 80/10.0.0.99 80/'; tcpcheck reload", PRINTED, &[("d1", "vip-not-moved")]),
+    fault("d1", "tcpcheck drain 10.0.0.11 10.0.0.12", PRINTED, &[("d1", "no-usable-server")]),
+    fault("d1", "stop tcpcheck; edit '/TCP_CHECK/,/}/d'; ipvsctl -C", PRINTED, &[("d1", "service-missing")]),
+    fault("d1", "restore", PRINTED, &[("d1", "daemon-stopped")]),
     fault("d1", "signal STOP tcpcheck", "signal CONT tcpcheck", &[("d1", "daemon-unresponsive")]),
 ];
 
 #[rustfmt::skip]
 const NAT_FAULTS: &[Fault<'_>] = &[
-    fault("r1", "ip route replace default via 10.0.0.254", "", &[("r1", "nat-gateway")]),
-    fault("r1", "ip route del default", "", &[("r1", "nat-gateway")]),
-    fault("r1", "ip route replace default via 10.0.0.1", "", &[("r1", "nat-gateway-fixed")]),
+    fault("r1", "ip route replace default via 10.0.0.254", PRINTED, &[("r1", "nat-gateway")]),
+    fault("r1", "ip route del default", PRINTED, &[("r1", "nat-gateway")]),
+    fault("r1", "ip route replace default via 10.0.0.1", PRINTED, &[("r1", "nat-gateway-fixed")]),
     fault("r2", "stop server; serve 127.0.0.1:80", "stop server; serve 80", &[("d1", "server-down"), ("r2", "no-listener")]),
-    fault("d2", "sysctl -qw net.ipv4.ip_forward=0", "", &[("d2", "forwarding")]),
+    fault("d2", "sysctl -qw net.ipv4.ip_forward=0", PRINTED, &[("d2", "forwarding")]),
 ];
 
 #[rustfmt::skip]
 const TUNNEL_FAULTS: &[Fault<'_>] = &[
     fault("r1", "ip address del 10.0.0.100/32 dev tunl0", "rs-prep up", &[("d1", "tunnel-broken"), ("r1", "vip-missing")]),
     fault("r1", "ip link set tunl0 down", "rs-prep up", &[("d1", "tunnel-broken"), ("r1", "device-down")]),
-    fault("r1", "sysctl -qw net.ipv4.conf.tunl0.rp_filter=1", "rs-prep check --fix", &[("d1", "tunnel-broken"), ("r1", "tunnel-rp-filter")]),
+    fault("r1", "sysctl -qw net.ipv4.conf.tunl0.rp_filter=1", PRINTED, &[("d1", "tunnel-broken"), ("r1", "tunnel-rp-filter")]),
     fault("r2", "stop server; serve 10.0.0.12:80", "stop server; serve 80", &[("d1", "rip-only")]),
 ];
 
 #[rustfmt::skip]
 const VRRP_FAULTS: &[Fault<'_>] = &[
     fault("d2", "edit s/s3cret/other/", RELOAD_VRRP, &[("d2", "config-changed")]),
-    fault("d2", "edit s/s3cret/other/; vrrpd reload", RESTART_VRRP, &[("d2", "password-mismatch")]),
+    fault("d2", "edit s/s3cret/other/; vrrpd reload", PRINTED, &[("d2", "password-mismatch")]),
     fault("d2", "edit 's/advert_int 1/advert_int 2/'; vrrpd reload", RESTART_VRRP, &[("d2", "advert-rejected")]),
     fault("d2", "edit 's/router_id 51/router_id 52/'; restart_vrrpd", RESTART_VRRP, &[("d2", "split-brain")]),
-    fault("d2", "edit s/10.0.0.100/10.0.0.200/; vrrpd reload", RESTART_VRRP, &[("d2", "vrid-conflict")]),
-    fault("d2", "stop vrrpd", "start_vrrpd", &[("d2", "daemon-stopped")]),
-    fault("d2", "stop vrrpd; edit s/ens192/eth7/", "restore; start_vrrpd", &[("d2", "no-interface")]),
+    fault("d2", "edit s/10.0.0.100/10.0.0.200/; vrrpd reload", PRINTED, &[("d2", "vrid-conflict")]),
+    fault("d2", "edit 's/#instance/version 3/'; vrrpd reload", PRINTED, &[("d2", "advert-rejected")]),
+    fault("d2", "stop vrrpd", PRINTED, &[("d2", "daemon-stopped")]),
+    fault("d2", "stop vrrpd; edit s/ens192/eth7/", PRINTED, &[("d2", "no-interface")]),
 ];
 
 #[rustfmt::skip]
@@ -80,25 +82,14 @@ const FLOATING_IP_FAULTS: &[Fault<'_>] = &[
     fault("d2", "edit '1i vrrp_script web {\\nscript /bin/false\\nweight -5\\n}'; edit 's/#instance/track_script {\\nweb\\n}/'; vrrpd reload",
         RELOAD_VRRP, &[("d2", "tracker-failed")]),
     fault("d2", "edit '1i vrrp_script web {\\nscript /no/check\\n}'; edit 's/#instance/track_script {\\nweb\\n}/'; vrrpd reload",
-        RELOAD_VRRP, &[("d2", "no-program")]),
+        PRINTED, &[("d2", "no-program")]),
     fault("router", "ip address add 10.0.0.100/32 dev ens192", "ip address del 10.0.0.100/32 dev ens192", &[("d2", "two-holders")]),
-    fault("d2", "ip address add 10.0.0.100/32 dev lo", "", &[("d2", "stale-vip")]),
-    fault("d2", "stop server; mkdir -p /etc/haproxy; echo 'bind 10.0.0.100:80' >/etc/haproxy/haproxy.cfg",
-        "rm /etc/haproxy/haproxy.cfg; serve 80", &[("d2", "no-listener")]),
+    fault("d2", "ip address add 10.0.0.100/32 dev lo", PRINTED, &[("d2", "stale-vip")]),
     // After these restarts, d2 may rightly report flapping.
     fault("d1", "edit 's|#instance|notify_master /bin/false|'; restart_vrrpd", RESTART_VRRP, &[("d1", "notify-failed")]),
     fault("d1", "edit 's|#instance|notify_master /bin/true master|'; restart_vrrpd", RESTART_VRRP, &[("d1", "no-program")]),
-    fault("d1", "stop server; serve 10.0.0.1:80", "stop server; serve 80", &[("d1", "rip-only")]),
-    fault("d2 d1", "vrrpd release", "vrrpd resume", &[("d1", "released")]),
+    fault("d2 d1", "vrrpd release", PRINTED, &[("d1", "released")]),
 ];
-
-fn check_clients_at_backup(cluster: &DoctorCluster) {
-    cluster.sh("router", "ip route replace 10.0.0.100 via 10.0.0.2 src 172.16.0.1");
-    wait_for_report(cluster.host("d2"), "the clients at the backup", |report| {
-        report["problems"][0]["cause"].to_string().contains("arrive at this backup")
-    });
-    cluster.sh("router", "ip route replace 10.0.0.100 dev ens192 src 172.16.0.1");
-}
 
 #[test]
 fn direct_routing_real_server_faults() {
@@ -107,7 +98,12 @@ fn direct_routing_real_server_faults() {
 
     // The director's fix lets it forward the replies, which the real server must notice.
     cluster.sh("r1", "ip route replace default via 10.0.0.1");
-    cluster.check_faults(&[fault("d1", ":", "", &[("r1", "gateway-director"), ("d1", "gateway-director")])]);
+    cluster.check_faults(&[fault(
+        "d1",
+        ":",
+        PRINTED,
+        &[("r1", "gateway-director"), ("d1", "gateway-director")],
+    )]);
     assert!(cluster.serves() && cluster.serves());
 }
 
@@ -115,14 +111,12 @@ fn direct_routing_real_server_faults() {
 fn direct_routing_director_faults() {
     let cluster = DoctorCluster::new(Topology::Direct);
     cluster.check_faults(DIRECTOR_FAULTS);
-
-    let _client = cluster.host("router").spawn(KEEP_TRYING);
-    check_clients_at_backup(&cluster);
 }
 
 #[test]
 fn nat_faults() {
     let cluster = DoctorCluster::new(Topology::Nat);
+    cluster.assert_undisturbed("10.0.0.100:80");
     cluster.check_faults(NAT_FAULTS);
 
     // A route for the clients is enough, although the simulated client gets no reply.
@@ -156,6 +150,7 @@ fn nat_faults() {
 #[test]
 fn tunnel_faults() {
     let cluster = DoctorCluster::new(Topology::Tunnel);
+    cluster.assert_undisturbed("10.0.0.100:80");
     cluster.check_faults(TUNNEL_FAULTS);
 
     // A static ARP entry is enough, as in an overlay network.
@@ -205,44 +200,22 @@ fn floating_ip_faults() {
     let cluster = DoctorCluster::new(Topology::FloatingIp);
     cluster.check_faults(FLOATING_IP_FAULTS);
 
-    let client = cluster.host("router").spawn(KEEP_TRYING);
-    check_clients_at_backup(&cluster);
+    cluster.sh("d1", "stop server; serve 10.0.0.1:80");
+    wait_for_report(cluster.host("d1"), "the note", |report| {
+        report["notes"].to_string().contains("rip-only")
+    });
+    cluster.sh("d1", "stop server; serve 80");
 
     cluster.sh("d1", "ip route replace default via 10.0.0.253");
     wait_for_report(cluster.host("d1"), "the dead gateway", |report| {
-        report["problems"][0]["cause"].to_string().contains("default gateway 10.0.0.253")
+        report["services"][0]["reason"].to_string().contains("default gateway 10.0.0.253")
     });
-    drop(client);
     cluster.sh("d1", "ip route replace default via 10.0.0.254");
 
     cluster.sh("router", "ip address add 10.0.0.100/32 dev ens192");
     wait_for_report(cluster.host("d1"), "the duplicate address", |report| {
         report["problems"][0]["cause"].to_string().contains("it runs no VRRP")
     });
-}
-
-#[test]
-fn errors_for_real_clients_fail_a_floating_ip() {
-    let cluster = DoctorCluster::new(Topology::FloatingIp);
-    let request = r"exec 3<>/dev/tcp/10.0.0.100/80; printf 'GET / HTTP/1.0\r\n\r\n' >&3; cat <&3";
-    let _client = cluster.host("router").spawn(&[
-        "bash",
-        "-c",
-        &format!("while sleep 0.2; do ({request}) &>/dev/null; done"),
-    ]);
-    wait_for_report(cluster.host("d1"), "the service", |report| report["services"][0]["verdict"] == "served");
-    cluster.sh("d1 d2", "stop server");
-    for (reply, expected) in [("HTTP/1.0 503 No route", "status 503"), ("", "closes new connections")] {
-        let server = format!(
-            "import socket\ns = socket.create_server(('', 80))\n\
-             while c := s.accept()[0]:\n  try: c.recv(999); c.send(b'{reply}')\n  except OSError: pass\n  c.close()"
-        );
-        let _server = cluster.host("d1").spawn(&["/usr/bin/python3", "-c", &server]);
-        wait_for_report(cluster.host("d1"), expected, |report| {
-            let cause = report["problems"][0]["cause"].to_string();
-            cause.contains(expected) && cause.contains("for all clients")
-        });
-    }
 }
 
 #[test]
@@ -279,11 +252,13 @@ fn planned_work_is_named_and_compared() {
 
     cluster.sh("d1", "tcpcheck drain 10.0.0.11");
     assert_healthy(d1, &["drained"]);
+    cluster.assert_undisturbed("10.0.0.100:80");
     let differs = compare();
     assert!(differs.status == 1 && differs.stdout.contains("[drain-differs]"), "{differs}");
     cluster.sh("d1", "tcpcheck resume 10.0.0.11; vrrpd release");
     assert_healthy(d1, &["released"]);
     assert_healthy(d2, &[]);
+    cluster.assert_undisturbed("10.0.0.100:80");
     let forgotten = d1.run("lvs-doctor --max-release 1ms --nagios");
     assert!(forgotten.status == 1 && forgotten.stdout.contains("vrrpd resume VI"), "{forgotten}");
 
@@ -303,31 +278,7 @@ fn planned_work_is_named_and_compared() {
 }
 
 #[test]
-fn clients_that_reject_the_certificate_fail_a_floating_ip() {
-    let cluster = DoctorCluster::new(Topology::FloatingIp);
-    cluster.sh(
-        "d1",
-        "openssl req -x509 -newkey ed25519 -nodes -subj /CN=web -keyout /run/key -out /run/certificate
-         start tls openssl s_server -quiet -www -port 443 -key /run/key -cert /run/certificate",
-    );
-    for (mode, expected) in [("CERT_NONE", "served"), ("CERT_REQUIRED", "failing")] {
-        let client = format!(
-            "import socket, ssl, time\ntls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)\n\
-             tls.check_hostname, tls.verify_mode = False, ssl.{mode}\n\
-             while not time.sleep(0.2):\n  try: tls.wrap_socket(socket.create_connection(('10.0.0.100', 443))).close()\n  except OSError: pass"
-        );
-        let _client = cluster.host("router").spawn(&["/usr/bin/python3", "-c", &client]);
-        // The port counts as served only if a handshake of that client completes during the run.
-        wait_for_report(cluster.host("d1"), expected, |report| {
-            let verdict = &report["services"][1]["verdict"];
-            assert!(verdict != "failing" || expected == "failing", "{report}");
-            verdict == expected
-        });
-    }
-}
-
-#[test]
-fn large_responses_that_never_arrive_fail_a_floating_ip() {
+fn large_responses_that_never_arrive_are_noted() {
     let cluster = DoctorCluster::new(Topology::FloatingIp);
     // The client offers segments that its link cannot receive, as behind a tunnel that sends no ICMP errors.
     cluster.sh(
@@ -338,5 +289,88 @@ fn large_responses_that_never_arrive_fail_a_floating_ip() {
     let _server = cluster.host("d1").spawn(&["/usr/bin/python3", "-c", server]);
     let client = "while sleep 0.2; do (read -t 0.3 </dev/tcp/10.0.0.100/81); done";
     let _client = cluster.host("router").spawn(&["bash", "-c", client]);
-    wait_for_report(cluster.host("d1"), "the MTU", |report| report["problems"][0]["code"] == "mtu");
+    wait_for_report(cluster.host("d1"), "the MTU", |report| report["notes"][0]["code"] == "mtu");
+}
+
+#[test]
+fn direct_routing_to_a_server_behind_a_router() {
+    let cluster = DoctorCluster::start(Topology::Direct, ":");
+    cluster.sh("router", "sysctl -qw net.ipv4.conf.all.arp_ignore=1; serve 172.16.0.1:80");
+    let cause = "edit s/10.0.0.12/172.16.0.1/; tcpcheck reload";
+    cluster.check_faults(&[fault("d1", cause, PRINTED, &[("d1", "not-connected")])]);
+}
+
+#[test]
+fn compare_names_multicast_and_differing_routers() {
+    // By default, vrrpd would work around the loss of multicast.
+    let script = "start_vrrpd() { start vrrpd vrrpd --config $F --split-brain report; }";
+    let cluster = DoctorCluster::start(Topology::FloatingIp, script);
+    let follow = |code: &str, part: &str, edit: &str| {
+        wait(20 * SECONDS, code, || cluster.host("d2").ok("ip -o address").contains("10.0.0.100"));
+        let problem = &cluster.compare()["problems"][0];
+        assert!(problem["code"] == code && problem.to_string().contains(part), "{problem}");
+        let fix = problem["fix"].as_str().unwrap();
+        cluster.apply("d2 d1", &format!("vi() {{ {edit}; }}; {}", &fix[fix.find("vi ").unwrap()..]));
+        // Let the changes age, so that they do not count as flapping.
+        lab::pause(60 * SECONDS);
+        let report = cluster.compare();
+        assert_eq!(report["status"], "healthy", "{report}");
+        cluster.wait_for_service();
+    };
+    cluster.sh("d2", "edit 's/router_id 51/router_id 52/'; vrrpd reload");
+    follow("instance-differs", "virtual_router_id", "restore");
+
+    let lab = cluster.host("d1").lab();
+    for name in ["d1", "d2"] {
+        lab.switch()
+            .ok(&format!("ip link set {} type bridge_slave mcast_flood off", lab.port(name, "ens192")));
+    }
+    let unicast = r"restore; edit 's/#instance/unicast_peer {\n@d2 10.0.0.1\n@d1 10.0.0.2\n}/'";
+    follow("split-brain", "unicast_peer", unicast);
+
+    cluster.sh("d1", "edit s/10.0.0.2/10.0.0.3/; vrrpd reload");
+    follow("peer-missing", "unicast_peer", unicast);
+}
+
+#[test]
+fn printed_fix_ends_a_fault_of_all_routers() {
+    let uplink = r"ip link add wan type veth peer name far; ip link set wan up; ip link set far up
+        edit 's/#instance/track_interface {\nwan\n}/'";
+    let cluster = DoctorCluster::start(Topology::FloatingIp, uplink);
+    cluster.check_faults(&[fault("d2 d1", "ip link set wan down", PRINTED, &[("d1", "vrrp-fault")])]);
+}
+
+#[test]
+fn script_is_in_effect_after_the_printed_fix() {
+    let script = r"printf '#!/bin/sh\ntest ! -e /etc/sick\n' >/etc/check; track /etc/check";
+    let cluster = DoctorCluster::start(Topology::FloatingIp, script);
+    cluster.check_faults(&[
+        fault("d1", ":", PRINTED, &[("d1", "no-program")]),
+        fault("d2", "chmod +x /etc/check", PRINTED, &[("d2", "no-program")]),
+    ]);
+    cluster.check_faults(&[fault(
+        "d2 d1",
+        "touch /etc/sick",
+        "rm /etc/sick",
+        &[("d1", "vrrp-fault"), ("d2", "vrrp-fault")],
+    )]);
+}
+
+#[test]
+fn no_finding_shows_the_arguments_or_variables_of_a_script() {
+    let cluster = DoctorCluster::start(Topology::FloatingIp, ":");
+    let host = cluster.host("d2");
+    for command in [
+        "\"/bin/false -ps3cret | grep ok\"",
+        "\"PASSWORD=s3cret/1 /bin/false\"",
+        "/bin/false -ps3cret",
+        "/bin/false root s3cret",
+    ] {
+        let lines = format!("edit 's%^script .*%script {command}%; s%#instance%notify_backup {command}%'");
+        cluster.sh("d2", &format!("restore; track x 'weight -2'; {lines}; restart_vrrpd"));
+        // This also searches the report for the password.
+        wait_for_report(host, command, |report| report["status"] == "warning");
+        let findings = host.sh("vrrpd check /etc/keepalived/keepalived.conf 2>&1").stdout;
+        assert!(findings.contains("warning") && !findings.contains("s3cret"), "{findings}");
+    }
 }

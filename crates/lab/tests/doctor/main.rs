@@ -2,4 +2,6 @@
 
 mod faults;
 mod healthy;
+mod packets;
 mod planned_clusters;
+mod without_file;

@@ -1,5 +1,7 @@
 //! `no_accept`: the VIP answers ARP but drops traffic.
 
+use lab::fixtures::doctor_cluster::{DoctorCluster, Fault, Topology};
+
 use lab::fixtures::vrrp_routers::{VRRPD, file, holds, router};
 use lab::{SECONDS, wait};
 
@@ -54,4 +56,19 @@ fn firewall_rules_drop_traffic_but_not_arp() {
     host.write("/etc/vrrp.conf", &file(100, ""));
     let _daemon = host.spawn(VRRPD);
     wait(10 * SECONDS, "the filter to be removed", || host.ok("nft list ruleset").is_empty());
+}
+
+#[test]
+fn doctor_names_the_keyword_and_its_fix_admits_the_clients() {
+    if lab::lacks_firewall() {
+        return;
+    }
+    let cluster = DoctorCluster::start(Topology::FloatingIp, "edit 's/#instance/no_accept/'");
+    assert!(!cluster.serves());
+    cluster.check_faults(&[Fault {
+        on: "d1",
+        cause: ":",
+        repair: "",
+        expect: &[("d1", "strict-no-accept")],
+    }]);
 }
