@@ -4,7 +4,9 @@ use std::path::Path;
 
 use lvs_core::conf::schema::Tool;
 use lvs_core::conf::{Config, Diag, Severity};
+use lvs_core::runtime::cli::BraceTolerance;
 use lvs_core::runtime::config;
+use lvs_core::sys::process::deployment::Deployment;
 
 use crate::error::UsageError;
 
@@ -16,7 +18,11 @@ use crate::error::UsageError;
 pub(crate) fn read(path: &Path, report: impl FnMut(&Diag)) -> anyhow::Result<Config> {
     let name = path.display().to_string();
     // Skip the host checks: the interfaces and secrets that the file refers to exist on the directors, not here.
-    let (config, findings) = config::load(&name).map_err(|reason| UsageError(format!("{name}: {reason}")))?;
+    let compatibility = Deployment::detect().compatibility();
+    let parsed = config::load_as(compatibility, &name, Tool::Tcpcheck, None);
+    let (config, mut findings): (Config, Vec<Diag>) =
+        parsed.map_err(|reason| UsageError(format!("{name}: {reason}")))?.into();
+    BraceTolerance::from(compatibility).apply(&config, &mut findings);
     let (errors, other): (Vec<_>, Vec<_>) = findings
         .iter()
         .filter(|finding| finding.concerns(Tool::RsPrep))
