@@ -42,18 +42,23 @@ fn lost_quorum(evidence: &Evidence, service: &CheckedService, found: &mut Proble
         cause += &format!("; {}: {}", dead.address, failure_reason(evidence, dead));
         found.add(Critical, Code::QuorumLost, name, &cause, &format!("tcpcheck explain {}", dead.address));
     } else if service.sorry {
-        found.add(Critical, Code::QuorumLost, name, &cause, &resume_command(service));
+        found.add(Critical, Code::QuorumLost, name, &cause, &resume_command(servers));
     }
 }
 
-/// Returns the command that ends the drains of a service, or that shows its state if there are none.
-pub(super) fn resume_command(service: &CheckedService) -> String {
-    let drained = service.servers.iter().filter(|server| server.drained);
-    let addresses: Vec<_> = drained.map(|server| word(&server.address)).collect();
-    if addresses.is_empty() {
+/// Returns the command that ends the drains among `servers`, or that shows their state if there are none.
+pub(super) fn resume_command(servers: &[CheckedServer]) -> String {
+    let (mut ports, mut hosts) = (String::new(), String::new());
+    for server in servers.iter().filter(|server| server.drained) {
+        let Ok(Endpoint { addr, .. }) = server.address.parse() else { continue };
+        ports += &format!(" {}", word(&server.address));
+        hosts += &format!(" {addr}");
+    }
+    if ports.is_empty() {
         return "tcpcheck status".to_owned();
     }
-    format!("tcpcheck resume {}", addresses.join(" "))
+    // The status does not say whether the port or its whole host was drained.
+    format!("tcpcheck resume{ports} || tcpcheck resume{hosts}")
 }
 
 fn real_server(evidence: &Evidence, service: &CheckedService, server: &CheckedServer, found: &mut Problems) {
@@ -68,7 +73,11 @@ fn real_server(evidence: &Evidence, service: &CheckedService, server: &CheckedSe
         None => return,
     };
     let is_symptom = code == Code::ServerDown && !service.quorum;
-    let fix = format!("tcpcheck {} {address}", if server.drained { "resume" } else { "explain" });
+    let fix = if server.drained {
+        resume_command(std::slice::from_ref(server))
+    } else {
+        format!("tcpcheck explain {address}")
+    };
     found.add(severity, code, address, &format!("real server {address} {state}"), &fix);
     if is_symptom {
         found.blame_last_on(Code::QuorumLost);

@@ -48,7 +48,7 @@ fn capacity(evidence: &Evidence, name: &str, service: &TableService, found: &mut
     if usable.is_empty() {
         let cause = format!("every real server of {name} is removed, drained or at weight 0");
         let fix = match evidence.daemons.checked_services().iter().find(|checked| checked.name == name) {
-            Some(checked) => health_checks::resume_command(checked),
+            Some(checked) => health_checks::resume_command(&checked.servers),
             None => "ipvsctl -Ln  # then resume or repair a real server".to_owned(),
         };
         return found.add(Critical, Code::NoUsableServer, name, &cause, &fix);
