@@ -59,7 +59,7 @@ impl Compatibility {
 
     /// Unmatched braces are accepted, and so are errors in a reload that remove nothing.
     #[cfg(feature = "sys")]
-    pub(crate) fn tolerates_errors(self) -> bool {
+    pub fn tolerates_errors(self) -> bool {
         self == Self::Keepalived
     }
 }

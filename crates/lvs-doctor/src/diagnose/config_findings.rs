@@ -11,7 +11,10 @@ use crate::report::{Code, Problems};
 
 pub(super) fn diagnose(evidence: &Evidence, found: &mut Problems) {
     for finding in evidence.config.findings.items() {
+        let is_tolerated = evidence.daemons.deployment.compatibility().tolerates_errors()
+            && matches!(finding.code, Code::MissingBrace | Code::ExtraBrace);
         let (severity, code) = match finding.severity.as_str() {
+            _ if is_tolerated => (Note, finding.code.clone()),
             "error" if evidence.daemons.running.is_empty() => (Critical, Code::ConfigInvalid),
             "error" => (Warning, Code::ConfigInvalid),
             "warning" if finding.code == Code::Firewall => (Warning, Code::VrrpFirewall),
