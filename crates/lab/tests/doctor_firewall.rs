@@ -40,7 +40,10 @@ fn printed_fix_repairs_the_firewall() {
 fn printed_fix_opens_the_port_of_a_floating_ip() {
     check_faults(
         Topology::FloatingIp,
-        &[("d1", "INPUT ! -i lo -p tcp -m comment --comment 'redirect 80' -j REJECT", "firewall")],
+        &[
+            ("d1", "INPUT ! -i lo -p tcp -m comment --comment 'redirect 80' -j REJECT", "firewall"),
+            ("d1", "INPUT -p tcp --dport 80 -j REJECT", "firewall"),
+        ],
     );
 }
 

@@ -59,11 +59,13 @@ impl FloatingIp<'_> {
         services
     }
 
-    /// A socket for `::` that refuses an IPv4 SYN is restricted to IPv6.
+    /// A socket for `::` that refuses an IPv4 SYN is restricted to IPv6, unless the firewall has refused it.
     fn is_on_vip(&self, listener: &Listener) -> bool {
         let is_other_family = listener.at.addr.is_ipv6() && self.vip.is_ipv4();
+        if is_other_family && self.answer(self.vip, listener) == Some(Answer::Refused) {
+            return listener.covers(self.vip) && self.obstacle(listener).is_some();
+        }
         listener.covers(self.vip)
-            && !(is_other_family && self.answer(self.vip, listener) == Some(Answer::Refused))
     }
 
     fn has_clients(&self, listener: &Listener) -> bool {
