@@ -4,6 +4,7 @@
 
 use std::fmt;
 use std::net::IpAddr;
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
@@ -69,6 +70,8 @@ pub enum Input {
     GroupBackup,
     /// Restarts the master down timer of a backup that is about to preempt, because the master needs more time.
     DeferPreemption,
+    /// Ends a deferred preemption: the master down timer expires within this time.
+    PreemptWithin(Duration),
     /// The router receives on another socket now, and may have missed advertisements during the change.
     SocketReplaced,
 }

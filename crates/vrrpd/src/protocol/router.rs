@@ -236,6 +236,7 @@ impl Router {
             Input::GroupMaster if self.state == State::Backup => self.become_master(Cause::Group, now, out),
             Input::GroupBackup if self.state == State::Master => self.follow_group(now, out),
             Input::DeferPreemption => self.defer_preemption(now),
+            Input::PreemptWithin(time) => self.preempt_by(now + time),
             Input::SocketReplaced => self.restart_down_timer(now),
             Input::Resume
             | Input::Restored

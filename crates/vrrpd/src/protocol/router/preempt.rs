@@ -44,6 +44,12 @@ impl Router {
         }
     }
 
+    pub(super) fn preempt_by(&mut self, time: Time) {
+        if let (MasterStatus::Lower(..), Some(down)) = (self.master_seen, &mut self.timers.master_down) {
+            *down = time.min(*down);
+        }
+    }
+
     /// Cancels a pending preemption if the reloaded parameters have `nopreempt` or a `preempt_delay`.
     pub(super) fn keep_lower_master(&mut self, now: Time) {
         let is_blocked = !self.params.preempt || self.params.preempt_delay > Duration::ZERO;
