@@ -1,6 +1,7 @@
 //! Parses the client TCP packets that are captured and relayed during a handover.
 
 use lvs_core::sys::socket::raw::{Received, Route};
+use pnet::packet::tcp::{TcpFlags, TcpPacket};
 
 /// IPPROTO_TCP.
 pub(super) const TCP: u8 = 6;
@@ -12,19 +13,19 @@ pub(super) const MAX_PACKET_BYTES: usize = 65_536;
 pub(super) const RECEIVE_BATCH: usize = 64;
 /// The offset of the protocol field in an IPv4 header.
 const PROTOCOL_OFFSET: usize = 9;
-/// The offset of the flags in a TCP header.
-const FLAGS_OFFSET: usize = 13;
-const SYN: u8 = 0x02;
 
 /// Returns the destination port of a TCP segment, or `None` for a SYN, which needs no connection state.
 pub(super) fn established_port(segment: &[u8]) -> Option<u16> {
-    let port = segment.get(2..4)?.first_chunk().map(|b| u16::from_be_bytes(*b))?;
-    segment.get(FLAGS_OFFSET).filter(|flags| **flags & SYN == 0).map(|_| port)
+    let header = TcpPacket::new(segment)?;
+    if header.get_flags() & TcpFlags::SYN == 0 { Some(header.get_destination()) } else { None }
 }
 
 /// Splits an IPv4 packet into its header fields and its TCP segment. Returns `None` for any other packet.
 pub(super) fn segment(packet: &[u8], id: u16) -> Option<(Route, &[u8])> {
-    let inner = Received::of_v4(packet).filter(|_| packet[PROTOCOL_OFFSET] == TCP)?;
+    let inner = Received::of_v4(packet)?;
+    if packet[PROTOCOL_OFFSET] != TCP {
+        return None;
+    }
     let route = Route { src: inner.src, dst: inner.dst, ttl: inner.ttl, id };
     Some((route, &packet[inner.payload]))
 }
@@ -33,13 +34,15 @@ pub(super) fn segment(packet: &[u8], id: u16) -> Option<(Route, &[u8])> {
 mod tests {
     use super::*;
 
+    const FLAGS_OFFSET: usize = 13;
+
     #[test]
     fn syn_and_truncated_segments_have_no_port() {
         let mut segment = [0; 20];
         segment[2..4].copy_from_slice(&7885_u16.to_be_bytes());
-        segment[FLAGS_OFFSET] = 0x10;
+        segment[FLAGS_OFFSET] = TcpFlags::ACK;
         assert_eq!(established_port(&segment), Some(7885));
-        segment[FLAGS_OFFSET] = SYN;
+        segment[FLAGS_OFFSET] = TcpFlags::SYN;
         assert_eq!(established_port(&segment), None);
         assert_eq!(established_port(&segment[..12]), None);
     }
