@@ -35,16 +35,15 @@ pub(super) struct Record {
 impl Record {
     /// Returns `None` if the record is truncated.
     pub(super) fn parse(bytes: &[u8]) -> Option<Self> {
-        let word = |at: usize| bytes.get(at..)?.first_chunk().map(|b| u32::from_be_bytes(*b));
         let address = |n: usize| match *bytes.first()? {
-            TYPE_INET6 => bytes.get(ADDRESSES + 16 * n..)?.first_chunk::<16>().map(|b| IpAddr::from(*b)),
-            _ => bytes.get(ADDRESSES + 4 * n..)?.first_chunk::<4>().map(|b| IpAddr::from(*b)),
+            TYPE_INET6 => field::<16>(bytes, ADDRESSES + 16 * n).map(IpAddr::from),
+            _ => field::<4>(bytes, ADDRESSES + 4 * n).map(IpAddr::from),
         };
-        let port = bytes.get(12..)?.first_chunk().map(|b| u16::from_be_bytes(*b))?;
+        let port = u16::from_be_bytes(field(bytes, 12)?);
         Some(Self {
             protocol: bytes[1],
-            flags: word(4)?,
-            mark: word(MARK.start)?,
+            flags: u32::from_be_bytes(field(bytes, 4)?),
+            mark: u32::from_be_bytes(field(bytes, MARK.start)?),
             vip: Endpoint { addr: address(1)?, port },
             server: address(2)?,
         })
@@ -67,11 +66,15 @@ impl Record {
     }
 }
 
+fn field<const N: usize>(bytes: &[u8], at: usize) -> Option<[u8; N]> {
+    bytes.get(at..)?.first_chunk().copied()
+}
+
 /// Returns the records of a sync message of version 1, each with its padding.
 pub(super) fn split(message: &[u8]) -> impl Iterator<Item = &[u8]> {
     let mut rest = if let [0, _, _, _, _, 1, _, _, records @ ..] = message { records } else { &[] };
     std::iter::from_fn(move || {
-        let size = u16::from_be_bytes(*rest.get(2..)?.first_chunk()?) & SIZE;
+        let size = u16::from_be_bytes(field(rest, 2)?) & SIZE;
         let (record, next) = rest.split_at_checked(usize::from(size).next_multiple_of(4).max(ADDRESSES))?;
         rest = next;
         Some(record)
@@ -80,7 +83,9 @@ pub(super) fn split(message: &[u8]) -> impl Iterator<Item = &[u8]> {
 
 /// Removes the firewall mark from a record. The receiver then forwards the connection without binding it to a service.
 pub(super) fn clear_mark(bytes: &mut [u8]) {
-    bytes.get_mut(MARK).into_iter().for_each(|mark| mark.fill(0));
+    if let Some(mark) = bytes.get_mut(MARK) {
+        mark.fill(0);
+    }
 }
 
 #[cfg(test)]

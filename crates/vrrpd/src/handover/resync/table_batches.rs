@@ -44,19 +44,26 @@ impl Transfer {
         mut send: impl FnMut(&[u8]),
     ) -> io::Result<bool> {
         let mut is_done = false;
-        let is_sent = |address| scope.includes(address, self.services.has_address(address));
         for _ in 0..BATCH_ENTRIES {
             let Some(line) = self.table.next_line()? else {
                 is_done = true;
                 break;
             };
-            let entry = parse(&line).filter(|c| is_sent(c.virtual_service.addr));
-            let Some(entry) = entry else { continue };
+            let Some(entry) = parse(&line) else { continue };
+            let address = entry.virtual_service.addr;
+            if !scope.includes(address, self.services.has_address(address)) {
+                continue;
+            }
             let records = self.services.records(&entry, |c, servers| self.refresh.records(c, servers));
             self.connections = self.connections.saturating_add((!records.is_empty()).into());
-            records.iter().filter_map(|record| packer.push(record)).for_each(|datagram| send(&datagram));
+            for record in &records {
+                let Some(datagram) = packer.push(record) else { continue };
+                send(&datagram);
+            }
         }
-        packer.finish().iter().for_each(|datagram| send(datagram));
+        if let Some(datagram) = packer.finish() {
+            send(&datagram);
+        }
         Ok(is_done)
     }
 }

@@ -23,7 +23,9 @@ pub(super) fn resolve<D: Copy + Ord>(
         let fits = |free: &Counts| needed.iter().all(|(server, n)| free.get(server) >= Some(n));
         let mut fitting = marks.iter_mut().filter(|(_, free)| fits(free));
         if let (Some((mark, free)), None) = (fitting.next(), fitting.next()) {
-            free.iter_mut().for_each(|(server, n)| *n -= needed.get(server).unwrap_or(&0));
+            for (server, count) in free {
+                *count -= needed.get(server).unwrap_or(&0);
+            }
             resolved.insert(*destination, *mark);
         }
     }
