@@ -164,7 +164,7 @@ impl<S: ConfigSource> Daemon<S> {
             self.remove_stopped();
             self.finish_reload();
         }
-        self.handover.end(&mut self.network.rtnl);
+        self.handover.end(&mut self.network);
         self.update_sync_daemons();
         self.reconciler.shut_down(&mut self.network);
         // Under the `keepalived` command, tcpcheck may now clear the IPVS table.
@@ -269,6 +269,7 @@ impl<S: ConfigSource> Daemon<S> {
         if self.handover.deadline().is_some_and(|due| due <= now) {
             self.handover.tick(&self.instances, |i| self.split_brain.has_conflict(i), &mut self.network, now);
             self.update_sync_daemons();
+            self.apply_handover_inputs(now);
             match self.process.delayed.take() {
                 Some(Departure::Release) => self.apply_maintenance(None, now),
                 Some(Departure::Stop) => self.stop_after_copy(now),

@@ -8,7 +8,7 @@ use super::Daemon;
 use crate::config::ConfigSource;
 use crate::host::vrrp_sockets::VrrpSocket;
 use crate::instance::advert_admission::Incoming;
-use crate::instance::{Instance, log_messages};
+use crate::instance::log_messages;
 use crate::protocol::event::Input;
 use crate::protocol::validate::{IpHeader, Reject};
 use crate::split_brain::{CapturedAdvert, Effect, Observation};
@@ -112,9 +112,8 @@ impl<S: ConfigSource> Daemon<S> {
             now,
         );
         self.handle_input(at, Input::Advert(validated.advert()), now);
-        // Only an advertisement defers a preemption, so a master that dies during its copy is replaced as usual.
-        let Instance { router, spec, .. } = &self.instances[at];
-        if router.master().and(router.predecessor()).is_some() && self.handover.delays_preemption(spec, now) {
+        // Only advertisements keep a preemption deferred, so a master that dies during its copy is replaced as usual.
+        if self.handover.delays_preemption(&self.instances[at]) {
             self.handle_input(at, Input::DeferPreemption, now);
         }
         Ok(())

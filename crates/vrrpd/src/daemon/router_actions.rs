@@ -163,7 +163,7 @@ impl<S: ConfigSource> Daemon<S> {
         let is_departing = |i: &Instance| i.router.state() == State::Master && departs(&i.spec);
         let masters: Vec<usize> =
             (0..self.instances.len()).filter(|at| is_departing(&self.instances[*at])).collect();
-        let waits = self.handover.delays(departure, &masters, &self.instances, &self.network.host, now);
+        let waits = self.handover.delays(departure, &masters, &self.instances, &mut self.network, now);
         if waits && self.process.delayed != Some(Departure::Stop) {
             self.process.delayed = Some(departure);
         }
@@ -179,14 +179,16 @@ impl<S: ConfigSource> Daemon<S> {
         self.reconciler.allow_transmit(self.instances[at].id, allow, &mut self.network);
     }
 
-    /// Receives handover messages from other directors. The previous master may have answered ARP requests after our last
-    /// gratuitous ARP, so that is repeated once it reports that it has stopped answering.
+    /// Receives handover messages from other directors.
     pub(super) fn receive_handover(&mut self, now: Time) {
-        for vip in self.handover.receive(&self.instances, &self.network.host, now) {
-            let holds = |i: &Instance| i.router.state() == State::Master && i.spec.has_vip(vip);
-            if let Some(at) = self.instances.iter().position(holds) {
-                self.handle_input(at, Input::Garp, now);
-            }
+        self.handover.receive(&self.instances, &mut self.network, now);
+        self.apply_handover_inputs(now);
+    }
+
+    /// Passes the handover's decisions to the routers.
+    pub(super) fn apply_handover_inputs(&mut self, now: Time) {
+        for (at, input) in self.handover.take_router_inputs() {
+            self.handle_input(at, input, now);
         }
     }
 

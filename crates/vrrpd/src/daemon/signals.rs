@@ -65,7 +65,7 @@ impl<S: ConfigSource> Daemon<S> {
                 self.stop_routers(false, now);
             }
             self.stop_routers(true, now);
-            self.handover.end(&mut self.network.rtnl);
+            self.handover.end(&mut self.network);
             self.update_sync_daemons();
         } else {
             self.stop_after_copy(now);
@@ -95,12 +95,8 @@ impl<S: ConfigSource> Daemon<S> {
     /// there the routers wait for a successor only if there are connections to hand over. All of them wait then, because
     /// those connections may also need another instance's VIP as their gateway.
     pub(super) fn stop_input(&mut self, now: Time) -> Input {
-        let has_connections = |at: usize| {
-            self.instances[at].router.holds_vips()
-                && self.handover.has_connections(at, &self.instances, &self.network.host, now)
-        };
         let waits = self.process.compatibility.always_waits_for_successor()
-            || (0..self.instances.len()).any(has_connections);
+            || self.handover.has_connections(&self.instances, &self.network.host, now);
         if waits { Input::Stop } else { Input::StopNow }
     }
 }

@@ -10,30 +10,21 @@ const FIN_WAIT: i32 = 2;
 /// Bits that the kernel ignores. They mark the change as vrrpd's, so that it can be undone after a crash.
 const MARK: i32 = 0x7000;
 
-/// Keeps the `FIN_WAIT` bit set until dropped.
-pub(super) struct ConnReuseModeGuard(());
-
-impl ConnReuseModeGuard {
-    /// Sets the `FIN_WAIT` bit. Returns `None` if it is already set or the kernel lacks the sysctl.
-    ///
-    /// # Errors
-    /// Fails if the sysctl cannot be read or written.
-    pub(super) fn begin() -> Result<Option<Self>, SysctlError> {
-        let before = sysctl::read(&key())?.filter(|mode| mode & FIN_WAIT == 0);
-        before.map(|mode| sysctl::write(&key(), mode | FIN_WAIT | MARK).map(|()| Self(()))).transpose()
-    }
-}
-
-impl Drop for ConnReuseModeGuard {
-    fn drop(&mut self) {
-        restore();
+/// Sets the `FIN_WAIT` bit until [`restore`] is called, unless it is already set or the kernel lacks the sysctl.
+pub(super) fn change() -> Result<(), SysctlError> {
+    match sysctl::read(&key())? {
+        Some(mode) if mode & FIN_WAIT == 0 => sysctl::write(&key(), mode | FIN_WAIT | MARK),
+        _ => Ok(()),
     }
 }
 
 /// Undoes the change of this run or an earlier one. A value that someone else has set stays.
 pub(super) fn restore() {
-    let changed = sysctl::read(&key()).ok().flatten().filter(|mode| mode & MARK == MARK);
-    if let Some(Err(e)) = changed.map(|mode| sysctl::write(&key(), mode & !(FIN_WAIT | MARK))) {
+    let Ok(Some(mode)) = sysctl::read(&key()) else { return };
+    if mode & MARK != MARK {
+        return;
+    }
+    if let Err(e) = sysctl::write(&key(), mode & !(FIN_WAIT | MARK)) {
         log::warn!("after the handover: {e}");
     }
 }

@@ -1,78 +1,48 @@
-//! Routes the events of VRRP instances to the sending side, the receiving side and the sync daemons.
+//! Connects the daemon to the state machines and their driver, and to the features that depend on `lvs_sync_daemon`.
 
 use std::io;
 use std::os::fd::{AsFd, BorrowedFd};
 use std::path::Path;
 use std::time::Duration;
 
-use lvs_core::addr::Endpoint;
 use lvs_core::conf::model::SyncDaemon;
 use lvs_core::ipvs::plan::Daemon;
 use lvs_core::sys::netlink::NetlinkError;
-use lvs_core::sys::poll::Poll;
 use lvs_core::sys::rtnl::Rtnl;
 use lvs_core::time::{Time, earliest};
 
-use crate::config::{Balanced, Spec};
-use crate::handover::control::{Channels, Kind, Peers, key};
-use crate::handover::negotiation::FROM_MASTER;
-use crate::handover::quiesce::Quiescer;
-use crate::handover::receive::{Predecessor, StateReceiver};
-use crate::handover::resync::{Plan, Resync};
-use crate::handover::send::{StateSender, Surroundings, addresses};
-use crate::handover::services::ServiceCache;
-use crate::handover::sync_daemon_roles::SyncDaemons;
-use crate::handover::{IPVS, conn_reuse_mode, receive, send, sync_threshold};
+use super::control::Kind;
+use super::driver::Driver;
+use super::machine::{Departure, Facts, HandoverEvent, Input, Machine};
+use super::quiesce::Quiescer;
+use super::resync::{Plan, Resync};
+use super::send::addresses;
+use super::services::ServiceCache;
+use super::sync_daemon_roles::SyncDaemons;
+use super::{IPVS, conn_reuse_mode, receive, sync_threshold};
+use crate::config::Balanced;
 use crate::host::network_io::NetworkIo;
 use crate::host::snapshot::HostSnapshot;
 use crate::instance::Instance;
-use crate::protocol::event::State;
-use crate::protocol::timers::handover;
-use crate::protocol::transition_reason::Cause;
+use crate::protocol::event::{self as router, State};
 use crate::report::ConnectionSync;
+use crate::report::handover::HandoverStatus;
 
-/// How long a new master schedules no new connections to the old one, which might forward them again.
-const QUIESCE_TIME: Duration = Duration::from_secs(1);
-/// The longer quiesce time after the master was lost. If only its vrrpd died, its IPVS forwards until vrrpd restarts.
-const QUIESCE_TIME_AFTER_CRASH: Duration = Duration::from_secs(3);
-
+/// How often a master offers its connections.
+const REVIEW_INTERVAL: Duration = Duration::from_secs(2);
 /// Many instances often change state together, and share the review that follows.
 const REVIEW_DELAY: Duration = Duration::from_millis(10);
 
-/// An event of a VRRP instance that affects the connection handover.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum HandoverEvent {
-    /// The instance will take over from a live master within this time.
-    TakeoverExpected(Duration),
-    /// The instance is about to add its VIPs.
-    AddingVips,
-    /// The instance has added its VIPs.
-    VipsAdded,
-    /// The instance has changed from the first state to the second.
-    Transition(State, State),
-    /// The instance has removed its VIPs.
-    VipsRemoved,
-}
-
-/// Coordinates the connection handovers and the connection sync of all instances.
+/// Coordinates the connection handover and the connection sync of all instances.
 pub struct Handover {
-    pub(super) poll: Poll,
+    machine: Machine,
+    pub(super) driver: Driver,
     pub(super) services: ServiceCache,
-    pub(super) receiver: StateReceiver,
-    pub(super) sender: StateSender,
-    pub(super) channels: Channels,
-    pub(super) peers: Peers,
-    /// When the channels are next checked and the offers sent.
-    pub(super) next_review: Time,
-    /// A receiver that another program ran at the last review. The kernel runs only one.
-    pub(super) other_receiver: Option<Daemon>,
+    next_review: Time,
     quiescer: Quiescer,
-    pub(super) daemons: SyncDaemons,
-    /// A reload has changed `lvs_sync_daemon` during a takeover. The kernel's sync daemons stay as they are until the
-    /// takeover ends, because it depends on the running receiver.
-    defers_sync_daemons: bool,
+    daemons: SyncDaemons,
     resync: Resync,
-    pub(super) is_disabled: bool,
+    is_disabled: bool,
 }
 
 impl Handover {
@@ -82,17 +52,12 @@ impl Handover {
     /// Fails if the process is out of file descriptors.
     pub fn new(is_disabled: bool) -> io::Result<Self> {
         Ok(Self {
-            poll: Poll::new()?,
+            machine: Machine::default(),
+            driver: Driver::new()?,
             services: ServiceCache::default(),
-            receiver: StateReceiver::new(),
-            sender: StateSender::default(),
-            channels: Channels::default(),
-            peers: Peers::default(),
             next_review: Time::ZERO,
-            other_receiver: None,
             quiescer: Quiescer::default(),
             daemons: SyncDaemons::default(),
-            defers_sync_daemons: false,
             resync: Resync::default(),
             is_disabled,
         })
@@ -109,14 +74,12 @@ impl Handover {
         receive::clean(rtnl)
     }
 
-    /// Applies the `lvs_sync_daemon` setting. `always` is that setting if it names no instance.
+    /// Applies a configuration. `always` is the `lvs_sync_daemon` setting if it names no instance.
     pub fn configure(&mut self, always: Option<SyncDaemon>, balanced: Balanced, instances: &[Instance]) {
         self.services.configure(balanced);
-        self.sender.retain(|leaving| instances.iter().any(|i| key(&i.spec) == Some(leaving)));
         self.next_review = Time::ZERO;
-        let has_changed = self.daemons.configure(always, instances);
-        self.defers_sync_daemons |= has_changed && !self.receiver.is_idle();
-        self.resync.on_configure();
+        self.daemons.configure(always, instances, !self.machine.receiver.is_idle());
+        self.resync.deadline = Some(Time::ZERO);
     }
 
     /// Notes that a network interface has changed.
@@ -129,9 +92,14 @@ impl Handover {
         self.resync.report()
     }
 
+    /// Returns the state of the least prepared instance, or `None` if no instance has load-balanced services.
+    pub fn status(&self, instances: &[Instance], host: &HostSnapshot, now: Time) -> Option<HandoverStatus> {
+        self.machine.status(self.is_disabled, &self.facts(instances, host, now))
+    }
+
     /// Returns the kernel's sync daemons that should run now, or `None` while that is undecided.
     pub fn desired_sync_daemons(&self) -> Option<Vec<Daemon>> {
-        self.daemons.desired(self.receiver.has_receiver()).filter(|_| !self.defers_sync_daemons)
+        self.daemons.desired()
     }
 
     /// Handles an event of the instance with index `at`.
@@ -144,206 +112,104 @@ impl Handover {
         now: Time,
     ) {
         let instance = &instances[at];
-        self.resync.on_change();
+        let is_expected = self.machine.receiver.is_taking_over(instance);
         match event {
-            HandoverEvent::TakeoverExpected(wait) => {
-                if self.on_predecessor(instance, instances, wait, &network.host, now)
-                    && instance.router.master().is_some()
-                {
-                    self.request_copy(instance, instances, &network.host);
-                }
+            HandoverEvent::TakeoverExpected(_) if !is_expected => self.refresh(instances, &network.host, now),
+            // A router that has won its election can wait for its sync group longer than a takeover stays expected.
+            HandoverEvent::AddingVips if !is_expected && instance.router.predecessor().is_some() => {
+                self.on_event(HandoverEvent::TakeoverExpected(Duration::ZERO), at, instances, network, now);
             }
-            HandoverEvent::AddingVips => {
-                // A router that has won its election can wait for its sync group longer than a takeover stays expected.
-                if instance.router.predecessor().is_some() && !self.receiver.is_taking_over(&instance.spec) {
-                    self.on_predecessor(instance, instances, Duration::ZERO, &network.host, now);
-                }
-                self.begin_takeover(instance, instances, network, now);
-            }
-            HandoverEvent::VipsAdded => self.update_sync_daemons(at, instances),
             HandoverEvent::Transition(from, to) => {
-                self.on_transition(at, instances, (from, to), network, now);
-            }
-            HandoverEvent::VipsRemoved => {
-                let target = self.daemons.target(instance, instances, &network.host);
-                let needs_sender = self.sender.on_vips_removed(&instance.spec, target, now);
-                self.quiescer.restore_by(instance.source, now + send::RELAY_DURATION);
-                if instance.spec.sync_daemon.is_some()
-                    && instance.router.state() != State::Master
-                    && !self.daemons.stop_forwarding_later(now)
-                {
-                    if needs_sender {
-                        self.daemons.stop_forwarding_at = Some(now + send::FLUSH_TIME);
-                    } else {
-                        self.update_sync_daemons(at, instances);
-                    }
+                self.next_review = self.next_review.min(now + REVIEW_DELAY);
+                if to == State::Master {
+                    self.services.deadline = self.services.deadline.min(self.next_review);
+                } else if from == State::Master {
+                    self.refresh(instances, &network.host, now);
                 }
             }
+            _ => {}
         }
-    }
-
-    /// Returns true if our services on the VIPs of the instance with index `at` have connections that can move to
-    /// another director. The cost does not depend on the number of connections.
-    pub fn has_connections(
-        &mut self,
-        at: usize,
-        instances: &[Instance],
-        host: &HostSnapshot,
-        now: Time,
-    ) -> bool {
-        let vips = addresses([&instances[at].spec]);
-        self.is_enabled() && self.services.current(instances, host, now).load(&vips).has_entries
-    }
-
-    pub(super) fn is_enabled(&self) -> bool {
-        !self.is_disabled && Path::new(IPVS).exists()
-    }
-
-    /// Prepares to take over within `wait` from a live master. Returns false if no service could use the VIPs.
-    fn on_predecessor(
-        &mut self,
-        instance: &Instance,
-        instances: &[Instance],
-        wait: Duration,
-        host: &HostSnapshot,
-        now: Time,
-    ) -> bool {
-        let spec = &instance.spec;
-        let may_serve = self.receiver.is_taking_over(spec)
-            || self.is_enabled() && self.services.current(instances, host, now).may_serve(&addresses([spec]));
-        if may_serve {
-            self.channels.open(&self.daemons.target(instance, instances, host), host, &self.poll);
-            // Services that may be another program's are left alone until the old master offers them.
-            if self.services.is_configured(spec) || self.peers.has_recent(key(spec), &FROM_MASTER, now) {
-                self.expect(instance, instances, wait, host, now);
-            }
+        self.step(Input::Instance(at, event), instances, network, now);
+        if self.daemons.allows_dual_role(&instance.spec) {
+            self.quiescer.on_event(event, instance, || self.services.site(instances, &network.host), now);
         }
-        may_serve
+        let is_receiving = !self.machine.receiver.is_idle();
+        self.daemons.on_event(event, instance, self.driver.state().has_feed, is_receiving, now);
+        self.resync.on_change();
     }
 
-    fn begin_takeover(
+    /// Copies the connections of the instances with the indices `masters`, which are about to give up their VIPs.
+    /// Returns true while they should wait for that. The caller must then ask again after each [`Handover::tick`].
+    pub fn delays(
         &mut self,
-        instance: &Instance,
+        departure: Departure,
+        masters: &[usize],
         instances: &[Instance],
         network: &mut NetworkIo,
         now: Time,
-    ) {
-        if self.daemons.allows_dual_role(&instance.spec) {
-            let time =
-                if instance.router.predecessor().is_some() { QUIESCE_TIME } else { QUIESCE_TIME_AFTER_CRASH };
-            self.quiescer.quiesce(
-                instance.router.last_master(),
-                self.services.site(instances, &network.host),
-                now + time,
-            );
+    ) -> bool {
+        let waits = |machine: &Machine| masters.iter().any(|at| machine.sender.delays(&instances[*at]));
+        if !masters.is_empty() && !waits(&self.machine) {
+            self.refresh(instances, &network.host, now);
         }
-        let Instance { spec, router, .. } = instance;
-        let predecessor = match router.takeover_cause(now) {
-            _ if self.peers.has_recent(key(spec), &[Kind::Offer], now) => Predecessor::Offering,
-            Cause::Preempted { .. } => Predecessor::Preempted,
-            _ => Predecessor::Silent,
-        };
-        let keeps_replies = self.daemons.runs_always() && receive::serves(spec, &network.host);
-        let ports = if keeps_replies { Vec::new() } else { self.balanced_ports(spec, now) };
-        self.receiver.begin(instance, predecessor, ports, &self.poll, network, now);
+        self.step(Input::Depart(departure, masters), instances, network, now);
+        waits(&self.machine)
     }
 
-    /// Returns the TCP ports of the instance's VIPs on which the old master may have connections.
-    fn balanced_ports(&self, spec: &Spec, now: Time) -> Vec<Endpoint> {
-        let (services, vips) = (self.services.latest(), addresses([spec]));
-        if !self.peers.has_recent(key(spec), &FROM_MASTER, now) {
-            return services.ports(&vips);
-        }
-        let in_use = self.peers.recent(key(spec), &FROM_MASTER, now).flat_map(|message| &message.endpoints);
-        services.tcp_ports(&vips).chain(in_use.copied().filter(|port| vips.contains(&port.addr))).collect()
+    /// Returns true if a backup should not preempt its master yet, because that is still copying its connections.
+    pub fn delays_preemption(&self, instance: &Instance) -> bool {
+        self.machine.receiver.preemptions.is_held(instance)
     }
 
-    /// Starts the handover of an instance that is no longer master. It holds its VIPs until `end`, if at all.
-    fn leave(
-        &mut self,
-        instance: &Instance,
-        instances: &[Instance],
-        end: Option<Time>,
-        host: &HostSnapshot,
-        now: Time,
-    ) {
-        let (spec, services) = (&instance.spec, self.services.current(instances, host, now));
-        let load = services.load(&addresses([spec]));
-        if self.hands_over(spec, load) {
-            let target = self.daemons.target(instance, instances, host);
-            self.channels.open(&target, host, &self.poll);
-            self.sender.leave(spec, target, instance.router.state() == State::Leaving, services, now);
-            end.into_iter().for_each(|end| self.sender.relay(instance, end, &self.poll));
-        } else if load.stranded > 0 {
-            self.sender.strand(load, now);
+    /// Returns true if our services on the VIPs that this host holds have connections that can move to another director.
+    pub fn has_connections(&mut self, instances: &[Instance], host: &HostSnapshot, now: Time) -> bool {
+        self.refresh(instances, host, now);
+        let holders = instances.iter().filter(|instance| instance.router.holds_vips());
+        self.services.latest.load(&addresses(holders.map(|instance| &instance.spec))).has_entries
+    }
+
+    /// Reads captured packets, relayed packets and control messages.
+    pub fn receive(&mut self, instances: &[Instance], network: &mut NetworkIo, now: Time) {
+        for envelope in self.driver.receive() {
+            let (facts, kind) = (self.facts(instances, &network.host, now), envelope.message.kind);
+            // Nothing is started or refused because of an old reading of the services.
+            let needs_services = |(_, instance): (usize, &Instance)| match instance.router.state() {
+                State::Master => kind == Kind::Request && !self.machine.sender.delays(instance),
+                State::Backup if kind == Kind::Offer => facts.obstacle(&instance.spec).is_some(),
+                State::Backup => {
+                    kind.announces_connections() && !self.machine.receiver.is_taking_over(instance)
+                }
+                _ => false,
+            };
+            if facts.named(&envelope.message).any(needs_services) {
+                self.refresh(instances, &network.host, now);
+            }
+            self.step(Input::Message(&envelope), instances, network, now);
         }
     }
 
-    /// Starts sending connections or switches the sync daemons, as a state transition requires.
-    fn on_transition(
-        &mut self,
-        at: usize,
-        instances: &[Instance],
-        (from, to): (State, State),
-        network: &NetworkIo,
-        now: Time,
-    ) {
-        let instance = &instances[at];
-        let end = match (from, to) {
-            (_, State::Leaving) => Some(now + handover(&instance.spec.params) + send::RELAY_DURATION),
-            (State::Master, State::Backup) => Some(now + send::RELAY_DURATION),
-            _ => None,
-        };
-        self.next_review = self.next_review.min(now + REVIEW_DELAY);
-        if to == State::Master {
-            self.sender.stay(&instance.spec);
-            self.services.deadline = self.services.deadline.min(self.next_review);
-        } else if from == State::Master && self.is_enabled() {
-            self.leave(instance, instances, end, &network.host, now);
-        }
-        if let Some(end) = end.filter(|_| self.daemons.allows_dual_role(&instance.spec)) {
-            self.quiescer.quiesce(instance.source, self.services.site(instances, &network.host), end);
-        }
-        // Sync daemons switch roles only after the VIPs have actually been removed or added.
-        let Instance { router, work, .. } = instance;
-        if to != State::Master && !router.holds_vips() && !work.is_dropping() {
-            self.update_sync_daemons(at, instances);
-        }
-    }
-
-    /// Switches the kernel's sync daemons to match this instance's state, if `lvs_sync_daemon` names the instance.
-    fn update_sync_daemons(&mut self, at: usize, instances: &[Instance]) {
-        let instance = &instances[at];
-        let (spec, state) = (&instance.spec, instance.router.state());
-        if instance.retired || spec.sync_daemon.is_none() {
-            return;
-        }
-        let is_receiving = state == State::Master && self.receiver.is_taking_over(spec);
-        if state == State::Master {
-            // If a handover was cancelled, this host's real servers get new connections again.
-            self.quiescer.restore_by(instance.source, Time::ZERO);
-        }
-        self.daemons.set_state(state, is_receiving);
-        if is_receiving || state != State::Leaving {
-            self.receiver
-                .keep_receiver(spec.sync_daemon.as_ref().filter(|_| is_receiving).map(|daemon| *daemon.id));
-        }
+    /// Returns the inputs for the routers that [`Handover::receive`] or [`Handover::tick`] has just produced.
+    pub fn take_router_inputs(&mut self) -> Vec<(usize, router::Input)> {
+        std::mem::take(&mut self.driver.router_inputs)
     }
 
     /// Returns true while this host still sends connections or forwards packets for its successor.
     pub fn is_handing_over(&self) -> bool {
-        self.sender.is_handing_over() || self.daemons.stop_forwarding_at.is_some()
+        self.machine.sender.is_moving()
+            || self.machine.sender.is_relaying()
+            || self.daemons.switch_at.is_some()
     }
 
     /// Returns the time at which [`Handover::tick`] is due.
     pub fn deadline(&self) -> Option<Time> {
         earliest([
             Some(self.next_review.min(self.services.deadline)),
-            self.receiver.deadline(),
-            self.sender.deadline(),
+            self.machine.sender.deadline(),
+            self.machine.receiver.deadline(),
+            self.driver.deadline(),
             self.quiescer.deadline(),
-            self.daemons.stop_forwarding_at,
-            self.resync.deadline(),
+            self.daemons.switch_at,
+            self.resync.deadline,
         ])
     }
 
@@ -355,51 +221,81 @@ impl Handover {
         network: &mut NetworkIo,
         now: Time,
     ) {
-        if self.daemons.stop_forwarding_at.take_if(|at| *at <= now).is_some() {
-            let former = |i: &Instance| {
-                !i.retired && i.spec.sync_daemon.is_some() && i.router.state() != State::Master
-            };
-            if let Some(at) = instances.iter().position(former) {
-                self.update_sync_daemons(at, instances);
-            }
+        let has_read = self.services.deadline <= now
+            && self.services.tick(self.is_enabled(), instances, &network.host, now);
+        if has_read || self.next_review <= now {
+            self.next_review = now + REVIEW_INTERVAL;
+            self.step(Input::Review, instances, network, now);
         }
-        if self.services.deadline <= now {
-            let is_enabled = self.is_enabled();
-            if self.services.tick(|cache| is_enabled.then(|| cache.site(instances, &network.host)), now) {
-                self.next_review = now;
-            }
-        }
-        if self.next_review <= now {
-            self.review(instances, &network.host, now);
-        }
-        let (peers, channels, has_sync_daemon) = (&self.peers, &self.channels, self.daemons.is_configured());
-        self.sender.tick(Surroundings { peers, channels, poll: &self.poll, has_sync_daemon }, now);
+        self.step(Input::Tick, instances, network, now);
+        self.driver.tick(now);
+        self.daemons.tick(instances, !self.machine.receiver.is_idle(), now);
         self.quiescer.tick(now);
-        self.receiver.tick(&mut network.rtnl, now);
-        self.defers_sync_daemons &= !self.receiver.is_idle();
-        if self.resync.deadline().is_some_and(|due| due <= now) {
-            let is_taking_over = |i: &Instance| self.receiver.is_taking_over(&i.spec);
-            let plan =
-                Plan::new(self.daemons.always(), instances, is_taking_over, has_conflict, &network.host);
+        if self.resync.deadline.is_some_and(|due| due <= now) {
+            // During a takeover or a split brain, the other director may have the newer state.
+            let is_stale = |i: &Instance| self.machine.receiver.is_taking_over(i) || has_conflict(i);
+            let plan = Plan::new(self.daemons.config(), instances, is_stale, &network.host);
             self.resync.apply(plan, || self.services.site(instances, &network.host), now);
         }
     }
 
     /// Aborts all handovers and undoes their temporary changes to the host.
-    pub fn end(&mut self, rtnl: &mut Rtnl) {
-        self.daemons.stop_always();
-        self.daemons.stop_forwarding_at.iter_mut().for_each(|at| *at = Time::ZERO);
+    pub fn end(&mut self, network: &mut NetworkIo) {
+        self.step(Input::End, &[], network, Time::ZERO);
+        self.daemons.end();
         self.quiescer.end();
-        self.receiver.end(rtnl);
-        self.defers_sync_daemons = false;
-        self.sender = StateSender::default();
         self.resync = Resync::default();
+    }
+
+    fn is_enabled(&self) -> bool {
+        !self.is_disabled && Path::new(IPVS).exists()
+    }
+
+    fn refresh(&mut self, instances: &[Instance], host: &HostSnapshot, now: Time) {
+        if self.is_enabled() {
+            self.services.refresh(instances, host, now);
+        }
+    }
+
+    fn facts<'a>(&self, instances: &'a [Instance], host: &'a HostSnapshot, now: Time) -> Facts<'a> {
+        let (balanced, services) = (self.services.balanced.clone(), self.services.latest.clone());
+        let (sync_daemon, syncs_always) = (self.daemons.config().cloned(), self.daemons.always.is_some());
+        Facts {
+            instances,
+            host,
+            balanced,
+            services,
+            sync_daemon,
+            syncs_always,
+            driver: self.driver.state(),
+            now,
+        }
+    }
+
+    /// Passes an input to the state machines and performs their actions.
+    pub(super) fn step(
+        &mut self,
+        input: Input<'_>,
+        instances: &[Instance],
+        network: &mut NetworkIo,
+        now: Time,
+    ) {
+        let is_busy = self.machine.sender.deadline().is_some() || self.machine.receiver.deadline().is_some();
+        if !is_busy && !self.is_enabled() {
+            return;
+        }
+        let facts = self.facts(instances, &network.host, now);
+        for action in self.machine.step(input, &facts) {
+            if let Err(e) = self.driver.perform(action, &facts, &mut network.rtnl) {
+                log::debug!("cannot use a socket of the handover: {e}");
+            }
+        }
     }
 }
 
 /// The descriptor is readable when [`Handover::receive`] has packets or notices to read.
 impl AsFd for Handover {
     fn as_fd(&self) -> BorrowedFd<'_> {
-        self.poll.as_fd()
+        self.driver.poll.as_fd()
     }
 }

@@ -6,20 +6,19 @@
 use std::io;
 use std::time::Duration;
 
-use lvs_core::conf::model::SyncDaemon;
 use lvs_core::ipvs::plan::DaemonRole;
 use lvs_core::sys::clock;
 use lvs_core::sys::poll::{Interest, Poll};
 use lvs_core::time::Time;
 
 use crate::config::{Balanced, Spec, Vip};
-use crate::handover::quiesce::QuiescedHost;
-use crate::handover::send::{Pass, Progress, Selection, addresses, send_connections};
+use crate::handover::quiesce::Quiescer;
+use crate::handover::send::{Pass, Selection, addresses, send_connections};
 use crate::handover::services::{Services, Site};
-use crate::handover::sync_daemon_roles::{ARP_SETTLE_TIME, is_backup_only};
+use crate::handover::sync_daemon_roles::ARP_SETTLE_TIME;
 use crate::handover::sync_target::SyncTarget;
+use crate::handover::threads::Shared;
 use crate::host::network_io::NetworkIo;
-use crate::host::snapshot::HostSnapshot;
 use crate::host::sync_daemons;
 use crate::instance::Instance;
 use crate::instance::advert_admission::Incoming;
@@ -35,46 +34,41 @@ const MAX_ADVERT_BYTES: usize = 8 + 255 * 16 + 60;
 /// VIPs that a killed master left behind are handed over first. Returns the VIPs that were removed.
 pub fn settle(specs: &[Spec], balanced: &Balanced, network: &mut NetworkIo) -> Vec<Vip> {
     let Some(daemon) = specs.iter().find_map(|s| s.sync_daemon.as_ref()) else { return Vec::new() };
-    if !is_backup_only() {
+    if !sync_daemons::is_backup_only() {
         return Vec::new();
     }
     let was_master = |s: &&Spec| s.params.priority < OWNER && s.vips.iter().any(|v| network.has_vip(v));
     let mut instances: Vec<Instance> = specs.iter().filter(was_master).cloned().map(Instance::new).collect();
-    let (mut removed, mut quiesced) = (Vec::new(), Vec::new());
+    let (mut removed, mut quiescer) = (Vec::new(), Quiescer::default());
     if !instances.is_empty() {
         let names: Vec<_> = instances.iter().map(|i| i.spec.name.clone()).collect();
         log::warn!("an earlier run was killed as master of {}: completing its handover", names.join(", "));
+        let site = Site::new(balanced, specs, &network.host);
         for instance in &mut instances {
             instance.find_interface(&network.host, &[].into(), &[].into(), &[].into());
+            quiescer.quiesce(instance.source, site.clone(), Time::ZERO);
         }
-        let site = Site::new(balanced, specs, &network.host);
-        quiesced.extend(instances.iter().find_map(|i| QuiescedHost::new(i.source?, &site, Time::ZERO).ok()?));
-        send_to_successor(&instances, site, daemon, &network.host);
-        removed = hand_over(&mut instances, network).unwrap_or_else(|e| {
-            log::error!("cannot hand over for the run that was killed: {e}");
-            Vec::new()
-        });
-        removed.iter().for_each(|vip| log::warn!("{vip} was left by an earlier run: removed"));
+        let target = SyncTarget::of(&instances[0].spec, Some(daemon), &network.host);
+        if let Err(e) = send_to_successor(&instances, site, &target) {
+            log::warn!("cannot send the connections to the successor, which will reset them: {e}");
+        }
+        match hand_over(&mut instances, network) {
+            Ok(vips) => removed = vips,
+            Err(e) => log::error!("cannot hand over for the run that was killed: {e}"),
+        }
         // The daemon opens and registers its own sockets later.
         network.sockets.clear();
     }
     sync_daemons::replace_all(vec![daemon.in_role(DaemonRole::Backup)], &network.host);
-    if let Some(Err(e)) = quiesced.pop().map(QuiescedHost::end) {
-        log::error!("some weights stay 0 until tcpcheck restores them: {e}");
-    }
+    quiescer.end();
     removed
 }
 
 /// Sends the connections to the successor, whose receiver is already running. The kernel's own sync lags by up to 2 s.
-fn send_to_successor(instances: &[Instance], site: Site, daemon: &SyncDaemon, host: &HostSnapshot) {
-    let vips = addresses(instances.iter().map(|i| &i.spec));
-    let selection = Selection { vips, ..Selection::default() };
-    let to = instances.first().map(|i| SyncTarget::of(&i.spec, Some(daemon), host));
-    let transfers = to.map(|to| (to, selection)).into_iter().collect();
-    let send = |services| send_connections(Pass::Moving, &transfers, &services, &Progress::default());
-    if let Err(e) = Services::read(site).and_then(send) {
-        log::warn!("cannot send the connections to the successor, which will reset them: {e}");
-    }
+fn send_to_successor(instances: &[Instance], site: Site, target: &SyncTarget) -> io::Result<()> {
+    let mut selection = Selection::default();
+    selection.add(target, &addresses(instances.iter().map(|instance| &instance.spec)));
+    send_connections(Pass::Moving, &mut selection.open(Services::read(site)?.into())?, &Shared::default())
 }
 
 /// Sends priority 0 for each instance, waits for successors until the handover timeout, and removes the VIPs.
@@ -84,18 +78,31 @@ fn hand_over(instances: &mut [Instance], network: &mut NetworkIo) -> io::Result<
     for instance in instances.iter_mut() {
         let Some(link) = instance.link else { continue };
         let new = network.open_sockets(&instance.spec, link)?;
-        network.sockets[new].iter().try_for_each(|s| poll.add(&s.socket, s.key(), Interest::Read))?;
+        for vrrp in &network.sockets[new] {
+            poll.add(&vrrp.socket, vrrp.key(), Interest::Read)?;
+        }
         network.advertise(instance, 0, &[])?;
         end = end.max(clock::now() + handover(&instance.spec.params));
     }
     let (mut waiting, mut events): (Vec<&Instance>, _) = (instances.iter().collect(), Vec::new());
     while !waiting.is_empty() && clock::now() < end {
         poll.wait(Some(end), &mut events)?;
-        receive_adverts(network, |incoming| waiting.retain(|instance| !is_successor(instance, incoming)));
+        let mut buffer = [0; MAX_ADVERT_BYTES];
+        for vrrp in &mut network.sockets {
+            while let Ok(Some(received)) = vrrp.socket.receive(&mut buffer) {
+                let incoming = Incoming::from_socket(vrrp.protocol, &received, &buffer);
+                waiting.retain(|instance| !is_successor(instance, &incoming));
+            }
+        }
     }
     sleep(VIP_LINGER_TIME)?;
-    let vips = instances.iter().flat_map(|i| &i.spec.vips);
-    let removed = vips.filter(|vip| network.remove_vip(vip) == Ok(true)).cloned().collect();
+    let mut removed = Vec::new();
+    for vip in instances.iter().flat_map(|instance| &instance.spec.vips) {
+        if network.remove_vip(vip) == Ok(true) {
+            log::warn!("{vip} was left by an earlier run: removed");
+            removed.push(vip.clone());
+        }
+    }
     sleep(ARP_SETTLE_TIME)?;
     Ok(removed)
 }
@@ -106,16 +113,6 @@ fn sleep(time: Duration) -> io::Result<()> {
         Poll::new()?.wait(Some(end), &mut Vec::new())?;
     }
     Ok(())
-}
-
-/// Calls `each` for every pending advertisement.
-fn receive_adverts(network: &mut NetworkIo, mut each: impl FnMut(&Incoming<'_>)) {
-    let mut buffer = [0; MAX_ADVERT_BYTES];
-    for socket in &mut network.sockets {
-        while let Ok(Some(received)) = socket.socket.receive(&mut buffer) {
-            each(&Incoming::from_socket(socket.protocol, &received, &buffer));
-        }
-    }
 }
 
 fn is_successor(instance: &Instance, incoming: &Incoming<'_>) -> bool {

@@ -3,6 +3,7 @@
 //! For a moment both hosts forward, and neither knows the other's newest connections. Both therefore quiesce the old
 //! master's real servers (weight 0), so that new connections end at the new master wherever their packets arrive.
 
+use std::io;
 use std::net::IpAddr;
 use std::time::Duration;
 
@@ -13,104 +14,102 @@ use lvs_core::ipvs::table::{Server, ServiceKey, Table};
 use lvs_core::sys::clock;
 use lvs_core::time::Time;
 
-use crate::handover::conn_reuse_mode::ConnReuseModeGuard;
-use crate::handover::ipvs_table::{READ_PAUSE_FACTOR, TableError, apply, open};
-use crate::handover::services::Site;
+use super::conn_reuse_mode;
+use super::ipvs_table::{apply, next_read, open};
+use super::machine::{HandoverEvent, RELAY_DURATION};
+use super::services::Site;
+use crate::instance::Instance;
+use crate::protocol::event::State;
+use crate::protocol::timers::handover;
 
+/// How long a new master schedules no new connections to the old one, which might forward them again.
+const QUIESCE_TIME: Duration = Duration::from_secs(1);
+/// The longer quiesce time after the master was lost. If only its vrrpd died, its IPVS forwards until vrrpd restarts.
+const QUIESCE_TIME_AFTER_CRASH: Duration = Duration::from_secs(3);
 /// The minimum interval between checks that a quiesced host's real servers still have weight 0.
 const RECHECK_INTERVAL: Duration = Duration::from_millis(50);
 
-/// The real servers of one host that temporarily have weight 0. If vrrpd crashes, tcpcheck restores the weights after
-/// two seconds.
-pub(super) struct QuiescedHost {
-    pub(super) host: IpAddr,
-    servers: Vec<(ServiceKey, Endpoint, Server)>,
-    pub(super) until: Time,
-}
+/// A real server with its service and its original settings.
+type Original = (ServiceKey, Endpoint, Server);
 
-impl QuiescedHost {
-    /// Sets weight 0 on this host's real servers in each of our services that has another active server. Returns `None` if no
-    /// weight had to change.
-    pub(super) fn new(host: IpAddr, site: &Site, until: Time) -> Result<Option<Self>, TableError> {
-        let mut client = open()?;
-        let servers = servers_to_quiesce(&client.read()?, site, host);
-        let ops: Vec<Op> = servers
-            .iter()
-            .map(|(key, endpoint, server)| Op::EditServer(*key, *endpoint, Server { weight: 0, ..*server }))
-            .collect();
-        apply(&mut client, &ops)?;
-        Ok((!servers.is_empty()).then_some(Self { host, servers, until }))
-    }
-
-    /// Restores the weights, except those that another program has changed in the meantime.
-    pub(super) fn end(self) -> Result<(), TableError> {
-        let mut client = open()?;
-        let table = client.read()?;
-        let is_ours = |(key, endpoint, _): &(ServiceKey, Endpoint, Server)| {
-            let entry = table.services.get(key);
-            entry.and_then(|e| e.servers.get(endpoint)).is_some_and(|now| now.weight == 0)
-        };
-        let ours = self.servers.into_iter().filter(is_ours);
-        let ops: Vec<Op> =
-            ours.map(|(key, endpoint, server)| Op::EditServer(key, endpoint, server)).collect();
-        apply(&mut client, &ops)
-    }
-}
-
-/// All hosts that are quiesced for a handover.
+/// The real servers that temporarily have weight 0. If vrrpd crashes, tcpcheck restores the weights after two seconds.
 #[derive(Default)]
 pub(super) struct Quiescer {
-    hosts: Vec<QuiescedHost>,
+    /// Each server with the time at which its weight is restored.
+    servers: Vec<(Original, Time)>,
     site: Site,
-    reuse_mode: Option<ConnReuseModeGuard>,
     /// When to check for real servers that `tcpcheck --by-vip` has added since the VIP arrived.
     next_check: Time,
 }
 
 impl Quiescer {
+    /// Quiesces the old master while the VIPs of an instance move.
+    pub(super) fn on_event(
+        &mut self,
+        event: HandoverEvent,
+        instance: &Instance,
+        site: impl FnOnce() -> Site,
+        now: Time,
+    ) {
+        let Instance { spec, router, source, .. } = instance;
+        let (host, time) = match event {
+            HandoverEvent::AddingVips if router.predecessor().is_some() => {
+                (router.last_master(), QUIESCE_TIME)
+            }
+            HandoverEvent::AddingVips => (router.last_master(), QUIESCE_TIME_AFTER_CRASH),
+            HandoverEvent::Transition(_, State::Leaving) => {
+                (*source, handover(&spec.params) + RELAY_DURATION)
+            }
+            HandoverEvent::Transition(State::Master, State::Backup) => (*source, RELAY_DURATION),
+            HandoverEvent::VipsRemoved => return self.restore_at(*source, now + RELAY_DURATION),
+            // If a handover was cancelled, this host's real servers get new connections again.
+            HandoverEvent::VipsAdded => return self.restore_at(*source, now),
+            _ => return,
+        };
+        self.quiesce(host, site(), now + time);
+    }
+
     /// Quiesces the real servers with the address `host` until the given time.
     pub(super) fn quiesce(&mut self, host: Option<IpAddr>, site: Site, until: Time) {
-        let Some(host) = host else { return };
+        self.restore_at(host, until);
+        let (Some(host), started) = (host, clock::now()) else { return };
         self.site = site;
-        self.hosts.iter_mut().filter(|s| s.host == host).for_each(|s| s.until = until);
-        self.add(host, until);
-        if self.reuse_mode.is_none() && !self.hosts.is_empty() {
-            self.reuse_mode = ConnReuseModeGuard::begin().unwrap_or_else(|e| {
-                log::warn!("new connections may fail in the handover: {e}");
-                None
-            });
+        if let Err(e) = self.clear_weights(host, until) {
+            log::warn!("new connections may fail in the handover: {e}");
         }
+        self.next_check = next_read(started, RECHECK_INTERVAL);
     }
 
-    fn add(&mut self, host: IpAddr, until: Time) {
-        let started = clock::now();
-        match QuiescedHost::new(host, &self.site, until) {
-            Ok(quiesced) => self.hosts.extend(quiesced),
-            Err(e) => log::warn!("new connections may fail in the handover: {e}"),
+    fn clear_weights(&mut self, host: IpAddr, until: Time) -> io::Result<()> {
+        let (mut client, mut ops) = (open()?, Vec::new());
+        let table = client.read().map_err(io::Error::other)?;
+        for (key, endpoint, server) in servers_to_quiesce(&table, &self.site, host) {
+            ops.push(Op::EditServer(key, endpoint, Server { weight: 0, ..server }));
+            self.servers.push(((key, endpoint, server), until));
         }
-        let end = clock::now();
-        // Reading a large table is slow and must leave time for advertisements.
-        self.next_check = end + ((end - started) * READ_PAUSE_FACTOR).max(RECHECK_INTERVAL);
+        apply(&mut client, &ops)?;
+        if ops.is_empty() { Ok(()) } else { conn_reuse_mode::change().map_err(io::Error::other) }
     }
 
-    /// Ends the quiescing of `host` at `then` at the latest.
-    pub(super) fn restore_by(&mut self, host: Option<IpAddr>, then: Time) {
-        let own = self.hosts.iter_mut().filter(|s| Some(s.host) == host);
-        own.for_each(|s| s.until = s.until.min(then));
+    fn restore_at(&mut self, host: Option<IpAddr>, time: Time) {
+        for ((_, endpoint, _), until) in &mut self.servers {
+            if Some(endpoint.addr) == host {
+                *until = time;
+            }
+        }
     }
 
     /// Returns the time at which [`Quiescer::tick`] is due.
     pub(super) fn deadline(&self) -> Option<Time> {
-        self.hosts.iter().map(|s| s.until.min(self.next_check)).min()
+        self.servers.iter().map(|(_, until)| self.next_check.min(*until)).min()
     }
 
     /// Restores the weights that are due, and quiesces real servers that were added in the meantime.
     pub(super) fn tick(&mut self, now: Time) {
-        self.restore_where(|s| s.until <= now);
-        if let Some((host, until)) = self.hosts.last().map(|s| (s.host, s.until)) {
-            if self.next_check <= now {
-                self.add(host, until);
-            }
+        self.restore_where(|until| until <= now);
+        let Some(&((_, endpoint, _), until)) = self.servers.last() else { return };
+        if self.next_check <= now {
+            self.quiesce(Some(endpoint.addr), self.site.clone(), until);
         }
     }
 
@@ -119,22 +118,36 @@ impl Quiescer {
         self.restore_where(|_| true);
     }
 
-    fn restore_where(&mut self, is_over: impl Fn(&QuiescedHost) -> bool) {
-        let (over, left) = std::mem::take(&mut self.hosts).into_iter().partition(is_over);
-        self.hosts = left;
-        if self.hosts.is_empty() {
-            self.reuse_mode = None;
+    fn restore_where(&mut self, is_over: impl Fn(Time) -> bool) {
+        let (over, left): (Vec<_>, _) = self.servers.drain(..).partition(|(_, until)| is_over(*until));
+        self.servers = left;
+        if over.is_empty() {
+            return;
         }
-        for quiesced in over {
-            if let Err(e) = quiesced.end() {
-                log::error!("after the handover some weights stay 0 until tcpcheck restores them: {e}");
-            }
+        if self.servers.is_empty() {
+            conn_reuse_mode::restore();
+        }
+        if let Err(e) = restore_weights(over) {
+            log::error!("after the handover some weights stay 0 until tcpcheck restores them: {e}");
         }
     }
 }
 
+/// Restores the weights, except those that another program has changed in the meantime.
+fn restore_weights(servers: Vec<(Original, Time)>) -> io::Result<()> {
+    let (mut client, mut ops) = (open()?, Vec::new());
+    let table = client.read().map_err(io::Error::other)?;
+    for ((key, endpoint, original), _) in servers {
+        let Some(entry) = table.services.get(&key) else { continue };
+        if entry.servers.get(&endpoint).is_some_and(|server| server.weight == 0) {
+            ops.push(Op::EditServer(key, endpoint, original));
+        }
+    }
+    apply(&mut client, &ops)
+}
+
 /// Returns the active real servers with this address, in our services that also have an active server elsewhere.
-fn servers_to_quiesce(table: &Table, site: &Site, address: IpAddr) -> Vec<(ServiceKey, Endpoint, Server)> {
+fn servers_to_quiesce(table: &Table, site: &Site, address: IpAddr) -> Vec<Original> {
     let mut found = Vec::new();
     for (key, entry) in table.services.iter().filter(|(key, _)| site.may_own(key)) {
         let serving = entry.servers.iter().filter(|(_, server)| server.weight > 0);

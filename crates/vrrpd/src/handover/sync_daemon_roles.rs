@@ -12,10 +12,10 @@ use lvs_core::conf::model::SyncDaemon;
 use lvs_core::ipvs::plan::{Daemon, DaemonRole};
 use lvs_core::time::Time;
 
+use super::HandoverEvent;
+use super::send::FLUSH_TIME;
 use crate::config::Spec;
-use crate::handover::sync_target::SyncTarget;
-use crate::host::snapshot::HostSnapshot;
-pub(super) use crate::host::sync_daemons::is_backup_only;
+use crate::host::sync_daemons::is_backup_only;
 use crate::instance::Instance;
 use crate::protocol::event::State;
 
@@ -27,7 +27,7 @@ pub(super) const ARP_SETTLE_TIME: Duration = Duration::from_millis(250);
 #[derive(Default)]
 pub(super) struct SyncDaemons {
     /// `lvs_sync_daemon` without an instance: sender and receiver run all the time.
-    always: Option<SyncDaemon>,
+    pub(super) always: Option<SyncDaemon>,
     /// The current `lvs_sync_daemon` setting, if it names an instance.
     followed: Option<SyncDaemon>,
     /// The roles that `followed` runs in. `None` until its instance has started.
@@ -35,52 +35,42 @@ pub(super) struct SyncDaemons {
     /// A new master keeps its receiver while the previous master is still sending its connections.
     keeps_receiver: bool,
     /// When a former master stops its sender, starts its receiver and so, with `backup_only`, stops forwarding.
-    pub(super) stop_forwarding_at: Option<Time>,
+    pub(super) switch_at: Option<Time>,
+    /// A reload has changed the setting during a takeover, which depends on the running receiver.
+    is_deferred: bool,
 }
 
 impl SyncDaemons {
-    /// Applies the `lvs_sync_daemon` setting of a new configuration. Returns true if it has changed.
-    pub(super) fn configure(&mut self, always: Option<SyncDaemon>, instances: &[Instance]) -> bool {
-        let instance = instances.iter().find(|i| !i.retired && i.spec.sync_daemon.is_some());
+    /// Applies the `lvs_sync_daemon` setting of a new configuration. `is_receiving` is true during any takeover.
+    pub(super) fn configure(
+        &mut self,
+        always: Option<SyncDaemon>,
+        instances: &[Instance],
+        is_receiving: bool,
+    ) {
+        let instance = instances.iter().find(|instance| is_followed(instance));
         let followed = instance.and_then(|i| i.spec.sync_daemon.clone());
         if followed != self.followed {
             self.roles = instance.and_then(|i| roles(i.router.state(), is_backup_only()).or(self.roles));
         }
-        let has_changed = (&followed, &always) != (&self.followed, &self.always);
+        self.is_deferred |= is_receiving && (&followed, &always) != (&self.followed, &self.always);
         (self.followed, self.always) = (followed, always);
-        has_changed
     }
 
-    /// Returns the daemons that should run, or `None` while that is undecided. `is_receiving` is true during a planned takeover.
-    pub(super) fn desired(&self, is_receiving: bool) -> Option<Vec<Daemon>> {
-        let (config, roles) = match (&self.always, &self.followed) {
-            (None, None) => return Some(Vec::new()),
-            (None, Some(config)) if !(self.keeps_receiver && is_receiving) => (config, self.roles?),
-            (Some(config), _) | (None, Some(config)) => {
-                (config, &[DaemonRole::Master, DaemonRole::Backup][..])
-            }
-        };
+    /// Returns the `lvs_sync_daemon` setting.
+    pub(super) fn config(&self) -> Option<&SyncDaemon> {
+        self.followed.as_ref().or(self.always.as_ref())
+    }
+
+    /// Returns the daemons that should run, or `None` while that is undecided.
+    pub(super) fn desired(&self) -> Option<Vec<Daemon>> {
+        if self.is_deferred {
+            return None;
+        }
+        let Some(config) = self.config() else { return Some(Vec::new()) };
+        let runs_both = self.always.is_some() || self.keeps_receiver;
+        let roles = if runs_both { &[DaemonRole::Master, DaemonRole::Backup] } else { self.roles? };
         Some(roles.iter().map(|role| config.in_role(*role)).collect())
-    }
-
-    /// Stops the sync daemons of an `lvs_sync_daemon` setting that names no instance.
-    pub(super) fn stop_always(&mut self) {
-        self.always = None;
-    }
-
-    /// Returns the `lvs_sync_daemon` setting if it names no instance.
-    pub(super) fn always(&self) -> Option<&SyncDaemon> {
-        self.always.as_ref()
-    }
-
-    /// Returns true if the configuration has `lvs_sync_daemon`.
-    pub(super) fn is_configured(&self) -> bool {
-        self.always.is_some() || self.followed.is_some()
-    }
-
-    /// Returns true if both sync daemons run regardless of the VRRP state.
-    pub(super) fn runs_always(&self) -> bool {
-        self.always.is_some()
     }
 
     /// Returns true if the setup allows both hosts to be director and real server: either `backup_only` is in effect,
@@ -89,36 +79,54 @@ impl SyncDaemons {
         self.always.is_some() || spec.sync_daemon.is_some() && is_backup_only()
     }
 
-    /// Returns the destination to which the instance's connections are sent.
-    pub(super) fn target(
-        &self,
+    /// Switches roles once the VIPs have been added or removed. The handover of any instance can still need the kernel's
+    /// sender (`is_sending`) or receiver (`is_receiving`).
+    pub(super) fn on_event(
+        &mut self,
+        event: HandoverEvent,
         instance: &Instance,
-        instances: &[Instance],
-        host: &HostSnapshot,
-    ) -> SyncTarget {
-        let config = instances.iter().find_map(|i| i.spec.sync_daemon.as_ref());
-        SyncTarget::of(&instance.spec, config.or(self.always.as_ref()), host)
+        is_sending: bool,
+        is_receiving: bool,
+        now: Time,
+    ) {
+        let Instance { router, work, .. } = instance;
+        match event {
+            _ if !is_followed(instance) => {}
+            HandoverEvent::VipsAdded => self.switch(router.state(), is_receiving),
+            _ if router.holds_vips() || work.is_dropping() => {}
+            HandoverEvent::VipsRemoved if is_backup_only() => self.switch_at = Some(now + ARP_SETTLE_TIME),
+            HandoverEvent::VipsRemoved if is_sending => self.switch_at = Some(now + FLUSH_TIME),
+            HandoverEvent::VipsRemoved | HandoverEvent::Transition(..) => self.switch(router.state(), false),
+            _ => {}
+        }
     }
 
-    /// Selects the sync daemons for `state`. If `is_receiving` is true, the receiver stays for the old master's connections.
-    pub(super) fn set_state(&mut self, state: State, is_receiving: bool) {
-        if state == State::Master {
-            self.stop_forwarding_at = None;
-        }
+    fn switch(&mut self, state: State, keeps_receiver: bool) {
         if let Some(roles) = roles(state, is_backup_only()) {
-            (self.roles, self.keeps_receiver) = (Some(roles), is_receiving);
+            (self.roles, self.keeps_receiver, self.switch_at) = (Some(roles), keeps_receiver, None);
         }
     }
 
-    /// With `backup_only`, schedules the end of forwarding for when clients have updated their ARP caches. Returns false
-    /// without `backup_only`.
-    pub(super) fn stop_forwarding_later(&mut self, now: Time) -> bool {
-        let backup_only = is_backup_only();
-        if backup_only {
-            self.stop_forwarding_at = Some(now + ARP_SETTLE_TIME);
+    pub(super) fn tick(&mut self, instances: &[Instance], is_receiving: bool, now: Time) {
+        self.keeps_receiver &= is_receiving;
+        self.is_deferred &= is_receiving;
+        if self.switch_at.take_if(|at| *at <= now).is_some() {
+            if let Some(former) = instances.iter().find(|i| is_followed(i) && !i.router.holds_vips()) {
+                self.switch(former.router.state(), false);
+            }
         }
-        backup_only
     }
+
+    /// Ends all delays, and stops the daemons of a setting that names no instance.
+    pub(super) fn end(&mut self) {
+        (self.always, self.keeps_receiver, self.is_deferred) = (None, false, false);
+        self.switch_at = self.switch_at.and(Some(Time::ZERO));
+    }
+}
+
+/// Returns true if `lvs_sync_daemon` names this instance.
+fn is_followed(instance: &Instance) -> bool {
+    !instance.retired && instance.spec.sync_daemon.is_some()
 }
 
 /// Returns the daemons that run in a state, or `None` for a transitional state.

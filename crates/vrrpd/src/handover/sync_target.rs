@@ -1,12 +1,12 @@
 //! The destination of connection state: the kernel's default sync group, or the one that `lvs_sync_daemon` sets.
 
-use std::collections::BTreeSet;
 use std::io;
-use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::net::{Ipv4Addr, SocketAddr};
 
 use lvs_core::addr::Mac;
 use lvs_core::conf::model::SyncDaemon;
-use lvs_core::ipvs::wire::sync::{GROUP, Notice, PORT, Packer};
+use lvs_core::ipvs::plan::{Daemon, DaemonRole};
+use lvs_core::ipvs::wire::sync::{GROUP, PORT, Packer};
 use lvs_core::sys::ethernet::direct;
 use lvs_core::sys::ethernet::sender::FrameSender;
 use lvs_core::sys::socket::multicast::MulticastSender;
@@ -15,6 +15,7 @@ use nix::libc;
 
 use crate::config::Spec;
 use crate::host::snapshot::HostSnapshot;
+use crate::host::sync_daemons::HANDOVER_TTL;
 
 /// The protocol number of UDP.
 const UDP: u8 = 17;
@@ -25,15 +26,15 @@ const GROUP_MAC: Mac = Mac([0x01, 0x00, 0x5e, 0, 0, 81]);
 /// The interface, multicast group and options with which sync messages are sent.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct SyncTarget {
-    interface: String,
+    pub(super) interface: String,
     /// The IPVS sync ID.
-    id: u8,
+    pub(super) id: u8,
     /// The multicast group and port.
-    to: SocketAddr,
-    /// The multicast TTL, or `None` for the local network only.
-    hops: Option<u8>,
-    /// The maximum message size in bytes, or `None` for whatever fits into a frame.
-    max_bytes: Option<u16>,
+    pub(super) group: SocketAddr,
+    /// The multicast TTL, or 0 for the local network only.
+    hops: u8,
+    /// The maximum message size in bytes, or 0 for whatever fits into a frame.
+    max_bytes: u16,
     /// The interface's index and MAC address, if it has no IPv4 address.
     unnumbered: Option<(u32, Mac)>,
 }
@@ -78,21 +79,20 @@ fn unnumbered(own: Mac, message: &[u8]) -> Vec<u8> {
 impl SyncTarget {
     /// Returns the target of `lvs_sync_daemon` if it is configured, or else the default group on the instance's interface.
     pub(super) fn of(spec: &Spec, config: Option<&SyncDaemon>, host: &HostSnapshot) -> Self {
-        let given = |n: u16| if n == 0 { PORT } else { n };
         let Some(c) = config else {
-            let to = SocketAddr::new(GROUP.into(), PORT);
+            let group = SocketAddr::new(GROUP.into(), PORT);
             let link = host.link(&spec.interface).filter(|link| !host.has_ipv4(link.index));
             let unnumbered = link.and_then(|link| Some((link.index, host.mac(link.index)?)));
             let interface = spec.interface.clone();
-            return Self { interface, id: spec.vrid, to, hops: None, max_bytes: None, unnumbered };
+            return Self { interface, id: spec.vrid, group, hops: 0, max_bytes: 0, unnumbered };
         };
         let group = c.group.as_ref().map_or(GROUP.into(), |g| g.value);
         Self {
             interface: c.interface.value.clone(),
             id: u8::try_from(*c.id).unwrap_or(spec.vrid),
-            to: SocketAddr::new(group, given(*c.port)),
-            hops: Some(*c.ttl).filter(|ttl| *ttl != 0),
-            max_bytes: Some(*c.max_len).filter(|bytes| *bytes != 0),
+            group: SocketAddr::new(group, if *c.port == 0 { PORT } else { *c.port }),
+            hops: *c.ttl,
+            max_bytes: *c.max_len,
             unnumbered: None,
         }
     }
@@ -107,8 +107,10 @@ impl SyncTarget {
 
     /// Opens a socket that sends to other hosts only. A local receiver would overwrite live connections with their copies.
     pub(super) fn remote_sender(&self) -> io::Result<MulticastSender> {
-        let sender = MulticastSender::open(&self.interface, self.to)?;
-        self.hops.map_or(Ok(()), |hops| sender.set_hops(hops))?;
+        let sender = MulticastSender::open(&self.interface, self.group)?;
+        if self.hops != 0 {
+            sender.set_hops(self.hops)?;
+        }
         sender.disable_loopback()?;
         Ok(sender)
     }
@@ -118,30 +120,23 @@ impl SyncTarget {
         Self { id: 0, ..self.clone() }
     }
 
-    pub(super) fn id(&self) -> u8 {
-        self.id
-    }
-
-    pub(super) fn group(&self) -> SocketAddr {
-        self.to
-    }
-
     /// Returns an empty message builder with this target's sync ID and size limit.
     pub(super) fn packer(&self) -> Packer {
-        Packer::with_max_bytes(self.id, self.max_bytes.map_or(usize::MAX, usize::from))
+        Packer::with_max_bytes(self.id, if self.max_bytes == 0 { usize::MAX } else { self.max_bytes.into() })
     }
 
-    /// Sends a handover notice about `vips` to this target.
-    pub(super) fn notify(&self, notice: Notice, vips: &BTreeSet<IpAddr>) -> io::Result<()> {
-        if vips.is_empty() {
-            return Ok(());
-        }
-        let sender = self.sender()?;
-        notice.messages(self.id, vips.iter().copied()).iter().try_for_each(|message| sender.send(message))
+    /// Returns a temporary kernel receiver for this target. Its sync ID of 0 accepts the messages of all instances.
+    pub(super) fn receiver(self) -> Daemon {
+        let (interface, group, port) = (self.interface, Some(self.group.ip()), self.group.port());
+        Daemon { role: DaemonRole::Backup, interface, group, port, ttl: HANDOVER_TTL, ..Daemon::default() }
     }
 
-    pub(super) fn interface(&self) -> &str {
-        &self.interface
+    /// Returns true if a kernel receiver accepts the connections that are sent to this target.
+    pub(super) fn reaches(&self, receiver: &Daemon) -> bool {
+        receiver.interface == self.interface
+            && [0, self.id.into()].contains(&receiver.sync_id)
+            && [0, self.group.port()].contains(&receiver.port)
+            && receiver.group.is_none_or(|group| group == self.group.ip())
     }
 }
 
@@ -158,7 +153,7 @@ mod tests {
     fn defaults_to_kernel_group_and_vrid() {
         let default = SyncTarget::of(&plain("ens192", 51, Vec::new()), None, &HostSnapshot::default());
         assert_eq!((default.interface.as_str(), default.id), ("ens192", 51));
-        assert_eq!(default.to, "224.0.0.81:8848".parse().unwrap());
+        assert_eq!(default.group, "224.0.0.81:8848".parse().unwrap());
         let mut daemon = SyncDaemon {
             interface: At::assumed("eth1".to_owned()),
             instance: At::assumed("VI_1".to_owned()),
@@ -169,18 +164,18 @@ mod tests {
             group: None,
         };
         assert_eq!(
-            SyncTarget::of(&plain("ens192", 51, Vec::new()), Some(&daemon), &HostSnapshot::default()).to,
-            default.to
+            SyncTarget::of(&plain("ens192", 51, Vec::new()), Some(&daemon), &HostSnapshot::default()).group,
+            default.group
         );
         daemon.port = At::assumed(9000);
         daemon.group = Some(At::assumed("224.0.0.90".parse().unwrap()));
         let other = SyncTarget::of(&plain("ens192", 51, Vec::new()), Some(&daemon), &HostSnapshot::default());
         assert_eq!((other.interface.as_str(), other.id), ("eth1", 7));
-        assert_eq!(other.to, "224.0.0.90:9000".parse().unwrap());
-        assert_eq!((other.hops, other.max_bytes), (None, None), "zero selects the kernel's defaults");
+        assert_eq!(other.group, "224.0.0.90:9000".parse().unwrap());
+        assert_eq!((other.hops, other.max_bytes), (0, 0), "zero selects the kernel's defaults");
         (daemon.ttl, daemon.max_len) = (At::assumed(3), At::assumed(1024));
         let other = SyncTarget::of(&plain("ens192", 51, Vec::new()), Some(&daemon), &HostSnapshot::default());
-        assert_eq!((other.hops, other.max_bytes), (Some(3), Some(1024)));
+        assert_eq!((other.hops, other.max_bytes), (3, 1024));
     }
 
     #[test]

@@ -14,28 +14,13 @@ const MARK: u32 = 0x7000_0000;
 const BITS: u32 = 14;
 const LIMIT: u32 = 1 << BITS;
 
-/// Keeps `sync_threshold` and `sync_refresh_period` changed until dropped.
-pub(super) struct SyncThresholdGuard(());
-
-impl SyncThresholdGuard {
-    /// Returns `None` if the administrator has chosen a refresh period or extreme values, which then stay.
-    ///
-    /// # Errors
-    /// Fails if the sysctls cannot be read or written.
-    pub(super) fn begin() -> io::Result<Option<Self>> {
-        let has_refresh = sysctl::read(&refresh()).map_err(io::Error::other)? != Some(0);
-        let Some(marked) = mark(read()?).filter(|_| !has_refresh) else { return Ok(None) };
-        write([marked, 0])?;
-        let guard = Self(());
-        sysctl::write(&refresh(), REFRESH_SECONDS).map_err(io::Error::other)?;
-        Ok(Some(guard))
-    }
-}
-
-impl Drop for SyncThresholdGuard {
-    fn drop(&mut self) {
-        restore();
-    }
+/// Changes `sync_threshold` and `sync_refresh_period` until [`restore`] is called. A refresh period or extreme values that
+/// the administrator has chosen stay.
+pub(super) fn change() -> io::Result<()> {
+    let period = sysctl::read(&refresh()).map_err(io::Error::other)?;
+    let (Some(0), Some(marked)) = (period, mark(read()?)) else { return Ok(()) };
+    write([marked, 0])?;
+    sysctl::write(&refresh(), REFRESH_SECONDS).map_err(io::Error::other)
 }
 
 /// Undoes the change of this run or an earlier one. A threshold that someone else has set stays.
@@ -47,11 +32,11 @@ pub(super) fn restore() {
 }
 
 fn mark([threshold, period]: [u32; 2]) -> Option<u32> {
-    (threshold < LIMIT && period < LIMIT).then_some(MARK | (threshold << BITS) | period)
+    if threshold < LIMIT && period < LIMIT { Some(MARK | (threshold << BITS) | period) } else { None }
 }
 
 fn unmark([marked, period]: [u32; 2]) -> Option<[u32; 2]> {
-    (marked & MARK == MARK && period == 0).then_some([(marked >> BITS) % LIMIT, marked % LIMIT])
+    if marked & MARK == MARK && period == 0 { Some([(marked >> BITS) % LIMIT, marked % LIMIT]) } else { None }
 }
 
 fn read() -> io::Result<[u32; 2]> {

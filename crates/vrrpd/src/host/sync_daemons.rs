@@ -192,15 +192,21 @@ pub fn replace_all(desired: Vec<Daemon>, host: &HostSnapshot) {
 
 /// Stops the sync daemons that a killed vrrpd started for a planned handover.
 pub fn stop_handover_daemons(report: &mut dyn FnMut(Leftover)) {
-    stop(
-        |d| is_handover_sender(d) || d.role == DaemonRole::Backup && d.sync_id == 0 && d.ttl == HANDOVER_TTL,
-        report,
-    );
+    stop(|d| is_handover_sender(d) || is_handover_receiver(d), report);
 }
 
 /// Stops the sender of a planned handover, unless `lvs_sync_daemon` has replaced it.
 pub fn stop_handover_sender() {
     stop(is_handover_sender, &mut drop);
+}
+
+/// Stops the receiver of a planned handover, unless `lvs_sync_daemon` has replaced it.
+pub fn stop_handover_receiver() {
+    stop(is_handover_receiver, &mut drop);
+}
+
+fn is_handover_receiver(daemon: &Daemon) -> bool {
+    (daemon.role, daemon.sync_id, daemon.ttl) == (DaemonRole::Backup, 0, HANDOVER_TTL)
 }
 
 fn is_handover_sender(daemon: &Daemon) -> bool {

@@ -71,6 +71,7 @@ pub(crate) enum Readiness {
     NoServices,
     BackupOnly,
     OtherReceiver,
+    MixedFamilies,
     Disabled,
 }
 
@@ -95,7 +96,7 @@ impl HandoverStatus {
                 ("blocked", Some("local_servers"), resets("the only real server is this host"))
             }
             Readiness::NoServices => {
-                let why = "the backup has no IPVS service for the VIPs; check tcpcheck there";
+                let why = "the backup lacks an IPVS service or real server of the VIPs; check tcpcheck there";
                 ("blocked", Some("no_services"), resets(why))
             }
             Readiness::OtherReceiver => {
@@ -105,6 +106,10 @@ impl HandoverStatus {
             Readiness::BackupOnly => {
                 let why = "the backup has net.ipv4.vs.backup_only set; add lvs_sync_daemon";
                 ("blocked", Some("backup_only"), resets(why))
+            }
+            Readiness::MixedFamilies => {
+                let why = "the kernel cannot synchronize them while a real server has another address family";
+                ("blocked", Some("mixed_families"), resets(why))
             }
             Readiness::Disabled => ("off", Some("disabled"), "--no-connection-handover is set".to_owned()),
         };

@@ -1,11 +1,12 @@
 //! The sockets for control messages, one pair for each interface and group.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::io;
 use std::net::IpAddr;
 
 use lvs_core::sys::poll::{Interest, Poll};
 use lvs_core::sys::socket::multicast::Listener;
+use lvs_core::time::Time;
 
 use super::Message;
 use crate::handover::sync_target::{SyncSocket, SyncTarget};
@@ -15,11 +16,19 @@ use crate::host::snapshot::HostSnapshot;
 /// Larger than any control message. Connection data may be truncated.
 const MAX_MESSAGE_BYTES: usize = 2048;
 
+/// A control message with its origin.
+pub(in crate::handover) struct Envelope {
+    pub(in crate::handover) channel: SyncTarget,
+    pub(in crate::handover) from: IpAddr,
+    pub(in crate::handover) message: Message,
+}
+
 struct Channel {
     /// The index of the interface. The sockets do not work on another interface with the same name.
     link: u32,
     listener: Listener,
     socket: SyncSocket,
+    last_used: Time,
 }
 
 /// The open channels. Targets that differ only in their sync ID share one.
@@ -27,44 +36,38 @@ struct Channel {
 pub(in crate::handover) struct Channels(BTreeMap<SyncTarget, Channel>);
 
 impl Channels {
-    /// Opens the channel of `target` unless it is open. A failure shows as a peer that does not answer.
-    pub(in crate::handover) fn open(&mut self, target: &SyncTarget, host: &HostSnapshot, poll: &Poll) {
-        let Some(link) = host.link(target.interface()).map(|link| link.index) else { return };
-        if self.0.get(&target.channel()).is_some_and(|channel| channel.link == link) {
-            return;
-        }
-        let open = || -> io::Result<Channel> {
-            let listener = Listener::open(target.interface(), link, target.group())?;
-            poll.add(&listener, 0, Interest::Read)?;
-            Ok(Channel { link, listener, socket: target.sender()? })
+    /// Opens the channel of `target` unless it is open, and returns its sending socket.
+    pub(in crate::handover) fn open(
+        &mut self,
+        target: &SyncTarget,
+        host: &HostSnapshot,
+        poll: &Poll,
+        now: Time,
+    ) -> io::Result<&SyncSocket> {
+        let link = host.link(&target.interface).ok_or(io::ErrorKind::NotFound)?.index;
+        let channel = match self.0.remove(&target.channel()) {
+            Some(open) if open.link == link => Channel { last_used: now, ..open },
+            _ => {
+                let listener = Listener::open(&target.interface, link, target.group)?;
+                poll.add(&listener, 0, Interest::Read)?;
+                Channel { link, listener, socket: target.sender()?, last_used: now }
+            }
         };
-        match open() {
-            Ok(channel) => drop(self.0.insert(target.channel(), channel)),
-            Err(e) => log::debug!("cannot listen for other directors on {}: {e}", target.interface()),
-        }
+        Ok(&self.0.entry(target.channel()).or_insert(channel).socket)
     }
 
-    /// Closes all channels but these.
-    pub(in crate::handover) fn keep(&mut self, channels: &BTreeSet<SyncTarget>) {
-        self.0.retain(|channel, _| channels.contains(channel));
+    pub(in crate::handover) fn close_unused(&mut self, since: Time) {
+        self.0.retain(|_, channel| channel.last_used >= since);
     }
 
-    /// Sends a message, if the channel of `target` is open.
-    pub(in crate::handover) fn send(&self, target: &SyncTarget, message: &Message) {
-        let Some(channel) = self.0.get(&target.channel()) else { return };
-        if let Err(e) = message.encode().iter().try_for_each(|datagram| channel.socket.send(datagram)) {
-            log::debug!("cannot send to the other directors on {}: {e}", target.interface());
-        }
-    }
-
-    /// Returns a batch of received messages, each with its channel and sender.
-    pub(in crate::handover) fn receive(&self) -> Vec<(SyncTarget, IpAddr, Message)> {
+    /// Returns a batch of received messages.
+    pub(in crate::handover) fn receive(&self) -> Vec<Envelope> {
         let (mut messages, mut buffer) = (Vec::new(), [0; MAX_MESSAGE_BYTES]);
         for (target, channel) in &self.0 {
             for _ in 0..RECEIVE_BATCH {
                 let Some((datagram, from)) = channel.listener.receive_from(&mut buffer) else { break };
-                messages
-                    .extend(Message::decode(datagram).map(|message| (target.clone(), from.ip(), message)));
+                let Some(message) = Message::decode(datagram) else { continue };
+                messages.push(Envelope { channel: target.clone(), from: from.ip(), message });
             }
         }
         messages

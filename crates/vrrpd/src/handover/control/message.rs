@@ -12,8 +12,6 @@ use std::net::IpAddr;
 use lvs_core::addr::Endpoint;
 use lvs_core::ipvs::wire::sync::Notice;
 
-use crate::config::Spec;
-
 const MAGIC: &[u8; 8] = b"handover";
 const ITEM_BYTES: usize = 18;
 /// With these limits, a message fits into an Ethernet frame.
@@ -37,7 +35,7 @@ pub(in crate::handover) enum Kind {
     Copying = 6,
     /// The master is copying its table, but has a failure that should move the VIPs without delay.
     CopyingUrgently = 7,
-    /// A backup's kernel is receiving. The endpoints are the real servers that it knows, or none if there are too many.
+    /// A backup's kernel is receiving. The message is sent on the interface on which it receives.
     Receiving = 8,
     /// The master has copied what it can, and will send the rest when it has removed the VIPs.
     Copied = 9,
@@ -62,6 +60,11 @@ impl Kind {
         Self::Copied,
         Self::OtherReceiver,
     ];
+
+    /// Returns true if the master is sending connections, or is about to.
+    pub(in crate::handover) fn announces_connections(self) -> bool {
+        matches!(self, Self::Copying | Self::CopyingUrgently | Self::Copied | Self::Telling)
+    }
 }
 
 /// A control message about the instances that have one of `vips`.
@@ -69,19 +72,27 @@ impl Kind {
 pub(in crate::handover) struct Message {
     pub(in crate::handover) kind: Kind,
     pub(in crate::handover) vips: BTreeSet<IpAddr>,
-    /// From a master, the ports in use that no service names, such as those of a firewall mark.
+    /// From a master, the ports in use that no service names, such as those of a firewall mark. From a backup, the real
+    /// servers that it knows, or none if there are too many.
     pub(in crate::handover) endpoints: Vec<Endpoint>,
 }
 
-/// Returns the VIP that stands for an instance in control messages.
-pub(in crate::handover) fn key(spec: &Spec) -> Option<IpAddr> {
-    spec.vips.iter().map(|vip| vip.prefix.addr).min()
-}
-
 impl Message {
-    pub(super) fn encode(&self) -> Vec<Vec<u8>> {
+    /// Creates a message about the instance with these VIPs. Notices name all of them, and other messages the lowest.
+    pub(in crate::handover) fn new(kind: Kind, vips: &BTreeSet<IpAddr>) -> Self {
+        let count = if matches!(kind, Kind::Telling | Kind::GivenUp) { vips.len() } else { 1 };
+        Self { kind, vips: vips.iter().copied().take(count).collect(), endpoints: Vec::new() }
+    }
+
+    pub(in crate::handover) fn encode(&self) -> Vec<Vec<u8>> {
+        match self.kind {
+            Kind::Telling => return Notice::Telling.messages(0, self.vips.clone()),
+            Kind::GivenUp => return Notice::GivenUp.messages(0, self.vips.clone()),
+            _ => {}
+        }
         let vips: Vec<Endpoint> = self.vips.iter().map(|vip| Endpoint { addr: *vip, port: 0 }).collect();
-        let datagram = |vips: &[Endpoint]| {
+        let mut datagrams = Vec::new();
+        for vips in vips.chunks(MAX_VIPS) {
             let counts = [self.kind as u8, vips.len() as u8];
             let mut bytes = [&[0, 0, 0, 0, 0, 1, 0, 0][..], MAGIC, &counts].concat();
             for item in vips.iter().chain(self.endpoints.iter().take(MAX_ENDPOINTS)) {
@@ -93,9 +104,9 @@ impl Message {
             }
             let size = bytes.len() as u16;
             bytes[2..4].copy_from_slice(&size.to_be_bytes());
-            bytes
-        };
-        vips.chunks(MAX_VIPS).map(datagram).collect()
+            datagrams.push(bytes);
+        }
+        datagrams
     }
 
     /// Returns `None` for connection data and for unknown messages.

@@ -4,8 +4,6 @@
 
 mod channels;
 mod message;
-mod peers;
 
-pub(super) use channels::Channels;
-pub(super) use message::{Kind, MAX_ENDPOINTS, Message, key};
-pub(super) use peers::{PEER_TIMEOUT, Peers};
+pub(super) use channels::{Channels, Envelope};
+pub(super) use message::{Kind, MAX_ENDPOINTS, Message};

@@ -4,89 +4,65 @@
 //! the old master immediately, and also buffered and replayed into the local IPVS later. TCP tolerates the duplicates.
 
 use std::io;
-use std::net::IpAddr;
 use std::time::Duration;
 
 use lvs_core::addr::Family;
+use lvs_core::sys::poll::{Interest, Poll};
 use lvs_core::sys::socket::raw::{RawIp, Route};
 use lvs_core::time::Time;
 
+use super::ReplyMute;
 use super::packet_buffer::PacketBuffer;
 use crate::handover::tcp_packet::{IPIP, MAX_PACKET_BYTES, RECEIVE_BATCH, TCP, established_port};
+use crate::instance::Instance;
 
 /// When the buffered packets are replayed, counted from the takeover and again from the old master's final notice.
 /// The old master removes the VIPs and sends its connections 50 ms after the new master's first advertisement.
-const REPLAY_DELAYS: [Duration; 5] = [
-    Duration::from_millis(60),
-    Duration::from_millis(80),
-    Duration::from_millis(120),
-    Duration::from_millis(180),
-    Duration::from_millis(300),
-];
+const REPLAY_DELAYS_MS: [u64; 5] = [60, 80, 120, 180, 300];
 
 /// The packet capture of one takeover.
-pub(super) struct Capture {
+pub(in crate::handover) struct Capture {
     socket: RawIp,
     begin: Time,
     replays: usize,
     packets: PacketBuffer,
-    tunnel: Option<Tunnel>,
-}
-
-/// An IP-in-IP tunnel to the old master.
-struct Tunnel {
-    socket: RawIp,
-    src: IpAddr,
-    dst: IpAddr,
-}
-
-/// The two directors of a takeover.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Directors {
-    /// The address of the new master, which is this host.
-    pub(super) to: IpAddr,
-    /// The address of the old master.
-    pub(super) from: IpAddr,
+    /// An IP-in-IP tunnel to the old master, and its outer header.
+    tunnel: Option<(RawIp, Route)>,
 }
 
 impl Capture {
-    /// Starts capturing on the interface with this name and index.
+    /// Starts capturing on the instance's interface.
     ///
     /// # Errors
-    /// `EPERM` without CAP_NET_RAW.
-    pub(super) fn open(interface: &str, link: u32, directors: Directors, now: Time) -> io::Result<Self> {
-        let family = Family::of(directors.to);
-        let socket = RawIp::open(family, TCP, interface, link)?;
-        socket.allow_nonlocal_source()?;
-        let tunnel = if family == Family::Inet {
-            Some(Tunnel {
-                socket: RawIp::open(family, IPIP, interface, link)?,
-                src: directors.to,
-                dst: directors.from,
-            })
-        } else {
-            None
+    /// `EPERM` without CAP_NET_RAW; `NotFound` without a live old master.
+    pub(in crate::handover) fn open(instance: &Instance, poll: &Poll, now: Time) -> io::Result<Self> {
+        let Instance { spec, router, link, source, .. } = instance;
+        let (Some(link), Some(src), Some(dst)) = (*link, *source, router.predecessor()) else {
+            return Err(io::ErrorKind::NotFound.into());
         };
+        let socket = RawIp::open(spec.family, TCP, &spec.interface, link)?;
+        socket.allow_nonlocal_source()?;
+        poll.add(&socket, 0, Interest::Read)?;
+        let mut tunnel = None;
+        if spec.family == Family::Inet {
+            let outer = Route { src, dst, ttl: u8::MAX, id: 0 };
+            tunnel = Some((RawIp::open(spec.family, IPIP, &spec.interface, link)?, outer));
+        }
         Ok(Self { socket, begin: now, replays: 0, packets: PacketBuffer::default(), tunnel })
     }
 
-    /// Returns the capture socket, for polling.
-    pub(super) fn socket(&self) -> &RawIp {
-        &self.socket
-    }
-
     /// Restarts the replay schedule. Called when the old master has sent all its connections.
-    pub(super) fn restart_replay(&mut self, now: Time) {
+    pub(in crate::handover) fn restart_replay(&mut self, now: Time) {
         (self.begin, self.replays) = (now, 0);
     }
 
     /// Returns the time at which the next replay is due.
-    pub(super) fn deadline(&self) -> Option<Time> {
-        REPLAY_DELAYS.get(self.replays).map(|after| self.begin + *after)
+    pub(in crate::handover) fn deadline(&self) -> Option<Time> {
+        Some(self.begin + Duration::from_millis(*REPLAY_DELAYS_MS.get(self.replays)?))
     }
 
     /// Replays the buffered packets into the local IPVS.
-    pub(super) fn replay(&mut self) {
+    pub(in crate::handover) fn replay(&mut self) {
         self.replays += 1;
         let mut scratch = Vec::new();
         for (route, segment) in self.packets.iter() {
@@ -96,19 +72,24 @@ impl Capture {
         }
     }
 
-    /// Reads pending packets, and buffers and relays those whose destination address and port are `wanted`.
-    pub(super) fn receive(&mut self, wanted: impl Fn(IpAddr, u16) -> bool) {
+    /// Reads pending packets, and buffers and relays those whose destination address and port are muted.
+    pub(in crate::handover) fn receive(&mut self, muted: &ReplyMute) {
         let mut buffer = vec![0; MAX_PACKET_BYTES];
         for _ in 0..RECEIVE_BATCH {
             let Ok(Some(packet)) = self.socket.receive(&mut buffer) else { return };
             let segment = &buffer[packet.payload.clone()];
-            if !established_port(segment).is_some_and(|port| wanted(packet.dst, port)) {
+            if !established_port(segment).is_some_and(|port| muted.covers(packet.dst, port)) {
                 continue;
             }
             let id = u16::try_from(self.packets.len()).unwrap_or(0);
             let route = Route { src: packet.src, dst: packet.dst, ttl: packet.ttl, id };
             if self.packets.add(route, segment) {
-                self.tunnel.iter().for_each(|tunnel| tunnel.send(&buffer[..packet.payload.end], id));
+                let Some((tunnel, outer)) = &self.tunnel else { continue };
+                // A packet that exceeds the MTU once encapsulated is dropped here and covered by the later replay.
+                let whole = &buffer[..packet.payload.end];
+                if let Err(e) = tunnel.send(Route { id, ..*outer }, whole, &mut Vec::new()) {
+                    log::debug!("cannot relay a packet to {}: {e}", outer.dst);
+                }
             }
         }
     }
@@ -116,21 +97,9 @@ impl Capture {
 
 impl Drop for Capture {
     fn drop(&mut self) {
-        if self.packets.len() > 0 {
-            log::info!(
-                "{} packets arrived before their connection state during the handover",
-                self.packets.len()
-            );
-        }
-    }
-}
-
-impl Tunnel {
-    /// Relays a packet. One that exceeds the MTU once encapsulated is dropped here and covered by the later replay.
-    fn send(&self, packet: &[u8], id: u16) {
-        let route = Route { src: self.src, dst: self.dst, ttl: u8::MAX, id };
-        if let Err(e) = self.socket.send(route, packet, &mut Vec::new()) {
-            log::debug!("cannot relay a packet to {}: {e}", self.dst);
+        let count = self.packets.len();
+        if count > 0 {
+            log::info!("{count} packets arrived before their connection state during the handover");
         }
     }
 }
@@ -138,12 +107,13 @@ impl Tunnel {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::handover::machine::SETTLE_TIME;
 
     #[test]
     fn last_replay_precedes_unmuting() {
         assert!(
-            REPLAY_DELAYS.is_sorted()
-                && REPLAY_DELAYS[REPLAY_DELAYS.len() - 1] < super::super::takeover_timeouts::SETTLE_TIME
+            REPLAY_DELAYS_MS.is_sorted()
+                && REPLAY_DELAYS_MS.iter().all(|ms| Duration::from_millis(*ms) < SETTLE_TIME)
         );
     }
 }

@@ -4,6 +4,7 @@
 //! It can match a firewall mark service. The new master therefore creates a helper service with the FTP real servers
 //! and a mark that no packet carries, and keeps it while any connection or template uses it.
 
+use std::io;
 use std::path::Path;
 use std::time::Duration;
 
@@ -16,51 +17,55 @@ use lvs_core::sys::clock;
 use lvs_core::sys::netlink::ipvs::Client;
 use lvs_core::time::Time;
 
-use crate::handover::ipvs_table::{IPVS, READ_PAUSE_FACTOR, TableError, apply, open};
+use crate::handover::ipvs_table::{IPVS, apply, next_read, open};
 
 /// The minimum interval between updates of the FTP helper services, which keep failed real servers out of them.
 const UPDATE_INTERVAL: Duration = Duration::from_secs(1);
+/// How long after a takeover FTP templates may still arrive.
+const TEMPLATE_WINDOW: Duration = Duration::from_secs(3);
 
 /// The firewall mark services, one per address family, that let the kernel accept synchronized FTP persistence
 /// templates.
-pub(super) struct FtpServices {
+pub(in crate::handover) struct FtpServices {
     /// When the next update is due, or `None` if no helper service exists.
-    pub(super) due: Option<Time>,
+    pub(in crate::handover) due: Option<Time>,
     /// The time until which FTP persistence templates may still arrive.
     until: Time,
 }
 
 impl FtpServices {
     /// Schedules an immediate update, because an earlier run may have left helper services behind.
-    pub(super) fn new() -> Self {
+    pub(in crate::handover) fn new() -> Self {
         Self { due: Some(Time::ZERO), until: Time::ZERO }
     }
 
-    /// Ensures that the FTP helper services exist for persistence templates that arrive before `until`.
-    pub(super) fn expect(&mut self, until: Time) {
-        self.until = until;
+    /// Ensures that the FTP helper services exist for the persistence templates of a takeover at `begin`.
+    pub(in crate::handover) fn expect(&mut self, begin: Time) {
+        self.until = begin + TEMPLATE_WINDOW;
         if self.due.is_none() {
             self.update();
         }
     }
 
     /// Updates the helper services and schedules the next update.
-    pub(super) fn update(&mut self) {
+    pub(in crate::handover) fn update(&mut self) {
         let started = clock::now();
-        let exists = Path::new(IPVS).exists()
-            && reconcile(started < self.until).unwrap_or_else(|e| {
-                log::warn!("transfers of FTP clients may fail after the handover: {e}");
-                false
-            });
-        let end = clock::now();
-        self.due = exists.then(|| end + ((end - started) * READ_PAUSE_FACTOR).max(UPDATE_INTERVAL));
+        self.due = None;
+        match reconcile(started < self.until) {
+            Ok(true) => self.due = Some(next_read(started, UPDATE_INTERVAL)),
+            Ok(false) => {}
+            Err(e) => log::warn!("transfers of FTP clients may fail after the handover: {e}"),
+        }
     }
 }
 
 /// Creates, updates or removes the helper services. Returns true if any exist afterwards.
-fn reconcile(is_expecting: bool) -> Result<bool, TableError> {
+fn reconcile(is_expecting: bool) -> io::Result<bool> {
+    if !Path::new(IPVS).exists() {
+        return Ok(false);
+    }
     let mut client = open()?;
-    let table = client.read()?;
+    let table = client.read().map_err(io::Error::other)?;
     let (mut now, mut want) = (Table::default(), Table::default());
     for family in [Family::Inet, Family::Inet6] {
         let key = ServiceKey::Mark { mark: FTP_MARK, family };
@@ -74,27 +79,25 @@ fn reconcile(is_expecting: bool) -> Result<bool, TableError> {
     Ok(!want.services.is_empty())
 }
 
-fn is_used(client: &mut Client, key: &ServiceKey) -> Result<bool, TableError> {
+fn is_used(client: &mut Client, key: &ServiceKey) -> io::Result<bool> {
     let mut is_used = false;
     let servers = client.servers(key, |s| is_used |= s.active + s.inactive + s.persistent > 0);
-    Ok(servers.map(|()| is_used)?)
+    servers.map(|()| is_used).map_err(io::Error::other)
 }
 
 /// Builds the helper service from the real servers of all persistent FTP services, with port 0. Returns `None` if
 /// there are no such servers.
 fn wanted(table: &Table, family: Family) -> Option<ServiceEntry> {
-    let is_ftp = |key: &ServiceKey| {
-        matches!(key, ServiceKey::Addr { protocol: Protocol::Tcp, vip } if vip.port == FTP)
-            && key.family() == family
-    };
-    let services =
-        table.services.iter().filter(|(key, entry)| is_ftp(key) && entry.service.persistence.is_some());
-    let servers = services.flat_map(|(_, entry)| &entry.servers).filter(|(at, _)| at.port == FTP);
     let mut wanted = ServiceEntry::new(Service::new("rr", family));
-    wanted.servers.extend(
-        servers.map(|(at, server)| (Endpoint { port: 0, ..*at }, Server { upper: 0, lower: 0, ..*server })),
-    );
-    (!wanted.servers.is_empty()).then_some(wanted)
+    for (key, entry) in &table.services {
+        let is_ftp = matches!(key, ServiceKey::Addr { protocol: Protocol::Tcp, vip } if vip.port == FTP);
+        if is_ftp && key.family() == family && entry.service.persistence.is_some() {
+            for (at, server) in entry.servers.iter().filter(|(at, _)| at.port == FTP) {
+                wanted.servers.insert(Endpoint { port: 0, ..*at }, Server { upper: 0, lower: 0, ..*server });
+            }
+        }
+    }
+    if wanted.servers.is_empty() { None } else { Some(wanted) }
 }
 
 #[cfg(test)]

@@ -3,10 +3,8 @@
 mod capture_replay;
 mod ftp_templates;
 mod packet_buffer;
-mod receiver;
 mod suppress_resets;
-mod takeover_timeouts;
 
-pub(super) use receiver::{StateReceiver, serves};
+pub(super) use capture_replay::Capture;
+pub(super) use ftp_templates::FtpServices;
 pub(super) use suppress_resets::{ReplyMute, clean};
-pub(super) use takeover_timeouts::Predecessor;

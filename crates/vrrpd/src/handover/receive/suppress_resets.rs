@@ -7,27 +7,30 @@ use lvs_core::sys::netlink::NetlinkError;
 use lvs_core::sys::rtnl::{Mute, Rtnl};
 use nix::errno::Errno;
 
+use crate::instance::OwnerId;
+
 /// Limits the number of policy rules, because each adds a comparison to every route lookup.
 const MAX_RULES: usize = 256;
 
 /// The policy routing rules that drop this host's TCP replies during a handover.
 #[derive(Default)]
 pub(in crate::handover) struct ReplyMute {
-    rules: Vec<Mute>,
+    rules: Vec<(OwnerId, Mute)>,
     /// True if the kernel supports protocol and port selectors in rules; `None` until the first rule is added.
     supports_ports: Option<bool>,
 }
 
 impl ReplyMute {
     /// Adds rules that drop local TCP replies from these addresses and ports. Port 0 means all ports.
-    pub(in crate::handover) fn mute(&mut self, ports: impl IntoIterator<Item = Endpoint>, rtnl: &mut Rtnl) {
-        ports.into_iter().for_each(|from| self.mute_one(Mute { from: from.addr, port: from.port }, rtnl));
-    }
-
-    fn mute_one(&mut self, rule: Mute, rtnl: &mut Rtnl) {
-        if !self.rules.contains(&rule) && self.rules.len() < MAX_RULES && self.supports_ports != Some(false) {
+    pub(in crate::handover) fn mute(&mut self, owner: OwnerId, ports: &[Endpoint], rtnl: &mut Rtnl) {
+        for port in ports {
+            let rule = Mute { from: port.addr, port: port.port };
+            let exists = self.rules.iter().any(|(_, other)| *other == rule);
+            if exists || self.rules.len() >= MAX_RULES || self.supports_ports == Some(false) {
+                continue;
+            }
             match rtnl.mute(&rule) {
-                Ok(()) if self.supports_ports(&rule, rtnl) => self.rules.push(rule),
+                Ok(()) if self.supports_ports(&rule, rtnl) => self.rules.push((owner, rule)),
                 Ok(()) => remove(&rule, rtnl),
                 Err(e) => log::debug!("cannot suppress TCP resets from {}:{}: {e}", rule.from, rule.port),
             }
@@ -37,34 +40,27 @@ impl ReplyMute {
     /// Returns true if the kernel stored `rule` unchanged. Linux before 4.17 ignores the protocol and port selectors,
     /// which would mute the whole address.
     fn supports_ports(&mut self, rule: &Mute, rtnl: &mut Rtnl) -> bool {
-        *self.supports_ports.get_or_insert_with(|| {
-            let supports_ports = rtnl.mutes(Family::of(rule.from)).is_ok_and(|set| set.contains(rule));
-            if !supports_ports {
-                log::warn!("this kernel has no policy rules for ports: a handover may reset connections");
-            }
-            supports_ports
-        })
+        if let Some(known) = self.supports_ports {
+            return known;
+        }
+        let is_stored = rtnl.mutes(Family::of(rule.from)).is_ok_and(|set| set.contains(rule));
+        if !is_stored {
+            log::warn!("this kernel has no policy rules for ports: a handover may reset connections");
+        }
+        *self.supports_ports.insert(is_stored)
     }
 
     /// Returns true if replies from this address and port are dropped.
     pub(super) fn covers(&self, from: IpAddr, port: u16) -> bool {
-        self.rules.iter().any(|rule| rule.from == from && [0, port].contains(&rule.port))
+        self.rules.iter().any(|(_, rule)| rule.from == from && [0, port].contains(&rule.port))
     }
 
-    /// Removes the reply-dropping policy rules of all addresses for which `is_muted` returns false.
-    pub(super) fn keep(&mut self, is_muted: impl Fn(IpAddr) -> bool, rtnl: &mut Rtnl) {
-        self.rules.retain(|rule| {
-            let stays = is_muted(rule.from);
-            if !stays {
-                remove(rule, rtnl);
-            }
-            stays
-        });
-    }
-
-    /// Removes all rules.
-    pub(in crate::handover) fn end(&mut self, rtnl: &mut Rtnl) {
-        self.rules.drain(..).for_each(|rule| remove(&rule, rtnl));
+    /// Removes the rules of an instance.
+    pub(in crate::handover) fn unmute(&mut self, owner: OwnerId, rtnl: &mut Rtnl) {
+        for (_, rule) in self.rules.iter().filter(|(id, _)| *id == owner) {
+            remove(rule, rtnl);
+        }
+        self.rules.retain(|(id, _)| *id != owner);
     }
 }
 

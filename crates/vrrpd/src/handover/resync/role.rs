@@ -46,35 +46,36 @@ impl Scope {
 
 impl Plan {
     /// Derives the resynchronization settings and role from the instances. Returns `None` without `lvs_sync_daemon`.
-    /// `always` is that setting if it names no instance.
+    /// `is_stale` returns true for a master whose connections must not be sent.
     pub(in crate::handover) fn new(
-        always: Option<&SyncDaemon>,
+        config: Option<&SyncDaemon>,
         instances: &[Instance],
-        is_taking_over: impl Fn(&Instance) -> bool,
-        has_conflict: impl Fn(&Instance) -> bool,
+        is_stale: impl Fn(&Instance) -> bool,
         host: &HostSnapshot,
     ) -> Option<Self> {
-        let current = || instances.iter().filter(|i| !i.retired);
-        let named = current().find(|i| i.spec.sync_daemon.is_some());
-        let config = named.and_then(|i| i.spec.sync_daemon.as_ref()).or(always)?;
-        let target = SyncTarget::of(&named.or_else(|| current().next())?.spec, Some(config), host);
+        let current: Vec<&Instance> = instances.iter().filter(|i| !i.retired).collect();
+        let named = current.iter().find(|i| i.spec.sync_daemon.is_some());
+        let target = SyncTarget::of(&named.or(current.first())?.spec, Some(config?), host);
 
-        // During a takeover or a split brain, the other director may have the newer state.
-        let is_master =
-            |i: &Instance| i.router.state() == State::Master && !is_taking_over(i) && !has_conflict(i);
-        let is_backup =
-            |i: &Instance| matches!(i.router.state(), State::Backup | State::Fault | State::Released);
-        let has_role = |role: &dyn Fn(&Instance) -> bool| named.map_or_else(|| current().any(role), role);
-        let scope = has_role(&is_master).then(|| Scope {
-            vips: addresses(current().filter(|i| is_master(i)).map(|i| &i.spec)),
-            is_master_of_all: current().all(is_master),
-            is_sole_sender: named.is_some(),
-        });
+        let (mut masters, mut is_master, mut is_backup) = (Vec::new(), false, false);
+        for instance in &current {
+            let decides_role = named.is_none_or(|named| named.id == instance.id);
+            match instance.router.state() {
+                State::Master if !is_stale(instance) => {
+                    masters.push(&instance.spec);
+                    is_master |= decides_role;
+                }
+                State::Backup | State::Fault | State::Released => is_backup |= decides_role,
+                _ => {}
+            }
+        }
+        let is_master_of_all = masters.len() == current.len();
+        let scope = Scope { vips: addresses(masters), is_master_of_all, is_sole_sender: named.is_some() };
         Some(Self {
-            cluster: Cluster { sync_id: target.id(), vrid: named.map_or(0, |i| i.spec.vrid) },
-            link: host.link(target.interface()).filter(|link| link.running).map(|link| link.index),
-            is_backup: has_role(&is_backup),
-            scope,
+            cluster: Cluster { sync_id: target.id, vrid: named.map_or(0, |i| i.spec.vrid) },
+            link: host.link(&target.interface).filter(|link| link.running).map(|link| link.index),
+            is_backup,
+            scope: if is_master { Some(scope) } else { None },
             target,
         })
     }

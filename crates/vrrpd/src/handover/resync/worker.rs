@@ -3,7 +3,6 @@
 use std::io;
 use std::net::SocketAddr;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, TryRecvError};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use lvs_core::rate_limit::RateLimiter;
@@ -21,6 +20,7 @@ use super::receiver_check::{Problem, ReceiverProbe};
 use super::role::{Plan, Scope};
 use super::table_batches::Transfer;
 use crate::handover::services::Site;
+use crate::handover::threads::Shared;
 use crate::report::connection_sync::{Condition, SyncStatus, TransferSummary};
 
 /// Datagrams that are read before timers are checked again.
@@ -30,16 +30,6 @@ const RECEIVE_PAUSE: Duration = Duration::from_millis(5);
 /// The minimum time between two reports of a backup.
 const MIN_REPORT_INTERVAL: Duration = Duration::from_millis(100);
 
-/// The status, written by the current worker and read by the event loop.
-#[derive(Clone, Default)]
-pub(super) struct SharedStatus(Arc<Mutex<SyncStatus>>);
-
-impl SharedStatus {
-    pub(super) fn lock(&self) -> MutexGuard<'_, SyncStatus> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-}
-
 /// Carries out one [`Plan`] until the sender of `stop` is dropped.
 pub(super) struct Worker {
     plan: Plan,
@@ -47,8 +37,8 @@ pub(super) struct Worker {
     sender: MulticastSender,
     /// Sends a backup's reports. It is separate from `sender`, whose datagrams the backups count.
     report_sender: MulticastSender,
-    status: SharedStatus,
-    site: Arc<Mutex<Site>>,
+    status: Shared<SyncStatus>,
+    site: Shared<Site>,
     stop: Receiver<()>,
     error_log: RateLimiter,
 }
@@ -77,11 +67,11 @@ impl Worker {
     pub(super) fn open(
         plan: Plan,
         link: u32,
-        status: SharedStatus,
-        site: Arc<Mutex<Site>>,
+        status: Shared<SyncStatus>,
+        site: Shared<Site>,
         stop: Receiver<()>,
     ) -> io::Result<Self> {
-        let listener = Listener::open(plan.target.interface(), link, plan.target.group())?;
+        let listener = Listener::open(&plan.target.interface, link, plan.target.group)?;
         let sender = plan.target.remote_sender()?;
         let report_sender = plan.target.remote_sender()?;
         Ok(Self {
@@ -99,8 +89,9 @@ impl Worker {
     pub(super) fn run(mut self) {
         let mut next_heartbeat = clock::now();
         let mut sending = self.plan.scope.clone().map(|scope| Sending::new(scope, next_heartbeat));
-        let port = self.plan.target.group().port();
-        let mut receiving = self.plan.is_backup.then(|| Receiving::new(port, next_heartbeat));
+        let port = self.plan.target.group.port();
+        let mut receiving =
+            if self.plan.is_backup { Some(Receiving::new(port, next_heartbeat)) } else { None };
         loop {
             self.receive(sending.as_mut(), receiving.as_mut());
             let now = clock::now();
@@ -116,12 +107,14 @@ impl Worker {
             }
             self.publish(sending.as_ref(), receiving.as_ref());
 
-            let master = sending.as_ref().filter(|s| s.transfer.is_some()).map(|s| &s.master);
-            let wake = master.map_or(next_heartbeat, |master| master.resumes_at().min(next_heartbeat));
-            readable_within(&self.listener, wake.since(clock::now()));
-            let batch_pause = master.map(Master::batch_pause);
-            if self.stop.recv_timeout(batch_pause.unwrap_or(RECEIVE_PAUSE)) != Err(RecvTimeoutError::Timeout)
-            {
+            let (wake, pause) = match &sending {
+                Some(Sending { master, transfer: Some(_), .. }) => {
+                    (master.resumes_at(), master.batch_pause())
+                }
+                _ => (next_heartbeat, RECEIVE_PAUSE),
+            };
+            readable_within(&self.listener, wake.min(next_heartbeat).since(clock::now()));
+            if self.stop.recv_timeout(pause) != Err(RecvTimeoutError::Timeout) {
                 return;
             }
         }
@@ -158,7 +151,10 @@ impl Worker {
             receiving.backup.expire_peers(now);
             receiving.check_kernel(now);
         }
-        let Some(report) = receiving.backup.report().filter(|_| receiving.has_receiver) else { return };
+        if !receiving.has_receiver {
+            return;
+        }
+        let Some(report) = receiving.backup.report() else { return };
         let has_changed = receiving.last_report != Some(report);
         if is_heartbeat_due || has_changed && now.since(receiving.last_report_at) >= MIN_REPORT_INTERVAL {
             (receiving.last_report, receiving.last_report_at) = (Some(report), now);
@@ -172,7 +168,9 @@ impl Worker {
             sending.master.expire_peers(now);
             self.send_control(Message::Heartbeat { sequence: sending.sequence }, &mut sending.sequence);
         }
-        sending.transfer.take_if(|_| sending.master.restarts_transfer(now));
+        if sending.master.restarts_transfer(now) {
+            sending.transfer = None;
+        }
         let is_due = match sending.transfer {
             Some(_) => now >= sending.master.resumes_at(),
             None => sending.master.start_transfer(now),
@@ -200,7 +198,7 @@ impl Worker {
             None => {
                 let mut client = Client::open().map_err(io::Error::other)?;
                 sending.interval = refresh_interval(client.timeouts().map_err(io::Error::other)?);
-                let site = self.site.lock().unwrap_or_else(PoisonError::into_inner).clone();
+                let site = self.site.lock().clone();
                 let transfer =
                     Transfer::open(&sending.scope, site, sending.master.horizon(sending.interval, now))?;
                 self.send_control(Message::Begin { sequence: sending.sequence }, &mut sending.sequence);

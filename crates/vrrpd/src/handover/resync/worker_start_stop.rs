@@ -2,25 +2,23 @@
 
 use std::io;
 use std::sync::mpsc::{self, Sender};
-use std::sync::{Arc, Mutex, PoisonError};
-use std::thread::{self, JoinHandle};
+use std::thread::JoinHandle;
 use std::time::Duration;
 
 use lvs_core::rate_limit::RateLimiter;
 use lvs_core::time::Time;
 
 use super::role::Plan;
-use super::worker::{SharedStatus, Worker};
+use super::worker::Worker;
 use crate::handover::services::Site;
-use crate::report::connection_sync::{Condition, ConnectionSync};
+use crate::handover::threads::{self, Shared};
+use crate::report::connection_sync::{Condition, ConnectionSync, SyncStatus};
 
 /// How often the worker thread's settings and role are recomputed without a known change.
 const REVIEW_INTERVAL: Duration = Duration::from_secs(1);
 /// The settings and role must be stable for this long before a worker thread starts, because many instances often
 /// change state together.
 const SETTLE_TIME: Duration = Duration::from_millis(100);
-/// Small, because `vrrp_no_swap` locks the whole stack.
-const STACK_BYTES: usize = 128 * 1024;
 
 /// The event loop's handle to the thread that resynchronizes IPVS connections. No method waits for the thread.
 #[derive(Default)]
@@ -29,42 +27,35 @@ pub(in crate::handover) struct Resync {
     settled_at: Time,
     /// Dropping the sender stops the thread.
     worker: Option<(Sender<()>, JoinHandle<()>)>,
-    status: SharedStatus,
-    site: Arc<Mutex<Site>>,
-    next_review: Option<Time>,
+    status: Shared<SyncStatus>,
+    site: Shared<Site>,
+    /// When [`Self::apply`] must be called.
+    pub(in crate::handover) deadline: Option<Time>,
     error_log: RateLimiter,
 }
 
 impl Resync {
-    /// Returns the time at which [`Self::apply`] must be called.
-    pub(in crate::handover) fn deadline(&self) -> Option<Time> {
-        self.next_review
-    }
-
-    /// Requests a call of [`Self::apply`] because the configuration has changed.
-    pub(in crate::handover) fn on_configure(&mut self) {
-        self.next_review = Some(Time::ZERO);
-    }
-
     /// Requests a call of [`Self::apply`] because an instance or a link has changed.
     pub(in crate::handover) fn on_change(&mut self) {
-        self.next_review = self.next_review.and(Some(Time::ZERO));
+        if self.plan.is_some() {
+            self.deadline = Some(Time::ZERO);
+        }
     }
 
     /// Stops the worker thread if its settings or role have changed, and starts one if `plan` needs it.
     pub(in crate::handover) fn apply(&mut self, plan: Option<Plan>, site: impl FnOnce() -> Site, now: Time) {
         if plan.as_ref().is_some_and(|plan| plan.scope.is_some()) {
-            *self.site.lock().unwrap_or_else(PoisonError::into_inner) = site();
+            *self.site.lock() = site();
         }
         if plan != self.plan {
             (self.plan, self.worker, self.settled_at) = (plan, None, now + SETTLE_TIME);
             let is_down = self.plan.as_ref().is_some_and(|plan| plan.link.is_none());
-            let down = || Condition::Down("the interface is down or missing".to_owned());
-            self.set_condition(if is_down { down() } else { Condition::Syncing });
+            let down = Condition::Down("the interface is down or missing".to_owned());
+            self.set_condition(if is_down { down } else { Condition::Syncing });
         }
         let is_settled = now >= self.settled_at;
         let next_review = if is_settled { now + REVIEW_INTERVAL } else { self.settled_at };
-        self.next_review = self.plan.as_ref().map(|_| next_review);
+        self.deadline = if self.plan.is_some() { Some(next_review) } else { None };
         if !is_settled || self.worker.as_ref().is_some_and(|(_, thread)| !thread.is_finished()) {
             return;
         }
@@ -78,14 +69,13 @@ impl Resync {
     }
 
     fn start_worker(&mut self) -> io::Result<()> {
-        let Some(plan) = self.plan.as_ref().filter(|p| p.scope.is_some() || p.is_backup) else {
+        let Some(plan @ Plan { link: Some(link), .. }) = &self.plan else { return Ok(()) };
+        if plan.scope.is_none() && !plan.is_backup {
             return Ok(());
-        };
-        let Some(link) = plan.link else { return Ok(()) };
+        }
         let (stop_sender, stop) = mpsc::channel();
-        let worker = Worker::open(plan.clone(), link, self.status.clone(), Arc::clone(&self.site), stop)?;
-        let builder = thread::Builder::new().name("resync".to_owned()).stack_size(STACK_BYTES);
-        self.worker = Some((stop_sender, builder.spawn(|| worker.run())?));
+        let worker = Worker::open(plan.clone(), *link, self.status.share(), self.site.share(), stop)?;
+        self.worker = Some((stop_sender, threads::spawn("resync", || worker.run())?));
         Ok(())
     }
 
@@ -97,6 +87,6 @@ impl Resync {
 
     /// Returns the state of connection sync, or `None` without `lvs_sync_daemon`.
     pub(in crate::handover) fn report(&self) -> Option<ConnectionSync> {
-        Some(self.status.lock().report(self.plan.as_ref()?.target.interface()))
+        Some(self.status.lock().report(&self.plan.as_ref()?.target.interface))
     }
 }

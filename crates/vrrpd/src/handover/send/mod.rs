@@ -2,14 +2,10 @@
 
 mod kernel_feed;
 mod outbox;
-mod outcome;
 mod packet_relay;
-mod precopy;
-mod sender;
 mod table_dump;
 
-pub(super) use kernel_feed::FLUSH_TIME;
-pub(super) use outbox::{PendingTransfers, Selection, addresses};
-pub(super) use precopy::{MAX_COPY_TIME, Member, Precopy, Surroundings};
-pub(super) use sender::{RELAY_DURATION, StateSender};
-pub(super) use table_dump::{Pass, Progress, send_connections};
+pub(super) use kernel_feed::{FLUSH_TIME, KernelFeed};
+pub(super) use outbox::{Selection, addresses};
+pub(super) use packet_relay::Relay;
+pub(super) use table_dump::{Job, Pass, Tally, send_connections};

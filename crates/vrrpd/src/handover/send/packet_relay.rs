@@ -8,44 +8,36 @@ use std::io;
 use std::net::IpAddr;
 
 use lvs_core::addr::Family;
+use lvs_core::sys::poll::{Interest, Poll};
 use lvs_core::sys::socket::raw::RawIp;
-use lvs_core::time::Time;
 
 use crate::handover::tcp_packet::{IPIP, MAX_PACKET_BYTES, RECEIVE_BATCH, TCP, established_port, segment};
+use crate::instance::Instance;
 
 /// The old master's end of the relay tunnel.
-pub(super) struct Relay {
+pub(in crate::handover) struct Relay {
     rx_socket: RawIp,
     tx_socket: RawIp,
     vips: Vec<IpAddr>,
-    /// When the relay ends.
-    pub(super) until: Time,
     forwarded: u16,
 }
 
 impl Relay {
-    /// Listens for tunneled packets to `vips` on the interface with this name and index.
+    /// Listens for tunneled packets to the instance's VIPs.
     ///
     /// # Errors
     /// `EPERM` without CAP_NET_RAW.
-    pub(super) fn open(interface: &str, link: u32, vips: Vec<IpAddr>, until: Time) -> io::Result<Self> {
-        let rx = RawIp::open(Family::Inet, IPIP, interface, link)?;
-        let tx = RawIp::open(Family::Inet, TCP, interface, link)?;
-        Ok(Self { rx_socket: rx, tx_socket: tx, vips, until, forwarded: 0 })
-    }
-
-    /// Returns the tunnel socket, for polling.
-    pub(super) fn rx_socket(&self) -> &RawIp {
-        &self.rx_socket
-    }
-
-    /// Returns true if this relay forwards packets for `vip`.
-    pub(super) fn is_for(&self, vip: IpAddr) -> bool {
-        self.vips.contains(&vip)
+    pub(in crate::handover) fn open(instance: &Instance, poll: &Poll) -> io::Result<Self> {
+        let (spec, link) = (&instance.spec, instance.link.ok_or(io::ErrorKind::NotFound)?);
+        let rx_socket = RawIp::open(Family::Inet, IPIP, &spec.interface, link)?;
+        let tx_socket = RawIp::open(Family::Inet, TCP, &spec.interface, link)?;
+        poll.add(&rx_socket, 0, Interest::Read)?;
+        let vips = spec.vips.iter().map(|vip| vip.prefix.addr).collect();
+        Ok(Self { rx_socket, tx_socket, vips, forwarded: 0 })
     }
 
     /// Reads pending tunneled packets and injects them into IPVS.
-    pub(super) fn receive(&mut self) {
+    pub(in crate::handover) fn receive(&mut self) {
         let mut buffer = vec![0; MAX_PACKET_BYTES];
         for _ in 0..RECEIVE_BATCH {
             let Ok(Some(outer)) = self.rx_socket.receive(&mut buffer) else { return };
@@ -57,9 +49,10 @@ impl Relay {
     }
 
     fn forward(&mut self, packet: &[u8]) {
-        let inner = segment(packet, self.forwarded);
-        let ours = inner.filter(|(route, s)| self.is_for(route.dst) && established_port(s).is_some());
-        let Some((route, segment)) = ours else { return };
+        let Some((route, segment)) = segment(packet, self.forwarded) else { return };
+        if !self.vips.contains(&route.dst) || established_port(segment).is_none() {
+            return;
+        }
         self.forwarded = self.forwarded.saturating_add(1);
         if let Err(e) = self.tx_socket.send(route, segment, &mut Vec::new()) {
             log::debug!("a packet of {} is lost in the handover: {e}", route.src);

@@ -1,25 +1,24 @@
 //! Reads the kernel's connection table and sends it. A thread does this, so a large table cannot delay advertisements.
 
 use std::io;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::thread::{self, JoinHandle};
+use std::sync::Arc;
+use std::thread::JoinHandle;
 use std::time::Duration;
 
 use lvs_core::ipvs::connection::{Connection, parse};
-use lvs_core::ipvs::wire::sync::{Notice, records};
+use lvs_core::ipvs::wire::sync::records;
 use lvs_core::sys::clock;
 use lvs_core::sys::poll::Poll;
 
-use super::outbox::{Fate, Outbox, PendingTransfers};
+use super::outbox::{Fate, Outbox, Selection};
 use crate::handover::listing::{Listing, table_size};
-use crate::handover::services::{Services, Site};
+use crate::handover::services::Services;
+use crate::handover::threads::{self, Shared};
 
 /// Table entries per batch. With IPv4 they fill 7 datagrams; the kernel's receive queue holds about 90 by default.
 const BATCH_ENTRIES: u32 = 256;
 /// The pause after that many were sent, in which the receiver catches up.
 const BATCH_PAUSE: Duration = Duration::from_millis(2);
-/// Small, because `mlockall` locks the whole stack.
-const STACK_BYTES: usize = 128 * 1024;
 
 /// The purpose of a pass over the table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -28,12 +27,12 @@ pub(in crate::handover) enum Pass {
     Trial,
     /// Copies a large table while this host serves. Closing connections, which are most of it, are left out.
     Long,
-    /// Runs while the VIPs move, and includes the notices. The successor waits slightly longer than it may take.
+    /// Runs while the VIPs move. The successor waits slightly longer than it may take.
     Moving,
 }
 
 impl Pass {
-    fn limit(self) -> Duration {
+    pub(in crate::handover) fn limit(self) -> Duration {
         match self {
             Self::Trial => Duration::from_millis(250),
             Self::Long => Duration::MAX,
@@ -48,72 +47,59 @@ pub(in crate::handover) struct Tally {
     /// The connections and templates that were sent.
     pub(in crate::handover) entries: u32,
     /// The open connections among them.
-    pub(super) open: u32,
+    pub(in crate::handover) open: u32,
     /// The open connections to real servers that the successor does not know.
-    pub(super) unknown_server: u32,
-    pub(super) percent: u8,
+    pub(in crate::handover) unknown_server: u32,
+    pub(in crate::handover) percent: u8,
     /// True once every entry of the table has been read.
-    pub(super) is_complete: bool,
-    pub(super) error: Option<String>,
+    pub(in crate::handover) is_complete: bool,
+    pub(in crate::handover) error: Option<String>,
+    /// True once the pass has ended, for whatever reason.
+    pub(in crate::handover) is_finished: bool,
 }
 
-/// The tally of a pass, shared with its thread.
-#[derive(Clone, Default)]
-pub(in crate::handover) struct Progress(Arc<Mutex<Tally>>);
-
-impl Progress {
-    pub(in crate::handover) fn lock(&self) -> MutexGuard<'_, Tally> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn is_abandoned(&self) -> bool {
-        Arc::strong_count(&self.0) == 1
-    }
-}
-
-/// A pass that runs in a thread. Dropping it ends the pass.
-pub(super) struct Job {
-    thread: Option<JoinHandle<()>>,
-    pub(super) progress: Progress,
+/// A pass that runs in a thread. Dropping it ends a long pass.
+pub(in crate::handover) struct Job {
+    thread: io::Result<JoinHandle<()>>,
+    progress: Shared<Tally>,
 }
 
 impl Job {
-    pub(super) fn start(pass: Pass, transfers: PendingTransfers, site: Site) -> Self {
-        let progress = Progress::default();
-        let shared = progress.clone();
-        let run = move || {
-            let services = Services::read(site);
-            let result = services.and_then(|services| send_connections(pass, &transfers, &services, &shared));
-            shared.lock().error = result.err().map(|e| e.to_string());
+    /// With `rereads`, the thread first reads the services again.
+    pub(in crate::handover) fn start(
+        pass: Pass,
+        selection: Selection,
+        services: Arc<Services>,
+        rereads: bool,
+    ) -> Self {
+        let progress = Shared::<Tally>::default();
+        let shared = progress.share();
+        let run = move |progress: &Shared<Tally>| {
+            let services = if rereads { Arc::new(Services::read(services.site.clone())?) } else { services };
+            send_connections(pass, &mut selection.open(services)?, progress)
         };
-        let thread = thread::Builder::new().name("handover".to_owned()).stack_size(STACK_BYTES).spawn(run);
-        let thread = thread.inspect_err(|e| progress.lock().error = Some(e.to_string())).ok();
+        let thread = threads::spawn("handover", move || {
+            if let Err(e) = run(&shared) {
+                shared.lock().error = Some(e.to_string());
+            }
+        });
         Self { thread, progress }
     }
 
-    pub(super) fn is_finished(&self) -> bool {
-        self.thread.as_ref().is_none_or(JoinHandle::is_finished)
+    pub(in crate::handover) fn tally(&self) -> Tally {
+        match self.thread.as_ref().map(JoinHandle::is_finished) {
+            Ok(is_finished) => Tally { is_finished, ..self.progress.lock().clone() },
+            Err(e) => Tally { is_finished: true, error: Some(e.to_string()), ..Tally::default() },
+        }
     }
 }
 
-/// Sends each target its connections.
-///
-/// # Errors
-/// Fails if the connections cannot be read or sent.
+/// Lists the connection table and sends each target its connections.
 pub(in crate::handover) fn send_connections(
     pass: Pass,
-    transfers: &PendingTransfers,
-    services: &Services,
-    progress: &Progress,
+    outbox: &mut Outbox,
+    progress: &Shared<Tally>,
 ) -> io::Result<()> {
-    let notified = || transfers.iter().filter(|_| pass == Pass::Moving);
-    notified().try_for_each(|(target, selection)| target.notify(Notice::Telling, &selection.vips))?;
-    let listed = send_listing(pass, &mut Outbox::open(transfers)?, services, progress);
-    notified().try_for_each(|(target, selection)| target.notify(Notice::GivenUp, &selection.given_up))?;
-    listed
-}
-
-fn send_listing(pass: Pass, outbox: &mut Outbox, services: &Services, progress: &Progress) -> io::Result<()> {
     let size = if pass == Pass::Long { table_size()? } else { u64::MAX };
     let (mut listing, mut tally, begin) = (Listing::open()?, Tally::default(), clock::now());
     let (mut is_over, mut paused_at, mut poll) = (false, 0, Poll::new()?);
@@ -123,8 +109,9 @@ fn send_listing(pass: Pass, outbox: &mut Outbox, services: &Services, progress: 
                 (is_over, tally.is_complete) = (true, listing.is_exact);
                 break;
             };
-            if let Some(c) = parse(&line).filter(|c| pass != Pass::Long || c.state != "FIN_WAIT") {
-                send(&c, outbox, services, &mut tally)?;
+            let Some(c) = parse(&line) else { continue };
+            if pass != Pass::Long || c.state != "FIN_WAIT" {
+                send(&c, outbox, &mut tally)?;
             }
         }
         // A record that waits here could overtake the kernel's report that its connection has closed.
@@ -140,10 +127,10 @@ fn send_listing(pass: Pass, outbox: &mut Outbox, services: &Services, progress: 
     Ok(())
 }
 
-fn send(c: &Connection<'_>, outbox: &mut Outbox, services: &Services, tally: &mut Tally) -> io::Result<()> {
+fn send(c: &Connection<'_>, outbox: &mut Outbox, tally: &mut Tally) -> io::Result<()> {
     let mut fate = Fate::NotSelected;
-    for record in services.records(c, records) {
-        fate = outbox.push(&record, services)?;
+    for record in outbox.services.records(c, records) {
+        fate = outbox.push(&record)?;
     }
     let open = u32::from(c.client.port != 0 && matches!(c.state, "ESTABLISHED" | "UDP"));
     match fate {

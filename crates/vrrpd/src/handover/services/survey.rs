@@ -7,15 +7,17 @@ use std::time::Duration;
 
 use lvs_core::addr::{Endpoint, Family};
 use lvs_core::ipvs::connection::{Connection, PATH, next_line, parse};
+use lvs_core::ipvs::plan::Daemon;
 use lvs_core::ipvs::table::{Forward, Protocol, ServiceEntry, ServiceKey, Table};
 use lvs_core::ipvs::wire::sync::{FTP, FTP_MARK, Servers};
 use lvs_core::ipvs::{ServerState, ServiceState};
-use lvs_core::sys::netlink::ipvs::Client;
 use lvs_core::sys::{clock, file};
 
 use super::Site;
 use super::firewall_marks::{self, Counts};
+use crate::handover::ipvs_table;
 use crate::handover::record::{self, Record};
+use crate::host::sync_daemons::{HANDOVER_TTL, is_backup_only};
 
 /// The start of the connection table is a random sample of it, and cheap to read on every kernel.
 const SAMPLE_ENTRIES: usize = 4096;
@@ -28,10 +30,14 @@ type Destination = (bool, Endpoint);
 type Listed = (ServiceState, Vec<ServerState>);
 
 /// What our services on some VIPs have to hand over.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(in crate::handover) struct Load {
-    /// One of the real servers can be used by another director.
-    pub(in crate::handover) has_movable_server: bool,
+    /// The real servers that another director can use.
+    pub(in crate::handover) servers: BTreeSet<IpAddr>,
+    /// One of them is reached through NAT.
+    pub(in crate::handover) has_nat: bool,
+    /// One of them has the other address family, so the kernel refuses to run sync daemons.
+    pub(in crate::handover) has_mixed_families: bool,
     /// One of the real servers is usable only while this host has the VIP.
     pub(in crate::handover) has_local_server: bool,
     /// There are connections or templates that can move.
@@ -46,6 +52,10 @@ pub(in crate::handover) struct Load {
 #[derive(Default)]
 pub(in crate::handover) struct Services {
     pub(in crate::handover) site: Site,
+    /// A sync receiver that no handover has started. The kernel runs only one.
+    pub(in crate::handover) other_receiver: Option<Daemon>,
+    /// The value of `net.ipv4.vs.backup_only`.
+    pub(in crate::handover) is_backup_only: bool,
     /// Sorted by address, after the firewall marks.
     listed: Vec<Listed>,
     /// The addresses of all services, including those of other programs.
@@ -61,7 +71,8 @@ pub(in crate::handover) struct Services {
 impl Services {
     /// Reads the services on the site's VIPs and the firewall marks.
     pub(in crate::handover) fn read(site: Site) -> io::Result<Self> {
-        Self::read_some(site, false)
+        let other_receiver = ipvs_table::running_receiver().filter(|daemon| daemon.ttl != HANDOVER_TTL);
+        Ok(Self { other_receiver, is_backup_only: is_backup_only(), ..Self::read_some(site, false)? })
     }
 
     /// Reads all services and treats them as ours, as the kernel's sync daemon does.
@@ -70,7 +81,7 @@ impl Services {
     }
 
     fn read_some(site: Site, takes_all: bool) -> io::Result<Self> {
-        let mut client = Client::open().map_err(io::Error::other)?;
+        let mut client = ipvs_table::open()?;
         let mut all = Vec::new();
         client.services(|service| all.push(service)).map_err(io::Error::other)?;
         all.retain(|service| mark(&service.key) != Some(FTP_MARK));
@@ -95,7 +106,8 @@ impl Services {
         let is_used = |l: &&Listed| takes_all || mark(&l.0.key).is_none() || self.is_ours(l, &self.site.vips);
         let used: Vec<&Listed> = self.listed.iter().filter(is_used).collect();
         let mut marks: BTreeMap<u32, Vec<&Listed>> = BTreeMap::new();
-        for (mark, listed) in used.iter().filter_map(|listed| Some((mark(&listed.0.key)?, *listed))) {
+        for listed in &used {
+            let Some(mark) = mark(&listed.0.key) else { continue };
             marks.entry(mark).or_default().push(listed);
         }
         self.servers = index(&used);
@@ -115,10 +127,14 @@ impl Services {
 
     /// Returns the sampled destinations on `vips`.
     fn sampled(&self, vips: &BTreeSet<IpAddr>) -> impl Iterator<Item = (&Destination, &Counts)> {
-        let ports =
-            |is_tcp, addr| (is_tcp, Endpoint { addr, port: 0 })..=(is_tcp, Endpoint { addr, port: u16::MAX });
-        let ranges = vips.iter().flat_map(move |vip| [true, false].map(|is_tcp| ports(is_tcp, *vip)));
-        ranges.flat_map(|range| self.marked.range(range))
+        let mut found = Vec::new();
+        for &addr in vips {
+            let (first, last) = (Endpoint { addr, port: 0 }, Endpoint { addr, port: u16::MAX });
+            for is_tcp in [true, false] {
+                found.extend(self.marked.range((is_tcp, first)..=(is_tcp, last)));
+            }
+        }
+        found.into_iter()
     }
 
     /// Returns true if the service is ours and receives packets for one of `vips`.
@@ -150,8 +166,14 @@ impl Services {
                 let is_nat = server.server.forward == Forward::Masq;
                 let can_move = |vip: IpAddr| self.site.can_move(vip, server.endpoint.addr, is_nat);
                 let open = if is_udp { server.inactive } else { server.active };
-                if address(&service.key).map_or_else(|| vips.iter().copied().any(can_move), can_move) {
-                    load.has_movable_server = true;
+                let is_movable = match address(&service.key) {
+                    Some(vip) => can_move(vip),
+                    None => vips.iter().copied().any(can_move),
+                };
+                if is_movable {
+                    load.servers.insert(server.endpoint.addr);
+                    load.has_nat |= is_nat;
+                    load.has_mixed_families |= Family::of(server.endpoint.addr) != service.key.family();
                     // A connection that arrived without its mark is in no counter.
                     load.has_entries |= entries(server) > 0 || self.is_sampled(server, vips);
                     load.open = load.open.saturating_add(open);
@@ -167,6 +189,11 @@ impl Services {
     /// Returns true if a service could receive packets for one of `vips`, even another program's.
     pub(in crate::handover) fn may_serve(&self, vips: &BTreeSet<IpAddr>) -> bool {
         self.on(vips).any(|(service, _)| vips.iter().any(|vip| Family::of(*vip) == service.key.family()))
+    }
+
+    /// Returns true if clients evidently connect to one of `vips`. A firewall mark alone does not show that.
+    pub(in crate::handover) fn has_clients(&self, vips: &BTreeSet<IpAddr>) -> bool {
+        !self.addresses.is_disjoint(vips) || self.sampled(vips).next().is_some()
     }
 
     /// Returns true if `address` is that of a service.
@@ -236,7 +263,11 @@ impl Services {
             // The kernel takes the type of a tunnel from the service, so any mark is better than none.
             _ if record.is_tunneled() => {}
             // With a wrong mark, the connection would end when the server leaves that other service.
-            _ => records.iter_mut().for_each(|bytes| record::clear_mark(bytes)),
+            _ => {
+                for bytes in &mut records {
+                    record::clear_mark(bytes);
+                }
+            }
         }
         records
     }
@@ -263,18 +294,22 @@ fn counts(services: &[&Listed]) -> Counts {
 }
 
 fn index(services: &[&Listed]) -> Servers {
-    let entry = |(service, servers): &&Listed| {
+    let mut table = Table::default();
+    for (service, servers) in services {
         let servers = servers.iter().map(|server| (server.endpoint, server.server)).collect();
-        (service.key, ServiceEntry { service: service.service.clone(), servers })
-    };
-    Servers::new(&Table { services: services.iter().map(entry).collect() })
+        table.services.insert(service.key, ServiceEntry { service: service.service.clone(), servers });
+    }
+    Servers::new(&table)
 }
 
 /// Counts the connections at the start of the table that belong to none of the services with an address in `keys`.
 fn sample(keys: &BTreeSet<ServiceKey>) -> io::Result<BTreeMap<Destination, Counts>> {
     let (mut table, mut line) = (BufReader::new(file::open(PATH)?), Vec::new());
     let (mut marked, end) = (BTreeMap::<Destination, Counts>::new(), clock::now() + SAMPLE_TIME);
-    for _ in (0..SAMPLE_ENTRIES).take_while(|n| *n < MIN_SAMPLE_ENTRIES || clock::now() < end) {
+    for count in 0..SAMPLE_ENTRIES {
+        if count >= MIN_SAMPLE_ENTRIES && clock::now() >= end {
+            break;
+        }
         let Some(line) = next_line(&mut table, &mut line)? else { break };
         let Some(c) = parse(&line).filter(|c| c.client.port != 0) else { continue };
         let protocol = if c.protocol == "TCP" { Protocol::Tcp } else { Protocol::Udp };

@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 
-use super::table_dump::Tally;
+use crate::handover::send::Tally;
 use crate::handover::services::Load;
 
 /// The result of a handover.
@@ -16,7 +16,7 @@ pub(super) struct Outcome {
 
 impl Outcome {
     /// `load` is from the start of the handover. `silent` is the sync group if no backup confirmed that it receives.
-    pub(super) fn new(load: Load, tally: &Tally, silent: Option<SocketAddr>) -> Self {
+    pub(super) fn new(load: &Load, tally: &Tally, silent: Option<SocketAddr>) -> Self {
         let mut outcome = Self { sent: tally.open, ..Self::default() };
         outcome.lose(load.stranded, "their real server is this host");
         if let Some(group) = silent {
@@ -52,9 +52,9 @@ mod tests {
 
     #[test]
     fn every_loss_has_a_count_and_a_reason() {
-        let load = Load { open: 40, ..Load::default() };
+        let load = &Load { open: 40, ..Load::default() };
         let tally = |open, is_complete| Tally { open, is_complete, ..Tally::default() };
-        let lost = |load, tally: Tally, silent| {
+        let lost = |load: &Load, tally: Tally, silent| {
             let outcome = Outcome::new(load, &tally, silent);
             (outcome.lost, outcome.reasons.concat())
         };
@@ -62,7 +62,7 @@ mod tests {
         for ((count, reason), expected, word) in [
             (lost(load, tally(5, false), None), 35, "too large"),
             (lost(load, tally(40, true), "224.0.0.81:8848".parse().ok()), 40, "UDP port 8848"),
-            (lost(Load { stranded: 3, ..load }, tally(40, true), None), 3, "this host"),
+            (lost(&Load { stranded: 3, ..load.clone() }, tally(40, true), None), 3, "this host"),
             (lost(load, Tally { unknown_server: 7, ..tally(33, true) }, None), 7, "new master"),
         ] {
             assert!(count == expected && reason.contains(word), "{count}: {reason}");
