@@ -11,6 +11,8 @@ mod preemption;
 mod readiness;
 mod receiver;
 mod sender;
+#[cfg(test)]
+mod simulation;
 mod takeover;
 
 pub(super) use event::{Action, Input};

@@ -10,6 +10,16 @@ const LOCAL: [u8; 4] = [10, 0, 0, 1];
 const REMOTE: [u8; 4] = [10, 0, 0, 4];
 
 impl Services {
+    /// Returns a NAT service with one connection on each of `vips`.
+    pub(in crate::handover) fn with_nat(vips: &[[u8; 4]]) -> Self {
+        let mut all: Vec<Listed> =
+            vips.iter().map(|vip| listed(ServiceKey::tcp(*vip, 80), REMOTE, 1)).collect();
+        for (_, servers) in &mut all {
+            servers[0].server.forward = Forward::Masq;
+        }
+        Self { addresses: vips.iter().map(|vip| IpAddr::from(*vip)).collect(), ..services(all, &[]) }
+    }
+
     pub(in crate::handover) fn with_addresses(vips: BTreeSet<IpAddr>, addresses: BTreeSet<IpAddr>) -> Self {
         Self { site: Site { vips, ..Site::default() }, addresses, ..Self::default() }
     }
