@@ -263,4 +263,7 @@ fn handover_works_over_ipv6_and_warns_about_mixed_families() {
     wait_for(0);
     let log = daemons[0].log();
     assert!(log.contains("connections will be reset") && log.contains("another address family"), "{log}");
+    wait(20 * SECONDS, "the status to show it", || {
+        directors[0].ok("vrrpd status --json").contains("mixed_families")
+    });
 }

@@ -19,7 +19,7 @@ const DROP_IN: &str = "/run/keepalived -n -l -f /etc/vrrp.conf";
 const SERVER: &str = "192.168.15.102";
 /// More than any kernel lists in the time that a handover allows for a small table.
 const CLOSED_ENTRIES: u32 = 30_000;
-const LARGE_TABLE: &str = "the connection table is large";
+pub(crate) const LARGE_TABLE: &str = "the connection table is large";
 
 /// Two directors with a configured service on port 80, a real server and a client.
 struct Cluster {
@@ -67,31 +67,11 @@ impl Cluster {
         status["handover"].clone()
     }
 
-    /// Creates entries in FIN_WAIT through the kernel's sync receiver.
-    fn close_connections(&self, director: &Host) {
-        director.ok("ipvsctl --start-daemon backup --mcast-interface ens192 --mcast-port 9000");
-        let socket = self.client.on_net(|| UdpSocket::bind("0.0.0.0:0").unwrap());
-        SockRef::from(&socket).set_multicast_if_v4(&Ipv4Addr::new(192, 168, 8, 50)).unwrap();
-        let mut packer = Packer::new(0);
-        for n in 0..CLOSED_ENTRIES {
-            let head = [0, 6, 0, 36, 0, 0, 1, 3, 0, 4, 4, 0, 0, 80, 0, 80, 0, 0, 0, 0, 0, 0, 3, 0];
-            let ends = [192, 168, 15, 111, 192, 168, 15, 102];
-            if let Some(message) = packer.push(&[&head[..], &(0xc612_0000 + n).to_be_bytes(), &ends].concat())
-            {
-                socket.send_to(&message, (GROUP, 9000)).unwrap();
-            }
-            if n % 1000 == 0 {
-                pause(Duration::from_millis(10));
-            }
-        }
-        director.ok("ipvsctl --stop-daemon backup");
-    }
-
     /// Starts a cluster whose master has a table that is too large to list while the VIP moves.
     fn with_large_table(command: &str, prepare: impl Fn(&Host)) -> Self {
         let cluster = Self::start(command, [SERVER; 2], prepare);
         wait(TIMEOUT, "both to be ready", || [0, 1].iter().all(|n| cluster.handover(*n)["state"] == "ready"));
-        cluster.close_connections(&cluster.directors[0]);
+        close_connections(&cluster.client, &cluster.directors[0], [192, 168, 15, 102]);
         cluster
     }
 
@@ -105,7 +85,26 @@ impl Cluster {
     }
 }
 
-fn request(mut stream: &TcpStream) -> io::Result<()> {
+/// Creates entries in FIN_WAIT through the kernel's sync receiver.
+pub(crate) fn close_connections(client: &Host, director: &Host, server: [u8; 4]) {
+    director.ok("ipvsctl --start-daemon backup --mcast-interface ens192 --mcast-port 9000");
+    let socket = client.on_net(|| UdpSocket::bind("0.0.0.0:0").unwrap());
+    SockRef::from(&socket).set_multicast_if_v4(&Ipv4Addr::new(192, 168, 8, 50)).unwrap();
+    let mut packer = Packer::new(0);
+    for n in 0..CLOSED_ENTRIES {
+        let head = [0, 6, 0, 36, 0, 0, 1, 3, 0, 4, 4, 0, 0, 80, 0, 80, 0, 0, 0, 0, 0, 0, 3, 0];
+        let ends = [[192, 168, 15, 111], server].concat();
+        if let Some(message) = packer.push(&[&head[..], &(0xc612_0000 + n).to_be_bytes(), &ends].concat()) {
+            socket.send_to(&message, (GROUP, 9000)).unwrap();
+        }
+        if n % 1000 == 0 {
+            pause(Duration::from_millis(10));
+        }
+    }
+    director.ok("ipvsctl --stop-daemon backup");
+}
+
+pub(crate) fn request(mut stream: &TcpStream) -> io::Result<()> {
     stream.write_all(b"x\n")?;
     stream.read_exact(&mut [0; 7])
 }
@@ -185,6 +184,12 @@ fn connections_that_cannot_move_are_reset_and_reported() {
             cluster.logs()
         );
     }
+}
+
+#[test]
+fn a_backup_without_the_real_server_is_not_ready() {
+    let cluster = Cluster::start(VRRPD, [SERVER, "192.168.15.103"], |_| ());
+    wait(TIMEOUT, "the master to report it", || cluster.handover(0)["cause"] == "no_services");
 }
 
 #[test]

@@ -3,6 +3,7 @@
 
 mod connections;
 mod handover;
+mod handover_instances;
 mod handover_limits;
 mod manual_changes;
 mod restart_after_kill;
