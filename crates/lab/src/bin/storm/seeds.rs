@@ -7,11 +7,14 @@ use std::time::Duration;
 use lab::pause;
 use lab::storm::check::{Invariant, Violation};
 use lab::storm::plan::{Layout, Mode, Schedule, generate, shrink};
-use lab::storm::play::{Doubts, Report, run};
+use lab::storm::play::{Coverage, Report, run};
 
 use crate::{Options, Seeds};
 
 const MAX_VIOLATIONS_SHOWN: usize = 6;
+/// The share of the planned steps that must be compared, in a run of at least [`MIN_SAMPLE`] schedules.
+const MIN_COMPARED_PERCENT: usize = 80;
+const MIN_SAMPLE: usize = 20;
 /// The time between the starts of two workers, so that the clusters do not all boot at once.
 const STAGGER: Duration = Duration::from_millis(300);
 
@@ -33,8 +36,9 @@ pub(crate) fn play(schedules: &[(String, Schedule)], options: &Options) -> bool 
     let results = parallel_map(schedules, jobs, |(name, schedule)| {
         let report = run(schedule, options.timeout());
         println!("{}", describe(name, schedule, &report, options));
-        report.violations.into_iter().next()
+        (report.violations.into_iter().next(), report.coverage)
     });
+    let (results, coverages): (Vec<_>, Vec<_>) = results.into_iter().unzip();
     let failures: Vec<_> =
         schedules.iter().zip(results).filter_map(|(run, result)| Some((run, result?))).collect();
     for ((name, schedule), violation) in failures.iter().filter(|_| !options.no_shrink) {
@@ -50,8 +54,22 @@ pub(crate) fn play(schedules: &[(String, Schedule)], options: &Options) -> bool 
     }
     let errors = failures.iter().filter(|(_, violation)| is_lab_fault(violation)).count();
     let (passed, failed) = (schedules.len() - failures.len(), failures.len() - errors);
+    let has_compared_enough = report_coverage(&coverages);
     println!("{passed} passed, {failed} failed, {errors} without a result");
-    failures.is_empty()
+    failures.is_empty() && has_compared_enough
+}
+
+/// Prints how many steps were compared with keepalived, and returns false if they are too few.
+fn report_coverage(coverages: &[Coverage]) -> bool {
+    let planned: usize = coverages.iter().map(|coverage| coverage.planned).sum();
+    let compared: usize = coverages.iter().map(|coverage| coverage.compared).sum();
+    let Some(percent) = (compared * 100).checked_div(planned) else { return true };
+    println!("{compared} of {planned} steps compared ({percent}%)");
+    if coverages.len() >= MIN_SAMPLE && percent < MIN_COMPARED_PERCENT {
+        println!("FAILED: at least {MIN_COMPARED_PERCENT}% of the steps must be compared");
+        return false;
+    }
+    true
 }
 
 /// Returns true if a run says nothing about the daemons, for example because the machine was overloaded.
@@ -60,21 +78,25 @@ fn is_lab_fault(violation: &Violation) -> bool {
 }
 
 fn describe(name: &str, schedule: &Schedule, report: &Report, options: &Options) -> String {
-    let (layout, steps) = (schedule.settings.layout(), schedule.steps.len());
-    let mut summary = format!("{name}: layout {layout}, {steps} steps");
-    if !schedule.settings.is_compared() {
-        summary += &format!(", {} requests", report.requests);
+    let Coverage { planned, compared, diverged_by, unconfirmed, stalled_plays } = report.coverage;
+    let mut summary = format!("{name}: layout {}, ", schedule.settings.layout());
+    if schedule.settings.is_compared() {
+        summary += &format!("{compared} of {planned} steps compared");
+    } else {
+        summary += &format!("{} steps, {} requests", schedule.steps.len(), report.requests);
     }
-    let Doubts { unconfirmed, stalled_plays } = report.doubts;
+    if let Some(rule) = diverged_by {
+        summary += &format!(", diverged by '{rule}'");
+    }
     if stalled_plays > 0 {
         summary += &format!(", {stalled_plays} stalled plays discarded");
     }
     if report.violations.is_empty() && unconfirmed > 0 {
         let log = options.save_log(name, &report.log);
-        return format!("ok     {summary}, {unconfirmed} differences in only one play; {log}");
+        return format!("unsure {summary}, {unconfirmed} differences in only one play; {log}");
     }
     if report.violations.is_empty() {
-        return format!("ok     {summary}");
+        return format!("{} {summary}", if compared < planned { "partly" } else { "ok    " });
     }
     let verdict = if is_lab_fault(&report.violations[0]) { "ERROR " } else { "FAILED" };
     let mut lines = vec![format!("{verdict} {summary}")];

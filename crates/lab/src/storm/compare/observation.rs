@@ -36,7 +36,7 @@ keywords! {
         Order = "order",
         /// An event that comes much later than under keepalived.
         Delay = "delay",
-        /// The credentials and the environment of a script.
+        /// The credentials and the environment of a script, or the output of the original's configuration test.
         Context = "context",
         /// The running processes of one kind.
         Process = "process",
@@ -74,9 +74,9 @@ pub(crate) struct Observation {
 }
 
 impl Observation {
-    /// Returns true if every client gets an answer.
-    pub(super) fn serves_all(&self) -> bool {
-        self.state.iter().all(|(key, answer)| key.topic != Topic::Client || !is_failure(answer))
+    /// Returns the texts of the events with this key.
+    pub(super) fn history(&self, key: &Key) -> Vec<&str> {
+        self.events.iter().filter(|event| event.key == *key).map(|event| event.text.as_str()).collect()
     }
 
     /// Returns the hosts that have an address, other than on the loopback interface of a real server.

@@ -1,4 +1,3 @@
-use std::fs;
 use std::time::Duration;
 
 use super::*;
@@ -92,8 +91,8 @@ fn an_intended_difference_does_not_cover_its_opposite() {
 #[test]
 fn a_repair_without_an_election_must_serve_clients() {
     let theirs = ["0 d1 log A = BACKUP", "1 d2 log A = MASTER", "client client vip = d2"];
-    let verdict = judge("delete-vip d1", &theirs, &["client client vip = d1"]);
-    assert!(verdict.unlisted.is_empty() && verdict.has_diverged);
+    let verdict = judge_with("compare=1 nopreempt=1", "delete-vip d1", &theirs, &["client client vip = d1"]);
+    assert!(verdict.unlisted.is_empty() && verdict.diverged_by.is_some());
     assert_eq!(unlisted("delete-vip d1", &theirs, &["client client vip = no answer"]), [Topic::Client]);
 }
 
@@ -131,18 +130,6 @@ fn a_reload_excuses_missing_fifo_lines_only_on_its_host_and_until_a_restart() {
     assert!(is_excused("hup d1 vrrpd"));
     assert!(!is_excused("hup d2 vrrpd"));
     assert!(!is_excused("hup d1 vrrpd; restart d1"));
-}
-
-#[test]
-fn the_manual_lists_exactly_the_intended_differences() {
-    const PATH: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../doc/differences.md");
-    const HEADER: &str = "| lvs-tools | Why that is never worse |\n|---|---|\n";
-    let page = fs::read_to_string(PATH).unwrap();
-    let (_, rest) = page.split_once(HEADER).unwrap();
-    let table = rest.lines().take_while(|line| line.starts_with('|'));
-    let rows =
-        Vec::from_iter(INTENDED.iter().map(|entry| format!("| {} | {} |", entry.behavior, entry.reason)));
-    assert!(table.eq(&rows), "doc/differences.md must have these rows:\n{}", rows.join("\n"));
 }
 
 #[test]

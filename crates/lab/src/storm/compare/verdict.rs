@@ -1,8 +1,9 @@
 //! Sorts the differences of one step into intended and unlisted ones.
 
 use super::difference::differences;
+use super::intended::rules;
 use super::observation::is_failure;
-use super::{Difference, INTENDED, Intended, Key, Observation, Topic};
+use super::{Difference, Intended, Key, Observation, Topic};
 use crate::storm::plan::{Action, DaemonOp, Instance, Layout, Node, Settings, SiteOp};
 
 /// An action and what both sites observed after it.
@@ -18,12 +19,12 @@ pub(crate) struct Step<'a> {
     pub(crate) ours: &'a Observation,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Verdict {
-    pub(crate) intended: Vec<Difference>,
+    pub(crate) intended: Vec<(Difference, &'static Intended)>,
     pub(crate) unlisted: Vec<Difference>,
-    /// True if the sites are now in such different states that later steps cannot be compared.
-    pub(crate) has_diverged: bool,
+    /// The rule by which the sites are now in such different states that later steps cannot be compared.
+    pub(crate) diverged_by: Option<&'static str>,
 }
 
 impl Step<'_> {
@@ -54,11 +55,6 @@ impl Step<'_> {
         Self { settings: if is_outdated { self.old_settings } else { self.settings }, ..*self }
     }
 
-    /// Returns the entries that cover a difference.
-    fn entries(&self, difference: &Difference) -> impl Iterator<Item = &'static Intended> {
-        INTENDED.iter().filter(move |entry| (entry.covers)(&self.on(difference.key.host), difference))
-    }
-
     /// Returns true for the client of a VIP without a master on both sites, if the directors also have it on their
     /// loopback interfaces. The last master then answers until the client's ARP entry expires, which takes a random time.
     fn depends_on_arp_cache(&self, Difference { key, .. }: &Difference) -> bool {
@@ -87,12 +83,19 @@ impl Step<'_> {
         all.retain(|difference| {
             !self.depends_on_arp_cache(difference) && !self.has_crossed_adverts(difference)
         });
-        if all.iter().flat_map(|d| self.entries(d)).any(|entry| entry.diverges) {
-            return Verdict { intended: all, unlisted: Vec::new(), has_diverged: true };
+        let covers = |rule: &Intended, d: &Difference| (rule.covers)(&self.on(d.key.host), d);
+        let causes: Vec<_> = rules()
+            .filter(|rule| rule.consequences.is_some() && all.iter().any(|d| covers(rule, d)))
+            .collect();
+        let mut verdict = Verdict { diverged_by: causes.first().map(|rule| rule.name), ..Verdict::default() };
+        for d in all {
+            let cause =
+                causes.iter().find(|rule| rule.consequences.is_some_and(|explains| explains(self, &d)));
+            match rules().find(|rule| covers(rule, &d)).or(cause.copied()) {
+                Some(rule) => verdict.intended.push((d, rule)),
+                None => verdict.unlisted.push(d),
+            }
         }
-        let (intended, unlisted): (Vec<_>, Vec<_>) =
-            all.iter().cloned().partition(|d| self.entries(d).next().is_some());
-        let has_diverged = unlisted.iter().any(|difference| difference.key.topic == Topic::Client);
-        Verdict { intended, unlisted, has_diverged }
+        verdict
     }
 }

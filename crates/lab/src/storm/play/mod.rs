@@ -20,4 +20,4 @@ mod site;
 
 pub use cluster::Cluster;
 pub use run::{CONVERGENCE_TIMEOUT, Report, run};
-pub use site::Doubts;
+pub use site::Coverage;

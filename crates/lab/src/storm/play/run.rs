@@ -11,7 +11,7 @@ use super::director::DirectorHost;
 use super::journal::Journal;
 use super::network::set_link;
 use super::process::Loaded;
-use super::site::{self, Doubts};
+use super::site::{self, Coverage};
 use crate::pause;
 use crate::storm::check::{Invariant, Violation};
 use crate::storm::plan::topology::NIC;
@@ -32,8 +32,8 @@ pub struct Report {
     pub violations: Vec<Violation>,
     /// The number of requests in the background traffic.
     pub requests: u64,
-    /// What a comparison with keepalived has not counted.
-    pub doubts: Doubts,
+    /// How much a comparison with keepalived has covered.
+    pub coverage: Coverage,
     /// The actions and the logs of all daemons, in chronological order.
     pub log: String,
 }
@@ -41,10 +41,10 @@ pub struct Report {
 /// Plays a schedule on a new cluster. `timeout` limits each wait for convergence.
 pub fn run(schedule: &Schedule, timeout: Duration) -> Report {
     let journal = Journal::default();
-    let mut doubts = Doubts::default();
+    let mut coverage = Coverage::default();
     let play = || {
         if schedule.settings.is_compared() {
-            doubts = site::compare(schedule, &journal);
+            coverage = site::compare(schedule, &journal);
             return 0;
         }
         let mut cluster = Cluster::with_journal(&schedule.settings, journal.clone());
@@ -70,7 +70,7 @@ pub fn run(schedule: &Schedule, timeout: Duration) -> Report {
         journal.report([Invariant::Lab.violated(message.to_owned())]);
         0
     });
-    Report { violations: journal.take_violations(), requests, doubts, log: journal.take_log() }
+    Report { violations: journal.take_violations(), requests, coverage, log: journal.take_log() }
 }
 
 impl Cluster {

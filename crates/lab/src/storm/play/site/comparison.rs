@@ -11,7 +11,7 @@ use lvs_core::sys::rtnl::Rtnl;
 use super::twin::Twin;
 use crate::pause;
 use crate::storm::check::{Invariant, Violation};
-use crate::storm::compare::{Difference, Observation, Step, Verdict};
+use crate::storm::compare::{Difference, Observation, Step, Topic, Verdict};
 use crate::storm::plan::{Action, DaemonOp, Program, Schedule, Settings};
 use crate::storm::play::journal::Journal;
 use crate::tools::stall_monitor::StallMonitor;
@@ -26,52 +26,71 @@ const MAX_STALLED_PLAYS: usize = 4;
 const BOOT_GAP: Duration = Duration::from_millis(800);
 const MAX_BOOT_GAPS: usize = 30;
 
-/// What a comparison has seen, but has not counted as a difference.
+/// How much of a schedule a comparison has covered.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Doubts {
-    /// The number of differences that appeared in only one of two plays.
+pub struct Coverage {
+    /// The number of steps with something to observe, including the first starts and the last stops.
+    pub planned: usize,
+    /// The number of those that were played and had only intended differences.
+    pub compared: usize,
+    /// The rule after which the remaining steps could not be compared.
+    pub diverged_by: Option<&'static str>,
+    /// The number of differences that a second play did not repeat. Their steps do not count as compared.
     pub unconfirmed: usize,
     /// The number of plays that were discarded because the machine stalled.
     pub stalled_plays: usize,
 }
 
+/// The result of one play.
+#[derive(Default)]
+struct Play {
+    coverage: Coverage,
+    violations: Vec<Violation>,
+    /// The number of actions up to the last violation.
+    actions_to_repeat: usize,
+}
+
 /// Reports the differences that appear in two plays. A single play can differ because one side lost a race.
-pub(in crate::storm::play) fn compare(schedule: &Schedule, journal: &Journal) -> Doubts {
+pub(in crate::storm::play) fn compare(schedule: &Schedule, journal: &Journal) -> Coverage {
+    let on_each =
+        |op| schedule.settings.directors().iter().map(move |d| Action::Daemon(op, *d, Program::Vrrpd));
+    let steps = schedule.steps.iter().map(|step| step.action.clone());
+    let actions: Vec<_> = on_each(DaemonOp::Start).chain(steps).chain(on_each(DaemonOp::Stop)).collect();
     // Reading a link waits for the kernel's network lock, which all namespaces share.
     let mut rtnl = Rtnl::open().expect("a netlink socket");
     let stalls = StallMonitor::with_probe(STALL_CHECK_INTERVAL, move || drop(rtnl.link_at(1)));
     let mut stalled_plays = 0;
-    let mut play_without_stall = || {
+    let mut play_without_stall = |actions| {
         while stalled_plays < MAX_STALLED_PLAYS {
-            match play(schedule, &stalls, journal) {
+            match play(&schedule.settings, actions, &stalls, journal) {
+                Some(play) => return play,
                 None => stalled_plays += 1,
-                violations => return violations,
             }
         }
         journal.report([Invariant::Lab.violated("the machine keeps stalling; try fewer --jobs".to_owned())]);
-        None
+        Play::default()
     };
-    let first = play_without_stall().filter(|first| !first.is_empty());
-    let unconfirmed = first.and_then(|first| {
+    let Play { mut coverage, violations, actions_to_repeat } = play_without_stall(&actions);
+    if !violations.is_empty() {
         journal.note("playing again to confirm the differences".to_owned());
-        let is_confirmed = |violation: &Violation| first.iter().any(|earlier| earlier.is_like(violation));
-        let (confirmed, others): (Vec<_>, Vec<_>) = play_without_stall()?.into_iter().partition(is_confirmed);
-        let unconfirmed = first.len().saturating_sub(confirmed.len()) + others.len();
-        journal.report(confirmed);
-        Some(unconfirmed)
-    });
-    Doubts { unconfirmed: unconfirmed.unwrap_or(0), stalled_plays }
+        let repeated = play_without_stall(&actions[..actions_to_repeat]).violations;
+        for violation in violations {
+            if repeated.iter().any(|other| other.is_like(&violation)) {
+                journal.report([violation]);
+            } else {
+                coverage.unconfirmed += 1;
+            }
+        }
+    }
+    let planned = actions.iter().filter(|action| !matches!(action, Action::Set(_))).count();
+    Coverage { planned, stalled_plays, ..coverage }
 }
 
-/// Returns the unlisted differences, or `None` if the machine has stalled.
-fn play(schedule: &Schedule, stalls: &StallMonitor, journal: &Journal) -> Option<Vec<Violation>> {
-    let mut twins = boot(&schedule.settings, stalls, journal);
-    let on_each =
-        |op| schedule.settings.directors().iter().map(move |d| Action::Daemon(op, *d, Program::Vrrpd));
-    let steps = schedule.steps.iter().map(|step| step.action.clone());
-    let (mut violations, mut reported) = (Vec::new(), BTreeSet::new());
-    let actions: Vec<_> = on_each(DaemonOp::Start).chain(steps).chain(on_each(DaemonOp::Stop)).collect();
-    let mut old_settings = schedule.settings.clone();
+/// Returns `None` if the machine has stalled.
+fn play(settings: &Settings, actions: &[Action], stalls: &StallMonitor, journal: &Journal) -> Option<Play> {
+    let mut twins = boot(settings, stalls, journal);
+    let (mut play, mut reported) = (Play::default(), BTreeSet::new());
+    let mut old_settings = settings.clone();
     for (index, action) in actions.iter().enumerate() {
         if matches!(action, Action::Set(_)) {
             old_settings = twins[1].settings().clone();
@@ -91,21 +110,29 @@ fn play(schedule: &Schedule, stalls: &StallMonitor, journal: &Journal) -> Option
             theirs: &theirs,
             ours: &ours,
         };
-        let Verdict { intended, unlisted, has_diverged } = step.judge();
-        intended
-            .iter()
-            .for_each(|difference| journal.note(format!("intended: {}", describe(difference, action))));
-        for difference in unlisted {
-            let detail = describe(&difference, action);
-            journal.note(format!("DIFFERENT {detail}"));
-            violations.extend(reported.insert(difference.key).then(|| Invariant::Parity.violated(detail)));
+        let Verdict { intended, unlisted, diverged_by } = step.judge();
+        for (difference, rule) in intended {
+            journal.note(format!("intended ({}): {}", rule.name, describe(&difference, action)));
+            journal.note(format!("    {} {}", rule.behavior, rule.reason));
         }
-        if has_diverged {
+        for difference in &unlisted {
+            let detail = describe(difference, action);
+            journal.note(format!("DIFFERENT {detail}"));
+            if reported.insert(difference.key.clone()) {
+                play.violations.push(Invariant::Parity.violated(detail));
+                play.actions_to_repeat = index + 1;
+            }
+        }
+        if unlisted.is_empty() && !matches!(action, Action::Set(_)) {
+            play.coverage.compared += 1;
+        }
+        if diverged_by.is_some() || unlisted.iter().any(|difference| difference.key.topic == Topic::Client) {
             journal.note("the sites have diverged".to_owned());
+            play.coverage.diverged_by = diverged_by;
             break;
         }
     }
-    Some(violations)
+    Some(play)
 }
 
 /// Boots both copies of a site once the machine is calm. Sites boot one at a time, because all plays end at the same stall,

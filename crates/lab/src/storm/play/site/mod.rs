@@ -11,5 +11,5 @@ mod state;
 mod surroundings;
 mod twin;
 
-pub use comparison::Doubts;
+pub use comparison::Coverage;
 pub(super) use comparison::compare;

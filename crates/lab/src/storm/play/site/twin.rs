@@ -10,7 +10,9 @@ use super::clients::Clients;
 use super::recorder::{Recorder, Recording};
 use super::{state, surroundings};
 use crate::storm::compare::{Observation, Topic};
-use crate::storm::plan::{Action, DaemonOp, Director, Instance, Node, Program, Settings, SiteOp, Tracking};
+use crate::storm::plan::{
+    Action, DaemonOp, Director, Instance, Node, Program, Settings, SiteOp, Software, Tracking,
+};
 use crate::storm::play::Cluster;
 use crate::storm::play::journal::Journal;
 use crate::storm::play::process::Process;
@@ -174,6 +176,13 @@ impl Twin {
             (SiteOp::Test, _) => {
                 let output = director.host.run(&format!("{} -t", director.keepalived_command()));
                 let verdict = if output.status == 0 { "accepted" } else { "refused" };
+                if director.software == Software::Original {
+                    self.recording.add(
+                        clock::now(),
+                        Topic::Context.key(Node::Director(id), "test"),
+                        output.stderr.clone(),
+                    );
+                }
                 self.cluster.journal.note(output.to_string());
                 self.recording.add(clock::now(), Topic::Exit.key(Node::Director(id), "test"), verdict.into());
             }
