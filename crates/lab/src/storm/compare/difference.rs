@@ -36,9 +36,14 @@ pub(super) fn differences(action: &Action, theirs: &Observation, ours: &Observat
     let compare = |key: &Key| {
         let [theirs, ours] =
             [&their_values, &our_values].map(|all| all.get(key).cloned().unwrap_or_default());
-        // Whether a script has run at all, and who has answered a connection, are topics of their own.
-        let is_comparable = !matches!(key.topic, Topic::Context | Topic::Connection)
-            || !(theirs.is_empty() || ours.is_empty());
+        // Whether a script has run at all, who has answered a connection, and which servers exist, are topics of their own.
+        let is_comparable = match key.topic {
+            Topic::Context | Topic::Connection | Topic::Choice => !(theirs.is_empty() || ours.is_empty()),
+            Topic::Sequence => {
+                BTreeSet::from_iter(theirs.split(", ")) == BTreeSet::from_iter(ours.split(", "))
+            }
+            _ => true,
+        };
         (theirs != ours && is_comparable).then(|| Difference { key: key.clone(), theirs, ours })
     };
     let mut found: Vec<_> = keys.into_iter().filter_map(compare).collect();

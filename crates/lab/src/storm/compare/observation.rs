@@ -14,10 +14,14 @@ keywords! {
         Client = "client",
         /// Whether connections that were open before the step still work, are reset or hang.
         Connection = "connection",
+        /// The real server that a hashing scheduler picks for one of some fixed clients.
+        Choice = "choice",
         /// An address of a host.
         Address = "address",
         /// A service of the IPVS table, with its real servers, or a sync daemon.
         Table = "table",
+        /// The kernel's order of a service's real servers.
+        Sequence = "sequence",
         /// The routes to one destination.
         Route = "route",
         /// The policy rules of one priority.

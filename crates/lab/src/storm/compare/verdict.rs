@@ -4,7 +4,7 @@ use super::difference::differences;
 use super::intended::rules;
 use super::observation::is_failure;
 use super::{Difference, Intended, Key, Observation, Topic};
-use crate::storm::plan::{Action, DaemonOp, Instance, Layout, Node, Settings, SiteOp};
+use crate::storm::plan::{Action, DaemonOp, HostOp, Instance, Layout, Node, Settings, SiteOp};
 
 /// An action and what both sites observed after it.
 #[derive(Clone, Copy)]
@@ -78,10 +78,25 @@ impl Step<'_> {
             && (has_extra_line(theirs, ours) || has_extra_line(ours, theirs))
     }
 
+    /// Returns true for the order of servers and its effects, once several servers may have entered a table at the same time.
+    /// Both programs add them as their checks pass, and those start after a random delay.
+    fn depends_on_check_phases(&self, Difference { key, .. }: &Difference) -> bool {
+        let cuts_off_servers = |action: &Action| {
+            matches!(action, Action::Link(..) | Action::Cable(..) | Action::Host(HostOp::Replug, _))
+        };
+        let enter_together = self.settings.is_on("alpha")
+            || self.settings.is_on("bindto")
+            || self.so_far().any(cuts_off_servers);
+        let never_leave = self.settings.is_on("inhibit") && !self.has_changed("inhibit");
+        matches!(key.topic, Topic::Sequence | Topic::Choice) && enter_together && !never_leave
+    }
+
     pub(crate) fn judge(&self) -> Verdict {
         let mut all = differences(self.action, self.theirs, self.ours);
         all.retain(|difference| {
-            !self.depends_on_arp_cache(difference) && !self.has_crossed_adverts(difference)
+            !self.depends_on_arp_cache(difference)
+                && !self.has_crossed_adverts(difference)
+                && !self.depends_on_check_phases(difference)
         });
         let covers = |rule: &Intended, d: &Difference| (rule.covers)(&self.on(d.key.host), d);
         let causes: Vec<_> = rules()

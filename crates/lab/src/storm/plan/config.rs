@@ -3,11 +3,10 @@
 pub(crate) mod site;
 
 use lvs_core::addr::Family;
-use lvs_core::ipvs::table::Forward;
 
-use super::topology::{MAIN_PORT, NIC};
+use super::topology::{MAIN_MARK, MAIN_PORT, NIC};
 use super::{
-    Corruption, Director, Instance, Layout, Node, SCRIPT_WEIGHT, Settings, Tracking, VirtualService,
+    Corruption, Director, Instance, Layout, Node, SCRIPT_WEIGHT, Server, Settings, Tracking, VirtualService,
 };
 
 /// The tracked script fails while this file exists.
@@ -114,30 +113,70 @@ fn instance(settings: &Settings, director: Director, instance: Instance) -> Stri
 fn virtual_server(settings: &Settings, director: Director, service: VirtualService) -> String {
     let port = service.vip.port;
     let address = |host| service.endpoint(host).addr;
+    let name = format!("{port}{}", only_if(service.vip.addr.is_ipv6(), "/ipv6"));
+    let scheduler = settings.text(if settings.text("hash") == "none" { "scheduler" } else { "hash" });
     let mut body = vec![
         "delay_loop 1".to_owned(),
         format!("protocol {}", service.protocol),
-        format!("lb_algo {}", settings.text("scheduler")),
-        format!("lb_kind {}", if service.forward == Forward::Masq { "NAT" } else { "DR" }),
+        format!("lb_algo {scheduler}"),
+        format!("lb_kind {}", service.method().0),
+        only_if(settings.is_on("alpha"), "alpha"),
+        only_if(settings.is_on("omega"), "omega"),
         format!("quorum {}", settings.text("quorum")),
         only_if(settings.is_on("persistence"), format!("persistence_timeout {PERSISTENCE_TIMEOUT}")),
         only_if(settings.has_sorry_server(), format!("sorry_server {} {port}", address(Node::Sorry))),
-        site::hooks(settings, "quorum", &["up", "down"], &format!("VS {port}")),
+        site::hooks(settings, "quorum", &["up", "down"], &format!("VS {name}")),
     ];
-    let check = format!("connect_port {MAIN_PORT}\nconnect_timeout 3\nretry 1\ndelay_before_retry 1");
-    let source = only_if(settings.is_on("bindto"), format!("bindto {}", service.vip.addr));
     let is_used =
         |server: &_| !settings.has_own_server() || settings.host_of(*server) == Node::Director(director);
     body.extend(settings.configured_servers().into_iter().filter(is_used).map(|server| {
         let body = [
             format!("weight {}", settings.weight(server)),
             only_if(settings.is_on("inhibit"), "inhibit_on_failure"),
-            site::hooks(settings, "notify", &["up", "down"], &format!("RS {server} {port}")),
-            block("TCP_CHECK", [check.clone(), source.clone()]),
+            site::hooks(settings, "notify", &["up", "down"], &format!("RS {server} {name}")),
+            health_check(settings, service, server),
         ];
         block(&format!("real_server {} {port}", address(settings.host_of(server))), body)
     }));
-    block(&format!("virtual_server {} {port}", service.vip.addr), body)
+    let vip = service.vip.addr;
+    match settings.text("target") {
+        "mark" if service.is_main() => block(&format!("virtual_server fwmark {MAIN_MARK}"), body),
+        "group" if service.is_main() => lines([
+            block(
+                "virtual_server_group web",
+                [format!("{vip} {port}"), format!("{} {port}", Instance::B.vip())],
+            ),
+            block("virtual_server group web", body),
+        ]),
+        _ => block(&format!("virtual_server {vip} {port}"), body),
+    }
+}
+
+fn health_check(settings: &Settings, service: VirtualService, server: Server) -> String {
+    let connection = lines([
+        format!("connect_port {MAIN_PORT}\nconnect_timeout 3\nretry 1\ndelay_before_retry 1"),
+        only_if(
+            settings.is_on("bindto") && service.vip.addr.is_ipv4(),
+            format!("bindto {}", service.vip.addr),
+        ),
+    ]);
+    match settings.text("check") {
+        "http" if service.is_main() => {
+            let url = format!("path /\nstatus_code 200\nstatus_code 301\nregex {}", settings.host_of(server));
+            block("HTTP_GET", [connection, block("url", [url])])
+        }
+        // Processes are expensive in the lab's kernel, so this check runs less often.
+        "misc" if service.is_main() => block(
+            "MISC_CHECK",
+            [format!("misc_path \"/usr/bin/test ! -s {}\"\ndelay_loop 3\nwarmup 1", outage_file(server))],
+        ),
+        _ => block("TCP_CHECK", [connection]),
+    }
+}
+
+/// The file on each director that makes a server's MISC_CHECK fail unless it is empty or missing.
+pub(crate) fn outage_file(server: Server) -> String {
+    format!("/run/storm/{server}-outage")
 }
 
 fn only_if(condition: bool, text: impl Into<String>) -> String {

@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use std::str::FromStr;
 
 use lvs_core::addr::{Endpoint, Family, Prefix};
-use lvs_core::ipvs::table::{Forward, Protocol, ServiceKey};
+use lvs_core::ipvs::table::{Forward, Protocol, ServiceKey, Tunnel};
 
 use super::site::SITE_KNOBS;
 use super::topology::{MAIN_PORT, MOVING_VIP, SECOND_PORT, UDP_PORT};
@@ -75,7 +75,7 @@ const fn disruptive(knob: Knob) -> Knob {
 
 pub(super) const FIXED: &[Program] = &[];
 pub(super) const VRRPD: &[Program] = &[Program::Vrrpd];
-const TCPCHECK: &[Program] = &[Program::Tcpcheck];
+pub(super) const TCPCHECK: &[Program] = &[Program::Tcpcheck];
 pub(super) const EVEN: &[&str] = &["0", "1"];
 pub(super) const RARELY: &[&str] = &["0", "0", "0", "1"];
 const PRIORITIES: &[&str] = &["100", "120", "140"];
@@ -241,6 +241,7 @@ impl Settings {
     pub(crate) fn software(&self, director: Director) -> Software {
         match (self.is_compared(), self.is_on("keepalived")) {
             (true, true) => Software::Original,
+            (true, false) if self.text("original").parse() == Ok(director) => Software::Original,
             (true, false) => Software::DropIn,
             (false, true) if director == Director::D2 => Software::Peer,
             _ if self.is_on(&format!("drop-in.{director}")) && self.layout() != Layout::Announce => {
@@ -329,7 +330,10 @@ impl Settings {
 
     pub(crate) fn configured_servers(&self) -> Vec<Server> {
         let is_fixed = |server: &Server| *server == Server::S1 || self.layout() == Layout::Local;
-        self.servers().iter().copied().filter(|s| is_fixed(s) || self.is_on(&format!("has.{s}"))).collect()
+        let mut servers = self.servers().to_vec();
+        servers.retain(|s| is_fixed(s) || self.is_on(&format!("has.{s}")));
+        servers.sort_by_key(|server| self.text("order").find(&server.to_string()));
+        servers
     }
 
     pub(crate) fn weight(&self, server: Server) -> u32 {
@@ -345,7 +349,11 @@ impl Settings {
     }
 
     pub(crate) fn services(&self) -> Vec<VirtualService> {
-        let ipv4 = if self.layout() == Layout::Nat { Forward::Masq } else { Forward::Route };
+        let ipv4 = match self.layout() {
+            Layout::Nat => Forward::Masq,
+            Layout::Direct if self.is_on("tunnel") => Forward::Tunnel(Tunnel::Ipip),
+            _ => Forward::Route,
+        };
         let service = |protocol, instance: Instance, port, forward| VirtualService {
             protocol,
             vip: Endpoint::new(instance.vip(), port),
@@ -374,6 +382,19 @@ pub(crate) struct VirtualService {
 impl VirtualService {
     pub(crate) fn key(self) -> ServiceKey {
         ServiceKey::Addr { protocol: self.protocol, vip: self.vip }
+    }
+
+    pub(crate) fn is_main(self) -> bool {
+        self.vip == Endpoint::new(Instance::A.vip(), MAIN_PORT)
+    }
+
+    /// The forwarding method, as the value of `lb_kind` and as an option of ipvsadm.
+    pub(crate) fn method(self) -> (&'static str, &'static str) {
+        match self.forward {
+            Forward::Masq => ("NAT", "-m"),
+            Forward::Tunnel(_) => ("TUN", "-i"),
+            _ => ("DR", "-g"),
+        }
     }
 
     /// The address and port that a host has as a real server of this service.

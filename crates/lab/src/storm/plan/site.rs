@@ -1,7 +1,7 @@
 //! The surroundings of a site that is played on both keepalived and lvs-tools, and what happens to them.
 
 use super::keywords;
-use super::settings::{EVEN, FIXED, Knob, RARELY, VRRPD, knob};
+use super::settings::{EVEN, FIXED, Knob, RARELY, TCPCHECK, VRRPD, knob};
 
 keywords! {
     /// Something that an operator or another program does on a director that runs the `keepalived` command.
@@ -105,4 +105,19 @@ pub(super) const SITE_KNOBS: &[Knob] = &[
     knob("own-server", EVEN, FIXED),
     // There is no VRRP instance, and d1 has the first VIP as a static address.
     knob("standalone", &["0", "0", "0", "0", "0", "1"], FIXED),
+    // A hashing scheduler that replaces `scheduler`.
+    knob("hash", &["none", "sh", "sh", "mh"], TCPCHECK),
+    // The order of the real servers in the file.
+    knob("order", &["s1,s2,s3", "s3,s1,s2", "s2,s3,s1", "s2,s1,s3"], TCPCHECK),
+    // The health check of the main service, and how its `virtual_server` is addressed.
+    knob("check", &["tcp", "tcp", "http", "http", "misc"], TCPCHECK),
+    knob("target", &["address", "address", "mark", "group"], FIXED),
+    // The layout `dr` uses TUN for IPv4.
+    knob("tunnel", EVEN, FIXED),
+    knob("alpha", RARELY, FIXED),
+    knob("omega", EVEN, TCPCHECK),
+    // Saved rules are loaded before the first start.
+    knob("restored", RARELY, FIXED),
+    // This director runs the original on both sites.
+    knob("original", &["none", "none", "none", "none", "d1", "d2"], FIXED),
 ];

@@ -25,6 +25,8 @@ pub(crate) const SERVER_NETWORK: &str = "10.0.0.16/28";
 pub(crate) const IDENTITY_PORT: u16 = 7;
 /// The TCP port of the main service, and of all health checks.
 pub(crate) const MAIN_PORT: u16 = 80;
+/// The firewall mark of the main service, on a site that uses one.
+pub(crate) const MAIN_MARK: u32 = 7;
 /// The TCP port of the optional second service.
 pub(crate) const SECOND_PORT: u16 = 81;
 /// The port of the optional UDP service.

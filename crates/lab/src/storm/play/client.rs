@@ -65,7 +65,7 @@ pub(super) fn tcp_request(mut stream: &TcpStream) -> Result<String> {
     Ok(String::from_utf8_lossy(&buffer[..length]).into_owned())
 }
 
-fn udp_request(source: IpAddr, target: SocketAddr) -> Result<String> {
+pub(super) fn udp_request(source: IpAddr, target: SocketAddr) -> Result<String> {
     let (socket, mut buffer) = (UdpSocket::bind((source, 0))?, [0; 64]);
     socket.set_read_timeout(Some(PROBE_TIMEOUT))?;
     socket.connect(target)?;

@@ -68,6 +68,9 @@ impl Cluster {
         if self.layout() == Layout::Nat {
             route_via(&host, NAT_CLIENT, ipv4_vip);
             host.ok(&format!("rs-prep up {ipv6_vip}"));
+        } else if self.expected.settings.is_on("tunnel") {
+            host.ok(&format!("rs-prep up --tunnel {ipv4_vip}"));
+            host.ok(&format!("rs-prep up {ipv6_vip}"));
         } else {
             host.ok(&format!("rs-prep up {ipv4_vip} {ipv6_vip}"));
         }

@@ -1,17 +1,16 @@
 //! Applies actions to the cluster and records their expected effect.
 
 use lvs_core::addr::Family;
-use lvs_core::ipvs::table::Forward;
 
 use super::Cluster;
 use super::director::DirectorHost;
 use super::network::set_link;
 use super::process::Loaded;
 use crate::storm::check::Outcome;
-use crate::storm::plan::topology::NIC;
+use crate::storm::plan::topology::{MAIN_MARK, NIC};
 use crate::storm::plan::{
-    Action, Corruption, DaemonOp, Director, DrainMode, HostOp, Instance, Node, Program, Server, Setting,
-    Software, UpDown,
+    Action, Corruption, DaemonOp, Director, DrainMode, HostOp, Instance, Layout, Node, Program, Server,
+    Setting, Software, UpDown,
 };
 
 impl Cluster {
@@ -194,9 +193,13 @@ impl Cluster {
 
     fn set_weight(&mut self, director: Director, server: Server, weight: Option<u32>) {
         let service = self.expected.settings.services()[0];
-        let target =
-            format!("-t {} -r {}", service.vip, service.endpoint(self.expected.settings.host_of(server)));
-        let method = if service.forward == Forward::Masq { "-m" } else { "-g" };
+        let endpoint = service.endpoint(self.expected.settings.host_of(server));
+        let target = match (self.expected.settings.text("target"), self.layout()) {
+            ("mark", Layout::Nat) => format!("-f {MAIN_MARK} -r {endpoint}"),
+            ("mark", _) => format!("-f {MAIN_MARK} -r {}", endpoint.addr),
+            _ => format!("-t {} -r {endpoint}", service.vip),
+        };
+        let (_, method) = service.method();
         let command =
             weight.map_or(format!("ipvsctl -d {target}"), |w| format!("ipvsctl -e {target} {method} -w {w}"));
         let host = self.director(director);

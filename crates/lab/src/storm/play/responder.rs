@@ -1,4 +1,4 @@
-//! A thread that answers every TCP segment and UDP datagram with the name of its host.
+//! A thread that answers every TCP segment and UDP datagram with the name of its host, also as a web page.
 
 use std::collections::BTreeMap;
 use std::io::{self, Read, Write};
@@ -71,7 +71,7 @@ fn serve(
         poll.add(listener, *token, Interest::Read)?;
     }
     let mut next_token = FIRST_LISTENER_TOKEN + listeners.len() as u64;
-    let (mut connections, mut events, mut buffer) = (BTreeMap::<u64, TcpStream>::new(), Vec::new(), [0; 64]);
+    let (mut connections, mut events, mut buffer) = (BTreeMap::<u64, TcpStream>::new(), Vec::new(), [0; 512]);
     loop {
         poll.wait(None, &mut events)?;
         for token in events.iter().map(|event| event.token) {
@@ -86,14 +86,20 @@ fn serve(
                 poll.add(&connection, next_token, Interest::Read)?;
                 connections.insert(next_token, connection);
                 next_token += 1;
-            } else if let Some(mut connection) = connections.get(&token) {
-                if !connection.read(&mut buffer).is_ok_and(|n| n > 0)
-                    || connection.write_all(name.as_bytes()).is_err()
-                {
+            } else if let Some(connection) = connections.get(&token) {
+                if !answer(name, connection, &mut buffer) {
                     poll.remove(connection)?;
                     connections.remove(&token);
                 }
             }
         }
     }
+}
+
+/// Answers one request, and returns true if the connection stays open.
+fn answer(name: &str, mut connection: &TcpStream, buffer: &mut [u8]) -> bool {
+    let Ok(length @ 1..) = connection.read(buffer) else { return false };
+    let is_http = buffer[..length].starts_with(b"GET ");
+    let head = if is_http { "HTTP/1.0 200 OK\r\n\r\n" } else { "" };
+    connection.write_all(format!("{head}{name}").as_bytes()).is_ok() && !is_http
 }

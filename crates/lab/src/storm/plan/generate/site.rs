@@ -22,7 +22,7 @@ const SHARED: &[&str] = &[
 #[rustfmt::skip]
 const IPVS_ONLY: &[&str] = &[
     "weight.s1", "has.s3", "second-port", "scheduler", "persistence", "inhibit", "sorry", "quorum", "sync",
-    "own-server", "standalone",
+    "own-server", "standalone", "udp", "ipv6", "hash", "order", "check", "alpha", "omega", "restored", "original",
 ];
 
 pub(super) fn generate(layouts: &[&'static str], seed: u64, incidents: usize) -> Schedule {
@@ -35,6 +35,9 @@ pub(super) fn generate(layouts: &[&'static str], seed: u64, incidents: usize) ->
             settings.set(Setting { knob, value: rng.pick(knob.values) });
         }
     }
+    if settings.services().iter().any(|service| service.vip.addr.is_ipv6()) {
+        settings.set("has.C=1".parse().expect("a valid setting"));
+    }
     let mut current = settings.clone();
     let actions = (0..incidents).flat_map(|_| incident(&mut rng, &mut current));
     Schedule { settings, steps: actions.map(|action| Step { delay: Duration::ZERO, action }).collect() }
@@ -45,6 +48,8 @@ fn varied_knobs(settings: &Settings) -> Vec<&'static Knob> {
         "compare" => false,
         // With direct routing, the real servers have the VIP too, so they never answer a check that comes from it.
         "bindto" => settings.layout() == Layout::Nat,
+        "tunnel" => settings.layout() == Layout::Direct,
+        "target" => matches!(settings.layout(), Layout::Direct | Layout::Nat),
         name if IPVS_ONLY.contains(&name) => settings.layout() != Layout::Vrrp,
         name => SHARED.contains(&name) || SITE_KNOBS.contains(knob),
     };
@@ -80,7 +85,11 @@ fn incident(rng: &mut Rng, settings: &mut Settings) -> Vec<Action> {
     }
     if settings.layout() != Layout::Vrrp {
         let server = rng.pick(settings.servers());
-        choices.extend(vec![vec![Action::Service(server, Down), Action::Service(server, Up)]; 4]);
+        choices.extend(vec![vec![Action::Service(server, Down), Action::Service(server, Up)]; 6]);
+        for weight in [Some(0), Some(7), None] {
+            let edit = Action::Weight(d, server, weight);
+            choices.extend([vec![edit.clone(), daemon(DaemonOp::Hup)], vec![edit, site(SiteOp::Restart)]]);
+        }
     }
     if rng.one_in(4) { reconfigure(rng, settings) } else { choices.swap_remove(rng.below(choices.len())) }
 }

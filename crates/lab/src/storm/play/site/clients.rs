@@ -2,16 +2,21 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, ErrorKind};
-use std::net::{SocketAddr, TcpStream};
+use std::net::{IpAddr, SocketAddr, TcpStream};
 use std::thread;
 use std::time::Duration;
 
 use anyhow::Result;
+use lvs_core::addr::Prefix;
+use lvs_core::ipvs::table::Protocol;
+use lvs_core::sys::rtnl::Address;
 
 use crate::storm::compare::{Key, Topic};
-use crate::storm::plan::topology::{IDENTITY_PORT, MAIN_PORT};
+use crate::storm::plan::topology::{IDENTITY_PORT, MAIN_PORT, NIC};
 use crate::storm::plan::{Instance, Layout, Node, Settings};
-use crate::storm::play::client::{source, tcp_request};
+use crate::storm::play::Cluster;
+use crate::storm::play::client::{source, tcp_request, udp_request};
+use crate::storm::play::network::{route_via, with_link};
 use crate::tools::traffic::connect;
 
 /// A client that waits longer hangs. The time allows for one retransmission.
@@ -20,10 +25,27 @@ const TIMEOUT: Duration = Duration::from_millis(1500);
 const REQUESTS_PER_CONNECTION: usize = 3;
 
 /// The connections that stay open from one step to the next, each with the name of the host that answers it.
-#[derive(Default)]
 pub(super) struct Clients(BTreeMap<SocketAddr, (TcpStream, String)>);
 
 impl Clients {
+    /// Gives the client host the addresses of the fixed clients.
+    pub(super) fn new(cluster: &Cluster) -> Self {
+        for client in fixed_clients(cluster.layout()) {
+            for (node, host) in &cluster.hosts {
+                match node {
+                    Node::Client => with_link(host, NIC, |rtnl, link| {
+                        Ok(rtnl.add_address(&Address::new(link, Prefix::host(client)))?)
+                    }),
+                    Node::Server(_) | Node::Sorry if cluster.layout() == Layout::Nat => {
+                        route_via(host, client, Instance::A.vip())
+                    }
+                    _ => {}
+                }
+            }
+        }
+        Self(BTreeMap::new())
+    }
+
     /// Uses the open connections and replaces them. The calling thread must be in the client's network namespace.
     pub(super) fn observe(&mut self, settings: &Settings) -> BTreeMap<Key, String> {
         let mut targets: BTreeSet<_> = settings
@@ -31,11 +53,17 @@ impl Clients {
             .iter()
             .map(|instance| SocketAddr::new(instance.vip(), IDENTITY_PORT))
             .collect();
-        targets.extend(
-            (settings.layout() != Layout::Vrrp).then(|| SocketAddr::new(Instance::A.vip(), MAIN_PORT)),
-        );
-        let mut previous = std::mem::take(&mut self.0);
         let mut state = BTreeMap::new();
+        for service in settings.services() {
+            let target = SocketAddr::from(service.vip);
+            if service.protocol == Protocol::Udp {
+                let answer = udp_request(source(settings.layout(), target.ip()), target);
+                state.insert(Topic::Client.key(Node::Client, target), describe(target, answer.as_ref()));
+            } else {
+                targets.insert(target);
+            }
+        }
+        let mut previous = std::mem::take(&mut self.0);
         thread::scope(|scope| {
             let start = |target| {
                 let old = previous.remove(&target);
@@ -56,17 +84,33 @@ impl Clients {
                         fate.to_owned(),
                     );
                 }
-                let answer = match &new {
-                    Err(error) => failure(error),
-                    // Which real server the scheduler picks depends on the order in which they were added.
-                    Ok((_, name)) if target.port() == MAIN_PORT && name != "sorry" => "a real server",
-                    Ok((_, name)) => name,
-                };
-                state.insert(Topic::Client.key(Node::Client, target), answer.to_owned());
+                let answer = describe(target, new.as_ref().map(|(_, name)| name));
+                state.insert(Topic::Client.key(Node::Client, target), answer);
                 self.0.extend(new.map(|new| (target, new)));
             }
         });
+        let main = SocketAddr::new(Instance::A.vip(), MAIN_PORT);
+        if settings.text("hash") != "none" && self.0.contains_key(&main) {
+            for client in fixed_clients(settings.layout()) {
+                let answer = connect(main, Some(client), TIMEOUT).and_then(|stream| tcp_request(&stream));
+                let answer = answer.unwrap_or_else(|error| failure(&error).to_owned());
+                state.insert(Topic::Choice.key(Node::Client, format!("{main} from {client}")), answer);
+            }
+        }
         state
+    }
+}
+
+fn fixed_clients(layout: Layout) -> impl Iterator<Item = IpAddr> {
+    (41..=46).map(move |last| [10, u8::from(layout == Layout::Nat), 0, last].into())
+}
+
+/// Says who has answered. Which real server that is, is compared only for the fixed clients.
+fn describe(target: SocketAddr, answer: Result<&String, &anyhow::Error>) -> String {
+    match answer {
+        Err(error) => failure(error).to_owned(),
+        Ok(name) if target.port() != IDENTITY_PORT && name != "sorry" => "a real server".to_owned(),
+        Ok(name) => name.clone(),
     }
 }
 

@@ -48,7 +48,9 @@ pub(super) fn read(host: &Host, node: Node, settings: &Settings) -> BTreeMap<Key
 
 fn network() -> Result<Vec<Fact>> {
     let mut rtnl = Rtnl::open()?;
-    let links = rtnl.links()?;
+    let mut links = rtnl.links()?;
+    // This one appears in every namespace as soon as any site loads the module.
+    links.retain(|link| link.name != "tunl0");
     let name =
         |index| links.iter().find(|link| link.index == index).map_or(String::new(), |l| l.name.clone());
     let address = |a: &Address| {
@@ -85,6 +87,9 @@ fn ipvs() -> Result<Vec<Fact>> {
         IPVS_SYSCTLS.iter().filter_map(|name| sysctl(format!("ipv4/vs/{name}"))).collect();
     for (key, entry) in ipvs.read()?.services {
         facts.push((Topic::Table, key.to_string(), format!("{:?}", entry.service)));
+        let mut order = Vec::new();
+        ipvs.servers(&key, |server| order.push(server.endpoint.to_string()))?;
+        facts.push((Topic::Sequence, key.to_string(), order.join(", ")));
         for (address, server) in entry.servers {
             facts.push((Topic::Table, format!("{key} server {address}"), format!("{server:?}")));
         }

@@ -6,14 +6,19 @@ use std::path::Path;
 
 use anyhow::Result;
 use lvs_core::addr::{Family, Prefix};
+use lvs_core::conf::{Env, NoFiles, parse};
+use lvs_core::desired::with_all_alive;
+use lvs_core::ipvs::plan::{Scope, diff};
+use lvs_core::ipvs::table::Table;
 use lvs_core::sys::rtnl::{Address, Rtnl};
 use nix::mount::{MsFlags, mount};
 use nix::sys::stat::Mode;
 use nix::unistd::mkfifo;
 
+use crate::storm::plan::config::render;
 use crate::storm::plan::config::site::{NOTIFY_FIFO, REPORT_FIFO, SCRIPT_DIRECTORY, TRACKED_FILE, scripts};
-use crate::storm::plan::topology::NIC;
-use crate::storm::plan::{Instance, Layout, Node, ScriptFile, Settings, SiteOp};
+use crate::storm::plan::topology::{MAIN_MARK, MAIN_PORT, NIC};
+use crate::storm::plan::{Director, Instance, Layout, Node, ScriptFile, Settings, SiteOp};
 use crate::storm::play::network::{with_link, write_sysctls};
 use crate::{Host, SECONDS, pause};
 
@@ -33,6 +38,10 @@ pub(super) fn prepare(host: &Host, node: Node, settings: &Settings) {
             host.ok("ipvsctl -A -f 9 -s rr");
         }
     }
+    mark_packets(host, settings);
+    if let (Node::Director(director), true) = (node, settings.is_on("restored")) {
+        restore_rules(host, director, settings);
+    }
     host.in_mounts(|| {
         mount(Some("tmp"), "/tmp", Some("tmpfs"), MsFlags::empty(), None::<&str>)?;
         for ip in IP_PROGRAMS.iter().filter(|ip| settings.is_on("no-iproute2") && Path::new(ip).is_file()) {
@@ -50,6 +59,27 @@ pub(super) fn prepare(host: &Host, node: Node, settings: &Settings) {
         Ok(chown(directory.join("user"), OTHER_USER, None)?)
     });
     publish(host, settings);
+}
+
+/// Marks the packets of the main service, if the site needs that. Not every test kernel has a firewall for IPv4.
+pub(super) fn mark_packets(host: &Host, settings: &Settings) {
+    if settings.text("target") == "mark" {
+        let packets = format!("match ip dst {} match ip dport {MAIN_PORT} 0xffff", Instance::A.vip());
+        host.ok(&format!("tc qdisc add dev {NIC} ingress"));
+        host.ok(&format!(
+            "tc filter add dev {NIC} ingress protocol ip u32 {packets} action skbedit mark {MAIN_MARK}"
+        ));
+    }
+}
+
+/// Loads the table that the site has while all servers are up. As in the output of `ipvsadm --save`, they are sorted.
+fn restore_rules(host: &Host, director: Director, settings: &Settings) {
+    let mut correct = settings.clone();
+    correct.set("typo=none".parse().expect("a valid setting"));
+    let (config, _) = parse("site", render(&correct, director).as_bytes(), &mut NoFiles, &Env::default());
+    let rules = diff(&Table::default(), &with_all_alive(&config), &Scope::wanted());
+    let output = host.input("ipvsctl -R", &rules.iter().map(|rule| format!("{rule}\n")).collect::<String>());
+    assert_eq!(output.status, 0, "{output}");
 }
 
 fn make_fifo(path: &str, mode: u32, owner: Option<u32>) -> Result<()> {

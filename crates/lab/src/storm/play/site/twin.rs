@@ -1,5 +1,6 @@
 //! One of the two copies of a site.
 
+use std::fs;
 use std::time::Duration;
 
 use lvs_core::sys::clock;
@@ -10,8 +11,9 @@ use super::clients::Clients;
 use super::recorder::{Recorder, Recording};
 use super::{state, surroundings};
 use crate::storm::compare::{Observation, Topic};
+use crate::storm::plan::config::outage_file;
 use crate::storm::plan::{
-    Action, DaemonOp, Director, Instance, Node, Program, Settings, SiteOp, Software, Tracking,
+    Action, DaemonOp, Director, HostOp, Instance, Node, Program, Settings, SiteOp, Software, Tracking, UpDown,
 };
 use crate::storm::play::Cluster;
 use crate::storm::play::journal::Journal;
@@ -56,7 +58,7 @@ impl Twin {
             recording,
             _recorders: recorders,
             advertisements,
-            clients: Clients::default(),
+            clients: Clients::new(&cluster),
             has_stray_vip: false,
             cluster,
         }
@@ -97,6 +99,7 @@ impl Twin {
         let settings = self.settings();
         let silence = match action {
             Action::Service(..) => DETECTION_TIME,
+            Action::Link(..) | Action::Cable(..) if !settings.services().is_empty() => DETECTION_TIME,
             Action::Script(..) | Action::Site(SiteOp::Publish | SiteOp::Uninstall, _)
                 if settings.tracking() != Tracking::Off =>
             {
@@ -145,6 +148,16 @@ impl Twin {
                     .processes
                     .values_mut()
                     .for_each(|process| process.wait_until_logged("\n"));
+            }
+            Action::Service(server, state) => {
+                for director in self.cluster.directors.values() {
+                    let text = if state == UpDown::Down { "down" } else { "" };
+                    fs::write(director.host.path(&outage_file(server)), text)
+                        .expect("a writable work directory");
+                }
+            }
+            Action::Host(HostOp::Replug, id) => {
+                surroundings::mark_packets(&self.cluster.directors[&id].host, self.settings())
             }
             Action::Site(op, id) => self.operate(op, id),
             _ => {}
