@@ -1,7 +1,8 @@
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::*;
-use crate::storm::plan::{Director, Node};
+use crate::storm::plan::{Action, Director, Node, Settings};
 
 /// Parses lines of the form `[SECONDS] HOST TOPIC SUBJECT = VALUE`. Those with a time are events.
 fn observation(lines: &[&str]) -> Observation {
@@ -34,10 +35,17 @@ fn judge(actions: &str, theirs: &[&str], ours: &[&str]) -> Verdict {
 
 fn judge_with(settings: &str, actions: &str, theirs: &[&str], ours: &[&str]) -> Verdict {
     let actions: Vec<_> = actions.split(';').map(|action| action.parse().unwrap()).collect();
-    let (settings, (action, earlier)) = (&settings.parse().unwrap(), actions.split_last().unwrap());
+    let (action, earlier) = actions.split_last().unwrap();
+    let old_settings: Settings = settings.parse().unwrap();
+    let mut settings = old_settings.clone();
+    for action in earlier {
+        if let Action::Set(setting) = action {
+            settings.set(*setting);
+        }
+    }
     Step {
-        settings,
-        old_settings: settings,
+        settings: &settings,
+        old_settings: &old_settings,
         earlier,
         action,
         theirs: &observation(theirs),
@@ -48,6 +56,65 @@ fn judge_with(settings: &str, actions: &str, theirs: &[&str], ours: &[&str]) -> 
 
 fn unlisted(action: &str, theirs: &[&str], ours: &[&str]) -> Vec<Topic> {
     judge(action, theirs, ours).unlisted.iter().map(|difference| difference.key.topic).collect()
+}
+
+/// Judges a step in the format of `intended/examples.txt`.
+fn judge_example(example: &str) -> Verdict {
+    let mut lines = example.lines();
+    let (settings, actions) = lines.next().unwrap().split_once(';').unwrap();
+    let mut sites = [Vec::new(), Vec::new()];
+    for line in lines {
+        let (key, values) = line.split_once(" = ").unwrap();
+        let (theirs, ours) = values.split_once('|').unwrap_or((values, values));
+        for (site, value) in sites.iter_mut().zip([theirs.trim(), ours.trim()]) {
+            if !value.is_empty() {
+                site.push(format!("{key} = {value}"));
+            }
+        }
+    }
+    let [theirs, ours] = sites.each_ref().map(|site| Vec::from_iter(site.iter().map(String::as_str)));
+    judge_with(&format!("compare=1 {settings}"), actions, &theirs, &ours)
+}
+
+#[test]
+fn each_rule_accepts_its_example_and_rejects_near_misses() {
+    const UNRELATED: &[&str] = &[
+        "client client 10.0.0.100:81 = a real server | reset",
+        "d1 table TCP 10.0.0.100:81 = rr | wlc",
+        "d2 table TCP 10.0.0.100:81 server 10.0.0.23:81 = weight: 1 |",
+        "d1 route 10.7.0.0/24 = proto 2 |",
+        "d1 sysctl ipv4/conf/all/forwarding = 1 | 0",
+    ];
+    let (mut shown, mut mistakes) = (BTreeSet::new(), Vec::new());
+    for paragraph in include_str!("intended/examples.txt").trim().split("\n\n").skip(1) {
+        let (name, rest) = paragraph.split_once(": ").unwrap();
+        let (example, edits) = rest.split_once("\nnot: ").expect("a near miss");
+        shown.insert(name);
+        let Verdict { intended, unlisted, .. } = judge_example(example);
+        if !unlisted.is_empty() || !intended.iter().any(|(_, rule)| rule.name == name) {
+            mistakes.push(format!("{name} does not accept its example: {unlisted:?}"));
+        }
+        let edits = edits.split("\nnot: ").map(|edit| edit.split_once(" => ").unwrap());
+        let edited = edits.map(|(text, replacement)| example.replace(text, replacement));
+        for miss in edited.chain(UNRELATED.iter().map(|line| format!("{example}\n{line}"))) {
+            if judge_example(&miss).unlisted.is_empty() {
+                mistakes.push(format!("{name} accepts {miss}"));
+            }
+        }
+    }
+    assert!(mistakes.is_empty(), "{}", mistakes.join("\n\n"));
+    assert_eq!(shown, intended::rules().map(|rule| rule.name).collect());
+}
+
+#[test]
+fn order_of_servers_counts_unless_the_checks_decide_it() {
+    let differences = "d1 sequence web = s2, s1 | s1, s2\nclient choice web from a = s1 | s2";
+    let count = |schedule| judge_example(&format!("layout=dr {schedule}\n{differences}")).unlisted.len();
+    assert_eq!(
+        ["; start d1 vrrpd", "alpha=1 inhibit=1; start d1 vrrpd", "; service s1 up"].map(count),
+        [2; 3]
+    );
+    assert_eq!(["alpha=1; start d1 vrrpd", "; link d1 up"].map(count), [0; 2]);
 }
 
 #[test]
@@ -90,18 +157,22 @@ fn an_intended_difference_does_not_cover_its_opposite() {
 
 #[test]
 fn a_repair_without_an_election_must_serve_clients() {
-    let theirs = ["0 d1 log A = BACKUP", "1 d2 log A = MASTER", "client client vip = d2"];
-    let verdict = judge_with("compare=1 nopreempt=1", "delete-vip d1", &theirs, &["client client vip = d1"]);
+    let theirs = ["0 d1 log A = BACKUP", "1 d2 log A = MASTER", "client client 10.0.0.100:7 = d2"];
+    let verdict =
+        judge_with("compare=1 nopreempt=1", "delete-vip d1", &theirs, &["client client 10.0.0.100:7 = d1"]);
     assert!(verdict.unlisted.is_empty() && verdict.diverged_by.is_some());
-    assert_eq!(unlisted("delete-vip d1", &theirs, &["client client vip = no answer"]), [Topic::Client]);
+    assert_eq!(
+        unlisted("delete-vip d1", &theirs, &["client client 10.0.0.100:7 = no answer"]),
+        [Topic::Client]
+    );
 }
 
 #[test]
 fn a_recreated_interface_excuses_only_keepalived() {
     let [none, one, both] = [
-        &["client client vip = no answer"][..],
-        &["d1 address 10.0.0.100 = /32", "client client vip = d1"],
-        &["d1 address 10.0.0.100 = /32", "d2 address 10.0.0.100 = /32", "client client vip = d1"],
+        &["client client 10.0.0.100:7 = no answer"][..],
+        &["d1 address 10.0.0.100 = /32", "client client 10.0.0.100:7 = d1"],
+        &["d1 address 10.0.0.100 = /32", "d2 address 10.0.0.100 = /32", "client client 10.0.0.100:7 = d1"],
     ];
     for broken in [none, both] {
         assert_eq!(unlisted("replug d1", broken, one), []);
@@ -113,7 +184,7 @@ fn a_recreated_interface_excuses_only_keepalived() {
 #[test]
 fn split_brain_after_a_reload_excuses_only_keepalived() {
     let [d1, d2] = ["d1 address 10.0.0.100 = /32", "d2 address 10.0.0.100 = /32"];
-    let [served, lost] = ["client client vip = d1", "client client vip = no answer"];
+    let [served, lost] = ["client client 10.0.0.100:7 = d1", "client client 10.0.0.100:7 = no answer"];
     let reload = "set moving-vip=A; hup d2 vrrpd";
     assert_eq!(unlisted(reload, &[d1, d2, served], &[d1, served]), []);
     assert_ne!(unlisted(reload, &[d1, served], &[d1, d2, served]), []);
