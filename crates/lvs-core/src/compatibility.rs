@@ -122,6 +122,11 @@ impl Compatibility {
         self == Self::Native
     }
 
+    /// Returns true if manual edits return after a stop that has cleared the table. Sites restart keepalived to undo them.
+    pub fn manual_edits_survive_stop(self) -> bool {
+        self == Self::Native
+    }
+
     /// Returns true if real servers are added in the order of the file instead of by address. With a hashing scheduler, the
     /// order decides which server a client gets.
     pub fn adds_servers_in_file_order(self) -> bool {

@@ -28,17 +28,20 @@ fn expect_calls(program: &str, host: &Host, calls: &[&str]) {
 }
 
 #[test]
-fn manual_drain_keeps_the_quorum() {
+fn manual_drain_keeps_the_quorum_and_ends_with_a_restart() {
     let lines =
         "quorum 2\nsorry_server 10.0.0.9 8000\nquorum_up \"/run/note up\"\nquorum_down \"/run/note down\"";
     for program in BINARIES {
-        let (host, _daemon) = start(program, "", &service(8000, lines, &[1, 2].map(|n| server(n, 8000, ""))));
+        let (host, daemon) = start(program, "", &service(8000, lines, &[1, 2].map(|n| server(n, 8000, ""))));
         expect_calls(program, &host, &["up"]);
         host.ok("ipvsadm -e -t 10.0.0.100:8000 -r 10.0.0.1 -g -w 0");
         // This is longer than two resyncs.
         pause(25 * SECONDS);
         expect(program, &host, "after the drain", &[("the service", "a=0 b")]);
         expect_calls(program, &host, &["up"]);
+        assert_eq!(daemon.stop(10 * SECONDS), 0);
+        let _daemon = host.spawn(&format!("{program} -G -n -l --check"));
+        expect(program, &host, "after a restart", &[("the service", "a b")]);
     }
 }
 
