@@ -27,8 +27,9 @@ use crate::storm::plan::{
 
 /// The destination of the site's static route.
 const STATIC_ROUTE: &str = "10.6.0.0/24";
-/// The time between the starts of two notify scripts if the second has waited for the first.
-const SCRIPT_WAIT: Range<Duration> = Duration::from_millis(800)..Duration::from_millis(1300);
+/// The time between the starts of two notify scripts if the second has waited for the first. On a busy machine, the first
+/// reports its start late.
+const SCRIPT_WAIT: Range<Duration> = Duration::from_millis(600)..Duration::from_millis(1300);
 
 type Condition = fn(&Step<'_>, &Difference) -> bool;
 

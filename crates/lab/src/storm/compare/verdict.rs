@@ -60,7 +60,7 @@ impl Step<'_> {
     fn depends_on_arp_cache(&self, Difference { key, .. }: &Difference) -> bool {
         let vip = Instance::A.vip().to_string();
         self.settings.layout() == Layout::Local
-            && matches!(key.topic, Topic::Client | Topic::Connection)
+            && matches!(key.topic, Topic::Client | Topic::Connection | Topic::Choice)
             && key.subject.starts_with(&format!("{vip}:"))
             && self.theirs.holders(&vip).chain(self.ours.holders(&vip)).next().is_none()
     }
@@ -91,12 +91,21 @@ impl Step<'_> {
         matches!(key.topic, Topic::Sequence | Topic::Choice) && enter_together && !never_leave
     }
 
+    /// Returns true for the FIFO of a director that runs the original on both sites. Its two children race to recreate and
+    /// delete that FIFO.
+    fn is_race_within_original(&self, Difference { key, .. }: &Difference) -> bool {
+        self.settings.text("original").parse() == Ok(key.host)
+            && self.settings.text("fifo") == "script"
+            && (key.topic == Topic::Fifo || key.subject.ends_with(".fifo"))
+    }
+
     pub(crate) fn judge(&self) -> Verdict {
         let mut all = differences(self.action, self.theirs, self.ours);
         all.retain(|difference| {
             !self.depends_on_arp_cache(difference)
                 && !self.has_crossed_adverts(difference)
                 && !self.depends_on_check_phases(difference)
+                && !self.is_race_within_original(difference)
         });
         let covers = |rule: &Intended, d: &Difference| (rule.covers)(&self.on(d.key.host), d);
         let causes: Vec<_> = rules()

@@ -126,4 +126,31 @@ pub(super) const RULES: &[Intended] = &[
         },
         consequences: None,
     },
+    Intended {
+        name: "repairs-until-fault",
+        behavior: "Restores a deleted VIP even if the host's own address is deleted next, and then goes from `MASTER` directly to `FAULT`.",
+        reason: "The failover is the same. keepalived passes through `BACKUP`, and logs only that for the rest of a sync group.",
+        covers: |step, d| {
+            let has_tried = match d.key.topic {
+                Topic::Move => d.ours.strip_prefix("removed, added, ") == Some(&d.theirs),
+                Topic::Log => {
+                    step.settings.is_on("group") && d.ours.replacen("FAULT", "BACKUP", 1) == d.theirs
+                }
+                _ => false,
+            };
+            has_tried && is_site_op(step.action, SiteOp::Reapply, d.key.host)
+        },
+        consequences: None,
+    },
+    Intended {
+        name: "elects-beside-owner",
+        behavior: "An IPv6 instance becomes master on a host where an IPv4 instance starts with priority 255.",
+        reason: "keepalived can leave it in `BACKUP` without any master.",
+        covers: |step, d| {
+            let is_stuck = d.key.subject == "C" && d.is(Topic::Log, "BACKUP", "BACKUP, MASTER");
+            let has_no_master = step.theirs.holders(&Instance::C.vip().to_string()).next().is_none();
+            is_stuck && has_no_master && step.settings.text("start") == "owner"
+        },
+        consequences: Some(follows_election),
+    },
 ];

@@ -65,8 +65,11 @@ pub(super) const RULES: &[Intended] = &[
             let is_parent = |name| d.key.subject == format!("ipv4/conf/ens192/{name}");
             let is_unset = ["accept_local", "promote_secondaries", "disable_ipv6"].into_iter().any(is_vmac)
                 || ["arp_filter", "arp_ignore"].into_iter().any(is_parent);
+            // The kernel uses the higher of the two values.
+            let for_all = step.theirs.state.get(&Topic::Sysctl.key(d.key.host, "ipv4/conf/all/arp_ignore"));
+            let may_be_set = uses_vmac(step) || for_all.is_some_and(|value| value == "1");
             (is_unset && d.is(Topic::Sysctl, "1", "0"))
-                || (d.key.subject.ends_with("arp_ignore") && uses_vmac(step) && d.is(Topic::Sysctl, "0", "1"))
+                || (d.key.subject.ends_with("arp_ignore") && may_be_set && d.is(Topic::Sysctl, "0", "1"))
         },
         consequences: None,
     },

@@ -3,7 +3,13 @@
 use super::*;
 
 /// Parts of the messages of keepalived's `-t` that do not keep it from running a file as it is written.
-const ADVICE: &[&str] = &["script_security not enabled"];
+const ADVICE: &[&str] = &[
+    "script_security not enabled",
+    "Rule has no preference specified",
+    "with no interface specified, not tracking",
+    "nopreempt will not work with initial state MASTER",
+    "has only 1 virtual router",
+];
 
 pub(super) const RULES: &[Intended] = &[
     Intended {
@@ -20,7 +26,7 @@ pub(super) const RULES: &[Intended] = &[
     },
     Intended {
         name: "survives-lifecycle-script",
-        behavior: "Keeps running if `startup_script` or `shutdown_script` is unusable at a reload.",
+        behavior: "Keeps running if `startup_script` or `shutdown_script` is unusable at a reload, or is combined with script security and another user than root.",
         reason: "keepalived exits, and the host no longer serves.",
         covers: |step, d| {
             // keepalived can take longer to exit than the step lasts.
@@ -29,7 +35,7 @@ pub(super) const RULES: &[Intended] = &[
                 || (d.key.subject.ends_with("keepalived.pid") && d.theirs.is_empty());
             let is_unusable = was_uninstalled(step, d.key.host)
                 || !matches!(step.settings.text("hook-file"), "plain" | "linked")
-                || step.settings.text("user") == "unset" && step.settings.is_on("security");
+                || step.settings.text("user") != "root" && step.settings.is_on("security");
             is_reload(step)
                 && is_exiting
                 && step.settings.is_on("lifecycle")
@@ -43,9 +49,12 @@ pub(super) const RULES: &[Intended] = &[
         behavior: "Exits as soon as its children have stopped.",
         reason: "keepalived sometimes waits 5 s for a child that has finished its work, and can then start it again.",
         covers: |step, d| {
-            d.key.subject == "child" && d.is(Topic::Exit, "killed", "") && step.serves_as_well()
+            d.key.subject == "child"
+                && d.theirs.starts_with("killed")
+                && d.ours.is_empty()
+                && step.serves_as_well()
         },
-        consequences: Some(|step, d| d.key.topic == Topic::Order || follows_election(step, d)),
+        consequences: Some(|step, d| d.key.topic == Topic::Order || follows_exit(step, d)),
     },
     Intended {
         name: "cleans-up-after-kill",

@@ -42,17 +42,20 @@ pub(super) const RULES: &[Intended] = &[
     },
     Intended {
         name: "fifo-reader-survives",
-        behavior: "Lets a FIFO's reader take the last line during a stop, and every line after a reload.",
+        behavior: "Lets a FIFO's reader take the last lines during a stop, and every line after a reload.",
         reason: "keepalived kills the reader first. With virtual servers, a reload can cut its reader off.",
         covers: |step, d| {
-            let other_lines: Vec<_> = d.ours.split(", ").filter(|line| !line.starts_with("STOP")).collect();
+            let is_last = |line: &str| {
+                line.starts_with("STOP") || step.settings.is_on("omega") && line.ends_with("DOWN")
+            };
+            let (first, rest) = d.ours.split_once(", ").unwrap_or((&d.ours, ""));
             let reloads = |action: &Action| is_daemon_op(action, DaemonOp::Hup, d.key.host);
             let is_cut_off = d.theirs.is_empty()
                 && step.settings.layout() != Layout::Vrrp
                 && step.settings.text("fifo") == "script"
                 && (reloads(step.action) || since_start(step, d.key.host).any(reloads));
             d.key.topic == Topic::Fifo
-                && (is_cut_off || (is_stop(step) && other_lines.join(", ") == d.theirs))
+                && (is_cut_off || (is_stop(step) && is_last(first) && rest == d.theirs))
         },
         consequences: None,
     },
