@@ -105,6 +105,14 @@ fn sites_observe_only_the_intended_differences_from_keepalived() {
     }
 }
 
+/// A server that stays at weight 0 keeps its hash slots, whose clients are then refused.
+#[test]
+fn hashed_clients_reach_the_same_servers_as_under_keepalived() {
+    assert_passes(
+        "compare=1 hash=sh layout=dr order=s3,s1,s2 quorum=3 sorry=1 target=mark; 0 weight d1 s2 0; 0 service s1 down; 0 service s1 up",
+    );
+}
+
 #[test]
 fn killing_the_parent_frees_the_vip_beside_a_fifo_of_another_user() {
     assert_passes("compare=1 fifo=foreign; 0 orphan d1");

@@ -122,8 +122,9 @@ impl Compatibility {
         self == Self::Native
     }
 
-    /// Returns true if manual edits return after a stop that has cleared the table. Sites restart keepalived to undo them.
-    pub fn manual_edits_survive_stop(self) -> bool {
+    /// Returns true if a manual edit still applies after a stop has cleared the table, or a sorry server has replaced the real
+    /// servers. Under keepalived both undo it, and sites restart it for that purpose.
+    pub fn manual_edits_outlast_table(self) -> bool {
         self == Self::Native
     }
 

@@ -43,7 +43,7 @@ impl Daemon {
             self.notify.run_omega(config, self.monitor.health(), clock::now());
             // Save an empty list of owned services, so that the next start removes none.
             let (path, none) = (&table.state_file, std::iter::empty());
-            let keeps_edits = self.args.compatibility().manual_edits_survive_stop();
+            let keeps_edits = self.args.compatibility().manual_edits_outlast_table();
             let (drains, edits) =
                 (self.monitor.drains(), self.monitor.manual_edits().filter(|_| keeps_edits));
             if let Err(e) = state_file::save(

@@ -66,6 +66,11 @@ impl Monitor {
         for ((known, h), zero_weight) in self.servers[i].iter_mut().zip(&health.servers).zip(zero_weight) {
             known.serves = open && (h.up || h.kept) && !zero_weight;
         }
+        if sorry && gained.is_some() && !self.options.compatibility.manual_edits_outlast_table() {
+            for rs in 0..self.servers[i].len() as u32 {
+                self.forget_manual_edits(ServerId { vs: v, rs });
+            }
+        }
         match self.quorum_change_to_report(i, counted, gained) {
             Some(true) => self.add_event(v, EventKind::QuorumGained),
             Some(false) => self.add_event(v, EventKind::QuorumLost(sorry)),

@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 
 use crate::storm::plan::{
-    Director, DrainMode, Instance, Layout, Node, SCRIPT_WEIGHT, Server, Setting, Settings, Tracking,
+    Director, DrainMode, Instance, Layout, Node, SCRIPT_WEIGHT, Server, Setting, Settings, Software, Tracking,
 };
 
 /// The result of a request to a daemon.
@@ -83,6 +83,11 @@ impl Expected {
     }
 
     pub(crate) fn set(&mut self, setting: Setting) {
+        for &director in self.settings.directors() {
+            if self.may_lose_edits_to_sorry_server(director) {
+                self.manual_may_end[director as usize].fill(true);
+            }
+        }
         self.settings.set(setting);
         self.was_grouped |= self.settings.is_on("group");
         match setting.name().split_once('.').unwrap_or((setting.name(), "")) {
@@ -213,7 +218,12 @@ impl Expected {
         }
         let mut changes = self.orders(director).manual[server as usize].0.clone();
         changes.extend(self.manual_may_end[director as usize][server as usize].then_some(ManualChange::None));
+        changes.extend(self.may_lose_edits_to_sorry_server(director).then_some(ManualChange::None));
         changes
+    }
+
+    fn may_lose_edits_to_sorry_server(&self, director: Director) -> bool {
+        self.settings.software(director) == Software::DropIn && self.settings.has_sorry_server()
     }
 
     pub(super) fn is_in_fault(&self, director: Director) -> bool {
