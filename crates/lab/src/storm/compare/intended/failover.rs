@@ -111,10 +111,23 @@ pub(super) const RULES: &[Intended] = &[
         reason: "It serves sooner. keepalived does the same with `state MASTER` or a tracked script, and otherwise waits one interval.",
         covers: |step, d| {
             let is_alone = step.settings.is_on("group") && step.settings.instances() == [Instance::A];
-            let is_sooner = d.is(Topic::Log, "BACKUP, MASTER", "MASTER") && starts_a_script(step);
-            is_alone && is_sooner && step.settings.text("start") == "owner" && step.serves_as_well()
+            let log = Topic::Log.key(d.key.host, Instance::A);
+            let is_sooner =
+                step.theirs.history(&log) == ["BACKUP", "MASTER"] && step.ours.history(&log) == ["MASTER"];
+            let without_backup =
+                Vec::from_iter(d.theirs.split(", ").filter(|event| !event.starts_with("BACKUP")));
+            let is_skipped = match d.key.topic {
+                Topic::Log | Topic::Fifo => without_backup.join(", ") == d.ours,
+                Topic::Script => d.key.subject.to_lowercase().contains("backup") && d.ours.is_empty(),
+                _ => false,
+            };
+            is_alone
+                && step.settings.text("start") == "owner"
+                && starts_a_script(step)
+                && is_sooner
+                && is_skipped
         },
-        consequences: Some(follows_election),
+        consequences: None,
     },
     Intended {
         name: "logs-every-fault",
