@@ -3,7 +3,7 @@
 use lvs_core::addr::{Endpoint, Family};
 use lvs_core::conf::Config;
 use lvs_core::conf::model::{GroupEntry, ServerGroup, Target, VirtualServer};
-use lvs_core::ipvs::table::Protocol;
+use lvs_core::ipvs::table::{Forward, Protocol};
 
 /// Returns the unique display name of a virtual server: `192.168.15.111:443`, `192.168.15.111:53/udp`, `fwmark 7`,
 /// `fwmark 7 IPv6`, `group web`.
@@ -26,10 +26,13 @@ pub(crate) fn service(vs: &VirtualServer) -> String {
     }
 }
 
-/// Returns a real server's name in keepalived's format: `[10.0.0.11]:tcp:443`, or `[10.0.0.11]:none:0` in a fwmark service.
+/// Returns a real server's name in keepalived's format: `[10.0.0.11]:tcp:443`, or `[10.0.0.11]:none:0` in a fwmark service,
+/// where only NAT has a port.
 pub(crate) fn server(config: &Config, vs: &VirtualServer, endpoint: &Endpoint) -> String {
     if is_fwmark(config, vs) {
-        return bracketed(&Endpoint { port: 0, ..*endpoint }, "none");
+        let real = vs.real_servers.iter().find(|server| *server.endpoint == *endpoint);
+        let is_nat = real.map_or(*vs.forward, |server| *server.forward) == Forward::Masq;
+        return bracketed(&Endpoint { port: if is_nat { endpoint.port } else { 0 }, ..*endpoint }, "none");
     }
     bracketed(endpoint, &protocol_name(*vs.protocol))
 }

@@ -97,7 +97,7 @@ mod tests {
             of("fwmark 7", EventKind::QuorumLost(false))
                 .ends_with("FWM 7 - DOWN => Lost quorum 2-1=1 > 9 <=")
         );
-        assert!(of("fwmark 7", down()).starts_with("Realserver [10.0.0.11]:none:0 of virtual server FWM 7"));
+        assert!(of("fwmark 7", down()).starts_with("Realserver [10.0.0.11]:none:80 of virtual server FWM 7"));
     }
 
     #[test]
