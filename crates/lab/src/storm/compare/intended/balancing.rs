@@ -38,4 +38,15 @@ pub(super) const RULES: &[Intended] = &[
         },
         consequences: Some(|_, _| false),
     },
+    Intended {
+        name: "keeps-persistence",
+        behavior: "Keeps a persistent client on its server when a director returns.",
+        reason: "The client keeps its session. keepalived schedules it again.",
+        covers: |step, d| {
+            let earlier =
+                step.ours.state.get(&Topic::Choice.key(Node::Client, format!("{} earlier", d.key.subject)));
+            d.key.topic == Topic::Choice && step.settings.is_on("persistence") && earlier == Some(&d.ours)
+        },
+        consequences: Some(|_, _| false),
+    },
 ];

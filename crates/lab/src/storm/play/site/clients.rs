@@ -24,8 +24,12 @@ const TIMEOUT: Duration = Duration::from_millis(1500);
 /// The kernel synchronizes a connection only after its first packets.
 const REQUESTS_PER_CONNECTION: usize = 3;
 
-/// The connections that stay open from one step to the next, each with the name of the host that answers it.
-pub(super) struct Clients(BTreeMap<SocketAddr, (TcpStream, String)>);
+pub(super) struct Clients {
+    /// The connections that stay open from one step to the next, each with the name of the host that answers it.
+    open: BTreeMap<SocketAddr, (TcpStream, String)>,
+    /// The server that has last answered each fixed client.
+    last_servers: BTreeMap<IpAddr, String>,
+}
 
 impl Clients {
     /// Gives the client host the addresses of the fixed clients.
@@ -43,7 +47,7 @@ impl Clients {
                 }
             }
         }
-        Self(BTreeMap::new())
+        Self { open: BTreeMap::new(), last_servers: BTreeMap::new() }
     }
 
     /// Uses the open connections and replaces them. The calling thread must be in the client's network namespace.
@@ -63,7 +67,7 @@ impl Clients {
                 targets.insert(target);
             }
         }
-        let mut previous = std::mem::take(&mut self.0);
+        let mut previous = std::mem::take(&mut self.open);
         thread::scope(|scope| {
             let start = |target| {
                 let old = previous.remove(&target);
@@ -86,13 +90,21 @@ impl Clients {
                 }
                 let answer = describe(target, new.as_ref().map(|(_, name)| name));
                 state.insert(Topic::Client.key(Node::Client, target), answer);
-                self.0.extend(new.map(|new| (target, new)));
+                self.open.extend(new.map(|new| (target, new)));
             }
         });
         let main = SocketAddr::new(Instance::A.vip(), MAIN_PORT);
-        if settings.text("hash") != "none" && self.0.contains_key(&main) {
+        if settings.text("hash") != "none" && self.open.contains_key(&main) {
             for client in fixed_clients(settings.layout()) {
                 let answer = connect(main, Some(client), TIMEOUT).and_then(|stream| tcp_request(&stream));
+                let last =
+                    answer.as_ref().ok().and_then(|name| self.last_servers.insert(client, name.clone()));
+                if let Some(last) = last.filter(|_| settings.is_on("persistence")) {
+                    state.insert(
+                        Topic::Choice.key(Node::Client, format!("{main} from {client} earlier")),
+                        last,
+                    );
+                }
                 let answer = answer.unwrap_or_else(|error| failure(&error).to_owned());
                 state.insert(Topic::Choice.key(Node::Client, format!("{main} from {client}")), answer);
             }
