@@ -115,10 +115,10 @@ pub(super) const RULES: &[Intended] = &[
             let has_waited = |later: &Event| {
                 let is_previous = |event: &Event| {
                     let gap = later.at.saturating_sub(event.at);
-                    event.key.topic == Topic::Script
-                        && event.key.host == later.key.host
-                        && event.text == "start"
-                        && SCRIPT_WAIT.contains(&gap)
+                    // An endless script still runs at the next state change.
+                    let starts_wait = event.text == "start"
+                        || event.key.topic == Topic::Log && step.settings.text("hook") == "endless";
+                    starts_wait && event.key.host == later.key.host && SCRIPT_WAIT.contains(&gap)
                 };
                 later.key.host == d.key.host
                     && later.text == "start"
