@@ -41,7 +41,7 @@ impl Clients {
                         Ok(rtnl.add_address(&Address::new(link, Prefix::host(client)))?)
                     }),
                     Node::Server(_) | Node::Sorry if cluster.layout() == Layout::Nat => {
-                        route_via(host, client, Instance::A.vip())
+                        route_via(host, client, Instance::A.vip());
                     }
                     _ => {}
                 }

@@ -157,7 +157,7 @@ impl Twin {
                 }
             }
             Action::Host(HostOp::Replug, id) => {
-                surroundings::mark_packets(&self.cluster.directors[&id].host, self.settings())
+                surroundings::mark_packets(&self.cluster.directors[&id].host, self.settings());
             }
             Action::Site(op, id) => self.operate(op, id),
             _ => {}
