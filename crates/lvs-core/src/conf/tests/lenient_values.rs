@@ -27,7 +27,7 @@ fn number_counts_despite_a_semicolon() {
         (SERVER, "weight 0;"),
         (SERVER, "uthreshold 50;"),
         (&check, "connect_port 81;"),
-        ("LINES", "virtual_server fwmark 9; {\n}"),
+        ("LINES", "virtual_server fwmark 9; {\nreal_server 10.0.0.2 80 {\n}\n}"),
     ] {
         assert_eq!(meaning(block, line), meaning(block, &line.replace(';', "")));
         assert_ne!(meaning(block, line), meaning(block, ""));
