@@ -112,11 +112,14 @@ fn ipvsadm_guide_adds_health_checks() {
     });
     let host = &director.host;
     assert_eq!(host.input("ipvsctl -R", &services.concat()).status, 0);
-    host.ok("mkdir -p /etc/keepalived");
     let mut watch = None;
     for line in commands(RUNBOOK, "Add health checks to an ipvsadm table") {
         if line.starts_with("systemctl enable --now tcpcheck") {
-            watch = Some(host.spawn(&format!("tcpcheck watch --ipvs --config {FILE}")));
+            watch = Some(host.spawn(&[
+                "sh",
+                "-c",
+                ". /etc/default/lvs-tools; exec tcpcheck watch --ipvs $TCPCHECK_OPTIONS",
+            ]));
         } else {
             wait(10 * SECONDS, line, || host.sh(line).status == 0);
         }
