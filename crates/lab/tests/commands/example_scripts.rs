@@ -33,7 +33,7 @@ fn director(cluster: &ExampleCluster, last: u8, port: u16, options: &str) -> (Ho
 
 /// Waits until the client's next requests all succeed, and reach exactly these servers.
 #[track_caller]
-fn expect_servers(client: &Daemon, names: &[&str]) {
+pub(crate) fn expect_servers(client: &Daemon, names: &[&str]) {
     let known = client.lines().len();
     wait(60 * SECONDS, &format!("responses from {names:?}"), || {
         let lines = client.lines_after(known);
@@ -43,7 +43,7 @@ fn expect_servers(client: &Daemon, names: &[&str]) {
 }
 
 #[track_caller]
-fn assert_lossless(client: &Daemon) {
+pub(crate) fn assert_lossless(client: &Daemon) {
     let traffic = Traffic::read(&client.lines());
     assert!(traffic.ok() > 0 && traffic.failed() == 0, "{:?}", traffic.reasons());
 }

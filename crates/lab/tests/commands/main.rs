@@ -3,6 +3,7 @@
 mod example_scripts;
 mod invalid_config;
 mod metrics_listen;
+mod readme;
 mod scripting;
 mod shell_completion;
 mod unix_rules;
