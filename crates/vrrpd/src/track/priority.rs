@@ -249,7 +249,7 @@ impl TrackedPriority {
             new |= e.state != state;
             e.state = state;
             let is_result = matches!(state, TrackState::Up | TrackState::Down | TrackState::Value(_));
-            e.has_passed |= is_result && e.full_effect() != Effect::Fault;
+            e.has_passed |= e.is_provisional && is_result && e.full_effect() != Effect::Fault;
         }
         new
     }
