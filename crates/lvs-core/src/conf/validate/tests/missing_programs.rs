@@ -38,6 +38,7 @@ fn unrunnable_tracked_and_notify_scripts_warn() {
             "2 no-program: /no/a: cannot be run: No such file: vrrp_script chk is disabled, and the instances that track it ignore it",
             "4 untracked-script: nothing tracks vrrp_script unused: it never runs, and cannot move the VIP",
             "12 no-program: /no/b: cannot be run: No such file: this notify script will not run",
+            "17 group-of-one: G has one member, so keepalived 2.1.5 ignores its notify scripts. They run here",
             "21 no-program: /no/c: cannot be run: No such file: this notify script will not run",
         ]
     );

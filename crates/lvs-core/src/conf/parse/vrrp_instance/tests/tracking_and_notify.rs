@@ -44,6 +44,6 @@ fn first_notify_line_wins() {
             let programs: Vec<&str> = notify.commands().map(|c| c.argv[0].as_str()).collect();
             assert_eq!(programs, ["/bin/first"], "{key}");
         }
-        assert_eq!(codes, ["written-twice"; 2], "{key}");
+        assert_eq!(codes, ["written-twice", "group-of-one", "written-twice"], "{key}");
     }
 }
