@@ -52,13 +52,18 @@ fn crates() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("..")
 }
 
-/// Appends the text of every non-test source file below a directory.
+/// Reading a field in these files does not implement its keyword: they only test it, or copy it into a dump.
+const IGNORED_FILES: [&str; 2] = ["tests.rs", "dumped_settings.rs"];
+
+/// Appends the text of every other source file below a directory.
 fn sources(directory: &Path, to: &mut String) {
     for entry in fs::read_dir(directory).unwrap() {
         let path = entry.unwrap().path();
         if path.is_dir() {
             sources(&path, to);
-        } else if path.extension().is_some_and(|e| e == "rs") && !path.ends_with("tests.rs") {
+        } else if path.extension().is_some_and(|e| e == "rs")
+            && !IGNORED_FILES.iter().any(|name| path.ends_with(name))
+        {
             *to += &fs::read_to_string(&path).unwrap();
         }
     }
