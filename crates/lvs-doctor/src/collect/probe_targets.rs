@@ -57,7 +57,7 @@ fn vips_to_probe<'a>(network: &'a Network, instance: &'a Instance) -> Vec<(IpAdd
     let mut vips = Vec::new();
     for vip in &instance.addresses {
         let Ok(Prefix { addr, .. }) = vip.address.parse() else { continue };
-        let has_conflict = instance.rivals.iter().take(MAX_CONFIRMED_CONFLICTS).any(|c| c.address == addr);
+        let has_conflict = instance.conflicts.iter().take(MAX_CONFIRMED_CONFLICTS).any(|c| c.address == addr);
         if is_link_local(addr) || !vips.is_empty() && !has_conflict {
             continue;
         }

@@ -14,7 +14,7 @@ pub(super) fn edit(evidence: &Evidence, change: &str) -> String {
     format!("vi {}{}  # {change}", word(&evidence.config.file), and_reload(evidence))
 }
 
-/// The same for a change to a VRRP instance, which may come from options.
+/// Returns the commands that change a VRRP instance, which may be defined by options instead of a file.
 pub(super) fn edit_vrrp(evidence: &Evidence, change: &str) -> String {
     match evidence.daemons.deployment.unit("vrrpd") {
         _ if !evidence.config.has_vrrp_options => edit(evidence, change),

@@ -37,7 +37,7 @@ pub(super) fn diagnose(evidence: &Evidence, max_release: Duration, found: &mut P
         flapping::diagnose(evidence, instance, found);
         addresses(evidence, instance, found);
         advertisements::diagnose(evidence, instance, found);
-        for conflict in &instance.rivals {
+        for conflict in &instance.conflicts {
             split_brain::diagnose(evidence, instance, conflict, found);
         }
     }

@@ -52,7 +52,8 @@ pub(crate) struct Instance {
     pub addresses: Vec<Vip>,
     pub unset: Vec<String>,
     pub unset_routes: Vec<String>,
-    pub rivals: Vec<Conflict>,
+    #[serde(rename = "rivals")]
+    pub conflicts: Vec<Conflict>,
     pub trouble: Option<String>,
     pub peers: Vec<Peer>,
     pub counters: BTreeMap<String, u64>,

@@ -14,7 +14,7 @@ pub(crate) struct Network {
     pub addresses: BTreeSet<IpAddr>,
     /// The addresses that VRRP does not move, each with the index of its interface.
     pub fixed: Vec<(Prefix, u32)>,
-    /// The same for the addresses of VRRP instances.
+    /// The addresses of VRRP instances, each with the index of its interface.
     pub floating: Vec<(Prefix, u32)>,
     /// The hosts that have answered ARP or neighbor discovery lately.
     pub neighbours: BTreeSet<IpAddr>,

@@ -130,8 +130,8 @@ fn udp_clients_of_a_drained_server_are_a_problem_only_if_its_host_is_gone() {
 
 #[test]
 fn arp_leak_is_one_problem() {
-    let rival = json!({"address": "10.0.0.1", "mac": "", "advice": "", "cause": "silent"});
-    let status = json!({"name": "V", "state": "MASTER", "rivals": [rival]});
+    let conflict = json!({"address": "10.0.0.1", "mac": "", "advice": "", "cause": "silent"});
+    let status = json!({"name": "V", "state": "MASTER", "rivals": [conflict]});
     for (finding, expected) in [("leak", "leak"), ("two-holders", "split-brain")] {
         let Evidence { daemons, mut probes, .. } = director(&status, &status, &[(finding, "10.0.0.1")]);
         probes.vips[0].edit().vip = Some(VIP.into());
@@ -312,8 +312,8 @@ fn keepalived_without_work_is_a_problem() {
 
 #[test]
 fn nat_rule_is_blamed_only_if_it_applies_to_the_advertisements() {
-    let rival = json!({"address": "10.0.0.1", "mac": "", "advice": "", "cause": "one_way"});
-    let status = json!({"name": "V", "state": "MASTER", "source": "10.0.0.2", "rivals": [rival]});
+    let conflict = json!({"address": "10.0.0.1", "mac": "", "advice": "", "cause": "one_way"});
+    let status = json!({"name": "V", "state": "MASTER", "source": "10.0.0.2", "rivals": [conflict]});
     for (matches, first) in
         [("-s 10.0.0.0/24", "advert-nat"), ("-s 10.1.0.0/24", "split-brain"), ("-p tcp", "split-brain")]
     {
@@ -384,8 +384,8 @@ fn failed_check_is_compared_with_a_connection_to_the_server() {
 
 #[test]
 fn conflict_that_has_ended_is_not_reported() {
-    let rival = json!({"address": "10.0.0.1", "mac": "m", "advice": "", "cause": "silent"});
-    let status = json!({"name": "V", "state": "MASTER", "rivals": [rival]});
+    let conflict = json!({"address": "10.0.0.1", "mac": "m", "advice": "", "cause": "silent"});
+    let status = json!({"name": "V", "state": "MASTER", "rivals": [conflict]});
     for (lines, answers, expected) in [
         ("", json!([]), &[][..]),
         ("", json!([{"mac": "m"}]), &["split-brain"]),

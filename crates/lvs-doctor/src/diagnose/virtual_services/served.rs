@@ -79,7 +79,7 @@ impl VirtualService<'_> {
         limits.into_iter().next()
     }
 
-    /// Says why the probes cannot stand in for a client.
+    /// Returns the reason why the probes do not prove that a client is served, if there is one.
     fn gap_in_probes(&self) -> Option<String> {
         let gap = if self.table.protocol() != Protocol::Tcp {
             format!("none can be simulated for {}", self.table.protocol())

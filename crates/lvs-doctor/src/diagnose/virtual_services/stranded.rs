@@ -79,7 +79,7 @@ impl VirtualService<'_> {
         }
     }
 
-    /// The same for a connection whose server is no longer in the table.
+    /// Returns the finding for a connection whose server is no longer in the table.
     fn after_removal(&self, entry: &Entry, is_down: bool) -> Option<(Severity, Code, &str)> {
         let (evidence, code) = (self.evidence, Code::ExpireNodestConn);
         let mut checked = evidence.daemons.checked_servers().filter_map(|server| server.address.parse().ok());

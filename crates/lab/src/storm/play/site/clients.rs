@@ -117,7 +117,7 @@ fn fixed_clients(layout: Layout) -> impl Iterator<Item = IpAddr> {
     (41..=46).map(move |last| [10, u8::from(layout == Layout::Nat), 0, last].into())
 }
 
-/// Says who has answered. Which real server that is, is compared only for the fixed clients.
+/// Describes who responded. The choice of real server is compared only for the fixed clients.
 fn describe(target: SocketAddr, answer: Result<&String, &anyhow::Error>) -> String {
     match answer {
         Err(error) => failure(error).to_owned(),
