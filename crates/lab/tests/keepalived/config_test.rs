@@ -58,6 +58,10 @@ fn every_keyword_without_its_value_is_refused_as_by_keepalived() {
     let host = host();
     let (mut compared, mut different) = (0, Vec::new());
     schema::blocks(&mut |path, block| {
+        // A list of names has no keywords to test.
+        if block.iter().next().is_none() {
+            return;
+        }
         // The installed keepalived lacks some blocks.
         let is_comparable = passes(&host, &file_with(path, "")) == [true; 2];
         for keyword in block.iter().filter(|k| !k.takes.is_empty()) {
