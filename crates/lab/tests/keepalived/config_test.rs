@@ -87,6 +87,20 @@ fn every_keyword_without_its_value_is_refused_as_by_keepalived() {
 }
 
 #[test]
+fn optional_values_may_be_omitted() {
+    let host = host();
+    let url = ["virtual_server", "real_server", "HTTP_GET", "url"];
+    for text in [
+        file_with(&[], "net_namespace_ipvs"),
+        file_with(&["global_defs"], "smtp_helo_name"),
+        file_with(&["vrrp_track_process"], "param_match"),
+        file_with(&url, "regex_options;regex_stack"),
+    ] {
+        assert_eq!(passes(&host, &text), [true; 2], "{text}");
+    }
+}
+
+#[test]
 fn an_empty_template_variable_is_refused() {
     let host = host();
     for line in

@@ -37,6 +37,10 @@ const FATAL_WARNINGS: [&str; 8] = [
 /// Identifies the `missing-value` warnings that keepalived's test accepts.
 const TOLERATED_OMISSIONS: [&str; 3] = ["without a valid auth_type", "has no FIFO", "is empty; the line"];
 
+/// The keywords whose value keepalived's test does not require, and whose omission disables no check.
+const OPTIONAL_VALUES: [&str; 5] =
+    ["net_namespace_ipvs", "param_match", "regex_options", "regex_stack", "smtp_helo_name"];
+
 /// The notes about lines that are ignored, or that keepalived or an earlier release reads differently. Like any warning, they
 /// make the test print its findings.
 const REPORTED_NOTES: [&str; 5] =
@@ -91,6 +95,9 @@ fn is_fatal(finding: &Diag, config: &Config) -> bool {
         // The interfaces of another namespace are not known here.
         "no-interface" => !*config.global.dynamic_interfaces && config.global.net_namespace.is_none(),
         _ if finding.severity == Severity::Error => true,
+        "missing-value" if OPTIONAL_VALUES.iter().any(|keyword| finding.message.starts_with(keyword)) => {
+            false
+        }
         "missing-value" => !TOLERATED_OMISSIONS.iter().any(|text| finding.message.contains(text)),
         // A template has quoted an empty variable.
         "bad-address" | "bad-choice" => finding.at.as_ref().is_some_and(|at| at.text.contains("\"\"")),
