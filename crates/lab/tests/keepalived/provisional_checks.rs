@@ -100,6 +100,20 @@ fn a_pair_whose_check_always_fails_keeps_its_vip_through_a_migration() {
 }
 
 #[test]
+fn nopreempt_protects_a_healthy_master_with_the_priority_of_a_last_choice() {
+    for program in BINARIES {
+        let [a, b] = pair([&sites(1, "")[0], &sites(100, "nopreempt")[0]]);
+        a.write("/run/up", "");
+        b.write("/run/up", "");
+        let _a = a.spawn(&format!("{program} -n -l"));
+        stays_master(&a, &b, program);
+        let backup = start(&b);
+        backup.wait_for_line("Entering BACKUP", 20 * SECONDS);
+        stays_master(&a, &b, program);
+    }
+}
+
+#[test]
 fn a_weighted_check_still_decides_between_two_last_choices() {
     let weighted = "vrrp_script w {\n script \"/usr/bin/test ! -e /run/dead\"\n weight -20\n}\n";
     let site = |priority| script(FROM_PATH) + weighted + &file(priority, "track_script {\n c\n w\n }");

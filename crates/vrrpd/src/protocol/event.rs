@@ -83,15 +83,18 @@ pub struct Tracked {
     pub priority: u8,
     /// A bit mask with one bit per kind of fault; 0 means healthy.
     pub faults: u32,
-    /// A master with at most this priority is a last choice. It is preempted despite `nopreempt` and `preempt_delay`.
+    /// The highest priority that a peer can have as the last choice, which `nopreempt` and `preempt_delay` do not protect.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_choice_limit: Option<u8>,
+    /// True if this router is the last choice. It then sends each periodic advertisement twice.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_last_choice: bool,
 }
 
 impl Tracked {
     /// Returns the result for an instance without provisional trackers.
     pub fn new(priority: u8, faults: u32) -> Self {
-        Self { priority, faults, last_choice_limit: None }
+        Self { priority, faults, last_choice_limit: None, is_last_choice: false }
     }
 }
 

@@ -67,6 +67,7 @@ pub struct Router {
     lower_garp_until: Option<Time>,
     /// The sender and arrival time of the last priority-0 advertisement.
     last_priority_zero: Option<(IpAddr, Time)>,
+    advert_pairs: preempt::AdvertPairs,
     /// The state to enter when the handover ends.
     leave_to: State,
     /// True if `resume` arrived during the handover, so that the router rejoins the election afterwards.
@@ -109,6 +110,7 @@ impl Router {
             last_priority_zero_response: None,
             lower_garp_until: None,
             last_priority_zero: None,
+            advert_pairs: preempt::AdvertPairs::default(),
             leave_to: State::Stopped,
             rejoin: false,
             successor: None,

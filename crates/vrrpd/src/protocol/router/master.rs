@@ -46,6 +46,9 @@ impl Router {
 
     fn advertise(&mut self, due: Time, now: Time, out: &mut Vec<Action>) {
         self.advertise_now(out);
+        if self.tracked.is_last_choice {
+            self.advertise_now(out);
+        }
         let interval = self.params.advert_interval;
         // Schedule from the due time, so that delays do not accumulate.
         self.timers.advert = Some(if now - due < interval { due + interval } else { now + interval });

@@ -9,6 +9,24 @@ use crate::protocol::event::{Action, State};
 use crate::protocol::transition_reason::Note;
 use crate::protocol::validate::Advert;
 
+/// Recognizes a master that is the last choice. A healthy master may have the same low priority, and VRRP has no spare
+/// field, so a last choice sends its advertisements in pairs. Other implementations are not affected by that.
+#[derive(Clone, Debug, Default)]
+pub(super) struct AdvertPairs {
+    last_advert: Option<Time>,
+    last_pair: Option<Time>,
+}
+
+impl AdvertPairs {
+    /// Records an advertisement, and returns true while pairs arrive. One accidental pair expires before a takeover.
+    fn observe(&mut self, interval: Duration, now: Time) -> bool {
+        if self.last_advert.replace(now).is_some_and(|last| now - last < interval / 4) {
+            self.last_pair = Some(now);
+        }
+        self.last_pair.is_some_and(|last| now - last < interval * 3 / 2)
+    }
+}
+
 impl Router {
     /// Returns true while this backup is about to take over from a master with a lower priority.
     pub fn is_preempting(&self) -> bool {
@@ -16,7 +34,8 @@ impl Router {
     }
 
     pub(super) fn may_preempt(&mut self, advert: Advert, now: Time, out: &mut Vec<Action>) -> bool {
-        if self.tracked.last_choice_limit.is_some_and(|limit| advert.priority <= limit) {
+        let is_low = self.tracked.last_choice_limit.is_some_and(|limit| advert.priority <= limit);
+        if is_low && self.advert_pairs.observe(self.master_interval, now) {
             return true;
         }
         let delay = self.params.preempt_delay;

@@ -281,3 +281,19 @@ fn new_socket_restarts_the_down_timer_unless_the_master_has_resigned() {
         assert_eq!(fixture.until(State::Master), takeover, "priority {priority}");
     }
 }
+
+#[test]
+fn only_continued_pairs_of_advertisements_override_nopreempt() {
+    for (pairs, is_preempted) in [(0..0, false), (2..3, false), (2..10, true)] {
+        let mut backup = Fixture::new(Params { priority: 100, preempt: false, ..Params::default() });
+        backup.input(0.0, Input::Track(Tracked { last_choice_limit: Some(1), ..Tracked::new(100, 0) }));
+        for second in 0..10 {
+            backup.input(f64::from(second), Input::Tick);
+            backup.input(f64::from(second), advert(100, 1));
+            if pairs.contains(&second) {
+                backup.input(f64::from(second), advert(100, 1));
+            }
+        }
+        assert_eq!(backup.router.state() == State::Master, is_preempted, "{pairs:?}");
+    }
+}
