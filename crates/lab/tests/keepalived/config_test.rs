@@ -21,6 +21,7 @@ fn file_with(path: &[&str], line: &str) -> String {
         text += match *block {
             "vrrp_instance" => " V {;interface ens192;virtual_router_id 5;virtual_ipaddress {;10.0.0.1;};",
             "vrrp_sync_group" | "track_group" => " G {;group {;A;B;};",
+            "vrrp_script" if line == "script" => " x {;",
             "vrrp_script" => " x {;script /bin/true;",
             "track_file" | "vrrp_track_file" => " x {;file /run/x;",
             "vrrp_track_process" => " x {;process x;",
@@ -34,7 +35,7 @@ fn file_with(path: &[&str], line: &str) -> String {
             "garp_group" => " {;garp_interval 1;interface ens192;",
             "HTTP_GET" | "SSL_GET" => " {;url {;path /;};",
             "url" => " {;path /;",
-            "MISC_CHECK" => " {;misc_path /bin/true;",
+            "MISC_CHECK" if line != "misc_path" => " {;misc_path /bin/true;",
             "FILE_CHECK" => " {;track_file f;",
             _ => " {;",
         };
@@ -52,6 +53,10 @@ fn file_with(path: &[&str], line: &str) -> String {
     text
 }
 
+/// The messages with which keepalived refuses a keyword whether or not it has a value.
+const OTHER_REASONS: [&str; 4] =
+    ["Unknown keyword", "iptables not supported", "without any unicast peers", "ipvlan requires a source"];
+
 #[test]
 #[ignore = "long: runs both programs for each of several hundred keywords"]
 fn every_keyword_without_its_value_is_refused_as_by_keepalived() {
@@ -68,9 +73,10 @@ fn every_keyword_without_its_value_is_refused_as_by_keepalived() {
             let braces = if keyword.block.is_some() { " {;}" } else { "" };
             host.write(CONF, &file_with(path, &format!("{}{braces}", keyword.name)).replace(';', "\n"));
             let [theirs, ours] = BINARIES.map(|keepalived| host.run(&format!("{keepalived} -t")));
-            let is_known = is_comparable && !theirs.stderr.contains("Unknown keyword");
-            let must_pass =
-                if is_known { theirs.status == 0 } else { ours.status == 0 && keyword.words().0 == 0 };
+            let is_known = is_comparable && !OTHER_REASONS.iter().any(|text| theirs.stderr.contains(text));
+            // keepalived knows net_namespace_ipvs only at the top level, where it needs no value.
+            let is_optional = keyword.words().0 == 0 || keyword.name == "net_namespace_ipvs";
+            let must_pass = if is_known { theirs.status == 0 } else { ours.status == 0 && is_optional };
             compared += usize::from(is_known);
             if (ours.status == 0) != must_pass {
                 different.push(format!(
@@ -94,7 +100,7 @@ fn optional_values_may_be_omitted() {
         file_with(&[], "net_namespace_ipvs"),
         file_with(&["global_defs"], "smtp_helo_name"),
         file_with(&["vrrp_track_process"], "param_match"),
-        file_with(&url, "regex_options;regex_stack"),
+        file_with(&url, "regex;regex_options;regex_stack;regex_min_offset"),
     ] {
         assert_eq!(passes(&host, &text), [true; 2], "{text}");
     }

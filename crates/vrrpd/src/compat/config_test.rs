@@ -37,9 +37,8 @@ const FATAL_WARNINGS: [&str; 8] = [
 /// Identifies the `missing-value` warnings that keepalived's test accepts.
 const TOLERATED_OMISSIONS: [&str; 3] = ["without a valid auth_type", "has no FIFO", "is empty; the line"];
 
-/// The keywords whose value keepalived's test does not require, and whose omission disables no check.
-const OPTIONAL_VALUES: [&str; 5] =
-    ["net_namespace_ipvs", "param_match", "regex_options", "regex_stack", "smtp_helo_name"];
+/// The prefixes of the keywords whose value keepalived's test does not require. Their warnings are only printed.
+const OPTIONAL_VALUES: [&str; 4] = ["net_namespace_ipvs", "param_match", "regex", "smtp_helo_name"];
 
 /// The notes about lines that are ignored, or that keepalived or an earlier release reads differently. Like any warning, they
 /// make the test print its findings.

@@ -181,7 +181,7 @@ const MISC_INSTANCE: &[Row<Instance>] = &[
     used("notify_master_rx_lower_pri", Command(field!(notify.master_rx_lower_pri)), "run when a master receives a lower-priority advertisement"),
     used("lvs_sync_daemon_interface", Custom("IF"), "old form of lvs_sync_daemon IF INSTANCE"),
     Row::old("lvs_sync_daemon_inteface", "lvs_sync_daemon_interface", "IF"),
-    Row::<Instance>::ignored("debug", Count(field!(debug), 0..=4), "log verbosity; use the option -v instead").takes("[N]"),
+    Row::<Instance>::ignored("debug", Count(field!(debug), 0..=4), "log verbosity; use the option -v instead"),
 ];
 
 #[rustfmt::skip]

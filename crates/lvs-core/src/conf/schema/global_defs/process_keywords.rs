@@ -30,10 +30,10 @@ pub(super) const PROCESS: &[Row<Global>] = &[
     Row::used(VRRP, "max_auto_priority", Custom("[N]"), "raise the real-time priority automatically, up to N, when timers run late; default 0 (never)"),
     Row::used(VRRP, "min_auto_priority_delay", Custom("MICROSECONDS"), "timer delay that triggers max_auto_priority; default 1000000"),
     Row::unsupported("process_names", Discarded(""), "names of child processes", FIXED_NAMES),
-    Row::unsupported("process_name", Discarded("[NAME]"), "name of the parent process", FIXED_NAMES),
-    Row::unsupported("vrrp_process_name", Discarded("[NAME]"), "name of a child process", FIXED_NAMES),
-    Row::unsupported("checker_process_name", Discarded("[NAME]"), "name of a child process", FIXED_NAMES),
-    Row::ignored("bfd_process_name", Discarded("[NAME]"), "name of a child process"),
+    Row::unsupported("process_name", Discarded("NAME"), "name of the parent process", FIXED_NAMES),
+    Row::unsupported("vrrp_process_name", Discarded("NAME"), "name of a child process", FIXED_NAMES),
+    Row::unsupported("checker_process_name", Discarded("NAME"), "name of a child process", FIXED_NAMES),
+    Row::ignored("bfd_process_name", Discarded("NAME"), "name of a child process"),
     Row::unsupported("random_seed", Discarded("N"), "seed for random numbers", "${_RANDOM} differs between hosts and between reloads"),
 ];
 
