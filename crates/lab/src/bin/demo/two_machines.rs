@@ -8,12 +8,12 @@ use crate::console::{Console, Paint, Verbosity};
 
 const INDENT: &str = "               ";
 
-/// Runs the scenario and returns true if the client impact stayed within what doc/two-machines.md states.
+/// Runs the scenario and returns true if the client impact stayed within what doc/balancing.md states.
 pub(crate) fn run(console: &Console) -> bool {
     console.heading("A cluster of two machines");
     let mut machines = TwoMachines::new(config(), [Side::Ours, Side::Ours]);
     machines.start();
-    console.line("  a (the master) and b are both director and real server, as in doc/two-machines.md.");
+    console.line("  a (the master) and b are both director and real server, as in doc/balancing.md.");
     for director in &machines.machines {
         console.command(Verbosity::Steps, &director.host, "ipvsctl -Ln");
     }
