@@ -12,7 +12,10 @@ use lvs_core::sys::clock;
 use lvs_core::sys::rtnl::Rtnl;
 
 const INSTANCES: usize = 150;
-const VIPS: usize = 30;
+/// Adding all of them must take several intervals, or even a daemon that never interrupts that work would be on time.
+const VIPS: usize = 70;
+/// In seconds. An unoptimized build needs a fraction of this to apply the reload, which it cannot interrupt.
+const MAX_DELAY: f64 = 0.75;
 
 /// Returns the configuration. It sets a real-time priority so that machine load does not affect the result.
 fn file(priority: u8) -> String {
@@ -87,7 +90,7 @@ fn advertisements_stay_on_time_with_thousands_of_vips() {
         let locked = locked.join().expect("the lock monitor finishes");
         let late = captures.each_ref().map(|tshark| max_delay(tshark, &locked));
         assert!(
-            late.iter().all(|late| *late < 0.05),
+            late.iter().all(|late| *late < MAX_DELAY),
             "advertisements are on time; delays in seconds: {late:?}"
         );
     });
