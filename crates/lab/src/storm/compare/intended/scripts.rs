@@ -50,7 +50,8 @@ pub(super) const RULES: &[Intended] = &[
             };
             let (first, rest) = d.ours.split_once(", ").unwrap_or((&d.ours, ""));
             let reloads = |action: &Action| is_daemon_op(action, DaemonOp::Hup, d.key.host);
-            let is_cut_off = d.theirs.is_empty()
+            let ends_early = reloads(step.action) && d.ours.starts_with(&format!("{}, ", d.theirs));
+            let is_cut_off = (d.theirs.is_empty() || ends_early)
                 && step.settings.layout() != Layout::Vrrp
                 && step.settings.text("fifo") == "script"
                 && (reloads(step.action) || since_start(step, d.key.host).any(reloads));
