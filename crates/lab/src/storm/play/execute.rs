@@ -160,6 +160,11 @@ impl Cluster {
             HostOp::Clear => drop(self.director(director).run("ipvsctl -C")),
             HostOp::Replug => {
                 self.director(director).expect_missing_interface();
+                if self.expected.settings.text("original").parse() == Ok(director) {
+                    // keepalived starts its sync daemon in a race with the deletion, which must end alike on both sites.
+                    set_link(&self.hosts[&node], NIC, false);
+                    crate::pause(crate::SECONDS / 5);
+                }
                 self.network.replug(node, &self.hosts[&node]);
             }
             HostOp::Reboot => {
