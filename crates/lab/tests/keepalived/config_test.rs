@@ -144,6 +144,11 @@ fn a_script_that_the_daemon_would_disable_is_refused() {
     for user in ["", "script_user unknown"] {
         assert_eq!(passes(&host, &site(user, "/bin/true")), [false; 2], "{user}");
     }
+    for keyword in ["startup_script", "shutdown_script"] {
+        let text = format!("global_defs {{;enable_script_security;{keyword} /bin/true;}};{}", file(100, ""));
+        assert_eq!(passes(&host, &text), [false; 2], "{keyword}");
+        assert!(host.run(&format!("{} -t", BINARIES[1])).stderr.contains("set script_user"));
+    }
 }
 
 #[test]

@@ -51,15 +51,18 @@ pub(super) fn run(options: &Options, log: Option<&Path>) -> io::Result<u8> {
     let read = config::load_and_validate_as(Compatibility::Keepalived, &name, None);
     let (config, findings) =
         read.as_ref().map_or((None, &[][..]), |(config, all)| (Some(config), all.as_slice()));
-    let is_bad = config.is_none_or(|config| {
-        is_testable(config) && (findings.iter().any(|d| is_fatal(d, config)) || has_fatal_script(config))
-    });
+    let script_error = config.filter(|config| is_testable(config)).and_then(fatal_script_error);
+    let is_bad = script_error.is_some()
+        || config.is_none_or(|config| is_testable(config) && findings.iter().any(|d| is_fatal(d, config)));
     let has_errors = findings.iter().any(|d| d.severity == Severity::Error);
     let has_services = config.is_some_and(|config| is_testable(config) && !config.virtual_servers.is_empty());
     let is_notable = |d: &Diag| d.severity >= Severity::Warning || REPORTED_NOTES.contains(&d.code);
     let is_reported = is_bad || findings.iter().any(is_notable);
     let mut text =
         if is_reported { report::run(&name, read, Format::Text, true).text } else { String::new() };
+    if let Some(error) = script_error {
+        text += &format!("{name} is refused, because a script would not run: {error}\n");
+    }
     let mut status = if is_bad { EXIT_INVALID_CONFIG } else { 0 };
     if !is_bad && !has_errors && has_services {
         // Only tcpcheck can validate the regular expressions of HTTP_GET.
@@ -104,14 +107,14 @@ fn is_fatal(finding: &Diag, config: &Config) -> bool {
     }
 }
 
-/// Returns true if the daemons would disable a check, or if the default user of scripts does not exist. As in keepalived, the
+/// Returns why the daemons would disable a check, or that the default user of scripts does not exist. As in keepalived, the
 /// program of a `MISC_CHECK` may be installed later.
-fn has_fatal_script(config: &Config) -> bool {
+fn fatal_script_error(config: &Config) -> Option<ScriptError> {
     let policy = ScriptPolicy::new(&config.global).with_compatibility(Compatibility::Keepalived);
     let mut accounts = Accounts::default();
     let mut rejection = |command| policy.prepare_with_accounts(command, &mut accounts).err();
-    if config.tracked_scripts().any(|script| rejection(&script.command).is_some()) {
-        return true;
+    if let Some(error) = config.tracked_scripts().find_map(|script| rejection(&script.command)) {
+        return Some(error);
     }
     for check in config.virtual_servers.iter().flat_map(|vs| &vs.real_servers).flat_map(|rs| &rs.checks) {
         let CheckKind::Misc(misc) = &check.kind else { continue };
@@ -119,9 +122,11 @@ fn has_fatal_script(config: &Config) -> bool {
             None | Some(ScriptError::Program(ProgramError::NotFound(_))) => {}
             Some(ScriptError::Program(ProgramError::Missing { error, .. }))
                 if error.kind() == io::ErrorKind::NotFound => {}
-            Some(_) => return true,
+            error => return error,
         }
     }
-    let of_default_user = config.notifiers().find(|command| command.user.is_none());
-    !matches!(of_default_user.and_then(rejection), None | Some(ScriptError::Program(_)))
+    let mut others =
+        config.notifiers().chain(&config.global.startup_script).chain(&config.global.shutdown_script);
+    let of_default_user = others.find(|command| command.user.is_none())?;
+    rejection(of_default_user).filter(|error| !matches!(error, ScriptError::Program(_)))
 }
