@@ -14,10 +14,13 @@ const ADVICE: &[&str] = &[
 pub(super) const RULES: &[Intended] = &[
     Intended {
         name: "test-passes-advice",
-        behavior: "`keepalived -t` passes a file for which the original only has advice, for example on script security.",
+        behavior: "`keepalived -t` passes a file for which the original only has advice, for example on script security, or whose check it cannot find through `PATH`.",
         reason: "Both programs serve that file.",
         covers: |step, d| {
-            let is_advice = |line: &str| ADVICE.iter().any(|advice| line.contains(advice));
+            let is_advice = |line: &str| {
+                ADVICE.iter().any(|advice| line.contains(advice))
+                    || is_missed_in_path(step, "check-file") && line.contains("probe since not found")
+            };
             let output = step.theirs.state.get(&Topic::Context.key(d.key.host, "test"));
             d.is(Topic::Exit, "refused", "accepted")
                 && output.is_some_and(|output| output.lines().all(is_advice))
