@@ -9,6 +9,7 @@ const ADVICE: &[&str] = &[
     "with no interface specified, not tracking",
     "nopreempt will not work with initial state MASTER",
     "has only 1 virtual router",
+    "due to address_owner",
 ];
 
 pub(super) const RULES: &[Intended] = &[
@@ -91,9 +92,10 @@ pub(super) const RULES: &[Intended] = &[
         reason: "With another `script_user`, keepalived's child can stay, and then prevents the next start.",
         covers: |step, d| {
             let is_orphaned = |action: &Action| matches!(action, Action::Site(SiteOp::Orphan, _));
+            let keeps_vip = d.key.topic == Topic::Move && d.theirs.is_empty();
+            let keeps_reader = d.key.subject == "reader" && d.is(Topic::Process, "running", "");
             let has_stayed = is_orphaned(step.action)
-                && d.key.topic == Topic::Move
-                && d.theirs.is_empty()
+                && (keeps_vip || keeps_reader)
                 && step.theirs.events.iter().all(|event| event.key.topic == Topic::Exit);
             let is_refused =
                 step.earlier.last().is_some_and(is_orphaned) && d.is(Topic::Exit, "status 0", "");
