@@ -59,15 +59,16 @@ impl Site {
         let backup_config =
             config.replace("priority 100", "priority 90").replace("state MASTER", "state BACKUP");
         let backup = Director::start(cluster.director(101).host, &backup_config, program);
-        let new_clients = Clients::start(&cluster.client, NEW_CLIENTS);
-        let persistent_clients = Clients::start(&cluster.client, CLIENTS);
-        pause(4 * SECONDS);
-        for clients in [&new_clients, &persistent_clients] {
+        // If they started together, round robin could bind all persistent clients to one server.
+        let [persistent_clients, new_clients] = [CLIENTS, NEW_CLIENTS].map(|addresses| {
+            let clients = Clients::start(&cluster.client, addresses);
+            pause(2 * SECONDS);
             wait(30 * SECONDS, "answers from both servers", || {
                 let requests = clients.requests_since(clock::now() - 2 * SECONDS);
                 requests.failed() == 0 && requests.by_server().len() == 2
             });
-        }
+            clients
+        });
         let (config, _) = parse(FILE, config.as_bytes(), &mut NoFiles, &Env::default());
         Self { new_clients, persistent_clients, master, backup, servers, config, _cluster: cluster }
     }
