@@ -37,8 +37,9 @@ fn measure_outages(config: &str) -> Result<()> {
             for phase in PHASES {
                 let mut site = Site::start(config, program);
                 let failed_at = site.inject(fault, phase)?;
-                new.push(site.new_clients.outage(failed_at)?);
-                persistent.push(site.persistent_clients.outage(failed_at)?);
+                let [of_new, of_persistent] = site.outages(failed_at)?;
+                new.push(of_new);
+                persistent.push(of_persistent);
             }
             writeln!(stdout(), "| {fault:?} | {program:?} | {} | {} |", summary(&new), summary(&persistent))?;
         }

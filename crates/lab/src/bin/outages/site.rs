@@ -14,6 +14,7 @@ use socket2::{Domain, Protocol, Socket, Type};
 
 const MASTER_ADDRESS: [u8; 4] = [192, 168, 15, 100];
 const NEW_CLIENTS: &str = "198.18.0.0/16";
+const PORTS_PER_SECOND: usize = 500;
 const IPPROTO_VRRP: i32 = 112;
 
 /// What runs on the directors.
@@ -40,7 +41,7 @@ pub(crate) struct Site {
     /// The first one suffers the faults.
     servers: [RealServer; 2],
     config: Config,
-    _cluster: ExampleCluster,
+    cluster: ExampleCluster,
 }
 
 impl Site {
@@ -70,7 +71,7 @@ impl Site {
             clients
         });
         let (config, _) = parse(FILE, config.as_bytes(), &mut NoFiles, &Env::default());
-        Self { new_clients, persistent_clients, master, backup, servers, config, _cluster: cluster }
+        Self { new_clients, persistent_clients, master, backup, servers, config, cluster }
     }
 
     /// Injects a fault at `phase` of the interval after the master's next advertisement or check, and returns its time.
@@ -94,6 +95,26 @@ impl Site {
             Fault::ServerVanishes => self.servers[0].host.unplug(),
         }
         Ok(now)
+    }
+
+    /// Waits until requests succeed again. Returns the time from the fault to the start of the last failed request, for the
+    /// new and the persistent clients.
+    pub(crate) fn outages(&self, failed_at: Time) -> Result<[Duration; 2]> {
+        for first_port in (1024..61_024).step_by(PORTS_PER_SECOND) {
+            // A client that happens to reuse the port of a failed request meets its old IPVS entry, and fails again.
+            let range =
+                format!("net.ipv4.ip_local_port_range={first_port} {}", first_port + PORTS_PER_SECOND - 1);
+            self.cluster.client.ok(&["sysctl", "-w", &range]);
+            pause(SECONDS);
+            // The newest requests may not have timed out yet.
+            let end = clock::now() - SECONDS / 2;
+            let outages = [&self.new_clients, &self.persistent_clients]
+                .map(|clients| clients.requests_since(failed_at).failed_for(failed_at, end));
+            if let [Some(new), Some(persistent)] = outages {
+                return Ok([new, persistent]);
+            }
+        }
+        bail!("the clients still fail after two minutes")
     }
 }
 
@@ -144,18 +165,5 @@ impl Clients {
 
     pub(crate) fn requests_since(&self, start: Time) -> Traffic {
         Traffic::read(&self.0.lines()).between(start, clock::now())
-    }
-
-    /// Waits until requests succeed again, and returns the time from the fault to the start of the last failed one.
-    pub(crate) fn outage(&self, failed_at: Time) -> Result<Duration> {
-        while clock::now() < failed_at + 120 * SECONDS {
-            // The newest requests may not have timed out yet.
-            let end = clock::now() - SECONDS / 2;
-            if let Some(outage) = self.requests_since(failed_at).failed_for(failed_at, end) {
-                return Ok(outage);
-            }
-            pause(SECONDS);
-        }
-        bail!("the clients still fail after two minutes")
     }
 }
