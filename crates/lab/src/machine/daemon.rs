@@ -27,6 +27,8 @@ pub struct Line {
 
 /// How long to wait for the remaining output after a daemon exits. Its children may keep the pipes open forever.
 const OUTPUT_DRAIN_TIMEOUT: Duration = SECONDS;
+/// How much of each daemon's output a failed test shows.
+const LINES_ON_FAILURE: usize = 15;
 
 #[derive(Default)]
 struct Log {
@@ -153,7 +155,15 @@ impl Daemon {
 }
 
 impl Drop for Daemon {
+    #[allow(clippy::print_stderr, reason = "the test harness attributes only this output to a test")]
     fn drop(&mut self) {
+        if std::thread::panicking() {
+            let lines = self.lines();
+            eprintln!("the last lines of {}:", self.name);
+            for line in &lines[lines.len().saturating_sub(LINES_ON_FAILURE)..] {
+                eprintln!("  {:.3} s ago: {}", (clock::now() - line.at).as_secs_f64(), line.text);
+            }
+        }
         self.signal(Signal::SIGKILL);
         // An error means that the process has already exited.
         let _ = lock(&self.child).wait();
