@@ -130,16 +130,17 @@ fn a_weighted_check_still_decides_between_two_last_choices() {
 fn a_script_that_no_longer_starts_moves_the_vip_but_does_not_remove_it() {
     let site = |priority| script("/etc/check") + &file(priority, TRACK);
     let [a, b] = pair([&site(150), &site(50)]);
-    let _daemons = [&a, &b].map(|host| {
-        host.script("/etc/check", "true");
+    let [daemon, _b] = [&a, &b].map(|host| {
+        host.ok("cp /usr/bin/true /etc/check");
         start(host)
     });
     stays_master(&a, &b, "the preferred host");
-    for host in [&a, &b] {
+    for (host, peer) in [(&a, &b), (&b, &a)] {
         host.ok("rm /etc/check");
         wait(20 * SECONDS, "the status", || host.run("vrrpd status").stdout.contains("not started"));
-        stays_master(&b, &a, "the host that had its script last");
+        stays_master(peer, host, "the peer, which is no worse");
     }
+    assert_eq!(daemon.log().matches("Entering MASTER").count(), 2);
 }
 
 #[test]
@@ -173,9 +174,12 @@ fn a_misc_check_counts_once_it_has_passed_for_any_server_of_its_service() {
 #[test]
 fn a_misc_check_that_no_longer_starts_changes_no_server() {
     let host = host();
-    host.script("/etc/check", "exit $1");
+    // A shell script would fail if it were removed while its interpreter starts.
+    host.ok("cp /usr/bin/test /etc/check");
     let server = |n: u8| {
-        format!("real_server 10.9.1.1{n} 80 {{\n MISC_CHECK {{\n misc_path \"/etc/check {n}\"\n}}\n}}\n")
+        format!(
+            "real_server 10.9.1.1{n} 80 {{\n MISC_CHECK {{\n misc_path \"/etc/check {n} -eq 0\"\n}}\n}}\n"
+        )
     };
     host.write(
         CONF,

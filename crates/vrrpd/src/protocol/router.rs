@@ -60,6 +60,8 @@ pub struct Router {
     election_won: bool,
     /// True if this backup has accepted a master since the last reload, which may have changed who should be master.
     follows_master: bool,
+    /// True from a master's offer of its VIPs until its next advertisement.
+    has_open_offer: bool,
     /// When this master last responded to a lower-priority advertisement. Priority 0 has a separate rate limit.
     last_lower_prio_response: Option<Time>,
     last_priority_zero_response: Option<Time>,
@@ -106,6 +108,7 @@ impl Router {
             master_seen: MasterStatus::Unknown(Time::ZERO),
             election_won: false,
             follows_master: false,
+            has_open_offer: false,
             last_lower_prio_response: None,
             last_priority_zero_response: None,
             lower_garp_until: None,

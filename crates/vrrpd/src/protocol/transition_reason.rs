@@ -40,7 +40,7 @@ pub enum Cause {
         /// The priority of the preempted master.
         theirs: u8,
     },
-    /// Another master has a higher priority, or the same and a higher address.
+    /// Another master has a higher priority, or has the same and wins the tie.
     #[serde(rename = "outdone")]
     HigherPriority {
         /// The address of the other master.
@@ -88,7 +88,7 @@ impl fmt::Display for Cause {
                 write!(f, "{master} is master with the lower priority {theirs}")
             }
             Self::HigherPriority { master, theirs, ours } if theirs == ours => {
-                write!(f, "{master} is master with the same priority {theirs} and a higher address")
+                write!(f, "{master} is master with the same priority {theirs} and wins the tie")
             }
             Self::HigherPriority { master, theirs, ours } => {
                 write!(f, "{master} is master with priority {theirs}, ours is {ours}")

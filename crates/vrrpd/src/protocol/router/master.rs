@@ -33,7 +33,8 @@ impl Router {
         self.start_garp_timers(first_follow_up, now);
     }
 
-    fn advertise_now(&self, out: &mut Vec<Action>) {
+    fn advertise_now(&mut self, out: &mut Vec<Action>) {
+        self.has_open_offer = false;
         out.push(Action::Advertise(self.tracked.priority));
     }
 
@@ -63,20 +64,28 @@ impl Router {
     /// a margin for load.
     pub(super) fn offer_takeover(&mut self, now: Time, out: &mut Vec<Action>) {
         out.push(Action::Advertise(0));
+        self.has_open_offer = true;
         self.timers.advert = Some(now + self.params.advert_interval * 2);
     }
 
     pub(super) fn advert_as_master(&mut self, advert: Advert, now: Time, out: &mut Vec<Action>) {
         let ours = self.tracked.priority;
         let is_preempted = (advert.priority, Some(advert.src)) > (ours, self.source);
+        // The peer's notify scripts may have moved a resource, which this master would not claim again if it stayed.
+        let takes_offer = self.has_open_offer && advert.priority == ours;
         if advert.priority == 0 {
             // RFC 9568 6.4.3: another master has resigned. Advertise now, so that its backups do not take over.
             if may_respond(&mut self.last_priority_zero_response, now) {
                 self.reassert_master(now, out);
             }
-        } else if is_preempted {
+        } else if is_preempted || takes_offer {
             let cause = Cause::HigherPriority { master: advert.src, theirs: advert.priority, ours };
             self.step_down(advert, cause, now, out);
+            // A last advertisement makes the winner send gratuitous ARP. It must go out now, or it could be mistaken for a
+            // new master. It is skipped if our interval is shorter, because VRRPv3 backups would adopt that interval.
+            if is_preempted && advert.interval <= self.params.advert_interval {
+                self.advertise_now(out);
+            }
         } else {
             self.respond_to_lower_master(advert, now, out);
         }
@@ -85,11 +94,6 @@ impl Router {
     fn step_down(&mut self, winner: Advert, cause: Cause, now: Time, out: &mut Vec<Action>) {
         self.begin_as_backup(cause, now, out);
         self.accept(winner, now);
-        // A last advertisement makes the winner send gratuitous ARP. It must go out now, or it could be mistaken for a
-        // new master. It is skipped if our interval is shorter, because VRRPv3 backups would adopt that interval.
-        if winner.interval <= self.params.advert_interval {
-            self.advertise_now(out);
-        }
         // The winner advertises before it adds the VIPs, so keep serving until its gratuitous ARP has gone out.
         self.timers.drop_vips = Some(now + VIP_LINGER_TIME);
     }

@@ -297,3 +297,21 @@ fn only_continued_pairs_of_advertisements_override_nopreempt() {
         assert_eq!(backup.router.state() == State::Master, is_preempted, "{pairs:?}");
     }
 }
+
+#[test]
+fn an_equal_peer_with_a_lower_address_wins_only_while_an_offer_is_open() {
+    for (seconds, priority, state) in
+        [(5.0, 2, State::Backup), (5.0, 1, State::Master), (7.0, 2, State::Master)]
+    {
+        let mut master = Fixture::master(100);
+        master.input(4.0, Input::Track(Tracked::new(2, 0)));
+        master.input(4.0, Input::GiveWay);
+        master.input(seconds, Input::Tick);
+        let answers = master.input(seconds, advert(100, priority)).contains(&Action::Advertise(2));
+        assert_eq!(
+            (master.router.state(), answers),
+            (state, state == State::Master),
+            "{priority} at {seconds} s"
+        );
+    }
+}
