@@ -113,11 +113,31 @@ fn nopreempt_protects_a_healthy_master_with_the_priority_of_a_last_choice() {
     }
 }
 
+/// Boots two last choices that also track a weighted check, which fails while /run/dead exists.
+fn weighted_pair(lines: &str) -> [Host; 2] {
+    let weighted = "vrrp_script w {\n script \"/usr/bin/test ! -e /run/dead\"\n weight -20\n}\n";
+    let lines = format!("track_script {{\n c\n w\n }}\n{lines}");
+    let site = |priority| script(FROM_PATH) + weighted + &file(priority, &lines);
+    pair([&site(100), &site(90)])
+}
+
+#[test]
+fn nopreempt_protects_a_last_choice_whose_weighted_check_fails() {
+    for program in BINARIES {
+        let [a, b] = weighted_pair("nopreempt");
+        let master = a.spawn(&format!("{program} -n -l"));
+        stays_master(&a, &b, program);
+        let backup = b.spawn(&format!("{program} -n -l"));
+        backup.wait_for_line("Entering BACKUP", 20 * SECONDS);
+        a.write("/run/dead", "");
+        master.wait_for_line("VRRP_Script(w) failed", 20 * SECONDS);
+        stays_master(&a, &b, program);
+    }
+}
+
 #[test]
 fn a_weighted_check_still_decides_between_two_last_choices() {
-    let weighted = "vrrp_script w {\n script \"/usr/bin/test ! -e /run/dead\"\n weight -20\n}\n";
-    let site = |priority| script(FROM_PATH) + weighted + &file(priority, "track_script {\n c\n w\n }");
-    let [a, b] = pair([&site(100), &site(90)]);
+    let [a, b] = weighted_pair("");
     let _daemons = [start(&a), start(&b)];
     for (dead, healthy) in [(&a, &b), (&b, &a)] {
         dead.write("/run/dead", "");

@@ -21,14 +21,15 @@ impl<S: ConfigSource> Daemon<S> {
         let begins = instance.router.state() == State::Init
             && !instance.tracking.is_pending()
             && !self.process.stopping;
-        let (before, is_demoted) = (instance.router.tracked(), instance.tracking.is_demoted());
+        let before = instance.router.tracked();
+        let is_demoted = instance.tracking.is_demoted_since(before);
         if tracked.priority != before.priority {
             keepalived_log::priority(&instance.spec.name, before.priority, tracked.priority);
         }
         if tracked != before {
             self.handle_one(at, Input::Track(tracked), now);
         }
-        if is_demoted && tracked.priority < before.priority {
+        if is_demoted {
             self.handle_one(at, Input::GiveWay, now);
         }
         let state = self.instances[at].router.state();

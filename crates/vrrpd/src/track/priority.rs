@@ -220,9 +220,10 @@ impl TrackedPriority {
         self.own_doubt().max(self.group_doubt)
     }
 
-    /// Returns true if the priority is lowered so that any healthy router is preferred.
-    pub fn is_demoted(&self) -> bool {
-        self.cannot_serve().is_some() || self.doubt() == Doubt::LastChoice
+    /// Returns true if the priority has dropped since `before` so that any healthy router is preferred.
+    pub fn is_demoted_since(&self, before: Tracked) -> bool {
+        let became_last_choice = self.doubt() == Doubt::LastChoice && !before.is_last_choice;
+        (became_last_choice || self.cannot_serve().is_some()) && self.tracked().priority < before.priority
     }
 
     /// Returns the object that forces the priority to 1, if there is one.
