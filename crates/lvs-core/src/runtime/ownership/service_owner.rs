@@ -125,8 +125,9 @@ impl ServiceOwner {
         let (table, slot) = (table_owner::path()?, file(self.place)?);
         let fail = |path: &Path, error| OwnerError::File { path: path.to_owned(), error };
         self.table.renew(&table).map_err(|error| fail(&table, error))?;
+        let _guard = lock_slots()?;
         self.lock.renew(&slot).map_err(|error| fail(&slot, error))?;
-        if self.is_recorded() { Ok(()) } else { self.change(services) }
+        if self.is_recorded() { Ok(()) } else { self.write(services) }
     }
 
     /// Returns the services that other processes own.
