@@ -95,7 +95,7 @@ fn nat_gateway(evidence: &Evidence, finding: &Finding, found: &mut Problems) {
             clients_fail |= service.protocol.as_deref() != Some("tcp") && is_unanswered(&server.stats);
         }
     }
-    let Some(rip) = rip else { return add(severity(finding), finding, found) };
+    let Some(rip) = rip else { return add(Note, finding, found) };
     let is_beside =
         |own: &IpAddr| network.fixed.iter().any(|(net, _)| net.contains(rip) && net.contains(*own));
     let gateway = config.vips().chain(network.addresses.iter().copied()).find(is_beside);

@@ -170,6 +170,9 @@ fn nat_gateway_is_a_problem_only_if_real_clients_fail() {
     };
     assert_verdict(&with(&[]), NotTested, &[]);
     assert_verdict(&with(&[("9.9.9.9:1000", "SYN_RECV", 55)]), Failing, &["nat-gateway"]);
+    let mut removed = with(&[]);
+    removed.ipvs.table.edit().services[0].servers[0].address = [10, 1, 0, 9].into();
+    assert_verdict(&removed, NotTested, &[]);
     let mut never_replied = Evidence { probes: with(&[]).probes, ..balancer("udp", &[]) };
     never_replied.ipvs.table.edit().services[0].servers[0].stats.packets_in = 3;
     assert_verdict(&never_replied, Failing, &["nat-gateway"]);
