@@ -179,7 +179,7 @@ fn failed_health_checks_demote_all_but_the_owner() {
         tracker.follow_checks("V");
         tracker.set(Kind::Script, "plus", TrackState::Up);
         let before = tracker.tracked();
-        assert_eq!((tracker.is_demoted_since(before), tracker.is_pending()), (false, false));
+        assert_eq!((tracker.is_demoted_since(healthy(255)), tracker.is_pending()), (false, false));
         tracker.set(Kind::Checks, "V", TrackState::Down);
         assert_eq!((tracker.tracked(), tracker.is_demoted_since(before)), (healthy(last), last == 1));
         tracker.set(Kind::Checks, "V", TrackState::Up);
