@@ -8,19 +8,9 @@ pub(super) const RULES: &[Intended] = &[
         behavior: "Reports the lowered priority until the first result of a script with `init_fail` and a weight.",
         reason: "That is what `init_fail` asks for. The state is the same.",
         covers: |step, d| {
-            let is_lowered = |instance: &Instance| {
-                let Node::Director(director) = d.key.host else { return false };
-                let priority = step.settings.priority(director, *instance);
-                let [full, low] = [priority, priority - SCRIPT_WEIGHT].map(|n| format!("BACKUP {n}"));
-                match d.key.topic {
-                    Topic::Fifo => d.ours.replacen(&low, &full, 1) == d.theirs,
-                    Topic::Script if d.theirs.is_empty() => d.key.subject.ends_with(&low),
-                    Topic::Script => d.key.subject.ends_with(&full) && is_only_shorter(&d.ours, &d.theirs),
-                    _ => false,
-                }
-            };
-            let starts_low = step.settings.is_on("init-fail") && step.settings.text("track") == "weight";
-            starts_low && starts_a_script(step) && deciding_instances(step, d).iter().any(is_lowered)
+            step.settings.is_on("init-fail")
+                && starts_a_script(step)
+                && reports_lowered_priority(step, d, "BACKUP", 1)
         },
         consequences: None,
     },
@@ -100,7 +90,7 @@ pub(super) const RULES: &[Intended] = &[
         covers: |step, d| {
             let has_yielded =
                 d.key.topic == Topic::Log && d.ours.ends_with("BACKUP") && !d.theirs.ends_with("BACKUP");
-            has_yielded
+            (has_yielded || reports_lowered_priority(step, d, "", usize::MAX))
                 && step.settings.tracks("script")
                 && was_uninstalled(step, d.key.host)
                 && step.serves_as_well()
@@ -141,3 +131,20 @@ pub(super) const RULES: &[Intended] = &[
         consequences: None,
     },
 ];
+
+/// Returns true if a notification differs only by the tracked script's weight, in at most `limit` lines.
+/// An empty `state` matches every state.
+fn reports_lowered_priority(step: &Step<'_>, d: &Difference, state: &str, limit: usize) -> bool {
+    let Node::Director(director) = d.key.host else { return false };
+    let is_lowered = |instance: &Instance| {
+        let priority = step.settings.priority(director, *instance);
+        let [full, low] = [priority, priority - SCRIPT_WEIGHT].map(|n| format!("{state} {n}"));
+        match d.key.topic {
+            Topic::Fifo => d.ours.replacen(&low, &full, limit) == d.theirs,
+            Topic::Script if d.theirs.is_empty() => d.key.subject.ends_with(&low),
+            Topic::Script => d.key.subject.ends_with(&full) && is_only_shorter(&d.ours, &d.theirs),
+            _ => false,
+        }
+    };
+    step.settings.text("track") == "weight" && deciding_instances(step, d).iter().any(is_lowered)
+}
