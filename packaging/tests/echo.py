@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""A TCP echo server, and a client that keeps busy and idle connections to it, for packaging/drop-in/connections.
+"""A TCP echo server, and a client that keeps busy and idle connections to it, for packaging/tests/drop-in/connections.
 
   echo.py serve ADDRESS PORT
   echo.py hold ADDRESS PORT     for each line of input: tests all connections, opens more, and prints how many were lost

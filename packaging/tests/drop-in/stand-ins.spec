@@ -1,4 +1,4 @@
-# Stand-ins for RHEL 9's keepalived and ipvsadm packages, for packaging/drop-in/dnf. They have the originals' names, paths,
+# Stand-ins for RHEL 9's keepalived and ipvsadm packages, for packaging/tests/drop-in/dnf. They have the originals' names, paths,
 # %%config flags and unit behavior, and the programs of the Debian system in %%{debian}.
 %global __os_install_post %nil
 %global _build_id_links none
