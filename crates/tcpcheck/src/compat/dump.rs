@@ -13,10 +13,9 @@ use crate::monitor::Monitor;
 /// Returns the contents of the file. Parsers depend on the indentation.
 pub(crate) fn check_data(monitor: &Monitor) -> String {
     let mut out = "------< LVS Topology >------\n".to_owned();
-    let services = monitor.config().virtual_servers.iter().zip(&monitor.health().services);
-    for (index, (vs, health)) in (0..).zip(services) {
+    for (index, service) in (0..).zip(monitor.services()) {
         // Writing to a string does not fail.
-        let _ = write_service(&mut out, monitor, index, vs, health);
+        let _ = write_service(&mut out, monitor, index, service.config(), &service.health());
     }
     out.push_str("------< Health checkers >------\n");
     for (index, vs) in (0..).zip(&monitor.config().virtual_servers) {

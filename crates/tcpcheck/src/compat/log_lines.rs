@@ -35,7 +35,8 @@ pub(crate) fn of_event(monitor: &Monitor, event: &Event) -> Vec<String> {
 fn quorum(monitor: &Monitor, index: usize, gained: bool) -> String {
     let vs = &monitor.config().virtual_servers[index];
     let (quorum, margin) = (i64::from(*vs.quorum), i64::from(*vs.hysteresis));
-    let (weight, service) = (monitor.health().services[index].live_weight(vs), service_names::service(vs));
+    let weight = monitor.services()[index].health().live_weight(vs);
+    let service = service_names::service(vs);
     if gained {
         format!("Gained quorum {quorum}+{margin}={} <= {weight} for VS {service}", quorum + margin)
     } else {

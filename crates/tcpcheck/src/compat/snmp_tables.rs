@@ -41,9 +41,8 @@ impl Counters {
 /// Returns one line per object: its OID below the MIB's `check` subtree, its `pass_persist` type and its value.
 pub(crate) fn objects(monitor: &Monitor, counters: &Counters) -> String {
     let mut out = String::new();
-    let services = monitor.config().virtual_servers.iter().zip(&monitor.health().services);
-    for (index, (vs, health)) in services.enumerate() {
-        let keys = monitor.keys_of(index);
+    for (index, service) in monitor.services().iter().enumerate() {
+        let (vs, health, keys) = (service.config(), &service.health(), service.keys());
         let mut row = Row { out: &mut out, table: 3, index: (index + 1).to_string() };
         row.service(vs, health);
         row.traffic([27, 28, 32, 38], keys.iter().filter_map(|key| counters.services.get(key)));

@@ -97,7 +97,7 @@ impl DrainRequest {
 }
 
 fn quorum_warning(monitor: &Monitor, index: usize) -> Option<&'static str> {
-    let (vs, health) = (&monitor.config().virtual_servers[index], &monitor.health().services[index]);
+    let (vs, health) = (&monitor.config().virtual_servers[index], monitor.services()[index].health());
     match (health.quorum, vs.sorry.is_some(), health.live_weight(vs)) {
         (true, ..) => None,
         (false, true, _) => Some("the quorum is lost, so new clients go to the sorry server"),

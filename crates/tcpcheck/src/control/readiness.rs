@@ -46,12 +46,11 @@ fn pending_check(monitor: &Monitor, id: ServerId, since: Time) -> Option<String>
 
 fn why_idle(monitor: &Monitor, id: ServerId) -> Option<&'static str> {
     let vs = &monitor.config().virtual_servers[id.vs as usize];
-    let service = &monitor.health().services[id.vs as usize];
-    let health = service.servers[id.rs as usize];
+    let health = monitor.server(id).health();
     if !health.up {
         return Some("it is down");
     }
-    if vs.sorry.is_some() && !service.quorum {
+    if monitor.services()[id.vs as usize].is_sorry_active() {
         return Some("the quorum is lost, so clients go to the sorry server");
     }
     (health.effective(&vs.real_servers[id.rs as usize]) == 0).then_some("its weight is 0")

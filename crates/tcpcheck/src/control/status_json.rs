@@ -128,13 +128,13 @@ impl Status {
     pub(crate) fn of(monitor: &Monitor, in_flight: usize, limit: usize, trusted: bool, now: Time) -> Self {
         let config = monitor.config();
         let service = |(v, vs): (usize, &lvs_core::conf::model::VirtualServer)| {
-            let health = &monitor.health().services[v];
+            let health = monitor.services()[v].health();
             let each = vs.real_servers.iter().zip(&health.servers).enumerate();
             let servers = each.map(|(r, (s, h))| {
                 server(monitor, ServerId { vs: v as u32, rs: r as u32 }, s, h, trusted, now)
             });
             let sorry = vs.sorry.is_some() && !health.quorum;
-            let by_hand = monitor.manual_edits_in(v).map(|op| op.to_string()).collect();
+            let by_hand = monitor.services()[v].manual_edits().map(|op| op.to_string()).collect();
             Service { name: name(vs), quorum: health.quorum, sorry, servers: servers.collect(), by_hand }
         };
         let services = config.virtual_servers.iter().enumerate().map(service).collect();
@@ -173,15 +173,16 @@ fn server(
     Server {
         address: server.endpoint.to_string(),
         up: health.up,
-        weight: monitor.manual_weight(id).unwrap_or_else(|| health.effective(server)),
+        weight: monitor.services()[id.vs as usize].manual_weight(id.rs).unwrap_or(health.effective(server)),
         drained: health.drained,
         removed: health.removed,
         suspected: monitor.suspicion(id).filter(|_| health.suspected).map(ToString::to_string),
         kept: health.kept,
-        since: ago(monitor.changed(id), now),
-        drained_for: health.drained.then(|| ago(monitor.drain_changed(id), now)),
+        since: ago(monitor.server(id).changed(), now),
+        drained_for: health.drained.then(|| ago(monitor.server(id).drain_changed(), now)),
         died: monitor
-            .died(id)
+            .server(id)
+            .died()
             .map(|(at, why)| Outage { since: ago(*at, now), reason: why.for_client(trusted) }),
         checks: monitor.checks_of(id).map(|c| check(c, trusted, now)).collect(),
         connections: None,

@@ -26,13 +26,7 @@ impl Daemon {
         let kept = kept.filter_map(|op| Some(log_line(op, self.monitor.record_manual_edit(op)?))).collect();
         shortened(kept).for_each(|line| log::info!("{line}"));
         let mut want = self.monitor.table();
-        keep_sh_slots(
-            self.monitor.config(),
-            self.monitor.health(),
-            &self.monitor.keys,
-            &self.monitor.order,
-            &mut want,
-        );
+        keep_sh_slots(&self.monitor, &mut want);
         Some(want)
     }
 

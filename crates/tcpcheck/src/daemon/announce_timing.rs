@@ -59,10 +59,8 @@ impl Daemon {
     /// With only some of the servers, scheduler mh would map clients differently from the other directors.
     fn pending_checks(&self, vips: &BTreeSet<IpAddr>) -> Awaited {
         let mut awaited: Awaited = vips.iter().map(|vip| (*vip, BTreeSet::new())).collect();
-        let all = (0..self.monitor.config().virtual_servers.len()).filter(|_| !vips.is_empty());
-        for (v, vip) in
-            all.flat_map(|v| self.monitor.keys_of(v).iter().filter_map(vip).map(move |vip| (v, vip)))
-        {
+        let all = self.monitor.services().iter().enumerate().filter(|_| !vips.is_empty());
+        for (v, vip) in all.flat_map(|(v, s)| s.keys().iter().filter_map(vip).map(move |vip| (v, vip))) {
             if let Some(checks) = awaited.get_mut(&vip) {
                 checks.extend(self.monitor.unsettled_checks(v));
             }
@@ -74,15 +72,15 @@ impl Daemon {
     pub(crate) fn stop_awaiting_check(&mut self, check: u32, now: Time) {
         let Some(announcer) = self.announcer.as_mut().filter(|a| a.awaits_any()) else { return };
         let Some(watched) = self.monitor.check(check).filter(|c| !c.state.is_rising(now)) else { return };
-        let keys = watched.servers.iter().flat_map(|id| self.monitor.keys_of(id.vs as usize));
+        let keys = watched.servers.iter().flat_map(|id| self.monitor.services()[id.vs as usize].keys());
         keys.filter_map(vip).for_each(|vip| announcer.record_outcome(&vip, check));
     }
 
     /// Returns the VIPs of virtual servers that have their quorum. `in_table` excludes services that the kernel rejected.
     fn served(&self, in_table: bool) -> BTreeSet<IpAddr> {
         let table = self.table.as_ref();
-        let health = self.monitor.health().services.iter().enumerate().filter(|(_, health)| health.quorum);
-        let keys = health.flat_map(|(v, _)| self.monitor.keys_of(v).iter().map(move |key| (v, key)));
+        let services = self.monitor.services().iter().enumerate().filter(|(_, s)| s.quorum().is_reached);
+        let keys = services.flat_map(|(v, service)| service.keys().iter().map(move |key| (v, key)));
         // A deferred service enters the table with the last outcome that its VIP waits for.
         let counts = |(v, key): &(usize, &ServiceKey)| {
             !in_table || self.monitor.is_deferred(*v) || table.is_some_and(|t| t.has(key))
@@ -94,7 +92,7 @@ impl Daemon {
     pub(crate) fn vips_may_have_changed(&mut self, leaving: Option<&BTreeSet<ServiceKey>>) -> bool {
         let Some(announcer) = &mut self.announcer else { return false };
         let complete = announcer.take_complete();
-        let quorums = self.monitor.health().services.iter().map(|s| s.quorum);
+        let quorums = self.monitor.services().iter().map(|s| s.quorum().is_reached);
         let same = quorums.clone().eq(self.quorums.iter().copied());
         if !same {
             self.quorums = quorums.collect();

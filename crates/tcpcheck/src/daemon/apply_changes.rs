@@ -39,7 +39,7 @@ impl Daemon {
             }
             printed = self.notify.prints_table().then(|| (want.clone(), gone.clone()));
             if let Some(table) = &mut self.table {
-                table.set_order(&self.monitor.order);
+                table.set_order(self.monitor.order());
                 table.apply(want, &gone, now);
             }
         }
@@ -55,7 +55,7 @@ impl Daemon {
         self.notify.print_table(printed, || self.monitor.table());
         let notify = &mut self.notify;
         self.monitor.take_first_passes(|monitor, event| {
-            notify.report(monitor.config(), monitor.health(), event, now);
+            notify.report(monitor.config(), monitor.services(), event, now);
         });
         let events = self.monitor.take_events();
         events.iter().for_each(|event| self.report(event, now));
@@ -74,7 +74,7 @@ impl Daemon {
         let (mut want, mut gone) = (self.monitor.table(), BTreeSet::new());
         self.adapt_to_host(&mut want, &mut gone);
         if let Some(table) = &mut self.table {
-            table.set_order(&self.monitor.order);
+            table.set_order(self.monitor.order());
             table.apply(want, &gone, now);
         }
     }
@@ -82,13 +82,7 @@ impl Daemon {
     /// Adapts the wanted services to this host: to its kernel's `sh` slots, and to the VIPs that it holds (`--by-vip`).
     pub(super) fn adapt_to_host(&self, want: &mut Table, gone: &mut BTreeSet<ServiceKey>) {
         if self.args.ipvs {
-            keep_sh_slots(
-                self.monitor.config(),
-                self.monitor.health(),
-                &self.monitor.keys,
-                &self.monitor.order,
-                want,
-            );
+            keep_sh_slots(&self.monitor, want);
         }
         if let Some(local_vips) = &self.local_vips {
             local_vips.restrict(want, gone);
@@ -99,6 +93,6 @@ impl Daemon {
         if self.table.is_some() {
             log::info!("{event}");
         }
-        self.notify.report(self.monitor.config(), self.monitor.health(), event, now);
+        self.notify.report(self.monitor.config(), self.monitor.services(), event, now);
     }
 }

@@ -65,7 +65,7 @@ impl Daemon {
             "status" | STATUS_WITH_CONNECTIONS => {
                 let config = self.loaded_config.as_ref().map(|config| config.for_client(trusted));
                 let mut status = Status { config, ..self.status(trusted) };
-                let read_counts = || Counts::read(self.monitor.config(), &self.monitor.keys);
+                let read_counts = || Counts::read(self.monitor.config(), self.monitor.services());
                 if let Some(counts) = (line == STATUS_WITH_CONNECTIONS).then(read_counts).flatten() {
                     status.set_connections(&counts.seen);
                 }

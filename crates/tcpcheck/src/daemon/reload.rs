@@ -88,7 +88,7 @@ impl Daemon {
         log_all(&notes);
         // Only the old configuration has the notify scripts of removed servers. `changes` covers these events in the log.
         for event in self.monitor.leaving_events(&next) {
-            self.notify.report(self.monitor.config(), self.monitor.health(), &event, now);
+            self.notify.report(self.monitor.config(), self.monitor.services(), &event, now);
         }
         self.set_programs(programs);
         self.seed = self.seed.wrapping_add(now.as_nanos());

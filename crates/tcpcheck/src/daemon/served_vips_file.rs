@@ -70,11 +70,10 @@ impl Daemon {
         if self.table.is_none() {
             return;
         }
-        let health = self.monitor.health().services.iter().enumerate();
         let mut served = Served::new();
-        for (v, health) in health {
-            for vip in self.monitor.keys_of(v).iter().filter_map(vip) {
-                *served.entry(vip).or_default() |= health.quorum;
+        for service in self.monitor.services() {
+            for vip in service.keys().iter().filter_map(vip) {
+                *served.entry(vip).or_default() |= service.quorum().is_reached;
             }
         }
         self.served.write(self.served_path(), served, now);

@@ -21,13 +21,7 @@ impl Daemon {
         self.end_announcing();
         if let (Some(local_vips), Some(table)) = (&self.local_vips, self.table.as_mut().filter(|_| !clear)) {
             let (mut want, mut gone) = (self.monitor.table(), BTreeSet::new());
-            keep_sh_slots(
-                self.monitor.config(),
-                self.monitor.health(),
-                &self.monitor.keys,
-                &self.monitor.order,
-                &mut want,
-            );
+            keep_sh_slots(&self.monitor, &mut want);
             local_vips.restrict(&mut want, &mut gone);
             local_vips.prepare_shutdown(&mut want);
             table.apply(want, &gone, clock::now());
@@ -40,7 +34,7 @@ impl Daemon {
                 _ => table.apply(Table::default(), &services, clock::now()),
             }
             table.set_timeouts(None);
-            self.notify.run_omega(config, self.monitor.health(), clock::now());
+            self.notify.run_omega(config, self.monitor.services(), clock::now());
             // Save an empty list of owned services, so that the next start removes none.
             let (path, none) = (&table.state_file, std::iter::empty());
             let keeps_edits = self.args.compatibility().manual_edits_outlast_table();

@@ -3,34 +3,27 @@
 use std::collections::HashMap;
 
 use lvs_core::addr::Endpoint;
-use lvs_core::conf::Config;
-use lvs_core::desired::{Health, table_endpoint};
+use lvs_core::desired::table_endpoint;
 use lvs_core::draining::sh_weights;
 use lvs_core::ipvs::scheduler::Hashing;
 use lvs_core::ipvs::table::{Server, ServiceEntry, ServiceKey, Table};
 use lvs_core::sys::netlink::ipvs::Client;
 
-use crate::config::server_order::ServerOrder;
+use crate::monitor::Monitor;
 
 /// Adjusts the weights of the `sh` services in `want` that have drained servers, so that the clients of the other
 /// servers do not move. The hash slots depend on the kernel's order of the servers, which is read for these services
 /// only.
-pub(crate) fn keep_sh_slots(
-    config: &Config,
-    health: &Health,
-    keys: &[Vec<ServiceKey>],
-    order: &ServerOrder,
-    want: &mut Table,
-) {
-    let services = config.virtual_servers.iter().zip(&health.services);
-    for (index, (vs, health)) in services.enumerate() {
-        let servers = vs.real_servers.iter().zip(&health.servers);
+pub(crate) fn keep_sh_slots(monitor: &Monitor, want: &mut Table) {
+    let order = monitor.order();
+    for service in monitor.services() {
+        let servers = service.servers().map(|(_, config, server)| (config, server.health()));
         let drained: Vec<_> = servers.filter(|(_, h)| h.drained && !h.removed).collect();
         // A sorry server that has taken over has no slots to preserve.
-        if drained.is_empty() || (vs.sorry.is_some() && !health.quorum) {
+        if drained.is_empty() || service.is_sorry_active() {
             continue;
         }
-        for key in &keys[index] {
+        for key in service.keys() {
             let entry = want.services.get_mut(key);
             let Some(entry) = entry.filter(|e| e.service.hashing() == Some(Hashing::Plain)) else { continue };
             let weights = drained

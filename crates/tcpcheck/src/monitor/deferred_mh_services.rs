@@ -17,20 +17,28 @@ use crate::monitor::event::{Event, EventKind};
 #[derive(Default)]
 pub(crate) struct DeferredServices {
     /// The number of missing outcomes for each waiting virtual server.
-    pub services: BTreeMap<u32, usize>,
+    services: BTreeMap<u32, usize>,
     /// The checks whose outcomes are missing.
-    pub checks: BTreeSet<u32>,
+    checks: BTreeSet<u32>,
     /// Real servers that passed while their virtual server was waiting, and have not been reported yet.
     pub passed: Vec<ServerId>,
+}
+
+impl DeferredServices {
+    pub(super) fn contains(&self, vs: u32) -> bool {
+        self.services.contains_key(&vs)
+    }
 }
 
 impl Monitor {
     /// Keeps each `mh` virtual server whose services are all `unused` out of the table until its checks have run.
     /// Called at startup and after a reload.
     pub(crate) fn defer_new_mh_services(&mut self, unused: impl Fn(&ServiceKey) -> bool, now: Time) {
-        let each = self.config.virtual_servers.iter().zip(&self.keys);
-        let may_wait: Vec<bool> =
-            each.map(|(vs, keys)| vs.is_consistent() && keys.iter().all(&unused)).collect();
+        let may_wait: Vec<bool> = self
+            .services()
+            .iter()
+            .map(|s| s.config().is_consistent() && s.keys().iter().all(&unused))
+            .collect();
         let mut deferred = DeferredServices::default();
         for (number, check) in
             self.numbered_checks().filter(|(_, c)| c.last.is_none() || c.state.is_rising(now))
@@ -45,14 +53,14 @@ impl Monitor {
 
     /// Returns true if a virtual server is held back until its checks have run.
     pub(crate) fn is_deferred(&self, vs: usize) -> bool {
-        self.deferred.services.contains_key(&(vs as u32))
+        self.deferred.contains(vs as u32)
     }
 
     /// Reports the up events of servers that passed while their virtual server was held back. They precede those of
     /// [`Self::take_events`] and should not be logged, because thousands of lines would trigger the journal's rate limit.
     pub(crate) fn take_first_passes(&mut self, mut report: impl FnMut(&Self, &Event)) {
         for id in std::mem::take(&mut self.deferred.passed) {
-            report(self, &self.event(id.vs, EventKind::Up(id, self.endpoint(id))));
+            report(self, &self.services[id.vs].event(EventKind::Up(id, self.endpoint(id))));
         }
     }
 
@@ -69,7 +77,7 @@ impl Monitor {
             *open.get_mut() -= 1;
             if *open.get() == 0 {
                 open.remove();
-                self.dirty.insert(id.vs);
+                self.services.edit(id.vs);
             }
         }
     }

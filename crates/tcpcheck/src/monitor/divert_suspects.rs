@@ -5,10 +5,11 @@ use std::time::Duration;
 use lvs_core::conf::model::VirtualServer;
 use lvs_core::time::Time;
 
-use super::{Monitor, MonitoredCheck};
+use super::{Monitor, MonitoredCheck, MonitoredServer, MonitoredService, brake};
 use crate::checks::outcome::Reason;
 use crate::config::build_checks::ServerId;
-use crate::monitor::event::EventKind;
+use crate::config::options::Options;
+use crate::monitor::event::{Event, EventKind};
 
 /// A probe timeout is strong evidence once the regular attempts have been failing for this long. Most clients have
 /// given up by then.
@@ -34,7 +35,7 @@ impl Evidence {
 #[derive(Debug)]
 struct Member {
     /// The server's index in its virtual server.
-    index: usize,
+    index: u32,
     weight: u64,
     /// How certain it is that the server is down, or `None` unless it failed a fast probe.
     evidence: Option<Evidence>,
@@ -46,7 +47,7 @@ struct Member {
 ///
 /// At least half of the weight stays in service, so the other servers get at most twice their load. If the virtual
 /// server has a sorry server, enough weight stays to keep the quorum too.
-fn select(vs: &VirtualServer, members: &[Member], limit: usize) -> Vec<usize> {
+fn select(vs: &VirtualServer, members: &[Member], limit: usize) -> Vec<u32> {
     let total: u64 = members.iter().map(|member| member.weight).sum();
     let quorum = if vs.sorry.is_some() { vs.quorum.saturating_sub(*vs.hysteresis) } else { 0 };
     let mut spare = total.saturating_sub(total.div_ceil(2).max(quorum.into()));
@@ -83,7 +84,9 @@ impl Monitor {
     pub(crate) fn set_suspicion(&mut self, check: u32, reason: Option<Reason>) {
         let Some(watched) = self.checks.get_mut(check as usize).and_then(Option::as_mut) else { return };
         watched.suspicion = reason.map(Box::new);
-        self.dirty.extend(watched.servers.iter().map(|id| id.vs));
+        for id in &watched.servers {
+            self.services.edit(id.vs);
+        }
     }
 
     /// Makes the next regular attempt of a check due now, if its schedule allows that. Returns true if it did.
@@ -95,57 +98,70 @@ impl Monitor {
 
     /// Returns why a real server failed a fast probe of passive failure detection, if it did.
     pub(crate) fn suspicion(&self, id: ServerId) -> Option<&Reason> {
-        let reasons = self.checks_of(id).filter_map(MonitoredCheck::suspicion);
-        reasons.min_by_key(|reason| **reason != Reason::Refused)
+        suspicion(self.server(id), &self.checks).map(|(reason, _)| reason)
     }
 
     /// Iterates over the checks of a virtual server whose fast probes have failed.
     pub(crate) fn suspected_checks(&self, vs: u32) -> impl Iterator<Item = &MonitoredCheck> {
-        let servers = (0..self.servers[vs as usize].len() as u32).map(move |rs| ServerId { vs, rs });
-        servers.flat_map(|id| self.checks_of(id)).filter(|check| check.suspicion().is_some())
+        let checks = self.services[vs].servers().flat_map(|(id, ..)| self.checks_of(id));
+        checks.filter(|check| check.suspicion().is_some())
     }
+}
 
-    /// Decides which real servers with a failed fast probe get no new clients, and adds an event for each change.
-    pub(super) fn settle_suspicions(&mut self, vs: u32) {
-        let diverted = self.diverted(vs);
-        let has_persistence = self.config.virtual_servers[vs as usize].persistence.is_some();
-        for index in 0..self.servers[vs as usize].len() {
-            let is_diverted = diverted.contains(&index);
-            let health = &mut self.health.services[vs as usize].servers[index];
-            if std::mem::replace(&mut health.suspected, is_diverted) == is_diverted {
-                continue;
-            }
-            let id = ServerId { vs, rs: index as u32 };
-            let (is_up, endpoint) = (health.up, self.endpoint(id));
-            match self.suspicion(id).cloned().filter(|_| is_diverted) {
-                Some(why) => self.add_event(vs, EventKind::Suspected(id, endpoint, why, has_persistence)),
-                None if is_up => self.add_event(vs, EventKind::Cleared(id, endpoint)),
-                // Going down has an event of its own.
-                None => {}
-            }
-        }
-    }
+/// Returns the best reason and the strongest evidence among a real server's failed fast probes.
+fn suspicion<'c>(
+    server: &MonitoredServer,
+    checks: &'c [Option<MonitoredCheck>],
+) -> Option<(&'c Reason, Evidence)> {
+    let own = server.checks().iter().flat_map(|number| &checks[*number as usize]);
+    let failed = own.filter_map(|check| Some((check.suspicion()?, check.state.failing_for())));
+    let (reason, _) = failed.clone().min_by_key(|(reason, _)| **reason != Reason::Refused)?;
+    Some((reason, failed.map(|(reason, failing_for)| Evidence::of(reason, failing_for)).max()?))
+}
 
-    /// Returns the indexes of the real servers from which to divert new clients. They count towards `--brake` together
-    /// with the servers that are down.
-    fn diverted(&self, vs: u32) -> Vec<usize> {
-        // The cost of moving a client depends on the scheduler and the persistence.
-        if self.has_service_edit(vs as usize) {
-            return Vec::new();
+/// Decides which real servers with a failed fast probe get no new clients, and adds an event for each change.
+pub(super) fn settle(
+    service: &mut MonitoredService,
+    checks: &[Option<MonitoredCheck>],
+    options: &Options,
+    events: &mut Vec<Event>,
+) {
+    let diverted = diverted(service, checks, options);
+    let has_persistence = service.config().persistence.is_some();
+    for rs in 0..service.config().real_servers.len() as u32 {
+        let is_diverted = diverted.contains(&rs);
+        if service.server(rs).health().suspected == is_diverted {
+            continue;
         }
-        let config = &self.config.virtual_servers[vs as usize];
-        let health = &self.health.services[vs as usize].servers;
-        let member = |index: usize| {
-            let id = ServerId { vs, rs: index as u32 };
-            let counted =
-                Some(health[index].quorum_weight(&config.real_servers[index])).filter(|w| *w > 0)?;
-            let weight = self.manual_weight(id).map_or(counted, u64::from);
-            let evidence = |c: &MonitoredCheck| Some(Evidence::of(c.suspicion()?, c.state.failing_for()));
-            let evidence = self.checks_of(id).filter_map(evidence).max();
-            (weight > 0).then_some(Member { index, weight, evidence, is_diverted: health[index].suspected })
+        service.server_mut(rs).set_suspected(is_diverted);
+        let id = ServerId { vs: service.index(), rs };
+        let endpoint = *service.config().real_servers[rs as usize].endpoint;
+        let kind = match suspicion(service.server(rs), checks) {
+            Some((why, _)) if is_diverted => EventKind::Suspected(id, endpoint, why.clone(), has_persistence),
+            _ if service.server(rs).health().up => EventKind::Cleared(id, endpoint),
+            // Going down has an event of its own.
+            _ => continue,
         };
-        let members: Vec<_> = (0..health.len()).filter_map(member).collect();
-        let down = health.iter().filter(|server| !server.up).count();
-        select(config, &members, self.max_removed(vs as usize).saturating_sub(down))
+        events.push(service.event(kind));
     }
+}
+
+/// Returns the indexes of the real servers from which to divert new clients. They count towards `--brake` together
+/// with the servers that are down.
+fn diverted(service: &MonitoredService, checks: &[Option<MonitoredCheck>], options: &Options) -> Vec<u32> {
+    // The cost of moving a client depends on the scheduler and the persistence.
+    if !service.edits().services.is_empty() {
+        return Vec::new();
+    }
+    let mut members = Vec::new();
+    for (id, config, server) in service.servers() {
+        let counted = server.health().quorum_weight(config);
+        let weight = service.manual_weight(id.rs).map_or(counted, u64::from);
+        if counted > 0 && weight > 0 {
+            let evidence = suspicion(server, checks).map(|(_, evidence)| evidence);
+            members.push(Member { index: id.rs, weight, evidence, is_diverted: server.health().suspected });
+        }
+    }
+    let down = service.servers().filter(|(.., server)| !server.health().up).count();
+    select(service.config(), &members, brake::max_removed(service, options).saturating_sub(down))
 }

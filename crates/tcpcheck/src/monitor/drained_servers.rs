@@ -1,12 +1,14 @@
 //! Applies the drain list to the monitor. A drained server gets weight 0, or with `--now` leaves the table.
 
+use std::sync::Arc;
+
 use lvs_core::addr::Endpoint;
 use lvs_core::conf::model::VirtualServer;
-use lvs_core::desired::{self, ServerHealth};
+use lvs_core::desired;
 use lvs_core::ipvs::table::ServiceKey;
 use lvs_core::time::Time;
 
-use crate::config::build_checks::{ServerId, servers};
+use crate::config::build_checks::servers;
 use crate::drain::drain_list::{DrainList, DrainMode, Drained};
 use crate::monitor::Monitor;
 use crate::monitor::event::EventKind;
@@ -34,18 +36,18 @@ impl Monitor {
         let list = DrainList::default().with(server, DrainMode::Graceful);
         let covered = servers(&self.config).filter(move |(_, _, s)| list.contains(*s.endpoint));
         covered.flat_map(|(id, _, s)| {
-            let keys = self.keys[id.vs as usize].iter();
+            let keys = self.services[id.vs].keys().iter();
             keys.map(|key| (*key, desired::table_endpoint(*s.endpoint, *s.forward, key)))
         })
     }
 
     /// Returns true if `drains` takes a working server from this virtual server, and the rest does not make a quorum.
     pub(crate) fn takes_needed_capacity(&self, index: usize, drains: &DrainList) -> bool {
-        let vs = &self.config.virtual_servers[index];
-        let mut health = self.health.services[index].clone();
+        let service = &self.services()[index];
+        let (vs, mut health) = (service.config(), service.health());
         let mut takes_capacity = false;
         for (rs, (state, server)) in health.servers.iter_mut().zip(&vs.real_servers).enumerate() {
-            state.drained |= self.is_manually_idle(ServerId { vs: index as u32, rs: rs as u32 });
+            state.drained |= service.is_manually_idle(rs as u32);
             let is_selected = drains.contains(*server.endpoint);
             takes_capacity |= is_selected && !state.drained && (state.up || state.kept);
             state.drained |= is_selected || state.suspected;
@@ -57,26 +59,19 @@ impl Monitor {
     /// Replaces the drain list and adds an event for each server whose state changes.
     pub(crate) fn set_drains(&mut self, drains: DrainList, now: Time) {
         self.drains = drains;
-        for v in 0..self.config.virtual_servers.len() {
-            for r in 0..self.config.virtual_servers[v].real_servers.len() {
-                let endpoint = *self.config.virtual_servers[v].real_servers[r].endpoint;
-                let mode = self.drains.mode(endpoint);
-                let h: &mut ServerHealth = &mut self.health.services[v].servers[r];
-                let before = (h.drained, h.removed);
-                (h.drained, h.removed) = (mode.is_some(), mode == Some(DrainMode::Now));
-                if before != (h.drained, h.removed) {
-                    self.servers[v][r].drain_changed = now;
-                    let id = ServerId { vs: v as u32, rs: r as u32 };
-                    self.dirty.insert(id.vs);
-                    let kind = match mode {
-                        Some(DrainMode::Graceful) => EventKind::Drained,
-                        Some(DrainMode::Now) => EventKind::Removed,
-                        None => EventKind::Resumed,
-                    };
-                    self.forget_manual_edits(id);
-                    self.add_event(id.vs, kind(id, endpoint));
-                }
+        for (id, _, server) in servers(&Arc::clone(&self.config)) {
+            let mode = self.drains.mode(*server.endpoint);
+            if mode == self.server(id).drain_mode() {
+                continue;
             }
+            self.services.edit_server(id).set_drain_mode(mode, now);
+            self.forget_manual_edits(id);
+            let kind = match mode {
+                Some(DrainMode::Graceful) => EventKind::Drained,
+                Some(DrainMode::Now) => EventKind::Removed,
+                None => EventKind::Resumed,
+            };
+            self.add_event(id.vs, kind(id, *server.endpoint));
         }
     }
 }

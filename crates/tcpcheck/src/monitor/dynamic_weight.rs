@@ -31,7 +31,7 @@ impl Monitor {
         for (id, _, server) in servers(&config) {
             let is_new =
                 |c: &MonitoredCheck| c.key.task.sets_weights() && c.last.is_none() && c.weight.is_none();
-            let mut checks = self.servers[id.vs as usize][id.rs as usize].checks.iter().copied();
+            let mut checks = self.server(id).checks().iter().copied();
             let Some(number) = checks.find(|n| self.check(*n).is_some_and(is_new)) else { continue };
             let Some(previous) = previous(self, id) else { continue };
             let configured = *server.weight;

@@ -5,20 +5,20 @@ use std::sync::Arc;
 
 use lvs_core::conf::Config;
 use lvs_core::conf::model::VirtualServer;
-use lvs_core::desired::{self, Health, ServerHealth, ServiceHealth};
+use lvs_core::desired;
 use lvs_core::ipvs::plan::Op;
 use lvs_core::ipvs::table::{ServiceKey, Table};
 use lvs_core::time::Time;
 
-use super::{Monitor, MonitoredCheck, Server, slow_start};
+use super::services::Services;
+use super::virtual_server::Quorum;
+use super::{Monitor, MonitoredCheck, MonitoredServer, MonitoredService};
 use crate::checks::Task;
-use crate::checks::latency_histogram::Histogram;
 use crate::checks::up_down_state::{CheckState, InitialState};
 use crate::config::build_checks::{ConfiguredCheck, ServerId, configured_checks, servers};
 use crate::config::options::Options;
 use crate::config::server_order::ServerOrder;
 use crate::drain::drain_list::{DrainList, DrainMode};
-use crate::monitor::deferred_mh_services::DeferredServices;
 use crate::monitor::manual_edits::edit;
 
 /// An instruction from the monitor to the engine.
@@ -81,28 +81,8 @@ impl Monitor {
         let each = config.virtual_servers.iter().zip(&keys);
         let serving: Vec<_> = each.clone().map(|(vs, keys)| desired::serving(vs, keys, found)).collect();
         let weights: Vec<_> = each.map(|(vs, keys)| desired::table_weights(vs, keys, found)).collect();
-        let mut monitor = Self {
-            gone,
-            reserved: kept,
-            options,
-            keys: Vec::new(),
-            order: Arc::default(),
-            health: Health::default(),
-            servers: Vec::new(),
-            checks: Vec::new(),
-            drains: saved_state.drains,
-            edits: edit::ManualEdits::default(),
-            dirty: BTreeSet::new(),
-            events: Vec::new(),
-            slow_starts: slow_start::SlowStarts::default(),
-            latencies: Histogram::default(),
-            failures: 0,
-            unreported_quorums: BTreeSet::new(),
-            proven: BTreeSet::new(),
-            suspended: BTreeSet::new(),
-            deferred: DeferredServices::default(),
-            config: Arc::default(),
-        };
+        let mut monitor =
+            Self { gone, reserved: kept, options, drains: saved_state.drains, ..Self::default() };
         // A server that the administrator removed is missing from the table but is not down.
         let changed = manually_edited(&config, &keys, &saved_state.edits);
         let removed: BTreeSet<_> = servers(&config)
@@ -116,33 +96,27 @@ impl Monitor {
         let wanted = configured_checks(&config, &monitor.options);
         drop_checks(&mut config);
         let checks: Vec<_> = wanted.into_iter().map(|w| monitor.new_check(w, &known, seed, now)).collect();
-        let quorum = |v: usize| serving[v].as_ref().is_some_and(|s| s.contains(&true));
-        monitor.set_config(config, keys, &quorum, now);
-        monitor.record_serving(&serving);
+        let quorum = |vs: u32, keys: &[ServiceKey]| Quorum {
+            is_reached: serving[vs as usize].as_ref().is_some_and(|s| s.contains(&true)),
+            is_unreported: keys.iter().any(|key| saved_state.foreign.contains(key)),
+        };
+        let serves = |id: ServerId| serving[id.vs as usize].as_ref().is_some_and(|s| s[id.rs as usize]);
+        monitor.set_config(config, keys, quorum, |id| MonitoredServer::new(serves(id), now));
         monitor.checks.reserve_exact(checks.len());
         let commands = (0..).zip(checks).map(|(number, w)| monitor.add_check(number, w)).collect();
         monitor.keep_weights(|monitor, id| {
             let is_own = !changed.contains(&id) && !monitor.drains.contains(monitor.endpoint(id));
             let weight = weights[id.vs as usize].as_ref()?[id.rs as usize]?;
-            let serves = serving[id.vs as usize].as_ref()?[id.rs as usize];
             let is_temporary = saved_state.zero_weights_are_temporary
                 || saved_state.drained_before.contains(monitor.endpoint(id));
-            Some(weight).filter(|weight| is_own && serves && !(is_temporary && *weight == 0))
+            Some(weight).filter(|weight| is_own && serves(id) && !(is_temporary && *weight == 0))
         });
-        monitor.update_all();
+        monitor.update_all(now);
         monitor.restore_manual_edits(saved_state.edits, found);
-        monitor.restore_service_edits(saved_state.service_edits, found);
+        monitor.restore_service_edits(saved_state.service_edits.into_iter().filter(|edit| edit.is_in(found)));
         monitor.continue_slow_starts(&weights, now);
-        monitor.add_startup_events(&serving, &saved_state.foreign);
+        monitor.add_startup_events(&serving);
         (monitor, commands)
-    }
-
-    /// Records which servers get clients in the kernel's existing table.
-    fn record_serving(&mut self, serving: &[Option<Vec<bool>>]) {
-        let found = serving.iter().map(|s| s.iter().flatten().copied());
-        for (servers, found) in self.servers.iter_mut().zip(found) {
-            servers.iter_mut().zip(found).for_each(|(server, serves)| server.serves = serves);
-        }
     }
 
     /// Creates the state of a check that has no predecessor.
@@ -179,7 +153,7 @@ impl Monitor {
     /// Adds a check under an unused number and returns the command that starts it.
     pub(super) fn add_check(&mut self, number: u32, watched: MonitoredCheck) -> EngineCommand {
         for id in watched.servers.iter() {
-            self.servers[id.vs as usize][id.rs as usize].checks.push(number);
+            self.services.edit_server(*id).add_check(number);
         }
         let due = watched.state.due();
         if self.checks.len() <= number as usize {
@@ -189,45 +163,40 @@ impl Monitor {
         EngineCommand::Start(number, due)
     }
 
-    /// Makes a configuration active. The caller adds its checks afterwards.
+    /// Makes a configuration active, with these initial states. The caller adds its checks afterwards.
     pub(super) fn set_config(
         &mut self,
         config: Config,
         keys: Vec<Vec<ServiceKey>>,
-        quorum: &dyn Fn(usize) -> bool,
-        now: Time,
+        quorum: impl Fn(u32, &[ServiceKey]) -> Quorum,
+        server: impl Fn(ServerId) -> MonitoredServer,
     ) {
-        let blank = Server { changed: now, drain_changed: now, ..Server::default() };
-        let all = config.virtual_servers.iter();
-        self.servers = all.clone().map(|vs| vec![blank.clone(); vs.real_servers.len()]).collect();
-        let health = all.enumerate().map(|(v, vs)| ServiceHealth {
-            quorum: quorum(v),
-            servers: vec![ServerHealth::new(true); vs.real_servers.len()],
-        });
-        self.health = Health { services: health.collect() };
         for key in keys.iter().flatten() {
             self.gone.remove(key);
             self.reserved.remove(key);
         }
-        self.dirty = (0..config.virtual_servers.len() as u32).collect();
         if self.options.compatibility.adds_servers_in_file_order() {
             self.order = Arc::new(ServerOrder::of_file(&config, &keys));
         }
-        (self.config, self.keys) = (Arc::new(config), keys);
+        self.config = Arc::new(config);
+        let mut services = Vec::with_capacity(keys.len());
+        for (vs, keys) in (0..).zip(keys) {
+            let quorum = quorum(vs, &keys);
+            services.push(MonitoredService::new(&self.config, vs, keys, quorum, &server));
+        }
+        self.services = Services::new(services);
     }
 
     /// Sets the state of every real server from its checks and the list of drained servers.
-    pub(super) fn update_all(&mut self) {
+    pub(super) fn update_all(&mut self, now: Time) {
         let config = Arc::clone(&self.config);
         for (id, _, server) in servers(&config) {
             let up = self.checks_of(id).all(|c| c.state.is_up());
             let unproven = self.checks_of(id).any(|c| c.state.is_unproven());
-            self.servers[id.vs as usize][id.rs as usize].unproven = unproven;
             let weight = self.weight(id);
-            let mode = self.drains.mode(*server.endpoint);
-            let (drained, removed) = (mode.is_some(), mode == Some(DrainMode::Now));
-            let h = &mut self.health.services[id.vs as usize].servers[id.rs as usize];
-            *h = ServerHealth { drained, removed, weight, ..ServerHealth::new(up) };
+            let state = self.services.edit_server(id);
+            state.set_checked(up, weight, unproven);
+            state.set_drain_mode(self.drains.mode(*server.endpoint), now);
         }
     }
 }
@@ -243,7 +212,7 @@ fn manually_edited(
     keys: &[Vec<ServiceKey>],
     changes: &[(Op, Option<u32>)],
 ) -> BTreeSet<ServerId> {
-    let owners = edit::owners(keys);
+    let owners = edit::owners(keys.iter().map(Vec::as_slice));
     let places = changes.iter().filter_map(|(op, _)| edit::entry_key(op));
     places.filter_map(|entry_key| edit::find(config, *owners.get(&entry_key.0)?, entry_key)).collect()
 }

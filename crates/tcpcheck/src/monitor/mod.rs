@@ -13,16 +13,21 @@ pub(crate) mod ha_suspend;
 pub(crate) mod initial_state;
 pub(crate) mod manual_edits;
 pub(crate) mod provisional_checks;
+mod real_server;
 mod record_outcome;
 pub(crate) mod reload_carry_over;
 mod reload_matching;
+mod services;
 pub(crate) mod slow_start;
 mod startup_events;
 mod state;
+mod virtual_server;
 
 pub(crate) use crate::monitor::initial_state::{EngineCommand, SavedState};
 pub(crate) use crate::monitor::reload_carry_over::{CurrentConfig, NextConfig};
-pub(crate) use state::{Monitor, MonitoredCheck, Server};
+pub(crate) use real_server::MonitoredServer;
+pub(crate) use state::{Monitor, MonitoredCheck};
+pub(crate) use virtual_server::MonitoredService;
 
 #[cfg(test)]
 pub(crate) mod tests;

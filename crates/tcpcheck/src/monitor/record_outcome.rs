@@ -40,28 +40,25 @@ impl Monitor {
             }
             Outcome::Unknown(_) => {}
         }
-        let held = match verdict {
-            Some(Verdict::Held(rest)) => Some((watched.servers.clone(), rest)),
-            _ => None,
-        };
-        // A pass clears a suspicion, and a failure strengthens it.
-        if watched.suspicion.is_some() {
-            watched.suspicion.take_if(|_| matches!(outcome, Outcome::Pass { .. }));
-            self.dirty.extend(watched.servers.iter().map(|id| id.vs));
-        }
+        let has_passed = matches!(outcome, Outcome::Pass { .. });
         watched.last = Some(outcome);
-        let is_suspended = watched.servers.iter().all(|id| self.suspended.contains(&id.vs));
-        for id in watched.servers.clone() {
+        let servers = watched.servers.clone();
+        // A pass clears a suspicion, and a failure strengthens it.
+        if let Some(reason) = watched.suspicion.take() {
+            self.set_suspicion(check, (!has_passed).then_some(*reason));
+        }
+        for &id in &servers {
             if changed {
                 self.update(id, now);
             }
             self.report_confirmed_state(id);
         }
-        if let Some((servers, rest)) = held {
-            servers
-                .iter()
-                .for_each(|id| self.add_event(id.vs, EventKind::Held(*id, self.endpoint(*id), rest)));
+        if let Some(Verdict::Held(rest)) = verdict {
+            for &id in &servers {
+                self.add_event(id.vs, EventKind::Held(id, self.endpoint(id), rest));
+            }
         }
+        let is_suspended = servers.iter().all(|id| self.suspended.contains(&id.vs));
         self.release_deferred_services(check, now);
         (!is_suspended).then_some(due)
     }
@@ -73,19 +70,14 @@ impl Monitor {
 
     /// Sets the state of a real server from its checks.
     fn update(&mut self, id: ServerId, now: Time) {
-        let (v, r) = (id.vs as usize, id.rs as usize);
         let up = self.checks_of(id).all(|c| c.state.is_up());
         let weight = self.weight(id);
-        let h = &mut self.health.services[v].servers[r];
-        let was = std::mem::replace(&mut h.up, up);
-        h.weight = weight;
-        self.dirty.insert(id.vs);
         // With `alpha`, there is nothing to report until all checks have passed or one has failed.
         let is_open = !up && self.checks_of(id).all(|c| !matches!(c.last, Some(Outcome::Fail(_))));
-        let unproven = &mut self.servers[v][r].unproven;
-        let is_proven = *unproven && !is_open;
-        *unproven &= is_open;
-        if was != up || is_proven {
+        let server = self.services.edit_server(id);
+        let has_changed = server.health().up != up || server.is_unproven() && !is_open;
+        server.set_checked(up, weight, server.is_unproven() && is_open);
+        if has_changed {
             self.changed_state(id, now);
         }
     }
@@ -97,25 +89,21 @@ impl Monitor {
 
     /// Records that a real server went up or down, updates its slow start, and adds the event.
     pub(super) fn changed_state(&mut self, id: ServerId, now: Time) {
-        let (v, r) = (id.vs as usize, id.rs as usize);
-        let up = self.health.services[v].servers[r].up;
         let reason = self.down_reason(id);
         let endpoint = self.endpoint(id);
+        let server = self.services.edit_server(id);
         if let Some(whole) = self.options.slow_start {
-            self.health.services[v].servers[r].share = self.slow_starts.changed(id, up, now, whole);
+            server.set_share(self.slow_starts.changed(id, reason.is_none(), now, whole));
         }
-        let is_deferred = self.is_deferred(v);
-        let server = &mut self.servers[v][r];
-        server.changed = now;
-        server.unreported = false;
+        server.record_transition(reason.clone(), now);
+        let is_deferred = self.deferred.contains(id.vs);
         let kind = match reason {
-            Some(why) if !up => {
-                server.died = Some(Box::new((now, why.clone())));
+            Some(why) => {
                 self.forget_manual_edits(id);
                 EventKind::Down(id, endpoint, why)
             }
-            _ if is_deferred && server.died.is_none() => return self.deferred.passed.push(id),
-            _ => EventKind::Up(id, endpoint),
+            None if is_deferred && server.died().is_none() => return self.deferred.passed.push(id),
+            None => EventKind::Up(id, endpoint),
         };
         self.add_event(id.vs, kind);
     }

@@ -5,13 +5,12 @@ use std::sync::Arc;
 
 use lvs_core::conf::Config;
 use lvs_core::desired;
-use lvs_core::ipvs::table::ServiceKey;
+use lvs_core::ipvs::table::{ServiceKey, Table};
 use lvs_core::time::Time;
 
-use super::{EngineCommand, Monitor, MonitoredCheck};
-use crate::config::build_checks::{ConfiguredCheck, ServerId, configured_checks, servers};
+use super::{EngineCommand, Monitor, MonitoredCheck, MonitoredServer, MonitoredService};
+use crate::config::build_checks::{ConfiguredCheck, configured_checks, servers};
 use crate::config::options::Options;
-use crate::config::service_names::name;
 use crate::monitor::deferred_mh_services::DeferredServices;
 use crate::monitor::event::{Event, EventKind};
 use crate::monitor::initial_state::{WasUp, drop_checks};
@@ -63,19 +62,24 @@ impl Monitor {
         // The indexes of virtual servers change, so the daemon must suspend checks again.
         let suspended = std::mem::take(&mut self.suspended);
         self.deferred = DeferredServices::default();
-        let (old_health, old_servers) = (std::mem::take(&mut self.health), std::mem::take(&mut self.servers));
-        let quorum = |v: usize| before.virtual_server(v).is_some_and(|o| old_health.services[o].quorum);
-        let up = |old: ServerId| old_health.services[old.vs as usize].servers[old.rs as usize].up;
-        let known = |id: ServerId| before.real_server(id).map(up);
+        let edits = self.manual_edits().map(|(op, weight)| (op.clone(), weight)).collect();
+        let service_edits: Vec<_> = self.service_edits().cloned().collect();
+        let old = std::mem::take(&mut self.services);
+        let old_server = |id| before.real_server(id).map(|id| old[id.vs].server(id.rs));
+        let known = |id| Some(old_server(id)?.health().up);
 
         let mut commands = Vec::new();
         let checks = self.carry_over(checks, &suspended, &known, seed, now, &mut commands);
-        self.gone.extend(self.keys.iter().flatten());
+        self.gone.extend(old.all().iter().flat_map(MonitoredService::keys));
         // A reload accepts only a configuration without errors, so no block is skipped any more.
         self.gone.append(&mut self.reserved);
-        let old_config = Arc::clone(&self.config);
-        self.set_config(config, keys, &quorum, now);
-        self.carry_over_manual_edits(&old_config);
+        let quorum = |vs, _: &[_]| before.virtual_server(vs).map(|vs| old[vs].quorum()).unwrap_or_default();
+        self.set_config(config, keys, quorum, |id| match old_server(id) {
+            Some(server) => server.carried_over(),
+            None => MonitoredServer::new(false, now),
+        });
+        self.restore_manual_edits(edits, &Table::default());
+        self.restore_service_edits(service_edits);
         self.checks.reserve_exact(checks.len());
         let kept: HashSet<u32> = checks.iter().filter_map(|(number, _)| *number).collect();
         let mut free = (0..).filter(|number| !kept.contains(number));
@@ -83,23 +87,8 @@ impl Monitor {
             let start = number.or_else(|| free.next()).map(|n| self.add_check(n, watched));
             commands.extend(start.filter(|_| number.is_none()));
         }
-        self.keep_weights(|_, id| {
-            let old = before.real_server(id)?;
-            old_health.services[old.vs as usize].servers[old.rs as usize].weight
-        });
-        self.update_all();
-
-        for (id, old_id) in before.real_servers() {
-            let old = &old_servers[old_id.vs as usize][old_id.rs as usize];
-            let new = &mut self.servers[id.vs as usize][id.rs as usize];
-            (new.changed, new.drain_changed, new.serves) = (old.changed, old.drain_changed, old.serves);
-            new.unreported = old.unreported;
-            new.died.clone_from(&old.died);
-            let old = &old_health.services[old_id.vs as usize].servers[old_id.rs as usize];
-            let new = &mut self.health.services[id.vs as usize].servers[id.rs as usize];
-            // Keep these, so that the brake and suspicion events are not repeated.
-            (new.share, new.kept, new.suspected) = (old.share, old.kept, old.suspected);
-        }
+        self.keep_weights(|_, id| old_server(id)?.health().weight);
+        self.update_all(now);
         self.slow_starts.renumber(before.real_servers());
         self.add_changes(&known, now);
         commands
@@ -109,10 +98,9 @@ impl Monitor {
     fn add_changes(&mut self, known: WasUp<'_>, now: Time) {
         let config = Arc::clone(&self.config);
         for (id, vs, server) in servers(&config) {
-            let (v, r) = (id.vs as usize, id.rs as usize);
             // A new server that is up gets no event, unless `alpha` is set.
             let was = known(id).unwrap_or(!desired::starts_down(vs, server));
-            if was != self.health.services[v].servers[r].up && !self.servers[v][r].unproven {
+            if was != self.server(id).health().up && !self.server(id).is_unproven() {
                 self.changed_state(id, now);
             }
         }
@@ -122,20 +110,14 @@ impl Monitor {
     /// refer to the configuration that is still active.
     pub(crate) fn leaving_events(&self, next: &NextConfig) -> Vec<Event> {
         let mut events = Vec::new();
-        for (v, vs) in self.config.virtual_servers.iter().enumerate() {
-            let health = &self.health.services[v];
-            let event = |kind| Event { vs: v as u32, service: name(vs), kind };
-            for (r, server) in vs.real_servers.iter().enumerate() {
-                let id = ServerId { vs: v as u32, rs: r as u32 };
-                if next.after.real_server(id).is_none()
-                    && health.servers[r].up
-                    && !self.servers[v][r].unproven
-                {
-                    events.push(event(EventKind::Left(id, *server.endpoint)));
+        for service in self.services() {
+            for (id, config, server) in service.servers() {
+                if next.after.real_server(id).is_none() && server.health().up && !server.is_unproven() {
+                    events.push(service.event(EventKind::Left(id, *config.endpoint)));
                 }
             }
-            if next.after.virtual_server(v).is_none() && health.quorum {
-                events.push(event(EventKind::QuorumLeft));
+            if next.after.virtual_server(service.index()).is_none() && service.quorum().is_reached {
+                events.push(service.event(EventKind::QuorumLeft));
             }
         }
         events

@@ -19,7 +19,7 @@ impl Counterparts {
     /// Matches each virtual server by its identity, or else by a shared service. Several may match the same counterpart.
     pub(super) fn new((config, keys): Keyed<'_>, (other, other_keys): Keyed<'_>) -> Self {
         let by_id: HashMap<_, u32> = other.virtual_servers.iter().map(VirtualServer::id).zip(0..).collect();
-        let by_service = crate::monitor::manual_edits::edit::owners(other_keys);
+        let by_service = crate::monitor::manual_edits::edit::owners(other_keys.iter().map(Vec::as_slice));
         let find = |(vs, keys): (&VirtualServer, &Vec<ServiceKey>)| {
             let index = *by_id.get(&vs.id()).or_else(|| keys.iter().find_map(|key| by_service.get(key)))?;
             Some((index, indexes(&vs.real_servers, &other.virtual_servers[index as usize].real_servers)))
@@ -27,8 +27,8 @@ impl Counterparts {
         Self(config.virtual_servers.iter().zip(keys).map(find).collect())
     }
 
-    pub(super) fn virtual_server(&self, vs: usize) -> Option<usize> {
-        self.0[vs].as_ref().map(|(index, _)| *index as usize)
+    pub(super) fn virtual_server(&self, vs: u32) -> Option<u32> {
+        self.0[vs as usize].as_ref().map(|(index, _)| *index)
     }
 
     pub(super) fn real_server(&self, id: ServerId) -> Option<ServerId> {

@@ -97,8 +97,7 @@ impl Monitor {
     /// Advances the weights of servers in slow start.
     pub(crate) fn tick(&mut self, now: Time) {
         for (id, share) in self.slow_starts.tick(now) {
-            self.health.services[id.vs as usize].servers[id.rs as usize].share = share;
-            self.dirty.insert(id.vs);
+            self.services.edit_server(id).set_share(share);
         }
     }
 
@@ -118,7 +117,7 @@ impl Monitor {
         };
         let parts: Vec<_> = servers(&self.config).filter_map(partial_share).collect();
         for (id, share) in parts {
-            self.health.services[id.vs as usize].servers[id.rs as usize].share = share;
+            self.services.edit_server(id).set_share(share);
             self.slow_starts.resume(id, share, now, total);
         }
     }

@@ -1,4 +1,4 @@
-//! The monitor's data: the state of every check, real server and virtual server, with its accessors.
+//! The monitor's data: its checks and virtual servers, with their accessors.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -6,9 +6,7 @@ use std::sync::Arc;
 use lvs_core::conf::Config;
 use lvs_core::conf::findings::report::pluralize;
 use lvs_core::conf::model::{BfdSession, TrackFile};
-use lvs_core::desired::Health;
 use lvs_core::ipvs::table::ServiceKey;
-use lvs_core::time::Time;
 use smallvec::SmallVec;
 
 use crate::checks::Task;
@@ -22,9 +20,9 @@ use crate::config::service_names::name;
 use crate::drain::drain_list::DrainList;
 use crate::monitor::deferred_mh_services::DeferredServices;
 use crate::monitor::event::{Event, EventKind};
-use crate::monitor::manual_edits::edit;
 use crate::monitor::provisional_checks::SameCheck;
-use crate::monitor::slow_start;
+use crate::monitor::services::Services;
+use crate::monitor::{MonitoredServer, MonitoredService, slow_start};
 
 /// A health check with its current state and counters.
 #[derive(Debug)]
@@ -50,21 +48,17 @@ pub(crate) struct MonitoredCheck {
 }
 
 /// Tracks the health of all real servers and derives the desired IPVS table from it.
+#[derive(Default)]
 pub(crate) struct Monitor {
-    pub config: Arc<Config>,
+    pub(super) config: Arc<Config>,
     pub(super) options: Options,
-    /// The IPVS services of each virtual server.
-    pub keys: Vec<Vec<ServiceKey>>,
-    pub order: Arc<ServerOrder>,
-    pub health: Health,
-    /// The state of each real server, indexed by virtual server.
-    pub servers: Vec<Vec<Server>>,
+    pub(super) order: Arc<ServerOrder>,
+    pub(super) services: Services,
     /// The checks, indexed by number. A removed check leaves `None`.
-    pub checks: Vec<Option<MonitoredCheck>>,
-    pub drains: DrainList,
-    pub edits: edit::ManualEdits,
-    /// Virtual servers whose services may have to change.
-    pub dirty: BTreeSet<u32>,
+    pub(super) checks: Vec<Option<MonitoredCheck>>,
+    pub(super) drains: DrainList,
+    /// True if the manual edits of a settled virtual server have changed since the state file was written.
+    pub(super) has_unsaved_edits: bool,
     /// Services to remove with the next table update.
     pub(super) gone: BTreeSet<ServiceKey>,
     /// Owned services whose configuration blocks were skipped because of errors. They are left unchanged.
@@ -78,28 +72,7 @@ pub(crate) struct Monitor {
     pub(super) proven: BTreeSet<SameCheck>,
     /// Virtual servers whose checks are suspended.
     pub(super) suspended: BTreeSet<u32>,
-    /// The first service of each virtual server that another program has set up, until an event has reported its quorum.
-    pub(super) unreported_quorums: BTreeSet<ServiceKey>,
-    pub deferred: DeferredServices,
-}
-
-/// The monitor's state for one real server.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct Server {
-    /// The numbers of the server's checks.
-    pub checks: SmallVec<[u32; 1]>,
-    /// When the server last went up or down.
-    pub(super) changed: Time,
-    /// When the server was last drained or resumed.
-    pub drain_changed: Time,
-    /// True if the server counts as down only because of `alpha` and no event has reported that.
-    pub(super) unproven: bool,
-    /// True if the server's state comes from another program's table, and its first check results need an event.
-    pub(super) unreported: bool,
-    /// When and why the server last went down.
-    pub(super) died: Option<Box<(Time, Reason)>>,
-    /// True if the server gets clients in the latest table. At startup, that is the kernel's existing table.
-    pub(super) serves: bool,
+    pub(super) deferred: DeferredServices,
 }
 
 impl Monitor {
@@ -108,9 +81,19 @@ impl Monitor {
         &self.config
     }
 
-    /// Returns the health of all real servers and quorums.
-    pub(crate) fn health(&self) -> &Health {
-        &self.health
+    /// Returns the virtual servers, in configuration order.
+    pub(crate) fn services(&self) -> &[MonitoredService] {
+        self.services.all()
+    }
+
+    /// Returns the state of a real server.
+    pub(crate) fn server(&self, id: ServerId) -> &MonitoredServer {
+        self.services[id.vs].server(id.rs)
+    }
+
+    /// Returns the order in which real servers are added to the table.
+    pub(crate) fn order(&self) -> &Arc<ServerOrder> {
+        &self.order
     }
 
     /// Returns the latency histogram of passed attempts.
@@ -125,12 +108,7 @@ impl Monitor {
 
     /// Iterates over all configured IPVS services.
     pub(crate) fn all_keys(&self) -> impl Iterator<Item = ServiceKey> {
-        self.keys.iter().flatten().copied()
-    }
-
-    /// Returns the IPVS services of a virtual server.
-    pub(crate) fn keys_of(&self, vs: usize) -> &[ServiceKey] {
-        &self.keys[vs]
+        self.services().iter().flat_map(MonitoredService::keys).copied()
     }
 
     /// Iterates over the services that this daemon owns, including those of skipped configuration blocks.
@@ -187,11 +165,7 @@ impl Monitor {
     /// Names the first real server of a check for the log, with the number of other servers that share the check.
     pub(crate) fn server_of(&self, check: &MonitoredCheck) -> String {
         let of = |u: &ServerId| {
-            format!(
-                "{}: real server {}",
-                name(&self.config.virtual_servers[u.vs as usize]),
-                self.endpoint(*u)
-            )
+            format!("{}: real server {}", name(self.services[u.vs].config()), self.endpoint(*u))
         };
         let first = check.servers.first().map(of).unwrap_or_default();
         match check.servers.iter().count() {
@@ -202,29 +176,13 @@ impl Monitor {
 
     /// Iterates over the checks of a real server.
     pub(crate) fn checks_of(&self, id: ServerId) -> impl Iterator<Item = &MonitoredCheck> {
-        let server = &self.servers[id.vs as usize][id.rs as usize];
-        server.checks.iter().filter_map(|c| self.check(*c))
+        self.server(id).checks().iter().filter_map(|c| self.check(*c))
     }
 
     /// Returns the numbers of a virtual server's checks that are down or have no outcome yet.
     pub(crate) fn unsettled_checks(&self, vs: usize) -> impl Iterator<Item = u32> {
-        let all = self.servers[vs].iter().flat_map(|server| server.checks.iter().copied());
+        let all = self.services()[vs].servers().flat_map(|(.., server)| server.checks()).copied();
         all.filter(|c| self.check(*c).is_some_and(|c| c.last.is_none() || !c.state.is_up()))
-    }
-
-    /// Returns when a real server last went up or down.
-    pub(crate) fn changed(&self, id: ServerId) -> Time {
-        self.servers[id.vs as usize][id.rs as usize].changed
-    }
-
-    /// Returns when a real server was last drained or resumed.
-    pub(crate) fn drain_changed(&self, id: ServerId) -> Time {
-        self.servers[id.vs as usize][id.rs as usize].drain_changed
-    }
-
-    /// Returns when and why a real server last went down.
-    pub(crate) fn died(&self, id: ServerId) -> Option<&(Time, Reason)> {
-        self.servers[id.vs as usize][id.rs as usize].died.as_deref()
     }
 
     /// Removes and returns the pending events.
@@ -232,11 +190,7 @@ impl Monitor {
         std::mem::take(&mut self.events)
     }
 
-    pub(crate) fn add_event(&mut self, vs: u32, kind: EventKind) {
-        self.events.push(self.event(vs, kind));
-    }
-
-    pub(crate) fn event(&self, vs: u32, kind: EventKind) -> Event {
-        Event { vs, service: name(&self.config.virtual_servers[vs as usize]), kind }
+    pub(super) fn add_event(&mut self, vs: u32, kind: EventKind) {
+        self.events.push(self.services[vs].event(kind));
     }
 }

@@ -5,6 +5,7 @@ mod deferred_mh_services;
 mod divert_suspects;
 mod drain;
 mod dynamic_weight;
+mod marking;
 mod metrics;
 mod reload;
 mod restart;
@@ -40,6 +41,14 @@ pub(crate) fn config(text: &str) -> Config {
     let errors: Vec<_> = findings.iter().filter(|d| d.severity == Severity::Error).collect();
     assert!(errors.is_empty(), "{errors:?}");
     config
+}
+
+/// Returns a settled monitor that has started with an empty table.
+pub(crate) fn started(config: Config) -> Monitor {
+    let (options, saved_state) = Default::default();
+    let (mut monitor, _) = Monitor::start(config, options, saved_state, &Table::default(), 1, Time::ZERO);
+    monitor.settle();
+    monitor
 }
 
 fn server(addr: &str, more: &str) -> String {

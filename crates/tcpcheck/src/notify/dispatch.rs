@@ -7,7 +7,6 @@ use std::sync::Arc;
 
 use lvs_core::conf::Config;
 use lvs_core::conf::model::Command;
-use lvs_core::desired::Health;
 use lvs_core::ipvs::table::{ServiceKey, Table};
 use lvs_core::runtime::daemon::line_queue::SendError;
 use lvs_core::runtime::notify::KEEPALIVED_EXIT_DELAY;
@@ -19,6 +18,7 @@ use lvs_core::time::Time;
 use nix::sys::signal::Signal;
 
 use crate::allowed_scripts::{Programs, pipes};
+use crate::monitor::MonitoredService;
 use crate::monitor::event::Event;
 use crate::notify::events_output::EventOutput;
 use crate::notify::scripts::{self, MAX_CONCURRENT_SCRIPTS, SHUTDOWN_WAIT, ScriptCall};
@@ -77,7 +77,13 @@ impl Notifications {
     }
 
     /// Sends an event to every destination.
-    pub(crate) fn report(&mut self, config: &Config, health: &Health, event: &Event, now: Time) {
+    pub(crate) fn report(
+        &mut self,
+        config: &Config,
+        services: &[MonitoredService],
+        event: &Event,
+        now: Time,
+    ) {
         match self.stdout.as_ref().map(|out| out.print(event)) {
             Some(Ok(())) if self.lost_lines > 0 => {
                 log::warn!("{} event lines were lost: their reader is too slow", self.lost_lines);
@@ -88,7 +94,7 @@ impl Notifications {
         }
         if self.manages_table {
             self.notify_programs(config, event, now);
-            if let Some(mail) = mail::mail(config, health, event) {
+            if let Some(mail) = mail::mail(config, services, event) {
                 self.mailer.send(mail);
             }
         }
@@ -158,8 +164,8 @@ impl Notifications {
     }
 
     /// Runs the down scripts and writes the FIFO lines that `omega` requests at shutdown.
-    pub(crate) fn run_omega(&mut self, config: &Config, health: &Health, now: Time) {
-        for event in scripts::events_at_stop(config, health) {
+    pub(crate) fn run_omega(&mut self, config: &Config, services: &[MonitoredService], now: Time) {
+        for event in scripts::events_at_stop(services) {
             self.notify_programs(config, &event, now);
         }
     }

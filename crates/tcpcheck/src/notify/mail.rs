@@ -2,24 +2,25 @@
 
 use lvs_core::conf::Config;
 use lvs_core::conf::model::VirtualServer;
-use lvs_core::desired::{Health, ServiceHealth};
+use lvs_core::desired::ServiceHealth;
 use lvs_core::runtime::notify::mail::Email;
 
 use crate::config::build_checks::ServerId;
 use crate::config::service_names;
+use crate::monitor::MonitoredService;
 use crate::monitor::event::{Event, EventKind};
 
 /// Returns the email alert for an event, or `None` if none is configured for it.
-pub(crate) fn mail(config: &Config, health: &Health, event: &Event) -> Option<Email> {
-    let vs = config.virtual_servers.get(event.vs as usize)?;
-    let health = health.services.get(event.vs as usize)?;
+pub(crate) fn mail(config: &Config, services: &[MonitoredService], event: &Event) -> Option<Email> {
+    let service = services.get(event.vs as usize)?;
+    let vs = service.config();
     match &event.kind {
         EventKind::Up(id, _) => server_alert(config, vs, *id, "UP", "succeed on service"),
         EventKind::Down(id, _, why) => {
             server_alert(config, vs, *id, "DOWN", &format!("failed on service : {why}"))
         }
-        EventKind::QuorumGained => quorum_alert(config, vs, health, true),
-        EventKind::QuorumLost(_) => quorum_alert(config, vs, health, false),
+        EventKind::QuorumGained => quorum_alert(config, vs, &service.health(), true),
+        EventKind::QuorumLost(_) => quorum_alert(config, vs, &service.health(), false),
         _ => None,
     }
 }
@@ -70,9 +71,9 @@ mod tests {
             "global_defs {{\n{globals}\n}}\nvirtual_server {vs} {{\nprotocol TCP\n{inside}\n{SERVER}}}\n"
         );
         let (config, _) = parse("file", text.as_bytes(), &mut NoFiles, &Env::default());
-        let health = ServiceHealth::assumed(&config.virtual_servers[0]);
+        let monitor = crate::monitor::tests::started(config);
         let event = Event { vs: 0, service: String::new(), kind: what };
-        mail(&config, &Health { services: vec![health] }, &event).map(|l| format!("{} {}", l.subject, l.body))
+        mail(monitor.config(), monitor.services(), &event).map(|l| format!("{} {}", l.subject, l.body))
     }
 
     fn down() -> EventKind {

@@ -7,10 +7,10 @@ use std::time::Duration;
 use lvs_core::addr::Endpoint;
 use lvs_core::conf::Config;
 use lvs_core::conf::model::Command;
-use lvs_core::desired::Health;
 
 use crate::config::build_checks::ServerId;
 use crate::config::service_names::name;
+use crate::monitor::MonitoredService;
 use crate::monitor::event::{Event, EventKind};
 
 /// The limit of concurrent scripts. Each holds two descriptors, and a mass failure must not overload this host.
@@ -64,16 +64,13 @@ pub(super) fn of_event<'a>(config: &'a Config, event: &Event) -> Option<ScriptCa
 
 /// Returns the events that `omega` reports at shutdown. As in keepalived, each server in service goes down, and then the
 /// quorum, even if that is already lost.
-pub(super) fn events_at_stop(config: &Config, health: &Health) -> Vec<Event> {
+pub(super) fn events_at_stop(services: &[MonitoredService]) -> Vec<Event> {
     let mut events = Vec::new();
-    for (v, (vs, health)) in (0..).zip(config.virtual_servers.iter().zip(&health.services)) {
-        if !*vs.omega {
-            continue;
-        }
-        let mut add = |kind| events.push(Event { vs: v, service: name(vs), kind });
-        for (rs, (server, state)) in (0..).zip(vs.real_servers.iter().zip(&health.servers)) {
-            if state.up && (health.quorum || vs.sorry.is_none()) {
-                add(EventKind::Left(ServerId { vs: v, rs }, *server.endpoint));
+    for service in services.iter().filter(|service| *service.config().omega) {
+        let mut add = |kind| events.push(service.event(kind));
+        for (id, config, server) in service.servers() {
+            if server.health().up && !service.is_sorry_active() {
+                add(EventKind::Left(id, *config.endpoint));
             }
         }
         add(EventKind::QuorumLeft);

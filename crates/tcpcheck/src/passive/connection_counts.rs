@@ -9,6 +9,7 @@ use lvs_core::ipvs::proc_ip_vs::{Line, Name, parse};
 use lvs_core::ipvs::table::ServiceKey;
 
 use super::stall_detection::Connections;
+use crate::monitor::MonitoredService;
 
 /// The connection counters of all real servers, from the part of the IPVS /proc listing that has been read so far.
 pub(crate) struct Counts {
@@ -23,18 +24,18 @@ pub(crate) struct Counts {
 }
 
 impl Counts {
-    /// Creates zeroed counters. `keys` lists the IPVS services of each virtual server.
-    pub(crate) fn new(config: &Config, keys: &[Vec<ServiceKey>]) -> Self {
-        let all = &config.virtual_servers;
-        let keys = (0..all.len()).flat_map(|v| keys[v].iter().map(move |key| (*key, v)));
-        let seen = all.iter().map(|vs| vec![Connections::default(); vs.real_servers.len()]).collect();
+    /// Creates zeroed counters.
+    pub(crate) fn new(all: &[MonitoredService]) -> Self {
+        let keys = (0..all.len()).flat_map(|v| all[v].keys().iter().map(move |key| (*key, v)));
+        let seen =
+            all.iter().map(|vs| vec![Connections::default(); vs.config().real_servers.len()]).collect();
         Self { services: keys.collect(), seen, service: None, previous: 0 }
     }
 
     /// Reads the kernel's counters in one go. Returns `None` if IPVS is not loaded.
-    pub(crate) fn read(config: &Config, keys: &[Vec<ServiceKey>]) -> Option<Self> {
+    pub(crate) fn read(config: &Config, services: &[MonitoredService]) -> Option<Self> {
         let listing = lvs_core::sys::file::open(lvs_core::ipvs::proc_ip_vs::PATH).ok()?;
-        let mut counts = Self::new(config, keys);
+        let mut counts = Self::new(services);
         for line in BufReader::new(listing).lines() {
             counts.take(&line.ok()?, config);
         }

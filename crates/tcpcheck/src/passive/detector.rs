@@ -160,7 +160,7 @@ impl Detector {
         let table = Some(BufReader::new(file::open(proc_ip_vs::PATH).ok()?));
         Some(Sample {
             table,
-            counts: Counts::new(monitor.config(), &monitor.keys),
+            counts: Counts::new(monitor.services()),
             next: 0,
             connections: 0,
             stalled: Vec::new(),

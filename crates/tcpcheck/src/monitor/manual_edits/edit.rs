@@ -13,14 +13,23 @@ use serde::{Deserialize, Serialize};
 
 use crate::config::build_checks::ServerId;
 
-/// The manual edits in effect, keyed by service and real server.
+/// The manual edits of one virtual server, keyed by service and real server.
 #[derive(Debug, Default)]
 pub(crate) struct ManualEdits {
     pub changes: BTreeMap<(ServiceKey, Endpoint), Change>,
     /// The edits of services.
     pub services: BTreeMap<ServiceKey, ServiceChange>,
-    /// True if the edits have changed since the state file was written.
+    /// True if the edits have changed since the virtual server was last settled.
     pub is_unsaved: bool,
+}
+
+impl ManualEdits {
+    /// Drops the edits of the selected real servers, so that they return with their configured settings.
+    pub(crate) fn forget(&mut self, is_selected: impl Fn(ServerId) -> bool) {
+        let before = self.changes.len();
+        self.changes.retain(|_, change| !change.id.is_some_and(&is_selected));
+        self.is_unsaved |= self.changes.len() != before;
+    }
 }
 
 /// A manual edit of one table entry.
@@ -39,6 +48,17 @@ pub(crate) struct ServiceChange {
     pub given: Service,
     /// The options that the edit replaces.
     pub configured: Service,
+}
+
+impl ServiceChange {
+    /// Returns true if a table still has this edit.
+    pub(crate) fn is_in(&self, table: &Table) -> bool {
+        let Some(entry) = table.services.get(&self.key) else { return false };
+        // A drain may have added the flag.
+        let mut both = [entry.service.clone(), self.given.clone()];
+        both.iter_mut().for_each(Service::enable_fallback);
+        same_options(&both[0], &both[1])
+    }
 }
 
 /// The effect of a manual edit. The endpoint is the configured one, which `tcpcheck drain` accepts.
@@ -98,7 +118,7 @@ impl fmt::Display for EditEffect {
 }
 
 /// Maps each IPVS service to the index of its virtual server.
-pub(crate) fn owners(keys: &[Vec<ServiceKey>]) -> HashMap<ServiceKey, u32> {
+pub(crate) fn owners<'k>(keys: impl Iterator<Item = &'k [ServiceKey]>) -> HashMap<ServiceKey, u32> {
     (0..).zip(keys).flat_map(|(vs, keys)| keys.iter().map(move |key| (*key, vs))).collect()
 }
 

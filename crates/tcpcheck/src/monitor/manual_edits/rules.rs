@@ -3,50 +3,100 @@
 //! As in keepalived, an edit lasts until the real server goes down or its configured weight changes.
 
 use lvs_core::addr::Endpoint;
-use lvs_core::conf::Config;
 use lvs_core::desired;
 use lvs_core::ipvs::plan::Op;
-use lvs_core::ipvs::table::{ServiceKey, Table};
+use lvs_core::ipvs::table::{ServiceEntry, ServiceKey, Table};
 
 use crate::config::build_checks::ServerId;
 use crate::drain::drain_list::{DrainList, DrainMode, Drained};
-use crate::monitor::Monitor;
 use crate::monitor::manual_edits::edit::{
     Change, EditEffect, configured_weight, entry_key, find, is_undone, owners, zero_weight,
 };
+use crate::monitor::{Monitor, MonitoredService};
 
 impl Monitor {
     /// Iterates over the manual edits of real servers, each with the server's configured weight if it has one.
     pub(crate) fn manual_edits(&self) -> impl Iterator<Item = (&Op, Option<u32>)> {
         let weight = |id| configured_weight(&self.config, id);
-        self.edits.changes.values().map(move |change| (&change.op, change.id.map(weight)))
+        let changes = self.services().iter().flat_map(|service| service.edits().changes.values());
+        changes.map(move |change| (&change.op, change.id.map(weight)))
     }
 
-    /// Iterates over the manual edits in the services of one virtual server.
-    pub(crate) fn manual_edits_in(&self, vs: usize) -> impl Iterator<Item = Op> {
-        let own = self.edits.changes.iter().filter(move |((key, _), _)| self.keys[vs].contains(key));
-        let services = self.keys[vs].iter().filter_map(|key| self.edits.services.get(key));
-        services
-            .map(|change| Op::EditService(change.key, change.given.clone()))
-            .chain(own.map(|(_, change)| change.op.clone()))
-    }
-
-    /// Returns true if the manual edits have changed since the last call.
+    /// Returns true if [`Self::settle`] has found changed manual edits since the last call.
     pub(crate) fn take_manual_edits_changed(&mut self) -> bool {
-        std::mem::take(&mut self.edits.is_unsaved)
+        std::mem::take(&mut self.has_unsaved_edits)
+    }
+
+    /// Records a manual edit and returns its effect, or `None` if the service is not configured.
+    pub(crate) fn record_manual_edit(&mut self, op: &Op) -> Option<EditEffect> {
+        if let Op::EditService(key, given) = op {
+            return self.record_service_edit(*key, given);
+        }
+        let entry_key = entry_key(op)?;
+        let vs = self.owner(&entry_key.0)?;
+        let id = find(&self.config, vs, entry_key);
+        let (op, effect) = self.services[vs].classify_edit(op, entry_key, id);
+        // The service is applied again, which reverts any part of the edit that is not kept.
+        let edits = self.services.edit(vs).edits_mut();
+        edits.is_unsaved = true;
+        edits.changes.remove(&entry_key);
+        if let Some(op) = op {
+            edits.changes.insert(entry_key, Change { op, id });
+        }
+        Some(effect)
+    }
+
+    /// Drops the manual edits of a real server, so that it returns with its configured settings.
+    pub(crate) fn forget_manual_edits(&mut self, id: ServerId) {
+        self.services.edit(id.vs).edits_mut().forget(|edited| edited == id);
+    }
+
+    /// Drops the manual edits of the servers that a `drain` or `resume` command selects.
+    pub(crate) fn replace_manual_edits(&mut self, selected: Drained) {
+        let list = DrainList::default().with(selected, DrainMode::Graceful);
+        let changes = self.services().iter().flat_map(|service| service.edits().changes.values());
+        let edited: Vec<_> = changes.filter_map(|change| change.id).collect();
+        for id in edited {
+            if list.contains(self.endpoint(id)) {
+                self.forget_manual_edits(id);
+            }
+        }
+        self.has_unsaved_edits = true;
+    }
+
+    /// Restores edits after a restart or reload, unless the configuration or the table has superseded them.
+    pub(crate) fn restore_manual_edits(&mut self, changes: Vec<(Op, Option<u32>)>, found: &Table) {
+        let owners = owners(self.services().iter().map(MonitoredService::keys));
+        for (op, weight) in changes {
+            let Some(entry_key) = entry_key(&op) else { continue };
+            let Some(vs) = owners.get(&entry_key.0) else { continue };
+            let id = find(&self.config, *vs, entry_key);
+            let is_unchanged = id.map(|id| configured_weight(&self.config, id)) == weight;
+            if is_unchanged && !is_undone(&op, weight, found, entry_key) {
+                self.services.edit(*vs).edits_mut().changes.insert(entry_key, Change { op, id });
+            }
+        }
+    }
+}
+
+impl MonitoredService {
+    /// Iterates over the manual edits of the services, and then over those of their real servers.
+    pub(crate) fn manual_edits(&self) -> impl Iterator<Item = Op> {
+        let services = self.keys().iter().filter_map(|key| self.edits().services.get(key));
+        let servers = self.edits().changes.values().map(|change| change.op.clone());
+        services.map(|change| Op::EditService(change.key, change.given.clone())).chain(servers)
     }
 
     /// Returns the manually set weight of a real server if it is the same in all its services. A deletion counts as 0.
-    pub(crate) fn manual_weight(&self, id: ServerId) -> Option<u32> {
-        if self.edits.changes.is_empty() {
+    pub(crate) fn manual_weight(&self, rs: u32) -> Option<u32> {
+        if self.edits().changes.is_empty() {
             return None;
         }
-        let server = &self.config.virtual_servers[id.vs as usize].real_servers[id.rs as usize];
+        let server = &self.config().real_servers[rs as usize];
         let (endpoint, forward) = (*server.endpoint, *server.forward);
-        let keys =
-            self.keys[id.vs as usize].iter().filter(|key| forward.reaches(key.family(), endpoint.addr));
+        let keys = self.keys().iter().filter(|key| forward.reaches(key.family(), endpoint.addr));
         let mut weights = keys.map(|key| {
-            match &self.edits.changes.get(&(*key, desired::table_endpoint(endpoint, forward, key)))?.op {
+            match &self.edits().changes.get(&(*key, desired::table_endpoint(endpoint, forward, key)))?.op {
                 Op::EditServer(.., given) => Some(given.weight),
                 _ => Some(0),
             }
@@ -56,27 +106,8 @@ impl Monitor {
     }
 
     /// Returns true if manual edits keep new clients from a real server in all its services.
-    pub(crate) fn is_manually_idle(&self, id: ServerId) -> bool {
-        self.manual_weight(id) == Some(0)
-    }
-
-    /// Records a manual edit and returns its effect, or `None` if the service is not configured.
-    pub(crate) fn record_manual_edit(&mut self, op: &Op) -> Option<EditEffect> {
-        if let Op::EditService(key, given) = op {
-            return self.record_service_edit(*key, given);
-        }
-        let entry_key = entry_key(op)?;
-        let vs = self.owner(&entry_key.0)? as u32;
-        let id = find(&self.config, vs, entry_key);
-        // Reapply the service, which reverts any part of the edit that is not kept.
-        self.dirty.insert(vs);
-        self.edits.is_unsaved = true;
-        self.edits.changes.remove(&entry_key);
-        let (op, effect) = self.classify_edit(op, entry_key, vs, id);
-        if let Some(op) = op {
-            self.edits.changes.insert(entry_key, Change { op, id });
-        }
-        Some(effect)
+    pub(crate) fn is_manually_idle(&self, rs: u32) -> bool {
+        self.manual_weight(rs) == Some(0)
     }
 
     /// Returns the part of an edit that is kept, and the effect to report.
@@ -84,7 +115,6 @@ impl Monitor {
         &self,
         op: &Op,
         (key, endpoint): (ServiceKey, Endpoint),
-        vs: u32,
         id: Option<ServerId>,
     ) -> (Option<Op>, EditEffect) {
         let given = if let Op::AddServer(.., server) | Op::EditServer(.., server) = op {
@@ -92,7 +122,7 @@ impl Monitor {
         } else {
             None
         };
-        let vs = &self.config.virtual_servers[vs as usize];
+        let vs = self.config();
         let Some(id) = id else {
             let sorry = vs
                 .sorry
@@ -105,7 +135,7 @@ impl Monitor {
             };
         };
         let server = &vs.real_servers[id.rs as usize];
-        let health = &self.health.services[id.vs as usize].servers[id.rs as usize];
+        let health = self.server(id.rs).health();
         let own = *server.endpoint;
         match given {
             _ if health.drained => (None, EditEffect::Drained(own)),
@@ -119,99 +149,40 @@ impl Monitor {
         }
     }
 
-    /// Applies the manual edits to the desired services.
-    pub(crate) fn apply_manual_edits(&self, want: &mut Table) {
-        self.apply_service_edits(want);
-        for ((key, endpoint), Change { op, id }) in &self.edits.changes {
-            let Some(entry) = want.services.get_mut(key) else { continue };
-            match op {
-                Op::AddServer(.., server) => drop(entry.servers.entry(*endpoint).or_insert(*server)),
-                Op::EditServer(.., given) if id.is_some_and(|id| self.has_clients(id)) => {
+    /// Applies the manual edits to the desired state of one service.
+    pub(crate) fn apply_manual_edits(&self, key: ServiceKey, entry: &mut ServiceEntry) {
+        if let Some(change) = self.edits().services.get(&key) {
+            entry.service = change.given.clone();
+            // Without the flag, a hashing scheduler would refuse the clients of a drained server.
+            if self.servers().any(|(.., server)| server.health().drained) {
+                entry.service.enable_fallback();
+            }
+        }
+        let lowest = Endpoint::new([0, 0, 0, 0], 0);
+        let changes = self.edits().changes.range((key, lowest)..).take_while(|((own, _), _)| *own == key);
+        for ((_, endpoint), Change { op, id }) in changes {
+            match (op, id) {
+                (Op::AddServer(.., server), _) => drop(entry.servers.entry(*endpoint).or_insert(*server)),
+                (Op::EditServer(.., given), Some(id)) if self.has_clients(id.rs) => {
                     entry.servers.entry(*endpoint).and_modify(|server| server.weight = given.weight);
                 }
                 // A server with a manual weight of 0 stays even while the sorry server is active, so its connections continue.
-                Op::EditServer(.., given) if given.weight == 0 => {
-                    let Some(id) =
-                        id.filter(|id| self.health.services[id.vs as usize].servers[id.rs as usize].up)
-                    else {
-                        continue;
-                    };
-                    let server = &self.config.virtual_servers[id.vs as usize].real_servers[id.rs as usize];
+                (Op::EditServer(.., given), Some(id))
+                    if given.weight == 0 && self.server(id.rs).health().up =>
+                {
+                    let server = &self.config().real_servers[id.rs as usize];
                     entry.servers.entry(*endpoint).or_insert_with(|| zero_weight(server)).weight = 0;
                 }
-                Op::DelServer(..) => drop(entry.servers.remove(endpoint)),
+                (Op::DelServer(..), _) => drop(entry.servers.remove(endpoint)),
                 _ => {}
             }
         }
     }
 
     /// Returns true if a real server is in service, regardless of its weight.
-    fn has_clients(&self, id: ServerId) -> bool {
-        let service = &self.health.services[id.vs as usize];
-        let server = &service.servers[id.rs as usize];
-        let is_open = service.quorum || self.config.virtual_servers[id.vs as usize].sorry.is_none();
-        is_open && server.up && !server.drained && !server.suspected
-    }
-
-    /// Drops the manual edits of a real server, so that it returns with its configured settings.
-    pub(crate) fn forget_manual_edits(&mut self, id: ServerId) {
-        let before = self.edits.changes.len();
-        self.edits.changes.retain(|_, change| change.id != Some(id));
-        self.edits.is_unsaved |= self.edits.changes.len() != before;
-    }
-
-    /// Drops the manual edits of the servers that a `drain` or `resume` command selects.
-    pub(crate) fn replace_manual_edits(&mut self, selected: Drained) {
-        let list = DrainList::default().with(selected, DrainMode::Graceful);
-        let servers = &self.config.virtual_servers;
-        let endpoint = |id: ServerId| *servers[id.vs as usize].real_servers[id.rs as usize].endpoint;
-        let ended = |change: &Change| change.id.is_some_and(|id| list.contains(endpoint(id)));
-        let vs = self
-            .edits
-            .changes
-            .values()
-            .filter(|change| ended(change))
-            .filter_map(|change| Some(change.id?.vs));
-        self.dirty.extend(vs);
-        self.edits.changes.retain(|_, change| !ended(change));
-        self.edits.is_unsaved = true;
-    }
-
-    /// Restores the edits that the previous daemon saved, unless the configuration or the table has superseded them.
-    pub(crate) fn restore_manual_edits(&mut self, changes: Vec<(Op, Option<u32>)>, found: &Table) {
-        let owners = owners(&self.keys);
-        for (op, weight) in changes {
-            let Some(entry_key) = entry_key(&op) else { continue };
-            let Some(vs) = owners.get(&entry_key.0) else { continue };
-            let id = find(&self.config, *vs, entry_key);
-            let is_unchanged = id.map(|id| configured_weight(&self.config, id)) == weight;
-            if is_unchanged && !is_undone(&op, weight, found, entry_key) {
-                self.edits.changes.insert(entry_key, Change { op, id });
-            }
-        }
-    }
-
-    /// Keeps the edits across a reload, except for servers that were added, removed or given a different weight, and
-    /// services whose options have changed.
-    pub(crate) fn carry_over_manual_edits(&mut self, old: &Config) {
-        self.drop_outdated_service_edits();
-        if self.edits.changes.is_empty() {
-            return;
-        }
-        let owners = owners(&self.keys);
-        for (entry_key, change) in std::mem::take(&mut self.edits.changes) {
-            let Some(vs) = owners.get(&entry_key.0) else { continue };
-            let id = find(&self.config, *vs, entry_key);
-            let stays = match (change.id, id) {
-                (Some(before), Some(now)) => {
-                    configured_weight(old, before) == configured_weight(&self.config, now)
-                }
-                (before, now) => before == now,
-            };
-            if stays {
-                self.edits.changes.insert(entry_key, Change { id, ..change });
-            }
-        }
+    fn has_clients(&self, rs: u32) -> bool {
+        let health = self.server(rs).health();
+        !self.is_sorry_active() && health.up && !health.drained && !health.suspected
     }
 }
 

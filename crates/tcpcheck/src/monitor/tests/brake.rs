@@ -28,7 +28,7 @@ fn brake_releases_when_sorry_server_is_active() {
     let four: Vec<_> = (1..=4).map(|n| server(&format!("10.0.0.{n} 80"), "")).collect();
     let text = service("10.0.0.100 80", "sorry_server 10.0.0.9 80", &four);
     let mut b = Fixture::start(&text, &Table::default(), options);
-    let kept = |b: &Fixture| b.monitor.health().services[0].servers.iter().filter(|s| s.kept).count();
+    let kept = |b: &Fixture| b.monitor.services()[0].health().servers.iter().filter(|s| s.kept).count();
     for (host, table, held) in [("10.0.0.1", "2 3 4", 0), ("10.0.0.2", "2 3 4", 1), ("10.0.0.3", "2 3 4", 2)]
     {
         b.fail_server(host);

@@ -68,7 +68,7 @@ fn dynamic_weight_survives_restart_and_reload() {
     let start = |saved_state| {
         Monitor::start(config(&text), Options::default(), saved_state, &before.table, 1, Time::ZERO).0
     };
-    let weights = |m: Monitor| m.health.services[0].servers.iter().map(|h| h.weight).collect::<Vec<_>>();
+    let weights = |m: Monitor| m.services()[0].health().servers.iter().map(|h| h.weight).collect::<Vec<_>>();
     let temporary = SavedState { zero_weights_are_temporary: true, ..SavedState::default() };
     assert_eq!(weights(start(temporary)), [None; 2]);
     let both = || DrainList::parse("10.0.0.1\n10.0.0.2").0;

@@ -62,7 +62,7 @@ fn connections_are_summed_over_all_services_of_a_group() {
     let group = "virtual_server_group g { \n 10.0.0.100 80 \n 10.0.0.101 80 \n }\n";
     let other = service("10.0.0.102 80", "", &[server("10.0.0.3 80", "")]);
     let b = Fixture::new(&format!("{group}{}{other}", pair("").replace("10.0.0.100 80", "group g")));
-    let mut counts = Counts::new(b.monitor.config(), &b.monitor.keys);
+    let mut counts = Counts::new(b.monitor.services());
     let listed = "TCP  0A000064:0050 rr\n -> 0A000002:0050 Route 1 2 3\n -> 0A000001:0050 Route 1 4 5\n\
                   TCP  0A000063:0050 rr\n -> 0A000002:0050 Route 1 9 9\n\
                   TCP  0A000065:0050 rr\n -> 0A000002:0050 Route 1 10 20\n -> 0A000009:0050 Route 1 9 9\n\

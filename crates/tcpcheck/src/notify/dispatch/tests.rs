@@ -2,7 +2,6 @@ use std::fs;
 use std::time::Duration;
 
 use lvs_core::conf::{Env, NoFiles, parse};
-use lvs_core::desired::{ServerHealth, ServiceHealth};
 
 use super::*;
 use crate::checks::outcome::Reason;
@@ -42,8 +41,8 @@ fn queued_scripts_start_before_shutdown() {
     let mut config = config(40, &format!("echo begun >>{}/begun", dir.display()));
     let mut notify = Notifications::new(None, true).unwrap();
     notify.set_programs(Arc::new(Programs::prepare(&mut config, Default::default()).0));
-    let services = vec![ServiceHealth { quorum: true, servers: vec![ServerHealth::new(true); 40] }];
-    notify.run_omega(&config, &Health { services }, clock::now());
+    let monitor = crate::monitor::tests::started(config);
+    notify.run_omega(monitor.config(), monitor.services(), clock::now());
     notify.finish();
     drop(notify);
     let end = clock::now() + Duration::from_secs(10);

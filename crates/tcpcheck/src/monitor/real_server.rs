@@ -1,0 +1,129 @@
+//! The state of one real server within one virtual server.
+
+use lvs_core::desired::ServerHealth;
+use lvs_core::time::Time;
+use smallvec::SmallVec;
+
+use crate::checks::outcome::Reason;
+use crate::drain::drain_list::DrainMode;
+
+/// The health and history of a real server.
+#[derive(Clone, Debug)]
+pub(crate) struct MonitoredServer {
+    checks: SmallVec<[u32; 1]>,
+    health: ServerHealth,
+    changed: Time,
+    drain_changed: Time,
+    died: Option<Box<(Time, Reason)>>,
+    unproven: bool,
+    unreported: bool,
+    serves: bool,
+}
+
+impl MonitoredServer {
+    /// Creates a server that is up and has no checks. `serves` is true if the kernel's table already gives it clients.
+    pub(super) fn new(serves: bool, now: Time) -> Self {
+        Self {
+            checks: SmallVec::new(),
+            health: ServerHealth::new(true),
+            changed: now,
+            drain_changed: now,
+            died: None,
+            unproven: false,
+            unreported: false,
+            serves,
+        }
+    }
+
+    /// Returns the state that survives a reload, which is everything but the checks.
+    pub(super) fn carried_over(&self) -> Self {
+        Self { checks: SmallVec::new(), ..self.clone() }
+    }
+
+    pub(crate) fn health(&self) -> &ServerHealth {
+        &self.health
+    }
+
+    /// Returns when the server last went up or down.
+    pub(crate) fn changed(&self) -> Time {
+        self.changed
+    }
+
+    /// Returns when the server was last drained or resumed.
+    pub(crate) fn drain_changed(&self) -> Time {
+        self.drain_changed
+    }
+
+    /// Returns when and why the server last went down.
+    pub(crate) fn died(&self) -> Option<&(Time, Reason)> {
+        self.died.as_deref()
+    }
+
+    /// Returns the numbers of the server's checks.
+    pub(super) fn checks(&self) -> &[u32] {
+        &self.checks
+    }
+
+    /// Returns true if the server counts as down only because of `alpha` and no event has reported that.
+    pub(super) fn is_unproven(&self) -> bool {
+        self.unproven
+    }
+
+    /// Returns true if the server's state comes from another program's table, and its first check results need an event.
+    pub(super) fn is_unreported(&self) -> bool {
+        self.unreported
+    }
+
+    /// Returns true if the latest table has the server in service. A drain or a suspicion does not change that.
+    pub(super) fn serves(&self) -> bool {
+        self.serves
+    }
+
+    pub(super) fn drain_mode(&self) -> Option<DrainMode> {
+        self.health.drained.then_some(if self.health.removed { DrainMode::Now } else { DrainMode::Graceful })
+    }
+
+    pub(super) fn add_check(&mut self, number: u32) {
+        self.checks.push(number);
+    }
+
+    /// Records the combined result of the server's checks.
+    pub(super) fn set_checked(&mut self, up: bool, weight: Option<u32>, unproven: bool) {
+        (self.health.up, self.health.weight, self.unproven) = (up, weight, unproven);
+    }
+
+    /// Records that an event reports the server as up, or as down for a reason.
+    pub(super) fn record_transition(&mut self, down: Option<Reason>, now: Time) {
+        self.changed = now;
+        self.unreported = false;
+        if let Some(why) = down {
+            self.died = Some(Box::new((now, why)));
+        }
+    }
+
+    pub(super) fn set_unreported(&mut self, unreported: bool) {
+        self.unreported = unreported;
+    }
+
+    pub(super) fn set_drain_mode(&mut self, mode: Option<DrainMode>, now: Time) {
+        if mode != self.drain_mode() {
+            (self.health.drained, self.health.removed) = (mode.is_some(), mode == Some(DrainMode::Now));
+            self.drain_changed = now;
+        }
+    }
+
+    /// Sets the part of its weight that the server gets during a slow start, in thousandths.
+    pub(super) fn set_share(&mut self, share: u16) {
+        self.health.share = share;
+    }
+
+    pub(super) fn set_suspected(&mut self, suspected: bool) {
+        self.health.suspected = suspected;
+    }
+
+    /// Records the server's place in the next table. `may_serve` is false if the sorry server or a manual edit takes its clients.
+    pub(super) fn settle(&mut self, kept: bool, may_serve: bool) {
+        self.health.kept = kept;
+        self.serves = may_serve && (self.health.up || kept);
+    }
+}

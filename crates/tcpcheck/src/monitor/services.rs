@@ -1,0 +1,53 @@
+//! Holds all virtual servers, and notices which of them change.
+
+use std::collections::BTreeSet;
+use std::ops::Index;
+
+use super::{MonitoredServer, MonitoredService};
+use crate::config::build_checks::ServerId;
+
+/// The virtual servers in configuration order. The only mutable access marks a virtual server for the next table update.
+#[derive(Default)]
+pub(super) struct Services {
+    all: Vec<MonitoredService>,
+    dirty: BTreeSet<u32>,
+}
+
+impl Services {
+    /// Takes the virtual servers of a new configuration, and marks all of them.
+    pub(super) fn new(all: Vec<MonitoredService>) -> Self {
+        Self { dirty: (0..all.len() as u32).collect(), all }
+    }
+
+    pub(super) fn all(&self) -> &[MonitoredService] {
+        &self.all
+    }
+
+    /// Marks a virtual server and returns it for modification.
+    pub(super) fn edit(&mut self, vs: u32) -> &mut MonitoredService {
+        self.dirty.insert(vs);
+        &mut self.all[vs as usize]
+    }
+
+    /// Marks the virtual server of a real server, and returns the real server for modification.
+    pub(super) fn edit_server(&mut self, id: ServerId) -> &mut MonitoredServer {
+        self.edit(id.vs).server_mut(id.rs)
+    }
+
+    pub(super) fn has_marked(&self) -> bool {
+        !self.dirty.is_empty()
+    }
+
+    /// Clears the mark of the first marked virtual server, and returns it so that the caller can settle it.
+    pub(super) fn next_marked(&mut self) -> Option<&mut MonitoredService> {
+        Some(&mut self.all[self.dirty.pop_first()? as usize])
+    }
+}
+
+impl Index<u32> for Services {
+    type Output = MonitoredService;
+
+    fn index(&self, vs: u32) -> &MonitoredService {
+        &self.all[vs as usize]
+    }
+}

@@ -1,0 +1,157 @@
+//! The state of one virtual server: its IPVS services, quorum, real servers and manual edits.
+
+use std::sync::Arc;
+
+use lvs_core::conf::Config;
+use lvs_core::conf::model::{RealServer, VirtualServer};
+use lvs_core::desired::{self, ServiceHealth};
+use lvs_core::ipvs::table::{ServiceEntry, ServiceKey};
+
+use super::event::{Event, EventKind};
+use super::manual_edits::edit::ManualEdits;
+use super::{MonitoredServer, brake};
+use crate::config::build_checks::ServerId;
+use crate::config::options::Options;
+use crate::config::service_names::name;
+
+/// A virtual server with everything that its table entries are derived from.
+pub(crate) struct MonitoredService {
+    config: Arc<Config>,
+    /// The index of the virtual server in `config`.
+    index: u32,
+    keys: Vec<ServiceKey>,
+    quorum: Quorum,
+    servers: Vec<MonitoredServer>,
+    edits: ManualEdits,
+}
+
+/// The quorum of a virtual server.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Quorum {
+    pub is_reached: bool,
+    /// True if another program has set up the virtual server, and no event has reported its quorum yet.
+    pub is_unreported: bool,
+}
+
+impl MonitoredService {
+    /// Creates the virtual server with this index. `server` returns the initial state of each real server.
+    pub(super) fn new(
+        config: &Arc<Config>,
+        index: u32,
+        keys: Vec<ServiceKey>,
+        quorum: Quorum,
+        server: impl Fn(ServerId) -> MonitoredServer,
+    ) -> Self {
+        let count = config.virtual_servers[index as usize].real_servers.len() as u32;
+        let servers = (0..count).map(|rs| server(ServerId { vs: index, rs })).collect();
+        Self { config: Arc::clone(config), index, keys, quorum, servers, edits: ManualEdits::default() }
+    }
+
+    pub(crate) fn config(&self) -> &VirtualServer {
+        &self.config.virtual_servers[self.index as usize]
+    }
+
+    pub(super) fn index(&self) -> u32 {
+        self.index
+    }
+
+    /// Returns the IPVS services of the virtual server.
+    pub(crate) fn keys(&self) -> &[ServiceKey] {
+        &self.keys
+    }
+
+    pub(crate) fn quorum(&self) -> Quorum {
+        self.quorum
+    }
+
+    /// Returns true if the sorry server has replaced the real servers.
+    pub(crate) fn is_sorry_active(&self) -> bool {
+        self.config().sorry.is_some() && !self.quorum.is_reached
+    }
+
+    /// Returns a copy of the quorum and of every real server's health.
+    pub(crate) fn health(&self) -> ServiceHealth {
+        let servers = self.servers.iter().map(|server| *server.health()).collect();
+        ServiceHealth { quorum: self.quorum.is_reached, servers }
+    }
+
+    /// Iterates over the real servers, each with its ID, configuration and state.
+    pub(crate) fn servers(&self) -> impl Iterator<Item = (ServerId, &RealServer, &MonitoredServer)> {
+        let each = (0..).zip(&self.config().real_servers).zip(&self.servers);
+        each.map(|((rs, config), server)| (ServerId { vs: self.index, rs }, config, server))
+    }
+
+    pub(super) fn server(&self, rs: u32) -> &MonitoredServer {
+        &self.servers[rs as usize]
+    }
+
+    pub(super) fn server_mut(&mut self, rs: u32) -> &mut MonitoredServer {
+        &mut self.servers[rs as usize]
+    }
+
+    pub(super) fn edits(&self) -> &ManualEdits {
+        &self.edits
+    }
+
+    pub(super) fn edits_mut(&mut self) -> &mut ManualEdits {
+        &mut self.edits
+    }
+
+    pub(crate) fn event(&self, kind: EventKind) -> Event {
+        Event { vs: self.index, service: name(self.config()), kind }
+    }
+
+    /// Returns the desired state of each IPVS service, including the manual edits.
+    pub(super) fn entries(&self) -> impl Iterator<Item = (ServiceKey, ServiceEntry)> {
+        desired::entries(self.config(), &self.health(), &self.keys).map(|(key, mut entry)| {
+            self.apply_manual_edits(key, &mut entry);
+            (key, entry)
+        })
+    }
+
+    /// Updates the quorum, and adds an event if there is a change to report.
+    pub(super) fn settle_quorum(&mut self, options: &Options, events: &mut Vec<Event>) {
+        let has_sorry = self.config().sorry.is_some();
+        let mut counted = self.health();
+        if options.compatibility.manual_edits_affect_quorum() {
+            for (rs, health) in (0..).zip(&mut counted.servers) {
+                health.drained |= self.is_manually_idle(rs);
+            }
+        }
+        let mut change = counted.update_quorum(self.config());
+        self.quorum.is_reached = counted.quorum;
+        if has_sorry && change.is_some() && !options.compatibility.manual_edits_outlast_table() {
+            self.edits.forget(|_| true);
+        }
+        // An unreported quorum counts as gained once the servers that were reported as up reach it.
+        if self.quorum.is_unreported && change.is_none() {
+            counted.quorum = false;
+            for (health, server) in counted.servers.iter_mut().zip(&self.servers) {
+                health.up &= !server.is_unreported();
+            }
+            change = counted.update_quorum(self.config());
+        }
+        let Some(gained) = change else { return };
+        self.quorum.is_unreported = false;
+        events.push(self.event(if gained {
+            EventKind::QuorumGained
+        } else {
+            EventKind::QuorumLost(has_sorry)
+        }));
+    }
+
+    /// Decides which failed servers stay in the table, and adds an event if their number changes.
+    pub(super) fn settle_brake(&mut self, options: &Options, events: &mut Vec<Event>) {
+        let before = self.servers.iter().filter(|server| server.health().kept).count();
+        let kept = brake::kept(self, options);
+        for rs in 0..self.servers.len() as u32 {
+            let may_serve = !self.is_sorry_active() && !self.is_manually_idle(rs);
+            self.server_mut(rs).settle(kept.contains(&rs), may_serve);
+        }
+        match kept.len() {
+            count if count == before => {}
+            0 => events.push(self.event(EventKind::Released)),
+            count => events.push(self.event(EventKind::Braked(count))),
+        }
+    }
+}
