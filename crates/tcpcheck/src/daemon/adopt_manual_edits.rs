@@ -6,10 +6,10 @@ use lvs_core::ipvs::table::{Server, Table};
 use lvs_core::sys::clock;
 
 use crate::daemon::Daemon;
-use crate::drain::keep_sh_slots::keep_sh_slots;
 use crate::log_lines::shortened;
 use crate::monitor::manual_edits::edit::{EditEffect, may_be_kept};
 use crate::table::backup_only::handover_may_zero_weights;
+use crate::table::keep_sh_slots::keep_sh_slots;
 use crate::table::state_file::rule_line;
 
 impl Daemon {

@@ -8,9 +8,9 @@ use lvs_core::time::Time;
 
 use super::Daemon;
 use crate::compat::log_lines;
-use crate::drain::keep_sh_slots::keep_sh_slots;
 use crate::monitor::event::Event;
 use crate::scale_out::announce_interface::Announcer;
+use crate::table::keep_sh_slots::keep_sh_slots;
 
 impl Daemon {
     /// Returns when [`Self::apply_changes`] should run next.

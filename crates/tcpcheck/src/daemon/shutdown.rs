@@ -7,7 +7,7 @@ use lvs_core::ipvs::table::Table;
 use lvs_core::sys::clock;
 
 use super::Daemon;
-use crate::drain::keep_sh_slots::keep_sh_slots;
+use crate::table::keep_sh_slots::keep_sh_slots;
 use crate::table::state_file::{self, HostChanges};
 
 impl Daemon {

@@ -6,6 +6,7 @@
 pub(crate) mod backup_only;
 mod competing_programs;
 pub(crate) mod debounce;
+pub(crate) mod keep_sh_slots;
 pub(crate) mod reconcile;
 mod resync;
 pub(crate) mod state_file;
