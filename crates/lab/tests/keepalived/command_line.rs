@@ -195,3 +195,16 @@ fn options_are_read_as_by_getopt() {
         }
     }
 }
+
+#[test]
+fn tolerate_braces_does_not_select_the_keepalived_mode() {
+    let host = host();
+    host.script("/run/bin/first", "touch /run/started");
+    let global = "global_defs {\n startup_script /run/bin/first root\n}\n";
+    let unclosed = "virtual_server 10.0.0.100 80 {\n sh-port\n lb_algo sh\n protocol TCP\n real_server 10.0.0.1 80 {\n}\n";
+    host.write(CONF, &format!("{global}{}{unclosed}", file(100, "")));
+    let _daemons = ["vrrpd", "tcpcheck watch --ipvs"]
+        .map(|daemon| host.spawn(&format!("{daemon} -f {CONF} --tolerate-braces")));
+    wait(20 * SECONDS, "the startup script", || host.try_read("/run/started").is_some());
+    wait(20 * SECONDS, "the scheduler flag", || host.ok("ipvsadm -Sn").contains("sh-port"));
+}

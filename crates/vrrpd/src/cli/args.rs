@@ -103,6 +103,9 @@ pub(super) enum Subcommands {
         id: ConfigId,
         #[command(flatten)]
         braces: BraceTolerance,
+        /// Read the configuration as the keepalived command does
+        #[arg(long, hide = true)]
+        as_keepalived: bool,
         #[command(flatten)]
         target: SocketArgs,
     },

@@ -4,6 +4,7 @@ use std::ffi::OsString;
 use std::process::ExitCode;
 
 use clap::CommandFactory;
+use lvs_core::compatibility::Compatibility;
 use lvs_core::conf::schema::Tool;
 use lvs_core::runtime::cli::parse;
 
@@ -40,8 +41,9 @@ pub fn run(args: impl IntoIterator<Item = OsString>) -> ExitCode {
         Some(Subcommands::Reload { pid: Some(pid), .. }) => reload::process(pid),
         Some(Subcommands::Reload { all: true, target, .. }) => reload::all(&target.socket),
         Some(Subcommands::Reload { target, .. }) => client::execute(&target.socket, &Command::Reload),
-        Some(Subcommands::Flush { config, id, braces, target }) => {
+        Some(Subcommands::Flush { config, id, braces, as_keepalived, target }) => {
             id.apply();
+            let braces = if as_keepalived { Compatibility::Keepalived.into() } else { braces };
             flush::flush(config.map(|path| ConfigFile::new(path).with_braces(braces)), &target.socket)
         }
         Some(Subcommands::Handover(args)) => handover::run(args),

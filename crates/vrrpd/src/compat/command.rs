@@ -10,7 +10,6 @@ use log::LevelFilter;
 use lvs_core::compatibility::Compatibility;
 use lvs_core::conf::model::Settings;
 use lvs_core::conf::schema::Tool;
-use lvs_core::runtime::cli::BraceTolerance;
 use lvs_core::runtime::config;
 use lvs_core::runtime::daemon::{log as logger, start_failure};
 use lvs_core::sys::file::{self, Open};
@@ -141,7 +140,7 @@ fn flush(options: &Options) -> io::Result<u8> {
     namespace_and_settings(options).0.map_or(Ok(()), |name| netns::enter(&name))?;
     let _run_dir = Fallback::if_needed(options.fallback_run_dir()?);
     let mut command = Command::new(supervised::program("vrrpd"));
-    command.args(["flush", BraceTolerance::FLAG, "--socket", &options.socket]);
+    command.args(["flush", "--as-keepalived", "--socket", &options.socket]);
     // With --check alone, the configured addresses belong to another daemon.
     if options.vrrp || !options.check {
         command.arg("--config").arg(&options.file);

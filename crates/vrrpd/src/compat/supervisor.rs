@@ -10,6 +10,7 @@ use std::path::PathBuf;
 use std::process::ExitStatus;
 use std::time::Duration;
 
+use lvs_core::compatibility::Compatibility;
 use lvs_core::conf::Diag;
 use lvs_core::conf::schema::Tool;
 use lvs_core::runtime::cli::BraceTolerance;
@@ -75,7 +76,7 @@ impl Supervisor {
         let systemd = Systemd::from_env(clock::now());
         Ok(Self {
             file: options.file.clone(),
-            braces: BraceTolerance::enabled(),
+            braces: BraceTolerance::from(Compatibility::Keepalived),
             children,
             signals,
             poll,

@@ -7,13 +7,16 @@ use clap::Args;
 use super::reload_errors::{self, DaemonPart, identity};
 use crate::compatibility::Compatibility;
 use crate::conf::{Config, Diag, Severity};
+use crate::sys::process::pid1_init;
 
-/// The option with which the `keepalived` command selects its daemons' [`Compatibility`], and the errors that they have
-/// accepted because of it. Clones share their state.
+/// The option that makes a daemon accept unmatched braces, and the errors that it has accepted because of it. Clones share
+/// their state.
 #[derive(Clone, Debug, Default, Args)]
 pub struct BraceTolerance {
     #[arg(long, hide = true)]
     tolerate_braces: bool,
+    #[arg(skip = pid1_init::compatibility())]
+    compatibility: Compatibility,
     /// The brace errors of the first configuration that was read.
     #[arg(skip)]
     at_start: Arc<OnceLock<Vec<Vec<String>>>>,
@@ -24,7 +27,7 @@ pub struct BraceTolerance {
 
 impl From<Compatibility> for BraceTolerance {
     fn from(compatibility: Compatibility) -> Self {
-        Self { tolerate_braces: compatibility.tolerates_errors(), ..Self::default() }
+        Self { tolerate_braces: compatibility.tolerates_errors(), compatibility, ..Self::default() }
     }
 }
 
@@ -37,9 +40,10 @@ impl BraceTolerance {
         Self { tolerate_braces: true, ..Self::default() }
     }
 
-    /// Returns the compatibility that the command line selects.
+    /// Returns the compatibility with which to read the configuration. On a command line, it does not depend on the flag, but on
+    /// whether the `keepalived` command has started this process.
     pub fn compatibility(&self) -> Compatibility {
-        if self.tolerate_braces { Compatibility::Keepalived } else { Compatibility::Native }
+        self.compatibility
     }
 
     /// Turns the errors about braces into warnings if the daemon should use the configuration despite them.
@@ -51,7 +55,7 @@ impl BraceTolerance {
     /// At a reload, errors within blocks become warnings too, unless they are new and may have removed something in use.
     /// Returns the new errors that were accepted.
     pub fn apply(&self, config: &Config, findings: &mut [Diag]) -> Vec<Diag> {
-        if !self.compatibility().tolerates_errors() {
+        if !self.tolerate_braces {
             return Vec::new();
         }
         let is_about_brace = |d: &Diag| matches!(d.code, "missing-brace" | "extra-brace");

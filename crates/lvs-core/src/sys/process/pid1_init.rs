@@ -17,6 +17,7 @@ use nix::unistd::{ForkResult, Pid, fork, geteuid, getppid, getuid, setpgid};
 
 use super::capabilities;
 use super::child::{NOTIFY_FD, STOP_PIPE, SUPERVISOR_PID, WATCHDOG_USEC, reset_sigchld};
+use crate::compatibility::Compatibility;
 use crate::sys::signals;
 
 static SUPERVISED: AtomicBool = AtomicBool::new(false);
@@ -42,6 +43,12 @@ pub fn start() -> Option<u8> {
 #[deprecated(note = "pass a `Compatibility`")]
 pub fn is_supervised() -> bool {
     SUPERVISED.load(Ordering::Relaxed)
+}
+
+/// Returns the compatibility that this daemon's parent selects, both before and after [`start`].
+pub(crate) fn compatibility() -> Compatibility {
+    let is_supervised = SUPERVISED.load(Ordering::Relaxed) || env::var_os(SUPERVISOR_PID).is_some();
+    if is_supervised { Compatibility::Keepalived } else { Compatibility::Native }
 }
 
 /// Takes this daemon's end of the pipe with which the `keepalived` command orders the stop of its children. The read end
