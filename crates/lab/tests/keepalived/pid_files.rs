@@ -1,7 +1,7 @@
 //! The pid files belong to the running daemon, whatever was started, killed or deleted just before.
 
 use lab::fixtures::vrrp_routers::{file, holds};
-use lab::{Daemon, Host, SECONDS, Signal, wait};
+use lab::{Daemon, Host, SECONDS, Signal, pause, wait};
 
 use crate::{BINARIES, CONF, PID, VRRP_PID, host, pid, read_proc};
 
@@ -78,6 +78,21 @@ fn a_start_with_another_file_replaces_the_child_of_a_killed_parent() {
     first.kill();
     let _next = start(&host, &format!("{OURS} -f /run/new.conf"));
     assert!(pids(&host).iter().all(|pid| read_proc(&host, *pid, "cmdline").contains("new.conf")));
+}
+
+#[test]
+fn a_start_waits_for_a_stopping_child_whose_pid_file_was_deleted() {
+    let host = host();
+    let first = start(&host, OURS);
+    let child = pids(&host)[1];
+    host.ok(&format!("kill -STOP {child}"));
+    first.kill();
+    host.ok(&format!("rm {PID} {VRRP_PID}"));
+    let next = host.spawn(&format!("{OURS} -n -l"));
+    pause(3 * SECONDS);
+    host.ok(&format!("kill -CONT {child}"));
+    next.wait_for_line("Entering MASTER STATE", 30 * SECONDS);
+    wait(20 * SECONDS, "the VIP", || holds(&host));
 }
 
 /// Octavia's health report reads the checker's pid file, also while all members of a pool are disabled.

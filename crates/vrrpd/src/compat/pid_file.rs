@@ -13,6 +13,7 @@ use std::path::{Path, PathBuf};
 
 use lvs_core::runtime::cli::BraceTolerance;
 use lvs_core::sys::file::{self, Open};
+use lvs_core::sys::process::discovery;
 use nix::fcntl::{FcntlArg, fcntl};
 use nix::libc;
 
@@ -99,17 +100,33 @@ pub(super) fn running(pid_file: &Path, program: &str, config: &Path) -> Option<u
     if pid == std::process::id() || !is_named(pid, program) {
         return None;
     }
-    let line = read_proc(pid, "cmdline");
-    // A zombie keeps its name, but has no arguments.
-    let words = line.strip_suffix(b"\0")?.split(|byte| *byte == 0);
-    let args: Vec<OsString> = words.map(|word| OsStr::from_bytes(word).to_owned()).collect();
+    let args = arguments(pid)?;
     let has_config = args.iter().any(|word| word.as_bytes().ends_with(config.as_os_str().as_bytes()));
     let may_own = if program == NAME {
         Options::read(args).is_ok_and(|its| its.file == config || pid_file.ends_with(its.pid_file))
     } else {
-        args.iter().any(|word| word == BraceTolerance::FLAG) && !has_live_supervisor(pid)
+        is_orphan(pid, &args)
     };
     (has_config || may_own).then_some(pid)
+}
+
+/// Returns true if `program` seems to run with `config` for a keepalived that was killed. This needs no pid file.
+pub(super) fn has_orphan(program: &'static str, config: &Path) -> bool {
+    discovery::running(&[program]).into_iter().any(|(_, pid)| {
+        let args = arguments(pid).unwrap_or_default();
+        args.iter().any(|word| word == config) && is_orphan(pid, &args)
+    })
+}
+
+fn is_orphan(pid: u32, args: &[OsString]) -> bool {
+    args.iter().any(|word| word == BraceTolerance::FLAG) && !has_live_supervisor(pid)
+}
+
+/// Returns the command line of a process. A zombie keeps its name, but has no command line.
+fn arguments(pid: u32) -> Option<Vec<OsString>> {
+    let line = read_proc(pid, "cmdline");
+    let words = line.strip_suffix(b"\0")?.split(|byte| *byte == 0);
+    Some(words.map(|word| OsStr::from_bytes(word).to_owned()).collect())
 }
 
 /// Returns true if the keepalived process that started `child` is still running.

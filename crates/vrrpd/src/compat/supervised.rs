@@ -25,7 +25,7 @@ use super::child_arguments;
 use super::child_status::ChildStatus;
 use super::options::Options;
 use super::pending_loads::PendingLoads;
-use super::pid_file::{PidFile, has_live_supervisor, is_locked, running};
+use super::pid_file::{PidFile, has_live_supervisor, has_orphan, is_locked, running};
 
 pub(super) const STOP: ReceivedSignal = ReceivedSignal::new(libc::SIGTERM);
 pub(super) const RELOAD: ReceivedSignal = ReceivedSignal::new(libc::SIGHUP);
@@ -94,6 +94,8 @@ pub(super) struct Supervised {
     pub(super) not_before: Time,
     /// When to send which signal to a copy of this daemon that is left over from a killed keepalived parent.
     orphan: Option<(Time, ReceivedSignal)>,
+    /// When the first start of this child was due.
+    first_due: Option<Time>,
     /// When to warn next that another keepalived runs this child.
     next_warning: Option<Time>,
 }
@@ -149,6 +151,11 @@ impl Supervised {
         }
         if let Some(orphan) = self.earlier_pid() {
             self.wait_for_orphan(orphan, now);
+            return Ok(());
+        }
+        // Restart scripts delete the pid files. Without one, the process may be a separate daemon, so it gets no signal.
+        if now < *self.first_due.get_or_insert(now) + 2 * ORPHAN_TIMEOUT && has_orphan(self.name, &self.file)
+        {
             return Ok(());
         }
         (self.orphan, self.next_warning) = (None, None);
@@ -262,6 +269,7 @@ pub(super) fn vrrpd(options: &Options) -> Supervised {
         stop_pipe: None,
         not_before: Time::ZERO,
         orphan: None,
+        first_due: None,
         next_warning: None,
     }
 }
@@ -283,6 +291,7 @@ pub(super) fn tcpcheck(options: &Options) -> Supervised {
         stop_pipe: None,
         not_before: Time::ZERO,
         orphan: None,
+        first_due: None,
         next_warning: None,
     }
 }
