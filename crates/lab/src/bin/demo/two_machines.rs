@@ -8,7 +8,7 @@ use crate::console::{Console, Paint, Verbosity};
 
 const INDENT: &str = "               ";
 
-/// Runs the scenario and returns true if the client impact stayed within what doc/balancing.md states.
+/// Runs the scenario and returns true if the client impact stayed within what doc/figures.md states.
 pub(crate) fn run(console: &Console) -> bool {
     console.heading("A cluster of two machines");
     let mut machines = TwoMachines::new(config(), [Side::Ours, Side::Ours]);
