@@ -13,7 +13,7 @@ description: |
   vrrpd fails the virtual IP over between directors (VRRP), tcpcheck
   health-checks the real servers, and rs-prep prepares a real
   server for direct routing. lvs-doctor reports whether the cluster is healthy.
-  They read the keepalived.conf that is there.
+  They also read an existing keepalived.conf.
 # Ubuntu had a package with a program of that name.
 conflicts: [vrrpd]
 overrides:
@@ -26,6 +26,7 @@ overrides:
 contents:
   - {src: "${ROOT}/usr", dst: /usr, type: tree, expand: true}
   - {dst: /etc/keepalived, type: dir}
+  - {dst: /etc/lvs, type: dir}
 scripts: {postinstall: postinstall, preremove: preremove, postremove: postremove}
 rpm:
   buildhost: localhost
