@@ -1,7 +1,7 @@
 //! Checks the findings for the broken example files, and that the valid example causes no warning.
 //!
-//! The expected output in `examples/broken` also appears in lvs-keepalived.conf(5). `LVS_UPDATE_GOLDEN=1` regenerates
-//! it.
+//! `LVS_UPDATE_GOLDEN=1` regenerates the expected output in `examples/broken`, some of which also appears in
+//! lvs-keepalived.conf(5).
 
 #![allow(clippy::unwrap_used)]
 

@@ -1,5 +1,6 @@
 //! Generates lvs-keepalived.conf(5) from the keyword tables.
 
+use std::collections::{BTreeMap, HashMap};
 use std::fmt::Write as _;
 
 use super::{Block, Keyword, Status, blocks};
@@ -7,33 +8,19 @@ use super::{Block, Keyword, Status, blocks};
 const HEAD: &str = include_str!("man_page/head.mdoc");
 const TAIL: &str = include_str!("man_page/tail.mdoc");
 
-/// Includes the output of `check` for the named files in `examples/broken`.
-macro_rules! diagnostics {
-    ($($name:literal),* $(,)?) => {
-        [$(include_str!(concat!("../../../../../examples/broken/", $name, ".txt"))),*]
-    };
-}
-
 /// Sample diagnostics. A test keeps them equal to the actual output of `check`.
-const BROKEN: [&str; 10] = diagnostics![
-    "missing-brace",
-    "misspelt",
-    "no-vrid",
-    "other-port",
-    "password",
-    "quorum",
-    "same-vrid",
-    "shell",
-    "undefined",
-    "wrong-block",
+const BROKEN: [&str; 2] = [
+    include_str!("../../../../../examples/broken/misspelt.txt"),
+    include_str!("../../../../../examples/broken/same-vrid.txt"),
 ];
 
 /// Returns the manual page in mdoc format.
 pub fn page() -> String {
     let mut out = HEAD.to_owned();
-    blocks(&mut |path, block| section(&mut out, path, block));
+    let mut described = HashMap::new();
+    blocks(&mut |path, block| section(&mut out, path, block, &mut described));
     out.push_str(
-        ".Sh DIAGNOSTICS\nThe following examples show what\n.Ic check\nprints for ten common mistakes.\n",
+        ".Sh DIAGNOSTICS\nThe following examples show what\n.Ic check\nprints for two common mistakes.\n",
     );
     BROKEN.iter().for_each(|text| literal(&mut out, text));
     out.push_str(TAIL);
@@ -50,13 +37,30 @@ fn literal(out: &mut String, text: &str) {
 }
 
 /// Appends the keyword list of a block. List blocks are described at the keyword that opens them.
-fn section(out: &mut String, path: &[&'static str], block: &'static Block) {
+///
+/// Health checks share many keywords. `described` maps each entry to the check that has its description.
+fn section(out: &mut String, path: &[&'static str], block: &Block, described: &mut HashMap<String, &str>) {
     if block.keywords.is_empty() {
         return;
     }
     let title = if path.is_empty() { "Top level".to_owned() } else { path.join(" > ") };
     let _ = writeln!(out, ".Ss {}\n.Bl -tag -width Ds", escape(&title));
-    block.iter().for_each(|k| item(out, k));
+    let mut shared = BTreeMap::<&str, Vec<&str>>::new();
+    for keyword in block.iter() {
+        let mut entry = String::new();
+        item(&mut entry, keyword);
+        if let [_, "real_server", check, ..] = path {
+            let first = *described.entry(entry.clone()).or_insert(check);
+            if first != *check {
+                shared.entry(first).or_default().push(keyword.name);
+                continue;
+            }
+        }
+        out.push_str(&entry);
+    }
+    for (check, names) in shared {
+        let _ = writeln!(out, ".It As in {check}:\n{}.", names.join(", "));
+    }
     out.push_str(".El\n");
 }
 
@@ -76,7 +80,7 @@ fn item(out: &mut String, k: &Keyword) {
         }
         Status::Ignored => writeln!(out, ".Em \\&No effect ."),
         Status::Unsupported(differs) => writeln!(out, ".Em Not supported :\n{}.", escape(differs)),
-        Status::Old(of) => writeln!(out, "Old name of\n.Ic {of} ."),
+        Status::Old(of) => writeln!(out, "Same as\n.Ic {of} ."),
         Status::Foreign(instead) => writeln!(out, ".Em Skipped :\n{}.", escape(instead)),
     };
 }
