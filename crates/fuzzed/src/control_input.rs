@@ -9,7 +9,8 @@ use lvs_core::table_file::TableFile;
 pub fn control_input(bytes: &[u8]) {
     let Ok(text) = std::str::from_utf8(bytes) else { return };
     let _ = serde_json::from_str::<vrrpd::report::control_protocol::Command>(text);
-    let _ = text.parse::<tcpcheck::drain::drain_list::Drained>();
+    let _ = text.parse::<lvs_protocol::tcpcheck::Drained>();
+    let _ = lvs_protocol::tcpcheck::Request::parse(text, true);
     let table = TableFile::parse("input", text, &NoNames).table;
     let ops = diff(&Table::default(), &table, &Scope::Everything);
     assert_eq!(ops.is_empty(), table.services.is_empty());

@@ -6,9 +6,9 @@ use std::ffi::OsString;
 
 use clap::{Command, CommandFactory};
 use lvs_core::text::nearest;
+use lvs_protocol::tcpcheck::Drained;
 
 use crate::cli::Cli;
-use crate::drain::drain_list::Drained;
 
 const RESUME_SYNONYMS: &[&str] = &[
     "undrain",

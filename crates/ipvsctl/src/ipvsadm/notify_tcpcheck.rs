@@ -4,9 +4,8 @@ use std::io::{IsTerminal, stderr};
 use std::time::Duration;
 
 use lvs_core::ipvs::plan::Op;
-use lvs_core::runtime::daemon::control_socket;
-use lvs_core::runtime::ownership::service_owner;
 use lvs_core::sys::run_dir;
+use lvs_protocol::tcpcheck::{Client, ClientError, Request};
 use nix::errno::Errno;
 use nix::unistd::{AccessFlags, access};
 
@@ -39,20 +38,17 @@ fn notify_daemons(program: ProgramName, ops: &[Op]) {
     if ops.is_empty() {
         return;
     }
-    let mut sockets: Vec<_> = service_owner::sockets().collect();
+    let mut daemons: Vec<_> = Client::all(RESPONSE_TIMEOUT).collect();
     for op in ops {
         // Drop a daemon that does not respond, to wait for it only once.
-        sockets.retain(|socket| {
-            let Ok(response) = control_socket::request(socket, &format!("typed {op}"), RESPONSE_TIMEOUT)
-            else {
-                return false;
-            };
-            let message =
-                response.strip_prefix("ok\n").map(str::trim_end).filter(|message| !message.is_empty());
-            if let Some(message) = message.filter(|_| !program.emulates_ipvsadm() && stderr().is_terminal()) {
-                print_error(program.name(), format!("tcpcheck manages this table: {message}"));
+        daemons.retain(|daemon| match daemon.send(&Request::Typed(op.clone())) {
+            Ok(note) => {
+                if !note.trim_end().is_empty() && !program.emulates_ipvsadm() && stderr().is_terminal() {
+                    print_error(program.name(), format!("tcpcheck manages this table: {}", note.trim_end()));
+                }
+                true
             }
-            true
+            Err(e) => matches!(e, ClientError::Rejected(_)),
         });
     }
 }

@@ -1,20 +1,14 @@
 //! Formats the names of virtual and real servers, for display and in keepalived's format for FIFOs and email.
 
-use lvs_core::addr::{Endpoint, Family};
+use lvs_core::addr::Endpoint;
 use lvs_core::conf::Config;
 use lvs_core::conf::model::{GroupEntry, ServerGroup, Target, VirtualServer};
 use lvs_core::ipvs::table::{Forward, Protocol};
+use lvs_protocol::tcpcheck::ServiceName;
 
-/// Returns the unique display name of a virtual server: `192.168.15.111:443`, `192.168.15.111:53/udp`, `fwmark 7`,
-/// `fwmark 7 IPv6`, `group web`.
+/// Returns the unique display name of a virtual server.
 pub(crate) fn name(vs: &VirtualServer) -> String {
-    let target = &*vs.target;
-    match (target, *vs.protocol) {
-        // One firewall mark can have a service in each address family.
-        (Target::Mark(_), _) if vs.family == Family::Inet6 => format!("{target} IPv6"),
-        (Target::Mark(_), _) | (_, Protocol::Tcp) => target.to_string(),
-        (_, other) => format!("{target}/{}", other.to_string().to_lowercase()),
-    }
+    ServiceName::of(vs).to_string()
 }
 
 /// Returns a virtual server's name in keepalived's format: `[10.0.0.1]:tcp:443`, `FWM 7`, `[web]:0`.

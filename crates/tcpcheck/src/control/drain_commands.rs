@@ -9,16 +9,14 @@ use lvs_core::sys::clock;
 use lvs_core::sys::output::{Results, print_error};
 use lvs_core::text::pluralize;
 use lvs_core::time::parse_duration;
+use lvs_protocol::tcpcheck::{ClientError, DrainMode, Drained, Request, RequestError, WARNING_PREFIX};
 
-use super::client::{SocketArgs, real_servers, request};
-use super::drain_request::{REQUIRE_QUORUM, RequestError, WARNING_PREFIX};
+use super::client::{SocketArgs, real_servers};
 use super::drain_wait;
-use crate::drain::drain_list::Drained;
 
 /// This many IPv6 addresses with ports fit into a request of 4096 bytes.
 const MAX_SERVERS_PER_REQUEST: usize = 80;
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
-const OLD_DAEMON: &str = "the running daemon is too old for this option; restart it";
 
 /// The real servers that `tcpcheck drain` or `tcpcheck resume` acts on.
 #[derive(Debug, Args)]
@@ -67,24 +65,21 @@ pub(crate) struct ResumeArgs {
 /// # Errors
 /// Fails if the daemon does not respond or does not know a server, or if a server is not in service after the wait.
 pub(crate) fn resume(ResumeArgs { change: args, wait }: &ResumeArgs) -> anyhow::Result<u8> {
-    let Some(timeout) = *wait else { return change("resume", args, "").map(|()| 0) };
+    let Some(timeout) = *wait else { return change(args, Request::Resume).map(|()| 0) };
     let (wait, started) = (Wait::start(timeout)?, clock::now());
     // A server that is being restarted may still count as up, so it stays drained until it has passed again.
-    let checked = |server| format!("checked {server} {}", clock::now().since(started).as_millis());
+    let checked = |server| Request::Checked(server, clock::now().since(started));
     wait_for_all(args, &wait, checked).context("nothing is resumed")?;
-    change("resume", args, "")?;
-    wait_for_all(args, &wait, |server| format!("serving {server}")).context("resumed, but not in service")?;
+    change(args, Request::Resume)?;
+    wait_for_all(args, &wait, Request::Serving).context("resumed, but not in service")?;
     Ok(0)
 }
 
 /// Repeats a [readiness](super::readiness) request until all servers are ready in the same round.
-fn wait_for_all(args: &ServersArgs, wait: &Wait, line: impl Fn(Drained) -> String) -> anyhow::Result<()> {
+fn wait_for_all(args: &ServersArgs, wait: &Wait, request: impl Fn(Drained) -> Request) -> anyhow::Result<()> {
     'round: loop {
         for server in &args.servers {
-            let obstacle = match request(args.daemon.socket.as_deref(), &line(*server)) {
-                Err(e) if e.to_string().contains("is not understood") => bail!(OLD_DAEMON),
-                response => response?,
-            };
+            let obstacle = args.daemon.client()?.send(&request(*server))?;
             if !obstacle.is_empty() {
                 wait.pause(POLL_INTERVAL).map_err(|why| anyhow!("{why} while waiting for {obstacle}"))?;
                 continue 'round;
@@ -94,25 +89,24 @@ fn wait_for_all(args: &ServersArgs, wait: &Wait, line: impl Fn(Drained) -> Strin
     }
 }
 
-fn change(command: &str, args: &ServersArgs, suffix: &str) -> anyhow::Result<()> {
-    let socket = args.daemon.socket.as_deref();
-    let servers: Vec<String> = args.servers.iter().map(ToString::to_string).collect();
-    let is_guarded = suffix.contains(REQUIRE_QUORUM);
-    if servers.len() <= MAX_SERVERS_PER_REQUEST {
-        match request(socket, &format!("{command} {}{suffix}", servers.join(" "))) {
-            // After an upgrade, an older daemon may still be running. It takes one server per request.
-            Err(e) if e.to_string().contains("is not a real server") => ensure!(!is_guarded, OLD_DAEMON),
-            response => return response.map(|body| print_response(&body)),
+/// Drains or resumes the servers, in one request if the daemon accepts that.
+fn change(args: &ServersArgs, request: impl Fn(Vec<Drained>) -> Request) -> anyhow::Result<()> {
+    let (daemon, for_all) = (args.daemon.client()?, request(args.servers.clone()));
+    let is_guarded = matches!(for_all, Request::Drain { require_quorum: true, .. });
+    if args.servers.len() <= MAX_SERVERS_PER_REQUEST {
+        match daemon.send(&for_all) {
+            Err(ClientError::Unsupported) if !is_guarded => {}
+            response => return Ok(response.map(|body| print_response(&body))?),
         }
     }
     ensure!(!is_guarded, "--require-quorum takes at most {MAX_SERVERS_PER_REQUEST} addresses at a time");
     for server in &args.servers {
-        if request(socket, &format!("places {server}")).is_ok_and(|entries| entries.is_empty()) {
+        if daemon.entries(*server).is_ok_and(|entries| entries.is_empty()) {
             bail!(RequestError::UnknownServer(*server));
         }
     }
-    for server in servers {
-        print_response(&request(socket, &format!("{command} {server}{suffix}"))?);
+    for server in &args.servers {
+        print_response(&daemon.send(&request(vec![*server]))?);
     }
     Ok(())
 }
@@ -131,13 +125,9 @@ fn print_response(body: &str) {
 fn entries(args: &ServersArgs) -> anyhow::Result<drain_wait::TableEntries> {
     let mut entries = drain_wait::TableEntries::new();
     for server in &args.servers {
-        match request(args.daemon.socket.as_deref(), &format!("places {server}")) {
-            Ok(response) => entries.extend(drain_wait::parse_entries(&response)),
-            // After an upgrade, a daemon of version 0.1 may still be running. It does not support this request.
-            Err(e) if e.to_string().contains("is not understood") => {
-                entries.extend(drain_wait::find_in_table(*server)?);
-            }
-            Err(e) => return Err(e),
+        match args.daemon.client()?.entries(*server) {
+            Err(ClientError::Unsupported) => entries.extend(drain_wait::find_in_table(*server)?),
+            response => entries.extend(response?),
         }
     }
     Ok(entries)
@@ -148,9 +138,8 @@ fn entries(args: &ServersArgs) -> anyhow::Result<drain_wait::TableEntries> {
 /// # Errors
 /// Fails if the daemon does not respond or does not know a server, or if connections remain after the wait.
 pub(crate) fn drain(args: &DrainArgs) -> anyhow::Result<u8> {
-    let now = if args.now { " now" } else { "" };
-    let guard = if args.require_quorum { REQUIRE_QUORUM } else { "" };
-    change("drain", &args.change, &format!("{now}{guard}"))?;
+    let mode = if args.now { DrainMode::Now } else { DrainMode::Graceful };
+    change(&args.change, |servers| Request::Drain { servers, mode, require_quorum: args.require_quorum })?;
     if let Some(timeout) = args.wait {
         let left =
             drain_wait::wait(&args.change.servers, &entries(&args.change)?, timeout, args.skip_inactive)?;

@@ -2,30 +2,11 @@
 
 use lvs_core::conf::model::VirtualServer;
 use lvs_core::text::pluralize;
+use lvs_protocol::tcpcheck::{DrainMode, Drained, RequestError, WARNING_PREFIX};
 
 use crate::config::service_names::name;
-use crate::drain::drain_list::{DrainList, DrainMode, Drained};
+use crate::drain::drain_list::DrainList;
 use crate::monitor::Monitor;
-
-/// The prefix of the response lines that the client prints on standard error.
-pub(crate) const WARNING_PREFIX: &str = "warning: ";
-/// The end of a `drain` request that must leave every service its quorum.
-pub(super) const REQUIRE_QUORUM: &str = " quorum";
-
-/// Why the daemon rejects a control request.
-#[derive(Debug, thiserror::Error)]
-pub(crate) enum RequestError {
-    #[error("'{0}' is not understood: status, metrics, drain, resume or reload")]
-    UnknownCommand(String),
-    #[error(transparent)]
-    InvalidServer(#[from] crate::drain::drain_list::InvalidServer),
-    #[error("{0}: no configured virtual server has this real server")]
-    UnknownServer(Drained),
-    #[error("{0}: its whole host is drained; resume the address without a port")]
-    HostIsDrained(Drained),
-    #[error("nothing is drained, because {0} would be left without its quorum; see 'tcpcheck status'")]
-    NoQuorum(String),
-}
 
 /// A valid request to drain or resume servers.
 pub(crate) struct DrainRequest {
@@ -37,18 +18,13 @@ pub(crate) struct DrainRequest {
 }
 
 impl DrainRequest {
-    /// Parses `drain ADDRESS[:PORT]... [now] [quorum]` or `resume ADDRESS[:PORT]...`.
-    pub(crate) fn parse(monitor: &Monitor, line: &str) -> Result<Self, RequestError> {
-        let (command, arguments) = line.split_once(' ').unwrap_or((line, ""));
-        let guarded = arguments.strip_suffix(REQUIRE_QUORUM);
-        let arguments = guarded.unwrap_or(arguments);
-        let (servers, mode) = match (command, arguments.strip_suffix(" now")) {
-            ("drain", Some(servers)) => (servers, Some(DrainMode::Now)),
-            ("drain", None) => (arguments, Some(DrainMode::Graceful)),
-            ("resume", _) => (arguments, None),
-            _ => return Err(RequestError::UnknownCommand(line.to_owned())),
-        };
-        let servers = servers.split(' ').map(str::parse).collect::<Result<Vec<Drained>, _>>()?;
+    /// Validates a request to drain `servers`, or to resume them if `mode` is `None`.
+    pub(crate) fn new(
+        monitor: &Monitor,
+        servers: Vec<Drained>,
+        mode: Option<DrainMode>,
+        require_quorum: bool,
+    ) -> Result<Self, RequestError> {
         let mut drains = monitor.drains().clone();
         for &server in &servers {
             if monitor.services_with(server).next().is_none() {
@@ -62,7 +38,7 @@ impl DrainRequest {
                 return Err(RequestError::HostIsDrained(server));
             }
         }
-        if guarded.is_some() {
+        if require_quorum {
             let mut services = servers.iter().flat_map(|server| monitor.services_with(*server));
             if let Some(index) = services.find(|index| monitor.takes_needed_capacity(*index, &drains)) {
                 return Err(RequestError::NoQuorum(name(&monitor.config().virtual_servers[index])));

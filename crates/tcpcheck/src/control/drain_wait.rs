@@ -14,11 +14,9 @@ use lvs_core::runtime::cli::{Wait, WaitError};
 use lvs_core::sys::clock;
 use lvs_core::sys::netlink::ipvs::Client;
 use lvs_core::sys::output::{Results, stderr};
+use lvs_protocol::tcpcheck::Drained;
 
-use crate::drain::drain_list::{DrainList, DrainMode, Drained};
 use crate::monitor::Monitor;
-use crate::monitor::manual_edits::edit;
-use crate::table::state_file::rule_line;
 
 /// How often the connections are counted.
 const INTERVAL: Duration = Duration::from_secs(1);
@@ -26,17 +24,11 @@ const INTERVAL: Duration = Duration::from_secs(1);
 /// A set of IPVS table entries, each identified by service and real server.
 pub(crate) type TableEntries = BTreeSet<(ServiceKey, Endpoint)>;
 
-/// Parses the daemon's response to a `entries` request.
-pub(crate) fn parse_entries(answer: &str) -> impl Iterator<Item = (ServiceKey, Endpoint)> {
-    answer.lines().filter_map(|line| edit::entry_key(&rule_line(line)?))
-}
-
 /// Searches the kernel's table for a real server. It misses entries whose port differs from the configured one.
 pub(crate) fn find_in_table(drained: Drained) -> anyhow::Result<TableEntries> {
-    let list = DrainList::default().with(drained, DrainMode::Graceful);
     let table = Client::open()?.read()?;
     let entries = table.services.iter().flat_map(|(key, entry)| entry.servers.keys().map(|at| (*key, *at)));
-    Ok(entries.filter(|(_, endpoint)| list.contains(*endpoint)).collect())
+    Ok(entries.filter(|(_, endpoint)| drained.selects(*endpoint)).collect())
 }
 
 /// Waits until these table entries have no connections, or with `skip_inactive` no open ones. Returns what remains.

@@ -3,9 +3,9 @@
 use std::fmt::Display;
 
 use lvs_core::prometheus::{Kind, Labels, Metrics};
+use lvs_protocol::tcpcheck::{Server, Service, Status};
 
 use crate::checks::latency_histogram::{BOUNDS, Histogram};
-use crate::control::status_json::{Server, Service, Status};
 use crate::monitor::Monitor;
 
 /// Formats the metrics in Prometheus text format.

@@ -8,7 +8,7 @@ pub(crate) mod metrics;
 pub(crate) mod readiness;
 mod socket;
 pub(crate) mod status_json;
-mod status_plain;
+pub(crate) mod status_plain;
 mod status_terminal;
 
 pub(crate) use socket::{listen, result};

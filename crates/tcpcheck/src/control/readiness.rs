@@ -1,38 +1,25 @@
 //! The requests behind `tcpcheck resume --wait`. Each response names what the client still has to wait for, or is empty.
-//!
-//! - `checked ADDRESS[:PORT] MILLISECONDS`: every check has passed an attempt that began within this time.
-//! - `serving ADDRESS[:PORT]`: the server gets new clients in all of its services.
-
-use std::time::Duration;
 
 use lvs_core::time::Time;
+use lvs_protocol::tcpcheck::Drained;
 
 use crate::checks::outcome::Outcome;
 use crate::config::build_checks::{ServerId, servers};
 use crate::config::service_names::name;
-use crate::drain::drain_list::{DrainList, DrainMode};
 use crate::monitor::Monitor;
 
-/// Returns the response to a request, or `None` if it is of another kind.
-pub(crate) fn respond(monitor: &Monitor, line: &str, now: Time) -> Option<String> {
-    let (selected, since) = match line.split(' ').collect::<Vec<_>>()[..] {
-        ["checked", server, age] => {
-            (server, Some(now - Duration::from_millis(age.parse::<u32>().ok()?.into())))
-        }
-        ["serving", server] => (server, None),
-        _ => return None,
-    };
-    let selected = DrainList::default().with(selected.parse().ok()?, DrainMode::Graceful);
-    for (id, vs, server) in servers(monitor.config()).filter(|(_, _, s)| selected.contains(*s.endpoint)) {
+/// Responds to `Request::Checked` if `since` is given, and otherwise to `Request::Serving`.
+pub(crate) fn respond(monitor: &Monitor, selected: Drained, since: Option<Time>) -> String {
+    for (id, vs, server) in servers(monitor.config()).filter(|(_, _, s)| selected.selects(*s.endpoint)) {
         let obstacle = match since {
             Some(since) => pending_check(monitor, id, since),
             None => why_idle(monitor, id).map(str::to_owned),
         };
         if let Some(why) = obstacle {
-            return Some(format!("{} of {}: {why}", *server.endpoint, name(vs)));
+            return format!("{} of {}: {why}", *server.endpoint, name(vs));
         }
     }
-    Some(String::new())
+    String::new()
 }
 
 fn pending_check(monitor: &Monitor, id: ServerId, since: Time) -> Option<String> {

@@ -6,6 +6,7 @@ use std::path::Path;
 use lvs_core::compatibility::Compatibility;
 use lvs_core::runtime::daemon::control_socket::LineServer;
 use lvs_core::runtime::daemon::events;
+use lvs_protocol::tcpcheck::encode_response;
 
 /// Listens at `path`. Any user may query the daemon, but only root and the daemon's user may change its state.
 pub(crate) fn listen(path: &Path, compatibility: Compatibility) -> io::Result<Option<LineServer>> {
@@ -18,9 +19,5 @@ pub(crate) fn listen(path: &Path, compatibility: Compatibility) -> io::Result<Op
 
 /// Encodes the result of a reload as a response: `ok` and a message, or the error.
 pub(crate) fn result(result: &Result<String, String>) -> Vec<u8> {
-    match result {
-        Ok(text) => format!("ok\n{text}\n"),
-        Err(why) => format!("{why}\n"),
-    }
-    .into_bytes()
+    encode_response(result.as_ref().map(|text| format!("{text}\n"))).into_bytes()
 }

@@ -2,59 +2,55 @@
 
 use std::fmt::Write;
 
-use crate::control::status_json::{Server, Status};
+use lvs_protocol::tcpcheck::{Server, Status};
 
-impl Status {
-    /// Formats the status with one line per server. Scripts rely on the positions of the columns.
-    pub(crate) fn text(&self) -> String {
-        let mut out = String::new();
-        for service in &self.services {
-            let quorum = if service.quorum { "" } else { "  QUORUM LOST" };
-            let sorry = if service.sorry { ", the sorry server serves" } else { "" };
-            // Writing to a string cannot fail.
-            let _ = writeln!(out, "{}{quorum}{sorry}", service.name);
-            service.servers.iter().for_each(|s| line(&mut out, s));
-            for rule in &service.by_hand {
-                let _ = writeln!(out, "  by hand: {rule}");
-            }
+/// Formats the status with one line per server. Scripts rely on the positions of the columns.
+pub(crate) fn render(status: &Status) -> String {
+    let mut out = String::new();
+    for service in &status.services {
+        let quorum = if service.quorum { "" } else { "  QUORUM LOST" };
+        let sorry = if service.sorry { ", the sorry server serves" } else { "" };
+        // Writing to a string cannot fail.
+        let _ = writeln!(out, "{}{quorum}{sorry}", service.name);
+        service.servers.iter().for_each(|s| line(&mut out, s));
+        for rule in &service.by_hand {
+            let _ = writeln!(out, "  by hand: {rule}");
         }
-        out + &self.script_problems()
     }
+    out + &script_problems(status)
+}
 
-    /// Returns one line for each disabled check and each failed notify script.
-    pub(super) fn script_problems(&self) -> String {
-        let mut out = String::new();
-        for why in &self.disabled_checks {
-            let _ = writeln!(out, "MISC_CHECK disabled: {why}");
-        }
-        out + &self.notify.to_string()
+/// Returns one line for each disabled check and each failed notify script.
+pub(super) fn script_problems(status: &Status) -> String {
+    let mut out = String::new();
+    for why in &status.disabled_checks {
+        let _ = writeln!(out, "MISC_CHECK disabled: {why}");
+    }
+    out + &status.notify.to_string()
+}
+
+/// Returns the label of the state column.
+pub(super) fn state(server: &Server) -> &'static str {
+    match (server.up, server.drained, server.kept) {
+        (true, true, _) if server.removed => "out",
+        (true, true, _) => "drained",
+        (true, false, _) if server.suspected.is_some() => "SUSPECT",
+        (true, false, _) => "up",
+        (false, false, true) => "KEPT",
+        (false, true, _) if server.removed => "DOWN, out",
+        (false, true, true) => "KEPT, drained",
+        (false, false, false) => "DOWN",
+        (false, true, false) => "DOWN, drained",
     }
 }
 
-impl Server {
-    /// Returns the label of the state column.
-    pub(super) fn state(&self) -> &'static str {
-        match (self.up, self.drained, self.kept) {
-            (true, true, _) if self.removed => "out",
-            (true, true, _) => "drained",
-            (true, false, _) if self.suspected.is_some() => "SUSPECT",
-            (true, false, _) => "up",
-            (false, false, true) => "KEPT",
-            (false, true, _) if self.removed => "DOWN, out",
-            (false, true, true) => "KEPT, drained",
-            (false, false, false) => "DOWN",
-            (false, true, false) => "DOWN, drained",
-        }
-    }
-
-    /// Returns how long the server has been in its state. For a drained server that is up, this is the time since the drain.
-    pub(super) fn seconds_in_state(&self) -> f64 {
-        self.drained_for.filter(|_| self.up).unwrap_or(self.since)
-    }
+/// Returns how long the server has been in its state. For a drained server that is up, this is the time since the drain.
+pub(super) fn seconds_in_state(server: &Server) -> f64 {
+    server.drained_for.filter(|_| server.up).unwrap_or(server.since)
 }
 
 fn line(out: &mut String, s: &Server) {
-    let (state, since) = (s.state(), s.seconds_in_state());
+    let (state, since) = (state(s), seconds_in_state(s));
     let _ = write!(out, "  {:<24} {state:<8} weight {:<5} for {:<8}", s.address, s.weight, span(since));
     for c in &s.checks {
         let last = match (&c.reason, c.latency_ms) {

@@ -3,9 +3,9 @@
 use std::ffi::OsString;
 
 use lvs_core::text::{plain, wrap};
+use lvs_protocol::tcpcheck::{Server, Service, Status};
 
-use crate::control::status_json::{Server, Service, Status};
-use crate::control::status_plain::span;
+use crate::control::status_plain::{script_problems, seconds_in_state, span, state};
 
 const MAX_COLUMNS: usize = 80;
 const ADDRESS_HEADING: &str = "REAL SERVER";
@@ -31,7 +31,7 @@ pub(super) fn render(status: &Status, color: bool) -> String {
     let heading = table.row(ADDRESS_HEADING, &HEADINGS.map(str::to_owned), None);
     table.out = table.paint(&heading, Some(DIM)) + "\n";
     status.services.iter().for_each(|service| table.add_service(service));
-    for failure in status.script_problems().lines() {
+    for failure in script_problems(status).lines() {
         table.add_wrapped(0, failure, Some(RED));
     }
     table.out
@@ -116,8 +116,8 @@ fn cells(server: &Server) -> [String; HEADINGS.len()] {
     let or_dash = |value: Option<String>| value.unwrap_or_else(|| "-".to_owned());
     let latency = server.checks.iter().filter_map(|check| check.latency_ms).reduce(f64::max);
     [
-        server.state().to_owned(),
-        span(server.seconds_in_state()),
+        state(server).to_owned(),
+        span(seconds_in_state(server)),
         server.weight.to_string(),
         or_dash(server.connections.map(|counts| counts.active.to_string())),
         or_dash(server.connections.map(|counts| counts.inactive.to_string())),
@@ -152,7 +152,7 @@ mod tests {
     use crate::drain::drain_list::DrainList;
     use crate::monitor::tests::config;
     use crate::monitor::{Monitor, SavedState};
-    use crate::passive::stall_detection::Connections;
+    use lvs_protocol::tcpcheck::Connections;
 
     const SAMPLE: &str = "  REAL SERVER         STATE    FOR  WEIGHT  ACTIVE  INACTIVE  LATENCY
 192.168.15.111:443
@@ -176,7 +176,7 @@ mod tests {
         monitor.set_drains(DrainList::parse("192.168.15.109").0, at(10_750));
         monitor.observe(2, Outcome::Fail(Reason::Refused), at(10_988));
         monitor.settle();
-        let mut status = Status::of(&monitor, 0, 0, true, at(11_000));
+        let mut status = crate::control::status_json::snapshot(&monitor, 0, 0, true, at(11_000));
         let counts =
             [(412, 1280), (17, 3), (0, 0)].map(|(active, inactive)| Connections { active, inactive });
         status.set_connections(&[counts.to_vec()]);
@@ -224,6 +224,6 @@ mod tests {
     fn piped_output_keeps_its_columns() {
         let line =
             "  192.168.15.108:443       up       weight 10    for 3h        1 of 1 passed, last: 0.310 ms";
-        assert_eq!(sample().text().lines().nth(1), Some(line));
+        assert_eq!(crate::control::status_plain::render(&sample()).lines().nth(1), Some(line));
     }
 }

@@ -1,6 +1,5 @@
 //! Adopts manual edits of the IPVS table. `ipvsctl` reports its edits immediately, and the next resync finds all others.
 
-use anyhow::anyhow;
 use lvs_core::ipvs::plan::Op;
 use lvs_core::ipvs::table::{Server, Table};
 use lvs_core::sys::clock;
@@ -10,7 +9,6 @@ use crate::log_lines::shortened;
 use crate::monitor::manual_edits::edit::{EditEffect, may_be_kept};
 use crate::table::backup_only::handover_may_zero_weights;
 use crate::table::keep_sh_slots::keep_sh_slots;
-use crate::table::state_file::rule_line;
 
 impl Daemon {
     /// Adopts the edits that a resync found. Returns the new desired table, or `None` if all edits must be reverted.
@@ -35,13 +33,12 @@ impl Daemon {
         self.announcer.is_some() || self.local_vips.is_some()
     }
 
-    /// Handles an edit that `ipvsctl` reports as a rule line. Returns a note on its effect, which may be empty.
-    pub(crate) fn handle_reported_edit(&mut self, line: &str) -> anyhow::Result<String> {
-        let op = rule_line(line).ok_or_else(|| anyhow!("'{line}' is not a rule line"))?;
+    /// Handles an edit that `ipvsctl` reports. Returns a note on its effect, which may be empty.
+    pub(crate) fn handle_reported_edit(&mut self, op: &Op) -> String {
         let shares = self.must_match_other_directors();
-        let Some(table) = &mut self.table else { return Ok(String::new()) };
+        let Some(table) = &mut self.table else { return String::new() };
         let now = clock::now();
-        let is_ours = match &op {
+        let is_ours = match op {
             Op::Flush => self.monitor.all_keys().next().is_some(),
             Op::AddServer(key, ..)
             | Op::EditServer(key, ..)
@@ -55,25 +52,25 @@ impl Daemon {
             _ => false,
         };
         if is_ours {
-            table.record_cleared(&op);
+            table.record_cleared(op);
             // Give a script that recreates the services a full resync interval.
             table.next_resync = now + table.interval;
             let (soon, file) = (table.interval.as_secs_f64(), &self.args.config);
-            return Ok(format!(
+            return format!(
                 "the configured state comes back within {soon} s: edit {file} and run 'tcpcheck reload', or stop tcpcheck first"
-            ));
+            );
         }
-        if !may_be_kept(&op) {
-            return Ok(String::new());
+        if !may_be_kept(op) {
+            return String::new();
         }
-        table.note(&op);
-        let effect = self.monitor.record_manual_edit(&op);
-        effect.iter().for_each(|effect| log::info!("{}", log_line(&op, *effect)));
+        table.note(op);
+        let effect = self.monitor.record_manual_edit(op);
+        effect.iter().for_each(|effect| log::info!("{}", log_line(op, *effect)));
         self.apply_changes(now);
-        Ok(effect
+        effect
             .filter(|effect| *effect != EditEffect::AsConfigured)
             .map(|effect| effect.to_string())
-            .unwrap_or_default())
+            .unwrap_or_default()
     }
 }
 

@@ -16,6 +16,7 @@ use lvs_core::runtime::daemon::log::wall_clock;
 use lvs_core::sys::clock;
 use lvs_core::sys::output::{Results, print_error};
 use lvs_core::sys::process::deployment::Deployment;
+use lvs_protocol::tcpcheck::{DrainMode, Drained};
 
 use crate::allowed_scripts::Programs;
 use crate::checks::Task;
@@ -24,7 +25,7 @@ use crate::config::options::Options;
 use crate::config::service_names::name;
 use crate::config::{self, run_file};
 use crate::control::client::real_servers;
-use crate::drain::drain_list::{DrainList, DrainMode, Drained};
+use crate::drain::drain_list::DrainList;
 use crate::engine::Engine;
 use crate::error::UsageError;
 use crate::explain::http_trace;

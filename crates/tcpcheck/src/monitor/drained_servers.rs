@@ -7,9 +7,10 @@ use lvs_core::conf::model::VirtualServer;
 use lvs_core::desired;
 use lvs_core::ipvs::table::ServiceKey;
 use lvs_core::time::Time;
+use lvs_protocol::tcpcheck::{DrainMode, Drained};
 
 use crate::config::build_checks::servers;
-use crate::drain::drain_list::{DrainList, DrainMode, Drained};
+use crate::drain::drain_list::DrainList;
 use crate::monitor::Monitor;
 use crate::monitor::event::EventKind;
 

@@ -9,6 +9,7 @@ use lvs_core::desired;
 use lvs_core::ipvs::plan::Op;
 use lvs_core::ipvs::table::{ServiceKey, Table};
 use lvs_core::time::Time;
+use lvs_protocol::tcpcheck::DrainMode;
 
 use super::services::Services;
 use super::virtual_server::Quorum;
@@ -18,7 +19,7 @@ use crate::checks::up_down_state::{CheckState, InitialState};
 use crate::config::build_checks::{ConfiguredCheck, ServerId, configured_checks, servers};
 use crate::config::options::Options;
 use crate::config::server_order::ServerOrder;
-use crate::drain::drain_list::{DrainList, DrainMode};
+use crate::drain::drain_list::DrainList;
 use crate::monitor::manual_edits::edit;
 
 /// An instruction from the monitor to the engine.

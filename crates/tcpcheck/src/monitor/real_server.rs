@@ -2,10 +2,10 @@
 
 use lvs_core::desired::ServerHealth;
 use lvs_core::time::Time;
+use lvs_protocol::tcpcheck::DrainMode;
 use smallvec::SmallVec;
 
 use crate::checks::outcome::Reason;
-use crate::drain::drain_list::DrainMode;
 
 /// The health and history of a real server.
 #[derive(Clone, Debug)]

@@ -21,6 +21,7 @@ use lvs_core::ipvs::plan::{Scope, diff, step};
 use lvs_core::ipvs::table::ServiceKey;
 use lvs_core::ipvs::table::{Server as Entry, ServiceFlags, Table};
 use lvs_core::time::Time;
+use lvs_protocol::tcpcheck::Connections;
 
 use super::*;
 use crate::checks::Task;
@@ -29,12 +30,11 @@ use crate::checks::outcome::{Outcome, Reason, RequestedWeight};
 use crate::config::build_checks::configured_checks;
 use crate::config::options::Options;
 use crate::config::service_names::name;
-use crate::control::drain_wait::{format_entries, parse_entries};
-
-use crate::control::status_json::Status;
+use crate::control::drain_wait::format_entries;
+use crate::control::status_json::snapshot;
+use crate::control::status_plain::render;
 use crate::drain::drain_list::DrainList;
 use crate::passive::connection_counts::Counts;
-use crate::passive::stall_detection::Connections;
 
 pub(crate) fn config(text: &str) -> Config {
     let (config, findings) = parse("test.conf", text.as_bytes(), &mut NoFiles, &Env::default());

@@ -7,8 +7,8 @@ use lvs_core::conf::Config;
 use lvs_core::desired::table_endpoint;
 use lvs_core::ipvs::proc_ip_vs::{Line, Name, parse};
 use lvs_core::ipvs::table::ServiceKey;
+use lvs_protocol::tcpcheck::Connections;
 
-use super::stall_detection::Connections;
 use crate::monitor::MonitoredService;
 
 /// The connection counters of all real servers, from the part of the IPVS /proc listing that has been read so far.

@@ -9,6 +9,7 @@ use std::time::Duration;
 use lvs_core::ipvs::proc_ip_vs;
 use lvs_core::sys::{clock, file};
 use lvs_core::time::Time;
+use lvs_protocol::tcpcheck::Connections;
 
 use crate::checks::Task;
 use crate::checks::outcome::Reason;
@@ -22,7 +23,7 @@ use crate::passive::fast_probe::{
 };
 use crate::passive::half_open_counts;
 use crate::passive::sampling_rate::SamplingRate;
-use crate::passive::stall_detection::{Connections, Stall};
+use crate::passive::stall_detection::Stall;
 
 /// The longest time for which reading the counters delays the health checks.
 const TIME_SLICE: Duration = Duration::from_millis(1);

@@ -3,6 +3,8 @@
 //! IPVS counts a half-open connection as active. A server that refuses or is gone therefore gains active connections while none
 //! becomes inactive. So does a healthy server with long-lived connections; the connection table tells the two apart.
 
+use lvs_protocol::tcpcheck::Connections;
+
 /// The number of consecutive samples that must show possibly stalled connections. They span more time than most
 /// handshakes take.
 const MIN_SAMPLES: u8 = 2;
@@ -11,13 +13,6 @@ const MIN_SAMPLES: u8 = 2;
 const SIGNIFICANT_DEVIATIONS: u64 = 5;
 /// The smallest rise in active connections that counts as a stall, for a server that had none.
 const MIN_SIGNIFICANT_BACKLOG: u64 = 3;
-
-/// The connection counters of a real server.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
-pub(crate) struct Connections {
-    pub active: u32,
-    pub inactive: u32,
-}
 
 /// The recent history of a real server's counters.
 #[derive(Clone, Copy, Debug, Default)]

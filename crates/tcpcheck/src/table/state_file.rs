@@ -7,8 +7,8 @@ use std::path::Path;
 use anyhow::anyhow;
 use lvs_core::ipvs::plan::Op;
 use lvs_core::ipvs::table::ServiceKey;
-use lvs_core::rule::{self, Command, NoNames};
 use lvs_core::sys::file;
+use lvs_protocol::tcpcheck::rule_line;
 use serde::{Deserialize, Serialize};
 
 use crate::drain::drain_list::DrainList;
@@ -92,14 +92,6 @@ pub(crate) fn load(path: &Path) -> anyhow::Result<PreviousDaemon> {
             };
             Ok(PreviousDaemon { saved_state, config: saved.config })
         }
-    }
-}
-
-/// Parses a rule line into a table operation.
-pub(crate) fn rule_line(line: &str) -> Option<Op> {
-    match rule::parse(line.split_whitespace(), &NoNames) {
-        Ok(Command::Op(op)) => Some(op),
-        _ => None,
     }
 }
 

@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow, bail};
 use lvs_core::runtime::daemon::control_socket;
-use lvs_core::runtime::ownership::service_owner;
 use lvs_core::sys::process::discovery::how_to_start;
+use lvs_protocol::tcpcheck;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
@@ -42,7 +42,8 @@ fn reload_each(socket: &str) -> Result<Vec<Result<String>>> {
         return Ok(parents.iter().filter_map(|path| reload("keepalived", path)).collect());
     }
     // A new VIP needs its services first.
-    let mut results: Vec<_> = service_owner::sockets().filter_map(|path| reload_tcpcheck(&path)).collect();
+    let mut results: Vec<_> =
+        tcpcheck::Client::all(TIMEOUT).filter_map(|daemon| reload_tcpcheck(&daemon)).collect();
     results.extend(reload("vrrpd", &run_dir::socket(run_dir::shared(), socket)?));
     Ok(results)
 }
@@ -66,12 +67,11 @@ fn reload(name: &str, path: &Path) -> Option<Result<String>> {
     }))
 }
 
-fn reload_tcpcheck(path: &Path) -> Option<Result<String>> {
-    Some(request("tcpcheck", path, "reload")?.and_then(|response| match response.strip_prefix("ok\n") {
-        Some(text) => Ok(text.to_owned()),
-        None if response.is_empty() => bail!("tcpcheck exited before it responded"),
-        None => bail!("tcpcheck: {response}"),
-    }))
+fn reload_tcpcheck(daemon: &tcpcheck::Client) -> Option<Result<String>> {
+    match daemon.send(&tcpcheck::Request::Reload) {
+        Err(tcpcheck::ClientError::NotRunning(_)) => None,
+        result => Some(result.context("tcpcheck")),
+    }
 }
 
 fn request(name: &str, path: &Path, line: &str) -> Option<Result<String>> {

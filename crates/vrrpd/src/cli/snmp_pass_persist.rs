@@ -4,11 +4,10 @@ use std::io::{self, BufRead, Read};
 use std::process::ExitCode;
 use std::time::Duration;
 
-use lvs_core::runtime::daemon::control_socket;
-use lvs_core::runtime::ownership::service_owner;
 use lvs_core::sys::clock;
 use lvs_core::sys::output::Results;
 use lvs_core::time::Time;
+use lvs_protocol::tcpcheck::{Client, Request};
 use nix::net::if_::if_nametoindex;
 
 use super::client::read;
@@ -43,9 +42,7 @@ impl Cache {
 
 /// Queries tcpcheck for the virtual and real server tables.
 fn server_tables() -> Option<String> {
-    let response =
-        control_socket::request(&service_owner::sockets().next()?, "snmp", TCPCHECK_TIMEOUT).ok()?;
-    response.strip_prefix("ok\n").map(str::to_owned)
+    Client::all(TCPCHECK_TIMEOUT).next()?.send(&Request::Snmp).ok()
 }
 
 /// Reads one line from snmpd. Returns `None` at the end of the input, or after reporting a line that is too long and setting

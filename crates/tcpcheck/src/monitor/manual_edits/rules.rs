@@ -6,9 +6,10 @@ use lvs_core::addr::Endpoint;
 use lvs_core::desired;
 use lvs_core::ipvs::plan::Op;
 use lvs_core::ipvs::table::{ServiceEntry, ServiceKey, Table};
+use lvs_protocol::tcpcheck::{DrainMode, Drained};
 
 use crate::config::build_checks::ServerId;
-use crate::drain::drain_list::{DrainList, DrainMode, Drained};
+use crate::drain::drain_list::DrainList;
 use crate::monitor::manual_edits::edit::{
     Change, EditEffect, configured_weight, entry_key, find, is_undone, owners, zero_weight,
 };
@@ -198,7 +199,7 @@ mod tests {
     use crate::config::options::Options;
     use crate::monitor::tests::config;
     use crate::monitor::{NextConfig, SavedState};
-    use crate::table::state_file::rule_line;
+    use lvs_protocol::tcpcheck::rule_line;
 
     const FILE: &str = "virtual_server 10.0.0.100 80 {\n lb_kind DR\n protocol TCP\n MORE\n\
                         real_server 10.0.0.1 80 {\n weight 2\n TCP_CHECK {\n retry 0\n }\n }\n\

@@ -31,14 +31,14 @@ fn places_lists_every_table_entry_of_a_server() {
     let answer = drained("10.0.0.1:80");
     assert_eq!(drained("10.0.0.1"), answer);
     assert_eq!(drained("10.0.0.1:443"), "");
-    let places: Vec<_> = parse_entries(&answer).map(|(key, place)| format!("{key} {place}")).collect();
+    let places: Vec<_> = answer.lines().collect();
     assert_eq!(
         places,
         [
-            "-t 10.0.0.100:80 10.0.0.1:80",
-            "-t 10.0.0.100:443 10.0.0.1:443",
-            "-f 7 10.0.0.1:0",
-            "-t 10.0.0.100:81 10.0.0.1:80"
+            "-d -t 10.0.0.100:80 -r 10.0.0.1:80",
+            "-d -t 10.0.0.100:443 -r 10.0.0.1:443",
+            "-d -f 7 -r 10.0.0.1:0",
+            "-d -t 10.0.0.100:81 -r 10.0.0.1:80"
         ]
     );
 }

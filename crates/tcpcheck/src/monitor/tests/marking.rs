@@ -1,13 +1,12 @@
 //! A property test: every change that affects a virtual server marks it for the next table update.
 
 use lvs_core::compatibility::Compatibility;
+use lvs_protocol::tcpcheck::{DrainMode, rule_line};
 use proptest::prelude::*;
 use proptest::sample::select;
 use proptest::test_runner::RngSeed;
 
 use super::*;
-use crate::drain::drain_list::DrainMode;
-use crate::table::state_file::rule_line;
 
 #[derive(Clone, Debug)]
 enum Step {

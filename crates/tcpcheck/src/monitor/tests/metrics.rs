@@ -7,7 +7,7 @@ fn metrics_use_prometheus_text_format() {
     let mut b = Fixture::new(&pair(""));
     b.pass_server("10.0.0.1");
     b.fail_server("10.0.0.2");
-    let status = Status::of(&b.monitor, 3, 100, true, b.now);
+    let status = snapshot(&b.monitor, 3, 100, true, b.now);
     let text = crate::control::metrics::metrics(&b.monitor, &status);
     let lines = [
         "# HELP tcpcheck_quorum 1 if the virtual server has its quorum.",
@@ -44,7 +44,7 @@ fn metrics_use_prometheus_text_format() {
                tcpcheck_latency_seconds_sum 0.001\ntcpcheck_latency_seconds_count 1\n";
     assert!(text.starts_with(&(lines.join("\n") + "\n")) && text.contains(end), "{text}");
     b.reload(&pair("").replace("10.0.0.", "10.1.0."));
-    let mut status = Status::of(&b.monitor, 0, 0, true, b.now);
+    let mut status = snapshot(&b.monitor, 0, 0, true, b.now);
     let after = crate::control::metrics::metrics(&b.monitor, &status);
     let mut tries = lines.iter().filter(|line| line.starts_with("tcpcheck_tries"));
     assert!(

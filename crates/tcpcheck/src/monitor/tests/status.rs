@@ -6,7 +6,7 @@ use super::*;
 fn status_shows_time_since_drain() {
     let mut b = Fixture::new(&pair(""));
     let shown = |b: &Fixture| {
-        let text = Status::of(&b.monitor, 0, 0, true, b.now + Duration::from_secs(2)).text();
+        let text = render(&snapshot(&b.monitor, 0, 0, true, b.now + Duration::from_secs(2)));
         text.lines().nth(1).unwrap().split_whitespace().take(6).collect::<Vec<_>>().join(" ")
     };
     b.now = b.now + Duration::from_secs(3600);
@@ -22,7 +22,7 @@ fn status_shows_down_and_drained() {
     let mut b = Fixture::new(&pair(""));
     b.monitor.set_drains(DrainList::parse("10.0.0.1").0, b.now);
     b.fail_server("10.0.0.1");
-    let text = Status::of(&b.monitor, 0, 0, true, b.now).text();
+    let text = render(&snapshot(&b.monitor, 0, 0, true, b.now));
     assert!(text.contains(" DOWN, drained weight 0 "), "{text}");
 }
 
@@ -32,10 +32,10 @@ fn status_shows_last_outage_of_recovered_server() {
     b.fail_server("10.0.0.2");
     b.pass_server("10.0.0.2");
     let now = b.now + Duration::from_secs(60);
-    let status = Status::of(&b.monitor, 0, 0, true, now);
+    let status = snapshot(&b.monitor, 0, 0, true, now);
     let death = status.services[0].servers[1].died.clone().unwrap();
     assert_eq!((death.since, death.reason.as_str()), (62.0, "connection refused"));
-    assert!(status.text().contains("died 1m ago: connection refused"), "{}", status.text());
+    assert!(render(&status).contains("died 1m ago: connection refused"), "{}", render(&status));
     assert_eq!(status.services[0].servers[0].died, None);
 }
 

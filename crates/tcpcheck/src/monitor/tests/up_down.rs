@@ -114,13 +114,13 @@ fn hold_down_appears_in_events_and_status() {
     assert_eq!(b.servers(80), "2");
     let held = "10.0.0.100:80: real server 10.0.0.1:80 answers again: held down for 6 s more";
     assert_eq!(b.log.iter().filter(|s| s.contains("held")).collect::<Vec<_>>(), [held]);
-    let status = Status::of(&b.monitor, 0, 0, true, b.now);
+    let status = snapshot(&b.monitor, 0, 0, true, b.now);
     let check = &status.services[0].servers[0].checks[0];
     assert_eq!((check.up, check.held_down), (false, Some(5.0)));
-    assert!(status.text().contains("last: 1.000 ms, held down for 5 s more\n"), "{}", status.text());
+    assert!(render(&status).contains("last: 1.000 ms, held down for 5 s more\n"), "{}", render(&status));
     b.outcomes("10.0.0.1", &[pass(), pass(), pass(), pass(), pass()]);
     assert_eq!(b.servers(80), "1 2");
-    let status = Status::of(&b.monitor, 0, 0, true, b.now);
+    let status = snapshot(&b.monitor, 0, 0, true, b.now);
     assert_eq!(status.services[0].servers[0].checks[0].held_down, None);
 }
 

@@ -1,0 +1,8 @@
+//! The requests and JSON documents that the commands of lvs-tools exchange, and a client for each daemon.
+//!
+//! This crate is internal and has no stable Rust API. The public library is lvs-core.
+//!
+//! The serialized forms are stable. Scripts read the JSON, and after an upgrade or a downgrade a client meets a running
+//! daemon of another release. A new field therefore needs `#[serde(default)]`.
+
+pub mod tcpcheck;

@@ -1,0 +1,152 @@
+//! Sends requests to `tcpcheck watch`, and defines the form of its responses.
+
+use std::io::{self, ErrorKind};
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use lvs_core::addr::Endpoint;
+use lvs_core::ipvs::plan::Op;
+use lvs_core::ipvs::table::ServiceKey;
+use lvs_core::runtime::daemon::control_socket;
+use lvs_core::runtime::ownership::service_owner;
+use lvs_core::sys::process::discovery::how_to_start;
+use lvs_core::sys::process::permission_hint::permission_hint;
+
+use super::{Drained, Request, Status, rule_line};
+
+const SUCCESS: &str = "ok\n";
+const DEFAULT_TIMEOUT: Duration = Duration::from_secs(5);
+/// The daemon abandons a configuration read after a minute, and an earlier reload may still be in progress.
+const RELOAD_TIMEOUT: Duration = Duration::from_secs(150);
+
+/// Why a request has failed.
+#[derive(Debug, thiserror::Error)]
+pub enum ClientError {
+    /// Nothing listens at the socket.
+    #[error("{0}: no 'tcpcheck watch --ipvs' answers here: {hint}", hint = how_to_start("tcpcheck"))]
+    NotRunning(PathBuf),
+    /// The daemon may still execute the request later.
+    #[error("{0}: the daemon does not answer within {seconds} s: it is stopped or hangs", seconds = .1.as_secs_f64())]
+    TimedOut(PathBuf, Duration),
+    /// The permissions of the socket or its directory exclude this user.
+    #[error("{0}: this user may not access the daemon's control socket: {hint}", hint = permission_hint())]
+    Inaccessible(PathBuf),
+    /// The connection was closed without a response.
+    #[error("{0}: the daemon exited before it responded")]
+    Exited(PathBuf),
+    /// Any other failure of the socket, or a malformed response.
+    #[error("{0}: {1}")]
+    Io(PathBuf, io::Error),
+    /// The daemon has not been restarted since an upgrade, and does not know the request.
+    #[error("the running daemon is too old for this option; restart it")]
+    Unsupported,
+    /// The daemon responded with this error message.
+    #[error("{0}")]
+    Rejected(String),
+}
+
+/// A client of one daemon. Each request uses a new connection.
+#[derive(Clone, Debug)]
+pub struct Client {
+    /// The daemon's control socket.
+    pub socket: PathBuf,
+    /// How long to wait for a response, except to a reload.
+    pub timeout: Duration,
+}
+
+impl Client {
+    /// Returns a client of the daemon at `socket`, or else of the first daemon in this network namespace.
+    ///
+    /// # Errors
+    /// The network namespace cannot be identified.
+    pub fn new(socket: Option<&Path>) -> io::Result<Self> {
+        let socket = match socket {
+            Some(path) => path.to_owned(),
+            None => service_owner::watch_file(1, ".sock")?,
+        };
+        Ok(Self { socket, timeout: DEFAULT_TIMEOUT })
+    }
+
+    /// Returns a client for each daemon that shares the IPVS table of this network namespace.
+    pub fn all(timeout: Duration) -> impl Iterator<Item = Self> {
+        service_owner::sockets().map(move |socket| Self { socket, timeout })
+    }
+
+    /// Sends a request and returns the body of the response.
+    ///
+    /// # Errors
+    /// The daemon does not respond, or rejects the request.
+    pub fn send(&self, request: &Request) -> Result<String, ClientError> {
+        let timeout = if *request == Request::Reload { RELOAD_TIMEOUT } else { self.timeout };
+        let path = self.socket.clone();
+        match control_socket::request(&path, &request.to_string(), timeout) {
+            Ok(response) if response.contains('\n') => decode_response(request, &response),
+            Ok(_) => Err(ClientError::Exited(path)),
+            Err(e) => Err(match e.kind() {
+                ErrorKind::NotFound | ErrorKind::ConnectionRefused => ClientError::NotRunning(path),
+                ErrorKind::TimedOut => ClientError::TimedOut(path, timeout),
+                ErrorKind::PermissionDenied => ClientError::Inaccessible(path),
+                _ => ClientError::Io(path, e),
+            }),
+        }
+    }
+
+    /// Returns the daemon's status.
+    ///
+    /// # Errors
+    /// The daemon does not respond.
+    pub fn status(&self) -> Result<Status, ClientError> {
+        self.read_status(&Request::Status)
+    }
+
+    /// Returns the status with connection counts, or without them from a daemon that is too old.
+    ///
+    /// # Errors
+    /// The daemon does not respond.
+    pub fn status_with_connections(&self) -> Result<Status, ClientError> {
+        match self.read_status(&Request::StatusWithConnections) {
+            Err(ClientError::Unsupported | ClientError::Rejected(_)) => self.status(),
+            result => result,
+        }
+    }
+
+    fn read_status(&self, request: &Request) -> Result<Status, ClientError> {
+        serde_json::from_str(&self.send(request)?).map_err(|e| ClientError::Io(self.socket.clone(), e.into()))
+    }
+
+    /// Returns the IPVS table entries of a real server, including those that are missing because it is down.
+    ///
+    /// # Errors
+    /// The daemon does not respond, or is too old.
+    pub fn entries(&self, server: Drained) -> Result<Vec<(ServiceKey, Endpoint)>, ClientError> {
+        let mut entries = Vec::new();
+        for line in self.send(&Request::Entries(server))?.lines() {
+            if let Some(Op::DelServer(key, endpoint)) = rule_line(line) {
+                entries.push((key, endpoint));
+            }
+        }
+        Ok(entries)
+    }
+}
+
+/// Encodes the daemon's response from a body or an error message.
+pub fn encode_response(result: Result<String, impl std::fmt::Display>) -> String {
+    match result {
+        Ok(body) => format!("{SUCCESS}{body}"),
+        Err(why) => format!("{why}\n"),
+    }
+}
+
+fn decode_response(request: &Request, response: &str) -> Result<String, ClientError> {
+    if let Some(body) = response.strip_prefix(SUCCESS) {
+        return Ok(body.to_owned());
+    }
+    let is_too_old = match request {
+        // An older daemon takes one server per request, and reads all the arguments as its address.
+        Request::Drain { .. } | Request::Resume(_) => response.contains("is not a real server"),
+        // The error may quote any text from the configuration.
+        Request::Reload => false,
+        _ => response.contains("is not understood"),
+    };
+    Err(if is_too_old { ClientError::Unsupported } else { ClientError::Rejected(response.trim_end().into()) })
+}

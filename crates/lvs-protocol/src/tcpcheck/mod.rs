@@ -1,0 +1,13 @@
+//! The control socket of `tcpcheck watch`. A request is one line. The response is the line `ok` and a body, or an error message.
+
+mod client;
+mod request;
+mod server_selection;
+mod service_name;
+mod status;
+
+pub use client::{Client, ClientError, encode_response};
+pub use request::{Request, RequestError, WARNING_PREFIX, rule_line};
+pub use server_selection::{DrainMode, Drained, InvalidServer};
+pub use service_name::ServiceName;
+pub use status::{Check, Connections, Outage, Server, Service, Status};

@@ -1,0 +1,143 @@
+//! The requests of tcpcheck's control socket, their text form, and who may send each.
+
+use std::fmt;
+use std::time::Duration;
+
+use lvs_core::ipvs::plan::Op;
+use lvs_core::rule::{self, Command, NoNames};
+
+use super::{DrainMode, Drained, InvalidServer};
+
+/// The prefix of the response lines that a client prints on standard error.
+pub const WARNING_PREFIX: &str = "warning: ";
+
+/// A request to the daemon. It displays as the line that is sent.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Request {
+    /// Returns the [`Status`](super::Status) as JSON.
+    Status,
+    /// Returns the status with each server's connection counts, for which the daemon reads the IPVS table.
+    StatusWithConnections,
+    /// Returns the metrics in Prometheus text format.
+    Metrics,
+    /// Returns the server tables for `vrrpd snmp`.
+    Snmp,
+    /// Lists the IPVS table entries of a real server, each as the rule line that would delete it.
+    Entries(Drained),
+    /// Reloads the configuration, and responds when it is applied.
+    Reload,
+    /// Drains all of the servers, or none if the request fails.
+    Drain {
+        /// The servers to drain.
+        servers: Vec<Drained>,
+        /// What happens to their connections.
+        mode: DrainMode,
+        /// True if every service must keep its quorum and a real server.
+        require_quorum: bool,
+    },
+    /// Ends the drains of these servers.
+    Resume(Vec<Drained>),
+    /// Names a check of the server that has passed no attempt begun within this time. The response is empty if all have.
+    Checked(Drained, Duration),
+    /// Names a service in which the server gets no new clients. The response is empty if there is none.
+    Serving(Drained),
+    /// Reports a change that `ipvsctl` has made. The response is a note on its effect, which may be empty.
+    Typed(Op),
+}
+
+/// Why the daemon rejects a request. Released clients match "is not understood" and "is not a real server".
+#[derive(Debug, thiserror::Error)]
+pub enum RequestError {
+    /// The line is no request of this release.
+    #[error("'{0}' is not understood: status, metrics, drain, resume or reload")]
+    UnknownCommand(String),
+    /// The client may only query the daemon.
+    #[error("only root and the daemon's user may run this command")]
+    Denied,
+    /// An argument is not an address.
+    #[error(transparent)]
+    InvalidServer(#[from] InvalidServer),
+    /// The argument is not a change of the table in ipvsadm's syntax.
+    #[error("'{0}' is not a rule line")]
+    InvalidRule(String),
+    /// The address matches no real server.
+    #[error("{0}: no configured virtual server has this real server")]
+    UnknownServer(Drained),
+    /// One port of a drained host cannot be resumed.
+    #[error("{0}: its whole host is drained; resume the address without a port")]
+    HostIsDrained(Drained),
+    /// The named service needs the servers.
+    #[error("nothing is drained, because {0} would be left without its quorum; see 'tcpcheck status'")]
+    NoQuorum(String),
+}
+
+impl Request {
+    /// Parses a request and checks the client's permission. `trusted` is true for root and the daemon's user.
+    ///
+    /// # Errors
+    /// The request is malformed or not permitted.
+    pub fn parse(line: &str, trusted: bool) -> Result<Self, RequestError> {
+        let unknown = || RequestError::UnknownCommand(line.to_owned());
+        let servers = |list: &str| list.split(' ').map(str::parse).collect::<Result<Vec<Drained>, _>>();
+        Ok(match line.split_once(' ').unwrap_or((line, "")) {
+            ("status", "") => Self::Status,
+            ("status", "connections") => Self::StatusWithConnections,
+            ("metrics", "") => Self::Metrics,
+            ("snmp", "") => Self::Snmp,
+            ("places", server) => Self::Entries(server.parse()?),
+            // Any user may send the requests above.
+            _ if !trusted => return Err(RequestError::Denied),
+            ("reload", "") => Self::Reload,
+            ("drain", arguments) => {
+                let (arguments, require_quorum) = strip_flag(arguments, " quorum");
+                let (list, now) = strip_flag(arguments, " now");
+                let mode = if now { DrainMode::Now } else { DrainMode::Graceful };
+                Self::Drain { servers: servers(list)?, mode, require_quorum }
+            }
+            ("resume", list) => Self::Resume(servers(list)?),
+            ("checked", arguments) => {
+                let (server, age) = arguments.split_once(' ').ok_or_else(unknown)?;
+                let milliseconds: u32 = age.parse().map_err(|_| unknown())?;
+                Self::Checked(server.parse()?, Duration::from_millis(milliseconds.into()))
+            }
+            ("serving", server) => Self::Serving(server.parse()?),
+            ("typed", rule) => Self::Typed(rule_line(rule).ok_or(RequestError::InvalidRule(rule.into()))?),
+            _ => return Err(unknown()),
+        })
+    }
+}
+
+fn strip_flag<'a>(arguments: &'a str, flag: &str) -> (&'a str, bool) {
+    arguments.strip_suffix(flag).map_or((arguments, false), |rest| (rest, true))
+}
+
+impl fmt::Display for Request {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let list = |servers: &[Drained]| servers.iter().map(Drained::to_string).collect::<Vec<_>>().join(" ");
+        match self {
+            Self::Status => f.write_str("status"),
+            Self::StatusWithConnections => f.write_str("status connections"),
+            Self::Metrics => f.write_str("metrics"),
+            Self::Snmp => f.write_str("snmp"),
+            Self::Entries(server) => write!(f, "places {server}"),
+            Self::Reload => f.write_str("reload"),
+            Self::Drain { servers, mode, require_quorum } => {
+                let now = if *mode == DrainMode::Now { " now" } else { "" };
+                let quorum = if *require_quorum { " quorum" } else { "" };
+                write!(f, "drain {}{now}{quorum}", list(servers))
+            }
+            Self::Resume(servers) => write!(f, "resume {}", list(servers)),
+            Self::Checked(server, age) => write!(f, "checked {server} {}", age.as_millis()),
+            Self::Serving(server) => write!(f, "serving {server}"),
+            Self::Typed(op) => write!(f, "typed {op}"),
+        }
+    }
+}
+
+/// Parses an operation in the form in which it is displayed: ipvsadm's syntax with numeric addresses.
+pub fn rule_line(line: &str) -> Option<Op> {
+    match rule::parse(line.split_whitespace(), &NoNames) {
+        Ok(Command::Op(op)) => Some(op),
+        _ => None,
+    }
+}

@@ -1,0 +1,135 @@
+//! The JSON of `tcpcheck status`.
+
+use lvs_core::runtime::loaded_config::LoadedConfig;
+use lvs_core::runtime::notify::NotifyStatus;
+use serde::{Deserialize, Serialize};
+
+/// A snapshot of the daemon's state.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct Status {
+    /// The number of checks; services can share one.
+    pub checks: usize,
+    /// The number of check attempts in progress.
+    pub in_flight: usize,
+    /// The maximum number of concurrent attempts.
+    pub limit: usize,
+    /// The configuration file.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub config: Option<LoadedConfig>,
+    /// The virtual servers, in configuration order.
+    pub services: Vec<Service>,
+    /// Why each MISC_CHECK program that is not run at all was rejected.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub disabled_checks: Vec<String>,
+    /// The notify scripts that have failed.
+    #[serde(flatten)]
+    pub notify: NotifyStatus,
+}
+
+/// The status of a virtual server.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct Service {
+    /// The [`ServiceName`](super::ServiceName).
+    pub name: String,
+    /// True if the virtual server has its quorum.
+    pub quorum: bool,
+    /// True if the sorry server is active.
+    pub sorry: bool,
+    /// The real servers, in configuration order.
+    pub servers: Vec<Server>,
+    /// The manual edits in effect, as rule lines.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub by_hand: Vec<String>,
+}
+
+/// The status of a real server within one virtual server.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct Server {
+    /// The configured address and port.
+    pub address: String,
+    /// True if the health checks consider the server up.
+    pub up: bool,
+    /// The weight that the server has while it is in service.
+    pub weight: u32,
+    /// True if the server is drained.
+    pub drained: bool,
+    /// True if `tcpcheck drain --now` removed the server from the table.
+    #[serde(default)]
+    pub removed: bool,
+    /// Why passive failure detection diverts new clients from the server, if it does.
+    #[serde(default)]
+    pub suspected: Option<String>,
+    /// True if `--brake` keeps the server in the table although it is down.
+    pub kept: bool,
+    /// Seconds since the server last went up or down, or since the daemon started.
+    pub since: f64,
+    /// Seconds since the server was drained, if it is drained.
+    #[serde(default)]
+    pub drained_for: Option<f64>,
+    /// When and why the server last went down.
+    pub died: Option<Outage>,
+    /// The server's health checks.
+    pub checks: Vec<Check>,
+    /// The server's connections in this virtual server, if the client requested them and IPVS is loaded.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub connections: Option<Connections>,
+}
+
+/// When and why a real server went down.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct Outage {
+    /// Seconds since the server went down.
+    pub since: f64,
+    /// The error of the failed check.
+    pub reason: String,
+}
+
+/// The status of a health check.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct Check {
+    /// A description of the check, such as `connect to 10.0.0.1:80`.
+    pub what: String,
+    /// True if this check considers the server up.
+    pub up: bool,
+    /// The number of passed attempts.
+    pub passed: u64,
+    /// The number of failed attempts.
+    pub failed: u64,
+    /// The number of consecutive failed attempts.
+    pub failures: u32,
+    /// The duration of the last attempt in milliseconds, if it passed.
+    pub latency_ms: Option<f64>,
+    /// Why the last attempt failed.
+    pub reason: Option<String>,
+    /// The remaining hold-down time in seconds, for a server that passes again but is still kept out.
+    pub held_down: Option<f64>,
+    /// True if the failure of a MISC_CHECK does not count, because it has passed for no server of the service.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub never_passed: bool,
+    /// True if the command of a MISC_CHECK could not be started.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub not_started: bool,
+}
+
+/// The connection counters of a real server.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Connections {
+    /// Established connections.
+    pub active: u32,
+    /// Connections in any other state, and UDP flows.
+    pub inactive: u32,
+}
+
+impl Status {
+    /// Adds connection counts, which are indexed by virtual server and then by real server.
+    pub fn set_connections(&mut self, counts: &[Vec<Connections>]) {
+        for (service, counts) in self.services.iter_mut().zip(counts) {
+            service.servers.iter_mut().zip(counts).for_each(|(server, n)| server.connections = Some(*n));
+        }
+    }
+
+    /// Returns true if all real servers are up and all services have their quorum.
+    pub fn is_healthy(&self) -> bool {
+        self.services.iter().all(|service| service.quorum && service.servers.iter().all(|server| server.up))
+    }
+}
