@@ -189,7 +189,10 @@ impl Restore {
                 return Ok(());
             }
             _ if exceeds_c_limits => rule::parse_with_dropped(words_with_c_limits(&text), &System),
-            _ => rule::parse_with_dropped(words(&text), &System),
+            _ => {
+                let is_argument = |word: &&str| s.program.emulates_ipvsadm() || !is_comment(word);
+                rule::parse_with_dropped(words(&text).take_while(is_argument), &System)
+            }
         };
         match command {
             Ok((Command::Op(op), dropped)) => {

@@ -6,6 +6,7 @@ mod control;
 mod health;
 mod limits;
 mod notify;
+mod saved_table;
 mod table;
 mod via_vip;
 

@@ -1,6 +1,6 @@
 //! Infers the state of real servers from an existing IPVS table.
 
-use super::weights_and_sorry_server::table_endpoint;
+use super::weights_and_sorry_server::entry_endpoint;
 use crate::addr::Family;
 use crate::conf::model::{RealServer, VirtualServer};
 use crate::ipvs::table::{ServiceKey, Table};
@@ -31,7 +31,7 @@ pub fn table_weights(vs: &VirtualServer, keys: &[ServiceKey], table: &Table) -> 
     let found = |s: &RealServer| {
         let reaching = found.iter().find(|(key, _)| s.forward.reaches(key.family(), s.endpoint.addr));
         reaching
-            .and_then(|(key, entry)| entry.servers.get(&table_endpoint(*s.endpoint, *s.forward, key)))
+            .and_then(|(key, entry)| entry.servers.get(&entry_endpoint(s.endpoint, *s.forward, key)))
             .map(|f| f.weight)
     };
     Some(vs.real_servers.iter().map(found).collect())

@@ -6,8 +6,8 @@ use std::collections::BTreeMap;
 use super::health_and_quorum::{Health, ServerHealth, ServiceHealth};
 use super::service_keys::keys;
 use crate::addr::{Endpoint, Family};
-use crate::conf::Config;
 use crate::conf::model::{RealServer, Sorry, Target, VirtualServer};
+use crate::conf::{At, Config};
 use crate::ipvs::table::{Forward, Server, Service, ServiceEntry, ServiceKey, Table};
 
 /// Returns the desired table for a configuration and the health of its real servers.
@@ -39,7 +39,7 @@ pub fn entries<'a>(
 ) -> impl Iterator<Item = (ServiceKey, ServiceEntry)> + use<'a> {
     let uses_real_servers = health.quorum || vs.sorry.is_none();
     let real = vs.real_servers.iter().zip(&health.servers);
-    let mut wanted: Vec<(Endpoint, Server)> = real
+    let mut wanted: Vec<(At<Endpoint>, Server)> = real
         .filter_map(|(server, h)| {
             let (upper, lower) = (*server.upper, *server.lower);
             let value = Server {
@@ -47,12 +47,12 @@ pub fn entries<'a>(
                 lower,
                 ..Server::new(*server.forward, weight(server, *h, uses_real_servers)?)
             };
-            Some((*server.endpoint, value))
+            Some((server.endpoint, value))
         })
         .collect();
     let drained = |endpoint| {
         let mut all = vs.real_servers.iter().zip(&health.servers);
-        all.any(|(server, h)| h.drained && *server.endpoint == endpoint)
+        all.any(|(server, h)| h.drained && server.endpoint == endpoint)
     };
     // The sorry server may also be a real server. If that is drained, it gets no clients in either role.
     let sorry = vs.sorry.as_ref().and_then(|s| sorry(s, health.quorum));
@@ -64,7 +64,7 @@ pub fn entries<'a>(
             service.enable_fallback();
         }
         let reached = wanted.iter().filter(|(e, s)| s.forward.reaches(key.family(), e.addr));
-        let mut servers: Vec<_> = reached.map(|(e, s)| (table_endpoint(*e, s.forward, key), *s)).collect();
+        let mut servers: Vec<_> = reached.map(|(e, s)| (entry_endpoint(*e, s.forward, key), *s)).collect();
         // If two servers share an endpoint, such as a failed real server that is also the sorry server, the higher
         // weight wins.
         servers.sort_by_key(|(endpoint, server)| (*endpoint, Reverse(server.weight)));
@@ -97,9 +97,15 @@ pub fn table_endpoint(server: Endpoint, forward: Forward, key: &ServiceKey) -> E
     }
 }
 
-fn sorry(sorry: &Sorry, quorum: bool) -> Option<(Endpoint, Server)> {
+/// Like [`table_endpoint`], but a server that comes from a table, and so has no source location, keeps its port in a firewall
+/// mark service. The kernel identifies the server by that port, although it does not forward to it.
+pub(crate) fn entry_endpoint(server: At<Endpoint>, forward: Forward, key: &ServiceKey) -> Endpoint {
+    if server.is_written() || key.vip().is_some() { table_endpoint(*server, forward, key) } else { *server }
+}
+
+fn sorry(sorry: &Sorry, quorum: bool) -> Option<(At<Endpoint>, Server)> {
     let weight = if quorum { sorry.inhibit.then_some(0) } else { Some(1) };
-    Some((*sorry.endpoint, Server::new(*sorry.forward, weight?)))
+    Some((sorry.endpoint, Server::new(*sorry.forward, weight?)))
 }
 
 /// Returns a real server's weight in the table, or `None` if it must not be in the table.

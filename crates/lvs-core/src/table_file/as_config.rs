@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use super::{InputFormat, TableFile, detect_format, virtual_server};
+use super::virtual_servers::with_any_ports;
+use super::{InputFormat, TableFile, detect_format};
 use crate::addr::Endpoint;
 use crate::compatibility::Compatibility;
 use crate::conf::model::{AuthHmacBlocks, Check, Settings, VirtualServer};
@@ -27,29 +28,29 @@ pub(crate) fn parse(
     if !compatibility.reads_table_files() || !is_table(&text) {
         return None;
     }
-    let TableFile { table, timeouts, daemons, mut findings } = TableFile::parse(name, &text, names);
-    let mut config = Config::default();
-    config.files.add(name);
-    config.global.timeouts = timeouts.map(At::assumed);
-    if !daemons.is_empty() {
-        let message = format!("{name}: its sync daemons are not started; use 'ipvsctl --start-daemon'");
-        findings.push(Diag::new(Severity::Warning, "sync-daemons-ignored", None, message));
-    }
-    for (key, entry) in &table.services {
-        match virtual_server(key, entry) {
-            Ok(mut service) => {
-                findings.extend(add_checks(key, &mut service));
-                config.virtual_servers.push(service);
-            }
-            Err(_) => {
-                let message =
-                    format!("{name}: {key}: without NAT, give its real servers port {}", key.port());
-                findings.push(Diag::new(Severity::Error, "bad-rule", None, message));
-            }
+    Some(TableFile::parse(name, &text, names).into_config(name))
+}
+
+impl TableFile {
+    /// Returns the configuration that produces this table, with a TCP check for each real server of a TCP port.
+    /// Findings refer to the file as `name`.
+    pub fn into_config(self, name: &str) -> Parsed {
+        let Self { table, timeouts, daemons, mut findings } = self;
+        let mut config = Config::default();
+        config.files.add(name);
+        config.global.timeouts = timeouts.map(At::assumed);
+        if !daemons.is_empty() {
+            let message = format!("{name}: its sync daemons are not started; use 'ipvsctl --start-daemon'");
+            findings.push(Diag::new(Severity::Warning, "sync-daemons-ignored", None, message));
         }
+        for (key, entry) in &table.services {
+            let mut service = with_any_ports(key, entry);
+            findings.extend(add_checks(key, &mut service));
+            config.virtual_servers.push(service);
+        }
+        let (settings, auth_hmac) = (Settings::default(), AuthHmacBlocks::default());
+        Parsed { config, settings, auth_hmac, findings, compatibility: Compatibility::Native, is_table: true }
     }
-    let (settings, auth_hmac) = (Settings::default(), AuthHmacBlocks::default());
-    Some(Parsed { config, settings, auth_hmac, findings, compatibility, is_table: true })
 }
 
 /// A keepalived.conf may be empty, or begin with a stray line such as `---`, so the first line alone does not decide.
@@ -114,7 +115,10 @@ mod tests {
         -A -t 10.0.0.1:0 -p
         -a -t 10.0.0.1:0 -r 10.0.0.2 -w 0
         -A -f 7 -6
-        -a -f 7 -6 -r [fd00::2]:0 -i";
+        -a -f 7 -6 -r [fd00::2]:0 -i
+        -a -f 7 -6 -r [fd00::2]:80 -g  # The kernel keeps this port.
+        -A -f -2
+        -a -f 4294967294 -r 10.0.0.2";
 
     #[test]
     fn table_is_kept_and_only_tcp_ports_are_checked() {
@@ -125,7 +129,7 @@ mod tests {
             assert_eq!(with_all_alive(&config), table);
             let checks = config.virtual_servers.iter().flat_map(|vs| &vs.real_servers[0].checks);
             assert_eq!(Vec::from_iter(checks.map(|c| c.probe.connect_to.to_string())), ["10.0.0.2:8080"]);
-            assert_eq!(Vec::from_iter(findings.iter().map(|f| f.code)), ["no-checker"; 3]);
+            assert_eq!(Vec::from_iter(findings.iter().map(|f| f.code)), ["no-checker"; 4]);
         }
     }
 

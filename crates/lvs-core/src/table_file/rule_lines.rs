@@ -1,5 +1,6 @@
 //! Builds a table from a file of rule lines.
 
+use std::borrow::Cow;
 use std::collections::HashMap;
 
 use crate::ipvs::plan::{Op, step};
@@ -31,7 +32,7 @@ fn is_blank(byte: u8) -> bool {
     matches!(byte, b' ' | b'\t' | b'\r')
 }
 
-/// Returns true if the line is a comment. ipvsadm itself does not support comments.
+/// Returns true if a line is a comment, or a word begins one. ipvsadm itself does not support comments.
 pub fn is_comment(line: &str) -> bool {
     line.trim_start().starts_with('#')
 }
@@ -83,7 +84,8 @@ pub(crate) fn table(text: &str, names: &dyn Names, mut each: impl FnMut(usize, &
 fn rule_line(table: &mut Table, line: &str, names: &dyn Names) -> Found {
     let (command, dropped) = match saved_server(line) {
         Some(op) => (Command::Op(op), Vec::new()),
-        None => parse_with_dropped(words(line), names).map_err(|e| ("bad-rule", e.text))?,
+        None => parse_with_dropped(arguments(line).iter().map(AsRef::as_ref), names)
+            .map_err(|e| ("bad-rule", e.text))?,
     };
     match command {
         Command::Op(op)
@@ -97,6 +99,17 @@ fn rule_line(table: &mut Table, line: &str, names: &dyn Names) -> Found {
         }
         _ => Err(("not-a-change", "a table has services and real servers only".to_owned())),
     }
+}
+
+/// Returns the words before a comment. It corrects a mark of 2^31 or more, which `ipvsadm -S` prints as a negative number.
+fn arguments(line: &str) -> Vec<Cow<'_, str>> {
+    let mut all: Vec<_> = words(line).take_while(|word| !is_comment(word)).map(Cow::from).collect();
+    if let [_, option, value, ..] = &mut all[..] {
+        if let ("-f", Ok(mark @ ..0)) = (option.as_ref(), value.parse::<i32>()) {
+            *value = (mark as u32).to_string().into();
+        }
+    }
+    all
 }
 
 /// Explains why an operation conflicts with the preceding lines.

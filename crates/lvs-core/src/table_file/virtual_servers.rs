@@ -15,6 +15,16 @@ pub struct PortWithoutNat(ServiceKey, Endpoint);
 /// # Errors
 /// Fails if a configuration cannot express the port of a real server.
 pub fn virtual_server(key: &ServiceKey, entry: &ServiceEntry) -> Result<VirtualServer, PortWithoutNat> {
+    for (endpoint, server) in &entry.servers {
+        if server.forward != Forward::Masq && endpoint.port != key.port() {
+            return Err(PortWithoutNat(*key, *endpoint));
+        }
+    }
+    Ok(with_any_ports(key, entry))
+}
+
+/// Like [`virtual_server`], for a virtual server that is not going to be written as a keepalived.conf.
+pub(super) fn with_any_ports(key: &ServiceKey, entry: &ServiceEntry) -> VirtualServer {
     let service = &entry.service;
     let target = match *key {
         ServiceKey::Addr { vip, .. } => Target::Addr(vip),
@@ -33,20 +43,15 @@ pub fn virtual_server(key: &ServiceKey, entry: &ServiceEntry) -> Result<VirtualS
     out.granularity = At::assumed(mask.unwrap_or(Service::default_netmask(key.family())));
     // The first server's method becomes the default. Other servers get their own line if they differ.
     out.forward = At::assumed(entry.servers.values().next().map_or(Forward::Route, |s| s.forward));
-    let servers = entry.servers.iter().map(|(endpoint, server)| real_server(key, *endpoint, server));
-    out.real_servers = servers.collect::<Result<_, _>>()?;
-    Ok(out)
+    out.real_servers = entry.servers.iter().map(real_server).collect();
+    out
 }
 
-fn real_server(key: &ServiceKey, endpoint: Endpoint, server: &Server) -> Result<RealServer, PortWithoutNat> {
-    let port = key.port();
-    if server.forward != Forward::Masq && endpoint.port != port {
-        return Err(PortWithoutNat(*key, endpoint));
-    }
-    Ok(RealServer {
+fn real_server((&endpoint, server): (&Endpoint, &Server)) -> RealServer {
+    RealServer {
         weight: At::assumed(server.weight),
         upper: At::assumed(server.upper),
         lower: At::assumed(server.lower),
         ..RealServer::new(endpoint, server.forward)
-    })
+    }
 }

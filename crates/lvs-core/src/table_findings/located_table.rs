@@ -46,7 +46,7 @@ impl Located {
                 located.places.push(((key, None), vs.target.place));
                 for server in &vs.real_servers {
                     let endpoint =
-                        weights_and_sorry_server::table_endpoint(*server.endpoint, *server.forward, &key);
+                        weights_and_sorry_server::entry_endpoint(server.endpoint, *server.forward, &key);
                     located.places.push(((key, Some(endpoint)), server.endpoint.place));
                     if *server.inhibit_on_failure {
                         located.inhibited.entry(key).or_default().push(endpoint);

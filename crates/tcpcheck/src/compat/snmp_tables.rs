@@ -12,6 +12,7 @@ use lvs_core::ipvs::{IpvsError, ServerState, Stats};
 use lvs_core::sys::netlink::ipvs::Client;
 
 use crate::config::build_checks::ServerId;
+use crate::config::entry_endpoint;
 use crate::monitor::Monitor;
 
 /// The schedulers in the order of their numbers in the MIB, from 1.
@@ -46,20 +47,22 @@ pub(crate) fn objects(monitor: &Monitor, counters: &Counters) -> String {
         let mut row = Row { out: &mut out, table: 3, index: (index + 1).to_string() };
         row.service(vs, health);
         row.traffic([27, 28, 32, 38], keys.iter().filter_map(|key| counters.services.get(key)));
-        let states = |endpoint: Endpoint, forward: Forward| -> Vec<&ServerState> {
-            keys.iter()
-                .filter_map(|key| counters.servers.get(&(*key, table_endpoint(endpoint, forward, key))))
-                .collect()
+        let states = |entry: &dyn Fn(&ServiceKey) -> Endpoint| -> Vec<&ServerState> {
+            keys.iter().filter_map(|key| counters.servers.get(&(*key, entry(key)))).collect()
         };
         // The sorry server is the first row.
         if let Some(sorry) = &vs.sorry {
             let mut row = Row { out: &mut out, table: 4, index: format!("{}.1", index + 1) };
-            row.server(false, *sorry.endpoint, &states(*sorry.endpoint, *sorry.forward));
+            row.server(
+                false,
+                *sorry.endpoint,
+                &states(&|key| table_endpoint(*sorry.endpoint, *sorry.forward, key)),
+            );
         }
         for (rs, (server, health)) in (0..).zip(vs.real_servers.iter().zip(&health.servers)) {
             let number = rs + 1 + u32::from(vs.sorry.is_some());
             let mut row = Row { out: &mut out, table: 4, index: format!("{}.{number}", index + 1) };
-            row.server(true, *server.endpoint, &states(*server.endpoint, *server.forward));
+            row.server(true, *server.endpoint, &states(&|key| entry_endpoint(server, key)));
             row.truth(6, health.up);
             row.add(7, "integer", health.effective(server));
             row.truth(10, !*server.inhibit_on_failure);

@@ -8,7 +8,9 @@ mod load;
 pub(crate) mod options;
 pub(crate) mod server_order;
 pub(crate) mod service_names;
+mod table_entry;
 pub(crate) mod via_vip;
 
 pub(crate) use load::{disable_init_files, load, notices};
 pub(crate) use lvs_core::runtime::ownership::service_owner::watch_file as run_file;
+pub(crate) use table_entry::entry_endpoint;

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use lvs_core::desired;
 use lvs_core::ipvs::table::{Service, ServiceEntry, ServiceKey, Table};
 
 use super::{Monitor, MonitoredService, divert_suspects};
+use crate::config::entry_endpoint;
 use crate::monitor::manual_edits::edit::zero_weight;
 use crate::scale_out::mh_order::IdleWeights;
 
@@ -49,7 +49,7 @@ impl Monitor {
                 let Some(entry) = want.services.get_mut(key) else { continue };
                 for (_, server, state) in service.servers().filter(|(.., state)| !state.health().removed) {
                     let unproven = state.is_unproven();
-                    let endpoint = desired::table_endpoint(*server.endpoint, *server.forward, key);
+                    let endpoint = entry_endpoint(server, key);
                     match entry.servers.get(&endpoint) {
                         None if unproven && server.forward.reaches(key.family(), endpoint.addr) => {
                             entry.servers.insert(endpoint, zero_weight(server));

@@ -4,12 +4,12 @@ use std::sync::Arc;
 
 use lvs_core::addr::Endpoint;
 use lvs_core::conf::model::VirtualServer;
-use lvs_core::desired;
 use lvs_core::ipvs::table::ServiceKey;
 use lvs_core::time::Time;
 use lvs_protocol::tcpcheck::{DrainMode, Drained};
 
 use crate::config::build_checks::servers;
+use crate::config::entry_endpoint;
 use crate::drain::drain_list::DrainList;
 use crate::monitor::Monitor;
 use crate::monitor::event::EventKind;
@@ -38,7 +38,7 @@ impl Monitor {
         let covered = servers(&self.config).filter(move |(_, _, s)| list.contains(*s.endpoint));
         covered.flat_map(|(id, _, s)| {
             let keys = self.services[id.vs].keys().iter();
-            keys.map(|key| (*key, desired::table_endpoint(*s.endpoint, *s.forward, key)))
+            keys.map(|key| (*key, entry_endpoint(s, key)))
         })
     }
 

@@ -4,11 +4,11 @@ use std::collections::HashMap;
 use std::io::{BufRead, BufReader};
 
 use lvs_core::conf::Config;
-use lvs_core::desired::table_endpoint;
 use lvs_core::ipvs::proc_ip_vs::{Line, Name, parse};
 use lvs_core::ipvs::table::ServiceKey;
 use lvs_protocol::tcpcheck::Connections;
 
+use crate::config::entry_endpoint;
 use crate::monitor::MonitoredService;
 
 /// The connection counters of all real servers, from the part of the IPVS /proc listing that has been read so far.
@@ -54,8 +54,7 @@ impl Counts {
         let (all, seen) = (&config.virtual_servers[*v].real_servers, &mut self.seen[*v]);
         let (last, count) = (self.previous, all.len().max(1));
         let mut near = (0..=count / 2).flat_map(|n| [(last + n) % count, (last + count - n) % count]);
-        let is_match =
-            |r: &usize| all.get(*r).is_some_and(|s| table_endpoint(*s.endpoint, *s.forward, &key) == server);
+        let is_match = |r: &usize| all.get(*r).is_some_and(|s| entry_endpoint(s, &key) == server);
         if let Some(r) = near.find(is_match) {
             self.previous = r;
             seen[r].active += active;

@@ -3,12 +3,12 @@
 use std::collections::HashMap;
 
 use lvs_core::addr::Endpoint;
-use lvs_core::desired::table_endpoint;
 use lvs_core::draining::sh_weights;
 use lvs_core::ipvs::scheduler::Hashing;
 use lvs_core::ipvs::table::{Server, ServiceEntry, ServiceKey, Table};
 use lvs_core::sys::netlink::ipvs::Client;
 
+use crate::config::entry_endpoint;
 use crate::monitor::Monitor;
 
 /// Adjusts the weights of the `sh` services in `want` that have drained servers, so that the clients of the other
@@ -26,9 +26,8 @@ pub(crate) fn keep_sh_slots(monitor: &Monitor, want: &mut Table) {
         for key in service.keys() {
             let entry = want.services.get_mut(key);
             let Some(entry) = entry.filter(|e| e.service.hashing() == Some(Hashing::Plain)) else { continue };
-            let weights = drained
-                .iter()
-                .map(|(s, h)| (table_endpoint(*s.endpoint, *s.forward, key), h.weight.unwrap_or(*s.weight)));
+            let weights =
+                drained.iter().map(|(s, h)| (entry_endpoint(s, key), h.weight.unwrap_or(*s.weight)));
             match kernel_order(key) {
                 Ok(listed) => adjust(entry, &listed, &weights.collect(), |e| order.position(*key, e)),
                 Err(e) => log::error!(

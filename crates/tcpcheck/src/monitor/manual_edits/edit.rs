@@ -6,12 +6,12 @@ use std::fmt;
 use lvs_core::addr::Endpoint;
 use lvs_core::conf::Config;
 use lvs_core::conf::model::RealServer;
-use lvs_core::desired;
 use lvs_core::ipvs::plan::Op;
 use lvs_core::ipvs::table::{Server, Service, ServiceKey, Table};
 use serde::{Deserialize, Serialize};
 
 use crate::config::build_checks::ServerId;
+use crate::config::entry_endpoint;
 
 /// The manual edits of one virtual server, keyed by service and real server.
 #[derive(Debug, Default)]
@@ -125,7 +125,7 @@ pub(crate) fn owners<'k>(keys: impl Iterator<Item = &'k [ServiceKey]>) -> HashMa
 /// Returns the configured real server that corresponds to a table entry of virtual server `vs`.
 pub(crate) fn find(config: &Config, vs: u32, (key, endpoint): (ServiceKey, Endpoint)) -> Option<ServerId> {
     let servers = &config.virtual_servers[vs as usize].real_servers;
-    let rs = servers.iter().position(|s| desired::table_endpoint(*s.endpoint, *s.forward, &key) == endpoint);
+    let rs = servers.iter().position(|s| entry_endpoint(s, &key) == endpoint);
     rs.map(|rs| ServerId { vs, rs: rs as u32 })
 }
 

@@ -9,6 +9,7 @@ use lvs_core::ipvs::table::{ServiceEntry, ServiceKey, Table};
 use lvs_protocol::tcpcheck::{DrainMode, Drained};
 
 use crate::config::build_checks::ServerId;
+use crate::config::entry_endpoint;
 use crate::drain::drain_list::DrainList;
 use crate::monitor::manual_edits::edit::{
     Change, EditEffect, configured_weight, entry_key, find, is_undone, owners, zero_weight,
@@ -96,12 +97,11 @@ impl MonitoredService {
         let server = &self.config().real_servers[rs as usize];
         let (endpoint, forward) = (*server.endpoint, *server.forward);
         let keys = self.keys().iter().filter(|key| forward.reaches(key.family(), endpoint.addr));
-        let mut weights = keys.map(|key| {
-            match &self.edits().changes.get(&(*key, desired::table_endpoint(endpoint, forward, key)))?.op {
+        let mut weights =
+            keys.map(|key| match &self.edits().changes.get(&(*key, entry_endpoint(server, key)))?.op {
                 Op::EditServer(.., given) => Some(given.weight),
                 _ => Some(0),
-            }
-        });
+            });
         let first = weights.next()?;
         first.filter(|_| weights.all(|weight| weight == first))
     }
