@@ -1,7 +1,11 @@
 //! A saved table as the daemon's configuration: which rules it accepts, and how its servers are checked.
 
 use lab::SECONDS;
-use lab::fixtures::tcpcheck_director::{Director, FILE};
+use lab::fixtures::tcpcheck_director::{Director, FILE, TCPCHECK};
+
+const WEB: &str = "-A -t 10.0.0.100:80 -s rr
+                   -a -t 10.0.0.100:80 -r 10.0.0.1
+                   -a -t 10.0.0.100:80 -r 10.0.0.2\n";
 
 #[test]
 fn whatever_was_saved_is_loaded_unchanged() {
@@ -30,4 +34,29 @@ fn whatever_was_saved_is_loaded_unchanged() {
     let _watch = director.watch("");
     host.ok("ipvsctl -e -f 7 -r 10.0.0.1:80 -w 3");
     assert!(director.table().contains("-f 7 -r 10.0.0.1:80 -g -w 3"), "the edit finds its server");
+}
+
+#[test]
+fn start_skips_bad_rules_and_reload_refuses_them() {
+    let director = Director::new("-A -f 7\n");
+    let (host, _server) = (&director.host, director.serve(80));
+    director.watch("").stop(5 * SECONDS);
+    host.write(FILE, "-A -f 7x\n");
+    assert_eq!(host.run(TCPCHECK).status, 2, "no rule is valid");
+
+    host.write(
+        FILE,
+        &format!("-A -f 7x\n{WEB}-a -t 10.0.0.100:80 -r 10.0.0.2\n-A -t 10.0.0.100:1 -s typo\n"),
+    );
+    let watch = director.watch("");
+    director.expect(&[1, 2]);
+    for report in [".conf:1:", ".conf:5:", "typo"] {
+        watch.wait_for_line(report, 5 * SECONDS);
+    }
+    assert!(director.table().contains("-A -f 7 "), "the service of a mistyped rule stays");
+    let reload = host.run("tcpcheck reload");
+    assert!(reload.status != 0 && reload.stderr.contains(".conf:5:"), "{reload}");
+
+    director.reload(&watch, WEB, "taken anew");
+    assert!(!director.table().contains("-A -f 7 "));
 }

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use super::detect::adds_service;
 use super::virtual_servers::with_any_ports;
 use super::{InputFormat, TableFile, detect_format};
 use crate::addr::Endpoint;
@@ -53,9 +54,10 @@ impl TableFile {
     }
 }
 
-/// A keepalived.conf may be empty, or begin with a stray line such as `---`, so the first line alone does not decide.
+/// A keepalived.conf may be empty, or begin with a stray line such as `---`, and the first rule may be mistyped. So the
+/// first line alone does not decide.
 fn is_table(text: &str) -> bool {
-    if detect_format(text) == InputFormat::Keepalived {
+    if detect_format(text) == InputFormat::Keepalived && !adds_service(text) {
         return false;
     }
     let mut has_content = false;
@@ -130,6 +132,15 @@ mod tests {
             let checks = config.virtual_servers.iter().flat_map(|vs| &vs.real_servers[0].checks);
             assert_eq!(Vec::from_iter(checks.map(|c| c.probe.connect_to.to_string())), ["10.0.0.2:8080"]);
             assert_eq!(Vec::from_iter(findings.iter().map(|f| f.code)), ["no-checker"; 4]);
+        }
+    }
+
+    #[test]
+    fn bad_first_line_hides_no_rule() {
+        for line in ["A -t 10.0.0.9:80", "[root@a]# ipvsadm -Sn"] {
+            let text = format!("{line}\n-A -t 10.0.0.1:80\n");
+            let parsed = parse(Compatibility::Native, "rules", text.as_bytes(), &NoNames).unwrap();
+            assert_eq!((parsed.config.virtual_servers.len(), parsed.findings.len()), (1, 1), "{line}");
         }
     }
 

@@ -1,5 +1,7 @@
 //! Detects the format of a file that describes an IPVS table.
 
+use super::rule_lines::words;
+
 /// The format of an input file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
@@ -16,10 +18,17 @@ pub enum InputFormat {
 pub fn detect_format(text: &str) -> InputFormat {
     let mut lines = text.lines().map(str::trim_start);
     match lines.find(|l| !l.is_empty() && !l.starts_with(['#', '!'])) {
+        // A shell prompt, such as `[root@a]#`, was pasted along with the rules.
+        Some(line) if line.starts_with('[') && adds_service(text) => InputFormat::Rules,
         Some(line) if line.starts_with(['{', '[']) => InputFormat::Json,
         Some(line) if line.starts_with('-') || line.starts_with("ipvsadm") => InputFormat::Rules,
         // An empty file means an empty table in every format.
         None => InputFormat::Rules,
         Some(_) => InputFormat::Keepalived,
     }
+}
+
+/// Returns true if any line begins like a rule that adds a service.
+pub(super) fn adds_service(text: &str) -> bool {
+    text.lines().any(|line| words(line).next() == Some("-A"))
 }

@@ -1,8 +1,9 @@
-//! Loads keepalived.conf.
+//! Loads a keepalived.conf or a table file.
 
-use anyhow::anyhow;
+use anyhow::{anyhow, ensure};
+use lvs_core::conf::model::LeftOut;
 use lvs_core::conf::schema::Tool;
-use lvs_core::conf::{Config, Diag, Parsed};
+use lvs_core::conf::{Config, Diag, Parsed, Place};
 use lvs_core::runtime::cli::BraceTolerance;
 use lvs_core::runtime::config;
 
@@ -10,9 +11,9 @@ use crate::checks::http;
 use crate::config::options::Options;
 use crate::config::{build_checks, via_vip};
 
-/// Loads a keepalived.conf and returns it with its findings.
+/// Loads a file and returns it with its findings.
 ///
-/// At startup, blocks with errors are skipped as long as one valid virtual server remains. On reload, any error rejects
+/// At startup, blocks and rules with errors are skipped as long as one valid virtual server remains. On reload, any error rejects
 /// the whole configuration.
 pub(crate) fn load(path: &str, at_start: bool, braces: &BraceTolerance) -> anyhow::Result<Parsed> {
     let read = config::load_as(braces.compatibility(), path, Tool::Tcpcheck, Some(http::validate_regex));
@@ -21,7 +22,19 @@ pub(crate) fn load(path: &str, at_start: bool, braces: &BraceTolerance) -> anyho
     let nothing = parsed.config.virtual_servers.is_empty();
     let stops = |d: &&Diag| d.stops(Tool::Tcpcheck, at_start && !nothing);
     let errors: Vec<_> = parsed.findings.iter().filter(stops).map(ToString::to_string).collect();
-    if errors.is_empty() { Ok(parsed) } else { Err(anyhow!(errors.join("\n"))) }
+    if !errors.is_empty() {
+        ensure!(parsed.is_table && at_start && !nothing, errors.join("\n"));
+        // A bad rule may have been meant for any service, so none may be removed.
+        parsed.config.left_out.push(LeftOut {
+            block: "virtual_server",
+            name: "rules that are invalid".to_owned(),
+            place: Place::NONE,
+            errors: errors.len(),
+            service: None,
+            members: Vec::new(),
+        });
+    }
+    Ok(parsed)
 }
 
 /// Disables `init_file`, so that a read-only run does not create or overwrite the files that the real daemon tracks.
