@@ -3,12 +3,13 @@
 //! Only `load` reads configuration files.
 
 pub(crate) mod build_checks;
-pub(crate) mod check_timing;
+pub(crate) mod check_options;
 mod load;
 pub(crate) mod options;
 pub(crate) mod server_order;
 pub(crate) mod service_names;
 mod table_entry;
+pub(crate) mod target_syntax;
 pub(crate) mod via_vip;
 
 pub(crate) use load::{disable_init_files, load, notices};

@@ -16,7 +16,7 @@ use lvs_core::time::parse_duration;
 
 use crate::checks::hold_down::HoldDown;
 use crate::config;
-use crate::config::check_timing::CheckTiming;
+use crate::config::check_options::CheckOptions;
 use crate::config::options::{Close, Options, Via};
 use crate::notify::events_output::Events;
 
@@ -27,7 +27,7 @@ pub(crate) struct WatchArgs {
     #[arg(long, short = 'f', value_name = "FILE", default_value = DEFAULT_PATH, value_hint = ValueHint::FilePath)]
     pub config: String,
     #[command(flatten)]
-    pub timing: CheckTiming,
+    pub timing: CheckOptions,
     #[command(flatten)]
     pub id: ConfigId,
     #[command(flatten)]

@@ -11,11 +11,11 @@ use lvs_core::sys::output::{Results, print_error};
 use lvs_core::sys::socket::tcp::{Dial, Source};
 
 use crate::config::options::Close;
+use crate::config::target_syntax::Target;
 use crate::engine::{self, Engine};
 use crate::error::UsageError;
 use crate::once::args::OnceArgs;
 use crate::once::report::{Output, Report, print};
-use crate::once::target_syntax::Target;
 use crate::once::{name_lookup, target_list};
 
 /// Timeout and retries of each target.

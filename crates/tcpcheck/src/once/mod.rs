@@ -5,6 +5,5 @@ mod command;
 pub(crate) mod name_lookup;
 mod report;
 pub(crate) mod target_list;
-pub(crate) mod target_syntax;
 
 pub(crate) use command::run;

@@ -7,7 +7,7 @@ use lvs_core::sys::file::read_limited;
 use lvs_core::sys::socket::tcp::{self, Source};
 use lvs_core::text::plain;
 
-use crate::once::target_syntax::Target;
+use crate::config::target_syntax::Target;
 
 const MAX_LIST_BYTES: usize = 16 << 20;
 const MAX_TARGETS: usize = 500_000;

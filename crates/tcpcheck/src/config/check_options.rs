@@ -8,7 +8,7 @@ use lvs_core::time::parse_duration;
 
 /// The options that replace the default timing of a table file's checks.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::Args)]
-pub(crate) struct CheckTiming {
+pub(crate) struct CheckOptions {
     /// With rule lines or JSON: the time between two checks of a server [default: 6s]
     #[arg(long, value_name = "TIME", value_parser = positive_duration)]
     interval: Option<Duration>,
@@ -26,7 +26,7 @@ fn positive_duration(text: &str) -> anyhow::Result<Duration> {
     Ok(duration)
 }
 
-impl CheckTiming {
+impl CheckOptions {
     /// Applies the options to every check. Fails if there are any and the file is a keepalived.conf.
     pub(crate) fn apply(self, parsed: &mut Parsed) -> anyhow::Result<()> {
         if self == Self::default() {
