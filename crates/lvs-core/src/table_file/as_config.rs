@@ -87,9 +87,14 @@ fn add_checks(key: &ServiceKey, service: &mut VirtualServer) -> Option<Diag> {
         }
     };
     let message = format!(
-        "{key} gets no TCP check, because {why}; its real servers stay in the table even if they fail"
+        "{key} gets no TCP check, because {why}; without another check, failed servers stay in the table"
     );
-    let help = "convert the file with 'ipvsctl export --format keepalived FILE', and add suitable checks";
+    let help = match key {
+        ServiceKey::Mark { .. } => "to check it, convert the file with 'ipvsctl export --format keepalived'",
+        ServiceKey::Addr { .. } => {
+            "give 'tcpcheck watch' a --check, such as dns://VIP, VIP:PORT or ping://VIP"
+        }
+    };
     Some(Diag { help: Some(help.to_owned()), ..Diag::new(Severity::Warning, "no-checker", None, message) })
 }
 

@@ -6,12 +6,12 @@ use std::sync::Arc;
 use anyhow::anyhow;
 use lvs_core::addr::Endpoint;
 use lvs_core::conf::At;
-use lvs_core::conf::model::{Dns, DnsType, Http, HttpVersion, Url};
+use lvs_core::conf::model::{CheckKind, Dns, DnsType, Http, HttpVersion, Udp, Url};
 use lvs_core::sys::socket::tcp::Dial;
 
 use crate::checks::Task;
-use crate::checks::datagram::dns::DnsCheck;
-use crate::checks::datagram::udp::{Reply, UdpCheck};
+use crate::checks::datagram::dns::{DnsCheck, DnsError};
+use crate::checks::datagram::udp::UdpCheck;
 use crate::checks::http::HttpCheck;
 use crate::checks::http::tls::Tls;
 use crate::checks::smtp::SmtpCheck;
@@ -28,8 +28,8 @@ pub(crate) struct Target {
     pub host: String,
     /// The port, or 0 for a ping.
     pub port: u16,
-    /// The check, with a placeholder address until the host is resolved.
-    task: Task,
+    /// The type of check and its request.
+    pub kind: CheckKind,
 }
 
 impl Target {
@@ -52,20 +52,21 @@ impl Target {
             "" => anyhow!("'{text}' is not HOST:PORT (10.0.0.1:80, [2001:db8::1]:80 or name:80)"),
             _ => anyhow!("'{text}': '{authority}' is not a valid host and port; {FORMS}"),
         })?;
-        let task = task(scheme, &host, authority, path).map_err(|why| anyhow!("'{text}': {why}"))?;
-        Ok(Self { text: text.to_owned(), host, port, task })
+        let kind = kind(scheme, &host, authority, path).map_err(|why| anyhow!("'{text}': {why}"))?;
+        Ok(Self { text: text.to_owned(), host, port, kind })
     }
 
     /// Returns the target's check for the resolved destination.
-    pub(crate) fn task(&self, dial: Dial) -> Task {
-        match &self.task {
-            Task::Ping(_) => Task::Ping(dial),
-            Task::Udp(udp) => Task::Udp(Arc::new(UdpCheck { dial, ..(**udp).clone() })),
-            Task::Dns(dns) => Task::Dns(Arc::new(DnsCheck { dial, ..(**dns).clone() })),
-            Task::Smtp(smtp) => Task::Smtp(Arc::new(SmtpCheck { dial, ..(**smtp).clone() })),
-            Task::Http(http) => Task::Http(Arc::new(HttpCheck { dial, ..(**http).clone() })),
+    pub(crate) fn task(&self, dial: Dial) -> Result<Task, DnsError> {
+        Ok(match &self.kind {
+            CheckKind::Ping => Task::Ping(dial),
+            CheckKind::Udp(udp) => Task::Udp(Arc::new(UdpCheck::new(dial, udp))),
+            CheckKind::Dns(dns) => Task::Dns(Arc::new(DnsCheck::new(dial, dns)?)),
+            CheckKind::Smtp(_) => Task::Smtp(Arc::new(SmtpCheck { dial, helo: None })),
+            CheckKind::Http(http) => Task::Http(Arc::new(HttpCheck::new(dial, http, None))),
+            CheckKind::Ssl(http) => Task::Http(Arc::new(HttpCheck::new(dial, http, Some(Tls::anonymous())))),
             _ => Task::Tcp(dial),
-        }
+        })
     }
 }
 
@@ -86,8 +87,7 @@ fn host_and_port(text: &str, default_port: Option<u16>) -> Option<(String, u16)>
     Some((host.to_owned(), port))
 }
 
-fn task(scheme: &str, host: &str, authority: &str, path: &str) -> anyhow::Result<Task> {
-    let dial = Dial::to(Endpoint::new(Ipv4Addr::UNSPECIFIED, 0));
+fn kind(scheme: &str, host: &str, authority: &str, path: &str) -> anyhow::Result<CheckKind> {
     let name = path.strip_prefix('/').unwrap_or(path);
     match scheme {
         "dns" => {
@@ -99,25 +99,29 @@ fn task(scheme: &str, host: &str, authority: &str, path: &str) -> anyhow::Result
                 anyhow!("the type '{kind}' is unknown; write one of {known}")
             })?;
             let dns = Dns { kind: At::assumed(kind), name: At::assumed(name.to_owned()) };
-            Ok(Task::Dns(Arc::new(DnsCheck::new(dial, &dns)?)))
+            // Building a query validates the name.
+            DnsCheck::new(Dial::to(Endpoint::new(Ipv4Addr::UNSPECIFIED, 0)), &dns)?;
+            Ok(CheckKind::Dns(Box::new(dns)))
         }
         "http" | "https" => {
             let path = if path.starts_with('/') { path.to_owned() } else { format!("/{path}") };
             if !path.bytes().all(|b| b.is_ascii_graphic()) {
                 return Err(anyhow!("the path has a character that must be written as %XX"));
             }
-            let tls = (scheme == "https").then(Tls::anonymous);
-            Ok(Task::Http(Arc::new(HttpCheck::new(dial, &page(authority, path), tls))))
+            let http = Box::new(page(authority, path));
+            Ok(if scheme == "https" { CheckKind::Ssl(http) } else { CheckKind::Http(http) })
         }
         "udp" => {
-            let payload = Some(name).filter(|hex| !hex.is_empty()).map(bytes).transpose()?;
-            let reply = payload.is_some().then(|| Reply { prefix: Vec::new(), length: (0, usize::MAX) });
-            Ok(Task::Udp(Arc::new(UdpCheck { dial, payload, reply })))
+            let payload = Some(name).filter(|hex| !hex.is_empty()).map(bytes).transpose()?.map(At::assumed);
+            // An empty pattern accepts a reply of any length.
+            let reply = payload.is_some().then(At::default);
+            let udp = Udp { payload, reply, min_reply: At::default(), max_reply: At::default() };
+            Ok(CheckKind::Udp(Box::new(udp)))
         }
         _ if !name.is_empty() => Err(anyhow!("'{path}' has no meaning after the host {host}")),
-        "ping" => Ok(Task::Ping(dial)),
-        "smtp" => Ok(Task::Smtp(Arc::new(SmtpCheck { dial, helo: None }))),
-        _ => Ok(Task::Tcp(dial)),
+        "ping" => Ok(CheckKind::Ping),
+        "smtp" => Ok(CheckKind::Smtp(None)),
+        _ => Ok(CheckKind::Tcp),
     }
 }
 
@@ -145,7 +149,7 @@ mod tests {
     fn parsed(text: &str) -> (String, u16, String) {
         let target = Target::parse(text).unwrap();
         let to = Endpoint::new(Ipv4Addr::new(10, 0, 0, 9), target.port);
-        (target.host.clone(), target.port, target.task(Dial::to(to)).to_string())
+        (target.host.clone(), target.port, target.task(Dial::to(to)).unwrap().to_string())
     }
 
     #[test]
@@ -168,7 +172,8 @@ mod tests {
 
     #[test]
     fn url_host_sets_host_header_and_sni() {
-        let Task::Http(http) = Target::parse("https://web.example:8443/x").unwrap().task else {
+        let dial = Dial::to(Endpoint::new([10, 0, 0, 9], 8443));
+        let Ok(Task::Http(http)) = Target::parse("https://web.example:8443/x").unwrap().task(dial) else {
             unreachable!()
         };
         let request = String::from_utf8(http.pages[0].request.clone()).unwrap();

@@ -52,6 +52,9 @@ pub(super) fn seconds_in_state(server: &Server) -> f64 {
 fn line(out: &mut String, s: &Server) {
     let (state, since) = (state(s), seconds_in_state(s));
     let _ = write!(out, "  {:<24} {state:<8} weight {:<5} for {:<8}", s.address, s.weight, span(since));
+    if s.checks.is_empty() {
+        out.push_str("  unchecked");
+    }
     for c in &s.checks {
         let last = match (&c.reason, c.latency_ms) {
             (Some(reason), _) => reason.clone(),

@@ -128,6 +128,7 @@ fn cells(server: &Server) -> [String; HEADINGS.len()] {
 /// Returns the notes that are printed below a server's row.
 fn details(server: &Server) -> Vec<String> {
     let mut lines = Vec::new();
+    lines.extend(server.checks.is_empty().then(|| "unchecked".to_owned()));
     for check in &server.checks {
         lines.extend(check.reason.iter().map(|reason| format!("{}: {reason}", check.what)));
         lines.extend(check.held_down.map(|seconds| format!("held down for {seconds} s more")));

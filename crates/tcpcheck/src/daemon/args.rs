@@ -17,7 +17,7 @@ use lvs_core::time::parse_duration;
 use crate::checks::hold_down::HoldDown;
 use crate::config;
 use crate::config::check_options::CheckOptions;
-use crate::config::options::{Close, Options, Via};
+use crate::config::options::{Close, Options};
 use crate::notify::events_output::Events;
 
 /// The arguments of `tcpcheck watch`.
@@ -27,7 +27,7 @@ pub(crate) struct WatchArgs {
     #[arg(long, short = 'f', value_name = "FILE", default_value = DEFAULT_PATH, value_hint = ValueHint::FilePath)]
     pub config: String,
     #[command(flatten)]
-    pub timing: CheckOptions,
+    pub checks: CheckOptions,
     #[command(flatten)]
     pub id: ConfigId,
     #[command(flatten)]
@@ -79,9 +79,6 @@ pub(crate) struct WatchArgs {
     /// How to close the connection of a passed attempt
     #[arg(long, value_enum, default_value_t = Close::Fin)]
     pub close: Close,
-    /// Which address of a real server to check
-    #[arg(long, value_enum, default_value_t = Via::Rip)]
-    pub via: Via,
     /// BIRD's control socket, for BFD_CHECK [default: /run/bird/bird.ctl, else /run/bird.ctl]
     #[arg(long, value_name = "PATH")]
     pub bird_socket: Option<PathBuf>,
@@ -110,13 +107,19 @@ impl WatchArgs {
     }
 
     /// Loads the configuration with [`config::load`] and adjusts it for the flags.
+    pub(crate) fn load(&self, at_start: bool) -> anyhow::Result<Parsed> {
+        let mut parsed = config::load(&self.config, at_start, &self.braces)?;
+        self.adjust(&mut parsed)?;
+        Ok(parsed)
+    }
+
+    /// Adjusts a configuration for the flags.
     ///
     /// With `--announce`, servers must pass a check before they are used, and checks run wherever the VIP is. Scheduler mh
     /// also gets its fallback flag, without which it would refuse the clients of a drained server.
-    pub(crate) fn load(&self, at_start: bool) -> anyhow::Result<Parsed> {
-        let mut parsed = config::load(&self.config, at_start, &self.braces)?;
-        self.timing.apply(&mut parsed)?;
-        let Parsed { config, findings, .. } = &mut parsed;
+    pub(crate) fn adjust(&self, parsed: &mut Parsed) -> anyhow::Result<()> {
+        self.checks.apply(parsed)?;
+        let Parsed { config, findings, .. } = parsed;
         // --by-vip prevents the forwarding loop that this finding warns about.
         findings.retain(|finding| !self.by_vip || finding.code != "circle");
         for vs in config.virtual_servers.iter_mut().filter(|_| self.announce.is_some()) {
@@ -128,7 +131,7 @@ impl WatchArgs {
         if !self.ipvs {
             config::disable_init_files(config);
         }
-        Ok(parsed)
+        Ok(())
     }
 
     /// Returns the name under which the daemon runs.
@@ -145,7 +148,7 @@ impl WatchArgs {
             slow_start: self.slow_start,
             brake_percent: self.brake,
             reset: self.close == Close::Rst,
-            via: self.via,
+            via: self.checks.via,
             compatibility: self.compatibility(),
         }
     }

@@ -78,7 +78,7 @@ fn watch(
     dump_files: DumpFiles,
     drains: Option<DrainList>,
 ) -> anyhow::Result<u8> {
-    if args.via == Via::Vip {
+    if args.checks.via == Via::Vip {
         via_vip::permitted()?;
     }
     let missing = left_out(&config);

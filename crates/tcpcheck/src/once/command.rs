@@ -76,7 +76,8 @@ pub(crate) fn check(targets: &[Target], dial: &Dial, limits: Limits) -> io::Resu
     for (i, (report, target)) in reports.iter_mut().zip(targets).enumerate() {
         if let Some(to) = report.resolve(&found[i], dial.from_addr().map(|a| a.is_ipv4()), target.port) {
             let check = report_of.len() as u32;
-            engine.set_task(check, Arc::new(target.task(Dial { to, ..dial.clone() })), limits.timeout);
+            let task = target.task(Dial { to, ..dial.clone() }).map_err(io::Error::other)?;
+            engine.set_task(check, Arc::new(task), limits.timeout);
             engine.schedule(check, now);
             report_of.push(i);
         }
