@@ -13,8 +13,9 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 45
     container:
-      image: rust:1-bookworm
-      # The tests create network namespaces, and User-mode Linux needs ptrace and an executable /dev/shm.
+      # A fixed version, because each new compiler brings new lints.
+      image: rust:1.95-bookworm
+      # The tests create network namespaces. An executable /dev/shm keeps the memory of their guests off the disk.
       options: --privileged --init --tmpfs /dev/shm:rw,exec,size=4g
     steps:
       - uses: actions/checkout@v4
