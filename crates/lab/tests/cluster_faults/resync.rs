@@ -182,6 +182,26 @@ fn idle_connections_survive_a_crash_after_the_backup_started_late() {
 }
 
 #[test]
+fn sync_connections_keeps_400_connections_of_five_seconds_through_a_crash() {
+    let cluster = Cluster::new(["", ""]);
+    let [master, backup] = &cluster.directors;
+    load_table(backup);
+    let command =
+        "vrrpd --interface ens192 --vrid 51 --vip 192.168.15.111 --vip 2001:db8::111 --sync-connections";
+    let _daemons = [master.spawn(&format!("{command} --priority 150")), backup.spawn(command)];
+    // The connections must not depend on the transfers that follow a start.
+    pause(15 * SECONDS);
+    wait(TIMEOUT, "the backup to be in sync", || holds(master) && is_in_sync(backup));
+
+    let streams: Vec<_> = (0..400).map(|n| cluster.connect(TCP_SERVICES[n % 4], None)).collect();
+    let before: Vec<_> = streams.iter().map(tcp_server).collect();
+    pause(5 * SECONDS);
+    master.power_off();
+    wait(TIMEOUT, "the failover", || holds(backup));
+    assert_eq!(streams.iter().map(tcp_server).collect::<Vec<_>>(), before);
+}
+
+#[test]
 fn a_keepalived_backup_learns_idle_connections_and_keeps_no_dead_ones() {
     let [high, low] = [150, 100].map(|priority| config("lvs_sync_daemon ens192 VI_1", priority));
     let cluster = Cluster::new([&high, &low]);

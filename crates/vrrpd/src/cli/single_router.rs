@@ -7,6 +7,8 @@ use std::time::Duration;
 use anyhow::{Context, Result, anyhow, bail, ensure};
 use clap::Args;
 use lvs_core::addr::{Family, Prefix};
+use lvs_core::conf::At;
+use lvs_core::conf::model::SyncDaemon;
 use lvs_core::runtime::cli::{dynamic_candidates, interfaces};
 use lvs_core::sys::file;
 use lvs_core::time::parse_duration;
@@ -48,6 +50,9 @@ pub(super) struct RouterArgs {
     /// Do not preempt a master with a lower priority
     #[arg(long)]
     nopreempt: bool,
+    /// Keep a copy of the IPVS connections on the backup, so that they survive a crash of the master
+    #[arg(long, requires = "interface", conflicts_with = "config")]
+    sync_connections: bool,
 }
 
 /// Parses an interval within the range that an advertisement can encode.
@@ -120,6 +125,20 @@ impl RouterArgs {
             old_checksum_group: None,
         };
         let vips = self.vip.iter().map(|v| Vip::plain(interface, *v)).collect();
-        Spec::new(&format!("vrid-{vrid}"), interface, vrid, group, params, advert_filter, vips)
+        let spec = Spec::new(&format!("vrid-{vrid}"), interface, vrid, group, params, advert_filter, vips);
+        Spec { sync_daemon: self.sync_connections.then(|| sync_daemon(&spec)), ..spec }
+    }
+}
+
+/// Returns the equivalent of `lvs_sync_daemon INTERFACE INSTANCE`.
+fn sync_daemon(spec: &Spec) -> SyncDaemon {
+    SyncDaemon {
+        interface: At::assumed(spec.interface.clone()),
+        instance: At::assumed(spec.name.clone()),
+        id: At::assumed(spec.vrid.into()),
+        max_len: At::default(),
+        port: At::default(),
+        ttl: At::default(),
+        group: None,
     }
 }
