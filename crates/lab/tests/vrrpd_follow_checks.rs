@@ -1,7 +1,7 @@
 //! `--follow-checks`: the VIP leaves a director that cannot reach any real server.
 
 use lab::fixtures::vrrp_routers::{FILE, Program, VRRPD, file, holds, routers};
-use lab::{Daemon, Deadline, Host, SECONDS, pause, wait};
+use lab::{Daemon, Deadline, Host, SECONDS, Signal, pause, wait};
 
 const SERVICE: &str = "virtual_server 192.168.15.111 80 {\n delay_loop 1\n lb_algo rr\n lb_kind NAT\n protocol TCP\n \
                        real_server 10.5.0.9 80 {\n TCP_CHECK {\n connect_timeout 1\n retry 0\n warmup 0\n }\n }\n}\n";
@@ -109,4 +109,32 @@ fn one_master_remains_when_no_server_is_reachable() {
         });
     }
     wait(20 * SECONDS, "one master", || holds(&site.high) != holds(&site.low));
+}
+
+#[test]
+fn a_director_without_a_table_leaves_the_vip_to_one_that_serves() {
+    let site = Site::new("", Program::Vrrpd);
+    let (high, watch, router) = (&site.high, &site.running[1], &site.running[3]);
+    let stays_master = |master: &Host| {
+        for _ in 0..50 {
+            pause(SECONDS / 10);
+            assert!(holds(master) && holds(high) != holds(&site.low), "{}", router.log());
+        }
+    };
+    let rules = high.ok("ipvsadm -Sn");
+    // While it is paused, tcpcheck cannot restore the table.
+    watch.signal(Signal::SIGSTOP);
+    high.ok("ipvsadm -C");
+    stays_master(high);
+
+    // The report that it leaves behind says that the VIP is served.
+    watch.kill();
+    site.expect(&site.low);
+    router.stop(20 * SECONDS);
+    let restarted = high.spawn(&format!("{VRRPD} --follow-checks"));
+    restarted.wait_for_line("has no IPVS service", 10 * SECONDS);
+    stays_master(&site.low);
+
+    high.input("ipvsadm -R", &rules);
+    site.expect(high);
 }

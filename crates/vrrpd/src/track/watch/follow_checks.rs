@@ -13,10 +13,12 @@ use lvs_core::runtime::ownership::table_owner;
 use lvs_core::sys::clock;
 use lvs_core::sys::file;
 use lvs_core::sys::run_dir;
+use lvs_core::time::Time;
 use lvs_core::vip_status_file::{MAX_FILE_AGE, Served, is_lost, parse};
 use nix::sys::inotify::{AddWatchFlags, InitFlags, Inotify};
 
 use super::TrackChange;
+use super::missing_table::TableProbe;
 use crate::track::{Kind, TrackState};
 
 /// An instance whose priority depends on tcpcheck's health checks.
@@ -34,12 +36,14 @@ pub(super) struct HealthCheckMonitor {
     /// The inotify handle and the path of tcpcheck's VIP status file. Created once an instance uses `--follow-checks`.
     open: Option<(Inotify, PathBuf)>,
     served: Served,
+    table: TableProbe,
 }
 
 impl HealthCheckMonitor {
     pub(super) fn configure(
         &mut self,
         followers: &[Follower],
+        now: Time,
         watch: impl Fn(BorrowedFd<'_>) -> io::Result<()>,
     ) {
         self.followers = followers.to_vec();
@@ -53,9 +57,16 @@ impl HealthCheckMonitor {
             }
         }
         self.read();
+        if self.open.is_some() && self.deadline().is_none() {
+            self.table.poll(has_recent_report, now);
+        }
     }
 
-    pub(super) fn process_events(&mut self, changes: &mut Vec<TrackChange>) {
+    pub(super) fn deadline(&self) -> Option<Time> {
+        self.table.due
+    }
+
+    pub(super) fn process_events(&mut self, now: Time, changes: &mut Vec<TrackChange>) {
         let mut changed = false;
         while let Some(Ok(events)) = self.open.as_ref().map(|(inotify, _)| inotify.read_events()) {
             if events.is_empty() {
@@ -77,16 +88,18 @@ impl HealthCheckMonitor {
         }
         if changed {
             self.read();
+        }
+        if changed && self.table.is_missing || self.deadline().is_some_and(|due| due <= now) {
+            changed |= self.table.poll(has_recent_report, now);
+        }
+        if changed {
             changes.extend(self.all());
         }
     }
 
     fn read(&mut self) {
-        // Without a state file there are no results yet, and the configured priorities apply.
         let Some((_, path)) = &self.open else { return };
-        let files = file::list_dir(run_dir::LVS.path()).into_iter().flatten();
-        let files: Vec<_> =
-            files.filter(|name| is_served_file(path, name)).map(|name| path.with_file_name(name)).collect();
+        let files = served_files(path);
         let texts: String =
             files.iter().filter_map(|path| String::from_utf8(file::read_state(path).ok()?).ok()).collect();
         self.served = parse(&texts);
@@ -100,12 +113,24 @@ impl HealthCheckMonitor {
     }
 
     pub(super) fn all(&self) -> Vec<TrackChange> {
-        let state =
-            |f: &Follower| if is_lost(&self.served, &f.vips) { TrackState::Down } else { TrackState::Up };
-        let change =
-            |f: &Follower| TrackChange { kind: Kind::Checks, name: f.instance.clone(), state: state(f) };
+        let change = |f: &Follower| {
+            let is_down = self.table.is_missing || is_lost(&self.served, &f.vips);
+            let state = if is_down { TrackState::Down } else { TrackState::Up };
+            TrackChange { kind: Kind::Checks, name: f.instance.clone(), state }
+        };
         self.followers.iter().map(change).collect()
     }
+}
+
+/// Returns the VIP status files of all tcpcheck daemons, given that of the first.
+fn served_files(first: &Path) -> Vec<PathBuf> {
+    let names = file::list_dir(run_dir::LVS.path()).into_iter().flatten();
+    names.filter(|name| is_served_file(first, name)).map(|name| first.with_file_name(name)).collect()
+}
+
+fn has_recent_report() -> bool {
+    let Ok(first) = table_owner::served_file() else { return false };
+    served_files(&first).iter().filter_map(|file| age(file)).any(|age| age <= MAX_FILE_AGE)
 }
 
 /// Returns true if `name` is the VIP status file `first`, or that of a further tcpcheck daemon (`served-net-1.2`).

@@ -88,7 +88,7 @@ impl TrackWatcher {
         self.files.set_compatibility(blocks.programs.compatibility);
         self.files.configure(&blocks.files, now, |fd| poll.add(fd, 1, Interest::Read));
         self.processes.configure(&blocks.processes, now, |fd| poll.add(fd, 2, Interest::Read));
-        self.checks.configure(&blocks.followers, |fd| poll.add(fd, 3, Interest::Read));
+        self.checks.configure(&blocks.followers, now, |fd| poll.add(fd, 3, Interest::Read));
         self.bfd.set_socket(blocks.bird_socket.as_deref());
         self.bfd.configure(&blocks.bfd, |fd| poll.add(fd, 4, Interest::Read));
     }
@@ -100,7 +100,12 @@ impl TrackWatcher {
 
     /// Returns when [`TrackWatcher::process_events`] must next be called.
     pub fn deadline(&self) -> Option<Time> {
-        earliest([self.scripts.deadline(), self.files.deadline(), self.processes.deadline()])
+        earliest([
+            self.scripts.deadline(),
+            self.files.deadline(),
+            self.processes.deadline(),
+            self.checks.deadline(),
+        ])
     }
 
     /// Handles pending events and timers, and appends the state changes to `changes`.
@@ -110,7 +115,7 @@ impl TrackWatcher {
         self.scripts.process_events(now, changes);
         changes.extend(self.files.process_events(now).into_iter().map(file_change));
         self.processes.process_events(now, changes);
-        self.checks.process_events(changes);
+        self.checks.process_events(now, changes);
         changes.extend(self.bfd.process_events().into_iter().map(bfd_change));
     }
 
