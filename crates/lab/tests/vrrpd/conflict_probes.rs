@@ -5,7 +5,7 @@ use std::thread;
 use std::time::Duration;
 
 use lab::fixtures::vrrp_routers::{Program, VRRPD, file, holds, router, routers};
-use lab::{Host, SECONDS, wait};
+use lab::{Host, SECONDS, pause, wait};
 use lvs_core::sys::clock;
 use lvs_core::time::Time;
 use socket2::{Domain, Protocol, Socket, Type};
@@ -166,4 +166,35 @@ fn losing_multicast_later_heals_with_a_vmac() {
     }
     daemon.wait_for_line("two hosts answer for it", 20 * SECONDS);
     settles("one master", || holds(&high) && !holds(&low));
+}
+
+#[test]
+fn neighbors_return_to_the_master_when_a_second_holder_is_gone() {
+    let run = |is_confirmed: bool| {
+        let config = file(150, "garp_master_delay 0");
+        let [master, other] = routers([&config, &config.replace("router_id 51", "router_id 52")]);
+        let gateway = master.lab().host("gateway", &["192.168.15.1/21"]);
+        gateway.ok("sysctl -qw net.ipv4.conf.ens192.arp_accept=1");
+        let cached = || gateway.ok("ip neigh show 192.168.15.111");
+        let daemon = master.spawn(VRRPD);
+        wait(20 * SECONDS, "the first announcement", || !cached().is_empty());
+        // A new master ignores other holders at first.
+        pause(3 * SECONDS);
+        let correct = cached();
+        let second = other.spawn(&format!("{VRRPD} --split-brain off"));
+        wait(20 * SECONDS, "the wrong entry", || cached() != correct);
+        if is_confirmed {
+            daemon.wait_for_line("two hosts answer", 20 * SECONDS);
+            pause(SECONDS);
+            other.ok("vrrpd garp");
+            wait(20 * SECONDS, "the wrong entry", || cached() != correct);
+        }
+        second.kill();
+        other.ok("ip address flush dev ens192");
+        wait(30 * SECONDS, "the correct entry", || cached() == correct);
+    };
+    thread::scope(|scope| {
+        scope.spawn(|| run(true));
+        run(false);
+    });
 }

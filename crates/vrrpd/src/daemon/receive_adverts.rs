@@ -146,6 +146,7 @@ impl<S: ConfigSource> Daemon<S> {
                     let _ = self.process_advert(at, &Incoming::captured(header, &payload), now);
                 }
                 Effect::Advertise => self.handle_input(at, Input::Reached, now),
+                Effect::Announce => self.handle_input(at, Input::Garp, now),
             }
         }
     }

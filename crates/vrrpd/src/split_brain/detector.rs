@@ -38,6 +38,8 @@ pub enum Effect {
     DroppedAdvert(CapturedAdvert),
     /// Advertise now, because there is a new [direct target](ConflictState::direct_targets).
     Advertise,
+    /// Send gratuitous ARP, because another host has stopped answering for a VIP.
+    Announce,
 }
 
 /// The sockets and the timer that all instances share, and the state of each instance.
@@ -134,8 +136,8 @@ impl Detector {
         let instances = &mut states.pair_all(instances);
         for (at, instance) in instances.iter_mut().enumerate() {
             let is_due = instance.split_brain.schedule.deadline().is_some_and(|due| due <= now);
-            if is_due && self.run_round(instance, network, now) {
-                effects.push((at, Effect::Advertise));
+            if is_due {
+                effects.extend(self.run_round(instance, network, now).into_iter().map(|effect| (at, effect)));
             }
         }
         // The probes are only queued so far, so these sockets are open before any reply arrives.
@@ -199,12 +201,11 @@ impl Detector {
         self.sockets.capture_until(*link, spec.family, until);
     }
 
-    /// Evaluates the last probes and queues the next ones. Returns true if a further MAC address now gets copies of the
-    /// advertisements.
-    fn run_round(&mut self, instance: &mut Monitored<'_>, network: &mut NetworkIo, now: Time) -> bool {
+    /// Evaluates the last probes and queues the next ones.
+    fn run_round(&mut self, instance: &mut Monitored<'_>, network: &mut NetworkIo, now: Time) -> Vec<Effect> {
         if probes::are_queued(instance, network) {
             instance.split_brain.schedule.postpone(now);
-            return false;
+            return Vec::new();
         }
         if instance.split_brain.gateway == GatewayCheck::Due {
             let gateway = find_gateway(instance, &mut network.rtnl);
@@ -240,7 +241,9 @@ impl Detector {
                 has_new_target |= instance.split_brain.start_repair(conflict.claim, instance.spec, now);
             }
         }
-        has_new_target
+        let effects =
+            [has_new_target.then_some(Effect::Advertise), round.announce.then_some(Effect::Announce)];
+        effects.into_iter().flatten().collect()
     }
 
     fn observe_claim(

@@ -46,6 +46,8 @@ pub(super) struct ProbeSchedule {
     first: Time,
     next: Option<Time>,
     last_round: Time,
+    /// Until this time, the disappearance of an unconfirmed suspect causes no announcement.
+    quiet_until: Time,
     suspects: Vec<Suspect>,
     probed: Vec<IpAddr>,
     /// Number of rounds so far. It also selects the address for the routine probe.
@@ -61,6 +63,8 @@ pub(super) struct Round {
     pub confirmed: Vec<Claim>,
     /// Confirmed address conflicts whose other host has stopped replying.
     pub resolved: Vec<Claim>,
+    /// True if the VIPs must be announced, because neighbors may have cached a host that no longer answers.
+    pub announce: bool,
 }
 
 impl ProbeSchedule {
@@ -136,6 +140,12 @@ impl ProbeSchedule {
         round
             .resolved
             .extend(self.suspects.iter().filter(|s| s.is_confirmed && s.score == 0).map(|s| s.claim));
+        // A host that ignores probes may react to each announcement with its own. That must not repeat forever.
+        let has_lost_suspect = self.suspects.iter().any(|s| s.score == 0) && now >= self.quiet_until;
+        round.announce = has_lost_suspect || !round.resolved.is_empty();
+        if round.announce {
+            self.quiet_until = now + CONFLICT_INTERVAL;
+        }
         self.suspects.retain(|s| s.score > 0 && vips.contains(&s.claim.vip));
         let is_certain =
             self.rounds > 0 && self.suspects.iter().all(|s| s.is_confirmed && s.score == CONFIRMATIONS);
@@ -201,6 +211,21 @@ mod tests {
             }
         }
         events
+    }
+
+    #[test]
+    fn a_host_that_only_reacts_to_announcements_causes_one() {
+        let (mut schedule, other, mut announcements) = (ProbeSchedule::default(), claim(1, 9), 0);
+        schedule.start(Time::ZERO);
+        for number in 0..50 {
+            let now = schedule.deadline().unwrap();
+            let round = schedule.run_round(&[other.vip], now);
+            announcements += usize::from(round.announce);
+            if number == 0 || round.announce {
+                schedule.record_claim(other, now);
+            }
+        }
+        assert_eq!(announcements, 1);
     }
 
     #[test]
