@@ -30,8 +30,7 @@ impl Compatibility {
     /// its failure cannot take the whole site down. These checks are:
     ///
     /// * a script without a `#!` line, or one that is found through `PATH` and not run as root;
-    /// * a tracker that is defined below its instance, or has `weight` without a number;
-    /// * a tracker of a sync group with one member, which keepalived 2.1.5 removes.
+    /// * a tracker that is defined below its instance, or has `weight` without a number.
     pub(crate) fn has_provisional_checks(self) -> bool {
         self == Self::Keepalived
     }

@@ -13,7 +13,7 @@ fn script(command: &str) -> String {
 }
 
 /// Returns a configuration for each kind of provisional check. The checks pass while /run/up exists.
-fn sites(priority: u8, lines: &str) -> [String; 6] {
+fn sites(priority: u8, lines: &str) -> [String; 5] {
     let instance = |track: &str| file(priority, &format!("{track}{lines}"));
     let second = instance("").replace("VI_1", "VI_2").replace("51", "52").replace("111", "112");
     let ordinary = script("\"/usr/bin/test -e /run/up\"");
@@ -21,12 +21,11 @@ fn sites(priority: u8, lines: &str) -> [String; 6] {
         script(FROM_PATH) + &instance(TRACK),
         script("/etc/bare") + &instance(TRACK),
         instance(TRACK) + &ordinary,
-        ordinary.clone() + &instance("track_script {\n c weight\n }\n"),
+        ordinary + &instance("track_script {\n c weight\n }\n"),
         script(FROM_PATH)
             + "vrrp_sync_group G {\n group {\n VI_1\n VI_2\n }\n}\n"
             + &instance(TRACK)
             + &second,
-        format!("{ordinary}vrrp_sync_group G {{\n group {{\n VI_1\n }}\n {TRACK}}}\n{}", instance("")),
     ]
 }
 
@@ -81,8 +80,7 @@ fn a_host_whose_check_never_passed_serves_only_without_a_healthy_peer() {
 #[test]
 fn a_pair_whose_check_always_fails_keeps_its_vip_through_a_migration() {
     for lines in ["", "nopreempt"] {
-        // The installed keepalived does run the check of a sync group with one member.
-        for (high, low) in sites(150, lines).iter().zip(&sites(50, lines)).take(5) {
+        for (high, low) in sites(150, lines).iter().zip(&sites(50, lines)) {
             let [a, b] = pair([high, low]);
             let old_a = a.spawn("keepalived -n -l");
             stays_master(&a, &b, high);
@@ -97,6 +95,19 @@ fn a_pair_whose_check_always_fails_keeps_its_vip_through_a_migration() {
             stays_master(&b, &a, high);
         }
     }
+}
+
+#[test]
+fn the_check_of_a_sync_group_with_one_member_keeps_the_vip_off_a_replica() {
+    let host = host();
+    let group = format!("vrrp_sync_group G {{\n group {{\n VI_1\n }}\n {TRACK}}}\n");
+    host.write(CONF, &(script("/usr/bin/false") + &group + &file(100, "")));
+    let test = host.run(&format!("{} -t", BINARIES[1]));
+    assert!(test.status == 0 && test.stderr.contains("G has one member"), "{test}");
+    let daemon = start(&host);
+    daemon.wait_for_line("Entering FAULT", 20 * SECONDS);
+    pause(2 * SECONDS);
+    assert!(!daemon.log().contains("Entering MASTER"), "{}", daemon.log());
 }
 
 #[test]

@@ -53,7 +53,7 @@ pub(in crate::conf) fn resolve(
     vmac_names::set_names(config);
     track_references::resolve(findings, config, provisional);
     members(findings, config);
-    groups_of_one(findings, config, provisional);
+    groups_of_one(findings, config);
     sync_group_weights::ignore_weights(findings, config);
     sync_daemon(findings, config);
     findings.set_block(Some(SERVER));

@@ -1,12 +1,11 @@
 //! Resolves the members of sync groups and track groups.
 
-use std::collections::{BTreeSet, HashSet};
+use std::collections::HashSet;
 
-use super::track_references::PROVISIONAL;
+use crate::conf::At;
 use crate::conf::findings::Findings;
 use crate::conf::model::{Config, Reference, Tracking};
 use crate::conf::schema::block_names::INSTANCE;
-use crate::conf::{At, Place};
 
 /// Reports group members that are not valid instances, and drops empty sync groups.
 pub(super) fn members(findings: &mut Findings, config: &mut Config) {
@@ -51,14 +50,13 @@ pub(super) fn members(findings: &mut Findings, config: &mut Config) {
     });
 }
 
-/// Reports the sync groups with one member whose trackers or scripts may never have run, and adds the trackers to `provisional`.
-pub(super) fn groups_of_one(findings: &mut Findings, config: &Config, provisional: &mut BTreeSet<Place>) {
+/// Reports the sync groups with one member whose trackers or scripts may never have run.
+pub(super) fn groups_of_one(findings: &mut Findings, config: &Config) {
     for group in config.sync_groups.iter().filter(|group| group.members.len() == 1) {
         let Tracking { interfaces, scripts, files, processes, bfd } = &group.track;
         let ignored = format!("{} has one member, so keepalived 2.1.5 ignores", *group.name);
         for Reference { name, .. } in [interfaces, scripts, files, processes, bfd].into_iter().flatten() {
-            provisional.insert(name.place);
-            let message = format!("{ignored} {}. It is tracked here; {PROVISIONAL}", name.value);
+            let message = format!("{ignored} {}. It counts in full here, as in 2.2.7", name.value);
             findings.note("group-of-one", name.place, message).help("track it in the instance");
         }
         if group.notify.commands().next().is_some() {
