@@ -111,6 +111,37 @@ fn the_check_of_a_sync_group_with_one_member_keeps_the_vip_off_a_replica() {
 }
 
 #[test]
+fn a_check_that_passes_only_on_the_master_allows_a_failback() {
+    let hooks = "notify_master \"/usr/bin/touch /run/up\" root\n notify_fault \"/bin/rm /run/up\" root";
+    let [a, b] = pair([&sites(150, hooks)[1], &sites(50, hooks)[1]]);
+    let first = start(&a);
+    first.wait_for_line("VRRP_Script(c) succeeded", 20 * SECONDS);
+    let second = start(&b);
+    a.ok("ip link set ens192 down");
+    stays_master(&b, &a, "the failover");
+    a.ok("ip link set ens192 up");
+    stays_master(&b, &a, "the host whose check passes");
+    assert!(!a.run("vrrpd status --json").stdout.contains("never_passed"));
+    second.stop(20 * SECONDS);
+    stays_master(&a, &b, "the failback");
+}
+
+/// The known cases in doc/differences.md include this one.
+#[test]
+fn a_last_choice_does_not_preempt_a_master_that_has_lost_weight() {
+    for program in BINARIES {
+        let [a, b] = weighted_pair("");
+        a.write("/run/up", "");
+        let daemons = [&a, &b].map(|host| host.spawn(&format!("{program} -n -l")));
+        stays_master(&a, &b, program);
+        a.write("/run/dead", "");
+        daemons[0].wait_for_line("VRRP_Script(w) failed", 20 * SECONDS);
+        let (master, backup) = if program == BINARIES[0] { (&b, &a) } else { (&a, &b) };
+        stays_master(master, backup, program);
+    }
+}
+
+#[test]
 fn nopreempt_protects_a_healthy_master_with_the_priority_of_a_last_choice() {
     for program in BINARIES {
         let [a, b] = pair([&sites(1, "")[0], &sites(100, "nopreempt")[0]]);

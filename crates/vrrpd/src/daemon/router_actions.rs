@@ -137,6 +137,7 @@ impl<S: ConfigSource> Daemon<S> {
         let transition = Transition { at: now, from, to, cause, group };
         log_messages::entered(instance, &transition);
         instance.stats.remember_transition(transition);
+        instance.tracking.set_master(to == State::Master);
         self.process.state_changed = true;
         if instance.spec.sync_group.is_some() {
             self.groups.pending.push_back((at, from, to));

@@ -99,7 +99,7 @@ fn tracker(e: &Entry, runs: impl Fn(&str) -> Option<Runs>, moment: Moment) -> Tr
         },
         exit_status: runs.as_ref().and_then(|runs| status(&runs.last)),
         not_started,
-        never_passed: e.is_doubtful() && !not_started,
+        never_passed: e.is_doubtful() && e.is_unproven() && !not_started,
         last_failure: failure.map(|(at, outcome)| ScriptFailure {
             age: moment.age(*at),
             result: outcome.to_string(),

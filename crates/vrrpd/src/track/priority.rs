@@ -12,9 +12,9 @@
 //!
 //! In addition, the priority drops to 1 while no real server is reachable (`--follow-checks`) or the kernel rejects a VIP.
 //!
-//! A provisional object is one that keepalived ignores, so it may fail on every host. Until it has passed once, it makes the instance
-//! the last choice instead of causing a fault. The priority is then 1, plus up to 2 for each weighted object, so that those still
-//! decide between two such hosts.
+//! A provisional object is one that keepalived ignores, so it may fail on every host, or on every backup. It causes a fault only if
+//! it has passed and then begins to fail on the master. Any other failure makes the instance the last choice. The priority is then 1,
+//! plus up to 2 for each weighted object, so that those still decide between two such hosts.
 
 use std::fmt;
 
@@ -55,6 +55,8 @@ pub struct Entry {
     state: TrackState,
     is_provisional: bool,
     has_passed: bool,
+    /// True if the instance was master when the current failure began.
+    failed_on_master: bool,
 }
 
 impl Entry {
@@ -65,11 +67,16 @@ impl Entry {
 
     /// Returns the object's current effect on the instance.
     pub fn effect(&self) -> Effect {
-        let is_doubtful = self.state == TrackState::Doubtful || self.is_provisional && !self.has_passed;
+        let is_doubtful = self.is_unproven() || self.is_provisional && !self.failed_on_master;
         match self.full_effect() {
             Effect::Fault if is_doubtful => Effect::Last,
             effect => effect,
         }
+    }
+
+    /// Returns true if the object is provisional and has never passed, or is a script that no longer starts.
+    pub fn is_unproven(&self) -> bool {
+        self.state == TrackState::Doubtful || self.is_provisional && !self.has_passed
     }
 
     /// Returns true if the object would cause a fault if its failure could be trusted.
@@ -146,6 +153,7 @@ pub struct TrackedPriority {
     faults: u32,
     /// The strongest doubt among the members of the sync group.
     group_doubt: Doubt,
+    is_master: bool,
 }
 
 impl TrackedPriority {
@@ -153,7 +161,8 @@ impl TrackedPriority {
     ///
     /// `devs` names the interfaces of the instance's addresses, routes and rules.
     pub fn new(base: u8, own: &Tracking, group: &Tracking, devs: &[String]) -> Self {
-        let mut this = Self { base, entries: Vec::new(), faults: 0, group_doubt: Doubt::None };
+        let mut this =
+            Self { base, entries: Vec::new(), faults: 0, group_doubt: Doubt::None, is_master: false };
         let always = Weight { value: 0, reverse: false };
         devs.iter().for_each(|name| this.push(Kind::Interface, name.clone(), always));
         for (kind, r) in references(own).chain(references(group)) {
@@ -165,8 +174,15 @@ impl TrackedPriority {
     }
 
     fn push(&mut self, kind: Kind, name: String, weight: Weight) {
-        let state = TrackState::Unknown;
-        self.entries.push(Entry { kind, name, weight, state, is_provisional: false, has_passed: false });
+        self.entries.push(Entry {
+            kind,
+            name,
+            weight,
+            state: TrackState::Unknown,
+            is_provisional: false,
+            has_passed: false,
+            failed_on_master: false,
+        });
     }
 
     /// Starts tracking whether any real server behind the instance's VIPs is reachable.
@@ -198,6 +214,12 @@ impl TrackedPriority {
             }
         }
         self.group_doubt = old.group_doubt;
+        self.is_master = old.is_master;
+    }
+
+    /// Records whether the instance is master, which decides the effect of provisional objects that fail from now on.
+    pub fn set_master(&mut self, is_master: bool) {
+        self.is_master = is_master;
     }
 
     /// Returns the doubt that the instance's own objects cause.
@@ -248,6 +270,9 @@ impl TrackedPriority {
         let mut new = false;
         for e in self.entries.iter_mut().filter(|e| e.kind == kind && e.name == name) {
             new |= e.state != state;
+            if e.full_effect() != Effect::Fault {
+                e.failed_on_master = self.is_master;
+            }
             e.state = state;
             let is_result = matches!(state, TrackState::Up | TrackState::Down | TrackState::Value(_));
             e.has_passed |= e.is_provisional && is_result && e.full_effect() != Effect::Fault;

@@ -15,7 +15,7 @@ pub(in crate::conf) const INHERITED_WEIGHT: Weight = Weight { value: i32::MAX, r
 pub(in crate::conf) const INHERITED_REVERSE: i32 = 1 << 16;
 
 /// Explains the effect of a tracker that keepalived ignores.
-pub(in crate::conf) const PROVISIONAL: &str = "under the keepalived command, it makes this host the last choice instead of causing FAULT until it has passed once";
+pub(in crate::conf) const PROVISIONAL: &str = "under the keepalived command, it makes this host the last choice instead of causing FAULT, unless it begins to fail on the master";
 
 /// Resolves every tracking line, and drops those with unknown names. Adds those that refer to a later block to `provisional`.
 pub(super) fn resolve(findings: &mut Findings, config: &mut Config, provisional: &mut BTreeSet<Place>) {

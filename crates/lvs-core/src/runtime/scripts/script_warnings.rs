@@ -114,7 +114,9 @@ fn unstartable(config: &Config, daemon: Tool) -> Vec<(Place, String)> {
 fn provisional(config: &Config, compatibility: Compatibility, daemon: Tool) -> Vec<(Place, String)> {
     let policy = ScriptPolicy::new(&config.global).with_compatibility(compatibility);
     let effect = match daemon {
-        Tool::Vrrpd => "makes this host the last choice instead of causing FAULT until it has passed once",
+        Tool::Vrrpd => {
+            "makes this host the last choice instead of causing FAULT, unless it begins to fail on the master"
+        }
         _ => "removes no real server until it has passed for one of the same virtual server",
     };
     let mut seen = HashSet::new();
