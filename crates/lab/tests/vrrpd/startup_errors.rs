@@ -97,3 +97,18 @@ fn second_daemon_for_same_vrid_is_refused() {
     host.ok("vrrpd reload --socket other");
     other.wait_for_line("VI_1 ends: its name now refers to VRID 51", 5 * SECONDS);
 }
+
+#[test]
+fn invisible_bytes_in_a_password_file_cause_a_warning() {
+    let host = router("");
+    for (text, warns) in
+        [("abc \n", true), ("\u{feff}abc\n", true), ("abc\r\n", false), ("12345678 \n", false)]
+    {
+        host.write("/run/password", text);
+        let daemon = host
+            .spawn("vrrpd --interface ens192 --vrid 51 --vip 192.168.15.111 --password-file /run/password");
+        daemon.wait_for_line("started: backup", 20 * SECONDS);
+        assert_eq!(daemon.log().contains("/run/password"), warns, "{text:?}: {}", daemon.log());
+        daemon.stop(20 * SECONDS);
+    }
+}

@@ -19,6 +19,7 @@ use crate::protocol::params::Params;
 use crate::protocol::validate::AdvertFilter;
 
 const MAX_PASSWORD_FILE_BYTES: usize = 4096;
+const PASSWORD_BYTES: usize = 8;
 
 /// The options that configure one virtual router without a file.
 #[derive(Clone, Debug, Args)]
@@ -94,6 +95,10 @@ impl RouterArgs {
                 let bytes = file::read_input(path, MAX_PASSWORD_FILE_BYTES).context(option.clone())?;
                 let line: Vec<u8> = bytes.into_iter().take_while(|byte| !b"\r\n".contains(byte)).collect();
                 ensure!(!line.is_empty(), "{option}: its first line is empty; write the password there");
+                // Trimming the line would split a pair whose other host runs an earlier release.
+                if let Some(what) = invisible_part(&line) {
+                    log::warn!("{option}: {what} is part of the password; use the same bytes on all routers");
+                }
                 line
             }
             (None, None) => return Ok(Auth::None),
@@ -128,6 +133,14 @@ impl RouterArgs {
         let spec = Spec::new(&format!("vrid-{vrid}"), interface, vrid, group, params, advert_filter, vips);
         Spec { sync_daemon: self.sync_connections.then(|| sync_daemon(&spec)), ..spec }
     }
+}
+
+/// Names what an editor may have added to the part of a password that is sent.
+fn invisible_part(password: &[u8]) -> Option<&'static str> {
+    if password.starts_with("\u{feff}".as_bytes()) {
+        return Some("a byte order mark");
+    }
+    (password.trim_ascii_end().len() < password.len().min(PASSWORD_BYTES)).then_some("trailing white space")
 }
 
 /// Returns the equivalent of `lvs_sync_daemon INTERFACE INSTANCE`.
