@@ -7,7 +7,7 @@ use std::str::FromStr;
 use lvs_core::addr::Endpoint;
 
 /// Selects one real server, or all real servers of a host.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, serde::Serialize, serde::Deserialize)]
 pub enum Drained {
     /// Every port of this address.
     Host(IpAddr),
