@@ -5,7 +5,7 @@
 //! `config` derives the health checks from keepalived.conf, `checks` implements each check type, and `engine` runs them.
 //! `monitor` turns their outcomes into the desired table, `table` writes that to the kernel, and `notify` reports events.
 //! `daemon` is the event loop and `control` is its control socket. `once` implements `tcpcheck TARGET...`, and `explain`
-//! implements `tcpcheck explain`. `compat` has keepalived's formats.
+//! implements `tcpcheck explain`. `rules` holds the running table of `--rules`, and `compat` has keepalived's formats.
 
 mod allowed_scripts;
 pub mod checks;
@@ -23,6 +23,7 @@ mod monitor;
 mod notify;
 mod once;
 mod passive;
+mod rules;
 mod scale_out;
 mod subcommand_hints;
 mod table;
@@ -76,7 +77,7 @@ fn run(cli: Cli) -> anyhow::Result<u8> {
                 return Ok(status);
             }
             args.id.apply();
-            daemon::start::run(&args)
+            daemon::start::run(&args.with_implied())
         }
         Some(Action::Status(args)) => client::status(&args),
         Some(Action::Metrics(args)) => client::metrics(&args),

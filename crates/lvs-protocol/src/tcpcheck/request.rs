@@ -43,6 +43,9 @@ pub enum Request {
     Serving(Drained),
     /// Reports a change that `ipvsctl` has made. The response is a note on its effect, which may be empty.
     Typed(Op),
+    /// Sent before and after `ipvsctl` uses the running table. The daemon schedules the edits that it has not applied yet.
+    /// If there are none, it first stores the edits that other programs have made in the kernel.
+    SyncRules,
 }
 
 /// Why the daemon rejects a request. Released clients match "is not understood" and "is not a real server".
@@ -88,6 +91,7 @@ impl Request {
             // Any user may send the requests above.
             _ if !trusted => return Err(RequestError::Denied),
             ("reload", "") => Self::Reload,
+            ("sync", "rules") => Self::SyncRules,
             ("drain", arguments) => {
                 let (arguments, require_quorum) = strip_flag(arguments, " quorum");
                 let (list, now) = strip_flag(arguments, " now");
@@ -120,6 +124,7 @@ impl fmt::Display for Request {
             Self::Metrics => f.write_str("metrics"),
             Self::Snmp => f.write_str("snmp"),
             Self::Entries(server) => write!(f, "places {server}"),
+            Self::SyncRules => f.write_str("sync rules"),
             Self::Reload => f.write_str("reload"),
             Self::Drain { servers, mode, require_quorum } => {
                 let now = if *mode == DrainMode::Now { " now" } else { "" };

@@ -16,6 +16,9 @@ pub struct Status {
     /// The configuration file.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub config: Option<LoadedConfig>,
+    /// With `--rules`, the number of edits that the rules file lacks.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unsaved_changes: Option<usize>,
     /// The virtual servers, in configuration order.
     pub services: Vec<Service>,
     /// Why each MISC_CHECK program that is not run at all was rejected.

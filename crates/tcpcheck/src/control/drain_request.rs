@@ -27,7 +27,9 @@ impl DrainRequest {
     ) -> Result<Self, RequestError> {
         let mut drains = monitor.drains().clone();
         for &server in &servers {
-            if monitor.services_with(server).next().is_none() {
+            // A drain outlasts the deletion of its server, and must still be able to end.
+            let ends_drain = mode.is_none() && drains.without(server) != drains;
+            if !ends_drain && monitor.services_with(server).next().is_none() {
                 return Err(RequestError::UnknownServer(server));
             }
             drains = match mode {

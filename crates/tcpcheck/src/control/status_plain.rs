@@ -2,6 +2,7 @@
 
 use std::fmt::Write;
 
+use lvs_core::text::pluralize;
 use lvs_protocol::tcpcheck::{Server, Status};
 
 /// Formats the status with one line per server. Scripts rely on the positions of the columns.
@@ -17,14 +18,21 @@ pub(crate) fn render(status: &Status) -> String {
             let _ = writeln!(out, "  by hand: {rule}");
         }
     }
-    out + &script_problems(status)
+    out + &remarks(status)
 }
 
-/// Returns one line for each disabled check and each failed notify script.
-pub(super) fn script_problems(status: &Status) -> String {
+/// Returns one line for each disabled check and each failed notify script, and one for unsaved changes.
+pub(super) fn remarks(status: &Status) -> String {
     let mut out = String::new();
     for why in &status.disabled_checks {
         let _ = writeln!(out, "MISC_CHECK disabled: {why}");
+    }
+    if let Some(count @ 1..) = status.unsaved_changes {
+        let _ = writeln!(
+            out,
+            "{}, which a reboot loses; save the table with 'ipvsctl -Sn'",
+            pluralize(count, "unsaved change")
+        );
     }
     out + &status.notify.to_string()
 }

@@ -5,7 +5,7 @@ use std::ffi::OsString;
 use lvs_core::text::{plain, wrap};
 use lvs_protocol::tcpcheck::{Server, Service, Status};
 
-use crate::control::status_plain::{script_problems, seconds_in_state, span, state};
+use crate::control::status_plain::{remarks, seconds_in_state, span, state};
 
 const MAX_COLUMNS: usize = 80;
 const ADDRESS_HEADING: &str = "REAL SERVER";
@@ -31,7 +31,7 @@ pub(super) fn render(status: &Status, color: bool) -> String {
     let heading = table.row(ADDRESS_HEADING, &HEADINGS.map(str::to_owned), None);
     table.out = table.paint(&heading, Some(DIM)) + "\n";
     status.services.iter().for_each(|service| table.add_service(service));
-    for failure in script_problems(status).lines() {
+    for failure in remarks(status).lines() {
         table.add_wrapped(0, failure, Some(RED));
     }
     table.out

@@ -36,6 +36,9 @@ impl Daemon {
     /// Handles an edit that `ipvsctl` reports. Returns a note on its effect, which may be empty.
     pub(crate) fn handle_reported_edit(&mut self, op: &Op) -> String {
         let shares = self.must_match_other_directors();
+        if self.rules.is_some() && !shares {
+            return String::new();
+        }
         let Some(table) = &mut self.table else { return String::new() };
         let now = clock::now();
         let is_ours = match op {

@@ -32,6 +32,9 @@ impl Daemon {
             self.withdraw(gone);
         }
         let has_services = services.is_some();
+        if let Some(rules) = self.rules.as_mut().filter(|_| has_services) {
+            rules.withheld.update(&self.monitor, now);
+        }
         let mut printed = None;
         if let Some((mut want, gone)) = services {
             if let Some(table) = self.table.as_mut().filter(|_| self.announcer.is_some()) {
@@ -77,6 +80,24 @@ impl Daemon {
             table.set_order(self.monitor.order());
             table.apply(want, &gone, now);
         }
+    }
+
+    /// Reads the IPVS table, and adopts or reverts the changes of other programs.
+    pub(super) fn resync(&mut self, now: Time) {
+        let Some(mut table) = self.table.take() else { return };
+        if self.announcer.is_some() || !table.can_skip_resync(now) {
+            let (mut want, mut gone) = (self.monitor.table(), BTreeSet::new());
+            self.adapt_to_host(&mut want, &mut gone);
+            if self.announcer.is_some() {
+                table.set_idle_weights(self.monitor.order_for_mh(&mut want));
+            }
+            table.resync(&want, &gone, now, &mut |changes| match self.rules {
+                Some(_) => self.adopt_into_rules(changes, &want),
+                None => self.adopt_manual_edits(changes),
+            });
+        }
+        self.table = Some(table);
+        self.announce(now);
     }
 
     /// Adapts the wanted services to this host: to its kernel's `sh` slots, and to the VIPs that it holds (`--by-vip`).

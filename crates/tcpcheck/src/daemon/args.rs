@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use clap::{Args, ValueHint};
+use clap::{ArgGroup, Args, ValueHint};
 use lvs_core::compatibility::Compatibility;
 use lvs_core::conf::Parsed;
 use lvs_core::ipvs::table::ServiceFlags;
@@ -22,7 +22,11 @@ use crate::notify::events_output::Events;
 
 /// The arguments of `tcpcheck watch`.
 #[derive(Clone, Debug, Args)]
+#[command(group = ArgGroup::new("table").args(["ipvs", "rules"]).multiple(true))]
 pub(crate) struct WatchArgs {
+    /// Load the table that 'ipvsctl -Sn' has saved, and keep later edits with ipvsctl; implies --ipvs
+    #[arg(long, value_name = "FILE", conflicts_with = "config", value_hint = ValueHint::FilePath)]
+    pub rules: Option<String>,
     /// The virtual servers: a keepalived.conf, or the output of 'ipvsctl -Sn' or 'ipvsctl list --json'
     #[arg(long, short = 'f', value_name = "FILE", default_value = DEFAULT_PATH, value_hint = ValueHint::FilePath)]
     pub config: String,
@@ -42,14 +46,14 @@ pub(crate) struct WatchArgs {
     #[arg(long, default_value = "10s", value_name = "TIME", value_parser = parse_duration)]
     pub resync: Duration,
     /// Remove the configured services from the table on exit
-    #[arg(long, requires = "ipvs")]
+    #[arg(long, requires = "table")]
     pub clear_on_exit: bool,
     /// Add the VIP of each virtual server that has its quorum to this interface, for a routing daemon to announce
-    #[arg(long, value_name = "IFACE", requires = "ipvs")]
+    #[arg(long, value_name = "IFACE", requires = "table")]
     pub announce: Option<String>,
     /// Balance only the VIPs that this node holds, and serve the others locally (for two directors that are also real
     /// servers and each master of a different VIP)
-    #[arg(long, requires = "ipvs", conflicts_with = "announce")]
+    #[arg(long, requires = "table", conflicts_with = "announce")]
     pub by_vip: bool,
     /// Dry run: describe the checks and print the rules that would be applied
     #[arg(long)]
@@ -94,6 +98,14 @@ pub(crate) struct WatchArgs {
 }
 
 impl WatchArgs {
+    /// Sets the options that `--rules` implies.
+    pub(crate) fn with_implied(mut self) -> Self {
+        if let Some(file) = &self.rules {
+            (self.config, self.ipvs) = (file.clone(), true);
+        }
+        self
+    }
+
     /// Returns an error message if two flags conflict.
     pub(crate) fn conflict(&self) -> Option<&'static str> {
         let shorter = self.hold_down_max.zip(self.hold_down).is_some_and(|(max, base)| max < base);

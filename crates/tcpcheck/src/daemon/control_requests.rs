@@ -25,8 +25,12 @@ impl Daemon {
     /// Executes a request and returns the body of the response, or `None` for a reload, which responds when it has finished.
     fn execute_request(&mut self, request: &control_socket::Request) -> anyhow::Result<Option<String>> {
         let control_socket::Request { client, ref line, trusted } = *request;
+        let request = Request::parse(line, trusted)?;
+        if !matches!(request, Request::SyncRules | Request::Typed(_)) {
+            self.follow_edits(clock::now());
+        }
         let monitor = &self.monitor;
-        Ok(Some(match Request::parse(line, trusted)? {
+        Ok(Some(match request {
             Request::Status => self.status_json(trusted, None),
             Request::StatusWithConnections => {
                 self.status_json(trusted, Counts::read(monitor.config(), monitor.services()))
@@ -49,6 +53,10 @@ impl Daemon {
             }
             Request::Checked(server, age) => readiness::respond(monitor, server, Some(clock::now() - age)),
             Request::Serving(server) => readiness::respond(monitor, server, None),
+            Request::SyncRules => {
+                self.sync_rules(clock::now());
+                String::new()
+            }
             Request::Typed(op) => self.handle_reported_edit(&op) + "\n",
         }))
     }
@@ -68,9 +76,10 @@ impl Daemon {
         Ok(request.response(&self.monitor))
     }
 
-    fn status_json(&self, trusted: bool, counts: Option<Counts>) -> String {
+    fn status_json(&mut self, trusted: bool, counts: Option<Counts>) -> String {
+        let unsaved_changes = self.compare_with_rules_file();
         let config = self.loaded_config.as_ref().map(|config| config.for_client(trusted));
-        let mut status = Status { config, ..self.status(trusted) };
+        let mut status = Status { config, unsaved_changes, ..self.status(trusted) };
         if let Some(counts) = counts {
             status.set_connections(&counts.seen);
         }

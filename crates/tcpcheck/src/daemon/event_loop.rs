@@ -1,6 +1,5 @@
 //! The daemon's state and main loop. It dispatches check outcomes, timers, signals and control requests.
 
-use std::collections::BTreeSet;
 use std::io;
 use std::os::fd::OwnedFd;
 use std::sync::Arc;
@@ -19,13 +18,14 @@ use lvs_core::sys::run_dir;
 use lvs_core::sys::signals::{ReceivedSignal, SignalCommand};
 use lvs_core::time::Time;
 
+use super::load_rules::Rules;
 use crate::allowed_scripts::Programs;
 use crate::compat::dump;
 use crate::config::run_file;
 use crate::config::via_vip::all_vips;
 use crate::control;
 use crate::daemon::args::WatchArgs;
-use crate::daemon::reload::PreparedReload;
+use crate::daemon::reload::Reload;
 use crate::daemon::served_vips_file::ServedFile;
 use crate::daemon::sync_daemons::SyncDaemons;
 use crate::engine::{Engine, FIRST_CALLER_TOKEN};
@@ -57,10 +57,12 @@ pub(crate) struct Daemon {
     pub monitor: Monitor,
     /// The kernel's IPVS table, with `--ipvs`.
     pub table: Option<KernelTable>,
+    /// The running table, with `--rules`.
+    pub(super) rules: Option<Rules>,
     pub(super) debounce: Debounce,
     pub(super) notify: Notifications,
     /// The control socket, metrics listener, signals and background reload.
-    pub(super) runtime: DaemonRuntime<PreparedReload>,
+    pub(super) runtime: DaemonRuntime<Reload>,
     /// The subscription to address changes, with `ha_suspend`, `--announce` or `--by-vip`.
     pub(super) addresses: Option<AddressMonitor>,
     /// The file from which vrrpd reads the served VIPs.
@@ -90,9 +92,10 @@ pub(crate) struct Daemon {
 
 impl Daemon {
     /// Creates the daemon without starting its checks. Fails if descriptors run out or the control socket cannot be created.
-    pub(crate) fn new(
+    pub(super) fn new(
         monitor: Monitor,
         table: Option<KernelTable>,
+        mut rules: Option<Rules>,
         notify: Notifications,
         args: WatchArgs,
         seed: u64,
@@ -110,6 +113,9 @@ impl Daemon {
             (None, Some(table)) => Some(run_file(table.owner.place, ".sock")?),
             (None, None) => None,
         };
+        if let (Some(rules), Some(socket)) = (&mut rules, &socket) {
+            rules.store.running.socket = std::path::absolute(socket)?;
+        }
         let control = socket.map(|path| control::listen(&path, args.compatibility())).transpose()?.flatten();
         let mut runtime = DaemonRuntime::new(control, control::result, clock::now())?;
         if table.is_some() {
@@ -134,6 +140,7 @@ impl Daemon {
             engine,
             monitor,
             table,
+            rules,
             debounce: Debounce::default(),
             notify,
             runtime,
@@ -190,6 +197,7 @@ impl Daemon {
             let until = [
                 self.monitor.deadline(),
                 self.changes_due(),
+                self.edits_due(),
                 self.table.as_ref().map(|t| t.next_resync),
                 self.notify.deadline(),
                 self.local_vips.as_ref().and_then(LocalVips::deadline),
@@ -242,17 +250,14 @@ impl Daemon {
         if self.notify.deadline().is_some_and(|due| due <= now) {
             self.notify.reap(now);
         }
-        if let Some(mut table) = self.table.take_if(|t| t.next_resync <= now) {
-            if self.announcer.is_some() || !table.can_skip_resync(now) {
-                let (mut want, mut gone) = (self.monitor.table(), BTreeSet::new());
-                self.adapt_to_host(&mut want, &mut gone);
-                if self.announcer.is_some() {
-                    table.set_idle_weights(self.monitor.order_for_mh(&mut want));
-                }
-                table.resync(&want, &gone, now, &mut |changes| self.adopt_manual_edits(changes));
+        if self.edits_due().is_some_and(|due| due <= now) {
+            self.follow_edits(now);
+        }
+        if self.table.as_ref().is_some_and(|table| table.next_resync <= now) {
+            match self.rules {
+                Some(_) => self.resync_rules(now),
+                None => self.resync(now),
             }
-            self.table = Some(table);
-            self.announce(now);
         }
         if self.engine.take_shortage() && self.shortage_log.pass(now).is_some() {
             let limit = self.engine.limit();

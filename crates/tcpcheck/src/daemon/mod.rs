@@ -11,6 +11,8 @@ mod check_outcomes;
 mod control_requests;
 pub(crate) mod dry_run;
 mod event_loop;
+mod follow_edits;
+mod load_rules;
 pub(crate) mod local_addresses;
 mod realtime;
 pub(crate) mod reload;

@@ -2,16 +2,16 @@
 
 use log::Level;
 use lvs_core::conf::schema::Tool;
-use lvs_core::conf::{Config, Diag, Severity};
+use lvs_core::conf::{Config, Diag, Parsed, Severity};
 use lvs_core::runtime::daemon::dump_files::DumpFiles;
 use lvs_core::runtime::loaded_config::LoadedConfig;
-use lvs_core::runtime::ownership::service_owner::ServiceOwnerError;
 use lvs_core::sys::clock;
 use lvs_core::sys::process::background_task::Background;
 use lvs_core::sys::process::memory;
 use lvs_core::time::Time;
 
 use super::Daemon;
+use super::load_rules::RulesReload;
 use crate::allowed_scripts::Programs;
 use crate::config::notices;
 use crate::config::options::Options;
@@ -30,7 +30,7 @@ const CLEANUP_STACK_BYTES: usize = 128 << 10;
 /// A parsed configuration with everything that can be prepared before it is applied.
 pub(super) struct PreparedReload {
     next: NextConfig,
-    loaded: LoadedConfig,
+    loaded: Option<LoadedConfig>,
     dump_files: DumpFiles,
     programs: Programs,
     notes: LogLines,
@@ -41,50 +41,74 @@ pub(super) struct PreparedReload {
     old: CurrentConfig,
 }
 
-fn read(args: &WatchArgs, old: CurrentConfig) -> anyhow::Result<PreparedReload> {
+/// The result of reading the file for a reload.
+pub(super) enum Reload {
+    Config(Box<PreparedReload>),
+    Rules(Box<RulesReload>),
+}
+
+fn read(args: &WatchArgs, old: CurrentConfig) -> anyhow::Result<Reload> {
+    if args.rules.is_some() {
+        return Ok(Reload::Rules(RulesReload::read(&args.config)?.into()));
+    }
     let loaded = LoadedConfig::read(args.config.as_ref(), Tool::Tcpcheck);
-    let parsed = args.load(false)?;
+    Ok(Reload::Config(prepare(args, old, args.load(false)?, Some(loaded)).into()))
+}
+
+/// Prepares a configuration. `loaded` is `None` for an edit of the running table, which reads no file and repeats no warning.
+pub(super) fn prepare(
+    args: &WatchArgs,
+    old: CurrentConfig,
+    parsed: Parsed,
+    loaded: Option<LoadedConfig>,
+) -> PreparedReload {
     let (dump_files, (mut config, findings)) = (DumpFiles::of(&parsed), parsed.into());
-    let mut notes = warnings(&findings, &config, &args.options());
+    let (mut notes, mut drains) = (Vec::new(), None);
+    if loaded.is_some() {
+        notes = warnings(&findings, &config, &args.options());
+        drains = args.drain_file.as_ref().map(|path| drain_file::load(path, &config));
+    }
     let (programs, more) = Programs::prepare(&mut config, args.compatibility());
     notes.extend(more);
-    let drains = args.drain_file.as_ref().map(|path| drain_file::load(path, &config));
     let next = NextConfig::new(&old, config);
     let changes = shortened(differences(&old, &next)).collect();
-    Ok(PreparedReload { next, loaded, dump_files, programs, notes, drains, changes, old })
+    PreparedReload { next, loaded, dump_files, programs, notes, drains, changes, old }
 }
 
 impl Daemon {
     /// Starts reading the configuration in the background.
     pub(super) fn start_reload(&mut self) {
+        self.sync_rules(clock::now());
         let (args, current) = (self.args.clone(), self.monitor.current());
         self.runtime.load_config(clock::now(), move || read(&args, current).map_err(|e| e.to_string()));
     }
 
     /// Applies a configuration that was read successfully. Returns the response for the control client.
-    pub(super) fn reload(
-        &mut self,
-        read: Result<PreparedReload, String>,
-        now: Time,
-    ) -> Result<String, String> {
-        let kept = read
-            .and_then(|reading| self.claim_services(&reading).map(|()| reading).map_err(|e| e.to_string()));
-        let reading = kept.map_err(|why| format!("{why}\nthe old configuration stays active"))?;
-        self.apply_reload(reading, now);
-        Ok(format!("{} taken anew", self.args.config))
+    pub(super) fn reload(&mut self, read: Result<Reload, String>, now: Time) -> Result<String, String> {
+        let result = match read {
+            Ok(Reload::Config(prepared)) => self.apply_reload(*prepared, now).map(|()| Vec::new()),
+            Ok(Reload::Rules(reload)) => self.reload_rules(*reload, now),
+            Err(why) => Err(anyhow::Error::msg(why)),
+        };
+        let notes = result.map_err(|why| format!("{why}\nthe old configuration stays active"))?;
+        let done = format!("{} taken anew", self.args.config);
+        log::info!("{done}");
+        Ok(notes.into_iter().map(|(_, line)| line + "\n").collect::<String>() + &done)
     }
 
-    /// Claims the services of the new configuration. Fails if another daemon owns one of them.
-    fn claim_services(&self, reading: &PreparedReload) -> Result<(), ServiceOwnerError> {
-        let services = || reading.next.keys.iter().flatten().copied().collect();
-        self.table.as_ref().map_or(Ok(()), |table| table.owner.change(services()))
-    }
-
-    fn apply_reload(&mut self, reading: PreparedReload, now: Time) {
-        let PreparedReload { next, loaded, dump_files, programs, notes, drains, changes, old } = reading;
-        (self.loaded_config, self.dump_files) = (Some(loaded), dump_files);
+    /// Makes a configuration active. Fails without a change if another daemon owns one of its services.
+    pub(super) fn apply_reload(&mut self, reading: PreparedReload, now: Time) -> anyhow::Result<()> {
+        let PreparedReload { mut next, loaded, dump_files, programs, notes, drains, changes, old } = reading;
+        if let Some(table) = &self.table {
+            table.owner.change(next.keys.iter().flatten().copied().collect())?;
+        }
+        (self.loaded_config, self.dump_files) = (loaded.or(self.loaded_config.take()), dump_files);
         // Pending events refer to servers by their indexes in the old configuration, so flush them first.
         self.apply_changes(now);
+        if let (Some(rules), Some(table)) = (&self.rules, &mut self.table) {
+            next.failed = rules.withheld.failed_servers(&next.config);
+            table.reread(now);
+        }
         log_all(&notes);
         // Only the old configuration has the notify scripts of removed servers. `changes` covers these events in the log.
         for event in self.monitor.leaving_events(&next) {
@@ -127,8 +151,8 @@ impl Daemon {
             log::debug!("cannot start the thread that frees the old configuration: {e}");
         }
         changes.iter().for_each(|line| log::info!("{line}"));
-        log::info!("{} taken anew", self.args.config);
         self.update_systemd();
+        Ok(())
     }
 }
 
@@ -179,7 +203,7 @@ mod tests {
         let (table, saved_state) = (Table::default(), SavedState::default());
         let (monitor, _) = Monitor::start(config, args.options(), saved_state, &table, 1, now);
         let notify = Notifications::new(None, true).unwrap();
-        let mut daemon = Daemon::new(monitor, None, notify, *args, 1).unwrap();
+        let mut daemon = Daemon::new(monitor, None, None, notify, *args, 1).unwrap();
         daemon.set_programs(programs);
 
         daemon.monitor.observe(0, Outcome::Fail(Reason::Refused), now);

@@ -51,8 +51,8 @@ pub(super) fn load_saved_state(
     if let Some(drains) = drains {
         saved_state.drains = drains;
     }
-    if args.announce.is_some() || args.by_vip {
-        // All directors must have the same table, so manual edits are dropped.
+    if args.announce.is_some() || args.by_vip || args.rules.is_some() {
+        // All directors must have the same table, or the running table has the edits.
         saved_state.edits.clear();
         saved_state.service_edits.clear();
     }
@@ -126,6 +126,9 @@ impl Daemon {
         let Some(table) = &mut self.table else { return };
         if let Err(e) = table.owner.renew(self.monitor.all_keys().collect()) {
             log::error!("the daemon's lock file was deleted and cannot be recreated: {e}");
+        }
+        if let Some(rules) = &mut self.rules {
+            rules.store.restore_files();
         }
         let now = clock::now();
         // After a failure, wait for the scheduled retry. On a full disk each write deletes its temporary file, which leads here.

@@ -18,6 +18,7 @@ use lvs_core::sys::output::{Results, print_error};
 use lvs_core::sys::process::memory;
 use lvs_core::sys::sysctl::{self, Key};
 
+use super::load_rules::Rules;
 use super::{Daemon, dry_run};
 use crate::allowed_scripts::Programs;
 use crate::checks::via_vip;
@@ -34,6 +35,7 @@ use crate::log_lines::{log_all, print_all, shortened};
 use crate::monitor::Monitor;
 use crate::notify::Notifications;
 use crate::notify::events_output::EventOutput;
+use crate::rules::store;
 use crate::scale_out::by_vip::LocalVips;
 use crate::scale_out::mh_order::sort_mh_servers;
 use crate::table::KernelTable;
@@ -46,7 +48,13 @@ pub(crate) fn run(args: &WatchArgs) -> anyhow::Result<u8> {
         return Err(UsageError(why.to_owned()).into());
     }
     let loaded = LoadedConfig::read(args.config.as_ref(), Tool::Tcpcheck);
-    let parsed = args.load(true).map_err(|e| UsageError(e.to_string()))?;
+    let (rules, parsed) = if args.rules.is_some() && !args.explain {
+        let (rules, parsed, notes) = Rules::start(args)?;
+        print_all(&notes);
+        (Some(rules), parsed)
+    } else {
+        (None, args.load(true).map_err(|e| UsageError(e.to_string()))?)
+    };
     let (dump_files, (mut config, findings)) = (DumpFiles::of(&parsed), parsed.into());
     if let Err(e) = config::enter_namespace_of(&config) {
         print_error("tcpcheck", e);
@@ -68,7 +76,7 @@ pub(crate) fn run(args: &WatchArgs) -> anyhow::Result<u8> {
         dry_run::print(config, args.options(), saved_state, &found, Results::stream())?;
         return Ok(0);
     }
-    watch(args, config, loaded, dump_files, drains)
+    watch(args, config, loaded, dump_files, drains, rules)
 }
 
 fn watch(
@@ -77,6 +85,7 @@ fn watch(
     loaded: LoadedConfig,
     dump_files: DumpFiles,
     drains: Option<DrainList>,
+    rules: Option<Rules>,
 ) -> anyhow::Result<u8> {
     if args.checks.via == Via::Vip {
         via_vip::permitted()?;
@@ -92,22 +101,8 @@ fn watch(
     let mut found = Table::default();
     let mut table = None;
     if args.ipvs {
-        let mut client = Client::open()?;
-        let (owner, read) = claim_and_read(&mut client, || {
-            let owner = claim(args, &config)?;
-            if args.compatibility().daemons_run_lifecycle_scripts() {
-                LifecycleScripts::new(&config, Tool::Tcpcheck).run_startup();
-            }
-            Ok(owner)
-        })?;
-        found = read;
-        disable_forwarding_until_master(&config, &mut client);
-        if args.announce.is_some() {
-            sort_mh_servers(&mut client, &found);
-        }
-        let reconciler = Reconciler::new(client, found.clone());
-        let state_file = run_file(owner.place, ".json")?;
-        table = Some(KernelTable::new(reconciler, owner, args.resync, state_file));
+        let (kernel, contents) = open_table(args, &config)?;
+        (table, found) = (Some(kernel), contents);
     }
     let owner = table.as_ref().map(|table| &table.owner);
     let (mut saved_state, notes) =
@@ -117,6 +112,11 @@ fn watch(
         let others = owner.services_of_others();
         saved_state.owned.retain(|key| !others.contains(key));
     }
+    if let Some(rules) = &rules {
+        saved_state.failed = rules.withheld.failed_servers(&config);
+    } else if args.ipvs {
+        store::discard_for(&config).unwrap_or_else(|e| log::error!("{e}"));
+    }
     let now = clock::now();
     let seed = now.as_nanos() ^ (u64::from(std::process::id()) << 40);
     if args.by_vip {
@@ -124,7 +124,7 @@ fn watch(
     }
     let (monitor, commands) = Monitor::start(config, args.options(), saved_state, &found, seed, now);
     let notify = Notifications::new(EventOutput::open(args.events, args.ipvs)?, args.ipvs)?;
-    let mut daemon = Daemon::new(monitor, table, notify, args.clone(), seed)?;
+    let mut daemon = Daemon::new(monitor, table, rules, notify, args.clone(), seed)?;
     (daemon.loaded_config, daemon.dump_files) = (Some(loaded), dump_files);
     daemon.set_programs(programs);
     daemon.execute(commands);
@@ -134,6 +134,25 @@ fn watch(
     }
     log::logger().flush();
     Ok(status?)
+}
+
+/// Claims the configured services, and returns the kernel's table with its current contents.
+fn open_table(args: &WatchArgs, config: &Config) -> anyhow::Result<(KernelTable, Table)> {
+    let mut client = Client::open()?;
+    let (owner, found) = claim_and_read(&mut client, || {
+        let owner = claim(args, config)?;
+        if args.compatibility().daemons_run_lifecycle_scripts() {
+            LifecycleScripts::new(config, Tool::Tcpcheck).run_startup();
+        }
+        Ok(owner)
+    })?;
+    disable_forwarding_until_master(config, &mut client);
+    if args.announce.is_some() {
+        sort_mh_servers(&mut client, &found);
+    }
+    let reconciler = Reconciler::new(client, found.clone());
+    let state_file = run_file(owner.place, ".json")?;
+    Ok((KernelTable::new(reconciler, owner, args.resync, state_file), found))
 }
 
 fn print_warnings(lines: &[String]) {
@@ -180,6 +199,7 @@ impl Daemon {
             table.next_resync = now + table.interval;
         }
         self.save_state(now);
+        self.rules.iter_mut().for_each(Rules::finish_start);
         self.warn_about_sysctls();
         memory::trim();
         memory::drop_code_pages();

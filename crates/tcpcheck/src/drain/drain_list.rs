@@ -40,7 +40,12 @@ impl DrainList {
         let known: BTreeSet<_> = servers(config)
             .flat_map(|(_, _, s)| [Drained::Server(*s.endpoint), Drained::Host(s.endpoint.addr)])
             .collect();
-        self.0.keys().copied().filter(move |one| !known.contains(one))
+        self.entries().filter(move |one| !known.contains(one))
+    }
+
+    /// Iterates over the drained servers and hosts.
+    pub fn entries(&self) -> impl Iterator<Item = Drained> {
+        self.0.keys().copied()
     }
 
     /// Returns the drain mode of a real server, if it or its whole host is drained.

@@ -38,6 +38,8 @@ pub(crate) struct SavedState {
     pub owned: BTreeSet<ServiceKey>,
     /// The other services in the table. No notify script has run for them.
     pub foreign: BTreeSet<ServiceKey>,
+    /// The real servers that start as down even if the kernel lacks their service.
+    pub failed: BTreeSet<ServerId>,
     /// The list of drained servers.
     pub drains: DrainList,
     /// The manual edits in effect, each with the server's configured weight at that time.
@@ -91,8 +93,9 @@ impl Monitor {
             .map(|(id, ..)| id)
             .chain(changed.iter().copied())
             .collect();
-        let known = |id: ServerId| {
-            serving[id.vs as usize].as_ref().map(|s| s[id.rs as usize] || removed.contains(&id))
+        let known = |id: ServerId| match &serving[id.vs as usize] {
+            Some(serving) => Some(serving[id.rs as usize] || removed.contains(&id)),
+            None => saved_state.failed.contains(&id).then_some(false),
         };
         let wanted = configured_checks(&config, &monitor.options);
         drop_checks(&mut config);

@@ -9,7 +9,7 @@ use lvs_core::ipvs::table::{ServiceKey, Table};
 use lvs_core::time::Time;
 
 use super::{EngineCommand, Monitor, MonitoredCheck, MonitoredServer, MonitoredService};
-use crate::config::build_checks::{ConfiguredCheck, configured_checks, servers};
+use crate::config::build_checks::{ConfiguredCheck, ServerId, configured_checks, servers};
 use crate::config::options::Options;
 use crate::monitor::deferred_mh_services::DeferredServices;
 use crate::monitor::event::{Event, EventKind};
@@ -29,6 +29,8 @@ pub(crate) struct NextConfig {
     pub config: Config,
     pub keys: Vec<Vec<ServiceKey>>,
     pub checks: Vec<ConfiguredCheck>,
+    /// The real servers that start as down if they are new.
+    pub failed: BTreeSet<ServerId>,
     /// Maps the new configuration's servers to the old one's.
     before: Counterparts,
     /// Maps the old configuration's servers to the new one's.
@@ -43,7 +45,7 @@ impl NextConfig {
         let (before, after) = (Counterparts::new(new, old), Counterparts::new(old, new));
         let checks = configured_checks(&config, &current.options);
         drop_checks(&mut config);
-        Self { config, keys, checks, before, after }
+        Self { config, keys, checks, failed: BTreeSet::new(), before, after }
     }
 }
 
@@ -58,7 +60,7 @@ impl Monitor {
     /// Applies a new configuration and returns the commands for the engine. Servers and checks that remain keep their state.
     /// A newly added server gets a down event if it shares a check that is already down.
     pub(crate) fn reload(&mut self, next: NextConfig, seed: u64, now: Time) -> Vec<EngineCommand> {
-        let NextConfig { config, keys, checks, before, .. } = next;
+        let NextConfig { config, keys, checks, failed, before, .. } = next;
         // The indexes of virtual servers change, so the daemon must suspend checks again.
         let suspended = std::mem::take(&mut self.suspended);
         self.deferred = DeferredServices::default();
@@ -66,7 +68,10 @@ impl Monitor {
         let service_edits: Vec<_> = self.service_edits().cloned().collect();
         let old = std::mem::take(&mut self.services);
         let old_server = |id| before.real_server(id).map(|id| old[id.vs].server(id.rs));
-        let known = |id| Some(old_server(id)?.health().up);
+        let known = |id| match old_server(id) {
+            Some(old) => Some(old.health().up),
+            None => failed.contains(&id).then_some(false),
+        };
 
         let mut commands = Vec::new();
         let checks = self.carry_over(checks, &suspended, &known, seed, now, &mut commands);

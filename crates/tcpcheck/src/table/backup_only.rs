@@ -16,6 +16,12 @@ pub(crate) fn handover_may_zero_weights(config: &Config) -> bool {
     daemon.is_some_and(|daemon| !daemon.follows_instance() || is_backup_only()) && is_a_real_server(config)
 }
 
+/// Like [`handover_may_zero_weights`], for a configuration that does not describe vrrpd's sync daemons.
+pub(crate) fn host_allows_dual_role(config: &Config) -> bool {
+    let daemons = Client::open().ok().and_then(|mut client| client.daemons().ok());
+    is_backup_only() || daemons.is_some_and(|daemons| daemons.len() > 1) || is_a_real_server(config)
+}
+
 /// Returns true if this host is a real server of any service, including those with a firewall mark or NAT.
 fn is_a_real_server(config: &Config) -> bool {
     let own = addresses();

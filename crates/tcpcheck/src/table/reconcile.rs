@@ -157,6 +157,16 @@ impl<I: Ipvs> Reconciler<I> {
         Ok(self.send(&ops))
     }
 
+    /// Replaces the cached table. If the read fails, it returns false, and the next resync finds no manual edits.
+    pub(crate) fn reread(&mut self) -> bool {
+        let Ok(table) = self.ipvs.read() else {
+            self.record_cleared(&Op::Flush);
+            return false;
+        };
+        self.mirror = table;
+        true
+    }
+
     /// Updates the cached table with an operation that has already been applied.
     pub(crate) fn note(&mut self, op: &Op) {
         step(&mut self.mirror, op);

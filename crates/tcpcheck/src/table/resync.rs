@@ -150,6 +150,19 @@ impl KernelTable {
         is_unchanged
     }
 
+    /// Reads the table after `ipvsctl` has changed it, so that its changes are neither repeated nor taken for another program's.
+    pub(crate) fn reread(&mut self, now: Time) {
+        self.listed = None;
+        if !self.reconciler.reread() {
+            self.next_resync = now;
+        }
+    }
+
+    /// Returns true if the last resync found a weight of 0, which only the next one adopts.
+    pub(crate) fn is_decision_deferred(&self) -> bool {
+        self.reconciler.is_decision_deferred()
+    }
+
     /// Records a manual edit that `ipvsctl` reported.
     pub(crate) fn note(&mut self, op: &Op) {
         self.listed = None;

@@ -1,0 +1,78 @@
+//! Publishes which servers must get no clients, and remembers the failures of servers that have just been deleted.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use lvs_core::conf::Config;
+use lvs_core::desired;
+use lvs_core::time::Time;
+use lvs_protocol::running_table::{SharedFile, Withheld};
+
+use crate::config::build_checks::{ServerId, servers};
+use crate::monitor::Monitor;
+
+/// How long a deleted server still counts as failed. That is enough for a script that clears the table and builds it again.
+const FAILURE_MEMORY: Duration = Duration::from_secs(60);
+
+/// The daemon's side of [`SharedFile::Withheld`].
+pub(crate) struct WithheldFile {
+    servers: Withheld,
+    /// When each failed server that has left the table is forgotten.
+    expiries: BTreeMap<SocketAddr, Time>,
+    is_written: bool,
+}
+
+impl WithheldFile {
+    /// Continues from the previous daemon's file. Without one, the kernel's table shows which servers were down.
+    pub(crate) fn read() -> Self {
+        let servers = SharedFile::Withheld.read().ok().flatten().unwrap_or_default();
+        Self { servers, expiries: BTreeMap::new(), is_written: false }
+    }
+
+    /// Returns the real servers of a configuration that have failed, even if the monitor no longer knows them.
+    pub(crate) fn failed_servers(&self, config: &Config) -> BTreeSet<ServerId> {
+        let (keys, mut failed) = (desired::keys(config), BTreeSet::new());
+        for (id, _, server) in servers(config) {
+            if keys[id.vs as usize].iter().any(|key| self.servers.has_failed(key, *server.endpoint)) {
+                failed.insert(id);
+            }
+        }
+        failed
+    }
+
+    /// Writes the file if it is missing or the monitor's state has changed. The next call repeats a failed write.
+    pub(crate) fn update(&mut self, monitor: &Monitor, now: Time) {
+        let (mut failed, mut serving) = (BTreeMap::new(), Vec::new());
+        for service in monitor.services() {
+            for (id, server, state) in service.servers() {
+                let (address, health) =
+                    (SocketAddr::new(server.endpoint.addr, server.endpoint.port), state.health());
+                if health.suspected || !(health.up || health.kept) {
+                    failed.insert(address, BTreeSet::new());
+                } else {
+                    serving.push((address, service.keys(), monitor.checks_of(id).next().is_some()));
+                }
+            }
+        }
+        let mut deleted = self.servers.failed.clone();
+        deleted.retain(|address, _| !failed.contains_key(address));
+        for (address, ..) in serving.iter().filter(|(.., has_checks)| *has_checks) {
+            deleted.remove(address);
+        }
+        self.expiries.retain(|address, _| deleted.contains_key(address));
+        deleted.retain(|address, _| now < *self.expiries.entry(*address).or_insert(now + FAILURE_MEMORY));
+        failed.append(&mut deleted);
+        for (address, keys, _) in serving {
+            if let Some(services) = failed.get_mut(&address) {
+                services.extend(keys);
+            }
+        }
+        let servers = Withheld { failed, drained: monitor.drains().entries().collect() };
+        if servers != self.servers || !self.is_written || !SharedFile::Withheld.exists() {
+            // The writers of the other files in /run/lvs report a full disk.
+            self.is_written = SharedFile::Withheld.write(&servers).is_ok();
+            self.servers = servers;
+        }
+    }
+}
