@@ -13,6 +13,7 @@ mod formats;
 mod ipvsadm;
 mod output;
 mod rule_tokenizer;
+mod running_table;
 mod snapshot;
 mod table_lock;
 

@@ -8,6 +8,7 @@ use super::{ProgramName, help, list, notify_tcpcheck, restore, save};
 use crate::ipvsadm::exit_status::{ExitError, MISSING, REFUSED};
 use crate::ipvsadm::invocation::Invocation;
 use crate::output::print_error;
+use crate::running_table;
 
 /// Runs a command line and returns the exit status. Without arguments, it lists the table.
 pub(crate) fn run(program: ProgramName, words: &[String], subcommand_help: fn() -> String) -> u8 {
@@ -80,14 +81,14 @@ pub(super) fn execute(s: &mut Invocation, command: Command) -> Result<u8, ExitEr
 }
 
 pub(super) fn change(s: &mut Invocation, op: Op) -> Result<u8, ExitError> {
-    let mut error = None;
     let ops = [op];
-    s.client.write(&ops, |_, e| error = Some(e)).map_err(|e| ExitError::new(REFUSED, e.text))?;
-    match error {
+    match running_table::load(&mut s.client, &ops).refused.pop() {
         None => {
             notify_tcpcheck::changed(s.program, &ops);
             Ok(0)
         }
-        Some(e) => Err(ExitError { status: REFUSED, text: format!("{}: {e}", ops[0]), ends_restore: false }),
+        Some((_, e)) => {
+            Err(ExitError { status: REFUSED, text: format!("{}: {e}", ops[0]), ends_restore: false })
+        }
     }
 }

@@ -2,7 +2,8 @@
 
 use std::mem::ManuallyDrop;
 
-use lvs_core::ipvs::Info;
+use lvs_core::ipvs::table::{ServiceKey, Table};
+use lvs_core::ipvs::{Info, IpvsError, ServerState, Stats};
 use lvs_core::sys::netlink::ipvs::Client;
 
 use crate::ipvsadm::exit_status::{ExitError, MISSING, USAGE};
@@ -14,6 +15,8 @@ pub(crate) struct Invocation {
     pub(crate) program: ProgramName,
     pub(crate) client: Client,
     pub(crate) info: Info,
+    /// The running table, while `-S` lists it in place of the kernel's.
+    pub(crate) listed: Option<Table>,
     pub(crate) out: OutputBuffer,
     /// Returns the part of `-h` that lists the subcommands.
     pub(crate) subcommand_help: fn() -> String,
@@ -24,7 +27,27 @@ impl Invocation {
     pub(crate) fn open(program: ProgramName, subcommand_help: fn() -> String) -> Result<Self, ExitError> {
         let mut client = Client::open().map_err(|e| ExitError::new(USAGE, e.to_string()))?;
         let info = client.info().map_err(|e| ExitError::new(USAGE, e.text))?;
-        Ok(Self { program, client, info, out: OutputBuffer::new(), subcommand_help })
+        Ok(Self { program, client, info, listed: None, out: OutputBuffer::new(), subcommand_help })
+    }
+
+    /// Calls `each` with every real server of a service that is being listed.
+    pub(crate) fn servers(
+        &mut self,
+        key: &ServiceKey,
+        mut each: impl FnMut(ServerState),
+    ) -> Result<(), IpvsError> {
+        let Some(table) = &self.listed else { return self.client.servers(key, each) };
+        for (&endpoint, &server) in &table.services[key].servers {
+            each(ServerState {
+                endpoint,
+                server,
+                active: 0,
+                inactive: 0,
+                persistent: 0,
+                stats: Stats::default(),
+            });
+        }
+        Ok(())
     }
 
     /// Flushes the output, prints any error and returns the exit status.

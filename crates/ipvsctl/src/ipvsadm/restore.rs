@@ -8,7 +8,6 @@ use std::io::{self, Read};
 use std::os::fd::AsFd;
 
 use lvs_core::conf;
-use lvs_core::ipvs::Ipvs;
 use lvs_core::ipvs::load::Ops;
 use lvs_core::ipvs::plan::Op;
 use lvs_core::rule::{self, Command};
@@ -19,6 +18,7 @@ use lvs_core::table_file::rule_lines::{
     MAX_BAD_LINES, MAX_LINE_BYTES, is_comment, long_line, too_many_bad_lines, words,
 };
 use lvs_core::text::lossy;
+use lvs_protocol::running_table::SharedFile;
 use nix::sys::signal::Signal;
 
 use crate::formats::input_limits::whole;
@@ -28,6 +28,7 @@ use crate::ipvsadm::notify_tcpcheck;
 use crate::ipvsadm::restore_queue::RestoreQueue;
 use crate::output::print_error;
 use crate::rule_tokenizer::{MAX_WORD_BYTES, words_with_c_limits};
+use crate::running_table;
 
 /// The read buffer size, which holds about one batch of lines.
 const READ_BYTES: usize = 16 * 1024;
@@ -81,9 +82,10 @@ impl Input for &[u8] {
 /// The state of a running restore.
 struct Restore {
     execute: Execute,
-    /// The unsent operations. They are either all additions (`adds`) or all other changes.
+    /// The unsent operations. Either all or none of them are sent in bulk (`is_bulk`).
     pending: RestoreQueue,
-    adds: bool,
+    is_bulk: bool,
+    has_running_table: bool,
     /// The exit status of the most recent input line. `ipvsadm -R` exits with that of the last line.
     last_status: u8,
     failures: usize,
@@ -115,7 +117,8 @@ fn lines(
     let mut restore = Restore {
         execute,
         pending: RestoreQueue::with_capacity(MAX_PENDING_ADDITIONS),
-        adds: true,
+        is_bulk: true,
+        has_running_table: SharedFile::Table.exists(),
         last_status: 0,
         failures: 0,
         bad_lines: 0,
@@ -199,14 +202,16 @@ impl Restore {
                 for d in dropped.iter().filter(|_| !s.program.emulates_ipvsadm()) {
                     print_error(s.program.name(), format!("line {}: {d}", self.line));
                 }
-                let adds = matches!(op, Op::AddService(..) | Op::AddServer(..));
-                if adds != self.adds {
+                // Each batch rewrites the whole running table, so its edits are collected like additions.
+                let is_bulk = matches!(op, Op::AddService(..) | Op::AddServer(..))
+                    || (self.has_running_table && op.service().is_some());
+                if is_bulk != self.is_bulk {
                     self.send(s);
-                    self.adds = adds;
+                    self.is_bulk = is_bulk;
                 }
                 self.pending.push(op, self.line);
                 self.last_status = 0;
-                let limit = if adds { MAX_PENDING_ADDITIONS } else { BATCH };
+                let limit = if is_bulk { MAX_PENDING_ADDITIONS } else { BATCH };
                 if self.pending.ops().count() == limit {
                     self.send(s);
                 }
@@ -263,7 +268,7 @@ impl Restore {
         // Block signals until new services have their schedulers, without which they would refuse all clients. If
         // blocking fails, load anyway.
         let signals = Signals::new(&[Signal::SIGINT, Signal::SIGTERM, Signal::SIGHUP]);
-        let refused = s.client.load(self.pending.ops(), &mut || None).refused;
+        let refused = running_table::load(&mut s.client, self.pending.ops()).refused;
         if let Ok(signals) = signals {
             // If unblocking fails, the program still exits at the end of its input.
             let _ = signals.unblock();
@@ -271,9 +276,9 @@ impl Restore {
         for (i, e) in &refused {
             self.failed(s, self.pending.line(*i), &format!("{}: {e}", self.pending.ops().at(*i)));
         }
-        // Additions are not reported, as there may be very many. tcpcheck sees them when it next reads the table, and a
+        // Bulk changes are not reported, as there may be very many. tcpcheck sees them when it next reads the table, and a
         // new server has no saved drain weight.
-        if !self.adds {
+        if !self.is_bulk {
             notify_tcpcheck::changed(s.program, &self.pending.ops().without(&refused));
         }
         if refused.last().is_some_and(|(i, _)| i + 1 == self.pending.ops().count()) {

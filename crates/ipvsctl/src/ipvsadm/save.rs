@@ -3,12 +3,14 @@
 use std::fmt::{self, Write};
 
 use lvs_core::ipvs::table::ServiceKey;
-use lvs_core::ipvs::{ServerState, ServiceState};
+use lvs_core::ipvs::{ServerState, ServiceState, Stats};
 use lvs_core::rule::{self, Style};
+use lvs_protocol::running_table::SharedFile;
 
 use crate::ipvsadm::exit_status::ExitError;
 use crate::ipvsadm::invocation::Invocation;
 use crate::ipvsadm::list::{self, Print, Reader};
+use crate::running_table;
 
 struct RuleLines<'a>(Style<'a>);
 
@@ -24,10 +26,27 @@ impl Print for RuleLines<'_> {
     }
 }
 
-/// Prints the rule that creates each service and server.
+/// Prints the rule that creates each service and server, including those that tcpcheck withholds from the kernel.
 pub(crate) fn run(s: &mut Invocation, numeric: bool) -> Result<(), ExitError> {
-    let services = list::services(s)?;
-    let formatter = list::spelling(s, numeric, Reader::Restore, &services)?;
+    if !SharedFile::Table.exists() {
+        let services = list::services(s)?;
+        return print(s, numeric, &services);
+    }
+    let table = running_table::read(&mut s.client)?;
+    let mut services = Vec::new();
+    for (key, entry) in &table.services {
+        services.push(ServiceState { key: *key, service: entry.service.clone(), stats: Stats::default() });
+    }
+    s.listed = Some(table);
+    let result = print(s, numeric, &services);
+    s.listed = None;
+    s.out.flush();
+    running_table::detect_save();
+    result
+}
+
+fn print(s: &mut Invocation, numeric: bool, services: &[ServiceState]) -> Result<(), ExitError> {
+    let formatter = list::spelling(s, numeric, Reader::Restore, services)?;
     let lines = RuleLines(Style { dialect: s.program.dialect(), spell: formatter.as_ref() });
-    list::each(s, &services, true, &lines)
+    list::each(s, services, true, &lines)
 }

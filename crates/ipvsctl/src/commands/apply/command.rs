@@ -6,6 +6,7 @@ use std::io::BufWriter;
 use lvs_core::ipvs::Ipvs;
 use lvs_core::ipvs::op_list::OpList;
 use lvs_core::ipvs::plan::{Op, Scope, changes};
+use lvs_core::ipvs::table::Table;
 use lvs_core::runtime::cli::ConfigId;
 use lvs_core::runtime::ownership::table_owner::OwnerError;
 use lvs_core::sys::netlink::ipvs::Client;
@@ -19,6 +20,7 @@ use crate::drain_saved_weights::SavedWeights;
 use crate::error::Failure;
 use crate::formats::{self, FileArg, PruneArgs};
 use crate::output::{Results, json_line, print_error, written};
+use crate::running_table::{self, Editor};
 use crate::table_lock::TableLock;
 
 /// The options that `apply` and `diff` share.
@@ -92,7 +94,7 @@ pub(crate) fn run_diff(args: &DiffArgs) -> Result<u8, Failure> {
     let (want, scope) = args.wanted.read()?;
     let as_usage_error = |text: String| Failure::Usage(text);
     let mut client = Client::open().map_err(|e| as_usage_error(e.to_string()))?;
-    let now = client.read().map_err(|e| as_usage_error(e.text))?;
+    let now = running_table::read(&mut client).map_err(|e| as_usage_error(e.text))?;
     left_out::warn(&want, &mut client).map_err(|e| as_usage_error(e.text))?;
     let mut ops = changes(&now, &want.table, &scope).peekable();
     let differs = ops.peek().is_some();
@@ -117,14 +119,22 @@ pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
     let mut client = Client::open()?;
     left_out::warn(&want, &mut client)?;
     if args.dry_run {
-        let now = client.read()?;
+        let now = running_table::read(&mut client)?;
         print_lines(changes(&now, &want.table, &scope));
         return Ok(0);
     }
-    let lock = claim()?;
+    let (lock, mut editor) = (claim(), Editor::open(&mut client));
+    let lock = match (lock, &mut editor) {
+        (Err(_), Some(editor)) => require_own_services(editor, &want.table, &scope).map(|()| None)?,
+        (lock, _) => Some(lock?),
+    };
     let signals = Signals::new(&[Signal::SIGINT, Signal::SIGTERM, Signal::SIGHUP])
         .map_err(|e| Failure::File("signals".to_owned(), e))?;
-    let ops = commit(&mut client, &want.table, &scope, args.rollback, &mut || stop_reason(&signals))?;
+    let stop = &mut || stop_reason(&signals);
+    let ops = match editor {
+        Some(mut editor) => commit(&mut editor, &want.table, &scope, args.rollback, stop)?,
+        None => commit(&mut client, &want.table, &scope, args.rollback, stop)?,
+    };
     forget_drains(&ops);
     // A slow reader of the output must not hold up other changes.
     drop(lock);
@@ -133,6 +143,19 @@ pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
     }
     print_lines(ops.iter());
     Ok(0)
+}
+
+/// Fails if the change concerns a service outside the running table, which another daemon may own.
+fn require_own_services(editor: &mut Editor<'_>, want: &Table, scope: &Scope) -> Result<(), Failure> {
+    let now = editor.read()?;
+    for op in changes(&now, want, scope).filter(|op| !editor.owns(op)) {
+        if let Some(key) = op.service().filter(|key| now.services.contains_key(key)) {
+            return Err(Failure::Refused(format!(
+                "nothing is changed, because another program has added {key}; if that is unused, run 'ipvsctl -D {key}'"
+            )));
+        }
+    }
+    Ok(())
 }
 
 /// Reports drained servers that are back in service, and deletes the saved weights of all changed servers.

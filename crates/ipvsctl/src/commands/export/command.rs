@@ -1,17 +1,17 @@
 //! The options and entry point of `export`.
 
 use clap::ValueHint;
-use lvs_core::ipvs::Ipvs;
-use lvs_core::ipvs::plan::{Scope, diff};
 use lvs_core::ipvs::table::Table;
 use lvs_core::runtime::cli::ConfigId;
 use lvs_core::sys::netlink::ipvs::Client;
 use lvs_core::table_file::to_json;
+use lvs_protocol::running_table::rule_text;
 
 use super::keepalived::{self, ExportError};
 use crate::error::Failure;
 use crate::formats::{self, Content};
 use crate::output::Results;
+use crate::running_table;
 
 /// The output format of `export`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
@@ -33,7 +33,7 @@ pub(crate) struct Args {
     format: Format,
     #[command(flatten)]
     id: ConfigId,
-    /// keepalived.conf, the JSON of 'list --json', or rule lines; - is standard input [default: the kernel's table]
+    /// keepalived.conf, the JSON of 'list --json', or rule lines; - is standard input [default: the running table]
     #[arg(value_hint = ValueHint::FilePath)]
     file: Option<String>,
     /// Alternative to the FILE argument
@@ -54,7 +54,7 @@ pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
             Content::Table(file) => file.table,
         },
         Some(file) => formats::table_of(file)?,
-        None => Client::open()?.read()?,
+        None => running_table::read(&mut Client::open()?)?,
     };
     Results::print(&render(&table, args.format).map_err(|e| Failure::Refused(e.to_string()))?);
     Ok(0)
@@ -64,10 +64,7 @@ pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
 pub(super) fn render(table: &Table, format: Format) -> Result<String, ExportError> {
     match format {
         Format::Keepalived => keepalived::render(table),
-        Format::Rules => {
-            let ops = diff(&Table::default(), table, &Scope::Everything);
-            Ok(ops.iter().map(|op| format!("{op}\n")).collect())
-        }
+        Format::Rules => Ok(rule_text(table)),
         Format::Json => {
             let text = serde_json::to_string_pretty(&to_json(table))?;
             Ok(text + "\n")

@@ -88,7 +88,7 @@ fn lookups(s: &mut Invocation, services: &[ServiceState]) -> Result<Lookups, Exi
         if let ServiceKey::Addr { vip, .. } = state.key {
             all.add(protocol, vip);
         }
-        s.client.servers(&state.key, |server| all.add(protocol, server.endpoint))?;
+        s.servers(&state.key, |server| all.add(protocol, server.endpoint))?;
     }
     Ok(all)
 }

@@ -32,7 +32,7 @@ pub(crate) fn each(
     for i in order {
         let state = &services[i as usize];
         servers.clear();
-        s.client.servers(&state.key, |server| servers.push(server))?;
+        s.servers(&state.key, |server| servers.push(server))?;
         let order = if sort { sort_order::servers(&servers) } else { (0..).take(servers.len()).collect() };
         check_format(print.service(s.out.text(), state))?;
         for i in order {
