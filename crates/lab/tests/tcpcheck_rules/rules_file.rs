@@ -1,0 +1,92 @@
+//! When a start or reload replaces the running table with the file.
+
+use lab::SECONDS;
+
+use crate::site::{FILE, Site, WEB, web};
+
+fn add(site: &Site, server: u8) {
+    site.director.ok(&format!("ipvsctl -a {WEB} -r 10.0.0.{server}"));
+}
+
+#[test]
+fn edit_after_a_save_survives_a_reload_and_a_crash() {
+    let site = Site::new(&web(&[(1, 1)]));
+    let daemon = site.watch("");
+    add(&site, 2);
+    assert!(site.director.ok("tcpcheck status").contains("1 unsaved change"));
+    site.director.write(FILE, &site.saved());
+    let status = site.status();
+    assert_eq!(
+        (&status["unsaved_changes"], &status["config"]["changed_on_disk"]),
+        (&0.into(), &false.into())
+    );
+    add(&site, 3);
+    assert!(site.director.ok("tcpcheck reload").contains("1 unsaved change"));
+    daemon.kill();
+    let _daemon = site.watch("");
+    assert_eq!(site.weights(), [(1, 1), (2, 1), (3, 1)]);
+}
+
+#[test]
+fn changed_file_replaces_the_table_and_reports_the_dropped_edits() {
+    let site = Site::new(&web(&[(1, 1)]));
+    let daemon = site.watch("");
+    add(&site, 2);
+    site.director.write(FILE, &web(&[(1, 5)]));
+    let reload = site.director.run("tcpcheck reload").to_string();
+    assert!(reload.contains(&format!("dropped: -a {WEB} -r 10.0.0.2:80")), "{reload}");
+    assert_eq!(site.weights(), [(1, 5)]);
+
+    daemon.kill();
+    add(&site, 3);
+    site.director.write(FILE, &web(&[(1, 6)]));
+    let daemon = site.watch("");
+    assert!(daemon.log().contains(&format!("dropped: -a {WEB} -r 10.0.0.3:80")), "{}", daemon.log());
+    assert_eq!(site.weights(), [(1, 6)]);
+}
+
+#[test]
+fn backup_of_the_file_rolls_back_a_saved_edit() {
+    let site = Site::new(&web(&[(1, 1)]));
+    let _daemon = site.watch("");
+    add(&site, 2);
+    site.save();
+    site.director.write(FILE, &web(&[(1, 1)]));
+    site.director.ok("tcpcheck reload");
+    assert_eq!(site.weights(), [(1, 1)]);
+}
+
+#[test]
+fn unusable_file_never_replaces_the_table() {
+    let site = Site::new(&web(&[(1, 1)]));
+    let mut daemon = site.watch("");
+    add(&site, 2);
+    for damage in ["echo -a oops >>", ": >", "echo garbage >", "rm"] {
+        site.director.sh(&format!("{damage} {FILE}"));
+        assert_ne!(site.director.run("tcpcheck reload").status, 0, "{damage}");
+        daemon.kill();
+        daemon = site.watch("");
+        assert_eq!(site.weights(), [(1, 1), (2, 1)], "{damage}");
+    }
+}
+
+#[test]
+fn first_start_needs_a_file_but_no_rules() {
+    let site = Site::new("");
+    assert_eq!(site.director.run("tcpcheck watch --rules /run/missing").status, 2);
+    let _daemon = site.watch("");
+    site.director.input("ipvsctl -R", &web(&[(1, 1)]));
+    assert_eq!(site.status()["checks"], 1);
+    let second = site.director.run(&format!("tcpcheck watch --rules {FILE}"));
+    assert!(second.status == 1 && second.stderr.contains("another"), "{second}");
+}
+
+#[test]
+fn config_option_discards_the_running_table() {
+    let site = Site::new(&web(&[(1, 1)]));
+    site.watch("").stop(5 * SECONDS);
+    add(&site, 2);
+    let daemon = site.director.spawn(&format!("tcpcheck watch --ipvs --config {FILE}"));
+    daemon.wait_for_line("watching", 10 * SECONDS);
+    assert_eq!(site.saved(), web(&[(1, 1)]));
+}

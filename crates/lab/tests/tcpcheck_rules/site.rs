@@ -1,0 +1,110 @@
+//! A director with `--rules`, and four real servers.
+
+use std::collections::BTreeMap;
+use std::net::{IpAddr, SocketAddr};
+
+use lab::{Daemon, Host, Lab, SECONDS, wait};
+use lvs_core::ipvs::Ipvs;
+use lvs_core::ipvs::table::{ServiceKey, Table};
+use lvs_core::sys::netlink::ipvs::Client;
+use socket2::{Domain, Socket, Type};
+
+pub(crate) const FILE: &str = "/run/rules";
+pub(crate) const WEB: &str = "-t 10.0.0.100:80";
+/// The last byte of each real server's addresses.
+pub(crate) const SERVERS: [u8; 4] = [1, 2, 3, 4];
+
+pub(crate) struct Site {
+    pub director: Host,
+    farm: Host,
+    listeners: BTreeMap<u8, Vec<Socket>>,
+}
+
+impl Site {
+    /// Starts the real servers and writes the rules file.
+    pub(crate) fn new(rules: &str) -> Self {
+        let lab = Lab::new();
+        let director = lab.host("director", &["10.0.0.101/24", "fd00::101/64"]);
+        let addresses = SERVERS.map(|n| [format!("10.0.0.{n}/24"), format!("fd00::{n}/64")]).concat();
+        let farm = lab.host("farm", &addresses.iter().map(String::as_str).collect::<Vec<_>>());
+        director.write(FILE, rules);
+        let mut site = Self { director, farm, listeners: BTreeMap::new() };
+        for server in SERVERS {
+            site.repair(server);
+        }
+        site
+    }
+
+    pub(crate) fn watch(&self, options: &str) -> Daemon {
+        let line = format!("tcpcheck watch --rules {FILE} --interval 1 --retries 0 {options}");
+        let daemon = self.director.spawn(&line);
+        daemon.wait_for_line("watching", 10 * SECONDS);
+        daemon
+    }
+
+    pub(crate) fn fail(&mut self, server: u8) {
+        self.listeners.remove(&server);
+    }
+
+    pub(crate) fn repair(&mut self, server: u8) {
+        let all =
+            [format!("10.0.0.{server}:80"), format!("10.0.0.{server}:8080"), format!("[fd00::{server}]:80")];
+        self.listeners
+            .insert(server, self.farm.on_net(|| all.iter().map(|address| listen(address)).collect()));
+    }
+
+    pub(crate) fn is_down(&self, server: u8) -> bool {
+        !self.listeners.contains_key(&server)
+    }
+
+    /// Returns the servers of [`WEB`] in the kernel, each with its weight.
+    pub(crate) fn weights(&self) -> Vec<(u8, u32)> {
+        let web = kernel_table(&self.director).services.remove(&ServiceKey::tcp([10, 0, 0, 100], 80));
+        let servers = web.into_iter().flat_map(|entry| entry.servers);
+        servers.map(|(endpoint, server)| (last_byte(endpoint.addr), server.weight)).collect()
+    }
+
+    #[track_caller]
+    pub(crate) fn expect(&self, weights: &[(u8, u32)]) {
+        wait(30 * SECONDS, &format!("the weights {weights:?}"), || self.weights() == weights);
+    }
+
+    pub(crate) fn saved(&self) -> String {
+        self.director.ok("ipvsctl -Sn")
+    }
+
+    pub(crate) fn save(&self) {
+        assert_eq!(self.director.sh(&format!("ipvsctl -Sn >{FILE}")).status, 0);
+    }
+
+    pub(crate) fn status(&self) -> serde_json::Value {
+        serde_json::from_str(&self.director.run("tcpcheck status --json").stdout).expect("JSON")
+    }
+}
+
+/// Returns the rules of [`WEB`] with these servers and weights.
+pub(crate) fn web(weights: &[(u8, u32)]) -> String {
+    let servers = weights.iter().map(|(n, weight)| format!("-a {WEB} -r 10.0.0.{n}:80 -g -w {weight}\n"));
+    format!("-A {WEB} -s wrr\n{}", servers.collect::<String>())
+}
+
+pub(crate) fn kernel_table(host: &Host) -> Table {
+    host.on_net(|| Client::open().expect("IPVS").read().expect("the table"))
+}
+
+pub(crate) fn last_byte(address: IpAddr) -> u8 {
+    match address {
+        IpAddr::V4(address) => address.octets()[3],
+        IpAddr::V6(address) => address.octets()[15],
+    }
+}
+
+/// Listens with a backlog that holds all health checks of a test, so that nothing has to accept them.
+fn listen(address: &str) -> Socket {
+    let address: SocketAddr = address.parse().expect("an address");
+    let socket = Socket::new(Domain::for_address(address), Type::STREAM, None).expect("a socket");
+    socket.set_reuse_address(true).expect("SO_REUSEADDR");
+    socket.bind(&address.into()).expect("a free port");
+    socket.listen(4096).expect("a listener");
+    socket
+}
