@@ -5,6 +5,7 @@
 mod measure;
 mod namespace;
 mod prebuilt_batches;
+mod running_table;
 mod table_generator;
 
 use std::io::Write;
@@ -44,7 +45,8 @@ fn measure_all() -> Result<()> {
     loads(&files)?;
     Namespace::fresh(|| lists(&files))?;
     Namespace::fresh(|| start_up(directory))?;
-    memory(directory)
+    memory(directory)?;
+    running_table::measure(&files, directory)
 }
 
 /// The table of 1,020 services with 10 real servers each, as rule lines and as netlink messages.
