@@ -5,5 +5,9 @@
 //! The serialized forms are stable. Scripts read the JSON, and after an upgrade or a downgrade a client meets a running
 //! daemon of another release. A new field therefore needs `#[serde(default)]`.
 
+#[macro_use]
+mod string_enum;
+
 pub mod running_table;
 pub mod tcpcheck;
+pub mod vrrpd;

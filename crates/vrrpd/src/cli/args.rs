@@ -8,11 +8,11 @@ use clap::{Args, Parser, Subcommand};
 use lvs_core::runtime::cli::{BraceTolerance, CheckArgs, CompletionsArgs, ConfigId, dynamic_candidates};
 use lvs_core::runtime::daemon::metrics_server;
 use lvs_core::time::parse_duration;
+use lvs_protocol::vrrpd::control_protocol;
 
 use super::single_router::RouterArgs;
 use super::{client, handover};
 use crate::config::split_brain_mode::Mode;
-use crate::report::control_protocol;
 
 /// Fail over virtual IP addresses between hosts with VRRP version 2 or 3, configured by keepalived.conf.
 ///

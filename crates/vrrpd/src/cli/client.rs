@@ -5,15 +5,15 @@ use std::process::ExitCode;
 use anyhow::{Context, Result, bail};
 use lvs_core::runtime::cli::{Candidate, typed_option_value};
 use lvs_core::sys::output::Results;
+use lvs_protocol::vrrpd::control_protocol::{self, Command, Response};
+use lvs_protocol::vrrpd::{Report, run_dir};
 
 use super::output::print_error;
-use crate::process::run_dir;
-use crate::report::control_protocol::{self, Command, Response};
-use crate::report::{Report, metrics};
+use crate::report::metrics;
 
 fn send(name: &str, command: &Command) -> Result<Response> {
     let socket = run_dir::socket(run_dir::shared(), name).context("cannot locate the control socket")?;
-    control_protocol::send(&socket, command)
+    Ok(control_protocol::send(&socket, command)?)
 }
 
 /// Queries the status of the daemon with this socket name.
@@ -44,7 +44,7 @@ pub(super) fn fail(error: &anyhow::Error) -> ExitCode {
 pub(super) fn instances() -> Vec<Candidate> {
     let socket = typed_option_value("--socket").unwrap_or_else(|| control_protocol::NAME.to_owned());
     let instances = read(&socket).map(|report| report.instances).unwrap_or_default();
-    instances.into_iter().map(|router| (router.name, router.state)).collect()
+    instances.into_iter().map(|router| (router.name, router.state.to_string())).collect()
 }
 
 /// Runs `vrrpd metrics`.
@@ -58,7 +58,12 @@ pub(super) fn execute(socket: &str, command: &Command) -> ExitCode {
 }
 
 pub(super) fn change(socket: &str, command: &Command) -> Result<String> {
-    match send(socket, command)? {
+    message(send(socket, command)?)
+}
+
+/// Returns the output or the error of a command that changes something.
+pub(super) fn message(response: Response) -> Result<String> {
+    match response {
         Response::Done(text) => Ok(text + "\n"),
         Response::Refused(text) => bail!(text),
         Response::Status(_) => bail!("invalid response from vrrpd"),

@@ -7,6 +7,7 @@ use clap::CommandFactory;
 use lvs_core::compatibility::Compatibility;
 use lvs_core::conf::schema::Tool;
 use lvs_core::runtime::cli::parse;
+use lvs_protocol::vrrpd::control_protocol::Command;
 
 use super::args::{Cli, Subcommands};
 use super::output::print_error;
@@ -15,7 +16,6 @@ use super::{
     client, flush, handover, is_master, release, reload, resume, snmp_pass_persist, status, usage_hints,
 };
 use crate::config::load_file::ConfigFile;
-use crate::report::control_protocol::Command;
 
 /// Runs the command line and returns the exit status: 0 for success, 1 for failure, 2 for invalid arguments or configuration.
 pub fn run(args: impl IntoIterator<Item = OsString>) -> ExitCode {

@@ -7,6 +7,7 @@ use std::process::ExitCode;
 use anyhow::anyhow;
 use lvs_core::sys::clock;
 use lvs_core::sys::output::Results;
+use lvs_protocol::vrrpd::run_dir::{self, RunDir};
 
 use super::output::print_error;
 use crate::config::{ConfigSource, DaemonConfig, GarpIntervals, Spec};
@@ -19,7 +20,6 @@ use crate::host::network_io::NetworkIo;
 use crate::host::no_accept::AcceptFilter;
 use crate::host::state_file::{SavedState, StateFile};
 use crate::host::sync_daemons;
-use crate::process::run_dir::{self, RunDir};
 use crate::process::vrid_lock::VridLocks;
 
 /// Runs `vrrpd flush`. It fails while a daemon is running, which would restore the addresses.

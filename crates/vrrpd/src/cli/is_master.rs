@@ -8,12 +8,12 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use lvs_core::runtime::cli::Wait;
 use lvs_core::sys::output::Results;
+use lvs_protocol::vrrpd::{Report, Router, State};
 use nix::ifaddrs::getifaddrs;
 
 use super::args::InstanceArgs;
 use super::client::read;
 use super::output::print_error;
-use crate::report::{Report, Router};
 
 const EXIT_UNKNOWN: u8 = 2;
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -22,7 +22,7 @@ pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(100);
 #[derive(Debug, PartialEq)]
 struct Answer<'a> {
     /// Their common state, or MIXED.
-    state: &'a str,
+    state: State,
     /// A VIP that they do not hold.
     missing: Option<&'a str>,
 }
@@ -50,14 +50,14 @@ fn is_master(args: &InstanceArgs, quiet: bool, timeout: Duration) -> Result<bool
             report => report?,
         };
         let Answer { state, missing } = answer(&report, args.instance.as_deref(), &local_addresses()?)?;
-        let is_master = state == "MASTER" && missing.is_none();
+        let is_master = state == State::Master && missing.is_none();
         if !is_master && pause() {
             continue;
         }
         if !quiet {
             Results::print(&format!("{state}\n"));
         }
-        if let ("MASTER", Some(vip)) = (state, missing) {
+        if let (State::Master, Some(vip)) = (state, missing) {
             print_error(format_args!("{vip} is not on this host; 'vrrpd status' shows more"));
         }
         return Ok(is_master);
@@ -75,7 +75,7 @@ fn answer<'a>(report: &'a Report, name: Option<&str>, local: &BTreeSet<IpAddr>) 
         let names: Vec<&str> = report.instances.iter().map(|i| i.name.as_str()).collect();
         format!("there is no instance {}; there are: {}", name.unwrap_or_default(), names.join(" "))
     })?;
-    let state = if selected.iter().all(|i| i.state == first.state) { &first.state } else { "MIXED" };
+    let state = if selected.iter().all(|i| i.state == first.state) { first.state } else { State::Mixed };
     Ok(Answer { state, missing: selected.iter().find_map(|router| missing_vip(router, local)) })
 }
 
@@ -108,13 +108,13 @@ mod tests {
         let mut report = report(&after_a_takeover());
         report.instances[0].group = Some("G".to_owned());
         let local = [IpAddr::from([192, 168, 15, 111])].into();
-        let master = Answer { state: "MASTER", missing: None };
+        let master = Answer { state: State::Master, missing: None };
         assert_eq!(answer(&report, None, &local).unwrap(), master);
         assert_eq!(answer(&report, None, &BTreeSet::new()).unwrap().missing, Some("192.168.15.111/32"));
-        let (name, state) = ("VI_2".to_owned(), "BACKUP".to_owned());
+        let (name, state) = ("VI_2".to_owned(), State::Backup);
         report.instances.push(Router { name, state, group: None, ..report.instances[0].clone() });
-        assert_eq!(answer(&report, None, &local).unwrap().state, "MIXED");
-        assert_eq!(answer(&report, Some("VI_2"), &local).unwrap().state, "BACKUP");
+        assert_eq!(answer(&report, None, &local).unwrap().state, State::Mixed);
+        assert_eq!(answer(&report, Some("VI_2"), &local).unwrap().state, State::Backup);
         assert_eq!(answer(&report, Some("G"), &local).unwrap(), master);
         assert!(answer(&report, Some("VI_3"), &local).is_err());
         assert!(answer(&Report::default(), None, &local).is_err());

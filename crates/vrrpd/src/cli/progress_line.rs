@@ -5,8 +5,7 @@ use std::os::fd::AsFd;
 
 use lvs_core::sys::output::stdout;
 use lvs_core::sys::terminal::Screen;
-
-use crate::report::handover::CopyProgress;
+use lvs_protocol::vrrpd::CopyProgress;
 
 /// A line that is overwritten as the copy proceeds, and ended when the value is dropped.
 #[derive(Default)]

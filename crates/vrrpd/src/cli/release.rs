@@ -6,14 +6,13 @@ use std::time::Duration;
 use anyhow::{Context, Result, bail, ensure};
 use lvs_core::sys::clock;
 use lvs_core::sys::poll::{Poll, Signals};
+use lvs_protocol::vrrpd::control_protocol::Command;
+use lvs_protocol::vrrpd::{Report, Router, State};
 use nix::sys::signal::Signal::{SIGHUP, SIGINT, SIGQUIT, SIGTERM};
 
 use super::client::{change, finish, read};
 use super::output::print_error;
 use super::progress_line::ProgressLine;
-use crate::protocol::event::State;
-use crate::report::control_protocol::Command;
-use crate::report::{Report, Router};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// The status rounds ages to this, so an event of our own release can seem to be older than the release.
@@ -86,7 +85,7 @@ fn wait(socket: &str, waited: impl Fn() -> f64, signals: Option<&Signals>) -> Re
         }
         let report = read(socket)?;
         // A retired instance with the same name may have been leaving since an earlier reload.
-        let is_leaving = |router: &&Router| router.state == State::Leaving.name() && router.age <= waited();
+        let is_leaving = |router: &&Router| router.state == State::Leaving && router.age <= waited();
         let leaving: Vec<&Router> = report.instances.iter().filter(is_leaving).collect();
         let handover = report.handover.as_ref();
         if let Some(copy) = handover.and_then(|handover| handover.copy) {
@@ -114,14 +113,14 @@ fn latest_takeover(router: &Router) -> f64 {
 
 /// Returns true if the router sent priority 0 in the last `waited` seconds and has heard no other router since.
 fn is_abandoned(router: &Router, waited: f64) -> bool {
-    let left = router.transitions.iter().rfind(|t| t.to == State::Leaving.name() && t.age <= waited);
+    let left = router.transitions.iter().rfind(|t| t.to == State::Leaving && t.age <= waited);
     let has_successor = |since: f64| router.peers.iter().any(|peer| peer.priority > 0 && peer.age < since);
     !router.vips.is_empty() && left.is_some_and(|left| !has_successor(left.age))
 }
 
 /// Returns the routers that a release of `instance`, or of all, changes.
 fn selected<'a>(report: &'a Report, instance: Option<&str>) -> Vec<&'a Router> {
-    let active = report.instances.iter().filter(|router| router.state != State::Released.name());
+    let active = report.instances.iter().filter(|router| router.state != State::Released);
     active.filter(|router| instance.is_none_or(|name| name == router.name)).collect()
 }
 
@@ -129,13 +128,13 @@ fn selected<'a>(report: &'a Report, instance: Option<&str>) -> Vec<&'a Router> {
 fn without_master<'a>(report: &'a Report, instance: Option<&str>) -> Option<&'a Router> {
     selected(report, instance)
         .into_iter()
-        .find(|router| router.state == State::Backup.name() && router.master.is_none())
+        .find(|router| router.state == State::Backup && router.master.is_none())
 }
 
 /// Undoes the release. If something was released before, only the abandoned instances are resumed.
 fn take_back(socket: &str, instance: Option<&str>, before: &Report, abandoned: &[&Router]) -> Result<()> {
     let resume = |name: Option<&str>| change(socket, &Command::Resume(name.map(str::to_owned))).map(drop);
-    if before.instances.iter().any(|router| router.state == State::Released.name()) {
+    if before.instances.iter().any(|router| router.state == State::Released) {
         return abandoned.iter().try_for_each(|router| resume(Some(&router.name)));
     }
     resume(instance)

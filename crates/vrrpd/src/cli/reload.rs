@@ -1,21 +1,19 @@
 //! `vrrpd reload --all` and `--pid`: reloads whatever runs on this host, and waits for the result.
 
-use std::io::ErrorKind;
 use std::path::Path;
 use std::process::ExitCode;
 use std::time::Duration;
 
-use anyhow::{Context, Result, anyhow, bail};
-use lvs_core::runtime::daemon::control_socket;
+use anyhow::{Context, Result, anyhow};
 use lvs_core::sys::process::discovery::how_to_start;
 use lvs_protocol::tcpcheck;
+use lvs_protocol::vrrpd::control_protocol::{self, ClientError, Command};
+use lvs_protocol::vrrpd::run_dir;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
-use super::client::{fail, finish};
+use super::client::{fail, finish, message};
 use crate::compat::parent_socket;
-use crate::process::run_dir;
-use crate::report::control_protocol::{self, Response};
 
 /// Reading the configuration times out after a minute, and an earlier reload may still be running.
 const TIMEOUT: Duration = Duration::from_secs(150);
@@ -59,26 +57,16 @@ pub(super) fn process(pid: i32) -> ExitCode {
 
 /// Reloads a process that speaks vrrpd's protocol. Returns `None` if it is not running.
 fn reload(name: &str, path: &Path) -> Option<Result<String>> {
-    let line = serde_json::to_string(&control_protocol::Command::Reload).ok()?;
-    Some(request(name, path, &line)?.and_then(|response| match serde_json::from_str(&response) {
-        Ok(Response::Done(text)) => Ok(text + "\n"),
-        Ok(Response::Refused(why)) => bail!(why),
-        _ => bail!("{name} exited before it responded"),
-    }))
+    Some(match control_protocol::send(path, &Command::Reload) {
+        Err(ClientError::NotRunning(_)) => return None,
+        Ok(response) => message(response),
+        Err(e) => Err(e).context(format!("cannot reload {name}")),
+    })
 }
 
 fn reload_tcpcheck(daemon: &tcpcheck::Client) -> Option<Result<String>> {
     match daemon.send(&tcpcheck::Request::Reload) {
         Err(tcpcheck::ClientError::NotRunning(_)) => None,
         result => Some(result.context("tcpcheck")),
-    }
-}
-
-fn request(name: &str, path: &Path, line: &str) -> Option<Result<String>> {
-    match control_socket::request(path, line, TIMEOUT) {
-        Err(e) if matches!(e.kind(), ErrorKind::NotFound | ErrorKind::ConnectionRefused) => None,
-        response => {
-            Some(response.with_context(|| format!("cannot reload {name} through {}", path.display())))
-        }
     }
 }

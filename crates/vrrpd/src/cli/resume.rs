@@ -6,12 +6,12 @@ use std::time::Duration;
 
 use anyhow::{Result, bail};
 use lvs_core::runtime::cli::Wait;
+use lvs_protocol::vrrpd::control_protocol::Command;
+use lvs_protocol::vrrpd::{Router, State};
 
 use super::args::InstanceArgs;
 use super::client::{change, read};
 use super::is_master::{POLL_INTERVAL, local_addresses, missing_vip};
-use crate::report::Router;
-use crate::report::control_protocol::Command;
 
 /// Runs `vrrpd resume` and returns its output.
 pub(super) fn run(args: &InstanceArgs, timeout: Option<Duration>) -> Result<String> {
@@ -40,9 +40,9 @@ fn unsettled<'a>(
     let is_selected = |router: &&Router| {
         name.is_none() || Some(&router.name) == name || router.group.as_ref() == group.or(name)
     };
-    routers.iter().filter(is_selected).find(|router| match router.state.as_str() {
-        "MASTER" => missing_vip(router, local).is_some(),
-        "BACKUP" => router.master.is_none() || router.preempting,
+    routers.iter().filter(is_selected).find(|router| match router.state {
+        State::Master => missing_vip(router, local).is_some(),
+        State::Backup => router.master.is_none() || router.preempting,
         _ => true,
     })
 }

@@ -12,7 +12,7 @@ use lvs_core::sys::output::{Results, stdout};
 use lvs_core::sys::poll::Poll;
 
 use super::client::{fail, read};
-use crate::report::status_terminal;
+use crate::report::{status_terminal, status_text};
 
 /// Moves the cursor to the top left corner and clears the screen.
 const CLEAR: &str = "\x1b[H\x1b[J";
@@ -37,7 +37,7 @@ fn show_status(socket: &str, json: bool, watch: bool) -> Result<()> {
             // `print` would escape the color codes. The renderer has escaped everything else.
             Results::draw(&format!("{clear}{}", status_terminal::render(&report, color)));
         } else {
-            Results::print(&report.to_string());
+            Results::print(&status_text::render(&report));
         }
         let (false, Some(poll)) = (Results::is_closed(), &mut poll) else { return Ok(()) };
         next = next + Duration::from_secs(1);

@@ -5,24 +5,24 @@
 
 use std::fmt::Write;
 
+use lvs_protocol::vrrpd::{Address, Report, Router, State, Tracker, TrackerKind, TrackerState};
 use serde_json::{Value, json};
 
 use crate::instance::Instance;
-use crate::report::{Address, Report, Router, Tracker};
 
-/// Maps a state name to keepalived's state number: 0 INIT, 1 BACKUP, 2 MASTER or 3 FAULT.
-pub fn state_number(state: &str) -> u8 {
+/// Maps a state to keepalived's state number: 0 INIT, 1 BACKUP, 2 MASTER or 3 FAULT.
+pub fn state_number(state: State) -> u8 {
     match state {
-        "INIT" | "STOP" => 0,
-        "MASTER" => 2,
-        "FAULT" => 3,
+        State::Init | State::Stopped => 0,
+        State::Master => 2,
+        State::Fault => 3,
         _ => 1,
     }
 }
 
-/// Maps a state name to keepalived's. A parser would reject the whole file if it contained RELEASED or LEAVING.
-fn state_name(state: &str) -> &'static str {
-    ["INIT", "BACKUP", "MASTER", "FAULT"][usize::from(state_number(state))]
+/// Maps a state to keepalived's. A parser would reject the whole file if it contained RELEASED or LEAVING.
+fn state_name(state: State) -> &'static str {
+    [State::Init, State::Backup, State::Master, State::Fault][usize::from(state_number(state))].name()
 }
 
 /// Formats `keepalived.json`: one line with an array of instances. `settings` has their configured values, by name.
@@ -42,7 +42,7 @@ pub fn json(report: &Report, instances: &[Instance], settings: &Value) -> String
 }
 
 fn instance(r: &Router) -> Value {
-    let state = state_number(&r.state);
+    let state = state_number(r.state);
     let addresses = |advertised| -> Vec<String> { format_vips(r, advertised).collect() };
     let rejected = |why: &[&str]| count(r, why);
     let c = &r.counters;
@@ -151,14 +151,14 @@ pub fn data(report: &Report) -> String {
     // Parsers need this heading to end the last instance, even if there are no scripts.
     out.push_str("------< VRRP Scripts >------\n");
     for script in scripts(report) {
-        let status = if script.state == "down" { "BAD" } else { "GOOD" };
+        let status = if script.state == TrackerState::Down { "BAD" } else { "GOOD" };
         let _ = writeln!(out, " VRRP Script = {}\n   Status = {status}\n   State = idle", script.name);
     }
     out
 }
 
 fn write_instance(out: &mut String, r: &Router) -> std::fmt::Result {
-    let state = state_name(&r.state);
+    let state = state_name(r.state);
     writeln!(out, " VRRP Instance = {}\n   VRRP Version = {}", r.name, r.protocol)?;
     if let Some(group) = &r.group {
         writeln!(out, "   Sync group = {group}")?;
@@ -179,7 +179,7 @@ fn write_instance(out: &mut String, r: &Router) -> std::fmt::Result {
 /// Returns the tracked scripts without duplicates.
 fn scripts(report: &Report) -> Vec<&Tracker> {
     let mut scripts: Vec<&Tracker> = Vec::new();
-    for script in report.instances.iter().flat_map(|r| &r.tracked).filter(|t| t.kind == "script") {
+    for script in report.instances.iter().flat_map(|r| &r.tracked).filter(|t| t.kind == TrackerKind::Script) {
         if !scripts.iter().any(|known| known.name == script.name) {
             scripts.push(script);
         }
@@ -224,9 +224,9 @@ VRRP Instance: VI_1
     fn extra_states_map_to_keepalived_states() {
         let mut report = report(&after_a_takeover());
         for (state, name, number) in
-            [("RELEASED", "BACKUP", 1), ("LEAVING", "BACKUP", 1), ("STOP", "INIT", 0)]
+            [(State::Released, "BACKUP", 1), (State::Leaving, "BACKUP", 1), (State::Stopped, "INIT", 0)]
         {
-            state.clone_into(&mut report.instances[0].state);
+            report.instances[0].state = state;
             assert!(data(&report).contains(&format!("   State = {name}\n   Wantstate = {name}\n")));
             assert!(json(&report, &[], &Value::Null).contains(&format!("\"state\":{number},")));
         }

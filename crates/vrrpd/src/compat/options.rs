@@ -9,10 +9,10 @@ use clap::parser::ValueSource;
 use clap::{Arg, ArgAction, Command, CommandFactory, FromArgMatches, Parser};
 use lvs_core::conf::model::Settings;
 use lvs_core::runtime::config::DEFAULT_PATH;
+use lvs_protocol::vrrpd::control_protocol;
 use nix::unistd::geteuid;
 
 use super::child_arguments::Extra;
-use crate::report::control_protocol;
 
 /// The program name that selects keepalived's command line.
 pub(super) const NAME: &str = "keepalived";

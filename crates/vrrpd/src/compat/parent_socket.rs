@@ -9,8 +9,7 @@ use std::time::Duration;
 use lvs_core::runtime::daemon::control_socket::{self, LineServer};
 use lvs_core::sys::run_dir::prepare;
 use lvs_core::sys::{file, netns};
-
-use crate::process::run_dir;
+use lvs_protocol::vrrpd::run_dir;
 
 const PREFIX: &str = "keepalived-";
 const MAX_CLIENTS: usize = 32;

@@ -7,8 +7,9 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::ops::Bound::{Excluded, Unbounded};
 
+use lvs_protocol::vrrpd::{Address, Report, Router};
+
 use super::dump_formats::{count, state_number};
-use crate::report::{Address, Report, Router};
 
 /// An SNMP object identifier.
 pub type Oid = Vec<u32>;
@@ -27,7 +28,7 @@ pub fn objects(report: &Report, version: &str, index: impl Fn(&str) -> Option<u3
     table.add(&KEEPALIVED, &[1, 1, 0], text(version));
     for (n, group) in (1..).zip(&report.groups) {
         table.add(&KEEPALIVED, &[2, 1, 1, 2, n], text(&group.name));
-        table.add(&KEEPALIVED, &[2, 1, 1, 3, n], integer(state_number(&group.state)));
+        table.add(&KEEPALIVED, &[2, 1, 1, 3, n], integer(state_number(group.state)));
     }
     for (n, router) in (1..).zip(&report.instances) {
         table.add_router(n, router);
@@ -73,7 +74,7 @@ impl Table {
     }
 
     fn add_router(&mut self, n: u32, r: &Router) {
-        let state = state_number(&r.state);
+        let state = state_number(r.state);
         let all_vips_set = r.addresses.iter().all(|a| a.set);
         // The interval is in seconds for VRRPv2 and in centiseconds for VRRPv3.
         let interval = if r.protocol == 2 { r.interval } else { r.interval * 100.0 };
@@ -118,7 +119,7 @@ impl Table {
 
     fn add_standard(&mut self, index: [u32; 2], r: &Router) {
         let address = |a: Option<IpAddr>| format!("ipaddress\n{}", a.unwrap_or(IpAddr::from([0; 4])));
-        let state: u8 = match state_number(&r.state) {
+        let state: u8 = match state_number(r.state) {
             2 => 3,
             1 => 2,
             _ => 1,

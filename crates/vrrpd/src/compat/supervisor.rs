@@ -22,6 +22,8 @@ use lvs_core::sys::clock;
 use lvs_core::sys::poll::{Interest, Poll};
 use lvs_core::sys::signals::{ReceivedSignal, SignalCommand, Signals};
 use lvs_core::time::Time;
+use lvs_protocol::vrrpd::control_protocol::{self, Response};
+use lvs_protocol::vrrpd::run_dir;
 use nix::fcntl::OFlag;
 use nix::unistd::pipe2;
 
@@ -31,8 +33,6 @@ use super::parent_socket;
 use super::pending_loads::{PendingLoads, Waiter};
 use super::pid_file::PidFile;
 use super::supervised::{KILL, RELOAD, STOP, Supervised, tcpcheck, vrrpd};
-use crate::process::run_dir;
-use crate::report::control_protocol::{self, Response};
 
 /// The exit status of both daemons for errors that a restart cannot fix, such as an invalid configuration.
 const EXIT_PERMANENT_ERROR: i32 = 2;

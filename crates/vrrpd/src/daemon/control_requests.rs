@@ -4,6 +4,8 @@ use lvs_core::runtime::daemon::control_socket::Request;
 use lvs_core::runtime::daemon::events::DaemonEvent;
 use lvs_core::sys::clock;
 use lvs_core::time::Time;
+use lvs_protocol::vrrpd::Report;
+use lvs_protocol::vrrpd::control_protocol::{self, Command, Response};
 
 use super::Daemon;
 use crate::config::{ConfigSource, DaemonConfig};
@@ -13,8 +15,7 @@ use crate::host::sync_daemons;
 use crate::instance::{configured_specs, select};
 use crate::maintenance::Maintenance;
 use crate::protocol::event::{Input, State};
-use crate::report::control_protocol::{self, Command, Response};
-use crate::report::{Moment, Report, metrics};
+use crate::report::{self, Moment, metrics};
 
 impl<S: ConfigSource> Daemon<S> {
     /// Handles all pending signals and requests.
@@ -90,7 +91,7 @@ impl<S: ConfigSource> Daemon<S> {
     fn report_for(&self, trusted: bool) -> Report {
         let moment = Moment { now: clock::now(), unix: clock::unix().as_secs_f64() };
         let instances = self.instances.iter().map(|i| (i, self.split_brain.state(i)));
-        let report = Report::new(instances, |script| self.watch.runs(script, trusted), moment);
+        let report = report::build(instances, |script| self.watch.runs(script, trusted), moment);
         Report {
             connection_sync: self.handover.connection_sync(),
             handover: self.handover.status(&self.instances, &self.network.host, moment.now),

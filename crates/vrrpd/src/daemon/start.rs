@@ -11,6 +11,8 @@ use lvs_core::runtime::daemon::events::{self, DaemonRuntime};
 use lvs_core::sys::clock;
 use lvs_core::sys::poll::{Interest, Poll};
 use lvs_core::sys::process::memory;
+use lvs_protocol::vrrpd::control_protocol::Response;
+use lvs_protocol::vrrpd::run_dir::{self, RunDir};
 
 use super::{Daemon, ProcessState, Wakeup};
 use crate::config::notify::NotifyConfig;
@@ -26,11 +28,9 @@ use crate::instance::{Deadlines, Instance, configured_specs};
 use crate::notify::delivery_queue::NotifyQueue;
 use crate::notify::notifier::Notifier;
 use crate::process::realtime::Realtime;
-use crate::process::run_dir::{self, RunDir};
 use crate::process::vrid_lock::VridLocks;
 use crate::record::Recording;
 use crate::record::writer::Recorder;
-use crate::report::control_protocol::Response;
 use crate::split_brain::Detector;
 use crate::track::watch::{TrackWatcher, TrackedBlocks};
 

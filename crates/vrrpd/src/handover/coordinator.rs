@@ -10,6 +10,7 @@ use lvs_core::ipvs::plan::Daemon;
 use lvs_core::sys::netlink::NetlinkError;
 use lvs_core::sys::rtnl::Rtnl;
 use lvs_core::time::{Time, earliest};
+use lvs_protocol::vrrpd::{ConnectionSync, HandoverStatus};
 
 use super::control::Kind;
 use super::driver::Driver;
@@ -25,8 +26,6 @@ use crate::host::network_io::NetworkIo;
 use crate::host::snapshot::HostSnapshot;
 use crate::instance::Instance;
 use crate::protocol::event::{self as router, State};
-use crate::report::ConnectionSync;
-use crate::report::handover::HandoverStatus;
 
 /// How often a master offers its connections.
 const REVIEW_INTERVAL: Duration = Duration::from_secs(2);

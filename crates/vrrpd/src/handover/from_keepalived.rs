@@ -9,6 +9,7 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use lvs_core::sys::clock;
+use lvs_protocol::vrrpd::CopyProgress;
 
 use super::machine::{Input, POLL_INTERVAL};
 use super::receive::ReplyMute;
@@ -19,7 +20,6 @@ use crate::config::DaemonConfig;
 use crate::host::network_io::NetworkIo;
 use crate::instance::{Instance, OwnerId};
 use crate::protocol::event::State;
-use crate::report::handover::CopyProgress;
 
 /// The pauses between the passes over a small table once the VIPs are removed. A next master that did not take part in
 /// the copy starts its receiver when the priority-0 advertisement arrives, later on a busy host.

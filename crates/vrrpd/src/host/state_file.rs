@@ -11,6 +11,7 @@ use lvs_core::addr::Mac;
 use lvs_core::sys::clock;
 use lvs_core::sys::file::{self, replace_run_file};
 use lvs_core::time::Time;
+use lvs_protocol::vrrpd::run_dir::RunDir;
 use serde::{Deserialize, Serialize};
 
 use crate::config::Spec;
@@ -18,7 +19,6 @@ use crate::host::addresses::AddressId;
 use crate::host::interface_sysctls::ChangedSysctl;
 use crate::host::sync_daemons::OwnedDaemon;
 use crate::maintenance::Maintenance;
-use crate::process::run_dir::RunDir;
 
 /// After a write, the next deferrable one waits this multiple of its duration.
 const WRITE_PAUSE_FACTOR: u32 = 50;

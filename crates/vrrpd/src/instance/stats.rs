@@ -5,7 +5,7 @@ use std::net::IpAddr;
 
 use lvs_core::rate_limit::RateLimiter;
 use lvs_core::time::Time;
-use serde::{Deserialize, Serialize};
+use lvs_protocol::vrrpd::Counters;
 
 use crate::protocol::event::State;
 use crate::protocol::transition_reason::Cause;
@@ -28,33 +28,6 @@ pub struct Stats {
     pub history: VecDeque<Transition>,
     /// Log rate limits, keyed by [`Reject::kind`] or by a constant such as [`SEND_ERROR`]. Most instances need at most one.
     log_limits: Vec<(usize, RateLimiter)>,
-}
-
-/// The packet and event counters of one instance.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Counters {
-    /// Advertisements sent, including those with priority 0.
-    pub sent: u64,
-    /// Advertisements that could not be sent.
-    pub send_errors: u64,
-    /// Advertisements received and accepted.
-    pub received: u64,
-    /// Accepted advertisements with priority 0.
-    pub received_zero: u64,
-    /// Accepted advertisements whose address list differs from ours.
-    pub other_vips: u64,
-    /// Gratuitous ARP and neighbour advertisements sent.
-    pub garps: u64,
-    /// Transitions to the master state.
-    pub became_master: u64,
-    /// Addresses, routes and rules restored after someone else removed them.
-    pub restored: u64,
-    /// Transitions out of the master state.
-    #[serde(default)]
-    pub released_master: u64,
-    /// Advertisements sent with priority 0.
-    #[serde(default)]
-    pub sent_zero: u64,
 }
 
 /// The first of the log rate limit keys that are not rejection reasons. They are numbered after those of

@@ -1,11 +1,12 @@
 //! The states, inputs and actions of the VRRP state machine.
 //!
-//! These types are serialized into `--record` files and status JSON, so their serialized names must never change.
+//! These types are serialized into `--record` files, so their serialized names must never change.
 
 use std::fmt;
 use std::net::IpAddr;
 use std::time::Duration;
 
+use lvs_protocol::vrrpd;
 use serde::{Deserialize, Serialize};
 
 use crate::protocol::params::Params;
@@ -135,20 +136,26 @@ impl State {
 
     /// Returns the upper-case name that status output, logs and notify scripts use for this state.
     pub fn name(self) -> &'static str {
-        match self {
-            Self::Init => "INIT",
-            Self::Backup => "BACKUP",
-            Self::Master => "MASTER",
-            Self::Fault => "FAULT",
-            Self::Leaving => "LEAVING",
-            Self::Released => "RELEASED",
-            Self::Stopped => "STOP",
-        }
+        vrrpd::State::from(self).name()
     }
 
     /// Returns true if a router holds the VIPs in this state.
     pub fn holds_vips(self) -> bool {
         matches!(self, Self::Master | Self::Leaving)
+    }
+}
+
+impl From<State> for vrrpd::State {
+    fn from(state: State) -> Self {
+        match state {
+            State::Init => Self::Init,
+            State::Backup => Self::Backup,
+            State::Master => Self::Master,
+            State::Fault => Self::Fault,
+            State::Leaving => Self::Leaving,
+            State::Released => Self::Released,
+            State::Stopped => Self::Stopped,
+        }
     }
 }
 

@@ -1,8 +1,8 @@
 //! Formats a [`Report`] in the Prometheus text format.
 
 use lvs_core::prometheus::{Kind, Labels, Metrics};
+use lvs_protocol::vrrpd::{ConnectionSync, Report, Router, SyncState, Tracker, TrackerEffect};
 
-use super::{Report, Router, Tracker};
 use crate::protocol::event::State;
 
 /// Returns the samples of one instance, each with the given labels and any of its own.
@@ -23,7 +23,7 @@ macro_rules! plain {
 
 const FAMILIES: &[Family] = &[
     ("vrrpd_state", Kind::Gauge, "1 for the state that the instance is in, 0 for the others.", |r, l| {
-        let is = |name| f64::from(u8::from(r.state == name));
+        let is = |name| f64::from(u8::from(r.state.name() == name));
         State::ALL.iter().map(|s| (l.with("state", s.name()), is(s.name()))).collect()
     }),
     plain!("vrrpd_state_since_timestamp_seconds", Gauge, "When the state was entered.", |r| r.since),
@@ -42,8 +42,8 @@ const FAMILIES: &[Family] = &[
         |r| { r.rivals.len() as f64 }
     ),
     ("vrrpd_tracked_fault", Kind::Gauge, "1 while the tracker causes a fault.", |r, l| {
-        let labels = |t: &Tracker| l.with("kind", &t.kind).with("name", &t.name);
-        r.tracked.iter().map(|t| (labels(t), f64::from(u8::from(t.effect == "fault")))).collect()
+        let labels = |t: &Tracker| l.with("kind", t.kind).with("name", &t.name);
+        r.tracked.iter().map(|t| (labels(t), f64::from(u8::from(t.effect == TrackerEffect::Fault)))).collect()
     }),
     ("vrrpd_peer_priority", Kind::Gauge, "The priority in a peer's last advertisement.", |r, l| {
         r.peers.iter().map(|p| (l.with("peer", p.address), f64::from(p.priority))).collect()
@@ -102,8 +102,23 @@ pub fn render(report: &Report) -> String {
         }
     }
     if let Some(sync) = &report.connection_sync {
-        sync.write_metrics(&mut out);
+        write_sync(sync, &mut out);
     }
     report.notify.write_metrics("vrrpd", &mut out);
     out.text()
+}
+
+fn write_sync(sync: &ConnectionSync, out: &mut Metrics) {
+    let labels = Labels::default().with("interface", &sync.interface);
+    let name = "vrrpd_backup_in_sync";
+    out.family(name, Kind::Gauge, "1 if the backup has confirmed that it has all connections.");
+    out.sample(name, &labels, u8::from(sync.in_sync));
+    let name = "vrrpd_connection_sync_state";
+    out.family(name, Kind::Gauge, "1 for the current state of connection sync, 0 for the others.");
+    for &state in SyncState::ALL {
+        out.sample(name, &labels.with("state", state), u8::from(sync.state == state));
+    }
+    let name = "vrrpd_connection_sync_transfers_total";
+    out.family(name, Kind::Counter, "Complete transfers of the connection table, sent or received.");
+    out.sample(name, &labels, sync.transfers);
 }

@@ -1,36 +1,75 @@
-//! Builds the parts of a report from the instances.
+//! Builds a report from the instances.
 
-use super::{
-    Address, AddressConflict, Group, Moment, Peer, Router, ScriptFailure, Signing, Tracker, Transition,
+use lvs_core::time::Time;
+use lvs_protocol::vrrpd::{
+    Address, AddressConflict, Group, Peer, Report, Router, ScriptFailure, Signing, State, Tracker,
+    TrackerEffect, TrackerState, Transition, round,
 };
+
 use crate::config::Vip;
 use crate::instance::Instance;
 use crate::instance::log_messages::checksum_advice;
 use crate::instance::stats::{PeerStats, Stats};
-use crate::protocol::event::State;
 use crate::protocol::packet::Version;
 use crate::protocol::validate::Reject;
 use crate::split_brain::{Conflict, ConflictState};
 use crate::track::script_rules::{Outcome, Runs};
 use crate::track::{Effect, Entry, Kind, TrackState};
 
-pub(super) fn router(
+/// The current time on the monotonic clock and on the wall clock.
+#[derive(Clone, Copy, Debug)]
+pub struct Moment {
+    /// The monotonic clock.
+    pub now: Time,
+    /// The wall clock, in Unix seconds.
+    pub unix: f64,
+}
+
+impl Moment {
+    fn age(self, then: Time) -> f64 {
+        round(self.now.since(then).as_secs_f64())
+    }
+
+    fn unix_at(self, then: Time) -> f64 {
+        round(self.unix - self.now.since(then).as_secs_f64())
+    }
+}
+
+/// Builds the status of these instances. `runs` describes a tracked script.
+pub fn build<'a>(
+    instances: impl Iterator<Item = (&'a Instance, Option<&'a ConflictState>)>,
+    runs: impl Fn(&str) -> Option<Runs>,
+    moment: Moment,
+) -> Report {
+    let instances: Vec<Router> = instances.map(|(i, state)| router(i, state, &runs, moment)).collect();
+    Report {
+        version: env!("CARGO_PKG_VERSION").to_owned(),
+        pid: std::process::id(),
+        at: round(moment.unix),
+        groups: groups(&instances),
+        instances,
+        ..Report::default()
+    }
+}
+
+fn router(
     i: &Instance,
     split_brain: Option<&ConflictState>,
     runs: impl Fn(&str) -> Option<Runs>,
     moment: Moment,
 ) -> Router {
     let (spec, tracked, since) = (&i.spec, i.router.tracked(), i.router.since());
+    let state = i.router.state().into();
     let faulty = |k: &Kind| tracked.faults & k.bit() != 0;
     Router {
         name: spec.name.clone(),
-        state: i.router.state().name().to_owned(),
+        state,
         since: moment.unix_at(since),
         age: moment.age(since),
         priority: tracked.priority,
         base_priority: spec.params.priority,
         why: i.tracking.to_string(),
-        faults: Kind::ALL.iter().filter(|k| faulty(k)).map(|k| k.name().to_owned()).collect(),
+        faults: Kind::ALL.iter().copied().filter(faulty).collect(),
         tracked: i.tracking.entries().iter().map(|e| tracker(e, &runs, moment)).collect(),
         interface: spec.interface.clone(),
         vrid: spec.vrid,
@@ -38,7 +77,7 @@ pub(super) fn router(
         interval: spec.params.advert_interval.as_secs_f64(),
         garp_delay: spec.params.garp.master_delay.as_secs_f64(),
         source: i.source,
-        master: if i.router.state() == State::Master { i.source } else { i.router.master() },
+        master: if state == State::Master { i.source } else { i.router.master() },
         preempting: i.router.is_preempting(),
         group: spec.sync_group.clone(),
         vips: spec.vips.iter().map(|v| v.prefix.to_string()).collect(),
@@ -81,21 +120,21 @@ fn tracker(e: &Entry, runs: impl Fn(&str) -> Option<Runs>, moment: Moment) -> Tr
     let not_started = runs.as_ref().is_some_and(|runs| matches!(runs.last, Outcome::NotStarted(_)));
     let failure = runs.as_ref().and_then(|runs| runs.last_failure.as_ref());
     Tracker {
-        kind: e.kind.name().to_owned(),
+        kind: e.kind,
         name: e.name.clone(),
         state: match e.state() {
-            TrackState::Unknown | TrackState::Presumed => "unknown".to_owned(),
-            TrackState::Off => "off".to_owned(),
-            TrackState::Up => "up".to_owned(),
-            TrackState::Down | TrackState::Doubtful => "down".to_owned(),
-            TrackState::Value(n) => n.to_string(),
+            TrackState::Unknown | TrackState::Presumed => TrackerState::Unknown,
+            TrackState::Off => TrackerState::Off,
+            TrackState::Up => TrackerState::Up,
+            TrackState::Down | TrackState::Doubtful => TrackerState::Down,
+            TrackState::Value(n) => TrackerState::Value(n.to_string()),
         },
         effect: match e.effect() {
-            Effect::None => "none".to_owned(),
-            Effect::Pending => "pending".to_owned(),
-            Effect::Fault => "fault".to_owned(),
-            Effect::Weight(w) => format!("{w:+}"),
-            Effect::Last => "last".to_owned(),
+            Effect::None => TrackerEffect::None,
+            Effect::Pending => TrackerEffect::Pending,
+            Effect::Fault => TrackerEffect::Fault,
+            Effect::Weight(w) => TrackerEffect::Weight(format!("{w:+}")),
+            Effect::Last => TrackerEffect::Last,
         },
         exit_status: runs.as_ref().and_then(|runs| status(&runs.last)),
         not_started,
@@ -137,28 +176,25 @@ fn transitions(stats: &Stats, moment: Moment) -> Vec<Transition> {
         .map(|t| Transition {
             at: moment.unix_at(t.at),
             age: moment.age(t.at),
-            from: t.from.name().to_owned(),
-            to: t.to.name().to_owned(),
+            from: t.from.into(),
+            to: t.to.into(),
             cause: t.why(),
         })
         .collect()
 }
 
-pub(super) fn groups(instances: &[Router]) -> Vec<Group> {
+fn groups(instances: &[Router]) -> Vec<Group> {
     let mut groups: Vec<Group> = Vec::new();
     for i in instances {
         let Some(name) = &i.group else { continue };
         match groups.iter_mut().find(|g| g.name == *name) {
             Some(group) => {
                 if group.state != i.state {
-                    "MIXED".clone_into(&mut group.state);
+                    group.state = State::Mixed;
                 }
                 group.members.push(i.name.clone());
             }
-            None => {
-                let (name, state) = (name.clone(), i.state.clone());
-                groups.push(Group { name, state, members: vec![i.name.clone()] });
-            }
+            None => groups.push(Group { name: name.clone(), state: i.state, members: vec![i.name.clone()] }),
         }
     }
     groups

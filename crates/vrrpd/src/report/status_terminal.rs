@@ -3,8 +3,7 @@
 use std::ffi::OsString;
 
 use lvs_core::text::{printable, wrap};
-
-use super::Report;
+use lvs_protocol::vrrpd::Report;
 
 const MAX_COLUMNS: usize = 80;
 /// The column of the values that follow a label such as `priority`.
@@ -27,7 +26,7 @@ pub fn use_color(env: impl Fn(&str) -> Option<OsString>) -> bool {
 /// Formats a report for a terminal. Control characters in names and script output are escaped.
 pub fn render(report: &Report, color: bool) -> String {
     let mut out = String::new();
-    for line in printable(&report.to_string()).replace('\t', " ").lines() {
+    for line in printable(&super::status_text::render(report)).replace('\t', " ").lines() {
         let rows = wrap(line, MAX_COLUMNS, hanging_indent(line)).join("\n");
         out += &if color { colorize(&rows) } else { rows };
         out.push('\n');

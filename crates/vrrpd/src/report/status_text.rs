@@ -1,118 +1,137 @@
 //! Formats a [`Report`] as plain text. Scripts may depend on the position of its columns.
 
+use std::collections::BTreeMap;
 use std::fmt::{self, Write};
 
-use super::{Report, Router, Signing};
+use lvs_core::text::pluralize;
+use lvs_protocol::vrrpd::{
+    ConnectionSync, HandoverStatus, Report, Router, Signing, State, TrackerEffect, TransferSummary,
+};
 
 const MAX_TRANSITIONS_SHOWN: usize = 5;
 
-impl fmt::Display for Report {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for (n, router) in self.instances.iter().enumerate() {
-            if n > 0 {
-                writeln!(f)?;
-            }
-            router.fmt(f)?;
-        }
-        if self.host_released {
-            writeln!(
-                f,
-                "\nthis host is in maintenance: new instances start released; 'vrrpd resume' ends it"
-            )?;
-        }
-        for g in &self.groups {
-            writeln!(f, "\nsync group {}: {} ({})", g.name, g.state, g.members.join(", "))?;
-        }
-        if let Some(sync) = &self.connection_sync {
-            write!(f, "\n{sync}")?;
-        }
-        if let Some(handover) = &self.handover {
-            write!(f, "\n{handover}")?;
-        }
-        if !self.notify.notify_failures.is_empty() {
-            write!(f, "\n{}", self.notify)?;
-        }
-        Ok(())
-    }
+/// Formats a report for pipes and scripts.
+pub fn render(report: &Report) -> String {
+    let mut text = String::new();
+    // Writing to a string does not fail.
+    let _ = write_report(&mut text, report);
+    text
 }
 
-impl fmt::Display for Router {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        writeln!(f, "{}: {} for {}", self.name, self.state, age(self.age))?;
+fn write_report(f: &mut String, report: &Report) -> fmt::Result {
+    for (n, router) in report.instances.iter().enumerate() {
+        if n > 0 {
+            writeln!(f)?;
+        }
+        write_router(f, router)?;
+    }
+    if report.host_released {
+        writeln!(f, "\nthis host is in maintenance: new instances start released; 'vrrpd resume' ends it")?;
+    }
+    for g in &report.groups {
+        writeln!(f, "\nsync group {}: {} ({})", g.name, g.state, g.members.join(", "))?;
+    }
+    if let Some(sync) = &report.connection_sync {
+        write_sync(f, sync)?;
+    }
+    if let Some(handover) = &report.handover {
+        write_handover(f, handover)?;
+    }
+    if !report.notify.notify_failures.is_empty() {
+        write!(f, "\n{}", report.notify)?;
+    }
+    Ok(())
+}
+
+fn write_router(f: &mut String, r: &Router) -> fmt::Result {
+    writeln!(f, "{}: {} for {}", r.name, r.state, age(r.age))?;
+    writeln!(f, "  VRID {} on {}, version {}, every {} s", r.vrid, r.interface, r.protocol, r.interval)?;
+    writeln!(f, "  priority   {}", r.why)?;
+    writeln!(f, "  addresses  {}", r.vips.join(" "))?;
+    for unset in r.unset.iter().chain(&r.unset_routes) {
+        writeln!(f, "  not set    {unset}")?;
+    }
+    for c in &r.rivals {
+        let host = c.host.map(|h| format!(" ({h})")).unwrap_or_default();
+        writeln!(f, "  rival      {} is at {}{host}, too: {}", c.address, c.mac, c.advice)?;
+    }
+    if let Some(trouble) = &r.trouble {
+        writeln!(f, "  trouble    {trouble}")?;
+    }
+    if let Some(master) = r.master.filter(|_| r.state == State::Backup) {
+        writeln!(f, "  master     {master}")?;
+    }
+    if let Some(Signing { mode, active_key, key_ids, unsigned_accepted }) = &r.auth_hmac {
         writeln!(
             f,
-            "  VRID {} on {}, version {}, every {} s",
-            self.vrid, self.interface, self.protocol, self.interval
+            "  auth_hmac  {mode}, key {active_key} of {key_ids:?}, {unsigned_accepted} accepted unsigned"
         )?;
-        writeln!(f, "  priority   {}", self.why)?;
-        writeln!(f, "  addresses  {}", self.vips.join(" "))?;
-        for unset in self.unset.iter().chain(&self.unset_routes) {
-            writeln!(f, "  not set    {unset}")?;
-        }
-        for r in &self.rivals {
-            let host = r.host.map(|h| format!(" ({h})")).unwrap_or_default();
-            writeln!(f, "  rival      {} is at {}{host}, too: {}", r.address, r.mac, r.advice)?;
-        }
-        if let Some(trouble) = &self.trouble {
-            writeln!(f, "  trouble    {trouble}")?;
-        }
-        if let Some(master) = self.master.filter(|_| self.state == "BACKUP") {
-            writeln!(f, "  master     {master}")?;
-        }
-        if let Some(Signing { mode, active_key, key_ids, unsigned_accepted }) = &self.auth_hmac {
-            writeln!(
-                f,
-                "  auth_hmac  {mode}, key {active_key} of {key_ids:?}, {unsigned_accepted} accepted unsigned"
-            )?;
-        }
-        self.write_tracked(f)?;
-        for p in &self.peers {
-            let (priority, adverts) = (p.priority, p.adverts);
-            let checksum = p.checksum.as_ref().map(|c| format!(", with another checksum: {c}"));
-            writeln!(
-                f,
-                "  peer       {}, priority {priority}, heard {} ago, {adverts} times{}",
-                p.address,
-                age(p.age),
-                checksum.unwrap_or_default()
-            )?;
-        }
-        writeln!(f, "  packets    {}", self.packets())?;
-        for t in self.transitions.iter().rev().take(MAX_TRANSITIONS_SHOWN) {
-            writeln!(f, "  {:>8} ago  {} -> {}: {}", age(t.age), t.from, t.to, t.cause)?;
-        }
-        Ok(())
     }
+    write_tracked(f, r)?;
+    for p in &r.peers {
+        let (priority, adverts) = (p.priority, p.adverts);
+        let checksum = p.checksum.as_ref().map(|c| format!(", with another checksum: {c}"));
+        writeln!(
+            f,
+            "  peer       {}, priority {priority}, heard {} ago, {adverts} times{}",
+            p.address,
+            age(p.age),
+            checksum.unwrap_or_default()
+        )?;
+    }
+    writeln!(f, "  packets    {}", packets(r))?;
+    for t in r.transitions.iter().rev().take(MAX_TRANSITIONS_SHOWN) {
+        writeln!(f, "  {:>8} ago  {} -> {}: {}", age(t.age), t.from, t.to, t.cause)?;
+    }
+    Ok(())
 }
 
-impl Router {
-    fn write_tracked(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for t in &self.tracked {
-            let effect = if t.effect == "none" { String::new() } else { format!(": {}", t.effect) };
-            let last = t.last_result.as_ref().map(|r| format!(" (last run: {r})")).unwrap_or_default();
-            let why = if t.never_passed { " choice, because it has never passed" } else { "" };
-            writeln!(f, "  tracks     {} {} is {}{effect}{why}{last}", t.kind, t.name, t.state)?;
-        }
-        Ok(())
+fn write_tracked(f: &mut String, r: &Router) -> fmt::Result {
+    for t in &r.tracked {
+        let effect = if t.effect == TrackerEffect::None { String::new() } else { format!(": {}", t.effect) };
+        let last = t.last_result.as_ref().map(|r| format!(" (last run: {r})")).unwrap_or_default();
+        let why = if t.never_passed { " choice, because it has never passed" } else { "" };
+        writeln!(f, "  tracks     {} {} is {}{effect}{why}{last}", t.kind, t.name, t.state)?;
     }
+    Ok(())
+}
 
-    fn packets(&self) -> String {
-        let c = &self.counters;
-        let mut text = format!("sent {}, received {}", c.sent, c.received);
-        let rejected: Vec<String> =
-            self.rejected.iter().filter(|(_, n)| **n > 0).map(|(why, n)| format!("{why} {n}")).collect();
-        // Writing to a string does not fail.
-        if !rejected.is_empty() {
-            let _ = write!(text, ", rejected: {}", rejected.join(", "));
-        }
-        if c.send_errors > 0 {
-            let _ = write!(text, ", not sent {}", c.send_errors);
-        }
-        if c.restored > 0 {
-            let _ = write!(text, ", put back {}", c.restored);
-        }
-        text
+fn packets(r: &Router) -> String {
+    let c = &r.counters;
+    let mut text = format!("sent {}, received {}", c.sent, c.received);
+    let rejected: Vec<String> =
+        r.rejected.iter().filter(|(_, n)| **n > 0).map(|(why, n)| format!("{why} {n}")).collect();
+    // Writing to a string does not fail.
+    if !rejected.is_empty() {
+        let _ = write!(text, ", rejected: {}", rejected.join(", "));
     }
+    if c.send_errors > 0 {
+        let _ = write!(text, ", not sent {}", c.send_errors);
+    }
+    if c.restored > 0 {
+        let _ = write!(text, ", put back {}", c.restored);
+    }
+    text
+}
+
+fn write_sync(f: &mut String, sync: &ConnectionSync) -> fmt::Result {
+    writeln!(f, "\nconnection sync on {}: {}", sync.interface, sync.state.name().replace('_', " "))?;
+    writeln!(f, "  {}", sync.detail)?;
+    for peer in &sync.peers {
+        writeln!(f, "  peer       {peer}")?;
+    }
+    if let Some(TransferSummary { connections, seconds }) = sync.last_transfer {
+        writeln!(f, "  transfers  {}, the last in {seconds:.2}s, entries: {connections}", sync.transfers)?;
+    }
+    Ok(())
+}
+
+fn write_handover(f: &mut String, handover: &HandoverStatus) -> fmt::Result {
+    writeln!(f, "\nconnection handover on {}: {}", handover.interface, handover.state)?;
+    writeln!(f, "  {}", handover.detail)?;
+    handover.peers.iter().try_for_each(|peer| writeln!(f, "  peer       {peer}"))?;
+    handover.copy.iter().try_for_each(|copy| writeln!(f, "  copying    {copy}"))?;
+    handover.last.iter().try_for_each(|last| writeln!(f, "  last       {} ago: {last}", age(last.age)))
 }
 
 /// Formats a duration with its two largest units: `3d 4h`, `12m 5s`, `0.41s`.
@@ -128,4 +147,15 @@ pub fn age(seconds: f64) -> String {
         (0, h, m, _) => format!("{h}h {m}m"),
         (d, h, ..) => format!("{d}d {h}h"),
     }
+}
+
+/// Summarizes instance states for `systemctl status`: `2 instances: 1 BACKUP, 1 MASTER`.
+pub fn summary<'a>(states: impl Iterator<Item = &'a str>) -> String {
+    let mut counts = BTreeMap::new();
+    for state in states {
+        *counts.entry(state).or_insert(0_usize) += 1;
+    }
+    let total: usize = counts.values().sum();
+    let parts: Vec<String> = counts.iter().map(|(state, n)| format!("{n} {state}")).collect();
+    format!("{}: {}", pluralize(total, "instance"), parts.join(", "))
 }

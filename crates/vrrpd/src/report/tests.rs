@@ -7,6 +7,7 @@ mod text;
 use std::time::Duration;
 
 use lvs_core::time::Time;
+use lvs_protocol::vrrpd::Report;
 
 use super::*;
 use crate::config::{Spec, Vip};
@@ -63,5 +64,5 @@ pub(crate) fn after_a_takeover() -> Instance {
 
 pub(crate) fn report(i: &Instance) -> Report {
     let moment = Moment { now: at(3704), unix: 1_800_000_000.0 };
-    Report::new([(i, None)].into_iter(), |_| None, moment)
+    build([(i, None)].into_iter(), |_| None, moment)
 }

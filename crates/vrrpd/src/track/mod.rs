@@ -8,5 +8,6 @@ pub mod script_rules;
 mod state;
 pub mod watch;
 
+pub use lvs_protocol::vrrpd::TrackerKind as Kind;
 pub use priority::{Effect, Entry, TrackedPriority};
-pub use state::{Kind, TrackState};
+pub use state::TrackState;

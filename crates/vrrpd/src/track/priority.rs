@@ -289,7 +289,7 @@ impl TrackedPriority {
 
     /// Returns the faults that were set with [`TrackedPriority::fail`].
     pub fn failed(&self) -> impl Iterator<Item = Kind> {
-        Kind::ALL.into_iter().filter(|k| self.faults & k.bit() != 0)
+        Kind::ALL.iter().copied().filter(|k| self.faults & k.bit() != 0)
     }
 
     /// Returns the effective priority and the fault bits.

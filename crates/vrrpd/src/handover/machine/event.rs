@@ -4,13 +4,13 @@
 use std::time::Duration;
 
 use lvs_core::addr::Endpoint;
+use lvs_protocol::vrrpd::LastHandover;
 
 use crate::handover::control::{Envelope, Message};
 use crate::handover::send::{Pass, Selection};
 use crate::handover::sync_target::SyncTarget;
 use crate::instance::OwnerId;
 use crate::protocol::event::{self as router, State};
-use crate::report::handover::LastHandover;
 
 /// An event of a VRRP instance that affects the connection handover.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

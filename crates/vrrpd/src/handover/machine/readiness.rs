@@ -1,11 +1,13 @@
 //! Reports whether a planned failover would keep the connections, and what prevents it.
 
+use lvs_protocol::vrrpd::HandoverStatus;
+
 use super::{Facts, Machine};
 use crate::handover::control::Kind;
 use crate::handover::services::Load;
 use crate::instance::Instance;
 use crate::protocol::event::State;
-use crate::report::handover::{HandoverStatus, Readiness};
+use crate::report::handover::Readiness;
 
 impl Machine {
     /// Returns the state of the least prepared instance, or `None` if no instance has load-balanced services.
@@ -14,7 +16,7 @@ impl Machine {
         let (readiness, instance) = states.max_by_key(|(readiness, _)| *readiness)?;
         let readiness = if is_disabled { Readiness::Disabled } else { readiness };
         let target = facts.target(&instance.spec);
-        let mut status = HandoverStatus::new(readiness, &target.interface, target.group);
+        let mut status = readiness.status(&target.interface, target.group);
         for instance in facts.instances {
             let messages = self.sender.peers.recent(instance.id, &[Kind::Offer, Kind::Accept], facts.now);
             status.peers.extend(messages.map(|message| message.from));

@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use lvs_core::addr::Family;
 use lvs_core::time::Time;
+use lvs_protocol::vrrpd::{CopyProgress, LastHandover};
 
 use super::event::send;
 use super::outcome::Outcome;
@@ -22,7 +23,6 @@ use crate::handover::services::Services;
 use crate::handover::sync_target::SyncTarget;
 use crate::instance::{Instance, OwnerId};
 use crate::protocol::event::State;
-use crate::report::handover::{CopyProgress, LastHandover};
 
 /// The longest that a copy delays a release or a failback.
 pub(super) const MAX_COPY_TIME: Duration = Duration::from_secs(30 * 60);

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 
 use lvs_core::time::Time;
+use lvs_protocol::vrrpd::TransferSummary;
 
 use super::message::{MAX_PEERS, Message, PEER_TIMEOUT, Progress};
-use crate::report::connection_sync::TransferSummary;
 
 /// The datagrams from one socket of a master. A master opens a new socket whenever its role changes.
 struct Stream {

@@ -11,6 +11,7 @@ use lvs_core::sys::netlink::ipvs::Client;
 use lvs_core::sys::poll::readable_within;
 use lvs_core::sys::socket::multicast::{Listener, MulticastSender};
 use lvs_core::time::Time;
+use lvs_protocol::vrrpd::TransferSummary;
 use nix::time::{ClockId, clock_gettime};
 
 use super::backup_progress::Backup;
@@ -21,7 +22,7 @@ use super::role::{Plan, Scope};
 use super::table_batches::Transfer;
 use crate::handover::services::Site;
 use crate::handover::threads::Shared;
-use crate::report::connection_sync::{Condition, SyncStatus, TransferSummary};
+use crate::report::connection_sync::{Condition, SyncStatus};
 
 /// Datagrams that are read before timers are checked again.
 const RECEIVE_BATCH: usize = 256;

@@ -7,12 +7,13 @@ use std::time::Duration;
 
 use lvs_core::rate_limit::RateLimiter;
 use lvs_core::time::Time;
+use lvs_protocol::vrrpd::ConnectionSync;
 
 use super::role::Plan;
 use super::worker::Worker;
 use crate::handover::services::Site;
 use crate::handover::threads::{self, Shared};
-use crate::report::connection_sync::{Condition, ConnectionSync, SyncStatus};
+use crate::report::connection_sync::{Condition, SyncStatus};
 
 /// How often the worker thread's settings and role are recomputed without a known change.
 const REVIEW_INTERVAL: Duration = Duration::from_secs(1);

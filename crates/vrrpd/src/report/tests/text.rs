@@ -4,7 +4,7 @@ use super::*;
 
 #[test]
 fn plain_text_layout_is_stable() {
-    let text = report(&after_a_takeover()).to_string();
+    let text = status_text::render(&report(&after_a_takeover()));
     let wanted = "\
 VI_1: MASTER for 1m 40s
   VRID 51 on ens192, version 2, every 1 s
@@ -24,7 +24,7 @@ fn checksum_mismatch_is_shown_with_advice() {
     assert!(i.stats.count_advert(advert, true, at(3700)));
     assert!(!i.stats.count_advert(advert, true, at(3701)), "logged only once");
     let line = "heard 3.00s ago, 2 times, with another checksum: write v3_checksum_as_v2\n";
-    assert!(report(&i).to_string().contains(line), "{}", report(&i));
+    assert!(status_text::render(&report(&i)).contains(line), "{:?}", report(&i));
 }
 
 #[test]
@@ -34,7 +34,7 @@ fn addresses_that_are_not_set_are_shown_and_counted() {
     i.unset_vips.push((vip, "there is no interface ens192".to_owned()));
     let report = report(&i);
     let line = "  not set    192.168.15.111/32 on ens192: there is no interface ens192\n";
-    assert!(report.to_string().contains(line), "{report}");
+    assert!(status_text::render(&report).contains(line), "{report:?}");
     let text = metrics::render(&report);
     let sample = "vrrpd_addresses_unset{instance=\"VI_1\",interface=\"ens192\",vrid=\"51\"} 1\n";
     assert!(text.contains(sample), "{text}");

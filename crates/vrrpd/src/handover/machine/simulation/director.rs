@@ -327,7 +327,7 @@ impl Director {
     }
 
     pub(super) fn is_ready(&self) -> bool {
-        self.machine.status(false, &self.facts()).unwrap().state == "ready"
+        self.machine.status(false, &self.facts()).unwrap().state == lvs_protocol::vrrpd::HandoverState::Ready
     }
 
     /// Names everything that a handover has not undone.

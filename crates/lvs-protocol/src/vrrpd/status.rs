@@ -1,20 +1,35 @@
-//! The data model of `vrrpd status --json`. Its serialized names are stable.
+//! The JSON of `vrrpd status`.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
-use lvs_core::conf::findings::report::pluralize;
 use lvs_core::runtime::loaded_config::LoadedConfig;
 use lvs_core::runtime::notify::NotifyStatus;
-use lvs_core::time::Time;
 use serde::{Deserialize, Serialize};
 
-use crate::instance::Instance;
-use crate::instance::stats::Counters;
-use crate::report::handover::HandoverStatus;
-use crate::report::{ConnectionSync, status_builder};
-use crate::split_brain::ConflictState;
-use crate::track::script_rules::Runs;
+use super::{ConnectionSync, HandoverStatus, Tracker, TrackerKind};
+
+string_enum! {
+    /// The state of a VRRP instance or a sync group.
+    State {
+        /// The router has not started (Initialize in the RFC).
+        Init = "INIT",
+        /// The router monitors the master's advertisements and takes over if they stop.
+        Backup = "BACKUP",
+        /// The router holds the VIPs and sends advertisements (Active in RFC 9568).
+        Master = "MASTER",
+        /// A tracked object has failed, so the router takes no part in elections.
+        Fault = "FAULT",
+        /// The router has sent priority 0 and keeps the VIPs until a successor advertises.
+        Leaving = "LEAVING",
+        /// The router is in maintenance mode (`vrrpd release`) and takes no part in elections.
+        Released = "RELEASED",
+        /// The router has shut down.
+        Stopped = "STOP",
+        /// The members of a group are in different states.
+        Mixed = "MIXED",
+    }
+}
 
 /// The status of a running vrrpd, as printed by `vrrpd status --json`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -47,12 +62,12 @@ pub struct Report {
 }
 
 /// The status of one VRRP instance.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Router {
     /// The instance's name.
     pub name: String,
-    /// The VRRP state: INIT, BACKUP, MASTER, FAULT, LEAVING, RELEASED or STOP.
-    pub state: String,
+    /// The VRRP state.
+    pub state: State,
     /// The time of the last state change, in Unix seconds.
     pub since: f64,
     /// Seconds since the last state change.
@@ -64,7 +79,7 @@ pub struct Router {
     /// How the effective priority is computed, with any faults: `137 = 100 + 7 (script chk) + 30 (interface e1)`.
     pub why: String,
     /// The kinds of the current faults.
-    pub faults: Vec<String>,
+    pub faults: Vec<TrackerKind>,
     /// The tracked interfaces, scripts, files and processes.
     pub tracked: Vec<Tracker>,
     /// The interface on which the instance runs.
@@ -146,47 +161,6 @@ pub struct Address {
     pub set: bool,
 }
 
-/// The status of one tracked interface, script, file or process.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Tracker {
-    /// The kind of tracker, such as `interface`, `script`, `file`, `process` or `checks`.
-    pub kind: String,
-    /// The name of the tracked object.
-    pub name: String,
-    /// The tracker's state: `up`, `down`, `unknown`, `off`, or the number in a tracked file.
-    #[serde(rename = "standing")]
-    pub state: String,
-    /// The effect on the instance: `none`, `fault`, `pending`, a signed weight, or `last` for the last choice.
-    pub effect: String,
-    /// The result of the last run, for a script.
-    pub last_result: Option<String>,
-    /// The exit status of that run; absent if the script did not exit by itself.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub exit_status: Option<i32>,
-    /// True if that run could not be started, or the script was rejected.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub not_started: bool,
-    /// True if the tracker makes this host the last choice instead of causing a fault, because it has never passed.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub never_passed: bool,
-    /// The last time that a script went down; absent if it never has.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub last_failure: Option<ScriptFailure>,
-}
-
-/// The run that made a script count as failed.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[non_exhaustive]
-pub struct ScriptFailure {
-    /// The seconds since that run.
-    pub age: f64,
-    /// Its result in words.
-    pub result: String,
-    /// Its exit status; absent if the script did not exit by itself.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub exit_status: Option<i32>,
-}
-
 /// An address conflict: another host answers for a VIP of a master.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct AddressConflict {
@@ -220,16 +194,16 @@ pub struct Peer {
 }
 
 /// A state change of an instance.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Transition {
     /// The time of the change, in Unix seconds.
     pub at: f64,
     /// Seconds since the change.
     pub age: f64,
     /// The previous state.
-    pub from: String,
+    pub from: State,
     /// The new state.
-    pub to: String,
+    pub to: State,
     /// Why the state has changed.
     pub cause: String,
 }
@@ -240,66 +214,34 @@ pub struct Group {
     /// The group's name.
     pub name: String,
     /// The state of all members, or MIXED if they differ.
-    pub state: String,
+    pub state: State,
     /// The names of the member instances.
     pub members: Vec<String>,
 }
 
-/// The current time on the monotonic clock and on the wall clock.
-#[derive(Clone, Copy, Debug)]
-pub struct Moment {
-    /// The monotonic clock.
-    pub now: Time,
-    /// The wall clock, in Unix seconds.
-    pub unix: f64,
-}
-
-impl Moment {
-    pub(super) fn age(self, then: Time) -> f64 {
-        round(self.now.since(then).as_secs_f64())
-    }
-
-    pub(super) fn unix_at(self, then: Time) -> f64 {
-        round(self.unix - self.now.since(then).as_secs_f64())
-    }
-}
-
-/// Rounds to microseconds, which keeps the JSON short.
-pub(super) fn round(seconds: f64) -> f64 {
-    (seconds * 1e6).round() / 1e6
-}
-
-impl Report {
-    /// Builds the status of these instances. `runs` describes a tracked script.
-    pub fn new<'a>(
-        instances: impl Iterator<Item = (&'a Instance, Option<&'a ConflictState>)>,
-        runs: impl Fn(&str) -> Option<Runs>,
-        moment: Moment,
-    ) -> Self {
-        let instances: Vec<Router> =
-            instances.map(|(i, state)| status_builder::router(i, state, &runs, moment)).collect();
-        Self {
-            version: env!("CARGO_PKG_VERSION").to_owned(),
-            pid: std::process::id(),
-            at: round(moment.unix),
-            host_released: false,
-            config: None,
-            groups: status_builder::groups(&instances),
-            instances,
-            connection_sync: None,
-            handover: None,
-            notify: NotifyStatus::default(),
-        }
-    }
-}
-
-/// Summarizes instance states for `systemctl status`: `2 instances: 1 BACKUP, 1 MASTER`.
-pub fn summary<'a>(states: impl Iterator<Item = &'a str>) -> String {
-    let mut counts = BTreeMap::new();
-    for state in states {
-        *counts.entry(state).or_insert(0_usize) += 1;
-    }
-    let total: usize = counts.values().sum();
-    let parts: Vec<String> = counts.iter().map(|(state, n)| format!("{n} {state}")).collect();
-    format!("{}: {}", pluralize(total, "instance"), parts.join(", "))
+/// The packet and event counters of one instance.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Counters {
+    /// Advertisements sent, including those with priority 0.
+    pub sent: u64,
+    /// Advertisements that could not be sent.
+    pub send_errors: u64,
+    /// Advertisements received and accepted.
+    pub received: u64,
+    /// Accepted advertisements with priority 0.
+    pub received_zero: u64,
+    /// Accepted advertisements whose address list differs from ours.
+    pub other_vips: u64,
+    /// Gratuitous ARP and neighbour advertisements sent.
+    pub garps: u64,
+    /// Transitions to the master state.
+    pub became_master: u64,
+    /// Addresses, routes and rules restored after someone else removed them.
+    pub restored: u64,
+    /// Transitions out of the master state.
+    #[serde(default)]
+    pub released_master: u64,
+    /// Advertisements sent with priority 0.
+    #[serde(default)]
+    pub sent_zero: u64,
 }

@@ -75,7 +75,7 @@ pub fn socket(run: &Path, name: &str) -> io::Result<PathBuf> {
 }
 
 /// Returns true if a daemon has locked `name`. Its socket appears only later, and remains after a crash.
-pub(crate) fn is_taken(run: &Path, name: &str) -> bool {
+pub fn is_taken(run: &Path, name: &str) -> bool {
     file(run, name, "lock").is_ok_and(|lock| lock.exists() && matches!(Lock::try_share(&lock), Ok(None)))
 }
 

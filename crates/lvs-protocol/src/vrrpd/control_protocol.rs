@@ -1,13 +1,12 @@
 //! The protocol of the control socket: one line of JSON for the command, and one for the response.
 //!
-//! The socket is in the daemon's [run directory](crate::process::run_dir), where only root can create it. Any user may query
+//! The socket is in the daemon's [run directory](super::run_dir), where only root can create it. Any user may query
 //! the status.
 
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use anyhow::{Context, anyhow};
 use lvs_core::runtime::daemon::control_socket::{self, Request};
 use lvs_core::sys::process::discovery::how_to_start;
 use serde::{Deserialize, Serialize};
@@ -36,7 +35,7 @@ pub enum Command {
 #[serde(rename_all = "snake_case")]
 pub enum Response {
     /// The response to [`Command::Status`].
-    Status(Box<crate::report::Report>),
+    Status(Box<super::Report>),
     /// The command succeeded, with a message for the user.
     Done(String),
     /// The command failed, with the reason.
@@ -85,6 +84,26 @@ pub fn parse(request: &Request) -> Result<Command, RequestError> {
     Ok(command)
 }
 
+/// Why a command has got no response.
+#[derive(Debug, thiserror::Error)]
+pub enum ClientError {
+    /// Nothing listens at the socket.
+    #[error("no vrrpd runs in this network namespace (nothing listens at {0}): {hint}", hint = how_to_start("vrrpd"))]
+    NotRunning(PathBuf),
+    /// The daemon may still execute the command later.
+    #[error("vrrpd does not answer")]
+    TimedOut,
+    /// The connection was closed without a response.
+    #[error("the daemon exited before it responded")]
+    Exited,
+    /// Any other failure of the socket.
+    #[error("cannot query vrrpd at {0}: {1}")]
+    Io(PathBuf, io::Error),
+    /// The response is malformed.
+    #[error("invalid response from vrrpd")]
+    Invalid(#[from] serde_json::Error),
+}
+
 fn timeout(command: &Command) -> Duration {
     Duration::from_secs(match command {
         Command::Status => 2,
@@ -98,18 +117,19 @@ fn timeout(command: &Command) -> Duration {
 ///
 /// # Errors
 /// No daemon is running, or it does not respond in time.
-pub fn send(path: &Path, command: &Command) -> anyhow::Result<Response> {
+pub fn send(path: &Path, command: &Command) -> Result<Response, ClientError> {
     let line = serde_json::to_string(command)?;
-    let response = control_socket::request(path, &line, timeout(command)).map_err(|e| match e.kind() {
-        io::ErrorKind::ConnectionRefused | io::ErrorKind::NotFound => anyhow!(
-            "no vrrpd runs in this network namespace (nothing listens at {}): {}",
-            path.display(),
-            how_to_start("vrrpd")
-        ),
-        io::ErrorKind::TimedOut => anyhow!("vrrpd does not answer"),
-        _ => anyhow!("cannot query vrrpd at {}: {e}", path.display()),
-    })?;
-    serde_json::from_str(&response).context("invalid response from vrrpd")
+    match control_socket::request(path, &line, timeout(command)) {
+        Ok(response) if response.is_empty() => Err(ClientError::Exited),
+        Ok(response) => Ok(serde_json::from_str(&response)?),
+        Err(e) => Err(match e.kind() {
+            io::ErrorKind::ConnectionRefused | io::ErrorKind::NotFound => {
+                ClientError::NotRunning(path.into())
+            }
+            io::ErrorKind::TimedOut => ClientError::TimedOut,
+            _ => ClientError::Io(path.into(), e),
+        }),
+    }
 }
 
 #[cfg(test)]
