@@ -8,6 +8,8 @@
 #[macro_use]
 mod string_enum;
 
+pub mod findings;
+pub mod rs_prep;
 pub mod running_table;
 pub mod tcpcheck;
 pub mod vrrpd;

@@ -1,21 +1,12 @@
 //! A problem found by `check` or `probe`, with its remedy.
 
-use serde::Serialize;
+use lvs_protocol::findings::{self, Severity};
 
 use crate::cluster::expected::Expected;
 use crate::host::step::Step;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "lowercase")]
-pub(crate) enum Severity {
-    /// The real server exposes the VIP through ARP, or the VIP's clients are not served.
-    Error,
-    /// The setup may be intended, or is harmful only in some networks.
-    Warning,
-}
-
 /// A problem found on a real server or on the network.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Finding {
     /// A stable identifier for scripts, such as `arp-ignore`.
     pub code: &'static str,
@@ -29,10 +20,8 @@ pub(crate) struct Finding {
     /// Remedies that are not local commands.
     pub advice: Vec<String>,
     /// The steps that `--fix` applies for this finding.
-    #[serde(skip)]
     pub steps: Vec<Step>,
     /// True if the settings and addresses that `up` applies fix the problem.
-    #[serde(skip)]
     pub fixed_by_up: bool,
 }
 
@@ -57,6 +46,12 @@ impl Finding {
 
     pub(crate) fn warning(code: &'static str, subject: &(impl ToString + ?Sized), sentence: String) -> Self {
         Self { severity: Severity::Warning, ..Self::error(code, subject, sentence) }
+    }
+
+    /// Returns the finding as it is printed.
+    pub(crate) fn report(&self) -> findings::Finding {
+        let Self { code, severity, subject, sentence, commands, advice, .. } = self.clone();
+        findings::Finding { code: code.to_owned(), severity, subject, sentence, commands, advice }
     }
 
     /// Removes the automatic fix from a warning unless `--fix` names its code, because the setup may be intended.

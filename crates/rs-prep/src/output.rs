@@ -4,8 +4,7 @@ use std::fmt::Display;
 use std::io::{self, Write};
 
 use lvs_core::sys::output;
-
-use crate::finding::{Finding, Severity};
+use lvs_protocol::findings::Finding;
 
 /// The output streams of one invocation.
 pub(crate) struct Output {
@@ -42,11 +41,7 @@ impl Output {
     pub(crate) fn findings(&self, findings: &[Finding]) -> io::Result<()> {
         let mut text = String::new();
         for finding in findings {
-            let severity = match finding.severity {
-                Severity::Error => "error",
-                Severity::Warning => "warning",
-            };
-            text += &format!("{severity} [{}] {}\n", finding.code, finding.sentence);
+            text += &format!("{} [{}] {}\n", finding.severity, finding.code, finding.sentence);
             for remedy in finding.commands.iter().chain(&finding.advice) {
                 text += &format!("    fix: {remedy}\n");
             }

@@ -19,7 +19,7 @@ use crate::cluster::manual_tunnels::TunnelVip;
 use crate::cluster::role::VipService;
 use crate::cluster::vip::Vip;
 use crate::finding::Finding;
-use crate::finding::{Severity, ready};
+use crate::finding::ready;
 use crate::firewall::Rules;
 use crate::host::HostState;
 use crate::host::testing::{bare_host, held, nic, with};
@@ -32,6 +32,7 @@ use crate::plan::up_steps;
 use crate::plan::up_validation::UpOptions;
 use lvs_core::addr::{Endpoint, Family};
 use lvs_core::ipvs::table::{Protocol, Table, Tunnel, TunnelChecksum};
+use lvs_protocol::findings::Severity;
 
 const VIP: &str = "192.168.15.111";
 const RIP: &str = "192.168.15.102";

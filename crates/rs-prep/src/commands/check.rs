@@ -5,8 +5,8 @@ use std::path::Path;
 use anyhow::Result;
 use lvs_core::ipvs::table::Protocol;
 use lvs_core::sys::process::permission_hint::permission_hint;
+use lvs_protocol::rs_prep::CheckReport;
 use nix::unistd::geteuid;
-use serde::Serialize;
 
 use crate::checks;
 use crate::cluster::config_file;
@@ -51,18 +51,6 @@ pub(crate) struct Args {
     pub fix: Option<Vec<String>>,
 }
 
-/// The `--json` output. Its format is stable and documented in rs-prep(8).
-#[derive(Serialize)]
-struct Report<'a> {
-    ready: bool,
-    vips: Vec<String>,
-    findings: &'a [Finding],
-    mended: Vec<String>,
-    /// The error that stopped `--fix`, if any.
-    error: Option<String>,
-    not_checked: Vec<String>,
-}
-
 /// Runs `check`. Returns exit status 0 if the host is ready and 1 otherwise.
 ///
 /// # Errors
@@ -85,10 +73,10 @@ pub(crate) fn check(dir: &Path, args: &Args, out: &mut Output) -> Result<u8> {
         found = checks::run_all(&host, &expected, &observed);
     }
     let vips: Vec<_> = expected.vips.iter().map(ToString::to_string).chain(expected.nat.names()).collect();
-    let report = Report {
+    let report = CheckReport {
         ready: done.is_ok() && finding::ready(&found) && !vips.is_empty(),
         vips,
-        findings: &found,
+        findings: found.iter().map(Finding::report).collect(),
         mended: done.iter().flatten().map(ToString::to_string).collect(),
         error: done.as_ref().err().map(|error| format!("{error:#}")),
         not_checked: not_checked(&expected, &observed),
@@ -210,11 +198,11 @@ fn fix(dir: &Path, kernel: &mut Kernel, args: &Args, expected: &Expected) -> Res
     Ok(steps)
 }
 
-fn print(out: &mut Output, report: &Report<'_>) -> Result<()> {
+fn print(out: &mut Output, report: &CheckReport) -> Result<()> {
     for step in &report.mended {
         out.line(format_args!("fixed: {step}"))?;
     }
-    out.findings(report.findings)?;
+    out.findings(&report.findings)?;
     for what in &report.not_checked {
         out.done(format_args!("not checked: {what}"))?;
     }

@@ -14,7 +14,7 @@ use lvs_core::sys::ethernet;
 
 use crate::commands::vip_args::address;
 use crate::error::{FAILURE, SUCCESS};
-use crate::finding;
+use crate::finding::{self, Finding};
 use crate::host::HostState;
 use crate::host::kernel::{Kernel, ipvs_table};
 use crate::output::Output;
@@ -55,7 +55,7 @@ pub(crate) fn heal(args: &Args, out: &mut Output) -> Result<u8> {
     let mut survey = Survey::of(args.vip, &wire, &host, &ipvs_table())?;
     resolve(&mut wire, &host, &mut survey, CONFLICT_TIMEOUT)?;
     let found = findings::evaluate(&survey);
-    out.findings(&found)?;
+    out.findings(&Vec::from_iter(found.iter().map(Finding::report)))?;
     if !finding::ready(&found) && !args.force {
         out.line(format_args!(
             "not announced: fix the errors above first, or clients will cache the wrong MAC again (or use --force): {}",

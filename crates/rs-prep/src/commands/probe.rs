@@ -8,7 +8,7 @@ use anyhow::{Context, Result, anyhow};
 use lvs_core::addr::{Endpoint, Mac};
 use lvs_core::ipvs::table::Forward;
 use lvs_core::runtime::cli::{dynamic_candidates, interfaces};
-use serde::Serialize;
+use lvs_protocol::rs_prep::{DirectServer, Holder, ProbeReport};
 
 use super::vip_args::{self, address};
 use crate::error::{FAILURE, SUCCESS};
@@ -19,7 +19,7 @@ use crate::host::kernel::{Kernel, ipvs_table};
 use crate::output::Output;
 use crate::probe::findings;
 use crate::probe::packet_socket::PacketSocket;
-use crate::probe::survey::{PortResult, Server, Survey};
+use crate::probe::survey::{Server, Survey};
 use crate::probe::syn_nat_tunnel::{self, RoutedResult};
 use crate::probe::targets::RealServers;
 use crate::probe::{run_survey, targets};
@@ -61,31 +61,6 @@ fn duration(text: &str) -> Result<Duration> {
         .with_context(|| format!("the timeout must be {MIN_TIMEOUT:?} to {MAX_TIMEOUT:?}"))
 }
 
-/// The `--json` output. Its format is stable and documented in rs-prep(8).
-#[derive(Serialize)]
-struct Report<'a> {
-    well: bool,
-    vip: IpAddr,
-    held_here: bool,
-    answers: Vec<Answer>,
-    servers: Vec<ServerReport<'a>>,
-    routed: &'a [RoutedResult],
-    findings: &'a [Finding],
-}
-
-#[derive(Serialize)]
-struct Answer {
-    mac: String,
-    address: Option<IpAddr>,
-}
-
-#[derive(Serialize)]
-struct ServerReport<'a> {
-    rip: IpAddr,
-    macs: Vec<String>,
-    ports: &'a [PortResult],
-}
-
 /// Runs `probe`. Returns exit status 0 if no error was found and 1 otherwise.
 ///
 /// # Errors
@@ -116,13 +91,13 @@ pub(crate) fn probe(args: &Args, out: &mut Output) -> Result<u8> {
     let routed = syn_nat_tunnel::probe(&host, args.vip, &servers.routed, rules.as_ref(), args.timeout)?;
     let mut found = findings::evaluate(&survey);
     found.extend(routed.iter().filter_map(|result| result.finding(args.vip)));
-    let well = finding::ready(&found);
+    let report = report(&survey, &routed, &found);
     if args.json {
-        out.line(serde_json::to_string(&report(&survey, &routed, &found, well))?)?;
+        out.line(serde_json::to_string(&report)?)?;
     } else {
-        print(out, &survey, &routed, &found, well)?;
+        print(out, &survey, &routed, &report)?;
     }
-    Ok(if well { SUCCESS } else { FAILURE })
+    Ok(if report.well { SUCCESS } else { FAILURE })
 }
 
 /// Returns the interface on the network of the first real server that must hold the VIP, or else of the VIP itself.
@@ -139,36 +114,25 @@ fn default_device(host: &HostState, vip: IpAddr, servers: &RealServers) -> Resul
         .with_context(|| format!("{vip}: no interface has a route to it; specify one with --dev"))
 }
 
-fn report<'a>(
-    survey: &'a Survey,
-    routed: &'a [RoutedResult],
-    findings: &'a [Finding],
-    well: bool,
-) -> Report<'a> {
-    let answer = |mac: &Mac| Answer { mac: mac.to_string(), address: survey.address_of(*mac) };
-    let server = |server: &'a Server| ServerReport {
+fn report(survey: &Survey, routed: &[RoutedResult], findings: &[Finding]) -> ProbeReport {
+    let answer = |mac: &Mac| Holder { mac: mac.to_string(), address: survey.address_of(*mac) };
+    let server = |server: &Server| DirectServer {
         rip: server.rip,
         macs: server.macs.iter().map(ToString::to_string).collect(),
-        ports: &server.ports,
+        ports: server.ports.clone(),
     };
-    Report {
-        well,
+    ProbeReport {
+        well: finding::ready(findings),
         vip: survey.vip,
         held_here: survey.held_here,
         answers: survey.answers.iter().map(answer).collect(),
         servers: survey.selected().map(server).collect(),
-        routed,
-        findings,
+        routed: routed.iter().map(RoutedResult::report).collect(),
+        findings: findings.iter().map(Finding::report).collect(),
     }
 }
 
-fn print(
-    out: &mut Output,
-    survey: &Survey,
-    routed: &[RoutedResult],
-    findings: &[Finding],
-    well: bool,
-) -> Result<()> {
+fn print(out: &mut Output, survey: &Survey, routed: &[RoutedResult], report: &ProbeReport) -> Result<()> {
     let vip = survey.vip;
     if survey.held_here {
         out.done(format_args!("{vip} is here"))?;
@@ -183,14 +147,14 @@ fn print(
     for server in &survey.servers {
         for tested in &server.ports {
             let at = Endpoint::new(server.rip, tested.port);
-            out.done(format_args!("{at}: RIP {}, VIP {}", tested.rip.word(), tested.vip.word()))?;
+            out.done(format_args!("{at}: RIP {}, VIP {}", tested.rip, tested.vip))?;
         }
     }
     for result in routed {
         out.done(result)?;
     }
-    out.findings(findings)?;
-    out.done(format_args!("{}: {vip}", if well { "healthy" } else { "not healthy" }))?;
+    out.findings(&report.findings)?;
+    out.done(format_args!("{}: {vip}", if report.well { "healthy" } else { "not healthy" }))?;
     Ok(())
 }
 

@@ -5,10 +5,11 @@ use std::net::IpAddr;
 use lvs_core::addr::{Endpoint, Family, Mac};
 use lvs_core::shell;
 use lvs_core::sys::sysctl::Key;
+use lvs_protocol::rs_prep::{PortResult, PortState};
 
 use crate::cluster::vip;
 use crate::finding::Finding;
-use crate::probe::survey::{PortResult, PortState, Server, Survey};
+use crate::probe::survey::{Server, Survey};
 
 /// Returns the problems that the responses to a VIP's probes indicate, with ARP leaks first.
 pub(crate) fn evaluate(survey: &Survey) -> Vec<Finding> {
@@ -195,8 +196,7 @@ fn unknown_responder(survey: &Survey, rip: IpAddr, tested: &PortResult) -> Optio
     let sentence = format!(
         "{at}: RIP {}, VIP {}, but answered by {responder}: a second port of {rip} or the router by which it replies, or, if the \
          VIP is missing there, another real server",
-        tested.rip.word(),
-        tested.vip.word()
+        tested.rip, tested.vip
     );
     Some(
         Finding::warning("vip-stranger", &at, sentence)
@@ -224,13 +224,11 @@ fn port_finding(vip: IpAddr, rip: IpAddr, tested: &PortResult) -> Option<Finding
         (PortState::Closed, PortState::Closed) => {
             ("no-service", "nothing listens on the port", "start the service")
         }
-        (PortState::Silent, _) | (PortState::Closed, PortState::Silent) => {
-            ("no-service", "nothing listens on the port, or a firewall drops it", "start the service")
-        }
+        _ => ("no-service", "nothing listens on the port, or a firewall drops it", "start the service"),
     };
     let command = if code == "vip-missing" { format!("{command} {vip}") } else { command.to_owned() };
     let at = Endpoint::new(rip, tested.port);
-    let sentence = format!("{at}: RIP {}, VIP {}: {why}", tested.rip.word(), tested.vip.word());
+    let sentence = format!("{at}: RIP {}, VIP {}: {why}", tested.rip, tested.vip);
     let make = if code == "vip-only" { Finding::warning } else { Finding::error };
     let finding = make(code, &at, sentence).advice(format!("on {rip}: {command}"));
     Some(match code {

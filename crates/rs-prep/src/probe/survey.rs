@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 
 use lvs_core::addr::Mac;
-use serde::Serialize;
+use lvs_protocol::rs_prep::PortResult;
 
 /// The responses collected while probing one VIP.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -43,41 +43,6 @@ pub(crate) struct Server {
     pub has_vip: Option<bool>,
     /// True if the server sends its replies to distant clients through this host, whose kernel drops them.
     pub loses_replies: bool,
-}
-
-/// The result of testing one port of a real server at the VIP and at its own address.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-pub(crate) struct PortResult {
-    pub port: u16,
-    /// The response to a SYN sent to the VIP.
-    pub vip: PortState,
-    /// The response to a SYN sent to the server's own address.
-    pub rip: PortState,
-    /// The MAC address that accepted the SYN for the VIP, if it is not known to belong to this server.
-    #[serde(skip)]
-    pub unknown_mac: Option<Mac>,
-}
-
-/// The response of a port to a SYN.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "lowercase")]
-pub(crate) enum PortState {
-    /// The port replied with SYN-ACK.
-    Open,
-    /// The port replied with RST.
-    Closed,
-    /// There was no response before the timeout.
-    Silent,
-}
-
-impl PortState {
-    pub(crate) fn word(self) -> &'static str {
-        match self {
-            Self::Open => "open",
-            Self::Closed => "closed",
-            Self::Silent => "silent",
-        }
-    }
 }
 
 impl Survey {

@@ -9,11 +9,12 @@ use lvs_core::sys::clock;
 use lvs_core::sys::ethernet::channel::PORTS;
 use lvs_core::sys::ethernet::{self, ParsedFrame, Path};
 use lvs_core::sys::rtnl::{Flow, Rtnl};
+use lvs_protocol::rs_prep::{PortResult, PortState};
 
 use crate::host::HostState;
 use crate::probe::address_resolution::record_claim;
 use crate::probe::packet_socket::{PacketSocket, RESEND_AFTER};
-use crate::probe::survey::{PortResult, PortState, Server, Survey};
+use crate::probe::survey::{Server, Survey};
 use crate::probe::syn_nat_tunnel::{UNUSED_PORT, distant_client};
 use crate::probe::targets::ProbeTarget;
 

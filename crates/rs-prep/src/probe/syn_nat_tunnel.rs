@@ -18,11 +18,10 @@ use lvs_core::sys::ethernet::{self, ParsedFrame, Path};
 use lvs_core::sys::rtnl::{RouteKind, Rtnl};
 use lvs_core::sys::socket::raw::Route;
 use lvs_core::sys::sysctl::{self, Key};
-use serde::Serialize;
+use lvs_protocol::rs_prep::{PortState, RoutedReport};
 
 use super::address_resolution::neighbours;
 use super::packet_socket::{PacketSocket, RESEND_AFTER};
-use super::survey::PortState;
 use crate::finding::Finding;
 use crate::firewall::Rules;
 use crate::host::HostState;
@@ -36,29 +35,25 @@ pub(super) const UNUSED_PORT: u16 = 9;
 const ONE_WAY_PORTS: [u16; 10] = [162, 514, 2055, 4739, 5140, 6343, 8125, 9995, 12201, 25826];
 
 /// A real server behind NAT or a tunnel.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct RoutedServer {
-    #[serde(rename = "server", serialize_with = "as_text")]
     pub endpoint: Endpoint,
     method: Method,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
-#[serde(rename_all = "lowercase")]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Method {
     Nat,
     Tunnel,
     /// NAT with UDP, SCTP or the wildcard port. A SYN tests only the path of the replies.
-    #[serde(rename = "unsupported")]
     NatPath,
     /// The server cannot be probed: its tunnel carries no TCP port, or it uses GUE, GRE or mixed address families.
     Unsupported,
 }
 
 /// The responses of one NAT or tunnel real server to the SYN probes. A field is `None` if its SYN was not sent.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct RoutedResult {
-    #[serde(flatten)]
     server: RoutedServer,
     /// The response at the server's own address.
     rip: Option<PortState>,
@@ -66,15 +61,9 @@ pub(crate) struct RoutedResult {
     client: Option<PortState>,
     /// For NAT, whether replies to distant clients come back through this director.
     replies_return: Option<bool>,
-    #[serde(skip)]
     is_on_link: bool,
     /// True if a SNAT rule would apply to the clients' packets, were `net.ipv4.vs.conntrack` on.
-    #[serde(skip)]
     has_idle_snat: bool,
-}
-
-fn as_text<S: serde::Serializer>(endpoint: &Endpoint, serializer: S) -> Result<S::Ok, S::Error> {
-    serializer.collect_str(endpoint)
 }
 
 /// Returns the NAT and tunnel servers of a VIP, or of one of its ports.
@@ -279,6 +268,17 @@ fn exchange(
 }
 
 impl RoutedResult {
+    pub(crate) fn report(&self) -> RoutedReport {
+        let Self { server: RoutedServer { endpoint, method }, rip, client, replies_return, .. } = *self;
+        let method = match method {
+            Method::Nat => "nat",
+            Method::Tunnel => "tunnel",
+            Method::NatPath | Method::Unsupported => "unsupported",
+        };
+        let server = (endpoint.addr, endpoint.port).into();
+        RoutedReport { server, method: method.to_owned(), rip, client, replies_return }
+    }
+
     /// Derives `replies_return`, and removes the responses that say nothing about the service.
     fn concluded(mut self) -> Self {
         let responds = |state: PortState| state != PortState::Silent;
@@ -317,13 +317,13 @@ impl RoutedResult {
 
     /// Returns the finding that the responses indicate, or `None` if the server works or was not probed.
     pub(crate) fn finding(&self, vip: IpAddr) -> Option<Finding> {
-        use PortState::{Closed, Open, Silent};
+        use PortState::{Closed, Open, Silent, Unknown};
         let rip = self.server.endpoint.addr;
         if self.replies_return == Some(false) && self.rip != Some(Closed) {
             return Some(self.reply_finding());
         }
         let (code, cause, advice) = match (self.rip?, self.client, self.server.method) {
-            (_, Some(Open), _) | (Open, None, _) => return None,
+            (_, Some(Open | Unknown), _) | (Open, None, _) | (Unknown, ..) => return None,
             (Closed, ..) => ("no-service", "nothing listens on the port", "start the service".to_owned()),
             (Silent, ..) => (
                 "no-service",
@@ -355,7 +355,7 @@ impl RoutedResult {
 
 impl fmt::Display for RoutedResult {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let [rip, client] = [self.rip, self.client].map(|state| state.map_or("not probed", PortState::word));
+        let [rip, client] = [self.rip, self.client].map(|state| state.map_or("not probed", PortState::name));
         let path = if self.server.method == Method::Nat { "NAT" } else { "tunnel" };
         match self.rip {
             None => write!(f, "{}: not probed", self.server.endpoint),

@@ -49,7 +49,8 @@ pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
         persist::write(&mut entries, args.fix)?;
     }
     let text = if args.json {
-        serde_json::to_string_pretty(&entries).unwrap_or_default() + "\n"
+        let settings: Vec<_> = entries.iter().cloned().map(Entry::report).collect();
+        serde_json::to_string_pretty(&settings).unwrap_or_default() + "\n"
     } else {
         text(&entries)
     };

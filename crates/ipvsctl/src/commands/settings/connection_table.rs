@@ -1,8 +1,9 @@
 //! Checks the size of the connection table (`conn_tab_bits`, `conn_lfactor`) and the limits on connections.
 
 use lvs_core::sys::sysctl::Key;
+use lvs_protocol::findings::Severity;
 
-use super::entry::{Entry, FIX_COMMAND, Severity, Target, ipvs_key, is_nearly_full};
+use super::entry::{Entry, FIX_COMMAND, Target, ipvs_key, is_nearly_full};
 use super::host_state::Host;
 
 /// Above this average chain length, lookups in the connection table cost measurable CPU time.

@@ -3,25 +3,10 @@
 use lvs_core::addr::Family;
 use lvs_core::ipvs::sysctl_advice::Setting;
 use lvs_core::sys::sysctl::Key;
-use serde::Serialize;
+use lvs_protocol::findings::{self, Severity};
 
 /// The command that applies every safe fix.
 pub(super) const FIX_COMMAND: &str = "ipvsctl settings --fix --persist";
-
-/// How a setting affects clients.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "lowercase")]
-pub(super) enum Severity {
-    Ok,
-    /// Another value is better, but the service works.
-    Advice,
-    /// Some clients are affected, or will be under more load.
-    Warning,
-    /// Clients are not served.
-    Error,
-    /// The check could not run.
-    Unknown,
-}
 
 /// What `--fix` and `--persist` may do with a setting.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -34,8 +19,8 @@ pub(super) enum Target {
     Manual,
 }
 
-/// A setting and its effect. The JSON form is stable and documented in ipvsctl(8).
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+/// A setting, its effect, and the way to change it.
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Entry {
     pub name: &'static str,
     pub value: i32,
@@ -45,7 +30,6 @@ pub(super) struct Entry {
     pub key: String,
     pub severity: Severity,
     pub fix: Option<String>,
-    #[serde(skip)]
     pub target: Target,
 }
 
@@ -77,6 +61,12 @@ impl Entry {
             _ => FIX_COMMAND.to_owned(),
         };
         Self { advised: Some(advised), ..self.problem(severity, meaning, fix) }
+    }
+
+    /// Returns the JSON form.
+    pub(super) fn report(self) -> findings::Setting {
+        let Self { name, value, meaning, advised, key, severity, fix, .. } = self;
+        findings::Setting { name: name.to_owned(), value, meaning, advised, key, severity, fix }
     }
 
     /// Marks the entry as a problem that `fix` solves.

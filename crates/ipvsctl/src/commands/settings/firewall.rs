@@ -3,8 +3,9 @@
 use lvs_core::addr::{Endpoint, Family};
 use lvs_core::ipvs::table::{Forward, Protocol, ServiceEntry, ServiceKey, Table};
 use lvs_core::runtime::firewall::{Action, ConnectionState, Dropped, Inbound, Ruleset};
+use lvs_protocol::findings::Severity;
 
-use super::entry::{Entry, Severity};
+use super::entry::Entry;
 use super::host_state::NatInterface;
 
 /// The limit on services times firewall rules. Every service is evaluated against every rule, and hosts such as

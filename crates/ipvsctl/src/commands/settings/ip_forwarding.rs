@@ -2,8 +2,9 @@
 
 use lvs_core::addr::Family;
 use lvs_core::sys::sysctl::Key;
+use lvs_protocol::findings::Severity;
 
-use super::entry::{Entry, Severity};
+use super::entry::Entry;
 use super::host_state::NatInterface;
 
 /// Checks that IP forwarding is enabled for the replies of NAT real servers.

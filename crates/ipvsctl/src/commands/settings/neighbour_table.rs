@@ -1,6 +1,8 @@
 //! Checks that the neighbour (ARP) table has room for all real servers: `gc_thresh2` and `gc_thresh3`.
 
-use super::entry::{Entry, Severity, is_nearly_full, neighbour_key};
+use lvs_protocol::findings::Severity;
+
+use super::entry::{Entry, is_nearly_full, neighbour_key};
 use super::host_state::Neighbours;
 
 const DEFAULT_NEIGHBOUR_LIMIT: i32 = 1024;

@@ -1,8 +1,9 @@
 //! Checks `net.ipv4.vs.schedule_icmp`, which several active directors need for path MTU discovery.
 
 use lvs_core::ipvs::table::Table;
+use lvs_protocol::findings::Severity;
 
-use super::entry::{Entry, Severity, ipvs_key};
+use super::entry::{Entry, ipvs_key};
 
 pub(super) fn schedule_icmp(table: &Table, value: i32) -> Entry {
     let entry = |meaning| Entry::sysctl("schedule_icmp", ipvs_key("schedule_icmp"), value, meaning, true);

@@ -1,5 +1,7 @@
+use lvs_protocol::findings::Severity;
+
 use super::*;
-use crate::finding::{Severity, ready};
+use crate::finding::ready;
 
 pub(in crate::probe) fn mac(last: u8) -> Mac {
     Mac([2, 0, 0xc0, 0xa8, 0x0f, last])
