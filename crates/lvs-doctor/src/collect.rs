@@ -18,9 +18,11 @@ use lvs_core::sys::clock;
 use lvs_core::sys::poll::Poll;
 use lvs_core::sys::process::deployment::Deployment;
 use lvs_core::time::Time;
+use lvs_protocol::vrrpd::SyncState;
 use serde::de::DeserializeOwned;
 
-use crate::evidence::{CheckStatus, Daemons, Evidence, Failure, Observed, Table, VrrpStatus};
+use crate::code::Code;
+use crate::evidence::{CheckStatus, ConfigFinding, Daemons, Evidence, Failure, Observed, Table, VrrpStatus};
 use crate::observe::{connections, network, programs, sockets};
 use crate::subprocess::Job;
 
@@ -65,7 +67,7 @@ pub(crate) fn collect(file: Option<&str>, id: Option<String>) -> Result<Evidence
     let real_server = is_real_server.then(|| Job::start("rs-prep", &check_args));
     evidence.rules = observe("firewall", clock::now() + RULES_TIMEOUT, || Some(Ruleset::parse(&rulesets()?)));
     if evidence.is_director || !evidence.config.is_file_read {
-        let failed_servers = checked.map(CheckStatus::failed_tcp_servers).unwrap_or_default();
+        let failed_servers = checked.map(failed_tcp_servers).unwrap_or_default();
         collect_director(&mut evidence, config_args, &failed_servers, deadline)?;
     }
     if let Some(job) = real_server {
@@ -125,6 +127,13 @@ fn start_status<T: DeserializeOwned>(name: &str, daemons: &Daemons) -> Job<T> {
     }
 }
 
+/// Returns the real servers of TCP services whose health checks fail.
+pub(crate) fn failed_tcp_servers(status: &CheckStatus) -> Vec<Endpoint> {
+    let tcp = status.services.iter().filter(|service| service.name.parse::<Endpoint>().is_ok());
+    let failed = tcp.flat_map(|service| &service.servers).filter(|server| !server.up);
+    failed.filter_map(|server| server.address.parse().ok()).filter(|at: &Endpoint| at.port != 0).collect()
+}
+
 fn is_real_server(Evidence { config, daemons, network, .. }: &Evidence, has_daemon: bool) -> bool {
     if !config.is_file_read {
         return !has_daemon && !config.has_vrrp_options;
@@ -156,7 +165,8 @@ fn observe<T: Send + 'static>(name: &str, deadline: Time, read: fn() -> Option<T
 
 /// Returns the time after which a second status shows whether an error persists.
 fn sample_interval(status: &VrrpStatus) -> Duration {
-    let is_unconfirmed = status.connection_sync.as_ref().is_some_and(|sync| sync.state == "unconfirmed");
+    let is_unconfirmed =
+        status.connection_sync.as_ref().is_some_and(|sync| sync.state == SyncState::Unconfirmed);
     let mut interval = if is_unconfirmed { SYNC_CONFIRMATION_TIME } else { Duration::ZERO };
     for instance in &status.instances {
         if instance.error_counters().any(|(_, count)| count > 0) {
@@ -195,8 +205,12 @@ fn collect_director(
     evidence.sockets = observe("listeners", deadline, || Some(sockets::read()));
     evidence.probes = probes::run(evidence, config_args, failed_servers, deadline);
     network::find_dead_gateways(&mut evidence.network);
-    if let Some(job) = check {
-        evidence.config.findings = job.finish_lines(deadline).into();
+    if let (Some(job), Some(model)) = (check, evidence.config.model.get()) {
+        let mut findings: Result<Vec<ConfigFinding>, _> = job.finish_lines(deadline);
+        for finding in findings.iter_mut().flatten().filter(|finding| finding.code == Code::NoProgram) {
+            finding.unexecutable_script = configuration::unexecutable_script(model, finding);
+        }
+        evidence.config.findings = findings.into();
     }
     if let Some(job) = settings {
         evidence.ipvs.settings = job.finish(deadline);

@@ -3,6 +3,7 @@
 mod own_problems;
 
 use anyhow::{Context, Result, ensure};
+use lvs_protocol::vrrpd::State;
 
 use crate::config_summary::{ConfigSummary, Instance, Keywords, Service};
 use crate::report::Severity::{Critical, Note, Warning};
@@ -199,15 +200,15 @@ fn election(instance: &Instance, nodes: &[Node<'_>], found: &mut Problems) {
     for node in nodes {
         let Some(Instance { name, .. }) = counterpart(instance, *node) else { continue };
         let Some(state) = node.state.states.get(name) else { continue };
-        states.push(state.as_str());
+        states.push(*state);
         listed.push(format!("{state} on {}", node.host));
         has_replica |= node.notes.iter().any(|n| n.code == Code::Replica && n.subject == Subject::of(name));
     }
-    let (severity, code, what) = match states.iter().filter(|state| **state == "MASTER").count() {
-        _ if states.len() < 2 || states.contains(&"LEAVING") => return,
+    let (severity, code, what) = match states.iter().filter(|state| **state == State::Master).count() {
+        _ if states.len() < 2 || states.contains(&State::Leaving) => return,
         0 => (Critical, Code::NoHolder, "has no master"),
-        1 if states.contains(&"BACKUP") => return,
-        1 if states.contains(&"RELEASED") => (Note, Code::Released, "has no backup until it is resumed"),
+        1 if states.contains(&State::Backup) => return,
+        1 if states.contains(&State::Released) => (Note, Code::Released, "has no backup until it is resumed"),
         1 if has_replica => (Note, Code::Replica, "has no backup until a replica is promoted"),
         1 => (Warning, Code::NoStandby, "has no backup"),
         _ => (Critical, Code::SplitBrain, "has several masters"),

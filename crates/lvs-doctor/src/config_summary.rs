@@ -3,11 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
-use lvs_core::addr::{Endpoint, Family};
+use lvs_core::addr::Endpoint;
 use lvs_core::conf::Config;
 use lvs_core::conf::model::{self, SyncDaemon, VrrpVersion};
 use lvs_core::desired;
 use lvs_core::ipvs::table::{Forward, ServiceEntry, ServiceKey, Tunnel};
+use lvs_protocol::tcpcheck::ServiceName;
 use serde::{Deserialize, Serialize};
 
 /// Values by their keepalived.conf keyword.
@@ -16,7 +17,7 @@ pub(crate) type Keywords = BTreeMap<String, String>;
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct ConfigSummary {
     pub instances: Vec<Instance>,
-    /// The virtual services, keyed by [`service_name`].
+    /// The virtual services, keyed by [`ServiceName`].
     pub services: BTreeMap<String, Service>,
     /// The options of `lvs_sync_daemon`.
     pub sync: Option<Keywords>,
@@ -128,22 +129,8 @@ impl Service {
     }
 }
 
-/// Names a service as `tcpcheck status` does: `192.0.2.1:80`, `192.0.2.1:53/udp`, `fwmark 7`, `fwmark 7 IPv6`.
-pub(crate) fn service_name(vip: Option<(Endpoint, &str)>, mark: u32, is_ipv6: bool) -> String {
-    match vip {
-        Some((vip, "tcp")) => vip.to_string(),
-        Some((vip, protocol)) => format!("{vip}/{protocol}"),
-        None => format!("fwmark {mark}{}", if is_ipv6 { " IPv6" } else { "" }),
-    }
-}
-
-fn key_name(key: &ServiceKey) -> String {
-    match *key {
-        ServiceKey::Addr { protocol, vip } => {
-            service_name(Some((vip, &protocol.to_string().to_lowercase())), 0, false)
-        }
-        ServiceKey::Mark { mark, family } => service_name(None, mark, family == Family::Inet6),
-    }
+pub(crate) fn key_name(key: &ServiceKey) -> String {
+    ServiceName::Single(*key).to_string()
 }
 
 fn keywords<const N: usize>(pairs: [(&str, String); N]) -> Keywords {

@@ -1,25 +1,27 @@
 //! The input of the diagnosis, with one module for each source, and the questions that combine several sources.
 
-mod check_status;
 mod configuration;
 mod daemons;
 mod ipvs;
 mod observed;
 mod probes;
-mod vrrp_status;
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use lvs_core::runtime::firewall::{Action, Field, Rule, Ruleset};
+use lvs_protocol::rs_prep::CheckReport;
+pub(crate) use lvs_protocol::tcpcheck::{
+    Server as CheckedServer, Service as CheckedService, Status as CheckStatus,
+};
+pub(crate) use lvs_protocol::vrrpd::Report as VrrpStatus;
+use lvs_protocol::vrrpd::Router;
 
-pub(crate) use self::check_status::{CheckStatus, CheckedServer, CheckedService};
 pub(crate) use self::configuration::{ConfigFinding, Configuration};
 pub(crate) use self::daemons::{Daemon, Daemons};
 pub(crate) use self::ipvs::{Ipvs, Table, TableServer, TableService};
 pub(crate) use self::observed::{Failure, Observed};
-pub(crate) use self::probes::{Finding, Findings, Holder, Probes};
-pub(crate) use self::vrrp_status::{Conflict, Instance, Tracker, Transition, VrrpStatus};
+pub(crate) use self::probes::{Finding, Probe, Probes};
 use crate::observe::network::Network;
 use crate::observe::sockets::Sockets;
 
@@ -36,7 +38,7 @@ pub(crate) struct Evidence {
     pub rules: Observed<Ruleset>,
     pub sockets: Observed<Sockets>,
     /// The result of `rs-prep check`.
-    pub real_server: Observed<Findings>,
+    pub real_server: Observed<CheckReport<Finding>>,
 }
 
 impl Evidence {
@@ -54,7 +56,7 @@ impl Evidence {
     }
 
     /// Returns the status of the VRRP instance that moves `vip`.
-    pub(crate) fn router_of(&self, vip: IpAddr) -> Option<&Instance> {
+    pub(crate) fn router_of(&self, vip: IpAddr) -> Option<&Router> {
         self.daemons.instance(self.config.instance_of(vip)?)
     }
 

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 use std::net::IpAddr;
 
+use lvs_protocol::vrrpd::State;
 use serde::{Deserialize, Serialize};
 
 pub(crate) use crate::code::Code;
@@ -92,7 +93,7 @@ pub(crate) struct Survival {
 pub(crate) struct Director {
     pub addresses: BTreeSet<IpAddr>,
     /// The VRRP state by instance name.
-    pub states: BTreeMap<String, String>,
+    pub states: BTreeMap<String, State>,
     /// The drained real servers; `None` unless tcpcheck answers.
     pub drained: Option<BTreeSet<String>>,
     pub config: Option<ConfigSummary>,

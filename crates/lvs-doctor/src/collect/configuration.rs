@@ -1,14 +1,19 @@
 //! Finds the configuration that the daemons use, and reads it as they do.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use anyhow::{Result, bail};
+use lvs_core::conf::model::CheckKind;
 use lvs_core::conf::schema::Tool;
 use lvs_core::conf::{Config, Env, NoFiles, parse};
 use lvs_core::runtime::config;
+use lvs_core::runtime::scripts::job::{ScriptError, ScriptPolicy};
+use lvs_core::runtime::scripts::security::ProgramError;
+use lvs_protocol::config_source::ConfigSource;
+use lvs_protocol::vrrpd::Router;
 
 use crate::config_summary::ConfigSummary;
-use crate::evidence::{CheckStatus, Configuration, Daemons, Failure, Instance, Observed};
+use crate::evidence::{CheckStatus, ConfigFinding, Configuration, Daemons, Failure, Observed};
 use crate::observe::programs::unit_option;
 
 /// # Errors
@@ -19,12 +24,12 @@ pub(super) fn load(
     daemons: &Daemons,
     checks: Option<&CheckStatus>,
 ) -> Result<Configuration> {
-    let of_vrrpd = daemons.vrrp_before.as_ref().and_then(|status| status.daemon.config.as_ref());
-    let loaded = checks.and_then(|status| status.daemon.config.as_ref()).or(of_vrrpd);
-    config::set_config_id(id.or(loaded.map(|loaded| loaded.id.clone())));
+    let of_vrrpd = daemons.vrrp_before.as_ref().and_then(|status| ConfigSource::of(status.config.as_ref()));
+    let loaded = checks.and_then(|status| ConfigSource::of(status.config.as_ref())).or(of_vrrpd.clone());
+    config::set_config_id(id.or(loaded.as_ref().map(|loaded| loaded.id.clone())));
     let file = match (named, loaded) {
         (Some(file), _) => file.to_owned(),
-        (None, Some(loaded)) => loaded.file.clone(),
+        (None, Some(loaded)) => loaded.file,
         (None, None) => unit_option("TCPCHECK_OPTIONS", "--config").unwrap_or(config::DEFAULT_PATH.into()),
     };
     let mut model = match read(&file, daemons) {
@@ -55,6 +60,21 @@ pub(super) fn load(
     Ok(Configuration { file, is_file_read, has_vrrp_options, model, summary, findings: Observed::Skipped })
 }
 
+/// Returns the script that a finding is about, if it lacks the execute permission.
+pub(super) fn unexecutable_script(config: &Config, finding: &ConfigFinding) -> Option<PathBuf> {
+    let mut commands: Vec<_> = config.notifiers().chain(config.scripts.iter().map(|s| &s.command)).collect();
+    for check in config.virtual_servers.iter().flat_map(|vs| &vs.real_servers).flat_map(|rs| &rs.checks) {
+        if let CheckKind::Misc(misc) = &check.kind {
+            commands.push(&misc.command);
+        }
+    }
+    let command = commands.into_iter().find(|command| finding.is_at(config, command.argv.place))?;
+    match ScriptPolicy::new(&config.global).prepare(command) {
+        Err(ScriptError::Program(ProgramError::NotExecutable(path))) => Some(path),
+        _ => None,
+    }
+}
+
 fn read(file: &str, daemons: &Daemons) -> Result<Config, Failure> {
     if Path::new(file).metadata().is_ok_and(|metadata| !metadata.is_file()) {
         return Err(Failure::new("configuration", format!("{file}: not a regular file")));
@@ -66,8 +86,8 @@ fn read(file: &str, daemons: &Daemons) -> Result<Config, Failure> {
 }
 
 /// Returns the configuration that is equivalent to the options of a vrrpd without a file.
-fn from_status(instance: &Instance) -> Config {
-    let Instance { name, interface, vrid, protocol, priority, interval, addresses, .. } = instance;
+fn from_status(instance: &Router) -> Config {
+    let Router { name, interface, vrid, protocol, priority, interval, addresses, .. } = instance;
     let vips: String = addresses.iter().map(|vip| vip.address.clone() + "\n").collect();
     let text = format!(
         "vrrp_instance {name} {{\ninterface {interface}\nvirtual_router_id {vrid}\nversion {protocol}\n\

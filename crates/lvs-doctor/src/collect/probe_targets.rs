@@ -5,8 +5,9 @@ use std::net::IpAddr;
 
 use lvs_core::addr::{Mac, Prefix};
 use lvs_core::sys::rtnl::Link;
+use lvs_protocol::vrrpd::Router;
 
-use crate::evidence::{Evidence, Instance};
+use crate::evidence::Evidence;
 use crate::observe::network::{Network, is_link_local};
 
 /// The maximum number of address conflicts of one instance that are probed again.
@@ -53,11 +54,11 @@ pub(super) fn select(evidence: &Evidence, config_args: &[&str]) -> BTreeMap<(IpA
 }
 
 /// Returns the first VIP of an instance, and those with a conflict that may have ended, each with its interface.
-fn vips_to_probe<'a>(network: &'a Network, instance: &'a Instance) -> Vec<(IpAddr, &'a str)> {
+fn vips_to_probe<'a>(network: &'a Network, instance: &'a Router) -> Vec<(IpAddr, &'a str)> {
     let mut vips = Vec::new();
     for vip in &instance.addresses {
         let Ok(Prefix { addr, .. }) = vip.address.parse() else { continue };
-        let has_conflict = instance.conflicts.iter().take(MAX_CONFIRMED_CONFLICTS).any(|c| c.address == addr);
+        let has_conflict = instance.rivals.iter().take(MAX_CONFIRMED_CONFLICTS).any(|c| c.address == addr);
         if is_link_local(addr) || !vips.is_empty() && !has_conflict {
             continue;
         }

@@ -3,11 +3,13 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
-use lvs_core::addr::Endpoint;
+use lvs_core::addr::{Endpoint, Mac};
 use lvs_core::time::Time;
+use lvs_protocol::rs_prep::Holder;
+use lvs_protocol::vrrpd::State;
 
 use super::probe_targets;
-use crate::evidence::{Evidence, Findings, Holder, Observed, Probes};
+use crate::evidence::{Evidence, Observed, Probe, Probes};
 use crate::floating;
 use crate::observe::{network, requests, vrrp_support};
 use crate::subprocess::Job;
@@ -39,7 +41,7 @@ pub(super) fn run(evidence: &Evidence, config_args: &[&str], failed: &[Endpoint]
     probes
 }
 
-fn start(address: IpAddr, options: &[String]) -> Job<Findings> {
+fn start(address: IpAddr, options: &[String]) -> Job<Probe> {
     let address = address.to_string();
     let mut args = vec!["probe", &address, "--timeout=500ms"];
     args.extend(options.iter().map(String::as_str));
@@ -48,11 +50,13 @@ fn start(address: IpAddr, options: &[String]) -> Job<Findings> {
 
 /// Returns `Some` if another host answers for a VIP of this master, and rejects a VRRP packet.
 fn reject_vrrp(evidence: &Evidence, probes: &Probes, vip: IpAddr) -> Option<()> {
-    let other = probes.of(vip).next()?.answers.first()?.mac()?;
+    let bytes = probes.of(vip).next()?.answers.first()?.mac.split(':');
+    let bytes: Option<Vec<_>> = bytes.map(|byte| u8::from_str_radix(byte, 16).ok()).collect();
+    let other = Mac(bytes?.try_into().ok()?);
     let router = evidence.router_of(vip)?;
     // With AH, a router listens for another protocol.
     let has_ah = evidence.config.instance(&router.name)?.authentication.as_ref().is_some_and(|auth| auth.ah);
-    if has_ah || vip.is_ipv6() || router.state != "MASTER" {
+    if has_ah || vip.is_ipv6() || router.state != State::Master {
         return None;
     }
     vrrp_support::rejection(evidence.network.link_named(&router.interface)?, router.source?, other, vip)
@@ -61,9 +65,8 @@ fn reject_vrrp(evidence: &Evidence, probes: &Probes, vip: IpAddr) -> Option<()> 
 /// Returns the interfaces that answer for the master's own address, if several answer for one of its VIPs.
 fn master_interfaces(evidence: &Evidence, probes: &Probes, deadline: Time) -> Vec<Holder> {
     let mut jobs = BTreeMap::new();
-    for probe in probes.completed() {
-        let (Some(vip), 2..) = (probe.vip, probe.answers.len()) else { continue };
-        let Some(router) = evidence.router_of(vip) else { continue };
+    for probe in probes.completed().filter(|probe| probe.answers.len() > 1) {
+        let Some(router) = evidence.router_of(probe.vip) else { continue };
         let Some(master) = evidence.daemons.master_of(&router.name) else { continue };
         jobs.entry(master).or_insert_with(|| start(master, &[format!("--dev={}", router.interface)]));
     }

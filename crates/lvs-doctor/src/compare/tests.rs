@@ -16,7 +16,11 @@ fn report(number: u8, config: &str, state: &str) -> Report {
     let setup = ConfigSummary::of(&parse("test", text.as_bytes(), &mut NoFiles, &Env::default()).0);
     let director = Director {
         addresses: [[10, 0, 0, number].into()].into(),
-        states: setup.instances.iter().map(|instance| (instance.name.clone(), state.to_owned())).collect(),
+        states: setup
+            .instances
+            .iter()
+            .map(|instance| (instance.name.clone(), serde_json::from_value(state.into()).unwrap()))
+            .collect(),
         drained: Some(BTreeSet::new()),
         config: Some(setup),
     };

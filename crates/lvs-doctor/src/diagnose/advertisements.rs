@@ -5,15 +5,16 @@ use std::collections::BTreeMap;
 use lvs_core::addr::Family;
 use lvs_core::runtime::firewall::{Action, Inbound, Rule, Translation};
 use lvs_core::shell::word;
+use lvs_protocol::vrrpd::{Router, State};
 
 use super::fixes;
-use crate::evidence::{Evidence, Instance};
+use crate::evidence::Evidence;
 use crate::observe::vrrp_support::VRRP;
 use crate::report::Severity::{Hint, Warning};
 use crate::report::{Code, Problems};
 
-pub(super) fn diagnose(evidence: &Evidence, instance: &Instance, found: &mut Problems) {
-    let Instance { name, interface, .. } = instance;
+pub(super) fn diagnose(evidence: &Evidence, instance: &Router, found: &mut Problems) {
+    let Router { name, interface, .. } = instance;
     if let Some(trouble) = &instance.trouble {
         let fix = format!("tcpdump -ni {}  # check the cable, the VLAN and the firewall", word(interface));
         found.add(Warning, Code::VrrpNetwork, name, &format!("{name}: {trouble}"), &fix);
@@ -33,8 +34,8 @@ pub(super) fn diagnose(evidence: &Evidence, instance: &Instance, found: &mut Pro
 }
 
 /// Offers causes for a split brain that lie in this host's addresses.
-fn own_addresses(evidence: &Evidence, instance: &Instance, found: &mut Problems) {
-    let Instance { name, interface, .. } = instance;
+fn own_addresses(evidence: &Evidence, instance: &Router, found: &mut Problems) {
+    let Router { name, interface, .. } = instance;
     let Some(config) = evidence.config.instance(name) else { return };
     if let Some(source) = config.source.as_deref().filter(|source| !evidence.network.has(**source)) {
         let cause = format!("{name} advertises from {source}, which is not an address of this host");
@@ -55,8 +56,8 @@ fn own_addresses(evidence: &Evidence, instance: &Instance, found: &mut Problems)
 }
 
 /// Offers causes for a split brain in a `unicast_peer` that is no other router, or is behind another interface.
-fn unicast_peers(evidence: &Evidence, instance: &Instance, found: &mut Problems) {
-    let (Instance { name, interface, .. }, network) = (instance, &evidence.network);
+fn unicast_peers(evidence: &Evidence, instance: &Router, found: &mut Problems) {
+    let (Router { name, interface, .. }, network) = (instance, &evidence.network);
     let peers = evidence.config.peers_of(name);
     let fix = fixes::edit(evidence, "list the other director's address");
     let are_own = peers.iter().all(|peer| network.has(*peer) || evidence.config.instance_of(*peer).is_some());
@@ -65,7 +66,10 @@ fn unicast_peers(evidence: &Evidence, instance: &Instance, found: &mut Problems)
         found.add(Hint, Code::PeerMissing, name, &cause, &fix);
     }
     for &peer in peers.difference(&network.addresses) {
-        if instance.state == "MASTER" && peers.is_disjoint(&network.neighbours) && network.is_on_link(peer) {
+        if instance.state == State::Master
+            && peers.is_disjoint(&network.neighbours)
+            && network.is_on_link(peer)
+        {
             let cause = format!("no host answers for {peer}, the unicast_peer of {name}");
             found.add(Hint, Code::PeerMissing, name, &cause, &fix);
         }
@@ -78,21 +82,21 @@ fn unicast_peers(evidence: &Evidence, instance: &Instance, found: &mut Problems)
 }
 
 /// Describes an outgoing advertisement for the firewall.
-fn advertisement<'a>(Evidence { config, .. }: &Evidence, instance: &'a Instance) -> Option<Inbound<'a>> {
+fn advertisement<'a>(Evidence { config, .. }: &Evidence, instance: &'a Router) -> Option<Inbound<'a>> {
     let group = *config.instance(&instance.name)?.mcast_group;
     let to = config.peers_of(&instance.name).pop_first().unwrap_or(group);
     Some(Inbound::new(&*instance.interface, Family::of(to), VRRP).source(instance.source?).to(to).sent())
 }
 
 /// Returns an SNAT rule that certainly gives the advertisements another source address.
-fn translating_rule<'a>(evidence: &'a Evidence, instance: &Instance) -> Option<&'a Rule> {
+fn translating_rule<'a>(evidence: &'a Evidence, instance: &Router) -> Option<&'a Rule> {
     let packet = advertisement(evidence, instance)?;
     let Translation::Yes(rule) = evidence.rules.get()?.translation(&packet) else { return None };
     let Action::Snat(source) = rule.action else { return None };
     (source? != instance.source?).then_some(rule)
 }
 
-fn not_sent(evidence: &Evidence, instance: &Instance, found: &mut Problems) {
+fn not_sent(evidence: &Evidence, instance: &Router, found: &mut Problems) {
     let mut cause = format!("{} cannot send its advertisements", instance.name);
     let mut fix = "ip route  # must lead to the other directors".to_owned();
     let query = evidence.rules.get().zip(advertisement(evidence, instance));

@@ -6,6 +6,7 @@ use lvs_core::addr::{Endpoint, Family};
 use lvs_core::ipvs::table::Protocol;
 use lvs_core::runtime::firewall::{Inbound, Ruleset, Translation};
 use lvs_core::shell::word;
+use lvs_protocol::vrrpd::State;
 
 use super::fixes;
 use crate::evidence::{Evidence, Observed};
@@ -19,7 +20,8 @@ const ICMPV6: u8 = 58;
 /// Returns true if this director should serve the clients of `vip`. A backup that is also a real server has the
 /// address too.
 pub(super) fn holds(evidence: &Evidence, vip: IpAddr) -> bool {
-    let is_master = evidence.router_of(vip).is_none_or(|own| own.state == "MASTER" || own.state == "LEAVING");
+    let is_master =
+        evidence.router_of(vip).is_none_or(|own| own.state == State::Master || own.state == State::Leaving);
     evidence.network.has(vip) && is_master || is_for_this_host(evidence, vip)
 }
 

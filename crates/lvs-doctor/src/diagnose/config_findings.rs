@@ -2,7 +2,9 @@
 
 use lvs_core::conf::model::CheckKind;
 use lvs_core::ipvs::table::Protocol;
-use lvs_core::shell::word;
+use lvs_core::shell::{self, word};
+use lvs_protocol::findings;
+use lvs_protocol::tcpcheck::ServiceName;
 
 use super::{fixes, vrrp};
 use crate::evidence::{ConfigFinding, Evidence};
@@ -13,12 +15,14 @@ pub(super) fn diagnose(evidence: &Evidence, found: &mut Problems) {
     for finding in evidence.config.findings.items() {
         let is_tolerated = evidence.daemons.deployment.compatibility().tolerates_errors()
             && matches!(finding.code, Code::MissingBrace | Code::ExtraBrace);
-        let (severity, code) = match finding.severity.as_str() {
+        let (severity, code) = match finding.severity {
             _ if is_tolerated => (Note, finding.code.clone()),
-            "error" if evidence.daemons.running.is_empty() => (Critical, Code::ConfigInvalid),
-            "error" => (Warning, Code::ConfigInvalid),
-            "warning" if finding.code == Code::Firewall => (Warning, Code::VrrpFirewall),
-            "warning" => (rate_warning(evidence, &finding.code), finding.code.clone()),
+            findings::Severity::Error if evidence.daemons.running.is_empty() => {
+                (Critical, Code::ConfigInvalid)
+            }
+            findings::Severity::Error => (Warning, Code::ConfigInvalid),
+            findings::Severity::Warning if finding.code == Code::Firewall => (Warning, Code::VrrpFirewall),
+            findings::Severity::Warning => (rate_warning(evidence, &finding.code), finding.code.clone()),
             _ => (Hint, finding.code.clone()),
         };
         add(evidence, severity, code, finding, found);
@@ -51,8 +55,8 @@ pub(super) fn add(
 ) {
     let ConfigFinding { file, line, message, help, .. } = finding;
     let reload = fixes::and_reload(evidence);
-    let fix = match (unexecutable_script(message), help) {
-        (Some(path), _) => format!("chmod +x {}{reload}", word(path)),
+    let fix = match (&finding.unexecutable_script, help) {
+        (Some(path), _) => format!("chmod +x {}{reload}", shell::path(path)),
         (_, Some(command)) if code == Code::VrrpFirewall => command.clone(),
         (_, Some(help)) => format!("vi +{line} {}{reload}  # {help}", word(file)),
         (_, None) => format!("vi +{line} {}{reload}", word(file)),
@@ -60,15 +64,11 @@ pub(super) fn add(
     found.add(severity, code, format!("{file}:{line}"), &format!("{file}:{line}: {message}"), &fix);
 }
 
-fn unexecutable_script(message: &str) -> Option<&str> {
-    Some(message.split_once(": not executable; ")?.0)
-}
-
 /// Offers a cause for real servers that are down: their check connects to the TCP port of the same number. That is
 /// correct for some services, such as DNS.
 fn tcp_checks_of_udp_services(evidence: &Evidence, found: &mut Problems) {
     for service in evidence.config.virtual_servers().iter().filter(|s| *s.protocol == Protocol::Udp) {
-        let name = format!("{}/udp", *service.target);
+        let name = ServiceName::of(service).to_string();
         let Some(status) = evidence.daemons.checked_services().iter().find(|s| s.name == name) else {
             continue;
         };

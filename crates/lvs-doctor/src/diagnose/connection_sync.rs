@@ -2,6 +2,7 @@
 
 use lvs_core::addr::Endpoint;
 use lvs_core::ipvs::table::Protocol;
+use lvs_protocol::vrrpd::{HandoverState, SyncState};
 
 use super::client_path::{Blocked, FirstPacket};
 use super::fixes;
@@ -27,10 +28,10 @@ pub(super) fn diagnose(evidence: &Evidence, found: &mut Problems) {
     };
     let Some(sync) = &status.connection_sync else { return };
     let cause = format!("connection sync: {}", sync.detail);
-    if sync.state == "down" {
+    if sync.state == SyncState::Down {
         let (_, fix) = fixes::dead_link(&evidence.network, &sync.interface);
         found.add(Warning, Code::SyncDown, "lvs_sync_daemon", &cause, &fix);
-    } else if sync.state == "unconfirmed" && !evidence.daemons.is_failing_over() {
+    } else if sync.state == SyncState::Unconfirmed && !evidence.daemons.is_failing_over() {
         let fix = "on the other director: lvs-doctor  # the network must pass the sync port, UDP 8848";
         found.add(Warning, Code::SyncUnconfirmed, "lvs_sync_daemon", &cause, fix);
     }
@@ -39,11 +40,11 @@ pub(super) fn diagnose(evidence: &Evidence, found: &mut Problems) {
 /// Returns a description of the firewall rule that keeps the directors from exchanging their connections, if any.
 fn blocked_handover(evidence: &Evidence) -> Option<(String, Blocked)> {
     let handover = evidence.daemons.vrrp.get()?.handover.as_ref()?;
-    if handover.state == "off" || handover.cause.as_deref() == Some("local_servers") {
+    if handover.state == HandoverState::Off || handover.cause.as_deref() == Some("local_servers") {
         return None;
     }
-    let to = Endpoint::new(handover.group?, handover.port?);
-    let packet = FirstPacket::new(&evidence.rules, handover.interface.as_deref(), Protocol::Udp, to)?;
+    let to = Endpoint::new(handover.group, handover.port);
+    let packet = FirstPacket::new(&evidence.rules, Some(&handover.interface), Protocol::Udp, to)?;
     let cause = format!("the firewall drops UDP port {}, over which connections are handed over", to.port);
     Some((cause, packet.blocked()?))
 }
@@ -54,7 +55,8 @@ pub(super) fn planned_failover(evidence: &Evidence) -> Option<Survival> {
     Some(match blocked_handover(evidence) {
         Some((reason, _)) => Survival { connections_survive: Some(false), reason },
         None => Survival {
-            connections_survive: (handover.state != "unconfirmed").then_some(handover.state == "ready"),
+            connections_survive: (handover.state != HandoverState::Unconfirmed)
+                .then_some(handover.state == HandoverState::Ready),
             reason: handover.detail.clone(),
         },
     })
@@ -72,11 +74,11 @@ pub(super) fn crash(setup: &ConfigSummary, daemons: &Daemons, ipvs: &Ipvs) -> Op
     };
     let is_sloppy = ipvs.setting(&Code::SloppyTcp).unwrap_or(0) != 0;
     let (connections_survive, reason) = match sync {
-        Some(sync) if sync.state == "in_sync" => (Some(true), "the backup has the connection table"),
+        Some(sync) if sync.state == SyncState::InSync => (Some(true), "the backup has the connection table"),
         _ if is_sloppy && setup.services.values().all(is_stateless) => {
             (Some(true), "mh sends them to the same real servers")
         }
-        Some(sync) => ((sync.state == "down").then_some(false), sync.detail.as_str()),
+        Some(sync) => ((sync.state == SyncState::Down).then_some(false), sync.detail.as_str()),
         None if setup.sync.is_some() => (None, "lvs_sync_daemon is configured, but no backup confirms it"),
         None => (Some(false), "that takes lvs_sync_daemon in global_defs"),
     };

@@ -18,7 +18,7 @@ pub(super) fn diagnose(evidence: &Evidence, found: &mut Problems) {
         if let Some(failure) = failure {
             without_status(evidence, name, failure, found);
         } else if let Some(status) = daemons.status(name) {
-            with_status(evidence, name, status, found);
+            with_status(evidence, name, &status, found);
         }
     }
     let is_empty = config.is_file_read && config.instances().is_empty() && config.summary.services.is_empty();
@@ -86,8 +86,8 @@ pub(super) fn stopped(evidence: &Evidence, name: &str, found: &mut Problems) {
     found.add(Critical, Code::DaemonStopped, name, &cause, &fix);
 }
 
-fn with_status(evidence: &Evidence, name: &str, status: &Daemon, found: &mut Problems) {
-    for failure in &status.notify_failures {
+fn with_status(evidence: &Evidence, name: &str, status: &Daemon<'_>, found: &mut Problems) {
+    for failure in status.notify_failures {
         notify_failure(evidence, failure, found);
     }
     let Some(config) = &status.config else { return };

@@ -1,7 +1,9 @@
 //! Finds VRRP instances that keep changing their state.
 
+use lvs_protocol::vrrpd::{Router, State, Tracker, Transition};
+
 use super::fixes;
-use crate::evidence::{Configuration, Evidence, Instance, Tracker, Transition};
+use crate::evidence::{Configuration, Evidence};
 use crate::report::Severity::{Note, Warning};
 use crate::report::{Code, Problems};
 
@@ -15,7 +17,7 @@ const LONG_WINDOW_SECS: f64 = 3600.0;
 const LIST_CHANGES: &str =
     "vrrpd status  # lists the changes; lost advertisements mean packet loss or a master that stalls";
 
-pub(super) fn diagnose(evidence: &Evidence, instance: &Instance, found: &mut Problems) {
+pub(super) fn diagnose(evidence: &Evidence, instance: &Router, found: &mut Problems) {
     let name = &instance.name;
     for (severity, window) in [(Warning, instance.interval * WINDOW_INTERVALS), (Note, LONG_WINDOW_SECS)] {
         if let Some((what, suspects)) = changes(&evidence.config, instance, window) {
@@ -34,7 +36,7 @@ pub(super) fn diagnose(evidence: &Evidence, instance: &Instance, found: &mut Pro
 }
 
 /// Describes a script that has failed within `window` seconds.
-fn recent_failure(instance: &Instance, window: f64) -> Option<String> {
+fn recent_failure(instance: &Router, window: f64) -> Option<String> {
     for Tracker { name, last_failure, .. } in &instance.tracked {
         let Some(last) = last_failure else { continue };
         if last.age < window {
@@ -45,10 +47,10 @@ fn recent_failure(instance: &Instance, window: f64) -> Option<String> {
 }
 
 /// Describes a router with `nopreempt` that became master right after its start, and only then received advertisements from another master.
-fn displaced_at_start(config: &Configuration, instance: &Instance) -> Option<String> {
+fn displaced_at_start(config: &Configuration, instance: &Router) -> Option<String> {
     let [start, won] = &instance.transitions[..] else { return None };
-    let is_early = won.to == "MASTER" && start.age - won.age < TAKEOVER_INTERVALS * instance.interval;
-    let peer = instance.peers.iter().find(|peer| (1..instance.priority).contains(&peer.priority))?.address?;
+    let is_early = won.to == State::Master && start.age - won.age < TAKEOVER_INTERVALS * instance.interval;
+    let peer = instance.peers.iter().find(|peer| (1..instance.priority).contains(&peer.priority))?.address;
     if !is_early || *config.instance(&instance.name)?.preempt {
         return None;
     }
@@ -57,21 +59,21 @@ fn displaced_at_start(config: &Configuration, instance: &Instance) -> Option<Str
 }
 
 /// Describes the changes of the last `window` seconds and their possible reasons, if there were too many.
-fn changes(config: &Configuration, instance: &Instance, window: f64) -> Option<(String, String)> {
+fn changes(config: &Configuration, instance: &Router, window: f64) -> Option<(String, String)> {
     let (mut faults, mut takeovers, mut yields, mut lost_by_fault) = (0, 0, 0, 0);
     let mut last_cause = "";
     for change in after_first_election(&instance.transitions).iter().filter(|change| change.age < window) {
-        let was_master = usize::from(change.from == "MASTER");
-        match change.to.as_str() {
-            "FAULT" => {
+        let was_master = usize::from(change.from == State::Master);
+        match change.to {
+            State::Fault => {
                 faults += 1;
                 lost_by_fault += was_master;
             }
-            "MASTER" => {
+            State::Master => {
                 takeovers += 1;
                 last_cause = &change.cause;
             }
-            "BACKUP" => yields += was_master,
+            State::Backup => yields += was_master,
             _ => {}
         }
     }
@@ -99,7 +101,7 @@ fn changes(config: &Configuration, instance: &Instance, window: f64) -> Option<(
 fn after_first_election(transitions: &[Transition]) -> &[Transition] {
     match transitions {
         [start, won, lost, rest @ ..]
-            if start.from == "INIT" && won.to == "MASTER" && won.age - lost.age < 1.0 =>
+            if start.from == State::Init && won.to == State::Master && won.age - lost.age < 1.0 =>
         {
             rest
         }

@@ -10,10 +10,10 @@ use std::net::IpAddr;
 
 use lvs_core::addr::Endpoint;
 use lvs_core::conf::model::Instance;
-use lvs_core::ipvs::table::Protocol;
+use lvs_core::ipvs::table::{Protocol, ServiceKey};
 
 use super::client_path;
-use crate::config_summary::service_name;
+use crate::config_summary::key_name;
 use crate::evidence::Evidence;
 use crate::floating;
 use crate::observe::requests::Answer;
@@ -55,7 +55,7 @@ impl FloatingIp<'_> {
     }
 
     fn name(&self, listener: &Listener) -> String {
-        service_name(Some((self.at(listener), &listener.protocol.to_string().to_lowercase())), 0, false)
+        key_name(&ServiceKey::Addr { protocol: listener.protocol, vip: self.at(listener) })
     }
 
     /// Returns the answer of `addr` to a SYN for the port of `listener`, if one was sent.

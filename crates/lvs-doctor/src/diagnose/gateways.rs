@@ -4,6 +4,7 @@ use std::net::IpAddr;
 
 use lvs_core::runtime::firewall::Action;
 use lvs_core::shell::word;
+use lvs_protocol::vrrpd::TrackerKind;
 
 use crate::evidence::Evidence;
 use crate::observe::network::DistantClients;
@@ -16,7 +17,7 @@ pub(super) fn diagnose(evidence: &Evidence, vip: IpAddr, found: &mut Problems) -
     let held = network.vips.get(&vip)?;
     if let DistantClients::LinkDown(uplink) = &held.distant_clients {
         let tracked = evidence.daemons.instance(name).map_or(&[][..], |status| &status.tracked);
-        if !tracked.iter().any(|tracker| tracker.kind == "interface" && tracker.name == *uplink) {
+        if !tracked.iter().any(|tracker| tracker.kind == TrackerKind::Interface && tracker.name == *uplink) {
             let cause = format!("the uplink {uplink} is down, and {name} does not track it");
             let fix = format!("vrrpd release {}  # then add {uplink} to track_interface", word(name));
             found.add(if held.forwards { Critical } else { Warning }, Code::UplinkDown, name, &cause, &fix);

@@ -119,8 +119,8 @@ pub(super) fn other_target(config: &Configuration, server: &Subject) -> Option<E
 }
 
 fn failure_reason(evidence: &Evidence, server: &CheckedServer) -> String {
-    let reason = server.checks.iter().chain(&server.died).find_map(|check| check.reason.as_deref());
-    let reason = reason.unwrap_or("not checked yet");
+    let reason = server.checks.iter().find_map(|check| check.reason.as_deref());
+    let reason = reason.or(server.died.as_ref().map(|died| &*died.reason)).unwrap_or("not checked yet");
     match explain_answer(evidence, &server.address) {
         Some(more) => format!("{reason}; {more}"),
         None => reason.to_owned(),

@@ -1,5 +1,7 @@
 //! Rates the sysctls and firewall rules that `ipvsctl settings` reports.
 
+use lvs_protocol::findings;
+
 use crate::evidence::{Configuration, Ipvs};
 use crate::observe::network::Network;
 use crate::report::Severity::{Critical, Warning};
@@ -11,12 +13,12 @@ pub(super) fn diagnose(ipvs: &Ipvs, network: &Network, config: &Configuration, f
     for setting in ipvs.settings.items() {
         let cause = format!("{} = {}: {}", setting.key, setting.value, setting.meaning);
         let cause = if setting.key.contains('.') { &cause } else { &setting.meaning };
-        let severity = match setting.severity.as_str() {
+        let severity = match setting.severity {
             // Directors can share a VIP only without VRRP and ARP.
             _ if setting.name == Code::ScheduleIcmp && is_only_director => continue,
-            "error" => Critical,
-            "warning" => Warning,
-            "unknown" => {
+            findings::Severity::Error => Critical,
+            findings::Severity::Warning => Warning,
+            findings::Severity::Unknown => {
                 found.unknown(&setting.key, &setting.meaning);
                 continue;
             }

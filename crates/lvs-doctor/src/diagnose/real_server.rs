@@ -4,14 +4,16 @@ use lvs_core::addr::Endpoint;
 use lvs_core::desired;
 use lvs_core::ipvs::table::{Forward, ServiceKey};
 use lvs_core::runtime::firewall::Rule;
+use lvs_protocol::findings;
+use lvs_protocol::rs_prep::CheckReport;
 
 use super::client_path::{Blocked, FirstPacket};
 use super::rs_prep_findings;
-use crate::evidence::{Evidence, Findings};
+use crate::evidence::{Evidence, Finding};
 use crate::report::Severity::{Critical, Note, Warning};
 use crate::report::{Code, Problems};
 
-pub(super) fn diagnose(evidence: &Evidence, check: &Findings, found: &mut Problems) {
+pub(super) fn diagnose(evidence: &Evidence, check: &CheckReport<Finding>, found: &mut Problems) {
     let Evidence { config, network, rules, .. } = evidence;
     // A director without VRRP must answer ARP for its VIPs, also if it is one of their real servers.
     let must_answer =
@@ -25,7 +27,7 @@ pub(super) fn diagnose(evidence: &Evidence, check: &Findings, found: &mut Proble
             // The ARP settings do no harm until a VIP has been added.
             Code::ArpIgnore | Code::ArpAnnounce if missing_vips >= check.vips.len() => Warning,
             // The script may remove the table when this master becomes backup.
-            Code::OwnTable if finding.severity == "warning" && has_backup_script => Note,
+            Code::OwnTable if finding.severity == findings::Severity::Warning && has_backup_script => Note,
             // The other director probably has the same rules, which make the replies return to it.
             Code::NatGateway if evidence.is_director && masquerades => Note,
             _ => rs_prep_findings::severity(finding),

@@ -4,6 +4,7 @@ use std::net::IpAddr;
 
 use lvs_core::addr::Endpoint;
 use lvs_core::ipvs::Stats;
+use lvs_protocol::findings;
 
 use super::traffic::Traffic;
 use super::{config_findings, fixes, health_checks, vip_holders};
@@ -25,7 +26,9 @@ pub(super) fn diagnose(evidence: &Evidence, found: &mut Problems) {
                 }
                 (_, server) if is_out_of_rotation(evidence, server) => {}
                 // A simulated client can fail where real ones do not, so these count only if real ones fail too.
-                (NatGateway | NatConntrack | VipFiltered, _) if finding.severity == "warning" => {
+                (NatGateway | NatConntrack | VipFiltered, _)
+                    if finding.severity == findings::Severity::Warning =>
+                {
                     add(Hint, finding, found);
                 }
                 (NatGateway | NatConntrack | NatRefused | VipMissing | TunnelBroken, server)
@@ -53,9 +56,9 @@ fn is_out_of_rotation(evidence: &Evidence, subject: &Subject) -> bool {
 }
 
 /// Returns true if a real server has completed a handshake with a client of `vip` during this run.
-fn serves_clients(evidence: &Evidence, vip: Option<IpAddr>, server: &Subject) -> bool {
+fn serves_clients(evidence: &Evidence, vip: IpAddr, server: &Subject) -> bool {
     let traffic = Traffic::all(&evidence.ipvs);
-    traffic.only(|entry| Some(entry.vip.addr) == vip && server.is_server(entry.server)).has_new_success()
+    traffic.only(|entry| entry.vip.addr == vip && server.is_server(entry.server)).has_new_success()
 }
 
 /// Reports a dead real server that still gets clients, with the reason why its health checks have not removed it.
@@ -114,7 +117,7 @@ fn is_unanswered(stats: &Stats) -> bool {
 pub(super) fn severity(finding: &Finding) -> Severity {
     use Code::*;
     match finding.code {
-        _ if finding.severity == "error" => Critical,
+        _ if finding.severity == findings::Severity::Error => Critical,
         // These describe setups that work and are usually intended.
         Redirected | Nat | ArpRules | VipStranger | VipOnly | ConntrackInvalid | NatGateway => Note,
         _ => Warning,

@@ -2,15 +2,22 @@
 
 use std::net::IpAddr;
 
+use lvs_protocol::vrrpd::{AddressConflict, Router};
+
 use super::fixes;
-use crate::evidence::{Conflict, Evidence, Instance};
+use crate::evidence::Evidence;
 use crate::report::Severity::Critical;
 use crate::report::{Code, Problems};
 
 pub(super) const WITHOUT_VRRP: &str =
     "it runs no VRRP, so it has a duplicate of the address, or one left by a killed daemon";
 
-pub(super) fn diagnose(evidence: &Evidence, instance: &Instance, conflict: &Conflict, found: &mut Problems) {
+pub(super) fn diagnose(
+    evidence: &Evidence,
+    instance: &Router,
+    conflict: &AddressConflict,
+    found: &mut Problems,
+) {
     let (probes, vip) = (&evidence.probes, conflict.address);
     // The probe knows the real servers, and reports the same host with its cause.
     if probes.has_finding(vip, &Code::Leak) {
@@ -24,14 +31,19 @@ pub(super) fn diagnose(evidence: &Evidence, instance: &Instance, conflict: &Conf
             return;
         }
     }
-    let other = conflict.host.as_ref().unwrap_or(&conflict.mac);
+    let other = &conflict.host.map_or(conflict.mac.clone(), |host| host.to_string());
     let (why, fix) = explain(evidence, instance, conflict, other);
     let cause = format!("{other} also answers for {vip}: {why}");
     found.add(Critical, Code::SplitBrain, &instance.name, &cause, &fix);
 }
 
 /// Returns why the host `other` has the VIP too, and the fix.
-fn explain(evidence: &Evidence, instance: &Instance, conflict: &Conflict, other: &str) -> (String, String) {
+fn explain(
+    evidence: &Evidence,
+    instance: &Router,
+    conflict: &AddressConflict,
+    other: &str,
+) -> (String, String) {
     let vip = conflict.address;
     let gateway = evidence.network.vips.get(&vip).and_then(|held| held.gateway);
     let (why, fix) = match conflict.cause.as_str() {
@@ -54,7 +66,7 @@ fn explain(evidence: &Evidence, instance: &Instance, conflict: &Conflict, other:
 }
 
 /// Returns why no advertisement of the router `other` arrives, and the fix.
-fn explain_silence(evidence: &Evidence, instance: &Instance, vip: IpAddr, other: &str) -> (String, String) {
+fn explain_silence(evidence: &Evidence, instance: &Router, vip: IpAddr, other: &str) -> (String, String) {
     let (peers, interface) = (evidence.config.peers_of(&instance.name), &instance.interface);
     let shared = evidence.network.vips.get(&vip).map_or(interface, |held| &held.device);
     let silence = format!("its advertisements do not arrive on {interface}");

@@ -8,6 +8,7 @@ use lvs_core::sys::rtnl::Link;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, from_value, json};
 
+use self::samples::*;
 use super::*;
 use crate::config_summary::ConfigSummary;
 use crate::evidence::Observed::{self, Failed, Seen, Skipped};
@@ -21,6 +22,7 @@ use crate::report::{Code, Status};
 use crate::verdict::Verdict::{self, Failing, NotTested, Served};
 
 mod causes;
+mod samples;
 mod services;
 
 const HOUR: Duration = Duration::from_secs(3600);
@@ -29,9 +31,9 @@ const HOUR: Duration = Duration::from_secs(3600);
 fn director(before: &Value, now: &Value, probe: &[(&str, &str)]) -> Evidence {
     let finding = |(code, subject): &(&str, &str)| json!({"code": code, "severity": "error", "subject": subject, "sentence": "a | b", "commands": [], "advice": []});
     let mut evidence = Evidence { is_director: true, ..Evidence::default() };
-    evidence.daemons.vrrp_before = from_value(json!({"instances": [before]})).unwrap();
-    evidence.daemons.vrrp = seen(json!({"instances": [now]}));
-    evidence.probes.vips.push(seen(json!({"findings": Vec::from_iter(probe.iter().map(finding))})));
+    evidence.daemons.vrrp_before = Some(vrrp_status(before));
+    evidence.daemons.vrrp = Seen(vrrp_status(now));
+    evidence.probes.vips.push(probe_report(json!({"findings": Vec::from_iter(probe.iter().map(finding))})));
     evidence
 }
 
@@ -69,7 +71,7 @@ fn with_failed_script(state: &str, mut evidence: Evidence) -> Evidence {
     let tracker =
         json!({"kind": "script", "name": "web", "standing": "down", "effect": "none", "exit_status": 1});
     let instance = json!({"name": "V", "state": state, "faults": ["script"], "tracked": [tracker]});
-    evidence.daemons.vrrp = seen(json!({"instances": [instance]}));
+    evidence.daemons.vrrp = Seen(vrrp_status(&instance));
     evidence.daemons.vrrp_before = None;
     evidence
 }

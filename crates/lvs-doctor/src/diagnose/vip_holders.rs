@@ -2,15 +2,18 @@
 
 use std::net::IpAddr;
 
+use lvs_protocol::rs_prep::Holder;
+use lvs_protocol::vrrpd::State;
+
 use super::{client_path, fixes, split_brain, vrrp};
-use crate::evidence::{Evidence, Finding, Holder};
+use crate::evidence::{Evidence, Finding};
 use crate::report::Severity::{Critical, Hint, Note};
 use crate::report::{Code, Problems};
 
 pub(super) fn none(evidence: &Evidence, vip: IpAddr, finding: &Finding, found: &mut Problems) {
     if let Some(name) = evidence.config.instance_of(vip) {
         // With unicast, a cloud may deliver the VIP without ARP.
-        let is_backup = vrrp::states(evidence).get(name).is_some_and(|state| state == "BACKUP");
+        let is_backup = vrrp::states(evidence).get(name).is_some_and(|state| *state == State::Backup);
         if is_backup && !evidence.config.peers_of(name).is_empty() {
             return;
         }

@@ -8,6 +8,8 @@ mod stranded;
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
+use lvs_protocol::vrrpd::State;
+
 use super::traffic::Traffic;
 use super::{client_path, vrrp};
 use crate::evidence::{Evidence, TableServer, TableService};
@@ -70,7 +72,7 @@ impl<'a> VirtualService<'a> {
     fn is_held(&self) -> bool {
         if self.vips.is_empty() {
             let states = vrrp::states(self.evidence);
-            return states.is_empty() || states.values().any(|state| state == "MASTER");
+            return states.is_empty() || states.values().any(|state| *state == State::Master);
         }
         self.vips.iter().any(|vip| client_path::holds(self.evidence, *vip))
     }

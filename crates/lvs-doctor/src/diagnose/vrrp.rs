@@ -6,9 +6,10 @@ use std::time::Duration;
 use lvs_core::addr::Prefix;
 use lvs_core::conf::model::InitialState;
 use lvs_core::shell::word;
+use lvs_protocol::vrrpd::{Router, State, TrackerKind};
 
 use super::{advertisements, fixes, flapping, split_brain, trackers};
-use crate::evidence::{Configuration, Daemons, Evidence, Instance};
+use crate::evidence::{Configuration, Daemons, Evidence};
 use crate::observe::network::has_arp;
 use crate::report::Severity::{Critical, Hint, Note, Warning};
 use crate::report::{Code, Problems};
@@ -17,15 +18,15 @@ use crate::report::{Code, Problems};
 const PREEMPTION_WARNING_SECS: f64 = 300.0;
 
 /// Returns the state of each instance. keepalived's is inferred from the addresses on this host.
-pub(super) fn states(Evidence { config, daemons, network, .. }: &Evidence) -> BTreeMap<String, String> {
+pub(super) fn states(Evidence { config, daemons, network, .. }: &Evidence) -> BTreeMap<String, State> {
     if let Some(status) = daemons.vrrp.get() {
-        return status.instances.iter().map(|own| (own.name.clone(), own.state.clone())).collect();
+        return status.instances.iter().map(|own| (own.name.clone(), own.state)).collect();
     }
     let is_running = daemons.running.contains("keepalived") || daemons.running.contains("vrrpd");
     let mut states = BTreeMap::new();
     for instance in &config.summary.instances {
-        let state = if instance.vips.is_disjoint(&network.addresses) { "BACKUP" } else { "MASTER" };
-        states.insert(instance.name.clone(), if is_running { state } else { "STOP" }.to_owned());
+        let state = if instance.vips.is_disjoint(&network.addresses) { State::Backup } else { State::Master };
+        states.insert(instance.name.clone(), if is_running { state } else { State::Stopped });
     }
     states
 }
@@ -37,7 +38,7 @@ pub(super) fn diagnose(evidence: &Evidence, max_release: Duration, found: &mut P
         flapping::diagnose(evidence, instance, found);
         addresses(evidence, instance, found);
         advertisements::diagnose(evidence, instance, found);
-        for conflict in &instance.conflicts {
+        for conflict in &instance.rivals {
             split_brain::diagnose(evidence, instance, conflict, found);
         }
     }
@@ -47,12 +48,12 @@ pub(super) fn diagnose(evidence: &Evidence, max_release: Duration, found: &mut P
     }
 }
 
-fn state(Instance { name, state, age, .. }: &Instance, max_release: Duration, found: &mut Problems) {
-    if state == "RELEASED" {
+fn state(Router { name, state, age, .. }: &Router, max_release: Duration, found: &mut Problems) {
+    if *state == State::Released {
         let severity = if *age > max_release.as_secs_f64() { Warning } else { Note };
         let cause = format!("{name} was released {:.0} min ago and stays out of the election", age / 60.0);
         found.add(severity, Code::Released, name, &cause, &format!("vrrpd resume {}", word(name)));
-    } else if state == "INIT" {
+    } else if *state == State::Init {
         found.unknown(name, "the instance is still starting");
     }
 }
@@ -60,14 +61,14 @@ fn state(Instance { name, state, age, .. }: &Instance, max_release: Duration, fo
 /// Returns true if an instance with `state MASTER` has just displaced a working master.
 pub(super) fn has_preempted(config: &Configuration, daemons: &Daemons) -> bool {
     daemons.instances().iter().any(|now| {
-        now.state == "MASTER"
+        now.state == State::Master
             && now.age < PREEMPTION_WARNING_SECS
             && config.instance(&now.name).is_some_and(|config| *config.state == InitialState::Master)
             && now.peers.iter().any(|peer| (1..now.priority).contains(&peer.priority) && peer.adverts > 1)
     })
 }
 
-fn addresses(evidence: &Evidence, instance: &Instance, found: &mut Problems) {
+fn addresses(evidence: &Evidence, instance: &Router, found: &mut Problems) {
     let (name, network) = (&instance.name, &evidence.network);
     for (code, failures) in [(Code::VipUnset, &instance.unset), (Code::RouteUnset, &instance.unset_routes)] {
         for failure in failures {
@@ -91,10 +92,10 @@ fn addresses(evidence: &Evidence, instance: &Instance, found: &mut Problems) {
 }
 
 /// Offers a cause for a second holder: a VIP that is on the interface `index` although vrrpd has not put it there.
-fn stale_vip(evidence: &Evidence, instance: &Instance, prefix: Prefix, index: u32, found: &mut Problems) {
-    let (Instance { name, state, .. }, vip) = (instance, prefix.addr);
+fn stale_vip(evidence: &Evidence, instance: &Router, prefix: Prefix, index: u32, found: &mut Problems) {
+    let (Router { name, state, .. }, vip) = (instance, prefix.addr);
     let Some((link, config)) = evidence.network.link(index).zip(evidence.config.model.get()) else { return };
-    let is_standby = ["BACKUP", "FAULT", "RELEASED"].contains(&state.as_str());
+    let is_standby = [State::Backup, State::Fault, State::Released].contains(state);
     let mut fix = format!("ip address del {prefix} dev {}", word(&link.name));
     let why = if !has_arp(link) {
         // Real servers have the VIP on such an interface, with arp_ignore.
@@ -107,7 +108,7 @@ fn stale_vip(evidence: &Evidence, instance: &Instance, prefix: Prefix, index: u3
         return;
     } else if config.static_addresses.iter().any(|fixed| fixed.address.prefix.addr == vip) {
         "static_ipaddress lists it too"
-    } else if instance.has_fault("source") {
+    } else if instance.faults.contains(&TrackerKind::Source) {
         fix = fixes::edit_vrrp(evidence, "choose an unused address as the VIP");
         "it is this host's own address, but a VIP must be a free one"
     } else {

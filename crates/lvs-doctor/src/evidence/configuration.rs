@@ -2,9 +2,11 @@
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
+use std::path::PathBuf;
 
-use lvs_core::conf::Config;
 use lvs_core::conf::model::{Check, Command, Instance, Notify, VirtualServer};
+use lvs_core::conf::{Config, Place};
+use lvs_protocol::findings::Severity;
 use serde::Deserialize;
 
 use super::Observed;
@@ -91,9 +93,18 @@ impl Configuration {
 #[derive(Debug, Deserialize)]
 pub(crate) struct ConfigFinding {
     pub code: Code,
-    pub severity: String,
+    pub severity: Severity,
     pub file: String,
     pub line: u32,
     pub message: String,
     pub help: Option<String>,
+    /// The script of this line, if it lacks the execute permission.
+    #[serde(skip)]
+    pub unexecutable_script: Option<PathBuf>,
+}
+
+impl ConfigFinding {
+    pub(crate) fn is_at(&self, config: &Config, place: Place) -> bool {
+        self.line == place.line && config.files.name(place.file) == self.file
+    }
 }

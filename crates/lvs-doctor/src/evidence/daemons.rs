@@ -5,9 +5,10 @@ use std::net::IpAddr;
 
 use lvs_core::runtime::notify::NotifyFailure;
 use lvs_core::sys::process::deployment::Deployment;
-use serde::Deserialize;
+use lvs_protocol::config_source::ConfigSource;
+use lvs_protocol::vrrpd::{Router, State};
 
-use super::{CheckStatus, CheckedServer, CheckedService, Instance, Observed, VrrpStatus};
+use super::{CheckStatus, CheckedServer, CheckedService, Observed, VrrpStatus};
 use crate::observe::programs::Privileges;
 
 #[derive(Debug, Default)]
@@ -32,16 +33,16 @@ pub(crate) struct Daemons {
 
 impl Daemons {
     /// Returns the latest status of the VRRP instances.
-    pub(crate) fn instances(&self) -> &[Instance] {
+    pub(crate) fn instances(&self) -> &[Router] {
         self.vrrp.get().or(self.vrrp_before.as_ref()).map_or(&[], |status| &status.instances)
     }
 
-    pub(crate) fn instance(&self, name: &str) -> Option<&Instance> {
+    pub(crate) fn instance(&self, name: &str) -> Option<&Router> {
         self.instances().iter().find(|instance| instance.name == name)
     }
 
     /// Returns the earlier status of an instance, or `now` if there is none.
-    pub(crate) fn earlier<'a>(&'a self, now: &'a Instance) -> &'a Instance {
+    pub(crate) fn earlier<'a>(&'a self, now: &'a Router) -> &'a Router {
         let Some(before) = &self.vrrp_before else { return now };
         before.instances.iter().find(|instance| instance.name == now.name).unwrap_or(now)
     }
@@ -49,12 +50,12 @@ impl Daemons {
     /// Returns the master of an instance whose backup this host is.
     pub(crate) fn master_of(&self, name: &str) -> Option<IpAddr> {
         let instance = self.instance(name)?;
-        if instance.state == "BACKUP" { instance.master } else { None }
+        if instance.state == State::Backup { instance.master } else { None }
     }
 
     /// Returns true if a VIP moved during this run, so that probes may have found it on two hosts or on none.
     pub(crate) fn is_failing_over(&self) -> bool {
-        self.instances().iter().any(|now| now.state != self.earlier(now).state || now.state == "LEAVING")
+        self.instances().iter().any(|now| now.state != self.earlier(now).state || now.state == State::Leaving)
     }
 
     pub(crate) fn checked_services(&self) -> &[CheckedService] {
@@ -66,22 +67,17 @@ impl Daemons {
     }
 
     /// Returns the common status of vrrpd or tcpcheck, if that daemon has answered.
-    pub(crate) fn status(&self, name: &str) -> Option<&Daemon> {
-        Some(if name == "vrrpd" { &self.vrrp.get()?.daemon } else { &self.checks.get()?.daemon })
+    pub(crate) fn status(&self, name: &str) -> Option<Daemon<'_>> {
+        let (config, notify) = match name {
+            "vrrpd" => self.vrrp.get().map(|status| (&status.config, &status.notify))?,
+            _ => self.checks.get().map(|status| (&status.config, &status.notify))?,
+        };
+        Some(Daemon { config: ConfigSource::of(config.as_ref()), notify_failures: &notify.notify_failures })
     }
 }
 
 /// The status fields that both vrrpd and tcpcheck report.
-#[derive(Clone, Debug, Deserialize)]
-pub(crate) struct Daemon {
-    pub config: Option<LoadedConfig>,
-    #[serde(default)]
-    pub notify_failures: Vec<NotifyFailure>,
-}
-
-#[derive(Clone, Debug, Deserialize)]
-pub(crate) struct LoadedConfig {
-    pub file: String,
-    pub id: String,
-    pub changed_on_disk: Option<bool>,
+pub(crate) struct Daemon<'a> {
+    pub config: Option<ConfigSource>,
+    pub notify_failures: &'a [NotifyFailure],
 }

@@ -2,14 +2,15 @@
 
 use std::net::IpAddr;
 
-use lvs_core::addr::Endpoint;
+use lvs_core::addr::{Endpoint, Family};
 use lvs_core::ipvs::Stats;
-use lvs_core::ipvs::table::Protocol;
+use lvs_core::ipvs::table::{Protocol, ServiceKey};
+use lvs_protocol::findings::Setting;
+use lvs_protocol::tcpcheck::ServiceName;
 use serde::Deserialize;
 
 use super::Observed;
 use crate::code::Code;
-use crate::config_summary::service_name;
 use crate::observe::connections::Entry;
 
 #[derive(Debug, Default)]
@@ -17,7 +18,7 @@ pub(crate) struct Ipvs {
     /// True if IPVS is needed, but is neither in the kernel nor among the modules that this host can load.
     pub is_missing: bool,
     pub table: Observed<Table>,
-    pub settings: Observed<Vec<Setting>>,
+    pub settings: Observed<Vec<Setting<Code>>>,
     /// Samples of the connection table, from before and after the probes.
     pub earlier_connections: Observed<Vec<Entry>>,
     pub connections: Observed<Vec<Entry>>,
@@ -33,7 +34,7 @@ impl Ipvs {
     }
 
     pub(crate) fn setting(&self, name: &Code) -> Option<i64> {
-        Some(self.settings.items().iter().find(|setting| setting.name == *name)?.value)
+        Some(self.settings.items().iter().find(|setting| setting.name == *name)?.value.into())
     }
 }
 
@@ -73,7 +74,12 @@ pub(crate) struct TableService {
 
 impl TableService {
     pub(crate) fn name(&self) -> String {
-        service_name(self.endpoint().zip(self.protocol.as_deref()), self.mark.unwrap_or(0), self.is_ipv6())
+        let family = if self.is_ipv6() { Family::Inet6 } else { Family::Inet };
+        let key = match self.endpoint() {
+            Some(vip) => ServiceKey::Addr { protocol: self.protocol(), vip },
+            None => ServiceKey::Mark { mark: self.mark.unwrap_or(0), family },
+        };
+        ServiceName::Single(key).to_string()
     }
 
     pub(crate) fn endpoint(&self) -> Option<Endpoint> {
@@ -135,15 +141,4 @@ impl TableServer {
     pub(crate) fn endpoint(&self) -> Endpoint {
         Endpoint::new(self.address, self.port)
     }
-}
-
-/// One kernel setting or firewall check in the JSON output of `ipvsctl settings`.
-#[derive(Debug, Deserialize)]
-pub(crate) struct Setting {
-    pub name: Code,
-    pub key: String,
-    pub value: i64,
-    pub meaning: String,
-    pub severity: String,
-    pub fix: Option<String>,
 }

@@ -132,6 +132,20 @@ pub struct Router {
     pub transitions: Vec<Transition>,
 }
 
+impl Router {
+    /// Returns the counters that stay at zero in a healthy cluster. Other VRIDs on the same network are normal.
+    pub fn error_counters(&self) -> impl Iterator<Item = (&str, u64)> {
+        let rejected = self.rejected.iter().map(|(reason, count)| (reason.as_str(), *count));
+        let others = [("other_vips", self.counters.other_vips), ("send_errors", self.counters.send_errors)];
+        rejected.filter(|(reason, _)| *reason != "vrid").chain(others)
+    }
+
+    /// Returns the trackers that are down, cause a fault, or make this host the last choice.
+    pub fn failed_trackers(&self) -> impl Iterator<Item = &Tracker> {
+        self.tracked.iter().filter(|tracker| tracker.has_failed())
+    }
+}
+
 /// The state of `auth_hmac`. It names keys only by their IDs.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Signing {

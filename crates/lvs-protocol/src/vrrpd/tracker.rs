@@ -32,6 +32,17 @@ pub struct Tracker {
     pub last_failure: Option<ScriptFailure>,
 }
 
+impl Tracker {
+    pub(super) fn has_failed(&self) -> bool {
+        self.state == TrackerState::Down || matches!(self.effect, TrackerEffect::Fault | TrackerEffect::Last)
+    }
+
+    /// Returns true for a script or a process, which usually stand for the service behind the VIP.
+    pub fn watches_service(&self) -> bool {
+        matches!(self.kind, TrackerKind::Script | TrackerKind::Process)
+    }
+}
+
 /// The run that made a script count as failed.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct ScriptFailure {

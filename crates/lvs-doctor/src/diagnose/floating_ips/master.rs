@@ -2,11 +2,11 @@
 
 use lvs_core::addr::Endpoint;
 use lvs_core::ipvs::table::Protocol;
+use lvs_protocol::vrrpd::Tracker;
 
 use super::FloatingIp;
 use crate::diagnose::client_path::{self, FirstPacket, client_test};
 use crate::diagnose::{fixes, gateways};
-use crate::evidence::Tracker;
 use crate::floating::{DATABASE_PORTS, WEB_PORTS};
 use crate::observe::requests::Answer;
 use crate::observe::sockets::{Listener, Progress};

@@ -117,7 +117,7 @@ fn director_that_masquerades_needs_no_gateway_as_a_real_server() {
         let Evidence { mut probes, .. } = director(&json!({}), &json!({}), &[("nat-gateway", "10.0.0.2")]);
         let rules = Ruleset::from_saved("ip", &format!("*nat\n-A POSTROUTING {matches} -j MASQUERADE\n"));
         let evidence = Evidence {
-            real_server: probes.vips.remove(0),
+            real_server: check_report(json!({"findings": probes.vips[0].edit().findings})),
             rules: Seen(rules),
             ..master("", &["0.0.0.0:80"])
         };
@@ -214,7 +214,7 @@ fn script_may_fail_by_design_on_a_backup() {
 fn own_table_of_a_master_is_a_note_if_a_script_may_remove_it() {
     let finding = json!({"code": "own-table", "severity": "warning", "subject": "", "sentence": "", "commands": [], "advice": []});
     for (lines, problems) in [("", &["own-table"][..]), ("notify_backup /bin/unload", &[])] {
-        let real_server = seen(json!({"findings": [finding]}));
+        let real_server = check_report(json!({"findings": [finding]}));
         let evidence = Evidence { real_server, ..master(lines, &["0.0.0.0:80"]) };
         assert_eq!(codes(&evidence), problems);
     }

@@ -41,10 +41,11 @@ fn only_another_host_can_show_that_the_network_delivers_the_vip() {
 
 #[test]
 fn fix_for_a_script_that_cannot_run_includes_the_reload() {
-    let finding = json!({"code": "no-program", "severity": "warning", "file": "f", "line": 2, "message": "/a b: not executable; try"});
+    let finding = json!({"code": "no-program", "severity": "warning", "file": "f", "line": 2, "message": ""});
     let mut evidence = master("", &[]);
     evidence.config.findings = seen(json!([finding]));
-    evidence.daemons.vrrp.edit().daemon.config = from_value(json!({"file": "f", "id": ""})).unwrap();
+    evidence.config.findings.edit()[0].unexecutable_script = Some("/a b".into());
+    evidence.daemons.vrrp.edit().config = from_value(json!({"file": "f", "id": ""})).unwrap();
     assert_eq!(diagnose(&evidence, HOUR).problems[0].fix, "chmod +x '/a b' && vrrpd reload");
 }
 
@@ -100,7 +101,7 @@ fn udp_client_of_a_removed_server_is_explained() {
     let mut evidence = balancer("udp", &[("9.9.9.9:1000", "UDP", 290)]);
     evidence.ipvs.connections.edit()[0].server = "10.1.0.3:80".parse().unwrap();
     let service = json!({"name": "10.0.0.1:80/udp", "quorum": true, "sorry": false, "servers": [{"address": "10.1.0.3:80"}]});
-    evidence.daemons.checks = seen(json!({"services": [service]}));
+    evidence.daemons.checks = check_status(json!({"services": [service]}));
     for (value, expected) in [(0, &["expire_nodest_conn", "server-down"][..]), (1, &["server-down"])] {
         let setting = json!({"name": "expire_nodest_conn", "key": "", "value": value, "meaning": "", "severity": "advice"});
         evidence.ipvs.settings = seen(json!([setting]));
@@ -134,7 +135,7 @@ fn arp_leak_is_one_problem() {
     let status = json!({"name": "V", "state": "MASTER", "rivals": [conflict]});
     for (finding, expected) in [("leak", "leak"), ("two-holders", "split-brain")] {
         let Evidence { daemons, mut probes, .. } = director(&status, &status, &[(finding, "10.0.0.1")]);
-        probes.vips[0].edit().vip = Some(VIP.into());
+        probes.vips[0].edit().vip = VIP.into();
         assert_verdict(&Evidence { daemons, probes, ..master("", &["0.0.0.0:80"]) }, Failing, &[expected]);
     }
 }
@@ -144,7 +145,7 @@ fn firewall_that_blocks_the_handover_is_named() {
     let handover = json!({"state": "unconfirmed", "cause": "no_answer", "detail": "", "interface": "eth0",
         "group": "224.0.0.81", "port": 8848});
     let mut evidence = balancer("tcp", &[]);
-    evidence.daemons.vrrp.edit().handover = from_value(handover).unwrap();
+    evidence.daemons.vrrp.edit().handover = handover_status(handover);
     let survival =
         |evidence: &Evidence| diagnose(evidence, HOUR).planned_failover.unwrap().connections_survive;
     assert_eq!((codes(&evidence).len(), survival(&evidence)), (0, None));
@@ -186,7 +187,7 @@ fn nat_server_of_a_firewall_mark_need_not_identify_its_gateway() {
         ("10.1.0.2:0", "nat, arp-rules: why", Status::Unknown),
         ("10.0.0.1", "nat-gateway: why", Status::Unknown),
     ] {
-        let real_server = seen(json!({"vips": [name], "not_checked": [skipped]}));
+        let real_server = check_report(json!({"vips": [name], "not_checked": [skipped]}));
         assert_eq!(diagnose(&Evidence { real_server, ..Evidence::default() }, HOUR).status, status);
     }
 }
@@ -216,7 +217,7 @@ fn director_without_a_vip_is_not_called_healthy() {
 fn vip_that_the_master_advertises_in_vain_is_blamed_on_the_network() {
     let status = json!({"name": "V", "state": "BACKUP", "master": "10.0.0.2"});
     let Evidence { daemons, mut probes, .. } = director(&status, &status, &[("no-holder", "10.0.0.1")]);
-    probes.vips[0].edit().vip = Some(VIP.into());
+    probes.vips[0].edit().vip = VIP.into();
     let evidence = Evidence { daemons, probes, ..master("", &[]) }
         .with(|evidence| evidence.network.addresses = [].into());
     assert_verdict(&evidence, Failing, &["vip-unreachable", "no-holder"]);
@@ -227,7 +228,7 @@ fn reused_port_that_leads_to_a_failed_server_is_explained() {
     let mut evidence = balancer("tcp", &[("9.9.9.9:1000", "CLOSE", 9)]);
     evidence.ipvs.table.edit().services[0].servers[0].weight = 0;
     let service = json!({"name": "10.0.0.1:80", "quorum": true, "sorry": false, "servers": [{"address": "10.1.0.2:80"}]});
-    evidence.daemons.checks = seen(json!({"services": [service]}));
+    evidence.daemons.checks = check_status(json!({"services": [service]}));
     for is_kept in [false, true] {
         evidence.network.keeps_server_on_port_reuse = is_kept;
         assert_eq!(codes(&evidence).contains(&"conn_reuse_mode".to_owned()), is_kept);
@@ -279,7 +280,7 @@ fn master_may_answer_with_all_of_its_mac_addresses() {
     ] {
         let status = json!({"name": "V", "state": "BACKUP", "master": "10.0.0.2"});
         let Evidence { daemons, mut probes, .. } = director(&status, &status, &[("two-holders", "10.0.0.1")]);
-        (probes.vips[0].edit().vip, probes.vips[0].edit().answers) = (Some(VIP.into()), holders(&answers));
+        (probes.vips[0].edit().vip, probes.vips[0].edit().answers) = (VIP.into(), holders(&answers));
         let master_interfaces = holders(&["a", "b"]);
         let evidence = Evidence { daemons, probes, ..master(lines, &[]) }.with(|evidence| {
             evidence.probes.master_interfaces = master_interfaces;
@@ -348,8 +349,9 @@ fn checks_that_have_never_passed_or_cannot_start_are_reported() {
 
         let server = json!({"address": "10.1.0.2:80", "up": true, "checks": [{flag: true}]});
         let mut evidence = balancer("tcp", &[]);
-        evidence.daemons.checks =
-            seen(json!({"services": [{"name": "", "quorum": true, "sorry": false, "servers": [server]}]}));
+        evidence.daemons.checks = check_status(
+            json!({"services": [{"name": "", "quorum": true, "sorry": false, "servers": [server]}]}),
+        );
         assert_eq!(codes(&evidence), ["no-program"]);
     }
 }
@@ -372,9 +374,9 @@ fn ineffective_nopreempt_is_a_problem_after_it_has_moved_the_vip() {
 fn failed_check_is_compared_with_a_connection_to_the_server() {
     let server = json!({"address": "10.1.0.2:80", "checks": [{"reason": "failed"}]});
     let service = json!({"name": "10.0.0.1:80", "quorum": false, "sorry": false, "servers": [server]});
-    let mut evidence =
-        balancer("tcp", &[]).with(|evidence| evidence.daemons.checks = seen(json!({"services": [service]})));
-    let at = evidence.daemons.checks.get().unwrap().failed_tcp_servers()[0];
+    let mut evidence = balancer("tcp", &[])
+        .with(|evidence| evidence.daemons.checks = check_status(json!({"services": [service]})));
+    let at = crate::collect::failed_tcp_servers(evidence.daemons.checks.get().unwrap())[0];
     evidence.probes.answers.insert(at, Answer::Accepted);
     assert!(text(&evidence).contains("the check may be wrong"));
     evidence.probes.answers.insert(at, Answer::Silent);
@@ -394,7 +396,7 @@ fn conflict_that_has_ended_is_not_reported() {
         ("", json!([{"mac": "m"}]), &["split-brain"]),
         ("use_vmac", json!([]), &["split-brain"]),
     ] {
-        let vips = vec![seen(json!({"vip": "10.0.0.1", "answers": answers}))];
+        let vips = vec![probe_report(json!({"vip": "10.0.0.1", "answers": answers}))];
         let daemons = director(&status, &status, &[]).daemons;
         assert_eq!(
             codes(
@@ -434,7 +436,7 @@ fn directors_without_vrrp_may_share_only_a_routed_vip() {
         evidence.network.fixed.push((own.parse().unwrap(), 0));
         evidence.network.links.push(Link { arp: true, ..Link::default() });
         assert_eq!(codes(&evidence), expected);
-        evidence.probes.vips = vec![seen(json!({"vip": "10.0.0.1", "answers": [{"mac": "m"}]}))];
+        evidence.probes.vips = vec![probe_report(json!({"vip": "10.0.0.1", "answers": [{"mac": "m"}]}))];
         assert!(text(&evidence).contains("m answers for 10.0.0.1 on this network"));
     }
 }

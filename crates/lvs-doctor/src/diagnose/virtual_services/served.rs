@@ -3,11 +3,12 @@
 use lvs_core::addr::Endpoint;
 use lvs_core::ipvs::table::Protocol;
 use lvs_core::runtime::firewall::Translation;
+use lvs_protocol::rs_prep::PortState;
 
 use super::VirtualService;
 use crate::diagnose::client_path::{self, FirstPacket, client_test};
 use crate::evidence::TableServer;
-use crate::report::Problems;
+use crate::report::{Problems, Subject};
 use crate::verdict::Service;
 
 /// A completed connection is evidence for this many seconds.
@@ -107,11 +108,14 @@ impl VirtualService<'_> {
         let mut is_proven = false;
         for probe in self.vips.iter().flat_map(|vip| self.evidence.probes.of(*vip)) {
             for tested in probe.servers.iter().filter(|s| s.rip == server.address).flat_map(|s| &s.ports) {
-                is_proven |= tested.vip == "open" && self.table.port.unwrap_or(tested.port) == tested.port;
+                is_proven |=
+                    tested.vip == PortState::Open && self.table.port.unwrap_or(tested.port) == tested.port;
             }
-            for routed in probe.routed.iter().filter(|routed| routed.server.is_server(server.endpoint())) {
-                is_proven |= routed.client.as_deref() == Some("open");
-                is_proven |= routed.rip.as_deref() == Some("open") && routed.replies_return == Some(true);
+            for routed in
+                probe.routed.iter().filter(|r| Subject::Endpoint(r.server).is_server(server.endpoint()))
+            {
+                is_proven |= routed.client == Some(PortState::Open);
+                is_proven |= routed.rip == Some(PortState::Open) && routed.replies_return == Some(true);
             }
         }
         is_proven
