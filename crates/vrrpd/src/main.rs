@@ -7,8 +7,8 @@ use lvs_core::runtime::cli::finish;
 
 fn main() -> ExitCode {
     let args: Vec<OsString> = std::env::args_os().collect();
-    if vrrpd::compat::is_invoked_as_keepalived(args.first()) {
-        finish("keepalived", vrrpd::compat::run(args))
+    if lvs_supervisor::is_invoked_as_keepalived(args.first()) {
+        finish("keepalived", lvs_supervisor::run(args))
     } else {
         finish("vrrpd", vrrpd::cli::run(args))
     }

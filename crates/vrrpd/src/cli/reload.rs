@@ -9,11 +9,11 @@ use lvs_core::sys::process::discovery::how_to_start;
 use lvs_protocol::tcpcheck;
 use lvs_protocol::vrrpd::control_protocol::{self, ClientError, Command};
 use lvs_protocol::vrrpd::run_dir;
+use lvs_supervisor::parent_socket;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
 use super::client::{fail, finish, message};
-use crate::compat::parent_socket;
 
 /// Reading the configuration times out after a minute, and an earlier reload may still be running.
 const TIMEOUT: Duration = Duration::from_secs(150);

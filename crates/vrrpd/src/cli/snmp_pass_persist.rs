@@ -12,7 +12,6 @@ use nix::net::if_::if_nametoindex;
 
 use super::client::read;
 use super::output::print_error;
-use crate::compat;
 use crate::compat::snmp_mib::{self, Objects};
 
 const CACHE_LIFETIME: Duration = Duration::from_secs(1);
@@ -63,7 +62,7 @@ fn snmp_line(status: &mut ExitCode) -> Option<String> {
 
 /// `vrrpd snmp`: answers requests until snmpd closes the input.
 pub(super) fn serve(socket: &str) -> ExitCode {
-    let version = compat::VERSION.lines().next().unwrap_or_default();
+    let version = lvs_supervisor::VERSION.lines().next().unwrap_or_default();
     let index = |name: &str| if_nametoindex(name).ok();
     let read_vrrp = || read(socket).ok().map(|report| snmp_mib::objects(&report, version, index));
     let read_servers = || Some(snmp_mib::server_objects(&server_tables()?, version));

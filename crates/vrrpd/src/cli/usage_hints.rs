@@ -7,9 +7,9 @@ use clap::error::ErrorKind;
 use lvs_core::runtime::config::DEFAULT_PATH;
 use lvs_core::shell;
 use lvs_core::sys::process::deployment::Deployment;
+use lvs_supervisor::Options;
 
 use super::args::Cli;
-use crate::compat::options::Options;
 
 /// Nonexistent subcommands that admins may try, and what to run instead. Suggesting the closest spelling would mislead:
 /// for `failover` it is `handover`, which stops keepalived, and for `unrelease` it is `release`.

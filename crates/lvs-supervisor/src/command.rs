@@ -30,7 +30,7 @@ use super::{config_test, genhash, parent_socket};
 
 /// The output of `keepalived --version`. Other programs split the first line at spaces to compare versions, so do not
 /// add spaces to it.
-pub(crate) const VERSION: &str = concat!(
+pub const VERSION: &str = concat!(
     "Keepalived v2.2.7 (lvs-tools-",
     env!("CARGO_PKG_VERSION"),
     ")\n\nvrrpd and tcpcheck, which run as keepalived 2.2.7 does\n\nconfigure options: --enable-snmp --enable-json\n"

@@ -27,7 +27,7 @@ pub(super) fn listen() -> io::Result<LineServer> {
 }
 
 /// Returns the sockets of the running parents in this network namespace, or that of the process `pid`.
-pub(crate) fn running(pid: Option<i32>) -> io::Result<Vec<PathBuf>> {
+pub fn running(pid: Option<i32>) -> io::Result<Vec<PathBuf>> {
     let mut found = match pid {
         Some(pid) => find(PREFIX, &format!("-{pid}.ctl")),
         None => find(&own_prefix()?, ".ctl"),

@@ -39,7 +39,7 @@ const MAX_SOCKET_NAME: usize = 40;
 #[command(
     after_help = "With -T or --genhash as the first option, print the digest of a page: keepalived --genhash --help"
 )]
-pub(crate) struct Options {
+pub struct Options {
     /// Configuration file
     #[arg(
         short = 'f',
@@ -110,10 +110,10 @@ pub(crate) struct Options {
     pub socket: String,
     /// `VRRPD_OPTIONS`
     #[arg(skip)]
-    pub vrrpd: Extra,
+    pub(crate) vrrpd: Extra,
     /// `TCPCHECK_OPTIONS`
     #[arg(skip)]
-    pub tcpcheck: Extra,
+    pub(crate) tcpcheck: Extra,
     /// Which of the three pid files have their default path
     #[arg(skip)]
     default_pid_files: [bool; 3],
@@ -161,7 +161,7 @@ impl Options {
     ///
     /// # Errors
     /// The arguments are invalid or request the help text.
-    pub(crate) fn read(args: impl IntoIterator<Item = OsString>) -> Result<Self, clap::Error> {
+    pub fn read(args: impl IntoIterator<Item = OsString>) -> Result<Self, clap::Error> {
         let mut command = Self::command().next_help_heading("Without effect");
         for (short, long, takes, why) in WITHOUT_EFFECT {
             let arg = Arg::new(*long).long(*long).help(*why);
