@@ -1,7 +1,7 @@
-//! Every subcommand follows the same rules for closed pipes, full disks, Ctrl-C and narrow terminals.
+//! Every subcommand follows the same rules for closed pipes, full disks, Ctrl-C, ignored signals and narrow terminals.
 
 use lab::fixtures::tcpcheck_director::{Director, two_servers};
-use lab::{Daemon, Host, Output, SECONDS, Signal, wait};
+use lab::{Daemon, Host, Output, SECONDS, Signal, pause, wait};
 
 const TOOLS: [&str; 5] = ["ipvsctl", "tcpcheck", "vrrpd", "rs-prep", "lvs-doctor"];
 const VRRP: &str =
@@ -135,7 +135,8 @@ fn every_subcommand_follows_the_output_rules() {
     assert!(director.table().contains("10.0.0.1:80 -g -w 0"));
 }
 
-/// Interrupts a waiting command, first from another program and then from its terminal.
+/// Interrupts a waiting command, first from another program and then from its terminal. Under `nohup`, it must
+/// survive a hangup.
 fn check_interrupt_rules(host: &Host, line: &str, cleanup_message: &str) {
     let until_waiting = || {
         let test = format!("ls -l /proc/$(pgrep -fx '{line}')/fd | grep -q signalfd");
@@ -145,6 +146,14 @@ fn check_interrupt_rules(host: &Host, line: &str, cleanup_message: &str) {
     until_waiting();
     command.signal(Signal::SIGINT);
     assert_eq!(command.wait_for_exit(10 * SECONDS), 1, "{line}: {}", command.log());
+
+    let command = host.spawn(&format!("env --ignore-signal=HUP,INT {line}"));
+    until_waiting();
+    command.signal(Signal::SIGHUP);
+    command.signal(Signal::SIGINT);
+    pause(SECONDS / 2);
+    assert!(command.running(), "{line}: {}", command.log());
+    assert_eq!(command.stop(10 * SECONDS), 1, "{line}: {}", command.log());
 
     let on_terminal =
         "mkfifo /run/keys; SHELL=/bin/bash env --default-signal=INT script -qec \"$0\" /dev/null <>/run/keys";

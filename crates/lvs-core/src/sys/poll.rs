@@ -214,8 +214,10 @@ pub struct Signals {
 
 impl Signals {
     /// Blocks `signals` and opens a descriptor that receives them.
+    ///
+    /// A signal that the process ignores, as under `nohup`, is left out, because the kernel would queue it once it is blocked.
     pub fn new(signals: &[Signal]) -> io::Result<Self> {
-        let mask: SigSet = signals.iter().copied().collect();
+        let mask: SigSet = signals.iter().copied().filter(|signal| !is_ignored(*signal)).collect();
         mask.thread_block()?;
         Ok(Self { fd: SignalFd::with_flags(&mask, SfdFlags::SFD_CLOEXEC | SfdFlags::SFD_NONBLOCK)?, mask })
     }
@@ -232,6 +234,16 @@ impl Signals {
             CTRL_C_TYPED.store(true, Ordering::Relaxed);
         }
         Ok(info.and_then(|i| i32::try_from(i.ssi_signo).ok()).and_then(|n| Signal::try_from(n).ok()))
+    }
+}
+
+#[allow(unsafe_code)]
+fn is_ignored(signal: Signal) -> bool {
+    // SAFETY: all zeros are a valid `sigaction`. Without a new action, the call only stores the current one there.
+    unsafe {
+        let mut current: nix::libc::sigaction = std::mem::zeroed();
+        nix::libc::sigaction(signal as i32, std::ptr::null(), &raw mut current);
+        current.sa_sigaction == nix::libc::SIG_IGN
     }
 }
 
