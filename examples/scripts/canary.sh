@@ -1,25 +1,51 @@
 #!/bin/bash
 # Shifts new clients from one real server to another in steps:
 #   canary.sh 192.168.15.111:80 192.168.15.102 192.168.15.103 ./watch-errors
-# The test command runs after each step. If it fails, all new clients go to the
+# The canary may be drained at the start. The test command runs after each step.
+# If it or the canary fails, the canary is drained, and all new clients go to the
 # stable server. The service needs direct routing and a weighted scheduler,
 # such as wrr or wlc. To keep the result, put the weights into the rules file
-# of each director.
+# of each director. Needs jq.
 set -euo pipefail
 : "${4:?usage: canary.sh SERVICE STABLE CANARY TEST_COMMAND...}"
-service=$1 stable=$2 canary=$3
+service=$1 port=${1##*:}
+stable=${2%":$port"}:$port canary=${3%":$port"}:$port
 shift 3
 
-set_share() {
-  ipvsctl -e -t "$service" -r "$stable" -g -w $((100 - $1))
-  ipvsctl -e -t "$service" -r "$canary" -g -w "$1"
-  echo "$canary gets $1% of the new clients"
+require() { # SERVER CONDITION COMPLAINT
+  local filter=".services[] | select(.name == \"$service\").servers[] | select(.address == \"$1\")"
+  if [ "$(tcpcheck status --json | jq "$filter | $2")" != true ]; then
+    echo "canary.sh: $1 $3 in $service; see 'tcpcheck status'" >&2
+    exit 1
+  fi
 }
 
+require_serving() { require "$1" '.up and (.drained | not)' 'is not serving'; }
+
+set_weight() { ipvsctl -e -t "$service" -r "$1" -g -w "$2"; }
+
+set_share() {
+  set_weight "$canary" "$1"
+  set_weight "$stable" $((100 - $1))
+}
+
+roll_back() {
+  set_weight "$stable" 100
+  # A drain also holds for a canary that is down now and restarts later.
+  tcpcheck drain "$canary" --require-quorum
+}
+
+require_serving "$stable"
+require "$canary" .up 'is not up'
 tcpcheck explain "$canary"
-trap 'set_share 0' EXIT
+
+trap roll_back EXIT
+set_share 10
+tcpcheck resume "$canary"
 for percent in 10 50 100; do
   set_share $percent
+  echo "${canary%:*} gets $percent% of the new clients"
   "$@"
+  require_serving "$canary"
 done
 trap - EXIT

@@ -139,6 +139,27 @@ fn canary_shifts_clients_and_the_report_shows_it() {
     }
 }
 
+#[test]
+fn canary_that_crashes_stays_drained_and_is_never_the_only_server() {
+    let cluster = ExampleCluster::new(Side::Ours);
+    let [_stable, mut canary] = [102, 103].map(|last| real_server(&cluster, last));
+    let (host, _daemons) = director(&cluster, 100, 443, "-s wrr");
+    host.ok("vrrpd is-master --wait 20s");
+    host.script("/etc/test", "while tcpcheck status; do sleep 1; done");
+    let run = host.spawn(&script(&format!("canary.sh {VIP}:443 192.168.15.102 192.168.15.103 /etc/test")));
+    run.wait_for_line("gets 10%", 20 * SECONDS);
+    canary.kill_service();
+    assert_eq!(run.wait_for_exit(30 * SECONDS), 1, "{}", run.log());
+    canary.serve();
+    wait(20 * SECONDS, "the canary is up", || host.run("tcpcheck status").status == 0);
+    let table = host.ok("ipvsadm -Sn");
+    assert!(table.contains("102:443 -g -w 100") && table.contains("103:443 -g -w 0"), "{table}");
+
+    let swapped = host.run(&script(&format!("canary.sh {VIP}:443 192.168.15.103 192.168.15.102 false")));
+    assert!(swapped.status == 1 && swapped.stderr.contains("103:443 is not serving"), "{swapped}");
+    assert_eq!(host.ok("ipvsadm -Sn"), table);
+}
+
 /// Installs the units, and returns a function that runs a command under the host's systemd.
 fn install(host: &Host) -> impl Fn(&str) -> String {
     systemd::prepare(host);
