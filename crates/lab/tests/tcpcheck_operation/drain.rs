@@ -1,7 +1,7 @@
 //! `drain`, `resume` and the drain file.
 
 use lab::fixtures::example_cluster::{self, CONFIG, ExampleCluster, Side};
-use lab::fixtures::tcpcheck_director::Director;
+use lab::fixtures::tcpcheck_director::{Director, two_servers};
 use lab::{SECONDS, wait};
 
 use crate::{assert_logged, has_weight, lines, service};
@@ -105,10 +105,37 @@ fn drain_wait_ends_with_last_connection() {
         early.stderr.contains("not drained within 0:01; left: 1 active, 0 inactive, 1 persistent"),
         "{early}"
     );
+    assert!(early.stderr.contains("15 minutes"), "{early}");
+    let overruled = director.host.spawn("tcpcheck drain 192.168.15.102:80 --wait 1m");
+    overruled.wait_for_line("drained in", 5 * SECONDS);
+    director.host.ok("tcpcheck resume 192.168.15.102");
+    assert_eq!(overruled.wait_for_exit(5 * SECONDS), 1);
+    overruled.wait_for_line("was resumed meanwhile", SECONDS);
     held.kill();
     let closed = drain("20s --skip-inactive");
     assert!(closed.status == 0 && closed.stdout.ends_with("no open connection is left\n"), "{closed}");
     let done = drain("20s");
     assert_eq!(done.status, 0, "{done}");
     assert!(done.stdout.ends_with("no connection is left\n"), "{done}");
+}
+
+#[test]
+fn require_quorum_does_not_count_a_server_whose_check_is_retrying() {
+    let director = Director::new(&two_servers("").replace("retry 1\n", "retry 1000\n"));
+    let (first, _second) = (director.serve(1001), director.serve(1002));
+    let _watch = director.watch("");
+    director.host.ok("tcpcheck resume 10.0.0.1 --wait 5s");
+    first.kill();
+    wait(5 * SECONDS, "a failed attempt", || director.host.ok("tcpcheck status").contains("refused"));
+    assert_eq!(director.host.run("tcpcheck drain 10.0.0.2 --require-quorum").status, 1);
+    director.host.ok("tcpcheck drain 10.0.0.1 --require-quorum");
+}
+
+#[test]
+fn resume_does_not_wait_for_suspended_checks() {
+    let director = Director::new(&two_servers("ha_suspend"));
+    let _daemons = [director.serve(1001), director.serve(1002), director.watch("")];
+    director.host.ok("tcpcheck drain 10.0.0.1 --require-quorum");
+    director.host.ok("tcpcheck resume 10.0.0.1 --wait 5s");
+    director.expect(&[1, 2]);
 }

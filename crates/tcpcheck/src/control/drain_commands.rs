@@ -141,8 +141,13 @@ pub(crate) fn drain(args: &DrainArgs) -> anyhow::Result<u8> {
     let mode = if args.now { DrainMode::Now } else { DrainMode::Graceful };
     change(&args.change, |servers| Request::Drain { servers, mode, require_quorum: args.require_quorum })?;
     if let Some(timeout) = args.wait {
-        let left =
-            drain_wait::wait(&args.change.servers, &entries(&args.change)?, timeout, args.skip_inactive)?;
+        let left = drain_wait::wait(
+            &args.change.daemon.client()?,
+            &args.change.servers,
+            &entries(&args.change)?,
+            timeout,
+            args.skip_inactive,
+        )?;
         if left.persistent > 0 {
             let clients = pluralize(usize::try_from(left.persistent).unwrap_or(usize::MAX), "client");
             print_error(

@@ -14,7 +14,7 @@ use lvs_core::runtime::cli::{Wait, WaitError};
 use lvs_core::sys::clock;
 use lvs_core::sys::netlink::ipvs::Client;
 use lvs_core::sys::output::{Results, stderr};
-use lvs_protocol::tcpcheck::Drained;
+use lvs_protocol::tcpcheck::{Client as Daemon, Drained};
 
 use crate::monitor::Monitor;
 
@@ -33,8 +33,9 @@ pub(crate) fn find_in_table(drained: Drained) -> anyhow::Result<TableEntries> {
 
 /// Waits until these table entries have no connections, or with `skip_inactive` no open ones. Returns what remains.
 ///
-/// Fails if the table cannot be read, or if the timeout expires or a signal arrives first.
+/// Fails if the table cannot be read, or if the timeout expires, a signal arrives or a server is resumed first.
 pub(crate) fn wait(
+    daemon: &Daemon,
     drained: &[Drained],
     entries: &TableEntries,
     timeout: Duration,
@@ -46,6 +47,10 @@ pub(crate) fn wait(
     let mut view = Progress::new(terminal, started, Some(started + timeout));
     loop {
         let remaining = remaining(&mut client, entries)?;
+        if let Some(server) = first_resumed(daemon, drained) {
+            Results::draw(view.clear());
+            bail!("{server} was resumed meanwhile, so it gets new clients");
+        }
         if remaining.active == 0 && (skip_inactive || remaining.inactive == 0) {
             Results::draw(view.clear());
             return Ok(remaining);
@@ -64,11 +69,23 @@ pub(crate) fn wait(
         Results::draw(view.clear());
         let servers: Vec<_> = drained.iter().map(ToString::to_string).collect();
         let servers = servers.join(" ");
-        let hint = if remaining.active == 0 { " (--skip-inactive does not wait for these)" } else { "" };
+        let hint = if remaining.active == 0 {
+            " (--skip-inactive does not wait for these)"
+        } else {
+            " (by default, the kernel counts a client that has vanished as active for 15 minutes)"
+        };
         bail!(
             "{why}; left: {remaining}{hint}; {servers} stays drained; back to service: tcpcheck resume {servers}"
         );
     }
+}
+
+/// Returns a server that is no longer drained. A daemon that does not respond may be restarting, which keeps its drains.
+fn first_resumed(daemon: &Daemon, drained: &[Drained]) -> Option<Endpoint> {
+    let servers = daemon.status().ok()?.services.into_iter().flat_map(|service| service.servers);
+    let mut in_service =
+        servers.filter(|server| !server.drained).filter_map(|server| server.address.parse().ok());
+    in_service.find(|endpoint| drained.iter().any(|one| one.selects(*endpoint)))
 }
 
 /// Counts the remaining connections of these table entries.

@@ -12,6 +12,8 @@ use crate::monitor::Monitor;
 pub(crate) fn respond(monitor: &Monitor, selected: Drained, since: Option<Time>) -> String {
     for (id, vs, server) in servers(monitor.config()).filter(|(_, _, s)| selected.selects(*s.endpoint)) {
         let obstacle = match since {
+            // No check runs here until the VIP arrives, so the server's state cannot change.
+            _ if monitor.is_suspended(id.vs) => None,
             Some(since) => pending_check(monitor, id, since),
             None => why_idle(monitor, id).map(str::to_owned),
         };

@@ -8,7 +8,7 @@ use lvs_core::ipvs::table::ServiceKey;
 use lvs_core::time::Time;
 use lvs_protocol::tcpcheck::{DrainMode, Drained};
 
-use crate::config::build_checks::servers;
+use crate::config::build_checks::{ServerId, servers};
 use crate::config::entry_endpoint;
 use crate::drain::drain_list::DrainList;
 use crate::monitor::Monitor;
@@ -45,16 +45,33 @@ impl Monitor {
     /// Returns true if `drains` takes a working server from this virtual server, and the rest does not make a quorum.
     pub(crate) fn takes_needed_capacity(&self, index: usize, drains: &DrainList) -> bool {
         let service = &self.services()[index];
-        let (vs, mut health) = (service.config(), service.health());
-        let mut takes_capacity = false;
-        for (rs, (state, server)) in health.servers.iter_mut().zip(&vs.real_servers).enumerate() {
-            state.drained |= service.is_manually_idle(rs as u32);
-            let is_selected = drains.contains(*server.endpoint);
-            takes_capacity |= is_selected && !state.drained && (state.up || state.kept);
-            state.drained |= is_selected || state.suspected;
+        let takes_capacity = service.servers().any(|(id, config, server)| {
+            let health = server.health();
+            let has_clients =
+                (health.up || health.kept) && !health.drained && !service.is_manually_idle(id.rs);
+            has_clients && drains.contains(*config.endpoint)
+        });
+        takes_capacity && !self.has_quorum_with(index, drains)
+    }
+
+    /// Returns true if the passing servers that `drains` leaves to this virtual server make a quorum.
+    pub(crate) fn has_quorum_with(&self, index: usize, drains: &DrainList) -> bool {
+        let service = &self.services()[index];
+        let mut health = service.health();
+        for (state, (id, config, _)) in health.servers.iter_mut().zip(service.servers()) {
+            state.drained = drains.contains(*config.endpoint) || service.is_manually_idle(id.rs);
+            state.up = self.is_passing(id);
         }
-        health.update_quorum(vs);
-        takes_capacity && !health.quorum
+        health.update_quorum(service.config());
+        health.quorum
+    }
+
+    /// Returns true if a server is up and not suspected, and none of its checks is retrying after a failure.
+    pub(crate) fn is_passing(&self, id: ServerId) -> bool {
+        let health = self.server(id).health();
+        let is_retrying =
+            !self.is_suspended(id.vs) && self.checks_of(id).any(|check| check.state.failures() > 0);
+        health.up && !health.suspected && !is_retrying
     }
 
     /// Replaces the drain list and adds an event for each server whose state changes.

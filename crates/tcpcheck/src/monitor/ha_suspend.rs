@@ -11,6 +11,11 @@ use super::Monitor;
 use crate::monitor::initial_state::EngineCommand;
 
 impl Monitor {
+    /// Returns true if the checks of this virtual server are suspended.
+    pub(crate) fn is_suspended(&self, vs: u32) -> bool {
+        self.suspended.contains(&vs)
+    }
+
     /// Suspends the checks of these virtual servers and resumes those of all others.
     pub(crate) fn suspend(&mut self, suspended: BTreeSet<u32>, now: Time) -> Vec<EngineCommand> {
         let before = std::mem::replace(&mut self.suspended, suspended);
