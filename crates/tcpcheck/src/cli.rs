@@ -8,6 +8,7 @@ use crate::control::drain_commands::{DrainArgs, ResumeArgs};
 use crate::daemon::args::WatchArgs;
 use crate::explain::ExplainArgs;
 use crate::once::args::OnceArgs;
+use crate::roll::RollArgs;
 
 /// Health-check real servers and update the IPVS table
 #[derive(Debug, Parser)]
@@ -41,6 +42,9 @@ pub(crate) enum Action {
     /// Put drained real servers back into service
     #[command(after_help = "Example: tcpcheck resume 192.168.15.109:443 --wait 2m")]
     Resume(ResumeArgs),
+    /// Update real servers one at a time: drain each, run a command, and resume it when it is healthy
+    #[command(after_help = "Example: tcpcheck roll 192.168.15.109 192.168.15.110 -- ./update")]
+    Roll(RollArgs),
     /// Run the health checks of a real server once and show each step with its timing
     #[command(after_help = "Example: tcpcheck explain 192.168.15.109:443")]
     Explain(ExplainArgs),

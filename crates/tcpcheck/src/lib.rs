@@ -5,7 +5,7 @@
 //! `config` derives the health checks from keepalived.conf, `checks` implements each check type, and `engine` runs them.
 //! `monitor` turns their outcomes into the desired table, `table` writes that to the kernel, and `notify` reports events.
 //! `daemon` is the event loop and `control` is its control socket. `once` implements `tcpcheck TARGET...`, and `explain`
-//! implements `tcpcheck explain`. `rules` holds the running table of `--rules`, and `compat` has keepalived's formats.
+//! and `roll` implement those subcommands. `rules` holds the running table of `--rules`, and `compat` has keepalived's formats.
 
 mod allowed_scripts;
 pub mod checks;
@@ -23,6 +23,7 @@ mod monitor;
 mod notify;
 mod once;
 mod passive;
+mod roll;
 mod rules;
 mod scale_out;
 mod subcommand_hints;
@@ -83,6 +84,7 @@ fn run(cli: Cli) -> anyhow::Result<u8> {
         Some(Action::Metrics(args)) => client::metrics(&args),
         Some(Action::Drain(args)) => drain_commands::drain(&args),
         Some(Action::Resume(args)) => drain_commands::resume(&args),
+        Some(Action::Roll(args)) => roll::run(&args),
         Some(Action::Explain(args)) => explain::run(&args),
         Some(Action::Reload(args)) => client::reload(&args),
         Some(Action::Check(args)) => Ok(args.run(Tool::Tcpcheck, Some(http::validate_regex))),

@@ -27,8 +27,8 @@ fn readme_builds_a_cluster_and_deploys_without_loss() {
     expect_servers(&client, &["r109", "r110"]);
 
     master.host.ok("mkfifo /run/stopped");
-    let update = "update() { echo updating $1; cat /run/stopped; }";
-    let deployment = master.host.spawn(&["bash", "-ec", &format!("{update}\n{deploy}")]);
+    master.host.script("/etc/update", "echo updating $1; cat /run/stopped");
+    let deployment = master.host.spawn(&["bash", "-ec", &format!("PATH+=:/etc\n{deploy}")]);
     for (server, address) in servers.iter_mut().zip(["192.168.15.109", "192.168.15.110"]) {
         deployment.wait_for_line(&format!("updating {address}"), 30 * SECONDS);
         server.kill_service();

@@ -43,6 +43,7 @@ const WITH_DAEMONS: &[&str] = &[
     "tcpcheck reload",
     "tcpcheck drain 10.0.0.1 --wait 5s",
     "tcpcheck resume 10.0.0.1",
+    "tcpcheck roll 10.0.0.2 -- false",
     "vrrpd status",
     "vrrpd is-master",
     "vrrpd metrics",
@@ -174,6 +175,7 @@ fn ctrl_c_stops_the_calling_script_after_the_cleanup() {
     host.lab().host("client", &["10.0.0.50/24"]).run("lab get 10.0.0.100:80");
     assert_eq!(check_output_rules(host, "ipvsctl connections --json"), None);
     check_interrupt_rules(host, "tcpcheck drain 10.0.0.1 --wait 1m", "stays drained");
+    check_interrupt_rules(host, "tcpcheck roll 10.0.0.2 -- true", "remaining: 10.0.0.2");
     check_interrupt_rules(host, "tcpcheck resume 10.0.0.2 --wait 1m", "nothing is resumed");
     tcpcheck.stop(5 * SECONDS);
     check_interrupt_rules(host, "ipvsctl drain 10.0.0.1", "stays at weight 0");

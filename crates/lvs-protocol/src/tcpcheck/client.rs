@@ -11,8 +11,9 @@ use lvs_core::runtime::daemon::control_socket;
 use lvs_core::runtime::ownership::service_owner;
 use lvs_core::sys::process::discovery::how_to_start;
 use lvs_core::sys::process::permission_hint::permission_hint;
+use serde::de::DeserializeOwned;
 
-use super::{Drained, Request, Status, rule_line};
+use super::{Drained, Request, RollState, Status, rule_line};
 
 const SUCCESS: &str = "ok\n";
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -96,7 +97,7 @@ impl Client {
     /// # Errors
     /// The daemon does not respond.
     pub fn status(&self) -> Result<Status, ClientError> {
-        self.read_status(&Request::Status)
+        self.read_json(&Request::Status)
     }
 
     /// Returns the status with connection counts, or without them from a daemon that is too old.
@@ -104,13 +105,21 @@ impl Client {
     /// # Errors
     /// The daemon does not respond.
     pub fn status_with_connections(&self) -> Result<Status, ClientError> {
-        match self.read_status(&Request::StatusWithConnections) {
+        match self.read_json(&Request::StatusWithConnections) {
             Err(ClientError::Unsupported | ClientError::Rejected(_)) => self.status(),
             result => result,
         }
     }
 
-    fn read_status(&self, request: &Request) -> Result<Status, ClientError> {
+    /// Returns what a roll needs to know about a real server.
+    ///
+    /// # Errors
+    /// The daemon does not respond, does not know the server, or does not allow a roll.
+    pub fn roll_state(&self, server: Drained) -> Result<RollState, ClientError> {
+        self.read_json(&Request::RollState(server))
+    }
+
+    fn read_json<T: DeserializeOwned>(&self, request: &Request) -> Result<T, ClientError> {
         serde_json::from_str(&self.send(request)?).map_err(|e| ClientError::Io(self.socket.clone(), e.into()))
     }
 

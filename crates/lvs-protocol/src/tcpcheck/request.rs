@@ -41,6 +41,12 @@ pub enum Request {
     Checked(Drained, Duration),
     /// Names a service in which the server gets no new clients. The response is empty if there is none.
     Serving(Drained),
+    /// Returns the server's [`RollState`](super::RollState) as JSON.
+    RollState(Drained),
+    /// Drains a server on behalf of a roll, if every service keeps its quorum.
+    RollDrain(Drained),
+    /// Reports that a roll has restored the sysctls, on which the table entries of its servers depend.
+    RollEnded,
     /// Reports a change that `ipvsctl` has made. The response is a note on its effect, which may be empty.
     Typed(Op),
     /// Sent before and after `ipvsctl` uses the running table. The daemon schedules the edits that it has not applied yet.
@@ -72,6 +78,14 @@ pub enum RequestError {
     /// The named service needs the servers.
     #[error("nothing is drained, because {0} would be left without its quorum; see 'tcpcheck status'")]
     NoQuorum(String),
+    /// A roll cannot drain a server on the other active directors.
+    #[error(
+        "a roll cannot drain the other active-active directors; use 'tcpcheck drain' and 'resume' on each"
+    )]
+    ActiveActive,
+    /// A roll's drain would have no effect.
+    #[error("this daemon runs without --ipvs, so it cannot keep clients away from a server")]
+    NoTable,
 }
 
 impl Request {
@@ -105,6 +119,9 @@ impl Request {
                 Self::Checked(server.parse()?, Duration::from_millis(milliseconds.into()))
             }
             ("serving", server) => Self::Serving(server.parse()?),
+            ("roll-state", server) => Self::RollState(server.parse()?),
+            ("roll-drain", server) => Self::RollDrain(server.parse()?),
+            ("roll-ended", "") => Self::RollEnded,
             ("typed", rule) => Self::Typed(rule_line(rule).ok_or(RequestError::InvalidRule(rule.into()))?),
             _ => return Err(unknown()),
         })
@@ -134,6 +151,9 @@ impl fmt::Display for Request {
             Self::Resume(servers) => write!(f, "resume {}", list(servers)),
             Self::Checked(server, age) => write!(f, "checked {server} {}", age.as_millis()),
             Self::Serving(server) => write!(f, "serving {server}"),
+            Self::RollState(server) => write!(f, "roll-state {server}"),
+            Self::RollDrain(server) => write!(f, "roll-drain {server}"),
+            Self::RollEnded => f.write_str("roll-ended"),
             Self::Typed(op) => write!(f, "typed {op}"),
         }
     }

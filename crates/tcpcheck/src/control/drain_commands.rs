@@ -9,7 +9,9 @@ use lvs_core::sys::clock;
 use lvs_core::sys::output::{Results, print_error};
 use lvs_core::text::pluralize;
 use lvs_core::time::parse_duration;
-use lvs_protocol::tcpcheck::{ClientError, DrainMode, Drained, Request, RequestError, WARNING_PREFIX};
+use lvs_protocol::tcpcheck::{
+    Client, ClientError, DrainMode, Drained, Request, RequestError, WARNING_PREFIX,
+};
 
 use super::client::{SocketArgs, real_servers};
 use super::drain_wait;
@@ -66,20 +68,26 @@ pub(crate) struct ResumeArgs {
 /// Fails if the daemon does not respond or does not know a server, or if a server is not in service after the wait.
 pub(crate) fn resume(ResumeArgs { change: args, wait }: &ResumeArgs) -> anyhow::Result<u8> {
     let Some(timeout) = *wait else { return change(args, Request::Resume).map(|()| 0) };
+    let daemon = args.daemon.client()?;
     let (wait, started) = (Wait::start(timeout)?, clock::now());
     // A server that is being restarted may still count as up, so it stays drained until it has passed again.
     let checked = |server| Request::Checked(server, clock::now().since(started));
-    wait_for_all(args, &wait, checked).context("nothing is resumed")?;
+    wait_for_all(&daemon, &args.servers, &wait, checked).context("nothing is resumed")?;
     change(args, Request::Resume)?;
-    wait_for_all(args, &wait, Request::Serving).context("resumed, but not in service")?;
+    wait_for_all(&daemon, &args.servers, &wait, Request::Serving).context("resumed, but not in service")?;
     Ok(0)
 }
 
 /// Repeats a [readiness](super::readiness) request until all servers are ready in the same round.
-fn wait_for_all(args: &ServersArgs, wait: &Wait, request: impl Fn(Drained) -> Request) -> anyhow::Result<()> {
+pub(crate) fn wait_for_all(
+    daemon: &Client,
+    servers: &[Drained],
+    wait: &Wait,
+    request: impl Fn(Drained) -> Request,
+) -> anyhow::Result<()> {
     'round: loop {
-        for server in &args.servers {
-            let obstacle = args.daemon.client()?.send(&request(*server))?;
+        for server in servers {
+            let obstacle = daemon.send(&request(*server))?;
             if !obstacle.is_empty() {
                 wait.pause(POLL_INTERVAL).map_err(|why| anyhow!("{why} while waiting for {obstacle}"))?;
                 continue 'round;

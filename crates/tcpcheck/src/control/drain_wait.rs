@@ -8,7 +8,7 @@ use anyhow::bail;
 use lvs_core::addr::Endpoint;
 use lvs_core::draining::{self, Progress, RemainingConnections};
 use lvs_core::ipvs::plan::Op;
-use lvs_core::ipvs::table::ServiceKey;
+use lvs_core::ipvs::table::{Protocol, ServiceKey};
 use lvs_core::ipvs::{Ipvs, ServerState};
 use lvs_core::runtime::cli::{Wait, WaitError};
 use lvs_core::sys::clock;
@@ -86,6 +86,14 @@ fn first_resumed(daemon: &Daemon, drained: &[Drained]) -> Option<Endpoint> {
     let mut in_service =
         servers.filter(|server| !server.drained).filter_map(|server| server.address.parse().ok());
     in_service.find(|endpoint| drained.iter().any(|one| one.selects(*endpoint)))
+}
+
+/// Counts the open connections of these table entries, including UDP flows, which the kernel counts as inactive.
+pub(crate) fn open_connections(entries: &[(ServiceKey, Endpoint)]) -> anyhow::Result<usize> {
+    let (udp, other) =
+        entries.iter().partition(|(key, _)| matches!(key, ServiceKey::Addr { protocol: Protocol::Udp, .. }));
+    let mut client = Client::open()?;
+    Ok((remaining(&mut client, &udp)?.inactive + remaining(&mut client, &other)?.active).try_into()?)
 }
 
 /// Counts the remaining connections of these table entries.

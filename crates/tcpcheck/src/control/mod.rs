@@ -6,6 +6,7 @@ pub(crate) mod drain_request;
 pub(crate) mod drain_wait;
 pub(crate) mod metrics;
 pub(crate) mod readiness;
+pub(crate) mod roll_state;
 mod socket;
 pub(crate) mod status_json;
 pub(crate) mod status_plain;

@@ -7,8 +7,8 @@ use lvs_core::sys::clock;
 use crate::daemon::Daemon;
 use crate::log_lines::shortened;
 use crate::monitor::manual_edits::edit::{EditEffect, may_be_kept};
+use crate::table::adapt_to_drains;
 use crate::table::backup_only::handover_may_zero_weights;
-use crate::table::keep_sh_slots::keep_sh_slots;
 
 impl Daemon {
     /// Adopts the edits that a resync found. Returns the new desired table, or `None` if all edits must be reverted.
@@ -24,7 +24,7 @@ impl Daemon {
         let kept = kept.filter_map(|op| Some(log_line(op, self.monitor.record_manual_edit(op)?))).collect();
         shortened(kept).for_each(|line| log::info!("{line}"));
         let mut want = self.monitor.table();
-        keep_sh_slots(&self.monitor, &mut want);
+        adapt_to_drains(&self.monitor, &mut want);
         Some(want)
     }
 

@@ -10,7 +10,7 @@ use super::Daemon;
 use crate::compat::log_lines;
 use crate::monitor::event::Event;
 use crate::scale_out::announce_interface::Announcer;
-use crate::table::keep_sh_slots::keep_sh_slots;
+use crate::table::adapt_to_drains;
 
 impl Daemon {
     /// Returns when [`Self::apply_changes`] should run next.
@@ -100,10 +100,10 @@ impl Daemon {
         self.announce(now);
     }
 
-    /// Adapts the wanted services to this host: to its kernel's `sh` slots, and to the VIPs that it holds (`--by-vip`).
+    /// Adapts the wanted services to this host: to its kernel's table, and to the VIPs that it holds (`--by-vip`).
     pub(super) fn adapt_to_host(&self, want: &mut Table, gone: &mut BTreeSet<ServiceKey>) {
         if self.args.ipvs {
-            keep_sh_slots(&self.monitor, want);
+            adapt_to_drains(&self.monitor, want);
         }
         if let Some(local_vips) = &self.local_vips {
             local_vips.restrict(want, gone);

@@ -4,12 +4,13 @@ use anyhow::bail;
 use lvs_core::runtime::daemon::control_socket;
 use lvs_core::sys::clock;
 use lvs_core::sys::netlink::ipvs::Client;
-use lvs_protocol::tcpcheck::{Request, Status, encode_response};
+use lvs_protocol::tcpcheck::{DrainMode, Request, RequestError, Status, encode_response};
 
 use super::Daemon;
 use crate::compat::snmp_tables::{self, Counters};
 use crate::control::drain_request::DrainRequest;
 use crate::control::drain_wait::format_entries;
+use crate::control::roll_state::roll_state;
 use crate::control::status_json::snapshot;
 use crate::control::{metrics, readiness};
 use crate::passive::connection_counts::Counts;
@@ -55,6 +56,18 @@ impl Daemon {
             Request::Serving(server) => readiness::respond(monitor, server, None),
             Request::SyncRules => {
                 self.sync_rules(clock::now());
+                String::new()
+            }
+            Request::RollState(_) if self.announcer.is_some() => bail!(RequestError::ActiveActive),
+            Request::RollState(_) if self.table.is_none() => bail!(RequestError::NoTable),
+            Request::RollState(server) => serde_json::to_string(&roll_state(monitor, server)?)?,
+            Request::RollDrain(server) => {
+                let mut request = DrainRequest::new(monitor, vec![server], Some(DrainMode::Graceful), true)?;
+                request.drains.add_for_roll(server);
+                self.change_drains(line, &request)?
+            }
+            Request::RollEnded => {
+                self.rewrite_table(clock::now());
                 String::new()
             }
             Request::Typed(op) => self.handle_reported_edit(&op) + "\n",

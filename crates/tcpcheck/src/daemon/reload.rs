@@ -126,7 +126,7 @@ impl Daemon {
         match drains {
             Some(Ok((drains, notes))) => {
                 log_all(&notes);
-                self.monitor.set_drains(drains, now);
+                self.monitor.set_drains(drains.with_rolls_of(self.monitor.drains()), now);
             }
             Some(Err(why)) => log::error!("{why}; the drained servers stay as they are"),
             None => {}

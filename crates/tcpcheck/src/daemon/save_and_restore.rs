@@ -49,7 +49,7 @@ pub(super) fn load_saved_state(
         notes.extend(shortened(stays.map(line).collect()).map(|line| (Level::Warn, line)));
     }
     if let Some(drains) = drains {
-        saved_state.drains = drains;
+        saved_state.drains = drains.with_rolls_of(&saved_state.drains);
     }
     if args.announce.is_some() || args.by_vip || args.rules.is_some() {
         // All directors must have the same table, or the running table has the edits.

@@ -7,7 +7,7 @@ use lvs_core::ipvs::table::Table;
 use lvs_core::sys::clock;
 
 use super::Daemon;
-use crate::table::keep_sh_slots::keep_sh_slots;
+use crate::table::adapt_to_drains;
 use crate::table::state_file::{self, HostChanges};
 
 impl Daemon {
@@ -21,7 +21,7 @@ impl Daemon {
         self.end_announcing();
         if let (Some(local_vips), Some(table)) = (&self.local_vips, self.table.as_mut().filter(|_| !clear)) {
             let (mut want, mut gone) = (self.monitor.table(), BTreeSet::new());
-            keep_sh_slots(&self.monitor, &mut want);
+            adapt_to_drains(&self.monitor, &mut want);
             local_vips.restrict(&mut want, &mut gone);
             local_vips.prepare_shutdown(&mut want);
             table.apply(want, &gone, clock::now());

@@ -15,7 +15,11 @@ pub(crate) const MAX_REPORTED_LINES: usize = 100;
 
 /// All drained servers.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct DrainList(BTreeMap<Drained, DrainMode>);
+pub struct DrainList {
+    modes: BTreeMap<Drained, DrainMode>,
+    /// The entries that `tcpcheck roll` has added, and that no other drain has overlapped since.
+    of_rolls: BTreeSet<Drained>,
+}
 
 impl DrainList {
     /// Parses a drain list, in which `#` starts a comment. Also returns the first invalid lines with their numbers.
@@ -32,7 +36,7 @@ impl DrainList {
                 Err(_) => {}
             }
         }
-        (Self(all), invalid)
+        (Self { modes: all, of_rolls: BTreeSet::new() }, invalid)
     }
 
     /// Returns the entries that match no real server of a configuration.
@@ -45,13 +49,13 @@ impl DrainList {
 
     /// Iterates over the drained servers and hosts.
     pub fn entries(&self) -> impl Iterator<Item = Drained> {
-        self.0.keys().copied()
+        self.modes.keys().copied()
     }
 
     /// Returns the drain mode of a real server, if it or its whole host is drained.
     pub fn mode(&self, endpoint: Endpoint) -> Option<DrainMode> {
         let entries = [Drained::Server(endpoint), Drained::Host(endpoint.addr)];
-        entries.iter().filter_map(|one| self.0.get(one)).max().copied()
+        entries.iter().filter_map(|one| self.modes.get(one)).max().copied()
     }
 
     /// Returns true if a real server is drained.
@@ -68,8 +72,40 @@ impl DrainList {
     #[must_use]
     pub fn with(&self, one: Drained, mode: DrainMode) -> Self {
         let mut all = self.without(one);
-        all.0.insert(one, mode);
+        all.insert(one, mode);
         all
+    }
+
+    /// Returns the entries that belong to a running or failed roll. The text format does not mark them.
+    pub fn of_rolls(&self) -> &BTreeSet<Drained> {
+        &self.of_rolls
+    }
+
+    /// Adds an entry that belongs to a roll.
+    pub fn add_for_roll(&mut self, one: Drained) {
+        self.modes.insert(one, DrainMode::Graceful);
+        self.of_rolls.insert(one);
+    }
+
+    /// Adds the entries of rolls from the list that a drain file replaces, because their servers may be partly updated.
+    #[must_use]
+    pub fn with_rolls_of(self, old: &Self) -> Self {
+        let mut all = Self::default();
+        for one in &old.of_rolls {
+            all.add_for_roll(*one);
+        }
+        for (one, mode) in self.modes {
+            all.insert(one, mode);
+        }
+        all
+    }
+
+    fn insert(&mut self, one: Drained, mode: DrainMode) {
+        self.modes.insert(one, mode);
+        self.of_rolls.retain(|rolled| match (one, *rolled) {
+            (other, Drained::Server(server)) | (Drained::Server(server), other) => !other.selects(server),
+            _ => one != *rolled,
+        });
     }
 
     /// Returns a copy without this entry. Removing a host also removes the entries for its ports.
@@ -79,14 +115,17 @@ impl DrainList {
             (Drained::Host(host), Drained::Server(server)) => server.addr == host,
             _ => *d == one,
         };
-        Self(self.0.iter().filter(|(d, _)| !covered(d)).map(|(d, mode)| (*d, *mode)).collect())
+        let mut rest = self.clone();
+        rest.modes.retain(|d, _| !covered(d));
+        rest.of_rolls.retain(|d| !covered(d));
+        rest
     }
 }
 
 /// Formats the list with one entry per line.
 impl fmt::Display for DrainList {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.iter().try_for_each(|(server, mode)| match mode {
+        self.modes.iter().try_for_each(|(server, mode)| match mode {
             DrainMode::Graceful => writeln!(f, "{server}"),
             DrainMode::Now => writeln!(f, "{server} now"),
         })

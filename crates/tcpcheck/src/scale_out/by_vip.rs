@@ -62,6 +62,11 @@ impl LocalVips {
         self.moving.len() < before
     }
 
+    /// Returns true if this node is the director for a VIP. A node that is one of `real_servers` always has the VIP on `lo`.
+    pub(crate) fn directs(&self, vip: IpAddr, real_servers: &BTreeSet<IpAddr>) -> bool {
+        self.held.contains(&vip) || self.own.contains(&vip) && self.own.is_disjoint(real_servers)
+    }
+
     fn has(&self, vip: &Endpoint) -> bool {
         self.held.contains(&vip.addr)
     }

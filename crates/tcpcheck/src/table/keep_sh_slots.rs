@@ -38,7 +38,7 @@ pub(crate) fn keep_sh_slots(monitor: &Monitor, want: &mut Table) {
     }
 }
 
-fn kernel_order(key: &ServiceKey) -> anyhow::Result<Vec<(Endpoint, Server)>> {
+pub(super) fn kernel_order(key: &ServiceKey) -> anyhow::Result<Vec<(Endpoint, Server)>> {
     let mut servers = Vec::new();
     Client::open()?.servers(key, |state| servers.push((state.endpoint, state.server)))?;
     Ok(servers)

@@ -20,6 +20,9 @@ use crate::monitor::manual_edits::edit::ServiceChange;
 struct Saved {
     owned: Vec<ServiceKey>,
     drained: String,
+    /// The entries of `drained` that belong to a roll.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    drained_by_roll: Vec<String>,
     /// The path of the configuration that defined the owned services.
     #[serde(default)]
     config: String,
@@ -75,7 +78,10 @@ pub(crate) fn load(path: &Path) -> anyhow::Result<PreviousDaemon> {
     };
     let saved: Saved =
         serde_json::from_slice(&text).map_err(|e| forgotten(path, &format!("is not understood: {e}")))?;
-    let (drains, wrong) = DrainList::parse(&saved.drained);
+    let (mut drains, wrong) = DrainList::parse(&saved.drained);
+    for server in saved.drained_by_roll.iter().filter_map(|server| server.parse().ok()) {
+        drains.add_for_roll(server);
+    }
     match wrong.first() {
         Some((_, why)) => Err(forgotten(path, &format!("is not understood: {why}"))),
         None => {
@@ -124,6 +130,7 @@ pub(crate) fn save<'o>(
     let saved = Saved {
         owned: owned.collect(),
         drained: drains.to_string(),
+        drained_by_roll: drains.of_rolls().iter().map(ToString::to_string).collect(),
         config: full_path(config),
         host_changes,
         edited_services,

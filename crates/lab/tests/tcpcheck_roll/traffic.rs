@@ -1,0 +1,227 @@
+//! Rolls of nginx servers that have clients.
+
+use std::io::{self, BufRead, BufReader, Read, Write};
+use std::net::TcpStream;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::thread;
+
+use lab::{Daemon, Host, Lab, SECONDS, Signal, pause, wait};
+use lvs_core::sys::clock;
+
+use crate::{expect_exit, finish_update, install_update, sysctls};
+
+const ROLL: &str = "tcpcheck roll 10.0.0.1 10.0.0.2";
+/// `/slow` takes ten seconds, which is longer than the grace time and the failure of the checks together.
+const NGINX: &str = "daemon off; user root; pid /run/nginx.pid; events {}
+    http { access_log off; server { listen 80; root /run; location /slow { limit_rate 1000; }
+    location / { if (-f /run/broken) { return 503; } return 200 ok; } } }";
+
+/// The options of the service, and those of its real servers.
+type Options = (&'static str, &'static str);
+const ROUND_ROBIN: Options = ("-s rr", "-g");
+
+struct Site {
+    client: Host,
+    director: Host,
+    servers: [(Host, Daemon); 2],
+    daemons: [Daemon; 2],
+}
+
+fn start_nginx(host: &Host) -> Daemon {
+    let nginx = host.spawn("nginx -e stderr -c /etc/site.conf");
+    wait(10 * SECONDS, "nginx listens", || host.on_net(|| TcpStream::connect("127.0.0.1:80").is_ok()));
+    nginx
+}
+
+fn start_director(host: &Host, (scheduling, method): Options, priority: u8) -> [Daemon; 2] {
+    let servers = [1, 2].map(|n| format!("-a -t 10.0.1.100:80 -r 10.0.0.{n} {method}\n")).concat();
+    host.write("/etc/rules", &format!("-A -t 10.0.1.100:80 {scheduling}\n{servers}"));
+    host.ok("sysctl -w net.ipv4.ip_forward=1 net.ipv4.conf.all.send_redirects=0 net.ipv4.conf.ens192.send_redirects=0");
+    let tcpcheck =
+        host.spawn("tcpcheck watch --rules /etc/rules --check http://10.0.1.100/ --interval 1 --retries 1");
+    tcpcheck.wait_for_line("watching", 10 * SECONDS);
+    [
+        tcpcheck,
+        host.spawn(&format!("vrrpd --interface ens192 --vrid 51 --vip 10.0.1.100 --priority {priority}")),
+    ]
+}
+
+impl Site {
+    fn new(options: Options) -> Self {
+        let lab = Lab::new();
+        let servers = [1, 2].map(|n| {
+            let host = lab.host(&format!("r{n}"), &[&format!("10.0.0.{n}/16")]);
+            host.ok(if options.1 == "-m" {
+                "ip route add 10.0.1.50 via 10.0.0.101"
+            } else {
+                "rs-prep up 10.0.1.100"
+            });
+            host.write("/etc/site.conf", NGINX);
+            host.write("/run/slow", &"x".repeat(10_000));
+            let nginx = start_nginx(&host);
+            (host, nginx)
+        });
+        let director = lab.host("director", &["10.0.0.101/16"]);
+        let daemons = start_director(&director, options, 100);
+        director.ok("vrrpd is-master --wait 20s");
+        install_update(&director);
+        Self { client: lab.host("client", &["10.0.1.50/16"]), director, servers, daemons }
+    }
+
+    /// Opens one connection to each server of an `rr` service.
+    fn idle_connections(&self) -> [TcpStream; 2] {
+        self.client.on_net(|| [connect(), connect()].map(|stream| stream.expect("a connection")))
+    }
+
+    fn drained_count(&self) -> usize {
+        self.director.run("tcpcheck status --json").stdout.matches("\"drained\": true").count()
+    }
+}
+
+fn connect() -> io::Result<TcpStream> {
+    let stream = TcpStream::connect_timeout(&([10, 0, 1, 100], 80).into(), 3 * SECONDS)?;
+    stream.set_read_timeout(Some(5 * SECONDS))?;
+    Ok(stream)
+}
+
+/// Fetches a page. Returns false if the server closed the connection before it responded.
+fn get(mut stream: &TcpStream, path: &str) -> io::Result<bool> {
+    stream.write_all(format!("GET {path} HTTP/1.1\r\nHost: site\r\n\r\n").as_bytes())?;
+    let (mut reader, mut head) = (BufReader::new(stream), String::new());
+    while !head.ends_with("\r\n\r\n") {
+        match reader.read_line(&mut head) {
+            Ok(0) => return Ok(false),
+            Err(e) if e.kind() == io::ErrorKind::ConnectionReset => return Ok(false),
+            other => other?,
+        };
+    }
+    assert!(head.starts_with("HTTP/1.1 200"), "{head}");
+    let length = head.lines().find_map(|line| line.strip_prefix("Content-Length: ")).expect(&head);
+    reader.read_exact(&mut vec![0; length.parse().expect(&head)]).map(|()| true)
+}
+
+/// Sends requests until `stop` is set, and returns their number. Like a browser, it retries only on a reused connection.
+fn browse(path: &str, keep_alive: bool, stop: &AtomicBool) -> usize {
+    let (mut reused, mut count, deadline) = (None, 0, clock::now() + 100 * SECONDS);
+    while !stop.load(Ordering::Relaxed) {
+        assert!(clock::now() < deadline, "the roll did not end");
+        count += 1;
+        if !reused.as_ref().is_some_and(|stream| get(stream, path).expect(path)) {
+            let stream = connect().expect(path);
+            assert!(get(&stream, path).expect(path), "no response for {path}");
+            reused = keep_alive.then_some(stream);
+        }
+        pause(SECONDS / 10);
+    }
+    count
+}
+
+fn assert_lossless(options: Options) {
+    let Site { client, director, mut servers, daemons: _daemons } = Site::new(options);
+    let (client, stop) = (&client, &AtomicBool::new(false));
+    // Like a busy proxy, the client reuses ports for which the director still has entries.
+    client.ok(&["sysctl", "-w", "net.ipv4.ip_local_port_range=40000 40063", "net.ipv4.tcp_tw_reuse=1"]);
+    thread::scope(|scope| {
+        let kinds = [("/slow", true), ("/slow", true), ("/", true), ("/", true), ("/", false)];
+        let clients = kinds.map(|(path, keep_alive)| {
+            // With one connection at a time, `rr` gives each server a client of each kind.
+            pause(SECONDS / 10);
+            scope.spawn(move || client.on_net(|| browse(path, keep_alive, stop)))
+        });
+        let roll = director.spawn(&format!("{ROLL} --grace 2s -- /etc/update"));
+        for (n, (host, nginx)) in (1..).zip(&mut servers) {
+            roll.wait_for_line(&format!("updating 10.0.0.{n}"), 20 * SECONDS);
+            nginx.signal(Signal::SIGQUIT);
+            assert_eq!(nginx.wait_for_exit(30 * SECONDS), 0);
+            *nginx = start_nginx(host);
+            finish_update(&director, 0);
+        }
+        expect_exit(&roll, 0, &["still open", "[2/2] 10.0.0.2: back in service"]);
+        stop.store(true, Ordering::Relaxed);
+        assert!(clients.into_iter().all(|client| client.join().is_ok_and(|requests| requests > 0)));
+        assert!(!roll.log().contains("warning"), "{}", roll.log());
+    });
+    assert!(director.ok("tcpcheck status --json").contains("connection refused"), "no server went down");
+    director.ok("ipvsctl diff /etc/rules");
+    assert_eq!(director.ok("ipvsadm -Sn").matches("-w 1").count(), 2);
+    assert_eq!(sysctls(&director), "0\n0\n");
+}
+
+#[test]
+fn no_request_is_lost_with_rr() {
+    assert_lossless(ROUND_ROBIN);
+}
+
+#[test]
+fn no_request_is_lost_with_sh_and_persistence() {
+    assert_lossless(("-s sh -p 3600", "-g"));
+}
+
+#[test]
+fn no_request_is_lost_with_nat() {
+    assert_lossless(("-s rr", "-m"));
+}
+
+#[test]
+fn a_release_that_answers_503_reaches_one_server_and_no_client() {
+    let site = Site::new(ROUND_ROBIN);
+    let roll = site.director.spawn(&format!("{ROLL} --wait 5s -- /etc/update"));
+    roll.wait_for_line("updating 10.0.0.1", 10 * SECONDS);
+    site.servers[0].0.write("/run/broken", "");
+    finish_update(&site.director, 0);
+    expect_exit(&roll, 1, &["503", "remaining: 10.0.0.1 10.0.0.2"]);
+    assert!(site.idle_connections().iter().all(|stream| get(stream, "/").unwrap()));
+}
+
+#[test]
+fn a_waiting_server_is_resumed_when_the_other_one_fails() {
+    let site = Site::new(ROUND_ROBIN);
+    let _open = site.idle_connections();
+    let roll = site.director.spawn(&format!("{ROLL} -- false"));
+    roll.wait_for_line("[1/2] 10.0.0.1: waiting for 1 connection", 10 * SECONDS);
+    site.servers[1].0.write("/run/broken", "");
+    expect_exit(&roll, 1, &["too few working servers", "resumed without an update"]);
+    assert_eq!(site.drained_count(), 0);
+}
+
+#[test]
+fn a_roll_finishes_after_a_release_and_a_failback_despite_vanished_clients() {
+    let site = Site::new(ROUND_ROBIN);
+    let backup = site.director.lab().host("backup", &["10.0.0.102/16"]);
+    let _daemons = start_director(&backup, ROUND_ROBIN, 90);
+    let _open = site.idle_connections();
+    site.client.unplug();
+    backup.ok("vrrpd resume --wait 20s");
+    let roll = format!("{ROLL} --grace 2s -- true");
+    site.director.ok("vrrpd release --require-successor");
+    backup.ok(&roll);
+    site.director.ok("vrrpd resume");
+    site.director.ok("vrrpd is-master --wait 20s");
+    assert!(site.director.ok(&roll).contains("going on with 1 connection still open"));
+    assert_eq!(backup.run(&roll).status, 1);
+}
+
+#[test]
+fn a_roll_can_be_repeated_after_ctrl_c_at_each_step() {
+    let site = Site::new(ROUND_ROBIN);
+    let (host, _open) = (&site.director, site.idle_connections());
+    host.ok("mkfifo /run/keys");
+    let on_terminal = "SHELL=/bin/bash exec script -qec \"$0\" /dev/null <>/run/keys";
+    for (grace, step, drained) in [("1m", "waiting for 1", 0), ("1s", "updating", 1), ("1s", "its checks", 1)]
+    {
+        let shell =
+            host.spawn(&["sh", "-c", on_terminal, &format!("{ROLL} --grace {grace} -- /etc/update; true")]);
+        if step == "its checks" {
+            shell.wait_for_line("updating", 10 * SECONDS);
+            site.servers[0].0.write("/run/broken", "");
+            finish_update(host, 0);
+        }
+        shell.wait_for_line(step, 10 * SECONDS);
+        host.sh("printf '\\3' >/run/keys");
+        expect_exit(&shell, 130, &["SIGINT", "remaining: 10.0.0.1 10.0.0.2"]);
+        assert_eq!((site.drained_count(), sysctls(host).as_str()), (drained, "0\n0\n"), "{step}");
+        site.servers[0].0.ok("rm -f /run/broken");
+        host.ok(&format!("{ROLL} --grace 1s -- true"));
+        assert_eq!(site.drained_count(), 0);
+    }
+}

@@ -1,0 +1,36 @@
+//! What `tcpcheck roll` needs to know about a real server.
+
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+
+use serde::{Deserialize, Serialize};
+
+/// The state of a real server in all of its services.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct RollState {
+    /// Who has drained the server or one of its ports.
+    pub drained_by: Option<DrainOwner>,
+    /// True if the server is up, and the last attempt of none of its checks has failed.
+    pub is_passing: bool,
+    /// A service in which the server has weight 0 even without a drain.
+    pub idle_in: Option<String>,
+    /// A service in which the server is up, and the other passing servers do not make a quorum.
+    pub needed_by: Option<String>,
+    /// A sentence that names a port of the server whose application is not checked.
+    pub weak_checks: Option<String>,
+    /// True if persistence may bind clients to the server.
+    pub has_persistence: bool,
+    /// The VIPs of the server's services. A firewall mark has none.
+    pub vips: BTreeSet<IpAddr>,
+    /// All real servers of those services.
+    pub real_servers: BTreeSet<IpAddr>,
+}
+
+/// The origin of a drain.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum DrainOwner {
+    /// A roll, which is still running or has failed.
+    Roll,
+    /// `tcpcheck drain` or the drain file.
+    Other,
+}

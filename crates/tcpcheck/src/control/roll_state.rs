@@ -1,0 +1,43 @@
+//! Describes a real server to `tcpcheck roll`.
+
+use lvs_core::ipvs::table::ServiceKey;
+use lvs_protocol::tcpcheck::{DrainMode, DrainOwner, Drained, RequestError, RollState};
+
+use crate::checks::Task;
+use crate::config::build_checks::servers;
+use crate::config::service_names::name;
+use crate::monitor::Monitor;
+
+/// Responds to `Request::RollState`.
+pub(crate) fn roll_state(monitor: &Monitor, selected: Drained) -> Result<RollState, RequestError> {
+    let drains = monitor.drains().with(selected, DrainMode::Graceful);
+    let owner =
+        if monitor.drains().of_rolls().contains(&selected) { DrainOwner::Roll } else { DrainOwner::Other };
+    let mut state = RollState { is_passing: true, ..RollState::default() };
+    for (id, vs, server) in servers(monitor.config()).filter(|(_, _, s)| selected.selects(*s.endpoint)) {
+        let (service, health) = (&monitor.services()[id.vs as usize], monitor.server(id).health());
+        if health.drained {
+            state.drained_by = Some(owner);
+        }
+        if health.weight.unwrap_or(*server.weight) == 0 || service.is_manually_idle(id.rs) {
+            state.idle_in = Some(name(vs));
+        }
+        if (health.up || health.kept) && !monitor.has_quorum_with(id.vs as usize, &drains) {
+            state.needed_by = Some(name(vs));
+        }
+        if monitor.checks_of(id).all(|check| matches!(*check.key.task, Task::Tcp(_) | Task::Vip(_))) {
+            let checks = if monitor.checks_of(id).next().is_some() { "only a TCP check" } else { "no check" };
+            state.weak_checks = Some(format!("{} has {checks}", *server.endpoint));
+        }
+        state.is_passing &= monitor.is_passing(id);
+        state.real_servers.extend(vs.real_servers.iter().map(|other| other.endpoint.addr));
+        for key in service.keys() {
+            if let ServiceKey::Addr { vip, .. } = key {
+                state.vips.insert(vip.addr);
+            }
+        }
+        // A manual edit may have added persistence.
+        state.has_persistence |= vs.persistence.is_some() || monitor.service_edits().next().is_some();
+    }
+    if state.real_servers.is_empty() { Err(RequestError::UnknownServer(selected)) } else { Ok(state) }
+}
