@@ -60,3 +60,32 @@ fn start_skips_bad_rules_and_reload_refuses_them() {
     director.reload(&watch, WEB, "taken anew");
     assert!(!director.table().contains("-A -f 7 "));
 }
+
+#[test]
+fn check_option_decides_for_the_daemon_and_for_explain() {
+    let director = Director::new(
+        "-A -t 10.0.0.100:443
+         -a -t 10.0.0.100:443 -r 10.0.0.1:1001 -m
+         -a -t 10.0.0.100:443 -r 10.0.0.2:1002 -m
+         -A -f 7
+         -a -f 7 -r 10.0.0.9\n",
+    );
+    let host = &director.host;
+    let _good = director.backends.serve(&["lab", "http", "1001", "200 OK", "tls"]);
+    let _busy = director.backends.serve(&["lab", "http", "1002", "503 Busy", "tls"]);
+    let watch = director
+        .watch("--check https://10.0.0.100/healthz --check-host www.example.com --check dns://10.0.0.100");
+    watch.wait_for_line("--check dns://10.0.0.100: the table has no service", SECONDS);
+    watch.wait_for_line("10.0.0.2:1002 is down", 15 * SECONDS);
+
+    let explained = host.ok("tcpcheck explain 10.0.0.1");
+    assert!(explained.contains("GET /healthz") && explained.contains("Host: www.example.com"), "{explained}");
+    assert_eq!(host.run("tcpcheck explain 10.0.0.2").status, 1);
+    host.sh(&format!("cp {FILE} /run/other && tcpcheck explain -f /run/other 10.0.0.2"));
+
+    let status = host.run("tcpcheck status").stdout;
+    for line in status.lines() {
+        assert_eq!(line.ends_with("unchecked"), line.contains("10.0.0.9"), "{status}");
+    }
+    assert!(status.contains("unchecked"), "{status}");
+}

@@ -72,6 +72,7 @@ fn detects_service_bound_to_rip_only() {
     let watch = director.spawn(&command);
     watch.wait_for_line("real server 10.0.0.1:80 is down: connection refused", 10 * SECONDS);
     expect("only the server that listens on the VIP remains", &[2]);
+    assert_eq!([1, 2].map(|n| director.run(&format!("tcpcheck explain 10.0.0.{n}")).status), [1, 0]);
     rip_only_server.kill();
     let _wildcard_server = serve(&first, "80");
     expect("both serve the VIP", &[1, 2]);

@@ -19,8 +19,9 @@ const DEFAULT_TIMEOUT: Duration = Duration::from_secs(3);
 const DEFAULT_RETRIES: u32 = 2;
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 
-/// The options that decide what each check sends, where and when.
-#[derive(Clone, Debug, Default, PartialEq, Eq, clap::Args)]
+/// The options that decide what each check sends, where and when. The state file stores them under these names.
+#[derive(Clone, Debug, Default, PartialEq, Eq, clap::Args, serde::Serialize, serde::Deserialize)]
+#[serde(default)]
 pub(crate) struct CheckOptions {
     /// With rule lines or JSON: check each server of this service with this request, such as https://VIP/healthz or
     /// dns://VIP/NAME (repeatable) [default: a TCP connection]
@@ -205,6 +206,15 @@ mod tests {
     fn defaults_are_those_of_a_table_without_options() {
         let config = |flags| load(WEB, flags).unwrap().0.config;
         assert_eq!(config("--check 10.0.0.9:80"), config("--via rip"));
+    }
+
+    #[test]
+    fn host_option_sets_the_header_and_the_server_name() {
+        let (parsed, _) = load(NAT, "--check https://[fd00::9] --check-host www.example.com").unwrap();
+        let checks = configured_checks(&parsed.config, &Options::default());
+        let crate::checks::Task::Http(http) = &*checks[0].key.task else { unreachable!() };
+        assert!(String::from_utf8_lossy(&http.pages[0].request).contains("\r\nHost: www.example.com\r\n"));
+        assert_eq!(http.pages[0].server_name.as_deref(), Some("www.example.com"));
     }
 
     #[test]

@@ -28,7 +28,9 @@ pub(crate) struct Options {
 }
 
 /// Which address of a real server is checked.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum)]
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum, serde::Serialize, serde::Deserialize,
+)]
 pub(crate) enum Via {
     /// The real server's own address; does not detect a missing VIP
     #[default]

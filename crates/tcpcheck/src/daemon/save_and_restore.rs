@@ -19,7 +19,7 @@ use crate::drain::drain_list::DrainList;
 use crate::log_lines::{LogLines, shortened};
 use crate::monitor::SavedState;
 use crate::table::backup_only::handover_may_zero_weights;
-use crate::table::state_file::{self, HostChanges, PreviousDaemon};
+use crate::table::state_file::{self, DaemonState, HostChanges};
 
 /// Loads the state file of the previous daemon with the same `place`, the number that distinguishes the daemons of a
 /// network namespace. Returns the state that still applies, with log messages.
@@ -32,10 +32,10 @@ pub(super) fn load_saved_state(
 ) -> io::Result<(SavedState, LogLines)> {
     let mut notes = Vec::new();
     let previous =
-        if args.ipvs { state_file::load(&run_file(place, ".json")?) } else { Ok(PreviousDaemon::default()) };
+        if args.ipvs { state_file::load(&run_file(place, ".json")?) } else { Ok(DaemonState::default()) };
     let previous = previous.unwrap_or_else(|why| {
         notes.push((Level::Error, why.to_string()));
-        PreviousDaemon::default()
+        DaemonState::default()
     });
     let mut saved_state = previous.saved_state;
     if !previous.config.is_empty() && previous.config != state_file::full_path(&args.config) {
@@ -66,24 +66,19 @@ pub(super) fn load_saved_state(
 }
 
 impl Daemon {
+    /// Adds the daemon's options to the monitor's part of the state file.
+    pub(super) fn state_with(&self, saved_state: SavedState) -> DaemonState {
+        let config = state_file::full_path(&self.args.config);
+        DaemonState { saved_state, config, checks: self.args.checks.clone() }
+    }
+
     /// Writes the state file with this drain list. The error explains what a restart would lose.
     pub(super) fn write_state(&self, drains: &DrainList) -> anyhow::Result<()> {
         let Some(table) = &self.table else { return Ok(()) };
         let announced = self.announcer.as_ref().map(|a| a.interface.clone());
         let host_changes = HostChanges { announced, sync_id: self.sync.sync_id() };
-        let owned = self.monitor.owned();
-        let (edits, services) =
-            (self.monitor.manual_edits(), self.monitor.service_edits().cloned().collect());
-        let saved = state_file::save(
-            &table.state_file,
-            &self.args.config,
-            owned,
-            drains,
-            edits,
-            services,
-            host_changes,
-        );
-        saved.map_err(|e| {
+        let state = self.state_with(SavedState { drains: drains.clone(), ..self.monitor.saved_state() });
+        state_file::save(&table.state_file, state, host_changes).map_err(|e| {
             anyhow!(
                 "{}: {e}; a restart would forget which services tcpcheck owns and which servers are drained",
                 table.state_file.display()

@@ -7,6 +7,7 @@ use lvs_core::ipvs::table::Table;
 use lvs_core::sys::clock;
 
 use super::Daemon;
+use crate::monitor::SavedState;
 use crate::table::adapt_to_drains;
 use crate::table::state_file::{self, HostChanges};
 
@@ -36,19 +37,13 @@ impl Daemon {
             table.set_timeouts(None);
             self.notify.run_omega(config, self.monitor.services(), clock::now());
             // Save an empty list of owned services, so that the next start removes none.
-            let (path, none) = (&table.state_file, std::iter::empty());
-            let keeps_edits = self.args.compatibility().manual_edits_outlast_table();
-            let (drains, edits) =
-                (self.monitor.drains(), self.monitor.manual_edits().filter(|_| keeps_edits));
-            if let Err(e) = state_file::save(
-                path,
-                &self.args.config,
-                none,
-                drains,
-                edits,
-                Vec::new(),
-                HostChanges::default(),
-            ) {
+            let path = table.state_file.clone();
+            let SavedState { drains, mut edits, .. } = self.monitor.saved_state();
+            if !self.args.compatibility().manual_edits_outlast_table() {
+                edits.clear();
+            }
+            let state = self.state_with(SavedState { drains, edits, ..SavedState::default() });
+            if let Err(e) = state_file::save(&path, state, HostChanges::default()) {
                 log::error!("{}: {e}", path.display());
             }
             self.publish_nothing_served(clock::now());

@@ -19,10 +19,12 @@ use lvs_core::sys::process::deployment::Deployment;
 use lvs_protocol::tcpcheck::{DrainMode, Drained};
 
 use crate::allowed_scripts::Programs;
-use crate::checks::Task;
+use crate::checks::{Task, via_vip};
 use crate::config::build_checks::{CheckKey, ConfiguredCheck, ServerId, configured_checks, servers};
-use crate::config::options::Options;
+use crate::config::check_options::CheckOptions;
+use crate::config::options::{Options, Via};
 use crate::config::service_names::name;
+use crate::config::via_vip::all_vips;
 use crate::config::{self, run_file};
 use crate::control::client::real_servers;
 use crate::drain::drain_list::DrainList;
@@ -41,7 +43,7 @@ pub(crate) struct ExplainArgs {
     /// The real server; an address without a port selects all of its ports
     #[arg(value_name = "ADDRESS[:PORT]", add = dynamic_candidates(real_servers))]
     pub server: Drained,
-    /// The keepalived.conf that defines its checks [default: the running daemon's]
+    /// The file that defines its checks [default: the running daemon's]
     #[arg(long, short = 'f', value_name = "FILE", value_hint = ValueHint::FilePath)]
     pub config: Option<String>,
     /// Print one JSON object
@@ -54,20 +56,14 @@ pub(crate) struct ExplainArgs {
 /// Runs `tcpcheck explain` and returns 0 if all checks pass. Fails if the configuration is invalid or lacks the server.
 pub(crate) fn run(args: &ExplainArgs) -> anyhow::Result<u8> {
     args.id.apply();
-    let path = args.config.clone().unwrap_or_else(running_daemon_config);
-    if let Err(e) = enter_namespace(&path) {
-        print_error("tcpcheck", e);
+    let (path, options) = source(args.config.as_deref());
+    let Parsed { mut config, findings, compatibility, .. } = load(&path, &options).map_err(|why| {
+        let is_guessed = args.config.is_none() && !Path::new(&path).exists();
+        UsageError(if is_guessed { format!("{why}; name yours with --config FILE") } else { why.to_string() })
+    })?;
+    if options.via == Via::Vip {
+        via_vip::permitted()?;
     }
-    let braces = BraceTolerance::from(Deployment::detect().compatibility());
-    let Parsed { mut config, findings, compatibility, .. } =
-        config::load(&path, true, &braces).map_err(|why| {
-            let is_guessed = args.config.is_none() && !Path::new(&path).exists();
-            UsageError(if is_guessed {
-                format!("{why}; name yours with --config FILE")
-            } else {
-                why.to_string()
-            })
-        })?;
     config::disable_init_files(&mut config);
     let (programs, notes) = Programs::prepare(&mut config, compatibility);
     let programs = Arc::new(programs);
@@ -82,7 +78,7 @@ pub(crate) fn run(args: &ExplainArgs) -> anyhow::Result<u8> {
     if ours.is_empty() {
         bail!("{}: no virtual server of {path} has this real server", args.server);
     }
-    let mut checks = configured_checks(&config, &Options::default());
+    let mut checks = configured_checks(&config, &Options { via: options.via, ..Options::default() });
     checks.retain(|check| check.servers.iter().any(|id| ours.contains(id)));
     let mut report =
         Report { server: args.server.to_string(), config: path, passed: true, ..Report::default() };
@@ -109,10 +105,25 @@ pub(crate) fn run(args: &ExplainArgs) -> anyhow::Result<u8> {
     Ok(u8::from(!report.passed))
 }
 
-/// Returns the configuration path of the current or most recent daemon, or else the default path.
-fn running_daemon_config() -> String {
-    let state = run_file(1, ".json").ok().and_then(|path| state_file::load(&path).ok());
-    state.map(|state| state.config).filter(|path| !path.is_empty()).unwrap_or_else(|| DEFAULT_PATH.to_owned())
+/// Returns the file and the options of the current or most recent daemon, unless `given` is another file.
+fn source(given: Option<&str>) -> (String, CheckOptions) {
+    let daemon = run_file(1, ".json").ok().and_then(|path| state_file::load(&path).ok()).unwrap_or_default();
+    let path = given.unwrap_or(if daemon.config.is_empty() { DEFAULT_PATH } else { &daemon.config });
+    let is_same = state_file::full_path(path) == daemon.config;
+    (path.to_owned(), if is_same { daemon.checks } else { CheckOptions::default() })
+}
+
+/// Enters the file's network namespace and loads it as the daemon does.
+fn load(path: &str, options: &CheckOptions) -> anyhow::Result<Parsed> {
+    if let Err(e) = enter_namespace(path) {
+        print_error("tcpcheck", e);
+    }
+    let braces = BraceTolerance::from(Deployment::detect().compatibility());
+    let mut parsed = config::load(path, true, &braces)?;
+    if parsed.is_table {
+        options.apply(&mut parsed)?;
+    }
+    Ok(parsed)
 }
 
 /// Returns the names of the virtual servers in which a check applies to the selected real servers.
@@ -133,6 +144,7 @@ fn once(
 ) -> io::Result<bool> {
     let mut engine = Engine::new(1)?;
     engine.set_programs(Arc::clone(programs));
+    engine.set_vips(all_vips(config));
     engine.set_files(&config.track_files, programs.compatibility());
     engine.set_bfd_sessions(&config.bfd_sessions);
     engine.set_task(0, Arc::clone(&key.task), key.schedule.timeout);

@@ -123,6 +123,17 @@ impl Monitor {
         (monitor, commands)
     }
 
+    /// Returns the state for the next daemon. The owned services include those of skipped configuration blocks.
+    pub(crate) fn saved_state(&self) -> SavedState {
+        SavedState {
+            owned: self.all_keys().chain(self.reserved.iter().copied()).collect(),
+            drains: self.drains.clone(),
+            edits: self.manual_edits().map(|(op, weight)| (op.clone(), weight)).collect(),
+            service_edits: self.service_edits().cloned().collect(),
+            ..SavedState::default()
+        }
+    }
+
     /// Creates the state of a check that has no predecessor.
     pub(super) fn new_check(
         &self,

@@ -111,11 +111,6 @@ impl Monitor {
         self.services().iter().flat_map(MonitoredService::keys).copied()
     }
 
-    /// Iterates over the services that this daemon owns, including those of skipped configuration blocks.
-    pub(crate) fn owned(&self) -> impl Iterator<Item = ServiceKey> {
-        self.all_keys().chain(self.reserved.iter().copied())
-    }
-
     /// Iterates over the services that the next table update removes.
     pub(crate) fn leaving(&self) -> impl Iterator<Item = ServiceKey> {
         self.gone.iter().copied()

@@ -5,12 +5,12 @@ use std::io;
 use std::path::Path;
 
 use anyhow::anyhow;
-use lvs_core::ipvs::plan::Op;
 use lvs_core::ipvs::table::ServiceKey;
 use lvs_core::sys::file;
 use lvs_protocol::tcpcheck::rule_line;
 use serde::{Deserialize, Serialize};
 
+use crate::config::check_options::CheckOptions;
 use crate::drain::drain_list::DrainList;
 use crate::monitor::SavedState;
 use crate::monitor::manual_edits::edit::ServiceChange;
@@ -26,6 +26,8 @@ struct Saved {
     /// The path of the configuration that defined the owned services.
     #[serde(default)]
     config: String,
+    #[serde(default)]
+    checks: CheckOptions,
     #[serde(flatten)]
     host_changes: HostChanges,
     /// The manual edits in effect.
@@ -54,13 +56,14 @@ struct SavedChange {
     weight_in_file: Option<u32>,
 }
 
-/// The state that the previous daemon in this network namespace saved.
-#[derive(Debug, Default, PartialEq, Eq)]
-pub(crate) struct PreviousDaemon {
+/// The state that a daemon saves for its successor, and for `tcpcheck explain`.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct DaemonState {
     /// The owned services, drains and manual edits.
     pub saved_state: SavedState,
-    /// The absolute path of the previous daemon's configuration, or empty if unknown.
+    /// The absolute path of the daemon's configuration, or empty if unknown.
     pub config: String,
+    pub checks: CheckOptions,
 }
 
 /// Returns the canonical path of a configuration file, or the path as given if it cannot be resolved.
@@ -70,10 +73,10 @@ pub(crate) fn full_path(config: &str) -> String {
 
 /// Loads the state file. A missing file gives an empty state. The daemon starts even after an error, because running
 /// without health checks would be worse.
-pub(crate) fn load(path: &Path) -> anyhow::Result<PreviousDaemon> {
+pub(crate) fn load(path: &Path) -> anyhow::Result<DaemonState> {
     let text = match file::read_state(path) {
         Ok(text) => text,
-        Err(e) if e.kind() == io::ErrorKind::NotFound => return Ok(PreviousDaemon::default()),
+        Err(e) if e.kind() == io::ErrorKind::NotFound => return Ok(DaemonState::default()),
         Err(e) => return Err(forgotten(path, &format!("cannot be read: {e}"))),
     };
     let saved: Saved =
@@ -96,7 +99,7 @@ pub(crate) fn load(path: &Path) -> anyhow::Result<PreviousDaemon> {
                 service_edits: saved.edited_services,
                 ..SavedState::default()
             };
-            Ok(PreviousDaemon { saved_state, config: saved.config })
+            Ok(DaemonState { saved_state, config: saved.config, checks: saved.checks })
         }
     }
 }
@@ -118,23 +121,18 @@ fn forgotten(path: &Path, why: &str) -> anyhow::Error {
 }
 
 /// Replaces the state file atomically.
-pub(crate) fn save<'o>(
-    path: &Path,
-    config: &str,
-    owned: impl Iterator<Item = ServiceKey>,
-    drains: &DrainList,
-    by_hand: impl Iterator<Item = (&'o Op, Option<u32>)>,
-    edited_services: Vec<ServiceChange>,
-    host_changes: HostChanges,
-) -> io::Result<()> {
+pub(crate) fn save(path: &Path, state: DaemonState, host_changes: HostChanges) -> io::Result<()> {
+    let SavedState { owned, drains, edits, service_edits, .. } = state.saved_state;
     let saved = Saved {
-        owned: owned.collect(),
+        owned: owned.into_iter().collect(),
         drained: drains.to_string(),
         drained_by_roll: drains.of_rolls().iter().map(ToString::to_string).collect(),
-        config: full_path(config),
+        config: state.config,
+        checks: state.checks,
         host_changes,
-        edited_services,
-        by_hand: by_hand
+        edited_services: service_edits,
+        by_hand: edits
+            .into_iter()
             .map(|(op, weight_in_file)| SavedChange { rule: op.to_string(), weight_in_file })
             .collect(),
     };
@@ -151,12 +149,9 @@ mod tests {
         let path = temp.path().join("state.json");
         let key = ServiceKey::tcp(std::net::Ipv4Addr::new(10, 0, 0, 1), 80);
         let drains = DrainList::parse("10.0.0.2:80\n").0;
-        assert_eq!(load(&path).unwrap(), PreviousDaemon::default());
+        assert_eq!(load(&path).unwrap(), DaemonState::default());
         let op = rule_line("-e -t 10.0.0.1:80 -r 10.0.0.2:80 -g -w 0").unwrap();
-        let by_hand = [(&op, Some(2))].into_iter();
         let changes = HostChanges { announced: Some("vip0".to_owned()), sync_id: Some(7) };
-        save(&path, "/no/such/file", [key].into_iter(), &drains, by_hand, Vec::new(), changes.clone())
-            .unwrap();
         let saved_state = SavedState {
             owned: [key].into(),
             drained_before: drains.clone(),
@@ -164,7 +159,9 @@ mod tests {
             edits: vec![(op, Some(2))],
             ..SavedState::default()
         };
-        assert_eq!(load(&path).unwrap(), PreviousDaemon { saved_state, config: "/no/such/file".to_owned() });
+        let state = DaemonState { saved_state, config: "/no/such/file".to_owned(), ..DaemonState::default() };
+        save(&path, state.clone(), changes.clone()).unwrap();
+        assert_eq!(load(&path).unwrap(), state);
         assert_eq!(host_changes(&path), changes);
         for rubbish in ["{", "{\"owned\":[],\"drained\":\"web1\\n\"}"] {
             fs::write(&path, rubbish).unwrap();

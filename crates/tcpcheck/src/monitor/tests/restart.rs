@@ -70,7 +70,10 @@ fn services_of_invalid_block_stay_until_fixed() {
     let broken = other.replace("real_server 10.0.0.1 80", "real_server");
     let start = |text: &str, old: &Fixture| {
         let (config, _) = parse("test.conf", text.as_bytes(), &mut NoFiles, &Env::default());
-        let saved_state = SavedState { owned: old.monitor.owned().collect(), ..SavedState::default() };
+        let saved_state = SavedState {
+            owned: old.monitor.saved_state().owned.into_iter().collect(),
+            ..SavedState::default()
+        };
         let (monitor, _) = Monitor::start(config, Options::default(), saved_state, &old.table, 1, Time::ZERO);
         let mut b = Fixture { monitor, table: old.table.clone(), now: Time::ZERO, log: Vec::new() };
         b.flush();
