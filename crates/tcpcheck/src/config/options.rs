@@ -19,6 +19,8 @@ pub(crate) struct Options {
     pub slow_start: Option<Duration>,
     /// The maximum percentage of a virtual server's real servers that may be removed.
     pub brake_percent: Option<u8>,
+    /// True if the last server of a service stays in the table when it fails.
+    pub keeps_last_server: bool,
     /// True if passed attempts close their connections with RST.
     pub reset: bool,
     /// Which address of a real server is checked.
@@ -56,6 +58,7 @@ impl Default for Options {
             jitter_percent: 5,
             slow_start: None,
             brake_percent: None,
+            keeps_last_server: false,
             reset: false,
             via: Via::Rip,
             compatibility: Compatibility::default(),

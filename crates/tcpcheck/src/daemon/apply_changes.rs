@@ -52,7 +52,7 @@ impl Daemon {
         if has_services {
             self.publish_served(now);
         }
-        if self.monitor.take_manual_edits_changed() {
+        if self.monitor.take_unsaved() {
             self.save_state(now);
         }
         self.notify.print_table(printed, || self.monitor.table());

@@ -1,8 +1,8 @@
-//! `--brake`: limits how many real servers of a virtual server are removed at once.
+//! Decides which failed servers stay in the table: those beyond the limit of `--brake`, and with `--rules` the last one.
 
 use std::collections::BTreeSet;
 
-use super::MonitoredService;
+use super::{MonitoredCheck, MonitoredService};
 use crate::config::options::Options;
 
 /// Returns how many real servers of a virtual server `--brake` allows to be out at once. The minimum is one.
@@ -15,7 +15,11 @@ pub(super) fn max_removed(service: &MonitoredService, options: &Options) -> usiz
 /// likely on the director.
 ///
 /// At most [`max_removed`] servers are removed: first those without clients, then the others in the order in which they failed.
-pub(super) fn kept(service: &MonitoredService, options: &Options) -> BTreeSet<u32> {
+pub(super) fn kept(
+    service: &MonitoredService,
+    checks: &[Option<MonitoredCheck>],
+    options: &Options,
+) -> BTreeSet<u32> {
     if service.is_sorry_active() {
         return BTreeSet::new();
     }
@@ -23,5 +27,33 @@ pub(super) fn kept(service: &MonitoredService, options: &Options) -> BTreeSet<u3
     down.sort_by_key(|(.., server)| (server.serves(), server.changed()));
     // Keep only servers that have clients, so that the brake never adds a failed server to the table.
     let excess = down.iter().skip(max_removed(service, options));
-    excess.filter(|(.., server)| server.serves()).map(|(id, ..)| id.rs).collect()
+    let mut kept: BTreeSet<_> = excess.filter(|(.., server)| server.serves()).map(|(id, ..)| id.rs).collect();
+    if options.keeps_last_server {
+        kept.extend(last_server(service, checks));
+    }
+    kept
+}
+
+/// Returns the failed server that stays because no other can take its clients. The check may be wrong, and an empty service
+/// would certainly refuse them.
+///
+/// A kept server outlasts a graceful drain, since nothing could add it back afterwards. A new server replaces it only after
+/// passing its checks.
+fn last_server(service: &MonitoredService, checks: &[Option<MonitoredCheck>]) -> Option<u32> {
+    let mut failed = Vec::new();
+    for (id, config, server) in service.servers() {
+        let health = server.health();
+        if *config.weight == 0 || health.removed || (health.drained && (health.up || !health.kept)) {
+            continue;
+        }
+        let mut own = server.checks().iter().flat_map(|number| &checks[*number as usize]);
+        if health.up && (!service.has_kept_server() || own.all(|check| check.passed > 0)) {
+            return None;
+        }
+        if !health.up && server.serves() {
+            failed.push((id.rs, health, server.changed()));
+        }
+    }
+    let (rs, ..) = failed.into_iter().max_by_key(|(_, health, at)| (!health.drained, health.kept, *at))?;
+    Some(rs)
 }

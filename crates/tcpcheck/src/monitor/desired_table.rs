@@ -24,14 +24,19 @@ impl Monitor {
         let mut want = Table::default();
         while let Some(service) = self.services.next_marked() {
             service.settle_quorum(&self.options, &mut self.events);
-            service.settle_brake(&self.options, &mut self.events);
+            self.is_unsaved |= service.settle_brake(&self.checks, &self.options, &mut self.events);
             divert_suspects::settle(service, &self.checks, &self.options, &mut self.events);
-            self.has_unsaved_edits |= std::mem::take(&mut service.edits_mut().is_unsaved);
+            self.is_unsaved |= std::mem::take(&mut service.edits_mut().is_unsaved);
             if !self.deferred.contains(service.index()) {
                 want.services.extend(service.entries());
             }
         }
         Some((want, std::mem::take(&mut self.gone)))
+    }
+
+    /// Returns true if [`Self::settle`] has changed [`Self::saved_state`] since the last call.
+    pub(crate) fn take_unsaved(&mut self) -> bool {
+        std::mem::take(&mut self.is_unsaved)
     }
 
     /// Prepares the `mh` services in `want` for [`crate::scale_out::mh_order`].

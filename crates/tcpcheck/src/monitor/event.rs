@@ -33,9 +33,9 @@ pub(crate) enum EventKind {
     QuorumGained,
     /// The virtual server lost its quorum. The flag is true if a sorry server takes over.
     QuorumLost(bool),
-    /// `--brake` keeps this many failed real servers in the table.
+    /// `--brake` or `--rules` keeps this many failed real servers in the table.
     Braked(usize),
-    /// `--brake` no longer keeps any failed real server in the table.
+    /// No failed real server is kept in the table any longer.
     Released,
     /// A real server was drained.
     Drained(ServerId, Endpoint),

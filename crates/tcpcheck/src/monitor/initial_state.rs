@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use lvs_core::addr::Endpoint;
 use lvs_core::conf::Config;
 use lvs_core::conf::model::VirtualServer;
 use lvs_core::desired;
@@ -44,6 +45,8 @@ pub(crate) struct SavedState {
     pub drains: DrainList,
     /// The manual edits in effect, each with the server's configured weight at that time.
     pub edits: Vec<(Op, Option<u32>)>,
+    /// The servers that are in the table although they have failed, each with the first service of its virtual server.
+    pub kept: BTreeSet<(ServiceKey, Endpoint)>,
     /// The manual edits of services.
     pub service_edits: Vec<edit::ServiceChange>,
     /// The servers that were drained before the restart. Their weight of 0 was not requested by a check.
@@ -80,12 +83,11 @@ impl Monitor {
     ) -> (Self, Vec<EngineCommand>) {
         let keys = desired::keys(&config);
         let reserved = desired::reserved(&config);
-        let (kept, gone) = saved_state.owned.into_iter().partition(|key| reserved.holds(key));
+        let (reserved, gone) = saved_state.owned.into_iter().partition(|key| reserved.holds(key));
         let each = config.virtual_servers.iter().zip(&keys);
         let serving: Vec<_> = each.clone().map(|(vs, keys)| desired::serving(vs, keys, found)).collect();
         let weights: Vec<_> = each.map(|(vs, keys)| desired::table_weights(vs, keys, found)).collect();
-        let mut monitor =
-            Self { gone, reserved: kept, options, drains: saved_state.drains, ..Self::default() };
+        let mut monitor = Self { gone, reserved, options, drains: saved_state.drains, ..Self::default() };
         // A server that the administrator removed is missing from the table but is not down.
         let changed = manually_edited(&config, &keys, &saved_state.edits);
         let removed: BTreeSet<_> = servers(&config)
@@ -93,19 +95,29 @@ impl Monitor {
             .map(|(id, ..)| id)
             .chain(changed.iter().copied())
             .collect();
-        let known = |id: ServerId| match &serving[id.vs as usize] {
-            Some(serving) => Some(serving[id.rs as usize] || removed.contains(&id)),
+        let serves = |id: ServerId| serving[id.vs as usize].as_ref().is_some_and(|s| s[id.rs as usize]);
+        let mut kept = BTreeSet::new();
+        for (id, _, server) in servers(&config).filter(|(id, ..)| options.keeps_last_server && serves(*id)) {
+            if saved_state.kept.contains(&(keys[id.vs as usize][0], *server.endpoint)) {
+                kept.insert(id);
+            }
+        }
+        let is_up = |id| serves(id) && !kept.contains(&id);
+        let known = |id: ServerId| match serving[id.vs as usize] {
+            Some(_) => Some(is_up(id) || removed.contains(&id)),
             None => saved_state.failed.contains(&id).then_some(false),
         };
+        let with_quorum: BTreeSet<_> =
+            servers(&config).filter(|(id, ..)| is_up(*id)).map(|(id, ..)| id.vs).collect();
         let wanted = configured_checks(&config, &monitor.options);
         drop_checks(&mut config);
         let checks: Vec<_> = wanted.into_iter().map(|w| monitor.new_check(w, &known, seed, now)).collect();
         let quorum = |vs: u32, keys: &[ServiceKey]| Quorum {
-            is_reached: serving[vs as usize].as_ref().is_some_and(|s| s.contains(&true)),
+            is_reached: with_quorum.contains(&vs),
             is_unreported: keys.iter().any(|key| saved_state.foreign.contains(key)),
         };
-        let serves = |id: ServerId| serving[id.vs as usize].as_ref().is_some_and(|s| s[id.rs as usize]);
-        monitor.set_config(config, keys, quorum, |id| MonitoredServer::new(serves(id), now));
+        monitor
+            .set_config(config, keys, quorum, |id| MonitoredServer::new(serves(id), kept.contains(&id), now));
         monitor.checks.reserve_exact(checks.len());
         let commands = (0..).zip(checks).map(|(number, w)| monitor.add_check(number, w)).collect();
         monitor.keep_weights(|monitor, id| {
@@ -125,7 +137,12 @@ impl Monitor {
 
     /// Returns the state for the next daemon. The owned services include those of skipped configuration blocks.
     pub(crate) fn saved_state(&self) -> SavedState {
+        let mut kept = BTreeSet::new();
+        for (id, _, server) in servers(&self.config).filter(|(id, ..)| self.server(*id).health().kept) {
+            kept.extend(self.services[id.vs].keys().first().map(|key| (*key, *server.endpoint)));
+        }
         SavedState {
+            kept,
             owned: self.all_keys().chain(self.reserved.iter().copied()).collect(),
             drains: self.drains.clone(),
             edits: self.manual_edits().map(|(op, weight)| (op.clone(), weight)).collect(),

@@ -21,11 +21,12 @@ pub(crate) struct MonitoredServer {
 }
 
 impl MonitoredServer {
-    /// Creates a server that is up and has no checks. `serves` is true if the kernel's table already gives it clients.
-    pub(super) fn new(serves: bool, now: Time) -> Self {
+    /// Creates a server without checks. `serves` is true if the kernel's table already gives it clients, and `kept` if it does
+    /// so although the server has failed.
+    pub(super) fn new(serves: bool, kept: bool, now: Time) -> Self {
         Self {
             checks: SmallVec::new(),
-            health: ServerHealth::new(true),
+            health: ServerHealth { kept, ..ServerHealth::new(!kept) },
             changed: now,
             drain_changed: now,
             died: None,

@@ -41,6 +41,7 @@ impl Monitor {
             Outcome::Unknown(_) => {}
         }
         let has_passed = matches!(outcome, Outcome::Pass { .. });
+        let is_first_pass = has_passed && watched.passed == 1;
         watched.last = Some(outcome);
         let servers = watched.servers.clone();
         // A pass clears a suspicion, and a failure strengthens it.
@@ -48,7 +49,8 @@ impl Monitor {
             self.set_suspicion(check, (!has_passed).then_some(*reason));
         }
         for &id in &servers {
-            if changed {
+            // A new server is already up, but its first pass lets it replace a kept one.
+            if changed || is_first_pass && self.services[id.vs].has_kept_server() {
                 self.update(id, now);
             }
             self.report_confirmed_state(id);

@@ -81,7 +81,7 @@ impl Monitor {
         let quorum = |vs, _: &[_]| before.virtual_server(vs).map(|vs| old[vs].quorum()).unwrap_or_default();
         self.set_config(config, keys, quorum, |id| match old_server(id) {
             Some(server) => server.carried_over(),
-            None => MonitoredServer::new(false, now),
+            None => MonitoredServer::new(false, false, now),
         });
         self.restore_manual_edits(edits, &Table::default());
         self.restore_service_edits(service_edits);

@@ -57,8 +57,8 @@ pub(crate) struct Monitor {
     /// The checks, indexed by number. A removed check leaves `None`.
     pub(super) checks: Vec<Option<MonitoredCheck>>,
     pub(super) drains: DrainList,
-    /// True if the manual edits of a settled virtual server have changed since the state file was written.
-    pub(super) has_unsaved_edits: bool,
+    /// True if the manual edits or kept servers of a settled virtual server have changed since the state file was written.
+    pub(super) is_unsaved: bool,
     /// Services to remove with the next table update.
     pub(super) gone: BTreeSet<ServiceKey>,
     /// Owned services whose configuration blocks were skipped because of errors. They are left unchanged.

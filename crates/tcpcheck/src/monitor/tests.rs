@@ -5,6 +5,7 @@ mod deferred_mh_services;
 mod divert_suspects;
 mod drain;
 mod dynamic_weight;
+mod last_server;
 mod marking;
 mod metrics;
 mod reload;

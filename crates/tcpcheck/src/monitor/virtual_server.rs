@@ -1,5 +1,6 @@
 //! The state of one virtual server: its IPVS services, quorum, real servers and manual edits.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use lvs_core::conf::Config;
@@ -9,7 +10,7 @@ use lvs_core::ipvs::table::{ServiceEntry, ServiceKey};
 
 use super::event::{Event, EventKind};
 use super::manual_edits::edit::ManualEdits;
-use super::{MonitoredServer, brake};
+use super::{MonitoredCheck, MonitoredServer, brake};
 use crate::config::build_checks::ServerId;
 use crate::config::options::Options;
 use crate::config::service_names::name;
@@ -22,6 +23,8 @@ pub(crate) struct MonitoredService {
     keys: Vec<ServiceKey>,
     quorum: Quorum,
     servers: Vec<MonitoredServer>,
+    /// The indexes of the failed servers that stay in the table.
+    kept: BTreeSet<u32>,
     edits: ManualEdits,
 }
 
@@ -43,8 +46,9 @@ impl MonitoredService {
         server: impl Fn(ServerId) -> MonitoredServer,
     ) -> Self {
         let count = config.virtual_servers[index as usize].real_servers.len() as u32;
-        let servers = (0..count).map(|rs| server(ServerId { vs: index, rs })).collect();
-        Self { config: Arc::clone(config), index, keys, quorum, servers, edits: ManualEdits::default() }
+        let servers: Vec<_> = (0..count).map(|rs| server(ServerId { vs: index, rs })).collect();
+        let kept = (0..count).filter(|rs| servers[*rs as usize].health().kept).collect();
+        Self { config: Arc::clone(config), index, keys, quorum, servers, kept, edits: ManualEdits::default() }
     }
 
     pub(crate) fn config(&self) -> &VirtualServer {
@@ -87,6 +91,10 @@ impl MonitoredService {
 
     pub(super) fn server_mut(&mut self, rs: u32) -> &mut MonitoredServer {
         &mut self.servers[rs as usize]
+    }
+
+    pub(super) fn has_kept_server(&self) -> bool {
+        !self.kept.is_empty()
     }
 
     pub(super) fn edits(&self) -> &ManualEdits {
@@ -140,18 +148,24 @@ impl MonitoredService {
         }));
     }
 
-    /// Decides which failed servers stay in the table, and adds an event if their number changes.
-    pub(super) fn settle_brake(&mut self, options: &Options, events: &mut Vec<Event>) {
-        let before = self.servers.iter().filter(|server| server.health().kept).count();
-        let kept = brake::kept(self, options);
+    /// Decides which failed servers stay in the table, and adds an event if their number changes. Returns true if they are
+    /// not the same as before.
+    pub(super) fn settle_brake(
+        &mut self,
+        checks: &[Option<MonitoredCheck>],
+        options: &Options,
+        events: &mut Vec<Event>,
+    ) -> bool {
+        let kept = brake::kept(self, checks, options);
         for rs in 0..self.servers.len() as u32 {
             let may_serve = !self.is_sorry_active() && !self.is_manually_idle(rs);
             self.server_mut(rs).settle(kept.contains(&rs), may_serve);
         }
         match kept.len() {
-            count if count == before => {}
+            count if count == self.kept.len() => {}
             0 => events.push(self.event(EventKind::Released)),
             count => events.push(self.event(EventKind::Braked(count))),
         }
+        std::mem::replace(&mut self.kept, kept) != self.kept
     }
 }

@@ -5,6 +5,7 @@ use std::io;
 use std::path::Path;
 
 use anyhow::anyhow;
+use lvs_core::addr::Endpoint;
 use lvs_core::ipvs::table::ServiceKey;
 use lvs_core::sys::file;
 use lvs_protocol::tcpcheck::rule_line;
@@ -35,6 +36,8 @@ struct Saved {
     by_hand: Vec<SavedChange>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     edited_services: Vec<ServiceChange>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    kept: Vec<(ServiceKey, Endpoint)>,
 }
 
 /// What a daemon with `--announce` has set up outside the table. The next daemon cleans it up after a crash.
@@ -97,6 +100,7 @@ pub(crate) fn load(path: &Path) -> anyhow::Result<DaemonState> {
                 drains,
                 edits: by_hand,
                 service_edits: saved.edited_services,
+                kept: saved.kept.into_iter().collect(),
                 ..SavedState::default()
             };
             Ok(DaemonState { saved_state, config: saved.config, checks: saved.checks })
@@ -122,7 +126,7 @@ fn forgotten(path: &Path, why: &str) -> anyhow::Error {
 
 /// Replaces the state file atomically.
 pub(crate) fn save(path: &Path, state: DaemonState, host_changes: HostChanges) -> io::Result<()> {
-    let SavedState { owned, drains, edits, service_edits, .. } = state.saved_state;
+    let SavedState { owned, drains, edits, service_edits, kept, .. } = state.saved_state;
     let saved = Saved {
         owned: owned.into_iter().collect(),
         drained: drains.to_string(),
@@ -131,6 +135,7 @@ pub(crate) fn save(path: &Path, state: DaemonState, host_changes: HostChanges) -
         checks: state.checks,
         host_changes,
         edited_services: service_edits,
+        kept: kept.into_iter().collect(),
         by_hand: edits
             .into_iter()
             .map(|(op, weight_in_file)| SavedChange { rule: op.to_string(), weight_in_file })
@@ -157,6 +162,7 @@ mod tests {
             drained_before: drains.clone(),
             drains,
             edits: vec![(op, Some(2))],
+            kept: [(key, Endpoint::new([10, 0, 0, 3], 80))].into(),
             ..SavedState::default()
         };
         let state = DaemonState { saved_state, config: "/no/such/file".to_owned(), ..DaemonState::default() };

@@ -24,11 +24,6 @@ impl Monitor {
         changes.map(move |change| (&change.op, change.id.map(weight)))
     }
 
-    /// Returns true if [`Self::settle`] has found changed manual edits since the last call.
-    pub(crate) fn take_manual_edits_changed(&mut self) -> bool {
-        std::mem::take(&mut self.has_unsaved_edits)
-    }
-
     /// Records a manual edit and returns its effect, or `None` if the service is not configured.
     pub(crate) fn record_manual_edit(&mut self, op: &Op) -> Option<EditEffect> {
         if let Op::EditService(key, given) = op {
@@ -63,7 +58,7 @@ impl Monitor {
                 self.forget_manual_edits(id);
             }
         }
-        self.has_unsaved_edits = true;
+        self.is_unsaved = true;
     }
 
     /// Restores edits after a restart or reload, unless the configuration or the table has superseded them.

@@ -87,10 +87,11 @@ proptest! {
         text in file(),
         steps in prop::collection::vec(any_step(), 1..80),
         brake_percent in prop::option::of(Just(25)),
+        keeps_last_server in any::<bool>(),
         slow_start in prop::option::of(Just(Duration::from_secs(10))),
         compatibility in select(vec![Compatibility::default(), Compatibility::Keepalived]),
     ) {
-        let options = Options { brake_percent, slow_start, compatibility, ..Options::default() };
+        let options = Options { brake_percent, keeps_last_server, slow_start, compatibility, ..Options::default() };
         let [mut marked, mut all] = [(); 2].map(|()| Fixture::start(&text, &Table::default(), options));
         for step in steps {
             play(&mut marked, step.clone());

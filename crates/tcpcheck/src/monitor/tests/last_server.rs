@@ -1,0 +1,78 @@
+//! Tests of the rule that the last server of a service stays when it fails.
+
+use super::*;
+
+fn options() -> Options {
+    Options { keeps_last_server: true, ..Options::default() }
+}
+
+fn file(port: u16, weights: &[u32]) -> String {
+    let block = |(n, weight)| server(&format!("10.0.0.{n} 80"), &format!("weight {weight}"));
+    service(&format!("10.0.0.100 {port}"), "", &(1..).zip(weights).map(block).collect::<Vec<_>>())
+}
+
+/// Returns a fixture in which server 2 and then server 1 have failed.
+fn both_failed(text: &str) -> Fixture {
+    let mut b = Fixture::start(text, &Table::default(), options());
+    b.fail_server("10.0.0.2");
+    b.fail_server("10.0.0.1");
+    b
+}
+
+fn drain(b: &mut Fixture, list: &str) -> String {
+    b.monitor.set_drains(DrainList::parse(list).0, b.now);
+    b.flush();
+    b.servers(80)
+}
+
+#[test]
+fn stays_without_a_quorum_until_another_passes() {
+    let mut b = both_failed(&file(80, &[1, 1]));
+    assert_eq!(b.servers(80), "1");
+    assert!(!b.monitor.services()[0].quorum().is_reached, "another director may do better");
+    b.pass_server("10.0.0.2");
+    assert_eq!(b.servers(80), "2");
+    assert_eq!(drain(&mut b, "10.0.0.2"), "2=0", "no failed server is added back");
+    b.fail_server("10.0.0.2");
+    assert_eq!(drain(&mut b, ""), "", "it had no clients when it failed");
+}
+
+#[test]
+fn server_without_clients_does_not_replace_it() {
+    let mut b = both_failed(&file(80, &[1, 1, 0]));
+    b.pass_server("10.0.0.3");
+    drain(&mut b, "10.0.0.2");
+    b.pass_server("10.0.0.2");
+    assert_eq!(b.servers(80), "1 2=0 3=0");
+    assert_eq!(drain(&mut b, ""), "2 3=0");
+}
+
+#[test]
+fn outlasts_only_a_graceful_drain() {
+    let mut b = both_failed(&file(80, &[1, 1]));
+    assert_eq!(["10.0.0.1", "", "10.0.0.1 now", ""].map(|list| drain(&mut b, list)), ["1=0", "1", "", ""]);
+}
+
+#[test]
+fn new_server_must_pass_to_replace_it() {
+    for (outcome, then) in [(pass(), "3"), (fail(), "1")] {
+        let mut b = both_failed(&file(80, &[1, 1]));
+        b.reload(&file(80, &[1, 1, 1]));
+        assert_eq!(b.servers(80), "1 3");
+        b.outcomes("10.0.0.3", &[outcome]);
+        assert_eq!(b.servers(80), then);
+    }
+}
+
+#[test]
+fn restart_does_not_take_it_for_healthy() {
+    let text = file(80, &[1, 1]) + &file(81, &[1, 1, 1]);
+    let mut b = both_failed(&text);
+    assert!(b.monitor.take_unsaved());
+    b.monitor = Monitor::start(config(&text), options(), b.monitor.saved_state(), &b.table, 1, b.now).0;
+    b.log.clear();
+    b.flush();
+    assert_eq!([b.servers(80), b.servers(81)], ["1", "3"], "the services share its check");
+    assert!(!b.monitor.services()[0].quorum().is_reached);
+    assert!(b.log.is_empty(), "{:?}", b.log);
+}
