@@ -66,7 +66,7 @@ fn real_server(evidence: &Evidence, service: &CheckedService, server: &CheckedSe
     let (severity, code, state) = match &server.suspected {
         _ if server.drained => (Note, Code::Drained, "is drained".to_owned()),
         _ if !server.up && server.kept => {
-            (Critical, Code::ServerKept, format!("is down but kept by --brake: {reason}"))
+            (Critical, Code::ServerKept, format!("is down but still gets clients: {reason}"))
         }
         _ if !server.up => (Warning, Code::ServerDown, format!("is down: {reason}")),
         Some(why) => (Warning, Code::ServerSuspected, format!("gets no new clients: {why}")),

@@ -62,7 +62,7 @@ pub struct Server {
     /// Why passive failure detection diverts new clients from the server, if it does.
     #[serde(default)]
     pub suspected: Option<String>,
-    /// True if `--brake` keeps the server in the table although it is down.
+    /// True if `--brake` or `--rules` keeps the server in the table although it is down.
     pub kept: bool,
     /// Seconds since the server last went up or down, or since the daemon started.
     pub since: f64,

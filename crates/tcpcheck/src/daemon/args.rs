@@ -159,7 +159,7 @@ impl WatchArgs {
             jitter_percent: self.jitter.unwrap_or(self.compatibility().default_jitter_percent()),
             slow_start: self.slow_start,
             brake_percent: self.brake,
-            keeps_last_server: false,
+            keeps_last_server: self.rules.is_some(),
             reset: self.close == Close::Rst,
             via: self.checks.via,
             compatibility: self.compatibility(),

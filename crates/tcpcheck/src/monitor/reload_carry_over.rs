@@ -79,9 +79,12 @@ impl Monitor {
         // A reload accepts only a configuration without errors, so no block is skipped any more.
         self.gone.append(&mut self.reserved);
         let quorum = |vs, _: &[_]| before.virtual_server(vs).map(|vs| old[vs].quorum()).unwrap_or_default();
+        // With `--rules`, ipvsctl has already given clients to a new server, such as a kept one after `-C` and `-R`.
+        let serves_at_once =
+            self.options.keeps_last_server && !config.virtual_servers.iter().any(|vs| *vs.alpha);
         self.set_config(config, keys, quorum, |id| match old_server(id) {
             Some(server) => server.carried_over(),
-            None => MonitoredServer::new(false, false, now),
+            None => MonitoredServer::new(serves_at_once && !failed.contains(&id), false, now),
         });
         self.restore_manual_edits(edits, &Table::default());
         self.restore_service_edits(service_edits);

@@ -1,0 +1,40 @@
+//! How health checks treat the servers of the running table.
+
+use lab::{SECONDS, wait};
+
+use crate::site::{FILE, Site, web};
+
+#[test]
+fn last_server_stays_until_another_passes() {
+    // This service shares the check of server 1, but has a healthy server too.
+    let other = web(&[(1, 1), (3, 1)]).replace(".100", ".200");
+    let mut site = Site::new(&(web(&[(1, 1), (2, 1)]) + &other));
+    let daemon = site.watch("");
+    site.fail(2);
+    site.expect(&[(1, 1)]);
+    site.fail(1);
+    let is_kept = || {
+        let service = &site.status()["services"][0];
+        service["servers"][0]["kept"] == true && service["quorum"] == false && site.weights() == [(1, 1)]
+    };
+    wait(10 * SECONDS, "server 1 is kept", is_kept);
+
+    daemon.kill();
+    let _daemon = site.watch("");
+    assert!(is_kept(), "after a restart");
+    site.director.sh(&format!("ipvsctl -C; tcpcheck status; ipvsctl -R <{FILE}"));
+    assert!(is_kept(), "after a restore");
+    assert_eq!(site.director.ok("ipvsadm -Sn").matches("-r 10.0.0.1:").count(), 1);
+
+    site.repair(2);
+    site.expect(&[(2, 1)]);
+}
+
+#[test]
+fn first_start_skips_a_bad_rule() {
+    let site = Site::new(&format!("typo\n{}", web(&[(1, 1), (1, 2), (2, 1)])));
+    let daemon = site.watch("");
+    site.expect(&[(1, 1), (2, 1)]);
+    assert!(daemon.log().contains("rules:1:") && daemon.log().contains("rules:4:"), "{}", daemon.log());
+    assert_ne!(site.director.run("tcpcheck reload").status, 0);
+}
