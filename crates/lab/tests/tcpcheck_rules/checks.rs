@@ -38,3 +38,12 @@ fn first_start_skips_a_bad_rule() {
     assert!(daemon.log().contains("rules:1:") && daemon.log().contains("rules:4:"), "{}", daemon.log());
     assert_ne!(site.director.run("tcpcheck reload").status, 0);
 }
+
+#[test]
+fn service_that_comes_later_gets_its_check_and_can_be_explained() {
+    let site = Site::new("");
+    let _daemon = site.watch("--check ping://10.0.0.100");
+    site.director.sh("ipvsctl -A -u 10.0.0.100:53 && ipvsctl -a -u 10.0.0.100:53 -r 10.0.0.1");
+    assert_eq!(site.status()["services"][0]["servers"][0]["checks"][0]["what"], "ping 10.0.0.1");
+    assert!(site.director.ok("tcpcheck explain 10.0.0.1").contains("ping 10.0.0.1"));
+}

@@ -10,12 +10,15 @@ use anyhow::bail;
 use clap::{Args, ValueHint};
 use lvs_core::conf::schema::Tool;
 use lvs_core::conf::{Config, Parsed};
+use lvs_core::rule::NoNames;
 use lvs_core::runtime::cli::{BraceTolerance, ConfigId, dynamic_candidates};
 use lvs_core::runtime::config::{DEFAULT_PATH, enter_namespace, host_name};
 use lvs_core::runtime::daemon::log::wall_clock;
 use lvs_core::sys::clock;
 use lvs_core::sys::output::{Results, print_error};
 use lvs_core::sys::process::deployment::Deployment;
+use lvs_core::table_file::TableFile;
+use lvs_protocol::running_table::RunningTable;
 use lvs_protocol::tcpcheck::{DrainMode, Drained};
 
 use crate::allowed_scripts::Programs;
@@ -113,13 +116,18 @@ fn source(given: Option<&str>) -> (String, CheckOptions) {
     (path.to_owned(), if is_same { daemon.checks } else { CheckOptions::default() })
 }
 
-/// Enters the file's network namespace and loads it as the daemon does.
+/// Enters the file's network namespace and loads it as the daemon does, which with `--rules` includes the unsaved edits.
 fn load(path: &str, options: &CheckOptions) -> anyhow::Result<Parsed> {
     if let Err(e) = enter_namespace(path) {
         print_error("tcpcheck", e);
     }
     let braces = BraceTolerance::from(Deployment::detect().compatibility());
-    let mut parsed = config::load(path, true, &braces)?;
+    let mut parsed = match RunningTable::read() {
+        Ok(Some(running)) if state_file::full_path(&running.file) == state_file::full_path(path) => {
+            TableFile::parse(path, &running.rules, &NoNames).into_config(path)
+        }
+        _ => config::load(path, true, &braces)?,
+    };
     if parsed.is_table {
         options.apply(&mut parsed)?;
     }
