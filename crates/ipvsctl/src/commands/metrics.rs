@@ -1,12 +1,46 @@
-//! The names, help texts, labels and values of all metrics.
+//! `ipvsctl metrics`: the table's counters in Prometheus' text exposition format.
+//!
+//! Names follow Prometheus' conventions (base units, `_total` on counters); the labels that name a service or a
+//! server are those of node_exporter's ipvs collector, so that a dashboard needs only another prefix. Rates are
+//! left out: Prometheus computes them from the counters.
+
+use std::os::unix::ffi::OsStrExt;
+use std::path::PathBuf;
 
 use lvs_core::addr::{Endpoint, Family};
 use lvs_core::ipvs::plan::DaemonRole;
 use lvs_core::ipvs::table::{Forward, ServiceKey, Tunnel};
 use lvs_core::ipvs::{ServerState, ServiceState};
 use lvs_core::prometheus::{Kind, Labels, Metrics};
+use lvs_core::sys::file::write_output;
+use lvs_core::sys::netlink::ipvs::Client;
 
+use crate::error::Failure;
+use crate::output::Results;
 use crate::snapshot::{Entry, Snapshot};
+
+/// Paths that mean standard output. It must not be replaced even if it is redirected to a file.
+const STANDARD_OUTPUT: [&[u8]; 2] = [b"-", b"/dev/stdout"];
+
+/// The options of `metrics`.
+#[derive(Debug, clap::Args)]
+pub(crate) struct Args {
+    /// Replace FILE atomically, for node_exporter's textfile collector; - is standard output
+    #[arg(short, long, value_name = "FILE")]
+    output: Option<PathBuf>,
+}
+
+/// Reads the table and writes its metrics.
+pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
+    let text = render(&Snapshot::read(&mut Client::open()?)?);
+    match args.output.as_deref() {
+        Some(path) if !STANDARD_OUTPUT.contains(&path.as_os_str().as_bytes()) => {
+            write_output(path, text.as_bytes()).map_err(|e| Failure::File(path.display().to_string(), e))?;
+        }
+        _ => Results::print(&text),
+    }
+    Ok(0)
+}
 
 /// A metric of services or real servers.
 struct MetricFamily<T> {
@@ -109,7 +143,7 @@ static SERVER: [MetricFamily<ServerState>; 11] = [
 ];
 
 /// Formats the metrics of a snapshot, with the samples of each family grouped together.
-pub(super) fn render(s: &Snapshot) -> String {
+fn render(s: &Snapshot) -> String {
     let mut out = Metrics::default();
     kernel(&mut out, s);
     let services: Vec<Labels> = s.entries.iter().map(|e| service_labels(&e.service.key)).collect();
@@ -220,3 +254,6 @@ fn forward(forward: Forward) -> &'static str {
         Forward::Tunnel(Tunnel::Gre { .. }) => "tunnel_gre",
     }
 }
+
+#[cfg(test)]
+mod tests;

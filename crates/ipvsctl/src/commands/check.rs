@@ -1,4 +1,6 @@
-//! The options and entry point of `check`.
+//! `ipvsctl check FILE`: reports errors that prevent loading a table, and warns about likely failures in operation.
+//!
+//! [`run`] parses the file, queries this host's routes to the real servers, and passes both to lvs-core's `warnings`.
 
 use lvs_core::conf::findings::report;
 use lvs_core::conf::schema::Tool;
