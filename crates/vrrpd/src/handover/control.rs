@@ -1,3 +1,7 @@
+//! The messages with which directors arrange a handover, sent to the multicast group of the kernel's sync daemons.
+//!
+//! Every message is repeated for as long as it is true, so a lost one needs no special treatment.
+//!
 //! The format of the control messages. Each is an IPVS sync message without connections, which the kernel ignores:
 //!
 //! ```text
@@ -6,11 +10,19 @@
 //!
 //! VIPs and endpoints have 16 bytes for an IPv6 or IPv4-mapped address, and two for a port.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
 use std::net::IpAddr;
 
 use lvs_core::addr::Endpoint;
 use lvs_core::ipvs::wire::sync::Notice;
+use lvs_core::sys::poll::{Interest, Poll};
+use lvs_core::sys::socket::multicast::Listener;
+use lvs_core::time::Time;
+
+use crate::handover::sync_target::{SyncSocket, SyncTarget};
+use crate::handover::tcp_packet::RECEIVE_BATCH;
+use crate::host::snapshot::HostSnapshot;
 
 const MAGIC: &[u8; 8] = b"handover";
 const ITEM_BYTES: usize = 18;
@@ -110,7 +122,7 @@ impl Message {
     }
 
     /// Returns `None` for connection data and for unknown messages.
-    pub(super) fn decode(datagram: &[u8]) -> Option<Self> {
+    fn decode(datagram: &[u8]) -> Option<Self> {
         if let Some((notice, vips)) = Notice::read(datagram) {
             let kind = if notice == Notice::GivenUp { Kind::GivenUp } else { Kind::Telling };
             return Some(Self { kind, vips: vips.into_iter().collect(), endpoints: Vec::new() });
@@ -123,6 +135,67 @@ impl Message {
         });
         let vips = items.by_ref().take((*count).into()).map(|vip| vip.addr).collect();
         Some(Self { kind, vips, endpoints: items.take(MAX_ENDPOINTS).collect() })
+    }
+}
+
+/// Larger than any control message. Connection data may be truncated.
+const MAX_MESSAGE_BYTES: usize = 2048;
+
+/// A control message with its origin.
+pub(in crate::handover) struct Envelope {
+    pub(in crate::handover) channel: SyncTarget,
+    pub(in crate::handover) from: IpAddr,
+    pub(in crate::handover) message: Message,
+}
+
+struct Channel {
+    /// The index of the interface. The sockets do not work on another interface with the same name.
+    link: u32,
+    listener: Listener,
+    socket: SyncSocket,
+    last_used: Time,
+}
+
+/// The open channels. Targets that differ only in their sync ID share one.
+#[derive(Default)]
+pub(in crate::handover) struct Channels(BTreeMap<SyncTarget, Channel>);
+
+impl Channels {
+    /// Opens the channel of `target` unless it is open, and returns its sending socket.
+    pub(in crate::handover) fn open(
+        &mut self,
+        target: &SyncTarget,
+        host: &HostSnapshot,
+        poll: &Poll,
+        now: Time,
+    ) -> io::Result<&SyncSocket> {
+        let link = host.link(&target.interface).ok_or(io::ErrorKind::NotFound)?.index;
+        let channel = match self.0.remove(&target.channel()) {
+            Some(open) if open.link == link => Channel { last_used: now, ..open },
+            _ => {
+                let listener = Listener::open(&target.interface, link, target.group)?;
+                poll.add(&listener, 0, Interest::Read)?;
+                Channel { link, listener, socket: target.sender()?, last_used: now }
+            }
+        };
+        Ok(&self.0.entry(target.channel()).or_insert(channel).socket)
+    }
+
+    pub(in crate::handover) fn close_unused(&mut self, since: Time) {
+        self.0.retain(|_, channel| channel.last_used >= since);
+    }
+
+    /// Returns a batch of received messages.
+    pub(in crate::handover) fn receive(&self) -> Vec<Envelope> {
+        let (mut messages, mut buffer) = (Vec::new(), [0; MAX_MESSAGE_BYTES]);
+        for (target, channel) in &self.0 {
+            for _ in 0..RECEIVE_BATCH {
+                let Some((datagram, from)) = channel.listener.receive_from(&mut buffer) else { break };
+                let Some(message) = Message::decode(datagram) else { continue };
+                messages.push(Envelope { channel: target.clone(), from: from.ip(), message });
+            }
+        }
+        messages
     }
 }
 
