@@ -8,7 +8,7 @@ use super::context::Context;
 use super::lvs_sync_daemon::sync_daemon;
 use crate::conf::At;
 use crate::conf::model::{FlushOnStop, Global, VrrpVersion};
-use crate::conf::schema::global_defs::general_keywords::ROWS;
+use crate::conf::schema::global_defs::ROWS;
 use crate::conf::schema::{Status, TOP, settings_keywords};
 use crate::conf::syntax::Stmt;
 use crate::ipvs::plan::Timeouts;

@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 
 use super::{Writer, owner, quote, vrrp_instances};
 use crate::conf::model::{FlushOnStop, Garp, Global, Settings, SyncDaemon, VrrpVersion};
-use crate::conf::schema::global_defs::general_keywords::ROWS;
+use crate::conf::schema::global_defs::ROWS;
 use crate::conf::schema::settings_keywords;
 
 pub(super) fn print(out: &mut Writer, g: &Global, settings: &Settings) {

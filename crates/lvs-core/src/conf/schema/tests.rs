@@ -5,8 +5,8 @@ fn argument_counts_follow_the_synopsis() {
     let words = |block: &'static Block, name: &str| block.find(name).map(Keyword::words);
     assert_eq!(words(&TOP, "vrrp_instance"), Some((1, 1)));
     assert_eq!(words(&TOP, "virtual_server"), Some((1, 2)));
-    assert_eq!(words(&global_defs::general_keywords::GLOBAL, "script_user"), Some((1, 2)));
-    assert_eq!(words(&global_defs::general_keywords::GLOBAL, "notify_fifo"), Some((1, 3)));
+    assert_eq!(words(&global_defs::GLOBAL, "script_user"), Some((1, 2)));
+    assert_eq!(words(&global_defs::GLOBAL, "notify_fifo"), Some((1, 3)));
     assert_eq!(words(&vrrp_instance_keywords::INSTANCE, "notify"), Some((1, usize::MAX)));
     assert_eq!(words(&vrrp_instance_keywords::INSTANCE, "nopreempt"), Some((0, 0)));
 }

@@ -2,7 +2,7 @@
 
 use super::field_binding::Value::*;
 use super::field_binding::{NONZERO_DURATION, Rows, field, keywords, used};
-use super::global_defs::{general_keywords, process_keywords};
+use super::global_defs;
 use super::types::{ALL, Block, CHECK, DAEMONS, Keyword, LVS, Status, Tool, VRRP};
 use super::{
     health_check_keywords, settings_keywords, tracking_keywords, virtual_server_keywords,
@@ -13,12 +13,12 @@ use crate::conf::model::GarpGroup;
 /// The keywords that are allowed at the top level.
 pub static TOP: Block = Block {
     name: "the top level",
-    keywords: &[TOP_KEYWORDS, process_keywords::TOP_LEVEL_SETTINGS, keywords!(settings_keywords::TOP_LEVEL)],
+    keywords: &[TOP_KEYWORDS, global_defs::TOP_LEVEL_SETTINGS, keywords!(settings_keywords::TOP_LEVEL)],
 };
 
 #[rustfmt::skip]
 const TOP_KEYWORDS: &[Keyword] = &[
-    Keyword::used(ALL, "global_defs", "", "global settings").with(&general_keywords::GLOBAL),
+    Keyword::used(ALL, "global_defs", "", "global settings").with(&global_defs::GLOBAL),
     Keyword::used(VRRP, "vrrp_instance", "NAME", "one virtual router").with(&vrrp_instance_keywords::INSTANCE),
     Keyword::used(VRRP, "vrrp_sync_group", "NAME", "instances that change state together").with(&vrrp_instance_keywords::SYNC_GROUP),
     Keyword::used(VRRP, "vrrp_script", "NAME", "a command whose success instances track").with(&tracking_keywords::SCRIPT),
