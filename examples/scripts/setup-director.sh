@@ -1,31 +1,57 @@
 #!/bin/bash
-# Makes this host a director, now and at every boot, without a keepalived.conf.
-# Edit the VIP and the services, and run this once on each director. The one
+# Makes this host a director with the recommended setup, now and at every boot.
+# Edit the VIP, the check and the rules, and run this on each director. The one
 # with the highest priority becomes master. For a VRRP password, first write it
 # to /etc/lvs/password.
-# For later changes, edit /etc/lvs/rules and run: tcpcheck reload
+# Existing rules and options are kept, so a second run changes only the
+# interface and the priority.
 set -euo pipefail
 usage='usage: setup-director.sh INTERFACE PRIORITY'
 interface=${1:?$usage} priority=${2:?$usage}
 vip=192.168.15.111
+checks="--check https://$vip/healthz --interval 1s --timeout 1s"
+rules="-A -t $vip:443 -s rr
+-a -t $vip:443 -r 192.168.15.109:443 -g -w 1
+-a -t $vip:443 -r 192.168.15.110:443 -g -w 1"
+options=/etc/default/lvs-tools
 
-ipvsctl -A -t $vip:443 -s sh -p 3600
-ipvsctl -a -t $vip:443 -r 192.168.15.109 -g
-ipvsctl -a -t $vip:443 -r 192.168.15.110 -g
-ipvsctl -A -t $vip:7885 -s rr -p 3600
-ipvsctl -a -t $vip:7885 -r 192.168.15.102 -g
-ipvsctl -a -t $vip:7885 -r 192.168.15.103 -g
-mkdir -p /etc/lvs /etc/default
-ipvsctl -Sn >/etc/lvs/rules
-
-vrrp="--interface $interface --vrid 51 --priority $priority --vip $vip"
-if [ -e /etc/lvs/password ]; then
-  vrrp+=' --password-file /etc/lvs/password'
+fail() {
+  echo "setup-director.sh: $1" >&2
+  exit 2
+}
+ip link show dev "$interface" >/dev/null || fail "'ip link' lists the interfaces"
+[[ $priority =~ ^[1-9][0-9]{0,2}$ && $priority -le 255 ]] ||
+  fail 'the priority must be a number from 1 to 255'
+if systemctl -q is-active keepalived; then
+  fail 'this would stop keepalived.service; disable and stop it first'
 fi
-cat >/etc/default/lvs-tools <<END
-TCPCHECK_OPTIONS="--config /etc/lvs/rules"
-VRRPD_OPTIONS="$vrrp"
-END
+if grep -qs ^VRRPD_OPTIONS= $options || systemctl -q is-active vrrpd; then
+  for name in --interface --priority; do
+    grep -qs "^VRRPD_OPTIONS=.*$name" $options ||
+      fail "vrrpd is already set up, but without $name in $options"
+  done
+fi
+
+mkdir -p /etc/lvs /etc/default
+if ! grep -qs ^TCPCHECK_OPTIONS= $options; then
+  [ -s /etc/lvs/rules ] || echo "$rules" >/etc/lvs/rules
+  echo "TCPCHECK_OPTIONS=\"--rules /etc/lvs/rules $checks\"" >>$options
+fi
+if ! grep -q ^VRRPD_OPTIONS= $options; then
+  vrrp="--interface $interface --vrid 51 --priority $priority --vip $vip"
+  vrrp+=' --follow-checks --sync-connections'
+  [ ! -e /etc/lvs/password ] || vrrp+=' --password-file /etc/lvs/password'
+  echo "VRRPD_OPTIONS=\"$vrrp\"" >>$options
+fi
+
+edit="/^VRRPD_OPTIONS=/ {
+  s/(--interface[ =]+)[^ \"']+/\1$interface/
+  s/(--priority[ =]+)[0-9]+/\1$priority/
+}"
+if [ "$(sed -E "$edit" $options)" != "$(cat $options)" ]; then
+  systemctl stop vrrpd
+  sed -i -E "$edit" $options
+fi
 systemctl enable lvs-director.target
 # Naming the services makes this fail if one of them cannot start.
 systemctl start lvs-director.target tcpcheck vrrpd
