@@ -1,21 +1,39 @@
 #!/usr/bin/env python3
-"""A TCP echo server, and a client that keeps busy and idle connections to it, for packaging/tests/drop-in/connections.
+"""A TCP echo server, and clients for it. On port 443, the clients send HTTPS requests instead.
 
   echo.py serve ADDRESS PORT
   echo.py hold ADDRESS PORT     for each line of input: tests all connections, opens more, and prints how many were lost
+  echo.py request ADDRESS 443   keeps making new connections, and prints the header X-Server of each response, or "failed"
 """
 import asyncio
+import re
+import ssl
 import sys
 
 NEW_CONNECTIONS = 5  # of each kind, for each line of input
 BUSY_INTERVAL_SECONDS = 0.2
 # Retransmissions back off, so a connection that survives may take long to answer. A lost one is reset.
 TIMEOUT_SECONDS = 60
+REQUEST_TIMEOUT_SECONDS = 2
+TLS = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+TLS.check_hostname, TLS.verify_mode = False, ssl.CERT_NONE
 
 
 async def echo(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
     while data := await reader.read(1024):
         writer.write(data)
+
+
+async def connect(address: str, port: int) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
+    return await asyncio.open_connection(address, port, ssl=TLS if port == 443 else None)
+
+
+async def ask(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> bytes:
+    if writer.get_extra_info("sslcontext") is None:
+        writer.write(b"x")
+        return await reader.readexactly(1)
+    writer.write(b"HEAD / HTTP/1.1\r\nHost: example\r\n\r\n")
+    return await reader.readuntil(b"\r\n\r\n")
 
 
 class Connection:
@@ -31,9 +49,10 @@ class Connection:
 
     async def exchange(self) -> None:
         async with self.turn:
+            if self.is_lost:
+                return
             try:
-                self.writer.write(b"x")
-                await asyncio.wait_for(self.reader.readexactly(1), TIMEOUT_SECONDS)
+                await asyncio.wait_for(ask(self.reader, self.writer), TIMEOUT_SECONDS)
             except (OSError, EOFError, asyncio.TimeoutError):
                 self.is_lost = True
 
@@ -42,7 +61,7 @@ async def hold(address: str, port: int) -> None:
     held: list[Connection] = []
     while await asyncio.to_thread(sys.stdin.readline):
         for is_busy in [True, False] * NEW_CONNECTIONS:
-            held.append(Connection(*await asyncio.open_connection(address, port), is_busy))
+            held.append(Connection(*await connect(address, port), is_busy))
         await asyncio.gather(*(connection.exchange() for connection in held))
         lost = [connection for connection in held if connection.is_lost]
         busy = sum(connection.traffic is not None for connection in lost)
@@ -50,9 +69,28 @@ async def hold(address: str, port: int) -> None:
         held = [connection for connection in held if not connection.is_lost]
 
 
+async def server_name(address: str, port: int) -> str:
+    reader, writer = await connect(address, port)
+    try:
+        header = re.search(r"^HTTP/1.1 200 .*X-Server: (\w+)", (await ask(reader, writer)).decode(), re.DOTALL)
+        return header[1] if header else "failed with an HTTP error"
+    finally:
+        writer.close()
+
+
+async def request(address: str, port: int) -> None:
+    while True:
+        try:
+            result = await asyncio.wait_for(server_name(address, port), REQUEST_TIMEOUT_SECONDS)
+        except (OSError, EOFError, asyncio.TimeoutError) as error:
+            result = f"failed with {error!r}"
+        print(address, result, flush=True)
+        await asyncio.sleep(BUSY_INTERVAL_SECONDS)
+
+
 async def serve(address: str, port: int) -> None:
     await (await asyncio.start_server(echo, address, port)).serve_forever()
 
 
 if __name__ == "__main__":
-    asyncio.run({"serve": serve, "hold": hold}[sys.argv[1]](sys.argv[2], int(sys.argv[3])))
+    asyncio.run({"serve": serve, "hold": hold, "request": request}[sys.argv[1]](sys.argv[2], int(sys.argv[3])))

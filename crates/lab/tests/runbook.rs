@@ -40,14 +40,17 @@ fn start_drop_in(host: &Host) -> Daemon {
 fn runbook_sets_up_and_operates_cluster() {
     let cluster = ExampleCluster::new(Side::Ours);
     let servers = [102, 103, 109, 110].map(|last| cluster.real_server(last));
-    for line in commands(RUNBOOK, "Set up each real server") {
+    // The hosts already have the example, which the first command copies.
+    let (on_server, on_director): (Vec<_>, Vec<_>) =
+        commands(RUNBOOK, "Use a keepalived.conf").into_iter().partition(|line| line.starts_with("rs-prep"));
+    for line in on_server {
         servers.iter().for_each(|server| run_line(&server.host, line));
     }
     // Start the lower-priority director first, as the runbook says.
     let directors = [101, 100].map(|last| cluster.director(last));
     let mut services = Vec::new();
     for director in &directors {
-        for line in commands(RUNBOOK, "Set up each director") {
+        for line in &on_director {
             if line.starts_with("systemctl enable --now keepalived") {
                 services.push(start_drop_in(&director.host));
             } else {
@@ -107,11 +110,10 @@ fn vip_guide_fails_over_when_service_dies() {
 fn ipvsadm_guide_adds_health_checks() {
     let director = lab::fixtures::tcpcheck_director::Director::new("");
     let [surviving, failing] = [81, 82].map(|port| director.serve(port));
-    let services = [81, 82].map(|port| {
-        format!("-A -t 10.0.0.100:{port} -s rr\n-a -t 10.0.0.100:{port} -r 10.0.0.1:{port} -g -w 1\n")
-    });
+    let servers = [81, 82].map(|port| format!("-a -t 10.0.0.100:80 -r 10.0.0.1:{port} -m -w 1\n"));
+    let rules = format!("-A -t 10.0.0.100:80 -s rr\n{}", servers.concat());
     let host = &director.host;
-    assert_eq!(host.input("ipvsctl -R", &services.concat()).status, 0);
+    assert_eq!(host.input("ipvsctl -R", &rules).status, 0);
     let mut watch = None;
     for line in commands(RUNBOOK, "Add health checks to an ipvsadm table") {
         if line.starts_with("systemctl enable --now tcpcheck") {
@@ -124,9 +126,10 @@ fn ipvsadm_guide_adds_health_checks() {
             wait(10 * SECONDS, line, || host.sh(line).status == 0);
         }
     }
-    assert_eq!(host.ok("ipvsctl -Sn"), services.concat(), "the table is unchanged");
+    assert_eq!(host.ok("ipvsctl -Sn"), rules, "the table is unchanged");
     failing.kill();
-    wait(60 * SECONDS, "the failed server is removed", || !host.ok("ipvsctl -Sn").contains("10.0.0.1:82"));
+    wait(60 * SECONDS, "the failed server is removed", || !host.ok("ipvsctl -Ln").contains("10.0.0.1:82"));
+    assert_eq!(host.ok("ipvsctl -Sn"), rules, "a save keeps the failed server");
     drop((surviving, watch));
 }
 
