@@ -2,6 +2,7 @@
 
 use clap::{Parser, Subcommand};
 use lvs_core::runtime::cli::{CheckArgs, CompletionsArgs};
+use lvs_protocol::config_source::default_file;
 
 use crate::control::client::{SocketArgs, StatusArgs};
 use crate::control::drain_commands::{DrainArgs, ResumeArgs};
@@ -53,6 +54,7 @@ pub(crate) enum Action {
     Reload(SocketArgs),
     /// Validate a keepalived.conf, rule lines or JSON without changing anything
     #[command(after_help = "Example: tcpcheck check /etc/keepalived/keepalived.conf")]
+    #[command(defer(|check| check.mut_arg("config", |file| file.default_value(default_file()))))]
     Check(CheckArgs),
     /// Print a shell completion script
     #[command(after_help = "Example: tcpcheck completions bash")]

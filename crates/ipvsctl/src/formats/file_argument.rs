@@ -6,8 +6,8 @@ use std::os::fd::AsFd;
 use std::os::unix::fs::FileTypeExt;
 use std::time::Duration;
 
-use lvs_core::runtime::config as conf_file;
 use lvs_core::sys::poll::{self, Interest};
+use lvs_protocol::config_source::default_file;
 
 /// How long to wait for the first byte on a pipe when checking for unexpected input.
 const WRITER_TIMEOUT: Duration = Duration::from_millis(200);
@@ -15,7 +15,7 @@ const WRITER_TIMEOUT: Duration = Duration::from_millis(200);
 /// The input file of a subcommand, given as a positional argument or with `--config`.
 #[derive(Clone, Debug, clap::Args)]
 pub(crate) struct FileArg {
-    /// keepalived.conf, the JSON of 'list --json', or rule lines; - is standard input [default: /etc/keepalived/keepalived.conf]
+    /// keepalived.conf, the JSON of 'list --json', or rule lines; - is standard input [default: /etc/keepalived/keepalived.conf, else tcpcheck's file]
     #[arg(value_hint = clap::ValueHint::FilePath)]
     file: Option<String>,
     /// Alternative to the FILE argument
@@ -26,7 +26,7 @@ pub(crate) struct FileArg {
 impl FileArg {
     /// Returns the file name, or the default configuration path if none was given.
     pub(crate) fn name(&self) -> &str {
-        self.file.as_ref().or(self.config.as_ref()).map_or(conf_file::DEFAULT_PATH, String::as_str)
+        self.file.as_ref().or(self.config.as_ref()).map_or_else(|| default_file(), String::as_str)
     }
 
     /// Returns a hint if no file was named but standard input has data, which suggests that `-` was forgotten.

@@ -9,11 +9,11 @@ use lvs_core::ipvs::plan::Op;
 use lvs_core::ipvs::table::ServiceKey;
 use lvs_core::runtime::daemon::control_socket;
 use lvs_core::runtime::ownership::service_owner;
-use lvs_core::sys::process::discovery::how_to_start;
 use lvs_core::sys::process::permission_hint::permission_hint;
 use serde::de::DeserializeOwned;
 
 use super::{Drained, Request, RollState, Status, rule_line};
+use crate::config_source::how_to_start;
 
 const SUCCESS: &str = "ok\n";
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(5);

@@ -8,8 +8,9 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use lvs_core::runtime::daemon::control_socket::{self, Request};
-use lvs_core::sys::process::discovery::how_to_start;
 use serde::{Deserialize, Serialize};
+
+use crate::config_source::how_to_start;
 
 /// The default name of the daemon and its control socket.
 pub const NAME: &str = "vrrpd";

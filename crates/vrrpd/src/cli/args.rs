@@ -8,6 +8,7 @@ use clap::{Args, Parser, Subcommand};
 use lvs_core::runtime::cli::{BraceTolerance, CheckArgs, CompletionsArgs, ConfigId, dynamic_candidates};
 use lvs_core::runtime::daemon::metrics_server;
 use lvs_core::time::parse_duration;
+use lvs_protocol::config_source::default_file;
 use lvs_protocol::vrrpd::control_protocol;
 
 use super::single_router::RouterArgs;
@@ -114,6 +115,7 @@ pub(super) enum Subcommands {
     Handover(handover::HandoverArgs),
     /// Validate the VRRP settings of a configuration without changing anything
     #[command(after_help = "Example: vrrpd check /etc/keepalived/keepalived.conf")]
+    #[command(defer(|check| check.mut_arg("config", |file| file.default_value(default_file()))))]
     Check(CheckArgs),
     /// Print a shell completion script
     #[command(after_help = "Example: vrrpd completions bash")]

@@ -5,7 +5,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow};
-use lvs_core::sys::process::discovery::how_to_start;
+use lvs_protocol::config_source::how_to_start;
 use lvs_protocol::tcpcheck;
 use lvs_protocol::vrrpd::control_protocol::{self, ClientError, Command};
 use lvs_protocol::vrrpd::run_dir;

@@ -46,11 +46,12 @@ impl Readiness {
                 (Blocked, Some("no_services"), resets(why))
             }
             Self::OtherReceiver => {
-                let why = "another program's sync daemon on the backup discards them; replace it with lvs_sync_daemon";
+                let why = "another program's sync daemon on the backup discards them; replace it with lvs_sync_daemon or --sync-connections";
                 (Blocked, Some("other_receiver"), resets(why))
             }
             Self::BackupOnly => {
-                let why = "the backup has net.ipv4.vs.backup_only set; add lvs_sync_daemon";
+                let why =
+                    "the backup has net.ipv4.vs.backup_only set; add lvs_sync_daemon or --sync-connections";
                 (Blocked, Some("backup_only"), resets(why))
             }
             Self::MixedFamilies => {
