@@ -24,7 +24,7 @@ const NAGIOS_UNKNOWN: u8 = 3;
 #[command(name = TOOL, version, max_term_width = 100)]
 #[command(after_help = "Exit status: 0 healthy, 1 not healthy or unknown, 2 usage error.")]
 struct Cli {
-    /// The keepalived.conf [default: the one the daemons loaded, or /etc/keepalived/keepalived.conf]
+    /// The keepalived.conf or rules file [default: the one the daemons loaded, or /etc/keepalived/keepalived.conf]
     #[arg(long, short = 'f', value_name = "FILE", value_hint = ValueHint::FilePath)]
     config: Option<String>,
     /// Select the @NAME lines of the configuration [default: as the daemons do, or the short host name]

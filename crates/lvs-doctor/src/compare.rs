@@ -3,6 +3,7 @@
 mod own_problems;
 
 use anyhow::{Context, Result, ensure};
+use lvs_core::shell::word;
 use lvs_protocol::vrrpd::State;
 
 use crate::config_summary::{ConfigSummary, Instance, Keywords, Service};
@@ -58,8 +59,25 @@ pub(crate) fn compare(reports: &[Report]) -> Result<Report> {
             }
         }
     }
+    if let Some(file) = nodes.iter().find_map(|node| node.state.rules_file.as_ref()) {
+        adapt_to_rules(file, &mut found);
+    }
     own_problems::add(reports, &mut found);
     Ok(Report::new(nodes.iter().map(|node| node.host).collect::<Vec<_>>().join(", "), found))
+}
+
+/// Replaces the fixes that edit keepalived.conf, for directors that have a rules file.
+fn adapt_to_rules(file: &str, found: &mut Problems) {
+    for problem in &mut found.0 {
+        problem.fix = match (problem.fix.as_str(), &problem.code) {
+            (ALIGN, Code::ServiceDiffers) => {
+                format!("make the tables agree with ipvsctl, then run on each: ipvsctl -Sn > {}", word(file))
+            }
+            (ALIGN, _) => "give vrrpd the same settings on each director, and restart it".to_owned(),
+            (USE_UNICAST, _) => "let the network pass VRRP multicast, or use unicast_peer".to_owned(),
+            _ => continue,
+        };
+    }
 }
 
 /// Finds the same virtual router on another director. Instance names are local and may differ.
@@ -94,7 +112,10 @@ fn missing(one: Node<'_>, other: Node<'_>, nodes: &[Node<'_>], found: &mut Probl
         found.add(Warning, Code::ServiceDiffers, name, &format!("{what} is {only}"), ALIGN);
     }
     if one.setup.sync.is_some() && other.setup.sync.is_none() {
-        let cause = format!("lvs_sync_daemon is {only}");
+        let cause = format!(
+            "{} is {only}",
+            if one.state.rules_file.is_some() { "connection sync" } else { "lvs_sync_daemon" }
+        );
         found.add(Warning, Code::SyncDiffers, "lvs_sync_daemon", &cause, ALIGN);
     }
     let (Some(ours), Some(theirs)) = (&one.state.drained, &other.state.drained) else { return };
@@ -169,25 +190,27 @@ fn differences(a: Node<'_>, b: Node<'_>, found: &mut Problems) {
         let Some(theirs) = counterpart(instance, b) else { continue };
         check(Code::InstanceDiffers, &instance.name, &instance.keywords, &theirs.keywords);
     }
+    // A weight that was typed on only one director is usually an oversight.
+    let all_weights = a.state.rules_file.is_some() && b.state.rules_file.is_some();
     for (name, ours) in &a.setup.services {
         let Some(theirs) = b.setup.services.get(name) else { continue };
-        let mut keywords = service_keywords(ours);
+        let mut keywords = service_keywords(ours, all_weights);
         if !ours.servers.keys().eq(theirs.servers.keys()) {
             keywords.remove("real_server order");
         }
-        check(Code::ServiceDiffers, name, &keywords, &service_keywords(theirs));
+        check(Code::ServiceDiffers, name, &keywords, &service_keywords(theirs, all_weights));
     }
     if let (Some(ours), Some(theirs)) = (&a.setup.sync, &b.setup.sync) {
         check(Code::SyncDiffers, "lvs_sync_daemon", ours, theirs);
     }
 }
 
-fn service_keywords(service: &Service) -> Keywords {
+fn service_keywords(service: &Service, all_weights: bool) -> Keywords {
     let mut keywords = service.keywords.clone();
     for (address, server) in &service.servers {
         keywords.insert(format!("lb_kind of {address}"), server.method.clone());
         // Other schedulers do not tie a client to a server, so directors may weight them differently.
-        if service.is_hashed() {
+        if all_weights || service.is_hashed() {
             keywords.insert(format!("weight of {address}"), server.weight.to_string());
         }
     }

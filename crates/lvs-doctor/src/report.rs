@@ -97,6 +97,9 @@ pub(crate) struct Director {
     /// The drained real servers; `None` unless tcpcheck answers.
     pub drained: Option<BTreeSet<String>>,
     pub config: Option<ConfigSummary>,
+    /// The file of `tcpcheck watch --rules`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rules_file: Option<String>,
 }
 
 impl Report {

@@ -1,6 +1,8 @@
 //! `lvs-doctor` on directors that have no keepalived.conf.
 
-use lab::fixtures::doctor_cluster::{DoctorCluster, Fault, Topology, report};
+use lab::fixtures::doctor_cluster::{
+    DoctorCluster, Fault, Topology, assert_healthy, report, wait_for_report,
+};
 
 /// Starts vrrpd from options, with the VIP `$1` or the usual one.
 const FROM_OPTIONS: &str = "start_vrrpd() {
@@ -43,4 +45,53 @@ fn table_from_rules_is_diagnosed() {
         cluster.check_faults(&[Fault { on, cause, repair, expect: &[("d1", code)] }]);
     }
     assert_eq!(cluster.compare()["problems"][0]["code"], "service-differs");
+}
+
+fn with_running_table() -> DoctorCluster {
+    let from_rules = "start_tcpcheck() {
+        ipvsctl apply $F; ipvsctl -Sn >/etc/rules
+        start tcpcheck tcpcheck watch --rules /etc/rules
+    }";
+    let cluster = DoctorCluster::start(Topology::Direct, &format!("{FROM_OPTIONS}; {from_rules}"));
+    cluster.wait_for_service();
+    assert_healthy(cluster.host("d1"), &[]);
+    cluster
+}
+
+#[test]
+fn typed_changes_are_compared_and_noted_until_saved() {
+    let cluster = with_running_table();
+    for (edit, difference) in [
+        ("-A -t 10.0.0.100:81", "10.0.0.100:81 is on d1 but not on d2"),
+        ("-e -t 10.0.0.100:80 -r 10.0.0.12 -w 0", "weight of 10.0.0.12:80 is 0 on d1"),
+        ("-d -t 10.0.0.100:80 -r 10.0.0.12", "10.0.0.12:80 is on d2 but not on d1"),
+    ] {
+        cluster.sh("d1", &format!("ipvsctl apply --prune </dev/null && ipvsctl {edit}"));
+        let problems = cluster.compare()["problems"].to_string();
+        assert!(problems.contains(difference) && !problems.contains("keepalived"), "{problems}");
+    }
+    assert_healthy(cluster.host("d1"), &["unsaved-changes"]);
+    cluster.apply("d1", report(cluster.host("d1"))["notes"][0]["fix"].as_str().unwrap());
+    assert_healthy(cluster.host("d1"), &[]);
+}
+
+#[test]
+fn killed_tcpcheck_is_reported_and_its_file_stays_the_default() {
+    let cluster = with_running_table();
+    let host = cluster.host("d1");
+    cluster.sh("d1", "signal KILL tcpcheck");
+    let found = wait_for_report(host, "the dead daemon", |r| r["problems"][0]["code"] == "daemon-stopped");
+    for (command, status) in [
+        ("tcpcheck check", 0),
+        ("vrrpd check", 0),
+        ("ipvsctl check", 0),
+        ("ipvsctl diff", 0),
+        ("tcpcheck status", 1),
+        ("lvs-doctor", 1),
+    ] {
+        let output = host.run(command);
+        assert!(output.status == status && !output.to_string().contains("keepalived.conf"), "{output}");
+    }
+    cluster.apply("d1", found["problems"][0]["fix"].as_str().unwrap());
+    assert_healthy(host, &[]);
 }

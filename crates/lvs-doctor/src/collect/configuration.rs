@@ -6,10 +6,14 @@ use anyhow::{Result, bail};
 use lvs_core::conf::model::CheckKind;
 use lvs_core::conf::schema::Tool;
 use lvs_core::conf::{Config, Env, NoFiles, parse};
+use lvs_core::rule::NoNames;
 use lvs_core::runtime::config;
 use lvs_core::runtime::scripts::job::{ScriptError, ScriptPolicy};
 use lvs_core::runtime::scripts::security::ProgramError;
-use lvs_protocol::config_source::ConfigSource;
+use lvs_core::sys::resolver::System;
+use lvs_core::table_file::TableFile;
+use lvs_protocol::config_source::{ConfigSource, default_file};
+use lvs_protocol::running_table::RunningTable;
 use lvs_protocol::vrrpd::Router;
 
 use crate::config_summary::ConfigSummary;
@@ -27,10 +31,18 @@ pub(super) fn load(
     let of_vrrpd = daemons.vrrp_before.as_ref().and_then(|status| ConfigSource::of(status.config.as_ref()));
     let loaded = checks.and_then(|status| ConfigSource::of(status.config.as_ref())).or(of_vrrpd.clone());
     config::set_config_id(id.or(loaded.as_ref().map(|loaded| loaded.id.clone())));
-    let file = match (named, loaded) {
-        (Some(file), _) => file.to_owned(),
-        (None, Some(loaded)) => loaded.file,
-        (None, None) => unit_option("TCPCHECK_OPTIONS", "--config").unwrap_or(config::DEFAULT_PATH.into()),
+    // The running table outlasts its daemon, so it also names the file of one that has died.
+    let running = RunningTable::read().ok().flatten().filter(|_| !daemons.running.contains("keepalived"));
+    let rules = match &running {
+        Some(running) => Some(running.file.clone()),
+        None if checks.is_some() || daemons.running.contains("keepalived") => None,
+        None => unit_option("TCPCHECK_OPTIONS", "--rules"),
+    };
+    let rules = rules.filter(|rules| Path::new(rules).exists() && named.is_none_or(|file| file == rules));
+    let has_rules = rules.is_some();
+    let file = match named.map(str::to_owned).or(rules).or(loaded.map(|loaded| loaded.file)) {
+        Some(file) => file,
+        None => unit_option("TCPCHECK_OPTIONS", "--config").unwrap_or(default_file().to_owned()),
     };
     let mut model = match read(&file, daemons) {
         Err(failure) if named.is_some() => bail!("{}", failure.reason),
@@ -38,6 +50,12 @@ pub(super) fn load(
         result => result.into(),
     };
     let is_file_read = model.get().is_some();
+    let mut has_unsaved_changes = false;
+    if let Some(mut running) = running.filter(|_| has_rules) {
+        running.detect_save(&System);
+        has_unsaved_changes = running.rules != running.saved;
+        model = Observed::Seen(TableFile::parse(&file, &running.rules, &NoNames).into_config(&file).config);
+    }
     let has_vrrp_options = of_vrrpd.is_none()
         && (daemons.vrrp_before.is_some() || unit_option("VRRPD_OPTIONS", "--vip").is_some());
 
@@ -56,8 +74,20 @@ pub(super) fn load(
         // The status does not show these.
         instance.keywords.remove("auth_type");
         instance.nopreempt = None;
+        if daemons.vrrp_before.as_ref().is_some_and(|status| status.connection_sync.is_some()) {
+            summary.sync.get_or_insert_default();
+        }
     }
-    Ok(Configuration { file, is_file_read, has_vrrp_options, model, summary, findings: Observed::Skipped })
+    Ok(Configuration {
+        file,
+        is_file_read,
+        has_rules,
+        has_unsaved_changes,
+        has_vrrp_options,
+        model,
+        summary,
+        findings: Observed::Skipped,
+    })
 }
 
 /// Returns the script that a finding is about, if it lacks the execute permission.

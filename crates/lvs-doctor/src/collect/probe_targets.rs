@@ -18,7 +18,9 @@ const MAX_CONFIRMED_CONFLICTS: usize = 8;
 pub(super) fn select(evidence: &Evidence, config_args: &[&str]) -> BTreeMap<(IpAddr, u16), Vec<String>> {
     let Evidence { config, network, daemons, ipvs, .. } = evidence;
     let mut probes = BTreeMap::new();
-    for service in config.summary.services.values() {
+    // rs-prep takes the real servers from the file, or else from the kernel.
+    let is_file_current = config.is_file_read && !config.has_unsaved_changes;
+    for service in config.summary.services.values().filter(|_| is_file_current) {
         if let (Some(vip), 1..) = (service.vip, service.servers.len()) {
             probes.insert((vip, 0), config_args.iter().map(ToString::to_string).collect());
         }
@@ -28,7 +30,7 @@ pub(super) fn select(evidence: &Evidence, config_args: &[&str]) -> BTreeMap<(IpA
             let port = service.port.unwrap_or(0);
             if service.mark.is_some() {
                 probes.entry((vip, 0)).or_default();
-            } else if !config.is_file_read && service.protocol.as_deref() == Some("tcp") && port != 0 {
+            } else if !is_file_current && service.protocol.as_deref() == Some("tcp") && port != 0 {
                 probes.insert((vip, port), vec![format!("--port={port}")]);
             }
         }

@@ -23,6 +23,7 @@ fn report(number: u8, config: &str, state: &str) -> Report {
             .collect(),
         drained: Some(BTreeSet::new()),
         config: Some(setup),
+        rules_file: None,
     };
     let json = serde_json::to_string(&Report {
         host: format!("d{number}"),

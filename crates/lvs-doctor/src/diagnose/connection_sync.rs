@@ -6,8 +6,8 @@ use lvs_protocol::vrrpd::{HandoverState, SyncState};
 
 use super::client_path::{Blocked, FirstPacket};
 use super::fixes;
-use crate::config_summary::{ConfigSummary, Service};
-use crate::evidence::{Daemons, Evidence, Ipvs};
+use crate::config_summary::Service;
+use crate::evidence::{Configuration, Daemons, Evidence, Ipvs};
 use crate::report::Severity::Warning;
 use crate::report::{Code, Problems, Survival};
 
@@ -63,7 +63,8 @@ pub(super) fn planned_failover(evidence: &Evidence) -> Option<Survival> {
 }
 
 /// Returns whether open connections would survive a crash of this director; `None` if it balances nothing.
-pub(super) fn crash(setup: &ConfigSummary, daemons: &Daemons, ipvs: &Ipvs) -> Option<Survival> {
+pub(super) fn crash(config: &Configuration, daemons: &Daemons, ipvs: &Ipvs) -> Option<Survival> {
+    let setup = &config.summary;
     if setup.services.is_empty() {
         return None;
     }
@@ -80,6 +81,7 @@ pub(super) fn crash(setup: &ConfigSummary, daemons: &Daemons, ipvs: &Ipvs) -> Op
         }
         Some(sync) => ((sync.state == SyncState::Down).then_some(false), sync.detail.as_str()),
         None if setup.sync.is_some() => (None, "lvs_sync_daemon is configured, but no backup confirms it"),
+        None if config.has_vrrp_options => (Some(false), "that takes vrrpd --sync-connections"),
         None => (Some(false), "that takes lvs_sync_daemon in global_defs"),
     };
     Some(Survival { connections_survive, reason: reason.to_owned() })

@@ -4,6 +4,7 @@ use std::net::IpAddr;
 
 use lvs_core::runtime::config::DEFAULT_PATH;
 use lvs_core::shell::word;
+use lvs_protocol::config_source::hint_for_rules;
 
 use crate::evidence::Evidence;
 use crate::observe::network::Network;
@@ -12,6 +13,19 @@ use crate::observe::programs::UNIT_OPTIONS;
 /// Returns the fix that makes `change` in the configuration, and applies it.
 pub(super) fn edit(evidence: &Evidence, change: &str) -> String {
     format!("vi {}{}  # {change}", word(&evidence.config.file), and_reload(evidence))
+}
+
+/// Returns the fix that changes a service: `in_conf` in keepalived.conf, or `in_rules` in a running table.
+pub(super) fn edit_service(evidence: &Evidence, in_conf: &str, in_rules: &str) -> String {
+    if evidence.config.has_rules {
+        format!("{in_rules}, then run: {}", save(&evidence.config.file))
+    } else {
+        edit(evidence, in_conf)
+    }
+}
+
+pub(super) fn save(rules: &str) -> String {
+    format!("ipvsctl -Sn > {}", word(rules))
 }
 
 /// Returns the commands that change a VRRP instance, which may be defined by options instead of a file.
@@ -38,7 +52,12 @@ pub(super) fn and_reload(evidence: &Evidence) -> String {
 }
 
 pub(super) fn start(evidence: &Evidence, daemon: &str) -> String {
-    evidence.daemons.deployment.start(daemon).replace(DEFAULT_PATH, &word(&evidence.config.file))
+    let (command, file) = (evidence.daemons.deployment.start(daemon), &evidence.config.file);
+    if evidence.config.has_rules {
+        hint_for_rules(&command, file)
+    } else {
+        command.replace(DEFAULT_PATH, &word(file))
+    }
 }
 
 pub(super) fn release(instance: &str) -> String {

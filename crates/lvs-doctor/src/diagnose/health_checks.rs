@@ -11,6 +11,11 @@ use crate::report::Severity::{Critical, Note, Warning};
 use crate::report::{Code, Problems, Subject};
 
 pub(super) fn diagnose(evidence: &Evidence, found: &mut Problems) {
+    if evidence.config.has_unsaved_changes {
+        let file = &evidence.config.file;
+        let cause = format!("the table has changes that are not in {file}, so a reboot loses them");
+        found.add(Note, Code::UnsavedChanges, file, &cause, &fixes::save(file));
+    }
     for service in evidence.daemons.checked_services() {
         if !service.quorum {
             lost_quorum(evidence, service, found);

@@ -33,8 +33,9 @@ pub(crate) fn diagnose(evidence: &Evidence, max_release: Duration) -> Report {
             states: vrrp::states(evidence),
             drained: daemons.checks.get().and(Some(drained)),
             config: config.model.get().and(Some(config.summary.clone())),
+            rules_file: config.has_rules.then(|| config.file.clone()),
         });
-        crash = connection_sync::crash(&config.summary, daemons, ipvs);
+        crash = connection_sync::crash(config, daemons, ipvs);
     }
     if let Some(check) = evidence.real_server.get() {
         roles.push("real server".to_owned());

@@ -55,7 +55,8 @@ fn capacity(evidence: &Evidence, name: &str, service: &TableService, found: &mut
     }
     if usable.iter().all(|server| (1..=server.connections()).contains(&server.upper_threshold)) {
         let cause = format!("every real server of {name} has reached its connection limit");
-        let fix = fixes::edit(evidence, "raise uthreshold or add real servers");
+        let fix =
+            fixes::edit_service(evidence, "raise uthreshold or add real servers", "raise -x with ipvsctl -e");
         found.add(Critical, Code::Overloaded, name, &cause, &fix);
     }
     missing_fallback(evidence, name, service, found);
@@ -65,7 +66,8 @@ fn capacity(evidence: &Evidence, name: &str, service: &TableService, found: &mut
     let [busy] = usable[..] else { return };
     if has_choice && service.persistence.is_some() && busy.connections() >= MIN_UNEVEN_CONNECTIONS {
         let cause = format!("all clients of {name} use {}, because persistence is on", busy.endpoint());
-        let fix = fixes::edit(evidence, "remove persistence_timeout, unless the clients need it");
+        let in_conf = "remove persistence_timeout, unless the clients need it";
+        let fix = fixes::edit_service(evidence, in_conf, "unless clients need it, omit -p in ipvsctl -E");
         found.add(Note, Code::Persistence, name, &cause, &fix);
     }
 }
@@ -78,7 +80,8 @@ fn missing_fallback(evidence: &Evidence, name: &str, service: &TableService, fou
     if ["sh", "mh"].contains(&service.scheduler.as_str()) && !service.scheduler_flags[0] {
         let (server, flag) = (idle.endpoint(), format!("{}-fallback", service.scheduler));
         let cause = format!("without {flag}, {name} refuses the clients that hash to {server} at weight 0");
-        let fix = fixes::edit(evidence, &format!("add {flag} to this service"));
+        let change = format!("add {flag} to this service");
+        let fix = fixes::edit_service(evidence, &change, &format!("{change} with ipvsctl -E -b"));
         found.add(Critical, Code::NoFallback, name, &cause, &fix);
     }
 }

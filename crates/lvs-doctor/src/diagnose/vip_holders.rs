@@ -22,7 +22,7 @@ pub(super) fn none(evidence: &Evidence, vip: IpAddr, finding: &Finding, found: &
         return;
     } else if evidence.config.needs("vrrpd") {
         let cause = format!("{vip} has a virtual server, but is a VIP of no VRRP instance");
-        let fix = fixes::edit_vrrp(evidence, "add it to virtual_ipaddress on each director");
+        let fix = fixes::edit_vrrp(evidence, "add it to the VIPs of each director");
         found.add(Hint, Code::VipNotMoved, vip, &cause, &fix);
     } else {
         let cause = format!("{vip} has a virtual server, but is on no interface of this director");

@@ -19,6 +19,9 @@ pub(crate) struct Configuration {
     /// The path of keepalived.conf or of the IPVS rules.
     pub file: String,
     pub is_file_read: bool,
+    /// True if `file` is that of `tcpcheck watch --rules`. The services of `model` then are those of its running table.
+    pub has_rules: bool,
+    pub has_unsaved_changes: bool,
     /// True if vrrpd gets its instance from options. That part of `model` then comes from its status.
     pub has_vrrp_options: bool,
     pub model: Observed<Config>,
@@ -54,7 +57,7 @@ impl Configuration {
     pub(crate) fn needs(&self, daemon: &str) -> bool {
         match daemon {
             "vrrpd" => self.has_vrrp_options || !self.instances().is_empty(),
-            _ => self.summary.has_checks,
+            _ => self.has_rules || self.summary.has_checks,
         }
     }
 

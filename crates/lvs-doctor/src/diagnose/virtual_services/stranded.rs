@@ -103,7 +103,7 @@ impl VirtualService<'_> {
 
     /// Returns the fix that takes a server of weight 0 out of a UDP service.
     fn removal(&self, server: Endpoint, found: &Problems) -> String {
-        if found.has(&Code::ServerDown, server) {
+        if found.has(&Code::ServerDown, server) && !self.evidence.config.has_rules {
             return fixes::edit(self.evidence, "remove inhibit_on_failure from this service");
         }
         let family = if self.table.is_ipv6() { " -6" } else { "" };
@@ -124,7 +124,11 @@ impl VirtualService<'_> {
         let needed = if has_idle || is_database { TCP_KEEPALIVE_SECS } else { DEFAULT_TCP_TIMEOUT_SECS };
         if self.table.protocol() == Protocol::Tcp && timeout < needed {
             let cause = format!("IPVS forgets a connection to {name} that is idle for {timeout} s");
-            let fix = fixes::edit(self.evidence, "add lvs_timeouts tcp 7500, unless clients send keepalives");
+            let fix = if self.evidence.config.has_rules {
+                "ipvsctl --set 7500 0 0  # at each boot, unless clients send keepalives".to_owned()
+            } else {
+                fixes::edit(self.evidence, "add lvs_timeouts tcp 7500, unless clients send keepalives")
+            };
             let resets_clients = timeout < MIN_TCP_TIMEOUT_SECS && self.table.stats.connections > 0;
             found.add(if resets_clients { Warning } else { Note }, Code::IdleTimeout, name, &cause, &fix);
         }
