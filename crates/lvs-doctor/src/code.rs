@@ -70,7 +70,8 @@ codes! {
     ServerDown, ServerSuspected => "the other real servers carry its load";
     Flapping, VrrpNetwork, MasterNopreempt, MasterPreemptDelay => "clients are interrupted at each failover";
     TrackerFailed, NoProgram => "the VIP may be on a director whose service does not work";
-    ConfigChanged, ChangedByHand => "the next reload or restart changes the cluster's behaviour";
+    ConfigChanged => "the next reload or restart changes the cluster's behaviour";
+    ChangedByHand => "a reboot loses the change";
     SyncDown, SyncUnconfirmed, SyncDiffers => "open connections break if the master crashes";
     SyncFirewall => "open connections break at every failover, even a planned one";
     InvalidPackets = "invalid_packets", ConntrackInvalid

@@ -9,7 +9,7 @@ use super::{
     config_findings, connection_sync, daemons, floating_ips, health_checks, ipvs_table, kernel_settings,
     real_server, rs_prep_findings, virtual_services, vrrp,
 };
-use crate::evidence::{Daemons, Evidence};
+use crate::evidence::{Daemons, Evidence, Observed};
 use crate::report::{Code, Director, Problems, Report, Severity};
 use crate::verdict::{Service, Verdict};
 
@@ -71,8 +71,16 @@ fn without_role(evidence: &Evidence, found: &mut Problems) {
     } else if evidence.config.summary.omits_vips_of(&evidence.network.addresses) {
         found.unknown("role", "this real server of a firewall mark has no VIP; try rs-prep up VIP");
     } else {
-        let cause = "no daemon, IPVS service or VIP found, and nothing to go by in";
-        found.unknown("role", &format!("{cause} {}; try --config", evidence.config.file));
+        let file = &evidence.config.file;
+        let why = match evidence.config.model {
+            Observed::Skipped => "does not exist",
+            Observed::Failed(_) => "cannot be read",
+            Observed::Seen(_) => "gives this host no VIP",
+        };
+        found.unknown(
+            "role",
+            &format!("no daemon, IPVS service or VIP found, and {file} {why}; try --config"),
+        );
     }
 }
 

@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use lvs_protocol::rs_prep::Holder;
 use lvs_protocol::vrrpd::State;
 
-use super::{client_path, fixes, split_brain, vrrp};
+use super::{client_path, daemons, fixes, split_brain, vrrp};
 use crate::evidence::{Evidence, Finding};
 use crate::report::Severity::{Critical, Hint, Note};
 use crate::report::{Code, Problems};
@@ -24,9 +24,13 @@ pub(super) fn none(evidence: &Evidence, vip: IpAddr, finding: &Finding, found: &
         let cause = format!("{vip} has a virtual server, but is a VIP of no VRRP instance");
         let fix = fixes::edit_vrrp(evidence, "add it to the VIPs of each director");
         found.add(Hint, Code::VipNotMoved, vip, &cause, &fix);
+    } else if evidence.daemons.start_failure.is_some() {
+        if !found.has(&Code::DaemonStopped, "vrrpd") {
+            daemons::stopped(evidence, "vrrpd", found);
+        }
     } else {
         let cause = format!("{vip} has a virtual server, but is on no interface of this director");
-        let fix = format!("ip address add {vip} dev INTERFACE  # or start vrrpd for it");
+        let fix = format!("ip address add {vip} dev INTERFACE  # for failover, start vrrpd instead");
         found.add(Hint, Code::VipNotMoved, vip, &cause, &fix);
     }
     found.add(Critical, Code::NoHolder, vip, &finding.sentence, "on each director: lvs-doctor");

@@ -35,6 +35,9 @@ pub(super) fn diagnose(evidence: &Evidence, found: &mut Problems) -> Vec<Service
         services.push(match (found.critical().find(|problem| problem.subject == subject), service.vip) {
             (Some(problem), _) => Service::failing(name, &problem.cause),
             (None, Some(vip)) if !client_path::holds(evidence, vip) => Service::on_standby(name),
+            (None, _) if evidence.ipvs.table.get().is_none() => {
+                Service::not_tested(name, "the IPVS table cannot be read", "sudo ipvsctl -Ln")
+            }
             (None, _) => Service::not_tested(name, "it was not found in the IPVS table", "ipvsctl -Ln"),
         });
     }

@@ -302,3 +302,12 @@ fn stalled_responses_are_a_note_if_most_connections_of_a_client_have_them() {
         assert_notes(&evidence, notes);
     }
 }
+
+#[test]
+fn failed_start_explains_a_vip_without_a_holder() {
+    let Evidence { probes, .. } = director(&json!({}), &json!({}), &[("no-holder", "10.0.0.1")]);
+    let mut evidence = Evidence { is_director: true, probes, ..Evidence::default() };
+    evidence.daemons.start_failure = Some("no such file".to_owned());
+    let text = text(&evidence);
+    assert!(text.contains("systemctl start vrrpd") && !text.contains("ip address add"), "{text}");
+}

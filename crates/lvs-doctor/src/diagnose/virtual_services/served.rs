@@ -43,7 +43,7 @@ impl VirtualService<'_> {
         }
         match limit.or(self.gap_in_probes()) {
             Some(reason) => self.not_tested(&reason),
-            None => Service::served(&self.name, "each real server accepts a SYN from this director"),
+            None => Service::served(&self.name, "each real server in the table accepts a SYN from here"),
         }
     }
 
