@@ -120,7 +120,7 @@ fn sync_daemons_run_without_vrrp_instance() {
     for role in ["master", "backup"] {
         assert!(first.contains(&format!("{role} sync daemon (mcast=ens192, syncid=7")), "{first}");
     }
-    director.reload(&watch, &again, "taken anew");
+    director.reload(&watch, &again, "reloaded");
     assert_eq!(daemons(), first.replace("syncid=7", "syncid=8"));
     watch.kill();
     let watch = director.watch(FLAGS);

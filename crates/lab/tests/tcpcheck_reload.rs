@@ -108,7 +108,7 @@ fn blocked_config_read_stalls_nothing() {
     assert_eq!(director.host.run("tcpcheck status").status, 1);
     director.host.ok("tcpcheck drain 10.0.0.2");
     director.host.sh("echo >/run/pipe");
-    watch.wait_for_line("taken anew", 5 * SECONDS);
+    watch.wait_for_line("reloaded", 5 * SECONDS);
     watch.signal(Signal::SIGHUP);
     assert_eq!(watch.stop(5 * SECONDS), 0);
 }

@@ -36,7 +36,7 @@ fn saved_table_is_watched_and_reloaded() {
         host.write(FILE, text);
         assert_refused(host, "tcpcheck reload", reason);
     }
-    director.reload(&watch, &host.ok("ipvsctl list --json"), "taken anew");
+    director.reload(&watch, &host.ok("ipvsctl list --json"), "reloaded");
     director.expect(&[1, 2]);
     director.reload(&watch, &RULES.replace("-t", "-u"), "not a TCP service");
 }

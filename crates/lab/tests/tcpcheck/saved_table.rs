@@ -57,7 +57,7 @@ fn start_skips_bad_rules_and_reload_refuses_them() {
     let reload = host.run("tcpcheck reload");
     assert!(reload.status != 0 && reload.stderr.contains(".conf:5:"), "{reload}");
 
-    director.reload(&watch, WEB, "taken anew");
+    director.reload(&watch, WEB, "reloaded");
     assert!(!director.table().contains("-A -f 7 "));
 }
 

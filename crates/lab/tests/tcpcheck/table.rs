@@ -24,7 +24,7 @@ fn restart_and_sigkill_keep_healthy_servers() {
     }
     let watch = director.watch("");
     watch.signal(Signal::SIGHUP);
-    watch.wait_for_line("taken anew", 5 * SECONDS);
+    watch.wait_for_line("reloaded", 5 * SECONDS);
     wait(10 * SECONDS, "enough samples", || sampler.samples().len() > 30);
     for sample in sampler.samples() {
         assert!(sample.contains("-r 10.0.0.1:80 -g -w 1"), "the healthy server stays in the table: {sample}");

@@ -163,7 +163,7 @@ fn alpha_applies_until_first_result() {
     for daemon in [&ours, &peer] {
         daemon.signal(Signal::SIGHUP);
     }
-    ours.wait_for_line("taken anew", 5 * SECONDS);
+    ours.wait_for_line("reloaded", 5 * SECONDS);
     expect(&pair, "after a reload", &rows, 2);
     assert_eq!((ours.stop(5 * SECONDS), peer.stop(10 * SECONDS)), (0, 0));
 }

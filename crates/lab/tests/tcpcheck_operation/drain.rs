@@ -13,7 +13,7 @@ fn drain_file_may_be_missing_or_partly_invalid() {
     assert_logged(&watch, &["/run/drained: no such file: no server is drained"]);
     wait(5 * SECONDS, "the service is in the table", || has_weight(&director, "10.0.0.1:80", 1));
     director.host.write("/run/drained", "web1\n10.0.0.1:80\n10.0.0.7\n");
-    director.reload(&watch, &service(80, ""), "taken anew");
+    director.reload(&watch, &service(80, ""), "reloaded");
     assert_logged(
         &watch,
         &[
@@ -27,7 +27,7 @@ fn drain_file_may_be_missing_or_partly_invalid() {
         director.table()
     );
     director.host.ok("rm /run/drained");
-    director.reload(&watch, &service(80, ""), "taken anew");
+    director.reload(&watch, &service(80, ""), "reloaded");
     assert!(has_weight(&director, "10.0.0.1:80", 1), "{}", director.table());
 }
 

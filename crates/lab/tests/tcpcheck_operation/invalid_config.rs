@@ -34,7 +34,7 @@ fn invalid_port_does_not_become_wildcard() {
     let watch = director.watch("");
     assert_logged(&watch, &["started without virtual_server 10.0.0.100 80000: 1 error"]);
     assert_eq!(director.table(), before);
-    director.reload(&watch, &(service(80, "") + &service(81, "")), "taken anew");
+    director.reload(&watch, &(service(80, "") + &service(81, "")), "reloaded");
     assert_eq!(director.table(), before);
 }
 

@@ -11,7 +11,7 @@ fn reload_logs_problems_and_changes() {
     let watch = director.watch("");
     wait(5 * SECONDS, "both services are in the table", || lines(&director) == 6);
     let other = service(80, "").replacen("weight 1", "weight 5", 1) + &service(82, "lb_algo nonsense");
-    director.reload(&watch, &other, "taken anew");
+    director.reload(&watch, &other, "reloaded");
     assert_logged(
         &watch,
         &[
@@ -35,7 +35,7 @@ fn reload_command_waits_and_reports_result() {
     let watch = director.watch("");
     director.host.write(FILE, &(service(80, "") + &service(81, "")));
     let done = director.host.run("tcpcheck reload");
-    assert_eq!((done.status, done.stdout), (0, format!("{FILE} taken anew\n")));
+    assert_eq!((done.status, done.stdout), (0, format!("{FILE} reloaded\n")));
     assert_eq!(lines(&director), 6, "the new configuration is already applied");
     director.host.write(FILE, &service(80000, ""));
     let refused = director.host.run("tcpcheck reload");
@@ -53,7 +53,7 @@ fn reload_command_waits_and_reports_result() {
     director.host.write(FILE, &service(80, ""));
     let watch = director.watch("--socket /run/own");
     assert_eq!(director.host.sh("MAINPID=$(pidof tcpcheck) tcpcheck reload").status, 0);
-    watch.wait_for_line("taken anew", 5 * SECONDS);
+    watch.wait_for_line("reloaded", 5 * SECONDS);
 }
 
 /// An allocation failure would abort the daemon and stop all health checks.

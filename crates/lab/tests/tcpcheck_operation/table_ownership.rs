@@ -16,7 +16,7 @@ fn watch_without_ipvs_runs_no_notify_scripts() {
     let observer = director.host.spawn(&format!("tcpcheck watch --config {FILE}"));
     observer.wait_for_line("quorum gained", 5 * SECONDS);
     observer.signal(Signal::SIGHUP);
-    observer.wait_for_line("taken anew", 5 * SECONDS);
+    observer.wait_for_line("reloaded", 5 * SECONDS);
     lab::pause(SECONDS / 2);
     assert!(!exists("/run/noted") && !exists("/run/changes"), "{}", observer.log());
     let _watch = director.watch("");

@@ -91,7 +91,7 @@ impl Daemon {
             Err(why) => Err(anyhow::Error::msg(why)),
         };
         let notes = result.map_err(|why| format!("{why}\nthe old configuration stays active"))?;
-        let done = format!("{} taken anew", self.args.config);
+        let done = format!("{} reloaded", self.args.config);
         log::info!("{done}");
         Ok(notes.into_iter().map(|(_, line)| line + "\n").collect::<String>() + &done)
     }

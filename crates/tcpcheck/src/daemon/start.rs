@@ -204,12 +204,7 @@ impl Daemon {
         memory::trim();
         memory::drop_code_pages();
         let (checks, services) = (self.monitor.checks().count(), self.monitor.all_keys().count());
-        log::info!(
-            "watching {} with {}, {} at once",
-            pluralize(services, "service"),
-            pluralize(checks, "check"),
-            self.engine.limit()
-        );
+        log::info!("watching {} with {}", pluralize(services, "service"), pluralize(checks, "check"));
         self.runtime.systemd.ready();
         self.update_systemd();
     }
