@@ -310,16 +310,17 @@ fn draining_the_last_server_warns_and_fails_the_status() {
 }
 
 #[test]
-fn daemon_warns_about_harmful_sysctl() {
+fn daemon_notes_both_sides_of_expire_nodest_conn() {
     let site = site("80");
-    let warnings = |value: u8| {
+    let notes = |value: u8| {
         site.ours.director.ok(&format!("sysctl -qw net.ipv4.vs.expire_nodest_conn={value}"));
         let watch = watch(&site, &service(80, RR, 2, CHECK), "");
         let log = watch.log();
         let named: Vec<_> = log.lines().filter(|l| l.contains("net.ipv4.vs.")).map(str::to_owned).collect();
         named
     };
-    let named = warnings(0);
+    let named = notes(0);
     assert!(named.len() == 1 && named[0].contains("expire_nodest_conn is 0: "), "{named:?}");
-    assert_eq!(warnings(1), [""; 0]);
+    assert!(named[0].contains("outage") && !named[0].to_lowercase().contains("warn"), "{named:?}");
+    assert_eq!(notes(1), [""; 0]);
 }

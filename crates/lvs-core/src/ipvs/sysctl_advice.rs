@@ -52,13 +52,17 @@ pub fn evaluate(
         let value = read(name)?;
         let (meaning, advised) = match (name, value) {
             ("expire_nodest_conn", 0) => (
-                "clients that are connected to a removed real server get no answer and hang, for 15 minutes with Linux's TCP"
+                "clients that are connected to a removed real server get no answer and hang, for 15 minutes with Linux's TCP; \
+                 1 resets them, even if the server returns after a short network outage"
                     .to_owned(),
                 Some(1),
             ),
-            ("expire_nodest_conn", _) => {
-                ("clients of a removed real server are reset at once, and connect to another one".to_owned(), None)
-            }
+            ("expire_nodest_conn", _) => (
+                "clients of a removed real server are reset at once, and connect to another one; with 0 they would hang, but \
+                 survive a short network outage"
+                    .to_owned(),
+                None,
+            ),
             ("expire_quiescent_template", _) if persistent_count == 0 => {
                 ("nothing: no service is persistent".to_owned(), None)
             }

@@ -218,7 +218,13 @@ impl Daemon {
         // Include only the servers that matter here. A full copy would double the memory of the table.
         let table = self.table.as_ref().map(|_| self.monitor.table_with(sysctl_advice::depends_on_servers));
         let settings = table.map(|table| sysctl_advice::evaluate(&table, has_inhibit_on_failure, value));
-        if let Some(line) = settings.iter().flatten().find_map(Setting::warning) {
+        // Either value of expire_nodest_conn harms some clients, so the choice is left to the site.
+        let (choices, others): (Vec<_>, Vec<_>) =
+            settings.into_iter().flatten().partition(|setting| setting.name == "expire_nodest_conn");
+        if let Some(Setting { name, value: 0, meaning, .. }) = choices.first() {
+            log::info!("net.ipv4.vs.{name} is 0: {meaning}");
+        }
+        if let Some(line) = others.iter().find_map(Setting::warning) {
             log::warn!("{line}");
         }
     }
