@@ -27,7 +27,7 @@ fn sync_group_transition_logs_member_and_reason() {
     assert!(status.contains("MASTER -> BACKUP: sync group G follows VI_"), "{status}");
     b.ok("ip link set ens224 down");
     high.wait_for_line(
-        "VI_1: failed on ens192: group (VI_2 failed on ens224: link): taking no part in the election",
+        "VI_1: failed on ens192: group (VI_2 failed on ens224: link: it is down or has no carrier): taking no part in the election",
         5 * SECONDS,
     );
     assert!(!high.log().contains("another instance"), "{}", high.log());

@@ -132,10 +132,13 @@ impl<S: ConfigSource> Daemon<S> {
     }
 
     fn enter_state(&mut self, at: usize, from: State, to: State, cause: Cause, now: Time) {
-        let group = self.group_cause(at, to, cause);
+        let detail = self.group_cause(at, to, cause);
         let instance = &mut self.instances[at];
-        let transition = Transition { at: now, from, to, cause, group };
+        let mut transition = Transition { at: now, from, to, cause, detail };
         log_messages::entered(instance, &transition);
+        if matches!(cause, Cause::Failed { .. }) {
+            transition.detail.get_or_insert_with(|| instance.failures());
+        }
         instance.stats.remember_transition(transition);
         instance.tracking.set_master(to == State::Master);
         self.process.state_changed = true;

@@ -19,7 +19,7 @@ pub(crate) fn entered(instance: &Instance, transition: &Transition) {
     match (transition.to, &transition.cause) {
         (State::Master, _) => log::info!("{name}: {why}: becoming master with priority {priority}"),
         (State::Fault, Cause::Failed { .. }) => {
-            let group = transition.group.as_ref().map(|g| format!(" ({g})")).unwrap_or_default();
+            let group = transition.detail.as_ref().map(|g| format!(" ({g})")).unwrap_or_default();
             log::warn!("{name}: {}{group}: taking no part in the election", instance.failures());
         }
         (State::Leaving, _) => {

@@ -161,6 +161,9 @@ impl Instance {
         }
         match self.link {
             None => format!("there is no interface {} ({text})", self.spec.interface),
+            Some(_) if text == Kind::Link.name() => {
+                format!("failed on {}: link: it is down or has no carrier", self.spec.interface)
+            }
             Some(_) => format!("failed on {}: {text}", self.spec.interface),
         }
     }

@@ -65,14 +65,14 @@ pub struct Transition {
     pub to: State,
     /// Why the state has changed.
     pub cause: Cause,
-    /// Describes the other sync group member that caused the change, if any.
-    pub group: Option<String>,
+    /// Describes the fault, or the other sync group member, that caused the change, if any.
+    pub detail: Option<String>,
 }
 
 impl Transition {
     /// Returns the reason for the state change as text.
     pub fn why(&self) -> String {
-        self.group.clone().unwrap_or_else(|| self.cause.to_string())
+        self.detail.clone().unwrap_or_else(|| self.cause.to_string())
     }
 }
 

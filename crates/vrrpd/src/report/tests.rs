@@ -57,7 +57,7 @@ pub(crate) fn after_a_takeover() -> Instance {
         from,
         to,
         cause,
-        group: None,
+        detail: None,
     });
     i
 }
