@@ -15,13 +15,13 @@ use super::single_router::RouterArgs;
 use super::{client, handover};
 use crate::config::split_brain_mode::Mode;
 
-/// Fail over virtual IP addresses between hosts with VRRP version 2 or 3, configured by keepalived.conf.
+/// Fail over virtual IP addresses between hosts with VRRP version 2 or 3.
 ///
 /// The daemon runs in the foreground and logs to standard error. SIGHUP reloads the configuration. SIGTERM moves the
 /// VIPs to another router and exits.
 #[derive(Debug, Parser)]
 #[command(name = "vrrpd", version, args_conflicts_with_subcommands = true, subcommand_negates_reqs = true)]
-#[command(after_help = "Example: vrrpd --config /etc/keepalived/keepalived.conf")]
+#[command(after_help = "Example: vrrpd --interface ens192 --vrid 51 --priority 100 --vip 192.168.15.111")]
 pub(super) struct Cli {
     #[command(subcommand)]
     pub(super) subcommand: Option<Subcommands>,
@@ -141,6 +141,11 @@ pub(super) struct InstanceArgs {
 
 #[derive(Debug, Args)]
 pub(super) struct DaemonArgs {
+    #[command(flatten)]
+    pub(super) router: RouterArgs,
+    /// Lower an instance's priority while tcpcheck finds no healthy real server for its VIPs
+    #[arg(long)]
+    pub(super) follow_checks: bool,
     /// Run the vrrp_instance blocks of this keepalived.conf
     #[arg(long, short = 'f', value_name = "FILE", required_unless_present_any = ["interface", "default_config"])]
     pub(super) config: Option<PathBuf>,
@@ -154,9 +159,6 @@ pub(super) struct DaemonArgs {
     pub(super) id: ConfigId,
     #[command(flatten)]
     pub(super) braces: BraceTolerance,
-    /// Lower an instance's priority while tcpcheck finds no healthy real server for its VIPs
-    #[arg(long)]
-    pub(super) follow_checks: bool,
     /// Whether to probe for a second master with ARP and repair the cause [default: $VRRPD_SPLIT_BRAIN, else repair]
     #[arg(long, value_name = "MODE")]
     pub(super) split_brain: Option<Mode>,
@@ -177,8 +179,6 @@ pub(super) struct DaemonArgs {
     pub(super) verbose: u8,
     #[command(flatten)]
     pub(super) target: SocketArgs,
-    #[command(flatten)]
-    pub(super) router: RouterArgs,
 }
 
 /// Validates a daemon's name, which becomes part of its file names.
