@@ -83,6 +83,12 @@ pub(crate) fn fit_line(line: &str, indent: usize) -> String {
     }
 }
 
+/// Like [`fit_line`], but help has at most 80 columns, also in a pipe.
+pub(crate) fn help_line(line: &str, indent: usize) -> String {
+    let columns = terminal::size(stdout()).map_or(80, |(columns, _)| columns.min(80));
+    wrap(line, columns.into(), indent).join("\n") + "\n"
+}
+
 /// Writes a value as one line of JSON.
 pub(crate) fn json_line(out: &mut impl Write, value: &impl serde::Serialize) -> io::Result<()> {
     serde_json::to_writer(&mut *out, value)?;

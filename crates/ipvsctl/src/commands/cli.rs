@@ -12,7 +12,7 @@ use super::{
     apply, check, completions, connections, drain, export, hash_check, list, metrics, settings, top,
 };
 use crate::error::Failure;
-use crate::output::{Results, fit_line, print_error};
+use crate::output::{Results, help_line, print_error};
 
 const TOOL: &str = "ipvsctl";
 /// The usage lines for subcommands and for ipvsadm-style options.
@@ -94,7 +94,7 @@ fn list() -> Vec<(String, String)> {
 /// Returns the usage lines and the list of subcommands for `ipvsctl -h`.
 pub(crate) fn help() -> String {
     let rows: String =
-        list().iter().map(|(name, about)| fit_line(&format!("  {name:<13}{about}"), 15)).collect();
+        list().iter().map(|(name, about)| help_line(&format!("  {name:<13}{about}"), 15)).collect();
     format!("Usage: {USAGE}\n\nSubcommands (see 'ipvsctl SUBCOMMAND --help')\n{rows}\n")
 }
 

@@ -3,7 +3,7 @@
 use lvs_core::ipvs::scheduler;
 
 use crate::ipvsadm::program_name::ProgramName;
-use crate::output::fit_line;
+use crate::output::help_line;
 
 const DESCRIPTION_COLUMN: usize = 28;
 
@@ -27,7 +27,7 @@ pub(crate) fn help(out: &mut String, program: ProgramName, subcommand_help: fn()
         out.push_str(&subcommand_help());
     }
     for line in TEXT.replace("SCHEDULERS", &schedulers().join(" ")).lines() {
-        out.push_str(&fit_line(line, DESCRIPTION_COLUMN));
+        out.push_str(&help_line(line, DESCRIPTION_COLUMN));
     }
 }
 
