@@ -2,6 +2,7 @@
 
 mod example_scripts;
 mod invalid_config;
+mod json_keys;
 mod metrics_listen;
 mod readme;
 mod scripting;
