@@ -1,29 +1,36 @@
-//! The input of the diagnosis, with one module for each source, and the questions that combine several sources.
+//! The input of the diagnosis, with one type for each source, and the questions that combine several sources.
 
-mod configuration;
-mod daemons;
-mod ipvs;
-mod observed;
-mod probes;
-
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
+use std::path::PathBuf;
 
+use lvs_core::addr::{Endpoint, Family};
+use lvs_core::conf::model::{Check, Command, Instance, Notify, VirtualServer};
+use lvs_core::conf::{Config, Place};
+use lvs_core::ipvs::Stats;
+use lvs_core::ipvs::table::{Protocol, ServiceKey};
 use lvs_core::runtime::firewall::{Action, Field, Rule, Ruleset};
-use lvs_protocol::rs_prep::CheckReport;
+use lvs_core::runtime::notify::NotifyFailure;
+use lvs_core::sys::process::deployment::Deployment;
+use lvs_protocol::config_source::ConfigSource;
+use lvs_protocol::findings::{Setting, Severity};
+use lvs_protocol::rs_prep::{CheckReport, Holder, ProbeReport};
+use lvs_protocol::tcpcheck::ServiceName;
 pub(crate) use lvs_protocol::tcpcheck::{
     Server as CheckedServer, Service as CheckedService, Status as CheckStatus,
 };
 pub(crate) use lvs_protocol::vrrpd::Report as VrrpStatus;
-use lvs_protocol::vrrpd::Router;
+use lvs_protocol::vrrpd::{Router, State};
+use serde::Deserialize;
 
-pub(crate) use self::configuration::{ConfigFinding, Configuration};
-pub(crate) use self::daemons::{Daemon, Daemons};
-pub(crate) use self::ipvs::{Ipvs, Table, TableServer, TableService};
-pub(crate) use self::observed::{Failure, Observed};
-pub(crate) use self::probes::{Finding, Probe, Probes};
+use crate::code::Code;
+use crate::config_summary::ConfigSummary;
+use crate::observe::connections::Entry;
 use crate::observe::network::Network;
+use crate::observe::programs::Privileges;
+use crate::observe::requests::Answer;
 use crate::observe::sockets::Sockets;
+use crate::problem::Subject;
 
 /// Everything that is known about this host.
 #[derive(Debug, Default)]
@@ -84,5 +91,388 @@ impl Evidence {
     pub(crate) fn balanced_vips(&self) -> BTreeSet<IpAddr> {
         let configured = self.config.summary.services.values().filter_map(|service| service.vip);
         configured.chain(self.ipvs.services().iter().flat_map(|service| self.vips_of(service))).collect()
+    }
+}
+
+#[derive(Debug, Default)]
+pub(crate) enum Observed<T> {
+    Seen(T),
+    Failed(Failure),
+    /// The observation does not apply to this host.
+    #[default]
+    Skipped,
+}
+
+impl<T> Observed<T> {
+    pub(crate) fn get(&self) -> Option<&T> {
+        let Self::Seen(value) = self else { return None };
+        Some(value)
+    }
+
+    pub(crate) fn failure(&self) -> Option<&Failure> {
+        let Self::Failed(failure) = self else { return None };
+        Some(failure)
+    }
+}
+
+impl<T> Observed<Vec<T>> {
+    /// Returns the items that were seen. Use [`Self::get`] to conclude anything from their absence.
+    pub(crate) fn items(&self) -> &[T] {
+        self.get().map_or(&[], Vec::as_slice)
+    }
+}
+
+impl<T> From<Result<T, Failure>> for Observed<T> {
+    fn from(result: Result<T, Failure>) -> Self {
+        result.map_or_else(Self::Failed, Self::Seen)
+    }
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct Failure {
+    pub command: String,
+    pub reason: String,
+    pub timed_out: bool,
+}
+
+impl Failure {
+    pub(crate) fn new(command: &str, reason: String) -> Self {
+        Self { command: command.to_owned(), reason, timed_out: false }
+    }
+
+    pub(crate) fn timeout(command: &str) -> Self {
+        Self { timed_out: true, ..Self::new(command, "no answer in time".to_owned()) }
+    }
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Configuration {
+    /// The path of keepalived.conf or of the IPVS rules.
+    pub file: String,
+    pub is_file_read: bool,
+    /// True if `file` is that of `tcpcheck watch --rules`. The services of `model` then are those of its running table.
+    pub has_rules: bool,
+    pub has_unsaved_changes: bool,
+    /// True if vrrpd gets its instance from options. That part of `model` then comes from its status.
+    pub has_vrrp_options: bool,
+    pub model: Observed<Config>,
+    /// The summary of `model`; empty without one.
+    pub summary: ConfigSummary,
+    pub findings: Observed<Vec<ConfigFinding>>,
+}
+
+impl Configuration {
+    pub(crate) fn instances(&self) -> &[Instance] {
+        self.model.get().map_or(&[], |model| &model.instances)
+    }
+
+    pub(crate) fn virtual_servers(&self) -> &[VirtualServer] {
+        self.model.get().map_or(&[], |model| &model.virtual_servers)
+    }
+
+    pub(crate) fn instance(&self, name: &str) -> Option<&Instance> {
+        self.instances().iter().find(|instance| *instance.name == name)
+    }
+
+    /// Returns the name of the VRRP instance that moves `vip`.
+    pub(crate) fn instance_of(&self, vip: IpAddr) -> Option<&str> {
+        Some(&self.summary.instances.iter().find(|instance| instance.vips.contains(&vip))?.name)
+    }
+
+    /// Returns the addresses of all VRRP instances.
+    pub(crate) fn vips(&self) -> impl Iterator<Item = IpAddr> {
+        self.summary.instances.iter().flat_map(|instance| &instance.vips).copied()
+    }
+
+    /// Returns true if vrrpd or tcpcheck has work to do.
+    pub(crate) fn needs(&self, daemon: &str) -> bool {
+        match daemon {
+            "vrrpd" => self.has_vrrp_options || !self.instances().is_empty(),
+            _ => self.has_rules || self.summary.has_checks,
+        }
+    }
+
+    /// Returns true unless a VRRP instance certainly has no virtual MAC address.
+    pub(crate) fn may_have_vmac(&self, name: &str) -> bool {
+        self.instance(name).is_none_or(|config| config.vmac.is_some() || *config.vmac_addresses)
+    }
+
+    /// Returns the unicast peers of a VRRP instance.
+    pub(crate) fn peers_of(&self, name: &str) -> BTreeSet<IpAddr> {
+        let instance = self.summary.instances.iter().find(|instance| instance.name == name);
+        instance.map(|instance| instance.peers.clone()).unwrap_or_default()
+    }
+
+    /// Returns the notify scripts of all instances and sync groups.
+    pub(crate) fn notify_scripts(&self) -> Vec<&Notify> {
+        let Some(model) = self.model.get() else { return Vec::new() };
+        let groups = model.sync_groups.iter().map(|group| &group.notify);
+        model.instances.iter().map(|instance| &instance.notify).chain(groups).collect()
+    }
+
+    /// Returns the health checks of a real server.
+    pub(crate) fn checks_of(&self, server: &Subject) -> Vec<&Check> {
+        let servers = self.virtual_servers().iter().flat_map(|service| &service.real_servers);
+        servers.filter(|real| server.is_server(*real.endpoint)).flat_map(|real| &real.checks).collect()
+    }
+
+    /// Returns the finding that says why a script cannot run.
+    pub(crate) fn rejection(&self, command: &Command) -> Option<&ConfigFinding> {
+        let line = command.argv.place.line;
+        self.findings.items().iter().find(|finding| finding.code == Code::NoProgram && finding.line == line)
+    }
+}
+
+/// One finding in the JSON output of `tcpcheck check`.
+#[derive(Debug, Deserialize)]
+pub(crate) struct ConfigFinding {
+    pub code: Code,
+    pub severity: Severity,
+    pub file: String,
+    pub line: u32,
+    pub message: String,
+    pub help: Option<String>,
+    /// The script of this line, if it lacks the execute permission.
+    #[serde(skip)]
+    pub unexecutable_script: Option<PathBuf>,
+}
+
+impl ConfigFinding {
+    pub(crate) fn is_at(&self, config: &Config, place: Place) -> bool {
+        self.line == place.line && config.files.name(place.file) == self.file
+    }
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Daemons {
+    /// Which of them run in this network namespace.
+    pub running: BTreeSet<&'static str>,
+    pub deployment: Deployment,
+    pub privileges: Privileges,
+    /// The `--socket` option that selects a daemon, if it needs one.
+    pub socket_options: BTreeMap<&'static str, String>,
+    /// The process ID of each daemon that has a mount namespace of its own.
+    pub isolated: BTreeMap<&'static str, u32>,
+    /// True if the systemd unit that runs vrrpd is masked.
+    pub is_masked: bool,
+    /// Why the last start of vrrpd failed.
+    pub start_failure: Option<String>,
+    /// An earlier sample of `vrrp`, which shows the counters that are still increasing.
+    pub vrrp_before: Option<VrrpStatus>,
+    pub vrrp: Observed<VrrpStatus>,
+    pub checks: Observed<CheckStatus>,
+}
+
+impl Daemons {
+    /// Returns the latest status of the VRRP instances.
+    pub(crate) fn instances(&self) -> &[Router] {
+        self.vrrp.get().or(self.vrrp_before.as_ref()).map_or(&[], |status| &status.instances)
+    }
+
+    pub(crate) fn instance(&self, name: &str) -> Option<&Router> {
+        self.instances().iter().find(|instance| instance.name == name)
+    }
+
+    /// Returns the earlier status of an instance, or `now` if there is none.
+    pub(crate) fn earlier<'a>(&'a self, now: &'a Router) -> &'a Router {
+        let Some(before) = &self.vrrp_before else { return now };
+        before.instances.iter().find(|instance| instance.name == now.name).unwrap_or(now)
+    }
+
+    /// Returns the master of an instance whose backup this host is.
+    pub(crate) fn master_of(&self, name: &str) -> Option<IpAddr> {
+        let instance = self.instance(name)?;
+        if instance.state == State::Backup { instance.master } else { None }
+    }
+
+    /// Returns true if a VIP moved during this run, so that probes may have found it on two hosts or on none.
+    pub(crate) fn is_failing_over(&self) -> bool {
+        self.instances().iter().any(|now| now.state != self.earlier(now).state || now.state == State::Leaving)
+    }
+
+    pub(crate) fn checked_services(&self) -> &[CheckedService] {
+        self.checks.get().map_or(&[], |status| &status.services)
+    }
+
+    pub(crate) fn checked_servers(&self) -> impl Iterator<Item = &CheckedServer> {
+        self.checked_services().iter().flat_map(|service| &service.servers)
+    }
+
+    /// Returns the common status of vrrpd or tcpcheck, if that daemon has answered.
+    pub(crate) fn status(&self, name: &str) -> Option<Daemon<'_>> {
+        let (config, notify) = match name {
+            "vrrpd" => self.vrrp.get().map(|status| (&status.config, &status.notify))?,
+            _ => self.checks.get().map(|status| (&status.config, &status.notify))?,
+        };
+        Some(Daemon { config: ConfigSource::of(config.as_ref()), notify_failures: &notify.notify_failures })
+    }
+}
+
+/// The status fields that both vrrpd and tcpcheck report.
+pub(crate) struct Daemon<'a> {
+    pub config: Option<ConfigSource>,
+    pub notify_failures: &'a [NotifyFailure],
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Ipvs {
+    /// True if IPVS is needed, but is neither in the kernel nor among the modules that this host can load.
+    pub is_missing: bool,
+    pub table: Observed<Table>,
+    pub settings: Observed<Vec<Setting<Code>>>,
+    /// Samples of the connection table, from before and after the probes.
+    pub earlier_connections: Observed<Vec<Entry>>,
+    pub connections: Observed<Vec<Entry>>,
+}
+
+impl Ipvs {
+    pub(crate) fn services(&self) -> &[TableService] {
+        self.table.get().map_or(&[], |table| &table.services)
+    }
+
+    pub(crate) fn timeouts(&self) -> Timeouts {
+        self.table.get().map(|table| table.timeouts).unwrap_or_default()
+    }
+
+    pub(crate) fn setting(&self, name: &Code) -> Option<i64> {
+        Some(self.settings.items().iter().find(|setting| setting.name == *name)?.value.into())
+    }
+}
+
+/// The JSON output of `ipvsctl list`.
+#[derive(Debug, Default, Deserialize)]
+pub(crate) struct Table {
+    pub daemons: Vec<serde::de::IgnoredAny>,
+    pub services: Vec<TableService>,
+    pub timeouts: Timeouts,
+}
+
+/// The timeouts of connections, in seconds.
+#[derive(Clone, Copy, Debug, Default, Deserialize)]
+pub(crate) struct Timeouts {
+    pub tcp: u64,
+    pub tcp_fin: u64,
+    pub udp: u64,
+}
+
+#[derive(Debug, Deserialize)]
+pub(crate) struct TableService {
+    pub protocol: Option<String>,
+    pub address: Option<IpAddr>,
+    pub port: Option<u16>,
+    pub mark: Option<u32>,
+    pub family: Option<String>,
+    #[serde(default)]
+    pub scheduler: String,
+    /// The first is the fallback flag of `sh` and `mh`.
+    #[serde(default)]
+    pub scheduler_flags: [bool; 3],
+    pub persistence: Option<serde::de::IgnoredAny>,
+    pub servers: Vec<TableServer>,
+    #[serde(default)]
+    pub stats: Stats,
+}
+
+impl TableService {
+    pub(crate) fn name(&self) -> String {
+        let family = if self.is_ipv6() { Family::Inet6 } else { Family::Inet };
+        let key = match self.endpoint() {
+            Some(vip) => ServiceKey::Addr { protocol: self.protocol(), vip },
+            None => ServiceKey::Mark { mark: self.mark.unwrap_or(0), family },
+        };
+        ServiceName::Single(key).to_string()
+    }
+
+    pub(crate) fn endpoint(&self) -> Option<Endpoint> {
+        Some(Endpoint::new(self.address?, self.port?))
+    }
+
+    pub(crate) fn is_ipv6(&self) -> bool {
+        self.family.as_deref() == Some("inet6")
+    }
+
+    /// A firewall mark counts as TCP.
+    pub(crate) fn protocol(&self) -> Protocol {
+        match self.protocol.as_deref() {
+            Some("udp") => Protocol::Udp,
+            Some("sctp") => Protocol::Sctp,
+            _ => Protocol::Tcp,
+        }
+    }
+
+    /// Returns the real server of a connection, if it is still in the table.
+    pub(crate) fn server_of(&self, entry: &Entry) -> Option<&TableServer> {
+        self.servers.iter().find(|server| server.has(entry))
+    }
+
+    pub(crate) fn covers(&self, entry: &Entry) -> bool {
+        self.address == Some(entry.vip.addr)
+            && self.protocol.as_ref() == Some(&entry.protocol)
+            && self.port.is_some_and(|port| port == 0 || port == entry.vip.port)
+    }
+}
+
+#[derive(Debug, Deserialize)]
+pub(crate) struct TableServer {
+    pub address: IpAddr,
+    pub port: u16,
+    pub forward: String,
+    pub weight: u32,
+    pub upper_threshold: u64,
+    pub active_connections: u64,
+    pub inactive_connections: u64,
+    #[serde(default)]
+    pub stats: Stats,
+}
+
+impl TableServer {
+    pub(crate) fn is_nat(&self) -> bool {
+        self.forward == "masq"
+    }
+
+    pub(crate) fn has(&self, entry: &Entry) -> bool {
+        self.address == entry.server.addr
+            && (!self.is_nat() || self.port == 0 || self.port == entry.server.port)
+    }
+
+    pub(crate) fn connections(&self) -> u64 {
+        self.active_connections + self.inactive_connections
+    }
+
+    pub(crate) fn endpoint(&self) -> Endpoint {
+        Endpoint::new(self.address, self.port)
+    }
+}
+
+pub(crate) type Finding = lvs_protocol::findings::Finding<Code, Subject>;
+pub(crate) type Probe = ProbeReport<Finding>;
+
+#[derive(Debug, Default)]
+pub(crate) struct Probes {
+    /// The result of `rs-prep probe` for each VIP. Those beyond the limit are skipped.
+    pub vips: Vec<Observed<Probe>>,
+    /// The interfaces of the master on this network, if it may have several.
+    pub master_interfaces: Vec<Holder>,
+    /// The answer to each SYN for a floating IP, its master, or a real server that is down.
+    pub answers: BTreeMap<Endpoint, Answer>,
+    /// The source address of the packets to each real server that is down.
+    pub sources: BTreeMap<IpAddr, IpAddr>,
+    /// The VIPs on this host whose pings the default gateway does not answer.
+    pub undelivered: BTreeSet<IpAddr>,
+    /// The VIPs that are also on a host that runs no VRRP.
+    pub held_without_vrrp: BTreeSet<IpAddr>,
+}
+
+impl Probes {
+    pub(crate) fn completed(&self) -> impl Iterator<Item = &Probe> {
+        self.vips.iter().filter_map(Observed::get)
+    }
+
+    pub(crate) fn of(&self, vip: IpAddr) -> impl Iterator<Item = &Probe> {
+        self.completed().filter(move |probe| probe.vip == vip)
+    }
+
+    pub(crate) fn has_finding(&self, vip: IpAddr, code: &Code) -> bool {
+        self.of(vip).flat_map(|probe| &probe.findings).any(|finding| finding.code == *code)
     }
 }

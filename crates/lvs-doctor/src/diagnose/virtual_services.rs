@@ -1,23 +1,39 @@
 //! Gives each virtual service its verdict.
-
-mod firewall;
-mod handshakes;
-mod served;
-mod stranded;
+//!
+//! Anyone can cause handshakes that do not complete, so those are never a problem.
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
+use lvs_core::addr::Endpoint;
+use lvs_core::ipvs::table::Protocol;
+use lvs_core::runtime::firewall::{Action, Translation};
+use lvs_core::shell::word;
+use lvs_protocol::rs_prep::PortState;
 use lvs_protocol::vrrpd::State;
 
+use super::client_path::{self, FirstPacket, client_test};
 use super::traffic::Traffic;
-use super::{client_path, vrrp};
+use super::{fixes, vrrp};
 use crate::evidence::{Evidence, TableServer, TableService};
+use crate::floating::DATABASE_PORTS;
+use crate::observe::connections::Entry;
+use crate::observe::requests::Answer;
+use crate::report::Severity::{self, Critical, Note, Warning};
 use crate::report::{Code, Problems, Subject};
 use crate::verdict::Service;
 
 /// Each service is compared with every sampled connection and every problem.
 const MAX_SERVICES: usize = 500;
+/// A connection that has lost its server is a problem for this many seconds after its last packet.
+const MAX_ABANDONED_AGE: u64 = 30;
+/// Linux sends the first TCP keepalive after this time.
+const TCP_KEEPALIVE_SECS: u64 = 7200;
+const DEFAULT_TCP_TIMEOUT_SECS: u64 = 900;
+/// A shorter timeout also breaks slow responses. Sites with short requests choose 30 s on purpose.
+const MIN_TCP_TIMEOUT_SECS: u64 = 15;
+/// A completed connection is evidence for this many seconds.
+const MAX_SUCCESS_AGE: u64 = 10;
 
 pub(super) fn diagnose(evidence: &Evidence, found: &mut Problems) -> Vec<Service> {
     let mut services = Vec::new();
@@ -110,10 +126,305 @@ impl<'a> VirtualService<'a> {
         let problem = found.critical().find(|problem| match problem.code {
             Code::IpvsOff | Code::ConnMax | Code::NfConntrackMax => true,
             Code::Forwarding | Code::ForwardFirewall => self.has_nat(),
-            Code::Firewall => self.first_packet().and_then(client_path::FirstPacket::blocked).is_some(),
+            Code::Firewall => self.first_packet().and_then(FirstPacket::blocked).is_some(),
             _ if problem.subject == subject => true,
             _ => self.servers.iter().any(|server| problem.subject.is_server(server.endpoint())),
         })?;
         Some(&problem.cause)
+    }
+
+    /// Returns `None` for a firewall mark, or if the rules are unknown.
+    fn first_packet(&self) -> Option<FirstPacket<'_>> {
+        FirstPacket::to_vip(self.evidence, self.table.protocol(), self.table.endpoint()?)
+    }
+
+    /// Reports a DNAT rule that takes all clients before IPVS sees them.
+    fn diverted_clients(&self, found: &mut Problems) {
+        let Some(packet) = self.first_packet() else { return };
+        let Translation::Yes(rule) = packet.translation() else { return };
+        if rule.action == Action::Dnat && self.clients.last_success().is_none() {
+            let cause = format!("a NAT rule sends the clients of {} elsewhere ({})", self.name, rule.text);
+            let fix = "iptables -t nat -S  # delete the rule, or limit it to this host's own address";
+            found.add(Critical, Code::Dnat, &self.name, &cause, fix);
+        }
+    }
+
+    fn missing_mark_rule(&self, is_held: bool, found: &mut Problems) {
+        let Some(mark) = self.table.mark else { return };
+        let Some(rules) = self.evidence.mark_rules(mark) else { return };
+        // tc and eBPF programs can set marks too.
+        if !rules.is_empty() || self.table.stats.packets_in_per_second > 0 {
+            return;
+        }
+        let is_ipv6 = self.table.is_ipv6();
+        let vips: Vec<_> = self.evidence.config.vips().filter(|vip| vip.is_ipv6() == is_ipv6).collect();
+        let vip = if let [vip] = vips[..] { vip.to_string() } else { "VIP".to_owned() };
+        let tool = if is_ipv6 { "ip6tables" } else { "iptables" };
+        let cause = format!("no firewall rule sets mark {mark}, so no packet reaches {}", self.name);
+        let fix = format!("{tool} -t mangle -A PREROUTING -d {vip} -j MARK --set-mark {mark}");
+        found.add(if is_held { Critical } else { Warning }, Code::NoMarkRule, &self.name, &cause, &fix);
+    }
+
+    fn stalled_handshakes(&self, found: &mut Problems) {
+        let (name, network) = (&self.name, &self.evidence.network);
+        // The clients on one side of the router, or those of one server, may fail while the others are served.
+        let distant = self.clients.only(|entry| !network.is_on_link(entry.client.addr));
+        let nearby = self.clients.only(|entry| network.is_on_link(entry.client.addr));
+        let mut stalled = distant.stalled().or(nearby.stalled());
+        for server in &self.servers {
+            stalled = stalled.or(self.clients.only(|entry| server.has(entry)).stalled());
+        }
+        let Some(entry) = stalled else { return };
+        let (client, server) = (entry.client.addr, entry.server.addr);
+        let cause = format!("connections to {name} have not completed, such as that of {client} on {server}");
+        if self.has_nat() && network.fixed.iter().any(|(net, _)| net.contains(client) && net.contains(server))
+        {
+            let cause = format!("{cause}: both are on one network, so the replies may bypass the director");
+            found.add(Note, Code::NatLocalClient, name, &cause, &fixes::snat(server));
+        } else {
+            let fix = format!("on {server}: lvs-doctor; ip route get {client}  # if that is a real client");
+            found.add(Note, Code::NoReplies, name, &cause, &fix);
+        }
+    }
+
+    /// Explains connections from this director or from a real server that hang.
+    fn inside_client(&self, found: &mut Problems) -> Option<String> {
+        if !self.inside.is_waiting() {
+            return None;
+        }
+        let entry = self.inside.entries.iter().find(|entry| entry.state == "SYN_RECV")?;
+        let client = entry.client.addr;
+        let role = if self.evidence.network.has(client) { "director" } else { "real server" };
+        let cause = format!("connections from the {role} {client} hang: their replies may bypass IPVS");
+        let fix = if self.has_nat() { fixes::snat(entry.server.addr) } else { self.client_test() };
+        found.add(Note, Code::InsideClient, &self.name, &cause, &fix);
+        Some(cause)
+    }
+
+    /// Reports each reason why clients stay with a failed or removed real server. Returns one of the causes.
+    fn stranded_clients(&self, found: &mut Problems) -> Option<String> {
+        let (mut reported, mut last_cause) = (BTreeSet::new(), None);
+        for entry in &self.clients.entries {
+            let server = entry.server;
+            let finding = match self.table.server_of(entry) {
+                Some(listed) if listed.weight > 0 => continue,
+                Some(listed) => self.at_weight_zero(entry, listed, found.has(&Code::ServerDown, server)),
+                None => self.after_removal(entry, found.has(&Code::ServerDown, server)),
+            };
+            let Some((severity, code, who)) = finding else { continue };
+            if !reported.insert((severity, code.clone())) {
+                continue;
+            }
+            let (why, fix) = match code {
+                Code::UdpInhibit => {
+                    ("it remains in the table at weight 0".to_owned(), self.removal(server, found))
+                }
+                _ => (format!("net.ipv4.vs.{code} is 0"), format!("sysctl -w net.ipv4.vs.{code}=1")),
+            };
+            let cause = format!("{who} of {} stay with the lost server {server}, because {why}", self.name);
+            found.add(severity, code, &self.name, &cause, &fix);
+            last_cause = Some(cause);
+        }
+        last_cause
+    }
+
+    /// Returns the severity, the code and the kind of client for a connection whose server has weight 0.
+    fn at_weight_zero(
+        &self,
+        entry: &Entry,
+        server: &TableServer,
+        is_down: bool,
+    ) -> Option<(Severity, Code, &str)> {
+        let (network, addr) = (&self.evidence.network, server.address);
+        if entry.client.port == 0 {
+            let code = Code::ExpireQuiescentTemplate;
+            let is_kept = is_down && self.evidence.ipvs.setting(&code) == Some(0);
+            return is_kept.then_some((Critical, code, "persistent clients"));
+        }
+        let is_gone = !self.is_local(server)
+            && network.links_to(addr).next().is_some()
+            && !network.neighbours.contains(&addr)
+            && server.stats.packets_in > server.stats.packets_out;
+        match entry.state.as_str() {
+            "UDP" if is_down || is_gone && self.is_recent(entry) => {
+                Some((Warning, Code::UdpInhibit, "UDP clients"))
+            }
+            "SYN_RECV" | "CLOSE" if is_down && network.keeps_server_on_port_reuse => {
+                Some((Critical, Code::ConnReuseMode, "clients that reuse a port"))
+            }
+            _ => None,
+        }
+    }
+
+    /// Returns the finding for a connection whose server is no longer in the table.
+    fn after_removal(&self, entry: &Entry, is_down: bool) -> Option<(Severity, Code, &str)> {
+        let (evidence, code) = (self.evidence, Code::ExpireNodestConn);
+        let mut checked = evidence.daemons.checked_servers().filter_map(|server| server.address.parse().ok());
+        let is_abandoned = self.is_recent(entry) && !checked.any(|at: Endpoint| at.addr == entry.server.addr);
+        if !is_down && !is_abandoned || entry.client.port == 0 || evidence.ipvs.setting(&code) == Some(1) {
+            return None;
+        }
+        // A server that still works was probably taken out on purpose, and only the hanging clients are a surprise.
+        let works = !is_down || evidence.probes.answers.get(&entry.server) == Some(&Answer::Accepted);
+        match entry.state.as_str() {
+            "UDP" => Some((Warning, code, "UDP clients")),
+            "ESTABLISHED" => Some((if works { Warning } else { Note }, code, "open connections")),
+            _ => None,
+        }
+    }
+
+    fn is_recent(&self, entry: &Entry) -> bool {
+        let timeouts = self.evidence.ipvs.timeouts();
+        entry.expires + MAX_ABANDONED_AGE >= if entry.state == "UDP" { timeouts.udp } else { timeouts.tcp }
+    }
+
+    /// Returns the fix that takes a server of weight 0 out of a UDP service.
+    fn removal(&self, server: Endpoint, found: &Problems) -> String {
+        if found.has(&Code::ServerDown, server) && !self.evidence.config.has_rules {
+            return fixes::edit(self.evidence, "remove inhibit_on_failure from this service");
+        }
+        let family = if self.table.is_ipv6() { " -6" } else { "" };
+        let service = match self.table.endpoint() {
+            Some(to) => format!("-u {}", word(&to.to_string())),
+            None => format!("-f {}{family}", self.table.mark.unwrap_or(0)),
+        };
+        let server = server.to_string();
+        format!("sysctl -w net.ipv4.vs.expire_nodest_conn=1 && ipvsctl -d {service} -r {}", word(&server))
+    }
+
+    /// Points out the idle timeout if it is short, or the clients seem to keep idle connections. An expired one leaves no trace.
+    fn idle_connections(&self, found: &mut Problems) {
+        let (name, timeout) = (&self.name, self.evidence.ipvs.timeouts().tcp);
+        let has_idle =
+            self.clients.entries.iter().any(|e| e.state == "ESTABLISHED" && e.expires < timeout / 2);
+        let is_database = DATABASE_PORTS.contains(&self.table.port.unwrap_or(0));
+        let needed = if has_idle || is_database { TCP_KEEPALIVE_SECS } else { DEFAULT_TCP_TIMEOUT_SECS };
+        if self.table.protocol() == Protocol::Tcp && timeout < needed {
+            let cause = format!("IPVS forgets a connection to {name} that is idle for {timeout} s");
+            let fix = if self.evidence.config.has_rules {
+                "ipvsctl --set 7500 0 0  # at each boot, unless clients send keepalives".to_owned()
+            } else {
+                fixes::edit(self.evidence, "add lvs_timeouts tcp 7500, unless clients send keepalives")
+            };
+            let resets_clients = timeout < MIN_TCP_TIMEOUT_SECS && self.table.stats.connections > 0;
+            found.add(if resets_clients { Warning } else { Note }, Code::IdleTimeout, name, &cause, &fix);
+        }
+    }
+
+    fn without_problem(&self, found: &mut Problems) -> Service {
+        if let Some(served) = self.recent_client(true) {
+            return served;
+        }
+        let limit = self.limit(found);
+        if let Some(served) = self.recent_client(false) {
+            return served;
+        }
+        for flow in self.clients.entries.iter().filter(|entry| entry.state == "UDP") {
+            if !self.servers.iter().any(|server| server.has(flow)) {
+                return self
+                    .not_tested(&format!("UDP clients stay with {}, which is out of use", flow.server));
+            }
+        }
+        if self.table.protocol() == Protocol::Udp
+            && self.has_nat()
+            && self.table.stats.packets_out_per_second > 0
+        {
+            let is_distant =
+                self.clients.entries.iter().any(|e| !self.evidence.network.is_on_link(e.client.addr));
+            return Service::served_client(
+                &self.name,
+                is_distant,
+                "is active, and replies pass this director",
+            );
+        }
+        match limit.or(self.gap_in_probes()) {
+            Some(reason) => self.not_tested(&reason),
+            None => Service::served(&self.name, "each real server in the table accepts a SYN from here"),
+        }
+    }
+
+    /// Returns a verdict if the latest client from beyond this host's networks, or else from within them, has connected.
+    fn recent_client(&self, is_distant: bool) -> Option<Service> {
+        let clients = self.clients.only(|e| self.evidence.network.is_on_link(e.client.addr) != is_distant);
+        let age = clients.last_success()?;
+        if age > MAX_SUCCESS_AGE || clients.last_attempt().is_some_and(|attempt| attempt < age) {
+            return None;
+        }
+        Some(Service::served_client(&self.name, is_distant, &format!("was active {age} s ago")))
+    }
+
+    /// Describes what may keep some clients from the service.
+    fn limit(&self, found: &mut Problems) -> Option<String> {
+        let evidence = self.evidence;
+        let replies_here = self.has_nat() || self.servers.iter().any(|server| self.is_local(server));
+        let nearby_wait =
+            self.clients.only(|entry| evidence.network.is_on_link(entry.client.addr)).is_waiting();
+        let mut limits = Vec::from_iter(self.first_packet().and_then(FirstPacket::source_limit));
+        for &vip in &self.vips {
+            limits.extend(client_path::undelivered(evidence, vip, found));
+            if !nearby_wait {
+                limits.extend(client_path::distant_clients(&evidence.network, vip, replies_here, found));
+            }
+            // That is normal with ECMP or Kubernetes, but the clients may go there.
+            if let Some(other) = evidence.probes.of(vip).find_map(|probe| probe.answers.first()) {
+                limits.push(format!("{} answers for {vip} on this network", other.mac));
+            }
+            if client_path::is_for_this_host(evidence, vip) {
+                limits.push("the VIP is on no interface, so only this host can use it".to_owned());
+            }
+        }
+        limits.into_iter().next()
+    }
+
+    /// Returns the reason why the probes do not prove that a client is served, if there is one.
+    fn gap_in_probes(&self) -> Option<String> {
+        let gap = if self.table.protocol() != Protocol::Tcp {
+            format!("none can be simulated for {}", self.table.protocol())
+        } else if self.evidence.rules.get().is_none() {
+            "the firewall rules cannot be listed".to_owned()
+        } else if self.vips.is_empty() {
+            "no rule names the mark's VIP".to_owned()
+        } else if self.first_packet().is_some_and(|packet| packet.translation() != Translation::No) {
+            "a NAT rule may send them elsewhere".to_owned()
+        } else {
+            let server = self.servers.iter().find(|server| !self.is_proven(server))?;
+            format!("no probe shows that {} would serve one", server.address)
+        };
+        Some(format!("no client is known to be served, and {gap}"))
+    }
+
+    /// Returns true if a probe has shown that the server accepts a client's SYN, and that its reply finds its way.
+    fn is_proven(&self, server: &TableServer) -> bool {
+        if self.is_local(server) {
+            let to = if server.is_nat() { Some(server.address) } else { self.table.address };
+            let Some((to, sockets)) = to.zip(self.evidence.sockets.get()) else { return false };
+            let mut listeners = sockets.listeners.iter().filter(|l| l.protocol == Protocol::Tcp);
+            return listeners.any(|listener| listener.at.port == server.port && listener.covers(to));
+        }
+        let mut is_proven = false;
+        for probe in self.vips.iter().flat_map(|vip| self.evidence.probes.of(*vip)) {
+            for tested in probe.servers.iter().filter(|s| s.rip == server.address).flat_map(|s| &s.ports) {
+                is_proven |=
+                    tested.vip == PortState::Open && self.table.port.unwrap_or(tested.port) == tested.port;
+            }
+            for routed in
+                probe.routed.iter().filter(|r| Subject::Endpoint(r.server).is_server(server.endpoint()))
+            {
+                is_proven |= routed.client == Some(PortState::Open);
+                is_proven |= routed.rip == Some(PortState::Open) && routed.replies_return == Some(true);
+            }
+        }
+        is_proven
+    }
+
+    fn not_tested(&self, reason: &str) -> Service {
+        Service::not_tested(&self.name, reason, &self.client_test())
+    }
+
+    fn client_test(&self) -> String {
+        let Some(vip) = self.vips.first() else {
+            return "after a client has connected: lvs-doctor".to_owned();
+        };
+        client_test(self.table.protocol(), Endpoint::new(*vip, self.table.port.unwrap_or(0)))
     }
 }
