@@ -42,6 +42,13 @@ release!(bfef0b3c:
 // Commit 4ef773bb. Its other files are identical to those of bfef0b3c.
 release!(v0_2_0: vrrpd_removes_leftovers_and_keeps_released_instances, vrrpd_record_replays);
 
+// Its other files are identical to those of bfef0b3c.
+release!(f7a29162:
+    vrrpd_removes_leftovers_and_keeps_released_instances,
+    vrrpd_removes_static_leftovers,
+    vrrpd_record_replays,
+);
+
 /// Returns the command line for the run before the upgrade. It uses the released binary if `LVS_LAB_RELEASED` is set,
 /// which is how that release's files are recorded.
 fn pre_upgrade_command(line: &str) -> String {
