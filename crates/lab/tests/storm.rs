@@ -85,6 +85,14 @@ fn every_cluster_layout_converges() {
     );
 }
 
+#[test]
+fn directors_with_a_rules_file_converge() {
+    assert_first_seeds_pass(
+        Mode::Rules,
+        &[|s| [" weight d", " kill "].iter().all(|step| s.to_string().contains(step))],
+    );
+}
+
 /// The second address must not keep the instance master without its VIP.
 #[test]
 fn untracked_vip_returns_with_the_address_of_a_host_that_has_a_static_one() {

@@ -32,6 +32,8 @@ enum Command {
     Vrrp(Seeds),
     /// Play schedules with the full cluster
     Cluster(Seeds),
+    /// Play schedules with directors that have a rules file and options
+    Rules(Seeds),
     /// Compare floating IPs with keepalived
     Diff(Seeds),
     /// Compare load balancers with keepalived
@@ -106,6 +108,7 @@ fn main() -> Result<ExitCode> {
     let passed = match command {
         Command::Vrrp(seeds) => seeds::play(&seeds::schedules(Mode::Vrrp, &seeds), &options),
         Command::Cluster(seeds) => seeds::play(&seeds::schedules(Mode::Cluster, &seeds), &options),
+        Command::Rules(seeds) => seeds::play(&seeds::schedules(Mode::Rules, &seeds), &options),
         Command::Diff(seeds) => seeds::play(&seeds::schedules(Mode::Diff, &seeds), &options),
         Command::DiffCluster(seeds) => seeds::play(&seeds::schedules(Mode::DiffCluster, &seeds), &options),
         Command::Replay { schedules } => {

@@ -29,7 +29,7 @@ pub(super) fn check(expected: &Expected, snapshots: &[Snapshot], stable_for: Dur
         for snapshot in snapshots {
             if let Some(status) = snapshot.instance(&expected.settings, instance) {
                 found.extend(check_released(expected, snapshot.director, instance, status));
-                found.extend(check_state(expected, snapshot.director, instance, status, stable_for));
+                found.extend(check_state(expected, snapshot, instance, status, stable_for));
             }
         }
         found.extend(check_master(expected, snapshots, instance));
@@ -53,17 +53,18 @@ fn check_released(
 
 fn check_state(
     expected: &Expected,
-    director: Director,
+    snapshot: &Snapshot,
     instance: Instance,
     InstanceStatus { name, state, age, priority, unset, .. }: &InstanceStatus,
     stable_for: Duration,
 ) -> Option<Violation> {
+    let director = snapshot.director;
     let states: &[&str] = if expected.is_in_fault(director) {
         &["FAULT", "RELEASED"]
     } else {
         &["MASTER", "BACKUP", "RELEASED"]
     };
-    let expected_priority = expected.effective_priority(director, instance);
+    let expected_priority = expected.effective_priority(snapshot, instance);
     let holds = states.contains(&state.as_str())
         && *age >= stable_for.as_secs_f64()
         && *priority == expected_priority
@@ -88,11 +89,11 @@ fn check_master(expected: &Expected, snapshots: &[Snapshot], instance: Instance)
     let is_released =
         |s: &Snapshot| s.instance(settings, instance).is_some_and(|status| status.state == "RELEASED");
     let eligible = snapshots.iter().filter(|s| !is_released(s) && !expected.is_in_fault(s.director));
-    let mut best: Vec<_> = eligible.map(|s| s.director).collect();
-    let highest = best.iter().map(|d| expected.effective_priority(*d, instance)).max();
-    best.retain(|d| {
-        settings.is_on("nopreempt") || Some(expected.effective_priority(*d, instance)) == highest
-    });
+    let highest = eligible.clone().map(|s| expected.effective_priority(s, instance)).max();
+    let may_win = |s: &&Snapshot| {
+        settings.is_on("nopreempt") || Some(expected.effective_priority(s, instance)) == highest
+    };
+    let best: Vec<_> = eligible.filter(may_win).map(|s| s.director).collect();
     let masters: Vec<_> =
         snapshots.iter().filter(|s| s.is_master(settings, instance)).map(|s| s.director).collect();
     let holds = match masters[..] {

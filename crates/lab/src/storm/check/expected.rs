@@ -5,6 +5,7 @@
 
 use std::collections::BTreeSet;
 
+use super::Snapshot;
 use crate::storm::plan::{
     Director, DrainMode, Instance, Layout, Node, SCRIPT_WEIGHT, Server, Setting, Settings, Software, Tracking,
 };
@@ -66,6 +67,8 @@ pub(crate) struct Expected {
     service_is_down: [bool; 3],
     /// By director and server: true once something has happened that may end a manual change.
     manual_may_end: [[bool; 3]; 3],
+    /// The same by director for [`Layout::Rules`], where no fault of a server, a daemon or the network ends one.
+    running_table_may_revert: [bool; 3],
     was_grouped: bool,
     instances_changed: bool,
 }
@@ -78,6 +81,7 @@ impl Expected {
             orders: Default::default(),
             service_is_down: [false; 3],
             manual_may_end: [[false; 3]; 3],
+            running_table_may_revert: [false; 3],
             instances_changed: false,
         }
     }
@@ -89,6 +93,7 @@ impl Expected {
             }
         }
         self.settings.set(setting);
+        self.running_table_may_revert.fill(true);
         self.was_grouped |= self.settings.is_on("group");
         match setting.name().split_once('.').unwrap_or((setting.name(), "")) {
             ("group", _) | ("renamed" | "has", "A" | "B" | "C") => self.change_instances(),
@@ -136,7 +141,7 @@ impl Expected {
     }
 
     /// Records a drain, or its end if `mode` is `None`. Either one cancels a manual weight change or deletion of the
-    /// server.
+    /// server, except in a running table.
     pub(crate) fn set_drained(
         &mut self,
         director: Director,
@@ -146,7 +151,9 @@ impl Expected {
     ) {
         let orders = &mut self.orders[director as usize];
         orders.drained[server as usize].update(mode, outcome);
-        orders.manual[server as usize].update(ManualChange::None, outcome);
+        if self.settings.layout() != Layout::Rules {
+            orders.manual[server as usize].update(ManualChange::None, outcome);
+        }
     }
 
     /// Records a manual weight, or a manual deletion if `weight` is `None`.
@@ -158,7 +165,9 @@ impl Expected {
         outcome: Outcome,
     ) {
         let change = weight.map_or(ManualChange::Deleted, ManualChange::Weight);
-        let may_be_ignored = outcome == Outcome::Accepted && self.may_be_drained(director, server);
+        let may_be_ignored = outcome == Outcome::Accepted
+            && self.settings.layout() != Layout::Rules
+            && self.may_be_drained(director, server);
         let outcome = if may_be_ignored { Outcome::Unknown } else { outcome };
         self.orders[director as usize].manual[server as usize].update(change, outcome);
     }
@@ -191,6 +200,11 @@ impl Expected {
         }
     }
 
+    /// Records that the rules file has changed, or that the running table cannot be saved.
+    pub(crate) fn disturb_running_table(&mut self, director: Director) {
+        self.running_table_may_revert[director as usize] = true;
+    }
+
     pub(crate) fn may_be_released(&self, director: Director) -> bool {
         self.orders(director).released.iter().any(|allowed| allowed.0.contains(&true))
     }
@@ -217,7 +231,11 @@ impl Expected {
             return [ManualChange::None].into();
         }
         let mut changes = self.orders(director).manual[server as usize].0.clone();
-        changes.extend(self.manual_may_end[director as usize][server as usize].then_some(ManualChange::None));
+        let may_end = match self.settings.layout() {
+            Layout::Rules => self.running_table_may_revert[director as usize],
+            _ => self.manual_may_end[director as usize][server as usize],
+        };
+        changes.extend(may_end.then_some(ManualChange::None));
         changes.extend(self.may_lose_edits_to_sorry_server(director).then_some(ManualChange::None));
         changes
     }
@@ -230,7 +248,14 @@ impl Expected {
         self.script_fails(director) && self.settings.tracking() == Tracking::Fault
     }
 
-    pub(super) fn effective_priority(&self, director: Director, instance: Instance) -> u8 {
+    pub(super) fn effective_priority(&self, snapshot: &Snapshot, instance: Instance) -> u8 {
+        // `--follow-checks`. The table invariant verifies the quorums.
+        let vip = format!("{}:", instance.vip());
+        let is_served = snapshot.services.iter().flatten().any(|s| s.quorum && s.name.starts_with(&vip));
+        if self.settings.layout() == Layout::Rules && !is_served {
+            return 1;
+        }
+        let director = snapshot.director;
         let is_lowered = self.script_fails(director) && self.settings.tracking() == Tracking::Weight;
         self.settings.priority(director, instance) - if is_lowered { SCRIPT_WEIGHT } else { 0 }
     }

@@ -56,8 +56,8 @@ pub(crate) fn probes(expected: &Expected, snapshot: &Snapshot) -> Vec<Probe> {
     let services =
         settings.services().into_iter().filter(|service| holds(service.vip.addr)).filter_map(|service| {
             let servers = &snapshot.table.services.get(&service.key())?.servers;
-            let hosts =
-                settings.servers().iter().map(|server| settings.host_of(*server)).chain([Node::Sorry]);
+            let live = settings.servers().iter().filter(|server| expected.is_up(**server));
+            let hosts = live.map(|server| settings.host_of(*server)).chain([Node::Sorry]);
             let usable =
                 hosts.filter(|host| servers.get(&service.endpoint(*host)).is_some_and(|s| s.weight > 0));
             let allowed: Vec<_> = usable.map(|host| host.to_string()).collect();

@@ -72,8 +72,18 @@ fn check_options(
     Invariant::Table.require(holds, || format!("{service} on {director} has wrong options: {entry:?}"))
 }
 
-fn weights(entry: &ServiceEntry) -> Weights {
-    entry.servers.iter().map(|(endpoint, server)| (endpoint.to_string(), server.weight)).collect()
+/// Returns the weights in the kernel, without the last server of a running table if that stays although it has failed.
+fn weights(expected: &Expected, service: VirtualService, entry: &ServiceEntry) -> Weights {
+    let settings = &expected.settings;
+    let mut weights: Weights =
+        entry.servers.iter().map(|(endpoint, server)| (endpoint.to_string(), server.weight)).collect();
+    if settings.layout() == Layout::Rules && weights.values().filter(|weight| **weight > 0).count() == 1 {
+        for server in settings.servers().iter().filter(|server| !expected.is_up(**server)) {
+            let failed = service.endpoint(settings.host_of(*server)).to_string();
+            weights.retain(|address, weight| *address != failed || *weight == 0);
+        }
+    }
+    weights
 }
 
 fn check_weights(
@@ -86,7 +96,7 @@ fn check_weights(
     let cases = combinations(expected, director, service);
     let allowed: BTreeSet<_> =
         cases.iter().map(|case| quorum_and_weights(expected, director, service, case)).collect();
-    let actual = (status.quorum, weights(entry));
+    let actual = (status.quorum, weights(expected, service, entry));
     Invariant::Table.require(allowed.contains(&actual), || {
         format!("{service} on {director} has (quorum, weights) {actual:?}, expected one of {allowed:?}")
     })
@@ -149,6 +159,7 @@ fn quorum_and_weights(
     let out_of_service = settings.is_on("inhibit").then_some(0);
     let weight = |case: &ServerCase| match (case.drain, case.manual) {
         (Some(DrainMode::Now), _) => None,
+        (_, ManualChange::Deleted) if settings.layout() == Layout::Rules => None,
         _ if !expected.is_up(case.server) => out_of_service,
         (Some(DrainMode::Graceful), _) | (None, ManualChange::Weight(0)) => Some(0),
         (None, ManualChange::Deleted) => None,
@@ -168,10 +179,13 @@ fn check_status(
     entry: &ServiceEntry,
     status: &ServiceStatus,
 ) -> Option<Violation> {
-    let weights = weights(entry);
+    let weights = weights(expected, service, entry);
     let is_correct = |server: Server| {
         let address = service.endpoint(expected.settings.host_of(server)).to_string();
-        status.servers.iter().find(|reported| reported.address == address).is_some_and(|reported| {
+        let may_be_gone = expected.settings.layout() == Layout::Rules
+            && !weights.contains_key(&address)
+            && expected.manual_changes(director, server).contains(&ManualChange::Deleted);
+        status.servers.iter().find(|reported| reported.address == address).map_or(may_be_gone, |reported| {
             let in_use = reported.up && !reported.drained && !status.sorry;
             let weight = if in_use { reported.weight } else { 0 };
             reported.up == expected.is_up(server) && weight == weights.get(&address).copied().unwrap_or(0)

@@ -1,5 +1,6 @@
-//! Renders the keepalived.conf of a director.
+//! Renders the configuration file of a director.
 
+pub(crate) mod rules;
 pub(crate) mod site;
 
 use lvs_core::addr::Family;
@@ -17,6 +18,9 @@ pub(crate) const PERSISTENCE_TIMEOUT: u32 = 600;
 pub(crate) const RULE_PRIORITY: u32 = 900;
 
 pub(crate) fn render(settings: &Settings, director: Director) -> String {
+    if settings.layout() == Layout::Rules {
+        return rules::render(settings);
+    }
     let mut blocks = vec![
         global_defs(settings),
         site::top_level(settings, director),
@@ -29,8 +33,9 @@ pub(crate) fn render(settings: &Settings, director: Director) -> String {
 }
 
 /// Returns a version of a rendered configuration that contains an error.
-pub(crate) fn corrupt(text: &str, corruption: Corruption) -> String {
+pub(crate) fn corrupt(text: &str, layout: Layout, corruption: Corruption) -> String {
     match corruption {
+        _ if layout == Layout::Rules => rules::corrupt(text, corruption),
         Corruption::Empty => String::new(),
         Corruption::Truncated => text.trim_end().trim_end_matches('}').to_owned(),
         Corruption::Typo => {

@@ -22,6 +22,8 @@ keywords! {
         Vrrp = "vrrp",
         /// Directors with IPVS, real servers and a client.
         Cluster = "cluster",
+        /// The same without a keepalived.conf.
+        Rules = "rules",
         /// A floating IP with scripts, compared with keepalived.
         Diff = "diff",
         /// A load balancer, compared with keepalived.
@@ -35,6 +37,21 @@ const GAPS: &[u64] = &[0, 50, 200, 500, 1000, 2000, 4000];
 const DURATIONS: &[u64] = &[50, 300, 1000, 2000, 4000, 7000];
 /// `RestartSec` of the systemd units, in milliseconds.
 const RESTART_DELAY: u64 = 1000;
+/// The settings of [`Layout::Rules`] that are in its file.
+const RULES_FILE_KNOBS: &[&str] = &[
+    "weight.s1",
+    "weight.s2",
+    "weight.s3",
+    "has.s2",
+    "has.s3",
+    "second-port",
+    "ipv6",
+    "scheduler",
+    "persistence",
+];
+/// Its other settings, which no reload can change.
+const RULES_FIXED_KNOBS: &[&str] =
+    &["directors", "planned", "priority.d1", "priority.d2", "priority.d3", "nopreempt"];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Incident {
@@ -90,6 +107,7 @@ impl Incident {
             matches!(self, Self::Reconfigure | Self::Restart | Self::Stop | Self::Release | Self::Drain);
         let runs = |program| settings.programs().contains(&program);
         let has_target = match self {
+            Self::ScriptFailure if settings.layout() == Layout::Rules => false,
             Self::Release | Self::ScriptFailure => runs(Program::Vrrpd),
             Self::Drain | Self::ManualWeight | Self::ClearTable | Self::ServiceDown => {
                 runs(Program::Tcpcheck)
@@ -110,6 +128,7 @@ pub fn generate(mode: Mode, seed: u64, incidents: usize) -> Schedule {
     let mut rng = Rng::new(seed);
     let layout = match mode {
         Mode::Vrrp => "vrrp",
+        Mode::Rules => "rules",
         Mode::Cluster => rng.pick(&["dr", "dr", "dr", "nat", "nat", "local", "announce"]),
         Mode::Diff => return site::generate(&["vrrp"], seed, incidents),
         Mode::DiffCluster => return site::generate(&["dr", "nat", "local"], seed, incidents),
@@ -141,6 +160,8 @@ fn initial_settings(layout: &'static str, rng: &mut Rng) -> Settings {
     for knob in KNOBS {
         let value = match knob.name {
             "layout" => layout,
+            name if layout == "rules" && RULES_FIXED_KNOBS.contains(&name) => rng.pick(knob.values),
+            _ if layout == "rules" && !has_reader(knob, &settings) => continue,
             "keepalived" if layout != "vrrp" => continue,
             "closed" if matches!(layout, "vrrp" | "announce") => continue,
             "planned" if !matches!(layout, "dr" | "nat") => continue,
@@ -157,6 +178,7 @@ fn initial_settings(layout: &'static str, rng: &mut Rng) -> Settings {
 fn has_reader(knob: &Knob, settings: &Settings) -> bool {
     match settings.layout() {
         Layout::Vrrp => knob.readers == [Program::Vrrpd],
+        Layout::Rules => RULES_FILE_KNOBS.contains(&knob.name),
         _ => knob.readers.iter().any(|reader| settings.programs().contains(reader)),
     }
 }

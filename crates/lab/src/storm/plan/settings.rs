@@ -25,6 +25,8 @@ keywords! {
         Local = "local",
         /// Active directors with `tcpcheck watch --announce` and no VRRP.
         Announce = "announce",
+        /// Direct routing with `tcpcheck watch --rules`, and vrrpd configured by options.
+        Rules = "rules",
     }
 }
 
@@ -82,7 +84,7 @@ const PRIORITIES: &[&str] = &["100", "120", "140"];
 const WEIGHTS: &[&str] = &["1", "2", "3"];
 
 pub(super) const KNOBS: &[Knob] = &[
-    knob("layout", &["vrrp", "dr", "nat", "local", "announce"], FIXED),
+    knob("layout", &["vrrp", "dr", "nat", "local", "announce", "rules"], FIXED),
     knob("directors", &["2", "2", "3"], FIXED),
     // d2 runs keepalived instead of vrrpd.
     knob("keepalived", RARELY, FIXED),
@@ -234,7 +236,7 @@ impl Settings {
         match self.layout() {
             Layout::Vrrp => VRRPD,
             Layout::Announce => TCPCHECK,
-            Layout::Direct | Layout::Nat | Layout::Local => Program::ALL,
+            Layout::Direct | Layout::Nat | Layout::Local | Layout::Rules => Program::ALL,
         }
     }
 
@@ -262,6 +264,9 @@ impl Settings {
     }
 
     pub(crate) fn instance_name(&self, instance: Instance) -> String {
+        if self.layout() == Layout::Rules {
+            return format!("vrid-{}", self.vrid(instance));
+        }
         let is_renamed = instance != Instance::C && self.is_on(&format!("renamed.{instance}"));
         format!("{instance}{}", if is_renamed { "2" } else { "" })
     }
@@ -306,7 +311,8 @@ impl Settings {
     }
 
     pub(crate) fn has_sync(&self) -> bool {
-        let is_needed = self.layout() == Layout::Local && !self.has_own_server();
+        let is_needed =
+            self.layout() == Layout::Rules || self.layout() == Layout::Local && !self.has_own_server();
         !self.is_on("standalone") && (is_needed || (self.layout() != Layout::Vrrp && self.is_on("sync")))
     }
 
@@ -324,7 +330,7 @@ impl Settings {
         match self.layout() {
             Layout::Vrrp => &[],
             Layout::Local => &Server::ALL[..2],
-            Layout::Direct | Layout::Nat | Layout::Announce => Server::ALL,
+            Layout::Direct | Layout::Nat | Layout::Announce | Layout::Rules => Server::ALL,
         }
     }
 

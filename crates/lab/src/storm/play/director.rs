@@ -20,6 +20,7 @@ use crate::{Host, bin};
 /// A directory on a separate file system, so that it stays writable while /run is full.
 const WORK_DIRECTORY: &str = "/run/storm";
 const CONFIG_FILE: &str = "/run/storm/keepalived.conf";
+const RULES_FILE: &str = "/run/storm/rules";
 /// The link through which vrrpd is the `keepalived` command.
 const DROP_IN: &str = "/run/storm/keepalived";
 /// The pid files of the `keepalived` command: that of the parent, then those of the children in the order of [`Program`].
@@ -35,6 +36,8 @@ pub(super) struct DirectorHost {
     pub(super) host: Host,
     id: Director,
     layout: Layout,
+    /// The options that select vrrpd's configuration.
+    vrrpd_options: String,
     pub(super) software: Software,
     /// The daemons that the player talks to. A compared site sees none of them.
     programs: &'static [Program],
@@ -59,6 +62,10 @@ impl DirectorHost {
             host,
             id,
             layout: settings.layout(),
+            vrrpd_options: match settings.layout() {
+                Layout::Rules => config::rules::vrrpd_options(settings, id),
+                _ => format!("--config {CONFIG_FILE}"),
+            },
             software: settings.software(id),
             programs: if settings.is_compared() { &[] } else { settings.programs() },
             is_corrupt: false,
@@ -84,9 +91,9 @@ impl DirectorHost {
     ) {
         let mut text = config::render(settings, self.id);
         if let Some(corruption) = corruption {
-            text = config::corrupt(&text, corruption);
+            text = config::corrupt(&text, self.layout, corruption);
         }
-        let path = self.host.path(CONFIG_FILE);
+        let path = self.host.path(if self.layout == Layout::Rules { RULES_FILE } else { CONFIG_FILE });
         let temporary = path.with_extension("new");
         fs::write(&temporary, text)
             .and_then(|()| fs::rename(&temporary, &path))
@@ -161,7 +168,10 @@ impl DirectorHost {
         let command = match program {
             _ if is_keepalived => format!("keepalived -G -n -l -P -f {CONFIG_FILE}"),
             _ if self.is_supervised() => self.keepalived_command(),
-            Program::Vrrpd => format!("vrrpd --config {CONFIG_FILE}"),
+            Program::Vrrpd => format!("vrrpd {}", self.vrrpd_options),
+            Program::Tcpcheck if self.layout == Layout::Rules => {
+                format!("tcpcheck watch --rules {RULES_FILE} --interval 1s --timeout 1s")
+            }
             Program::Tcpcheck if self.layout == Layout::Announce => {
                 format!("tcpcheck watch --ipvs --config {CONFIG_FILE} --announce {ANNOUNCE_INTERFACE}")
             }
@@ -173,7 +183,7 @@ impl DirectorHost {
             (command.split(' ').next().unwrap_or_default(), &Program::ALL[program as usize..][..1], &[][..])
         };
         let mut process = Process::start(name, &self.host, programs, children, &command, &self.journal);
-        process.exit.started_with_corrupt_file = self.is_corrupt;
+        process.exit.started_with_corrupt_file = self.is_corrupt && self.layout != Layout::Rules;
         if is_keepalived {
             process.wait_until_logged("Startup complete");
             // If keepalived 2.2.7 starts without a link, an IPv6 instance with a VMAC can stay in FAULT until it is restarted.
@@ -227,7 +237,7 @@ impl DirectorHost {
 
     pub(super) fn flush(&mut self) {
         if !self.is_running_after_reaping(Program::Vrrpd) {
-            self.run(&format!("vrrpd flush --config {CONFIG_FILE}"));
+            self.run(&format!("vrrpd --cleanup {}", self.vrrpd_options));
         }
     }
 

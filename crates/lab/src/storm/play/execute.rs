@@ -142,6 +142,7 @@ impl Cluster {
         if corruption.is_some() || self.director(director).is_corrupt {
             // A daemon that starts with a corrupt file omits the invalid instances and services.
             self.expected.change_instances();
+            self.expected.disturb_running_table(director);
             self.expected.disturb_director(director);
             let settings = self.expected.settings.clone();
             self.director(director).write_config(&settings, corruption, Program::ALL);
@@ -152,6 +153,9 @@ impl Cluster {
         let node = Node::Director(director);
         if matches!(op, HostOp::Reboot | HostOp::Replug | HostOp::Fill | HostOp::Clear) {
             self.expected.disturb_director(director);
+        }
+        if op == HostOp::Fill {
+            self.expected.disturb_running_table(director);
         }
         match op {
             HostOp::Flush => self.director(director).flush(),
@@ -207,8 +211,9 @@ impl Cluster {
         let (_, method) = service.method();
         let command =
             weight.map_or(format!("ipvsctl -d {target}"), |w| format!("ipvsctl -e {target} {method} -w {w}"));
+        let is_recorded = self.layout() == Layout::Rules;
         let host = self.director(director);
-        let is_noticed = host.is_responsive(Program::Tcpcheck);
+        let is_noticed = host.is_responsive(Program::Tcpcheck) || is_recorded;
         let outcome = match (host.run(&command), is_noticed) {
             (false, _) => Outcome::Refused,
             (true, true) => Outcome::Accepted,

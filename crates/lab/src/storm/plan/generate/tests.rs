@@ -17,7 +17,7 @@ fn each_seed_has_its_own_reproducible_schedule() {
 
 #[test]
 fn seeds_cover_every_value_of_every_setting() {
-    let all: Vec<_> = schedules(Mode::Vrrp).chain(schedules(Mode::Cluster)).collect();
+    let all: Vec<_> = [Mode::Vrrp, Mode::Cluster, Mode::Rules].into_iter().flat_map(schedules).collect();
     for knob in KNOBS {
         for value in knob.values {
             assert!(all.iter().any(|s| s.settings.text(knob.name) == *value), "{}={value}", knob.name);

@@ -1,0 +1,37 @@
+//! Renders the rules file and the options of a director without a keepalived.conf.
+
+use super::{PERSISTENCE_TIMEOUT, lines, only_if};
+use crate::storm::plan::topology::NIC;
+use crate::storm::plan::{Corruption, Director, Instance, Settings};
+
+pub(super) fn render(settings: &Settings) -> String {
+    let persistence = only_if(settings.is_on("persistence"), format!(" -p {PERSISTENCE_TIMEOUT}"));
+    let mut rules = Vec::new();
+    for service in settings.services() {
+        let (vip, (_, method)) = (service.vip, service.method());
+        rules.push(format!("-A -t {vip} -s {}{persistence}", settings.text("scheduler")));
+        for server in settings.configured_servers() {
+            let endpoint = service.endpoint(settings.host_of(server));
+            rules.push(format!("-a -t {vip} -r {endpoint} {method} -w {}", settings.weight(server)));
+        }
+    }
+    lines(rules)
+}
+
+pub(super) fn corrupt(text: &str, corruption: Corruption) -> String {
+    match corruption {
+        Corruption::Empty => String::new(),
+        Corruption::Truncated => text.trim_end().trim_end_matches(char::is_numeric).to_owned(),
+        Corruption::Typo => text.replacen("-r 10.", "-r 1000.", 1),
+    }
+}
+
+pub(crate) fn vrrpd_options(settings: &Settings, director: Director) -> String {
+    format!(
+        "--interface {NIC} --vrid {} --priority {} --vip {} --follow-checks --sync-connections{}",
+        settings.vrid(Instance::A),
+        settings.priority(director, Instance::A),
+        Instance::A.vip(),
+        only_if(settings.is_on("nopreempt"), " --nopreempt"),
+    )
+}
