@@ -12,5 +12,6 @@ pub mod config_source;
 pub mod findings;
 pub mod rs_prep;
 pub mod running_table;
+mod server_selection;
 pub mod tcpcheck;
 pub mod vrrpd;

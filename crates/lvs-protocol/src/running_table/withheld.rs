@@ -7,7 +7,7 @@ use lvs_core::addr::Endpoint;
 use lvs_core::ipvs::table::ServiceKey;
 use serde::{Deserialize, Serialize};
 
-use crate::tcpcheck::Drained;
+use crate::server_selection::Drained;
 
 /// The real servers that get no new clients. They are identified by address, so this also covers a service that is new.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -3,13 +3,13 @@
 mod client;
 mod request;
 mod roll_state;
-mod server_selection;
 mod service_name;
 mod status;
 
 pub use client::{Client, ClientError, encode_response};
 pub use request::{Request, RequestError, WARNING_PREFIX, rule_line};
 pub use roll_state::{DrainOwner, RollState};
-pub use server_selection::{DrainMode, Drained, InvalidServer};
 pub use service_name::ServiceName;
 pub use status::{Check, Connections, Outage, Server, Service, Status};
+
+pub use crate::server_selection::{DrainMode, Drained, InvalidServer};
