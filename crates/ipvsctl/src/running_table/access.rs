@@ -82,8 +82,10 @@ impl<'a> Editor<'a> {
 
 impl Ipvs for Editor<'_> {
     fn read(&mut self) -> Result<Table, IpvsError> {
-        let mut table = self.edit.table.clone();
-        add_missing(&mut table, self.kernel.read()?);
+        let (mut table, in_kernel) = (self.edit.table.clone(), self.kernel.read()?);
+        // `apply` must add a service again that the kernel has lost while no daemon was running.
+        table.services.retain(|key, _| in_kernel.services.contains_key(key));
+        add_missing(&mut table, in_kernel);
         Ok(table)
     }
 

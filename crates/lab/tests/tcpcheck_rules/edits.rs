@@ -91,6 +91,15 @@ fn table_that_stays_empty_is_restored_with_its_edits() {
 }
 
 #[test]
+fn apply_fills_a_kernel_that_the_stopped_daemon_has_cleared() {
+    let site = Site::new(&web(THREE));
+    site.watch("--clear-on-exit").stop(5 * SECONDS);
+    assert_eq!((site.weights(), site.saved()), (vec![], web(THREE)));
+    site.director.ok(&format!("ipvsctl apply {FILE}"));
+    assert_eq!(site.weights(), THREE);
+}
+
+#[test]
 fn original_ipvsadm_edits_servers_and_keeps_its_own_services() {
     let mut site = Site::new(&web(THREE));
     let _daemon = site.watch("");
