@@ -46,6 +46,10 @@ pub(crate) fn load(kernel: &mut Client, ops: &dyn Ops) -> Loaded {
 
 /// Records that the rules file agrees with the running table, if `-S` has just been redirected to it.
 pub(crate) fn detect_save() {
+    // A mere listing must not wait for a lock.
+    if !RunningTable::read().ok().flatten().is_some_and(|mut running| running.detect_save(&System)) {
+        return;
+    }
     if let Ok(Some((mut running, _locks))) = lock() {
         // After a failure, the daemon and the next edit repeat the comparison.
         if running.detect_save(&System) && SharedFile::Table.write(&running).is_ok() {
