@@ -20,6 +20,22 @@ fn added_server_serves_at_once_can_be_drained_and_is_checked() {
 }
 
 #[test]
+fn drain_outlasts_the_deletion_of_its_server_and_says_so() {
+    let site = Site::new(&web(&THREE[..2]));
+    let _daemon = site.watch("");
+    let [add, delete] = ["-a", "-d"].map(|command| format!("ipvsctl {command} {WEB} -r 10.0.0.2"));
+    site.director.ok("tcpcheck drain 10.0.0.2");
+    site.director.ok(&delete);
+    let on_terminal = site.director.sh(&format!("script -qec '{add}' /dev/null"));
+    assert!(on_terminal.stdout.contains("is down or drained"), "{on_terminal}");
+    site.expect(&[(1, 1), (2, 0)]);
+    for command in [&delete, "tcpcheck resume 10.0.0.2", &add] {
+        site.director.ok(command);
+    }
+    assert_eq!(site.weights(), [(1, 1), (2, 1)]);
+}
+
+#[test]
 fn failures_and_drains_are_not_saved_and_outlast_a_restore() {
     let mut site = Site::new(&web(THREE));
     let daemon = site.watch("");

@@ -36,8 +36,8 @@ impl Daemon {
     /// Handles an edit that `ipvsctl` reports. Returns a note on its effect, which may be empty.
     pub(crate) fn handle_reported_edit(&mut self, op: &Op) -> String {
         let shares = self.must_match_other_directors();
-        if self.rules.is_some() && !shares {
-            return String::new();
+        if let Some(rules) = self.rules.as_ref().filter(|_| !shares) {
+            return rules.withheld.note_on(op);
         }
         let Some(table) = &mut self.table else { return String::new() };
         let now = clock::now();

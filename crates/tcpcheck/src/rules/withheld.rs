@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use lvs_core::conf::Config;
 use lvs_core::desired;
+use lvs_core::ipvs::plan::Op;
 use lvs_core::time::Time;
 use lvs_protocol::running_table::{SharedFile, Withheld};
 
@@ -39,6 +40,18 @@ impl WithheldFile {
             }
         }
         failed
+    }
+
+    /// Explains why the kernel does not show an edit. For all other edits, the note is empty.
+    pub(crate) fn note_on(&self, op: &Op) -> String {
+        match op {
+            Op::AddServer(key, server, _) | Op::EditServer(key, server, _)
+                if self.servers.contains(key, *server) =>
+            {
+                format!("{server} is down or drained, so it gets no clients yet; see 'tcpcheck status'")
+            }
+            _ => String::new(),
+        }
     }
 
     /// Writes the file if it is missing or the monitor's state has changed. The next call repeats a failed write.
