@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 #[doc(hidden)]
-pub use crate::compat::in_rate_limit::*;
+#[deprecated]
+pub use self::RateLimiter as Gate;
 use crate::time::Time;
 
 /// A rate limiter that allows one event per interval and counts the suppressed ones.

@@ -9,7 +9,8 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 #[doc(hidden)]
-pub use crate::compat::in_script_queue::*;
+#[deprecated]
+pub use self::SCRIPT_TIMEOUT as PATIENCE;
 use crate::time::Time;
 
 /// The longest time that a running script blocks its queue and counts toward the concurrency limit. Both end

@@ -5,7 +5,8 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 #[doc(hidden)]
-pub use crate::compat::in_vip_status_file::*;
+#[deprecated]
+pub use self::MAX_FILE_AGE as FRESH;
 
 /// The age after which the file is stale. A running tcpcheck daemon updates the timestamp more often than this.
 pub const MAX_FILE_AGE: Duration = Duration::from_secs(60);

@@ -23,9 +23,10 @@ mod umask;
 mod validate;
 
 #[doc(hidden)]
-pub use crate::compat::conf::*;
+#[deprecated]
+pub use self::{MAX_FILE_BYTES as LARGEST, RegexValidator as JudgeRegex};
 #[doc(hidden)]
-pub use crate::compat::in_conf::*;
+pub use crate::compat::conf::*;
 pub use environment::{DroppedVrrp, Env, Host, RegexValidator};
 pub use findings::{At, Diag, Excerpt, Files, Place, Severity};
 pub use limits::MAX_FILE_BYTES;

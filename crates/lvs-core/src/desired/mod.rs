@@ -13,7 +13,8 @@ pub use service_keys::{Reserved, keys, reserved};
 pub use weights_and_sorry_server::{entries, table, table_endpoint, with_all_alive};
 
 #[doc(hidden)]
-pub use crate::compat::in_desired::*;
+#[deprecated]
+pub use self::{table_endpoint as place, table_weights as standing};
 
 #[cfg(test)]
 mod tests;

@@ -7,4 +7,5 @@ pub use progress_bar::{Progress, RemainingConnections, clock};
 pub use sh_slots::sh_weights;
 
 #[doc(hidden)]
-pub use crate::compat::in_draining::*;
+#[deprecated]
+pub use self::RemainingConnections as Left;

@@ -3,7 +3,8 @@
 use serde::Serialize;
 
 #[doc(hidden)]
-pub use crate::compat::in_ipvs_sysctl_advice::*;
+#[deprecated]
+pub use self::{depends_on_servers as looks_at_servers, evaluate as judge};
 use crate::ipvs::table::{Protocol, Service, ServiceEntry, ServiceFlags, ServiceKey, Table};
 use crate::text::pluralize;
 

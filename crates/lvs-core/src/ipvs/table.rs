@@ -6,9 +6,10 @@ use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
 
-use crate::addr::{Endpoint, Family};
 #[doc(hidden)]
-pub use crate::compat::in_ipvs_table::*;
+#[deprecated]
+pub use self::MAX_NAME_BYTES as LONGEST_NAME;
+use crate::addr::{Endpoint, Family};
 use crate::ipvs::scheduler;
 
 /// The transport protocols that IPVS balances, in the order of their IP numbers.

@@ -29,7 +29,8 @@ pub use scheduler_flags::scheduler_flags;
 pub use values::MAX_TIMEOUT_SECS;
 
 #[doc(hidden)]
-pub use crate::compat::in_rule::*;
+#[deprecated]
+pub use self::{IgnoredOption as Dropped, MAX_TIMEOUT_SECS as LONGEST_TIMEOUT, ParseError as Refusal};
 #[doc(hidden)]
 pub use crate::compat::rule::*;
 

@@ -6,9 +6,10 @@ use std::io::{self, IsTerminal, Stderr, Stdout, Write};
 use std::os::fd::{AsFd, BorrowedFd};
 use std::sync::OnceLock;
 
-use super::terminal::Screen;
 #[doc(hidden)]
-pub use crate::compat::in_sys_output::*;
+#[deprecated]
+pub use self::print_error as complain;
+use super::terminal::Screen;
 use crate::text::{coloured, plain_lines, printable};
 
 /// A stream that escapes control characters; see [`printable`].

@@ -13,7 +13,8 @@ use nix::sys::time::TimeSpec;
 use nix::sys::timerfd::{ClockId, Expiration, TimerFd, TimerFlags, TimerSetTimeFlags};
 
 #[doc(hidden)]
-pub use crate::compat::in_sys_poll::*;
+#[deprecated]
+pub use self::poll_now as glance;
 use crate::time::Time;
 
 /// The timer's own token, which no caller may use.

@@ -11,7 +11,8 @@ use nix::sys::signalfd::{SfdFlags, SignalFd};
 use nix::unistd::alarm;
 
 #[doc(hidden)]
-pub use crate::compat::in_sys_signals::*;
+#[deprecated]
+pub use self::{ReceivedSignal as Sent, SignalCommand as Order};
 
 /// The command that a signal stands for, in the order of keepalived's `--signum`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

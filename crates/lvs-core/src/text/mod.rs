@@ -11,4 +11,5 @@ pub use spelling::{nearest, pluralize};
 pub use wrap::wrap;
 
 #[doc(hidden)]
-pub use crate::compat::in_text::*;
+#[deprecated]
+pub use self::pluralize as many;

@@ -12,7 +12,8 @@ use crate::shell;
 use crate::text::sanitize::plain;
 
 #[doc(hidden)]
-pub use crate::compat::in_conf_findings_report::*;
+#[deprecated]
+pub use self::pluralize as many;
 
 pub use crate::text::pluralize;
 

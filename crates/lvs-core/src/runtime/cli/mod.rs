@@ -20,4 +20,5 @@ pub use usage_errors::parse;
 pub use wait::{Wait, WaitError};
 
 #[doc(hidden)]
-pub use crate::compat::in_runtime_cli::*;
+#[deprecated]
+pub use self::{dynamic_candidates as live, typed_option_value as typed};

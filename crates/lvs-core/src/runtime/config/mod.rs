@@ -24,7 +24,11 @@ pub use validate_on_host::{
 };
 
 #[doc(hidden)]
-pub use crate::compat::in_runtime_config::*;
+#[deprecated]
+pub use self::{
+    DEFAULT_PATH as FILE, load_and_validate as judged_by, load_with_regex as load_by,
+    run_check_with_regex as run_check_by, set_config_id as go_by, validate_text as judged_text,
+};
 
 #[cfg(test)]
 mod tests;

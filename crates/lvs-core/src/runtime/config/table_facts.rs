@@ -5,7 +5,8 @@ use std::net::IpAddr;
 use std::path::Path;
 
 #[doc(hidden)]
-pub use crate::compat::in_runtime_config_table_facts::*;
+#[deprecated]
+pub use self::{RecordingLoader as KeepTexts, evaluate_sysctls as judged};
 use crate::conf::{IncludeError, Loader};
 use crate::ipvs::sysctl_advice::{Setting, evaluate};
 use crate::ipvs::table::Table;

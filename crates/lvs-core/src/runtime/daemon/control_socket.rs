@@ -20,7 +20,8 @@ use nix::unistd::geteuid;
 use super::client_connections::{Clients, Framing};
 
 #[doc(hidden)]
-pub use crate::compat::in_runtime_daemon_control_socket::*;
+#[deprecated]
+pub use self::request as ask;
 use crate::sys::file;
 
 const MAX_REQUEST_BYTES: usize = 4096;

@@ -14,7 +14,8 @@ use std::path::Path;
 use log::LevelFilter;
 
 #[doc(hidden)]
-pub use crate::compat::in_runtime_daemon_events::*;
+#[deprecated]
+pub use self::{DaemonEvent as Call, DaemonRuntime as Frame, init_process as begin};
 use crate::compatibility::Compatibility;
 use crate::runtime::daemon::control_socket::{LineServer, Request};
 use crate::runtime::daemon::metrics_server::MetricsServer;

@@ -10,7 +10,8 @@ use std::sync::{Arc, Condvar, Mutex, PoisonError};
 use std::time::Duration;
 
 #[doc(hidden)]
-pub use crate::compat::in_runtime_daemon_line_queue::*;
+#[deprecated]
+pub use self::{LineQueue as Outbox, SendError as Refused};
 use crate::sys::process::thread;
 
 /// How long [`LineQueue::flush`] waits for a reader that may be stuck.

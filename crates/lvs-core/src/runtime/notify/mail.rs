@@ -9,7 +9,8 @@ use std::time::Duration;
 use lettre::transport::smtp::Error;
 
 #[doc(hidden)]
-pub use crate::compat::in_runtime_notify_mail::*;
+#[deprecated]
+pub use self::{Email as Letter, Mailer as Post};
 use crate::conf::model::Global;
 use crate::runtime::notify::smtp::SmtpConfig;
 use crate::sys::clock;

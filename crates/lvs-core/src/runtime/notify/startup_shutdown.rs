@@ -6,7 +6,8 @@ use std::time::Duration;
 use nix::sys::signal::Signal;
 
 #[doc(hidden)]
-pub use crate::compat::in_runtime_notify_startup_shutdown::*;
+#[deprecated]
+pub use self::LifecycleScripts as Around;
 use crate::compatibility::Compatibility;
 use crate::conf::Config;
 use crate::conf::model::{Command, Global};

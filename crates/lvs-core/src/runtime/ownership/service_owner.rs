@@ -13,9 +13,10 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
-use super::table_owner::{self, OwnerError};
 #[doc(hidden)]
-pub use crate::compat::in_runtime_ownership_service_owner::*;
+#[deprecated]
+pub use self::{ServiceOwner as Keeper, ServiceOwnerError as KeeperError};
+use super::table_owner::{self, OwnerError};
 use crate::ipvs::table::ServiceKey;
 use crate::sys::file::read_state;
 use crate::sys::lock::Lock;

@@ -3,9 +3,10 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use super::service_owner;
 #[doc(hidden)]
-pub use crate::compat::in_runtime_ownership_table_owner::*;
+#[deprecated]
+pub use self::RUN_DIR as RUN;
+use super::service_owner;
 use crate::sys::file;
 use crate::sys::lock::Lock;
 use crate::sys::netns;

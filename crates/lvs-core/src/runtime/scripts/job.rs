@@ -16,7 +16,8 @@ use nix::sys::signal::{Signal, killpg};
 use nix::unistd::{Pid, geteuid};
 
 #[doc(hidden)]
-pub use crate::compat::in_runtime_scripts_job::*;
+#[deprecated]
+pub use self::{ScriptError as Refused, ScriptPolicy as Scripts, kill as end};
 #[doc(hidden)]
 pub use crate::compat::job::*;
 

@@ -18,7 +18,8 @@ use nix::errno::Errno;
 use nix::sys::signal::Signal;
 
 #[doc(hidden)]
-pub use crate::compat::in_runtime_scripts_runner::*;
+#[deprecated]
+pub use self::{RunResult as End, describe_errno as explained};
 use crate::runtime::scripts::job::{self, Job};
 use crate::runtime::scripts::stderr::{LastLine, StderrPipe};
 use crate::sys::clock;

@@ -10,11 +10,15 @@ use std::{fs, io};
 
 use nix::sys::statvfs::{FsFlags, statvfs};
 
+#[doc(hidden)]
+#[deprecated]
+pub use self::{
+    ProgramError as Unsafe, ResolvedProgram as Found, WritableBy as By, WritableComponent as Hole,
+    first_writable as hole, resolve as look,
+};
 use super::path_search::PATH;
 pub use super::path_search::find;
 use super::script_user::RunAs;
-#[doc(hidden)]
-pub use crate::compat::in_runtime_scripts_security::*;
 use crate::shell;
 use crate::sys::file;
 

@@ -16,7 +16,11 @@ pub use ip_frames::{Path, direct, rst, single_hop_syn, syn};
 pub use parse_frame::{ParsedFrame, parse};
 
 #[doc(hidden)]
-pub use crate::compat::in_sys_ethernet::*;
+#[deprecated]
+pub use self::{
+    ParsedFrame as Heard, address_probe as question, cache_update_request as acquaint,
+    single_hop_syn as syn_of_one_hop,
+};
 
 #[cfg(test)]
 mod tests;

@@ -8,7 +8,8 @@ use nix::libc;
 use nix::sys::socket::{AddressFamily, LinkAddr, MsgFlags, SockFlag, SockType, SockaddrLike, sendto, socket};
 
 #[doc(hidden)]
-pub use crate::compat::in_sys_ethernet_sender::*;
+#[deprecated]
+pub use self::FrameSender as Frames;
 
 /// A send-only packet socket for complete Ethernet frames.
 pub struct FrameSender {

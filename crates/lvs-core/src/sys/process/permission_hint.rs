@@ -3,7 +3,8 @@
 use nix::unistd::geteuid;
 
 #[doc(hidden)]
-pub use crate::compat::in_sys_process_permission_hint::*;
+#[deprecated]
+pub use self::permission_hint as remedy;
 
 /// Returns a hint to append to a permission error. Root in a container or user namespace is not advised to become root.
 pub fn permission_hint() -> &'static str {

@@ -12,7 +12,8 @@ use std::thread;
 use std::time::Duration;
 
 #[doc(hidden)]
-pub use crate::compat::in_sys_resolver_batch::*;
+#[deprecated]
+pub use self::NamesByKey as Answers;
 use crate::ipvs::table::Protocol;
 use crate::sys::clock;
 use crate::time::Time;

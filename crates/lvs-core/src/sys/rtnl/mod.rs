@@ -25,7 +25,8 @@ pub use route::{Flow, Route, RouteKind};
 pub use route_monitor::DeletionMonitor;
 
 #[doc(hidden)]
-pub use crate::compat::in_sys_rtnl::*;
+#[deprecated]
+pub use self::DeletionMonitor as Losses;
 
 #[cfg(test)]
 mod tests;

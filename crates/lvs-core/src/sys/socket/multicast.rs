@@ -10,7 +10,8 @@ use nix::sys::socket::{setsockopt, sockopt};
 use socket2::{Domain, InterfaceIndexOrAddress, SockRef, Socket, Type};
 
 #[doc(hidden)]
-pub use crate::compat::in_sys_socket_multicast::*;
+#[deprecated]
+pub use self::MulticastSender as Speaker;
 
 /// A send queue that does not drain within this time is stuck.
 const SEND_TIMEOUT: Duration = Duration::from_millis(10);

@@ -10,9 +10,10 @@ use nix::sys::socket::setsockopt;
 use nix::sys::socket::sockopt::IpBindAddressNoPort;
 use socket2::{Domain, Protocol, Socket, Type};
 
-use crate::addr::Endpoint;
 #[doc(hidden)]
-pub use crate::compat::in_sys_socket_tcp::*;
+#[deprecated]
+pub use self::{ConnectProgress as Begun, check_source as possible};
+use crate::addr::Endpoint;
 use crate::sys::clock;
 use crate::sys::ethernet::channel::PORTS;
 use crate::sys::poll::{Interest, Poll};

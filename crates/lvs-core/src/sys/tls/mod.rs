@@ -6,4 +6,5 @@ mod openssl_loader;
 pub use client::{Context, Identity, Negotiated, Stream};
 
 #[doc(hidden)]
-pub use crate::compat::in_sys_tls::*;
+#[deprecated]
+pub use self::Negotiated as Agreed;
