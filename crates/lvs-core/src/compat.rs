@@ -2,6 +2,7 @@
 //! `tests/released_api` do.
 //!
 //! Each submodule here holds the old names of the module that it is named after, which re-exports them with a hidden glob.
+//! The old name of a type, function or constant is a hidden alias in that item's own module.
 
 #![allow(unused_qualifications, reason = "old names are spelled out in full")]
 
@@ -91,8 +92,6 @@ pub(crate) mod process {
 pub(crate) mod job {
     pub use crate::runtime::scripts::security;
 }
-
-// Renamed types, functions and constants.
 
 // Renamed methods.
 

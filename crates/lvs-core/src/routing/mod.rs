@@ -9,7 +9,6 @@ mod entry;
 mod resolved;
 mod route;
 mod rule;
-mod segments;
 pub(crate) mod uapi;
 mod words;
 

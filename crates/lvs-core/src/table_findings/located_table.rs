@@ -6,7 +6,7 @@ use super::{Excerpts, Texts};
 use crate::addr::Endpoint;
 use crate::conf::findings::report::contents;
 use crate::conf::{Config, Diag, Excerpt, Place};
-use crate::desired::{service_keys, weights_and_sorry_server};
+use crate::desired;
 use crate::ipvs::plan::Timeouts;
 use crate::ipvs::table::{ServiceKey, Table};
 
@@ -38,15 +38,14 @@ impl Located {
     /// Builds the table of a keepalived.conf, with every real server treated as up.
     pub fn of_config(config: &Config, findings: Vec<Diag>, texts: Texts) -> Self {
         let excerpts = Excerpts::new(&config.files, texts);
-        let table = weights_and_sorry_server::with_all_alive(config);
+        let table = desired::with_all_alive(config);
         let mut located = Self { table, findings, contents: contents(config), excerpts, ..Self::default() };
         located.timeouts = config.global.timeouts.as_ref().map(|t| t.value);
-        for (vs, keys) in config.virtual_servers.iter().zip(service_keys::keys(config)) {
+        for (vs, keys) in config.virtual_servers.iter().zip(desired::keys(config)) {
             for key in keys {
                 located.places.push(((key, None), vs.target.place));
                 for server in &vs.real_servers {
-                    let endpoint =
-                        weights_and_sorry_server::entry_endpoint(server.endpoint, *server.forward, &key);
+                    let endpoint = desired::entry_endpoint(server.endpoint, *server.forward, &key);
                     located.places.push(((key, Some(endpoint)), server.endpoint.place));
                     if *server.inhibit_on_failure {
                         located.inhibited.entry(key).or_default().push(endpoint);

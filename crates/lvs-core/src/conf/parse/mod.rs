@@ -5,14 +5,11 @@
 
 mod context;
 mod email;
-mod garp;
 mod global_defs;
 mod keyword_lookup;
-mod lvs_sync_daemon;
 mod routes_and_rules;
 mod script_commands;
 mod simple_keywords;
-mod static_blocks;
 pub(super) mod top_level;
 mod track_weights;
 mod tracked_items;
@@ -20,4 +17,3 @@ mod unknown_keywords;
 mod values;
 mod virtual_server;
 pub(super) mod vrrp_instance;
-mod vrrp_sync_group;

@@ -1,24 +1,30 @@
-//! Dispatches the top-level blocks to their readers.
+//! Dispatches the top-level blocks to their readers, and reads the groups and `static_*` blocks.
 
 use std::collections::HashSet;
+use std::time::Duration;
 
 use super::context::Context;
 use super::keyword_lookup::Known;
-use super::values::name;
+use super::values::{name, names};
 use super::virtual_server::block::read as read_virtual_server;
 use super::virtual_server::group;
 use super::vrrp_instance::auth_hmac::{AuthHmacReader, ReadKeyFile};
 use super::vrrp_instance::block::read as read_instance;
-use super::{garp, global_defs, routes_and_rules, static_blocks, tracked_items, vrrp_sync_group};
+use super::{global_defs, routes_and_rules, tracked_items};
 use crate::compatibility::Compatibility;
 use crate::conf::findings::Findings;
-use crate::conf::model::{Config, Global, LeftOut, Outline, Settings, Ssl};
+use crate::conf::model::{
+    Config, DEFAULT_STATIC_INTERFACE, Garp, GarpGroup, Global, LeftOut, Notify, Outline, Route, Rule,
+    Settings, Ssl, StaticAddress, SyncGroup, TrackGroup, Tracking,
+};
 use crate::conf::schema::health_check_keywords::SSL_ROWS;
-use crate::conf::schema::{block_names, settings_keywords};
+use crate::conf::schema::top_level_keywords::GARP_GROUP_ROWS;
+use crate::conf::schema::vrrp_instance_keywords::GROUP_ROWS;
+use crate::conf::schema::{TOP, block_names, settings_keywords};
 use crate::conf::syntax::{Sources, Stmt, Tree};
-use crate::conf::validate::drop_invalid_blocks::{names, service_of};
+use crate::conf::validate::drop_invalid_blocks::{self, service_of};
 use crate::conf::validate::pass_order;
-use crate::conf::{At, Place, schema};
+use crate::conf::{At, Place};
 
 /// Builds the configuration from a syntax tree.
 pub(in crate::conf) fn config(
@@ -54,9 +60,8 @@ pub(in crate::conf) fn config(
     }
     let lists =
         statements.iter().filter(|s| s.key == block_names::SYNC_GROUP).flat_map(|s| s.stmt.children());
-    cx.grouped =
-        lists.filter(|s| s.key() == "group").flat_map(super::values::names).map(|name| name.value).collect();
-    garp::finish_garp_defaults(&mut cx);
+    cx.grouped = lists.filter(|s| s.key() == "group").flat_map(names).map(|name| name.value).collect();
+    finish_garp_defaults(&mut cx);
     // Only a limited number of findings is kept, and thousands of virtual servers must not crowd out those of other blocks.
     statements.sort_by_key(|s| s.key == block_names::SERVER);
     for s in &statements {
@@ -82,7 +87,7 @@ fn outline<'t>(cx: &mut Context<'_>, top: impl Iterator<Item = Stmt<'t>>) -> (Ve
     let mut outline = Outline::default();
     let mut known = Vec::new();
     for stmt in top.filter(|s| s.len() > 0) {
-        match cx.recognize(stmt, &schema::TOP) {
+        match cx.recognize(stmt, &TOP) {
             Some(s) => known.push(s),
             None => outline.skipped.push(stmt.place(0)),
         }
@@ -95,17 +100,17 @@ fn block(cx: &mut Context<'_>, config: &mut Config, s: Known<'_>) {
     let stmt = s.stmt;
     match s.key {
         block_names::INSTANCE => config.instances.extend(read_instance(cx, stmt)),
-        block_names::SYNC_GROUP => config.sync_groups.extend(vrrp_sync_group::sync_group(cx, stmt)),
+        block_names::SYNC_GROUP => config.sync_groups.extend(sync_group(cx, stmt)),
         block_names::SCRIPT => config.scripts.extend(tracked_items::script(cx, stmt)),
         block_names::TRACK_FILE => config.track_files.extend(tracked_items::track_file(cx, stmt)),
         block_names::TRACK_PROCESS => config.track_processes.extend(tracked_items::process(cx, stmt)),
         block_names::BFD => config.bfd_sessions.extend(tracked_items::bfd_session(cx, stmt)),
-        block_names::TRACK_GROUP => config.track_groups.extend(static_blocks::track_group(cx, stmt)),
+        block_names::TRACK_GROUP => config.track_groups.extend(track_group(cx, stmt)),
         "interface_up_down_delays" => config.link_delays.extend(tracked_items::link_delays(cx, stmt)),
-        "garp_group" => config.garp_groups.extend(garp::garp_group(cx, stmt)),
-        "static_ipaddress" => static_blocks::addresses(cx, stmt, &mut config.static_addresses),
-        "static_routes" => static_blocks::routes(cx, stmt, &mut config.static_routes),
-        "static_rules" => static_blocks::rules(cx, stmt, &mut config.static_rules),
+        "garp_group" => config.garp_groups.extend(garp_group(cx, stmt)),
+        "static_ipaddress" => addresses(cx, stmt, &mut config.static_addresses),
+        "static_routes" => routes(cx, stmt, &mut config.static_routes),
+        "static_rules" => rules(cx, stmt, &mut config.static_rules),
         block_names::SERVER => config.virtual_servers.extend(read_virtual_server(cx, stmt)),
         block_names::SERVER_GROUP => config.server_groups.extend(group::read(cx, stmt)),
         "SSL" => ssl(cx, stmt, &mut config.ssl),
@@ -118,13 +123,13 @@ fn block(cx: &mut Context<'_>, config: &mut Config, s: Known<'_>) {
 fn setting(cx: &mut Context<'_>, s: Known<'_>) {
     let mut settings = std::mem::take(&mut cx.settings);
     if !cx.row(settings_keywords::TOP_LEVEL, s.key, s.stmt, &mut settings) {
-        cx.assert_unused(s.key, &schema::TOP);
+        cx.assert_unused(s.key, &TOP);
     }
     cx.settings = settings;
 }
 
 fn ssl(cx: &mut Context<'_>, stmt: Stmt<'_>, to: &mut Ssl) {
-    let Some(block) = schema::TOP.find("SSL").and_then(|k| k.block) else { return };
+    let Some(block) = TOP.find("SSL").and_then(|k| k.block) else { return };
     for s in cx.statements(stmt, block) {
         if !cx.row(SSL_ROWS, s.key, s.stmt, to) {
             cx.assert_unused(s.key, block);
@@ -147,6 +152,122 @@ fn mark_invalid(config: &mut Config, block: Known<'_>, before: (usize, usize), e
             (left.place, left.service) = (vs.target.place, Some(service_of(vs)));
         }
     }
-    left.members = config.sync_groups[before.1..].iter().flat_map(names).collect();
+    left.members = config.sync_groups[before.1..].iter().flat_map(drop_invalid_blocks::names).collect();
     config.left_out.push(left);
+}
+
+/// Reads a `garp_group` block.
+fn garp_group(cx: &mut Context<'_>, stmt: Stmt<'_>) -> Option<GarpGroup> {
+    let keywords = TOP.find("garp_group")?.block?;
+    let mut out = GarpGroup::default();
+    for s in cx.statements(stmt, keywords) {
+        match s.key {
+            "interface" => out.interfaces.extend(Context::text(s.stmt, 1)),
+            "interfaces" => out.interfaces.extend(names(s.stmt)),
+            key if cx.row(GARP_GROUP_ROWS, key, s.stmt, &mut out) => {}
+            other => cx.assert_unused(other, keywords),
+        }
+    }
+    if out.interfaces.is_empty() {
+        let message = "garp_group has no effect without an interface".to_owned();
+        cx.findings.warning("no-effect", stmt.place(0), message).help("add a line: interface NAME");
+        return None;
+    }
+    Some(out)
+}
+
+/// Fills in the defaults that depend on other settings.
+fn finish_garp_defaults(cx: &mut Context<'_>) {
+    let g = &mut cx.global.garp;
+    if !g.lower_prio_delay.is_written() {
+        g.lower_prio_delay = At::assumed(g.master_delay.value);
+    }
+    if !g.lower_prio_repeat.is_written() {
+        g.lower_prio_repeat = At::assumed(g.master_repeat.value);
+    }
+}
+
+impl Context<'_> {
+    /// Parses the number of gratuitous ARP packets per burst. 0 becomes 1, as in keepalived.
+    pub(super) fn set_garp_repeat(&mut self, s: Stmt<'_>, to: &mut At<u32>) {
+        let Some(mut count) = self.count(s, 1, 0..=255) else { return };
+        if count.value == 0 {
+            let message = format!("{} 0 becomes 1", s.key());
+            self.findings.warning("out-of-range", count.place, message).help("write a number from 1 to 255");
+            count.value = 1;
+        }
+        *to = count;
+    }
+
+    /// Parses the `[all] SECONDS` of `garp_extra_if`.
+    pub(in crate::conf) fn extra_if(&mut self, s: Stmt<'_>, to: &mut Garp) {
+        let all = s.get(1) == Some("all");
+        let day = Duration::from_secs(86_400);
+        if let Some(value) = self.seconds(s, if all { 2 } else { 1 }, Duration::ZERO, day) {
+            (to.extra_if, to.extra_all) = (value, all);
+        }
+    }
+}
+
+/// Reads a `static_ipaddress` block.
+fn addresses(cx: &mut Context<'_>, stmt: Stmt<'_>, out: &mut Vec<StaticAddress>) {
+    let dev = cx
+        .global
+        .default_interface
+        .clone()
+        .unwrap_or_else(|| At::assumed(DEFAULT_STATIC_INTERFACE.to_owned()));
+    for s in stmt.children() {
+        let mut track_group = None;
+        let address = cx.vip(s, &dev, |word, n| {
+            (word == "track_group").then(|| {
+                track_group = Context::text(s, n + 1);
+                2
+            })
+        });
+        out.extend(address.map(|address| StaticAddress { address, track_group }));
+    }
+}
+
+/// Reads a `static_routes` block.
+fn routes(cx: &mut Context<'_>, stmt: Stmt<'_>, out: &mut Vec<Route>) {
+    out.extend(stmt.children().filter_map(|s| cx.route(s)));
+}
+
+/// Reads a `static_rules` block.
+fn rules(cx: &mut Context<'_>, stmt: Stmt<'_>, out: &mut Vec<Rule>) {
+    out.extend(stmt.children().filter_map(|s| cx.rule(s)));
+}
+
+/// Reads a `track_group` block.
+fn track_group(cx: &mut Context<'_>, stmt: Stmt<'_>) -> Option<TrackGroup> {
+    let keywords = block_names::keywords(block_names::TRACK_GROUP);
+    let mut members = Vec::new();
+    for s in cx.statements(stmt, keywords) {
+        match s.key {
+            "group" => members.extend(names(s.stmt)),
+            other => cx.assert_unused(other, keywords),
+        }
+    }
+    Some(TrackGroup { name: name(stmt), members })
+}
+
+/// Reads a `vrrp_sync_group` block.
+fn sync_group(cx: &mut Context<'_>, stmt: Stmt<'_>) -> Option<SyncGroup> {
+    let keywords = block_names::keywords(block_names::SYNC_GROUP);
+    let mut out = SyncGroup {
+        name: name(stmt),
+        members: Vec::new(),
+        track: Tracking::default(),
+        notify: Notify::new(&cx.global),
+        tracking_weight: At::default(),
+    };
+    for s in cx.statements(stmt, keywords) {
+        match s.key {
+            "group" => out.members.extend(names(s.stmt)),
+            key if cx.row(GROUP_ROWS, key, s.stmt, &mut out) => {}
+            key if cx.tracking(key, s.stmt, &mut out.track) || cx.notify(key, s.stmt, &mut out.notify) => {}
+            other => cx.assert_unused(other, keywords),
+        }
+    }
+    Some(out)
 }

@@ -1,12 +1,15 @@
 //! Prints a whole configuration or one virtual server.
 
-use super::tracking::{bfd_session, script, track_file, track_process};
+use super::quoting::{command_line, owner, quote};
 use super::writer::Writer;
 use super::{global_defs, virtual_servers, vrrp_instances};
-use crate::conf::Parsed;
-use crate::conf::model::{AuthHmacBlocks, Config, Global, Settings, Ssl, VirtualServer};
+use crate::conf::model::{
+    AuthHmacBlocks, BfdSession, Config, Global, Script, Settings, Ssl, TrackFile, TrackProcess, VirtualServer,
+};
 use crate::conf::schema::health_check_keywords::SSL_ROWS;
 use crate::conf::schema::settings_keywords;
+use crate::conf::schema::tracking_keywords::{BFD_ROWS, FILE_ROWS, PROCESS_ROWS, SCRIPT_ROWS};
+use crate::conf::{At, Parsed};
 
 /// Prints a whole configuration as a file. `auth_hmac` keys that are not in a file are replaced by an invalid placeholder.
 pub fn print_parsed(parsed: &Parsed) -> String {
@@ -50,4 +53,48 @@ pub fn virtual_server(server: &VirtualServer) -> String {
     let mut out = Writer::default();
     virtual_servers::virtual_server(&mut out, server, &Global::default());
     out.text
+}
+
+fn script(out: &mut Writer, s: &Script) {
+    let defaults = Script { timeout: s.interval, ..Script::new(At::default()) };
+    out.block(format_args!("vrrp_script {}", quote(&s.name)), |out| {
+        out.rows(SCRIPT_ROWS, s, &defaults, |out, key| match (key, &s.command.user) {
+            ("script", _) => out.line(format_args!("{key} {}", command_line(&s.command.argv))),
+            (_, Some(user)) => out.line(format_args!("{key}{}", owner(Some(user), s.command.group.as_ref()))),
+            _ => {}
+        });
+    });
+}
+
+fn track_file(out: &mut Writer, f: &TrackFile) {
+    out.block(format_args!("track_file {}", quote(&f.name)), |out| {
+        out.rows(FILE_ROWS, f, &TrackFile::new(At::default()), |out, key| match (key, f.init) {
+            ("file", _) => out.word(key, &f.path),
+            (_, Some(At { value: (number, overwrite), .. })) => {
+                out.line(format_args!("{key} {number}{}", if overwrite { " overwrite" } else { "" }));
+            }
+            _ => {}
+        });
+    });
+}
+
+fn track_process(out: &mut Writer, p: &TrackProcess) {
+    out.block(format_args!("vrrp_track_process {}", quote(&p.name)), |out| {
+        out.rows(PROCESS_ROWS, p, &TrackProcess::new(At::default()), |out, key| match key {
+            "process" => {
+                let words: Vec<String> = p.process.iter().map(|w| quote(w)).collect();
+                out.line(format_args!("{key} {}", words.join(" ")));
+            }
+            "param_match" => out.optional(key, p.param_match.as_ref()),
+            // `delay` is printed as `fork_delay` and `terminate_delay`.
+            _ => {}
+        });
+    });
+}
+
+fn bfd_session(out: &mut Writer, b: &BfdSession) {
+    let defaults = BfdSession { weight: At::default(), ..b.clone() };
+    out.block(format_args!("bfd_instance {}", quote(&b.name)), |out| {
+        out.rows(BFD_ROWS, b, &defaults, |out, key| out.line(format_args!("{key} {}", b.neighbour.value)));
+    });
 }

@@ -4,13 +4,11 @@
 //! expanded. Keywords that the typed configuration does not store, such as those for SNMP, are omitted.
 
 mod addresses_and_routes;
-mod auth_hmac;
 mod config;
 mod global_defs;
 mod health_checks;
 mod quoting;
 mod simple_keywords;
-mod tracking;
 mod virtual_servers;
 mod vrrp_instances;
 mod writer;

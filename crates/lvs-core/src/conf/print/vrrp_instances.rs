@@ -1,11 +1,12 @@
 //! Prints instances, sync groups, and the `garp_group`, `track_group` and `static_*` blocks.
 
+use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::net::IpAddr;
 
 use super::addresses_and_routes::{address, route_or_rule, track_group_suffix};
 use super::global_defs::version;
-use super::{Writer, auth_hmac, quote, seconds};
+use super::{Writer, quote, seconds};
 use crate::addr::Family;
 use crate::conf::At;
 use crate::conf::model::{
@@ -100,7 +101,7 @@ fn instance(
             transport_keyword(out, key, i, global);
         });
         if let Some(auth) = auth {
-            auth_hmac::print(out, auth);
+            print_auth_hmac(out, auth);
         }
         tracking(out, &i.track, config);
         notify(out, &i.notify, global);
@@ -248,5 +249,23 @@ fn sync_group(out: &mut Writer, g: &SyncGroup, config: &Config) {
         out.flag("sync_group_tracking_weight", *g.tracking_weight);
         tracking(out, &g.track, config);
         notify(out, &g.notify, &config.global);
+    });
+}
+
+/// The text printed instead of an inline key. It is too short to be accepted as a key.
+const PLACEHOLDER: &str = "REDACTED";
+
+fn print_auth_hmac(out: &mut Writer, auth: &AuthHmac) {
+    out.block("auth_hmac", |out| {
+        for id in auth.keys.keys().chain(auth.key_files.keys()).collect::<BTreeSet<_>>() {
+            let file = auth.key_files.get(id).map(|path| quote(&format!("file:{path}")));
+            out.line(format_args!("key {id} {}", file.as_deref().unwrap_or(PLACEHOLDER)));
+        }
+        out.line(format_args!("active_key {}", auth.active_key));
+        out.line(format_args!("mode {}", auth.mode.name()));
+        match auth.time_window {
+            Some(window) => out.line(format_args!("time_window {}", window.as_secs_f64().ceil())),
+            None => out.line("anti_replay monotonic"),
+        }
     });
 }

@@ -5,16 +5,14 @@
 
 mod director_as_real_server;
 pub(super) mod drop_invalid_blocks;
-mod duplicate_names;
+mod duplicate_blocks;
 pub(super) mod duplicate_servers;
-mod duplicate_vrid;
 mod email;
 mod firewall_drops_vrrp;
 mod health_checks;
 mod ineffective_trackers;
 mod lvs_sync_daemon;
-mod missing_interfaces;
-mod missing_programs;
+mod missing_on_host;
 pub(super) mod pass_order;
 pub(super) mod persistence;
 pub(super) mod priority_and_preempt;
@@ -22,8 +20,7 @@ pub(super) mod protocol_and_scheduler;
 pub(super) mod quorum;
 mod readable_password;
 pub(super) mod strict_mode;
-mod sync_group_members;
-mod sync_group_weights;
+mod sync_groups;
 pub(super) mod track_references;
 mod vips;
 mod virtual_servers;

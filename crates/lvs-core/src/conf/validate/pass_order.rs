@@ -2,15 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use super::duplicate_names::drop_duplicates;
-use super::duplicate_vrid::reject_duplicate_vrids;
+use super::duplicate_blocks::{drop_duplicates, reject_duplicate_vrids};
 use super::email::undeliverable_email;
 use super::health_checks::{invalid_regexes, missing_health_check, note_detection_times, port_zero_checks};
 use super::ineffective_trackers::{ineffective_weights, untracked_scripts};
 use super::lvs_sync_daemon::sync_daemon;
-use super::missing_interfaces::missing_interfaces;
-use super::missing_programs::{
-    unrunnable_check_programs, unrunnable_notify_scripts, unrunnable_tracked_scripts,
+use super::missing_on_host::{
+    missing_interfaces, unrunnable_check_programs, unrunnable_notify_scripts, unrunnable_tracked_scripts,
 };
 use super::persistence::fwmark_persistence;
 use super::priority_and_preempt::default_priority;
@@ -18,11 +16,11 @@ use super::protocol_and_scheduler::{active_active_scheduler, udp_inhibit};
 use super::quorum::unreachable_quorum;
 use super::readable_password::exposed_passwords;
 use super::strict_mode::strict_drops_packets;
-use super::sync_group_members::{groups_of_one, members};
+use super::sync_groups::{groups_of_one, ignore_weights, members};
 use super::vips::{missing_vips, too_many_vips, vip_placement};
 use super::{
-    director_as_real_server, firewall_drops_vrrp, health_checks, lvs_sync_daemon, sync_group_weights,
-    track_references, virtual_servers, vmac_names,
+    director_as_real_server, firewall_drops_vrrp, health_checks, lvs_sync_daemon, track_references,
+    virtual_servers, vmac_names,
 };
 use crate::conf::findings::Findings;
 use crate::conf::model::Config;
@@ -54,7 +52,7 @@ pub(in crate::conf) fn resolve(
     track_references::resolve(findings, config, provisional);
     members(findings, config);
     groups_of_one(findings, config);
-    sync_group_weights::ignore_weights(findings, config);
+    ignore_weights(findings, config);
     sync_daemon(findings, config);
     findings.set_block(Some(SERVER));
     health_checks::drop_undefined_references(findings, config);

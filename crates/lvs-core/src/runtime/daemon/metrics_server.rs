@@ -6,12 +6,12 @@
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::os::fd::{AsFd, BorrowedFd};
-use std::time::Duration;
+use std::time::{Duration, UNIX_EPOCH};
 
+use httpdate::fmt_http_date;
 use socket2::{Domain, Socket, Type};
 
 use super::client_connections::{Clients, Framing};
-use super::metrics_http;
 use crate::sys::clock;
 use crate::sys::process::memory;
 use crate::time::Time;
@@ -54,8 +54,8 @@ impl MetricsServer {
         }
         socket.bind(&address.into())?;
         socket.listen(BACKLOG)?;
-        // `metrics_http::head` enforces the size limit.
-        let framing = Framing { complete: metrics_http::head, max_request_bytes: usize::MAX };
+        // `head` enforces the size limit.
+        let framing = Framing { complete: head, max_request_bytes: usize::MAX };
         Ok(Self {
             clients: Clients::new(socket.into(), MAX_CLIENTS, framing)?,
             waiting: Vec::new(),
@@ -83,7 +83,7 @@ impl MetricsServer {
     /// Responds to all waiting requests with `text`, and caches it.
     pub(super) fn answer(&mut self, rendered: Time, text: String) {
         for (number, head) in self.waiting.drain(..) {
-            self.clients.answer(number, metrics_http::answer(&head, &text, clock::unix()).into_bytes());
+            self.clients.answer(number, answer(&head, &text, clock::unix()).into_bytes());
         }
         self.last = Some((rendered, text));
     }
@@ -107,6 +107,87 @@ impl AsFd for MetricsServer {
     fn as_fd(&self) -> BorrowedFd<'_> {
         self.clients.as_fd()
     }
+}
+
+/// The size limit for an HTTP request line and headers. It leaves room for the cookies and tokens that a proxy adds.
+const MAX_HEAD_BYTES: usize = 32 << 10;
+const PATH: &str = "/metrics";
+
+/// Returns the length of the request head without its final empty line, once it is complete or too long.
+fn head(sent: &[u8]) -> Option<usize> {
+    // Empty lines before a request are ignored (RFC 9112, 2.2).
+    let begin = sent.iter().position(|byte| !matches!(byte, b'\r' | b'\n')).unwrap_or(sent.len());
+    let rest = &sent[begin..];
+    let ends = |end: &[u8]| rest.windows(end.len()).position(|bytes| bytes == end);
+    let end = [ends(b"\n\r\n"), ends(b"\n\n")].into_iter().flatten().min();
+    end.map(|end| begin + end).or_else(|| (sent.len() > MAX_HEAD_BYTES).then_some(sent.len()))
+}
+
+/// Builds the response to a request. `text` holds the metrics, and `now` is the Unix time.
+fn answer(head: &[u8], text: &str, now: Duration) -> String {
+    let head = String::from_utf8_lossy(head);
+    let method = head.trim_start().split(' ').next().unwrap_or_default();
+    let (status, more, body) = match validate(&head) {
+        Ok(()) => ("200 OK", "", text),
+        Err(error) => error,
+    };
+    let (length, date) = (body.len(), fmt_http_date(UNIX_EPOCH + now));
+    let body = if method == "HEAD" { "" } else { body };
+    format!(
+        "HTTP/1.1 {status}\r\nDate: {date}\r\nContent-Type: text/plain; version=0.0.4; charset=utf-8\r\n\
+         Content-Length: {length}\r\n{more}Connection: close\r\n\r\n{body}"
+    )
+}
+
+/// The status, additional header lines and body of an error response.
+type ErrorResponse = (&'static str, &'static str, &'static str);
+
+/// Checks that the request is a valid GET or HEAD of the metrics path.
+fn validate(head: &str) -> Result<(), ErrorResponse> {
+    let bad = |why| Err(("400 Bad Request", "", why));
+    if head.len() > MAX_HEAD_BYTES {
+        return Err((
+            "431 Request Header Fields Too Large",
+            "",
+            "the head of the request is longer than 32 KiB\n",
+        ));
+    }
+    let mut lines = head.trim_start().lines();
+    let words: Vec<&str> = lines.next().unwrap_or_default().split(' ').collect();
+    let [method, target, version] = words[..] else { return bad("not HTTP/1\n") };
+    match version.strip_prefix("HTTP/").map(str::as_bytes) {
+        Some([b'1', b'.', minor]) if minor.is_ascii_digit() => {}
+        Some([major, b'.', minor]) if major.is_ascii_digit() && minor.is_ascii_digit() => {
+            return Err(("505 HTTP Version Not Supported", "", "only HTTP/1\n"));
+        }
+        _ => return bad("not HTTP/1\n"),
+    }
+    let names: Option<Vec<&str>> = lines.map(|line| line.split_once(':').map(|(name, _)| name)).collect();
+    let Some(names) = names.filter(|names| names.iter().all(|name| is_token(name))) else {
+        return bad("a line of the head is not NAME: VALUE\n");
+    };
+    let hosts = names.iter().filter(|name| name.eq_ignore_ascii_case("host")).count();
+    if hosts > 1 || (hosts == 0 && version != "HTTP/1.0") {
+        return bad("one Host is needed\n");
+    }
+    match method {
+        "GET" | "HEAD" if path(target) == PATH => Ok(()),
+        "GET" | "HEAD" => Err(("404 Not Found", "", "the metrics are at /metrics\n")),
+        _ if is_token(method) => Err(("405 Method Not Allowed", "Allow: GET, HEAD\r\n", "only GET\n")),
+        _ => bad("not HTTP/1\n"),
+    }
+}
+
+/// Returns the path of a request target in origin form (`/metrics?name=up`) or absolute form (`http://host/metrics`).
+fn path(target: &str) -> &str {
+    let absolute = target.split_once("://").filter(|(scheme, _)| scheme.eq_ignore_ascii_case("http"));
+    let path = absolute.map_or(target, |(_, rest)| rest.find('/').map_or("/", |at| &rest[at..]));
+    path.split('?').next().unwrap_or_default()
+}
+
+/// Returns true if `text` is an HTTP token, as methods and header names must be.
+fn is_token(text: &str) -> bool {
+    !text.is_empty() && text.bytes().all(|b| b.is_ascii_alphanumeric() || b"!#$%&'*+-.^_`|~".contains(&b))
 }
 
 #[cfg(test)]
@@ -157,5 +238,64 @@ mod tests {
         }
         assert_eq!(scrape.join().unwrap(), ["made 1", "made 1"]);
         drop(idle);
+    }
+
+    fn status_line(head: &str) -> String {
+        answer(head.as_bytes(), "up 1\n", Duration::ZERO).lines().next().unwrap_or_default().to_owned()
+    }
+
+    #[test]
+    fn status_matches_request() {
+        for good in [
+            "GET /metrics HTTP/1.1\r\nHost: x",
+            "GET /metrics?name=up HTTP/1.0",
+            "\r\nHEAD http://10.0.0.1:9112/metrics HTTP/1.1\r\nhost:",
+            "GET HTTP://x/metrics?a HTTP/1.1\nHost: x\nCookie: a:b",
+        ] {
+            assert_eq!(status_line(good), "HTTP/1.1 200 OK", "{good}");
+        }
+        for other in ["/", "http://x", "/metrics/", "x://y/metrics"] {
+            assert_eq!(status_line(&format!("GET {other} HTTP/1.0")), "HTTP/1.1 404 Not Found", "{other}");
+        }
+        assert_eq!(status_line("GET /metrics HTTP/2.0"), "HTTP/1.1 505 HTTP Version Not Supported");
+        let long = format!("GET /metrics HTTP/1.1\r\nHost: x\r\nX: {}", "x".repeat(MAX_HEAD_BYTES));
+        assert_eq!(status_line(&long), "HTTP/1.1 431 Request Header Fields Too Large");
+        for wrong in [
+            "",
+            "status",
+            "GET /metrics",
+            "GET /metrics SPDY/3",
+            "GET  /metrics HTTP/1.1\r\nHost: x",
+            "GET /metrics HTTP/1.1",
+            "GET /metrics HTTP/1.1\r\nHost: x\r\nHost: y",
+            "GET /metrics HTTP/1.1\r\nHost : x",
+            "GET /metrics HTTP/1.1\r\nHost: x\r\n folded: y",
+            "G(T /metrics HTTP/1.0",
+        ] {
+            assert_eq!(status_line(wrong), "HTTP/1.1 400 Bad Request", "{wrong}");
+        }
+    }
+
+    #[test]
+    fn head_response_equals_get_without_body() {
+        let respond = |line: &str| answer(line.as_bytes(), "up 1\n", Duration::from_secs(784_111_777));
+        let head = "HTTP/1.1 200 OK\r\nDate: Sun, 06 Nov 1994 08:49:37 GMT\r\n\
+                    Content-Type: text/plain; version=0.0.4; charset=utf-8\r\nContent-Length: 5\r\nConnection: close\r\n\r\n";
+        assert_eq!(respond("GET /metrics HTTP/1.0"), format!("{head}up 1\n"));
+        assert_eq!(respond("HEAD /metrics HTTP/1.0"), head);
+        let rejected = respond("POST /metrics HTTP/1.0");
+        assert!(
+            rejected.starts_with("HTTP/1.1 405 ") && rejected.contains("\r\nAllow: GET, HEAD\r\n"),
+            "{rejected}"
+        );
+    }
+
+    #[test]
+    fn head_ends_at_empty_line_or_size_limit() {
+        assert_eq!(head(b"GET / HTTP/1.1\r\n"), None);
+        assert_eq!(head(b"\r\n\r\n"), None);
+        assert_eq!(head(b"\r\nGET /\r\n\r\nmore"), Some(8));
+        assert_eq!(head(b"GET /\n\nmore"), Some(5));
+        assert_eq!(head(&vec![b'x'; MAX_HEAD_BYTES + 1]), Some(MAX_HEAD_BYTES + 1));
     }
 }

@@ -6,7 +6,6 @@ pub mod dump_files;
 pub mod events;
 pub mod line_queue;
 pub mod log;
-mod metrics_http;
 pub mod metrics_server;
 pub mod start_failure;
 pub mod systemd;

@@ -6,8 +6,6 @@ mod fifo_readers;
 #[cfg(feature = "mail")]
 pub mod mail;
 mod scripts;
-#[cfg(feature = "mail")]
-mod smtp;
 pub mod startup_shutdown;
 
 pub use failures::{NotifyFailure, NotifyStatus};

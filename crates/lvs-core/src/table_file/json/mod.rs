@@ -4,11 +4,10 @@
 
 mod change;
 mod document;
-mod error_messages;
 mod positions;
 mod read;
 
 pub use change::change_to_json;
 pub use document::{SnapshotDocument, to_json};
 pub(super) use positions::Positions;
-pub(super) use read::{JsonError, read};
+pub(super) use read::read;

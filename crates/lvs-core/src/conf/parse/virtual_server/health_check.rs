@@ -1,13 +1,13 @@
 //! Reads health check blocks.
 
+use super::http_check;
 use super::real_server::keywords;
-use super::{dns_check, http_check, udp_check};
 use crate::addr::Endpoint;
 use crate::conf::At;
-use crate::conf::model::{Check, CheckKind, Http, Misc, Probe};
+use crate::conf::model::{Check, CheckKind, Dns, DnsType, Http, Misc, Probe, ReplyByte, Udp};
 use crate::conf::parse::context::Context;
 use crate::conf::parse::keyword_lookup::Known;
-use crate::conf::schema::health_check_keywords::{CHECK_ROWS, MISC_ROWS};
+use crate::conf::schema::health_check_keywords::{CHECK_ROWS, MISC_ROWS, UDP_ROWS};
 use crate::conf::syntax::Stmt;
 
 /// Returns true if the keyword opens a health check.
@@ -107,8 +107,8 @@ fn of_kind(cx: &mut Context<'_>, key: &str, s: Stmt<'_>, kind: &mut CheckKind) -
     match (kind, key) {
         (CheckKind::Http(http) | CheckKind::Ssl(http), _) => http_check::line(cx, key, s, http),
         (CheckKind::Misc(misc), _) => misc_line(cx, key, s, misc),
-        (CheckKind::Udp(udp), _) => udp_check::line(cx, key, s, udp),
-        (CheckKind::Dns(dns), _) => dns_check::line(cx, key, s, dns),
+        (CheckKind::Udp(udp), _) => udp_line(cx, key, s, udp),
+        (CheckKind::Dns(dns), _) => dns_line(cx, key, s, dns),
         (CheckKind::Smtp(helo), "helo_name") => {
             *helo = Context::text(s, 1);
             true
@@ -169,4 +169,93 @@ impl Context<'_> {
         }
         false
     }
+}
+
+/// Reads a `DNS_CHECK` keyword. Returns false for any other keyword.
+fn dns_line(cx: &mut Context<'_>, key: &str, s: Stmt<'_>, to: &mut Dns) -> bool {
+    match key {
+        "type" => {
+            // The type is case-insensitive.
+            let known = DnsType::ALL.map(|kind| (kind.name(), kind));
+            let typed = s.get(1).and_then(DnsType::named);
+            let kind = typed.map(|kind| At::new(kind, s.place(1)));
+            to.kind = kind.or_else(|| cx.choice(s, 1, &known)).unwrap_or(to.kind);
+        }
+        "name" if to.name.is_written() => cx.warn_repeated(s),
+        "name" => {
+            if let Some(name) = cx.domain(s) {
+                to.name = name;
+            }
+        }
+        _ => return false,
+    }
+    true
+}
+
+impl Context<'_> {
+    /// Parses a domain name within the limits of RFC 1035 section 2.3.4.
+    fn domain(&mut self, s: Stmt<'_>) -> Option<At<String>> {
+        let name = Self::text(s, 1)?;
+        let relative = name.strip_suffix('.').unwrap_or(&name);
+        let fits = |part: &str| (1..=63).contains(&part.len());
+        if *name == "." || relative.len() <= 253 && relative.split('.').all(fits) {
+            return Some(name);
+        }
+        let message = format!("'{}' is not a valid domain name; the root zone is queried instead", *name);
+        let help = "write labels of 1 to 63 characters separated by dots, at most 253 characters in total";
+        self.findings.warning("bad-name", s.place(1), message).help(help);
+        None
+    }
+}
+
+/// Reads a `UDP_CHECK` keyword. Returns false for any other keyword.
+fn udp_line(cx: &mut Context<'_>, key: &str, s: Stmt<'_>, to: &mut Udp) -> bool {
+    match key {
+        "payload" => {
+            let bytes = cx.bytes(s, "random bytes are sent", false);
+            to.payload = bytes.map(|b| At::new(b.iter().map(|b| b.value).collect(), s.place(1)));
+        }
+        "require_reply" => {
+            let bytes = cx.bytes(s, "any reply is accepted", true).unwrap_or_default();
+            to.reply = Some(At::new(bytes, s.place(0)));
+        }
+        _ => return cx.row(UDP_ROWS, key, s, to),
+    }
+    true
+}
+
+impl Context<'_> {
+    /// Parses all arguments as hexadecimal bytes. Reports invalid digits and returns `None`.
+    fn bytes(&mut self, s: Stmt<'_>, otherwise: &str, any: bool) -> Option<Vec<ReplyByte>> {
+        let mut all = Vec::new();
+        for n in 1..s.len() {
+            for word in s.get(n).unwrap_or_default().split_ascii_whitespace() {
+                let Some(bytes) = hex(word, any) else {
+                    let message = format!("{}: '{word}' is not hexadecimal; {otherwise}", s.key());
+                    let help =
+                        if any { "write digits 0-9 a-f, and x for any" } else { "write digits 0-9 a-f" };
+                    self.findings.warning("bad-hex", s.place(n), message).help(help);
+                    return None;
+                };
+                all.extend(bytes);
+            }
+        }
+        Some(all)
+    }
+}
+
+/// Parses two digits per byte; a trailing single digit is a byte of its own. With `any`, `x` matches any digit.
+fn hex(word: &str, any: bool) -> Option<Vec<ReplyByte>> {
+    let digit = |c: &u8| match c {
+        b'x' | b'X' if any => Some((0, 0)),
+        c => char::from(*c).to_digit(16).map(|value| (value as u8, 0xf)),
+    };
+    let byte = |digits: &[u8]| {
+        let high = if digits.len() == 1 { 0xf } else { 0 };
+        digits.iter().try_fold(ReplyByte { value: 0, mask: high }, |byte, c| {
+            let (value, mask) = digit(c)?;
+            Some(ReplyByte { value: byte.value << 4 | value, mask: byte.mask << 4 | mask })
+        })
+    };
+    word.as_bytes().chunks(2).map(byte).collect()
 }

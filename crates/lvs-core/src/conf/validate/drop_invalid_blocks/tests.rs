@@ -1,6 +1,6 @@
 use crate::conf::schema::Tool;
 use crate::conf::{Config, Diag, Env, NoFiles, Severity, parse};
-use crate::desired::service_keys;
+use crate::desired;
 use crate::ipvs::table::{Protocol, ServiceKey};
 
 fn read(text: &str) -> (Config, Vec<Diag>) {
@@ -43,7 +43,7 @@ fn block_with_an_error_is_left_out_entirely() {
         &(service_of("10.0.0.1 80", "real_server {\n}\nreal_server 10.0.0.2 80 {\n}")
             + &valid_service("10.0.0.9 80")),
     );
-    assert_eq!(service_keys::keys(&config), [[key(9)]]);
+    assert_eq!(desired::keys(&config), [[key(9)]]);
     assert_eq!(config.left_out[0].to_string(), "virtual_server 10.0.0.1 80: 1 error");
 }
 
@@ -148,7 +148,7 @@ fn duplicate_vrid_removes_the_second_instance_and_its_group() {
 #[test]
 fn left_out_block_records_its_service() {
     let broken = |target: &str| service_of(target, "real_server {\n}");
-    let reserved = |text: &str| service_keys::reserved(&read(text).0);
+    let reserved = |text: &str| desired::reserved(&read(text).0);
     let one = reserved(&(broken("10.0.0.1 80") + &valid_service("10.0.0.9 80")));
     assert!(one.holds(&key(1)) && !one.holds(&key(9)) && !one.unknown);
     let marks = reserved(&broken("fwmark 7"));
@@ -172,12 +172,12 @@ fn left_out_block_records_its_service() {
     ] {
         let (config, _) = read(&(text.to_owned() + &valid_service("10.0.0.9 80")));
         assert_eq!(config.left_out.iter().map(ToString::to_string).collect::<Vec<_>>(), [left]);
-        assert!(service_keys::reserved(&config).holds(&key(200)), "{text}");
-        assert_eq!(service_keys::keys(&config), [[key(9)]]);
+        assert!(desired::reserved(&config).holds(&key(200)), "{text}");
+        assert_eq!(desired::keys(&config), [[key(9)]]);
     }
     let group = "virtual_server_group g {\n10.0.0.x 80\n}\n";
     assert!(reserved(&(group.to_owned() + &valid_service("group g"))).unknown);
-    assert_eq!(reserved(&valid_service("10.0.0.9 80")), service_keys::Reserved::default());
+    assert_eq!(reserved(&valid_service("10.0.0.9 80")), desired::Reserved::default());
 }
 
 #[test]
@@ -190,7 +190,7 @@ fn left_out_service_is_not_taken_over() {
     // A group that contains the address keeps its other services.
     let group = "virtual_server_group g {\n10.0.0.1 80\n10.0.0.2 80\n}\n";
     let (config, _) = read(&(group.to_owned() + &broken + &valid_service("group g")));
-    assert_eq!(service_keys::keys(&config), [[key(2)]]);
+    assert_eq!(desired::keys(&config), [[key(2)]]);
     assert_eq!(config.virtual_servers[0].protocol.value, Protocol::Tcp);
 }
 

@@ -1,3 +1,5 @@
+mod smtp;
+
 use std::io::{BufRead, BufReader, Write};
 use std::net::TcpListener;
 

@@ -1,10 +1,10 @@
-//! Advice about check, tracking and notify scripts that cannot be run.
+//! Advice about interfaces that the host lacks, and scripts that it cannot run.
 
 use std::collections::HashSet;
 
 use crate::conf::Host;
 use crate::conf::findings::Findings;
-use crate::conf::model::{CheckKind, Command, Config};
+use crate::conf::model::{CheckKind, Command, Config, Instance};
 
 const PROGRAM_HELP: &str = "correct the path, the permissions or the user, or install the program";
 /// The words that only a shell understands at the start of a command.
@@ -59,6 +59,29 @@ pub(super) fn unrunnable_notify_scripts(config: &Config, host: &Host, findings: 
                 help += "; the word after the command is read as a user name";
             }
             findings.warning("no-program", command.argv.place, message).help(help);
+        }
+    }
+}
+
+pub(super) fn missing_interfaces(config: &Config, i: &Instance, host: &Host, findings: &mut Findings) {
+    let vmac = i.vmac.as_ref().map(|v| v.name.value.as_str());
+    let own = i.interface.iter();
+    let vips = i.addresses.iter().chain(&i.excluded).map(|a| &a.dev).filter(|d| d.is_written());
+    let tracked = i.track.interfaces.iter().map(|r| &r.name);
+    for name in own.chain(vips).chain(tracked) {
+        if !host.interfaces.contains(&name.value) && vmac != Some(name.as_str()) {
+            let prevents_start = i.interface.as_ref() == Some(name) && !*config.global.dynamic_interfaces;
+            let consequence = if prevents_start {
+                "vrrpd does not start without it, unless global_defs has dynamic_interfaces".to_owned()
+            } else {
+                format!("{} waits in FAULT until it appears", i.name.value)
+            };
+            let message = format!("this host has no interface {}: {consequence}", name.value);
+            let near = crate::text::nearest(name, host.interfaces.iter().map(String::as_str));
+            let available = || host.interfaces.iter().map(String::as_str).collect::<Vec<_>>().join(", ");
+            let help = near
+                .map_or_else(|| format!("the host has {}", available()), |n| format!("did you mean '{n}'?"));
+            findings.warning("no-interface", name.place, message).help(help);
         }
     }
 }
