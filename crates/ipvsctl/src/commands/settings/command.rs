@@ -1,17 +1,21 @@
 //! The options and output of `settings`, and `--fix`.
 
 use std::fmt::Write;
+use std::path::Path;
 
+use lvs_core::addr::Family;
+use lvs_core::ipvs::table::Table;
+use lvs_core::runtime::config;
 use lvs_core::runtime::config::table_facts::evaluate_sysctls;
 use lvs_core::runtime::firewall::{Ruleset, rulesets};
+use lvs_core::sys::file::{self, replace_file};
 use lvs_core::sys::netlink::ipvs::Client;
-use lvs_core::sys::sysctl;
+use lvs_core::sys::sysctl::{self, Key};
+use lvs_protocol::findings::Severity;
 
-use super::entry::{Entry, Target};
-use super::ip_forwarding::forwarding;
-use super::neighbour_table::neighbour_limits;
-use super::schedule_icmp::schedule_icmp;
-use super::{connection_table, firewall, host_state, persist};
+use super::entry::{Entry, Target, ipvs_key, is_nearly_full, neighbour_key};
+use super::host_state::{self, NatInterface, Neighbours};
+use super::{connection_table, firewall};
 use crate::error::Failure;
 use crate::output::{Results, fit_line};
 use crate::snapshot::Snapshot;
@@ -46,7 +50,7 @@ pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
         entries = check(&snapshot)?;
     }
     if args.persist {
-        persist::write(&mut entries, args.fix)?;
+        write(&mut entries, args.fix)?;
     }
     let text = if args.json {
         let settings: Vec<_> = entries.iter().cloned().map(Entry::report).collect();
@@ -88,4 +92,180 @@ fn text(entries: &[Entry]) -> String {
         };
     }
     out
+}
+
+/// Checks that IP forwarding is enabled for the replies of NAT real servers.
+///
+/// `--fix` enables forwarding only on the real servers' interface, so that the host does not start to route between its
+/// other networks. IPv6 has only a global switch, which also stops the host from accepting router advertisements.
+fn forwarding(interface: &NatInterface) -> Entry {
+    let NatInterface { family, name, forwards, has_vmac } = interface;
+    let (value, works) =
+        (i32::from(*forwards), format!("replies of the NAT real servers on {name} are forwarded"));
+    let entry = match family {
+        Family::Inet if *has_vmac => Entry::new("forwarding", "net.ipv4.ip_forward", value, &works),
+        Family::Inet => {
+            Entry::sysctl("forwarding", Key::conf(*family, name, "forwarding"), value, &works, *forwards)
+        }
+        Family::Inet6 => Entry::new("forwarding", &Key::conf(*family, "all", "forwarding"), value, &works),
+    };
+    if *forwards {
+        return entry;
+    }
+    let detail = match family {
+        Family::Inet => "net.ipv4.ip_forward=1 enables it on all interfaces",
+        Family::Inet6 => {
+            "set accept_ra=2 first on interfaces that learn their default route from router advertisements"
+        }
+    };
+    let meaning =
+        format!("IP forwarding is off, so replies of the NAT real servers on {name} are dropped ({detail})");
+    entry.advise(Severity::Error, &meaning, 1)
+}
+
+const DEFAULT_NEIGHBOUR_LIMIT: i32 = 1024;
+const MIN_ADVISED_NEIGHBOURS: i32 = 8192;
+
+fn neighbour_limits(table: &Neighbours) -> Vec<Entry> {
+    let Neighbours { family, servers, entries, soft_limit, hard_limit, is_writable } = *table;
+    let usage =
+        format!("the neighbour table has {entries} entries, and {servers} real servers need one each");
+    let entry = |name, value| {
+        let key = neighbour_key(family, name);
+        if is_writable {
+            Entry::sysctl(name, key, value, &usage, hard_limit > DEFAULT_NEIGHBOUR_LIMIT)
+        } else {
+            Entry::new(name, &key, value, &usage)
+        }
+    };
+    let (mut soft, mut hard) = (entry("gc_thresh2", soft_limit), entry("gc_thresh3", hard_limit));
+    let needed = servers.max(entries);
+    if is_nearly_full(needed, hard_limit) {
+        let advised = needed.saturating_mul(4).max(MIN_ADVISED_NEIGHBOURS);
+        let meaning = format!("{usage}; beyond the limit of {hard_limit}, healthy servers are unreachable");
+        hard = hard.advise(Severity::Warning, &meaning, advised);
+        if soft_limit < advised / 2 {
+            soft = soft.advise(
+                Severity::Advice,
+                "above this size the kernel evicts recently used entries",
+                advised / 2,
+            );
+        }
+    }
+    let mut limits = vec![soft, hard];
+    for fix in limits.iter_mut().filter_map(|entry| entry.fix.as_mut()).filter(|_| !is_writable) {
+        fix.push_str(", in the host's initial network namespace");
+    }
+    limits
+}
+
+fn schedule_icmp(table: &Table, value: i32) -> Entry {
+    let entry = |meaning| Entry::sysctl("schedule_icmp", ipvs_key("schedule_icmp"), value, meaning, true);
+    if value != 0 {
+        return entry("ICMP errors for connections of other directors are scheduled to a real server");
+    }
+    let entry = entry("ICMP errors only reach a real server if this director knows their connection");
+    // Any other scheduler would send the error to an arbitrary server.
+    if !table.services.values().any(|entry| entry.service.is_consistent()) {
+        return entry;
+    }
+    let meaning = "with several active directors (ECMP), \"fragmentation needed\" arrives at one that does not know the \
+                   connection and is dropped, so large responses hang";
+    entry.advise(Severity::Warning, meaning, 1)
+}
+
+const SYSCTL_FILE: &str = "/etc/sysctl.d/90-lvs-director.conf";
+/// Loads `ip_vs` before systemd-sysctl runs, because its sysctls do not exist until then.
+const MODULES_FILE: &str = "/etc/modules-load.d/lvs-director.conf";
+const MODPROBE_FILE: &str = "/etc/modprobe.d/lvs-director.conf";
+
+/// Writes the boot files for the current sysctls and, with `fix`, for the advised `ip_vs` module option. That option's
+/// entry is updated to say that a reboot or module reload is needed.
+fn write(entries: &mut [Entry], fix: bool) -> Result<(), Failure> {
+    let previous = config::text(Path::new(SYSCTL_FILE)).unwrap_or_default();
+    write_file(MODULES_FILE, "ip_vs\n")?;
+    write_file(SYSCTL_FILE, &sysctl_lines(entries, &previous))?;
+    for entry in entries.iter_mut().filter(|entry| fix && entry.target == Target::ModuleOption) {
+        let Some(value) = entry.advised else { continue };
+        write_file(MODPROBE_FILE, &format!("options ip_vs {}={value}\n", entry.name))?;
+        entry.fix = Some(format!("stored in {MODPROBE_FILE}; reboot or reload the ip_vs module to apply it"));
+    }
+    Ok(())
+}
+
+/// Returns the new contents of the sysctl.d file, keeping the lines of `previous` that set other keys. The checked keys
+/// depend on the IPVS table, so a run with an empty table must not remove what the services need after the next boot.
+fn sysctl_lines(entries: &[Entry], previous: &str) -> String {
+    let stored: Vec<_> =
+        entries.iter().filter(|entry| matches!(entry.target, Target::Sysctl { persist: true, .. })).collect();
+    let is_kept = |line: &&str| {
+        let key = line.split_once('=').map(|(key, _)| key.trim());
+        !line.starts_with('#') && key.is_some_and(|key| stored.iter().all(|entry| entry.key != key))
+    };
+    let kept = previous.lines().filter(is_kept).map(|line| format!("{line}\n"));
+    stored.iter().map(|entry| format!("{} = {}\n", entry.key, entry.value)).chain(kept).collect()
+}
+
+fn write_file(path: &str, lines: &str) -> Result<(), Failure> {
+    let text = format!("# Written by 'ipvsctl settings --persist'\n{lines}");
+    let directory = Path::new(path).parent().map_or(Ok(()), file::create_dirs);
+    let written = directory.and_then(|()| replace_file(Path::new(path), text.as_bytes(), 0o644));
+    written.map_err(|e| Failure::File(path.to_owned(), e))
+}
+
+#[cfg(test)]
+mod tests {
+    use lvs_core::ipvs::table::{Service, ServiceEntry, ServiceKey};
+
+    use super::*;
+
+    #[test]
+    fn fix_never_enables_forwarding_globally() {
+        let target = |family, has_vmac| {
+            forwarding(&NatInterface { family, name: "eth1".to_owned(), forwards: false, has_vmac }).target
+        };
+        let key = Key::conf(Family::Inet, "eth1", "forwarding");
+        assert_eq!(target(Family::Inet, false), Target::Sysctl { key, persist: false });
+        assert_eq!(
+            [target(Family::Inet, true), target(Family::Inet6, false)],
+            [Target::Manual, Target::Manual]
+        );
+    }
+
+    #[test]
+    fn neighbour_limits_are_never_lowered() {
+        let advised = |servers, entries, soft_limit, hard_limit| {
+            let table = Neighbours {
+                family: Family::Inet,
+                servers,
+                entries,
+                soft_limit,
+                hard_limit,
+                is_writable: true,
+            };
+            neighbour_limits(&table).iter().map(|entry| entry.advised).collect::<Vec<_>>()
+        };
+        assert_eq!(advised(500, 600, 512, 1024), [None, None]);
+        assert_eq!(advised(1300, 10, 512, 1024), [Some(4096), Some(8192)]);
+        assert_eq!(advised(2, 1020, 65_536, 1024), [None, Some(8192)]);
+        assert_eq!(advised(1300, 1300, 512, 65_536), [None, None]);
+    }
+
+    #[test]
+    fn icmp_is_scheduled_only_with_consistent_hashing() {
+        let advised = |scheduler| {
+            let entry = ServiceEntry::new(Service::new(scheduler, Family::Inet));
+            schedule_icmp(&Table { services: [(ServiceKey::tcp([10, 0, 0, 1], 80), entry)].into() }, 0)
+                .advised
+        };
+        assert_eq!(["mh", "rr"].map(advised), [Some(1), None]);
+    }
+
+    #[test]
+    fn earlier_lines_stay_unless_they_are_replaced() {
+        let entry = |path, value, persist| Entry::sysctl("", Key::path(path), value, "", persist);
+        let entries = [entry("net/a", 1, true), entry("net/b", 0, false)];
+        assert_eq!(sysctl_lines(&entries, ""), "net.a = 1\n");
+        assert_eq!(sysctl_lines(&entries, "# x = y\nnet.a = 0\nnet.b = 1\n"), "net.a = 1\nnet.b = 1\n");
+    }
 }

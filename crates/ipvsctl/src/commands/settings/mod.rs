@@ -5,9 +5,5 @@ mod connection_table;
 mod entry;
 mod firewall;
 mod host_state;
-mod ip_forwarding;
-mod neighbour_table;
-mod persist;
-mod schedule_icmp;
 
 pub(crate) use command::{Args, run};

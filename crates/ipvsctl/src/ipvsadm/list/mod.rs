@@ -4,9 +4,7 @@
 
 mod command;
 mod connection_columns;
-mod counter_units;
 mod reverse_dns;
-mod sort_order;
 mod table_columns;
 mod traverse;
 

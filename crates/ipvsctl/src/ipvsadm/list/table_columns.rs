@@ -7,7 +7,6 @@ use lvs_core::ipvs::table::{Forward, Service, ServiceFlags, ServiceKey, Tunnel, 
 use lvs_core::ipvs::{Info, ServerState, ServiceState, Stats};
 use lvs_core::rule::{self, Dialect, List, Spelling, scheduler_flags};
 
-use crate::ipvsadm::list::counter_units;
 use crate::ipvsadm::list::traverse::Print;
 use crate::rule_tokenizer::truncated;
 
@@ -123,9 +122,9 @@ impl Layout<'_> {
         let numbers = if rate { stats.rates() } else { stats.totals() };
         for (i, n) in numbers.into_iter().enumerate() {
             if self.exact || (rate && !service && i < 3) {
-                counter_units::exact(out, n)?;
+                exact(out, n)?;
             } else {
-                counter_units::short(out, n)?;
+                short(out, n)?;
             }
         }
         out.write_char('\n')
@@ -221,6 +220,22 @@ fn tunnel(out: &mut dyn Write, forward: Forward) -> fmt::Result {
         Forward::Tunnel(Tunnel::Gre { checksum }) => write!(out, "gre:{}", sum(checksum)),
         _ => out.write_str("n/a"),
     }
+}
+
+/// Writes a counter. From 10^8 on, it is truncated (not rounded) and gets the suffix K, M, G or T.
+fn short(out: &mut dyn Write, n: u64) -> fmt::Result {
+    match n {
+        0..100_000_000 => write!(out, " {n:>8}"),
+        100_000_000..1_000_000_000 => write!(out, "{:>8}K", n / 1000),
+        1_000_000_000..100_000_000_000 => write!(out, "{:>8}M", n / 1_000_000),
+        100_000_000_000..100_000_000_000_000 => write!(out, "{:>8}G", n / 1_000_000_000),
+        _ => write!(out, "{:>8}T", n / 1_000_000_000_000),
+    }
+}
+
+/// Writes a counter without abbreviation.
+fn exact(out: &mut dyn Write, n: u64) -> fmt::Result {
+    write!(out, " {n:>8}")
 }
 
 #[cfg(test)]

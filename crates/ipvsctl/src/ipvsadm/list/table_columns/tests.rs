@@ -1,3 +1,5 @@
+mod counter_units;
+
 use lvs_core::addr::Endpoint;
 use lvs_core::ipvs::table::Server;
 use lvs_core::rule::Numeric;

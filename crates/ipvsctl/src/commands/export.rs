@@ -1,21 +1,23 @@
-//! The options and entry point of `export`.
+//! `ipvsctl export`: the table, or that of a file, as keepalived.conf, rule lines or JSON.
 
 use clap::ValueHint;
+use lvs_core::conf::print;
 use lvs_core::ipvs::table::Table;
 use lvs_core::runtime::cli::ConfigId;
 use lvs_core::sys::netlink::ipvs::Client;
-use lvs_core::table_file::to_json;
+use lvs_core::table_file::{PortWithoutNat, to_json, virtual_server};
 use lvs_protocol::running_table::rule_text;
 
-use super::keepalived::{self, ExportError};
 use crate::error::Failure;
 use crate::formats::{self, Content};
 use crate::output::Results;
 use crate::running_table;
 
+// The options and entry point of `export`.
+
 /// The output format of `export`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
-pub(super) enum Format {
+enum Format {
     /// keepalived.conf; a configuration is printed with definitions and includes expanded, a table as virtual_server
     /// blocks without health checks
     Keepalived,
@@ -48,7 +50,7 @@ pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
         Some(file) if args.format == Format::Keepalived => match formats::read(file)? {
             // Keep the parts that are not in the table, such as VRRP instances, health checks and scripts.
             Content::Config(parsed) => {
-                Results::print(&lvs_core::conf::print::print_parsed(&parsed));
+                Results::print(&print::print_parsed(&parsed));
                 return Ok(0);
             }
             Content::Table(file) => file.table,
@@ -61,15 +63,36 @@ pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
 }
 
 /// Formats a table. Fails if the format cannot express it.
-pub(super) fn render(table: &Table, format: Format) -> Result<String, ExportError> {
+fn render(table: &Table, format: Format) -> Result<String, ExportError> {
     match format {
-        Format::Keepalived => keepalived::render(table),
+        Format::Keepalived => render_keepalived(table),
         Format::Rules => Ok(rule_text(table)),
         Format::Json => {
             let text = serde_json::to_string_pretty(&to_json(table))?;
             Ok(text + "\n")
         }
     }
+}
+
+/// A table that cannot be written in the requested format.
+#[derive(Debug, thiserror::Error)]
+enum ExportError {
+    #[error(transparent)]
+    PortWithoutNat(#[from] PortWithoutNat),
+    #[error(transparent)]
+    Json(#[from] serde_json::Error),
+}
+
+/// The output for an empty table. An empty file would look truncated.
+const NONE: &str = "global_defs {\n}\n";
+
+fn render_keepalived(table: &Table) -> Result<String, ExportError> {
+    if table.services.is_empty() {
+        return Ok(NONE.to_owned());
+    }
+    let blocks =
+        table.services.iter().map(|(key, entry)| Ok(print::virtual_server(&virtual_server(key, entry)?)));
+    blocks.collect::<Result<Vec<String>, ExportError>>().map(|blocks| blocks.join("\n"))
 }
 
 #[cfg(test)]
