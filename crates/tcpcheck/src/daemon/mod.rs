@@ -14,7 +14,6 @@ mod event_loop;
 mod follow_edits;
 mod load_rules;
 pub(crate) mod local_addresses;
-mod realtime;
 pub(crate) mod reload;
 pub(crate) mod reload_change_log;
 mod save_and_restore;
@@ -23,7 +22,6 @@ mod shutdown;
 pub(crate) mod start;
 pub(crate) mod sync_daemons;
 mod systemd_status;
-mod table_lock;
 
 pub(crate) use event_loop::Daemon;
 use event_loop::{ADDRESSES, RETRY_DELAY};

@@ -1,6 +1,10 @@
 //! The startup of `tcpcheck watch`. All input is read and validated before anything is changed.
 
+use std::time::Duration;
+
+use anyhow::{Context, bail};
 use lvs_core::conf::findings::report::pluralize;
+use lvs_core::conf::model::Global;
 use lvs_core::conf::schema::{TOP, Tool};
 use lvs_core::conf::{Config, Diag, Severity};
 use lvs_core::desired;
@@ -12,22 +16,23 @@ use lvs_core::runtime::daemon::dump_files::DumpFiles;
 use lvs_core::runtime::daemon::events;
 use lvs_core::runtime::loaded_config::LoadedConfig;
 use lvs_core::runtime::notify::startup_shutdown::LifecycleScripts;
+use lvs_core::runtime::ownership::service_owner::{ServiceOwner, ServiceOwnerError};
+use lvs_core::runtime::ownership::table_owner::OwnerError;
 use lvs_core::sys::clock;
 use lvs_core::sys::netlink::ipvs::Client;
 use lvs_core::sys::output::{Results, print_error};
-use lvs_core::sys::process::memory;
+use lvs_core::sys::poll::Poll;
+use lvs_core::sys::process::{memory, sched_mlock};
 use lvs_core::sys::sysctl::{self, Key};
 
+use super::args::WatchArgs;
 use super::load_rules::Rules;
+use super::save_and_restore::load_saved_state;
 use super::{Daemon, dry_run};
 use crate::allowed_scripts::Programs;
 use crate::checks::via_vip;
 use crate::config::options::Via;
 use crate::config::{notices, run_file};
-use crate::daemon::args::WatchArgs;
-use crate::daemon::realtime::apply_realtime_settings;
-use crate::daemon::save_and_restore::load_saved_state;
-use crate::daemon::table_lock::{claim, claim_and_read};
 use crate::drain::drain_file;
 use crate::drain::drain_list::DrainList;
 use crate::error::UsageError;
@@ -38,9 +43,9 @@ use crate::notify::events_output::EventOutput;
 use crate::rules::store;
 use crate::scale_out::by_vip::LocalVips;
 use crate::scale_out::mh_order::sort_mh_servers;
-use crate::table::KernelTable;
 use crate::table::backup_only::disable_forwarding_until_master;
 use crate::table::reconcile::Reconciler;
+use crate::table::{KernelTable, state_file};
 
 /// Runs `tcpcheck watch` and returns 0 after a normal stop. Fails on invalid arguments or files, and on system errors.
 pub(crate) fn run(args: &WatchArgs) -> anyhow::Result<u8> {
@@ -235,5 +240,95 @@ impl Daemon {
             let lines = self.monitor.leaving().map(|key| format!("{key}: no longer in the file, removed"));
             shortened(lines.collect()).for_each(|line| log::info!("{line}"));
         }
+    }
+}
+
+/// Applies `checker_rt_priority` and `checker_no_swap`. A failure is only a warning.
+fn apply_realtime_settings(global: &Global) {
+    let priority = global.checker_rt_priority.map_or(Ok(()), |priority| sched_mlock::schedule(*priority));
+    if let Err(e) = priority {
+        log::warn!("checker_rt_priority: {e}: it needs CAP_SYS_NICE");
+    }
+    let locked = if *global.checker_no_swap { sched_mlock::lock_memory() } else { Ok(()) };
+    if let Err(e) = locked {
+        log::warn!("checker_no_swap: {e}: it needs CAP_IPC_LOCK");
+    }
+}
+
+/// How long to wait for a program that locks the table briefly, such as `ipvsctl apply`.
+const CLAIM_WAIT: Duration = Duration::from_secs(3);
+
+/// Locks the configured services against other daemons. It prefers the numbered lock last used for this configuration
+/// file, because the number also selects the state file.
+fn claim(args: &WatchArgs, config: &Config) -> anyhow::Result<ServiceOwner> {
+    let own = state_file::full_path(&args.config);
+    let was_used_for_config = |place| {
+        let previous = run_file(place, ".json").map(|path| state_file::load(&path).unwrap_or_default());
+        previous.is_ok_and(|previous| previous.config == own)
+    };
+    let until = clock::now() + CLAIM_WAIT;
+    loop {
+        let services = desired::keys(config).into_iter().flatten().collect();
+        match ServiceOwner::claim("tcpcheck", services, was_used_for_config) {
+            Err(ServiceOwnerError::Table(OwnerError::Taken(_)) | ServiceOwnerError::Wanted(..))
+                if clock::now() < until =>
+            {
+                let soon = clock::now() + Duration::from_millis(50);
+                Poll::new()?.wait(Some(soon), &mut Vec::new())?;
+            }
+            Err(ServiceOwnerError::Table(OwnerError::Taken(who))) => {
+                bail!("{who} keeps the IPVS table here; stop it first")
+            }
+            other => return Ok(other?),
+        }
+    }
+}
+
+/// Locks the IPVS table, then reads it. In the other order, servers that the previous daemon adds in between would
+/// count as down.
+fn claim_and_read<O>(
+    ipvs: &mut impl Ipvs,
+    claim: impl FnOnce() -> anyhow::Result<O>,
+) -> anyhow::Result<(O, Table)> {
+    let owner = claim()?;
+    let found = ipvs.read().context("the IPVS table cannot be read")?;
+    Ok((owner, found))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::cell::RefCell;
+
+    use lvs_core::addr::Family;
+    use lvs_core::ipvs::IpvsError;
+    use lvs_core::ipvs::fake::Fake;
+    use lvs_core::ipvs::plan::Op;
+    use lvs_core::ipvs::table::{Service, ServiceKey};
+
+    use super::*;
+
+    /// A table that several programs write.
+    struct Shared<'a>(&'a RefCell<Fake>);
+
+    impl Ipvs for Shared<'_> {
+        fn read(&mut self) -> Result<Table, IpvsError> {
+            self.0.borrow_mut().read()
+        }
+
+        fn apply(&mut self, ops: &[Op]) -> Vec<Result<(), IpvsError>> {
+            self.0.borrow_mut().apply(ops)
+        }
+    }
+
+    #[test]
+    fn table_is_read_after_the_claim() {
+        let table = RefCell::new(Fake::default());
+        let key = ServiceKey::tcp(std::net::Ipv4Addr::new(10, 0, 0, 100), 80);
+        let final_write = || {
+            Shared(&table).apply(&[Op::AddService(key, Service::new("rr", Family::Inet))]);
+            Ok(())
+        };
+        let ((), found) = claim_and_read(&mut Shared(&table), final_write).unwrap();
+        assert_eq!(found.services.keys().collect::<Vec<_>>(), [&key]);
     }
 }

@@ -1,7 +1,290 @@
 //! `tcpcheck explain SERVER`: runs the checks of a real server once and shows each step with its timing.
 
-mod command;
-mod http_trace;
-mod report;
+use std::io::{self, Write};
+use std::iter;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
 
-pub(crate) use command::{ExplainArgs, run};
+use anyhow::bail;
+use clap::{Args, ValueHint};
+use lvs_core::conf::schema::Tool;
+use lvs_core::conf::{Config, Parsed};
+use lvs_core::rule::NoNames;
+use lvs_core::runtime::cli::{BraceTolerance, ConfigId, dynamic_candidates};
+use lvs_core::runtime::config::{DEFAULT_PATH, enter_namespace, host_name};
+use lvs_core::runtime::daemon::log::wall_clock;
+use lvs_core::sys::clock;
+use lvs_core::sys::output::{Results, print_error};
+use lvs_core::sys::process::deployment::Deployment;
+use lvs_core::table_file::TableFile;
+use lvs_protocol::running_table::RunningTable;
+use lvs_protocol::tcpcheck::{DrainMode, Drained};
+use serde::Serialize;
+
+use crate::allowed_scripts::Programs;
+use crate::checks::outcome::Outcome;
+use crate::checks::{Task, via_vip};
+use crate::config::build_checks::{CheckKey, ConfiguredCheck, ServerId, configured_checks, servers};
+use crate::config::check_options::CheckOptions;
+use crate::config::options::{Options, Via};
+use crate::config::service_names::name;
+use crate::config::via_vip::all_vips;
+use crate::config::{self, run_file};
+use crate::control::client::real_servers;
+use crate::drain::drain_list::DrainList;
+use crate::engine::Engine;
+use crate::error::UsageError;
+use crate::table::state_file;
+
+mod http_trace;
+
+// Parses the arguments of `tcpcheck explain`, selects the server's checks, and runs each of them once.
+
+/// How long to wait for BIRD to report the state of a BFD session.
+const BIRD_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// The arguments of `tcpcheck explain`.
+#[derive(Debug, Args)]
+pub(crate) struct ExplainArgs {
+    /// The real server; an address without a port selects all of its ports
+    #[arg(value_name = "ADDRESS[:PORT]", add = dynamic_candidates(real_servers))]
+    pub server: Drained,
+    /// The file that defines its checks [default: the running daemon's]
+    #[arg(long, short = 'f', value_name = "FILE", value_hint = ValueHint::FilePath)]
+    pub config: Option<String>,
+    /// Print one JSON object
+    #[arg(long)]
+    pub json: bool,
+    #[command(flatten)]
+    pub id: ConfigId,
+}
+
+/// Runs `tcpcheck explain` and returns 0 if all checks pass. Fails if the configuration is invalid or lacks the server.
+pub(crate) fn run(args: &ExplainArgs) -> anyhow::Result<u8> {
+    args.id.apply();
+    let (path, options) = source(args.config.as_deref());
+    let Parsed { mut config, findings, compatibility, .. } = load(&path, &options).map_err(|why| {
+        let is_guessed = args.config.is_none() && !Path::new(&path).exists();
+        UsageError(if is_guessed { format!("{why}; name yours with --config FILE") } else { why.to_string() })
+    })?;
+    if options.via == Via::Vip {
+        via_vip::permitted()?;
+    }
+    config::disable_init_files(&mut config);
+    let (programs, notes) = Programs::prepare(&mut config, compatibility);
+    let programs = Arc::new(programs);
+    let mut out = (!args.json).then(Results::stream);
+    if let Some(out) = &mut out {
+        let (version, time) = (env!("CARGO_PKG_VERSION"), wall_clock());
+        writeln!(out, "tcpcheck {version} on {}, {time}: {path}", host_name())?;
+    }
+    let asked = DrainList::default().with(args.server, DrainMode::Graceful);
+    let ours: Vec<ServerId> =
+        servers(&config).filter(|(_, _, s)| asked.contains(*s.endpoint)).map(|(id, ..)| id).collect();
+    if ours.is_empty() {
+        bail!("{}: no virtual server of {path} has this real server", args.server);
+    }
+    let mut checks = configured_checks(&config, &Options { via: options.via, ..Options::default() });
+    checks.retain(|check| check.servers.iter().any(|id| ours.contains(id)));
+    let mut report =
+        Report { server: args.server.to_string(), config: path, passed: true, ..Report::default() };
+    if checks.is_empty() {
+        let nothing = format!("{} has no check that can run: it counts as alive", args.server);
+        let findings = findings.iter().filter(|f| f.concerns(Tool::Tcpcheck)).map(ToString::to_string);
+        report.notes = iter::once(nothing).chain(findings).chain(notes.into_iter().map(|(_, n)| n)).collect();
+        if let Some(out) = &mut out {
+            writeln!(out, "\n{}", report.notes.join("\n"))?;
+        }
+    }
+    for check in &checks {
+        let task = format!("{} {}", check.key.task, check.key.schedule);
+        let mut reporter = Reporter::begin(out.as_mut(), task, services(&config, check, &ours))?;
+        report.passed &= match &*check.key.task {
+            Task::Http(http) => http_trace::explain(http, check.key.schedule.timeout, &mut reporter)?,
+            _ => once(&config, &check.key, &programs, &mut reporter)?,
+        };
+        report.checks.push(reporter.check);
+    }
+    if args.json {
+        writeln!(Results::stream(), "{}", serde_json::to_string_pretty(&report)?)?;
+    }
+    Ok(u8::from(!report.passed))
+}
+
+/// Returns the file and the options of the current or most recent daemon, unless `given` is another file.
+fn source(given: Option<&str>) -> (String, CheckOptions) {
+    let daemon = run_file(1, ".json").ok().and_then(|path| state_file::load(&path).ok()).unwrap_or_default();
+    let path = given.unwrap_or(if daemon.config.is_empty() { DEFAULT_PATH } else { &daemon.config });
+    let is_same = state_file::full_path(path) == daemon.config;
+    (path.to_owned(), if is_same { daemon.checks } else { CheckOptions::default() })
+}
+
+/// Enters the file's network namespace and loads it as the daemon does, which with `--rules` includes the unsaved edits.
+fn load(path: &str, options: &CheckOptions) -> anyhow::Result<Parsed> {
+    if let Err(e) = enter_namespace(path) {
+        print_error("tcpcheck", e);
+    }
+    let braces = BraceTolerance::from(Deployment::detect().compatibility());
+    let mut parsed = match RunningTable::read() {
+        Ok(Some(running)) if state_file::full_path(&running.file) == state_file::full_path(path) => {
+            TableFile::parse(path, &running.rules, &NoNames).into_config(path)
+        }
+        _ => config::load(path, true, &braces)?,
+    };
+    if parsed.is_table {
+        options.apply(&mut parsed)?;
+    }
+    Ok(parsed)
+}
+
+/// Returns the names of the virtual servers in which a check applies to the selected real servers.
+fn services(config: &Config, check: &ConfiguredCheck, ours: &[ServerId]) -> Vec<String> {
+    let ours = check.servers.iter().filter(|id| ours.contains(id));
+    let mut services: Vec<_> =
+        ours.map(|id| name(&config.virtual_servers[id.vs as usize]).to_string()).collect();
+    services.dedup();
+    services
+}
+
+/// Runs a check that is reported as a single step. Returns true if it passed.
+fn once(
+    config: &Config,
+    key: &CheckKey,
+    programs: &Arc<Programs>,
+    reporter: &mut Reporter<impl Write>,
+) -> io::Result<bool> {
+    let mut engine = Engine::new(1)?;
+    engine.set_programs(Arc::clone(programs));
+    engine.set_vips(all_vips(config));
+    engine.set_files(&config.track_files, programs.compatibility());
+    engine.set_bfd_sessions(&config.bfd_sessions);
+    engine.set_task(0, Arc::clone(&key.task), key.schedule.timeout);
+    let begun = clock::now();
+    // Give BIRD time to respond. Its response starts the attempt early.
+    let wait = if matches!(&*key.task, Task::Bfd(_)) { BIRD_TIMEOUT } else { Duration::ZERO };
+    engine.schedule(0, begun + wait);
+    let (mut done, mut others) = (Vec::new(), Vec::new());
+    while done.is_empty() {
+        engine.run_once(None, &mut done, &mut others)?;
+    }
+    let ended = done.remove(0);
+    reporter.end(ended.at.since(begun).as_secs_f64(), ended.outcome, Vec::new())
+}
+
+// The output of `tcpcheck explain`: text lines as the steps happen, or one JSON object at the end.
+
+/// The report on one real server, which is also its JSON.
+#[derive(Debug, Default, Serialize)]
+struct Report {
+    pub server: String,
+    pub config: String,
+    /// Whether all checks passed.
+    pub passed: bool,
+    pub checks: Vec<Check>,
+    /// Why a server has no check.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub notes: Vec<String>,
+}
+
+/// The report on one check.
+#[derive(Debug, Default, Serialize)]
+struct Check {
+    check: String,
+    services: Vec<String>,
+    /// `None` if the attempt was inconclusive.
+    passed: Option<bool>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    reason: Option<String>,
+    steps: Vec<Step>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    advice: Vec<&'static str>,
+}
+
+/// One step of a check, with the time since the check or its current page started.
+#[derive(Debug, Serialize)]
+struct Step {
+    seconds: f64,
+    step: String,
+    /// What was sent or received.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    lines: Vec<String>,
+}
+
+/// Records the steps of one check, and prints them as text if `out` is set.
+struct Reporter<W> {
+    pub out: Option<W>,
+    pub check: Check,
+}
+
+impl<W: Write> Reporter<W> {
+    /// Starts the report with a heading that names the check and its services.
+    fn begin(out: Option<W>, check: String, services: Vec<String>) -> io::Result<Self> {
+        let mut reporter = Self { out, check: Check { check, services, ..Check::default() } };
+        let title = format!("\n{} (for {})", reporter.check.check, reporter.check.services.join(", "));
+        reporter.write(&title).map(|()| reporter)
+    }
+
+    fn step(&mut self, seconds: f64, step: String) -> io::Result<()> {
+        self.write(&format!("{seconds:8.3} s  {step}"))?;
+        let seconds = (seconds * 1e6).round() / 1e6;
+        self.check.steps.push(Step { seconds, step, lines: Vec::new() });
+        Ok(())
+    }
+
+    /// Attaches quoted text, such as a request or response, to the previous step.
+    fn quote(&mut self, text: &str) -> io::Result<()> {
+        for line in text.lines() {
+            self.write(&format!("            | {line}"))?;
+            if let Some(step) = self.check.steps.last_mut() {
+                step.lines.push(line.to_owned());
+            }
+        }
+        Ok(())
+    }
+
+    /// Records the outcome of the check or of one page. Returns true if it passed.
+    fn end(&mut self, seconds: f64, outcome: Outcome, advice: Vec<&'static str>) -> io::Result<bool> {
+        let (passed, text) = match &outcome {
+            Outcome::Pass { .. } => (Some(true), "passed".to_owned()),
+            Outcome::Fail(why) => (Some(false), format!("FAILED: {why}")),
+            Outcome::Unknown(why) => (None, format!("could not run, so the result is inconclusive: {why}")),
+        };
+        self.step(seconds, text)?;
+        self.check.passed = passed;
+        if let Outcome::Fail(why) | Outcome::Unknown(why) = outcome {
+            self.check.reason = Some(why.to_string());
+            advice.iter().try_for_each(|line| self.write(&format!("            {line}")))?;
+            self.check.advice = advice;
+        }
+        Ok(passed == Some(true))
+    }
+
+    fn write(&mut self, line: &str) -> io::Result<()> {
+        self.out.as_mut().map_or(Ok(()), |out| writeln!(out, "{line}"))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::ffi::OsString;
+    use std::fs;
+
+    #[test]
+    fn tracked_file_is_not_overwritten() {
+        let temp = tempfile::tempdir().unwrap();
+        let dir = temp.path();
+        let (load, file) = (dir.join("load"), dir.join("keepalived.conf"));
+        fs::write(&load, "5\n").unwrap();
+        let text = format!(
+            "track_file load {{\nfile {}\ninit_file 0 overwrite\n}}\nvirtual_server 10.0.0.100 80 {{\nprotocol TCP\n\
+             real_server 10.0.0.1 80 {{\nFILE_CHECK {{\ntrack_file load\n}}\n}}\n}}\n",
+            load.display()
+        );
+        fs::write(&file, text).unwrap();
+        let words = ["tcpcheck", "explain", "10.0.0.1:80", "--config"].map(OsString::from);
+        let status = crate::main(words.into_iter().chain([file.into()]));
+        assert_eq!(format!("{status:?}"), format!("{:?}", std::process::ExitCode::SUCCESS));
+        assert_eq!(fs::read_to_string(&load).unwrap(), "5\n");
+    }
+}

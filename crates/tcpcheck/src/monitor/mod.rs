@@ -16,7 +16,6 @@ pub(crate) mod provisional_checks;
 mod real_server;
 mod record_outcome;
 pub(crate) mod reload_carry_over;
-mod reload_matching;
 mod services;
 pub(crate) mod slow_start;
 mod startup_events;

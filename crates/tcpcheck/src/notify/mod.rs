@@ -2,8 +2,5 @@
 
 mod dispatch;
 pub(crate) mod events_output;
-pub(crate) mod fifo;
-pub(crate) mod mail;
-pub(crate) mod scripts;
 
 pub(crate) use dispatch::Notifications;

@@ -8,12 +8,11 @@
 //!    (`monitor::divert_suspects`).
 //! 5. Only the configured retries remove a server, and they start early only if they span a whole `delay_loop`.
 //!
-//! [`detector`] runs these steps, with [`connection_counts`] and [`half_open_counts`] as its inputs and
+//! [`detector`] runs these steps, with [`connection_counts`] as its input and
 //! [`sampling_rate`] as its CPU budget.
 
 pub(crate) mod connection_counts;
 pub(crate) mod detector;
 pub(crate) mod fast_probe;
-pub(crate) mod half_open_counts;
 pub(crate) mod sampling_rate;
 pub(crate) mod stall_detection;

@@ -4,7 +4,6 @@
 //! preserves state across restarts, and [`backup_only`] disables forwarding until vrrpd is master.
 
 pub(crate) mod backup_only;
-mod competing_programs;
 pub(crate) mod debounce;
 pub(crate) mod keep_connections;
 mod keep_sh_slots;

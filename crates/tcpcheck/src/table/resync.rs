@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::io::{BufRead, BufReader};
-use std::path::PathBuf;
+use std::os::unix::process::parent_id;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -14,12 +15,12 @@ use lvs_core::rate_limit::RateLimiter;
 use lvs_core::runtime::ownership::service_owner::ServiceOwner;
 use lvs_core::sys::file;
 use lvs_core::sys::netlink::ipvs::Client;
+use lvs_core::sys::process::discovery;
 use lvs_core::text::pluralize;
 use lvs_core::time::Time;
 
 use crate::config::server_order::ServerOrder;
 use crate::scale_out::mh_order::IdleWeights;
-use crate::table::competing_programs::competitors;
 use crate::table::reconcile::{Keep, Reconciler, RejectedOp};
 
 /// The maximum number of operations logged for one resync.
@@ -248,4 +249,22 @@ fn log_rejected(refused: &[RejectedOp]) {
     if refused.len() > MAX_LOGGED_CHANGES {
         log::error!("... and {} more rejected operations", refused.len() - MAX_LOGGED_CHANGES);
     }
+}
+
+/// Other programs that manage IPVS tables.
+const COMPETING_PROGRAMS: [&str; 4] = ["keepalived", "kube-proxy", "kube-router", "ldirectord"];
+
+/// The interface that kube-proxy creates only in IPVS mode.
+const KUBE_PROXY: &str = "/sys/class/net/kube-ipvs0";
+
+/// Returns the names and PIDs of running programs that also manage IPVS tables, if there are any.
+fn competitors() -> Option<String> {
+    let mut found = discovery::running(&COMPETING_PROGRAMS);
+    found.retain(|(name, _)| *name != "kube-proxy" || Path::new(KUBE_PROXY).exists());
+    // The parent process is vrrpd running under the name keepalived.
+    found.retain(|(_, process)| *process != parent_id());
+    // These programs fork workers, so list each name once.
+    found.dedup_by_key(|(name, _)| *name);
+    let found: Vec<_> = found.iter().map(|(name, process)| format!("{name} (process {process})")).collect();
+    (!found.is_empty()).then(|| found.join(" and "))
 }

@@ -1,13 +1,13 @@
-//! Builds the requests of an HTTP_GET or SSL_GET: the request line, the Host header and the other headers.
+//! Builds the requests of an HTTP_GET or SSL_GET, and validates their responses.
 
 use std::sync::Arc;
 
 use lvs_core::conf::model::{Http, HttpVersion, Url};
 use lvs_core::sys::socket::tcp::Dial;
 
-use super::validate_response::accepted_status;
-use crate::checks::http::Pattern;
-use crate::checks::http::tls::{self, Tls};
+use super::regex::Accepted;
+use super::tls::{self, Tls};
+use super::{HttpError, Pattern, Response};
 
 /// The parameters of an HTTP_GET or SSL_GET.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -76,4 +76,46 @@ fn request(version: HttpVersion, path: &str, host: &str) -> Vec<u8> {
 /// Returns the `virtualhost` of a page, or else that of its check.
 fn virtual_host<'a>(http: &'a Http, url: &'a Url) -> Option<&'a str> {
     url.virtualhost.as_ref().or(http.virtualhost.as_ref()).map(|host| host.value.as_str())
+}
+
+/// Returns the accepted status ranges of a `url` block. The default is 2xx; otherwise an error page could pass by
+/// matching `regex`.
+fn accepted_status(url: &Url) -> Vec<(u16, u16)> {
+    if url.status.is_empty() {
+        vec![(200, 299)]
+    } else {
+        url.status.iter().map(|range| (range.from, range.to)).collect()
+    }
+}
+
+impl Page {
+    /// Validates a response's status and digest, and the result of its regex search.
+    ///
+    /// A truncated response can pass, because keepalived also validates whatever it received. If a truncated response
+    /// fails, the error reports the truncation.
+    pub(super) fn validate(&self, response: &Response, accepted: &Accepted) -> Result<(), HttpError> {
+        let code = response.status;
+        if !self.status.iter().any(|(from, to)| (*from..=*to).contains(&code)) {
+            return Err(HttpError::Status(self.path.clone(), code));
+        }
+        if let (Some(wanted), Some([received, decoded])) = (self.digest, response.digests()) {
+            // genhash and keepalived include the chunk size lines in the digest.
+            if wanted != decoded && wanted != received {
+                return Err(self.body_error(response, &format!("digest {}", hex(&decoded))));
+            }
+        }
+        match accepted {
+            Ok(Some(false)) => Err(self.body_error(response, "the response body fails the regex check")),
+            Err(why) => Err(self.body_error(response, &why.to_string())),
+            _ => Ok(()),
+        }
+    }
+
+    fn body_error(&self, response: &Response, why: &str) -> HttpError {
+        HttpError::Body(self.path.clone(), response.truncation.as_deref().unwrap_or(why).to_owned())
+    }
+}
+
+fn hex(bytes: &[u8]) -> String {
+    bytes.iter().map(|b| format!("{b:02x}")).collect()
 }

@@ -1,8 +1,7 @@
 //! Manual edits of the IPVS table, such as `ipvsadm -e ... -w 0`.
 //!
-//! [`detect`] finds them, [`edit`] describes one, and `rules` and `services` decide which are kept and for how long.
+//! [`detect`] finds them, [`edit`] describes one, and `rules` decides which are kept and for how long.
 
 pub(crate) mod detect;
 pub(crate) mod edit;
 mod rules;
-mod services;

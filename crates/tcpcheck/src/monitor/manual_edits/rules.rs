@@ -3,16 +3,17 @@
 //! As in keepalived, an edit lasts until the real server goes down or its configured weight changes.
 
 use lvs_core::addr::Endpoint;
-use lvs_core::desired;
+use lvs_core::desired::{self, ServiceHealth};
 use lvs_core::ipvs::plan::Op;
-use lvs_core::ipvs::table::{ServiceEntry, ServiceKey, Table};
+use lvs_core::ipvs::table::{Service, ServiceEntry, ServiceKey, Table};
 use lvs_protocol::tcpcheck::{DrainMode, Drained};
 
 use crate::config::build_checks::ServerId;
 use crate::config::entry_endpoint;
 use crate::drain::drain_list::DrainList;
 use crate::monitor::manual_edits::edit::{
-    Change, EditEffect, configured_weight, entry_key, find, is_undone, owners, zero_weight,
+    Change, EditEffect, ServiceChange, configured_weight, entry_key, find, is_undone, owners, same_options,
+    zero_weight,
 };
 use crate::monitor::{Monitor, MonitoredService};
 
@@ -182,19 +183,63 @@ impl MonitoredService {
     }
 }
 
+impl Monitor {
+    /// Iterates over the edits of services.
+    pub(crate) fn service_edits(&self) -> impl Iterator<Item = &ServiceChange> {
+        self.services().iter().flat_map(|service| service.edits().services.values())
+    }
+
+    /// Records an edit and returns its effect, or `None` if the service is not configured.
+    pub(super) fn record_service_edit(&mut self, key: ServiceKey, given: &Service) -> Option<EditEffect> {
+        let (vs, configured) = self.configured_service(&key)?;
+        let edits = self.services.edit(vs).edits_mut();
+        edits.is_unsaved = true;
+        if same_options(given, &configured) {
+            edits.services.remove(&key);
+            return Some(EditEffect::AsConfigured);
+        }
+        edits.services.insert(key, ServiceChange { key, given: given.clone(), configured });
+        Some(EditEffect::KeepsOptions)
+    }
+
+    /// Restores edits after a restart or reload, unless the configured options have changed. A `quorum_up` script that made
+    /// one does not run again.
+    pub(crate) fn restore_service_edits(&mut self, saved: impl IntoIterator<Item = ServiceChange>) {
+        for change in saved {
+            let Some((vs, configured)) = self.configured_service(&change.key) else { continue };
+            if configured == change.configured {
+                self.services.edit(vs).edits_mut().services.insert(change.key, change);
+            }
+        }
+    }
+
+    /// Returns the index of a service's virtual server, and its configured options.
+    fn configured_service(&self, key: &ServiceKey) -> Option<(u32, Service)> {
+        let index = self.owner(key)?;
+        let vs = self.services[index].config();
+        let (_, entry) = desired::entries(vs, &ServiceHealth::assumed(vs), &[*key]).next()?;
+        Some((index, entry.service))
+    }
+
+    /// Returns the index of the virtual server that a service belongs to.
+    pub(super) fn owner(&self, key: &ServiceKey) -> Option<u32> {
+        Some(self.services().iter().find(|service| service.keys().contains(key))?.index())
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use std::time::Duration;
 
     use lvs_core::ipvs::table::Server;
     use lvs_core::time::Time;
+    use lvs_protocol::tcpcheck::rule_line;
 
     use super::*;
     use crate::checks::outcome::{Outcome, Reason};
     use crate::config::options::Options;
     use crate::monitor::tests::config;
     use crate::monitor::{NextConfig, SavedState};
-    use lvs_protocol::tcpcheck::rule_line;
 
     const FILE: &str = "virtual_server 10.0.0.100 80 {\n lb_kind DR\n protocol TCP\n MORE\n\
                         real_server 10.0.0.1 80 {\n weight 2\n TCP_CHECK {\n retry 0\n }\n }\n\

@@ -1,5 +1,7 @@
 //! Tests of one-shot checks against real sockets, and of their output.
 
+mod target_list;
+
 use std::net::TcpListener;
 
 use super::*;
