@@ -1,21 +1,38 @@
-//! Parses the command line and runs the subcommand.
+//! Parses the command line and runs the subcommand. Those that are a single request are implemented here.
 
+use std::collections::BTreeSet;
 use std::ffi::OsString;
+use std::io::IsTerminal;
+use std::net::IpAddr;
+use std::os::fd::AsFd;
+use std::path::Path;
 use std::process::ExitCode;
+use std::time::Duration;
 
+use anyhow::{Context, Result, anyhow, bail};
 use clap::CommandFactory;
 use lvs_core::compatibility::Compatibility;
 use lvs_core::conf::schema::Tool;
-use lvs_core::runtime::cli::parse;
-use lvs_protocol::vrrpd::control_protocol::Command;
+use lvs_core::runtime::cli::{Wait, parse};
+use lvs_core::sys::clock;
+use lvs_core::sys::output::{Results, stdout};
+use lvs_core::sys::poll::Poll;
+use lvs_protocol::config_source::how_to_start;
+use lvs_protocol::tcpcheck;
+use lvs_protocol::vrrpd::control_protocol::{self, ClientError, Command};
+use lvs_protocol::vrrpd::{Router, State, run_dir};
+use lvs_supervisor::parent_socket;
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
 
-use super::args::{Cli, Subcommands};
+use super::args::{Cli, InstanceArgs, Subcommands};
+use super::client::{self, change, fail, finish, message, read};
+use super::is_master::{self, POLL_INTERVAL, local_addresses, missing_vip};
 use super::output::print_error;
 use super::start_daemon::daemon;
-use super::{
-    client, flush, handover, is_master, release, reload, resume, snmp_pass_persist, status, usage_hints,
-};
+use super::{flush, handover, release, snmp_pass_persist, usage_hints};
 use crate::config::load_file::ConfigFile;
+use crate::report::{status_terminal, status_text};
 
 /// Runs the command line and returns the exit status: 0 for success, 1 for failure, 2 for invalid arguments or configuration.
 pub fn run(args: impl IntoIterator<Item = OsString>) -> ExitCode {
@@ -29,17 +46,17 @@ pub fn run(args: impl IntoIterator<Item = OsString>) -> ExitCode {
         Err(status) => return ExitCode::from(status),
     };
     match cli.subcommand {
-        Some(Subcommands::Status { json, watch, target }) => status::status(&target.socket, json, watch),
+        Some(Subcommands::Status { json, watch, target }) => status(&target.socket, json, watch),
         Some(Subcommands::IsMaster { args, quiet, wait }) => is_master::run(&args, quiet, wait),
         Some(Subcommands::Metrics(target)) => client::metrics(&target.socket),
         Some(Subcommands::Snmp(target)) => snmp_pass_persist::serve(&target.socket),
         Some(Subcommands::Release { args, require_successor }) => {
             release::release(&args.target.socket, args.instance.as_deref(), require_successor)
         }
-        Some(Subcommands::Resume { args, wait }) => client::finish(resume::run(&args, wait)),
+        Some(Subcommands::Resume { args, wait }) => finish(run_resume(&args, wait)),
         Some(Subcommands::Garp(args)) => client::execute(&args.target.socket, &Command::Garp(args.instance)),
-        Some(Subcommands::Reload { pid: Some(pid), .. }) => reload::process(pid),
-        Some(Subcommands::Reload { all: true, target, .. }) => reload::all(&target.socket),
+        Some(Subcommands::Reload { pid: Some(pid), .. }) => process(pid),
+        Some(Subcommands::Reload { all: true, target, .. }) => all(&target.socket),
         Some(Subcommands::Reload { target, .. }) => client::execute(&target.socket, &Command::Reload),
         Some(Subcommands::Flush { config, id, braces, as_keepalived, target }) => {
             id.apply();
@@ -50,8 +67,129 @@ pub fn run(args: impl IntoIterator<Item = OsString>) -> ExitCode {
         Some(Subcommands::Check(args)) => ExitCode::from(args.run(Tool::Vrrpd, None)),
         Some(Subcommands::Completions(args)) => match args.run(Cli::command()) {
             Ok(()) => ExitCode::SUCCESS,
-            Err(e) => client::fail(&e.into()),
+            Err(e) => fail(&e.into()),
         },
         None => daemon(cli.run),
     }
+}
+
+/// Reading the configuration times out after a minute, and an earlier reload may still be running.
+const TIMEOUT: Duration = Duration::from_secs(150);
+
+/// Runs `vrrpd reload --all`. `socket` names the vrrpd to reload if no `keepalived` command runs.
+fn all(socket: &str) -> ExitCode {
+    match reload_each(socket) {
+        Ok(results) if results.is_empty() => {
+            fail(&anyhow!("neither vrrpd nor tcpcheck runs here: {}", how_to_start("vrrpd")))
+        }
+        Ok(results) => {
+            let has_failed = results.iter().any(Result::is_err);
+            results.into_iter().for_each(|result| _ = finish(result));
+            ExitCode::from(u8::from(has_failed))
+        }
+        Err(e) => fail(&e),
+    }
+}
+
+fn reload_each(socket: &str) -> Result<Vec<Result<String>>> {
+    // Only the parent can start or stop a daemon that the new configuration adds or removes.
+    let parents = parent_socket::running(None)?;
+    if !parents.is_empty() {
+        return Ok(parents.iter().filter_map(|path| reload("keepalived", path)).collect());
+    }
+    // A new VIP needs its services first.
+    let mut results: Vec<_> =
+        tcpcheck::Client::all(TIMEOUT).filter_map(|daemon| reload_tcpcheck(&daemon)).collect();
+    results.extend(reload("vrrpd", &run_dir::socket(run_dir::shared(), socket)?));
+    Ok(results)
+}
+
+/// Runs `vrrpd reload --pid`. A `keepalived` command without a control socket, such as an older one, gets SIGHUP.
+fn process(pid: i32) -> ExitCode {
+    let parents = parent_socket::running(Some(pid)).unwrap_or_default();
+    finish(parents.iter().find_map(|path| reload("keepalived", path)).unwrap_or_else(|| {
+        kill(Pid::from_raw(pid), Signal::SIGHUP).with_context(|| format!("cannot signal process {pid}"))?;
+        Ok(format!("sent SIGHUP to process {pid}; see its log for the result of the reload\n"))
+    }))
+}
+
+/// Reloads a process that speaks vrrpd's protocol. Returns `None` if it is not running.
+fn reload(name: &str, path: &Path) -> Option<Result<String>> {
+    Some(match control_protocol::send(path, &Command::Reload) {
+        Err(ClientError::NotRunning(_)) => return None,
+        Ok(response) => message(response),
+        Err(e) => Err(e).context(format!("cannot reload {name}")),
+    })
+}
+
+fn reload_tcpcheck(daemon: &tcpcheck::Client) -> Option<Result<String>> {
+    match daemon.send(&tcpcheck::Request::Reload) {
+        Err(tcpcheck::ClientError::NotRunning(_)) => None,
+        result => Some(result.context("tcpcheck")),
+    }
+}
+
+/// Moves the cursor to the top left corner and clears the screen.
+const CLEAR: &str = "\x1b[H\x1b[J";
+
+/// Runs `vrrpd status`.
+fn status(socket: &str, json: bool, watch: bool) -> ExitCode {
+    show_status(socket, json, watch).map_or_else(|e| fail(&e), |()| ExitCode::SUCCESS)
+}
+
+fn show_status(socket: &str, json: bool, watch: bool) -> Result<()> {
+    let is_terminal = stdout().as_fd().is_terminal();
+    let color = status_terminal::use_color(|name| std::env::var_os(name));
+    let mut poll = watch.then(Poll::new).transpose().context("cannot create a timer")?;
+    let clear = if watch { CLEAR } else { "" };
+    let mut next = clock::now();
+    loop {
+        let mut report = read(socket)?;
+        if json {
+            report.config.iter_mut().for_each(|config| config.compare_with_disk(Tool::Vrrpd));
+            Results::print(&(serde_json::to_string(&report)? + "\n"));
+        } else if is_terminal {
+            // `print` would escape the color codes. The renderer has escaped everything else.
+            Results::draw(&format!("{clear}{}", status_terminal::render(&report, color)));
+        } else {
+            Results::print(&status_text::render(&report));
+        }
+        let (false, Some(poll)) = (Results::is_closed(), &mut poll) else { return Ok(()) };
+        next = next + Duration::from_secs(1);
+        poll.wait(Some(next), &mut Vec::new()).context("cannot wait for the next update")?;
+    }
+}
+
+/// Runs `vrrpd resume` and returns its output.
+fn run_resume(args: &InstanceArgs, timeout: Option<Duration>) -> Result<String> {
+    let wait = timeout.map(Wait::start).transpose()?;
+    let done = change(&args.target.socket, &Command::Resume(args.instance.clone()))?;
+    let Some(wait) = wait else { return Ok(done) };
+    loop {
+        let (routers, local) = (read(&args.target.socket)?.instances, local_addresses()?);
+        let Some(Router { name, state, .. }) = unsettled(&routers, args.instance.as_ref(), &local) else {
+            return Ok(done);
+        };
+        if let Err(why) = wait.pause(POLL_INTERVAL) {
+            bail!("resumed, but {why} while waiting for the election: {name} is {state}; see 'vrrpd status'");
+        }
+    }
+}
+
+/// Returns a router that neither holds its VIPs nor follows a master. A `name` selects an instance and its sync group.
+fn unsettled<'a>(
+    routers: &'a [Router],
+    name: Option<&String>,
+    local: &BTreeSet<IpAddr>,
+) -> Option<&'a Router> {
+    let group =
+        routers.iter().find(|router| Some(&router.name) == name).and_then(|router| router.group.as_ref());
+    let is_selected = |router: &&Router| {
+        name.is_none() || Some(&router.name) == name || router.group.as_ref() == group.or(name)
+    };
+    routers.iter().filter(is_selected).find(|router| match router.state {
+        State::Master => missing_vip(router, local).is_some(),
+        State::Backup => router.master.is_none() || router.preempting,
+        _ => true,
+    })
 }

@@ -9,12 +9,9 @@ mod is_master;
 mod output;
 mod progress_line;
 mod release;
-mod reload;
-mod resume;
 mod single_router;
 mod snmp_pass_persist;
 mod start_daemon;
-mod status;
 mod usage_hints;
 
 pub use dispatch::run;

@@ -19,7 +19,6 @@ pub mod no_accept;
 mod owner_state;
 mod primary_address;
 pub mod reconciler;
-mod repair_limit;
 pub mod routes;
 mod send_advert;
 pub mod snapshot;

@@ -6,8 +6,6 @@
 pub(crate) mod delivery_queue;
 mod event;
 pub(crate) mod exit_wait;
-mod fifo_line;
-mod mail_text;
 pub mod notifier;
 mod script_args;
 

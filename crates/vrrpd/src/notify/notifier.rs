@@ -1,13 +1,12 @@
 //! Delivers events: runs notify scripts, writes to the FIFOs and sends email.
 
 use std::collections::BTreeMap;
-use std::fmt;
-use std::io;
 use std::os::fd::{AsFd, BorrowedFd};
 use std::rc::Rc;
+use std::{fmt, io};
 
 use lvs_core::conf::model::{Command, Fifo, Mail, Notify};
-use lvs_core::runtime::notify::mail::Mailer;
+use lvs_core::runtime::notify::mail::{Email, Mailer};
 use lvs_core::runtime::notify::{NotifyPipes, NotifyScripts, NotifyStatus};
 use lvs_core::runtime::scripts::job::Job;
 use lvs_core::sys::poll::{Interest, Poll};
@@ -16,8 +15,6 @@ use nix::sys::signal::Signal;
 
 use super::event::Event;
 use super::exit_wait::Progress;
-use super::fifo_line::fifo_line;
-use super::mail_text::email;
 use super::script_args::{ScriptCall, script_calls};
 use crate::config::notify::{NotifyConfig, SubjectKind};
 use crate::keepalived_log;
@@ -225,6 +222,28 @@ fn prepare_jobs(name: &str, notify: &Notify, scripts: &NotifyConfig) -> Vec<(Com
         }
     }
     jobs
+}
+
+/// Formats an event for the notify FIFOs: `INSTANCE "VI_1" MASTER 100`.
+fn fifo_line(kind: SubjectKind, name: &str, event: Event, priority: u8) -> String {
+    format!("{kind} \"{name}\" {} {priority}\n", event.name())
+}
+
+/// Returns the email for a state change. Shutdown and removal send none, because the administrator caused them.
+fn email(kind: SubjectKind, name: &str, event: Event) -> Option<Email> {
+    if !matches!(event, Event::Master | Event::Backup | Event::Fault) {
+        return None;
+    }
+    let state = event.name();
+    let (what, body) = match (kind, event) {
+        (SubjectKind::Group, _) => ("Group", format!("All VRRP group instances are now in {state} state")),
+        (SubjectKind::Instance, Event::Master) => {
+            ("Instance", "VRRP Instance is now owning VRRP VIPs".to_owned())
+        }
+        (SubjectKind::Instance, _) => ("Instance", "VRRP Instance is no longer owning VRRP VIPs".to_owned()),
+    };
+    let subject = format!("VRRP {what} {name} - Entering {state} state");
+    Some(Email { subject, body: format!("=> {body} <=") })
 }
 
 #[cfg(test)]

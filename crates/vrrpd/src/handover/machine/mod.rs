@@ -7,7 +7,6 @@ mod event;
 mod facts;
 mod outcome;
 mod peers;
-mod preemption;
 mod readiness;
 mod receiver;
 mod sender;

@@ -2,7 +2,6 @@
 
 mod capture_replay;
 mod ftp_templates;
-mod packet_buffer;
 mod suppress_resets;
 
 pub(super) use capture_replay::Capture;

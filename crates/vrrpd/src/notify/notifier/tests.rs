@@ -1,3 +1,6 @@
+mod fifo_line;
+mod mail_text;
+
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::time::Duration;
