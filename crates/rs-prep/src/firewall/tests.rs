@@ -1,3 +1,7 @@
+mod arp_rules;
+mod dnat_rules;
+mod mark_rules;
+
 use super::*;
 
 fn texts(rules: &[Rule]) -> Vec<&str> {
