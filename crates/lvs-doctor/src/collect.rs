@@ -1,7 +1,6 @@
 //! Works out the host's role and runs the commands that apply to it.
 
 mod configuration;
-mod probe_targets;
 mod probes;
 
 use std::path::Path;

@@ -4,13 +4,16 @@ use std::time::Duration;
 
 use lvs_core::shell::word;
 use lvs_core::text::pluralize;
+use lvs_protocol::findings;
 
 use super::{
-    config_findings, connection_sync, daemons, floating_ips, health_checks, ipvs_table, kernel_settings,
-    real_server, rs_prep_findings, virtual_services, vrrp,
+    config_findings, connection_sync, daemons, floating_ips, health_checks, ipvs_table, real_server,
+    rs_prep_findings, virtual_services, vrrp,
 };
-use crate::evidence::{Daemons, Evidence, Observed};
-use crate::report::{Code, Director, Problems, Report, Severity};
+use crate::evidence::{Configuration, Daemons, Evidence, Ipvs, Observed};
+use crate::observe::network::Network;
+use crate::report::Severity::{self, Critical, Warning};
+use crate::report::{Code, Director, Problems, Report};
 use crate::verdict::{Service, Verdict};
 
 /// Builds this host's report from the collected data. A VRRP instance that an administrator has released counts as
@@ -57,7 +60,7 @@ fn diagnose_director(evidence: &Evidence, max_release: Duration, found: &mut Pro
     // The table and the probes skip what the health checks have already reported.
     health_checks::diagnose(evidence, found);
     ipvs_table::diagnose(evidence, found);
-    kernel_settings::diagnose(&evidence.ipvs, &evidence.network, &evidence.config, found);
+    diagnose_kernel_settings(&evidence.ipvs, &evidence.network, &evidence.config, found);
     rs_prep_findings::diagnose(evidence, found);
     let mut services = virtual_services::diagnose(evidence, found);
     services.extend(floating_ips::diagnose(evidence, found));
@@ -112,5 +115,27 @@ fn add_socket_options(daemons: &Daemons, found: &mut Problems) {
                 problem.fix = problem.fix.replace(&command, &format!("{command} {}", word(option)));
             }
         }
+    }
+}
+
+fn diagnose_kernel_settings(ipvs: &Ipvs, network: &Network, config: &Configuration, found: &mut Problems) {
+    let is_only_director = config.needs("vrrpd")
+        || !network.vips.is_empty() && network.vips.keys().all(|vip| network.answers_for(*vip));
+    for setting in ipvs.settings.items() {
+        let cause = format!("{} = {}: {}", setting.key, setting.value, setting.meaning);
+        let cause = if setting.key.contains('.') { &cause } else { &setting.meaning };
+        let severity = match setting.severity {
+            // Directors can share a VIP only without VRRP and ARP.
+            _ if setting.name == Code::ScheduleIcmp && is_only_director => continue,
+            findings::Severity::Error => Critical,
+            findings::Severity::Warning => Warning,
+            findings::Severity::Unknown => {
+                found.unknown(&setting.key, &setting.meaning);
+                continue;
+            }
+            _ => continue,
+        };
+        let fix = setting.fix.as_deref().unwrap_or_default();
+        found.add(severity, setting.name.clone(), &setting.key, cause, fix);
     }
 }

@@ -12,7 +12,6 @@ mod gateways;
 mod health_checks;
 mod host;
 mod ipvs_table;
-mod kernel_settings;
 mod real_server;
 mod rs_prep_findings;
 mod split_brain;
