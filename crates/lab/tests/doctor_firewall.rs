@@ -93,3 +93,14 @@ fn strangers_and_rules_that_spare_the_clients_are_no_problem() {
         cluster.assert_undisturbed(WEB);
     }
 }
+
+#[test]
+fn untracked_clients_need_a_rule_for_their_state() {
+    let cluster = DoctorCluster::start(Topology::Direct, USE_LEGACY);
+    let cause = "iptables -t raw -A PREROUTING -d 10.0.0.100 -p tcp -j CT --notrack
+                 iptables -A INPUT -m state --state NEW,ESTABLISHED -j ACCEPT
+                 iptables -A INPUT -p tcp --dport 80 -j DROP";
+    let repair = "iptables -R INPUT 1 -m state --state UNTRACKED -j ACCEPT";
+    cluster.check_faults(&[Fault { on: "d1", cause, repair, expect: &[("d1", "firewall")] }]);
+    cluster.assert_undisturbed(WEB);
+}

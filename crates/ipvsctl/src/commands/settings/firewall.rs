@@ -2,7 +2,7 @@
 
 use lvs_core::addr::{Endpoint, Family};
 use lvs_core::ipvs::table::{Forward, Protocol, ServiceEntry, ServiceKey, Table};
-use lvs_core::runtime::firewall::{Action, ConnectionState, Dropped, Inbound, Ruleset};
+use lvs_core::runtime::firewall::{ConnectionState, Dropped, Inbound, Ruleset};
 use lvs_protocol::findings::Severity;
 
 use super::entry::Entry;
@@ -95,10 +95,6 @@ pub(super) fn check(
         }
     }
     let mut entries = vec![service_ports(&blocked)];
-    // Untracked packets are never invalid, and which packets such a rule covers is not evaluated.
-    if rules.rules().any(|rule| rule.action == Action::Notrack) {
-        return entries;
-    }
     entries.extend(invalid_packets(rules, &open, keeps_conntrack));
     let has_tcp = open.iter().any(|service| service.protocol == Protocol::Tcp);
     entries.extend(
@@ -286,6 +282,7 @@ mod tests {
                 &format!("{INVALID}\nCOMMIT\n*raw\n:PREROUTING ACCEPT [0:0]\n-A PREROUTING -j CT --notrack"),
                 &[],
             ),
+            (&format!("{INVALID}\nCOMMIT\n*raw\n-A PREROUTING -p udp -j CT --notrack"), &["invalid_packets"]),
             ("-A FORWARD -i docker0 -j ACCEPT\n-A FORWARD -j DROP", &["forward_firewall"]),
             ("-A FORWARD -i eth1 -j ACCEPT\n-A FORWARD -j DROP", &[]),
         ] {

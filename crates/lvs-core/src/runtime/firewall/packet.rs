@@ -35,6 +35,8 @@ pub struct Inbound<'a> {
     pub(super) destination: Option<IpAddr>,
     pub(super) port: Option<u16>,
     pub(super) state: ConnectionState,
+    /// Whether a NOTRACK rule overrides `state`, or `None` if that is unknown.
+    pub(super) is_untracked: Option<bool>,
     pub(super) source: Option<IpAddr>,
     pub(super) path: Path,
 }
@@ -51,6 +53,7 @@ impl<'a> Inbound<'a> {
             destination: None,
             port: None,
             state: ConnectionState::New,
+            is_untracked: Some(false),
             source: None,
             path: Path::Received,
         }
@@ -110,13 +113,19 @@ impl<'a> Inbound<'a> {
                 Some(false)
             }
             Field::Port => value.includes_number(self.port?),
-            Field::State => value.includes_number(if self.state == ConnectionState::New { 8 } else { 1 }),
+            Field::State => self.has_state(value),
             Field::PacketType => value.includes_number(if self.is_multicast() { 2 } else { 0 }),
             Field::AddressType if self.path == Path::Received => {
                 value.includes_number(if self.is_multicast() { 5 } else { 2 })
             }
             _ => None,
         }
+    }
+
+    fn has_state(&self, value: &Value) -> Option<bool> {
+        let if_tracked = value.includes_number(if self.state == ConnectionState::New { 8 } else { 1 })?;
+        let if_untracked = value.includes_number(0x40)?;
+        Some(if if_tracked == if_untracked || self.is_untracked? { if_untracked } else { if_tracked })
     }
 
     pub(super) fn is_multicast(&self) -> bool {

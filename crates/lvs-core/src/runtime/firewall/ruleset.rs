@@ -7,6 +7,9 @@ use crate::addr::Family;
 
 const BUILT_IN_CHAINS: [&str; 5] = ["PREROUTING", "INPUT", "FORWARD", "OUTPUT", "POSTROUTING"];
 
+/// The hook priority of connection tracking, `NF_IP_PRI_CONNTRACK`.
+const CONNTRACK_PRIORITY: i32 = -200;
+
 /// The language that a rule is written in.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
@@ -36,6 +39,8 @@ pub struct Chain {
     /// The rules in order, as listed.
     pub rules: Vec<String>,
     parsed: Vec<Rule>,
+    /// Whether this base chain sees packets before connection tracking, which NOTRACK requires.
+    pub(super) is_raw: bool,
 }
 
 impl Chain {
@@ -50,6 +55,7 @@ impl Chain {
             drops_by_default: false,
             rules: Vec::new(),
             parsed: Vec::new(),
+            is_raw: false,
         }
     }
 
@@ -120,9 +126,12 @@ impl Ruleset {
                     in_chain = true;
                 }
                 (1, [_, ..], _) => in_chain = false,
-                (2, ["type", _, "hook", hook, ..], Some(chain)) => {
+                (2, ["type", _, "hook", hook, rest @ ..], Some(chain)) => {
                     chain.hook = Some((*hook).to_owned());
                     chain.drops_by_default = line.contains("policy drop");
+                    let priority = rest.get(1).unwrap_or(&"").trim_end_matches(';');
+                    chain.is_raw =
+                        priority == "raw" || priority.parse().is_ok_and(|n: i32| n < CONNTRACK_PRIORITY);
                 }
                 (2, [first, ..], Some(chain)) if *first != "}" => chain.push(line),
                 _ => {}
@@ -151,6 +160,7 @@ impl Ruleset {
             };
             let chain = chains.entry((table, name)).or_insert_with(|| Chain {
                 hook: BUILT_IN_CHAINS.contains(&name).then(|| name.to_lowercase()),
+                is_raw: table == "raw",
                 ..Chain::new(Syntax::Iptables, family, table, name)
             });
             match policy {

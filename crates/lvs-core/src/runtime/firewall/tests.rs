@@ -235,3 +235,35 @@ fn nat_rule_counts_only_if_the_packet_reaches_it() {
         assert_eq!(found, expected, "{jump}");
     }
 }
+
+#[test]
+fn notrack_decides_which_state_rules_and_nat_rules_apply() {
+    let packet = Inbound::new(None, Family::Inet, 6).to([10, 0, 0, 1].into()).port(80);
+    for (priority, raw, is_untracked) in [
+        ("-300", "ip daddr 10.0.0.1 notrack", Some(true)),
+        ("raw", "tcp dport 80 jump exempt", Some(true)),
+        ("-300", "udp dport 53 notrack", Some(false)),
+        ("-300", "tcp dport 80 accept\nnotrack", Some(false)),
+        ("0", "notrack", Some(false)),
+        ("-300", "ip saddr 10.9.0.0/16 jump exempt", None),
+        ("-300", "xt target \"CT\"", None),
+    ] {
+        let accepting = |state: &str| {
+            Ruleset::from_nft(&format!(
+                "table ip t {{\nchain exempt {{\nnotrack\n}}\n\
+                 chain early {{\ntype filter hook prerouting priority {priority};\n{raw}\n}}\n\
+                 chain nat {{\ntype nat hook prerouting priority -100;\nredirect\n}}\n\
+                 chain input {{\ntype filter hook input priority 0; policy drop;\nct state {state} accept\n}}\n}}\n"
+            ))
+        };
+        let dropped =
+            ["new", "untracked", "established"].map(|state| !accepting(state).drops(&packet).is_empty());
+        assert_eq!(dropped, [is_untracked == Some(true), is_untracked == Some(false), true], "{raw}");
+        let skips_nat = match accepting("new").translation(&packet) {
+            Translation::Yes(_) => Some(false),
+            Translation::No => Some(true),
+            Translation::Unknown => None,
+        };
+        assert_eq!(skips_nat, is_untracked, "{raw}");
+    }
+}

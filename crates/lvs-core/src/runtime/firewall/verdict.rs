@@ -37,7 +37,7 @@ impl Ruleset {
     /// Returns each base chain that certainly drops the packet. Acceptance by one chain does not override a drop by another.
     pub fn drops(&self, packet: &Inbound<'_>) -> Vec<Dropped<'_>> {
         let mut drops = Vec::new();
-        for (chain, outcomes) in self.traverse(packet) {
+        for (chain, outcomes) in self.traverse(&self.after_notrack(packet), Goal::Verdict) {
             if outcomes.may_pass || outcomes.translated_by.is_some() {
                 continue;
             }
@@ -55,10 +55,14 @@ impl Ruleset {
 
     /// Returns whether the packet reaches a NAT rule that matches it.
     pub fn translation(&self, packet: &Inbound<'_>) -> Translation<'_> {
+        let packet = self.after_notrack(packet);
         let mut translation = Translation::No;
-        for (_, outcomes) in self.traverse(packet) {
+        for (_, outcomes) in self.traverse(&packet, Goal::Verdict) {
+            let is_certain = packet.is_untracked.is_some() && !outcomes.may_pass && !outcomes.may_return;
             match outcomes.translated_by {
-                Some(rule) if !outcomes.may_pass && !outcomes.may_return => return Translation::Yes(rule),
+                // NAT needs connection tracking.
+                _ if packet.is_untracked == Some(true) => {}
+                Some(rule) if is_certain => return Translation::Yes(rule),
                 Some(_) => translation = Translation::Unknown,
                 None => {}
             }
@@ -72,8 +76,19 @@ impl Ruleset {
             || self.chains().iter().any(|chain| chain.table == table && chain.name == "INPUT_ZONES")
     }
 
+    /// Returns the packet with the effect of the NOTRACK rules that it reaches.
+    fn after_notrack<'p>(&self, packet: &Inbound<'p>) -> Inbound<'p> {
+        let mut is_untracked = Some(false);
+        for (_, outcomes) in self.traverse(packet, Goal::Notrack) {
+            if outcomes.may_untrack && is_untracked != Some(true) {
+                is_untracked = (!outcomes.may_pass && !outcomes.may_return).then_some(true);
+            }
+        }
+        Inbound { is_untracked, ..*packet }
+    }
+
     /// Returns each base chain that sees the packet, with what can happen there.
-    fn traverse(&self, packet: &Inbound<'_>) -> Vec<(&Chain, Outcomes<'_>)> {
+    fn traverse(&self, packet: &Inbound<'_>, goal: Goal) -> Vec<(&Chain, Outcomes<'_>)> {
         let families = ["inet", if packet.family == Family::Inet { "ip" } else { "ip6" }];
         let hooks = match packet.path {
             Path::Received => ["prerouting", "input"],
@@ -83,7 +98,11 @@ impl Ruleset {
         let mut results = Vec::new();
         for base in self.chains() {
             let hook = base.hook.as_deref().unwrap_or_default();
-            if !hooks.contains(&hook) || !families.contains(&base.family.as_str()) {
+            let is_relevant = match goal {
+                Goal::Verdict => hooks.contains(&hook),
+                Goal::Notrack => hook == hooks[0] && base.is_raw,
+            };
+            if !is_relevant || !families.contains(&base.family.as_str()) {
                 continue;
             }
             let mut chains = HashMap::new();
@@ -92,10 +111,18 @@ impl Ruleset {
                     chains.insert(chain.name.as_str(), chain);
                 }
             }
-            results.push((base, Traversal { chains, packet, cache: HashMap::new() }.run(base, 0)));
+            results.push((base, Traversal { chains, packet, goal, cache: HashMap::new() }.run(base, 0)));
         }
         results
     }
+}
+
+/// What a traversal looks for.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Goal {
+    Verdict,
+    /// The traversal also ends at a NOTRACK rule.
+    Notrack,
 }
 
 /// The ways in which a packet can leave a chain. There are several if a rule may or may not match.
@@ -103,6 +130,7 @@ impl Ruleset {
 struct Outcomes<'a> {
     may_pass: bool,
     may_return: bool,
+    may_untrack: bool,
     /// The last rule that may drop the packet.
     dropped_by: Option<&'a Rule>,
     /// The last rule that may translate the packet.
@@ -113,6 +141,7 @@ struct Outcomes<'a> {
 struct Traversal<'a, 'p> {
     chains: HashMap<&'a str, &'a Chain>,
     packet: &'p Inbound<'p>,
+    goal: Goal,
     /// Each chain is evaluated only once, however many rules jump to it.
     cache: HashMap<&'a str, Outcomes<'a>>,
 }
@@ -124,6 +153,7 @@ impl<'a> Traversal<'a, '_> {
             let is_match = self.packet.matches(rule);
             match &rule.action {
                 _ if is_match == Some(false) => continue,
+                Action::Notrack if self.goal == Goal::Notrack => outcomes.may_untrack = true,
                 Action::Mark { .. } | Action::ComputedMark | Action::Notrack => continue,
                 Action::Accept => outcomes.may_pass = true,
                 Action::Drop => outcomes.dropped_by = Some(rule),
@@ -131,11 +161,13 @@ impl<'a> Traversal<'a, '_> {
                 Action::Dnat | Action::Redirect(_) | Action::Snat(_) => outcomes.translated_by = Some(rule),
                 Action::Unknown => {
                     outcomes.may_pass = true;
+                    outcomes.may_untrack = true;
                     continue;
                 }
                 Action::Jump(name) | Action::Goto(name) => {
                     let called = self.call(name, depth + 1);
                     outcomes.may_pass |= called.may_pass;
+                    outcomes.may_untrack |= called.may_untrack;
                     outcomes.dropped_by = called.dropped_by.or(outcomes.dropped_by);
                     outcomes.translated_by = called.translated_by.or(outcomes.translated_by);
                     if called.may_return && matches!(rule.action, Action::Jump(_)) {
