@@ -1,7 +1,7 @@
 //! rs-prep with tunnels (lb_kind TUN). This is a separate binary because loading ipip adds tunl0 to every host.
 #![allow(clippy::expect_used)]
 
-use lab::{Lab, SECONDS, wait};
+use lab::{Host, Lab, SECONDS, wait};
 
 #[test]
 fn up_and_down_manage_tunnel_devices() {
@@ -21,19 +21,74 @@ fn up_and_down_manage_tunnel_devices() {
     assert_eq!(host.ok("sysctl -n net.ipv4.conf.tunl0.rp_filter"), "1\n");
 }
 
-#[test]
-fn ipip_traffic_reaches_service() {
+/// Runs `test` with a real server that has no VIP yet, and a function that asserts that it serves a client through IP-in-IP.
+fn with_tunnel_service(test: impl FnOnce(&Host, &dyn Fn())) {
     let lab = Lab::new();
     let host = lab.host("r102", &["192.168.15.102/21"]);
     let director = lab.host("d100", &["192.168.15.100/21", "192.168.15.111/32"]);
     let client = lab.host("c50", &["192.168.8.50/21"]);
-    host.ok("sysctl -qw net.ipv4.conf.all.rp_filter=1 net.ipv4.conf.default.rp_filter=1");
+    host.ok("ip route add default via 192.168.8.50");
     director.ok("ipvsctl -A -t 192.168.15.111:7885 -s rr");
     director.ok("ipvsctl -a -t 192.168.15.111:7885 -r 192.168.15.102 -i");
-    host.ok("rs-prep up --tunnel 192.168.15.111");
     let _server = host.serve("lab server r102 7885");
-    wait(10 * SECONDS, "the real server responds through the tunnel", || {
-        client.run("lab get 192.168.15.111:7885").stdout == "r102\n"
+    test(&host, &|| {
+        wait(10 * SECONDS, "the real server responds through the tunnel", || {
+            client.run("lab get 192.168.15.111:7885").stdout == "r102\n"
+        });
+    });
+}
+
+#[test]
+fn ipip_traffic_reaches_service() {
+    with_tunnel_service(|host, assert_served| {
+        host.ok("sysctl -qw net.ipv4.conf.all.rp_filter=1 net.ipv4.conf.default.rp_filter=1");
+        host.ok("rs-prep up --tunnel 192.168.15.111");
+        assert_served();
+    });
+}
+
+#[test]
+fn persisted_tunnel_survives_a_boot_with_a_wildcard_rp_filter() {
+    with_tunnel_service(|host, assert_served| {
+        host.write("/etc/sysctl.d/95-vendor.conf", "net.ipv4.conf.*.rp_filter = 1\n");
+        // systemd's own wildcard would take precedence in some of its versions.
+        host.write("/etc/sysctl.d/50-default.conf", "");
+        host.ok("rs-prep up --tunnel 192.168.15.111");
+        assert!(host.ok("rs-prep check").contains("95-vendor.conf:1"));
+        for _ in 0..2 {
+            host.ok("rs-prep persist 192.168.15.111 --format unit --write");
+        }
+        assert!(!host.ok("rs-prep check").contains("next-boot"));
+
+        host.ok("rs-prep down --all");
+        let unit = host.read("/etc/systemd/system/rs-prep.service");
+        host.ok(unit.lines().find_map(|line| line.strip_prefix("ExecStart=")).expect("a command"));
+        // This is what udev runs for a new interface.
+        host.ok("/lib/systemd/systemd-sysctl --prefix=/net/ipv4/conf/tunl0");
+        assert_served();
+        host.ok("rs-prep unpersist");
+        assert!(!host.ok("ls /etc/sysctl.d").contains("lvs"));
+    });
+}
+
+#[test]
+fn check_and_fix_go_by_the_device_that_holds_the_vip() {
+    with_tunnel_service(|host, assert_served| {
+        host.ok("rs-prep up 192.168.15.111");
+        host.ok("rs-prep check --tunnel 192.168.15.111 --fix");
+        assert_served();
+
+        host.ok("sysctl -qw net.ipv4.conf.all.rp_filter=2");
+        let check = host.run("rs-prep check --tunnel 192.168.15.111 --fix");
+        let repair = "rs-prep down 192.168.15.111 && rs-prep up --tunnel 192.168.15.111";
+        assert!(check.status == 1 && check.stdout.contains(repair), "{check}");
+        host.ok(&["sh", "-c", repair]);
+        assert_served();
+
+        host.ok("ip link set tunl0 down");
+        assert_eq!(host.run("rs-prep check 192.168.15.111").status, 1);
+        host.ok("rs-prep check 192.168.15.111 --fix");
+        assert_served();
     });
 }
 

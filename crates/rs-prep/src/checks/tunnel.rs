@@ -15,15 +15,35 @@ pub(super) fn findings(host: &HostState, expected: &Expected, observed: &Observe
             .filter(|new| found.iter().all(|f| f.subject != new.subject));
         found.extend(missing);
     }
-    let tunnelled = expected.vips.iter().any(|vip| vip.device() == "tunl0")
-        || expected.vips.iter().any(|vip| host.addresses_of(vip.addr).any(|held| held.device == "tunl0"));
     let others = expected.manual_tunnels.iter().filter(|tunnel| tunnel.vip.addr.is_ipv4());
     let mut devices: Vec<_> = others.filter_map(|tunnel| Some(tunnel.device()?.name)).collect();
-    devices.extend(tunnelled.then_some("tunl0"));
     devices.sort_unstable();
     devices.dedup();
     found.extend(devices.into_iter().filter_map(|device| rp_filter::on_tunnel(host, device)));
+    found.extend(ipip_rp_filter(host, expected, observed));
     found
+}
+
+/// Reports an rp_filter on tunl0 that drops the clients now, or when sysctl.d is applied.
+fn ipip_rp_filter(host: &HostState, expected: &Expected, observed: &Observed) -> Option<Finding> {
+    let is_on_tunnel = |addr| host.addresses_of(addr).any(|held| held.device == "tunl0");
+    let vip = expected.vips.iter().find(|vip| vip.device() == "tunl0" || is_on_tunnel(vip.addr))?;
+    if host.tunnel_lacks_address(vip.addr) && host.effective_rp_filter(host.nic("tunl0")?) != 0 {
+        let sentence = format!("{vip} is not on tunl0, so rp_filter drops every decapsulated packet");
+        let command = format!("rs-prep down {vip} && rs-prep up --tunnel {vip}");
+        return Some(Finding::error("tunnel-rp-filter", "tunl0", sentence).command(command));
+    }
+    if let Some(finding) = rp_filter::on_tunnel(host, "tunl0") {
+        return Some(finding);
+    }
+    let line = observed
+        .boot
+        .setting("tunl0", "rp_filter")
+        .filter(|line| line.value == 1 && host.all.rp_filter != 2)?;
+    let sentence =
+        format!("{} sets rp_filter 1 on tunl0, which drops all clients when it is applied", line.place);
+    let advice = "write 2 there, or override a wildcard: rs-prep persist --format unit --write";
+    Some(Finding::warning("next-boot", "rp_filter", sentence).advice(advice.to_owned()))
 }
 
 /// Reports a tunnel whose device or UDP port is not configured.

@@ -14,7 +14,7 @@ use crate::cluster::expected::Expected;
 use crate::cluster::nat_role::NatRole;
 use crate::cluster::role::{self, Role, VipService};
 use crate::cluster::vip::{self, Forwarding, Vip};
-use crate::commands::vip_args::{self, VipArgs, vip_constructor};
+use crate::commands::vip_args::{self, VipArgs, vip_as_held};
 use crate::error::{FAILURE, SUCCESS};
 use crate::finding::{self, Finding};
 use crate::host::kernel::Kernel;
@@ -135,8 +135,7 @@ fn desired_state(dir: &Path, args: &Args, file: Option<&Path>, host: &HostState)
         expected.named = true;
         return Ok(expected);
     }
-    let make = vip_constructor(args.tunnel);
-    expected.vips = args.which.vips.iter().map(|addr| make(*addr)).collect();
+    expected.vips = args.which.vips.iter().map(|addr| vip_as_held(host, *addr, args.tunnel)).collect();
     expected.named = !expected.vips.is_empty();
     if !expected.named {
         expected.vips = configured_vips(host);

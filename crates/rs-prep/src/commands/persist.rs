@@ -12,12 +12,12 @@ use crate::checks::next_boot;
 use crate::cluster::role::SyncMode;
 use crate::cluster::vip::Vip;
 use crate::commands::check;
-use crate::commands::vip_args::{VipArgs, skip_unconfigured_tunnels, vip_constructor};
+use crate::commands::vip_args::{VipArgs, skip_unconfigured_tunnels, vip_as_held};
 use crate::error::{SUCCESS, UsageError};
 use crate::host::kernel::Kernel;
 use crate::observe::boot_config;
 use crate::output::Output;
-use crate::plan::boot_files::{self, FILE_HEADER, File, Format, MODULES, PATHS, Program};
+use crate::plan::boot_files::{self, FILE_HEADER, File, Format, MODULES, PATHS, Program, TUNNEL_SYSCTL};
 use crate::state_file;
 
 /// The options of `persist`.
@@ -52,8 +52,8 @@ pub(crate) fn persist(dir: &Path, args: &Args, out: &mut Output) -> Result<u8> {
         check::configured_vips(&host)
     } else {
         args.which.resolve(
-            || Ok(host),
-            vip_constructor(args.tunnel),
+            || Ok(host.clone()),
+            |addr| vip_as_held(&host, addr, args.tunnel),
             |role, host| {
                 sync_mode = role.sync_mode.or(sync_mode);
                 skip_unconfigured_tunnels(role, host)
@@ -163,7 +163,7 @@ fn read_generated_file(path: &Path) -> Result<String> {
 /// Rejects a second format, because a forgotten file in the first would bring back VIPs that were removed.
 fn reject_second_format(args: &Args) -> Result<()> {
     let (_settings, addresses) = PATHS.split_last().unwrap_or((&"", &[]));
-    let others = addresses.iter().filter(|path| ![MODULES, args.format.path()].contains(path));
+    let others = addresses.iter().filter(|path| ![MODULES, TUNNEL_SYSCTL, args.format.path()].contains(path));
     let mut others =
         others.map(|path| args.root.join(path)).filter(|path| is_generated(path).unwrap_or(false));
     match others.next().filter(|_| args.format != Format::Sysctl) {

@@ -41,6 +41,12 @@ pub(crate) fn vip_constructor(tunnel: bool) -> fn(IpAddr) -> Vip {
     if tunnel { Vip::tunnel } else { Vip::direct }
 }
 
+/// Returns a tunnel VIP if `--tunnel` was given, or if the address is on the tunnel device.
+pub(crate) fn vip_as_held(host: &HostState, addr: IpAddr, tunnel: bool) -> Vip {
+    let is_on_tunnel = host.addresses_of(addr).any(|held| held.device == Vip::tunnel(addr).device());
+    vip_constructor(tunnel || is_on_tunnel)(addr)
+}
+
 impl VipArgs {
     /// Returns the `--config` file, or the default file if it exists and no VIP was given.
     pub(crate) fn file(&self) -> Option<&Path> {

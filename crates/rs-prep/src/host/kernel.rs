@@ -4,6 +4,7 @@ use std::cell::OnceCell;
 use std::collections::HashMap;
 use std::net::IpAddr;
 use std::path::Path;
+use std::process::Command;
 
 use anyhow::{Context, Result, bail};
 use lvs_core::addr::{Family, Prefix};
@@ -132,10 +133,13 @@ impl Kernel {
     fn load(&mut self, device: &str, kind: &str) -> Result<()> {
         match self.rtnl.add_link(device, kind) {
             // Loading the module already created the device.
-            Err(e) if e.errno == Errno::EEXIST => Ok(()),
+            Err(e) if e.errno == Errno::EEXIST => {}
             Err(e) if e.errno == Errno::EOPNOTSUPP => bail!("this kernel does not support {kind} tunnels"),
-            done => Ok(done?),
+            done => done?,
         }
+        // udev applies sysctl.d to a new device, which must not overwrite the settings that follow. A host may have no udev.
+        let _ = Command::new("udevadm").args(["settle", "--timeout=5"]).output();
+        Ok(())
     }
 
     fn link_up(&mut self, device: &str, up: bool) -> Result<()> {

@@ -190,6 +190,12 @@ impl HostState {
         self.all.arp_announce.max(nic.settings.arp_announce)
     }
 
+    /// Returns true if tunl0 has no address because `vip` is on another device, such as `lo`. Even loose rp_filter then drops
+    /// every decapsulated packet.
+    pub(crate) fn tunnel_lacks_address(&self, vip: IpAddr) -> bool {
+        self.has_on_non_arp_device(vip) && !self.has_ipv4("tunl0")
+    }
+
     /// Returns the effective rp_filter of `nic`.
     pub(crate) fn effective_rp_filter(&self, nic: &Nic) -> i32 {
         self.all.rp_filter.max(nic.settings.rp_filter)

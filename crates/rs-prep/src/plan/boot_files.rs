@@ -51,14 +51,18 @@ const SYSCTL: &str = "etc/sysctl.d/90-lvs-real-server.conf";
 /// Loads ip_vs at boot, because its sysctls do not exist until then.
 pub(crate) const MODULES: &str = "etc/modules-load.d/lvs-real-server.conf";
 
+/// Exempts tunl0 from wildcard `rp_filter` lines, which udev and `sysctl --system` would apply to it.
+pub(crate) const TUNNEL_SYSCTL: &str = "etc/sysctl.d/90-lvs-tunnel.conf";
+
 /// Every path that any format writes, in removal order: addresses before ARP settings.
-pub(crate) const PATHS: [&str; 7] = [
+pub(crate) const PATHS: [&str; 8] = [
     "etc/systemd/network/90-lvs-real-server.network",
     "etc/network/interfaces.d/lvs-real-server",
     "etc/netplan/90-lvs-real-server.yaml",
     "etc/NetworkManager/system-connections/lvs-real-server.nmconnection",
     "etc/systemd/system/rs-prep.service",
     MODULES,
+    TUNNEL_SYSCTL,
     SYSCTL,
 ];
 
@@ -68,7 +72,7 @@ pub(crate) const UNIT_SYMLINK: &str = "etc/systemd/system/multi-user.target.want
 impl Format {
     /// Returns the path of the format's main file. That file lists the VIPs, except in the `sysctl.d` format.
     pub(crate) fn path(self) -> &'static str {
-        let [networkd, ifupdown, netplan, manager, unit, _, settings] = PATHS;
+        let [networkd, ifupdown, netplan, manager, unit, .., settings] = PATHS;
         match self {
             Self::Sysctl => settings,
             Self::Networkd => networkd,
@@ -190,11 +194,16 @@ pub(crate) fn files(
             let text = unit_text(vips, program);
             // `systemctl start` does nothing if the unit is already active.
             let apply_command = "systemctl daemon-reload; systemctl start rs-prep.service (or rs-prep up, if that runs already)";
-            // The unit applies the ARP settings itself, so sysctl.d is needed only for backup_only.
+            // The unit applies the ARP settings itself, so their file is needed only for backup_only.
             settings.retain(|_| sync_mode.is_some());
             (0o644, text, apply_command.to_owned())
         }
     };
+    if vips.iter().any(|vip| vip.device() == "tunl0") {
+        // The dash suppresses the error while the device does not exist yet.
+        let text = format!("{FILE_HEADER}\n-net.ipv4.conf.tunl0.rp_filter = 2\n");
+        settings.push(File { path: TUNNEL_SYSCTL, mode: 0o644, text });
+    }
     settings.push(File { path, mode, text });
     Ok((settings, apply_command))
 }

@@ -80,7 +80,7 @@ pub(crate) fn device_steps(host: &HostState, vip: Vip) -> Vec<Step> {
     if let (None, Some((kind, module))) = (nic, vip.module()) {
         steps.push(Step::Load { device, kind, module });
     }
-    if device == "tunl0" {
+    if device == "tunl0" && !host.tunnel_lacks_address(vip.addr) {
         // The inner source is the client, which is not routed through the tunnel, so strict rp_filter would drop it.
         let (own, effective) =
             nic.map_or((0, 0), |nic| (nic.settings.rp_filter, host.effective_rp_filter(nic)));

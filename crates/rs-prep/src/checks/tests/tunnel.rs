@@ -6,7 +6,7 @@ fn tunnel_vip_requires_tunnel_device() {
     let expected = Expected { vips: vec![Vip::tunnel(VIP.parse().unwrap())], ..expected() };
     let found = run_all(&host, &expected, &Observed::default());
     assert_eq!(found.iter().map(|f| f.code).collect::<Vec<_>>(), ["no-tunnel"]);
-    let made = ["modprobe ipip", "sysctl -qw net.ipv4.conf.tunl0.rp_filter=2", "ip link set dev tunl0 up"];
+    let made = ["modprobe ipip", "ip link set dev tunl0 up"];
     assert_eq!(found[0].commands, made);
     host.nics.push(Nic { up: false, ..nic("tunl0", false, Settings::default()) });
     assert_eq!(codes(&host, &expected, &Observed::default()), ["device-down"]);

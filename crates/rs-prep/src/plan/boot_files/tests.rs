@@ -88,7 +88,7 @@ fn tunnel_requires_unit_format() {
     let tunnel = [Vip::tunnel("10.0.0.1".parse().unwrap()), vips()[0]];
     assert!(files(Format::Networkd, &tunnel, program("rs-prep"), None).is_err());
     let (files, _) = files(Format::Unit, &tunnel, program("/sbin/rs-prep"), None).unwrap();
-    let text = &files[0].text;
+    let text = &files[1].text;
     let want = "ExecStart=/sbin/rs-prep up 192.168.15.111\nExecStart=/sbin/rs-prep up --tunnel 10.0.0.1\n\
                 ExecStop=/sbin/rs-prep down 192.168.15.111 10.0.0.1\n";
     assert!(text.contains(want), "{text}");
@@ -102,7 +102,7 @@ fn vips_round_trip_through_every_format() {
     }
     let both = [vips()[0], Vip::tunnel("10.0.0.1".parse().unwrap())];
     let (files, _) = files(Format::Unit, &both, program("/sbin/rs-prep"), None).unwrap();
-    assert_eq!(vips_in(&files[0].text), both);
+    assert_eq!(vips_in(&files[1].text), both);
     assert_eq!((vips_in(&sysctl(None)), sync_mode_in(&sysctl(None))), (vec![], None));
 }
 
