@@ -11,4 +11,10 @@ services:
     tmpfs: [/run, /tmp]
     volumes:
       - /etc/keepalived:/etc/keepalived:ro
+      # Maintenance mode and drains outlast the container, until the host reboots.
+      - vrrpd:/run/vrrpd
+      - lvs:/run/lvs
     restart: unless-stopped
+volumes:
+  vrrpd:
+  lvs:
