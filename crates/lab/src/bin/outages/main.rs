@@ -3,6 +3,7 @@
 //! An outage depends on when the fault falls between two advertisements or health checks. Every program therefore gets each
 //! fault at the same fractions of that interval, counted from a packet on the wire.
 
+mod recommended;
 mod site;
 
 use std::io::{Write, stdout};
@@ -12,30 +13,61 @@ use anyhow::{Result, bail};
 use lab::{SECONDS, pause};
 use lvs_core::sys::clock;
 
-use site::{Fault, Program, Site};
+use site::{Fault, Program, Setup, Site};
 
 /// The moments of the faults, as fractions of the interval.
 const PHASES: [f64; 5] = [0.1, 0.3, 0.5, 0.7, 0.9];
 
+const SERVER_FAULTS: &[Fault] = &[Fault::ServerCrashes, Fault::ServerVanishes];
+const ALL_FAULTS: &[Fault] =
+    &[Fault::MasterLosesPower, Fault::MasterStops, Fault::ServerCrashes, Fault::ServerVanishes];
+
 fn main() -> Result<()> {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
     match arguments.as_slice() {
-        [file] => measure_outages(&std::fs::read_to_string(file)?),
-        [file, minutes] => count_false_alarms(&std::fs::read_to_string(file)?, minutes.parse()?),
-        _ => bail!("usage: outages FILE [MINUTES without a fault]"),
+        [] => measure_recommended(),
+        [file] => measure_outages(
+            &read(file)?,
+            ALL_FAULTS,
+            &[Program::Separate, Program::DropIn, Program::Keepalived],
+        ),
+        [file, minutes] => count_false_alarms(&read(file)?, minutes.parse()?),
+        _ => bail!("usage: outages [FILE [MINUTES without a fault]]"),
     }
 }
 
-fn measure_outages(config: &str) -> Result<()> {
+fn read(file: &str) -> Result<Setup> {
+    Ok(Setup { config: std::fs::read_to_string(file)?, ..Setup::default() })
+}
+
+fn measure_recommended() -> Result<()> {
+    for (is_persistent, sysctl, faults) in [
+        (false, None, ALL_FAULTS),
+        (true, None, SERVER_FAULTS),
+        (true, Some("net.ipv4.vs.expire_quiescent_template=1"), SERVER_FAULTS),
+    ] {
+        writeln!(stdout(), "persistence: {is_persistent}; sysctl: {}", sysctl.unwrap_or("none"))?;
+        let (config, rules) =
+            (recommended::keepalived_conf(is_persistent), recommended::rules(is_persistent));
+        measure_outages(
+            &Setup { config, rules, sysctl },
+            faults,
+            &[Program::Recommended, Program::Keepalived],
+        )?;
+    }
+    Ok(())
+}
+
+fn measure_outages(setup: &Setup, faults: &[Fault], programs: &[Program]) -> Result<()> {
     writeln!(
         stdout(),
-        "| Fault | Program | New clients: mean, worst | Persistent clients |\n|---|---|---|---|"
+        "| Fault | Program | New clients: mean, worst | Returning clients |\n|---|---|---|---|"
     )?;
-    for fault in [Fault::MasterLosesPower, Fault::MasterStops, Fault::ServerCrashes, Fault::ServerVanishes] {
-        for program in [Program::Separate, Program::DropIn, Program::Keepalived] {
+    for &fault in faults {
+        for &program in programs {
             let (mut new, mut persistent) = (Vec::new(), Vec::new());
             for phase in PHASES {
-                let mut site = Site::start(config, program);
+                let mut site = Site::start(setup, program);
                 let failed_at = site.inject(fault, phase)?;
                 let [of_new, of_persistent] = site.outages(failed_at)?;
                 new.push(of_new);
@@ -54,9 +86,9 @@ fn summary(outages: &[Duration]) -> String {
 }
 
 /// Runs two healthy clusters side by side, with clients and a busy loop on each master. Both commands write the same log lines.
-fn count_false_alarms(config: &str, minutes: u32) -> Result<()> {
+fn count_false_alarms(setup: &Setup, minutes: u32) -> Result<()> {
     let programs = [Program::DropIn, Program::Keepalived];
-    let sites = programs.map(|program| Site::start(config, program));
+    let sites = programs.map(|program| Site::start(setup, program));
     let _busy_loops =
         sites.each_ref().map(|site| site.master.host.spawn(&["sh", "-c", "while :; do :; done"]));
     let start = clock::now();

@@ -12,6 +12,8 @@ use lvs_core::sys::clock;
 use lvs_core::time::Time;
 use socket2::{Domain, Protocol, Socket, Type};
 
+use crate::recommended;
+
 const MASTER_ADDRESS: [u8; 4] = [192, 168, 15, 100];
 const NEW_CLIENTS: &str = "198.18.0.0/16";
 const PORTS_PER_SECOND: usize = 500;
@@ -20,6 +22,8 @@ const IPPROTO_VRRP: i32 = 112;
 /// What runs on the directors.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Program {
+    /// The separate daemons with a rules file and options.
+    Recommended,
     Separate,
     DropIn,
     Keepalived,
@@ -33,6 +37,16 @@ pub(crate) enum Fault {
     ServerVanishes,
 }
 
+/// The configuration of both directors.
+#[derive(Default)]
+pub(crate) struct Setup {
+    /// The master's keepalived.conf.
+    pub(crate) config: String,
+    /// The same table for [`Program::Recommended`].
+    pub(crate) rules: String,
+    pub(crate) sysctl: Option<&'static str>,
+}
+
 pub(crate) struct Site {
     pub(crate) new_clients: Clients,
     pub(crate) persistent_clients: Clients,
@@ -40,26 +54,28 @@ pub(crate) struct Site {
     pub(crate) backup: Director,
     /// The first one suffers the faults.
     servers: [RealServer; 2],
+    applications: [Option<Daemon>; 2],
     config: Config,
     cluster: ExampleCluster,
 }
 
 impl Site {
     /// Returns when the cluster has served its clients for a few seconds.
-    pub(crate) fn start(config: &str, program: Program) -> Self {
+    pub(crate) fn start(setup: &Setup, program: Program) -> Self {
         let cluster = ExampleCluster::new(Side::Ours);
         // The clients' host is also the gateway.
         cluster.client.ok("ip address add 192.168.8.1/21 dev ens192");
         cluster.client.ok(&format!("ip route add local {NEW_CLIENTS} dev lo"));
-        let servers = [109, 110].map(|last| cluster.real_server(last));
-        for server in &servers {
+        let mut servers = [109, 110].map(|last| cluster.real_server(last));
+        let applications = servers.each_mut().map(|server| {
             server.host.ok(&format!("rs-prep up {VIP}"));
-        }
-        let master = Director::start(cluster.director(100).host, config, program);
+            // The fixture's own service does not answer HTTPS checks.
+            server.kill_service();
+            Some(server.host.serve(&format!("lab app {} 443", server.host.name())))
+        });
+        let master = Director::start(cluster.director(100).host, setup, program, 100);
         wait(30 * SECONDS, "the VIP", || master.host.has_address("ens192", &format!("{VIP}/32")));
-        let backup_config =
-            config.replace("priority 100", "priority 90").replace("state MASTER", "state BACKUP");
-        let backup = Director::start(cluster.director(101).host, &backup_config, program);
+        let backup = Director::start(cluster.director(101).host, setup, program, 90);
         // If they started together, round robin could bind all persistent clients to one server.
         let [persistent_clients, new_clients] = [CLIENTS, NEW_CLIENTS].map(|addresses| {
             let clients = Clients::start(&cluster.client, addresses);
@@ -70,8 +86,8 @@ impl Site {
             });
             clients
         });
-        let (config, _) = parse(FILE, config.as_bytes(), &mut NoFiles, &Env::default());
-        Self { new_clients, persistent_clients, master, backup, servers, config, cluster }
+        let (config, _) = parse(FILE, setup.config.as_bytes(), &mut NoFiles, &Env::default());
+        Self { new_clients, persistent_clients, master, backup, servers, applications, config, cluster }
     }
 
     /// Injects a fault at `phase` of the interval after the master's next advertisement or check, and returns its time.
@@ -91,7 +107,7 @@ impl Site {
         match fault {
             Fault::MasterLosesPower => self.master.host.power_off(),
             Fault::MasterStops => self.master.daemons[0].signal(Signal::SIGTERM),
-            Fault::ServerCrashes => self.servers[0].kill_service(),
+            Fault::ServerCrashes => self.applications[0] = None,
             Fault::ServerVanishes => self.servers[0].host.unplug(),
         }
         Ok(now)
@@ -135,9 +151,23 @@ pub(crate) struct Director {
 }
 
 impl Director {
-    fn start(host: Host, config: &str, program: Program) -> Self {
-        host.write(FILE, config);
+    fn start(host: Host, setup: &Setup, program: Program, priority: u8) -> Self {
+        let mut config = setup.config.replace("priority 100", &format!("priority {priority}"));
+        if priority < 100 {
+            config = config.replace("state MASTER", "state BACKUP");
+        }
+        host.write(FILE, &config);
+        if let Some(setting) = setup.sysctl {
+            host.ok(&["sysctl", "-w", setting]);
+        }
         let daemons = match program {
+            Program::Recommended => {
+                host.ok(&format!("rm {FILE}"));
+                host.ok("mkdir -p /etc/lvs");
+                host.write(recommended::RULES_FILE, &setup.rules);
+                let tcpcheck = host.spawn(recommended::TCPCHECK);
+                vec![host.spawn(&format!("{} --priority {priority}", recommended::VRRPD)), tcpcheck]
+            }
             Program::Separate => {
                 vec![host.spawn(&["vrrpd", "--config", FILE]), host.spawn("tcpcheck watch --ipvs")]
             }
@@ -160,7 +190,9 @@ pub(crate) struct Clients(Daemon);
 
 impl Clients {
     fn start(host: &Host, addresses: &str) -> Self {
-        Self(host.spawn(&format!("lab client {VIP}:443 --from {addresses} --rate 40 --timeout 300")))
+        Self(host.spawn(&format!(
+            "lab client {VIP}:443 --from {addresses} --rate 40 --timeout 300 --protocol tcp"
+        )))
     }
 
     pub(crate) fn requests_since(&self, start: Time) -> Traffic {
