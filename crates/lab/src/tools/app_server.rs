@@ -122,6 +122,8 @@ pub fn run(name: &str, ports: &[Port]) -> Result<()> {
 
 fn stream(mut client: TcpStream, name: &str, status: u16, tls: &OnceLock<Arc<ServerConfig>>) -> Result<()> {
     client.set_read_timeout(Some(READ_TIMEOUT))?;
+    // keepalived rejects a status line that ends after the code.
+    let status = format!("{status} Test");
     let mut first = [0; NAME_REQUEST.len()];
     match client.peek(&mut first)? {
         // A check that only connects.
@@ -131,7 +133,7 @@ fn stream(mut client: TcpStream, name: &str, status: u16, tls: &OnceLock<Arc<Ser
                 // Another thread may have been faster.
                 let _ = tls.set(http_server::config()?);
             }
-            http_server::serve(client, &status.to_string(), Behavior::Tls, tls.get())
+            http_server::serve(client, &status, Behavior::Tls, tls.get())
         }
         _ if first == *HOLD => {
             client.set_read_timeout(None)?;
@@ -142,7 +144,7 @@ fn stream(mut client: TcpStream, name: &str, status: u16, tls: &OnceLock<Arc<Ser
             client.read_exact(&mut first)?;
             Ok(client.write_all(name.as_bytes())?)
         }
-        _ => http_server::serve(client, &status.to_string(), Behavior::Plain, None),
+        _ => http_server::serve(client, &status, Behavior::Plain, None),
     }
 }
 
