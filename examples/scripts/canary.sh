@@ -1,7 +1,8 @@
 #!/bin/bash
 # Shifts new clients from one real server to another in steps:
 #   canary.sh 192.168.15.111:80 192.168.15.102 192.168.15.103 ./watch-errors
-# The canary may be drained at the start. The test command runs after each step.
+# A drained canary is resumed; name it as in `tcpcheck drain`, with or without
+# its port. The test command runs after each step.
 # If it or the canary fails, the canary is drained, and all new clients go to the
 # stable server. The service needs direct routing and a weighted scheduler,
 # such as wrr or wlc. To keep the result, put the weights into the rules file
@@ -10,6 +11,7 @@ set -euo pipefail
 : "${4:?usage: canary.sh SERVICE STABLE CANARY TEST_COMMAND...}"
 service=$1 port=${1##*:}
 stable=${2%":$port"}:$port canary=${3%":$port"}:$port
+drained=$3
 shift 3
 
 require() { # SERVER CONDITION COMPLAINT
@@ -41,7 +43,7 @@ tcpcheck explain "$canary"
 
 trap roll_back EXIT
 set_share 10
-tcpcheck resume "$canary"
+tcpcheck resume "$drained"
 for percent in 10 50 100; do
   set_share $percent
   echo "${canary%:*} gets $percent% of the new clients"

@@ -127,6 +127,7 @@ fn canary_shifts_clients_and_the_report_shows_it() {
     let (host, _daemons) = director(&cluster, 100, 443, "-s wrr");
     host.ok("vrrpd is-master --wait 20s");
     let client = cluster.start_client(443, 10);
+    host.ok("tcpcheck drain 192.168.15.103");
     for (test, status, server) in [("false", 1, "r102"), ("sleep 1", 0, "r103")] {
         let output = host.run(&script(&format!("canary.sh {VIP}:443 192.168.15.102 192.168.15.103 {test}")));
         assert_eq!(output.status, status, "{output}");
