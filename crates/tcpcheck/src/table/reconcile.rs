@@ -75,11 +75,21 @@ impl<I: Ipvs> Reconciler<I> {
         // A removed service is no longer owned. If it is added again manually, it stays.
         self.to_remove.retain(|k| self.mirror.services.contains_key(k) && !want.services.contains_key(k));
         let scope = Scope::Services(self.to_remove.clone());
-        let ops = changes(&self.mirror, want, &scope);
-        match &self.idle_weights {
+        // Without its fallback flag, a hashing scheduler refuses the clients of a server whose weight is not yet restored.
+        let mut fallback_ends = Vec::new();
+        let ops = changes(&self.mirror, want, &scope).filter(|op| {
+            let is_deferred = ends_fallback(&self.mirror, op);
+            if is_deferred {
+                fallback_ends.push(op.clone());
+            }
+            !is_deferred
+        });
+        let mut ops = match &self.idle_weights {
             Some(idle_weights) => order_for_mh(ops, &self.mirror, want, idle_weights),
             None => self.order.arrange(ops),
-        }
+        };
+        fallback_ends.into_iter().for_each(|op| ops.push(op));
+        ops
     }
 
     /// Sets the configured weights of the servers that have weight 0, so that later writes produce the same `mh` table
@@ -226,6 +236,14 @@ fn with_ipip(table: &Table) -> Table {
     let servers = table.services.values_mut().flat_map(|entry| entry.servers.values_mut());
     servers.filter(|s| matches!(s.forward, Forward::Tunnel(_))).for_each(|s| s.forward = IPIP);
     table
+}
+
+/// Returns true if an operation does nothing but clear a service's fallback flag.
+fn ends_fallback(table: &Table, op: &Op) -> bool {
+    let Op::EditService(key, service) = op else { return false };
+    let mut with_fallback = service.clone();
+    with_fallback.enable_fallback();
+    table.services.get(key).is_some_and(|entry| entry.service == with_fallback)
 }
 
 #[cfg(test)]

@@ -146,3 +146,16 @@ fn unsupported_tunnel_type_is_not_retried_forever() {
     );
     assert_eq!(new.ipvs.table, want);
 }
+
+#[test]
+fn the_fallback_flag_is_set_whenever_a_server_has_weight_0() {
+    let mut serving = table(&[(80, &[1, 2])]);
+    serving.services.get_mut(&key(80)).unwrap().service = Service::new("sh", Family::Inet);
+    let mut drained = serving.clone();
+    let entry = drained.services.get_mut(&key(80)).unwrap();
+    entry.service.enable_fallback();
+    entry.servers.values_mut().next().unwrap().weight = 0;
+    let ops = |from, to| reconciler(from).resync(to, &BTreeSet::new(), &mut |_| None).unwrap().0;
+    assert!(matches!(ops(&serving, &drained)[..], [Op::EditService(..), Op::EditServer(..)]));
+    assert!(matches!(ops(&drained, &serving)[..], [Op::EditServer(..), Op::EditService(..)]));
+}
