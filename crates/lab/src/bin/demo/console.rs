@@ -9,8 +9,8 @@ use lab::{Daemon, Host, Output};
 use lvs_core::sys::clock;
 use lvs_core::time::Time;
 
-/// The number of columns at which explanations are wrapped.
-const WIDTH: usize = 100;
+/// The number of columns of the report, the headings and the explanations.
+pub(crate) const WIDTH: usize = 80;
 /// Puts commands and their output below the title of their step.
 const INDENT: &str = "           ";
 
@@ -103,7 +103,7 @@ impl Console {
 
     /// Prints a section heading.
     pub(crate) fn heading(&self, title: &str) {
-        let rule = "─".repeat(92usize.saturating_sub(title.chars().count()));
+        let rule = "─".repeat(WIDTH.saturating_sub(title.chars().count() + 4));
         let title = self.paint(Paint::Bold, format_args!("── {title}"));
         self.line(format_args!("\n{title} {}", self.paint(Paint::Dim, rule)));
     }
@@ -126,9 +126,14 @@ impl Console {
         let output = host.run(line);
         self.prompt(level, host, line);
         for text in output.stdout.lines().chain(output.stderr.lines()) {
-            self.write(level, &format!("{INDENT}{text}"));
+            self.output(level, text);
         }
         output
+    }
+
+    /// Prints a line of a command's output.
+    pub(crate) fn output(&self, level: Verbosity, text: &str) {
+        self.write(level, &format!("{INDENT}{text}"));
     }
 
     /// Logs a daemon's output since the previous call as details, with the original timestamps.

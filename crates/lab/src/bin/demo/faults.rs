@@ -14,6 +14,7 @@ use lvs_core::time::Time;
 use crate::connection_survival::OpenConnections;
 use crate::console::{Paint, Verbosity};
 use crate::report::Span;
+use crate::roll;
 use crate::simulation::{Clients, Simulation};
 use crate::timeline::Second;
 
@@ -60,6 +61,13 @@ pub(crate) fn all(sim: &mut Simulation<'_>, alive: &[bool]) -> Vec<Row> {
         rows.extend(master_returns(sim, &selected));
         rows.extend(master_stops(sim, &selected));
     }
+    rows
+}
+
+/// Runs all faults, and then a rolling deployment.
+pub(crate) fn all_and_roll(sim: &mut Simulation<'_>, alive: &[bool]) -> Vec<Row> {
+    let rows = all(sim, alive);
+    sim.roll = Some(roll::run(sim));
     rows
 }
 

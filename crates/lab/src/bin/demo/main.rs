@@ -8,6 +8,7 @@ mod connection_survival;
 mod console;
 mod faults;
 mod report;
+mod roll;
 mod scale_out;
 mod simulation;
 mod timeline;
@@ -77,13 +78,14 @@ fn main() -> ExitCode {
         return ExitCode::SUCCESS;
     }
     let stalls = StallMonitor::start();
-    let ours =
-        simulation::play(plan.clone(), Side::Ours, &mut console, ClientRates::SINGLE, &stalls, faults::all);
+    let is_example = options.files.is_empty();
+    let steps = if is_example { faults::all_and_roll } else { faults::all };
+    let ours = simulation::play(plan.clone(), Side::Ours, &mut console, ClientRates::SINGLE, &stalls, steps);
     let peer = options.peer.then(|| {
         console.heading("The same faults with keepalived, ipvsadm and sysctl");
         simulation::play(plan.clone(), Side::Peer, &mut console, ClientRates::SINGLE, &stalls, faults::all)
     });
-    report::print(&console, &plan, &ours, peer.as_ref())
+    report::print(&console, &plan, &ours, peer.as_ref(), is_example)
 }
 
 fn status(passed: bool) -> ExitCode {

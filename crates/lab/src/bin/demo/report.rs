@@ -7,13 +7,19 @@ use lab::cluster::Plan;
 use lab::cluster::downtime_limits::{Fault, vip_drop_reason};
 
 use crate::connection_survival::Survival;
-use crate::console::{Console, Paint};
+use crate::console::{Console, Paint, WIDTH};
 use crate::faults::Row;
+use crate::roll::Roll;
 use crate::simulation::Outcome;
 use crate::timeline;
 
 /// The indent of the line that explains a downtime limit, below its row in the report.
 const REASON_INDENT: &str = "      ";
+
+/// The columns before a timeline, which name the product.
+const LABEL_WIDTH: usize = 15;
+/// Why persistent clients of the example fail for a shorter time with keepalived.
+const RETRY_NOTE: &str = "keepalived ignores the example's nb_get_retry, so it gives up sooner";
 
 /// A measured period.
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -42,6 +48,16 @@ enum Verdict {
     /// The configuration never recovers from this fault, so there is no limit.
     Unlimited,
     Fail,
+}
+
+impl Roll {
+    fn verdict(&self) -> Verdict {
+        match (self.has_finished, self.lost) {
+            (true, 0) => Verdict::Pass,
+            (true, _) if self.outage.share() > MAX_STALL_FRACTION => Verdict::Busy,
+            _ => Verdict::Fail,
+        }
+    }
 }
 
 impl Row {
@@ -77,8 +93,14 @@ impl Row {
 const EX_TEMPFAIL: u8 = 75;
 
 /// Prints the report and returns the exit status. keepalived's results are shown but do not affect the status.
-pub(crate) fn print(console: &Console, plan: &Plan, ours: &Outcome, peer: Option<&Outcome>) -> ExitCode {
-    let report = Report { console, plan, ours, peer };
+pub(crate) fn print(
+    console: &Console,
+    plan: &Plan,
+    ours: &Outcome,
+    peer: Option<&Outcome>,
+    is_example: bool,
+) -> ExitCode {
+    let report = Report { console, plan, ours, peer, is_example };
     console.details(&report.all_measurements());
     console.heading("Report");
     report.timelines().iter().chain(&report.worst_measurements()).for_each(|line| console.line(line));
@@ -90,6 +112,7 @@ struct Report<'a> {
     plan: &'a Plan,
     ours: &'a Outcome,
     peer: Option<&'a Outcome>,
+    is_example: bool,
 }
 
 impl Report<'_> {
@@ -113,15 +136,16 @@ impl Report<'_> {
             let runs = std::iter::once(self.ours).chain(self.peer);
             let runs: Vec<_> =
                 runs.map(|run| run.rows.iter().filter(|row| row.service == number).collect()).collect();
-            for (name, line) in ["", "lvs-tools", "keepalived"].into_iter().zip(timeline::draw(&runs)) {
+            let labels = ["", "    lvs-tools", "    keepalived"].into_iter().take(runs.len() + 1).cycle();
+            for (label, line) in labels.zip(timeline::draw(&runs, WIDTH - LABEL_WIDTH)) {
                 let failures = |symbol: char| match symbol {
                     '▄' | '█' => self.console.paint(Paint::Bad, symbol),
                     _ => symbol.to_string(),
                 };
-                lines.push(format!("    {name:<11}{}", line.chars().map(failures).collect::<String>()));
+                lines.push(format!("{label:LABEL_WIDTH$}{}", line.chars().map(failures).collect::<String>()));
             }
         }
-        lines.push(self.console.paint(Paint::Dim, format_args!("{:15}{}\n", "", timeline::LEGEND)));
+        lines.push(self.console.paint(Paint::Dim, format_args!("    {}\n", timeline::LEGEND)));
         lines
     }
 
@@ -144,10 +168,14 @@ impl Report<'_> {
             if worst.verdict() >= Verdict::Unlimited {
                 lines.extend(self.console.wrapped(Paint::Dim, REASON_INDENT, &worst.limit.why));
             }
+            if fault == Fault::PersistentClientsFail && self.is_example && self.peer.is_some() {
+                lines.extend(self.console.wrapped(Paint::Dim, REASON_INDENT, RETRY_NOTE));
+            }
         }
         lines.extend(
             self.ours.survivals.iter().max_by_key(|s| s.lost()).into_iter().flat_map(|s| self.survival(s)),
         );
+        lines.extend(self.ours.roll.iter().map(|roll| self.roll(roll)));
         lines
     }
 
@@ -181,13 +209,30 @@ impl Report<'_> {
         let is_same = |theirs: &&Row| (theirs.service, theirs.fault) == (row.service, row.fault);
         let theirs = self.peer.and_then(|peer| peer.rows.iter().find(is_same));
         let limit = row.limit.max_time.map_or_else(|| "-".to_owned(), seconds);
-        let verdict = match row.verdict() {
+        let verdict = self.paint_verdict(row.verdict());
+        self.columns(row.what(), [&format_duration(Some(row)), &format_duration(theirs), &limit], &verdict)
+    }
+
+    fn roll(&self, roll: &Roll) -> String {
+        let lost = if roll.has_finished {
+            format!("{} of {}", roll.lost, roll.requests)
+        } else {
+            "stopped".to_owned()
+        };
+        self.columns(
+            "every server is restarted: requests lost",
+            [&lost, "-", "0"],
+            &self.paint_verdict(roll.verdict()),
+        )
+    }
+
+    fn paint_verdict(&self, verdict: Verdict) -> String {
+        match verdict {
             Verdict::Pass => self.console.paint(Paint::Good, "PASS"),
             Verdict::Busy => self.console.paint(Paint::Tool, "busy"),
             Verdict::Fail => self.console.paint(Paint::Bad, "FAIL"),
             Verdict::Unlimited => String::new(),
-        };
-        self.columns(row.what(), [&format_duration(Some(row)), &format_duration(theirs), &limit], &verdict)
+        }
     }
 
     fn survival(&self, ours: &Survival) -> Vec<String> {
@@ -205,8 +250,8 @@ impl Report<'_> {
     }
 
     fn columns(&self, what: &str, [ours, theirs, limit]: [&str; 3], verdict: &str) -> String {
-        let theirs = if self.peer.is_some() { format!(" {theirs:>11}") } else { String::new() };
-        format!("  {what:<44} {ours:>10}{theirs} {limit:>9}  {verdict}").trim_end().to_owned()
+        let theirs = if self.peer.is_some() { format!(" {theirs:>10}") } else { String::new() };
+        format!("  {what:<43}{ours:>10}{theirs}{limit:>9} {verdict}").trim_end().to_owned()
     }
 }
 
@@ -214,12 +259,13 @@ impl Report<'_> {
 fn conclude(console: &Console, plan: &Plan, ours: &Outcome) -> ExitCode {
     console.line("");
     let with_verdict = |verdict| ours.rows.iter().filter(move |row| row.verdict() == verdict);
-    let late = with_verdict(Verdict::Busy).filter_map(|row| row.span).map(|span| span.late).max();
+    let busy_roll = ours.roll.iter().filter(|roll| roll.verdict() == Verdict::Busy).map(|roll| roll.outage);
+    let late =
+        with_verdict(Verdict::Busy).filter_map(|row| row.span).chain(busy_roll).map(|span| span.late).max();
     if let Some(late) = late {
         let late = seconds(late);
-        console.line(format_args!(
-            "  busy: this machine stalled for up to {late}, so these results are inconclusive"
-        ));
+        console
+            .line(format_args!("  busy: this machine stalled for up to {late}, so the row is inconclusive"));
     }
     if ours.alive.contains(&false) && ours.all.share() > MAX_STALL_FRACTION {
         let share = (ours.all.share() * 100.0).round();
@@ -231,11 +277,12 @@ fn conclude(console: &Console, plan: &Plan, ours: &Outcome) -> ExitCode {
     let good = with_verdict(Verdict::Fail).next().is_none()
         && !ours.alive.contains(&false)
         && !ours.alive.is_empty()
+        && ours.roll.as_ref().is_none_or(|roll| roll.verdict() != Verdict::Fail)
         && !ours.survivals.iter().any(|survival| survival.has_failed(plan));
     console.line(if good {
         console.paint(
             Paint::Good,
-            "  PASS: the cluster recovered within the limits that follow from its configuration.",
+            "  PASS: the cluster recovered within the limits that its configuration implies.",
         )
     } else {
         console.paint(Paint::Bad, "  FAIL: see the lines above.")

@@ -17,6 +17,7 @@ use crate::connection_survival::Survival;
 use crate::console::{Console, Paint, Verbosity};
 use crate::faults::Row;
 use crate::report::Span;
+use crate::roll::Roll;
 
 /// Client request rates and the polling interval.
 #[derive(Clone, Copy)]
@@ -56,6 +57,7 @@ pub(crate) struct Simulation<'s> {
     pub(crate) clients: Vec<Clients>,
     pub(crate) pace: ClientRates,
     pub(crate) survivals: Vec<Survival>,
+    pub(crate) roll: Option<Roll>,
     stalls: StallMonitor,
     begin: Time,
     /// The slowdown factor of this machine, measured during startup.
@@ -80,6 +82,8 @@ pub(crate) struct Outcome {
     pub(crate) rows: Vec<Row>,
     /// The open connections that survived the loss of the master.
     pub(crate) survivals: Vec<Survival>,
+    /// The rolling deployment, if there was one.
+    pub(crate) roll: Option<Roll>,
     /// The duration of the whole simulation.
     pub(crate) all: Span,
 }
@@ -100,6 +104,7 @@ pub(crate) fn play(
         clients: Vec::new(),
         pace,
         survivals: Vec::new(),
+        roll: None,
         stalls: stalls.clone(),
         begin: clock::now(),
         slow: 1.0,
@@ -111,7 +116,7 @@ pub(crate) fn play(
     let alive = sim.serve();
     let rows = if alive.contains(&true) { faults(&mut sim, &alive) } else { Vec::new() };
     let all = sim.span(sim.begin, clock::now());
-    Outcome { alive, rows, survivals: sim.survivals, all }
+    Outcome { alive, rows, survivals: sim.survivals, roll: sim.roll, all }
 }
 
 impl Clients {

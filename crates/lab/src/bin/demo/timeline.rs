@@ -9,7 +9,7 @@ use crate::faults::Row;
 pub(crate) const LEGEND: &str = "one column per second:  · no request failed   ▄ some failed   █ most failed";
 
 /// The length of a section in seconds. It lasts until both products have recovered, within these limits.
-const MIN_SECTION: usize = 8;
+const MIN_SECTION: usize = 5;
 const MAX_SECTION: usize = 30;
 
 /// The faults in the order of the simulation: the heading of each section, and the measurements that it shows.
@@ -52,7 +52,9 @@ impl Second {
 }
 
 /// Returns the line of headings, and then one timeline for each of the `runs`. A run is the rows of one service.
-pub(crate) fn draw(runs: &[Vec<&Row>]) -> Vec<String> {
+/// Sections that do not fit into `columns` continue in another such group of lines.
+pub(crate) fn draw(runs: &[Vec<&Row>], columns: usize) -> Vec<String> {
+    let mut full_lines = Vec::new();
     let mut lines = vec![String::new(); runs.len() + 1];
     for (heading, faults) in SECTIONS {
         let sections: Vec<_> = runs.iter().map(|rows| section(rows, faults)).collect();
@@ -62,6 +64,9 @@ pub(crate) fn draw(runs: &[Vec<&Row>]) -> Vec<String> {
         let last_failure = |section: &Section| section.seconds.iter().rposition(|second| second.failed > 0);
         let recovered = sections.iter().flatten().filter_map(last_failure).max().map_or(0, |last| last + 3);
         let width = recovered.clamp(MIN_SECTION.max(heading.len()), MAX_SECTION);
+        if lines[0].len() + width > columns {
+            full_lines.extend(lines.iter_mut().map(std::mem::take));
+        }
         lines[0] += &format!("{heading:width$} ");
         for (line, section) in lines[1..].iter_mut().zip(sections) {
             line.extend(
@@ -70,7 +75,7 @@ pub(crate) fn draw(runs: &[Vec<&Row>]) -> Vec<String> {
             line.push(' ');
         }
     }
-    lines.iter().map(|line| line.trim_end().to_owned()).collect()
+    full_lines.iter().chain(&lines).map(|line| line.trim_end().to_owned()).collect()
 }
 
 /// The requests that followed one fault.
