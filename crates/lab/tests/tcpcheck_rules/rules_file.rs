@@ -22,6 +22,8 @@ fn edit_after_a_save_survives_a_reload_and_a_crash() {
     );
     add(&site, 3);
     assert!(site.director.ok("tcpcheck reload").contains("1 unsaved change"));
+    let dry_run = site.director.ok(&format!("tcpcheck watch --rules {FILE} --explain"));
+    assert!(dry_run.contains("10.0.0.3") && !dry_run.contains("-d -t"), "{dry_run}");
     daemon.kill();
     let _daemon = site.watch("");
     assert_eq!(site.weights(), [(1, 1), (2, 1), (3, 1)]);

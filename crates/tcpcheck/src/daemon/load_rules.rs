@@ -12,7 +12,7 @@ use lvs_core::sys::lock::Lock;
 use lvs_core::table_file::TableFile;
 use lvs_core::text::pluralize;
 use lvs_core::time::Time;
-use lvs_protocol::running_table::SharedFile;
+use lvs_protocol::running_table::{RunningTable, SharedFile};
 
 use super::Daemon;
 use super::args::WatchArgs;
@@ -101,6 +101,16 @@ impl Rules {
         }
         notes
     }
+}
+
+/// Returns the configuration that a start would use, without claiming or changing the running table.
+pub(super) fn preview(args: &WatchArgs) -> anyhow::Result<Parsed> {
+    let (mut file, mut running) = (read_file(&args.config)?, RunningTable::read()?.unwrap_or_default());
+    merge(&mut running, &file)?;
+    file.table = running.table();
+    let mut parsed = file.into_config(&args.config);
+    args.adjust(&mut parsed)?;
+    Ok(parsed)
 }
 
 /// A valid rules file that has been read for a reload.

@@ -26,7 +26,7 @@ use lvs_core::sys::process::{memory, sched_mlock};
 use lvs_core::sys::sysctl::{self, Key};
 
 use super::args::WatchArgs;
-use super::load_rules::Rules;
+use super::load_rules::{Rules, preview};
 use super::save_and_restore::load_saved_state;
 use super::{Daemon, dry_run};
 use crate::allowed_scripts::Programs;
@@ -58,7 +58,8 @@ pub(crate) fn run(args: &WatchArgs) -> anyhow::Result<u8> {
         print_all(&notes);
         (Some(rules), parsed)
     } else {
-        (None, args.load(true).map_err(|e| UsageError(e.to_string()))?)
+        let parsed = if args.rules.is_some() { preview(args) } else { args.load(true) };
+        (None, parsed.map_err(|e| UsageError(e.to_string()))?)
     };
     let (dump_files, (mut config, findings)) = (DumpFiles::of(&parsed), parsed.into());
     if let Err(e) = config::enter_namespace_of(&config) {
