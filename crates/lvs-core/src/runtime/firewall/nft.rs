@@ -47,8 +47,9 @@ fn final_action(tokens: &[&str]) -> Option<Action> {
         ["redirect", ..] => Action::Redirect(None),
         ["snat", "to", to, ..] | ["snat", _, "to", to, ..] => Action::Snat(to.parse().ok()),
         ["snat" | "masquerade", ..] | ["arp", "saddr", "ip", "set", ..] => Action::Snat(None),
+        // nft hides the options of an iptables target, so CT may be NOTRACK.
+        ["queue" | "synproxy" | "vmap", ..] | ["xt", "target", "CT" | "\"CT\"", ..] => Action::Unknown,
         ["xt", "target", name, ..] => iptables::target(name.trim_matches('"'))?,
-        ["queue" | "synproxy" | "vmap", ..] => Action::Unknown,
         _ => return None,
     })
 }
