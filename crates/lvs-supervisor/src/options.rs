@@ -102,7 +102,7 @@ pub struct Options {
     /// Log nothing to syslog
     #[arg(short = 'G', long)]
     pub no_syslog: bool,
-    /// A warning for each option in [`WITHOUT_EFFECT`] that was given
+    /// A warning for each option that was given but has no effect
     #[arg(skip)]
     pub without_effect: Vec<String>,
     /// The name of vrrpd's control socket
