@@ -82,11 +82,10 @@ fn fields() -> BTreeSet<String> {
 
 #[test]
 fn every_field_of_the_model_is_read_by_a_tool() {
-    let mut tools = String::new();
-    sources(&crates().join("lvs-core/src/desired"), &mut tools);
+    let mut tools = fs::read_to_string(crates().join("lvs-core/src/desired.rs")).unwrap();
     sources(&crates().join("lvs-core/src/runtime"), &mut tools);
     sources(&crates().join("lvs-core/src/sys"), &mut tools);
-    for tool in ["ipvsctl", "rs-prep", "tcpcheck", "vrrpd"] {
+    for tool in ["ipvsctl", "lvs-supervisor", "rs-prep", "tcpcheck", "vrrpd"] {
         sources(&crates().join(tool).join("src"), &mut tools);
     }
     let end = |rest: &str| !rest.starts_with(|c: char| c.is_ascii_alphanumeric() || c == '_');
