@@ -1,5 +1,6 @@
 //! Decides which failed servers stay in the table: those beyond the limit of `--brake`, and with `--rules` the last one.
 
+use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use super::{MonitoredCheck, MonitoredService};
@@ -51,9 +52,10 @@ fn last_server(service: &MonitoredService, checks: &[Option<MonitoredCheck>]) ->
             return None;
         }
         if !health.up && server.serves() {
-            failed.push((id.rs, health, server.changed()));
+            // Prefer the server that has been kept the longest, so that the choice is stable, and else the last to fail.
+            let kept_since = health.kept.then_some(Reverse((server.changed(), id.rs)));
+            failed.push((!health.drained, kept_since, server.changed(), id.rs));
         }
     }
-    let (rs, ..) = failed.into_iter().max_by_key(|(_, health, at)| (!health.drained, health.kept, *at))?;
-    Some(rs)
+    failed.into_iter().max().map(|(.., rs)| rs)
 }
