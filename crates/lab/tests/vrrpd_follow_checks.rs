@@ -138,3 +138,22 @@ fn a_director_without_a_table_leaves_the_vip_to_one_that_serves() {
     high.input("ipvsadm -R", &rules);
     site.expect(high);
 }
+
+#[test]
+fn a_director_whose_service_the_kernel_refuses_leaves_the_vip_to_one_that_serves() {
+    let site = Site::new("", Program::Vrrpd);
+    let (high, watch) = (&site.high, &site.running[1]);
+    high.write("/etc/rules", &high.ok("ipvsadm -Sn").replace("-s rr", "-s rrr"));
+    watch.kill();
+    high.ok("ipvsadm -C");
+    site.expect(&site.low);
+
+    let restarted = high.spawn("tcpcheck watch --rules /etc/rules");
+    restarted.wait_for_line("was refused", 10 * SECONDS);
+    for _ in 0..50 {
+        pause(SECONDS / 10);
+        assert!(!holds(high), "{}", restarted.log());
+    }
+    high.ok("ipvsctl -E -t 192.168.15.111:80 -s rr");
+    site.expect(high);
+}

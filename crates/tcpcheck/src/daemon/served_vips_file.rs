@@ -65,15 +65,16 @@ impl ServedFile {
 }
 
 impl Daemon {
-    /// Updates the file of served VIPs from the current quorums.
+    /// Updates the file of served VIPs. A VIP is served if one of its services has its quorum and is in the kernel.
     pub(super) fn publish_served(&mut self, now: Time) {
-        if self.table.is_none() {
-            return;
-        }
+        let Some(table) = &self.table else { return };
         let mut served = Served::new();
         for service in self.monitor.services() {
-            for vip in service.keys().iter().filter_map(vip) {
-                *served.entry(vip).or_default() |= service.quorum().is_reached;
+            for key in service.keys() {
+                let Some(vip) = vip(key) else { continue };
+                // The kernel refuses an unknown scheduler. With `--by-vip`, a service is added only after its VIP.
+                let is_loaded = table.has(key) || self.local_vips.is_some();
+                *served.entry(vip).or_default() |= is_loaded && service.quorum().is_reached;
             }
         }
         self.served.write(self.served_path(), served, now);
