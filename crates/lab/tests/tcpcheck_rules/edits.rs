@@ -116,6 +116,17 @@ fn apply_fills_a_kernel_that_the_stopped_daemon_has_cleared() {
 }
 
 #[test]
+fn ipvsctl_drain_says_what_outlasts_the_start_of_the_stopped_daemon() {
+    let site = Site::new(&web(THREE));
+    site.watch("").stop(5 * SECONDS);
+    let drain = site.director.run(&format!("ipvsctl drain {WEB} -r 10.0.0.1"));
+    assert!(drain.status == 0 && drain.stderr.contains("will undo this drain"), "{drain}");
+    site.director.ok(&format!("ipvsctl -e {WEB} -r 10.0.0.2 -w 0"));
+    let _daemon = site.watch("");
+    site.expect(&[THREE[0], (2, 0), THREE[2]]);
+}
+
+#[test]
 fn original_ipvsadm_edits_servers_and_keeps_its_own_services() {
     let mut site = Site::new(&web(THREE));
     let _daemon = site.watch("");

@@ -15,6 +15,7 @@ use lvs_core::sys::netlink::ipvs::Client;
 use lvs_core::sys::poll::{Interest, Poll, Signals};
 use lvs_core::sys::sysctl::{self, Key};
 use lvs_core::time::parse_duration;
+use lvs_protocol::running_table::SharedFile;
 use nix::sys::signal::Signal;
 
 use super::resume::resume;
@@ -26,7 +27,7 @@ use crate::commands::service_args::{RealServer, ServiceArgs};
 use crate::drain_hash_adjustments::Listing;
 use crate::drain_saved_weights::SavedWeights;
 use crate::error::Failure;
-use crate::output::Results;
+use crate::output::{Results, print_error};
 use crate::snapshot::entries;
 use crate::table_lock::TableLock;
 
@@ -122,6 +123,9 @@ pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
                 "nothing is drained, because {key} would be left without a real server; resume or add another first"
             )));
         }
+    }
+    if SharedFile::Table.exists() {
+        print_error("ipvsctl", "warning: starting tcpcheck will undo this drain, but not 'ipvsctl -e -w 0'");
     }
     let saved = SavedWeights::open().map_err(saved_weights_error)?;
     drain_targets(&mut client, &saved, targets, lock, args)
