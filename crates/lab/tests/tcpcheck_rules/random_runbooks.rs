@@ -207,6 +207,12 @@ impl Runbook {
         self.drained.contains(&endpoint.addr) || (was_removed && self.fails(key, endpoint))
     }
 
+    /// Returns a server as the twin and the director's kernel had it before this step.
+    fn before_step(&self, key: &ServiceKey, endpoint: &Endpoint) -> Option<(&Server, &Server)> {
+        let (twin, kernel) = (self.before.0.services.get(key)?, self.before.1.services.get(key)?);
+        twin.servers.get(endpoint).zip(kernel.servers.get(endpoint))
+    }
+
     /// Returns true if the kernel's service is the twin's, less the failed and drained servers.
     fn follows(&self, key: &ServiceKey, wanted: &ServiceEntry, found: &ServiceEntry) -> bool {
         let is_halted = self.halted_by.is_some();
@@ -230,6 +236,8 @@ impl Runbook {
                 // The last server stays.
                 Some(found) if self.fails(key, endpoint) => !has_working_server && found.weight > 0,
                 Some(found) if is_adjusted => (found.weight == 0) == (server.weight == 0),
+                // Only the daemon takes those weights back after `sh` is replaced.
+                Some(found) if is_halted && self.before_step(key, endpoint) == Some((server, found)) => true,
                 Some(found) => found == server,
             };
             if !is_right {
