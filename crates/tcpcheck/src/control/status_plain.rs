@@ -28,11 +28,8 @@ pub(super) fn remarks(status: &Status) -> String {
         let _ = writeln!(out, "MISC_CHECK disabled: {why}");
     }
     if let Some(count @ 1..) = status.unsaved_changes {
-        let _ = writeln!(
-            out,
-            "{}, which a reboot loses; save the table with 'ipvsctl -Sn'",
-            pluralize(count, "unsaved change")
-        );
+        let changes = pluralize(count, "unsaved change");
+        let _ = writeln!(out, "{changes}, which a reboot loses; save the table with 'ipvsctl -Sn'");
     }
     out + &status.notify.to_string()
 }

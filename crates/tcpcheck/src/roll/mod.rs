@@ -171,10 +171,8 @@ impl Step<'_> {
             check_capacity(self.server, &state)?;
         }
         if let Some(&previous) = self.done.last() {
-            ensure!(
-                self.daemon.roll_state(previous)?.is_passing,
-                "{previous} fails a check after its update"
-            );
+            let previous_state = self.daemon.roll_state(previous)?;
+            ensure!(previous_state.is_passing, "{previous} fails a check after its update");
         }
         Ok(())
     }
