@@ -22,7 +22,7 @@ mod edit;
 
 // Locks, reads and stores the running table, and notifies its daemon.
 
-/// How long to wait for the daemon's response. It also executes a request that has timed out.
+/// How long to wait for the daemon's response. A daemon that was too busy to respond still finds the edit.
 const RESPONSE_TIMEOUT: Duration = Duration::from_millis(500);
 /// A daemon that holds the lock for longer than this is taken to hang.
 const LOCK_TIMEOUT: Duration = Duration::from_secs(3);

@@ -92,6 +92,16 @@ fn concurrent_edits_are_all_kept() {
 }
 
 #[test]
+fn edit_during_a_stall_of_the_daemon_needs_no_resync() {
+    let site = Site::new(&web(THREE));
+    let daemon = site.watch("--resync 1h");
+    daemon.signal(Signal::SIGSTOP);
+    site.director.ok(&format!("ipvsctl -a {WEB} -r 10.0.0.4 -g"));
+    daemon.signal(Signal::SIGCONT);
+    daemon.wait_for_line("10.0.0.4:80 added", 5 * SECONDS);
+}
+
+#[test]
 fn table_that_stays_empty_is_restored_with_its_edits() {
     let site = Site::new(&web(&[(1, 1)]));
     let daemon = site.watch("");

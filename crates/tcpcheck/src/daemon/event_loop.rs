@@ -297,6 +297,8 @@ impl Daemon {
                 DaemonEvent::Deleted => self.restore_files(),
             }
         }
+        // The runtime discards a request whose client has timed out, but its connection still leads here.
+        self.schedule_edits(clock::now());
     }
 
     fn handle_signal(&mut self, signal: ReceivedSignal) {

@@ -28,11 +28,17 @@ impl Daemon {
         self.rules.as_ref().and_then(|rules| rules.edits_due.or(rules.restore_due))
     }
 
-    /// Schedules the edits of ipvsctl if it has made any, and otherwise adopts those of other programs at once.
-    pub(super) fn sync_rules(&mut self, now: Time) {
-        let Some(rules) = self.rules.as_mut().filter(|rules| rules.store.running.is_editable) else { return };
-        if rules.store.is_outdated() {
+    /// Schedules the edits of ipvsctl if it has made any.
+    pub(super) fn schedule_edits(&mut self, now: Time) {
+        if let Some(rules) = self.rules.as_mut().filter(|rules| rules.store.is_outdated()) {
             rules.edits_due.get_or_insert(now + EDIT_DELAY.max(rules.apply_time * EDIT_DELAY_FACTOR));
+        }
+    }
+
+    /// Adopts the edits of other programs at once, unless those of ipvsctl are still to be applied.
+    pub(super) fn sync_rules(&mut self, now: Time) {
+        let Some(rules) = &self.rules else { return };
+        if !rules.store.running.is_editable || rules.store.is_outdated() {
             return;
         }
         self.resync_rules(now);
