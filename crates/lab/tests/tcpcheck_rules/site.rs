@@ -27,6 +27,10 @@ impl Site {
         let director = lab.host("director", &["10.0.0.101/24", "fd00::101/64"]);
         let addresses = SERVERS.map(|n| [format!("10.0.0.{n}/24"), format!("fd00::{n}/64")]).concat();
         let farm = lab.host("farm", &addresses.iter().map(String::as_str).collect::<Vec<_>>());
+        // Even without duplicate address detection, a new IPv6 address is tentative until a kernel worker has run.
+        for host in [&director, &farm] {
+            wait(10 * SECONDS, "usable addresses", || host.ok("ip -6 address show tentative").is_empty());
+        }
         director.write(FILE, rules);
         let mut site = Self { director, farm, listeners: BTreeMap::new() };
         for server in SERVERS {
