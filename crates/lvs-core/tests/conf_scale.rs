@@ -81,12 +81,17 @@ fn huge_lines_and_blocks_parse_quickly() {
     let closing = "} ".repeat(1 << 17);
     let lines = "x\n".repeat(25_000);
     let dollars = "$A ".repeat(25_000);
-    for text in [words, quotes, braces, closing, lines, dollars] {
+    let time = |text: &str| {
         let start = cpu_time();
         let _ = parse("odd.conf", text.as_bytes(), &mut NoFiles, &Env::default());
-        let took = cpu_time() - start;
-        println!("{text:.20}...: {took:?}");
-        assert!(took < Duration::from_secs(5), "{text:.20}...: {took:?}");
+        cpu_time() - start
+    };
+    // The limit follows the machine's speed. It is less than linear growth would take for the braces.
+    let limit = time(&"} ".repeat(500)) * 100;
+    for text in [words, quotes, braces, closing, lines, dollars] {
+        let took = time(&text);
+        println!("{text:.20}...: {took:?} of {limit:?}");
+        assert!(took < limit, "{text:.20}...: {took:?} of {limit:?}");
     }
 }
 
