@@ -105,7 +105,7 @@ impl InputChain {
     }
 }
 
-/// Returns all base chains on the input hook, except those of [`Filter`](super::Filter).
+/// Returns all base chains on the input hook, except those of [`Filter`].
 ///
 /// # Errors
 /// `EPERM` without CAP_NET_ADMIN.
