@@ -40,10 +40,10 @@ fn start_director(host: &Host, (scheduling, method): Options, priority: u8) -> [
     let tcpcheck =
         host.spawn("tcpcheck watch --rules /etc/rules --check http://10.0.1.100/ --interval 1 --retries 1");
     tcpcheck.wait_for_line("watching", 10 * SECONDS);
-    [
-        tcpcheck,
-        host.spawn(&format!("vrrpd --interface ens192 --vrid 51 --vip 10.0.1.100 --priority {priority}")),
-    ]
+    let vrrpd =
+        host.spawn(&format!("vrrpd --interface ens192 --vrid 51 --vip 10.0.1.100 --priority {priority}"));
+    vrrpd.wait_for_line("started: backup", 10 * SECONDS);
+    [tcpcheck, vrrpd]
 }
 
 impl Site {
