@@ -6,7 +6,7 @@ use log::Level;
 use lvs_core::compatibility::Compatibility;
 use lvs_core::conf::model::{CheckKind, Command, Fifo};
 use lvs_core::conf::schema::Tool;
-use lvs_core::conf::{At, Config};
+use lvs_core::conf::{At, Config, Files};
 use lvs_core::runtime::scripts::accounts::Accounts;
 use lvs_core::runtime::scripts::job::{Job, ScriptPolicy};
 use lvs_core::runtime::scripts::script_warnings;
@@ -29,8 +29,9 @@ impl Programs {
     /// can modify. As in keepalived, a MISC_CHECK with a rejected program is removed, so its server counts as up.
     pub(crate) fn prepare(config: &mut Config, compatibility: Compatibility) -> (Self, LogLines) {
         let scripts = ScriptPolicy::new(&config.global).with_compatibility(compatibility);
-        let mut validator = Validator { scripts, compatibility, ..Validator::default() };
-        let mut disabled_checks = BTreeSet::new();
+        let programs = Self { compatibility, ..Self::default() };
+        let mut validator =
+            Validator { programs, scripts, files: &config.files, refused: HashMap::new(), notes: Vec::new() };
         for vs in &mut config.virtual_servers {
             for command in vs.notifiers() {
                 validator.allow(command, "this notify script is skipped");
@@ -40,7 +41,8 @@ impl Programs {
                     let CheckKind::Misc(misc) = &check.kind else { return true };
                     let is_allowed = validator
                         .allow(&misc.command, "this health check is disabled and treats its server as up");
-                    disabled_checks.extend(validator.refused.get(&program(&misc.command)).cloned());
+                    let reason = validator.refused.get(&program(&misc.command));
+                    validator.programs.disabled_checks.extend(reason.cloned());
                     is_allowed
                 });
             }
@@ -49,18 +51,12 @@ impl Programs {
             if let Some(command) = &fifo.script {
                 validator.allow(command, "no reader is started for the FIFO");
             }
-            validator.scripts.cache_owner(&fifo, &mut validator.accounts);
+            validator.scripts.cache_owner(&fifo, &mut validator.programs.accounts);
         }
-        let place = |messages: LocatedMessage| {
-            (messages.level, format!("{}: {}", config.files.show(messages.place), messages.text))
-        };
-        let audit = script_warnings::startup_warnings_as(compatibility, config, Tool::Tcpcheck)
-            .into_iter()
-            .map(|line| (Level::Warn, line));
-        (
-            Self { disabled_checks, allowed: validator.allowed, accounts: validator.accounts, compatibility },
-            validator.messages.into_iter().map(place).chain(audit).collect(),
-        )
+        for line in script_warnings::startup_warnings_as(compatibility, config, Tool::Tcpcheck) {
+            validator.notes.push((Level::Warn, line));
+        }
+        (validator.programs, validator.notes)
     }
 
     /// Returns the job for a command, or `None` if its program was rejected.
@@ -98,50 +94,35 @@ fn program(command: &Command) -> Command {
 }
 
 /// Validates each distinct program once.
-#[derive(Default)]
-struct Validator {
+struct Validator<'c> {
+    programs: Programs,
     scripts: ScriptPolicy,
-    accounts: Accounts,
-    compatibility: Compatibility,
-    allowed: HashMap<Command, Job>,
+    files: &'c Files,
     refused: HashMap<Command, String>,
-    messages: Vec<LocatedMessage>,
+    notes: LogLines,
 }
 
-/// A log message with its location in the configuration.
-struct LocatedMessage {
-    level: Level,
-    place: lvs_core::conf::Place,
-    text: String,
-}
-
-impl Validator {
+impl Validator<'_> {
     /// Returns true if a command may be run. Problems are recorded once per program. `otherwise` is appended to the
     /// error message and describes the effect of a rejection.
     fn allow(&mut self, command: &Command, otherwise: &str) -> bool {
         let program = program(command);
-        if self.allowed.contains_key(&program) || self.refused.contains_key(&program) {
-            return self.allowed.contains_key(&program);
+        let Programs { allowed, accounts, compatibility, .. } = &mut self.programs;
+        if allowed.contains_key(&program) || self.refused.contains_key(&program) {
+            return allowed.contains_key(&program);
         }
-        let place = command.argv.place;
-        match self.scripts.prepare_with_accounts(&program, &mut self.accounts) {
+        let place = self.files.show(command.argv.place);
+        match self.scripts.prepare_with_accounts(&program, accounts) {
             Ok((job, weakness)) => {
-                self.messages.extend(weakness.map(|text| LocatedMessage { level: Level::Warn, place, text }));
+                self.notes.extend(weakness.map(|text| (Level::Warn, format!("{place}: {text}"))));
                 // On its own, tcpcheck leaves the table in place when it stops, and lets its notify scripts finish.
-                let job = if self.compatibility.terminates_scripts_at_stop() {
-                    job.ending_with_daemon()
-                } else {
-                    job
-                };
-                self.allowed.insert(program, job);
+                let job =
+                    if compatibility.terminates_scripts_at_stop() { job.ending_with_daemon() } else { job };
+                allowed.insert(program, job);
                 true
             }
             Err(why) => {
-                self.messages.push(LocatedMessage {
-                    level: Level::Error,
-                    place,
-                    text: format!("{why}: {otherwise}"),
-                });
+                self.notes.push((Level::Error, format!("{place}: {why}: {otherwise}")));
                 self.refused.insert(program, why.to_string());
                 false
             }
