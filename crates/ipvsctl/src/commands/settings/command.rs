@@ -42,8 +42,8 @@ pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
     let snapshot = Snapshot::read(&mut Client::open()?)?;
     let mut entries = check(&snapshot)?;
     if args.fix {
-        for entry in &entries {
-            if let (Target::Sysctl { key, .. }, Some(value)) = (&entry.target, entry.advised) {
+        for Entry { setting, target } in &entries {
+            if let (Target::Sysctl { key, .. }, Some(value)) = (target, setting.advised) {
                 sysctl::write(key, value).map_err(|e| Failure::Refused(e.to_string()))?;
             }
         }
@@ -53,7 +53,7 @@ pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
         write(&mut entries, args.fix)?;
     }
     let text = if args.json {
-        let settings: Vec<_> = entries.iter().cloned().map(Entry::report).collect();
+        let settings: Vec<_> = entries.iter().map(|entry| &entry.setting).collect();
         serde_json::to_string_pretty(&settings).unwrap_or_default() + "\n"
     } else {
         text(&entries)
@@ -80,11 +80,11 @@ fn check(snapshot: &Snapshot) -> Result<Vec<Entry>, Failure> {
 fn text(entries: &[Entry]) -> String {
     let mut out = String::new();
     // Writing to a String cannot fail.
-    for entry in entries {
-        out += &fit_line(&format!("{} = {}", entry.key, entry.value), 8);
-        out += &fit_line(&format!("    {}", entry.meaning), 4);
+    for Entry { setting, target } in entries {
+        out += &fit_line(&format!("{} = {}", setting.key, setting.value), 8);
+        out += &fit_line(&format!("    {}", setting.meaning), 4);
         // A command stays on one line, so that it can be copied.
-        let _ = match (entry.advised, &entry.target, &entry.fix) {
+        let _ = match (setting.advised, target, &setting.fix) {
             (Some(value), Target::Sysctl { .. }, _) => writeln!(out, "    advised: {value} (--fix sets it)"),
             (Some(value), _, Some(fix)) => writeln!(out, "    advised: {value}: {fix}"),
             (None, _, Some(fix)) => writeln!(out, "    fix: {fix}"),
@@ -153,7 +153,7 @@ fn neighbour_limits(table: &Neighbours) -> Vec<Entry> {
         }
     }
     let mut limits = vec![soft, hard];
-    for fix in limits.iter_mut().filter_map(|entry| entry.fix.as_mut()).filter(|_| !is_writable) {
+    for fix in limits.iter_mut().filter_map(|entry| entry.setting.fix.as_mut()).filter(|_| !is_writable) {
         fix.push_str(", in the host's initial network namespace");
     }
     limits
@@ -185,10 +185,12 @@ fn write(entries: &mut [Entry], fix: bool) -> Result<(), Failure> {
     let previous = config::text(Path::new(SYSCTL_FILE)).unwrap_or_default();
     write_file(MODULES_FILE, "ip_vs\n")?;
     write_file(SYSCTL_FILE, &sysctl_lines(entries, &previous))?;
-    for entry in entries.iter_mut().filter(|entry| fix && entry.target == Target::ModuleOption) {
-        let Some(value) = entry.advised else { continue };
-        write_file(MODPROBE_FILE, &format!("options ip_vs {}={value}\n", entry.name))?;
-        entry.fix = Some(format!("stored in {MODPROBE_FILE}; reboot or reload the ip_vs module to apply it"));
+    let options = entries.iter_mut().filter(|entry| fix && entry.target == Target::ModuleOption);
+    for Entry { setting, .. } in options {
+        let Some(value) = setting.advised else { continue };
+        write_file(MODPROBE_FILE, &format!("options ip_vs {}={value}\n", setting.name))?;
+        setting.fix =
+            Some(format!("stored in {MODPROBE_FILE}; reboot or reload the ip_vs module to apply it"));
     }
     Ok(())
 }
@@ -196,14 +198,14 @@ fn write(entries: &mut [Entry], fix: bool) -> Result<(), Failure> {
 /// Returns the new contents of the sysctl.d file, keeping the lines of `previous` that set other keys. The checked keys
 /// depend on the IPVS table, so a run with an empty table must not remove what the services need after the next boot.
 fn sysctl_lines(entries: &[Entry], previous: &str) -> String {
-    let stored: Vec<_> =
-        entries.iter().filter(|entry| matches!(entry.target, Target::Sysctl { persist: true, .. })).collect();
+    let stored = entries.iter().filter(|entry| matches!(entry.target, Target::Sysctl { persist: true, .. }));
+    let stored: Vec<_> = stored.map(|entry| &entry.setting).collect();
     let is_kept = |line: &&str| {
         let key = line.split_once('=').map(|(key, _)| key.trim());
-        !line.starts_with('#') && key.is_some_and(|key| stored.iter().all(|entry| entry.key != key))
+        !line.starts_with('#') && key.is_some_and(|key| stored.iter().all(|new| new.key != key))
     };
     let kept = previous.lines().filter(is_kept).map(|line| format!("{line}\n"));
-    stored.iter().map(|entry| format!("{} = {}\n", entry.key, entry.value)).chain(kept).collect()
+    stored.iter().map(|new| format!("{} = {}\n", new.key, new.value)).chain(kept).collect()
 }
 
 fn write_file(path: &str, lines: &str) -> Result<(), Failure> {
@@ -243,7 +245,7 @@ mod tests {
                 hard_limit,
                 is_writable: true,
             };
-            neighbour_limits(&table).iter().map(|entry| entry.advised).collect::<Vec<_>>()
+            neighbour_limits(&table).iter().map(|entry| entry.setting.advised).collect::<Vec<_>>()
         };
         assert_eq!(advised(500, 600, 512, 1024), [None, None]);
         assert_eq!(advised(1300, 10, 512, 1024), [Some(4096), Some(8192)]);
@@ -256,6 +258,7 @@ mod tests {
         let advised = |scheduler| {
             let entry = ServiceEntry::new(Service::new(scheduler, Family::Inet));
             schedule_icmp(&Table { services: [(ServiceKey::tcp([10, 0, 0, 1], 80), entry)].into() }, 0)
+                .setting
                 .advised
         };
         assert_eq!(["mh", "rr"].map(advised), [Some(1), None]);

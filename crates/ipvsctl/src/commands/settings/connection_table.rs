@@ -36,7 +36,7 @@ fn table_size(host: &Host) -> Entry {
         ),
         None => (format!("{connections} connections in {buckets} hash buckets"), PORTABLE_TABLE_BITS),
     };
-    let entry = Entry::new("conn_tab_bits", "ip_vs.conn_tab_bits", host.table_bits, &usage);
+    let mut entry = Entry::new("conn_tab_bits", "ip_vs.conn_tab_bits", host.table_bits, &usage);
     if connections <= buckets * MAX_CONNECTIONS_PER_BUCKET || host.table_bits >= advised {
         return entry;
     }
@@ -46,7 +46,8 @@ fn table_size(host: &Host) -> Entry {
     } else {
         (Target::ModuleOption, format!("{FIX_COMMAND}, then reboot or reload the ip_vs module"))
     };
-    Entry { target, advised: Some(advised), ..entry.problem(Severity::Warning, &meaning, fix) }
+    entry.setting.advised = Some(advised);
+    Entry { target, ..entry.problem(Severity::Warning, &meaning, fix) }
 }
 
 fn load_factor(factor: i32, connections: i32) -> Entry {
@@ -92,18 +93,18 @@ mod tests {
 
     #[test]
     fn larger_table_is_advised_only_under_load_and_within_the_kernels_range() {
-        assert_eq!(table_size(&host(16_384)).advised, None);
-        assert_eq!(table_size(&host(40_000)).advised, Some(20));
-        assert_eq!(table_size(&Host { load_factor: Some(-4), ..host(40_000) }).advised, Some(24));
-        assert_eq!(table_size(&Host { table_bits: 22, ..host(i32::MAX) }).advised, None);
+        assert_eq!(table_size(&host(16_384)).setting.advised, None);
+        assert_eq!(table_size(&host(40_000)).setting.advised, Some(20));
+        assert_eq!(table_size(&Host { load_factor: Some(-4), ..host(40_000) }).setting.advised, Some(24));
+        assert_eq!(table_size(&Host { table_bits: 22, ..host(i32::MAX) }).setting.advised, None);
         let built_in = table_size(&Host { is_built_in: true, ..host(40_000) });
         assert_eq!(built_in.target, Target::Manual);
     }
 
     #[test]
     fn load_factor_is_reported_when_it_keeps_chains_long() {
-        let advised =
-            [(2, 100_000), (6, 100), (6, 100_000)].map(|(factor, count)| load_factor(factor, count).advised);
+        let advised = [(2, 100_000), (6, 100), (6, 100_000)]
+            .map(|(factor, count)| load_factor(factor, count).setting.advised);
         assert_eq!(advised, [None, None, Some(-4)]);
     }
 
@@ -111,7 +112,7 @@ mod tests {
     fn connection_limits_are_reported_but_not_raised() {
         let at = |used| limit("conn_max", &ipvs_key("conn_max"), used, 1000);
         assert_eq!(
-            [899, 900, 1000].map(|used| at(used).severity),
+            [899, 900, 1000].map(|used| at(used).setting.severity),
             [Severity::Ok, Severity::Warning, Severity::Error]
         );
         assert_eq!(at(1000).target, Target::Manual);

@@ -1,9 +1,9 @@
 //! One checked setting, as `ipvsctl settings` prints it.
 
 use lvs_core::addr::Family;
-use lvs_core::ipvs::sysctl_advice::Setting;
+use lvs_core::ipvs::sysctl_advice;
 use lvs_core::sys::sysctl::Key;
-use lvs_protocol::findings::{self, Severity};
+use lvs_protocol::findings::{Setting, Severity};
 
 /// The command that applies every safe fix.
 pub(super) const FIX_COMMAND: &str = "ipvsctl settings --fix --persist";
@@ -19,33 +19,19 @@ pub(super) enum Target {
     Manual,
 }
 
-/// A setting, its effect, and the way to change it.
-#[derive(Clone, Debug, PartialEq, Eq)]
+/// A checked setting, and what the command may do with it.
+#[derive(Clone, Debug)]
 pub(super) struct Entry {
-    pub name: &'static str,
-    pub value: i32,
-    pub meaning: String,
-    pub advised: Option<i32>,
-    /// The full name, as sysctl(8) or the kernel command line writes it.
-    pub key: String,
-    pub severity: Severity,
-    pub fix: Option<String>,
+    pub setting: Setting<&'static str>,
     pub target: Target,
 }
 
 impl Entry {
     /// Creates a healthy entry that `--fix` and `--persist` leave alone.
     pub(super) fn new(name: &'static str, key: &(impl ToString + ?Sized), value: i32, meaning: &str) -> Self {
-        Self {
-            name,
-            value,
-            meaning: meaning.to_owned(),
-            advised: None,
-            key: key.to_string(),
-            severity: Severity::Ok,
-            fix: None,
-            target: Target::Manual,
-        }
+        let (key, meaning) = (key.to_string(), meaning.to_owned());
+        let setting = Setting { name, value, meaning, advised: None, key, severity: Severity::Ok, fix: None };
+        Self { setting, target: Target::Manual }
     }
 
     /// Creates a healthy entry for a sysctl that `--fix` may write.
@@ -55,23 +41,19 @@ impl Entry {
     }
 
     /// Marks the entry as a problem that the value `advised` solves.
-    pub(super) fn advise(self, severity: Severity, meaning: &str, advised: i32) -> Self {
+    pub(super) fn advise(mut self, severity: Severity, meaning: &str, advised: i32) -> Self {
         let fix = match self.target {
-            Target::Manual => format!("sysctl -w {}={advised}", self.key),
+            Target::Manual => format!("sysctl -w {}={advised}", self.setting.key),
             _ => FIX_COMMAND.to_owned(),
         };
-        Self { advised: Some(advised), ..self.problem(severity, meaning, fix) }
-    }
-
-    /// Returns the JSON form.
-    pub(super) fn report(self) -> findings::Setting {
-        let Self { name, value, meaning, advised, key, severity, fix, .. } = self;
-        findings::Setting { name: name.to_owned(), value, meaning, advised, key, severity, fix }
+        self.setting.advised = Some(advised);
+        self.problem(severity, meaning, fix)
     }
 
     /// Marks the entry as a problem that `fix` solves.
     pub(super) fn problem(self, severity: Severity, meaning: &str, fix: String) -> Self {
-        Self { severity, meaning: meaning.to_owned(), fix: Some(fix), ..self }
+        let setting = Setting { severity, meaning: meaning.to_owned(), fix: Some(fix), ..self.setting };
+        Self { setting, ..self }
     }
 }
 
@@ -80,8 +62,8 @@ pub(super) fn ipvs_key(name: &str) -> Key {
     Key::path(&format!("net/ipv4/vs/{name}"))
 }
 
-impl From<Setting> for Entry {
-    fn from(Setting { name, value, meaning, advised }: Setting) -> Self {
+impl From<sysctl_advice::Setting> for Entry {
+    fn from(sysctl_advice::Setting { name, value, meaning, advised }: sysctl_advice::Setting) -> Self {
         let entry = Self::sysctl(name, ipvs_key(name), value, &meaning, true);
         match advised {
             Some(advised) => entry.advise(Severity::Advice, &meaning, advised),

@@ -74,8 +74,11 @@ pub(super) fn check(
     nat: &[NatInterface],
     keeps_conntrack: bool,
 ) -> Vec<Entry> {
-    let unknown =
-        |meaning| Entry { severity: Severity::Unknown, ..Entry::new("firewall", "firewall", 0, meaning) };
+    let unknown = |meaning| {
+        let mut entry = Entry::new("firewall", "firewall", 0, meaning);
+        entry.setting.severity = Severity::Unknown;
+        entry
+    };
     let Some(rules) = rules else {
         return vec![unknown("the rules cannot be listed; is nft or iptables installed?")];
     };
@@ -205,7 +208,11 @@ mod tests {
         let nat =
             NatInterface { family: Family::Inet, name: "eth1".to_owned(), forwards: true, has_vmac: false };
         let entries = check(&table, Some(&rules), &[nat], keeps_conntrack);
-        entries.iter().filter(|entry| entry.severity != Severity::Ok).map(|entry| entry.name).collect()
+        entries
+            .iter()
+            .filter(|entry| entry.setting.severity != Severity::Ok)
+            .map(|entry| entry.setting.name)
+            .collect()
     }
 
     #[test]
@@ -233,7 +240,7 @@ mod tests {
             let nat = Vec::from_iter((forward == Forward::Masq).then_some(nat));
             check(&table, Some(&rules), &nat, false)
                 .into_iter()
-                .filter_map(|entry| entry.fix)
+                .filter_map(|entry| entry.setting.fix)
                 .collect::<Vec<_>>()
         };
         let command = |options: &str| [firewall_cmd([options.to_owned()])];
@@ -259,7 +266,7 @@ mod tests {
             NatInterface { family: Family::Inet, name: "eth1".to_owned(), forwards: true, has_vmac: false };
         let fix = |matches: &str| {
             let saved = format!("*filter\n:FORWARD ACCEPT [0:0]\n-A FORWARD {matches} -j DROP\nCOMMIT\n");
-            nat_replies(&Ruleset::from_saved("ip", &saved), &nat).unwrap().fix.unwrap()
+            nat_replies(&Ruleset::from_saved("ip", &saved), &nat).unwrap().setting.fix.unwrap()
         };
         assert_eq!(fix("-m conntrack --ctstate INVALID"), KEEP_CONNTRACK);
         assert!(fix("-i eth1").ends_with("-i eth1 -j ACCEPT"));
