@@ -157,3 +157,42 @@ fn a_director_whose_service_the_kernel_refuses_leaves_the_vip_to_one_that_serves
     high.ok("ipvsctl -E -t 192.168.15.111:80 -s rr");
     site.expect(high);
 }
+
+#[test]
+fn a_director_that_skips_the_service_of_a_vip_leaves_that_vip_to_one_that_serves() {
+    let other_rules = "-A -t 192.168.15.112:80 -s rr\n-a -t 192.168.15.112:80 -r 10.5.0.9 -m\n";
+    let bad_rules = "-A -t 192.168.15.111:80 -p soon\n-a -t 192.168.15.111:80 -r 10.5.0.9 -m\n";
+    let other_block = SERVICE.replace(".111", ".112");
+    let bad_block = SERVICE.replace("real_server 10.5.0.9 80", "real_server");
+    let site = Site::new("", Program::Vrrpd);
+    let high = &site.high;
+    site.running[1].kill();
+
+    for (option, bad, other) in [
+        ("--rules", bad_rules, other_rules),
+        ("--ipvs --config", bad_rules, other_rules),
+        ("--ipvs --config", &bad_block, &other_block),
+    ] {
+        // As after a reboot.
+        high.ok("ipvsadm -C");
+        high.sh("rm -r /run/lvs/*");
+        site.expect(&site.low);
+
+        high.write("/etc/services.conf", &format!("{bad}{other}"));
+        let watch = high.spawn(&format!("tcpcheck watch {option} /etc/services.conf"));
+        watch.wait_for_line("watching 1 service", 10 * SECONDS);
+        if option == "--rules" {
+            high.ok("ipvsctl -e -t 192.168.15.112:80 -r 10.5.0.9 -m -w 2");
+        }
+        for _ in 0..50 {
+            pause(SECONDS / 10);
+            assert!(!holds(high), "{option}: {}", watch.log());
+        }
+
+        // Without any line for the VIP, it is a floating address, which health checks do not affect.
+        high.write("/etc/services.conf", other);
+        high.ok("tcpcheck reload");
+        site.expect(high);
+        watch.kill();
+    }
+}

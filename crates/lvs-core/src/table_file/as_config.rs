@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use super::detect::adds_service;
-use super::virtual_servers::with_any_ports;
+use super::virtual_servers::{with_any_ports, without_settings};
 use super::{InputFormat, TableFile, detect_format};
 use crate::addr::Endpoint;
 use crate::compatibility::Compatibility;
-use crate::conf::model::{AuthHmacBlocks, Check, Settings, VirtualServer};
+use crate::conf::model::{AuthHmacBlocks, Check, LeftOut, Settings, VirtualServer};
 use crate::conf::schema::TOP;
 use crate::conf::{At, Config, Diag, Parsed, Severity};
 use crate::ipvs::table::{Protocol, ServiceKey};
@@ -34,9 +34,9 @@ pub(crate) fn parse(
 
 impl TableFile {
     /// Returns the configuration that produces this table, with a TCP check for each real server of a TCP port.
-    /// Findings refer to the file as `name`.
+    /// A service that has rules but no valid `-A` is left out. Findings refer to the file as `name`.
     pub fn into_config(self, name: &str) -> Parsed {
-        let Self { table, timeouts, daemons, mut findings } = self;
+        let Self { table, timeouts, daemons, mut findings, in_conflict } = self;
         let mut config = Config::default();
         config.files.add(name);
         config.global.timeouts = timeouts.map(At::assumed);
@@ -48,6 +48,9 @@ impl TableFile {
             let mut service = with_any_ports(key, entry);
             findings.extend(add_checks(key, &mut service));
             config.virtual_servers.push(service);
+        }
+        for key in in_conflict.iter().filter(|key| !table.services.contains_key(key)) {
+            config.left_out.push(LeftOut::of_service(&without_settings(key)));
         }
         let (settings, auth_hmac) = (Settings::default(), AuthHmacBlocks::default());
         Parsed { config, settings, auth_hmac, findings, compatibility: Compatibility::Native, is_table: true }
@@ -147,6 +150,17 @@ mod tests {
             let parsed = parse(Compatibility::Native, "rules", text.as_bytes(), &NoNames).unwrap();
             assert_eq!((parsed.config.virtual_servers.len(), parsed.findings.len()), (1, 1), "{line}");
         }
+    }
+
+    #[test]
+    fn only_a_service_that_is_missing_is_left_out() {
+        let text = "-A -t 10.0.0.1:80 -p soon
+            -a -t 10.0.0.1:80 -r 10.0.0.2
+            -a -t 10.0.0.1:80 -r 10.0.0.3
+            -A -t 10.0.0.9:80
+            -A -t 10.0.0.9:80";
+        let config = TableFile::parse("rules", text, &NoNames).into_config("rules").config;
+        assert_eq!(Vec::from_iter(config.left_out.iter().map(|left| &left.name)), ["10.0.0.1 80"]);
     }
 
     #[test]

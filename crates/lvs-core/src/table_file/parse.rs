@@ -1,9 +1,11 @@
 //! Parses a table file in either format.
 
+use std::collections::BTreeSet;
+
 use super::{InputFormat, detect_format, json, locate, rule_lines};
 use crate::conf::Diag;
 use crate::ipvs::plan::{Daemon, Timeouts};
-use crate::ipvs::table::Table;
+use crate::ipvs::table::{ServiceKey, Table};
 use crate::rule::Names;
 
 /// The contents of a file of rule lines or JSON.
@@ -18,6 +20,8 @@ pub struct TableFile {
     pub daemons: Vec<Daemon>,
     /// The errors and warnings.
     pub findings: Vec<Diag>,
+    /// The services of the rules that did not fit the lines before them, such as the servers after a bad `-A`.
+    pub(super) in_conflict: BTreeSet<ServiceKey>,
 }
 
 impl TableFile {
@@ -26,7 +30,7 @@ impl TableFile {
         let mut file = Self::default();
         let mut is_clean = true;
         if detect_format(text) != InputFormat::Json {
-            file.table = rule_lines::table(text, names, |_, _, found| {
+            file = rule_lines::table(text, names, |_, _, found| {
                 is_clean &= matches!(found, Ok((_, ignored)) if ignored.is_empty());
             });
         } else if let Ok((document, table)) = json::read(text) {

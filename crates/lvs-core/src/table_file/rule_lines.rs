@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 use std::collections::HashMap;
 
+use super::TableFile;
 use crate::ipvs::plan::{Op, step};
 use crate::ipvs::table::Table;
 use crate::rule::{Command, IgnoredOption, Names, parse_with_dropped, saved_server};
@@ -52,8 +53,8 @@ pub(crate) type Found = Result<(Op, Vec<IgnoredOption>), (&'static str, String)>
 
 /// Applies rule lines to an empty table, calling `each` with the number, text and result of every rule. Stops after
 /// [`MAX_BAD_LINES`] errors, and reports each kind of warning at most that often.
-pub(crate) fn table(text: &str, names: &dyn Names, mut each: impl FnMut(usize, &str, Found)) -> Table {
-    let mut table = Table::default();
+pub(crate) fn table(text: &str, names: &dyn Names, mut each: impl FnMut(usize, &str, Found)) -> TableFile {
+    let mut file = TableFile::default();
     let (mut errors, mut warnings) = (0, HashMap::new());
     for (number, line) in (1..).zip(text.lines()) {
         if line.len() > MAX_LINE_BYTES {
@@ -67,7 +68,7 @@ pub(crate) fn table(text: &str, names: &dyn Names, mut each: impl FnMut(usize, &
             each(number, line, Err(("too-many", too_many_bad_lines())));
             break;
         }
-        let mut found = rule_line(&mut table, line, names);
+        let mut found = rule_line(&mut file, line, names);
         match &mut found {
             Ok((_, dropped)) => dropped.retain(|warning| {
                 let count = warnings.entry(warning.code).or_insert(0);
@@ -78,10 +79,10 @@ pub(crate) fn table(text: &str, names: &dyn Names, mut each: impl FnMut(usize, &
         }
         each(number, line, found);
     }
-    table
+    file
 }
 
-fn rule_line(table: &mut Table, line: &str, names: &dyn Names) -> Found {
+fn rule_line(file: &mut TableFile, line: &str, names: &dyn Names) -> Found {
     let (command, dropped) = match saved_server(line) {
         Some(op) => (Command::Op(op), Vec::new()),
         None => parse_with_dropped(arguments(line).iter().map(AsRef::as_ref), names)
@@ -91,11 +92,11 @@ fn rule_line(table: &mut Table, line: &str, names: &dyn Names) -> Found {
         Command::Op(op)
             if !matches!(op, Op::SetTimeouts(_) | Op::StartDaemon(_) | Op::StopDaemon(..) | Op::Zero(_)) =>
         {
-            if step(table, &op) {
-                Ok((op, dropped))
-            } else {
-                Err(("bad-order", conflict_message(table, &op)))
+            if step(&mut file.table, &op) {
+                return Ok((op, dropped));
             }
+            file.in_conflict.extend(op.service());
+            Err(("bad-order", conflict_message(&file.table, &op)))
         }
         _ => Err(("not-a-change", "a table has services and real servers only".to_owned())),
     }

@@ -1,7 +1,7 @@
 //! Builds tables with source locations from rule lines and JSON.
 
 use super::json::{self, Positions};
-use super::{InputFormat, detect_format, rule_lines};
+use super::{InputFormat, TableFile, detect_format, rule_lines};
 use crate::conf::findings::report::pluralize;
 use crate::conf::{Diag, Place, Severity};
 use crate::ipvs::plan::Op;
@@ -9,7 +9,7 @@ use crate::ipvs::table::Table;
 use crate::rule::{IgnoredOption, Names};
 use crate::table_findings::{Excerpts, Located};
 
-/// Parses rule lines or JSON like [`super::TableFile::parse`], and records the location of each service and server.
+/// Parses rule lines or JSON like [`TableFile::parse`], and records the location of each service and server.
 pub fn locate(name: &str, text: &str, names: &dyn Names) -> Located {
     if detect_format(text) == InputFormat::Json { of_json(name, text) } else { of_rules(name, text, names) }
 }
@@ -17,7 +17,7 @@ pub fn locate(name: &str, text: &str, names: &dyn Names) -> Located {
 /// Parses rule lines, recording the location of each service and server.
 fn of_rules(name: &str, text: &str, names: &dyn Names) -> Located {
     let mut located = Located { excerpts: Excerpts::one(name, text), ..Located::default() };
-    let table = rule_lines::table(text, names, |number, line, found| {
+    let TableFile { table, .. } = rule_lines::table(text, names, |number, line, found| {
         let at = place(line, number, 0);
         let (op, all) = match found {
             Ok(found) => found,

@@ -23,9 +23,8 @@ pub fn virtual_server(key: &ServiceKey, entry: &ServiceEntry) -> Result<VirtualS
     Ok(with_any_ports(key, entry))
 }
 
-/// Like [`virtual_server`], for a virtual server that is not going to be written as a keepalived.conf.
-pub(super) fn with_any_ports(key: &ServiceKey, entry: &ServiceEntry) -> VirtualServer {
-    let service = &entry.service;
+/// Returns a virtual server for this service, with default settings and no real servers.
+pub(super) fn without_settings(key: &ServiceKey) -> VirtualServer {
     let target = match *key {
         ServiceKey::Addr { vip, .. } => Target::Addr(vip),
         ServiceKey::Mark { mark, .. } => Target::Mark(mark),
@@ -35,6 +34,13 @@ pub(super) fn with_any_ports(key: &ServiceKey, entry: &ServiceEntry) -> VirtualS
     if let ServiceKey::Addr { protocol, .. } = *key {
         out.protocol = At::assumed(protocol);
     }
+    out
+}
+
+/// Like [`virtual_server`], for a virtual server that is not going to be written as a keepalived.conf.
+pub(super) fn with_any_ports(key: &ServiceKey, entry: &ServiceEntry) -> VirtualServer {
+    let service = &entry.service;
+    let mut out = without_settings(key);
     out.scheduler = At::assumed(service.scheduler.clone());
     out.flags = At::assumed(service.flags);
     out.engine = service.engine.clone().map(At::assumed);

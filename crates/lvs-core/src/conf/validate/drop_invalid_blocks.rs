@@ -19,7 +19,7 @@ impl LeftOut {
         Self { block, name, place, errors, service: None, members: Vec::new() }
     }
 
-    pub(super) fn of_service(vs: &VirtualServer) -> Self {
+    pub(crate) fn of_service(vs: &VirtualServer) -> Self {
         // Use the name as configured, like the other entries.
         let name = match &vs.target.value {
             Target::Addr(e) => format!("{} {}", e.addr, e.port),

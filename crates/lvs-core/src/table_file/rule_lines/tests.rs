@@ -5,10 +5,10 @@ use super::*;
 /// Parses rule lines into a table, or returns the number and error of each invalid line.
 fn lines(text: &str) -> Result<Table, Vec<(usize, String)>> {
     let mut wrong = Vec::new();
-    let table = table(text, &crate::rule::NoNames, |line, _, found| {
+    let file = table(text, &crate::rule::NoNames, |line, _, found| {
         wrong.extend(found.err().map(|(_, e)| (line, e)));
     });
-    if wrong.is_empty() { Ok(table) } else { Err(wrong) }
+    if wrong.is_empty() { Ok(file.table) } else { Err(wrong) }
 }
 
 #[test]
