@@ -86,8 +86,8 @@ fn huge_lines_and_blocks_parse_quickly() {
         let _ = parse("odd.conf", text.as_bytes(), &mut NoFiles, &Env::default());
         cpu_time() - start
     };
-    // The limit follows the machine's speed. It is less than linear growth would take for the braces.
-    let limit = time(&"} ".repeat(500)) * 100;
+    // The limit follows the machine's speed. The slowest texts take about a third of it.
+    let limit = time(&"} ".repeat(500)) * 20;
     for text in [words, quotes, braces, closing, lines, dollars] {
         let took = time(&text);
         println!("{text:.20}...: {took:?} of {limit:?}");
