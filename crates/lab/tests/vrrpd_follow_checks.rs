@@ -196,3 +196,16 @@ fn a_director_that_skips_the_service_of_a_vip_leaves_that_vip_to_one_that_serves
         watch.kill();
     }
 }
+
+#[test]
+fn a_director_that_adds_its_service_only_with_the_vip_takes_the_vip() {
+    let site = Site::new("", Program::Vrrpd);
+    let high = &site.high;
+    site.running[1].kill();
+    high.ok("ipvsadm -C");
+    site.expect(&site.low);
+
+    let _watch = high.spawn(&format!("tcpcheck watch --ipvs --by-vip --config {FILE}"));
+    site.expect(high);
+    wait(10 * SECONDS, "the service", || high.ok("ipvsadm -Sn").contains("192.168.15.111:80"));
+}
