@@ -160,41 +160,43 @@ fn a_director_whose_service_the_kernel_refuses_leaves_the_vip_to_one_that_serves
 
 #[test]
 fn a_director_that_skips_the_service_of_a_vip_leaves_that_vip_to_one_that_serves() {
-    let other_rules = "-A -t 192.168.15.112:80 -s rr\n-a -t 192.168.15.112:80 -r 10.5.0.9 -m\n";
     let bad_rules = "-A -t 192.168.15.111:80 -p soon\n-a -t 192.168.15.111:80 -r 10.5.0.9 -m\n";
-    let other_block = SERVICE.replace(".111", ".112");
-    let bad_block = SERVICE.replace("real_server 10.5.0.9 80", "real_server");
+    let other_rules = "-A -t 192.168.15.112:80 -s rr\n-a -t 192.168.15.112:80 -r 10.5.0.9 -m\n";
     let site = Site::new("", Program::Vrrpd);
     let high = &site.high;
     site.running[1].kill();
+    high.ok("ipvsadm -C");
+    site.expect(&site.low);
 
-    for (option, bad, other) in [
-        ("--rules", bad_rules, other_rules),
-        ("--ipvs --config", bad_rules, other_rules),
-        ("--ipvs --config", &bad_block, &other_block),
-    ] {
-        // As after a reboot.
-        high.ok("ipvsadm -C");
-        high.sh("rm -r /run/lvs/*");
-        site.expect(&site.low);
-
-        high.write("/etc/services.conf", &format!("{bad}{other}"));
-        let watch = high.spawn(&format!("tcpcheck watch {option} /etc/services.conf"));
-        watch.wait_for_line("watching 1 service", 10 * SECONDS);
-        if option == "--rules" {
-            high.ok("ipvsctl -e -t 192.168.15.112:80 -r 10.5.0.9 -m -w 2");
-        }
-        for _ in 0..50 {
-            pause(SECONDS / 10);
-            assert!(!holds(high), "{option}: {}", watch.log());
-        }
-
-        // Without any line for the VIP, it is a floating address, which health checks do not affect.
-        high.write("/etc/services.conf", other);
-        high.ok("tcpcheck reload");
-        site.expect(high);
-        watch.kill();
+    high.write("/etc/rules", &format!("{bad_rules}{other_rules}"));
+    let watch = high.spawn("tcpcheck watch --rules /etc/rules");
+    watch.wait_for_line("watching 1 service", 10 * SECONDS);
+    high.ok("ipvsctl -e -t 192.168.15.112:80 -r 10.5.0.9 -m -w 2");
+    for _ in 0..50 {
+        pause(SECONDS / 10);
+        assert!(!holds(high), "{}", watch.log());
     }
+
+    // Without any line for the VIP, it is a floating address, which health checks do not affect.
+    high.write("/etc/rules", other_rules);
+    high.ok("tcpcheck reload");
+    site.expect(high);
+}
+
+/// A firewall mark or a local program may serve the VIP. With priority 1 on both directors, no weighted tracker could move it.
+#[test]
+fn a_skipped_block_of_a_keepalived_conf_does_not_lower_the_priority() {
+    let site = Site::new("", Program::Vrrpd);
+    let high = &site.high;
+    site.running[1].kill();
+    high.ok("ipvsadm -C");
+    site.expect(&site.low);
+
+    let bad_block = SERVICE.replace("real_server 10.5.0.9 80", "real_server");
+    high.write("/etc/services.conf", &(bad_block + &SERVICE.replace("192.168.15.111 80", "fwmark 1")));
+    let watch = high.spawn("tcpcheck watch --ipvs --config /etc/services.conf");
+    watch.wait_for_line("started without virtual_server 192.168.15.111 80", 10 * SECONDS);
+    site.expect(high);
 }
 
 #[test]

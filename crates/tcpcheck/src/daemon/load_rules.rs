@@ -4,9 +4,11 @@ use std::time::Duration;
 
 use anyhow::ensure;
 use log::Level;
+use lvs_core::conf::model::Target;
 use lvs_core::conf::schema::Tool;
 use lvs_core::conf::{Parsed, Severity};
 use lvs_core::ipvs::plan::{Op, Timeouts};
+use lvs_core::ipvs::table::ServiceKey;
 use lvs_core::runtime::loaded_config::LoadedConfig;
 use lvs_core::sys::lock::Lock;
 use lvs_core::table_file::TableFile;
@@ -37,6 +39,8 @@ pub(super) struct Rules {
     pub apply_time: Duration,
     /// When to undo a `-C` that nothing has followed.
     pub restore_due: Option<Time>,
+    /// The services that the start skipped because of bad rules, until the kernel has them or the file is reloaded.
+    pub skipped_services: Vec<ServiceKey>,
 }
 
 impl Rules {
@@ -61,7 +65,7 @@ impl Rules {
                 Default::default()
             }
         };
-        let rules = Self {
+        let mut rules = Self {
             store,
             withheld: WithheldFile::read(),
             timeouts: file.timeouts,
@@ -69,9 +73,15 @@ impl Rules {
             edits_due: None,
             apply_time: Duration::ZERO,
             restore_due: None,
+            skipped_services: Vec::new(),
         };
         notes.extend(rules.describe_merge(&dropped));
         let parsed = rules.config(args, file).map_err(|why| UsageError(why.to_string()))?;
+        for left_out in &parsed.config.left_out {
+            if let Some((Target::Addr(vip), protocol)) = left_out.service {
+                rules.skipped_services.push(ServiceKey::Addr { protocol, vip });
+            }
+        }
         Ok((rules, parsed, notes))
     }
 
@@ -141,6 +151,7 @@ impl Daemon {
         let dropped = merge(&mut running, &reload.file)?;
         table.owner.change(running.table().services.into_keys().collect())?;
         (rules.store.running, rules.timeouts, rules.restore_due) = (running, reload.file.timeouts, None);
+        rules.skipped_services.clear();
         let notes = rules.describe_merge(&dropped);
         log_all(&notes);
         self.apply_running_table(reload.file, Some(reload.loaded), now)?;

@@ -102,9 +102,6 @@ impl Daemon {
         if let Some(table) = &self.table {
             table.owner.change(next.keys.iter().flatten().copied().collect())?;
         }
-        if loaded.is_some() {
-            self.served.skipped.clear();
-        }
         (self.loaded_config, self.dump_files) = (loaded.or(self.loaded_config.take()), dump_files);
         // Pending events refer to servers by their indexes in the old configuration, so flush them first.
         self.apply_changes(now);

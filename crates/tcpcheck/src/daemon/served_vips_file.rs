@@ -5,7 +5,6 @@ use std::net::IpAddr;
 use std::path::PathBuf;
 use std::time::{Duration, UNIX_EPOCH};
 
-use lvs_core::conf::model::{Config, Target};
 use lvs_core::ipvs::table::ServiceKey;
 use lvs_core::runtime::ownership::table_owner;
 use lvs_core::sys::clock;
@@ -26,23 +25,9 @@ pub(crate) struct ServedFile {
     /// When to rewrite or touch the file next.
     pub due: Option<Time>,
     failed: bool,
-    /// The services that the start skipped because of errors, until the kernel has them or the file is reloaded. vrrpd ignores
-    /// a VIP that is not listed, and would take it from a director that serves it.
-    pub skipped: Vec<ServiceKey>,
 }
 
 impl ServedFile {
-    /// Creates the state for the configuration that the daemon starts with. It writes nothing yet.
-    pub(super) fn new(config: &Config) -> Self {
-        let mut file = Self::default();
-        for left_out in &config.left_out {
-            if let Some((Target::Addr(vip), protocol)) = left_out.service {
-                file.skipped.push(ServiceKey::Addr { protocol, vip });
-            }
-        }
-        file
-    }
-
     /// Writes the file if its contents changed, and touches it otherwise. Only the first of consecutive errors is logged.
     fn write(&mut self, path: io::Result<PathBuf>, served: Served, now: Time) {
         let result = path.and_then(|path| {
@@ -83,8 +68,12 @@ impl Daemon {
     /// Updates the file of served VIPs. A VIP is served if one of its services has its quorum and is in the kernel.
     pub(super) fn publish_served(&mut self, now: Time) {
         let Some(table) = &self.table else { return };
-        self.served.skipped.retain(|key| !table.has(key));
-        let mut served: Served = self.served.skipped.iter().filter_map(vip).map(|vip| (vip, false)).collect();
+        let mut served = Served::new();
+        // vrrpd ignores a VIP that is not listed, and would take it from a director that serves it.
+        if let Some(rules) = &mut self.rules {
+            rules.skipped_services.retain(|key| !table.has(key));
+            served.extend(rules.skipped_services.iter().filter_map(vip).map(|vip| (vip, false)));
+        }
         for service in self.monitor.services() {
             for key in service.keys() {
                 let Some(vip) = vip(key) else { continue };
