@@ -7,6 +7,7 @@
 
 // Version 0.2.0. Its API includes that of 0.1.0.
 include!("4ef773bb.rs");
-// The two builds of version 0.3.0.
+// The three builds of version 0.3.0.
 include!("9a0736b7.rs");
 include!("f7a29162.rs");
+include!("8c8b660a.rs");
