@@ -49,6 +49,18 @@ release!(f7a29162:
     vrrpd_record_replays,
 );
 
+// Commit 8c8b660a. Its other files are identical to those of f7a29162 or bfef0b3c.
+release!(v0_3_0_8c8b660a:
+    vrrpd_record_replays,
+    tcpcheck_keeps_its_services_and_drains,
+    tcpcheck_keeps_manual_overrides,
+    tcpcheck_keeps_an_edited_service,
+    tcpcheck_withdraws_announced_vips,
+    tcpcheck_continues_a_killed_roll,
+    running_table_keeps_edits_failures_and_drains,
+    running_table_is_restored_after_a_clear,
+);
+
 /// Returns the command line for the run before the upgrade. It uses the released binary if `LVS_LAB_RELEASED` is set,
 /// which is how that release's files are recorded.
 fn pre_upgrade_command(line: &str) -> String {
@@ -61,12 +73,19 @@ fn use_released_file(release: &str, host: &Host, name: &str, location: &str) {
     let location = host.ok(&["sh", "-c", &format!("ls {location}")]);
     let boot = host.read("/proc/sys/kernel/random/boot_id");
     let (location, boot) = (location.trim_end(), boot.trim_end());
+    let netns = netns_in(location).unwrap_or("NETNS");
     if let Ok(dir) = std::env::var("LVS_LAB_RELEASED") {
-        let text = host.read(location).replace(boot, "BOOT").replace(&dir, "/usr/local/sbin");
+        let text = host.read(location).replace(&dir, "/usr/local/sbin");
+        let text = text.replace(boot, "BOOT").replace(netns, "NETNS");
         std::fs::write(format!("{dir}/{name}"), text).expect("a writable directory");
     } else {
-        host.write(location, &released(release, name).replace("BOOT", boot));
+        host.write(location, &released(release, name).replace("BOOT", boot).replace("NETNS", netns));
     }
+}
+
+/// Returns the name of the network namespace in a path such as /run/lvs/rules-net-7.json.
+fn netns_in(path: &str) -> Option<&str> {
+    path[path.find("net-")?..].split(['.', '/']).next()
 }
 
 fn released(release: &str, name: &str) -> String {
@@ -215,6 +234,23 @@ fn tcpcheck_keeps_manual_overrides(release: &str) {
     assert!(director.table().contains("-r 10.0.0.1:80 -g -w 7"), "{}", watch.log());
 }
 
+fn tcpcheck_keeps_an_edited_service(release: &str) {
+    let director = Director::new(&two_servers(""));
+    let (_first, second) = (director.serve(1001), director.serve(1002));
+    let host = &director.host;
+    let watch = host.spawn(&pre_upgrade_command(&format!("{TCPCHECK} --resync 1")));
+    director.expect(&[1, 2]);
+    host.ok(&pre_upgrade_command("ipvsctl -E -t 10.0.0.100:80 -s lc"));
+    wait(10 * SECONDS, "the saved edit", || host.sh("grep -w lc /run/lvs/tcpcheck-*.json").status == 0);
+    watch.kill();
+    use_released_file(release, host, "tcpcheck-edited-service.json", "/run/lvs/tcpcheck-*.json");
+
+    second.kill();
+    let watch = director.watch("");
+    director.expect(&[1]);
+    assert!(director.table().contains("-s lc"), "{}", watch.log());
+}
+
 fn tcpcheck_withdraws_announced_vips(release: &str) {
     let director = Director::new(&two_servers(""));
     let _servers = [1001, 1002].map(|port| director.serve(port));
@@ -227,4 +263,94 @@ fn tcpcheck_withdraws_announced_vips(release: &str) {
 
     let _watch = director.watch("--announce vip1");
     wait(10 * SECONDS, "the VIP to move", || has_vip("vip1") && !has_vip("vip0"));
+}
+
+fn tcpcheck_continues_a_killed_roll(release: &str) {
+    let director = Director::new(&two_servers(""));
+    let _servers = [1001, 1002].map(|port| director.serve(port));
+    let host = &director.host;
+    let sysctl = || host.ok("sysctl -n net.ipv4.vs.expire_nodest_conn");
+    host.ok("ip address add 10.0.0.100/32 dev lo");
+    host.script("/etc/update", "kill -KILL $PPID");
+    let watch = host.spawn(&pre_upgrade_command(TCPCHECK));
+    watch.wait_for_line("watching", 5 * SECONDS);
+    let roll = host.run(&pre_upgrade_command("tcpcheck roll 10.0.0.1 -- /etc/update"));
+    assert_eq!(sysctl(), "1\n", "{roll}");
+    watch.kill();
+    use_released_file(release, host, "tcpcheck-roll.json", "/run/lvs/tcpcheck-*.json");
+    use_released_file(release, host, "roll-sysctls.json", "/run/lvs/tcpcheck-*.roll");
+
+    let watch = director.watch("");
+    assert!(director.table().contains("-r 10.0.0.1:80 -g -w 0"), "{}", watch.log());
+    // A roll refuses a server that anything but a roll has drained.
+    host.ok("tcpcheck roll 10.0.0.1 -- true");
+    director.expect(&[1, 2]);
+    assert_eq!(sysctl(), "0\n");
+}
+
+const RULES: &str = "\
+-A -t 10.0.0.100:80 -s rr
+-a -t 10.0.0.100:80 -r 10.0.0.1:1001 -m -w 1
+-a -t 10.0.0.100:80 -r 10.0.0.2:1002 -m -w 2
+-a -t 10.0.0.100:80 -r 10.0.0.9:1009 -m -w 9
+-A -t 10.0.0.100:81 -s rr
+-a -t 10.0.0.100:81 -r 10.0.0.2:1002 -m -w 2
+";
+const UNSAVED_EDIT: &str = "-a -t 10.0.0.100:80 -r 10.0.0.1:1003 -m -w 3";
+const WATCH_RULES: &str = "tcpcheck watch --rules /run/checks.conf --interval 1 --timeout 7 --retries 0";
+/// Matches the running table, but not the file of the withheld servers.
+const RUNNING_TABLE: &str = "/run/lvs/rules-*[0-9].json";
+
+fn running_table_keeps_edits_failures_and_drains(release: &str) {
+    let director = Director::new(RULES);
+    let [_first, second, _third, _drained] = [1001, 1002, 1003, 1009].map(|port| director.serve(port));
+    let host = &director.host;
+    let watch = host.spawn(&pre_upgrade_command(WATCH_RULES));
+    watch.wait_for_line("watching", 5 * SECONDS);
+    host.ok(&pre_upgrade_command(&format!("ipvsctl {UNSAVED_EDIT}")));
+    host.ok(&pre_upgrade_command("tcpcheck drain 10.0.0.9"));
+    second.kill();
+    let has_failed_server = || director.table().contains(":80 -r 10.0.0.2:1002");
+    wait(10 * SECONDS, "the failed server to be removed", || !has_failed_server());
+    host.run(&pre_upgrade_command("tcpcheck status"));
+    watch.kill();
+    use_released_file(release, host, "rules.json", RUNNING_TABLE);
+    use_released_file(release, host, "rules-withheld.json", "/run/lvs/rules-*.withheld.json");
+    use_released_file(release, host, "tcpcheck-rules.json", "/run/lvs/tcpcheck-*.json");
+
+    let saved = host.ok("ipvsctl -Sn");
+    assert!(RULES.lines().chain([UNSAVED_EDIT]).all(|rule| saved.contains(rule)), "{saved}");
+    let explanation = host.ok("tcpcheck explain 10.0.0.1:1003");
+    assert!(explanation.contains("timeout 7s"), "{explanation}");
+    let before = director.table();
+    host.ok("ipvsctl -e -t 10.0.0.100:80 -r 10.0.0.2:1002 -m -w 4");
+    host.ok("ipvsctl -e -t 10.0.0.100:80 -r 10.0.0.9:1009 -m -w 8");
+    assert_eq!(director.table(), before, "the failed and the drained server get no clients");
+
+    let watch = host.spawn(WATCH_RULES);
+    watch.wait_for_line("watching", 5 * SECONDS);
+    assert_eq!(director.table(), before, "{}", watch.log());
+    let status = host.run("tcpcheck status");
+    assert!(status.stdout.contains("3 unsaved changes"), "{status}");
+    let _second = director.serve(1002);
+    host.ok("tcpcheck resume 10.0.0.9");
+    wait(10 * SECONDS, "both servers to return with their new weights", || {
+        let table = director.table();
+        table.contains("10.0.0.2:1002 -m -w 4") && table.contains("10.0.0.9:1009 -m -w 8")
+    });
+}
+
+fn running_table_is_restored_after_a_clear(release: &str) {
+    let director = Director::new(RULES);
+    let _servers = [1001, 1002, 1003, 1009].map(|port| director.serve(port));
+    let host = &director.host;
+    let watch = host.spawn(&pre_upgrade_command(WATCH_RULES));
+    watch.wait_for_line("watching", 5 * SECONDS);
+    watch.kill();
+    host.ok(&pre_upgrade_command(&format!("ipvsctl {UNSAVED_EDIT}")));
+    host.ok(&pre_upgrade_command("ipvsctl -C"));
+    use_released_file(release, host, "rules-cleared.json", RUNNING_TABLE);
+
+    let _watch = host.spawn(WATCH_RULES);
+    wait(10 * SECONDS, "the unsaved edit", || director.table().contains(UNSAVED_EDIT));
 }
