@@ -3,6 +3,7 @@
 
 mod config_errors;
 mod control;
+mod dry_run;
 mod health;
 mod limits;
 mod notify;

@@ -4,34 +4,67 @@ use std::io::{self, Write};
 
 use lvs_core::conf::Config;
 use lvs_core::ipvs::plan::{Scope, diff};
-use lvs_core::ipvs::table::Table;
+use lvs_core::ipvs::table::{ServiceKey, Table};
 use lvs_core::time::Time;
 
+use super::args::WatchArgs;
+use super::served_vips_file::vip;
 use crate::config::build_checks::{ServerId, servers};
 use crate::config::options::Options;
 use crate::config::service_names::name;
 use crate::monitor::{Monitor, SavedState};
+use crate::scale_out::announce_interface::announced_on;
+use crate::scale_out::by_vip::LocalVips;
+use crate::table::adapt_to_drains;
 
 /// Prints the schedule of every check, and the rules that startup would apply to the existing table `found`.
 pub(crate) fn print(
+    args: &WatchArgs,
     config: Config,
-    options: Options,
     saved_state: SavedState,
     found: &Table,
     mut out: impl Write,
-) -> io::Result<()> {
-    print_flags(&options, &mut out)?;
-    let (mut monitor, _) = Monitor::start(config, options, saved_state, found, 0, Time::ZERO);
+) -> anyhow::Result<()> {
+    let local_vips = args.by_vip.then(LocalVips::read).transpose()?;
+    let conclusive = local_vips.as_ref().map(|local_vips| local_vips.conclusive(found));
+    let evidence = conclusive.as_ref().unwrap_or(found);
+    let (mut monitor, _) = Monitor::start(config, args.options(), saved_state, evidence, 0, Time::ZERO);
+    if let Some(interface) = &args.announce {
+        let announced = announced_on(interface)?;
+        let unused = |key: &ServiceKey| {
+            !found.services.contains_key(key) && vip(key).is_some_and(|vip| !announced.contains(&vip))
+        };
+        monitor.defer_new_mh_services(unused, Time::ZERO);
+    }
+    let (mut want, mut gone) = monitor.settle().unwrap_or_default();
+    if args.ipvs {
+        adapt_to_drains(&monitor, &mut want);
+    }
+    if let Some(local_vips) = &local_vips {
+        local_vips.restrict(&mut want, &mut gone);
+    }
+    if args.announce.is_some() {
+        monitor.order_for_mh(&mut want);
+    }
+
+    print_flags(&args.options(), &mut out)?;
+    print_services(&monitor, &mut out)?;
+    for op in diff(found, &want, &Scope::Services(gone)) {
+        writeln!(out, "{op}")?;
+    }
+    Ok(())
+}
+
+/// Prints each virtual server with the checks of its real servers.
+fn print_services(monitor: &Monitor, out: &mut impl Write) -> io::Result<()> {
     for (id, vs, server) in servers(monitor.config()) {
         if id.rs == 0 {
             writeln!(out, "# {}: quorum {}, hysteresis {}", name(vs), *vs.quorum, *vs.hysteresis)?;
+            if monitor.is_deferred(id.vs as usize) {
+                writeln!(out, "#   enters the table once all of its checks have run")?;
+            }
         }
-        checks(&monitor, id, &format!("#   {}", *server.endpoint), &mut out)?;
-    }
-    // The quorum decides whether the real servers or the sorry server are in the table; `settle` computes it.
-    let gone = monitor.settle().map(|(_, gone)| gone).unwrap_or_default();
-    for op in diff(found, &monitor.table(), &Scope::Services(gone)) {
-        writeln!(out, "{op}")?;
+        checks(monitor, id, &format!("#   {}", *server.endpoint), out)?;
     }
     Ok(())
 }
@@ -66,16 +99,20 @@ fn checks(monitor: &Monitor, id: ServerId, server: &str, out: &mut impl Write) -
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
-
+    use clap::Parser;
     use lvs_core::addr::Family;
     use lvs_core::conf::{Env, NoFiles, parse};
-
-    use lvs_core::ipvs::table::{Service, ServiceEntry, ServiceKey};
+    use lvs_core::ipvs::table::{Service, ServiceEntry};
 
     use super::*;
-    use crate::checks::hold_down::HoldDown;
+    use crate::cli::{Action, Cli};
     use crate::drain::drain_list::DrainList;
+
+    fn args(flags: &str) -> WatchArgs {
+        let words = ["tcpcheck", "watch"].into_iter().chain(flags.split_whitespace());
+        let Some(Action::Watch(args)) = Cli::parse_from(words).action else { unreachable!() };
+        *args
+    }
 
     #[test]
     fn prints_startup_rules() {
@@ -84,7 +121,7 @@ mod tests {
                     real_server 10.0.0.2 80 {\nTCP_CHECK {\n}\n}\n}\n";
         let (config, _) = parse("f", text.as_bytes(), &mut NoFiles, &Env::default());
         let mut out = Vec::new();
-        print(config, Options::default(), SavedState::default(), &Table::default(), &mut out).unwrap();
+        print(&args(""), config, SavedState::default(), &Table::default(), &mut out).unwrap();
         let output = String::from_utf8(out).unwrap();
         let rules: Vec<_> = output.lines().filter(|l| l.starts_with("-a")).collect();
         assert_eq!(
@@ -106,8 +143,8 @@ mod tests {
         let drains = DrainList::parse("10.0.0.1\n").0;
         let mut out = Vec::new();
         print(
+            &args(""),
             config,
-            Options::default(),
             SavedState { owned: [left].into(), drains, ..SavedState::default() },
             &found,
             &mut out,
@@ -122,21 +159,15 @@ mod tests {
     fn describes_flags() {
         let text =
             "virtual_server 10.0.0.100 80 {\nprotocol TCP\nreal_server 10.0.0.1 80 {\nTCP_CHECK {\n}\n}\n}\n";
-        let output = |options| {
+        let output = |flags| {
             let (config, _) = parse("f", text.as_bytes(), &mut NoFiles, &Env::default());
             let mut out = Vec::new();
-            print(config, options, SavedState::default(), &Table::default(), &mut out).unwrap();
+            print(&args(flags), config, SavedState::default(), &Table::default(), &mut out).unwrap();
             String::from_utf8(out).unwrap()
         };
-        let plain = output(Options::default());
+        let plain = output("");
         assert!(!["hold", "slow", "brake"].iter().any(|word| plain.contains(word)), "{plain}");
-        let seconds = Duration::from_secs;
-        let all = output(Options {
-            hold_down: Some(HoldDown { base: seconds(6), max: seconds(60) }),
-            slow_start: Some(seconds(30)),
-            brake_percent: Some(50),
-            ..Options::default()
-        });
+        let all = output("--hold-down 6s --hold-down-max 60s --slow-start 30s --brake 50");
         for words in [
             "# hold-down: 6s after the second outage, doubling each time, at most 60s\n",
             "has its full weight after 30s\n",

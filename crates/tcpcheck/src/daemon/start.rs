@@ -41,6 +41,7 @@ use crate::monitor::Monitor;
 use crate::notify::Notifications;
 use crate::notify::events_output::EventOutput;
 use crate::rules::store;
+use crate::rules::withheld::WithheldFile;
 use crate::scale_out::by_vip::LocalVips;
 use crate::scale_out::mh_order::sort_mh_servers;
 use crate::table::backup_only::disable_forwarding_until_master;
@@ -77,9 +78,12 @@ pub(crate) fn run(args: &WatchArgs) -> anyhow::Result<u8> {
         print_all(&notes);
         print_warnings(&notices(&config, &args.options()));
         let found = if args.ipvs { Client::open()?.read()? } else { Table::default() };
-        let (saved_state, notes) = load_saved_state(args, &config, drains, &found, 1)?;
+        let (mut saved_state, notes) = load_saved_state(args, &config, drains, &found, 1)?;
         print_all(&notes);
-        dry_run::print(config, args.options(), saved_state, &found, Results::stream())?;
+        if args.rules.is_some() {
+            saved_state.failed = WithheldFile::read().failed_servers(&config);
+        }
+        dry_run::print(args, config, saved_state, &found, Results::stream())?;
         return Ok(0);
     }
     watch(args, config, loaded, dump_files, drains, rules)

@@ -33,10 +33,18 @@ pub(crate) type Awaited = BTreeMap<IpAddr, BTreeSet<u32>>;
 /// Removes VIPs from an interface that a previous daemon used, and returns those that were present.
 pub(crate) fn withdraw_from(interface: &str, vips: &BTreeSet<IpAddr>) -> Result<Vec<IpAddr>, NetlinkError> {
     let mut rtnl = Rtnl::open()?;
-    let Some(link) = rtnl.link(interface)? else { return Ok(Vec::new()) };
-    let found =
-        rtnl.addresses()?.into_iter().filter(|a| a.link == link.index && vips.contains(&a.prefix.addr));
+    let found = addresses_on(&mut rtnl, interface)?.into_iter().filter(|a| vips.contains(&a.prefix.addr));
     found.map(|a| rtnl.remove_address(&a).map(|()| a.prefix.addr)).collect()
+}
+
+/// Returns the VIPs that are announced on an interface. Unlike [`Announcer::open`], it changes nothing.
+pub(crate) fn announced_on(interface: &str) -> Result<BTreeSet<IpAddr>, NetlinkError> {
+    Ok(addresses_on(&mut Rtnl::open()?, interface)?.iter().map(|a| a.prefix.addr).collect())
+}
+
+fn addresses_on(rtnl: &mut Rtnl, interface: &str) -> Result<Vec<Address>, NetlinkError> {
+    let Some(link) = rtnl.link(interface)? else { return Ok(Vec::new()) };
+    Ok(rtnl.addresses()?.into_iter().filter(|a| a.link == link.index).collect())
 }
 
 impl Announcer {
