@@ -22,7 +22,7 @@ pub(crate) fn roll_state(monitor: &Monitor, selected: Drained) -> Result<RollSta
         if health.weight.unwrap_or(*server.weight) == 0 || service.is_manually_idle(id.rs) {
             state.idle_in = Some(name(vs));
         }
-        if (health.up || health.kept) && !monitor.has_quorum_with(id.vs as usize, &drains) {
+        if monitor.server(id).counts_as_up() && !monitor.has_quorum_with(id.vs as usize, &drains) {
             state.needed_by = Some(name(vs));
         }
         if monitor.checks_of(id).all(|check| matches!(*check.key.task, Task::Tcp(_) | Task::Vip(_))) {

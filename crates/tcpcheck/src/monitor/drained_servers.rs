@@ -46,9 +46,8 @@ impl Monitor {
     pub(crate) fn takes_needed_capacity(&self, index: usize, drains: &DrainList) -> bool {
         let service = &self.services()[index];
         let takes_capacity = service.servers().any(|(id, config, server)| {
-            let health = server.health();
             let has_clients =
-                (health.up || health.kept) && !health.drained && !service.is_manually_idle(id.rs);
+                server.counts_as_up() && !server.health().drained && !service.is_manually_idle(id.rs);
             has_clients && drains.contains(*config.endpoint)
         });
         takes_capacity && !self.has_quorum_with(index, drains)

@@ -45,6 +45,11 @@ impl MonitoredServer {
         &self.health
     }
 
+    /// Returns true if the table treats the server as up: it passes its checks, or it has failed and is kept anyway.
+    pub(crate) fn counts_as_up(&self) -> bool {
+        self.health.up || self.health.kept
+    }
+
     /// Returns when the server last went up or down.
     pub(crate) fn changed(&self) -> Time {
         self.changed
@@ -125,6 +130,6 @@ impl MonitoredServer {
     /// Records the server's place in the next table. `may_serve` is false if the sorry server or a manual edit takes its clients.
     pub(super) fn settle(&mut self, kept: bool, may_serve: bool) {
         self.health.kept = kept;
-        self.serves = may_serve && (self.health.up || kept);
+        self.serves = may_serve && self.counts_as_up();
     }
 }

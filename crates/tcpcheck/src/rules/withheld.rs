@@ -59,9 +59,8 @@ impl WithheldFile {
         let (mut failed, mut serving) = (BTreeMap::new(), Vec::new());
         for service in monitor.services() {
             for (id, server, state) in service.servers() {
-                let (address, health) =
-                    (SocketAddr::new(server.endpoint.addr, server.endpoint.port), state.health());
-                if health.suspected || !(health.up || health.kept) {
+                let address = SocketAddr::new(server.endpoint.addr, server.endpoint.port);
+                if state.health().suspected || !state.counts_as_up() {
                     failed.insert(address, BTreeSet::new());
                 } else {
                     serving.push((address, service.keys(), monitor.checks_of(id).next().is_some()));
