@@ -7,7 +7,6 @@ use lvs_core::sys::clock;
 use crate::daemon::Daemon;
 use crate::log_lines::shortened;
 use crate::monitor::manual_edits::edit::{EditEffect, may_be_kept};
-use crate::table::adapt_to_drains;
 use crate::table::backup_only::handover_may_zero_weights;
 
 impl Daemon {
@@ -23,9 +22,7 @@ impl Daemon {
         let kept = changes.iter().filter(|op| !is_handover_weight(op));
         let kept = kept.filter_map(|op| Some(log_line(op, self.monitor.record_manual_edit(op)?))).collect();
         shortened(kept).for_each(|line| log::info!("{line}"));
-        let mut want = self.monitor.table();
-        adapt_to_drains(&self.monitor, &mut want);
-        Some(want)
+        Some(self.wanted_table().services)
     }
 
     /// Returns true with `--announce` or `--by-vip`, where the table must be consistent with other directors.

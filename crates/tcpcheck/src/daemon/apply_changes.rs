@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use lvs_core::ipvs::table::{ServiceKey, Table};
+use lvs_core::ipvs::table::Table;
 use lvs_core::runtime::daemon::log::keepalived_line;
 use lvs_core::time::Time;
 
@@ -10,7 +10,7 @@ use super::Daemon;
 use crate::compat::log_lines;
 use crate::monitor::event::Event;
 use crate::scale_out::announce_interface::Announcer;
-use crate::table::adapt_to_drains;
+use crate::table::{HostState, WantedTable};
 
 impl Daemon {
     /// Returns when [`Self::apply_changes`] should run next.
@@ -23,28 +23,22 @@ impl Daemon {
     /// Writes the monitor's pending changes to the table, then reports its events.
     pub(crate) fn apply_changes(&mut self, now: Time) {
         self.debounce.written(now);
-        let mut services = self.monitor.settle();
-        if let Some((want, gone)) = &mut services {
-            self.adapt_to_host(want, gone);
+        let wanted = self.monitor.settle().map(|(desired, gone)| {
+            let host = self.host_state(&desired);
+            WantedTable::build(&self.monitor, desired, gone, &host)
+        });
+        let vips_changed = self.vips_may_have_changed(wanted.as_ref().map(|wanted| &wanted.gone));
+        if let Some(wanted) = wanted.as_ref().filter(|_| vips_changed) {
+            self.withdraw(&wanted.gone);
         }
-        let vips_changed = self.vips_may_have_changed(services.as_ref().map(|(_, gone)| gone));
-        if let Some((_, gone)) = services.as_ref().filter(|_| vips_changed) {
-            self.withdraw(gone);
-        }
-        let has_services = services.is_some();
+        let has_services = wanted.is_some();
         if let Some(rules) = self.rules.as_mut().filter(|_| has_services) {
             rules.withheld.update(&self.monitor, now);
         }
         let mut printed = None;
-        if let Some((mut want, gone)) = services {
-            if let Some(table) = self.table.as_mut().filter(|_| self.announcer.is_some()) {
-                table.set_idle_weights(self.monitor.order_for_mh(&mut want));
-            }
-            printed = self.notify.prints_table().then(|| (want.clone(), gone.clone()));
-            if let Some(table) = &mut self.table {
-                table.set_order(self.monitor.order());
-                table.apply(want, &gone, now);
-            }
+        if let Some(wanted) = wanted {
+            printed = self.notify.prints_table().then(|| (wanted.services.clone(), wanted.gone.clone()));
+            self.write_table(wanted, now);
         }
         if vips_changed {
             self.announce(now);
@@ -74,11 +68,14 @@ impl Daemon {
 
     /// Applies the desired state of all services to the IPVS table.
     pub(super) fn rewrite_table(&mut self, now: Time) {
-        let (mut want, mut gone) = (self.monitor.table(), BTreeSet::new());
-        self.adapt_to_host(&mut want, &mut gone);
+        self.write_table(self.wanted_table(), now);
+    }
+
+    /// Writes the wanted services to the IPVS table, if this daemon manages it.
+    pub(super) fn write_table(&mut self, wanted: WantedTable, now: Time) {
         if let Some(table) = &mut self.table {
-            table.set_order(self.monitor.order());
-            table.apply(want, &gone, now);
+            table.set_order(self.monitor.order(), wanted.idle_weights);
+            table.apply(wanted.services, &wanted.gone, now);
         }
     }
 
@@ -86,11 +83,8 @@ impl Daemon {
     pub(super) fn resync(&mut self, now: Time) {
         let Some(mut table) = self.table.take() else { return };
         if self.announcer.is_some() || !table.can_skip_resync(now) {
-            let (mut want, mut gone) = (self.monitor.table(), BTreeSet::new());
-            self.adapt_to_host(&mut want, &mut gone);
-            if self.announcer.is_some() {
-                table.set_idle_weights(self.monitor.order_for_mh(&mut want));
-            }
+            let WantedTable { services: want, gone, idle_weights } = self.wanted_table();
+            table.set_order(self.monitor.order(), idle_weights);
             table.resync(&want, &gone, now, &mut |changes| match self.rules {
                 Some(_) => self.adopt_into_rules(changes, &want),
                 None => self.adopt_manual_edits(changes),
@@ -100,14 +94,24 @@ impl Daemon {
         self.announce(now);
     }
 
-    /// Adapts the wanted services to this host: to its kernel's table, and to the VIPs that it holds (`--by-vip`).
-    pub(super) fn adapt_to_host(&self, want: &mut Table, gone: &mut BTreeSet<ServiceKey>) {
+    /// Returns all services as the kernel should have them.
+    pub(super) fn wanted_table(&self) -> WantedTable {
+        let desired = self.monitor.table();
+        let host = self.host_state(&desired);
+        WantedTable::build(&self.monitor, desired, BTreeSet::new(), &host)
+    }
+
+    /// Returns the state of this host, as far as the `desired` services depend on it.
+    pub(super) fn host_state(&self, desired: &Table) -> HostState<'_> {
+        let mut host = HostState {
+            local_vips: self.local_vips.as_ref(),
+            is_announcing: self.announcer.is_some(),
+            ..HostState::default()
+        };
         if self.args.ipvs {
-            adapt_to_drains(&self.monitor, want);
+            host.read_kernel(&self.monitor, desired);
         }
-        if let Some(local_vips) = &self.local_vips {
-            local_vips.restrict(want, gone);
-        }
+        host
     }
 
     fn report(&mut self, event: &Event, now: Time) {

@@ -15,7 +15,7 @@ use crate::config::service_names::name;
 use crate::monitor::{Monitor, SavedState};
 use crate::scale_out::announce_interface::announced_on;
 use crate::scale_out::by_vip::LocalVips;
-use crate::table::adapt_to_drains;
+use crate::table::{HostState, WantedTable};
 
 /// Prints the schedule of every check, and the rules that startup would apply to the existing table `found`.
 pub(crate) fn print(
@@ -36,20 +36,20 @@ pub(crate) fn print(
         };
         monitor.defer_new_mh_services(unused, Time::ZERO);
     }
-    let (mut want, mut gone) = monitor.settle().unwrap_or_default();
+    let (desired, gone) = monitor.settle().unwrap_or_default();
+    let mut host = HostState {
+        local_vips: local_vips.as_ref(),
+        is_announcing: args.announce.is_some(),
+        ..HostState::default()
+    };
     if args.ipvs {
-        adapt_to_drains(&monitor, &mut want);
+        host.read_kernel(&monitor, &desired);
     }
-    if let Some(local_vips) = &local_vips {
-        local_vips.restrict(&mut want, &mut gone);
-    }
-    if args.announce.is_some() {
-        monitor.order_for_mh(&mut want);
-    }
+    let wanted = WantedTable::build(&monitor, desired, gone, &host);
 
     print_flags(&args.options(), &mut out)?;
     print_services(&monitor, &mut out)?;
-    for op in diff(found, &want, &Scope::Services(gone)) {
+    for op in diff(found, &wanted.services, &Scope::Services(wanted.gone)) {
         writeln!(out, "{op}")?;
     }
     Ok(())

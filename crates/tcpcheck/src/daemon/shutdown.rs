@@ -8,8 +8,8 @@ use lvs_core::sys::clock;
 
 use super::Daemon;
 use crate::monitor::SavedState;
-use crate::table::adapt_to_drains;
 use crate::table::state_file::{self, HostChanges};
+use crate::table::{HostState, WantedTable};
 
 impl Daemon {
     /// Shuts down. The table stays unless `--clear-on-exit` or `lvs_flush_on_stop` is set, in which case `omega` applies too.
@@ -20,12 +20,11 @@ impl Daemon {
         let flush = *self.monitor.config().global.flush_on_stop;
         let clear = self.args.clear_on_exit || flush != FlushOnStop::Nothing;
         self.end_announcing();
-        if let (Some(local_vips), Some(table)) = (&self.local_vips, self.table.as_mut().filter(|_| !clear)) {
-            let (mut want, mut gone) = (self.monitor.table(), BTreeSet::new());
-            adapt_to_drains(&self.monitor, &mut want);
-            local_vips.restrict(&mut want, &mut gone);
-            local_vips.prepare_shutdown(&mut want);
-            table.apply(want, &gone, clock::now());
+        if self.local_vips.is_some() && !clear {
+            let desired = self.monitor.table();
+            let host = HostState { is_stopping: true, ..self.host_state(&desired) };
+            let wanted = WantedTable::build(&self.monitor, desired, BTreeSet::new(), &host);
+            self.write_table(wanted, clock::now());
         }
         let config = self.monitor.config();
         if let Some(table) = self.table.as_mut().filter(|_| clear) {

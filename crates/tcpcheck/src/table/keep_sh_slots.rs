@@ -1,21 +1,36 @@
 //! Keeps the clients of other servers in place while a server of an `sh` service is drained.
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 
 use lvs_core::addr::Endpoint;
 use lvs_core::draining::sh_weights;
 use lvs_core::ipvs::scheduler::Hashing;
 use lvs_core::ipvs::table::{Server, ServiceEntry, ServiceKey, Table};
-use lvs_core::sys::netlink::ipvs::Client;
 
+use super::host_state::HostState;
 use crate::config::entry_endpoint;
 use crate::monitor::Monitor;
 
 /// Adjusts the weights of the `sh` services in `want` that have drained servers, so that the clients of the other
-/// servers do not move. The hash slots depend on the kernel's order of the servers, which is read for these services
-/// only.
-pub(crate) fn keep_sh_slots(monitor: &Monitor, want: &mut Table) {
-    let order = monitor.order();
+/// servers do not move. The hash slots depend on the kernel's order of the servers.
+pub(super) fn keep_sh_slots(monitor: &Monitor, want: &mut Table, host: &HostState<'_>) {
+    for (key, drained) in drained_sh_services(monitor, want) {
+        if let (Some(entry), Some(listed)) = (want.services.get_mut(&key), host.server_lists.get(&key)) {
+            adjust(entry, listed, &drained, |endpoint| monitor.order().position(key, endpoint));
+        }
+    }
+}
+
+/// Returns the `sh` services in `want` that have drained servers, each with the normal weights of those servers.
+pub(super) fn drained_sh_services(
+    monitor: &Monitor,
+    want: &Table,
+) -> BTreeMap<ServiceKey, HashMap<Endpoint, u32>> {
+    let mut found = BTreeMap::new();
+    // Every write comes here, and usually no server is drained.
+    if monitor.drains().entries().next().is_none() {
+        return found;
+    }
     for service in monitor.services() {
         let servers = service.servers().map(|(_, config, server)| (config, server.health()));
         let drained: Vec<_> = servers.filter(|(_, h)| h.drained && !h.removed).collect();
@@ -24,24 +39,14 @@ pub(crate) fn keep_sh_slots(monitor: &Monitor, want: &mut Table) {
             continue;
         }
         for key in service.keys() {
-            let entry = want.services.get_mut(key);
-            let Some(entry) = entry.filter(|e| e.service.hashing() == Some(Hashing::Plain)) else { continue };
-            let weights =
-                drained.iter().map(|(s, h)| (entry_endpoint(s, key), h.weight.unwrap_or(*s.weight)));
-            match kernel_order(key) {
-                Ok(listed) => adjust(entry, &listed, &weights.collect(), |e| order.position(*key, e)),
-                Err(e) => log::error!(
-                    "{key}: cannot read the order of its servers, so a drain may move clients: {e}"
-                ),
+            if want.services.get(key).is_some_and(|entry| entry.service.hashing() == Some(Hashing::Plain)) {
+                let weights =
+                    drained.iter().map(|(s, h)| (entry_endpoint(s, key), h.weight.unwrap_or(*s.weight)));
+                found.insert(*key, weights.collect());
             }
         }
     }
-}
-
-pub(super) fn kernel_order(key: &ServiceKey) -> anyhow::Result<Vec<(Endpoint, Server)>> {
-    let mut servers = Vec::new();
-    Client::open()?.servers(key, |state| servers.push((state.endpoint, state.server)))?;
-    Ok(servers)
+    found
 }
 
 /// Adjusts one `sh` service so that its undrained servers keep their hash slots. `listed` has the servers in the

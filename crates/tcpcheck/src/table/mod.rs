@@ -1,23 +1,20 @@
 //! The kernel's IPVS table, as managed with `--ipvs`.
 //!
-//! `resync` writes and resyncs it, [`reconcile`] computes the operations, and [`debounce`] batches them. [`state_file`]
-//! preserves state across restarts, and [`backup_only`] disables forwarding until vrrpd is master.
+//! `wanted` builds it from the monitor and the `host_state`. `resync` writes and resyncs it, [`reconcile`] computes the
+//! operations, and [`debounce`] batches them. [`state_file`] preserves state across restarts, and [`backup_only`] disables
+//! forwarding until vrrpd is master.
 
 pub(crate) mod backup_only;
 pub(crate) mod debounce;
+mod host_state;
 pub(crate) mod keep_connections;
 mod keep_sh_slots;
+mod read_host_state;
 pub(crate) mod reconcile;
 mod resync;
 pub(crate) mod state_file;
+mod wanted;
 
-use lvs_core::ipvs::table::Table;
+pub(crate) use host_state::HostState;
 pub(crate) use resync::KernelTable;
-
-use crate::monitor::Monitor;
-
-/// Makes the adjustments for drained servers that depend on the kernel's current table.
-pub(crate) fn adapt_to_drains(monitor: &Monitor, want: &mut Table) {
-    keep_connections::keep_connections(monitor, want);
-    keep_sh_slots::keep_sh_slots(monitor, want);
-}
+pub(crate) use wanted::WantedTable;

@@ -93,15 +93,13 @@ impl KernelTable {
         }
     }
 
-    /// Sets the configured weights of the servers that have weight 0, so that later writes produce the same `mh` table
-    /// as on other directors.
-    pub(crate) fn set_idle_weights(&mut self, idle_weights: IdleWeights) {
-        self.reconciler.set_idle_weights(idle_weights);
-    }
-
-    /// Sets the order in which later writes add servers.
-    pub(crate) fn set_order(&mut self, order: &Arc<ServerOrder>) {
+    /// Sets the order in which later writes add servers. With `idle_weights`, they produce the same `mh` table as on other
+    /// directors instead.
+    pub(crate) fn set_order(&mut self, order: &Arc<ServerOrder>, idle_weights: Option<IdleWeights>) {
         self.reconciler.order = Arc::clone(order);
+        if let Some(idle_weights) = idle_weights {
+            self.reconciler.set_idle_weights(idle_weights);
+        }
     }
 
     /// Returns true if the kernel had this service at the last read or write.
