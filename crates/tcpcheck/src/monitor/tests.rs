@@ -8,6 +8,7 @@ mod dynamic_weight;
 mod last_server;
 mod marking;
 mod metrics;
+pub(crate) mod random_steps;
 mod reload;
 mod restart;
 mod slow_start;

@@ -1,82 +1,17 @@
 //! A property test: every change that affects a virtual server marks it for the next table update.
 
 use lvs_core::compatibility::Compatibility;
-use lvs_protocol::tcpcheck::{DrainMode, rule_line};
 use proptest::prelude::*;
 use proptest::sample::select;
 use proptest::test_runner::RngSeed;
 
+use super::random_steps::{Step, any_step, file};
 use super::*;
-
-#[derive(Clone, Debug)]
-enum Step {
-    Outcome(u32, Outcome),
-    Probe(u32, Option<Reason>),
-    Drain(u8, Option<DrainMode>),
-    Edit(String),
-    Reload(String),
-    Wait,
-}
-
-/// Generates up to three virtual servers, which share some of their checks.
-fn file() -> impl Strategy<Value = String> {
-    let more = select(&[
-        "",
-        "alpha",
-        "alpha \n lb_algo mh",
-        "inhibit_on_failure",
-        "persistence_timeout 60",
-        "sorry_server 10.0.0.9 80",
-        "quorum 3 \n hysteresis 1 \n sorry_server 10.0.0.9 80",
-    ]);
-    let real = prop::collection::btree_map(1..=4, 0..4, 1..=4);
-    prop::collection::btree_map(80..83, (more, real), 1..=3).prop_map(|services| {
-        let mut text = String::new();
-        for (port, (more, real)) in services {
-            let block = |(host, weight)| server(&format!("10.0.0.{host} 80"), &format!("weight {weight}"));
-            let blocks: Vec<_> = real.into_iter().map(block).collect();
-            text += &service(&format!("10.0.0.100 {port}"), more, &blocks);
-        }
-        text
-    })
-}
-
-fn any_step() -> impl Strategy<Value = Step> {
-    let weighted = Outcome::Pass { latency: Duration::ZERO, weight: Some(RequestedWeight::Is(5)) };
-    let outcome = select(vec![pass(), weighted, fail(), fail(), fail()]);
-    let reason = select(vec![None, Some(Reason::Refused), Some(Reason::Unknown)]);
-    let mode = select(&[None, Some(DrainMode::Graceful), Some(DrainMode::Now)]);
-    let edit = "-E -t 10\\.0\\.0\\.100:80 -s (rr|sh)|-[ae] -t 10\\.0\\.0\\.100:8[01] -r 10\\.0\\.0\\.[1-5] -w [0-2]|\
-                -d -t 10\\.0\\.0\\.100:80 -r 10\\.0\\.0\\.[1-5]:80";
-    prop_oneof![
-        10 => (0..6u32, outcome).prop_map(|(check, outcome)| Step::Outcome(check, outcome)),
-        2 => (0..6u32, reason).prop_map(|(check, reason)| Step::Probe(check, reason)),
-        2 => (1..=4u8, mode).prop_map(|(host, mode)| Step::Drain(host, mode)),
-        3 => edit.prop_map(Step::Edit),
-        1 => file().prop_map(Step::Reload),
-        1 => Just(Step::Wait),
-    ]
-}
 
 fn play(fixture: &mut Fixture, step: Step) {
     fixture.now = fixture.now + Duration::from_secs(1);
-    let (monitor, now) = (&mut fixture.monitor, fixture.now);
-    match step {
-        Step::Outcome(check, outcome) => drop(monitor.observe(check, outcome, now)),
-        Step::Probe(check, reason) => monitor.set_suspicion(check, reason),
-        Step::Drain(host, mode) => {
-            let server = format!("10.0.0.{host}").parse().unwrap();
-            let drains = mode.map(|mode| monitor.drains().clone().with(server, mode));
-            monitor.set_drains(drains.unwrap_or_default(), now);
-            monitor.replace_manual_edits(server);
-        }
-        Step::Edit(line) => drop(monitor.record_manual_edit(&rule_line(&line).unwrap())),
-        Step::Reload(text) => {
-            monitor.reload(NextConfig::new(&monitor.current(), config(&text)), 2, now);
-            monitor.defer_new_mh_services(|key| !fixture.table.services.contains_key(key), now);
-        }
-        Step::Wait => monitor.tick(now),
-    }
+    let unused = |key: &ServiceKey| !fixture.table.services.contains_key(key);
+    random_steps::play(&mut fixture.monitor, step, unused, fixture.now);
 }
 
 proptest! {
