@@ -29,6 +29,11 @@ const ARRIVAL_PERIOD: Duration = Duration::from_secs(1);
 const DEPARTURE_PERIOD: Duration = Duration::from_millis(400);
 
 impl LocalVips {
+    /// Creates the state of a node with the addresses `own`, of which `held` are on interfaces that use ARP.
+    pub(crate) fn new(own: BTreeSet<IpAddr>, held: BTreeSet<IpAddr>) -> Self {
+        Self { own, held, moving: BTreeMap::new() }
+    }
+
     /// Reads the current addresses from the kernel.
     pub(crate) fn read() -> anyhow::Result<Self> {
         let mut rtnl = Rtnl::open()?;
@@ -36,7 +41,7 @@ impl LocalVips {
         let all = rtnl.addresses()?;
         let uses_arp = |link: u32| links.iter().any(|l| l.index == link && l.arp);
         let held = all.iter().filter(|a| uses_arp(a.link)).map(|a| a.prefix.addr).collect();
-        Ok(Self { own: all.iter().map(|a| a.prefix.addr).collect(), held, moving: BTreeMap::new() })
+        Ok(Self::new(all.iter().map(|a| a.prefix.addr).collect(), held))
     }
 
     /// Applies newly read addresses. Returns true if they changed.
@@ -145,7 +150,7 @@ mod tests {
     /// Returns the addresses of node .1, which holds VIP .101 and has VIP .102 only on `lo`.
     fn local_vips() -> LocalVips {
         let set = |last: &[u8]| last.iter().map(|n| IpAddr::from([10, 0, 0, *n])).collect();
-        LocalVips { own: set(&[1, 101, 102]), held: set(&[1, 101]), moving: BTreeMap::new() }
+        LocalVips::new(set(&[1, 101, 102]), set(&[1, 101]))
     }
 
     #[test]

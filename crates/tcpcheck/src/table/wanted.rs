@@ -41,3 +41,6 @@ impl WantedTable {
         Self { services, gone, idle_weights }
     }
 }
+
+#[cfg(test)]
+mod tests;

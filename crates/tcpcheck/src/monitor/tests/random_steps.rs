@@ -12,6 +12,7 @@ pub(crate) enum Step {
     Outcome(u32, Outcome),
     Probe(u32, Option<Reason>),
     Drain(u8, Option<DrainMode>),
+    Roll(u8),
     Edit(String),
     Reload(String),
     Wait,
@@ -23,6 +24,9 @@ pub(crate) fn file() -> impl Strategy<Value = String> {
         "",
         "alpha",
         "alpha \n lb_algo mh",
+        "lb_algo sh",
+        "lb_algo sh \n persistence_timeout 60",
+        "lb_algo sh \n inhibit_on_failure \n sorry_server 10.0.0.1 80",
         "inhibit_on_failure",
         "persistence_timeout 60",
         "sorry_server 10.0.0.9 80",
@@ -33,7 +37,11 @@ pub(crate) fn file() -> impl Strategy<Value = String> {
         let mut text = String::new();
         for (port, (more, real)) in services {
             let block = |(host, weight)| server(&format!("10.0.0.{host} 80"), &format!("weight {weight}"));
-            let blocks: Vec<_> = real.into_iter().map(block).collect();
+            let mut blocks: Vec<_> = real.into_iter().map(block).collect();
+            // The `keepalived` command adds servers in the order of the file.
+            if port == 81 {
+                blocks.reverse();
+            }
             text += &service(&format!("10.0.0.100 {port}"), more, &blocks);
         }
         text
@@ -51,6 +59,7 @@ pub(crate) fn any_step() -> impl Strategy<Value = Step> {
         10 => (0..6u32, outcome).prop_map(|(check, outcome)| Step::Outcome(check, outcome)),
         2 => (0..6u32, reason).prop_map(|(check, reason)| Step::Probe(check, reason)),
         2 => (1..=4u8, mode).prop_map(|(host, mode)| Step::Drain(host, mode)),
+        1 => (1..=4u8).prop_map(Step::Roll),
         3 => edit.prop_map(Step::Edit),
         1 => file().prop_map(Step::Reload),
         1 => Just(Step::Wait),
@@ -67,6 +76,11 @@ pub(crate) fn play(monitor: &mut Monitor, step: Step, unused: impl Fn(&ServiceKe
             let drains = mode.map(|mode| monitor.drains().clone().with(server, mode));
             monitor.set_drains(drains.unwrap_or_default(), now);
             monitor.replace_manual_edits(server);
+        }
+        Step::Roll(host) => {
+            let mut drains = monitor.drains().clone();
+            drains.add_for_roll(format!("10.0.0.{host}").parse().unwrap());
+            monitor.set_drains(drains, now);
         }
         Step::Edit(line) => drop(monitor.record_manual_edit(&rule_line(&line).unwrap())),
         Step::Reload(text) => {

@@ -1,0 +1,188 @@
+//! Tests of the whole path from the monitor to an in-memory kernel.
+
+use std::cell::RefCell;
+use std::net::IpAddr;
+use std::rc::Rc;
+use std::sync::Arc;
+use std::time::Duration;
+
+use lvs_core::addr::Endpoint;
+use lvs_core::ipvs::fake::Fake;
+use lvs_core::ipvs::plan::Op;
+use lvs_core::ipvs::table::Server;
+use lvs_core::ipvs::{Ipvs, IpvsError};
+use lvs_core::time::Time;
+use lvs_protocol::tcpcheck::DrainMode;
+
+use super::*;
+use crate::checks::outcome::{Outcome, Reason};
+use crate::config::options::Options;
+use crate::monitor::SavedState;
+use crate::monitor::tests::config;
+use crate::monitor::tests::random_steps::{self, Step};
+use crate::scale_out::by_vip::LocalVips;
+use crate::table::read_host_state::services_to_list;
+use crate::table::reconcile::Reconciler;
+
+/// An in-memory kernel that a test can read while a reconciler writes it.
+#[derive(Clone, Default)]
+struct Kernel(Rc<RefCell<Fake>>);
+
+impl Ipvs for Kernel {
+    fn read(&mut self) -> Result<Table, IpvsError> {
+        self.0.borrow_mut().read()
+    }
+
+    fn apply(&mut self, ops: &[Op]) -> Vec<Result<(), IpvsError>> {
+        self.0.borrow_mut().apply(ops)
+    }
+}
+
+impl Kernel {
+    /// Lists the servers of a service as Linux does, newest first.
+    fn list(&self, key: ServiceKey) -> Vec<(Endpoint, Server)> {
+        let fake = self.0.borrow();
+        let mut unlisted =
+            fake.table.services.get(&key).map(|entry| entry.servers.clone()).unwrap_or_default();
+        let mut listed = Vec::new();
+        for op in fake.log.iter().rev() {
+            match op {
+                Op::AddServer(service, endpoint, _) if *service == key => {
+                    listed.extend(unlisted.remove_entry(endpoint));
+                }
+                _ => {}
+            }
+        }
+        listed
+    }
+}
+
+/// How a director shares its VIP with others.
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum Mode {
+    Alone,
+    Announce,
+    /// The director is also real server 10.0.0.2.
+    ByVip,
+}
+
+/// The parts of the daemon that decide and write the table.
+struct Director {
+    monitor: Monitor,
+    mode: Mode,
+    moves_persistent_clients: bool,
+    local_vips: LocalVips,
+    kernel: Kernel,
+    reconciler: Reconciler<Kernel>,
+    now: Time,
+}
+
+fn local_vips(holds_vip: bool) -> LocalVips {
+    let [own, vip] = [2, 100].map(|last| IpAddr::from([10, 0, 0, last]));
+    LocalVips::new([own, vip].into(), if holds_vip { [own, vip].into() } else { [own].into() })
+}
+
+impl Director {
+    fn start(text: &str, options: Options, mode: Mode) -> Self {
+        let (empty, now, kernel) = (Table::default(), Time::ZERO, Kernel::default());
+        let (mut monitor, _) = Monitor::start(config(text), options, SavedState::default(), &empty, 1, now);
+        monitor.defer_new_mh_services(|_| mode == Mode::Announce, now);
+        let reconciler = Reconciler::new(kernel.clone(), empty);
+        let local_vips = local_vips(true);
+        let mut director =
+            Self { monitor, mode, moves_persistent_clients: false, local_vips, kernel, reconciler, now };
+        director.write_changes();
+        director
+    }
+
+    /// Builds the wanted table, and prepares the reconciler for it.
+    fn build(&mut self, desired: Table, gone: BTreeSet<ServiceKey>) -> (Table, BTreeSet<ServiceKey>) {
+        let keys = services_to_list(&self.monitor, &desired);
+        let host = HostState {
+            server_lists: keys.into_iter().map(|key| (key, self.kernel.list(key))).collect(),
+            moves_persistent_clients: self.moves_persistent_clients,
+            local_vips: (self.mode == Mode::ByVip).then_some(&self.local_vips),
+            is_announcing: self.mode == Mode::Announce,
+            is_stopping: false,
+        };
+        let wanted = WantedTable::build(&self.monitor, desired, gone, &host);
+        self.reconciler.order = Arc::clone(self.monitor.order());
+        if let Some(idle_weights) = wanted.idle_weights {
+            self.reconciler.set_idle_weights(idle_weights);
+        }
+        (wanted.services, wanted.gone)
+    }
+
+    fn write(&mut self, desired: Table, gone: BTreeSet<ServiceKey>) {
+        let (want, gone) = self.build(desired, gone);
+        let (_, refused) = self.reconciler.apply(want, &gone);
+        assert!(refused.is_empty(), "{refused:?}");
+    }
+
+    fn write_changes(&mut self) {
+        if let Some((desired, gone)) = self.monitor.settle() {
+            self.write(desired, gone);
+        }
+    }
+
+    /// Plays a step a second after the previous one, and writes the table. The VIP arrives or leaves if `holds_vip` says so.
+    fn play(&mut self, step: Step, holds_vip: Option<bool>) {
+        self.now = self.now + Duration::from_secs(1);
+        // Directors that share a VIP adopt no manual edits.
+        if self.mode == Mode::Alone || !matches!(step, Step::Edit(_)) {
+            let unused = |key: &ServiceKey| self.mode == Mode::Announce && !self.reconciler.has(key);
+            random_steps::play(&mut self.monitor, step, unused, self.now);
+        }
+        self.write_changes();
+        let has_settled = self.local_vips.tick(self.now);
+        let has_moved = holds_vip.is_some_and(|holds| self.local_vips.update(local_vips(holds), self.now));
+        if self.mode == Mode::ByVip && (has_settled || has_moved) {
+            self.write(self.monitor.table(), BTreeSet::new());
+        }
+    }
+
+    /// Returns the weights of the only service, in address order.
+    fn weights(&self) -> Vec<u32> {
+        let fake = self.kernel.0.borrow();
+        fake.table.services.values().flat_map(|entry| entry.servers.values()).map(|s| s.weight).collect()
+    }
+}
+
+/// Returns a virtual server with three real servers of weight 10. Only the first has a check.
+fn three_servers(lines: &str) -> String {
+    let server = |last, check| format!("real_server 10.0.0.{last} 80 {{\nweight 10\n{check}\n}}\n");
+    let servers = [server(1, "TCP_CHECK {\nretry 0\n}"), server(2, ""), server(3, "")].concat();
+    format!("virtual_server 10.0.0.100 80 {{\nlb_kind DR\nprotocol TCP\n{lines}\n{servers}}}\n")
+}
+
+#[test]
+fn failed_server_of_a_roll_stays_unless_that_strands_its_clients() {
+    for (lines, moves_persistent_clients, weights) in [
+        ("", false, &[0, 10, 10][..]),
+        ("protocol UDP", true, &[10, 10]),
+        ("persistence_timeout 60", false, &[10, 10]),
+        ("persistence_timeout 60", true, &[0, 10, 10]),
+    ] {
+        let mut director = Director::start(&three_servers(lines), Options::default(), Mode::Alone);
+        director.moves_persistent_clients = moves_persistent_clients;
+        director.play(Step::Roll(1), None);
+        director.play(Step::Outcome(0, Outcome::Fail(Reason::Refused)), None);
+        assert_eq!(director.weights(), weights, "{lines}, {moves_persistent_clients}");
+    }
+}
+
+#[test]
+fn ordinary_write_lists_no_service() {
+    for (lines, step, count) in [
+        ("lb_algo sh", Step::Outcome(0, Outcome::Fail(Reason::Refused)), 0),
+        ("lb_algo rr", Step::Drain(1, Some(DrainMode::Graceful)), 0),
+        ("lb_algo rr", Step::Roll(1), 0),
+        ("lb_algo sh", Step::Drain(1, Some(DrainMode::Graceful)), 1),
+    ] {
+        let mut director = Director::start(&three_servers(lines), Options::default(), Mode::Alone);
+        director.play(step.clone(), None);
+        let monitor = &director.monitor;
+        assert_eq!(services_to_list(monitor, &monitor.table()).len(), count, "{lines}, {step:?}");
+        assert!(services_to_list(monitor, &Table::default()).is_empty(), "the service is not being written");
+    }
+}
