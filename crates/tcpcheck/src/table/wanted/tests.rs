@@ -172,6 +172,15 @@ fn failed_server_of_a_roll_stays_unless_that_strands_its_clients() {
 }
 
 #[test]
+fn failed_server_leaves_when_a_drain_replaces_its_roll() {
+    let mut director = Director::start(&three_servers(""), Options::default(), Mode::Alone);
+    director.play(Step::Roll(1), None);
+    director.play(Step::Outcome(0, Outcome::Fail(Reason::Refused)), None);
+    director.play(Step::Drain(1, Some(DrainMode::Graceful)), None);
+    assert_eq!(director.weights(), [10, 10]);
+}
+
+#[test]
 fn ordinary_write_lists_no_service() {
     for (lines, step, count) in [
         ("lb_algo sh", Step::Outcome(0, Outcome::Fail(Reason::Refused)), 0),
