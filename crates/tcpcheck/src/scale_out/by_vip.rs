@@ -80,6 +80,12 @@ impl LocalVips {
         self.own.contains(&server.addr)
     }
 
+    /// Returns true if [`Self::restrict`] leaves a real server in a service.
+    pub(crate) fn admits(&self, key: &ServiceKey, server: &Endpoint) -> bool {
+        let ServiceKey::Addr { vip, .. } = key else { return true };
+        self.has(vip) || self.moving.contains_key(&vip.addr) || self.is_own(server)
+    }
+
     /// Removes remote real servers from the services whose VIPs this node does not hold.
     ///
     /// A service left without servers is removed, because it would reject packets that the local stack can serve. While a VIP
@@ -92,7 +98,7 @@ impl LocalVips {
                 (true, true) => prefer(entry, |server| self.is_own(server)),
                 (true, false) => prefer(entry, |server| !self.is_own(server)),
                 (false, true) => {}
-                (false, false) => entry.servers.retain(|server, _| self.is_own(server)),
+                (false, false) => entry.servers.retain(|server, _| self.admits(key, server)),
             }
             if entry.servers.is_empty() && !self.has(vip) {
                 gone.insert(*key);

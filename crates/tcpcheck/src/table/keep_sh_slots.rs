@@ -15,9 +15,14 @@ use crate::monitor::Monitor;
 /// servers do not move. The hash slots depend on the kernel's order of the servers.
 pub(super) fn keep_sh_slots(monitor: &Monitor, want: &mut Table, host: &HostState<'_>) {
     for (key, drained) in drained_sh_services(monitor, want) {
-        if let (Some(entry), Some(listed)) = (want.services.get_mut(&key), host.server_lists.get(&key)) {
-            adjust(entry, listed, &drained, |endpoint| monitor.order().position(key, endpoint));
-        }
+        let (Some(entry), Some(listed)) = (want.services.get_mut(&key), host.server_lists.get(&key)) else {
+            continue;
+        };
+        // With `--announce`, servers are always added in address order.
+        let position =
+            |endpoint| if host.is_announcing { None } else { monitor.order().position(key, endpoint) };
+        let has_slots = |endpoint: &Endpoint| host.local_vips.is_none_or(|vips| vips.admits(&key, endpoint));
+        adjust(entry, listed, &drained, position, has_slots);
     }
 }
 
@@ -50,12 +55,14 @@ pub(super) fn drained_sh_services(
 }
 
 /// Adjusts one `sh` service so that its undrained servers keep their hash slots. `listed` has the servers in the
-/// kernel's order, and `drained` has the normal weights of the drained ones.
+/// kernel's order, and `drained` has the normal weights of the drained ones. `has_slots` is false for the servers that
+/// `--by-vip` keeps out of the kernel.
 fn adjust(
     entry: &mut ServiceEntry,
     listed: &[(Endpoint, Server)],
     drained: &HashMap<Endpoint, u32>,
     position: impl Fn(Endpoint) -> Option<usize>,
+    has_slots: impl Fn(&Endpoint) -> bool,
 ) {
     // A drained server usually goes down for its maintenance, and removing it would shift all slots. With persistence it is
     // removed anyway, to release the clients that are bound to it.
@@ -69,7 +76,7 @@ fn adjust(
         entry.servers.keys().filter(|new| listed.iter().all(|(e, _)| e != *new)).collect();
     added.sort_by_key(|endpoint| position(**endpoint));
     let staying = listed.iter().map(|(endpoint, _)| endpoint).filter(|e| entry.servers.contains_key(e));
-    let order: Vec<Endpoint> = added.into_iter().rev().chain(staying).copied().collect();
+    let order: Vec<Endpoint> = added.into_iter().rev().chain(staying).copied().filter(has_slots).collect();
     let usual =
         |e: &Endpoint| drained.get(e).map_or((entry.servers[e].weight, false), |weight| (*weight, true));
     let weights = sh_weights(&order.iter().map(usual).collect::<Vec<_>>());
@@ -94,7 +101,7 @@ mod tests {
         let service = Service { persistence, ..Service::new("sh", Family::Inet) };
         let mut entry = ServiceEntry { service, servers: wanted.iter().map(server).collect() };
         let listed: Vec<_> = listed.iter().map(|last| server(&(*last, 10))).collect();
-        adjust(&mut entry, &listed, &[(server(&(1, 0)).0, 10)].into(), |_| None);
+        adjust(&mut entry, &listed, &[(server(&(1, 0)).0, 10)].into(), |_| None, |_| true);
         entry.servers.values().map(|server| server.weight).collect()
     }
 

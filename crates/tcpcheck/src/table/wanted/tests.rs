@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use lvs_core::addr::Endpoint;
+use lvs_core::compatibility::Compatibility;
 use lvs_core::ipvs::fake::Fake;
 use lvs_core::ipvs::plan::Op;
 use lvs_core::ipvs::table::Server;
@@ -141,6 +142,14 @@ impl Director {
         }
     }
 
+    /// Returns the operations of a resync.
+    fn resync(&mut self) -> Vec<Op> {
+        let (want, gone) = self.build(self.monitor.table(), BTreeSet::new());
+        let (done, refused) = self.reconciler.resync(&want, &gone, &mut |_| None).unwrap();
+        assert!(refused.is_empty() && !self.reconciler.is_decision_deferred(), "{refused:?}");
+        done
+    }
+
     /// Returns the weights of the only service, in address order.
     fn weights(&self) -> Vec<u32> {
         let fake = self.kernel.0.borrow();
@@ -178,6 +187,28 @@ fn failed_server_leaves_when_a_drain_replaces_its_roll() {
     director.play(Step::Outcome(0, Outcome::Fail(Reason::Refused)), None);
     director.play(Step::Drain(1, Some(DrainMode::Graceful)), None);
     assert_eq!(director.weights(), [10, 10]);
+}
+
+#[test]
+fn server_that_by_vip_omits_lends_no_sh_slots() {
+    let mut director = Director::start(&three_servers("lb_algo sh"), Options::default(), Mode::ByVip);
+    director.play(Step::Drain(1, Some(DrainMode::Graceful)), None);
+    assert_eq!(director.weights(), [0, 19, 10]);
+    director.play(Step::Wait, Some(false));
+    director.play(Step::Wait, None);
+    assert_eq!((director.weights(), director.resync()), (vec![10], vec![]));
+}
+
+#[test]
+fn sh_slots_follow_the_order_in_which_servers_are_added() {
+    let text = three_servers("lb_algo sh").replace("10.0.0.2 80", "10.0.0.4 80");
+    let options = Options { compatibility: Compatibility::Keepalived, ..Options::default() };
+    for (mode, weights) in [(Mode::Alone, [0, 10, 19]), (Mode::Announce, [0, 19, 10])] {
+        let mut director = Director::start(&text.replace("10.0.0.100", "10.0.0.200"), options, mode);
+        director.play(Step::Drain(1, Some(DrainMode::Graceful)), None);
+        director.play(Step::Reload(text.clone()), None);
+        assert_eq!((director.weights(), director.resync()), (weights.to_vec(), vec![]), "{mode:?}");
+    }
 }
 
 #[test]
