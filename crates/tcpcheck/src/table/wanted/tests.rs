@@ -14,13 +14,18 @@ use lvs_core::ipvs::table::Server;
 use lvs_core::ipvs::{Ipvs, IpvsError};
 use lvs_core::time::Time;
 use lvs_protocol::tcpcheck::DrainMode;
+use proptest::prelude::*;
+use proptest::sample::select;
+use proptest::test_runner::RngSeed;
 
 use super::*;
 use crate::checks::outcome::{Outcome, Reason};
+use crate::config::build_checks::servers;
+use crate::config::entry_endpoint;
 use crate::config::options::Options;
 use crate::monitor::SavedState;
 use crate::monitor::tests::config;
-use crate::monitor::tests::random_steps::{self, Step};
+use crate::monitor::tests::random_steps::{self, Step, any_step, file};
 use crate::scale_out::by_vip::LocalVips;
 use crate::table::read_host_state::services_to_list;
 use crate::table::reconcile::Reconciler;
@@ -150,6 +155,23 @@ impl Director {
         done
     }
 
+    /// Returns the kernel's entries of the drained servers that have a weight.
+    fn drained_with_weight(&self) -> Vec<(ServiceKey, Endpoint)> {
+        let mut found = Vec::new();
+        for (id, _, server) in servers(self.monitor.config()) {
+            if !self.monitor.drains().contains(*server.endpoint) {
+                continue;
+            }
+            for key in self.monitor.services()[id.vs as usize].keys() {
+                let endpoint = entry_endpoint(server, key);
+                if self.kernel.list(*key).iter().any(|(e, entry)| *e == endpoint && entry.weight > 0) {
+                    found.push((*key, endpoint));
+                }
+            }
+        }
+        found
+    }
+
     /// Returns the weights of the only service, in address order.
     fn weights(&self) -> Vec<u32> {
         let fake = self.kernel.0.borrow();
@@ -224,5 +246,31 @@ fn ordinary_write_lists_no_service() {
         let monitor = &director.monitor;
         assert_eq!(services_to_list(monitor, &monitor.table()).len(), count, "{lines}, {step:?}");
         assert!(services_to_list(monitor, &Table::default()).is_empty(), "the service is not being written");
+    }
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), failure_persistence: None, ..Default::default() })]
+
+    #[test]
+    fn drained_servers_have_no_weight_and_a_resync_changes_nothing(
+        text in file(),
+        steps in prop::collection::vec((any_step(), prop::option::weighted(0.1, any::<bool>())), 1..60),
+        mode in select(&[Mode::Alone, Mode::Announce, Mode::ByVip]),
+        moves_persistent_clients in any::<bool>(),
+        brake_percent in prop::option::of(Just(25)),
+        keeps_last_server in any::<bool>(),
+        slow_start in prop::option::of(Just(Duration::from_secs(10))),
+        compatibility in select(vec![Compatibility::default(), Compatibility::Keepalived]),
+    ) {
+        let options = Options { brake_percent, keeps_last_server, slow_start, compatibility, ..Options::default() };
+        let mut director = Director::start(&text, options, mode);
+        director.moves_persistent_clients = moves_persistent_clients;
+        prop_assert_eq!(director.resync(), []);
+        for (step, holds_vip) in steps {
+            director.play(step, holds_vip);
+            prop_assert_eq!(director.drained_with_weight(), []);
+            prop_assert_eq!(director.resync(), []);
+        }
     }
 }
