@@ -8,7 +8,7 @@ use crate::control::client::{SocketArgs, StatusArgs};
 use crate::control::drain_commands::{DrainArgs, ResumeArgs};
 use crate::daemon::args::WatchArgs;
 use crate::explain::ExplainArgs;
-use crate::once::OnceArgs;
+use crate::once::args::OnceArgs;
 use crate::roll::RollArgs;
 
 /// Health-check real servers and update the IPVS table

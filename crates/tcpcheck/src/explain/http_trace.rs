@@ -13,7 +13,7 @@ use lvs_core::time::Time;
 use crate::checks::http::fetch::Fetch;
 use crate::checks::http::{HttpCheck, Page, Response};
 use crate::checks::outcome::{Outcome, Progress, Reason};
-use crate::explain::Reporter;
+use crate::explain::report::Reporter;
 
 /// How long to keep waiting after the check's timeout, to distinguish a slow server from one that never responds.
 const EXTRA_TIME: Duration = Duration::from_secs(20);

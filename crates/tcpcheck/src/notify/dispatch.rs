@@ -1,30 +1,28 @@
 //! Delivers each event to standard output, notify scripts, FIFOs and email, without blocking the checks.
 
-use std::collections::{BTreeSet, HashSet};
+use std::collections::BTreeSet;
 use std::io;
 use std::os::fd::{AsFd, BorrowedFd};
 use std::sync::Arc;
-use std::time::Duration;
 
-use lvs_core::addr::Endpoint;
 use lvs_core::conf::Config;
-use lvs_core::conf::model::{Command, VirtualServer};
-use lvs_core::desired::ServiceHealth;
+use lvs_core::conf::model::Command;
 use lvs_core::ipvs::table::{ServiceKey, Table};
 use lvs_core::runtime::daemon::line_queue::SendError;
-use lvs_core::runtime::notify::mail::{Email, Mailer};
-use lvs_core::runtime::notify::{KEEPALIVED_EXIT_DELAY, NotifyPipes, NotifyScripts, NotifyStatus};
+use lvs_core::runtime::notify::KEEPALIVED_EXIT_DELAY;
+use lvs_core::runtime::notify::mail::Mailer;
+use lvs_core::runtime::notify::{NotifyPipes, NotifyScripts, NotifyStatus};
 use lvs_core::sys::clock;
 use lvs_core::sys::poll::{Interest, Poll};
 use lvs_core::time::Time;
 use nix::sys::signal::Signal;
 
 use crate::allowed_scripts::{Programs, pipes};
-use crate::config::build_checks::ServerId;
-use crate::config::service_names::{self, name};
 use crate::monitor::MonitoredService;
-use crate::monitor::event::{Event, EventKind};
+use crate::monitor::event::Event;
 use crate::notify::events_output::EventOutput;
+use crate::notify::scripts::{self, MAX_CONCURRENT_SCRIPTS, SHUTDOWN_WAIT, ScriptCall};
+use crate::notify::{fifo, mail};
 
 /// All destinations for events.
 pub(crate) struct Notifications {
@@ -64,7 +62,7 @@ impl Notifications {
     pub(crate) fn configure(&mut self, config: &Config) {
         if self.manages_table {
             self.mailer.configure(&config.global);
-            let subjects = subjects(config);
+            let subjects = scripts::subjects(config);
             self.scripts.retain_failures(|subject| subjects.contains(subject));
             let reader = |command: &Command| self.programs.job(command);
             let wanted = pipes(config).map(|fifo| (fifo.clone(), fifo.script.as_ref().and_then(reader)));
@@ -96,7 +94,7 @@ impl Notifications {
         }
         if self.manages_table {
             self.notify_programs(config, event, now);
-            if let Some(mail) = mail(config, services, event) {
+            if let Some(mail) = mail::mail(config, services, event) {
                 self.mailer.send(mail);
             }
         }
@@ -104,10 +102,10 @@ impl Notifications {
 
     /// Writes an event to the FIFOs and runs its script.
     fn notify_programs(&mut self, config: &Config, event: &Event, now: Time) {
-        if let Some(line) = (!self.pipes.is_empty()).then(|| line(config, event)).flatten() {
+        if let Some(line) = (!self.pipes.is_empty()).then(|| fifo::line(config, event)).flatten() {
             self.pipes.write(&line);
         }
-        if let Some(call) = of_event(config, event) {
+        if let Some(call) = scripts::of_event(config, event) {
             self.run(call, now);
         }
     }
@@ -167,7 +165,7 @@ impl Notifications {
 
     /// Runs the down scripts and writes the FIFO lines that `omega` requests at shutdown.
     pub(crate) fn run_omega(&mut self, config: &Config, services: &[MonitoredService], now: Time) {
-        for event in events_at_stop(services) {
+        for event in scripts::events_at_stop(services) {
             self.notify_programs(config, &event, now);
         }
     }
@@ -200,137 +198,6 @@ impl Notifications {
             self.scripts.process_events(clock::now());
         }
         Ok(())
-    }
-}
-
-/// Returns the FIFO line for an event, or `None` if keepalived writes no line for it.
-fn line(config: &Config, event: &Event) -> Option<String> {
-    let vs = config.virtual_servers.get(event.vs as usize)?;
-    let (server, state) = match &event.kind {
-        EventKind::Up(_, endpoint) | EventKind::Found(_, endpoint) => (Some(endpoint), "UP"),
-        EventKind::Down(_, endpoint, _) | EventKind::Left(_, endpoint) => (Some(endpoint), "DOWN"),
-        EventKind::QuorumGained => (None, "UP"),
-        EventKind::QuorumLost(_) | EventKind::QuorumLeft => (None, "DOWN"),
-        _ => return None,
-    };
-    let service = service_names::service(vs);
-    Some(match server {
-        Some(endpoint) => format!("RS {} {service} {state}\n", service_names::server(config, vs, endpoint)),
-        None => format!("VS {service} {state}\n"),
-    })
-}
-
-// Selects the script for an event (`notify_up`, `notify_down`, `quorum_up`, `quorum_down`), and sets the limits for
-// running them.
-
-/// The limit of concurrent scripts. Each holds two descriptors, and a mass failure must not overload this host.
-const MAX_CONCURRENT_SCRIPTS: usize = 32;
-
-/// How long shutdown waits for queued scripts to start.
-const SHUTDOWN_WAIT: Duration = Duration::from_secs(3);
-
-/// A script that an event triggers.
-pub(super) struct ScriptCall<'a> {
-    /// The name of the virtual server or real server that the event is about, as the log shows it.
-    pub(super) subject: String,
-    pub(super) keyword: &'static str,
-    /// None if the configuration has no script for the event.
-    pub(super) command: Option<&'a Command>,
-}
-
-/// Names a virtual server, or a real server in it, as the log does.
-fn subject(service: &str, server: Option<Endpoint>) -> String {
-    server.map_or_else(|| service.to_owned(), |server| format!("{service}: real server {server}"))
-}
-
-/// Returns the log names of the virtual servers that have any notify script, and of all their real servers.
-fn subjects(config: &Config) -> HashSet<String> {
-    let mut subjects = HashSet::new();
-    for vs in config.virtual_servers.iter().filter(|vs| vs.notifiers().next().is_some()) {
-        let name = name(vs);
-        subjects.extend(vs.real_servers.iter().map(|server| subject(&name, Some(*server.endpoint))));
-        subjects.insert(name);
-    }
-    subjects
-}
-
-/// Returns the notify script call for an up, down or quorum event, or `None` for any other event.
-fn of_event<'a>(config: &'a Config, event: &Event) -> Option<ScriptCall<'a>> {
-    let vs = config.virtual_servers.get(event.vs as usize)?;
-    let server = |u: &ServerId| vs.real_servers.get(u.rs as usize);
-    let (server, keyword, command) = match &event.kind {
-        EventKind::Up(u, e) | EventKind::Found(u, e) => {
-            (Some(*e), "notify_up", server(u)?.notify_up.as_deref())
-        }
-        EventKind::Down(u, e, _) | EventKind::Left(u, e) => {
-            (Some(*e), "notify_down", server(u)?.notify_down.as_deref())
-        }
-        EventKind::QuorumGained => (None, "quorum_up", vs.quorum_up.as_ref()),
-        EventKind::QuorumLost(_) | EventKind::QuorumLeft => (None, "quorum_down", vs.quorum_down.as_ref()),
-        _ => return None,
-    };
-    Some(ScriptCall { subject: subject(&event.service, server), keyword, command })
-}
-
-/// Returns the events that `omega` reports at shutdown. As in keepalived, each server in service goes down, and then the
-/// quorum, even if that is already lost.
-fn events_at_stop(services: &[MonitoredService]) -> Vec<Event> {
-    let mut events = Vec::new();
-    for service in services.iter().filter(|service| *service.config().omega) {
-        let mut add = |kind| events.push(service.event(kind));
-        for (id, config, server) in service.servers() {
-            if server.health().up && !service.is_sorry_active() {
-                add(EventKind::Left(id, *config.endpoint));
-            }
-        }
-        add(EventKind::QuorumLeft);
-    }
-    events
-}
-
-/// Returns the email alert for an event, or `None` if none is configured for it.
-fn mail(config: &Config, services: &[MonitoredService], event: &Event) -> Option<Email> {
-    let service = services.get(event.vs as usize)?;
-    let vs = service.config();
-    match &event.kind {
-        EventKind::Up(id, _) => server_alert(config, vs, *id, "UP", "succeed on service"),
-        EventKind::Down(id, _, why) => {
-            server_alert(config, vs, *id, "DOWN", &format!("failed on service : {why}"))
-        }
-        EventKind::QuorumGained => quorum_alert(config, vs, &service.health(), true),
-        EventKind::QuorumLost(_) => quorum_alert(config, vs, &service.health(), false),
-        _ => None,
-    }
-}
-
-fn server_alert(config: &Config, vs: &VirtualServer, id: ServerId, state: &str, how: &str) -> Option<Email> {
-    let server = vs
-        .real_servers
-        .get(id.rs as usize)
-        .filter(|server| config.global.mail.alerts_on_server(server.mail))?;
-    let name = service_names::server(config, vs, &server.endpoint);
-    let subject = format!("Realserver {name} of virtual server {} - {state}", service_names::service(vs));
-    Some(Email { subject, body: format!("=> CHECK {how} <=") })
-}
-
-fn quorum_alert(config: &Config, vs: &VirtualServer, health: &ServiceHealth, up: bool) -> Option<Email> {
-    let state = if up { "UP" } else { "DOWN" };
-    let subject = format!("Virtualserver {} - {state}", service_names::service(vs));
-    config
-        .global
-        .mail
-        .alerts_on_quorum(vs.mail)
-        .then(|| Email { subject, body: quorum_summary(vs, health, up) })
-}
-
-/// Formats the quorum and the live weight as keepalived logs them. keepalived's emails wrongly use `<=` for a loss too.
-fn quorum_summary(vs: &VirtualServer, health: &ServiceHealth, up: bool) -> String {
-    let (quorum, hysteresis, live) =
-        (u64::from(*vs.quorum), u64::from(*vs.hysteresis), health.live_weight(vs));
-    if up {
-        format!("=> Gained quorum {quorum}+{hysteresis}={} <= {live} <=", quorum + hysteresis)
-    } else {
-        format!("=> Lost quorum {quorum}-{hysteresis}={} > {live} <=", quorum.saturating_sub(hysteresis))
     }
 }
 

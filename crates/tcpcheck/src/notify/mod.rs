@@ -2,5 +2,8 @@
 
 mod dispatch;
 pub(crate) mod events_output;
+pub(crate) mod fifo;
+pub(crate) mod mail;
+pub(crate) mod scripts;
 
 pub(crate) use dispatch::Notifications;

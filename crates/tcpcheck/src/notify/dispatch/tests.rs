@@ -1,5 +1,3 @@
-mod mail;
-
 use std::fs;
 use std::time::Duration;
 
@@ -27,7 +25,7 @@ fn script_subject_names_the_server() {
     let (id, endpoint) = (ServerId { vs: 0, rs: 0 }, "10.0.0.1:80".parse().unwrap());
     let about = |kind| {
         let event = Event { vs: 0, service: "10.0.0.100:80".to_owned(), kind };
-        of_event(&config, &event).filter(|call| call.command.is_some()).map(|call| call.subject)
+        scripts::of_event(&config, &event).filter(|call| call.command.is_some()).map(|call| call.subject)
     };
     let down = about(EventKind::Down(id, endpoint, Reason::TimedOut));
     assert_eq!(down.as_deref(), Some("10.0.0.100:80: real server 10.0.0.1:80"));

@@ -1,4 +1,8 @@
-//! `--via vip`: TCP checks of the VIP on a real server, sent as raw Ethernet frames.
+//! `--via vip`: checks the VIP on a real server with raw Ethernet frames.
+//!
+//! An ordinary connection to the VIP would reach the master director. The SYN is therefore sent directly to the real
+//! server's MAC address. The response is read from a packet socket and followed by a reset, so the local kernel never sees
+//! the connection and the server is not left with a half-open one.
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::io;
@@ -11,16 +15,12 @@ use lvs_core::sys::ethernet::channel::{Arp, PORTS, ProbeChannel as EthernetChann
 use lvs_core::sys::ethernet::sender::FrameSender;
 use lvs_core::sys::ethernet::{self, ParsedFrame, Path};
 use lvs_core::sys::poll::{Interest, Poll};
-use lvs_core::sys::rtnl::{Address, RouteKind, Rtnl};
+use lvs_core::sys::rtnl::{RouteKind, Rtnl};
 
 use crate::checks::VipCheck;
 use crate::checks::outcome::Reason;
-
-// `--via vip`: checks the VIP on a real server with raw Ethernet frames.
-//
-// An ordinary connection to the VIP would reach the master director. The SYN is therefore sent directly to the real
-// server's MAC address. The response is read from a packet socket and followed by a reset, so the local kernel never sees
-// the connection and the server is not left with a half-open one.
+use crate::checks::via_vip::arp_waiters::ArpWaiters;
+use crate::checks::via_vip::source_address;
 
 /// The retransmission interval of a SYN, equal to TCP's initial timeout.
 pub(crate) const RETRANSMIT_INTERVAL: Duration = Duration::from_secs(1);
@@ -230,7 +230,7 @@ impl FrameProbes {
         };
         let source = match route.source.filter(|source| !self.vips.contains(source)) {
             Some(source) => Some(source),
-            None => choose(&rtnl.addresses()?, link, rip, &self.vips),
+            None => source_address::choose(&rtnl.addresses()?, link, rip, &self.vips),
         };
         if source.or(via.dial.from_addr()).is_none() {
             let why = "the interface to it has no address but VIPs (set a source address with bindto)";
@@ -279,58 +279,8 @@ impl FrameProbe {
     }
 }
 
-// Tracks the attempts that wait for a real server's MAC address, so that they share one ARP request.
-
-/// The source ports of the waiting attempts, oldest first, for each real server whose MAC address is unresolved.
-#[derive(Default)]
-struct ArpWaiters(HashMap<IpAddr, Vec<u16>>);
-
-impl ArpWaiters {
-    /// Adds an attempt unless it is already waiting. Returns true if this attempt is the one that sends the ARP requests.
-    fn join(&mut self, rip: IpAddr, port: u16) -> bool {
-        let waiting = self.0.entry(rip).or_default();
-        if !waiting.contains(&port) {
-            waiting.push(port);
-        }
-        waiting.first() == Some(&port)
-    }
-
-    /// Removes a finished attempt. The oldest remaining attempt sends further ARP requests.
-    fn leave(&mut self, rip: IpAddr, port: u16) {
-        if let Some(waiting) = self.0.get_mut(&rip) {
-            waiting.retain(|p| *p != port);
-            if waiting.is_empty() {
-                self.0.remove(&rip);
-            }
-        }
-    }
-
-    /// Removes and returns the attempts that wait for a real server, or `None` if no request was sent for it.
-    fn answered(&mut self, rip: IpAddr) -> Option<Vec<u16>> {
-        self.0.remove(&rip)
-    }
-}
-
-// Selects the source address for `--via vip` checks.
-
-/// Selects a source address when the kernel would choose a VIP. It prefers an address of the interface in the real server's
-/// subnet, then one with global scope. A VIP is unusable because the real server would deliver the response to itself.
-fn choose(all: &[Address], link: u32, rip: IpAddr, vips: &BTreeSet<IpAddr>) -> Option<IpAddr> {
-    let usable = |a: &&Address| {
-        a.link == link
-            && a.prefix.addr.is_ipv4() == rip.is_ipv4()
-            && a.flags & (Address::TENTATIVE | Address::DADFAILED) == 0
-            && !vips.contains(&a.prefix.addr)
-    };
-    let own = || all.iter().filter(usable);
-    let near = own().find(|a| a.prefix.contains(rip));
-    near.or_else(|| own().find(|a| a.scope == Address::GLOBAL)).map(|a| a.prefix.addr)
-}
-
 #[cfg(test)]
 mod tests {
-    use std::net::Ipv4Addr;
-
     use super::*;
 
     #[test]
@@ -344,70 +294,5 @@ mod tests {
         assert_eq!([own, other].map(|mac| first.is_answered_by(mac, 0)), [true, false]);
         assert_eq!([own, other].map(|mac| second.is_answered_by(mac, 1)), [true, true]);
         assert!(!second.is_answered_by(other, 0), "a response to the first SYN");
-    }
-
-    const RIP: IpAddr = IpAddr::V4(Ipv4Addr::new(10, 0, 0, 1));
-    const OTHER: IpAddr = IpAddr::V4(Ipv4Addr::new(10, 0, 0, 2));
-
-    #[test]
-    fn oldest_waiter_sends_requests() {
-        let mut waiters = ArpWaiters::default();
-        assert!(waiters.join(RIP, 1));
-        assert!(!waiters.join(RIP, 2));
-        assert!(waiters.join(OTHER, 3));
-        // On retransmission the first attempt sends again, and the others keep waiting.
-        assert!(waiters.join(RIP, 1));
-        assert!(!waiters.join(RIP, 2));
-        assert_eq!(waiters.answered(RIP), Some(vec![1, 2]));
-        assert_eq!(waiters.answered(RIP), None);
-        assert_eq!(waiters.answered(OTHER), Some(vec![3]));
-    }
-
-    #[test]
-    fn next_waiter_takes_over() {
-        let mut waiters = ArpWaiters::default();
-        assert!(waiters.join(RIP, 1));
-        assert!(!waiters.join(RIP, 2));
-        waiters.leave(RIP, 1);
-        assert!(waiters.join(RIP, 2));
-        waiters.leave(OTHER, 2);
-        waiters.leave(RIP, 2);
-        assert_eq!(waiters.answered(RIP), None);
-        // No waiter remains, so a new attempt sends the request.
-        assert!(waiters.join(RIP, 4));
-    }
-
-    fn on(link: u32, prefix: &str) -> Address {
-        Address::new(link, prefix.parse().unwrap())
-    }
-
-    fn chosen(all: &[Address], rip: &str) -> Option<String> {
-        let vips = ["fd00::100", "10.0.0.100"].map(|vip| vip.parse().unwrap()).into();
-        choose(all, 2, rip.parse().unwrap(), &vips).map(|a| a.to_string())
-    }
-
-    #[test]
-    fn prefers_same_subnet_and_skips_vips() {
-        let local = Address { scope: Address::LINK, ..on(2, "fe80::1/64") };
-        let late = Address { flags: Address::TENTATIVE, ..on(2, "fd00::103/64") };
-        let all = [
-            on(2, "fd00::100/128"),
-            local,
-            on(3, "fd00::102/64"),
-            late,
-            on(2, "2001:db8::1/64"),
-            on(2, "fd00::101/64"),
-            on(2, "10.0.0.100/24"),
-            on(2, "10.1.0.1/24"),
-        ];
-        assert_eq!(chosen(&all, "fd00::1").as_deref(), Some("fd00::101"));
-        assert_eq!(chosen(&all, "fe80::9").as_deref(), Some("fe80::1"));
-        assert_eq!(
-            chosen(&all, "10.0.0.1").as_deref(),
-            Some("10.1.0.1"),
-            "no address in the server's subnet"
-        );
-        assert_eq!(chosen(&all[..4], "fd00::1"), None, "link-local addresses are not used");
-        assert_eq!(chosen(&all[..7], "10.0.0.1"), None);
     }
 }

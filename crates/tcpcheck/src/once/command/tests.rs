@@ -1,7 +1,5 @@
 //! Tests of one-shot checks against real sockets, and of their output.
 
-mod target_list;
-
 use std::net::TcpListener;
 
 use super::*;

@@ -1,0 +1,221 @@
+//! The arguments and steps of a roll, and its report after a failure.
+
+use std::path::Path;
+use std::time::Duration;
+
+use anyhow::{Context, Result, anyhow, ensure};
+use clap::{Args, ValueHint};
+use lvs_core::runtime::cli::Wait;
+use lvs_core::sys::clock;
+use lvs_core::sys::output::{Results, print_error};
+use lvs_core::text::pluralize;
+use lvs_core::time::parse_duration;
+use lvs_protocol::tcpcheck::{Client, DrainOwner, Drained, Request, RollState, WARNING_PREFIX};
+
+use super::preconditions::{check_capacity, check_plan, check_vips};
+use super::sysctls::Sysctls;
+use super::update_command;
+use crate::control::drain_commands::{ServersArgs, wait_for_all};
+use crate::control::drain_wait::open_connections;
+use crate::error::UsageError;
+use crate::scale_out::by_vip::LocalVips;
+use crate::table::keep_connections::MOVE_PERSISTENT_CLIENTS;
+
+/// The sysctl that reschedules a client which reuses the port of a closed connection to a drained server.
+const MOVE_REUSED_PORTS: &str = "net/ipv4/vs/expire_nodest_conn";
+/// The pause before each count of the connections. The first lets handshakes finish, which the kernel counts as inactive.
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
+
+/// The arguments of `tcpcheck roll`.
+#[derive(Debug, Args)]
+pub(crate) struct RollArgs {
+    /// The real servers to update
+    #[command(flatten)]
+    targets: ServersArgs,
+    /// Wait this long for a server's open connections, then update it anyway
+    #[arg(long, value_name = "TIME", default_value = "1m", value_parser = parse_duration)]
+    grace: Duration,
+    /// Fail if a server has not passed its health checks this long after its update
+    #[arg(long, value_name = "TIME", default_value = "2m", value_parser = parse_duration)]
+    wait: Duration,
+    /// The command that updates a server; it gets the server as its last argument
+    #[arg(required = true, last = true, value_hint = ValueHint::CommandWithArguments)]
+    command: Vec<String>,
+}
+
+/// Runs `tcpcheck roll`.
+///
+/// # Errors
+/// Fails if the command or a server is refused, and at the first step that fails.
+pub(crate) fn run(args: &RollArgs) -> Result<u8> {
+    let program = update_command::locate(&args.command[0]).map_err(|e| UsageError(format!("{e:#}")))?;
+    let daemon = args.targets.daemon.client()?;
+    let mut plan = Vec::new();
+    for server in &args.targets.servers {
+        plan.push((*server, daemon.roll_state(*server)?));
+    }
+    plan.sort_by_key(|(_, state)| state.drained_by != Some(DrainOwner::Roll));
+
+    let mut sysctls = Sysctls::lock()?;
+    let result = roll_all(args, &daemon, &program, &plan, &mut sysctls);
+    match sysctls.restore() {
+        // A daemon that does not respond now reads the sysctls again within a minute.
+        Ok(true) => _ = daemon.send(&Request::RollEnded),
+        Ok(false) => {}
+        Err(e) => warn(&format!("cannot restore {e}")),
+    }
+    result.map(|()| 0)
+}
+
+fn roll_all(
+    args: &RollArgs,
+    daemon: &Client,
+    program: &Path,
+    plan: &[(Drained, RollState)],
+    sysctls: &mut Sysctls,
+) -> Result<()> {
+    check_plan(plan, &LocalVips::read()?).context("nothing is updated")?;
+    if let Some(weakness) = plan.iter().find_map(|(_, state)| state.weak_checks.as_ref()) {
+        warn(&format!(
+            "{weakness}, so a broken release may reach every server; check the application with 'tcpcheck watch --check' or HTTP_GET"
+        ));
+    }
+    // From here on, a signal ends the current step instead of the process.
+    let signals = Wait::start(Duration::from_secs(u32::MAX.into()))?;
+    sysctls.enable(MOVE_REUSED_PORTS)?;
+    if plan.iter().any(|(_, state)| state.has_persistence) {
+        sysctls.enable(MOVE_PERSISTENT_CLIENTS)?;
+    }
+    let servers: Vec<Drained> = plan.iter().map(|(server, _)| *server).collect();
+    for (index, &(server, ref state)) in plan.iter().enumerate() {
+        let (done, remaining) = servers.split_at(index);
+        let step = Step { args, daemon, server, done, is_repeat: state.drained_by.is_some() };
+        step.run(program, &signals).map_err(|e| anyhow!("{e:#}\n{}", step.what_remains(remaining)))?;
+    }
+    Ok(())
+}
+
+fn warn(text: &str) {
+    print_error("tcpcheck", format_args!("{WARNING_PREFIX}{text}"));
+}
+
+/// The part of a roll that concerns one server.
+struct Step<'a> {
+    args: &'a RollArgs,
+    daemon: &'a Client,
+    server: Drained,
+    /// The servers that this roll has already updated.
+    done: &'a [Drained],
+    /// True if an earlier roll left the server drained, so that it may be partly updated.
+    is_repeat: bool,
+}
+
+impl Step<'_> {
+    fn run(&self, program: &Path, signals: &Wait) -> Result<()> {
+        self.drain()?;
+        let started = self.wait_for_connections(signals).and_then(|()| {
+            self.print(&format!("running {}", self.args.command[0]));
+            update_command::start(program, &[&self.args.command[..], &[self.server.to_string()]].concat())
+        });
+        if started.is_err() && !self.is_repeat && self.state_of_own_drain().is_ok() {
+            self.daemon.send(&Request::Resume(vec![self.server]))?;
+            self.print("resumed without an update");
+        }
+        update_command::wait(started?).context(self.server)?;
+        self.resume()
+    }
+
+    fn drain(&self) -> Result<()> {
+        check_plan(&[(self.server, self.daemon.roll_state(self.server)?)], &LocalVips::read()?)?;
+        let response = self.daemon.send(&Request::RollDrain(self.server))?;
+        self.print(if self.is_repeat { "still drained by an earlier roll" } else { "drained" });
+        response.lines().filter_map(|line| line.strip_prefix(WARNING_PREFIX)).for_each(warn);
+        Ok(())
+    }
+
+    /// Waits for at most `--grace`. Fails as soon as the update would no longer be safe.
+    fn wait_for_connections(&self, signals: &Wait) -> Result<()> {
+        let (entries, deadline) = (self.daemon.entries(self.server)?, clock::now() + self.args.grace);
+        let mut is_announced = false;
+        loop {
+            signals.pause(POLL_INTERVAL)?;
+            self.check_still_safe()?;
+            let count = open_connections(&entries)?;
+            if count == 0 {
+                return Ok(());
+            }
+            let connections = pluralize(count, "connection");
+            if clock::now() >= deadline {
+                self.print(&format!("going on with {connections} still open"));
+                return Ok(());
+            }
+            if !is_announced {
+                self.print(&format!("waiting for {connections}"));
+                is_announced = true;
+            }
+        }
+    }
+
+    fn check_still_safe(&self) -> Result<()> {
+        let state = self.state_of_own_drain()?;
+        check_vips(self.server, &state, &LocalVips::read()?)?;
+        if !self.is_repeat {
+            check_capacity(self.server, &state)?;
+        }
+        if let Some(&previous) = self.done.last() {
+            let previous_state = self.daemon.roll_state(previous)?;
+            ensure!(previous_state.is_passing, "{previous} fails a check after its update");
+        }
+        Ok(())
+    }
+
+    fn resume(&self) -> Result<()> {
+        self.print("waiting for its checks");
+        let (wait, updated) = (Wait::start(self.args.wait)?, clock::now());
+        let checked = |server| Request::Checked(server, clock::now().since(updated));
+        wait_for_all(self.daemon, &[self.server], &wait, checked)?;
+        if check_vips(self.server, &self.state_of_own_drain()?, &LocalVips::read()?).is_err() {
+            warn("the VIP moved during the update, to a director where the roll has drained nothing");
+        }
+        self.daemon.send(&Request::Resume(vec![self.server]))?;
+        wait_for_all(self.daemon, &[self.server], &wait, Request::Serving)?;
+        self.print("back in service");
+        if self.is_repeat {
+            self.print(&format!(
+                "if you drained it on the other director, run there: tcpcheck resume {}",
+                self.server
+            ));
+        }
+        Ok(())
+    }
+
+    fn state_of_own_drain(&self) -> Result<RollState> {
+        let (server, state) = (self.server, self.daemon.roll_state(self.server)?);
+        let action = if state.drained_by.is_some() { "drained" } else { "resumed" };
+        ensure!(
+            state.drained_by == Some(DrainOwner::Roll),
+            "{server}: someone else has {action} it meanwhile"
+        );
+        Ok(state)
+    }
+
+    fn what_remains(&self, remaining: &[Drained]) -> String {
+        let (server, list) =
+            (self.server, remaining.iter().map(Drained::to_string).collect::<Vec<_>>().join(" "));
+        let verb = match self.daemon.roll_state(server) {
+            Ok(state) if state.drained_by == Some(DrainOwner::Roll) => "stays",
+            Ok(_) => return format!("remaining: {list}"),
+            Err(_) => "may still be",
+        };
+        format!(
+            "remaining: {list}\n\
+             {server} {verb} drained; repeat this command to begin with it\n\
+             to keep it out after a failover, run on the other director: tcpcheck drain {server}"
+        )
+    }
+
+    fn print(&self, text: &str) {
+        let (number, total) = (self.done.len() + 1, self.args.targets.servers.len());
+        Results::print(&format!("[{number}/{total}] {}: {text}\n", self.server));
+    }
+}
