@@ -13,8 +13,6 @@ use crate::formats::{self, Content};
 use crate::output::Results;
 use crate::running_table;
 
-// The options and entry point of `export`.
-
 /// The output format of `export`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 enum Format {

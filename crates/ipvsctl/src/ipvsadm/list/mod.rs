@@ -5,6 +5,7 @@
 mod command;
 mod connection_columns;
 mod reverse_dns;
+mod sort_order;
 mod table_columns;
 mod traverse;
 

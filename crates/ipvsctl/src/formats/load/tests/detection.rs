@@ -37,7 +37,7 @@ fn oversized_config_is_rejected() {
     let path = temp.path().join("file");
     std::fs::write(&path, "virtual_server 10.0.0.1 80 {").unwrap();
     // Extend it as a sparse file.
-    File::options().write(true).open(&path).unwrap().set_len(MAX_FILE_BYTES as u64 + 1).unwrap();
+    std::fs::File::options().write(true).open(&path).unwrap().set_len(MAX_FILE_BYTES as u64 + 1).unwrap();
     let refused = bytes(path.to_str().unwrap());
     assert!(refused.unwrap_err().to_string().contains("more than 40 MiB"));
 }
