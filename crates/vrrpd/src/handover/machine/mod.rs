@@ -7,6 +7,7 @@ mod event;
 mod facts;
 mod outcome;
 mod peers;
+mod preemption;
 mod readiness;
 mod receiver;
 mod sender;
