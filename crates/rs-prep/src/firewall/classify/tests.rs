@@ -1,7 +1,3 @@
-mod arp_rules;
-mod dnat_rules;
-mod mark_rules;
-
 use super::*;
 
 fn texts(rules: &[Rule]) -> Vec<&str> {
