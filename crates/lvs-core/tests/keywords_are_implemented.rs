@@ -82,7 +82,8 @@ fn fields() -> BTreeSet<String> {
 
 #[test]
 fn every_field_of_the_model_is_read_by_a_tool() {
-    let mut tools = fs::read_to_string(crates().join("lvs-core/src/desired.rs")).unwrap();
+    let mut tools = String::new();
+    sources(&crates().join("lvs-core/src/desired"), &mut tools);
     sources(&crates().join("lvs-core/src/runtime"), &mut tools);
     sources(&crates().join("lvs-core/src/sys"), &mut tools);
     for tool in ["ipvsctl", "lvs-supervisor", "rs-prep", "tcpcheck", "vrrpd"] {

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use proptest::prelude::*;
 
-use super::service;
+use super::weights_and_sorry_server::service;
 use super::*;
 use crate::addr::{Endpoint, Family};
 use crate::conf::model::{

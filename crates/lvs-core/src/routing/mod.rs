@@ -9,6 +9,7 @@ mod entry;
 mod resolved;
 mod route;
 mod rule;
+mod segments;
 pub(crate) mod uapi;
 mod words;
 

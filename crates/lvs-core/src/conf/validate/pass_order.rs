@@ -16,7 +16,8 @@ use super::protocol_and_scheduler::{active_active_scheduler, udp_inhibit};
 use super::quorum::unreachable_quorum;
 use super::readable_password::exposed_passwords;
 use super::strict_mode::strict_drops_packets;
-use super::sync_groups::{groups_of_one, ignore_weights, members};
+use super::sync_group_members::{groups_of_one, members};
+use super::sync_group_weights::ignore_weights;
 use super::vips::{missing_vips, too_many_vips, vip_placement};
 use super::{
     director_as_real_server, firewall_drops_vrrp, health_checks, lvs_sync_daemon, track_references,

@@ -2,8 +2,8 @@
 
 use crate::addr::Family;
 use crate::nlattr::{nest, put, put_str};
+use crate::sys::nft::family::{FamilyLayout, layout};
 use crate::sys::nft::uapi::{self, expr, list};
-use crate::sys::nft::{FamilyLayout, layout};
 
 /// Appends a 32-bit attribute in network byte order, as nftables expects.
 pub(super) fn number(b: &mut Vec<u8>, kind: u16, value: u32) {

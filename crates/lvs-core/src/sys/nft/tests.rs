@@ -2,8 +2,8 @@
 
 use nix::errno::Errno;
 
-use super::is_built_in;
-use super::layout;
+use super::family::layout;
+use super::query::is_built_in;
 use super::*;
 use crate::addr::Family;
 use crate::nlattr::attrs;
