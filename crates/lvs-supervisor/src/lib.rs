@@ -7,6 +7,7 @@ mod child_arguments;
 mod child_status;
 mod command;
 mod config_test;
+mod extra_options;
 mod genhash;
 mod options;
 pub mod parent_socket;

@@ -12,7 +12,7 @@ use lvs_core::runtime::config::DEFAULT_PATH;
 use lvs_protocol::vrrpd::control_protocol;
 use nix::unistd::geteuid;
 
-use super::child_arguments::Extra;
+use super::extra_options::Extra;
 
 /// The program name that selects keepalived's command line.
 pub(super) const NAME: &str = "keepalived";
