@@ -50,6 +50,18 @@ fn export_round_trips_in_every_format() {
     assert_eq!(saved(), sorted(MIXED_TABLE));
 }
 
+#[test]
+fn mark_with_a_server_port_is_exported_with_a_warning() {
+    let host = host();
+    host.input("ipvsadm -R", "-A -f 1 -s rr\n-a -f 1 -r 10.0.0.7:80 -g\n");
+    let export = host.run("ipvsctl export --format keepalived");
+    assert!(export.status == 0 && export.stderr.contains("port of 1 real server is left out"), "{export}");
+    host.write("/run/k.conf", &export.stdout);
+    host.ok("keepalived -t -f /run/k.conf");
+    host.ok("ipvsctl apply /run/k.conf");
+    assert_eq!(host.ok("ipvsadm -Sn"), "-A -f 1 -s rr\n-a -f 1 -r 10.0.0.7:0 -g -w 1\n");
+}
+
 fn sorted(rules: &str) -> Vec<String> {
     let mut lines: Vec<String> = rules.lines().map(str::to_owned).collect();
     lines.sort_unstable();

@@ -88,13 +88,29 @@ fn json_has_no_counters() {
     }
 }
 
-/// The port is part of a server's identity even in a firewall mark service. Changing it would drop the connections.
 #[test]
-fn fwmark_server_port_is_kept_or_rejected() {
-    let table = of_rules("-A -f 5\n-a -f 5 -r 10.0.0.2:8080 -g\n-a -f 5 -r 10.0.0.3:80 -i");
+fn fwmark_server_port_is_kept_or_cleared_with_a_warning() {
+    let mut table = of_rules("-A -f 5\n-a -f 5 -r 10.0.0.2:8080 -g\n-a -f 5 -r 10.0.0.3:80 -i");
     assert_eq!(of_rules(&render(&table, Format::Rules).unwrap()), table);
     assert_eq!(of_json(&render(&table, Format::Json).unwrap()), table);
-    assert!(render(&table, Format::Keepalived).unwrap_err().to_string().contains("another port than 0"));
+    let [warning] = &clear_mark_ports(&mut table)[..] else { panic!("one warning") };
+    assert!(warning.starts_with("-f 5: the port of 2 real servers is left out"), "{warning}");
+    let loaded = of_conf(&render(&table, Format::Keepalived).unwrap());
+    assert_eq!(loaded, of_rules("-A -f 5\n-a -f 5 -r 10.0.0.2 -g\n-a -f 5 -r 10.0.0.3 -i"));
+}
+
+#[test]
+fn fwmark_servers_that_differ_only_in_their_port_become_one_unless_they_use_nat() {
+    let rules = |method| {
+        format!("-A -f 5\n-a -f 5 -r 10.0.0.2:80 {method} -w 0\n-a -f 5 -r 10.0.0.2:443 {method} -w 3")
+    };
+    let mut table = of_rules(&rules("-m"));
+    assert_eq!(clear_mark_ports(&mut table), [""; 0]);
+    assert_eq!(table, of_rules(&rules("-m")));
+
+    let mut table = of_rules(&rules("-g"));
+    assert!(clear_mark_ports(&mut table)[1].contains("the highest weight is kept"));
+    assert_eq!(table, of_rules("-A -f 5\n-a -f 5 -r 10.0.0.2 -w 3"));
 }
 
 proptest! {
