@@ -1,6 +1,8 @@
 //! The errors and warnings from parsing a rule line.
 
 use super::options::{OptionInfo, options};
+use super::values::{inet_aton, split_port};
+use crate::conf::Severity;
 use crate::text::sanitize::plain;
 use crate::text::spelling::nearest;
 
@@ -52,7 +54,10 @@ impl ParseError {
     }
 }
 
-/// A warning about part of a valid rule line that has no effect. ipvsadm ignores such parts silently.
+/// The code of an IPv4 address that is not the one it appears to be.
+const ODD_ADDRESS: &str = "odd-address";
+
+/// A warning about part of a valid rule line that has no effect, or an unexpected one. ipvsadm accepts such parts silently.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct IgnoredOption {
     /// A stable name for scripts, such as `port-differs`.
@@ -86,6 +91,31 @@ impl IgnoredOption {
     pub(super) fn mask() -> Self {
         let text = "a mask before an IPv6 address or -6 is ignored".to_owned();
         Self { code: "mask-unread", text, help: "write -M after it" }
+    }
+
+    /// Returns a warning if the IPv4 address in `ADDRESS[:PORT]` has an octal number or lacks a number.
+    pub(super) fn odd_address(value: &str) -> Option<Self> {
+        let (written, _) = split_port(value);
+        let address = inet_aton(written)?;
+        let numbers = || written.split('.');
+        let is_changed = |(number, octet): (&str, u8)| {
+            number.parse().is_ok_and(|decimal: u32| decimal != u32::from(octet))
+        };
+        let why = if numbers().count() < 4 {
+            "it has fewer than four numbers"
+        } else if numbers().zip(address.octets()).any(is_changed) {
+            "a number with a leading zero is octal"
+        } else {
+            return None;
+        };
+        let text = plain(format!("'{written}' is read as {address}, because {why}"));
+        Some(Self { code: ODD_ADDRESS, text, help: "write four decimal numbers without leading zeros" })
+    }
+
+    /// Returns the severity of this warning as a finding. The line may be meant as it is read, so an odd address is only a
+    /// note, which does not fail `check --strict`.
+    pub(crate) fn severity(&self) -> Severity {
+        if self.code == ODD_ADDRESS { Severity::Note } else { Severity::Warning }
     }
 }
 

@@ -19,7 +19,8 @@ pub fn parse<'a>(words: impl Iterator<Item = &'a str>, names: &dyn Names) -> Res
     parse_with_dropped(words, names).map(|(command, _)| command)
 }
 
-/// Parses a command line like [`parse()`], and also returns warnings about the parts that have no effect.
+/// Parses a command line like [`parse()`], and also returns warnings about the parts that have no effect, or
+/// an unexpected one.
 ///
 /// # Errors
 /// Fails in the same cases as [`parse()`].

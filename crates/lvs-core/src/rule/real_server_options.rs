@@ -62,6 +62,7 @@ impl ServerOptions {
         } else {
             self.port = port;
         }
+        service.dropped.extend(IgnoredOption::odd_address(text));
         self.endpoint = Some(Endpoint { addr, port: port.unwrap_or(service.port) });
         Ok(())
     }

@@ -43,6 +43,8 @@ impl ServiceOptions<'_> {
             self.reset_mask();
         } else if text.starts_with('[') {
             self.dropped.push(IgnoredOption::bracketed(text));
+        } else {
+            self.dropped.extend(IgnoredOption::odd_address(text));
         }
         (self.protocol, self.addr, self.port) = (Some(protocol), Some(addr), port.unwrap_or(0));
         Ok(())

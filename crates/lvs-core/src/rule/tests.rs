@@ -35,6 +35,27 @@ fn a_nul_byte_in_a_value_is_refused() {
     assert_eq!(status("-A -t 10.0.0.1:80 -s r\0r"), 2);
 }
 
+/// Returns the warnings about a valid line.
+fn warnings(line: &str) -> Vec<String> {
+    let (_, warnings) = parse_with_dropped(line.split(' '), &NoNames).unwrap();
+    warnings.into_iter().map(|warning| warning.text).collect()
+}
+
+#[test]
+fn address_that_is_not_what_it_appears_to_be_is_reported() {
+    assert_eq!(
+        warnings("-a -t 192.0.2:80 -r 192.0.2.021"),
+        [
+            "'192.0.2' is read as 192.0.0.2, because it has fewer than four numbers",
+            "'192.0.2.021' is read as 192.0.2.17, because a number with a leading zero is octal",
+        ]
+    );
+    for address in ["192.0.2.21:080", "192.000.002.007", "192.0.2.0x15", "[2001:db8::021]:80", "1::021"] {
+        assert_eq!(warnings(&format!("-a -t 192.0.2.10:80 -r {address} -i")), [""; 0]);
+    }
+    assert!(read("-A -t 192.0.2.089:80").unwrap_err().text.contains("a leading zero is octal"));
+}
+
 #[test]
 fn parses_example_rules() {
     let sh = Service { persistence: Some(3600), ..Service::new("sh", Family::Inet) };

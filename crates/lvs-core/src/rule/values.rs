@@ -158,6 +158,7 @@ pub(super) fn bad_address(text: &str, part: InvalidPart) -> ParseError {
     let (host, port) = split_port(text);
     let port = port.unwrap_or_default();
     let numeric = |text: &str| text.bytes().all(|b| b.is_ascii_digit() || b == b'.');
+    let is_invalid_octal = |number: &str| number.starts_with('0') && number.contains(['8', '9']);
     let why = match part {
         InvalidPart::Form => "is not an address (10.0.0.1:80, [2001:db8::1]:80)".to_owned(),
         InvalidPart::Host if host.is_empty() => "has no address before the port".to_owned(),
@@ -166,6 +167,11 @@ pub(super) fn bad_address(text: &str, part: InvalidPart) -> ParseError {
         }
         InvalidPart::Host if host.contains(':') => {
             "is not an IPv6 address; with a port, write it in brackets, [2001:db8::1]:80".to_owned()
+        }
+        InvalidPart::Host if numeric(host) && host.split('.').any(is_invalid_octal) => {
+            format!(
+                "begins with '{host}', which is not an IPv4 address: a number with a leading zero is octal"
+            )
         }
         InvalidPart::Host if numeric(host) => format!("begins with '{host}', which is not an IPv4 address"),
         InvalidPart::Host => format!(

@@ -70,7 +70,7 @@ fn of_json(name: &str, text: &str) -> Located {
 fn report_ignored(located: &mut Located, at: Place, what: IgnoredOption) {
     let at = located.excerpts.excerpt(at);
     let help = Some(what.help.to_owned());
-    located.findings.push(Diag { help, ..Diag::new(Severity::Warning, what.code, at, what.text) });
+    located.findings.push(Diag { help, ..Diag::new(what.severity(), what.code, at, what.text) });
 }
 
 fn count(table: &Table) -> String {

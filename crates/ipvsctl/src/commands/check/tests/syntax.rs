@@ -27,6 +27,16 @@ fn ignored_rule_options_are_reported() {
 }
 
 #[test]
+fn octal_address_is_a_note_that_passes_a_strict_check() {
+    let found = warnings(&rules(&VALID.replace(".109", ".0155")), &connected());
+    let [note] = &found[..] else { panic!("{found:?}") };
+    assert_eq!((note.code, note.line()), ("odd-address", 2));
+    let strict = report::report(Some(Tool::Ipvsctl), "rules", &found, "", Format::Text, true);
+    assert_eq!(strict.status, 0);
+    assert!(strict.text.contains("is read as 192.168.15.109, because"), "{}", strict.text);
+}
+
+#[test]
 fn all_invalid_lines_are_reported() {
     let text = "# web\n-A -t bad\n-L -n\n-a -t 192.168.15.111:443 -r 192.168.15.109\n-A -f 0\n";
     assert_eq!(
