@@ -192,9 +192,10 @@ impl Restore {
                 return Ok(());
             }
             _ if exceeds_c_limits => rule::parse_with_dropped(words_with_c_limits(&text), &System),
+            _ if s.program.emulates_ipvsadm() => rule::parse_with_dropped(words(&text), &System),
             _ => {
-                let is_argument = |word: &&str| s.program.emulates_ipvsadm() || !is_comment(word);
-                rule::parse_with_dropped(words(&text).take_while(is_argument), &System)
+                let after_name = words(&text).skip_while(|word| *word == s.program.name());
+                rule::parse_with_dropped(after_name.take_while(|word| !is_comment(word)), &System)
             }
         };
         match command {

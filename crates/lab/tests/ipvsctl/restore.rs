@@ -17,6 +17,14 @@ fn restore_continues_and_reports_each_failed_line() {
 }
 
 #[test]
+fn restore_accepts_whole_commands() {
+    let host = host();
+    let output = host.input("ipvsctl -R", "ipvsctl -A -f 1 -s rr\nipvsadm -A -f 2 -s rr\n");
+    assert_eq!(output.status, 0, "{output}");
+    assert_eq!(host.ok("ipvsctl -Sn"), "-A -f 1 -s rr\n-A -f 2 -s rr\n");
+}
+
+#[test]
 fn save_and_restore_round_trip() {
     let host = host();
     let rules = "-A -t 10.0.0.9:80 -s sh -b sh-port,flag-3\n-a -t 10.0.0.9:80 -r 10.0.0.7:80 -g -w 1 -x 20 -y 10\n\

@@ -1,6 +1,6 @@
 //! Detects the format of a file that describes an IPVS table.
 
-use super::rule_lines::words;
+use super::rule_lines::{NAME, OWN_NAME, words};
 
 /// The format of an input file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -21,7 +21,7 @@ pub fn detect_format(text: &str) -> InputFormat {
         // A shell prompt, such as `[root@a]#`, was pasted along with the rules.
         Some(line) if line.starts_with('[') && adds_service(text) => InputFormat::Rules,
         Some(line) if line.starts_with(['{', '[']) => InputFormat::Json,
-        Some(line) if line.starts_with('-') || line.starts_with("ipvsadm") => InputFormat::Rules,
+        Some(line) if ["-", NAME, OWN_NAME].iter().any(|start| line.starts_with(start)) => InputFormat::Rules,
         // An empty file means an empty table in every format.
         None => InputFormat::Rules,
         Some(_) => InputFormat::Keepalived,
@@ -30,5 +30,5 @@ pub fn detect_format(text: &str) -> InputFormat {
 
 /// Returns true if any line begins like a rule that adds a service.
 pub(super) fn adds_service(text: &str) -> bool {
-    text.lines().any(|line| words(line).next() == Some("-A"))
+    text.lines().any(|line| words(line).find(|word| *word != OWN_NAME) == Some("-A"))
 }

@@ -9,7 +9,9 @@ use crate::ipvs::table::Table;
 use crate::rule::{Command, IgnoredOption, Names, parse_with_dropped, saved_server};
 
 /// The token that is ignored in rule lines, as in ipvsadm, so that a line may be a whole shell command.
-const NAME: &str = "ipvsadm";
+pub(super) const NAME: &str = "ipvsadm";
+/// The other command with which a line may begin. [`words`] keeps it, because ipvsadm rejects it.
+pub(super) const OWN_NAME: &str = "ipvsctl";
 /// The line length limit. A typical rule line has about 100 bytes.
 pub const MAX_LINE_BYTES: usize = 1 << 20;
 /// Reading stops after this many invalid rule lines.
@@ -102,9 +104,10 @@ fn rule_line(file: &mut TableFile, line: &str, names: &dyn Names) -> Found {
     }
 }
 
-/// Returns the words before a comment. It corrects a mark of 2^31 or more, which `ipvsadm -S` prints as a negative number.
+/// Returns the words between the command's name and a comment. It corrects a mark of 2^31 or more, which `ipvsadm -S` prints as a negative number.
 fn arguments(line: &str) -> Vec<Cow<'_, str>> {
-    let mut all: Vec<_> = words(line).take_while(|word| !is_comment(word)).map(Cow::from).collect();
+    let after_name = words(line).skip_while(|word| *word == OWN_NAME);
+    let mut all: Vec<_> = after_name.take_while(|word| !is_comment(word)).map(Cow::from).collect();
     if let [_, option, value, ..] = &mut all[..] {
         if let ("-f", Ok(mark @ ..0)) = (option.as_ref(), value.parse::<i32>()) {
             *value = (mark as u32).to_string().into();

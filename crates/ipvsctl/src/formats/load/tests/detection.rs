@@ -13,6 +13,15 @@ fn format_is_detected_from_first_line() {
 }
 
 #[test]
+fn rule_line_may_begin_with_either_command() {
+    let plain = read_for("-A -f 5\n-a -f 5 -r 10.0.0.2\n", false, false).unwrap();
+    for text in ["ipvsctl -A -f 5\nipvsadm -a -f 5 -r 10.0.0.2\n", "-A -f 5\n ipvsctl -a -f 5 -r 10.0.0.2\n"]
+    {
+        assert_eq!(read_for(text, false, false).as_ref(), Ok(&plain));
+    }
+}
+
+#[test]
 fn unknown_format_is_rejected_with_hint() {
     for (text, hint) in [
         ("root:x:0:0:root:/root:/bin/bash\nbin:x\n", "begins with 'root:x:0:0"),
