@@ -120,6 +120,12 @@ fn usage_error(e: &clap::Error) -> String {
         let text = text.strip_prefix("error: ").unwrap_or(&text);
         return text.trim_end().to_owned();
     };
+    // The word may be an option with a typographic dash, which the parser of rule lines names.
+    if word.contains(|c: char| !c.is_ascii() && !c.is_alphabetic()) {
+        if let Err(error) = rule::parse([word.as_str()].into_iter(), &rule::NoNames) {
+            return error.text;
+        }
+    }
     let names: Vec<String> = list().into_iter().map(|(name, _)| name).collect();
     // By spelling, `undrain` is closest to `drain`, which does the opposite.
     let undoes_drain = word.starts_with('u') && nearest(word, ["undrain", "uncordon"].into_iter()).is_some();
@@ -185,6 +191,12 @@ mod tests {
             nothing.contains("the subcommands are list, apply,") && nothing.contains("'ipvsctl -h'"),
             "{nothing}"
         );
+    }
+
+    #[test]
+    fn typographic_dash_is_not_taken_for_a_subcommand() {
+        let error = error_for("ipvsctl \u{2013}A \u{2013}f 1");
+        assert!(error.contains("a typographic dash (U+2013)"), "{error}");
     }
 
     #[test]

@@ -3,6 +3,7 @@
 use super::options::{OptionInfo, options};
 use super::values::{inet_aton, split_port};
 use crate::conf::Severity;
+use crate::text::lookalike;
 use crate::text::sanitize::plain;
 use crate::text::spelling::nearest;
 
@@ -56,6 +57,8 @@ impl ParseError {
 
 /// The code of an IPv4 address that is not the one it appears to be.
 const ODD_ADDRESS: &str = "odd-address";
+/// The code of a character that is invisible, or only resembles an ASCII one.
+const ODD_CHARACTER: &str = "odd-character";
 
 /// A warning about part of a valid rule line that has no effect, or an unexpected one. ipvsadm accepts such parts silently.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -112,10 +115,20 @@ impl IgnoredOption {
         Some(Self { code: ODD_ADDRESS, text, help: "write four decimal numbers without leading zeros" })
     }
 
-    /// Returns the severity of this warning as a finding. The line may be meant as it is read, so an odd address is only a
-    /// note, which does not fail `check --strict`.
+    /// Returns a warning if `word` has a character that is invisible, or only resembles an ASCII one.
+    pub(super) fn odd_character(word: &str) -> Option<Self> {
+        if word.is_ascii() {
+            return None;
+        }
+        let (character, name) = word.chars().find_map(|c| Some((c, lookalike::describe(c)?)))?;
+        let text = plain(format!("'{word}' contains {name} (U+{:04X})", u32::from(character)));
+        Some(Self { code: ODD_CHARACTER, text, help: "retype it instead of pasting it" })
+    }
+
+    /// Returns the severity of this warning as a finding. A remark on how a value is spelled is only a note, which does
+    /// not fail `check --strict`.
     pub(crate) fn severity(&self) -> Severity {
-        if self.code == ODD_ADDRESS { Severity::Note } else { Severity::Warning }
+        if matches!(self.code, ODD_ADDRESS | ODD_CHARACTER) { Severity::Note } else { Severity::Warning }
     }
 }
 

@@ -28,6 +28,26 @@ pub fn parse_with_dropped<'a>(
     words: impl Iterator<Item = &'a str>,
     names: &dyn Names,
 ) -> Result<(Command, Vec<IgnoredOption>), ParseError> {
+    let mut odd_character = None;
+    let words = words.inspect(|word| {
+        if odd_character.is_none() {
+            odd_character = IgnoredOption::odd_character(word);
+        }
+    });
+    let mut result = parse_words(words, names);
+    match (&mut result, odd_character) {
+        (_, None) => {}
+        (Ok((_, warnings)), Some(warning)) => warnings.push(warning),
+        // The original message would reject a word that looks correct.
+        (Err(error), Some(cause)) => error.text = cause.to_string(),
+    }
+    result
+}
+
+fn parse_words<'a>(
+    words: impl Iterator<Item = &'a str>,
+    names: &dyn Names,
+) -> Result<(Command, Vec<IgnoredOption>), ParseError> {
     let mut reader = OptionReader::new(words);
     // `ipvsadm -R` stops at a line whose first option is unknown, but continues if a later option is.
     let first = reader.next().map_err(|e| ParseError { ends_restore: true, ..e })?;

@@ -57,6 +57,27 @@ fn address_that_is_not_what_it_appears_to_be_is_reported() {
 }
 
 #[test]
+fn pasted_character_is_named_and_keeps_the_exit_status() {
+    for (line, name, status) in [
+        ("-A\u{a0}-t 10.0.0.1:80", "a no-break space (U+00A0)", 255),
+        ("-A -t 10.0.0.1:80 -s rr\u{2009}-p 60", "a non-ASCII space (U+2009)", 2),
+        ("\u{2013}A -t 10.0.0.1:80", "a typographic dash (U+2013)", 255),
+        ("-A \u{2014}tcp-service 10.0.0.1:80", "a typographic dash (U+2014)", 2),
+        ("-A -t 10.0.0.1:80 \u{2212}s rr", "a typographic minus sign (U+2212)", 2),
+        ("-A -t \u{201c}10.0.0.1:80\u{201d}", "a typographic quote (U+201C)", 2),
+        ("-A -t 10.0.0.1:80\u{200b}", "a zero-width space (U+200B)", 2),
+        ("-A -t \u{200e}10.0.0.1:80", "an invisible character (U+200E)", 2),
+        ("-A --tcp\u{ad}-service 10.0.0.1:80", "a soft hyphen (U+00AD)", 255),
+        ("-A -t 10.0.0.1\u{ff1a}80", "a full-width character (U+FF1A)", 2),
+    ] {
+        let error = read(line).unwrap_err();
+        assert!(error.text.contains(name) && error.status == status, "{line}: {error:?}");
+    }
+    assert_eq!(read("-A -ü").unwrap_err().text, "unknown option -ü; try -h");
+    assert_eq!(warnings("-A -f 1 -s rr\u{a0}"), ["'rr\u{a0}' contains a no-break space (U+00A0)"]);
+}
+
+#[test]
 fn parses_example_rules() {
     let sh = Service { persistence: Some(3600), ..Service::new("sh", Family::Inet) };
     let key = ServiceKey::tcp([192, 168, 15, 111], 443);

@@ -6,6 +6,7 @@
 //! and regular expressions are split again by [`super::quoted`]; for their sake, `\"` does not end a quote here.
 
 use crate::conf::Place;
+use crate::text::lookalike::space_or_quote;
 
 /// A word, as a range in a text buffer and a source location.
 #[derive(Clone, Copy, Debug)]
@@ -71,16 +72,7 @@ pub(crate) fn lookalike(line: &str) -> Option<(usize, &'static str)> {
     let mut quoted = false;
     line.char_indices().find_map(|(at, c)| {
         quoted ^= c == '"';
-        let name = match c {
-            _ if quoted || c.is_ascii() => return None,
-            '\u{a0}' | '\u{202f}' => "a no-break space",
-            '\u{3000}' => "a full-width space",
-            '\u{200b}' | '\u{2060}' | '\u{feff}' => "a zero-width space",
-            '\u{2018}'..='\u{201f}' => "a typographic quote",
-            _ if c.is_whitespace() => "a non-ASCII space",
-            _ => return None,
-        };
-        Some((at, name))
+        if quoted { None } else { Some((at, space_or_quote(c)?)) }
     })
 }
 

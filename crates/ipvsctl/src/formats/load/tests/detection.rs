@@ -22,6 +22,18 @@ fn rule_line_may_begin_with_either_command() {
 }
 
 #[test]
+fn pasted_character_is_named_even_at_the_start_of_a_file() {
+    for (text, name) in
+        [("\u{2013}A \u{2013}f 5\n", "a typographic dash"), ("\u{200b}-A -f 5\n", "a zero-width space")]
+    {
+        let error = read_for(text, false, false).unwrap_err();
+        assert!(error.contains(":1: ") && error.contains(name), "{error}");
+    }
+    assert!(read_for("-A -f 5 # web \u{2013} \u{201c}old\u{201d}\n", false, false).is_ok());
+    assert_eq!(detect_format("\u{2014} my cluster\nvrrp_instance VI_1 {\n}\n"), InputFormat::Keepalived);
+}
+
+#[test]
 fn unknown_format_is_rejected_with_hint() {
     for (text, hint) in [
         ("root:x:0:0:root:/root:/bin/bash\nbin:x\n", "begins with 'root:x:0:0"),
