@@ -100,8 +100,19 @@ fn rule_line(file: &mut TableFile, line: &str, names: &dyn Names) -> Found {
             file.in_conflict.extend(op.service());
             Err(("bad-order", conflict_message(&file.table, &op)))
         }
-        _ => Err(("not-a-change", "a table has services and real servers only".to_owned())),
+        other => Err(("not-a-change", misplaced_message(&other))),
     }
+}
+
+/// Explains why a valid command is no rule, and where a setting belongs instead.
+fn misplaced_message(command: &Command) -> String {
+    let why = "a rules file has services and real servers only";
+    let (op, keyword) = match command {
+        Command::Op(op @ Op::SetTimeouts(_)) => (op, "lvs_timeouts"),
+        Command::Op(op @ Op::StartDaemon(_)) => (op, "lvs_sync_daemon"),
+        _ => return why.to_owned(),
+    };
+    format!("{why}; run 'ipvsctl {op}' at every boot, or use a keepalived.conf with {keyword} in global_defs")
 }
 
 /// Returns the words between the command's name and a comment. It corrects a mark of 2^31 or more, which `ipvsadm -S` prints as a negative number.

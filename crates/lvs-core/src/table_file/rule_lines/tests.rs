@@ -48,3 +48,11 @@ fn conflicting_line_is_explained() {
     let twice = "-a -f 5 -r 10.0.0.2\n";
     assert!(why(&format!("-A -f 5\n{twice}{twice}")).contains("real server 10.0.0.2:0 of -f 5 already"));
 }
+
+#[test]
+fn setting_is_refused_with_the_place_where_it_belongs() {
+    let why = |text: &str| lines(text).unwrap_err().remove(0).1;
+    let timeouts = why("ipvsadm --set 7200 0 0\n");
+    assert!(timeouts.contains("'ipvsctl --set 7200 0 0' at every boot") && timeouts.contains("lvs_timeouts"));
+    assert!(why("--start-daemon master\n").contains("lvs_sync_daemon"));
+}
