@@ -4,7 +4,6 @@
 use std::io;
 use std::time::Duration;
 
-use edit::Edit;
 use lvs_core::ipvs::load::{Loaded, Ops, Stop};
 use lvs_core::ipvs::plan::Op;
 use lvs_core::ipvs::table::Table;
@@ -13,12 +12,10 @@ use lvs_core::rule::NoNames;
 use lvs_core::sys::lock::Lock;
 use lvs_core::sys::netlink::ipvs::Client;
 use lvs_core::sys::resolver::System;
-use lvs_protocol::running_table::{RunningTable, SharedFile, add_missing, rule_text};
+use lvs_protocol::running_table::{Edit, RunningTable, SharedFile, add_missing, rule_text};
 use lvs_protocol::tcpcheck::{self, Request};
 
 use crate::output::print_error;
-
-mod edit;
 
 // Locks, reads and stores the running table, and notifies its daemon.
 

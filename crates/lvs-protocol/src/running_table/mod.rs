@@ -3,10 +3,12 @@
 //! The running table is the IPVS table as it would be if no server had failed or been drained. ipvsctl changes it together
 //! with the kernel's table, so an edit needs no daemon. The daemon then applies it like a reloaded configuration.
 
-mod files;
-mod rules;
+mod edit;
+mod store;
+mod table;
 mod withheld;
 
-pub use files::SharedFile;
-pub use rules::{RunningTable, add_missing, parse_rules, rule_text};
+pub use edit::Edit;
+pub use store::SharedFile;
+pub use table::{RunningTable, add_missing, parse_rules, rule_text};
 pub use withheld::Withheld;

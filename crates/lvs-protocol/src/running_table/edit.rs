@@ -7,21 +7,24 @@ use lvs_core::ipvs::op_list::OpList;
 use lvs_core::ipvs::plan::{Op, step};
 use lvs_core::ipvs::table::{Server, ServiceEntry, Table};
 use lvs_core::ipvs::{Ipvs, IpvsError};
-use lvs_protocol::running_table::{Withheld, rule_text};
 use nix::libc::{EEXIST, ENOENT, ESRCH};
+
+use super::{Withheld, rule_text};
 
 /// The running table during an edit.
 #[derive(Default)]
-pub(super) struct Edit {
+pub struct Edit {
+    /// The services and their servers.
     pub table: Table,
     /// The rules before `-C`, while no service has been added since.
     pub cleared: Option<String>,
+    /// The servers that must get no clients.
     pub withheld: Withheld,
 }
 
 impl Edit {
     /// Applies `ops`, with the results that they would have on a host without health checks.
-    pub(super) fn load(&mut self, kernel: &mut impl Ipvs, ops: &dyn Ops, stop: Stop<'_>) -> Loaded {
+    pub fn load(&mut self, kernel: &mut impl Ipvs, ops: &dyn Ops, stop: Stop<'_>) -> Loaded {
         let mut owned: BTreeSet<_> = self.table.services.keys().copied().collect();
         let mut sent = OpList::default();
         // For each operation, its index in `sent`.
@@ -61,7 +64,7 @@ impl Edit {
     }
 
     /// Returns true if `op` concerns a service of the running table.
-    pub(super) fn owns(&self, op: &Op) -> bool {
+    pub fn owns(&self, op: &Op) -> bool {
         op.service().is_some_and(|key| self.table.services.contains_key(key))
     }
 
@@ -123,10 +126,10 @@ impl Edit {
 #[cfg(test)]
 mod tests {
     use lvs_core::ipvs::fake::Fake;
-    use lvs_protocol::running_table::parse_rules;
-    use lvs_protocol::tcpcheck::rule_line;
 
     use super::*;
+    use crate::running_table::parse_rules;
+    use crate::tcpcheck::rule_line;
 
     const SERVICE: &str = "-A -t 10.0.0.100:80 -s sh\n";
     const SERVER: &str = "-a -t 10.0.0.100:80 -r 10.0.0.1:80 -g -w 1\n";
