@@ -11,7 +11,7 @@ use lvs_core::sys::file;
 use lvs_core::sys::process::discovery;
 use serde::Deserialize;
 
-use crate::running_table::RunningTable;
+use crate::running_table::Store;
 
 /// The `config` object in the status of both daemons.
 #[derive(Clone, Debug, Deserialize)]
@@ -57,7 +57,7 @@ pub fn hint_for_rules(hint: &str, rules: &str) -> String {
 /// Returns the advice for a user who has found that `daemon` is not running.
 pub fn how_to_start(daemon: &str) -> String {
     let hint = discovery::how_to_start(daemon);
-    match RunningTable::read() {
+    match Store::read_existing() {
         Ok(Some(running)) if lacks_keepalived_conf() => hint_for_rules(&hint, &running.file),
         _ => hint,
     }

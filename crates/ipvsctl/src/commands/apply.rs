@@ -20,7 +20,7 @@ use crate::drain_saved_weights::SavedWeights;
 use crate::error::Failure;
 use crate::formats::{self, FileArg, PruneArgs};
 use crate::output::{Results, json_line, print_error, written};
-use crate::running_table::{self, Editor};
+use crate::running_table::{self, EditedTables, views};
 use crate::table_lock::TableLock;
 
 // The options and entry points of `apply` and `diff`.
@@ -96,7 +96,7 @@ pub(crate) fn run_diff(args: &DiffArgs) -> Result<u8, Failure> {
     let (want, scope) = args.wanted.read()?;
     let as_usage_error = |text: String| Failure::Usage(text);
     let mut client = Client::open().map_err(|e| as_usage_error(e.to_string()))?;
-    let now = running_table::read(&mut client).map_err(|e| as_usage_error(e.text))?;
+    let now = views::as_edited(&mut client).map_err(|e| as_usage_error(e.text))?;
     warn(&want, &mut client).map_err(|e| as_usage_error(e.text))?;
     let mut ops = changes(&now, &want.table, &scope).peekable();
     let differs = ops.peek().is_some();
@@ -121,20 +121,21 @@ pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
     let mut client = Client::open()?;
     warn(&want, &mut client)?;
     if args.dry_run {
-        let now = running_table::read(&mut client)?;
+        let now = views::as_edited(&mut client)?;
         print_lines(changes(&now, &want.table, &scope));
         return Ok(0);
     }
-    let (lock, mut editor) = (claim(), Editor::open(&mut client));
-    let lock = match (lock, &mut editor) {
-        (Err(_), Some(editor)) => require_own_services(editor, &want.table, &scope).map(|()| None)?,
+    let lock = claim();
+    let mut tables = running_table::open_editor().map(|editor| EditedTables::new(editor, &mut client));
+    let lock = match (lock, &mut tables) {
+        (Err(_), Some(tables)) => require_own_services(tables, &want.table, &scope).map(|()| None)?,
         (lock, _) => Some(lock?),
     };
     let signals = Signals::new(&[Signal::SIGINT, Signal::SIGTERM, Signal::SIGHUP])
         .map_err(|e| Failure::File("signals".to_owned(), e))?;
     let stop = &mut || stop_reason(&signals);
-    let ops = match editor {
-        Some(mut editor) => commit(&mut editor, &want.table, &scope, args.rollback, stop)?,
+    let ops = match tables {
+        Some(mut tables) => commit(&mut tables, &want.table, &scope, args.rollback, stop)?,
         None => commit(&mut client, &want.table, &scope, args.rollback, stop)?,
     };
     forget_drains(&ops);
@@ -148,9 +149,9 @@ pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
 }
 
 /// Fails if the change concerns a service outside the running table, which another daemon may own.
-fn require_own_services(editor: &mut Editor<'_>, want: &Table, scope: &Scope) -> Result<(), Failure> {
-    let now = editor.read()?;
-    for op in changes(&now, want, scope).filter(|op| !editor.owns(op)) {
+fn require_own_services(tables: &mut EditedTables<'_>, want: &Table, scope: &Scope) -> Result<(), Failure> {
+    let now = tables.read()?;
+    for op in changes(&now, want, scope).filter(|op| !tables.owns(op)) {
         if let Some(key) = op.service().filter(|key| now.services.contains_key(key)) {
             return Err(Failure::Refused(format!(
                 "nothing is changed, because another program has added {key}; if that is unused, run 'ipvsctl -D {key}'"

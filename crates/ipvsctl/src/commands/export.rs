@@ -56,7 +56,7 @@ pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
             Content::Table(file) => file.table,
         },
         Some(file) => formats::table_of(file)?,
-        None => running_table::read(&mut Client::open()?)?,
+        None => running_table::views::as_edited(&mut Client::open()?)?,
     };
     if args.format == Format::Keepalived {
         for warning in clear_mark_ports(&mut table) {

@@ -18,7 +18,7 @@ use lvs_core::table_file::rule_lines::{
     MAX_BAD_LINES, MAX_LINE_BYTES, is_comment, long_line, too_many_bad_lines, words,
 };
 use lvs_core::text::lossy;
-use lvs_protocol::running_table::SharedFile;
+use lvs_protocol::running_table::Store;
 use nix::sys::signal::Signal;
 
 use crate::formats::input_limits::whole;
@@ -118,7 +118,7 @@ fn lines(
         execute,
         pending: RestoreQueue::with_capacity(MAX_PENDING_ADDITIONS),
         is_bulk: true,
-        has_running_table: SharedFile::Table.exists(),
+        has_running_table: Store::exists(),
         last_status: 0,
         failures: 0,
         bad_lines: 0,

@@ -5,7 +5,7 @@ use std::fmt::{self, Write};
 use lvs_core::ipvs::table::ServiceKey;
 use lvs_core::ipvs::{ServerState, ServiceState, Stats};
 use lvs_core::rule::{self, Style};
-use lvs_protocol::running_table::SharedFile;
+use lvs_protocol::running_table::Store;
 
 use crate::ipvsadm::exit_status::ExitError;
 use crate::ipvsadm::invocation::Invocation;
@@ -28,11 +28,11 @@ impl Print for RuleLines<'_> {
 
 /// Prints the rule that creates each service and server, including those that tcpcheck withholds from the kernel.
 pub(crate) fn run(s: &mut Invocation, numeric: bool) -> Result<(), ExitError> {
-    if !SharedFile::Table.exists() {
+    if !Store::exists() {
         let services = list::services(s)?;
         return print(s, numeric, &services);
     }
-    let table = running_table::read(&mut s.client)?;
+    let table = running_table::views::as_edited(&mut s.client)?;
     let mut services = Vec::new();
     for (key, entry) in &table.services {
         services.push(ServiceState { key: *key, service: entry.service.clone(), stats: Stats::default() });

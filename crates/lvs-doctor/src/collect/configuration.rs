@@ -13,7 +13,7 @@ use lvs_core::runtime::scripts::security::ProgramError;
 use lvs_core::sys::resolver::System;
 use lvs_core::table_file::TableFile;
 use lvs_protocol::config_source::{ConfigSource, default_file};
-use lvs_protocol::running_table::RunningTable;
+use lvs_protocol::running_table::Store;
 use lvs_protocol::vrrpd::Router;
 
 use crate::config_summary::ConfigSummary;
@@ -32,7 +32,7 @@ pub(super) fn load(
     let loaded = checks.and_then(|status| ConfigSource::of(status.config.as_ref())).or(of_vrrpd.clone());
     config::set_config_id(id.or(loaded.as_ref().map(|loaded| loaded.id.clone())));
     // The running table outlasts its daemon, so it also names the file of one that has died.
-    let running = RunningTable::read().ok().flatten().filter(|_| !daemons.running.contains("keepalived"));
+    let running = Store::read_existing().ok().flatten().filter(|_| !daemons.running.contains("keepalived"));
     let rules = match &running {
         Some(running) => Some(running.file.clone()),
         None if checks.is_some() || daemons.running.contains("keepalived") => None,
@@ -53,8 +53,8 @@ pub(super) fn load(
     let mut has_unsaved_changes = false;
     if let Some(mut running) = running.filter(|_| has_rules) {
         running.detect_save(&System);
-        has_unsaved_changes = running.rules != running.saved;
-        model = Observed::Seen(TableFile::parse(&file, &running.rules, &NoNames).into_config(&file).config);
+        has_unsaved_changes = running.has_unsaved_edits();
+        model = Observed::Seen(TableFile::parse(&file, running.rules(), &NoNames).into_config(&file).config);
     }
     let has_vrrp_options = of_vrrpd.is_none()
         && (daemons.vrrp_before.is_some() || unit_option("VRRPD_OPTIONS", "--vip").is_some());

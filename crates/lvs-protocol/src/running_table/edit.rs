@@ -12,19 +12,16 @@ use nix::libc::{EEXIST, ENOENT, ESRCH};
 use super::{Withheld, rule_text};
 
 /// The running table during an edit.
-#[derive(Default)]
-pub struct Edit {
-    /// The services and their servers.
+pub(super) struct Edit {
     pub table: Table,
     /// The rules before `-C`, while no service has been added since.
     pub cleared: Option<String>,
-    /// The servers that must get no clients.
     pub withheld: Withheld,
 }
 
 impl Edit {
     /// Applies `ops`, with the results that they would have on a host without health checks.
-    pub fn load(&mut self, kernel: &mut impl Ipvs, ops: &dyn Ops, stop: Stop<'_>) -> Loaded {
+    pub(super) fn load(&mut self, kernel: &mut impl Ipvs, ops: &dyn Ops, stop: Stop<'_>) -> Loaded {
         let mut owned: BTreeSet<_> = self.table.services.keys().copied().collect();
         let mut sent = OpList::default();
         // For each operation, its index in `sent`.
@@ -64,7 +61,7 @@ impl Edit {
     }
 
     /// Returns true if `op` concerns a service of the running table.
-    pub fn owns(&self, op: &Op) -> bool {
+    pub(super) fn owns(&self, op: &Op) -> bool {
         op.service().is_some_and(|key| self.table.services.contains_key(key))
     }
 

@@ -1,7 +1,13 @@
-//! Names, reads, writes and locks the shared files.
+//! Locks, reads and writes the files of the running table.
+//!
+//! A process locks the table, reads it, changes the kernel's table and writes it back. Nobody waits long for the lock, because
+//! its holder may hang, and neither an admin's repair nor a start of the health checks may depend on that process. Instead, a
+//! write fails if the table has been replaced since it was read.
 
+use std::fs::{self, File};
 use std::io;
-use std::path::PathBuf;
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use lvs_core::sys::lock::Lock;
@@ -10,17 +16,18 @@ use lvs_core::sys::{clock, file, netns, run_dir};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
+use super::{RunningTable, Withheld};
+
+/// A process that holds a lock for longer than this is taken to hang.
+const LOCK_TIMEOUT: Duration = Duration::from_secs(3);
 const LOCK_RETRY_DELAY: Duration = Duration::from_millis(2);
 
-/// A file of this network namespace's running table.
-#[derive(Clone, Copy, Debug)]
-pub enum SharedFile {
-    /// The [`RunningTable`](super::RunningTable).
+#[derive(Clone, Copy)]
+enum SharedFile {
     Table,
-    /// The [`Withheld`](super::Withheld) servers. Only the daemon writes this file.
+    /// Only the daemon writes this file.
     Withheld,
-    /// Locked by a process that changes the running table or compares it with the kernel's. Nobody waits long for it,
-    /// because its holder may hang.
+    /// Locked by a process that changes the running table or compares it with the kernel's.
     EditLock,
     /// Locked by ipvsctl, so that its runs take turns even while a hung daemon holds [`Self::EditLock`].
     TurnLock,
@@ -28,45 +35,190 @@ pub enum SharedFile {
     DaemonLock,
 }
 
-impl SharedFile {
-    /// Returns the file's path. Fails if the network namespace cannot be identified.
-    pub fn path(self) -> io::Result<PathBuf> {
-        let ending = match self {
-            Self::Table => "json",
-            Self::Withheld => "withheld.json",
-            Self::EditLock => "edit.lock",
-            Self::TurnLock => "turn.lock",
-            Self::DaemonLock => "daemon.lock",
-        };
-        Ok(run_dir::LVS.path().join(format!("rules-{}.{ending}", netns::name()?)))
+/// Permission to change the running table and its services in the kernel.
+#[derive(Debug)]
+pub enum Access {
+    /// Other processes wait until this is dropped.
+    Locked(Lock),
+    /// The holder of the lock hangs, or the lock file cannot be created. The caller proceeds, and [`Store::write`] detects
+    /// a conflict.
+    WithoutLock,
+}
+
+/// Keeps other runs of ipvsctl waiting until it is dropped.
+pub(super) struct Turn {
+    _lock: Lock,
+}
+
+/// Marks this process as the daemon of the running table until it is dropped.
+pub struct DaemonClaim(Lock);
+
+/// Why the running table was not written.
+#[derive(Debug, thiserror::Error)]
+pub enum WriteError {
+    /// Another process has stored a table since this one read it.
+    #[error("another process has replaced the running table in the meantime")]
+    Replaced,
+    /// The file cannot be written.
+    #[error(transparent)]
+    Io(#[from] io::Error),
+}
+
+/// One process's handle on the files of a running table.
+pub struct Store {
+    /// The path of the files without their endings.
+    stem: PathBuf,
+    lock_timeout: Duration,
+    /// The table file that was last read or written. While it is open, its replacement cannot get the same inode.
+    known: Option<File>,
+}
+
+impl Store {
+    /// Returns the store of this network namespace, and creates its directory.
+    pub fn create() -> io::Result<Self> {
+        // This deletes the table of an earlier boot, which a container's /run may still have.
+        run_dir::prepare(run_dir::LVS.path())?;
+        Self::of_namespace()
     }
 
-    /// Returns true if the file exists. Without a run directory, that takes one system call.
-    pub fn exists(self) -> bool {
-        run_dir::LVS.path().exists() && self.path().is_ok_and(|path| path.exists())
+    /// Returns the store of this network namespace if it has a running table, which outlasts its daemon.
+    pub fn existing() -> io::Result<Option<Self>> {
+        if Self::exists() { Self::create().map(Some) } else { Ok(None) }
     }
 
-    /// Reads the file, or returns `None` if it does not exist.
-    pub fn read<T: DeserializeOwned>(self) -> io::Result<Option<T>> {
-        let path = self.path()?;
+    /// Returns true if this network namespace has a running table. Without a run directory, that takes one system call.
+    pub fn exists() -> bool {
+        run_dir::LVS.path().exists() && Self::of_namespace().is_ok_and(|store| store.has_table())
+    }
+
+    /// Reads the running table of this network namespace, for a process that does not change it.
+    pub fn read_existing() -> io::Result<Option<RunningTable>> {
+        match Self::existing()? {
+            Some(store) => store.read_file(SharedFile::Table),
+            None => Ok(None),
+        }
+    }
+
+    /// Returns a store in `directory` that never waits for a lock, for tests.
+    pub fn in_directory(directory: &Path) -> Self {
+        Self { stem: directory.join("rules"), lock_timeout: Duration::ZERO, known: None }
+    }
+
+    fn of_namespace() -> io::Result<Self> {
+        let stem = run_dir::LVS.path().join(format!("rules-{}", netns::name()?));
+        Ok(Self { stem, lock_timeout: LOCK_TIMEOUT, known: None })
+    }
+
+    /// Waits a few seconds for exclusive access.
+    pub fn lock(&self) -> io::Result<Access> {
+        let lock = self.lock_file(SharedFile::EditLock, self.lock_timeout)?;
+        Ok(lock.map_or(Access::WithoutLock, Access::Locked))
+    }
+
+    /// Like [`Self::lock`] for an event loop. Returns `None` at once if another process has the lock.
+    pub fn try_lock(&self) -> Option<Access> {
+        match self.lock_file(SharedFile::EditLock, Duration::ZERO) {
+            Ok(lock) => lock.map(Access::Locked),
+            Err(_) => Some(Access::WithoutLock),
+        }
+    }
+
+    /// Waits until other runs of ipvsctl have finished their edits.
+    pub(super) fn wait_for_turn(&self) -> io::Result<Turn> {
+        Ok(Turn { _lock: Lock::take(&self.path(SharedFile::TurnLock))? })
+    }
+
+    /// Returns true if the table's file exists.
+    pub fn has_table(&self) -> bool {
+        self.path(SharedFile::Table).exists()
+    }
+
+    /// Returns true if the stored table is not the one that was last read or written.
+    pub fn is_outdated(&self) -> bool {
+        let Ok(current) = fs::metadata(self.path(SharedFile::Table)) else { return false };
+        let known = self.known.as_ref().and_then(|file| file.metadata().ok());
+        known.is_none_or(|known| known.ino() != current.ino())
+    }
+
+    /// Reads the table, or returns `None` if there is none. Even after an error, the next write may replace it.
+    pub fn read(&mut self) -> io::Result<Option<RunningTable>> {
+        self.known = file::open(self.path(SharedFile::Table)).ok();
+        self.read_file(SharedFile::Table)
+    }
+
+    /// Replaces the table that was last read or written.
+    pub fn write(&mut self, running: &RunningTable, _access: &Access) -> Result<(), WriteError> {
+        if self.known.is_some() && self.is_outdated() {
+            return Err(WriteError::Replaced);
+        }
+        self.write_file(SharedFile::Table, running)?;
+        self.known = file::open(self.path(SharedFile::Table)).ok();
+        Ok(())
+    }
+
+    /// Deletes the table, unless its daemon runs. Returns true if it was deleted.
+    pub fn discard(&self) -> io::Result<bool> {
+        let Some(_claim) = self.lock_file(SharedFile::DaemonLock, Duration::ZERO)? else { return Ok(false) };
+        file::remove(self.path(SharedFile::Table))?;
+        Ok(true)
+    }
+
+    /// Reads the servers that must get no clients.
+    pub fn read_withheld(&self) -> io::Result<Withheld> {
+        Ok(self.read_file(SharedFile::Withheld)?.unwrap_or_default())
+    }
+
+    /// Returns true if the file of the withheld servers exists.
+    pub fn has_withheld(&self) -> bool {
+        self.path(SharedFile::Withheld).exists()
+    }
+
+    /// Publishes the servers that must get no clients.
+    pub fn write_withheld(&self, withheld: &Withheld, _claim: &DaemonClaim) -> io::Result<()> {
+        self.write_file(SharedFile::Withheld, withheld)
+    }
+
+    /// Makes this process the table's daemon. Returns `None` if another one does not exit within a few seconds.
+    pub fn claim(&self) -> io::Result<Option<DaemonClaim>> {
+        Ok(self.lock_file(SharedFile::DaemonLock, self.lock_timeout)?.map(DaemonClaim))
+    }
+
+    /// Recreates the claim's file and its directory if they have been deleted.
+    pub fn renew(&self, claim: &mut DaemonClaim) -> io::Result<()> {
+        claim.0.renew(&self.path(SharedFile::DaemonLock))?;
+        Ok(())
+    }
+
+    fn path(&self, file: SharedFile) -> PathBuf {
+        let mut path = self.stem.clone().into_os_string();
+        path.push(match file {
+            SharedFile::Table => ".json",
+            SharedFile::Withheld => ".withheld.json",
+            SharedFile::EditLock => ".edit.lock",
+            SharedFile::TurnLock => ".turn.lock",
+            SharedFile::DaemonLock => ".daemon.lock",
+        });
+        path.into()
+    }
+
+    fn read_file<T: DeserializeOwned>(&self, file: SharedFile) -> io::Result<Option<T>> {
+        let path = self.path(file);
         let parse = || -> io::Result<T> { Ok(serde_json::from_slice(&file::read_state(&path)?)?) };
         match parse() {
             Ok(value) => Ok(Some(value)),
             Err(e) if e.kind() == io::ErrorKind::NotFound => Ok(None),
-            Err(e) => Err(io::Error::new(e.kind(), format!("{}: {e}", path.display()))),
+            Err(e) => Err(with_path(&path, &e)),
         }
     }
 
-    /// Replaces the file atomically.
-    pub fn write(self, value: &impl Serialize) -> io::Result<()> {
-        let path = self.path()?;
-        file::replace_run_file(&path, &serde_json::to_vec(value)?)
-            .map_err(|e| io::Error::new(e.kind(), format!("{}: {e}", path.display())))
+    fn write_file(&self, file: SharedFile, value: &impl Serialize) -> io::Result<()> {
+        let path = self.path(file);
+        file::replace_run_file(&path, &serde_json::to_vec(value)?).map_err(|e| with_path(&path, &e))
     }
 
-    /// Locks the file. Returns `None` if another process still holds it after `timeout`.
-    pub fn lock(self, timeout: Duration) -> io::Result<Option<Lock>> {
-        let (path, deadline) = (self.path()?, clock::now() + timeout);
+    /// Returns `None` if another process still holds the lock after `timeout`.
+    fn lock_file(&self, file: SharedFile, timeout: Duration) -> io::Result<Option<Lock>> {
+        let (path, deadline) = (self.path(file), clock::now() + timeout);
         loop {
             let lock = Lock::try_take(&path)?;
             if lock.is_some() || clock::now() >= deadline {
@@ -74,5 +226,32 @@ impl SharedFile {
             }
             Poll::new()?.wait(Some(clock::now() + LOCK_RETRY_DELAY), &mut Vec::new())?;
         }
+    }
+}
+
+fn with_path(path: &Path, error: &io::Error) -> io::Error {
+    io::Error::new(error.kind(), format!("{}: {error}", path.display()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn holder_of_the_lock_cannot_overwrite_a_process_that_proceeded_without_it() {
+        let directory = tempfile::tempdir().unwrap();
+        let [mut hung, mut other] = [(); 2].map(|()| Store::in_directory(directory.path()));
+        let locked = hung.lock().unwrap();
+        hung.write(&RunningTable::new("first".into(), true), &locked).unwrap();
+
+        assert!(other.try_lock().is_none());
+        let unlocked = other.lock().unwrap();
+        assert!(matches!(unlocked, Access::WithoutLock));
+        other.read().unwrap();
+        other.write(&RunningTable::new("second".into(), true), &unlocked).unwrap();
+
+        let late = hung.write(&RunningTable::new("third".into(), true), &locked);
+        assert!(matches!(late, Err(WriteError::Replaced)));
+        assert_eq!(hung.read().unwrap().unwrap().file, "second");
     }
 }

@@ -1,20 +1,22 @@
 //! The stored running table, and its relation to the rules file.
 
-use std::io;
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 
+use lvs_core::addr::Endpoint;
 use lvs_core::conf::{self, Severity};
-use lvs_core::ipvs::plan::{Scope, changes};
-use lvs_core::ipvs::table::{ServiceEntry, Table};
+use lvs_core::ipvs::plan::{Op, Scope, changes};
+use lvs_core::ipvs::table::{ServiceEntry, ServiceKey, Table};
 use lvs_core::rule::{Names, NoNames};
-use lvs_core::sys::{file, run_dir};
+use lvs_core::sys::file;
 use lvs_core::table_file::TableFile;
 use serde::{Deserialize, Serialize};
 
-use super::SharedFile;
+use super::Withheld;
+use super::edit::Edit;
 
 /// The running table. Each table in it is stored as [`rule_text`], so equal tables have equal text.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RunningTable {
     /// The absolute path of the rules file.
     pub file: String,
@@ -23,22 +25,30 @@ pub struct RunningTable {
     /// False if the daemon reverts edits, because its table must match that of other directors.
     pub is_editable: bool,
     /// The table with all edits.
-    pub rules: String,
+    rules: String,
     /// The rules that the file had when it was last loaded, or last agreed with the running table.
-    pub saved: String,
+    saved: String,
     /// The table before `-C`, until a service is added or the daemon restores it.
-    pub cleared: Option<String>,
+    cleared: Option<String>,
 }
 
+/// The observation that the running table has been saved to the rules file.
+#[derive(Debug)]
+pub struct Save {
+    previous: String,
+    rules: String,
+}
+
+/// The rules file is empty, as it is after an interrupted `ipvsctl -Sn > FILE`.
+#[derive(Debug, thiserror::Error)]
+#[error("{0} has no rules; save the running table with 'ipvsctl -Sn > {0}'")]
+pub struct EmptyFile(String);
+
 impl RunningTable {
-    /// Reads the running table, which outlasts its daemon. Returns `None` if this network namespace has none.
-    pub fn read() -> io::Result<Option<Self>> {
-        if !SharedFile::Table.exists() {
-            return Ok(None);
-        }
-        // This deletes the table of an earlier boot, which a container's /run may still have.
-        run_dir::prepare(run_dir::LVS.path())?;
-        SharedFile::Table.read()
+    /// Returns an empty table, into which `file` has not been loaded yet.
+    pub fn new(file: String, is_editable: bool) -> Self {
+        let (rules, saved) = (String::new(), String::new());
+        Self { file, socket: PathBuf::new(), is_editable, rules, saved, cleared: None }
     }
 
     /// Returns the services and their servers.
@@ -46,22 +56,143 @@ impl RunningTable {
         parse_rules(&self.rules)
     }
 
-    /// Returns the current rules of the file as [`rule_text`], or `None` if it is unreadable or has errors.
-    pub fn rules_in_file(&self, names: &dyn Names) -> Option<String> {
-        let bytes = file::read(&self.file).ok()?;
-        let parsed = TableFile::parse(&self.file, &conf::decode(&bytes), names);
-        let is_valid = parsed.findings.iter().all(|finding| finding.severity < Severity::Error);
-        is_valid.then(|| rule_text(&parsed.table))
+    /// Returns the services and their servers as [`rule_text`].
+    pub fn rules(&self) -> &str {
+        &self.rules
     }
 
-    /// Checks whether the table has been saved to the file since the last call, and if so, records that and returns true.
-    pub fn detect_save(&mut self, names: &dyn Names) -> bool {
-        let has_edits = self.rules != self.saved && self.cleared.is_none();
-        let is_saved = has_edits && self.rules_in_file(names).as_ref() == Some(&self.rules);
-        if is_saved {
-            self.saved.clone_from(&self.rules);
+    /// Replaces the services and their servers. Returns true if that changes them.
+    pub fn set_table(&mut self, table: &Table) -> bool {
+        let previous = std::mem::replace(&mut self.rules, rule_text(table));
+        previous != self.rules
+    }
+
+    /// Takes the rules of `other`, and keeps the fields that describe the daemon.
+    pub fn take_rules_of(&mut self, other: Self) {
+        (self.rules, self.saved, self.cleared) = (other.rules, other.saved, other.cleared);
+    }
+
+    pub(super) fn begin_edit(&self, withheld: Withheld) -> Edit {
+        Edit { table: self.table(), cleared: self.cleared.clone(), withheld }
+    }
+
+    pub(super) fn finish_edit(&mut self, edit: &Edit) {
+        self.rules = rule_text(&edit.table);
+        self.cleared.clone_from(&edit.cleared);
+    }
+
+    /// Returns true if the table has been empty since a `-C`.
+    pub fn is_cleared(&self) -> bool {
+        self.cleared.is_some()
+    }
+
+    /// Restores the table if it has been empty since a `-C`.
+    pub fn undo_clear(&mut self) {
+        if let Some(rules) = self.cleared.take() {
+            self.rules = rules;
         }
-        is_saved
+    }
+
+    /// Returns true if the table has changed since the last load or recorded save.
+    pub fn has_unsaved_edits(&self) -> bool {
+        self.rules != self.saved
+    }
+
+    /// Returns the edits since the last load or recorded save.
+    pub fn unsaved_edits(&self) -> Vec<Op> {
+        if !self.has_unsaved_edits() {
+            return Vec::new();
+        }
+        changes(&parse_rules(&self.saved), &self.table(), &Scope::Everything).collect()
+    }
+
+    /// Returns the unsaved edits that `other` lacks.
+    pub fn edits_missing_from(&self, other: &Table) -> Vec<Op> {
+        let mut edits = self.unsaved_edits();
+        if !edits.is_empty() {
+            let table = self.table();
+            let different: BTreeSet<_> =
+                changes(other, &table, &Scope::Everything).map(|op| target(&op)).collect();
+            edits.retain(|op| different.contains(&target(op)));
+        }
+        edits
+    }
+
+    /// Reads the rules file. Returns `None` if it is unreadable or has errors.
+    pub fn read_file(&self, names: &dyn Names) -> Option<Table> {
+        let bytes = file::read(&self.file).ok()?;
+        let parsed = TableFile::parse(&self.file, &conf::decode(&bytes), names);
+        (!has_errors(&parsed)).then_some(parsed.table)
+    }
+
+    /// Returns true if loading a file with this table would change nothing.
+    pub fn is_loaded(&self, in_file: &Table) -> bool {
+        let text = rule_text(in_file);
+        text == self.rules || text == self.saved
+    }
+
+    /// Returns true if no load or save has been recorded since `earlier` was read.
+    pub fn has_same_save_as(&self, earlier: &Self) -> bool {
+        self.saved == earlier.saved
+    }
+
+    /// Returns the save that has given the rules file the table `in_file`, unless it is recorded already.
+    pub fn find_save(&self, in_file: &Table) -> Option<Save> {
+        if !self.has_unsaved_edits() || self.is_cleared() || rule_text(in_file) != self.rules {
+            return None;
+        }
+        Some(Save { previous: self.saved.clone(), rules: self.rules.clone() })
+    }
+
+    /// Records a save, even if the table has been edited since. Returns false if a later load or save has superseded it.
+    pub fn record_save(&mut self, save: Save) -> bool {
+        let is_latest = self.saved == save.previous;
+        if is_latest {
+            self.saved = save.rules;
+        }
+        is_latest
+    }
+
+    /// Reads the rules file if there are unsaved edits. If it has them, records that and returns true.
+    pub fn detect_save(&mut self, names: &dyn Names) -> bool {
+        if !self.has_unsaved_edits() {
+            return false;
+        }
+        let Some(in_file) = self.read_file(names) else { return false };
+        self.find_save(&in_file).is_some_and(|save| self.record_save(save))
+    }
+
+    /// Replaces the table with the file's if that has changed since the two last agreed. Returns the edits that this drops.
+    /// A file with errors removes nothing, because what it lacks may be on a line that was skipped.
+    pub fn merge(&mut self, file: &TableFile) -> Result<Vec<Op>, EmptyFile> {
+        self.undo_clear();
+        let text = rule_text(&file.table);
+        if text.is_empty() && !self.rules.is_empty() {
+            return Err(EmptyFile(self.file.clone()));
+        }
+        if text == self.saved && self.is_editable {
+            return Ok(Vec::new());
+        }
+        let mut table = file.table.clone();
+        if has_errors(file) {
+            add_missing(&mut table, self.table());
+        }
+        let dropped = self.edits_missing_from(&table);
+        (self.rules, self.saved) = (rule_text(&table), text);
+        Ok(dropped)
+    }
+}
+
+fn has_errors(file: &TableFile) -> bool {
+    file.findings.iter().any(|finding| finding.severity == Severity::Error)
+}
+
+fn target(op: &Op) -> (Option<ServiceKey>, Option<Endpoint>) {
+    match *op {
+        Op::AddServer(key, server, _) | Op::EditServer(key, server, _) | Op::DelServer(key, server) => {
+            (Some(key), Some(server))
+        }
+        _ => (op.service().copied(), None),
     }
 }
 
@@ -84,3 +215,6 @@ pub fn add_missing(table: &mut Table, other: Table) {
         }
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -34,7 +34,7 @@ impl Daemon {
     pub(crate) fn handle_reported_edit(&mut self, op: &Op) -> String {
         let shares = self.must_match_other_directors();
         if let Some(rules) = self.rules.as_ref().filter(|_| !shares) {
-            return rules.withheld.note_on(op);
+            return rules.note_on(op);
         }
         let Some(table) = &mut self.table else { return String::new() };
         let now = clock::now();

@@ -33,7 +33,7 @@ impl Daemon {
         }
         let has_services = wanted.is_some();
         if let Some(rules) = self.rules.as_mut().filter(|_| has_services) {
-            rules.withheld.update(&self.monitor, now);
+            rules.publish_withheld(&self.monitor, now);
         }
         let mut printed = None;
         if let Some(wanted) = wanted {

@@ -19,6 +19,7 @@ use crate::config;
 use crate::config::check_options::CheckOptions;
 use crate::config::options::{Close, Options};
 use crate::notify::events_output::Events;
+use crate::rules;
 
 /// The arguments of `tcpcheck watch`.
 #[derive(Clone, Debug, Args)]
@@ -144,6 +145,12 @@ impl WatchArgs {
             config::disable_init_files(config);
         }
         Ok(())
+    }
+
+    /// Returns the settings of the running table, or `None` without `--rules`.
+    pub(crate) fn rules_settings(&self) -> Option<rules::Settings> {
+        let is_editable = self.announce.is_none() && !self.by_vip;
+        Some(rules::Settings { file: self.rules.clone()?, is_editable })
     }
 
     /// Returns the name under which the daemon runs.

@@ -28,7 +28,7 @@ impl Daemon {
         let control_socket::Request { client, ref line, trusted } = *request;
         let request = Request::parse(line, trusted)?;
         if !matches!(request, Request::SyncRules | Request::Typed(_)) {
-            self.follow_edits(clock::now());
+            self.apply_stored_edits(clock::now());
         }
         let monitor = &self.monitor;
         Ok(Some(match request {
@@ -55,7 +55,7 @@ impl Daemon {
             Request::Checked(server, age) => readiness::respond(monitor, server, Some(clock::now() - age)),
             Request::Serving(server) => readiness::respond(monitor, server, None),
             Request::SyncRules => {
-                self.sync_rules(clock::now());
+                self.adopt_outside_edits_now(clock::now());
                 String::new()
             }
             Request::RollState(_) if self.announcer.is_some() => bail!(RequestError::ActiveActive),

@@ -18,7 +18,6 @@ use lvs_core::sys::run_dir;
 use lvs_core::sys::signals::{ReceivedSignal, SignalCommand};
 use lvs_core::time::Time;
 
-use super::load_rules::Rules;
 use crate::allowed_scripts::Programs;
 use crate::compat::dump;
 use crate::config::run_file;
@@ -32,6 +31,7 @@ use crate::engine::{Engine, FIRST_CALLER_TOKEN};
 use crate::monitor::{EngineCommand, Monitor};
 use crate::notify::Notifications;
 use crate::passive::detector::Detector;
+use crate::rules::Rules;
 use crate::scale_out::announce_interface::Announcer;
 use crate::scale_out::by_vip::LocalVips;
 use crate::scale_out::sync_daemon_rules;
@@ -114,7 +114,7 @@ impl Daemon {
             (None, None) => None,
         };
         if let (Some(rules), Some(socket)) = (&mut rules, &socket) {
-            rules.store.running.socket = std::path::absolute(socket)?;
+            rules.set_socket(std::path::absolute(socket)?);
         }
         let control = socket.map(|path| control::listen(&path, args.compatibility())).transpose()?.flatten();
         let mut runtime = DaemonRuntime::new(control, control::result, clock::now())?;
@@ -192,12 +192,14 @@ impl Daemon {
     /// Runs the event loop until the daemon is stopped, and returns the exit status. Fails only if epoll fails.
     pub(crate) fn run(&mut self) -> io::Result<u8> {
         self.start_up();
+        // The start may have requested a reload.
+        self.handle_runtime_events();
         let (mut done, mut events) = (Vec::new(), Vec::new());
         while !self.stop {
             let until = [
                 self.monitor.deadline(),
                 self.changes_due(),
-                self.edits_due(),
+                self.rules.as_ref().and_then(Rules::edits_due),
                 self.table.as_ref().map(|t| t.next_resync),
                 self.notify.deadline(),
                 self.local_vips.as_ref().and_then(LocalVips::deadline),
@@ -250,12 +252,12 @@ impl Daemon {
         if self.notify.deadline().is_some_and(|due| due <= now) {
             self.notify.reap(now);
         }
-        if self.edits_due().is_some_and(|due| due <= now) {
-            self.follow_edits(now);
+        if self.rules.as_ref().and_then(Rules::edits_due).is_some_and(|due| due <= now) {
+            self.apply_stored_edits(now);
         }
         if self.table.as_ref().is_some_and(|table| table.next_resync <= now) {
             match self.rules {
-                Some(_) => self.resync_rules(now),
+                Some(_) => self.resync_under_lock(now),
                 None => self.resync(now),
             }
         }
@@ -298,7 +300,9 @@ impl Daemon {
             }
         }
         // The runtime discards a request whose client has timed out, but its connection still leads here.
-        self.schedule_edits(clock::now());
+        if let Some(rules) = &mut self.rules {
+            rules.schedule_stored_edits(clock::now());
+        }
     }
 
     fn handle_signal(&mut self, signal: ReceivedSignal) {

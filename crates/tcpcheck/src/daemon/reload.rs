@@ -9,9 +9,9 @@ use lvs_core::sys::clock;
 use lvs_core::sys::process::background_task::Background;
 use lvs_core::sys::process::memory;
 use lvs_core::time::Time;
+use lvs_protocol::running_table::Store;
 
 use super::Daemon;
-use super::load_rules::RulesReload;
 use crate::allowed_scripts::Programs;
 use crate::config::notices;
 use crate::config::options::Options;
@@ -22,6 +22,7 @@ use crate::drain::drain_file;
 use crate::drain::drain_list::DrainList;
 use crate::log_lines::{LogLines, log_all, shortened};
 use crate::monitor::{CurrentConfig, NextConfig};
+use crate::rules::RulesReload;
 use crate::scale_out::announce_interface::Announcer;
 
 /// The stack size of the cleanup thread. It is small because `mlockall` would lock all of it.
@@ -44,14 +45,14 @@ pub(super) struct PreparedReload {
 /// The result of reading the file for a reload.
 pub(super) enum Reload {
     Config(Box<PreparedReload>),
-    Rules(Box<RulesReload>),
+    Rules(Box<RulesReload>, LoadedConfig),
 }
 
 fn read(args: &WatchArgs, old: CurrentConfig) -> anyhow::Result<Reload> {
-    if args.rules.is_some() {
-        return Ok(Reload::Rules(RulesReload::read(&args.config)?.into()));
-    }
     let loaded = LoadedConfig::read(args.config.as_ref(), Tool::Tcpcheck);
+    if args.rules.is_some() {
+        return Ok(Reload::Rules(RulesReload::read(Store::create()?, &args.config)?.into(), loaded));
+    }
     Ok(Reload::Config(prepare(args, old, args.load(false)?, Some(loaded)).into()))
 }
 
@@ -78,7 +79,7 @@ pub(super) fn prepare(
 impl Daemon {
     /// Starts reading the configuration in the background.
     pub(super) fn start_reload(&mut self) {
-        self.sync_rules(clock::now());
+        self.adopt_outside_edits_now(clock::now());
         let (args, current) = (self.args.clone(), self.monitor.current());
         self.runtime.load_config(clock::now(), move || read(&args, current).map_err(|e| e.to_string()));
     }
@@ -87,7 +88,7 @@ impl Daemon {
     pub(super) fn reload(&mut self, read: Result<Reload, String>, now: Time) -> Result<String, String> {
         let result = match read {
             Ok(Reload::Config(prepared)) => self.apply_reload(*prepared, now).map(|()| Vec::new()),
-            Ok(Reload::Rules(reload)) => self.reload_rules(*reload, now),
+            Ok(Reload::Rules(reload, loaded)) => self.reload_rules(*reload, loaded, now),
             Err(why) => Err(anyhow::Error::msg(why)),
         };
         let notes = result.map_err(|why| format!("{why}\nthe old configuration stays active"))?;
@@ -106,7 +107,7 @@ impl Daemon {
         // Pending events refer to servers by their indexes in the old configuration, so flush them first.
         self.apply_changes(now);
         if let (Some(rules), Some(table)) = (&self.rules, &mut self.table) {
-            next.failed = rules.withheld.failed_servers(&next.config);
+            next.failed = rules.failed_servers(&next.config);
             table.reread(now);
         }
         log_all(&notes);

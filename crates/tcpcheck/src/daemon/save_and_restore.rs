@@ -123,7 +123,7 @@ impl Daemon {
             log::error!("the daemon's lock file was deleted and cannot be recreated: {e}");
         }
         if let Some(rules) = &mut self.rules {
-            rules.store.restore_files();
+            rules.restore_files();
         }
         let now = clock::now();
         // After a failure, wait for the scheduled retry. On a full disk each write deletes its temporary file, which leads here.

@@ -71,8 +71,8 @@ impl Daemon {
         let mut served = Served::new();
         // vrrpd ignores a VIP that is not listed, and would take it from a director that serves it.
         if let Some(rules) = &mut self.rules {
-            rules.skipped_services.retain(|key| !table.has(key));
-            served.extend(rules.skipped_services.iter().filter_map(vip).map(|vip| (vip, false)));
+            let skipped = rules.skipped_services(|key| table.has(key));
+            served.extend(skipped.iter().filter_map(vip).map(|vip| (vip, false)));
         }
         for service in self.monitor.services() {
             for key in service.keys() {

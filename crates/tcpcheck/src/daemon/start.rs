@@ -6,7 +6,7 @@ use anyhow::{Context, bail};
 use lvs_core::conf::findings::report::pluralize;
 use lvs_core::conf::model::Global;
 use lvs_core::conf::schema::{TOP, Tool};
-use lvs_core::conf::{Config, Diag, Severity};
+use lvs_core::conf::{Config, Diag, Parsed, Severity};
 use lvs_core::desired;
 use lvs_core::ipvs::Ipvs;
 use lvs_core::ipvs::sysctl_advice::{self, Setting};
@@ -18,15 +18,15 @@ use lvs_core::runtime::loaded_config::LoadedConfig;
 use lvs_core::runtime::notify::startup_shutdown::LifecycleScripts;
 use lvs_core::runtime::ownership::service_owner::{ServiceOwner, ServiceOwnerError};
 use lvs_core::runtime::ownership::table_owner::OwnerError;
-use lvs_core::sys::clock;
 use lvs_core::sys::netlink::ipvs::Client;
 use lvs_core::sys::output::{Results, print_error};
 use lvs_core::sys::poll::Poll;
 use lvs_core::sys::process::{memory, sched_mlock};
 use lvs_core::sys::sysctl::{self, Key};
+use lvs_core::sys::{clock, run_dir};
+use lvs_protocol::running_table::Store;
 
 use super::args::WatchArgs;
-use super::load_rules::{Rules, preview};
 use super::save_and_restore::load_saved_state;
 use super::{Daemon, dry_run};
 use crate::allowed_scripts::Programs;
@@ -40,8 +40,7 @@ use crate::log_lines::{log_all, print_all, shortened};
 use crate::monitor::Monitor;
 use crate::notify::Notifications;
 use crate::notify::events_output::EventOutput;
-use crate::rules::store;
-use crate::rules::withheld::WithheldFile;
+use crate::rules::{self, Rules};
 use crate::scale_out::by_vip::LocalVips;
 use crate::scale_out::mh_order::sort_mh_servers;
 use crate::table::backup_only::disable_forwarding_until_master;
@@ -54,14 +53,7 @@ pub(crate) fn run(args: &WatchArgs) -> anyhow::Result<u8> {
         return Err(UsageError(why.to_owned()).into());
     }
     let loaded = LoadedConfig::read(args.config.as_ref(), Tool::Tcpcheck);
-    let (rules, parsed) = if args.rules.is_some() && !args.explain {
-        let (rules, parsed, notes) = Rules::start(args)?;
-        print_all(&notes);
-        (Some(rules), parsed)
-    } else {
-        let parsed = if args.rules.is_some() { preview(args) } else { args.load(true) };
-        (None, parsed.map_err(|e| UsageError(e.to_string()))?)
-    };
+    let (rules, parsed) = load(args)?;
     let (dump_files, (mut config, findings)) = (DumpFiles::of(&parsed), parsed.into());
     if let Err(e) = config::enter_namespace_of(&config) {
         print_error("tcpcheck", e);
@@ -81,12 +73,34 @@ pub(crate) fn run(args: &WatchArgs) -> anyhow::Result<u8> {
         let (mut saved_state, notes) = load_saved_state(args, &config, drains, &found, 1)?;
         print_all(&notes);
         if args.rules.is_some() {
-            saved_state.failed = WithheldFile::read().failed_servers(&config);
+            saved_state.failed = rules::preview_failed_servers(&config);
         }
         dry_run::print(args, config, saved_state, &found, Results::stream())?;
         return Ok(0);
     }
     watch(args, config, loaded, dump_files, drains, rules)
+}
+
+/// Loads the configuration. With `--rules`, it also claims the running table, except in a dry run.
+fn load(args: &WatchArgs) -> anyhow::Result<(Option<Rules>, Parsed)> {
+    let as_usage_error = |e: anyhow::Error| UsageError(e.to_string());
+    let Some(settings) = args.rules_settings() else {
+        return Ok((None, args.load(true).map_err(as_usage_error)?));
+    };
+    let (rules, mut parsed) = if args.explain {
+        (None, rules::preview(&settings).map_err(as_usage_error)?)
+    } else {
+        let hint = || format!("{}: --rules needs root and a writable /run", run_dir::LVS.path().display());
+        let store = Store::create().with_context(hint)?;
+        let claim = store.claim().with_context(hint)?;
+        let claim = claim
+            .context("another 'tcpcheck watch --rules' runs here; add your services to it with ipvsctl")?;
+        let (rules, parsed, notes) = Rules::start(store, claim, settings)?;
+        print_all(&notes);
+        (Some(rules), parsed)
+    };
+    args.adjust(&mut parsed).map_err(as_usage_error)?;
+    Ok((rules, parsed))
 }
 
 fn watch(
@@ -123,9 +137,9 @@ fn watch(
         saved_state.owned.retain(|key| !others.contains(key));
     }
     if let Some(rules) = &rules {
-        saved_state.failed = rules.withheld.failed_servers(&config);
+        saved_state.failed = rules.failed_servers(&config);
     } else if args.ipvs {
-        store::discard_for(&config).unwrap_or_else(|e| log::error!("{e}"));
+        rules::discard_for(&config).unwrap_or_else(|e| log::error!("{e}"));
     }
     let now = clock::now();
     let seed = now.as_nanos() ^ (u64::from(std::process::id()) << 40);
@@ -209,7 +223,9 @@ impl Daemon {
             table.next_resync = now + table.interval;
         }
         self.save_state(now);
-        self.rules.iter_mut().for_each(Rules::finish_start);
+        if self.rules.as_mut().is_some_and(|rules| !rules.finish_start()) {
+            self.runtime.request_reload(None);
+        }
         self.warn_about_sysctls();
         memory::trim();
         memory::drop_code_pages();

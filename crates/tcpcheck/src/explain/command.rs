@@ -18,7 +18,7 @@ use lvs_core::sys::clock;
 use lvs_core::sys::output::{Results, print_error};
 use lvs_core::sys::process::deployment::Deployment;
 use lvs_core::table_file::TableFile;
-use lvs_protocol::running_table::RunningTable;
+use lvs_protocol::running_table::Store;
 use lvs_protocol::tcpcheck::{DrainMode, Drained};
 
 use crate::allowed_scripts::Programs;
@@ -122,9 +122,9 @@ fn load(path: &str, options: &CheckOptions) -> anyhow::Result<Parsed> {
         print_error("tcpcheck", e);
     }
     let braces = BraceTolerance::from(Deployment::detect().compatibility());
-    let mut parsed = match RunningTable::read() {
+    let mut parsed = match Store::read_existing() {
         Ok(Some(running)) if state_file::full_path(&running.file) == state_file::full_path(path) => {
-            TableFile::parse(path, &running.rules, &NoNames).into_config(path)
+            TableFile::parse(path, running.rules(), &NoNames).into_config(path)
         }
         _ => config::load(path, true, &braces)?,
     };

@@ -8,31 +8,31 @@ use lvs_core::conf::Config;
 use lvs_core::desired;
 use lvs_core::ipvs::plan::Op;
 use lvs_core::time::Time;
-use lvs_protocol::running_table::{SharedFile, Withheld};
+use lvs_protocol::running_table::Withheld;
 
+use super::replica::Replica;
 use crate::config::build_checks::{ServerId, servers};
 use crate::monitor::Monitor;
 
 /// How long a deleted server still counts as failed. That is enough for a script that clears the table and builds it again.
 const FAILURE_MEMORY: Duration = Duration::from_secs(60);
 
-/// The daemon's side of [`SharedFile::Withheld`].
-pub(crate) struct WithheldFile {
+/// The daemon's copy of the [`Withheld`] servers.
+pub(super) struct WithheldServers {
     servers: Withheld,
     /// When each failed server that has left the table is forgotten.
     expiries: BTreeMap<SocketAddr, Time>,
     is_written: bool,
 }
 
-impl WithheldFile {
-    /// Continues from the previous daemon's file. Without one, the kernel's table shows which servers were down.
-    pub(crate) fn read() -> Self {
-        let servers = SharedFile::Withheld.read().ok().flatten().unwrap_or_default();
+impl WithheldServers {
+    /// Continues with the servers that the previous daemon has withheld.
+    pub(super) fn new(servers: Withheld) -> Self {
         Self { servers, expiries: BTreeMap::new(), is_written: false }
     }
 
     /// Returns the real servers of a configuration that have failed, even if the monitor no longer knows them.
-    pub(crate) fn failed_servers(&self, config: &Config) -> BTreeSet<ServerId> {
+    pub(super) fn failed_servers(&self, config: &Config) -> BTreeSet<ServerId> {
         let (keys, mut failed) = (desired::keys(config), BTreeSet::new());
         for (id, _, server) in servers(config) {
             if keys[id.vs as usize].iter().any(|key| self.servers.has_failed(key, *server.endpoint)) {
@@ -43,7 +43,7 @@ impl WithheldFile {
     }
 
     /// Explains why the kernel does not show an edit. For all other edits, the note is empty.
-    pub(crate) fn note_on(&self, op: &Op) -> String {
+    pub(super) fn note_on(&self, op: &Op) -> String {
         match op {
             Op::AddServer(key, server, _) | Op::EditServer(key, server, _)
                 if self.servers.contains(key, *server) =>
@@ -55,7 +55,7 @@ impl WithheldFile {
     }
 
     /// Writes the file if it is missing or the monitor's state has changed. The next call repeats a failed write.
-    pub(crate) fn update(&mut self, monitor: &Monitor, now: Time) {
+    pub(super) fn update(&mut self, monitor: &Monitor, replica: &Replica, now: Time) {
         let (mut failed, mut serving) = (BTreeMap::new(), Vec::new());
         for service in monitor.services() {
             for (id, server, state) in service.servers() {
@@ -81,9 +81,9 @@ impl WithheldFile {
             }
         }
         let servers = Withheld { failed, drained: monitor.drains().entries().collect() };
-        if servers != self.servers || !self.is_written || !SharedFile::Withheld.exists() {
+        if servers != self.servers || !self.is_written || !replica.has_withheld() {
             // The writers of the other files in /run/lvs report a full disk.
-            self.is_written = SharedFile::Withheld.write(&servers).is_ok();
+            self.is_written = replica.write_withheld(&servers).is_ok();
             self.servers = servers;
         }
     }

@@ -15,7 +15,7 @@ use lvs_core::sys::netlink::ipvs::Client;
 use lvs_core::sys::poll::{Interest, Poll, Signals};
 use lvs_core::sys::sysctl::{self, Key};
 use lvs_core::time::parse_duration;
-use lvs_protocol::running_table::SharedFile;
+use lvs_protocol::running_table::Store;
 use nix::sys::signal::Signal;
 
 use super::resume::resume;
@@ -124,7 +124,7 @@ pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
             )));
         }
     }
-    if SharedFile::Table.exists() {
+    if Store::exists() {
         print_error("ipvsctl", "warning: starting tcpcheck will undo this drain, but not 'ipvsctl -e -w 0'");
     }
     let saved = SavedWeights::open().map_err(saved_weights_error)?;

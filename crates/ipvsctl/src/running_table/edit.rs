@@ -1,0 +1,103 @@
+//! Changes the kernel's table together with the running table.
+
+use std::io;
+
+use lvs_core::ipvs::load::{Loaded, Ops, Stop};
+use lvs_core::ipvs::plan::Op;
+use lvs_core::ipvs::table::Table;
+use lvs_core::ipvs::{Ipvs, IpvsError};
+use lvs_core::rule::NoNames;
+use lvs_core::sys::netlink::ipvs::Client;
+use lvs_core::sys::resolver::System;
+use lvs_protocol::running_table::{Editor, Store};
+
+use super::sync::request_sync;
+use super::{or_warn, views};
+
+/// Applies `ops` to the kernel's table and to the running table.
+pub(crate) fn load(kernel: &mut Client, ops: &dyn Ops) -> Loaded {
+    match open_editor() {
+        Some(mut editor) => load_and_commit(&mut editor, kernel, ops, &mut || None),
+        None => kernel.load(ops, &mut || None),
+    }
+}
+
+/// Waits for other edits to finish. Returns `None` if there is no running table that can be edited.
+pub(crate) fn open_editor() -> Option<Editor> {
+    let mut editor = or_warn(open())?;
+    or_warn(editor.read_withheld());
+    Some(editor)
+}
+
+/// Records that the rules file agrees with the running table, if `-S` has just been redirected to it.
+pub(crate) fn detect_save() {
+    // A mere listing must not wait for a lock.
+    if !Store::read_existing().ok().flatten().is_some_and(|mut running| running.detect_save(&System)) {
+        return;
+    }
+    // The editor detects the save again under the lock. After a failure, the daemon and the next edit do.
+    let Ok(Some(mut editor)) = open() else { return };
+    if let Ok(running) = editor.commit(&System) {
+        request_sync(running);
+    }
+}
+
+fn open() -> io::Result<Option<Editor>> {
+    match Store::existing()? {
+        Some(store) => Editor::open(store, request_sync),
+        None => Ok(None),
+    }
+}
+
+/// If the result cannot be stored, the last operation counts as refused.
+fn load_and_commit(editor: &mut Editor, kernel: &mut Client, ops: &dyn Ops, stop: Stop<'_>) -> Loaded {
+    let mut loaded = editor.load(kernel, ops, stop);
+    if loaded.refused.len() == ops.count() {
+        return loaded;
+    }
+    match editor.commit(&NoNames) {
+        Ok(running) => request_sync(running),
+        Err(e) => {
+            let text = format!("only the kernel was changed, so tcpcheck may undo that: {e}");
+            let last = ops.count() - 1;
+            loaded.refused.retain(|(index, _)| *index != last);
+            loaded.refused.push((last, IpvsError { errno: 0, text }));
+        }
+    }
+    loaded
+}
+
+/// The kernel's table and the running table as the one table that `apply` changes.
+pub(crate) struct EditedTables<'a> {
+    editor: Editor,
+    kernel: &'a mut Client,
+}
+
+impl<'a> EditedTables<'a> {
+    pub(crate) fn new(editor: Editor, kernel: &'a mut Client) -> Self {
+        Self { editor, kernel }
+    }
+
+    /// Returns true if `op` concerns a service of the running table.
+    pub(crate) fn owns(&self, op: &Op) -> bool {
+        self.editor.owns(op)
+    }
+}
+
+impl Ipvs for EditedTables<'_> {
+    fn read(&mut self) -> Result<Table, IpvsError> {
+        Ok(views::for_apply(self.editor.table().clone(), self.kernel.read()?))
+    }
+
+    fn apply(&mut self, ops: &[Op]) -> Vec<Result<(), IpvsError>> {
+        let mut results = vec![Ok(()); ops.len()];
+        for (index, error) in self.load(&ops, &mut || None).refused {
+            results[index] = Err(error);
+        }
+        results
+    }
+
+    fn load(&mut self, ops: &dyn Ops, stop: Stop<'_>) -> Loaded {
+        load_and_commit(&mut self.editor, self.kernel, ops, stop)
+    }
+}

@@ -1,0 +1,84 @@
+//! ipvsctl's side of the protocol: changes the kernel's table and the running table under one lock.
+
+use std::io;
+
+use lvs_core::ipvs::Ipvs;
+use lvs_core::ipvs::load::{Loaded, Ops, Stop};
+use lvs_core::ipvs::plan::Op;
+use lvs_core::ipvs::table::Table;
+use lvs_core::rule::Names;
+
+use super::edit::Edit;
+use super::store::Turn;
+use super::{Access, RunningTable, Store, Withheld, WriteError};
+
+/// Exclusive access to a running table. It behaves like the table of a kernel on which no server has failed.
+pub struct Editor {
+    store: Store,
+    /// The table as it was before the changes in `edit`.
+    running: RunningTable,
+    edit: Edit,
+    /// True once another process has stored rules that `edit` is not based on.
+    is_superseded: bool,
+    access: Access,
+    _turn: Turn,
+}
+
+impl Editor {
+    /// Waits for other edits to finish, and reads the table. Returns `None` if there is none that can be edited.
+    ///
+    /// `request_sync` is called just before the table is locked, so that the daemon can first enter the edits of other
+    /// programs.
+    pub fn open(mut store: Store, request_sync: impl FnOnce(&RunningTable)) -> io::Result<Option<Self>> {
+        let Some(running) = store.read()?.filter(|running| running.is_editable) else { return Ok(None) };
+        let turn = store.wait_for_turn()?;
+        request_sync(&running);
+        let access = store.lock()?;
+        let Some(running) = store.read()? else { return Ok(None) };
+        let edit = running.begin_edit(Withheld::default());
+        Ok(Some(Self { store, running, edit, is_superseded: false, access, _turn: turn }))
+    }
+
+    /// Reads the servers to which the following edits give no clients.
+    pub fn read_withheld(&mut self) -> io::Result<()> {
+        self.edit.withheld = self.store.read_withheld()?;
+        Ok(())
+    }
+
+    /// Returns the services and their servers, with the edits so far.
+    pub fn table(&self) -> &Table {
+        &self.edit.table
+    }
+
+    /// Returns true if `op` concerns a service of the running table.
+    pub fn owns(&self, op: &Op) -> bool {
+        self.edit.owns(op)
+    }
+
+    /// Applies `ops` to the kernel's table, and to the running table in memory.
+    pub fn load(&mut self, kernel: &mut impl Ipvs, ops: &dyn Ops, stop: Stop<'_>) -> Loaded {
+        self.edit.load(kernel, ops, stop)
+    }
+
+    /// Stores the edits so far, and returns the stored table. Fails if the daemon has loaded other rules while this process
+    /// was suspended. `names` resolves the names in the rules file.
+    pub fn commit(&mut self, names: &dyn Names) -> Result<&RunningTable, WriteError> {
+        let mut edited = self.running.clone();
+        if self.store.is_outdated() {
+            // The daemon's record has its new file, socket and saved rules, which must not be overwritten.
+            match self.store.read()? {
+                Some(current) if current.is_editable && current.rules() == edited.rules() => edited = current,
+                _ => self.is_superseded = true,
+            }
+        }
+        if self.is_superseded {
+            return Err(WriteError::Replaced);
+        }
+        // After the edit, the rules file would no longer be recognized as a save.
+        edited.detect_save(names);
+        edited.finish_edit(&self.edit);
+        self.store.write(&edited, &self.access)?;
+        self.running = edited;
+        Ok(&self.running)
+    }
+}

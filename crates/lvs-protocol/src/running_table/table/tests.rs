@@ -1,0 +1,56 @@
+//! Tests of saves and loads.
+
+use super::*;
+
+fn rules(servers: &[u8]) -> String {
+    let lines = servers.iter().map(|n| format!("-a -t 10.0.0.100:80 -r 10.0.0.{n}:80 -g -w 1\n"));
+    format!("-A -t 10.0.0.100:80 -s rr\n{}", lines.collect::<String>())
+}
+
+/// Returns a table that was loaded with server 1, and to which the servers 2 and 3 were added.
+fn edited() -> RunningTable {
+    RunningTable { saved: rules(&[1]), rules: rules(&[1, 2, 3]), ..RunningTable::new("rules".into(), true) }
+}
+
+/// Merges a file, and returns the resulting rules and the dropped edits.
+fn merge(running: &mut RunningTable, file: &str) -> Result<(String, Vec<String>), EmptyFile> {
+    let dropped = running.merge(&TableFile::parse("rules", file, &NoNames))?;
+    Ok((running.rules.clone(), dropped.iter().map(Op::to_string).collect()))
+}
+
+#[test]
+fn new_spelling_of_the_same_rules_keeps_the_edits() {
+    let file = "# web\n-A -t 10.0.0.100:80 -s rr\n-a -t 10.0.0.100:80 -r 10.0.0.1\n";
+    assert_eq!(merge(&mut edited(), file).unwrap(), (rules(&[1, 2, 3]), vec![]));
+}
+
+#[test]
+fn changed_file_drops_only_the_edits_that_it_lacks() {
+    let dropped = "-a -t 10.0.0.100:80 -r 10.0.0.3:80 -g -w 1".to_owned();
+    assert_eq!(merge(&mut edited(), &rules(&[2, 4])).unwrap(), (rules(&[2, 4]), vec![dropped]));
+}
+
+#[test]
+fn file_with_a_bad_line_removes_nothing() {
+    let file = rules(&[4]) + "-a -t oops\n";
+    assert_eq!(merge(&mut edited(), &file).unwrap(), (rules(&[1, 2, 3, 4]), vec![]));
+}
+
+#[test]
+fn file_without_rules_is_refused() {
+    assert!(merge(&mut edited(), "# nothing\n").is_err());
+}
+
+#[test]
+fn save_counts_after_a_later_edit_but_not_after_a_later_load() {
+    let find_save = || edited().find_save(&parse_rules(&rules(&[1, 2, 3]))).unwrap();
+    let mut running = edited();
+    running.set_table(&parse_rules(&rules(&[1, 2, 3, 4])));
+    assert!(running.record_save(find_save()));
+    assert_eq!(running.unsaved_edits().len(), 1);
+
+    let mut running = edited();
+    merge(&mut running, &rules(&[5])).unwrap();
+    assert!(!running.record_save(find_save()));
+    assert!(!running.has_unsaved_edits());
+}

@@ -1,0 +1,122 @@
+//! With `--rules`: applies the configurations that [`Rules`] returns to the monitor and the kernel.
+
+use lvs_core::conf::Parsed;
+use lvs_core::conf::schema::Tool;
+use lvs_core::ipvs::plan::Op;
+use lvs_core::ipvs::table::Table;
+use lvs_core::rule::NoNames;
+use lvs_core::runtime::loaded_config::LoadedConfig;
+use lvs_core::sys::clock;
+use lvs_core::time::Time;
+use lvs_protocol::running_table::Access;
+
+use super::Daemon;
+use super::reload::prepare;
+use crate::log_lines::{LogLines, log_all};
+use crate::rules::{Rules, RulesReload};
+use crate::table::KernelTable;
+use crate::table::backup_only::host_allows_dual_role;
+
+impl Daemon {
+    /// Applies the edits that ipvsctl has stored, or tries again soon if another one is in progress.
+    pub(super) fn apply_stored_edits(&mut self, now: Time) {
+        let Some(rules) = &mut self.rules else { return };
+        if let Ok(access) = rules.try_lock(now) {
+            self.apply_stored_edits_with(&access, now);
+        }
+    }
+
+    fn apply_stored_edits_with(&mut self, access: &Access, now: Time) {
+        let (Some(rules), Some(kernel)) = (&mut self.rules, &self.table) else { return };
+        let services_of_others = || kernel.owner.services_of_others();
+        if let Some(parsed) = rules.take_stored_edits(access, kernel.interval, services_of_others, now) {
+            self.apply_edited_table(parsed, now);
+        }
+    }
+
+    /// Runs a resync, unless ipvsctl is changing the kernel's table.
+    pub(super) fn resync_under_lock(&mut self, now: Time) {
+        let (Some(rules), Some(kernel)) = (&mut self.rules, &mut self.table) else { return };
+        let access = match rules.try_lock(now) {
+            Ok(access) => access,
+            Err(retry) => {
+                kernel.next_resync = retry;
+                return;
+            }
+        };
+        self.apply_stored_edits_with(&access, now);
+        self.apply_changes(now);
+        self.resync(now);
+        let Some(rules) = &mut self.rules else { return };
+        rules.publish_withheld(&self.monitor, now);
+        if let Some(parsed) = rules.finish_resync(&access, now) {
+            self.apply_edited_table(parsed, now);
+        }
+    }
+
+    /// Adopts the edits of other programs without waiting for the next resync, unless those of ipvsctl are still to be applied.
+    pub(super) fn adopt_outside_edits_now(&mut self, now: Time) {
+        if !self.rules.as_ref().is_some_and(Rules::accepts_outside_edits) {
+            return;
+        }
+        self.resync_under_lock(now);
+        if self.table.as_ref().is_some_and(KernelTable::is_decision_deferred)
+            && !host_allows_dual_role(self.config())
+        {
+            self.resync_under_lock(now);
+        }
+    }
+
+    /// Enters the edits that a resync found into the running table. Returns `want` with them, so that they are not reverted.
+    pub(super) fn adopt_into_rules(&mut self, edits: &[Op], want: &Table) -> Option<Table> {
+        let may_be_handover = host_allows_dual_role(self.config());
+        self.rules.as_mut()?.adopt_outside_edits(edits, want, may_be_handover)
+    }
+
+    /// Reloads the rules file, and returns messages for the admin. After an error, the running table is unchanged.
+    pub(super) fn reload_rules(
+        &mut self,
+        mut reload: RulesReload,
+        loaded: LoadedConfig,
+        now: Time,
+    ) -> anyhow::Result<LogLines> {
+        self.apply_stored_edits_with(reload.access(), now);
+        let (Some(rules), Some(kernel)) = (&mut self.rules, &self.table) else { return Ok(Vec::new()) };
+        let claim = |table: Table| Ok(kernel.owner.change(table.services.into_keys().collect())?);
+        let (parsed, notes) = rules.reload(&mut reload, claim)?;
+        log_all(&notes);
+        self.apply_running_table(parsed, Some(loaded), now)?;
+        Ok(notes)
+    }
+
+    fn apply_edited_table(&mut self, parsed: Parsed, now: Time) {
+        if let Err(why) = self.apply_running_table(parsed, None, now) {
+            log::error!("the edited table cannot be applied: {why}");
+        }
+        if let Some(rules) = &mut self.rules {
+            rules.record_apply_time(clock::now() - now);
+        }
+    }
+
+    fn apply_running_table(
+        &mut self,
+        mut parsed: Parsed,
+        loaded: Option<LoadedConfig>,
+        now: Time,
+    ) -> anyhow::Result<()> {
+        self.args.adjust(&mut parsed)?;
+        self.apply_reload(prepare(&self.args, self.monitor.current(), parsed, loaded), now)
+    }
+
+    /// Returns the number of edits that the rules file lacks. A file to which the table was saved needs no reload, so it
+    /// counts as loaded from now on.
+    pub(super) fn compare_with_rules_file(&mut self) -> Option<usize> {
+        let running = self.rules.as_ref()?.running();
+        let loaded = LoadedConfig::read(running.file.as_ref(), Tool::Tcpcheck);
+        let Some(in_file) = running.read_file(&NoNames) else { return Some(running.unsaved_edits().len()) };
+        if running.is_loaded(&in_file) {
+            self.loaded_config = Some(loaded);
+        }
+        Some(running.edits_missing_from(&in_file).len())
+    }
+}

@@ -1,0 +1,210 @@
+//! Combines the rules file and the running table at a start or reload.
+//!
+//! Neither may merge what the file held before a save, because that would undo the saved edits without a report.
+
+use std::collections::BTreeSet;
+use std::io;
+use std::path::{self, PathBuf};
+
+use anyhow::ensure;
+use log::Level;
+use lvs_core::conf::model::Target;
+use lvs_core::conf::{Config, Parsed};
+use lvs_core::desired;
+use lvs_core::ipvs::plan::Op;
+use lvs_core::ipvs::table::{ServiceKey, Table};
+use lvs_core::table_file::TableFile;
+use lvs_core::text::pluralize;
+use lvs_protocol::running_table::{Access, DaemonClaim, RunningTable, Store};
+
+use super::edits::EditSchedule;
+use super::replica::{Replica, Superseded};
+use super::withheld::WithheldServers;
+use super::{Rules, rules_file};
+use crate::config::build_checks::ServerId;
+use crate::error::UsageError;
+use crate::log_lines::{LogLines, shortened};
+
+/// The daemon's options that concern the running table.
+pub(crate) struct Settings {
+    /// The rules file, as it was given.
+    pub file: String,
+    /// False if the table must match that of other directors.
+    pub is_editable: bool,
+}
+
+impl Settings {
+    fn empty_table(&self) -> io::Result<RunningTable> {
+        Ok(RunningTable::new(path::absolute(&self.file)?.display().to_string(), self.is_editable))
+    }
+}
+
+/// A valid rules file that has been read for a reload, with the lock of the running table.
+pub(crate) struct RulesReload {
+    file: TableFile,
+    store: Store,
+    /// The running table as it was stored when the lock was taken, unless it was unreadable.
+    stored: Option<RunningTable>,
+    access: Access,
+}
+
+impl RulesReload {
+    /// Reads the file, and waits for a running edit. Call it outside the event loop.
+    pub(crate) fn read(mut store: Store, path: &str) -> anyhow::Result<Self> {
+        // The file is read without the lock, which a blocked read would hold forever.
+        loop {
+            let before = store.read().unwrap_or_default();
+            let file = rules_file::read_valid(path)?;
+            let access = store.lock()?;
+            let stored = store.read().unwrap_or_default();
+            if before.zip(stored.as_ref()).is_none_or(|(before, stored)| stored.has_same_save_as(&before)) {
+                return Ok(Self { file, store, stored, access });
+            }
+        }
+    }
+
+    /// Returns the access under which the edits before the reload are applied.
+    pub(crate) fn access(&self) -> &Access {
+        &self.access
+    }
+
+    /// Returns true if ipvsctl has stopped waiting for the lock, and has saved the table after the file was read.
+    fn is_stale(&self, current: &RunningTable) -> bool {
+        self.store.is_outdated()
+            && self.stored.as_ref().is_some_and(|stored| !current.has_same_save_as(stored))
+    }
+}
+
+impl Rules {
+    /// Returns the state and configuration to start with, and messages for the log. It stores nothing yet.
+    pub(crate) fn start(
+        store: Store,
+        claim: DaemonClaim,
+        settings: Settings,
+    ) -> anyhow::Result<(Self, Parsed, LogLines)> {
+        let access = store.lock()?;
+        let mut notes = describe_access(&access);
+        // Without the previous daemon's file, the kernel's table shows which servers were down.
+        let withheld = WithheldServers::new(store.read_withheld().unwrap_or_default());
+        let mut replica = Replica::new(store, claim, settings.empty_table()?);
+        if let Err(e) = replica.refresh() {
+            notes.push((Level::Error, format!("{e}; unsaved edits of the table are lost")));
+        }
+        let file = merge_at_start(replica.change(), &settings.file, &mut notes)?;
+        let mut rules = Self {
+            settings,
+            replica,
+            withheld,
+            schedule: EditSchedule::default(),
+            timeouts: file.timeouts,
+            start_access: Some(access),
+            skipped_services: Vec::new(),
+        };
+        let parsed = rules.config(file);
+        for left_out in &parsed.config.left_out {
+            if let Some((Target::Addr(vip), protocol)) = left_out.service {
+                rules.skipped_services.push(ServiceKey::Addr { protocol, vip });
+            }
+        }
+        Ok((rules, parsed, notes))
+    }
+
+    /// Sets the control socket through which ipvsctl announces its edits.
+    pub(crate) fn set_socket(&mut self, socket: PathBuf) {
+        self.replica.change().socket = socket;
+    }
+
+    /// Stores the running table, and lets ipvsctl edit it. Returns false if an edit has overtaken the start, in which case the
+    /// caller must reload, because the stored table lacks the file's changes.
+    #[must_use]
+    pub(crate) fn finish_start(&mut self) -> bool {
+        self.start_access.take().is_none_or(|access| self.replica.write_changes(&access).is_ok())
+    }
+
+    /// Loads the file, and returns the new configuration and messages for the admin. The caller has applied the stored edits.
+    /// `claim` takes ownership of the new services. After an error, the running table is unchanged.
+    pub(crate) fn reload(
+        &mut self,
+        reload: &mut RulesReload,
+        claim: impl FnOnce(Table) -> anyhow::Result<()>,
+    ) -> anyhow::Result<(Parsed, LogLines)> {
+        ensure!(!reload.is_stale(self.running()), Superseded);
+        let (file, mut running) = (std::mem::take(&mut reload.file), self.running().clone());
+        let mut notes = describe_access(&reload.access);
+        let dropped = running.merge(&file)?;
+        notes.extend(describe_merge(&running, &dropped));
+        claim(running.table())?;
+        self.replica.replace(running, &reload.access)?;
+        self.timeouts = file.timeouts;
+        self.schedule.cancel_restore();
+        self.skipped_services.clear();
+        Ok((self.config(file), notes))
+    }
+}
+
+/// Merges the file and returns it. An unusable file is an error only if there is no running table to continue with.
+fn merge_at_start(running: &mut RunningTable, path: &str, notes: &mut LogLines) -> anyhow::Result<TableFile> {
+    running.undo_clear();
+    let merged = rules_file::read(path).and_then(|file| Ok((running.merge(&file)?, file)));
+    let (dropped, file) = match merged {
+        Ok(merged) => merged,
+        Err(why) if running.rules().is_empty() => return Err(UsageError(why.to_string()).into()),
+        Err(why) => {
+            notes.push((Level::Error, format!("continuing with the running table: {why}")));
+            Default::default()
+        }
+    };
+    notes.extend(describe_merge(running, &dropped));
+    Ok(file)
+}
+
+fn describe_access(access: &Access) -> LogLines {
+    match access {
+        Access::Locked(_) => Vec::new(),
+        Access::WithoutLock => {
+            vec![(Level::Warn, "not waiting any longer for an ipvsctl that is editing the table".to_owned())]
+        }
+    }
+}
+
+fn describe_merge(running: &RunningTable, dropped: &[Op]) -> LogLines {
+    let file = &running.file;
+    let lines = dropped.iter().map(|op| format!("{file} has changed, so an unsaved edit is dropped: {op}"));
+    let mut notes: LogLines = shortened(lines.collect()).map(|line| (Level::Warn, line)).collect();
+    let kept = running.unsaved_edits().len();
+    if kept > 0 {
+        let kept = pluralize(kept, "unsaved change");
+        notes.push((Level::Warn, format!("keeping {kept}; to undo: ipvsctl apply --prune {file}")));
+    }
+    notes
+}
+
+/// Returns the configuration that a start would use, without claiming or changing the running table.
+pub(crate) fn preview(settings: &Settings) -> anyhow::Result<Parsed> {
+    let (mut file, mut running) = (rules_file::read(&settings.file)?, settings.empty_table()?);
+    if let Some(stored) = Store::read_existing()? {
+        running.take_rules_of(stored);
+    }
+    running.merge(&file)?;
+    file.table = running.table();
+    Ok(file.into_config(&settings.file))
+}
+
+/// Returns the real servers of `config` that a start would take to have failed.
+pub(crate) fn preview_failed_servers(config: &Config) -> BTreeSet<ServerId> {
+    let Ok(Some(store)) = Store::existing() else { return BTreeSet::new() };
+    WithheldServers::new(store.read_withheld().unwrap_or_default()).failed_servers(config)
+}
+
+/// Deletes the running table if a daemon without `--rules` takes over one of its services.
+pub(crate) fn discard_for(config: &Config) -> io::Result<()> {
+    let Some(mut store) = Store::existing()? else { return Ok(()) };
+    let Some(running) = store.read()? else { return Ok(()) };
+    let services = running.table().services;
+    let is_superseded =
+        services.is_empty() || desired::keys(config).concat().iter().any(|k| services.contains_key(k));
+    if is_superseded && store.discard()? {
+        log::warn!("started without --rules: discarding the running table of {}", running.file);
+    }
+    Ok(())
+}

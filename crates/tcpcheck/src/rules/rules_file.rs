@@ -1,0 +1,30 @@
+//! Reads the rules file.
+
+use anyhow::{anyhow, ensure};
+use lvs_core::conf::{self, MAX_FILE_BYTES, Severity};
+use lvs_core::sys::file;
+use lvs_core::sys::resolver::System;
+use lvs_core::table_file::TableFile;
+
+/// Reads the file for a start. Bad rules are skipped, and reported as findings.
+pub(super) fn read(path: &str) -> anyhow::Result<TableFile> {
+    let bytes = file::read_input(path, MAX_FILE_BYTES)
+        .map_err(|e| anyhow!("{path}: {e}; create it with 'ipvsctl -Sn > {path}'"))?;
+    let parsed = TableFile::parse(path, &conf::decode(&bytes), &System);
+    if let Some(finding) = parsed.findings.first() {
+        ensure!(
+            !parsed.table.services.is_empty(),
+            "{finding}\n{path} has no valid rule; --rules takes the output of 'ipvsctl -Sn', and --config other files"
+        );
+    }
+    Ok(parsed)
+}
+
+/// Reads the file for a reload, which fails on any bad rule.
+pub(super) fn read_valid(path: &str) -> anyhow::Result<TableFile> {
+    let file = read(path)?;
+    let errors = file.findings.iter().filter(|finding| finding.severity == Severity::Error);
+    let errors: Vec<_> = errors.map(ToString::to_string).collect();
+    ensure!(errors.is_empty(), errors.join("\n"));
+    Ok(file)
+}
