@@ -7,6 +7,8 @@ mod edits;
 mod load;
 mod replica;
 mod rules_file;
+#[cfg(test)]
+mod simulation;
 mod withheld;
 
 use std::collections::BTreeSet;
