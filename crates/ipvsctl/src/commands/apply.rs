@@ -96,7 +96,7 @@ pub(crate) fn run_diff(args: &DiffArgs) -> Result<u8, Failure> {
     let (want, scope) = args.wanted.read()?;
     let as_usage_error = |text: String| Failure::Usage(text);
     let mut client = Client::open().map_err(|e| as_usage_error(e.to_string()))?;
-    let now = views::as_edited(&mut client).map_err(|e| as_usage_error(e.text))?;
+    let now = views::for_diff(&mut client, &want.table).map_err(|e| as_usage_error(e.text))?;
     warn(&want, &mut client).map_err(|e| as_usage_error(e.text))?;
     let mut ops = changes(&now, &want.table, &scope).peekable();
     let differs = ops.peek().is_some();
@@ -121,12 +121,13 @@ pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
     let mut client = Client::open()?;
     warn(&want, &mut client)?;
     if args.dry_run {
-        let now = views::as_edited(&mut client)?;
+        let now = views::for_diff(&mut client, &want.table)?;
         print_lines(changes(&now, &want.table, &scope));
         return Ok(0);
     }
     let lock = claim();
-    let mut tables = running_table::open_editor().map(|editor| EditedTables::new(editor, &mut client));
+    let mut tables =
+        running_table::open_editor().map(|editor| EditedTables::new(editor, &mut client, &want.table));
     let lock = match (lock, &mut tables) {
         (Err(_), Some(tables)) => require_own_services(tables, &want.table, &scope).map(|()| None)?,
         (lock, _) => Some(lock?),

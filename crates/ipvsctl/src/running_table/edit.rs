@@ -67,15 +67,16 @@ fn load_and_commit(editor: &mut Editor, kernel: &mut Client, ops: &dyn Ops, stop
     loaded
 }
 
-/// The kernel's table and the running table as the one table that `apply` changes.
+/// The kernel's table and the running table as the one table that `apply` changes towards `want`.
 pub(crate) struct EditedTables<'a> {
     editor: Editor,
     kernel: &'a mut Client,
+    want: &'a Table,
 }
 
 impl<'a> EditedTables<'a> {
-    pub(crate) fn new(editor: Editor, kernel: &'a mut Client) -> Self {
-        Self { editor, kernel }
+    pub(crate) fn new(editor: Editor, kernel: &'a mut Client, want: &'a Table) -> Self {
+        Self { editor, kernel, want }
     }
 
     /// Returns true if `op` concerns a service of the running table.
@@ -86,7 +87,7 @@ impl<'a> EditedTables<'a> {
 
 impl Ipvs for EditedTables<'_> {
     fn read(&mut self) -> Result<Table, IpvsError> {
-        Ok(views::for_apply(self.editor.table().clone(), self.kernel.read()?))
+        Ok(views::for_apply(self.editor.table().clone(), self.kernel.read()?, self.want))
     }
 
     fn apply(&mut self, ops: &[Op]) -> Vec<Result<(), IpvsError>> {

@@ -13,15 +13,31 @@ use super::sync::request_sync;
 /// Returns the table as the admin has edited it.
 pub(crate) fn as_edited(kernel: &mut impl Ipvs) -> Result<Table, IpvsError> {
     let Some(running) = or_warn(read_current()) else { return kernel.read() };
-    let mut table = running.table();
-    add_missing(&mut table, kernel.read()?);
-    Ok(table)
+    Ok(combine(running.table(), kernel.read()?))
 }
 
-/// Returns the table from which `apply` computes its changes.
-pub(super) fn for_apply(mut running: Table, in_kernel: Table) -> Table {
-    // `apply` must add a service again that the kernel has lost while no daemon was running.
-    running.services.retain(|key, _| in_kernel.services.contains_key(key));
+/// Returns the table from which `apply` would compute its changes towards `want`, without locking it.
+pub(crate) fn for_diff(kernel: &mut impl Ipvs, want: &Table) -> Result<Table, IpvsError> {
+    match or_warn(read_current()) {
+        Some(running) if running.is_editable => Ok(for_apply(running.table(), kernel.read()?, want)),
+        // With `--by-vip`, the kernel lacks services on purpose.
+        Some(running) => Ok(combine(running.table(), kernel.read()?)),
+        None => kernel.read(),
+    }
+}
+
+/// Returns the table from which `apply` computes its changes towards `want`.
+///
+/// The kernel may have lost a service while no daemon was running. If it is wanted, it counts as missing, so that it is added
+/// again. Otherwise it counts as present, so that `--prune` deletes it from the running table.
+pub(super) fn for_apply(mut running: Table, in_kernel: Table, want: &Table) -> Table {
+    running
+        .services
+        .retain(|key, _| in_kernel.services.contains_key(key) || !want.services.contains_key(key));
+    combine(running, in_kernel)
+}
+
+fn combine(mut running: Table, in_kernel: Table) -> Table {
     add_missing(&mut running, in_kernel);
     running
 }

@@ -5,3 +5,4 @@ mod edits;
 mod random_runbooks;
 mod rules_file;
 mod site;
+mod stopped_daemon;
