@@ -136,7 +136,11 @@ pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
         .map_err(|e| Failure::File("signals".to_owned(), e))?;
     let stop = &mut || stop_reason(&signals);
     let ops = match tables {
-        Some(mut tables) => commit(&mut tables, &want.table, &scope, args.rollback, stop)?,
+        Some(mut tables) => {
+            let ops = commit(&mut tables, &want.table, &scope, args.rollback, stop)?;
+            tables.warn_if_withheld();
+            ops
+        }
         None => commit(&mut client, &want.table, &scope, args.rollback, stop)?,
     };
     forget_drains(&ops);

@@ -11,15 +11,20 @@ use lvs_core::sys::netlink::ipvs::Client;
 use lvs_core::sys::resolver::System;
 use lvs_protocol::running_table::{Editor, Store};
 
+use super::stopped_daemon::warn_if_withheld;
 use super::sync::request_sync;
 use super::{or_warn, views};
 
 /// Applies `ops` to the kernel's table and to the running table.
 pub(crate) fn load(kernel: &mut Client, ops: &dyn Ops) -> Loaded {
-    match open_editor() {
-        Some(mut editor) => load_and_commit(&mut editor, kernel, ops, &mut || None),
-        None => kernel.load(ops, &mut || None),
-    }
+    let Some(mut editor) = open_editor() else { return kernel.load(ops, &mut || None) };
+    let loaded = load_and_commit(&mut editor, kernel, ops, &mut || None);
+    let servers = (0..ops.count()).filter_map(|index| match ops.at(index) {
+        Op::AddServer(service, server, _) | Op::EditServer(service, server, _) => Some((service, server)),
+        _ => None,
+    });
+    warn_if_withheld(&editor, servers);
+    loaded
 }
 
 /// Waits for other edits to finish. Returns `None` if there is no running table that can be edited.
@@ -82,6 +87,15 @@ impl<'a> EditedTables<'a> {
     /// Returns true if `op` concerns a service of the running table.
     pub(crate) fn owns(&self, op: &Op) -> bool {
         self.editor.owns(op)
+    }
+
+    /// Prints a warning if a wanted server stays out of service because of a daemon that has stopped.
+    pub(crate) fn warn_if_withheld(&self) {
+        let mut servers = Vec::new();
+        for (service, entry) in &self.want.services {
+            servers.extend(entry.servers.keys().map(|server| (*service, *server)));
+        }
+        warn_if_withheld(&self.editor, servers.into_iter());
     }
 }
 

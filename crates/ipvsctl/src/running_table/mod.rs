@@ -2,6 +2,7 @@
 //! these functions use only the kernel's table.
 
 mod edit;
+mod stopped_daemon;
 mod sync;
 pub(crate) mod views;
 

@@ -16,3 +16,27 @@ fn prune_deletes_a_service_that_only_the_running_table_has() {
     let _daemon = site.watch("");
     assert_eq!(site.saved(), web(&[(1, 1)]));
 }
+
+#[test]
+fn edit_of_a_withheld_server_says_how_to_go_on_without_the_daemon() {
+    let mut site = Site::new(&web(&[(1, 1), (2, 1)]));
+    let daemon = site.watch("");
+    site.fail(2);
+    site.expect(&[(1, 1)]);
+    let [add, delete] = ["-a", "-d"].map(|command| format!("ipvsctl {command} {WEB} -r 10.0.0.2"));
+    let replace = format!("{delete} && {add}");
+    assert_eq!(site.director.sh(&replace).stderr, "");
+    daemon.stop(5 * SECONDS);
+
+    let mut warning = String::new();
+    for command in
+        [add, replace, format!("ipvsctl -C && ipvsctl -R <{FILE}"), format!("ipvsctl apply {FILE}")]
+    {
+        warning = site.director.sh(&command).stderr;
+        assert!(warning.contains("no clients go to 10.0.0.2:80"), "{command}: {warning}");
+        assert_eq!(site.weights(), [(1, 1)]);
+    }
+    let (_, remedy) = warning.split_once("without it: ").unwrap();
+    assert_eq!(site.director.sh(remedy).status, 0);
+    assert_eq!(site.weights(), [(1, 1), (2, 1)]);
+}

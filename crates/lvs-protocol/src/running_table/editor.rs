@@ -2,10 +2,11 @@
 
 use std::io;
 
+use lvs_core::addr::Endpoint;
 use lvs_core::ipvs::Ipvs;
 use lvs_core::ipvs::load::{Loaded, Ops, Stop};
 use lvs_core::ipvs::plan::Op;
-use lvs_core::ipvs::table::Table;
+use lvs_core::ipvs::table::{ServiceKey, Table};
 use lvs_core::rule::Names;
 
 use super::edit::Edit;
@@ -53,6 +54,23 @@ impl Editor {
     /// Returns true if `op` concerns a service of the running table.
     pub fn owns(&self, op: &Op) -> bool {
         self.edit.owns(op)
+    }
+
+    /// Returns true if the running table has this server, but the kernel must give it no clients.
+    pub fn withholds(&self, service: &ServiceKey, server: Endpoint) -> bool {
+        let entry = self.edit.table.services.get(service);
+        entry.is_some_and(|entry| entry.servers.contains_key(&server))
+            && self.edit.withheld.contains(service, server)
+    }
+
+    /// Returns the absolute path of the rules file.
+    pub fn rules_file(&self) -> &str {
+        &self.running.file
+    }
+
+    /// Returns the files of the running table.
+    pub fn store(&self) -> &Store {
+        &self.store
     }
 
     /// Applies `ops` to the kernel's table, and to the running table in memory.

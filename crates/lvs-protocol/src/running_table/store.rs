@@ -66,7 +66,6 @@ pub enum WriteError {
 
 /// One process's handle on the files of a running table.
 pub struct Store {
-    /// The path of the files without their endings.
     stem: PathBuf,
     lock_timeout: Duration,
     /// The table file that was last read or written. While it is open, its replacement cannot get the same inode.
@@ -181,6 +180,16 @@ impl Store {
     /// Makes this process the table's daemon. Returns `None` if another one does not exit within a few seconds.
     pub fn claim(&self) -> io::Result<Option<DaemonClaim>> {
         Ok(self.lock_file(SharedFile::DaemonLock, self.lock_timeout)?.map(DaemonClaim))
+    }
+
+    /// Returns false if no daemon has claimed the table.
+    pub fn has_daemon(&self) -> bool {
+        !matches!(Lock::try_share(&self.path(SharedFile::DaemonLock)), Ok(Some(_)))
+    }
+
+    /// Returns the path of the files without their endings.
+    pub fn stem(&self) -> &Path {
+        &self.stem
     }
 
     /// Recreates the claim's file and its directory if they have been deleted.
