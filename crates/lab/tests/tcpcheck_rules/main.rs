@@ -1,5 +1,6 @@
 //! `tcpcheck watch --rules`: the admin edits and saves the table as if no server had failed.
 
+mod bad_input;
 mod checks;
 mod edits;
 mod random_runbooks;

@@ -3,7 +3,7 @@
 use anyhow::{anyhow, ensure};
 use lvs_core::conf::model::LeftOut;
 use lvs_core::conf::schema::Tool;
-use lvs_core::conf::{Config, Diag, Parsed, Place};
+use lvs_core::conf::{Config, Diag, Parsed, Place, Severity};
 use lvs_core::runtime::cli::BraceTolerance;
 use lvs_core::runtime::config;
 
@@ -24,17 +24,24 @@ pub(crate) fn load(path: &str, at_start: bool, braces: &BraceTolerance) -> anyho
     let errors: Vec<_> = parsed.findings.iter().filter(stops).map(ToString::to_string).collect();
     if !errors.is_empty() {
         ensure!(parsed.is_table && at_start && !nothing, errors.join("\n"));
-        // A bad rule may have been meant for any service, so none may be removed.
+        reserve_services_for_bad_rules(&mut parsed);
+    }
+    Ok(parsed)
+}
+
+/// Keeps a start from removing any service if a table file has errors, because a bad rule may have been meant for it.
+pub(crate) fn reserve_services_for_bad_rules(parsed: &mut Parsed) {
+    let errors = parsed.findings.iter().filter(|finding| finding.severity == Severity::Error).count();
+    if errors > 0 {
         parsed.config.left_out.push(LeftOut {
             block: "virtual_server",
             name: "rules that are invalid".to_owned(),
             place: Place::NONE,
-            errors: errors.len(),
+            errors,
             service: None,
             members: Vec::new(),
         });
     }
-    Ok(parsed)
 }
 
 /// Disables `init_file`, so that a read-only run does not create or overwrite the files that the real daemon tracks.

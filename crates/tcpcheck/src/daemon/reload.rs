@@ -71,7 +71,8 @@ pub(super) fn prepare(
     }
     let (programs, more) = Programs::prepare(&mut config, args.compatibility());
     notes.extend(more);
-    let next = NextConfig::new(&old, config);
+    let mut next = NextConfig::new(&old, config);
+    next.is_edit = loaded.is_none();
     let changes = shortened(differences(&old, &next)).collect();
     PreparedReload { next, loaded, dump_files, programs, notes, drains, changes, old }
 }

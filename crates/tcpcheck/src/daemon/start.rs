@@ -32,7 +32,7 @@ use super::{Daemon, dry_run};
 use crate::allowed_scripts::Programs;
 use crate::checks::via_vip;
 use crate::config::options::Via;
-use crate::config::{notices, run_file};
+use crate::config::{notices, reserve_services_for_bad_rules, run_file};
 use crate::drain::drain_file;
 use crate::drain::drain_list::DrainList;
 use crate::error::UsageError;
@@ -99,6 +99,7 @@ fn load(args: &WatchArgs) -> anyhow::Result<(Option<Rules>, Parsed)> {
         print_all(&notes);
         (Some(rules), parsed)
     };
+    reserve_services_for_bad_rules(&mut parsed);
     args.adjust(&mut parsed).map_err(as_usage_error)?;
     Ok((rules, parsed))
 }

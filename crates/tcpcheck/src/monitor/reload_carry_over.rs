@@ -32,6 +32,8 @@ pub(crate) struct NextConfig {
     pub checks: Vec<ConfiguredCheck>,
     /// The real servers that start as down if they are new.
     pub failed: BTreeSet<ServerId>,
+    /// True if only the running table was edited, so that the file may still have the errors that it had at the start.
+    pub is_edit: bool,
     /// Maps the new configuration's servers to the old one's.
     before: Counterparts,
     /// Maps the old configuration's servers to the new one's.
@@ -46,7 +48,7 @@ impl NextConfig {
         let (before, after) = (Counterparts::new(new, old), Counterparts::new(old, new));
         let checks = configured_checks(&config, &current.options);
         drop_checks(&mut config);
-        Self { config, keys, checks, failed: BTreeSet::new(), before, after }
+        Self { config, keys, checks, failed: BTreeSet::new(), is_edit: false, before, after }
     }
 }
 
@@ -61,7 +63,7 @@ impl Monitor {
     /// Applies a new configuration and returns the commands for the engine. Servers and checks that remain keep their state.
     /// A newly added server gets a down event if it shares a check that is already down.
     pub(crate) fn reload(&mut self, next: NextConfig, seed: u64, now: Time) -> Vec<EngineCommand> {
-        let NextConfig { config, keys, checks, failed, before, .. } = next;
+        let NextConfig { config, keys, checks, failed, is_edit, before, .. } = next;
         // The indexes of virtual servers change, so the daemon must suspend checks again.
         let suspended = std::mem::take(&mut self.suspended);
         self.deferred = DeferredServices::default();
@@ -78,7 +80,9 @@ impl Monitor {
         let checks = self.carry_over(checks, &suspended, &known, seed, now, &mut commands);
         self.gone.extend(old.all().iter().flat_map(MonitoredService::keys));
         // A reload accepts only a configuration without errors, so no block is skipped any more.
-        self.gone.append(&mut self.reserved);
+        if !is_edit {
+            self.gone.append(&mut self.reserved);
+        }
         let quorum = |vs, _: &[_]| before.virtual_server(vs).map(|vs| old[vs].quorum()).unwrap_or_default();
         // With `--rules`, ipvsctl has already given clients to a new server, such as a kept one after `-C` and `-R`.
         let serves_at_once =

@@ -1,0 +1,27 @@
+//! Mistakes in the rules file and the drain file change nothing.
+
+use lab::SECONDS;
+
+use crate::site::{FILE, Site, web};
+
+const OTHER: &str = "-A -t 10.0.0.100:8080 -s rr\n";
+
+#[test]
+fn service_that_a_typo_hides_stays_until_the_file_is_reloaded() {
+    for (right, wrong) in [("-s wrr", "-s wrr --bogus"), (":80 ", ":8O ")] {
+        let rules = web(&[(1, 1)]) + OTHER;
+        let site = Site::new(&rules);
+        let previous = site.director.spawn(&format!("tcpcheck watch --ipvs --config {FILE}"));
+        previous.wait_for_line("watching", 10 * SECONDS);
+        previous.stop(5 * SECONDS);
+        site.director.write(FILE, &rules.replace(right, wrong));
+
+        let _daemon = site.watch("");
+        site.director.ok("ipvsctl -a -t 10.0.0.100:8080 -r 10.0.0.2");
+        assert_eq!(site.status()["checks"], 1);
+        assert_eq!(site.weights(), [(1, 1)], "{wrong}");
+        site.director.write(FILE, OTHER);
+        site.director.ok("tcpcheck reload");
+        assert_eq!(site.weights(), [], "{wrong}");
+    }
+}
