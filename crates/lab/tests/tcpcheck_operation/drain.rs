@@ -7,20 +7,14 @@ use lab::{SECONDS, wait};
 use crate::{assert_logged, has_weight, lines, service};
 
 #[test]
-fn drain_file_may_be_missing_or_partly_invalid() {
+fn drain_file_may_be_missing_or_name_unknown_servers() {
     let director = Director::new(&service(80, ""));
     let watch = director.watch("--drain-file /run/drained");
     assert_logged(&watch, &["/run/drained: no such file: no server is drained"]);
     wait(5 * SECONDS, "the service is in the table", || has_weight(&director, "10.0.0.1:80", 1));
-    director.host.write("/run/drained", "web1\n10.0.0.1:80\n10.0.0.7\n");
+    director.host.write("/run/drained", "10.0.0.1:80\n10.0.0.7\n");
     director.reload(&watch, &service(80, ""), "reloaded");
-    assert_logged(
-        &watch,
-        &[
-            "/run/drained:1: 'web1' is not a real server",
-            "/run/drained: 10.0.0.7: no configured virtual server has this real server",
-        ],
-    );
+    assert_logged(&watch, &["/run/drained: 10.0.0.7: no configured virtual server has this real server"]);
     assert!(
         has_weight(&director, "10.0.0.1:80", 0) && has_weight(&director, "10.0.0.2:80", 1),
         "{}",

@@ -25,3 +25,22 @@ fn service_that_a_typo_hides_stays_until_the_file_is_reloaded() {
         assert_eq!(site.weights(), [], "{wrong}");
     }
 }
+
+#[test]
+fn bad_drain_file_resumes_no_server() {
+    let site = Site::new(&web(&[(1, 1), (2, 1), (3, 1)]));
+    site.director.write("/run/drained", "10.0.0.1\n");
+    let daemon = site.watch("--drain-file /run/drained");
+    site.director.write("/run/drained", "10.0.0.1, 10.0.0.3\n10.0.0.2\n");
+    let reload = site.director.run("tcpcheck reload");
+    assert!(reload.status != 0 && reload.stderr.contains("/run/drained:1: '10.0.0.1, "), "{reload}");
+    assert_eq!(site.weights(), [(1, 0), (2, 1), (3, 1)]);
+
+    daemon.kill();
+    let daemon = site.watch("--drain-file /run/drained");
+    assert!(daemon.log().contains("/run/drained:1: "), "{}", daemon.log());
+    assert_eq!(site.weights(), [(1, 0), (2, 0), (3, 1)]);
+
+    site.director.sh("rm /run/drained; mkdir /run/drained");
+    assert_ne!(site.director.run("tcpcheck reload").status, 0);
+}

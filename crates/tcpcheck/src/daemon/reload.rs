@@ -18,8 +18,7 @@ use crate::config::options::Options;
 use crate::config::via_vip::all_vips;
 use crate::daemon::args::WatchArgs;
 use crate::daemon::reload_change_log::differences;
-use crate::drain::drain_file;
-use crate::drain::drain_list::DrainList;
+use crate::drain::drain_file::DrainFile;
 use crate::log_lines::{LogLines, log_all, shortened};
 use crate::monitor::{CurrentConfig, NextConfig};
 use crate::rules::RulesReload;
@@ -28,15 +27,19 @@ use crate::scale_out::announce_interface::Announcer;
 /// The stack size of the cleanup thread. It is small because `mlockall` would lock all of it.
 const CLEANUP_STACK_BYTES: usize = 128 << 10;
 
+/// What a reload reads apart from the configuration itself. An edit of the running table reads none of it.
+pub(super) struct ReloadInput {
+    loaded: LoadedConfig,
+    drain_file: Option<DrainFile>,
+}
+
 /// A parsed configuration with everything that can be prepared before it is applied.
 pub(super) struct PreparedReload {
     next: NextConfig,
-    loaded: Option<LoadedConfig>,
+    input: Option<ReloadInput>,
     dump_files: DumpFiles,
     programs: Programs,
     notes: LogLines,
-    /// The contents of `--drain-file`, if that flag is set.
-    drains: Option<anyhow::Result<(DrainList, LogLines)>>,
     changes: Vec<String>,
     /// The configuration that is being replaced.
     old: CurrentConfig,
@@ -45,36 +48,38 @@ pub(super) struct PreparedReload {
 /// The result of reading the file for a reload.
 pub(super) enum Reload {
     Config(Box<PreparedReload>),
-    Rules(Box<RulesReload>, LoadedConfig),
+    Rules(Box<RulesReload>, ReloadInput),
 }
 
 fn read(args: &WatchArgs, old: CurrentConfig) -> anyhow::Result<Reload> {
     let loaded = LoadedConfig::read(args.config.as_ref(), Tool::Tcpcheck);
+    let drain_file = args.drain_file.as_deref().map(DrainFile::read_valid).transpose()?;
+    let input = ReloadInput { loaded, drain_file };
     if args.rules.is_some() {
-        return Ok(Reload::Rules(RulesReload::read(Store::create()?, &args.config)?.into(), loaded));
+        return Ok(Reload::Rules(RulesReload::read(Store::create()?, &args.config)?.into(), input));
     }
-    Ok(Reload::Config(prepare(args, old, args.load(false)?, Some(loaded)).into()))
+    Ok(Reload::Config(prepare(args, old, args.load(false)?, Some(input)).into()))
 }
 
-/// Prepares a configuration. `loaded` is `None` for an edit of the running table, which reads no file and repeats no warning.
+/// Prepares a configuration. `input` is `None` for an edit of the running table, which reads no file and repeats no warning.
 pub(super) fn prepare(
     args: &WatchArgs,
     old: CurrentConfig,
     parsed: Parsed,
-    loaded: Option<LoadedConfig>,
+    input: Option<ReloadInput>,
 ) -> PreparedReload {
     let (dump_files, (mut config, findings)) = (DumpFiles::of(&parsed), parsed.into());
-    let (mut notes, mut drains) = (Vec::new(), None);
-    if loaded.is_some() {
+    let mut notes = Vec::new();
+    if let Some(input) = &input {
         notes = warnings(&findings, &config, &args.options());
-        drains = args.drain_file.as_ref().map(|path| drain_file::load(path, &config));
+        notes.extend(input.drain_file.iter().flat_map(|file| file.notes(&config)));
     }
     let (programs, more) = Programs::prepare(&mut config, args.compatibility());
     notes.extend(more);
     let mut next = NextConfig::new(&old, config);
-    next.is_edit = loaded.is_none();
+    next.is_edit = input.is_none();
     let changes = shortened(differences(&old, &next)).collect();
-    PreparedReload { next, loaded, dump_files, programs, notes, drains, changes, old }
+    PreparedReload { next, input, dump_files, programs, notes, changes, old }
 }
 
 impl Daemon {
@@ -89,7 +94,7 @@ impl Daemon {
     pub(super) fn reload(&mut self, read: Result<Reload, String>, now: Time) -> Result<String, String> {
         let result = match read {
             Ok(Reload::Config(prepared)) => self.apply_reload(*prepared, now).map(|()| Vec::new()),
-            Ok(Reload::Rules(reload, loaded)) => self.reload_rules(*reload, loaded, now),
+            Ok(Reload::Rules(reload, input)) => self.reload_rules(*reload, input, now),
             Err(why) => Err(anyhow::Error::msg(why)),
         };
         let notes = result.map_err(|why| format!("{why}\nthe old configuration stays active"))?;
@@ -100,11 +105,15 @@ impl Daemon {
 
     /// Makes a configuration active. Fails without a change if another daemon owns one of its services.
     pub(super) fn apply_reload(&mut self, reading: PreparedReload, now: Time) -> anyhow::Result<()> {
-        let PreparedReload { mut next, loaded, dump_files, programs, notes, drains, changes, old } = reading;
+        let PreparedReload { mut next, input, dump_files, programs, notes, changes, old } = reading;
         if let Some(table) = &self.table {
             table.owner.change(next.keys.iter().flatten().copied().collect())?;
         }
-        (self.loaded_config, self.dump_files) = (loaded.or(self.loaded_config.take()), dump_files);
+        let mut drain_file = None;
+        if let Some(input) = input {
+            (self.loaded_config, drain_file) = (Some(input.loaded), input.drain_file);
+        }
+        self.dump_files = dump_files;
         // Pending events refer to servers by their indexes in the old configuration, so flush them first.
         self.apply_changes(now);
         if let (Some(rules), Some(table)) = (&self.rules, &mut self.table) {
@@ -125,13 +134,8 @@ impl Daemon {
         self.engine.set_vips(all_vips(self.monitor.config()));
         self.engine.set_files(&self.monitor.files(), self.args.compatibility());
         self.engine.set_bfd_sessions(&self.monitor.bfd_sessions());
-        match drains {
-            Some(Ok((drains, notes))) => {
-                log_all(&notes);
-                self.monitor.set_drains(drains.with_rolls_of(self.monitor.drains()), now);
-            }
-            Some(Err(why)) => log::error!("{why}; the drained servers stay as they are"),
-            None => {}
+        if let Some(file) = drain_file {
+            self.monitor.set_drains(file.replace(self.monitor.drains()), now);
         }
         self.notify.configure(self.monitor.config());
         self.quorums.clear();

@@ -11,7 +11,7 @@ use lvs_core::time::Time;
 use lvs_protocol::running_table::Access;
 
 use super::Daemon;
-use super::reload::prepare;
+use super::reload::{ReloadInput, prepare};
 use crate::log_lines::{LogLines, log_all};
 use crate::rules::{Rules, RulesReload};
 use crate::table::KernelTable;
@@ -77,7 +77,7 @@ impl Daemon {
     pub(super) fn reload_rules(
         &mut self,
         mut reload: RulesReload,
-        loaded: LoadedConfig,
+        input: ReloadInput,
         now: Time,
     ) -> anyhow::Result<LogLines> {
         self.apply_stored_edits_with(reload.access(), now);
@@ -85,7 +85,7 @@ impl Daemon {
         let claim = |table: Table| Ok(kernel.owner.change(table.services.into_keys().collect())?);
         let (parsed, notes) = rules.reload(&mut reload, claim)?;
         log_all(&notes);
-        self.apply_running_table(parsed, Some(loaded), now)?;
+        self.apply_running_table(parsed, Some(input), now)?;
         Ok(notes)
     }
 
@@ -101,11 +101,11 @@ impl Daemon {
     fn apply_running_table(
         &mut self,
         mut parsed: Parsed,
-        loaded: Option<LoadedConfig>,
+        input: Option<ReloadInput>,
         now: Time,
     ) -> anyhow::Result<()> {
         self.args.adjust(&mut parsed)?;
-        self.apply_reload(prepare(&self.args, self.monitor.current(), parsed, loaded), now)
+        self.apply_reload(prepare(&self.args, self.monitor.current(), parsed, input), now)
     }
 
     /// Returns the number of edits that the rules file lacks. A file to which the table was saved needs no reload, so it

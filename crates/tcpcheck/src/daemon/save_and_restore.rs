@@ -15,6 +15,7 @@ use lvs_core::time::Time;
 use super::{Daemon, RETRY_DELAY};
 use crate::config::run_file;
 use crate::daemon::args::WatchArgs;
+use crate::drain::drain_file::DrainFile;
 use crate::drain::drain_list::DrainList;
 use crate::log_lines::{LogLines, shortened};
 use crate::monitor::SavedState;
@@ -26,7 +27,7 @@ use crate::table::state_file::{self, DaemonState, HostChanges};
 pub(super) fn load_saved_state(
     args: &WatchArgs,
     config: &Config,
-    drains: Option<DrainList>,
+    drain_file: Option<DrainFile>,
     found: &Table,
     place: usize,
 ) -> io::Result<(SavedState, LogLines)> {
@@ -48,8 +49,8 @@ pub(super) fn load_saved_state(
         };
         notes.extend(shortened(stays.map(line).collect()).map(|line| (Level::Warn, line)));
     }
-    if let Some(drains) = drains {
-        saved_state.drains = drains.with_rolls_of(&saved_state.drains);
+    if let Some(file) = drain_file {
+        saved_state.drains = file.replace(&saved_state.drains);
     }
     if args.announce.is_some() || args.by_vip || args.rules.is_some() {
         // All directors must have the same table, or the running table has the edits.

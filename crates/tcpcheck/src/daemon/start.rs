@@ -33,8 +33,7 @@ use crate::allowed_scripts::Programs;
 use crate::checks::via_vip;
 use crate::config::options::Via;
 use crate::config::{notices, reserve_services_for_bad_rules, run_file};
-use crate::drain::drain_file;
-use crate::drain::drain_list::DrainList;
+use crate::drain::drain_file::DrainFile;
 use crate::error::UsageError;
 use crate::log_lines::{log_all, print_all, shortened};
 use crate::monitor::Monitor;
@@ -61,9 +60,9 @@ pub(crate) fn run(args: &WatchArgs) -> anyhow::Result<u8> {
     print_findings(&findings);
     let mut drains = None;
     if let Some(path) = &args.drain_file {
-        let (listed, notes) = drain_file::load(path, &config).map_err(|e| UsageError(e.to_string()))?;
-        print_all(&notes);
-        drains = Some(listed);
+        let file = DrainFile::read(path).map_err(|e| UsageError(e.to_string()))?;
+        print_all(&file.notes(&config));
+        drains = Some(file);
     }
     if args.explain {
         let (_, notes) = Programs::prepare(&mut config, args.compatibility());
@@ -109,7 +108,7 @@ fn watch(
     mut config: Config,
     loaded: LoadedConfig,
     dump_files: DumpFiles,
-    drains: Option<DrainList>,
+    drains: Option<DrainFile>,
     rules: Option<Rules>,
 ) -> anyhow::Result<u8> {
     if args.checks.via == Via::Vip {

@@ -3,7 +3,7 @@
 use std::io;
 use std::path::Path;
 
-use anyhow::anyhow;
+use anyhow::{bail, ensure};
 use log::Level;
 use lvs_core::conf::{Config, decode};
 use lvs_core::sys::file::read_input;
@@ -12,26 +12,59 @@ use lvs_core::text::plain;
 use crate::drain::drain_list::{self, DrainList};
 use crate::log_lines::LogLines;
 
-/// Loads the drain file and returns it with messages about lines that have no effect. A missing file drains no server.
-pub(crate) fn load(path: &Path, config: &Config) -> anyhow::Result<(DrainList, LogLines)> {
-    let name = path.display();
-    let text = match read_input(path, drain_list::MAX_FILE_BYTES) {
-        Ok(bytes) => decode(&bytes),
-        Err(e) if e.kind() == io::ErrorKind::NotFound => {
-            let note = format!("{name}: no such file: no server is drained");
-            return Ok((DrainList::default(), vec![(Level::Warn, note)]));
+/// The contents of the drain file.
+#[derive(Default)]
+pub(crate) struct DrainFile {
+    name: String,
+    is_missing: bool,
+    drains: DrainList,
+    /// A message for each invalid line.
+    errors: Vec<String>,
+}
+
+impl DrainFile {
+    /// Reads the file for a start, which skips invalid lines. A missing file drains no server.
+    pub(crate) fn read(path: &Path) -> anyhow::Result<Self> {
+        let name = path.display().to_string();
+        let text = match read_input(path, drain_list::MAX_FILE_BYTES) {
+            Ok(bytes) => decode(&bytes),
+            Err(e) if e.kind() == io::ErrorKind::NotFound => {
+                return Ok(Self { name, is_missing: true, ..Self::default() });
+            }
+            Err(e) => bail!("{name}: {e}; make it a text file that root can read, or remove it"),
+        };
+        let (drains, invalid) = DrainList::parse(&text);
+        let errors = invalid.iter().map(|(line, why)| format!("{name}:{line}: {}", plain(why.to_string())));
+        Ok(Self { errors: errors.collect(), name, is_missing: false, drains })
+    }
+
+    /// Reads the file for a reload, which fails on any invalid line.
+    pub(crate) fn read_valid(path: &Path) -> anyhow::Result<Self> {
+        let file = Self::read(path)?;
+        ensure!(file.errors.is_empty(), file.errors.join("\n"));
+        Ok(file)
+    }
+
+    /// Returns messages about the lines that have no effect with this configuration.
+    pub(crate) fn notes(&self, config: &Config) -> LogLines {
+        let name = &self.name;
+        if self.is_missing {
+            return vec![(Level::Warn, format!("{name}: no such file: no server is drained"))];
         }
-        Err(e) => return Err(anyhow!("{name}: {e}; make it a text file that root can read, or remove it")),
-    };
-    let (drains, invalid) = DrainList::parse(&text);
-    let invalid = invalid
-        .into_iter()
-        .map(|(line, why)| (Level::Error, format!("{name}:{line}: {}", plain(why.to_string()))));
-    let unknown = drains.unknown(config).take(drain_list::MAX_REPORTED_LINES);
-    let unknown = unknown
-        .map(|d| (Level::Warn, format!("{name}: {d}: no configured virtual server has this real server")));
-    let notes = invalid.chain(unknown).collect();
-    Ok((drains, notes))
+        let mut notes: LogLines = self.errors.iter().map(|error| (Level::Error, error.clone())).collect();
+        for server in self.drains.unknown(config).take(drain_list::MAX_REPORTED_LINES) {
+            notes.push((
+                Level::Warn,
+                format!("{name}: {server}: no configured virtual server has this real server"),
+            ));
+        }
+        notes
+    }
+
+    /// Returns the drains that replace `old`. A file with invalid lines resumes nothing, because they may be meant for any server.
+    pub(crate) fn replace(self, old: &DrainList) -> DrainList {
+        if self.errors.is_empty() { self.drains.with_rolls_of(old) } else { self.drains.with_all_of(old) }
+    }
 }
 
 #[cfg(test)]
@@ -55,8 +88,9 @@ mod tests {
             ("CR", text.replace('\n', "\r").into_bytes()),
         ] {
             std::fs::write(&path, bytes).unwrap();
-            let (drains, notes) = load(&path, &Config::default()).unwrap();
-            assert_eq!(drains.to_string(), "10.0.0.2\n10.0.0.1:80\n", "{how}");
+            let file = DrainFile::read(&path).unwrap();
+            let notes = file.notes(&Config::default());
+            assert_eq!(file.drains.to_string(), "10.0.0.2\n10.0.0.1:80\n", "{how}");
             let invalid = notes.iter().filter(|(level, _)| *level == Level::Error).map(|(_, text)| text);
             assert!(
                 invalid.clone().count() == 1 && invalid.clone().all(|t| t.contains(":3: ")),

@@ -90,10 +90,17 @@ impl DrainList {
     /// Adds the entries of rolls from the list that a drain file replaces, because their servers may be partly updated.
     #[must_use]
     pub fn with_rolls_of(self, old: &Self) -> Self {
-        let mut all = Self::default();
+        let mut of_rolls = Self::default();
         for one in &old.of_rolls {
-            all.add_for_roll(*one);
+            of_rolls.add_for_roll(*one);
         }
+        self.with_all_of(&of_rolls)
+    }
+
+    /// Adds all entries of `old` that this list does not have itself.
+    #[must_use]
+    pub fn with_all_of(self, old: &Self) -> Self {
+        let mut all = old.clone();
         for (one, mode) in self.modes {
             all.insert(one, mode);
         }
