@@ -44,3 +44,22 @@ fn bad_drain_file_resumes_no_server() {
     site.director.sh("rm /run/drained; mkdir /run/drained");
     assert_ne!(site.director.run("tcpcheck reload").status, 0);
 }
+
+#[test]
+fn reload_fails_if_the_kernel_lacks_a_scheduler_or_engine() {
+    for option in ["--rules", "--ipvs --config"] {
+        let site = Site::new(&web(&[(1, 1)]));
+        let daemon = site.director.spawn(&format!("tcpcheck watch {option} {FILE}"));
+        daemon.wait_for_line("watching", 10 * SECONDS);
+        for (options, named) in [("-s wcl", "scheduler 'wcl'"), ("-s rr -p 60 --pe sap", "engine 'sap'")] {
+            site.director.write(FILE, &web(&[(1, 2)]).replace("-s wrr", options));
+            let reload = site.director.run("tcpcheck reload");
+            assert!(reload.status != 0 && reload.stderr.contains(named), "{reload}");
+            assert_eq!(site.saved(), web(&[(1, 1)]));
+        }
+        let rules = web(&[(1, 2)]).replace("-s wrr", "-s sed");
+        site.director.write(FILE, &rules);
+        site.director.ok("tcpcheck reload");
+        assert_eq!(site.director.ok("ipvsadm -Sn"), rules);
+    }
+}

@@ -3,9 +3,11 @@
 use log::Level;
 use lvs_core::conf::schema::Tool;
 use lvs_core::conf::{Config, Diag, Parsed, Severity};
+use lvs_core::desired;
 use lvs_core::runtime::daemon::dump_files::DumpFiles;
 use lvs_core::runtime::loaded_config::LoadedConfig;
 use lvs_core::sys::clock;
+use lvs_core::sys::netlink::ipvs::Client;
 use lvs_core::sys::process::background_task::Background;
 use lvs_core::sys::process::memory;
 use lvs_core::time::Time;
@@ -23,6 +25,7 @@ use crate::log_lines::{LogLines, log_all, shortened};
 use crate::monitor::{CurrentConfig, NextConfig};
 use crate::rules::RulesReload;
 use crate::scale_out::announce_interface::Announcer;
+use crate::table::scheduler_probe::require_schedulers;
 
 /// The stack size of the cleanup thread. It is small because `mlockall` would lock all of it.
 const CLEANUP_STACK_BYTES: usize = 128 << 10;
@@ -56,9 +59,16 @@ fn read(args: &WatchArgs, old: CurrentConfig) -> anyhow::Result<Reload> {
     let drain_file = args.drain_file.as_deref().map(DrainFile::read_valid).transpose()?;
     let input = ReloadInput { loaded, drain_file };
     if args.rules.is_some() {
-        return Ok(Reload::Rules(RulesReload::read(Store::create()?, &args.config)?.into(), input));
+        let reload = RulesReload::read(Store::create()?, &args.config)?;
+        require_schedulers(&mut Client::open()?, reload.table())?;
+        return Ok(Reload::Rules(reload.into(), input));
     }
-    Ok(Reload::Config(prepare(args, old, args.load(false)?, Some(input)).into()))
+    let parsed = args.load(false)?;
+    // As in keepalived, the reload of a keepalived.conf succeeds although the kernel refuses one of its services.
+    if args.ipvs && parsed.is_table {
+        require_schedulers(&mut Client::open()?, &desired::with_all_alive(&parsed.config))?;
+    }
+    Ok(Reload::Config(prepare(args, old, parsed, Some(input)).into()))
 }
 
 /// Prepares a configuration. `input` is `None` for an edit of the running table, which reads no file and repeats no warning.

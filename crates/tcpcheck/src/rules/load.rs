@@ -63,6 +63,11 @@ impl RulesReload {
         }
     }
 
+    /// Returns the table of the file.
+    pub(crate) fn table(&self) -> &Table {
+        &self.file.table
+    }
+
     /// Returns the access under which the edits before the reload are applied.
     pub(crate) fn access(&self) -> &Access {
         &self.access

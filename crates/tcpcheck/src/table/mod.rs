@@ -12,6 +12,7 @@ mod keep_sh_slots;
 mod read_host_state;
 pub(crate) mod reconcile;
 mod resync;
+pub(crate) mod scheduler_probe;
 pub(crate) mod state_file;
 mod wanted;
 
