@@ -3,6 +3,7 @@
 mod bad_input;
 mod checks;
 mod edits;
+mod other_programs;
 mod random_runbooks;
 mod rules_file;
 mod site;

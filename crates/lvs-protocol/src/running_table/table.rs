@@ -138,10 +138,12 @@ impl RunningTable {
 
     /// Returns the save that has given the rules file the table `in_file`, unless it is recorded already.
     pub fn find_save(&self, in_file: &Table) -> Option<Save> {
-        if !self.has_unsaved_edits() || self.is_cleared() || rule_text(in_file) != self.rules {
+        if !self.has_unsaved_edits() || self.is_cleared() || rule_text(in_file) == self.saved {
             return None;
         }
-        Some(Save { previous: self.saved.clone(), rules: self.rules.clone() })
+        let (known, _) = self.split_off_new_services(in_file);
+        (rule_text(&known) == self.rules)
+            .then(|| Save { previous: self.saved.clone(), rules: self.rules.clone() })
     }
 
     /// Records a save, even if the table has been edited since. Returns false if a later load or save has superseded it.
@@ -163,7 +165,8 @@ impl RunningTable {
     }
 
     /// Replaces the table with the file's if that has changed since the two last agreed. Returns the edits that this drops.
-    /// A file with errors removes nothing, because what it lacks may be on a line that was skipped.
+    /// A file that has only gained services drops none. A file with errors removes nothing, because what it lacks may be on a
+    /// line that was skipped.
     pub fn merge(&mut self, file: &TableFile) -> Result<Vec<Op>, EmptyFile> {
         self.undo_clear();
         let text = rule_text(&file.table);
@@ -173,6 +176,13 @@ impl RunningTable {
         if text == self.saved && self.is_editable {
             return Ok(Vec::new());
         }
+        let (known, new) = self.split_off_new_services(&file.table);
+        if rule_text(&known) == self.saved && self.is_editable {
+            let mut table = self.table();
+            add_missing(&mut table, new);
+            (self.rules, self.saved) = (rule_text(&table), text);
+            return Ok(Vec::new());
+        }
         let mut table = file.table.clone();
         if has_errors(file) {
             add_missing(&mut table, self.table());
@@ -180,6 +190,19 @@ impl RunningTable {
         let dropped = self.edits_missing_from(&table);
         (self.rules, self.saved) = (rule_text(&table), text);
         Ok(dropped)
+    }
+
+    /// Splits a file's table into the services that are running or were saved, and the new ones. A save has new services if
+    /// other programs have added them, because `-S` prints those too.
+    fn split_off_new_services(&self, in_file: &Table) -> (Table, Table) {
+        let (running, saved) = (self.table(), parse_rules(&self.saved));
+        let (mut known, mut new) = (Table::default(), Table::default());
+        for (key, entry) in &in_file.services {
+            let is_known = running.services.contains_key(key) || saved.services.contains_key(key);
+            let part = if is_known { &mut known } else { &mut new };
+            part.services.insert(*key, entry.clone());
+        }
+        (known, new)
     }
 }
 

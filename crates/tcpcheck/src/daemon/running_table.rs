@@ -83,7 +83,7 @@ impl Daemon {
         self.apply_stored_edits_with(reload.access(), now);
         let (Some(rules), Some(kernel)) = (&mut self.rules, &self.table) else { return Ok(Vec::new()) };
         let claim = |table: Table| Ok(kernel.owner.change(table.services.into_keys().collect())?);
-        let (parsed, notes) = rules.reload(&mut reload, claim)?;
+        let (parsed, notes) = rules.reload(&mut reload, &kernel.owner.services_of_others(), claim)?;
         log_all(&notes);
         self.apply_running_table(parsed, Some(input), now)?;
         Ok(notes)

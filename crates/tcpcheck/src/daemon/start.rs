@@ -1,5 +1,6 @@
 //! The startup of `tcpcheck watch`. All input is read and validated before anything is changed.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use anyhow::{Context, bail};
@@ -10,13 +11,13 @@ use lvs_core::conf::{Config, Diag, Parsed, Severity};
 use lvs_core::desired;
 use lvs_core::ipvs::Ipvs;
 use lvs_core::ipvs::sysctl_advice::{self, Setting};
-use lvs_core::ipvs::table::Table;
+use lvs_core::ipvs::table::{ServiceKey, Table};
 use lvs_core::runtime::config;
 use lvs_core::runtime::daemon::dump_files::DumpFiles;
 use lvs_core::runtime::daemon::events;
 use lvs_core::runtime::loaded_config::LoadedConfig;
 use lvs_core::runtime::notify::startup_shutdown::LifecycleScripts;
-use lvs_core::runtime::ownership::service_owner::{ServiceOwner, ServiceOwnerError};
+use lvs_core::runtime::ownership::service_owner::{self, ServiceOwner, ServiceOwnerError};
 use lvs_core::runtime::ownership::table_owner::OwnerError;
 use lvs_core::sys::netlink::ipvs::Client;
 use lvs_core::sys::output::{Results, print_error};
@@ -87,20 +88,29 @@ fn load(args: &WatchArgs) -> anyhow::Result<(Option<Rules>, Parsed)> {
         return Ok((None, args.load(true).map_err(as_usage_error)?));
     };
     let (rules, mut parsed) = if args.explain {
-        (None, rules::preview(&settings).map_err(as_usage_error)?)
+        (None, rules::preview(&settings, &services_of_others()).map_err(as_usage_error)?)
     } else {
         let hint = || format!("{}: --rules needs root and a writable /run", run_dir::LVS.path().display());
         let store = Store::create().with_context(hint)?;
         let claim = store.claim().with_context(hint)?;
         let claim = claim
             .context("another 'tcpcheck watch --rules' runs here; add your services to it with ipvsctl")?;
-        let (rules, parsed, notes) = Rules::start(store, claim, settings)?;
+        let (rules, parsed, notes) = Rules::start(store, claim, settings, &services_of_others())?;
         print_all(&notes);
         (Some(rules), parsed)
     };
     reserve_services_for_bad_rules(&mut parsed);
     args.adjust(&mut parsed).map_err(as_usage_error)?;
     Ok((rules, parsed))
+}
+
+/// Returns the services that other daemons own, before this one has claimed any.
+fn services_of_others() -> BTreeSet<ServiceKey> {
+    if !service_owner::any_claimed() {
+        return BTreeSet::new();
+    }
+    let owner = ServiceOwner::claim("tcpcheck", BTreeSet::new(), |_| false);
+    owner.map(|owner| owner.services_of_others()).unwrap_or_default()
 }
 
 fn watch(
@@ -324,7 +334,7 @@ mod tests {
     use lvs_core::ipvs::IpvsError;
     use lvs_core::ipvs::fake::Fake;
     use lvs_core::ipvs::plan::Op;
-    use lvs_core::ipvs::table::{Service, ServiceKey};
+    use lvs_core::ipvs::table::Service;
 
     use super::*;
 

@@ -15,7 +15,7 @@ use lvs_core::ipvs::plan::Op;
 use lvs_core::ipvs::table::{ServiceKey, Table};
 use lvs_core::table_file::TableFile;
 use lvs_core::text::pluralize;
-use lvs_protocol::running_table::{Access, DaemonClaim, RunningTable, Store};
+use lvs_protocol::running_table::{Access, DaemonClaim, EmptyFile, RunningTable, Store};
 
 use super::edits::EditSchedule;
 use super::replica::{Replica, Superseded};
@@ -82,10 +82,12 @@ impl RulesReload {
 
 impl Rules {
     /// Returns the state and configuration to start with, and messages for the log. It stores nothing yet.
+    /// Other daemons own `services_of_others`.
     pub(crate) fn start(
         store: Store,
         claim: DaemonClaim,
         settings: Settings,
+        services_of_others: &BTreeSet<ServiceKey>,
     ) -> anyhow::Result<(Self, Parsed, LogLines)> {
         let access = store.lock()?;
         let mut notes = describe_access(&access);
@@ -95,7 +97,7 @@ impl Rules {
         if let Err(e) = replica.refresh() {
             notes.push((Level::Error, format!("{e}; unsaved edits of the table are lost")));
         }
-        let file = merge_at_start(replica.change(), &settings.file, &mut notes)?;
+        let file = merge_at_start(replica.change(), &settings.file, services_of_others, &mut notes)?;
         let mut rules = Self {
             settings,
             replica,
@@ -131,13 +133,13 @@ impl Rules {
     pub(crate) fn reload(
         &mut self,
         reload: &mut RulesReload,
+        services_of_others: &BTreeSet<ServiceKey>,
         claim: impl FnOnce(Table) -> anyhow::Result<()>,
     ) -> anyhow::Result<(Parsed, LogLines)> {
         ensure!(!reload.is_stale(self.running()), Superseded);
-        let (file, mut running) = (std::mem::take(&mut reload.file), self.running().clone());
+        let (mut file, mut running) = (std::mem::take(&mut reload.file), self.running().clone());
         let mut notes = describe_access(&reload.access);
-        let dropped = running.merge(&file)?;
-        notes.extend(describe_merge(&running, &dropped));
+        notes.extend(merge(&mut running, &mut file, services_of_others)?);
         claim(running.table())?;
         self.replica.replace(running, &reload.access)?;
         self.timeouts = file.timeouts;
@@ -148,19 +150,56 @@ impl Rules {
 }
 
 /// Merges the file and returns it. An unusable file is an error only if there is no running table to continue with.
-fn merge_at_start(running: &mut RunningTable, path: &str, notes: &mut LogLines) -> anyhow::Result<TableFile> {
+fn merge_at_start(
+    running: &mut RunningTable,
+    path: &str,
+    services_of_others: &BTreeSet<ServiceKey>,
+    notes: &mut LogLines,
+) -> anyhow::Result<TableFile> {
     running.undo_clear();
-    let merged = rules_file::read(path).and_then(|file| Ok((running.merge(&file)?, file)));
-    let (dropped, file) = match merged {
-        Ok(merged) => merged,
-        Err(why) if running.rules().is_empty() => return Err(UsageError(why.to_string()).into()),
+    let merged = rules_file::read(path).and_then(|mut file| {
+        notes.extend(merge(running, &mut file, services_of_others)?);
+        Ok(file)
+    });
+    match merged {
+        Ok(file) => Ok(file),
+        Err(why) if running.rules().is_empty() => Err(UsageError(why.to_string()).into()),
         Err(why) => {
             notes.push((Level::Error, format!("continuing with the running table: {why}")));
-            Default::default()
+            notes.extend(describe_merge(running, &[]));
+            Ok(TableFile::default())
         }
-    };
+    }
+}
+
+/// Merges the file without the services of other daemons, which a save includes. Returns messages for the admin.
+fn merge(
+    running: &mut RunningTable,
+    file: &mut TableFile,
+    services_of_others: &BTreeSet<ServiceKey>,
+) -> Result<LogLines, EmptyFile> {
+    let services = &mut file.table.services;
+    let mut omitted: Vec<_> =
+        services.keys().copied().filter(|key| services_of_others.contains(key)).collect();
+    // The owner of all these services, or of one that is running, may be this daemon's predecessor. The claim waits for it.
+    if omitted.len() == services.len() {
+        omitted.clear();
+    } else if !omitted.is_empty() {
+        let table = running.table();
+        omitted.retain(|key| !table.services.contains_key(key));
+    }
+    let mut lines = Vec::new();
+    for key in omitted {
+        services.remove(&key);
+        lines.push(format!(
+            "{key} is not loaded, because another tcpcheck manages it; delete it from {}",
+            running.file
+        ));
+    }
+    let mut notes: LogLines = shortened(lines).map(|line| (Level::Warn, line)).collect();
+    let dropped = running.merge(file)?;
     notes.extend(describe_merge(running, &dropped));
-    Ok(file)
+    Ok(notes)
 }
 
 fn describe_access(access: &Access) -> LogLines {
@@ -185,12 +224,15 @@ fn describe_merge(running: &RunningTable, dropped: &[Op]) -> LogLines {
 }
 
 /// Returns the configuration that a start would use, without claiming or changing the running table.
-pub(crate) fn preview(settings: &Settings) -> anyhow::Result<Parsed> {
+pub(crate) fn preview(
+    settings: &Settings,
+    services_of_others: &BTreeSet<ServiceKey>,
+) -> anyhow::Result<Parsed> {
     let (mut file, mut running) = (rules_file::read(&settings.file)?, settings.empty_table()?);
     if let Some(stored) = Store::read_existing()? {
         running.take_rules_of(stored);
     }
-    running.merge(&file)?;
+    merge(&mut running, &mut file, services_of_others)?;
     file.table = running.table();
     Ok(file.into_config(&settings.file))
 }

@@ -315,7 +315,7 @@ impl Host {
             }
             Stage::Reload(mut reload, weight) => {
                 daemon.apply_stored_edits(reload.access(), self.now);
-                if let Ok((parsed, notes)) = daemon.rules.reload(&mut reload, |_| Ok(())) {
+                if let Ok((parsed, notes)) = daemon.rules.reload(&mut reload, &BTreeSet::new(), |_| Ok(())) {
                     self.forget_dropped(&notes);
                     daemon.apply_config(parsed, self.now);
                     self.promise_file(weight);
@@ -334,7 +334,7 @@ impl Host {
         let store = self.store();
         let claim = store.claim().unwrap().unwrap();
         let settings = Settings { file: self.file(), is_editable: true };
-        let (rules, parsed, notes) = Rules::start(store, claim, settings).unwrap();
+        let (rules, parsed, notes) = Rules::start(store, claim, settings, &BTreeSet::new()).unwrap();
         self.forget_dropped(&notes);
         let found = self.kernel.read().unwrap();
         let options = Options { keeps_last_server: true, ..Options::default() };

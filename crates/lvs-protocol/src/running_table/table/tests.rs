@@ -54,3 +54,20 @@ fn save_counts_after_a_later_edit_but_not_after_a_later_load() {
     assert!(!running.record_save(find_save()));
     assert!(!running.has_unsaved_edits());
 }
+
+const FOREIGN: &str = "-A -t 10.0.0.200:80 -s rr\n";
+
+#[test]
+fn edit_after_a_save_with_a_foreign_service_survives_its_load() {
+    let (mut running, file) = (edited(), rules(&[1, 2, 3]) + FOREIGN);
+    running.record_save(running.find_save(&parse_rules(&file)).unwrap());
+    running.set_table(&parse_rules(&rules(&[1, 2, 3, 4])));
+    assert_eq!(merge(&mut running, &file).unwrap(), (rules(&[1, 2, 3, 4]) + FOREIGN, vec![]));
+    assert_eq!(running.unsaved_edits().len(), 1);
+}
+
+#[test]
+fn file_that_still_has_a_deleted_service_is_no_save() {
+    let running = RunningTable { saved: rules(&[1]) + FOREIGN, ..edited() };
+    assert!(running.find_save(&parse_rules(&(rules(&[1, 2, 3]) + FOREIGN))).is_none());
+}

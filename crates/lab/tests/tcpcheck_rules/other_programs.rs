@@ -1,0 +1,42 @@
+//! The running table beside the services of other programs.
+
+use lab::SECONDS;
+
+use crate::site::{FILE, Site, WEB, web};
+
+const FOREIGN: &str = "-A -t 10.0.0.200:80 -s rr\n-a -t 10.0.0.200:80 -r 10.0.0.4:80 -g -w 1\n";
+
+/// Saves an edit together with a foreign service, and makes another edit.
+fn save_and_edit(site: &Site) {
+    site.director.ok(&format!("ipvsctl -a {WEB} -r 10.0.0.2"));
+    site.save();
+    site.director.ok(&format!("ipvsctl -a {WEB} -r 10.0.0.3"));
+}
+
+#[test]
+fn edit_after_a_save_with_a_foreign_service_survives_a_restart() {
+    let site = Site::new(&web(&[(1, 1)]));
+    let daemon = site.watch("");
+    site.director.input("ipvsadm -R", FOREIGN);
+    save_and_edit(&site);
+    daemon.kill();
+    let _daemon = site.watch("");
+    assert_eq!(site.weights(), [(1, 1), (2, 1), (3, 1)]);
+    assert_eq!((&site.status()["checks"], &site.status()["unsaved_changes"]), (&4.into(), &1.into()));
+}
+
+#[test]
+fn saved_service_of_another_tcpcheck_is_not_loaded() {
+    let site = Site::new(&web(&[(1, 1)]));
+    let daemon = site.watch("");
+    site.director.write("/run/foreign", FOREIGN);
+    let other = site.director.spawn("tcpcheck watch --ipvs --config /run/foreign");
+    other.wait_for_line("watching", 10 * SECONDS);
+    save_and_edit(&site);
+    assert!(site.director.read(FILE).ends_with(FOREIGN));
+    assert!(site.director.ok("tcpcheck reload").contains("another tcpcheck manages it"));
+    daemon.kill();
+    let _daemon = site.watch("");
+    assert_eq!(site.weights(), [(1, 1), (2, 1), (3, 1)]);
+    assert_eq!(site.status()["checks"], 3);
+}
