@@ -40,3 +40,23 @@ fn edit_of_a_withheld_server_says_how_to_go_on_without_the_daemon() {
     assert_eq!(site.director.sh(remedy).status, 0);
     assert_eq!(site.weights(), [(1, 1), (2, 1)]);
 }
+
+#[test]
+fn start_and_reload_do_not_wait_for_a_suspended_edit() {
+    let site = Site::new(&web(&[(1, 1)]));
+    site.watch("").stop(5 * SECONDS);
+    site.director.script(
+        "/run/hold",
+        "#!/bin/sh\nexec flock /run/lvs/rules-*.edit.lock sh -c 'echo held; exec sleep 600'\n",
+    );
+    let holder = site.director.spawn("/run/hold");
+    holder.wait_for_line("held", 10 * SECONDS);
+
+    site.director.write(FILE, &web(&[(1, 2)]));
+    let daemon = site.watch("");
+    assert!(daemon.log().contains("not waiting any longer"), "{}", daemon.log());
+    assert_eq!(site.weights(), [(1, 2)]);
+    site.director.write(FILE, &web(&[(1, 3)]));
+    assert!(site.director.ok("tcpcheck reload").contains("not waiting any longer"));
+    assert_eq!(site.weights(), [(1, 3)]);
+}
