@@ -92,3 +92,16 @@ fn config_option_discards_the_running_table() {
     daemon.wait_for_line("watching", 10 * SECONDS);
     assert_eq!(site.saved(), web(&[(1, 1)]));
 }
+
+#[test]
+fn daemon_responds_while_a_read_of_the_file_hangs() {
+    let site = Site::new(&web(&[(1, 1)]));
+    let _daemon = site.watch("");
+    add(&site, 2);
+    let (pid, delay) = (site.director.ok("pidof tcpcheck"), "-e trace=read -e inject=read:delay_enter=60s");
+    let strace = site.director.spawn(&format!("strace -f -p {} -P {FILE} {delay}", pid.trim()));
+    strace.wait_for_line("attached", 10 * SECONDS);
+    assert!(site.director.ok("tcpcheck status").contains("1 unsaved change"));
+    site.director.ok("tcpcheck drain 10.0.0.2");
+    assert_eq!(site.weights(), [(1, 1), (2, 0)]);
+}

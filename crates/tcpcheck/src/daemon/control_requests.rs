@@ -15,6 +15,14 @@ use crate::control::status_json::snapshot;
 use crate::control::{metrics, readiness};
 use crate::passive::connection_counts::Counts;
 
+/// A client's request for the status.
+#[derive(Clone, Copy)]
+pub(super) struct StatusRequest {
+    client: u64,
+    is_trusted: bool,
+    has_connections: bool,
+}
+
 impl Daemon {
     /// Responds to a control request.
     pub(super) fn serve(&mut self, request: &control_socket::Request) {
@@ -23,7 +31,7 @@ impl Daemon {
         }
     }
 
-    /// Executes a request and returns the body of the response, or `None` for a reload, which responds when it has finished.
+    /// Executes a request and returns the body of the response, or `None` if the response is sent separately.
     fn execute_request(&mut self, request: &control_socket::Request) -> anyhow::Result<Option<String>> {
         let control_socket::Request { client, ref line, trusted } = *request;
         let request = Request::parse(line, trusted)?;
@@ -32,9 +40,14 @@ impl Daemon {
         }
         let monitor = &self.monitor;
         Ok(Some(match request {
-            Request::Status => self.status_json(trusted, None),
-            Request::StatusWithConnections => {
-                self.status_json(trusted, Counts::read(monitor.config(), monitor.services()))
+            Request::Status | Request::StatusWithConnections => {
+                let has_connections = request == Request::StatusWithConnections;
+                let request = StatusRequest { client, is_trusted: trusted, has_connections };
+                match self.rules {
+                    Some(_) => self.respond_after_file_comparison(request, clock::now()),
+                    None => self.respond_with_status(request, None),
+                }
+                return Ok(None);
             }
             Request::Metrics => self.metrics(),
             Request::Snmp => {
@@ -89,14 +102,16 @@ impl Daemon {
         Ok(request.response(&self.monitor))
     }
 
-    fn status_json(&mut self, trusted: bool, counts: Option<Counts>) -> String {
-        let unsaved_changes = self.compare_with_rules_file();
-        let config = self.loaded_config.as_ref().map(|config| config.for_client(trusted));
-        let mut status = Status { config, unsaved_changes, ..self.status(trusted) };
-        if let Some(counts) = counts {
-            status.set_connections(&counts.seen);
+    pub(super) fn respond_with_status(&mut self, request: StatusRequest, unsaved_changes: Option<usize>) {
+        let config = self.loaded_config.as_ref().map(|config| config.for_client(request.is_trusted));
+        let mut status = Status { config, unsaved_changes, ..self.status(request.is_trusted) };
+        if request.has_connections {
+            if let Some(counts) = Counts::read(self.monitor.config(), self.monitor.services()) {
+                status.set_connections(&counts.seen);
+            }
         }
-        serde_json::to_string(&status).unwrap_or_default() + "\n"
+        let json = serde_json::to_string(&status).unwrap_or_default() + "\n";
+        self.runtime.respond(request.client, encode_response(anyhow::Ok(json)));
     }
 
     fn status(&self, trusted: bool) -> Status {

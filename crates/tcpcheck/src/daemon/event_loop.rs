@@ -18,6 +18,7 @@ use lvs_core::sys::run_dir;
 use lvs_core::sys::signals::{ReceivedSignal, SignalCommand};
 use lvs_core::time::Time;
 
+use super::compare_rules_file::RulesFileReader;
 use crate::allowed_scripts::Programs;
 use crate::compat::dump;
 use crate::config::run_file;
@@ -42,6 +43,7 @@ const RUNTIME_EVENTS: u64 = FIRST_CALLER_TOKEN;
 pub(super) const ADDRESSES: u64 = FIRST_CALLER_TOKEN + 1;
 const SCRIPTS: u64 = FIRST_CALLER_TOKEN + 2;
 const STOP_PIPE: u64 = FIRST_CALLER_TOKEN + 3;
+pub(super) const RULES_FILE: u64 = FIRST_CALLER_TOKEN + 4;
 
 /// The delay before a failed write of a state file is retried. A full disk may have space again by then.
 pub(super) const RETRY_DELAY: Duration = Duration::from_secs(1);
@@ -59,6 +61,7 @@ pub(crate) struct Daemon {
     pub table: Option<KernelTable>,
     /// The running table, with `--rules`.
     pub(super) rules: Option<Rules>,
+    pub(super) rules_file: RulesFileReader,
     pub(super) debounce: Debounce,
     pub(super) notify: Notifications,
     /// The control socket, metrics listener, signals and background reload.
@@ -141,6 +144,7 @@ impl Daemon {
             monitor,
             table,
             rules,
+            rules_file: RulesFileReader::default(),
             debounce: Debounce::default(),
             notify,
             runtime,
@@ -200,6 +204,7 @@ impl Daemon {
                 self.monitor.deadline(),
                 self.changes_due(),
                 self.rules.as_ref().and_then(Rules::edits_due),
+                self.rules_file.deadline(),
                 self.table.as_ref().map(|t| t.next_resync),
                 self.notify.deadline(),
                 self.local_vips.as_ref().and_then(LocalVips::deadline),
@@ -255,6 +260,9 @@ impl Daemon {
         if self.rules.as_ref().and_then(Rules::edits_due).is_some_and(|due| due <= now) {
             self.apply_stored_edits(now);
         }
+        if self.rules_file.deadline().is_some_and(|due| due <= now) {
+            self.finish_file_comparison(now);
+        }
         if self.table.as_ref().is_some_and(|table| table.next_resync <= now) {
             match self.rules {
                 Some(_) => self.resync_under_lock(now),
@@ -273,6 +281,7 @@ impl Daemon {
         match event.token {
             ADDRESSES => self.addresses_changed(),
             SCRIPTS => self.notify.reap(clock::now()),
+            RULES_FILE => self.finish_file_comparison(clock::now()),
             STOP_PIPE => {
                 log::info!("keepalived is shutting down: stopping");
                 self.stop = true;

@@ -8,6 +8,7 @@ pub(crate) mod announce_timing;
 pub(crate) mod apply_changes;
 pub(crate) mod args;
 mod check_outcomes;
+mod compare_rules_file;
 mod control_requests;
 pub(crate) mod dry_run;
 mod event_loop;
@@ -23,4 +24,4 @@ pub(crate) mod sync_daemons;
 mod systemd_status;
 
 pub(crate) use event_loop::Daemon;
-use event_loop::{ADDRESSES, RETRY_DELAY};
+use event_loop::{ADDRESSES, RETRY_DELAY, RULES_FILE};

@@ -1,11 +1,8 @@
 //! With `--rules`: applies the configurations that [`Rules`] returns to the monitor and the kernel.
 
 use lvs_core::conf::Parsed;
-use lvs_core::conf::schema::Tool;
 use lvs_core::ipvs::plan::Op;
 use lvs_core::ipvs::table::Table;
-use lvs_core::rule::NoNames;
-use lvs_core::runtime::loaded_config::LoadedConfig;
 use lvs_core::sys::clock;
 use lvs_core::time::Time;
 use lvs_protocol::running_table::Access;
@@ -45,6 +42,10 @@ impl Daemon {
             }
         };
         self.apply_stored_edits_with(&access, now);
+        // This comes first, because the file no longer looks like a save once the resync has adopted an edit.
+        if self.rules.as_ref().is_some_and(|rules| rules.running().has_unsaved_edits()) {
+            self.start_file_comparison(now);
+        }
         self.apply_changes(now);
         self.resync(now);
         let Some(rules) = &mut self.rules else { return };
@@ -106,17 +107,5 @@ impl Daemon {
     ) -> anyhow::Result<()> {
         self.args.adjust(&mut parsed)?;
         self.apply_reload(prepare(&self.args, self.monitor.current(), parsed, input), now)
-    }
-
-    /// Returns the number of edits that the rules file lacks. A file to which the table was saved needs no reload, so it
-    /// counts as loaded from now on.
-    pub(super) fn compare_with_rules_file(&mut self) -> Option<usize> {
-        let running = self.rules.as_ref()?.running();
-        let loaded = LoadedConfig::read(running.file.as_ref(), Tool::Tcpcheck);
-        let Some(in_file) = running.read_file(&NoNames) else { return Some(running.unsaved_edits().len()) };
-        if running.is_loaded(&in_file) {
-            self.loaded_config = Some(loaded);
-        }
-        Some(running.edits_missing_from(&in_file).len())
     }
 }

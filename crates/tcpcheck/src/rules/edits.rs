@@ -6,10 +6,9 @@ use std::time::Duration;
 use lvs_core::conf::Parsed;
 use lvs_core::ipvs::plan::{Op, step};
 use lvs_core::ipvs::table::{Server, ServiceKey, Table};
-use lvs_core::rule::NoNames;
 use lvs_core::table_file::TableFile;
 use lvs_core::time::Time;
-use lvs_protocol::running_table::Access;
+use lvs_protocol::running_table::{Access, Save};
 
 use super::Rules;
 
@@ -115,7 +114,6 @@ impl Rules {
         if !self.accepts_outside_edits() {
             return None;
         }
-        self.replica.change().detect_save(&NoNames);
         let (mut table, mut want) = (self.running().table(), want.clone());
         for op in edits {
             let is_handover_weight =
@@ -131,10 +129,14 @@ impl Rules {
     /// Stores what has changed during a resync. Returns the new configuration if the resync has adopted edits.
     pub(crate) fn finish_resync(&mut self, access: &Access, now: Time) -> Option<Parsed> {
         let has_adopted = std::mem::take(&mut self.schedule.has_adopted);
-        if self.running().has_unsaved_edits() {
-            self.replica.change().detect_save(&NoNames);
-        }
         (self.store_changes(access, now) && has_adopted).then(|| self.config(TableFile::default()))
+    }
+
+    /// Records a save that a comparison with the file has found. If ipvsctl is editing the table, it finds the save itself.
+    pub(crate) fn record_save(&mut self, save: Save, now: Time) {
+        let Some(access) = self.replica.try_lock().filter(|_| !self.replica.is_outdated()) else { return };
+        self.replica.change().record_save(save);
+        self.store_changes(&access, now);
     }
 
     /// Returns false if ipvsctl has stored a newer table, which is then scheduled in place of this one.

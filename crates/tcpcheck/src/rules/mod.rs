@@ -4,6 +4,7 @@
 //! state. `load` has its methods for a start and a reload, and `edits` has those for the edits of ipvsctl and other programs.
 
 mod edits;
+mod file_comparison;
 mod load;
 mod replica;
 mod rules_file;
@@ -21,6 +22,7 @@ use lvs_core::time::Time;
 use lvs_protocol::running_table::{Access, RunningTable};
 
 use self::edits::EditSchedule;
+pub(crate) use self::file_comparison::FileComparison;
 pub(crate) use self::load::{RulesReload, Settings, discard_for, preview, preview_failed_servers};
 use self::replica::Replica;
 use self::withheld::WithheldServers;

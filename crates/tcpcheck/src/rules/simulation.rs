@@ -20,7 +20,7 @@ use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 use tempfile::TempDir;
 
-use super::{Rules, RulesReload, Settings};
+use super::{FileComparison, Rules, RulesReload, Settings};
 use crate::checks::outcome::{Outcome, Reason};
 use crate::config::options::Options;
 use crate::log_lines::LogLines;
@@ -157,12 +157,17 @@ impl Daemon {
     fn resync(&mut self, now: Time) {
         let Ok(access) = self.rules.try_lock(now) else { return };
         self.apply_stored_edits(&access, now);
+        let comparison = FileComparison::read(self.rules.running());
         let want = self.monitor.table();
         let adopt = &mut |edits: &[Op]| self.rules.adopt_outside_edits(edits, &want, false);
         self.reconciler.resync(&want, &BTreeSet::new(), adopt).unwrap();
         self.rules.publish_withheld(&self.monitor, now);
         if let Some(parsed) = self.rules.finish_resync(&access, now) {
             self.apply_config(parsed, now);
+        }
+        drop(access);
+        if let Some(save) = comparison.save {
+            self.rules.record_save(save, now);
         }
     }
 
