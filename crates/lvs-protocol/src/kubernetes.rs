@@ -18,7 +18,8 @@ pub fn warning(services: &[ServiceKey]) -> Option<String> {
             continue;
         }
         let addresses = addresses_of(interface);
-        let count = services.iter().filter_map(ServiceKey::vip).filter(|vip| addresses.contains(&vip.addr)).count();
+        let count =
+            services.iter().filter_map(ServiceKey::vip).filter(|vip| addresses.contains(&vip.addr)).count();
         if count > 0 {
             return Some(format!(
                 "the saved table includes {} of {program} (on {interface}), whose changes tcpcheck would undo; \

@@ -10,6 +10,7 @@ mod string_enum;
 
 pub mod config_source;
 pub mod findings;
+pub mod kubernetes;
 pub mod rs_prep;
 pub mod running_table;
 mod server_selection;

@@ -5,11 +5,16 @@ use std::fmt::{self, Write};
 use lvs_core::ipvs::table::ServiceKey;
 use lvs_core::ipvs::{ServerState, ServiceState, Stats};
 use lvs_core::rule::{self, Style};
+use lvs_core::sys::output::stdout;
+use lvs_protocol::kubernetes;
 use lvs_protocol::running_table::Store;
+use nix::libc::{S_IFMT, S_IFREG};
+use nix::sys::stat::fstat;
 
 use crate::ipvsadm::exit_status::ExitError;
 use crate::ipvsadm::invocation::Invocation;
 use crate::ipvsadm::list::{self, Print, Reader};
+use crate::output::print_error;
 use crate::running_table;
 
 struct RuleLines<'a>(Style<'a>);
@@ -48,5 +53,17 @@ pub(crate) fn run(s: &mut Invocation, numeric: bool) -> Result<(), ExitError> {
 fn print(s: &mut Invocation, numeric: bool, services: &[ServiceState]) -> Result<(), ExitError> {
     let formatter = list::spelling(s, numeric, Reader::Restore, services)?;
     let lines = RuleLines(Style { dialect: s.program.dialect(), spell: formatter.as_ref() });
-    list::each(s, services, true, &lines)
+    list::each(s, services, true, &lines)?;
+    if !s.program.emulates_ipvsadm() && is_output_a_file() {
+        let keys: Vec<_> = services.iter().map(|service| service.key).collect();
+        if let Some(warning) = kubernetes::warning(&keys) {
+            print_error(s.program.name(), format_args!("warning: {warning}"));
+        }
+    }
+    Ok(())
+}
+
+/// Returns false for a terminal, which saves nothing, and for a pipe, whose reader may select the rules.
+fn is_output_a_file() -> bool {
+    fstat(stdout()).is_ok_and(|status| status.st_mode & S_IFMT == S_IFREG)
 }

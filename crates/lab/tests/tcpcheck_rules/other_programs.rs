@@ -40,3 +40,21 @@ fn saved_service_of_another_tcpcheck_is_not_loaded() {
     assert_eq!(site.weights(), [(1, 1), (2, 1), (3, 1)]);
     assert_eq!(site.status()["checks"], 3);
 }
+
+#[test]
+fn save_and_start_warn_about_the_services_of_kubernetes() {
+    for (program, interface) in [("kube-proxy", "kube-ipvs0"), ("kube-router", "kube-dummy-if")] {
+        let site = Site::new("");
+        site.director.ok(&format!("ip link add {interface} type dummy"));
+        site.director.ok(&format!("ip address add 10.0.0.200/32 dev {interface}"));
+        site.director.input("ipvsadm -R", &(web(&[(1, 1)]) + FOREIGN));
+        let warning = format!("1 service of {program}");
+        let save = site.director.sh(&format!("ipvsctl -Sn >{FILE}"));
+        assert!(save.status == 0 && save.stderr.contains(&warning), "{save}");
+        let daemon = site.watch("");
+        assert!(daemon.log().contains(&warning), "{}", daemon.log());
+
+        let save = site.director.sh(&format!("ipvsctl -Sn | grep -F ' 10.0.0.100:' >{FILE}"));
+        assert_eq!((save.stderr, site.director.read(FILE)), (String::new(), web(&[(1, 1)])));
+    }
+}

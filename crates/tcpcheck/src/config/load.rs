@@ -4,8 +4,10 @@ use anyhow::{anyhow, ensure};
 use lvs_core::conf::model::LeftOut;
 use lvs_core::conf::schema::Tool;
 use lvs_core::conf::{Config, Diag, Parsed, Place, Severity};
+use lvs_core::desired;
 use lvs_core::runtime::cli::BraceTolerance;
 use lvs_core::runtime::config;
+use lvs_protocol::kubernetes;
 
 use crate::checks::http;
 use crate::config::options::Options;
@@ -42,6 +44,11 @@ pub(crate) fn reserve_services_for_bad_rules(parsed: &mut Parsed) {
             members: Vec::new(),
         });
     }
+}
+
+/// Returns a warning if a saved table includes the services of a Kubernetes node.
+pub(crate) fn kubernetes_warning(parsed: &Parsed) -> Option<String> {
+    if parsed.is_table { kubernetes::warning(&desired::keys(&parsed.config).concat()) } else { None }
 }
 
 /// Disables `init_file`, so that a read-only run does not create or overwrite the files that the real daemon tracks.

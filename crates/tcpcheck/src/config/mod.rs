@@ -12,6 +12,8 @@ mod table_entry;
 pub(crate) mod target_syntax;
 pub(crate) mod via_vip;
 
-pub(crate) use load::{disable_init_files, load, notices, reserve_services_for_bad_rules};
+pub(crate) use load::{
+    disable_init_files, kubernetes_warning, load, notices, reserve_services_for_bad_rules,
+};
 pub(crate) use lvs_core::runtime::ownership::service_owner::watch_file as run_file;
 pub(crate) use table_entry::entry_endpoint;
