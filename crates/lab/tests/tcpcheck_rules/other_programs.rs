@@ -58,3 +58,22 @@ fn save_and_start_warn_about_the_services_of_kubernetes() {
         assert_eq!((save.stderr, site.director.read(FILE)), (String::new(), web(&[(1, 1)])));
     }
 }
+
+#[test]
+fn thresholds_and_method_of_the_original_ipvsadm_last() {
+    let site = Site::new(&web(&[(1, 1), (2, 2), (3, 3)]));
+    let _daemon = site.watch("");
+    site.director.ok("tcpcheck drain 10.0.0.2");
+    let mut rules = site.saved();
+    for (before, edit, after) in [
+        ("1:80 -g -w 1", "1 -g -w 1 -x 500 -y 100", "1:80 -g -w 1 -x 500 -y 100"),
+        ("2:80 -g -w 2", "2 -g -w 0 -x 9", "2:80 -g -w 2 -x 9"),
+        ("3:80 -g -w 3", "3 -m -w 3", "3:80 -m -w 3"),
+    ] {
+        site.director.ok(&format!("ipvsadm -e {WEB} -r 10.0.0.{edit}"));
+        rules = rules.replace(before, after);
+        assert_eq!(site.saved(), rules);
+    }
+    assert_eq!(site.weights(), [(1, 1), (2, 0), (3, 3)]);
+    assert!(site.director.ok("ipvsadm -Ln --thresholds").contains(" 500 "));
+}

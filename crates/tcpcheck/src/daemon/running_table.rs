@@ -60,6 +60,9 @@ impl Daemon {
         if !self.rules.as_ref().is_some_and(Rules::accepts_outside_edits) {
             return;
         }
+        if let Some(kernel) = &mut self.table {
+            kernel.require_full_read();
+        }
         self.resync_under_lock(now);
         if self.table.as_ref().is_some_and(KernelTable::is_decision_deferred)
             && !host_allows_dual_role(self.config())

@@ -38,6 +38,7 @@ use crate::drain::drain_file::DrainFile;
 use crate::error::UsageError;
 use crate::log_lines::{log_all, print_all, shortened};
 use crate::monitor::Monitor;
+use crate::monitor::manual_edits::detect::ServerEdits;
 use crate::notify::Notifications;
 use crate::notify::events_output::EventOutput;
 use crate::rules::{self, Rules};
@@ -187,7 +188,11 @@ fn open_table(args: &WatchArgs, config: &Config) -> anyhow::Result<(KernelTable,
     }
     let reconciler = Reconciler::new(client, found.clone());
     let state_file = run_file(owner.place, ".json")?;
-    Ok((KernelTable::new(reconciler, owner, args.resync, state_file), found))
+    let mut table = KernelTable::new(reconciler, owner, args.resync, state_file);
+    if args.rules.is_some() {
+        table.set_server_edits(ServerEdits::AllSettings);
+    }
+    Ok((table, found))
 }
 
 fn print_warnings(lines: &[String]) {

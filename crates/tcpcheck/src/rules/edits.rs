@@ -116,9 +116,8 @@ impl Rules {
         }
         let (mut table, mut want) = (self.running().table(), want.clone());
         for op in edits {
-            let is_handover_weight =
-                may_be_handover && matches!(op, Op::EditServer(.., Server { weight: 0, .. }));
-            if !is_handover_weight && step(&mut table, op) {
+            let Some(edit) = as_edit_of(&table, op, &want, may_be_handover) else { continue };
+            if step(&mut table, &edit) {
                 step(&mut want, op);
             }
         }
@@ -147,4 +146,15 @@ impl Rules {
         }
         is_current
     }
+}
+
+/// Returns the edit of the `running` table that a change in the kernel stands for, if any.
+fn as_edit_of(running: &Table, op: &Op, want: &Table, may_be_handover: bool) -> Option<Op> {
+    let Op::EditServer(key, endpoint, server) = *op else { return Some(op.clone()) };
+    let weight_in = |table: &Table| Some(table.services.get(&key)?.servers.get(&endpoint)?.weight);
+    if weight_in(want) == Some(server.weight) {
+        // Only other settings have changed. The weight in the kernel may be that of a drain or a slow start.
+        return Some(Op::EditServer(key, endpoint, Server { weight: weight_in(running)?, ..server }));
+    }
+    (server.weight > 0 || !may_be_handover).then(|| op.clone())
 }

@@ -11,7 +11,7 @@ use lvs_core::ipvs::table::{Forward, Server, ServiceKey, Table, Tunnel};
 use lvs_core::ipvs::{Ipvs, IpvsError};
 
 use crate::config::server_order::ServerOrder;
-use crate::monitor::manual_edits::detect;
+use crate::monitor::manual_edits::detect::{self, ServerEdits};
 use crate::scale_out::mh_order::{IdleWeights, order_for_mh};
 
 /// An IPVS table with a cached copy of its contents.
@@ -25,6 +25,7 @@ pub(crate) struct Reconciler<I> {
     idle_weights: Option<IdleWeights>,
     /// The order in which servers are added otherwise.
     pub(super) order: Arc<ServerOrder>,
+    pub(super) server_edits: ServerEdits,
     /// Services that were deleted or flushed since the last read. Their next state does not count as a manual edit.
     cleared: BTreeSet<ServiceKey>,
     /// True if the last resync found servers that another program had set to weight 0, and left it to the next resync
@@ -49,6 +50,7 @@ impl<I: Ipvs> Reconciler<I> {
             to_remove: BTreeSet::new(),
             idle_weights: None,
             order: Arc::default(),
+            server_edits: ServerEdits::default(),
             cleared: BTreeSet::new(),
             is_decision_deferred: false,
             has_only_ipip: false,
@@ -118,7 +120,7 @@ impl<I: Ipvs> Reconciler<I> {
             return Ok(Default::default());
         }
         std::mem::take(&mut self.cleared).iter().for_each(|key| drop(known.services.remove(key)));
-        let edits = detect::changes(&known, &self.mirror, want);
+        let edits = detect::changes(&known, &self.mirror, want, self.server_edits);
         if let Some(want) =
             Some(edits).filter(|changes| !changes.is_empty()).and_then(|changes| keep(&changes))
         {

@@ -20,6 +20,7 @@ use lvs_core::text::pluralize;
 use lvs_core::time::Time;
 
 use crate::config::server_order::ServerOrder;
+use crate::monitor::manual_edits::detect::ServerEdits;
 use crate::scale_out::mh_order::IdleWeights;
 use crate::table::reconcile::{Keep, Reconciler, RejectedOp};
 
@@ -100,6 +101,16 @@ impl KernelTable {
         if let Some(idle_weights) = idle_weights {
             self.reconciler.set_idle_weights(idle_weights);
         }
+    }
+
+    /// Sets which changes of a real server a resync offers for adoption.
+    pub(crate) fn set_server_edits(&mut self, server_edits: ServerEdits) {
+        self.reconciler.server_edits = server_edits;
+    }
+
+    /// Makes the next resync read the whole table, including what the /proc listing omits.
+    pub(crate) fn require_full_read(&mut self) {
+        self.listed = None;
     }
 
     /// Returns true if the kernel had this service at the last read or write.
