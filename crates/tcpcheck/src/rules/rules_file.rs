@@ -11,7 +11,7 @@ pub(super) fn read(path: &str) -> anyhow::Result<TableFile> {
     let bytes = file::read_input(path, MAX_FILE_BYTES)
         .map_err(|e| anyhow!("{path}: {e}; create it with 'ipvsctl -Sn > {path}'"))?;
     let parsed = TableFile::parse(path, &conf::decode(&bytes), &System);
-    if let Some(finding) = parsed.findings.first() {
+    if let Some(finding) = parsed.findings.iter().find(|finding| finding.severity == Severity::Error) {
         ensure!(
             !parsed.table.services.is_empty(),
             "{finding}\n{path} has no valid rule; --rules takes the output of 'ipvsctl -Sn', and --config other files"
