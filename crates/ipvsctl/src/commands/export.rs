@@ -53,7 +53,7 @@ pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
                 Results::print(&print::print_parsed(&parsed));
                 return Ok(0);
             }
-            Content::Table(file) => file.table,
+            Content::Table(file, _) => file.table,
         },
         Some(file) => formats::table_of(file)?,
         None => running_table::views::as_edited(&mut Client::open()?)?,

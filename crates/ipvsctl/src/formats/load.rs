@@ -27,7 +27,7 @@ pub(crate) enum Content {
     /// A keepalived.conf, which also has settings that are not part of the table.
     Config(Box<conf::Parsed>),
     /// A table, from JSON or rule lines.
-    Table(TableFile),
+    Table(TableFile, InputFormat),
 }
 
 impl From<Content> for TableFile {
@@ -39,24 +39,29 @@ impl From<Content> for TableFile {
                 file.timeouts = parsed.config.global.timeouts.map(|timeouts| timeouts.value);
                 file
             }
-            Content::Table(file) => file,
+            Content::Table(file, _) => file,
         }
     }
 }
 
-/// Reads the table from a file and prints warnings to standard error. Errors in unrelated blocks, such as VRRP, are
+/// Reads the table and the format of a file, and prints warnings to standard error. Errors in unrelated blocks, such as VRRP, are
 /// ignored.
 ///
 /// # Errors
 /// Fails if the file cannot be read or its table has errors, and lists them all. With --prune, also fails if any part
 /// was skipped or the table is empty.
-pub(crate) fn table(file: &str, prune_args: PruneArgs) -> Result<TableFile, Failure> {
+pub(crate) fn table(file: &str, prune_args: PruneArgs) -> Result<(TableFile, InputFormat), Failure> {
     let strictness = if prune_args.prune { Strictness::Prune } else { Strictness::Table };
-    let read = TableFile::from(content(file, strictness)?);
+    let content = content(file, strictness)?;
+    let format = match content {
+        Content::Config(_) => InputFormat::Keepalived,
+        Content::Table(_, format) => format,
+    };
+    let read = TableFile::from(content);
     if prune_args.prune && !prune_args.allow_empty && read.table.services.is_empty() {
         return Err(Failure::Usage(format!("{}: {}", name(file), prune_safety::EMPTY_TABLE_ERROR)));
     }
-    Ok(read)
+    Ok((read, format))
 }
 
 /// Reads the table from a file like [`table`], without the checks for --prune.
@@ -93,8 +98,9 @@ fn content(file: &str, strictness: Strictness) -> Result<Content, Failure> {
     let name = name(file);
     let bytes = bytes(file).map_err(|why| Failure::Usage(format!("{name}: {why}")))?;
     let text = lossy(&bytes);
-    if detect_format(&text) != InputFormat::Keepalived {
-        return table_file(name, &text).map(Content::Table);
+    let format = detect_format(&text);
+    if format != InputFormat::Keepalived {
+        return Ok(Content::Table(table_file(name, &text)?, format));
     }
     let compatibility = Deployment::detect().compatibility();
     let mut parsed = conf::parse_as(compatibility, name, &bytes, &mut Disk::default(), &env());

@@ -189,3 +189,25 @@ fn deleted_run_directory_is_recreated_with_the_edits() {
     assert_eq!(site.status()["services"], serde_json::json!([]));
     assert!(kernel_table(&site.director).services.is_empty());
 }
+
+#[test]
+fn apply_warns_when_json_makes_a_failure_or_a_drain_last() {
+    let mut site = Site::new(&web(THREE));
+    let _daemon = site.watch("");
+    site.director.ok("tcpcheck drain 10.0.0.2");
+    site.fail(3);
+    site.expect(&[(1, 1), (2, 0)]);
+    let list = site.director.run("ipvsctl list --json");
+    assert_eq!(list.stderr, "");
+    for command in ["ipvsctl apply --dry-run -", "ipvsctl apply --prune -"] {
+        let apply = site.director.input(command, &list.stdout);
+        for server in ["10.0.0.2:80", "10.0.0.3:80"] {
+            assert!(
+                apply.status == 0 && apply.stderr.contains(&format!("warning: {server} is only down")),
+                "{apply}"
+            );
+        }
+    }
+    site.director.ok(&format!("ipvsctl apply {FILE}"));
+    assert_eq!(site.director.input("ipvsctl apply -", &web(&THREE[..1])).stderr, "");
+}

@@ -10,10 +10,11 @@ use lvs_core::runtime::cli::ConfigId;
 use lvs_core::runtime::ownership::table_owner::OwnerError;
 use lvs_core::sys::netlink::ipvs::Client;
 use lvs_core::sys::poll::Signals;
-use lvs_core::table_file::{TableFile, change_to_json};
+use lvs_core::table_file::{InputFormat, TableFile, change_to_json};
 use nix::sys::signal::Signal;
 
 use super::commit::{commit, lines};
+use super::json_snapshot::warn_about_withheld_servers;
 use super::unapplied_settings::warn;
 use crate::drain_saved_weights::SavedWeights;
 use crate::error::Failure;
@@ -60,14 +61,15 @@ pub(crate) struct Args {
 }
 
 impl WantedArgs {
-    /// Returns the file's table and the scope of services that may be changed.
-    fn read(&self) -> Result<(TableFile, Scope), Failure> {
+    /// Returns the file's table and format, and the scope of services that may be changed.
+    fn read(&self) -> Result<(TableFile, InputFormat, Scope), Failure> {
         if let Some(text) = self.file.unused_stdin_hint() {
             return Err(Failure::Usage(text.to_owned()));
         }
         self.id.apply();
         let scope = if self.prune_args.prune { Scope::Everything } else { Scope::wanted() };
-        Ok((formats::table(self.file.name(), self.prune_args)?, scope))
+        let (file, format) = formats::table(self.file.name(), self.prune_args)?;
+        Ok((file, format, scope))
     }
 }
 
@@ -82,7 +84,7 @@ fn print_lines(ops: impl Iterator<Item = Op>) {
 /// Prints the rules that `apply` would execute, and returns 1 if there are any. Errors exit with status 2, as in
 /// diff(1).
 pub(crate) fn run_diff(args: &DiffArgs) -> Result<u8, Failure> {
-    let (want, scope) = args.wanted.read()?;
+    let (want, _, scope) = args.wanted.read()?;
     let as_usage_error = |text: String| Failure::Usage(text);
     let mut client = Client::open().map_err(|e| as_usage_error(e.to_string()))?;
     let now = views::for_diff(&mut client, &want.table).map_err(|e| as_usage_error(e.text))?;
@@ -106,12 +108,15 @@ pub(crate) fn run_diff(args: &DiffArgs) -> Result<u8, Failure> {
 /// Fails if the file is invalid, another program owns the table, a signal arrives, or the kernel rejects an operation.
 /// In the last two cases the error lists the status of each operation.
 pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
-    let (want, scope) = args.wanted.read()?;
+    let (want, format, scope) = args.wanted.read()?;
     let mut client = Client::open()?;
     warn(&want, &mut client)?;
     if args.dry_run {
         let now = views::for_diff(&mut client, &want.table)?;
         print_lines(changes(&now, &want.table, &scope));
+        if format == InputFormat::Json {
+            warn_about_withheld_servers(changes(&now, &want.table, &scope));
+        }
         return Ok(0);
     }
     let lock = claim();
@@ -139,6 +144,9 @@ pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
         Results::print("nothing to do\n");
     }
     print_lines(ops.iter());
+    if format == InputFormat::Json {
+        warn_about_withheld_servers(ops.iter());
+    }
     Ok(0)
 }
 

@@ -2,6 +2,7 @@
 
 mod command;
 mod commit;
+mod json_snapshot;
 mod unapplied_settings;
 
 pub(crate) use command::{Args, DiffArgs, run, run_diff};

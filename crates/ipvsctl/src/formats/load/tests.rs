@@ -10,7 +10,7 @@ fn read_for(text: &str, prune: bool, allow_empty: bool) -> Result<Table, String>
     let path = temp.path().join("file");
     std::fs::write(&path, text).unwrap();
     let read = table(path.to_str().unwrap(), PruneArgs { prune, allow_empty });
-    read.map(|file| file.table).map_err(|e| {
+    read.map(|(file, _)| file.table).map_err(|e| {
         assert_eq!(e.status(), 2, "{e}");
         e.to_string()
     })
