@@ -9,7 +9,7 @@ mod load;
 mod replica;
 mod rules_file;
 #[cfg(test)]
-mod simulation;
+mod tests;
 mod withheld;
 
 use std::collections::BTreeSet;
