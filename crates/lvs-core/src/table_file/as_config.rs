@@ -92,13 +92,12 @@ fn add_checks(key: &ServiceKey, service: &mut VirtualServer) -> Option<Diag> {
     let message = format!(
         "{key} gets no TCP check, because {why}; without another check, failed servers stay in the table"
     );
-    let help = match key {
-        ServiceKey::Mark { .. } => "to check it, convert the file with 'ipvsctl export --format keepalived'",
-        ServiceKey::Addr { .. } => {
-            "give 'tcpcheck watch' a --check, such as dns://VIP, VIP:PORT or ping://VIP"
-        }
+    let example = match key {
+        ServiceKey::Mark { mark, .. } => format!("fwmark:{mark}=http://:80/healthz"),
+        ServiceKey::Addr { vip, .. } => format!("{vip}=ping://"),
     };
-    Some(Diag { help: Some(help.to_owned()), ..Diag::new(Severity::Warning, "no-checker", None, message) })
+    let help = format!("give 'tcpcheck watch' a check for it, such as --check {example}");
+    Some(Diag { help: Some(help), ..Diag::new(Severity::Warning, "no-checker", None, message) })
 }
 
 fn tcp_check(server: Endpoint) -> Check {

@@ -1,18 +1,17 @@
 //! The options that define checks. Most are for a table file, which cannot configure checks itself.
 
-use std::net::IpAddr;
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
 use lvs_core::addr::Endpoint;
-use lvs_core::conf::model::{Check, CheckKind, Probe, RealServer};
+use lvs_core::conf::model::{Check, CheckKind, Probe, RealServer, Status};
 use lvs_core::conf::{At, Diag, Parsed, Severity};
 use lvs_core::desired;
-use lvs_core::ipvs::table::{Protocol, ServiceKey};
+use lvs_core::ipvs::table::Protocol;
 use lvs_core::time::parse_duration;
 
 use super::options::Via;
-use super::target_syntax::Target;
+use super::service_check::{ServiceCheck, is_host_name};
 
 const DEFAULT_INTERVAL: Duration = Duration::from_secs(6);
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(3);
@@ -23,13 +22,19 @@ const RETRY_DELAY: Duration = Duration::from_secs(1);
 #[derive(Clone, Debug, Default, PartialEq, Eq, clap::Args, serde::Serialize, serde::Deserialize)]
 #[serde(default)]
 pub(crate) struct CheckOptions {
-    /// With rule lines or JSON: check each server of this service with this request, such as https://VIP/healthz or
-    /// dns://VIP/NAME (repeatable) [default: a TCP connection]
-    #[arg(long = "check", value_name = "TARGET")]
+    /// With rule lines or JSON: check each server of a service (VIP:PORT or fwmark:N) with this request, such as
+    /// VIP:443=https://NAME/healthz or VIP:3306=http://:9200/. Without SERVICE, the target's VIP and port select it
+    /// (repeatable) [default: a TCP connection]
+    #[arg(long = "check", value_name = "[SERVICE=]TARGET")]
+    #[serde(flatten, with = "stored_targets")]
     targets: Vec<String>,
-    /// The Host header and TLS server name of --check [default: the VIP]
+    /// The Host header and TLS server name of each --check that names no site
     #[arg(long = "check-host", value_name = "NAME", requires = "targets", value_parser = host_name)]
     host: Option<String>,
+    /// The HTTP statuses that pass a --check, such as 200-399,401 [default: 200-299]
+    #[arg(long = "check-status", value_name = "LIST", requires = "targets", value_parser = status_list)]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    statuses: Option<String>,
     /// With rule lines or JSON: the time between two checks of a server [default: 6s]
     #[arg(long, value_name = "TIME", value_parser = positive_duration)]
     interval: Option<Duration>,
@@ -51,9 +56,54 @@ fn positive_duration(text: &str) -> anyhow::Result<Duration> {
 }
 
 fn host_name(text: &str) -> anyhow::Result<String> {
-    let is_valid = |c: char| c.is_ascii_alphanumeric() || "-._:[]".contains(c);
-    ensure!(!text.is_empty() && text.chars().all(is_valid), "write a name such as www.example.com");
+    ensure!(is_host_name(text), "write a name such as www.example.com");
     Ok(text.to_owned())
+}
+
+fn status_list(text: &str) -> anyhow::Result<String> {
+    parse_statuses(text).map(|_| text.to_owned())
+}
+
+/// Parses a list of HTTP statuses and ranges, such as `200-399,401`.
+fn parse_statuses(list: &str) -> anyhow::Result<Vec<At<Status>>> {
+    let code = |text: &str| text.parse().ok().filter(|code| (100..=999).contains(code));
+    let mut ranges = Vec::new();
+    for item in list.split(',') {
+        let (from, to) = item.split_once('-').unwrap_or((item, item));
+        let range = code(from).zip(code(to)).filter(|(from, to)| from <= to);
+        let (from, to) = range.with_context(|| {
+            format!("'{item}' is not a status or range; write a list such as 200-399,401")
+        })?;
+        ranges.push(At::assumed(Status { from, to }));
+    }
+    Ok(ranges)
+}
+
+/// Stores the values of `--check` that name their service under a key of their own. Earlier releases ignore that key,
+/// whereas their `explain` would fail on such a value in `targets`.
+mod stored_targets {
+    use serde::{Deserialize, Deserializer, Serialize, Serializer};
+
+    use crate::config::service_check::split_off_service;
+
+    #[derive(Default, Serialize, Deserialize)]
+    #[serde(default)]
+    struct Stored {
+        targets: Vec<String>,
+        #[serde(skip_serializing_if = "Vec::is_empty")]
+        service_targets: Vec<String>,
+    }
+
+    pub(super) fn serialize<S: Serializer>(values: &[String], serializer: S) -> Result<S::Ok, S::Error> {
+        let (targets, service_targets) =
+            values.iter().cloned().partition(|text| split_off_service(text).is_none());
+        Stored { targets, service_targets }.serialize(serializer)
+    }
+
+    pub(super) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<String>, D::Error> {
+        let Stored { targets, service_targets } = Stored::deserialize(deserializer)?;
+        Ok([targets, service_targets].concat())
+    }
 }
 
 impl CheckOptions {
@@ -72,8 +122,8 @@ impl CheckOptions {
         let keys = desired::keys(config).concat();
         let mut targets = vec![Vec::new(); keys.len()];
         for text in &self.targets {
-            let (vip, target) = self.target(text)?;
-            let selected = select(&keys, vip, &target);
+            let target = self.target(text)?;
+            let selected = target.select(&keys);
             if selected.is_empty() {
                 let message =
                     format!("--check {text}: the table has no service with this protocol, VIP and port yet");
@@ -94,27 +144,33 @@ impl CheckOptions {
         Ok(())
     }
 
-    /// Parses a value of `--check`. Names are not resolved, so that a start does not depend on DNS.
-    fn target(&self, text: &str) -> anyhow::Result<(IpAddr, Target)> {
-        let mut target = Target::parse(text)?;
-        if let (CheckKind::Http(http) | CheckKind::Ssl(http), Some(host)) = (&mut target.kind, &self.host) {
+    /// Parses a value of `--check`, and applies `--check-host` and `--check-status` to it.
+    fn target(&self, text: &str) -> anyhow::Result<ServiceCheck> {
+        let mut check = ServiceCheck::parse(text)?;
+        let host = self.host.as_ref().filter(|_| !check.names_site());
+        let Some(http) = check.http_mut() else { return Ok(check) };
+        if let Some(host) = host {
             http.virtualhost = Some(At::assumed(host.clone()));
         }
-        let hint = || format!("--check {text}: write the service's VIP, and give a name with --check-host");
-        Ok((target.host.parse().with_context(hint)?, target))
+        if let Some(list) = &self.statuses {
+            for url in &mut http.urls {
+                url.status = parse_statuses(list)?;
+            }
+        }
+        Ok(check)
     }
 
     /// Returns the checks of a server, which so far has the default TCP check or none.
-    fn checks(&self, server: &RealServer, targets: &[Target]) -> Vec<Check> {
+    fn checks(&self, server: &RealServer, targets: &[ServiceCheck]) -> Vec<Check> {
         let mut checks = Vec::with_capacity(1);
-        // A ping does not test the port, and only the TCP check can test the VIP.
-        let needs_tcp = self.via == Via::Vip || targets.iter().all(|target| target.kind == CheckKind::Ping);
+        // A ping or a datagram does not test a TCP port, and only the TCP check can test the VIP.
+        let needs_tcp =
+            self.via == Via::Vip || targets.iter().all(|target| target.protocol() != Some(Protocol::Tcp));
         if needs_tcp && !server.checks.is_empty() {
             checks.push(self.check(CheckKind::Tcp, *server.endpoint));
         }
-        for target in targets {
-            let port = if server.endpoint.port == 0 { target.port } else { server.endpoint.port };
-            let check = self.check(target.kind.clone(), Endpoint { port, ..*server.endpoint });
+        for requested in targets {
+            let check = self.check(requested.target.kind.clone(), requested.destination(*server.endpoint));
             if !checks.contains(&check) {
                 checks.push(check);
             }
@@ -140,30 +196,17 @@ impl CheckOptions {
     }
 }
 
-/// Returns the index of the service that would receive a target's request, or for a ping those of all services of the VIP.
-fn select(keys: &[ServiceKey], vip: IpAddr, target: &Target) -> Vec<usize> {
-    let has_vip = |index: &usize| keys[*index].vip().is_some_and(|own| own.addr == vip);
-    let protocol = match target.kind {
-        CheckKind::Ping => return (0..keys.len()).filter(has_vip).collect(),
-        CheckKind::Udp(_) | CheckKind::Dns(_) => Protocol::Udp,
-        _ => Protocol::Tcp,
-    };
-    for port in [target.port, 0] {
-        let wanted = ServiceKey::Addr { protocol, vip: Endpoint::new(vip, port) };
-        if let Some(index) = keys.iter().position(|key| *key == wanted) {
-            return vec![index];
-        }
-    }
-    Vec::new()
-}
-
 #[cfg(test)]
 mod tests {
     use clap::{Args, Command, FromArgMatches};
     use lvs_core::rule::NoNames;
     use lvs_core::table_file::TableFile;
+    use serde::Deserialize;
+    use serde_json::{Value, json};
 
     use super::*;
+    use crate::checks::Task;
+    use crate::checks::http::Page;
     use crate::config::build_checks::configured_checks;
     use crate::config::options::Options;
 
@@ -171,10 +214,17 @@ mod tests {
     const NAT: &str = "-A -t [fd00::9]:443\n-a -t [fd00::9]:443 -r [fd00::1]:8443 -m";
     const DNS: &str = "-A -u 10.0.0.9:53\n-a -u 10.0.0.9:53 -r 10.0.0.1";
     const ALL_PORTS: &str = "-A -t 10.0.0.9:0 -p\n-a -t 10.0.0.9:0 -r 10.0.0.1";
+    const MARKS: &str = "-A -f 1\n-a -f 1 -r 10.0.0.1\n-A -f 1 -6\n-a -f 1 -6 -r [fd00::1]:0";
+    const TCP_AND_UDP: &str = "-A -t 10.0.0.9:53\n-a -t 10.0.0.9:53 -r 10.0.0.1
+                               -A -u 10.0.0.9:53\n-a -u 10.0.0.9:53 -r 10.0.0.2";
+
+    fn options(flags: &str) -> anyhow::Result<CheckOptions> {
+        let command = CheckOptions::augment_args(Command::new("watch").no_binary_name(true));
+        Ok(CheckOptions::from_arg_matches(&command.try_get_matches_from(flags.split(' '))?)?)
+    }
 
     fn load(rules: &str, flags: &str) -> anyhow::Result<(Parsed, Via)> {
-        let command = CheckOptions::augment_args(Command::new("watch").no_binary_name(true));
-        let options = CheckOptions::from_arg_matches(&command.try_get_matches_from(flags.split(' '))?)?;
+        let options = options(flags)?;
         let mut parsed = TableFile::parse("rules", rules, &NoNames).into_config("rules");
         options.apply(&mut parsed)?;
         Ok((parsed, options.via))
@@ -193,6 +243,28 @@ mod tests {
             (DNS, "udp://10.0.0.9:53", "send a datagram to 10.0.0.1:53"),
             (DNS, "10.0.0.9:53", "no-checker; check-without-service"),
             (ALL_PORTS, "10.0.0.9:21", "connect to 10.0.0.1:21"),
+            (WEB, "http://10.0.0.9/?a=http://b", "fetch /?a=http://b from 10.0.0.1:80"),
+            (DNS, "dns://10.0.0.9/example.com?type=MX", "ask 10.0.0.1:53 for example.com"),
+            (WEB, "10.0.0.9:80=http://:9200/?a=b", "fetch /?a=b from 10.0.0.1:9200"),
+            (WEB, "10.0.0.9:80=:81", "connect to 10.0.0.1:81"),
+            (WEB, "10.0.0.9:80=ping://", "connect to 10.0.0.1:80; ping 10.0.0.1"),
+            (
+                WEB,
+                "10.0.0.9:80=http://:81 --via vip",
+                "ask for 10.0.0.9:80 on 10.0.0.1; fetch / from 10.0.0.1:81",
+            ),
+            (WEB, "10.0.0.9:81=http://", "connect to 10.0.0.1:80; check-without-service"),
+            (NAT, "[fd00::9]:443=https://shop.example:9443", "fetch / from [fd00::1]:9443 over TLS"),
+            (ALL_PORTS, "10.0.0.9:0=smtp://", "greet the mail server 10.0.0.1:25"),
+            (MARKS, "fwmark:1=http:///a", "fetch /a from 10.0.0.1:80; fetch /a from [fd00::1]:80"),
+            (MARKS, "fwmark:2=:80", "no-checker; no-checker; check-without-service"),
+            (
+                TCP_AND_UDP,
+                "10.0.0.9:53=dns:///a",
+                "connect to 10.0.0.1:53; ask 10.0.0.1:53 for a; ask 10.0.0.2:53 for a",
+            ),
+            (TCP_AND_UDP, "10.0.0.9:53/udp=dns:///a", "connect to 10.0.0.1:53; ask 10.0.0.2:53 for a"),
+            (TCP_AND_UDP, "10.0.0.9:53/tcp=:54", "connect to 10.0.0.1:54; no-checker"),
         ] {
             let (parsed, via) = load(rules, &format!("--check {flags}")).unwrap();
             let checks = configured_checks(&parsed.config, &Options { via, ..Options::default() });
@@ -208,22 +280,78 @@ mod tests {
         assert_eq!(config("--check 10.0.0.9:80"), config("--via rip"));
     }
 
+    fn page(flags: &str) -> Page {
+        let checks = configured_checks(&load(NAT, flags).unwrap().0.config, &Options::default());
+        let mut tasks = checks.iter().map(|check| &*check.key.task);
+        tasks
+            .find_map(|task| if let Task::Http(http) = task { http.pages.first().cloned() } else { None })
+            .unwrap()
+    }
+
     #[test]
-    fn host_option_sets_the_header_and_the_server_name() {
-        let (parsed, _) = load(NAT, "--check https://[fd00::9] --check-host www.example.com").unwrap();
-        let checks = configured_checks(&parsed.config, &Options::default());
-        let crate::checks::Task::Http(http) = &*checks[0].key.task else { unreachable!() };
-        assert!(String::from_utf8_lossy(&http.pages[0].request).contains("\r\nHost: www.example.com\r\n"));
-        assert_eq!(http.pages[0].server_name.as_deref(), Some("www.example.com"));
+    fn host_header_and_server_name_come_from_the_target_or_the_option() {
+        for (flags, header, server_name) in [
+            ("https://[fd00::9]", "[fd00::9]", None),
+            ("https://[fd00::9] --check-host www.example", "www.example", Some("www.example")),
+            ("[fd00::9]:443=https://:8443", "[fd00::1]:8443", None),
+            ("[fd00::9]:443=https:// --check-host www.example", "www.example", Some("www.example")),
+            (
+                "[fd00::9]:443=https://shop.example:8443 --check-host www",
+                "shop.example:8443",
+                Some("shop.example"),
+            ),
+        ] {
+            let page = page(&format!("--check {flags}"));
+            assert!(
+                String::from_utf8_lossy(&page.request).contains(&format!("\r\nHost: {header}\r\n")),
+                "{flags}"
+            );
+            assert_eq!(page.server_name.as_deref(), server_name);
+        }
+    }
+
+    #[test]
+    fn status_option_applies_to_both_forms() {
+        for target in ["https://[fd00::9]", "[fd00::9]:443=http://"] {
+            assert_eq!(page(&format!("--check {target}")).status, [(200, 299)]);
+            assert_eq!(
+                page(&format!("--check {target} --check-status 200-399,401")).status,
+                [(200, 399), (401, 401)]
+            );
+        }
+    }
+
+    /// Earlier releases parse every value of `targets`, and ignore unknown keys.
+    #[test]
+    fn stored_form_extends_that_of_earlier_releases() {
+        let flags = "--check http://10.0.0.9/?a=b --check-host www --interval 1s --via vip";
+        let mut stored = json!({"targets": ["http://10.0.0.9/?a=b"], "host": "www", "interval": {"secs": 1, "nanos": 0},
+            "timeout": null, "retries": null, "via": "Vip"});
+        let assert_stored_as = |flags: &str, stored: &Value| {
+            assert_eq!(json!(options(flags).unwrap()), *stored);
+            assert_eq!(CheckOptions::deserialize(stored).unwrap(), options(flags).unwrap());
+        };
+        assert_stored_as(flags, &stored);
+        (stored["service_targets"], stored["statuses"]) = (json!(["fwmark:1=:80"]), json!("401"));
+        assert_stored_as(&format!("{flags} --check fwmark:1=:80 --check-status 401"), &stored);
     }
 
     #[test]
     fn invalid_value_is_refused() {
         for (flags, why) in [
-            ("--check http://www.example.com/", "--check-host"),
+            ("--check http://www.example.com/", "--check VIP:PORT=http://www.example.com/"),
+            ("--check http://:9200/", "':9200' is not a valid host and port"),
+            ("--check 10.0.0.9=http://", "'10.0.0.9' is not a service"),
+            ("--check fwmark:0=http://", "'fwmark:0' is not a service"),
+            ("--check 10.0.0.9:80/icmp=http://", "is not a service"),
+            ("--check 10.0.0.9:80=", "is not HOST:PORT"),
+            ("--check 10.0.0.9:80=http://a\r\nb/", "is not a host"),
+            ("--check 10.0.0.9:80 --check-status 200,", "'' is not a status"),
+            ("--check 10.0.0.9:80 --check-status 399-200", "'399-200' is not a status"),
+            ("--check 10.0.0.9:80 --check-status 2xx", "'2xx' is not a status"),
             ("--check ftp://10.0.0.9", "ftp:// is unknown"),
             ("--check http://10.0.0.9 --check-host a\r\nb", "write a name"),
-            ("--check-host a", "--check <TARGET>"),
+            ("--check-host a", "--check <[SERVICE=]TARGET>"),
         ] {
             let error = load(WEB, flags).err().unwrap().to_string();
             assert!(error.contains(why), "{error}");

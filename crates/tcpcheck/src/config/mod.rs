@@ -7,6 +7,7 @@ pub(crate) mod check_options;
 mod load;
 pub(crate) mod options;
 pub(crate) mod server_order;
+mod service_check;
 pub(crate) mod service_names;
 mod table_entry;
 pub(crate) mod target_syntax;

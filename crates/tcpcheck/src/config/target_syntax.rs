@@ -32,11 +32,30 @@ pub(crate) struct Target {
     pub kind: CheckKind,
 }
 
+/// Whether a target must have a host.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Host {
+    Required,
+    Optional,
+}
+
 impl Target {
     /// Parses `HOST:PORT` or a URL.
     pub(crate) fn parse(text: &str) -> anyhow::Result<Self> {
+        Self::parse_with(text, Host::Required)
+    }
+
+    /// Parses a target whose host may be empty, as in `:80` or `http:///path`.
+    pub(crate) fn parse_with_optional_host(text: &str) -> anyhow::Result<Self> {
+        Self::parse_with(text, Host::Optional)
+    }
+
+    fn parse_with(text: &str, host: Host) -> anyhow::Result<Self> {
         let url = text.split_once("://").filter(|(scheme, _)| !scheme.is_empty());
-        let (scheme, rest) = url.unwrap_or(("", text));
+        let (scheme, mut rest) = url.unwrap_or(("", text));
+        if let ("http" | "https", Some((before_fragment, _))) = (scheme, rest.split_once('#')) {
+            rest = before_fragment;
+        }
         let path_from = rest.find(['/', '?']).filter(|_| !scheme.is_empty()).unwrap_or(rest.len());
         let (authority, path) = rest.split_at(path_from);
         let port = match scheme {
@@ -48,7 +67,9 @@ impl Target {
             "https" => Some(443),
             _ => return Err(anyhow!("'{text}': {scheme}:// is unknown; {FORMS}")),
         };
-        let (host, port) = host_and_port(authority, port).ok_or_else(|| match scheme {
+        let parts =
+            host_and_port(authority, port).filter(|(name, _)| host == Host::Optional || !name.is_empty());
+        let (host, port) = parts.ok_or_else(|| match scheme {
             "" => anyhow!("'{text}' is not HOST:PORT (10.0.0.1:80, [2001:db8::1]:80 or name:80)"),
             _ => anyhow!("'{text}': '{authority}' is not a valid host and port; {FORMS}"),
         })?;
@@ -81,7 +102,7 @@ fn host_and_port(text: &str, default_port: Option<u16>) -> Option<(String, u16)>
     };
     let host = match host.strip_prefix('[') {
         Some(rest) => rest.strip_suffix(']').filter(|h| h.parse::<Ipv6Addr>().is_ok())?,
-        None if host.is_empty() || host.contains([':', ']']) => return None,
+        None if host.contains([':', ']']) => return None,
         None => host,
     };
     Some((host.to_owned(), port))
@@ -108,7 +129,7 @@ fn kind(scheme: &str, host: &str, authority: &str, path: &str) -> anyhow::Result
             if !path.bytes().all(|b| b.is_ascii_graphic()) {
                 return Err(anyhow!("the path has a character that must be written as %XX"));
             }
-            let http = Box::new(page(authority, path));
+            let http = Box::new(page((!host.is_empty()).then_some(authority), path));
             Ok(if scheme == "https" { CheckKind::Ssl(http) } else { CheckKind::Http(http) })
         }
         "udp" => {
@@ -126,10 +147,10 @@ fn kind(scheme: &str, host: &str, authority: &str, path: &str) -> anyhow::Result
 }
 
 /// Builds the HTTP settings for a URL. The host goes into the Host header, and into SNI unless it is an IP address.
-fn page(authority: &str, path: String) -> Http {
+fn page(authority: Option<&str>, path: String) -> Http {
     let url = Url { path: At::assumed(path), ..Url::default() };
     let (version, sni) = (At::assumed(HttpVersion::V1_1), At::assumed(true));
-    Http { version, sni, urls: vec![url], ..Http::new(Some(At::assumed(authority.to_owned()))) }
+    Http { version, sni, urls: vec![url], ..Http::new(authority.map(|text| At::assumed(text.to_owned()))) }
 }
 
 /// Decodes a hexadecimal string.
@@ -164,6 +185,8 @@ mod tests {
             ("dns://[fd00::1]:5353", "fd00::1", 5353, "ask 10.0.0.9:5353 for ."),
             ("smtp://mx/", "mx", 25, "greet the mail server 10.0.0.9:25"),
             ("http://web/a?b=c", "web", 80, "fetch /a?b=c from 10.0.0.9:80"),
+            ("http://web/a?b=c#d", "web", 80, "fetch /a?b=c from 10.0.0.9:80"),
+            ("http://web#/a", "web", 80, "fetch / from 10.0.0.9:80"),
             ("https://web:8443", "web", 8443, "fetch / from 10.0.0.9:8443 over TLS"),
         ] {
             assert_eq!(parsed(text), (host.to_owned(), port, task.to_owned()), "{text}");

@@ -1,0 +1,134 @@
+//! One value of `--check`: the services that it selects, and the request for their servers.
+
+use std::net::IpAddr;
+
+use anyhow::{Context, bail, ensure};
+use lvs_core::addr::Endpoint;
+use lvs_core::conf::model::{CheckKind, Http};
+use lvs_core::ipvs::table::{Protocol, ServiceKey};
+
+use super::target_syntax::Target;
+
+/// A parsed value of `--check`.
+#[derive(Clone, Debug)]
+pub(super) struct ServiceCheck {
+    selector: Selector,
+    /// The request. Its host is never resolved, so that a start does not depend on DNS.
+    pub target: Target,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Selector {
+    /// There is no `SERVICE=`. The target's host is this VIP, and its port and protocol select the service.
+    Target(IpAddr),
+    /// `VIP:PORT` in every protocol, or in the one that a suffix such as `/udp` names.
+    Address(Endpoint, Option<Protocol>),
+    /// `fwmark:N` in both address families.
+    Mark(u32),
+}
+
+impl ServiceCheck {
+    /// Parses `SERVICE=TARGET`, or a target whose host is the VIP.
+    pub(super) fn parse(text: &str) -> anyhow::Result<Self> {
+        let Some((service, target)) = split_off_service(text) else {
+            let target = Target::parse(text)?;
+            let hint = || format!("--check {text}: name the service too, as in --check VIP:PORT={text}");
+            return Ok(Self { selector: Selector::Target(target.host.parse().with_context(hint)?), target });
+        };
+        let Some(selector) = Selector::parse(service) else {
+            bail!(
+                "--check {text}: '{service}' is not a service; write 10.0.0.1:80, [2001:db8::1]:80 or fwmark:1"
+            );
+        };
+        let target = Target::parse_with_optional_host(target)?;
+        ensure!(
+            target.host.is_empty() || is_host_name(&target.host),
+            "--check {text}: '{}' is not a host; write a name such as www.example.com, or none",
+            target.host
+        );
+        Ok(Self { selector, target })
+    }
+
+    /// Returns the indexes of the services that the check applies to.
+    pub(super) fn select(&self, keys: &[ServiceKey]) -> Vec<usize> {
+        let having = |is_selected: &dyn Fn(&ServiceKey) -> bool| -> Vec<usize> {
+            (0..keys.len()).filter(|index| is_selected(&keys[*index])).collect()
+        };
+        match self.selector {
+            Selector::Mark(own) => {
+                having(&|key| matches!(*key, ServiceKey::Mark { mark, .. } if mark == own))
+            }
+            Selector::Address(vip, None) => having(&|key| key.vip() == Some(vip)),
+            Selector::Address(vip, Some(protocol)) => {
+                having(&|key| *key == ServiceKey::Addr { protocol, vip })
+            }
+            Selector::Target(addr) => {
+                let Some(protocol) = self.protocol() else {
+                    return having(&|key| key.vip().is_some_and(|vip| vip.addr == addr));
+                };
+                let at_port = |port| {
+                    having(&|key| *key == ServiceKey::Addr { protocol, vip: Endpoint::new(addr, port) })
+                };
+                let exact = at_port(self.target.port);
+                if exact.is_empty() { at_port(0) } else { exact }
+            }
+        }
+    }
+
+    /// Returns the address and port to which the request for a real server goes.
+    pub(super) fn destination(&self, server: Endpoint) -> Endpoint {
+        match self.selector {
+            // The target has the service's port, which NAT may translate.
+            Selector::Target(_) if server.port != 0 => server,
+            _ => Endpoint { port: self.target.port, ..server },
+        }
+    }
+
+    /// Returns the protocol of the request, or `None` for a ping.
+    pub(super) fn protocol(&self) -> Option<Protocol> {
+        match self.target.kind {
+            CheckKind::Ping => None,
+            CheckKind::Udp(_) | CheckKind::Dns(_) => Some(Protocol::Udp),
+            _ => Some(Protocol::Tcp),
+        }
+    }
+
+    /// Returns true if the target's host is meant as the Host header, and not as the VIP that selects the service.
+    pub(super) fn names_site(&self) -> bool {
+        !matches!(self.selector, Selector::Target(_)) && !self.target.host.is_empty()
+    }
+
+    /// Returns the settings of an HTTP or HTTPS request.
+    pub(super) fn http_mut(&mut self) -> Option<&mut Http> {
+        match &mut self.target.kind {
+            CheckKind::Http(http) | CheckKind::Ssl(http) => Some(http),
+            _ => None,
+        }
+    }
+}
+
+impl Selector {
+    fn parse(text: &str) -> Option<Self> {
+        if let Some(mark) = text.strip_prefix("fwmark:") {
+            return mark.parse().ok().filter(|mark| *mark != 0).map(Self::Mark);
+        }
+        let (vip, protocol) = match text.split_once('/') {
+            None => (text, None),
+            Some((vip, "tcp")) => (vip, Some(Protocol::Tcp)),
+            Some((vip, "udp")) => (vip, Some(Protocol::Udp)),
+            Some((vip, "sctp")) => (vip, Some(Protocol::Sctp)),
+            Some(_) => return None,
+        };
+        Some(Self::Address(vip.parse().ok()?, protocol))
+    }
+}
+
+/// Splits `SERVICE=TARGET`. Returns `None` for a target alone, which can contain `=` only after its scheme.
+pub(super) fn split_off_service(text: &str) -> Option<(&str, &str)> {
+    text.split_once('=').filter(|(service, _)| !service.contains("://"))
+}
+
+/// Returns true if the text is safe to send as a Host header.
+pub(super) fn is_host_name(text: &str) -> bool {
+    !text.is_empty() && text.chars().all(|c| c.is_ascii_alphanumeric() || "-._:[]".contains(c))
+}
