@@ -8,3 +8,5 @@ mod random_runbooks;
 mod rules_file;
 mod site;
 mod stopped_daemon;
+mod vip_probes;
+mod web_site;

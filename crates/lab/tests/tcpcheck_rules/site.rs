@@ -61,11 +61,8 @@ impl Site {
         !self.listeners.contains_key(&server)
     }
 
-    /// Returns the servers of [`WEB`] in the kernel, each with its weight.
     pub(crate) fn weights(&self) -> Vec<(u8, u32)> {
-        let web = kernel_table(&self.director).services.remove(&ServiceKey::tcp([10, 0, 0, 100], 80));
-        let servers = web.into_iter().flat_map(|entry| entry.servers);
-        servers.map(|(endpoint, server)| (last_byte(endpoint.addr), server.weight)).collect()
+        weights(&self.director)
     }
 
     #[track_caller]
@@ -90,6 +87,13 @@ impl Site {
 pub(crate) fn web(weights: &[(u8, u32)]) -> String {
     let servers = weights.iter().map(|(n, weight)| format!("-a {WEB} -r 10.0.0.{n}:80 -g -w {weight}\n"));
     format!("-A {WEB} -s wrr\n{}", servers.collect::<String>())
+}
+
+/// Returns the servers of [`WEB`] in the kernel, each with its weight.
+pub(crate) fn weights(director: &Host) -> Vec<(u8, u32)> {
+    let web = kernel_table(director).services.remove(&ServiceKey::tcp([10, 0, 0, 100], 80));
+    let servers = web.into_iter().flat_map(|entry| entry.servers);
+    servers.map(|(endpoint, server)| (last_byte(endpoint.addr), server.weight)).collect()
 }
 
 pub(crate) fn kernel_table(host: &Host) -> Table {

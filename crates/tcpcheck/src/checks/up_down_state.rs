@@ -116,6 +116,11 @@ impl CheckState {
         self.failures
     }
 
+    /// Returns when the first of the current consecutive failed attempts was due, if the latest one has failed.
+    pub(crate) fn failing_since(&self) -> Option<Time> {
+        (self.failures > 0).then_some(self.failing_since)
+    }
+
     /// The time from the start of the current series of failed attempts to the end of the latest one, while the server is up.
     pub(crate) fn failing_for(&self) -> Duration {
         if self.failures == 0 {

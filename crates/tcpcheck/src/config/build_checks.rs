@@ -79,7 +79,7 @@ pub(crate) fn configured_checks(config: &Config, options: &Options) -> Vec<Confi
             last.take_if(|last| **last != schedule);
             let shared = || Arc::clone(schedules.entry(schedule).or_insert_with(|| Arc::new(schedule)));
             let schedule = last.get_or_insert_with(shared);
-            for task in expand_via_vip(task, check, server, vips.get(id.vs as usize)) {
+            for task in expand_via_vip(task, check, server, vips.get(id.vs as usize), options) {
                 let schedule = Arc::clone(schedule);
                 all.add(CheckKey { task: Arc::new(task), schedule, alpha, log_all_failures }, id);
             }

@@ -1,5 +1,7 @@
 //! The flags of `tcpcheck watch` that affect checks and weights.
 
+use std::collections::BTreeSet;
+use std::net::IpAddr;
 use std::time::Duration;
 
 use lvs_core::compatibility::Compatibility;
@@ -7,7 +9,7 @@ use lvs_core::compatibility::Compatibility;
 use crate::checks::hold_down::HoldDown;
 
 /// The flags of `tcpcheck watch` that affect checks and weights.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Options {
     /// The number of consecutive passes that bring a server back up.
     pub rise: u32,
@@ -25,6 +27,10 @@ pub(crate) struct Options {
     pub reset: bool,
     /// Which address of a real server is checked.
     pub via: Via,
+    /// True if a `--via vip` probe that works for no server of a service is ignored.
+    pub may_ignore_probes: bool,
+    /// The addresses of this host. A service that has one of them as a real server gets no `--via vip` probes.
+    pub own_addresses: BTreeSet<IpAddr>,
     /// The name under which the daemon runs.
     pub compatibility: Compatibility,
 }
@@ -61,6 +67,8 @@ impl Default for Options {
             keeps_last_server: false,
             reset: false,
             via: Via::Rip,
+            may_ignore_probes: false,
+            own_addresses: BTreeSet::new(),
             compatibility: Compatibility::default(),
         }
     }

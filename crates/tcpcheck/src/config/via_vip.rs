@@ -5,21 +5,42 @@ use std::net::IpAddr;
 
 use lvs_core::addr::{Endpoint, Family};
 use lvs_core::conf::Config;
-use lvs_core::conf::model::{Check, CheckKind, RealServer};
+use lvs_core::conf::model::{Check, CheckKind, RealServer, VirtualServer};
 use lvs_core::desired;
 use lvs_core::ipvs::table::{Forward, ServiceKey};
+use lvs_core::runtime::config::addresses;
 
 use crate::checks::{Task, VipCheck};
 use crate::config::build_checks::servers;
 use crate::config::options::{Options, Via};
 use crate::config::service_names::name;
 
-/// Returns the VIPs of each virtual server, or an empty list without `--via vip`.
+/// Reads the addresses for [`Options::own_addresses`]. They matter only with `--via vip` and `--rules`.
+pub(crate) fn own_addresses(via: Via, has_rules: bool) -> BTreeSet<IpAddr> {
+    if via == Via::Rip || !has_rules {
+        return BTreeSet::new();
+    }
+    // No other director is reached at a loopback address.
+    addresses().into_iter().filter(|address| !address.is_loopback()).collect()
+}
+
+/// Returns true if this host is a real server of a virtual server. The other director then is one too, and its IPVS would
+/// pass a probe on to any server.
+fn includes_this_host(vs: &VirtualServer, options: &Options) -> bool {
+    vs.real_servers.iter().any(|server| options.own_addresses.contains(&server.endpoint.addr))
+}
+
+/// Returns the VIPs to probe for each virtual server, or an empty list without `--via vip`.
 pub(super) fn vips(config: &Config, options: &Options) -> Vec<Vec<Endpoint>> {
     if options.via == Via::Rip {
         return Vec::new();
     }
-    desired::keys(config).into_iter().map(|keys| keys.iter().filter_map(ServiceKey::vip).collect()).collect()
+    let mut all = Vec::new();
+    for (vs, keys) in config.virtual_servers.iter().zip(desired::keys(config)) {
+        let probed = if includes_this_host(vs, options) { &[] } else { keys.as_slice() };
+        all.push(probed.iter().filter_map(ServiceKey::vip).collect());
+    }
+    all
 }
 
 /// The addresses of all virtual servers and VRRP instances.
@@ -30,11 +51,14 @@ pub(crate) fn all_vips(config: &Config) -> BTreeSet<IpAddr> {
 }
 
 /// Expands a TCP_CHECK into one `--via vip` check for each VIP that reaches the real server. Other checks are unchanged.
+///
+/// If the probe may be ignored and no other check would test the port, the original check follows it as a standby.
 pub(super) fn expand_via_vip(
     task: Task,
     check: &Check,
     server: &RealServer,
     vips: Option<&Vec<Endpoint>>,
+    options: &Options,
 ) -> Vec<Task> {
     let vips = vips.map(Vec::as_slice).unwrap_or_default();
     let Task::Tcp(dial) = &task else { return vec![task] };
@@ -47,7 +71,12 @@ pub(super) fn expand_via_vip(
         let port = configured_port.or(Some(vip.port).filter(|p| *p != 0)).unwrap_or(dial.to.port);
         Task::Vip(Box::new(VipCheck { vip: Endpoint::new(vip.addr, port), dial: dial.clone() }))
     };
-    vips.iter().filter(|vip| is_reachable_via(vip, server)).map(via).collect()
+    let mut tasks: Vec<_> = vips.iter().filter(|vip| is_reachable_via(vip, server)).map(via).collect();
+    let is_request = |check: &Check| !matches!(check.kind, CheckKind::Tcp | CheckKind::Ping);
+    if options.may_ignore_probes && !server.checks.iter().any(is_request) {
+        tasks.push(task);
+    }
+    tasks
 }
 
 /// Returns true if clients of a VIP can reach a real server. A group may mix address families.
@@ -76,8 +105,16 @@ pub(crate) fn fallback_warnings(config: &Config, options: &Options) -> Vec<Strin
     let vips = vips(config, options);
     let mut reasons = BTreeSet::new();
     for (id, vs, server) in servers(config).filter(|_| options.via == Via::Vip) {
-        for why in server.checks.iter().filter_map(|c| fallback_reason(c, server, &vips[id.vs as usize])) {
-            reasons.insert((id.vs, name(vs), why));
+        // Beside a TCP_CHECK, the other checks do not decide whether the VIP is tested.
+        let has_tcp = server.checks.iter().any(|check| check.kind == CheckKind::Tcp);
+        for check in server.checks.iter().filter(|check| !has_tcp || check.kind == CheckKind::Tcp) {
+            let vips = &vips[id.vs as usize];
+            let why = if vips.is_empty() && includes_this_host(vs, options) {
+                Some("this director is one of them")
+            } else {
+                fallback_reason(check, server, vips)
+            };
+            reasons.extend(why.map(|why| (id.vs, name(vs), why)));
         }
     }
     let line = |(_, name, why)| format!("{name}: checks go to its real servers' own addresses: {why}");
@@ -113,5 +150,36 @@ mod tests {
         let (v4, v6) = ("10.0.0.100:80 by 10.0.0.1:80", "[fd00::100]:80 by [fd00::1]:80");
         assert_eq!(describe("10.0.0.100 80\nfd00::100 80"), (vec![v4.to_owned(), v6.to_owned()], 0));
         assert_eq!(describe("10.0.0.100 80"), (vec![v4.to_owned(), "[fd00::1]:80".to_owned()], 1));
+    }
+
+    /// Returns the checks and then the warnings of a service with one real server.
+    fn checks_and_warnings(method: &str, checks: &str, options: &Options) -> Vec<String> {
+        let text = format!(
+            "virtual_server 10.0.0.100 80 {{\nlb_kind {method}\nprotocol TCP\nreal_server 10.0.0.1 80 {{\n{checks}}}\n}}\n"
+        );
+        let config = parse("file", text.as_bytes(), &mut NoFiles, &Env::default()).0;
+        let checks = configured_checks(&config, options).into_iter().map(|check| check.key.task.to_string());
+        let warnings = fallback_warnings(&config, options).into_iter();
+        checks.chain(warnings.filter_map(|line| Some(line.rsplit_once(": ")?.1.to_owned()))).collect()
+    }
+
+    #[test]
+    fn warns_only_if_the_vip_is_not_tested() {
+        let (tcp, http) = ("TCP_CHECK {\n}\n", "HTTP_GET {\nurl {\npath /\n}\n}\n");
+        let (both, options) = ([tcp, http].concat(), Options { via: Via::Vip, ..Options::default() });
+        assert_eq!(checks_and_warnings("DR", &both, &options)[2..], [""; 0]);
+        assert_eq!(checks_and_warnings("NAT", &both, &options)[2..], ["they are not reached by DR"]);
+        assert_eq!(checks_and_warnings("DR", http, &options)[1..], ["only a TCP_CHECK can check the VIP"]);
+    }
+
+    #[test]
+    fn director_that_is_a_real_server_does_not_probe() {
+        let checks = |last| {
+            let own_addresses = [IpAddr::from([10, 0, 0, last])].into();
+            let options = Options { via: Via::Vip, own_addresses, ..Options::default() };
+            checks_and_warnings("DR", "TCP_CHECK {\n}\n", &options)
+        };
+        assert_eq!(checks(1), ["connect to 10.0.0.1:80", "this director is one of them"]);
+        assert_eq!(checks(2), ["ask for 10.0.0.100:80 on 10.0.0.1"]);
     }
 }

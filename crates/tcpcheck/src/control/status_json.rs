@@ -40,6 +40,12 @@ fn server(
     trusted: bool,
     now: Time,
 ) -> Server {
+    let mut checks: Vec<_> = monitor.checks_of(id).map(|c| check(c, trusted, now)).collect();
+    if let Some(probe) = monitor.ignored_probe(id) {
+        let probe = check(probe, trusted, now);
+        let reason = probe.reason.as_ref().map(|why| format!("{why}; this probe is ignored"));
+        checks.push(Check { reason, ..probe });
+    }
     Server {
         address: server.endpoint.to_string(),
         up: health.up,
@@ -54,7 +60,7 @@ fn server(
             .server(id)
             .died()
             .map(|(at, why)| Outage { since: ago(*at, now), reason: why.for_client(trusted) }),
-        checks: monitor.checks_of(id).map(|c| check(c, trusted, now)).collect(),
+        checks,
         connections: None,
     }
 }

@@ -15,9 +15,9 @@ use lvs_core::runtime::daemon::metrics_server;
 use lvs_core::time::parse_duration;
 
 use crate::checks::hold_down::HoldDown;
-use crate::config;
 use crate::config::check_options::CheckOptions;
 use crate::config::options::{Close, Options};
+use crate::config::{self, via_vip};
 use crate::notify::events_output::Events;
 use crate::rules;
 
@@ -169,6 +169,8 @@ impl WatchArgs {
             keeps_last_server: self.rules.is_some(),
             reset: self.close == Close::Rst,
             via: self.checks.via,
+            may_ignore_probes: self.rules.is_some(),
+            own_addresses: via_vip::own_addresses(self.checks.via, self.rules.is_some()),
             compatibility: self.compatibility(),
         }
     }

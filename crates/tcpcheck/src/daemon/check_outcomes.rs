@@ -30,6 +30,9 @@ impl Daemon {
         if let Some(due) = self.monitor.observe(ended.check, ended.outcome, ended.at) {
             self.engine.schedule(ended.check, due);
         }
+        for line in self.monitor.take_probe_warnings() {
+            log::warn!("{line}");
+        }
         self.stop_awaiting_check(ended.check, ended.at);
     }
 

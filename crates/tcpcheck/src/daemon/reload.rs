@@ -74,17 +74,19 @@ fn read(args: &WatchArgs, old: CurrentConfig) -> anyhow::Result<Reload> {
 /// Prepares a configuration. `input` is `None` for an edit of the running table, which reads no file and repeats no warning.
 pub(super) fn prepare(
     args: &WatchArgs,
-    old: CurrentConfig,
+    mut old: CurrentConfig,
     parsed: Parsed,
     input: Option<ReloadInput>,
 ) -> PreparedReload {
+    // The addresses of this host may have changed.
+    old.options = args.options();
     let mut notes = Vec::new();
     if input.is_some() {
         notes.extend(kubernetes_warning(&parsed).map(|line| (Level::Warn, line)));
     }
     let (dump_files, (mut config, findings)) = (DumpFiles::of(&parsed), parsed.into());
     if let Some(input) = &input {
-        notes.extend(warnings(&findings, &config, &args.options()));
+        notes.extend(warnings(&findings, &config, &old.options));
         notes.extend(input.drain_file.iter().flat_map(|file| file.notes(&config)));
     }
     let (programs, more) = Programs::prepare(&mut config, args.compatibility());

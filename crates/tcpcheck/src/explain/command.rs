@@ -18,7 +18,7 @@ use lvs_core::sys::clock;
 use lvs_core::sys::output::{Results, print_error};
 use lvs_core::sys::process::deployment::Deployment;
 use lvs_core::table_file::TableFile;
-use lvs_protocol::running_table::Store;
+use lvs_protocol::running_table::{RunningTable, Store};
 use lvs_protocol::tcpcheck::{DrainMode, Drained};
 
 use crate::allowed_scripts::Programs;
@@ -27,7 +27,7 @@ use crate::config::build_checks::{CheckKey, ConfiguredCheck, ServerId, configure
 use crate::config::check_options::CheckOptions;
 use crate::config::options::{Options, Via};
 use crate::config::service_names::name;
-use crate::config::via_vip::all_vips;
+use crate::config::via_vip::{all_vips, own_addresses};
 use crate::config::{self, run_file};
 use crate::control::client::real_servers;
 use crate::drain::drain_list::DrainList;
@@ -81,7 +81,9 @@ pub(crate) fn run(args: &ExplainArgs) -> anyhow::Result<u8> {
     if ours.is_empty() {
         bail!("{}: no virtual server of {path} has this real server", args.server);
     }
-    let mut checks = configured_checks(&config, &Options { via: options.via, ..Options::default() });
+    let own_addresses = own_addresses(options.via, running_table(&path).is_some());
+    let mut checks =
+        configured_checks(&config, &Options { via: options.via, own_addresses, ..Options::default() });
     checks.retain(|check| check.servers.iter().any(|id| ours.contains(id)));
     let mut report =
         Report { server: args.server.to_string(), config: path, passed: true, ..Report::default() };
@@ -122,16 +124,20 @@ fn load(path: &str, options: &CheckOptions) -> anyhow::Result<Parsed> {
         print_error("tcpcheck", e);
     }
     let braces = BraceTolerance::from(Deployment::detect().compatibility());
-    let mut parsed = match Store::read_existing() {
-        Ok(Some(running)) if state_file::full_path(&running.file) == state_file::full_path(path) => {
-            TableFile::parse(path, running.rules(), &NoNames).into_config(path)
-        }
-        _ => config::load(path, true, &braces)?,
+    let mut parsed = match running_table(path) {
+        Some(running) => TableFile::parse(path, running.rules(), &NoNames).into_config(path),
+        None => config::load(path, true, &braces)?,
     };
     if parsed.is_table {
         options.apply(&mut parsed)?;
     }
     Ok(parsed)
+}
+
+/// Returns the running table, if a daemon with `--rules` has loaded it from `path`.
+fn running_table(path: &str) -> Option<RunningTable> {
+    let running = Store::read_existing().ok()??;
+    (state_file::full_path(&running.file) == state_file::full_path(path)).then_some(running)
 }
 
 /// Returns the names of the virtual servers in which a check applies to the selected real servers.

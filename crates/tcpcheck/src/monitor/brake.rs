@@ -47,7 +47,7 @@ fn last_server(service: &MonitoredService, checks: &[Option<MonitoredCheck>]) ->
         if *config.weight == 0 || health.removed || (health.drained && (health.up || !health.kept)) {
             continue;
         }
-        let mut own = server.checks().iter().flat_map(|number| &checks[*number as usize]);
+        let mut own = server.checks().flat_map(|number| &checks[number as usize]);
         if health.up && (!service.has_kept_server() || own.all(|check| check.passed > 0)) {
             return None;
         }

@@ -113,7 +113,7 @@ fn suspicion<'c>(
     server: &MonitoredServer,
     checks: &'c [Option<MonitoredCheck>],
 ) -> Option<(&'c Reason, Evidence)> {
-    let own = server.checks().iter().flat_map(|number| &checks[*number as usize]);
+    let own = server.checks().flat_map(|number| &checks[number as usize]);
     let failed = own.filter_map(|check| Some((check.suspicion()?, check.state.failing_for())));
     let (reason, _) = failed.clone().min_by_key(|(reason, _)| **reason != Reason::Refused)?;
     Some((reason, failed.map(|(reason, failing_for)| Evidence::of(reason, failing_for)).max()?))

@@ -31,8 +31,8 @@ impl Monitor {
         for (id, _, server) in servers(&config) {
             let is_new =
                 |c: &MonitoredCheck| c.key.task.sets_weights() && c.last.is_none() && c.weight.is_none();
-            let mut checks = self.server(id).checks().iter().copied();
-            let Some(number) = checks.find(|n| self.check(*n).is_some_and(is_new)) else { continue };
+            let new_check = self.server(id).checks().find(|n| self.check(*n).is_some_and(is_new));
+            let Some(number) = new_check else { continue };
             let Some(previous) = previous(self, id) else { continue };
             let configured = *server.weight;
             let offset = i64::from(previous) - i64::from(self.weight(id).unwrap_or(configured));

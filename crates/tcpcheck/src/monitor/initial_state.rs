@@ -13,6 +13,7 @@ use lvs_core::time::Time;
 use lvs_protocol::tcpcheck::DrainMode;
 
 use super::services::Services;
+use super::vip_probes::{Role, VipProbe};
 use super::virtual_server::Quorum;
 use super::{Monitor, MonitoredCheck, MonitoredServer, MonitoredService};
 use crate::checks::Task;
@@ -47,6 +48,8 @@ pub(crate) struct SavedState {
     pub edits: Vec<(Op, Option<u32>)>,
     /// The servers that are in the table although they have failed, each with the first service of its virtual server.
     pub kept: BTreeSet<(ServiceKey, Endpoint)>,
+    /// The servers whose `--via vip` probe is blocked, in the same form.
+    pub blocked_probes: BTreeSet<(ServiceKey, Endpoint)>,
     /// The manual edits of services.
     pub service_edits: Vec<edit::ServiceChange>,
     /// The servers that were drained before the restart. Their weight of 0 was not requested by a check.
@@ -97,7 +100,9 @@ impl Monitor {
             .collect();
         let serves = |id: ServerId| serving[id.vs as usize].as_ref().is_some_and(|s| s[id.rs as usize]);
         let mut kept = BTreeSet::new();
-        for (id, _, server) in servers(&config).filter(|(id, ..)| options.keeps_last_server && serves(*id)) {
+        for (id, _, server) in
+            servers(&config).filter(|(id, ..)| monitor.options.keeps_last_server && serves(*id))
+        {
             if saved_state.kept.contains(&(keys[id.vs as usize][0], *server.endpoint)) {
                 kept.insert(id);
             }
@@ -118,6 +123,7 @@ impl Monitor {
         };
         monitor
             .set_config(config, keys, quorum, |id| MonitoredServer::new(serves(id), kept.contains(&id), now));
+        monitor.restore_blocked_probes(&saved_state.blocked_probes);
         monitor.checks.reserve_exact(checks.len());
         let commands = (0..).zip(checks).map(|(number, w)| monitor.add_check(number, w)).collect();
         monitor.keep_weights(|monitor, id| {
@@ -137,17 +143,32 @@ impl Monitor {
 
     /// Returns the state for the next daemon. The owned services include those of skipped configuration blocks.
     pub(crate) fn saved_state(&self) -> SavedState {
-        let mut kept = BTreeSet::new();
-        for (id, _, server) in servers(&self.config).filter(|(id, ..)| self.server(*id).health().kept) {
-            kept.extend(self.services[id.vs].keys().first().map(|key| (*key, *server.endpoint)));
-        }
         SavedState {
-            kept,
+            kept: self.saved_names(|server| server.health().kept),
+            blocked_probes: self.saved_names(|server| server.probe().role == Role::Blocked),
             owned: self.all_keys().chain(self.reserved.iter().copied()).collect(),
             drains: self.drains.clone(),
             edits: self.manual_edits().map(|(op, weight)| (op.clone(), weight)).collect(),
             service_edits: self.service_edits().cloned().collect(),
             ..SavedState::default()
+        }
+    }
+
+    /// Returns the name of a real server in the saved state.
+    fn saved_name(&self, id: ServerId) -> Option<(ServiceKey, Endpoint)> {
+        Some((*self.services[id.vs].keys().first()?, self.endpoint(id)))
+    }
+
+    fn saved_names(&self, is_selected: fn(&MonitoredServer) -> bool) -> BTreeSet<(ServiceKey, Endpoint)> {
+        let selected = servers(&self.config).filter(|(id, ..)| is_selected(self.server(*id)));
+        selected.filter_map(|(id, ..)| self.saved_name(id)).collect()
+    }
+
+    fn restore_blocked_probes(&mut self, blocked: &BTreeSet<(ServiceKey, Endpoint)>) {
+        for (id, ..) in servers(&Arc::clone(&self.config)) {
+            if self.saved_name(id).is_some_and(|name| blocked.contains(&name)) {
+                self.services.edit_server(id).set_probe(VipProbe::blocked());
+            }
         }
     }
 
@@ -223,6 +244,7 @@ impl Monitor {
     pub(super) fn update_all(&mut self, now: Time) {
         let config = Arc::clone(&self.config);
         for (id, _, server) in servers(&config) {
+            self.find_probe(id);
             let up = self.checks_of(id).all(|c| c.state.is_up());
             let unproven = self.checks_of(id).any(|c| c.state.is_unproven());
             let weight = self.weight(id);

@@ -20,6 +20,7 @@ mod services;
 pub(crate) mod slow_start;
 mod startup_events;
 mod state;
+mod vip_probes;
 mod virtual_server;
 
 pub(crate) use crate::monitor::initial_state::{EngineCommand, SavedState};

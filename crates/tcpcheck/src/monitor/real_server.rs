@@ -5,12 +5,14 @@ use lvs_core::time::Time;
 use lvs_protocol::tcpcheck::DrainMode;
 use smallvec::SmallVec;
 
+use super::vip_probes::VipProbe;
 use crate::checks::outcome::Reason;
 
 /// The health and history of a real server.
 #[derive(Clone, Debug)]
 pub(crate) struct MonitoredServer {
     checks: SmallVec<[u32; 1]>,
+    probe: VipProbe,
     health: ServerHealth,
     changed: Time,
     drain_changed: Time,
@@ -26,6 +28,7 @@ impl MonitoredServer {
     pub(super) fn new(serves: bool, kept: bool, now: Time) -> Self {
         Self {
             checks: SmallVec::new(),
+            probe: VipProbe::default(),
             health: ServerHealth { kept, ..ServerHealth::new(!kept) },
             changed: now,
             drain_changed: now,
@@ -38,7 +41,7 @@ impl MonitoredServer {
 
     /// Returns the state that survives a reload, which is everything but the checks.
     pub(super) fn carried_over(&self) -> Self {
-        Self { checks: SmallVec::new(), ..self.clone() }
+        Self { checks: SmallVec::new(), probe: self.probe.carried_over(), ..self.clone() }
     }
 
     pub(crate) fn health(&self) -> &ServerHealth {
@@ -65,9 +68,23 @@ impl MonitoredServer {
         self.died.as_deref()
     }
 
-    /// Returns the numbers of the server's checks.
-    pub(super) fn checks(&self) -> &[u32] {
+    /// Returns the numbers of the checks that decide the server's state.
+    pub(super) fn checks(&self) -> impl Iterator<Item = u32> + Clone {
+        let ignored = self.probe.ignored_check();
+        self.checks.iter().copied().filter(move |number| Some(*number) != ignored)
+    }
+
+    /// Like [`Self::checks`], but includes an ignored probe or an unused standby.
+    pub(super) fn all_checks(&self) -> &[u32] {
         &self.checks
+    }
+
+    pub(super) fn probe(&self) -> VipProbe {
+        self.probe
+    }
+
+    pub(super) fn set_probe(&mut self, probe: VipProbe) {
+        self.probe = probe;
     }
 
     /// Returns true if the server counts as down only because of `alpha` and no event has reported that.

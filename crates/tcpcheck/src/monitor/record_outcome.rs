@@ -36,7 +36,9 @@ impl Monitor {
             }
             Outcome::Fail(_) => {
                 watched.failed += 1;
-                self.failures += 1;
+                let counts =
+                    |id: &ServerId| self.services[id.vs].server(id.rs).checks().any(|own| own == check);
+                self.failures += u64::from(watched.servers.iter().any(counts));
             }
             Outcome::Unknown(_) => {}
         }
@@ -49,8 +51,9 @@ impl Monitor {
             self.set_suspicion(check, (!has_passed).then_some(*reason));
         }
         for &id in &servers {
+            let has_other_checks = self.review_probe(id, check);
             // A new server is already up, but its first pass lets it replace a kept one.
-            if changed || is_first_pass && self.services[id.vs].has_kept_server() {
+            if changed || has_other_checks || is_first_pass && self.services[id.vs].has_kept_server() {
                 self.update(id, now);
             }
             self.report_confirmed_state(id);

@@ -21,7 +21,7 @@ use crate::config::options::Options;
 pub(crate) struct CurrentConfig {
     pub config: Arc<Config>,
     pub checks: Vec<ConfiguredCheck>,
-    options: Options,
+    pub options: Options,
 }
 
 /// A configuration that is ready to be applied. It is prepared in the background, because with 100,000 real servers the
@@ -57,7 +57,11 @@ impl Monitor {
     pub(crate) fn current(&self) -> CurrentConfig {
         let checks =
             self.checks().map(|c| ConfiguredCheck { key: c.key.clone(), servers: c.servers.clone() });
-        CurrentConfig { config: Arc::clone(&self.config), checks: checks.collect(), options: self.options }
+        CurrentConfig {
+            config: Arc::clone(&self.config),
+            checks: checks.collect(),
+            options: self.options.clone(),
+        }
     }
 
     /// Applies a new configuration and returns the commands for the engine. Servers and checks that remain keep their state.

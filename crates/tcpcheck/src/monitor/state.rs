@@ -57,13 +57,14 @@ pub(crate) struct Monitor {
     /// The checks, indexed by number. A removed check leaves `None`.
     pub(super) checks: Vec<Option<MonitoredCheck>>,
     pub(super) drains: DrainList,
-    /// True if the manual edits or kept servers of a settled virtual server have changed since the state file was written.
+    /// True if the manual edits, kept servers or blocked probes of a virtual server have changed since the state file was written.
     pub(super) is_unsaved: bool,
     /// Services to remove with the next table update.
     pub(super) gone: BTreeSet<ServiceKey>,
     /// Owned services whose configuration blocks were skipped because of errors. They are left unchanged.
     pub(super) reserved: BTreeSet<ServiceKey>,
     pub(super) events: Vec<Event>,
+    pub(super) probe_warnings: Vec<String>,
     pub(super) slow_starts: slow_start::SlowStarts,
     pub(super) latencies: Histogram,
     /// The number of failed attempts since startup, including those of removed checks.
@@ -169,14 +170,14 @@ impl Monitor {
         }
     }
 
-    /// Iterates over the checks of a real server.
+    /// Iterates over the checks that decide the state of a real server.
     pub(crate) fn checks_of(&self, id: ServerId) -> impl Iterator<Item = &MonitoredCheck> {
-        self.server(id).checks().iter().filter_map(|c| self.check(*c))
+        self.server(id).checks().filter_map(|c| self.check(c))
     }
 
     /// Returns the numbers of a virtual server's checks that are down or have no outcome yet.
     pub(crate) fn unsettled_checks(&self, vs: usize) -> impl Iterator<Item = u32> {
-        let all = self.services()[vs].servers().flat_map(|(.., server)| server.checks()).copied();
+        let all = self.services()[vs].servers().flat_map(|(.., server)| server.checks());
         all.filter(|c| self.check(*c).is_some_and(|c| c.last.is_none() || !c.state.is_up()))
     }
 

@@ -14,6 +14,7 @@ mod restart;
 mod slow_start;
 mod status;
 mod up_down;
+mod vip_probes;
 
 use std::time::Duration;
 
@@ -29,7 +30,7 @@ use super::*;
 use crate::checks::Task;
 use crate::checks::hold_down::HoldDown;
 use crate::checks::outcome::{Outcome, Reason, RequestedWeight};
-use crate::config::build_checks::configured_checks;
+use crate::config::build_checks::{ServerId, configured_checks};
 use crate::config::options::Options;
 use crate::config::service_names::name;
 use crate::control::drain_wait::format_entries;
@@ -112,6 +113,18 @@ impl Fixture {
             }
         }
         self.flush();
+    }
+
+    /// Runs each check whenever it is due. `respond` returns the outcome of an attempt.
+    fn run_checks(&mut self, duration: Duration, respond: impl Fn(ServerId, &Task) -> Outcome) {
+        let end = self.now + duration;
+        while self.now < end {
+            let (number, check) = self.monitor.numbered_checks().min_by_key(|(_, c)| c.state.due()).unwrap();
+            self.now = self.now.max(check.state.due()) + Duration::from_millis(2);
+            let outcome = respond(check.servers[0], &check.key.task);
+            self.monitor.observe(number, outcome, self.now);
+            self.flush();
+        }
     }
 
     fn fail_server(&mut self, host: &str) {

@@ -38,6 +38,8 @@ struct Saved {
     edited_services: Vec<ServiceChange>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     kept: Vec<(ServiceKey, Endpoint)>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    blocked_probes: Vec<(ServiceKey, Endpoint)>,
 }
 
 /// What a daemon with `--announce` has set up outside the table. The next daemon cleans it up after a crash.
@@ -101,6 +103,7 @@ pub(crate) fn load(path: &Path) -> anyhow::Result<DaemonState> {
                 edits: by_hand,
                 service_edits: saved.edited_services,
                 kept: saved.kept.into_iter().collect(),
+                blocked_probes: saved.blocked_probes.into_iter().collect(),
                 ..SavedState::default()
             };
             Ok(DaemonState { saved_state, config: saved.config, checks: saved.checks })
@@ -126,7 +129,7 @@ fn forgotten(path: &Path, why: &str) -> anyhow::Error {
 
 /// Replaces the state file atomically.
 pub(crate) fn save(path: &Path, state: DaemonState, host_changes: HostChanges) -> io::Result<()> {
-    let SavedState { owned, drains, edits, service_edits, kept, .. } = state.saved_state;
+    let SavedState { owned, drains, edits, service_edits, kept, blocked_probes, .. } = state.saved_state;
     let saved = Saved {
         owned: owned.into_iter().collect(),
         drained: drains.to_string(),
@@ -136,6 +139,7 @@ pub(crate) fn save(path: &Path, state: DaemonState, host_changes: HostChanges) -
         host_changes,
         edited_services: service_edits,
         kept: kept.into_iter().collect(),
+        blocked_probes: blocked_probes.into_iter().collect(),
         by_hand: edits
             .into_iter()
             .map(|(op, weight_in_file)| SavedChange { rule: op.to_string(), weight_in_file })
@@ -163,6 +167,7 @@ mod tests {
             drains,
             edits: vec![(op, Some(2))],
             kept: [(key, Endpoint::new([10, 0, 0, 3], 80))].into(),
+            blocked_probes: [(key, Endpoint::new([10, 0, 0, 4], 80))].into(),
             ..SavedState::default()
         };
         let state = DaemonState { saved_state, config: "/no/such/file".to_owned(), ..DaemonState::default() };

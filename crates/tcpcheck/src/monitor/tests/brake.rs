@@ -53,7 +53,7 @@ fn brake_never_adds_a_down_server() {
     let mut before = Fixture::new(&text);
     ["10.0.0.1", "10.0.0.2", "10.0.0.3"].iter().for_each(|host| before.fail_server(host));
     assert_eq!(before.servers(80), "4");
-    let mut b = Fixture::start(&text, &before.table, options);
+    let mut b = Fixture::start(&text, &before.table, options.clone());
     assert_eq!(b.servers(80), "4");
     assert!(!b.log.iter().any(|s| s.contains("BRAKE")), "{:?}", b.log);
     b.fail_server("10.0.0.4");

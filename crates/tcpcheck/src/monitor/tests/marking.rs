@@ -27,7 +27,7 @@ proptest! {
         compatibility in select(vec![Compatibility::default(), Compatibility::Keepalived]),
     ) {
         let options = Options { brake_percent, keeps_last_server, slow_start, compatibility, ..Options::default() };
-        let [mut marked, mut all] = [(); 2].map(|()| Fixture::start(&text, &Table::default(), options));
+        let [mut marked, mut all] = [(); 2].map(|()| Fixture::start(&text, &Table::default(), options.clone()));
         for step in steps {
             play(&mut marked, step.clone());
             play(&mut all, step);

@@ -39,7 +39,7 @@ fn slow_start_share_round_trips() {
 fn a_restart_does_not_end_a_slow_start() {
     let text = pair("").replace("weight 1", "weight 100");
     let options = Options { slow_start: Some(Duration::from_secs(10)), ..Options::default() };
-    let mut b = Fixture::start(&text, &Table::default(), options);
+    let mut b = Fixture::start(&text, &Table::default(), options.clone());
     b.fail_server("10.0.0.1");
     b.pass_server("10.0.0.1");
     b.monitor.tick(b.now + Duration::from_secs(3));

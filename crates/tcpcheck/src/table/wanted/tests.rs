@@ -226,7 +226,7 @@ fn sh_slots_follow_the_order_in_which_servers_are_added() {
     let text = three_servers("lb_algo sh").replace("10.0.0.2 80", "10.0.0.4 80");
     let options = Options { compatibility: Compatibility::Keepalived, ..Options::default() };
     for (mode, weights) in [(Mode::Alone, [0, 10, 19]), (Mode::Announce, [0, 19, 10])] {
-        let mut director = Director::start(&text.replace("10.0.0.100", "10.0.0.200"), options, mode);
+        let mut director = Director::start(&text.replace("10.0.0.100", "10.0.0.200"), options.clone(), mode);
         director.play(Step::Drain(1, Some(DrainMode::Graceful)), None);
         director.play(Step::Reload(text.clone()), None);
         assert_eq!((director.weights(), director.resync()), (weights.to_vec(), vec![]), "{mode:?}");

@@ -1,0 +1,78 @@
+//! `--via vip` as a default: which servers it removes, and where it must not interfere.
+
+use lab::{SECONDS, pause, wait};
+
+use crate::site::{Site, WEB, kernel_table, web};
+use crate::web_site::{WATCH, WebSite};
+
+const WARNING: &str = "ignoring --via vip";
+
+/// Returns what each check of the first server of a service sends.
+fn checks(site: &Site, service: &str) -> Vec<String> {
+    let status = site.status();
+    let mut services = status["services"].as_array().into_iter().flatten();
+    let service = services.find(|found| found["name"] == service).expect(service);
+    let checks = service["servers"][0]["checks"].as_array().into_iter().flatten();
+    checks.filter_map(|check| check["what"].as_str().map(str::to_owned)).collect()
+}
+
+/// The servers of a [`Site`] lack the VIP, which looks like a firewall to the director.
+#[test]
+fn probe_that_all_servers_fail_is_ignored() {
+    let ipv6 = "-A -t [fd00::100]:80\n-a -t [fd00::100]:80 -r [fd00::3]:80 -g\n";
+    let mut site = Site::new(&(web(&[(1, 1), (2, 1)]) + ipv6));
+    let mut daemon = site.watch("--via vip --timeout 1");
+    for is_restart in [true, false] {
+        wait(20 * SECONDS, "a warning for each service", || daemon.log().matches(WARNING).count() == 2);
+        assert!(!daemon.log().contains("is down"), "{}", daemon.log());
+        if is_restart {
+            daemon.kill();
+            daemon = site.watch("--via vip --timeout 1");
+        }
+    }
+    assert!(site.director.ok("tcpcheck status").contains("timed out; this probe is ignored"));
+    site.director.ok(&format!("ipvsctl -a {WEB} -r 10.0.0.4 -g"));
+    site.fail(1);
+    daemon.wait_for_line("10.0.0.1:80 is down: connection refused", 2 * SECONDS);
+    pause(5 * SECONDS);
+    assert_eq!(daemon.log().matches("is down").count(), 1, "{}", daemon.log());
+    site.repair(1);
+    site.expect(&[(1, 1), (2, 1), (4, 1)]);
+}
+
+#[test]
+fn only_remote_servers_with_direct_routing_and_tcp_are_probed() {
+    let site = Site::new(
+        "-A -t 10.0.0.100:80\n-a -t 10.0.0.100:80 -r 10.0.0.1 -g
+         -A -t 10.0.0.110:80\n-a -t 10.0.0.110:80 -r 10.0.0.2:8080 -m
+         -A -t 10.0.0.120:80\n-a -t 10.0.0.120:80 -r 10.0.0.3 -i
+         -A -u 10.0.0.100:53\n-a -u 10.0.0.100:53 -r 10.0.0.1 -g
+         -A -f 7\n-a -f 7 -r 10.0.0.1 -g\n",
+    );
+    let daemon = site.watch("--via vip --timeout 1");
+    assert_eq!(checks(&site, "10.0.0.100:80"), ["ask for 10.0.0.100:80 on 10.0.0.1"]);
+    assert_eq!(checks(&site, "10.0.0.110:80"), ["connect to 10.0.0.2:8080"]);
+    assert_eq!(checks(&site, "10.0.0.120:80"), ["connect to 10.0.0.3:80"]);
+    daemon.wait_for_line(WARNING, 20 * SECONDS);
+    assert!(kernel_table(&site.director).services.values().all(|entry| entry.servers.len() == 1));
+
+    site.director.ok("ip address add 10.0.0.102/24 dev ens192");
+    site.director.ok(&format!("ipvsctl -a {WEB} -r 10.0.0.102 -g"));
+    wait(10 * SECONDS, "no probe", || checks(&site, "10.0.0.100:80") == ["connect to 10.0.0.1:80"]);
+    assert!(!site.director.ok("tcpcheck explain 10.0.0.1").contains("ask for"));
+}
+
+#[test]
+fn server_without_the_vip_is_removed() {
+    let site = WebSite::new();
+    // The optional sandbox leaves these capabilities, among others.
+    let daemon =
+        site.start(&format!("setpriv --no-new-privs --bounding-set=-all,+net_admin,+net_raw {WATCH}"));
+    site.server(2).ok("rs-prep down --all");
+    daemon.wait_for_line("10.0.0.2:80 is down: timed out", 10 * SECONDS);
+    site.expect(&[(1, 1)]);
+    site.server(2).ok("rs-prep up 10.0.0.100");
+    daemon.wait_for_line("10.0.0.2:80 is up", 3 * SECONDS);
+    let log = daemon.log();
+    assert!(!log.contains("own addresses") && !log.contains("10.0.0.1:80 is down"), "{log}");
+}

@@ -1,0 +1,118 @@
+//! Tests of the rule that a failed `--via vip` probe counts only if the probe works for another server.
+
+use super::*;
+use crate::config::options::Via;
+
+/// How a real server responds to the probe, and at its own address.
+#[derive(Clone, Copy)]
+struct Host(bool, bool);
+
+const HEALTHY: Host = Host(true, true);
+/// The server lacks the VIP, or has a firewall.
+const SILENT_VIP: Host = Host(false, true);
+const LISTENS_ON_VIP: Host = Host(true, false);
+const DEAD: Host = Host(false, false);
+
+fn options() -> Options {
+    Options { via: Via::Vip, keeps_last_server: true, may_ignore_probes: true, ..Options::default() }
+}
+
+fn file(count: usize, more: &str) -> String {
+    let servers: Vec<_> = (1..=count).map(|n| server(&format!("10.0.0.{n} 80"), "")).collect();
+    service("10.0.0.100 80", more, &servers)
+}
+
+fn start(count: usize) -> Fixture {
+    Fixture::start(&file(count, ""), &Table::default(), options())
+}
+
+/// Runs the checks on their schedule for a minute, and returns the servers in the table.
+fn run(b: &mut Fixture, hosts: &[Host]) -> String {
+    b.run_checks(Duration::from_secs(60), |id, task| {
+        let Host(on_vip, on_own) = hosts[id.rs as usize];
+        let passes = if matches!(task, Task::Vip(_)) { on_vip } else { on_own };
+        if passes { pass() } else { Outcome::Fail(Reason::TimedOut) }
+    });
+    b.servers(80)
+}
+
+fn restart(b: &mut Fixture, count: usize) {
+    let config = config(&file(count, ""));
+    b.monitor = Monitor::start(config, options(), b.monitor.saved_state(), &b.table, 1, b.now).0;
+    b.flush();
+    b.log.clear();
+}
+
+fn has_logged(b: &Fixture, text: &str) -> bool {
+    b.log.iter().any(|line| line.contains(text))
+}
+
+#[test]
+fn server_without_the_vip_stays_out_until_it_has_it() {
+    let mut b = start(2);
+    assert_eq!(run(&mut b, &[SILENT_VIP, HEALTHY]), "2");
+    restart(&mut b, 2);
+    for other in [HEALTHY, DEAD, HEALTHY] {
+        assert_eq!(run(&mut b, &[SILENT_VIP, other]), "2");
+    }
+    assert!(!has_logged(&b, "10.0.0.1:80 is up"), "{:?}", b.log);
+    assert_eq!(run(&mut b, &[HEALTHY, HEALTHY]), "1 2");
+    assert!(b.monitor.take_probe_warnings().is_empty());
+}
+
+#[test]
+fn firewall_on_all_servers_removes_none() {
+    for count in [1, 3] {
+        for first in [SILENT_VIP, HEALTHY] {
+            let mut b = start(count);
+            let all = run(&mut b, &[first; 3]);
+            assert_eq!(run(&mut b, &[SILENT_VIP; 3]), all);
+            assert!(!has_logged(&b, "is down"), "{:?}", b.log);
+            assert_eq!(b.monitor.take_probe_warnings().len(), 1);
+        }
+    }
+}
+
+#[test]
+fn firewall_that_reaches_the_servers_in_turn_ends_with_all_in_service() {
+    let mut b = start(3);
+    assert_eq!(run(&mut b, &[SILENT_VIP, HEALTHY, DEAD]), "2");
+    assert_eq!(run(&mut b, &[SILENT_VIP, SILENT_VIP, DEAD]), "1 2");
+    assert_eq!(run(&mut b, &[DEAD, SILENT_VIP, SILENT_VIP]), "2 3");
+}
+
+#[test]
+fn new_server_without_the_firewall_does_not_replace_the_others() {
+    let mut b = start(2);
+    run(&mut b, &[SILENT_VIP; 2]);
+    b.reload(&file(3, ""));
+    assert_eq!(run(&mut b, &[SILENT_VIP, SILENT_VIP, HEALTHY]), "1 2 3");
+    restart(&mut b, 3);
+    assert_eq!(run(&mut b, &[SILENT_VIP, SILENT_VIP, HEALTHY]), "1 2 3");
+    assert!(b.log.is_empty(), "{:?}", b.log);
+    assert_eq!(run(&mut b, &[SILENT_VIP, HEALTHY, HEALTHY]), "2 3", "most servers pass now");
+}
+
+#[test]
+fn servers_that_must_pass_first_get_past_a_firewall() {
+    let mut b = Fixture::start(&file(3, "alpha"), &Table::default(), options());
+    assert_eq!(run(&mut b, &[SILENT_VIP, DEAD, SILENT_VIP]), "1 3");
+}
+
+#[test]
+fn own_address_does_not_count_while_the_probe_passes() {
+    let mut b = start(2);
+    assert_eq!(run(&mut b, &[LISTENS_ON_VIP; 2]), "1 2");
+    assert_eq!((has_logged(&b, "is down"), b.monitor.failures()), (false, 0));
+    run(&mut b, &[DEAD; 2]);
+    assert!(!b.monitor.services()[0].quorum().is_reached);
+    assert_eq!(run(&mut b, &[LISTENS_ON_VIP; 2]), "1 2");
+    assert!(b.monitor.take_probe_warnings().is_empty());
+}
+
+#[test]
+fn without_rules_every_probe_counts() {
+    let options = Options { via: Via::Vip, ..Options::default() };
+    let mut b = Fixture::start(&file(2, ""), &Table::default(), options);
+    assert_eq!((run(&mut b, &[SILENT_VIP; 2]).as_str(), b.monitor.checks().count()), ("", 2));
+}
