@@ -3,6 +3,7 @@
 use lab::{SECONDS, wait};
 
 use crate::site::{FILE, Site, web};
+use crate::web_site::{WATCH, WebSite};
 
 #[test]
 fn last_server_stays_until_another_passes() {
@@ -28,6 +29,17 @@ fn last_server_stays_until_another_passes() {
 
     site.repair(2);
     site.expect(&[(2, 1)]);
+}
+
+#[test]
+fn last_server_is_one_that_responds() {
+    let site = WebSite::new();
+    let daemon = site.start(WATCH);
+    // A timeout takes longer than an error page, so the dead host fails last.
+    site.server(2).unplug();
+    site.fail_page(1);
+    daemon.wait_for_line("quorum lost", 20 * SECONDS);
+    site.expect(&[(1, 1)]);
 }
 
 #[test]

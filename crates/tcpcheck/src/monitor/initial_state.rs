@@ -198,6 +198,7 @@ impl Monitor {
             excused: None,
             passed: 0,
             failed: 0,
+            unanswered: 0,
             weight: None,
             suspicion: None,
         }

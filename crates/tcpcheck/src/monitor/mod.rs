@@ -11,6 +11,7 @@ mod dynamic_weight;
 pub(crate) mod event;
 pub(crate) mod ha_suspend;
 pub(crate) mod initial_state;
+mod last_server;
 pub(crate) mod manual_edits;
 pub(crate) mod provisional_checks;
 mod real_server;

@@ -5,8 +5,18 @@ use lvs_core::time::Time;
 use lvs_protocol::tcpcheck::DrainMode;
 use smallvec::SmallVec;
 
+use super::MonitoredCheck;
 use super::vip_probes::VipProbe;
 use crate::checks::outcome::Reason;
+
+/// The current outage of a server that had clients when it failed.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Failure {
+    /// When the first failed attempt was due. Unlike the time of the removal, this does not depend on timeouts.
+    pub began: Time,
+    /// True if the server had passed all of its checks before.
+    pub was_healthy: bool,
+}
 
 /// The health and history of a real server.
 #[derive(Clone, Debug)]
@@ -17,6 +27,7 @@ pub(crate) struct MonitoredServer {
     changed: Time,
     drain_changed: Time,
     died: Option<Box<(Time, Reason)>>,
+    failure: Option<Failure>,
     unproven: bool,
     unreported: bool,
     serves: bool,
@@ -33,6 +44,7 @@ impl MonitoredServer {
             changed: now,
             drain_changed: now,
             died: None,
+            failure: None,
             unproven: false,
             unreported: false,
             serves,
@@ -66,6 +78,19 @@ impl MonitoredServer {
     /// Returns when and why the server last went down.
     pub(crate) fn died(&self) -> Option<&(Time, Reason)> {
         self.died.as_deref()
+    }
+
+    pub(super) fn failure(&self) -> Option<Failure> {
+        self.failure
+    }
+
+    pub(super) fn set_failure(&mut self, failure: Option<Failure>) {
+        self.failure = failure;
+    }
+
+    /// Returns true if each of the server's checks has passed at some time.
+    pub(super) fn has_passed_all(&self, checks: &[Option<MonitoredCheck>]) -> bool {
+        self.checks().flat_map(|number| &checks[number as usize]).all(|check| check.passed > 0)
     }
 
     /// Returns the numbers of the checks that decide the server's state.

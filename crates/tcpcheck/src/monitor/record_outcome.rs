@@ -3,6 +3,7 @@
 use lvs_core::addr::Endpoint;
 use lvs_core::time::Time;
 
+use super::real_server::Failure;
 use super::{Monitor, MonitoredCheck};
 use crate::checks::outcome::{Outcome, Reason};
 use crate::checks::up_down_state::Verdict;
@@ -44,6 +45,7 @@ impl Monitor {
         }
         let has_passed = matches!(outcome, Outcome::Pass { .. });
         let is_first_pass = has_passed && watched.passed == 1;
+        let responds_differently = watched.count_unanswered(&outcome);
         watched.last = Some(outcome);
         let servers = watched.servers.clone();
         // A pass clears a suspicion, and a failure strengthens it.
@@ -53,7 +55,8 @@ impl Monitor {
         for &id in &servers {
             let has_other_checks = self.review_probe(id, check);
             // A new server is already up, but its first pass lets it replace a kept one.
-            if changed || has_other_checks || is_first_pass && self.services[id.vs].has_kept_server() {
+            let may_replace_kept = is_first_pass || responds_differently;
+            if changed || has_other_checks || may_replace_kept && self.services[id.vs].has_kept_server() {
                 self.update(id, now);
             }
             self.report_confirmed_state(id);
@@ -92,11 +95,25 @@ impl Monitor {
         self.checks_of(id).filter_map(MonitoredCheck::down_reason).min_by_key(|why| *why == Reason::Unknown)
     }
 
+    /// Describes the outage of a real server that has just gone down. Returns `None` if it is up, or had no clients.
+    fn failure(&self, id: ServerId) -> Option<Failure> {
+        let server = self.server(id);
+        let weight = *self.services[id.vs].config().real_servers[id.rs as usize].weight;
+        if !server.serves() || server.health().drained || weight == 0 {
+            return None;
+        }
+        let down = self.checks_of(id).filter(|check| !check.state.is_up());
+        let began = down.filter_map(|check| check.state.failing_since()).min()?;
+        Some(Failure { began, was_healthy: server.has_passed_all(&self.checks) })
+    }
+
     /// Records that a real server went up or down, updates its slow start, and adds the event.
     pub(super) fn changed_state(&mut self, id: ServerId, now: Time) {
         let reason = self.down_reason(id);
         let endpoint = self.endpoint(id);
+        let failure = self.failure(id);
         let server = self.services.edit_server(id);
+        server.set_failure(failure);
         if let Some(whole) = self.options.slow_start {
             server.set_share(self.slow_starts.changed(id, reason.is_none(), now, whole));
         }

@@ -41,6 +41,8 @@ pub(crate) struct MonitoredCheck {
     pub passed: u64,
     /// The number of failed attempts.
     pub failed: u64,
+    /// The consecutive attempts that got no response at all, or a refusal.
+    pub(super) unanswered: u32,
     /// The weight requested by the last passed attempt (`misc_dynamic`, FILE_CHECK).
     pub(super) weight: Option<RequestedWeight>,
     /// Why the last fast probe failed, until a probe or an attempt passes.

@@ -76,3 +76,62 @@ fn restart_does_not_take_it_for_healthy() {
     assert!(!b.monitor.services()[0].quorum().is_reached);
     assert!(b.log.is_empty(), "{:?}", b.log);
 }
+
+fn error_page() -> Outcome {
+    Outcome::Fail(Reason::Answer("HTTP status 503".to_owned()))
+}
+
+/// Runs the checks of a server for each outcome, and returns the servers in the table.
+fn run(b: &mut Fixture, seconds: u64, outcomes: &[Outcome]) -> String {
+    b.run_checks(Duration::from_secs(seconds), |id, _| outcomes[id.rs as usize].clone());
+    b.servers(80)
+}
+
+fn healthy(count: usize) -> Fixture {
+    let mut b = Fixture::start(&file(80, &vec![1; count]), &Table::default(), options());
+    run(&mut b, 20, &vec![pass(); count]);
+    b
+}
+
+#[test]
+fn is_one_that_responds_in_either_order() {
+    for (outcomes, kept) in [([error_page(), fail()], "1"), ([fail(), error_page()], "2")] {
+        assert_eq!(run(&mut healthy(2), 20, &outcomes), kept);
+    }
+}
+
+#[test]
+fn is_replaced_only_after_its_retries() {
+    let mut b = healthy(2);
+    let kept = run(&mut b, 600, &[error_page(), error_page()]);
+    let host = format!("10.0.0.{kept}");
+    b.outcomes(&host, &[fail()]);
+    assert_eq!(b.servers(80), kept);
+    b.outcomes(&host, &[fail()]);
+    let other = if kept == "1" { "2" } else { "1" };
+    assert_eq!(b.servers(80), other);
+    assert_eq!(run(&mut b, 20, &[error_page(), error_page()]), other, "the choice is stable");
+    assert_eq!(run(&mut b, 20, &[fail(), fail()]).len(), 1, "a dead server is better than none");
+}
+
+#[test]
+fn is_never_a_server_that_has_been_failing_for_longer() {
+    let mut b = healthy(2);
+    run(&mut b, 20, &[error_page(), pass()]);
+    assert_eq!(run(&mut b, 20, &[error_page(), fail()]), "2");
+}
+
+#[test]
+fn is_not_replaced_by_a_server_that_has_never_passed() {
+    let mut b = Fixture::start(&file(80, &[1, 1]), &Table::default(), options());
+    b.outcomes("10.0.0.1", &[error_page()]);
+    assert_eq!(run(&mut b, 20, &[error_page(), fail()]), "2", "a replica fails from the start");
+}
+
+#[test]
+fn is_not_replaced_by_a_drained_server() {
+    let mut b = healthy(2);
+    drain(&mut b, "10.0.0.1");
+    assert_eq!(run(&mut b, 20, &[error_page(), fail()]), "2");
+    assert_eq!(drain(&mut b, ""), "2", "it may have been broken during its maintenance");
+}
