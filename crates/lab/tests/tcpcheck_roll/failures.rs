@@ -1,7 +1,7 @@
 //! Refusals, failed updates, signals and failovers.
 
 use lab::fixtures::tcpcheck_director::{Director, two_servers};
-use lab::{Daemon, SECONDS, Signal};
+use lab::{Daemon, SECONDS, Signal, wait};
 
 use crate::{expect_exit, finish_update, install_update, sysctls};
 
@@ -69,6 +69,24 @@ fn a_refused_roll_changes_nothing() {
     watch.stop(5 * SECONDS);
     let _watch = director.watch("--announce vips");
     assert_refused(&director, &roll, 1, "active-active");
+}
+
+#[test]
+fn a_server_in_a_roll_keeps_the_vip_served_while_it_passes() {
+    let (director, [first, second, watch]) = master();
+    let host = &director.host;
+    let is_served = || host.sh("cat /run/lvs/served-*").stdout == "10.0.0.100 up\n";
+    let _roll = roll_until(&director, "updating 10.0.0.1");
+    second.kill();
+    watch.wait_for_line("quorum lost", 10 * SECONDS);
+    assert!(is_served(), "the other director would give clients to the server that is being updated");
+    first.kill();
+    wait(10 * SECONDS, "no server is reached", || !is_served());
+    let _first = director.serve(1001);
+    wait(10 * SECONDS, "the server is reached again", is_served);
+    host.ok("tcpcheck drain 10.0.0.1");
+    wait(10 * SECONDS, "an ordinary drain does not count", || !is_served());
+    finish_update(host, 1);
 }
 
 #[test]

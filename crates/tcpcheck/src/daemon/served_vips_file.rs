@@ -66,6 +66,9 @@ impl ServedFile {
 
 impl Daemon {
     /// Updates the file of served VIPs. A VIP is served if one of its services has its quorum and is in the kernel.
+    ///
+    /// A server that a roll has drained counts while it is up. The other director knows nothing of the roll, and would give
+    /// clients to that server in the middle of its update.
     pub(super) fn publish_served(&mut self, now: Time) {
         let Some(table) = &self.table else { return };
         let mut served = Served::new();
@@ -75,11 +78,12 @@ impl Daemon {
             served.extend(skipped.iter().filter_map(vip).map(|vip| (vip, false)));
         }
         for service in self.monitor.services() {
+            let has_quorum = self.monitor.has_quorum_apart_from_rolls(service);
             for key in service.keys() {
                 let Some(vip) = vip(key) else { continue };
                 // The kernel refuses an unknown scheduler. With `--by-vip`, a service is added only after its VIP.
                 let is_loaded = table.has(key) || self.local_vips.is_some();
-                *served.entry(vip).or_default() |= is_loaded && service.quorum().is_reached;
+                *served.entry(vip).or_default() |= is_loaded && has_quorum;
             }
         }
         self.served.write(self.served_path(), served, now);

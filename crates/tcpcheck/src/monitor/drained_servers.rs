@@ -11,8 +11,8 @@ use lvs_protocol::tcpcheck::{DrainMode, Drained};
 use crate::config::build_checks::{ServerId, servers};
 use crate::config::entry_endpoint;
 use crate::drain::drain_list::DrainList;
-use crate::monitor::Monitor;
 use crate::monitor::event::EventKind;
+use crate::monitor::{Monitor, MonitoredService};
 
 impl Monitor {
     /// The list of drained servers.
@@ -60,6 +60,21 @@ impl Monitor {
         for (state, (id, config, _)) in health.servers.iter_mut().zip(service.servers()) {
             state.drained = drains.contains(*config.endpoint) || service.is_manually_idle(id.rs);
             state.up = self.is_passing(id);
+        }
+        health.update_quorum(service.config());
+        health.quorum
+    }
+
+    /// Returns true if a virtual server has its quorum, or lacks it only because a roll has drained servers that are up.
+    pub(crate) fn has_quorum_apart_from_rolls(&self, service: &MonitoredService) -> bool {
+        let rolls = self.drains.of_rolls();
+        if service.quorum().is_reached || rolls.is_empty() {
+            return service.quorum().is_reached;
+        }
+        let mut health = service.health();
+        for (state, (id, config, _)) in health.servers.iter_mut().zip(service.servers()) {
+            let is_rolled = rolls.iter().any(|server| server.selects(*config.endpoint));
+            state.drained = (state.drained && !is_rolled) || service.is_manually_idle(id.rs);
         }
         health.update_quorum(service.config());
         health.quorum
