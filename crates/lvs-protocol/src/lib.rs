@@ -8,6 +8,7 @@
 #[macro_use]
 mod string_enum;
 
+pub mod checksums;
 pub mod config_source;
 pub mod findings;
 pub mod kubernetes;

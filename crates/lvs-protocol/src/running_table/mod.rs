@@ -13,6 +13,6 @@ mod table;
 mod withheld;
 
 pub use editor::Editor;
-pub use store::{Access, DaemonClaim, Store, WriteError};
+pub use store::{Access, CHECKSUMS_INTERVAL, DaemonClaim, Store, WriteError};
 pub use table::{EmptyFile, RunningTable, Save, add_missing, parse_rules, rule_text};
 pub use withheld::Withheld;

@@ -13,26 +13,41 @@ use std::time::Duration;
 use lvs_core::sys::lock::Lock;
 use lvs_core::sys::poll::Poll;
 use lvs_core::sys::{clock, file, netns, run_dir};
-use serde::Serialize;
+use lvs_core::time::Time;
 use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
 
 use super::{RunningTable, Withheld};
+use crate::checksums::Checksums;
 
 /// A process that holds a lock for longer than this is taken to hang.
 const LOCK_TIMEOUT: Duration = Duration::from_secs(3);
 const LOCK_RETRY_DELAY: Duration = Duration::from_millis(2);
+/// How often the daemon must write its checksums.
+pub const CHECKSUMS_INTERVAL: Duration = Duration::from_secs(2);
+/// Older checksums are those of a daemon that is stopped or hangs.
+const MAX_CHECKSUMS_AGE: Duration = Duration::from_secs(7);
 
 #[derive(Clone, Copy)]
 enum SharedFile {
     Table,
     /// Only the daemon writes this file.
     Withheld,
+    /// Only the daemon writes this file, for vrrpd.
+    Checksums,
     /// Locked by a process that changes the running table or compares it with the kernel's.
     EditLock,
     /// Locked by ipvsctl, so that its runs take turns even while a hung daemon holds [`Self::EditLock`].
     TurnLock,
     /// Locked for as long as the daemon runs.
     DaemonLock,
+}
+
+#[derive(Serialize, Deserialize)]
+struct PublishedChecksums {
+    checksums: Checksums,
+    /// The time of the write, on the monotonic clock.
+    nanoseconds: u64,
 }
 
 /// Permission to change the running table and its services in the kernel.
@@ -177,6 +192,20 @@ impl Store {
         self.write_file(SharedFile::Withheld, withheld)
     }
 
+    /// Publishes the daemon's checksums. They expire unless this is repeated every [`CHECKSUMS_INTERVAL`].
+    pub fn write_checksums(&self, checksums: Checksums, now: Time, _claim: &DaemonClaim) -> io::Result<()> {
+        self.write_file(SharedFile::Checksums, &PublishedChecksums { checksums, nanoseconds: now.as_nanos() })
+    }
+
+    /// Returns the checksums of this network namespace, or `None` if its daemon is stopped, hangs or publishes none.
+    pub fn read_checksums(now: Time) -> Option<Checksums> {
+        let store = Self::of_namespace().ok()?;
+        let published: PublishedChecksums = store.read_file(SharedFile::Checksums).ok()??;
+        // A time far in the future is that of an earlier boot.
+        let age = Duration::from_nanos(now.as_nanos().abs_diff(published.nanoseconds));
+        (age <= MAX_CHECKSUMS_AGE).then_some(published.checksums)
+    }
+
     /// Makes this process the table's daemon. Returns `None` if another one does not exit within a few seconds.
     pub fn claim(&self) -> io::Result<Option<DaemonClaim>> {
         Ok(self.lock_file(SharedFile::DaemonLock, self.lock_timeout)?.map(DaemonClaim))
@@ -203,6 +232,7 @@ impl Store {
         path.push(match file {
             SharedFile::Table => ".json",
             SharedFile::Withheld => ".withheld.json",
+            SharedFile::Checksums => ".checksums.json",
             SharedFile::EditLock => ".edit.lock",
             SharedFile::TurnLock => ".turn.lock",
             SharedFile::DaemonLock => ".daemon.lock",

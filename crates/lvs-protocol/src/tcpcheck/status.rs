@@ -4,6 +4,8 @@ use lvs_core::runtime::loaded_config::LoadedConfig;
 use lvs_core::runtime::notify::NotifyStatus;
 use serde::{Deserialize, Serialize};
 
+use crate::checksums::ComparedState;
+
 /// A snapshot of the daemon's state.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Status {
@@ -19,6 +21,9 @@ pub struct Status {
     /// With `--rules`, the number of edits that the rules file lacks.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unsaved_changes: Option<usize>,
+    /// With `--rules`, what this director compares with the others.
+    #[serde(flatten)]
+    pub compared: Option<ComparedState>,
     /// The virtual servers, in configuration order.
     pub services: Vec<Service>,
     /// Why each MISC_CHECK program that is not run at all was rejected.

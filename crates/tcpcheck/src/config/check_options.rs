@@ -10,12 +10,13 @@ use lvs_core::desired;
 use lvs_core::ipvs::table::Protocol;
 use lvs_core::time::parse_duration;
 
-use super::options::Via;
+use super::options::{Via, duration_option};
 use super::service_check::{ServiceCheck, is_host_name};
 
 const DEFAULT_INTERVAL: Duration = Duration::from_secs(6);
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(3);
 const DEFAULT_RETRIES: u32 = 2;
+const DEFAULT_STATUSES: &str = "200-299";
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 
 /// The options that decide what each check sends, where and when. The state file stores them under these names.
@@ -77,6 +78,20 @@ fn parse_statuses(list: &str) -> anyhow::Result<Vec<At<Status>>> {
         ranges.push(At::assumed(Status { from, to }));
     }
     Ok(ranges)
+}
+
+/// Returns a valid list of HTTP statuses as the fewest ranges, in ascending order.
+fn normalize_statuses(list: &str) -> String {
+    let mut ranges = parse_statuses(list).unwrap_or_default();
+    ranges.sort_by_key(|range| range.from);
+    let mut merged: Vec<Status> = Vec::new();
+    for range in ranges {
+        match merged.last_mut() {
+            Some(last) if range.from <= last.to + 1 => last.to = last.to.max(range.to),
+            _ => merged.push(range.value),
+        }
+    }
+    merged.iter().map(|range| format!("{}-{}", range.from, range.to)).collect::<Vec<_>>().join(",")
 }
 
 /// Stores the values of `--check` that name their service under a key of their own. Earlier releases ignore that key,
@@ -142,6 +157,24 @@ impl CheckOptions {
             }
         }
         Ok(())
+    }
+
+    /// Returns these options as [`Options::compared`](super::options::Options::compared) does, which also covers `--via`.
+    pub(crate) fn compared(&self) -> Vec<String> {
+        let Self { targets, host, statuses, interval, timeout, retries, via: _ } = self;
+        let mut words = vec![
+            duration_option("--interval", interval.unwrap_or(DEFAULT_INTERVAL)),
+            duration_option("--timeout", timeout.unwrap_or(DEFAULT_TIMEOUT)),
+            format!("--retries={}", retries.unwrap_or(DEFAULT_RETRIES)),
+        ];
+        words.extend(host.iter().map(|host| format!("--check-host={}", host.to_ascii_lowercase())));
+        let statuses = statuses.as_deref().map(normalize_statuses).filter(|list| list != DEFAULT_STATUSES);
+        words.extend(statuses.map(|list| format!("--check-status={list}")));
+        for text in targets {
+            let check = ServiceCheck::parse(text).map_or(text.clone(), |check| check.normalized());
+            words.push(format!("--check={check}"));
+        }
+        words
     }
 
     /// Parses a value of `--check`, and applies `--check-host` and `--check-status` to it.

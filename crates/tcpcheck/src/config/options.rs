@@ -35,6 +35,40 @@ pub(crate) struct Options {
     pub compatibility: Compatibility,
 }
 
+impl Options {
+    /// Returns the options that decide health and weights, each as one word in a fixed spelling.
+    ///
+    /// Directors of different releases compare the words, so a new option must add none while it has its default.
+    pub(crate) fn compared(&self) -> Vec<String> {
+        let Self {
+            rise,
+            hold_down,
+            slow_start,
+            brake_percent,
+            via,
+            jitter_percent: _,
+            keeps_last_server: _,
+            reset: _,
+            may_ignore_probes: _,
+            own_addresses: _,
+            compatibility: _,
+        } = *self;
+        let via = if via == Via::Vip { "vip" } else { "rip" };
+        let mut words = vec![format!("--rise={rise}"), format!("--via={via}")];
+        if let Some(HoldDown { base, max }) = hold_down {
+            words.extend([duration_option("--hold-down", base), duration_option("--hold-down-max", max)]);
+        }
+        words.extend(slow_start.map(|time| duration_option("--slow-start", time)));
+        words.extend(brake_percent.map(|percent| format!("--brake={percent}")));
+        words
+    }
+}
+
+/// Formats an option whose value is a time as one word, such as `--timeout=0.5s`.
+pub(super) fn duration_option(name: &str, time: Duration) -> String {
+    format!("{name}={}s", time.as_secs_f64())
+}
+
 /// Which address of a real server is checked.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum, serde::Serialize, serde::Deserialize,

@@ -49,6 +49,19 @@ impl ServiceCheck {
         Ok(Self { selector, target })
     }
 
+    /// Returns the value in a fixed spelling.
+    pub(super) fn normalized(&self) -> String {
+        let target = self.target.normalized();
+        match self.selector {
+            Selector::Target(_) => target,
+            Selector::Address(vip, None) => format!("{vip}={target}"),
+            Selector::Address(vip, Some(protocol)) => {
+                format!("{vip}/{}={target}", protocol.to_string().to_lowercase())
+            }
+            Selector::Mark(mark) => format!("fwmark:{mark}={target}"),
+        }
+    }
+
     /// Returns the indexes of the services that the check applies to.
     pub(super) fn select(&self, keys: &[ServiceKey]) -> Vec<usize> {
         let having = |is_selected: &dyn Fn(&ServiceKey) -> bool| -> Vec<usize> {

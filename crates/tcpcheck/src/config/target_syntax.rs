@@ -77,6 +77,32 @@ impl Target {
         Ok(Self { text: text.to_owned(), host, port, kind })
     }
 
+    /// Returns the target in a fixed spelling, with every default written out.
+    pub(crate) fn normalized(&self) -> String {
+        let host = self
+            .host
+            .parse::<Ipv6Addr>()
+            .map_or(self.host.to_ascii_lowercase(), |address| format!("[{address}]"));
+        let authority = format!("{host}:{}", self.port);
+        let path = |http: &Http| http.urls.iter().map(|url| url.path.as_str()).collect::<String>();
+        match &self.kind {
+            CheckKind::Ping => format!("ping://{host}"),
+            CheckKind::Udp(udp) => {
+                let payload = udp.payload.iter().flat_map(|payload| payload.iter());
+                let digits: Vec<_> = payload.map(|byte| format!("{byte:02x}")).collect();
+                format!("udp://{authority}/{}", digits.concat())
+            }
+            CheckKind::Dns(dns) => {
+                let name = dns.name.trim_end_matches('.').to_ascii_lowercase();
+                format!("dns://{authority}/{name}?type={}", dns.kind.name())
+            }
+            CheckKind::Smtp(_) => format!("smtp://{authority}"),
+            CheckKind::Http(http) => format!("http://{authority}{}", path(http)),
+            CheckKind::Ssl(http) => format!("https://{authority}{}", path(http)),
+            _ => authority,
+        }
+    }
+
     /// Returns the target's check for the resolved destination.
     pub(crate) fn task(&self, dial: Dial) -> Result<Task, DnsError> {
         Ok(match &self.kind {

@@ -158,6 +158,17 @@ impl WatchArgs {
         self.braces.compatibility()
     }
 
+    /// Returns the options that the directors of a cluster should share, sorted. `env` looks up an environment variable.
+    pub(crate) fn compared_options(&self, env: impl Fn(&'static str) -> Option<OsString>) -> Vec<String> {
+        let mut words = [self.checks.compared(), self.options().compared()].concat();
+        for (flag, is_set) in [("--no-suspicion", !self.uses_suspicion(env)), ("--by-vip", self.by_vip)] {
+            words.extend(is_set.then(|| flag.to_owned()));
+        }
+        words.sort();
+        words.dedup();
+        words
+    }
+
     /// Returns the flags that affect checks and weights.
     pub(crate) fn options(&self) -> Options {
         Options {
@@ -191,6 +202,45 @@ mod tests {
     fn uses_suspicion(line: &str, variable: Option<&str>) -> bool {
         let env = |name| variable.filter(|_| name == "TCPCHECK_NO_SUSPICION").map(OsString::from);
         Watch::parse_from(line.split(' ')).args.uses_suspicion(env)
+    }
+
+    fn compared(options: &str) -> String {
+        let line = format!("watch --rules file {options}");
+        Watch::parse_from(line.split_whitespace()).args.compared_options(|_| None).join(" ")
+    }
+
+    /// Directors of different releases compare these words.
+    #[test]
+    fn compared_options_have_a_fixed_spelling() {
+        let typed = "--via vip --timeout 500ms --interval 1 --retries 0 --rise 2 --hold-down 1m --slow-start 30 \
+            --brake 50 --no-suspicion --by-vip --check-host WWW.example.com --check https://[FD00:0::9] \
+            --check udp://10.0.0.9:7/0A --check dns://10.0.0.9/Example.com. --check ping://fd00::9 \
+            --check smtp://10.0.0.9/ --check 10.0.0.9:21 --check http://10.0.0.9?a --check http://10.0.0.9:80/?a";
+        let expected = "--brake=50 --by-vip --check-host=www.example.com --check=10.0.0.9:21 \
+            --check=dns://10.0.0.9:53/example.com?type=A --check=http://10.0.0.9:80/?a \
+            --check=https://[fd00::9]:443/ --check=ping://[fd00::9] --check=smtp://10.0.0.9:25 \
+            --check=udp://10.0.0.9:7/0a --hold-down-max=300s --hold-down=60s --interval=1s --no-suspicion \
+            --retries=0 --rise=2 --slow-start=30s --timeout=0.5s --via=vip";
+        assert_eq!(compared(typed), expected);
+        assert_eq!(compared(expected), expected);
+
+        let typed = "--check fwmark:7=:9200 --check [fd00:0::9]:53/udp=dns:// --check 10.0.0.9:443=https://WWW/a#b \
+            --check-status 401,300-399,200-310";
+        let expected = "--check-status=200-399,401-401 --check=10.0.0.9:443=https://www:443/a \
+            --check=[fd00::9]:53/udp=dns://:53/?type=SOA --check=fwmark:7=:9200 \
+            --interval=6s --retries=2 --rise=1 --timeout=3s --via=rip";
+        assert_eq!(compared(typed), expected);
+        assert_eq!(compared(expected), expected);
+        assert_eq!(compared("--check 10.0.0.9:80 --check-status 200-299"), compared("--check 10.0.0.9:80"));
+    }
+
+    #[test]
+    fn defaults_and_local_options_are_no_difference() {
+        let local =
+            "--socket /run/s --drain-file /etc/d --metrics-listen 9113 --resync 1s --jitter 0 --close rst";
+        for options in ["", "--interval 6 --timeout 3000ms --retries 2 --rise 1", local] {
+            assert_eq!(compared(options), "--interval=6s --retries=2 --rise=1 --timeout=3s --via=rip");
+        }
     }
 
     #[test]

@@ -99,12 +99,14 @@ impl Daemon {
         }
         self.monitor.set_drains(request.drains.clone(), now);
         self.apply_changes(now);
+        self.publish_checksums(now);
         Ok(request.response(&self.monitor))
     }
 
     pub(super) fn respond_with_status(&mut self, request: StatusRequest, unsaved_changes: Option<usize>) {
         let config = self.loaded_config.as_ref().map(|config| config.for_client(request.is_trusted));
-        let mut status = Status { config, unsaved_changes, ..self.status(request.is_trusted) };
+        let compared = self.compared_state();
+        let mut status = Status { config, unsaved_changes, compared, ..self.status(request.is_trusted) };
         if request.has_connections {
             if let Some(counts) = Counts::read(self.monitor.config(), self.monitor.services()) {
                 status.set_connections(&counts.seen);

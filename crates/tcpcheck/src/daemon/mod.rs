@@ -8,6 +8,7 @@ pub(crate) mod announce_timing;
 pub(crate) mod apply_changes;
 pub(crate) mod args;
 mod check_outcomes;
+mod checksums;
 mod compare_rules_file;
 mod control_requests;
 pub(crate) mod dry_run;

@@ -162,6 +162,7 @@ impl Daemon {
         self.reconcile_sync_daemons();
         self.apply_changes(now);
         self.save_state(now);
+        self.publish_checksums(now);
         // Freeing a large configuration is slow and must not delay the checks.
         let cleanup = Background::spawn("tidy", CLEANUP_STACK_BYTES, move || {
             drop(old);

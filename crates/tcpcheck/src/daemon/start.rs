@@ -242,6 +242,7 @@ impl Daemon {
         if self.rules.as_mut().is_some_and(|rules| !rules.finish_start()) {
             self.runtime.request_reload(None);
         }
+        self.publish_checksums(now);
         self.warn_about_sysctls();
         memory::trim();
         memory::drop_code_pages();

@@ -47,6 +47,27 @@ impl DrainList {
         self.entries().filter(move |one| !known.contains(one))
     }
 
+    /// Returns the entries that another director should have too. It omits those that have no effect on a configuration's
+    /// servers, and with `is_rolling` those of rolls.
+    #[must_use]
+    pub fn compared(&self, config: &Config, is_rolling: bool) -> Self {
+        let mut compared = Self::default();
+        if self.modes.is_empty() {
+            return compared;
+        }
+        for (_, _, server) in servers(config) {
+            let mut mode_so_far = None;
+            for entry in [Drained::Host(server.endpoint.addr), Drained::Server(*server.endpoint)] {
+                let Some(&mode) = self.modes.get(&entry) else { continue };
+                if Some(mode) > mode_so_far && !(is_rolling && self.of_rolls.contains(&entry)) {
+                    compared.modes.insert(entry, mode);
+                    mode_so_far = Some(mode);
+                }
+            }
+        }
+        compared
+    }
+
     /// Iterates over the drained servers and hosts.
     pub fn entries(&self) -> impl Iterator<Item = Drained> {
         self.modes.keys().copied()
@@ -141,6 +162,9 @@ impl fmt::Display for DrainList {
 
 #[cfg(test)]
 mod tests {
+    use lvs_core::rule::NoNames;
+    use lvs_core::table_file::TableFile;
+
     use super::*;
 
     #[test]
@@ -199,6 +223,18 @@ mod tests {
         let (list, _) = DrainList::parse("10.0.0.1\n10.0.0.1:80\n10.0.0.1:81\n10.0.0.2\n");
         let unknown: Vec<_> = list.unknown(&config).map(|d| d.to_string()).collect();
         assert_eq!(unknown, ["10.0.0.2", "10.0.0.1:81"]);
+    }
+
+    #[test]
+    fn compared_drains_omit_those_without_effect_and_those_of_a_running_roll() {
+        let servers = (1..=3).map(|last| format!("-a -t 10.0.0.9:80 -r 10.0.0.{last}\n"));
+        let rules = format!("-A -t 10.0.0.9:80\n{}", servers.collect::<String>());
+        let config = TableFile::parse("rules", &rules, &NoNames).into_config("rules").config;
+        let mut list = DrainList::parse("10.0.0.1\n10.0.0.1:80\n10.0.0.2\n10.0.0.2:80 now\n10.0.0.4\n").0;
+        list.add_for_roll("10.0.0.3:80".parse().unwrap());
+        let lasting = "10.0.0.1\n10.0.0.2\n10.0.0.2:80 now\n";
+        assert_eq!(list.compared(&config, true).to_string(), lasting);
+        assert_eq!(list.compared(&config, false).to_string(), format!("{lasting}10.0.0.3:80\n"));
     }
 
     #[test]

@@ -9,3 +9,4 @@ mod sysctls;
 mod update_command;
 
 pub(crate) use steps::{RollArgs, run};
+pub(crate) use sysctls::is_running;

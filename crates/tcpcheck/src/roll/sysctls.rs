@@ -11,6 +11,13 @@ use lvs_core::sys::sysctl::{self, Key};
 
 use crate::config::run_file;
 
+const LOCK_FILE_ENDING: &str = ".roll.lock";
+
+/// Returns true if a roll is running on this host.
+pub(crate) fn is_running() -> bool {
+    run_file(1, LOCK_FILE_ENDING).is_ok_and(|lock_file| matches!(Lock::try_share(&lock_file), Ok(None)))
+}
+
 /// The sysctls that this roll or a killed one has turned on. They apply to the whole host, so only one roll may run.
 pub(super) struct Sysctls {
     enabled: BTreeSet<Key>,
@@ -21,7 +28,7 @@ pub(super) struct Sysctls {
 impl Sysctls {
     /// Excludes other rolls, and loads what a killed one has left behind.
     pub(super) fn lock() -> Result<Self> {
-        let (lock_file, state_file) = (run_file(1, ".roll.lock")?, run_file(1, ".roll")?);
+        let (lock_file, state_file) = (run_file(1, LOCK_FILE_ENDING)?, run_file(1, ".roll")?);
         let lock = Lock::try_take(&lock_file).with_context(|| lock_file.display().to_string())?;
         let lock = lock.context("another roll is running on this host; wait until it has finished")?;
         let unusable = || format!("{} is unusable; remove it", state_file.display());

@@ -19,6 +19,7 @@ use lvs_core::ipvs::plan::{Op, Timeouts};
 use lvs_core::ipvs::table::ServiceKey;
 use lvs_core::table_file::TableFile;
 use lvs_core::time::Time;
+use lvs_protocol::checksums::{Checksum, Checksums};
 use lvs_protocol::running_table::{Access, RunningTable};
 
 use self::edits::EditSchedule;
@@ -57,6 +58,19 @@ impl Rules {
     /// Publishes for ipvsctl which servers must get no clients.
     pub(crate) fn publish_withheld(&mut self, monitor: &Monitor, now: Time) {
         self.withheld.update(monitor, &self.replica, now);
+    }
+
+    /// Returns the checksum of the running table, which is computed only after a change.
+    pub(crate) fn checksum(&self) -> Checksum {
+        self.replica.checksum()
+    }
+
+    /// Publishes this director's checksums for vrrpd.
+    pub(crate) fn publish_checksums(&self, checksums: Checksums, now: Time) {
+        // The writers of the other files in /run/lvs report a full disk.
+        if let Err(e) = self.replica.write_checksums(checksums, now) {
+            log::debug!("cannot publish the checksums: {e}");
+        }
     }
 
     /// Explains why the kernel does not show an edit. For all other edits, the note is empty.

@@ -1,7 +1,10 @@
 //! Keeps the daemon's copy of the running table in step with the stored one.
 
+use std::cell::OnceCell;
 use std::io;
 
+use lvs_core::time::Time;
+use lvs_protocol::checksums::{Checksum, Checksums};
 use lvs_protocol::running_table::{Access, DaemonClaim, RunningTable, Store, Withheld, WriteError};
 
 /// The daemon's copy of the running table. If the stored table is deleted, damaged or unwritable, the copy stays in effect.
@@ -9,6 +12,8 @@ pub(super) struct Replica {
     store: Store,
     claim: DaemonClaim,
     running: RunningTable,
+    /// The checksum of `running`, if it has been computed since the last change.
+    checksum: OnceCell<Checksum>,
     /// True if the stored table lacks changes of the copy, or is missing.
     needs_write: bool,
     has_write_failed: bool,
@@ -22,16 +27,21 @@ pub(super) struct Superseded;
 impl Replica {
     /// Starts with `running`, which describes this daemon, without reading the stored table.
     pub(super) fn new(store: Store, claim: DaemonClaim, running: RunningTable) -> Self {
-        Self { store, claim, running, needs_write: false, has_write_failed: false }
+        Self { store, claim, running, checksum: OnceCell::new(), needs_write: false, has_write_failed: false }
     }
 
     pub(super) fn running(&self) -> &RunningTable {
         &self.running
     }
 
+    pub(super) fn checksum(&self) -> Checksum {
+        *self.checksum.get_or_init(|| Checksum::of(self.running.rules()))
+    }
+
     /// Returns the copy for a change, which [`Self::write_changes`] stores.
     pub(super) fn change(&mut self) -> &mut RunningTable {
         self.needs_write = true;
+        self.checksum.take();
         &mut self.running
     }
 
@@ -53,6 +63,7 @@ impl Replica {
         // An ipvsctl of an earlier release may have restored the description of the previous daemon.
         if let Some(stored) = self.store.read()? {
             self.running.take_rules_of(stored);
+            self.checksum.take();
         }
         Ok(())
     }
@@ -102,6 +113,10 @@ impl Replica {
     /// Returns true if the file of the withheld servers exists.
     pub(super) fn has_withheld(&self) -> bool {
         self.store.has_withheld()
+    }
+
+    pub(super) fn write_checksums(&self, checksums: Checksums, now: Time) -> io::Result<()> {
+        self.store.write_checksums(checksums, now, &self.claim)
     }
 
     pub(super) fn write_withheld(&self, withheld: &Withheld) -> io::Result<()> {
