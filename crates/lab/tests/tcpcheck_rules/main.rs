@@ -2,6 +2,7 @@
 
 mod bad_input;
 mod checks;
+mod directors;
 mod edits;
 mod other_programs;
 mod random_runbooks;

@@ -108,7 +108,7 @@ pub(crate) fn last_byte(address: IpAddr) -> u8 {
 }
 
 /// Listens with a backlog that holds all health checks of a test, so that nothing has to accept them.
-fn listen(address: &str) -> Socket {
+pub(crate) fn listen(address: &str) -> Socket {
     let address: SocketAddr = address.parse().expect("an address");
     let socket = Socket::new(Domain::for_address(address), Type::STREAM, None).expect("a socket");
     socket.set_reuse_address(true).expect("SO_REUSEADDR");

@@ -7,7 +7,7 @@ use lvs_core::runtime::loaded_config::LoadedConfig;
 use lvs_core::runtime::notify::NotifyStatus;
 use serde::{Deserialize, Serialize};
 
-use super::{ConnectionSync, HandoverStatus, Tracker, TrackerKind};
+use super::{ConnectionSync, HandoverStatus, OtherDirector, Tracker, TrackerKind};
 
 string_enum! {
     /// The state of a VRRP instance or a sync group.
@@ -56,6 +56,9 @@ pub struct Report {
     /// The state of the connection handover; absent without load-balanced services.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub handover: Option<HandoverStatus>,
+    /// The other directors, compared with this one; absent without `tcpcheck watch --rules`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub directors: Option<Vec<OtherDirector>>,
     /// The notify scripts that have failed.
     #[serde(flatten)]
     pub notify: NotifyStatus,

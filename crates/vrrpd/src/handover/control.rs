@@ -25,10 +25,13 @@ use crate::handover::tcp_packet::RECEIVE_BATCH;
 use crate::host::snapshot::HostSnapshot;
 
 const MAGIC: &[u8; 8] = b"handover";
-const ITEM_BYTES: usize = 18;
+pub(in crate::handover) const ITEM_BYTES: usize = 18;
 /// With these limits, a message fits into an Ethernet frame.
 const MAX_VIPS: usize = 12;
 pub(in crate::handover) const MAX_ENDPOINTS: usize = 64;
+
+/// The kind of the message with a director's checksums, which the state machines never see. No [`Kind`] may have this value.
+pub(in crate::handover) const CHECKSUMS_KIND: u8 = 32;
 
 /// What a message says about its VIPs. The number is the value on the wire.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -103,22 +106,8 @@ impl Message {
             _ => {}
         }
         let vips: Vec<Endpoint> = self.vips.iter().map(|vip| Endpoint { addr: *vip, port: 0 }).collect();
-        let mut datagrams = Vec::new();
-        for vips in vips.chunks(MAX_VIPS) {
-            let counts = [self.kind as u8, vips.len() as u8];
-            let mut bytes = [&[0, 0, 0, 0, 0, 1, 0, 0][..], MAGIC, &counts].concat();
-            for item in vips.iter().chain(self.endpoints.iter().take(MAX_ENDPOINTS)) {
-                bytes.extend(match item.addr {
-                    IpAddr::V4(address) => address.to_ipv6_mapped().octets(),
-                    IpAddr::V6(address) => address.octets(),
-                });
-                bytes.extend(item.port.to_be_bytes());
-            }
-            let size = bytes.len() as u16;
-            bytes[2..4].copy_from_slice(&size.to_be_bytes());
-            datagrams.push(bytes);
-        }
-        datagrams
+        let endpoints: Vec<u8> = self.endpoints.iter().take(MAX_ENDPOINTS).flat_map(encode_item).collect();
+        vips.chunks(MAX_VIPS).map(|vips| encode_frame(self.kind as u8, vips, &endpoints)).collect()
     }
 
     /// Returns `None` for connection data and for unknown messages.
@@ -127,19 +116,46 @@ impl Message {
             let kind = if notice == Notice::GivenUp { Kind::GivenUp } else { Kind::Telling };
             return Some(Self { kind, vips: vips.into_iter().collect(), endpoints: Vec::new() });
         }
-        let ([kind, count], items) = datagram.get(8..)?.strip_prefix(MAGIC)?.split_first_chunk()?;
-        let kind = Kind::NUMBERED.into_iter().find(|known| *known as u8 == *kind)?;
-        let mut items = items.chunks_exact(ITEM_BYTES).filter_map(|item| {
-            let addr = IpAddr::from(*item.first_chunk::<16>()?).to_canonical();
-            Some(Endpoint { addr, port: u16::from_be_bytes(*item.last_chunk()?) })
-        });
-        let vips = items.by_ref().take((*count).into()).map(|vip| vip.addr).collect();
-        Some(Self { kind, vips, endpoints: items.take(MAX_ENDPOINTS).collect() })
+        let (kind, vips, rest) = decode_frame(datagram)?;
+        let kind = Kind::NUMBERED.into_iter().find(|known| *known as u8 == kind)?;
+        let endpoints = rest.chunks_exact(ITEM_BYTES).filter_map(decode_item).take(MAX_ENDPOINTS).collect();
+        Some(Self { kind, vips: vips.iter().map(|vip| vip.addr).collect(), endpoints })
     }
 }
 
+/// Returns the datagram of a control message. `rest` follows the VIPs.
+pub(in crate::handover) fn encode_frame(kind: u8, vips: &[Endpoint], rest: &[u8]) -> Vec<u8> {
+    let mut bytes = [&[0, 0, 0, 0, 0, 1, 0, 0][..], MAGIC, &[kind, vips.len() as u8]].concat();
+    bytes.extend(vips.iter().flat_map(encode_item));
+    bytes.extend(rest);
+    let size = bytes.len() as u16;
+    bytes[2..4].copy_from_slice(&size.to_be_bytes());
+    bytes
+}
+
+/// Returns the arguments of [`encode_frame`], or `None` if the datagram is no control message.
+pub(in crate::handover) fn decode_frame(datagram: &[u8]) -> Option<(u8, Vec<Endpoint>, &[u8])> {
+    let ([kind, count], items) = datagram.get(8..)?.strip_prefix(MAGIC)?.split_first_chunk()?;
+    let (vips, rest) = items.split_at_checked(usize::from(*count) * ITEM_BYTES)?;
+    Some((*kind, vips.chunks_exact(ITEM_BYTES).filter_map(decode_item).collect(), rest))
+}
+
+pub(in crate::handover) fn encode_item(item: &Endpoint) -> Vec<u8> {
+    let address = match item.addr {
+        IpAddr::V4(address) => address.to_ipv6_mapped(),
+        IpAddr::V6(address) => address,
+    };
+    [&address.octets()[..], &item.port.to_be_bytes()].concat()
+}
+
+pub(in crate::handover) fn decode_item(item: &[u8]) -> Option<Endpoint> {
+    let (address, port) = item.split_first_chunk::<16>()?;
+    let addr = IpAddr::from(*address).to_canonical();
+    Some(Endpoint { addr, port: u16::from_be_bytes(*port.first_chunk()?) })
+}
+
 /// Larger than any control message. Connection data may be truncated.
-const MAX_MESSAGE_BYTES: usize = 2048;
+pub(in crate::handover) const MAX_MESSAGE_BYTES: usize = 2048;
 
 /// A control message with its origin.
 pub(in crate::handover) struct Envelope {
@@ -187,15 +203,24 @@ impl Channels {
 
     /// Returns a batch of received messages.
     pub(in crate::handover) fn receive(&self) -> Vec<Envelope> {
-        let (mut messages, mut buffer) = (Vec::new(), [0; MAX_MESSAGE_BYTES]);
+        let mut messages = Vec::new();
+        self.receive_datagrams(|channel, from, datagram| {
+            if let Some(message) = Message::decode(datagram) {
+                messages.push(Envelope { channel: channel.clone(), from, message });
+            }
+        });
+        messages
+    }
+
+    /// Passes a batch of received datagrams to `handle`, each with its channel and source.
+    pub(in crate::handover) fn receive_datagrams(&self, mut handle: impl FnMut(&SyncTarget, IpAddr, &[u8])) {
+        let mut buffer = [0; MAX_MESSAGE_BYTES];
         for (target, channel) in &self.0 {
             for _ in 0..RECEIVE_BATCH {
                 let Some((datagram, from)) = channel.listener.receive_from(&mut buffer) else { break };
-                let Some(message) = Message::decode(datagram) else { continue };
-                messages.push(Envelope { channel: target.clone(), from: from.ip(), message });
+                handle(target, from.ip(), datagram);
             }
         }
-        messages
     }
 }
 

@@ -10,8 +10,9 @@ use lvs_core::ipvs::plan::Daemon;
 use lvs_core::sys::netlink::NetlinkError;
 use lvs_core::sys::rtnl::Rtnl;
 use lvs_core::time::{Time, earliest};
-use lvs_protocol::vrrpd::{ConnectionSync, HandoverStatus};
+use lvs_protocol::vrrpd::{ConnectionSync, HandoverStatus, OtherDirector};
 
+use super::comparison::Comparison;
 use super::control::Kind;
 use super::driver::Driver;
 use super::machine::{Departure, Facts, HandoverEvent, Input, Machine};
@@ -27,7 +28,7 @@ use crate::host::snapshot::HostSnapshot;
 use crate::instance::Instance;
 use crate::protocol::event::{self as router, State};
 
-/// How often a master offers its connections.
+/// How often a master offers its connections, and every director sends its checksums.
 const REVIEW_INTERVAL: Duration = Duration::from_secs(2);
 /// Many instances often change state together, and share the review that follows.
 const REVIEW_DELAY: Duration = Duration::from_millis(10);
@@ -41,6 +42,7 @@ pub struct Handover {
     quiescer: Quiescer,
     daemons: SyncDaemons,
     resync: Resync,
+    comparison: Comparison,
     is_disabled: bool,
 }
 
@@ -58,6 +60,7 @@ impl Handover {
             quiescer: Quiescer::default(),
             daemons: SyncDaemons::default(),
             resync: Resync::default(),
+            comparison: Comparison::default(),
             is_disabled,
         })
     }
@@ -94,6 +97,11 @@ impl Handover {
     /// Returns the state of the least prepared instance, or `None` if no instance has load-balanced services.
     pub fn status(&self, instances: &[Instance], host: &HostSnapshot, now: Time) -> Option<HandoverStatus> {
         self.machine.status(self.is_disabled, &self.facts(instances, host, now))
+    }
+
+    /// Returns how the other directors compare with this one, or `None` without `tcpcheck watch --rules`.
+    pub fn other_directors(&self, instances: &[Instance], now: Time) -> Option<Vec<OtherDirector>> {
+        self.comparison.status(instances, now)
     }
 
     /// Returns the kernel's sync daemons that should run now, or `None` while that is undecided.
@@ -185,6 +193,7 @@ impl Handover {
             }
             self.step(Input::Message(&envelope), instances, network, now);
         }
+        self.comparison.receive(instances, now);
     }
 
     /// Returns the inputs for the routers that [`Handover::receive`] or [`Handover::tick`] has just produced.
@@ -225,6 +234,15 @@ impl Handover {
         if has_read || self.next_review <= now {
             self.next_review = now + REVIEW_INTERVAL;
             self.step(Input::Review, instances, network, now);
+            if !self.is_disabled {
+                self.comparison.review(
+                    instances,
+                    self.daemons.config(),
+                    &network.host,
+                    &self.driver.poll,
+                    now,
+                );
+            }
         }
         self.step(Input::Tick, instances, network, now);
         self.driver.tick(now);

@@ -11,8 +11,11 @@
 //!
 //! A crash leaves no time for a handover. With `lvs_sync_daemon`, `resync` keeps the backup's table complete in advance.
 //!
+//! `comparison` uses the format of the control messages to report differences between the directors.
+//!
 //! Nothing happens if IPVS is not loaded or has no service of ours on the VIPs (`services`). The daemon uses all of this through [`Handover`].
 
+mod comparison;
 mod conn_reuse_mode;
 mod control;
 mod coordinator;

@@ -54,7 +54,8 @@ fn colorize(line: &str) -> String {
     let Some((subject, rest)) = line.split_once(": ") else { return line.to_owned() };
     let state = rest.split(" for ").next().and_then(|state| state.split(" (").next()).unwrap_or(rest);
     let color = match state {
-        "MASTER" | "in sync" | "ready" => GREEN,
+        "MASTER" | "in sync" | "ready" | "equal" => GREEN,
+        "different" => YELLOW,
         "BACKUP" => CYAN,
         "FAULT" | "down" => RED,
         "INIT" | "LEAVING" | "RELEASED" | "STOP" | "MIXED" | "syncing" | "unconfirmed" | "blocked" => YELLOW,

@@ -5,7 +5,8 @@ use std::fmt::{self, Write};
 
 use lvs_core::text::pluralize;
 use lvs_protocol::vrrpd::{
-    ConnectionSync, HandoverStatus, Report, Router, Signing, State, TrackerEffect, TransferSummary,
+    ConnectionSync, HandoverStatus, OtherDirector, Report, Router, Signing, State, TrackerEffect,
+    TransferSummary,
 };
 
 const MAX_TRANSITIONS_SHOWN: usize = 5;
@@ -36,6 +37,9 @@ fn write_report(f: &mut String, report: &Report) -> fmt::Result {
     }
     if let Some(handover) = &report.handover {
         write_handover(f, handover)?;
+    }
+    if let Some(directors) = &report.directors {
+        write_directors(f, directors)?;
     }
     if !report.notify.notify_failures.is_empty() {
         write!(f, "\n{}", report.notify)?;
@@ -132,6 +136,24 @@ fn write_handover(f: &mut String, handover: &HandoverStatus) -> fmt::Result {
     handover.peers.iter().try_for_each(|peer| writeln!(f, "  peer       {peer}"))?;
     handover.copy.iter().try_for_each(|copy| writeln!(f, "  copying    {copy}"))?;
     handover.last.iter().try_for_each(|last| writeln!(f, "  last       {} ago: {last}", age(last.age)))
+}
+
+fn write_directors(f: &mut String, directors: &[OtherDirector]) -> fmt::Result {
+    if directors.is_empty() {
+        writeln!(f, "\nother director: unknown")?;
+        writeln!(f, "  no checksums arrive from another director, or --no-connection-handover is set")?;
+    }
+    for director in directors {
+        write!(f, "\nother director {}: {}", director.address, director.state)?;
+        match (director.different_for, &director.reason) {
+            (Some(seconds), _) => {
+                writeln!(f, " for {}\n  it differs in {}", age(seconds), director.describe_differences())?;
+            }
+            (None, Some(reason)) => writeln!(f, "\n  {reason}")?,
+            (None, None) => writeln!(f, "\n  it has the same table, drains and check options")?,
+        }
+    }
+    Ok(())
 }
 
 /// Formats a duration with its two largest units: `3d 4h`, `12m 5s`, `0.41s`.

@@ -1,0 +1,195 @@
+//! Directors with `--rules` report how they differ from each other.
+
+use lab::{Daemon, Host, Lab, SECONDS, Signal, pause, wait};
+use serde_json::{Value, json};
+
+use crate::site::{FILE, WEB, listen, web};
+
+const CHECKS: &str = "--interval 5 --retries 0";
+const ROUTER: &str = "--interface ens192 --vrid 51 --vip 10.0.0.100 --nopreempt";
+
+/// The switch, and the real servers 10.0.0.1 to 10.0.0.3.
+struct Network {
+    lab: Lab,
+    _farm: (Host, socket2::Socket),
+}
+
+struct Director {
+    host: Host,
+    tcpcheck: Daemon,
+    vrrpd: Daemon,
+}
+
+impl Network {
+    fn new() -> Self {
+        let lab = Lab::new();
+        let farm = lab.host("farm", &["10.0.0.1/24", "10.0.0.2/24", "10.0.0.3/24"]);
+        farm.ok("rs-prep up 10.0.0.100");
+        let listener = farm.on_net(|| listen("0.0.0.0:80"));
+        Self { lab, _farm: (farm, listener) }
+    }
+
+    /// Boots the host 10.0.0.`last`, whose rules file has two real servers.
+    fn host(&self, last: u8) -> Host {
+        let addresses = [format!("10.0.0.{last}/24"), format!("fd00::{last}/64")];
+        let host = self.lab.host(&format!("d{last}"), &addresses.each_ref().map(String::as_str));
+        host.write(FILE, &web(&[(1, 1), (2, 1)]));
+        host
+    }
+
+    /// Returns the master 10.0.0.101 and the backup 10.0.0.102, which know that they are equal.
+    fn twins(&self) -> [Director; 2] {
+        let master = Director::start(self.host(101), ROUTER);
+        wait(20 * SECONDS, "a master", || master.host.has_address("ens192", "10.0.0.100/32"));
+        let twins = [master, Director::start(self.host(102), ROUTER)];
+        expect_on_both(&twins, "equal");
+        twins
+    }
+}
+
+fn watch(host: &Host, options: &str) -> Daemon {
+    let daemon = host.spawn(&format!("tcpcheck watch --rules {FILE} {options}"));
+    daemon.wait_for_line("watching", 10 * SECONDS);
+    daemon
+}
+
+fn json(host: &Host, command: &str) -> Value {
+    serde_json::from_str(&host.run(&format!("{command} --json")).stdout).unwrap_or_default()
+}
+
+impl Director {
+    fn start(host: Host, router: &str) -> Self {
+        let tcpcheck = watch(&host, CHECKS);
+        Self { vrrpd: host.spawn(&format!("vrrpd {router}")), tcpcheck, host }
+    }
+
+    fn restart_tcpcheck(&mut self, options: &str) {
+        self.tcpcheck.stop(5 * SECONDS);
+        self.tcpcheck = watch(&self.host, options);
+    }
+
+    /// Returns a line for each other director, such as `10.0.0.102 different table drains`.
+    fn others(&self) -> Vec<String> {
+        let (status, mut lines) = (json(&self.host, "vrrpd status"), Vec::new());
+        for other in status["directors"].as_array().into_iter().flatten() {
+            let differences = other["differences"].as_array().expect("a list");
+            let words = [&other["address"], &other["state"]].into_iter().chain(differences);
+            lines.push(words.filter_map(Value::as_str).collect::<Vec<_>>().join(" "));
+        }
+        lines
+    }
+
+    #[track_caller]
+    fn expect(&self, others: &[&str]) {
+        wait(20 * SECONDS, &format!("{others:?} on {}", self.host.name()), || self.others() == others);
+    }
+}
+
+#[track_caller]
+fn expect_on_both([master, backup]: &[Director; 2], result: &str) {
+    master.expect(&[&format!("10.0.0.102 {result}")]);
+    backup.expect(&[&format!("10.0.0.101 {result}")]);
+}
+
+#[test]
+fn each_kind_of_difference_is_reported_on_both_until_it_ends() {
+    let network = Network::new();
+    let mut twins = network.twins();
+    for (command, result) in [
+        (format!("ipvsctl -a {WEB} -r 10.0.0.3 -g"), "different table"),
+        ("tcpcheck drain 10.0.0.1".to_owned(), "different drains"),
+        ("tcpcheck drain --now 10.0.0.1".to_owned(), "different drains"),
+        (format!("ipvsctl -D {WEB}"), "different table drains"),
+    ] {
+        twins[0].host.ok(&command);
+        expect_on_both(&twins, result);
+        twins[1].host.ok(&command);
+        expect_on_both(&twins, "equal");
+    }
+
+    // The tables are now empty, and the backup is in maintenance.
+    twins[1].host.ok("vrrpd release");
+    twins[1].restart_tcpcheck("--interval 4 --retries 0");
+    twins[0].expect(&["10.0.0.102 different check_options"]);
+    assert!(twins[0].host.ok("vrrpd status").contains("it differs in the check options"));
+    twins[1].restart_tcpcheck("--retries=0 --interval 5000ms --rise 1 --resync 20");
+    expect_on_both(&twins, "equal");
+}
+
+#[test]
+fn health_other_services_and_a_running_roll_are_no_difference() {
+    let network = Network::new();
+    let twins = network.twins();
+    let [master, backup] = &twins;
+    backup.host.ok("ipvsadm -A -t 10.96.0.1:443 -s rr");
+    backup.host.ok("ip route add unreachable 10.0.0.2");
+    wait(20 * SECONDS, "a failed server", || backup.host.run("tcpcheck status").status == 1);
+    master.host.script("/run/update", "#!/bin/sh\necho updating\nsleep 15\nexit 1\n");
+    let roll = master.host.spawn("tcpcheck roll 10.0.0.1 -- /run/update");
+    roll.wait_for_line("updating", 20 * SECONDS);
+    pause(5 * SECONDS);
+    assert_eq!([master.others(), backup.others()], [["10.0.0.102 equal"], ["10.0.0.101 equal"]]);
+
+    assert_eq!(roll.wait_for_exit(30 * SECONDS), 1);
+    expect_on_both(&twins, "different drains");
+    assert_eq!(json(&master.host, "tcpcheck status")["drains"], json!(["10.0.0.1"]));
+}
+
+#[test]
+fn director_without_current_checksums_is_unknown() {
+    let network = Network::new();
+    let mut twins = network.twins();
+    twins[0].host.ok("tcpcheck drain 10.0.0.1");
+    twins[1].tcpcheck.signal(Signal::SIGSTOP);
+    expect_on_both(&twins, "unknown");
+    twins[1].tcpcheck.signal(Signal::SIGCONT);
+    expect_on_both(&twins, "different drains");
+
+    twins[1].vrrpd.stop(5 * SECONDS);
+    twins[1].vrrpd = twins[1].host.spawn(&format!("vrrpd {ROUTER} --no-connection-handover"));
+    expect_on_both(&twins, "unknown");
+}
+
+#[test]
+fn only_directors_of_the_same_cluster_with_rules_are_compared() {
+    let network = Network::new();
+    let twins = network.twins();
+    let third = Director::start(network.host(103), ROUTER);
+    let stranger = Director::start(network.host(104), "--interface ens192 --vrid 52 --vip 10.0.0.200");
+    let without_rules = network.host(105);
+    let _vrrpd = without_rules.spawn(&format!("vrrpd {ROUTER}"));
+    third.host.ok("tcpcheck drain 10.0.0.1");
+    pause(5 * SECONDS);
+
+    twins[0].expect(&["10.0.0.102 equal", "10.0.0.103 different drains"]);
+    third.expect(&["10.0.0.101 different drains", "10.0.0.102 different drains"]);
+    assert_eq!(json(&stranger.host, "vrrpd status")["directors"], json!([]));
+    let status = json(&without_rules, "vrrpd status");
+    assert!(status["instances"].is_array() && status["directors"].is_null(), "{status}");
+    assert_eq!(without_rules.ok("ss -Huan"), "");
+}
+
+#[test]
+fn ipv6_unicast_peers_are_compared_without_multicast() {
+    let network = Network::new();
+    let [first, second] = [101, 102].map(|last| {
+        let host = network.host(last);
+        let port = network.lab.port(host.name(), "ens192");
+        network.lab.switch().ok(&format!("bridge link set dev {port} mcast_flood off"));
+        let (peer, own) = (203 - last, host.ok("cat /sys/class/net/ens192/address"));
+        host.write(
+            "/run/vrrp.conf",
+            &format!(
+                "vrrp_instance V {{\ninterface ens192\nvirtual_router_id 51\nunicast_src_ip fd00::{last}\n\
+                 unicast_peer {{\nfd00::{peer}\n}}\nvirtual_ipaddress {{\nfd00::100\n}}\n}}\n"
+            ),
+        );
+        (Director::start(host, "--config /run/vrrp.conf"), own)
+    });
+    // Neighbor discovery would need multicast.
+    first.0.host.ok(&format!("ip neighbor replace fd00::102 dev ens192 lladdr {}", second.1.trim()));
+    second.0.host.ok(&format!("ip neighbor replace fd00::101 dev ens192 lladdr {}", first.1.trim()));
+    first.0.expect(&["fd00::102 equal"]);
+    first.0.host.ok("tcpcheck drain 10.0.0.1");
+    second.0.expect(&["fd00::101 different drains"]);
+}

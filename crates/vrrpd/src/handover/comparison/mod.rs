@@ -1,0 +1,11 @@
+//! Exchanges tcpcheck's checksums with the other directors, so that each can report a difference.
+//!
+//! The result is only reported. This module has sockets of its own, and passes nothing to a router or to the handover's
+//! state machines.
+
+mod directors;
+mod exchange;
+mod message;
+mod unicast;
+
+pub(super) use exchange::Comparison;
