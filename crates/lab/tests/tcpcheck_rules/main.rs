@@ -5,6 +5,7 @@ mod checks;
 mod directors;
 mod edits;
 mod other_programs;
+mod quiescent;
 mod random_runbooks;
 mod rules_file;
 mod site;

@@ -14,6 +14,7 @@ const NGINX: &str = "daemon off; master_process off; user root; pid /run/nginx.p
     location /healthz { if (-f /run/unhealthy) { return 503; } return 200; } location / { return 200; } } }";
 
 pub(crate) struct WebSite {
+    pub client: Host,
     pub director: Host,
     servers: [(Host, Daemon); 2],
 }
@@ -33,7 +34,7 @@ impl WebSite {
             });
             (host, nginx)
         });
-        Self { director, servers }
+        Self { client: lab.host("client", &["10.0.0.50/24"]), director, servers }
     }
 
     /// Starts a daemon, and waits until each of its checks has run.

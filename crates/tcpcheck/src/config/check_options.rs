@@ -48,6 +48,11 @@ pub(crate) struct CheckOptions {
     /// Which address of a real server to check
     #[arg(long, value_enum, default_value_t = Via::Rip)]
     pub via: Via,
+    /// With rule lines or JSON: give a failed server weight 0 instead of removing it, so that it keeps its connections
+    /// (TCP services without persistence)
+    #[arg(long)]
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub quiescent: bool,
 }
 
 fn positive_duration(text: &str) -> anyhow::Result<Duration> {
@@ -125,7 +130,11 @@ impl CheckOptions {
     /// Sets the checks of a table file. Fails if a target is invalid, or if an option does not apply to a keepalived.conf.
     pub(crate) fn apply(&self, parsed: &mut Parsed) -> anyhow::Result<()> {
         let Parsed { config, findings, is_table, .. } = parsed;
-        if *self == (Self { via: self.via, ..Self::default() }) {
+        ensure!(
+            *is_table || !self.quiescent,
+            "--quiescent needs a file with rule lines or JSON; in a keepalived.conf, write inhibit_on_failure"
+        );
+        if *self == (Self { via: self.via, quiescent: self.quiescent, ..Self::default() }) {
             return Ok(());
         }
         ensure!(
@@ -161,7 +170,7 @@ impl CheckOptions {
 
     /// Returns these options as [`Options::compared`](super::options::Options::compared) does, which also covers `--via`.
     pub(crate) fn compared(&self) -> Vec<String> {
-        let Self { targets, host, statuses, interval, timeout, retries, via: _ } = self;
+        let Self { targets, host, statuses, interval, timeout, retries, via: _, quiescent: _ } = self;
         let mut words = vec![
             duration_option("--interval", interval.unwrap_or(DEFAULT_INTERVAL)),
             duration_option("--timeout", timeout.unwrap_or(DEFAULT_TIMEOUT)),

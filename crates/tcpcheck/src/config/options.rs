@@ -23,6 +23,8 @@ pub(crate) struct Options {
     pub brake_percent: Option<u8>,
     /// True if the last server of a service stays in the table when it fails.
     pub keeps_last_server: bool,
+    /// True if a failed server gets weight 0 instead of leaving the table.
+    pub quiescent: bool,
     /// True if passed attempts close their connections with RST.
     pub reset: bool,
     /// Which address of a real server is checked.
@@ -45,6 +47,7 @@ impl Options {
             hold_down,
             slow_start,
             brake_percent,
+            quiescent,
             via,
             jitter_percent: _,
             keeps_last_server: _,
@@ -60,6 +63,7 @@ impl Options {
         }
         words.extend(slow_start.map(|time| duration_option("--slow-start", time)));
         words.extend(brake_percent.map(|percent| format!("--brake={percent}")));
+        words.extend(quiescent.then(|| "--quiescent".to_owned()));
         words
     }
 }
@@ -99,6 +103,7 @@ impl Default for Options {
             slow_start: None,
             brake_percent: None,
             keeps_last_server: false,
+            quiescent: false,
             reset: false,
             via: Via::Rip,
             may_ignore_probes: false,

@@ -178,6 +178,7 @@ impl WatchArgs {
             slow_start: self.slow_start,
             brake_percent: self.brake,
             keeps_last_server: self.rules.is_some(),
+            quiescent: self.checks.quiescent,
             reset: self.close == Close::Rst,
             via: self.checks.via,
             may_ignore_probes: self.rules.is_some(),

@@ -265,7 +265,14 @@ impl Daemon {
         let (choices, others): (Vec<_>, Vec<_>) =
             settings.into_iter().flatten().partition(|setting| setting.name == "expire_nodest_conn");
         if let Some(Setting { name, value: 0, meaning, .. }) = choices.first() {
-            log::info!("net.ipv4.vs.{name} is 0: {meaning}");
+            if self.monitor.is_quiescent() {
+                log::warn!(
+                    "net.ipv4.vs.{name} is 0, but --quiescent needs 1: a client that reuses the port of a closed connection \
+                     still reaches a failed server; set it with sysctl, and in /etc/sysctl.d"
+                );
+            } else {
+                log::info!("net.ipv4.vs.{name} is 0: {meaning}");
+            }
         }
         if let Some(line) = others.iter().find_map(Setting::warning) {
             log::warn!("{line}");

@@ -59,7 +59,9 @@ impl Monitor {
                         None if unproven && server.forward.reaches(key.family(), endpoint.addr) => {
                             entry.servers.insert(endpoint, zero_weight(server));
                         }
-                        Some(found) if found.weight == 0 && !unproven => {
+                        // With `--quiescent`, a server that fails its first check stays, and needs the same slots as on a
+                        // director that starts later.
+                        Some(found) if found.weight == 0 && (!unproven || self.options.quiescent) => {
                             idle_weights.insert((*key, endpoint), *server.weight);
                         }
                         _ => {}

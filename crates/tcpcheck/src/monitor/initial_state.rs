@@ -56,6 +56,8 @@ pub(crate) struct SavedState {
     pub drained_before: DrainList,
     /// True if any weight of 0 may be temporary, set by `--by-vip` or a vrrpd handover and not by a check.
     pub zero_weights_are_temporary: bool,
+    /// True if the previous daemon ran with `--quiescent`.
+    pub was_quiescent: bool,
 }
 
 impl SavedState {
@@ -85,6 +87,9 @@ impl Monitor {
         now: Time,
     ) -> (Self, Vec<EngineCommand>) {
         let keys = desired::keys(&config);
+        let may_have_quiesced = options.quiescent || saved_state.was_quiescent;
+        let quiesced =
+            if may_have_quiesced { saved_state.quiesced(&config, &keys, found) } else { BTreeSet::new() };
         let reserved = desired::reserved(&config);
         let (reserved, gone) = saved_state.owned.into_iter().partition(|key| reserved.holds(key));
         let each = config.virtual_servers.iter().zip(&keys);
@@ -98,7 +103,9 @@ impl Monitor {
             .map(|(id, ..)| id)
             .chain(changed.iter().copied())
             .collect();
-        let serves = |id: ServerId| serving[id.vs as usize].as_ref().is_some_and(|s| s[id.rs as usize]);
+        let serves = |id: ServerId| {
+            serving[id.vs as usize].as_ref().is_some_and(|s| s[id.rs as usize]) && !quiesced.contains(&id)
+        };
         let mut kept = BTreeSet::new();
         for (id, _, server) in
             servers(&config).filter(|(id, ..)| monitor.options.keeps_last_server && serves(*id))
@@ -262,7 +269,7 @@ pub(super) fn drop_checks(config: &mut Config) {
 }
 
 /// Returns the configured real servers that have manual edits.
-fn manually_edited(
+pub(super) fn manually_edited(
     config: &Config,
     keys: &[Vec<ServiceKey>],
     changes: &[(Op, Option<u32>)],

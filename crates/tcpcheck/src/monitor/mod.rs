@@ -14,6 +14,7 @@ pub(crate) mod initial_state;
 mod last_server;
 pub(crate) mod manual_edits;
 pub(crate) mod provisional_checks;
+pub(crate) mod quiescent;
 mod real_server;
 mod record_outcome;
 pub(crate) mod reload_carry_over;

@@ -84,6 +84,11 @@ impl Monitor {
         &self.config
     }
 
+    /// Returns true with `--quiescent`.
+    pub(crate) fn is_quiescent(&self) -> bool {
+        self.options.quiescent
+    }
+
     /// Returns the virtual servers, in configuration order.
     pub(crate) fn services(&self) -> &[MonitoredService] {
         self.services.all()

@@ -9,6 +9,7 @@ pub(crate) mod debounce;
 mod host_state;
 pub(crate) mod keep_connections;
 mod keep_sh_slots;
+mod quiescent;
 mod read_host_state;
 pub(crate) mod reconcile;
 mod resync;

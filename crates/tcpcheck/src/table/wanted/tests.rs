@@ -10,7 +10,7 @@ use lvs_core::addr::Endpoint;
 use lvs_core::compatibility::Compatibility;
 use lvs_core::ipvs::fake::Fake;
 use lvs_core::ipvs::plan::Op;
-use lvs_core::ipvs::table::Server;
+use lvs_core::ipvs::table::{Server, ServiceFlags};
 use lvs_core::ipvs::{Ipvs, IpvsError};
 use lvs_core::time::Time;
 use lvs_protocol::tcpcheck::DrainMode;
@@ -211,6 +211,78 @@ fn failed_server_leaves_when_a_drain_replaces_its_roll() {
     assert_eq!(director.weights(), [10, 10]);
 }
 
+fn quiescent() -> Options {
+    Options { quiescent: true, keeps_last_server: true, ..Options::default() }
+}
+
+fn refusal() -> Step {
+    Step::Outcome(0, Outcome::Fail(Reason::Refused))
+}
+
+#[test]
+fn quiescent_server_stays_unless_that_strands_its_clients() {
+    for (lines, weights, has_fallback) in [
+        ("lb_algo rr", &[0, 10, 10][..], false),
+        ("lb_algo sh", &[0, 10, 10], true),
+        ("lb_algo mh", &[0, 10, 10], true),
+        ("lb_algo dh", &[10, 10], false),
+        ("protocol UDP", &[10, 10], false),
+        ("persistence_timeout 60", &[10, 10], false),
+    ] {
+        let mut director = Director::start(&three_servers(lines), quiescent(), Mode::Alone);
+        director.play(refusal(), None);
+        let table = director.kernel.read().unwrap();
+        let is_set = table.services.values().any(|entry| entry.service.flags.has(ServiceFlags::SCHED_1));
+        assert_eq!((director.weights(), is_set), (weights.to_vec(), has_fallback), "{lines}");
+    }
+}
+
+#[test]
+fn quiescent_server_outlasts_only_a_graceful_drain() {
+    let mut director = Director::start(&three_servers(""), quiescent(), Mode::Alone);
+    director.play(refusal(), None);
+    for (step, weights) in [
+        (Step::Roll(1), &[0, 10, 10][..]),
+        (Step::Drain(1, Some(DrainMode::Graceful)), &[0, 10, 10]),
+        (Step::Drain(1, Some(DrainMode::Now)), &[10, 10]),
+        (Step::Drain(1, None), &[0, 10, 10]),
+    ] {
+        director.play(step.clone(), None);
+        assert_eq!(director.weights(), weights, "{step:?}");
+    }
+}
+
+/// The kernel gives a server of `mh` slots by its last weight above 0.
+#[test]
+fn quiescent_server_has_the_same_mh_slots_on_every_director() {
+    let text = three_servers("alpha\nlb_algo mh");
+    let mut running =
+        Director::start(&text.replace("10.0.0.1 80", "10.0.0.4 80"), quiescent(), Mode::Announce);
+    running.play(refusal(), None);
+    running.play(Step::Reload(text.clone()), None);
+    for mut director in [running, Director::start(&text, quiescent(), Mode::Announce)] {
+        director.play(refusal(), None);
+        assert_eq!(director.weights(), [0, 10, 10]);
+        let log: Vec<_> = director.kernel.0.borrow().log.iter().map(Op::to_string).collect();
+        assert!(log.iter().any(|op| op.ends_with("-r 10.0.0.1:80 -g -w 10")), "{log:?}");
+    }
+}
+
+#[test]
+fn restart_takes_only_an_unexplained_weight_of_0_for_a_failure() {
+    let text = three_servers("");
+    for (step, is_up) in [(refusal(), false), (Step::Drain(1, Some(DrainMode::Graceful)), true)] {
+        let mut director = Director::start(&text, quiescent(), Mode::Alone);
+        director.play(step, None);
+        let (found, drained_before) = (director.kernel.read().unwrap(), director.monitor.drains().clone());
+        let saved = SavedState { was_quiescent: true, drained_before, ..director.monitor.saved_state() };
+        for options in [quiescent(), Options::default()] {
+            let (monitor, _) = Monitor::start(config(&text), options, saved.clone(), &found, 1, director.now);
+            assert_eq!(monitor.services()[0].health().servers[0].up, is_up);
+        }
+    }
+}
+
 #[test]
 fn server_that_by_vip_omits_lends_no_sh_slots() {
     let mut director = Director::start(&three_servers("lb_algo sh"), Options::default(), Mode::ByVip);
@@ -260,10 +332,11 @@ proptest! {
         moves_persistent_clients in any::<bool>(),
         brake_percent in prop::option::of(Just(25)),
         keeps_last_server in any::<bool>(),
+        quiescent in any::<bool>(),
         slow_start in prop::option::of(Just(Duration::from_secs(10))),
         compatibility in select(vec![Compatibility::default(), Compatibility::Keepalived]),
     ) {
-        let options = Options { brake_percent, keeps_last_server, slow_start, compatibility, ..Options::default() };
+        let options = Options { brake_percent, keeps_last_server, quiescent, slow_start, compatibility, ..Options::default() };
         let mut director = Director::start(&text, options, mode);
         director.moves_persistent_clients = moves_persistent_clients;
         prop_assert_eq!(director.resync(), []);
