@@ -5,11 +5,11 @@ use lab::{Daemon, SECONDS, Signal, wait};
 
 use crate::{expect_exit, finish_update, install_update, sysctls};
 
-const ROLL: &str = "tcpcheck roll --wait 5s 10.0.0.1 10.0.0.2 --";
+const ROLL: &str = "tcpcheck roll --wait 5s --settle 1s 10.0.0.1 10.0.0.2 --";
 const VIP: &str = "10.0.0.100/32 dev ens192";
 
 /// Returns a director that has the VIP, with its two servers and its daemon.
-fn master() -> (Director, [Daemon; 3]) {
+pub(crate) fn master() -> (Director, [Daemon; 3]) {
     let director = Director::new(&two_servers("persistence_timeout 600"));
     let daemons = [director.serve(1001), director.serve(1002), director.watch("")];
     director.host.ok(&format!("ip address add {VIP}"));

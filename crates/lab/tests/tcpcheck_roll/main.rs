@@ -1,6 +1,7 @@
 //! `tcpcheck roll`: what clients see during a deployment, and how it refuses, stops and continues.
 
 mod failures;
+mod late_failures;
 mod traffic;
 
 use lab::{Daemon, Host, SECONDS};

@@ -10,7 +10,7 @@ use lvs_core::sys::clock;
 
 use crate::{expect_exit, finish_update, install_update, sysctls};
 
-const ROLL: &str = "tcpcheck roll 10.0.0.1 10.0.0.2";
+const ROLL: &str = "tcpcheck roll --settle 1s 10.0.0.1 10.0.0.2";
 /// `/slow` takes ten seconds, which is longer than the grace time and the failure of the checks together.
 const NGINX: &str = "daemon off; user root; pid /run/nginx.pid; events {}
     http { access_log off; server { listen 80; root /run; location /slow { limit_rate 1000; }

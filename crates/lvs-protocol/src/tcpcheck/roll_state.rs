@@ -12,6 +12,9 @@ pub struct RollState {
     pub drained_by: Option<DrainOwner>,
     /// True if the server is up, and the last attempt of none of its checks has failed.
     pub is_passing: bool,
+    /// How many attempts of the server's checks have failed so far. An older daemon does not report them.
+    #[serde(default)]
+    pub failed_attempts: u64,
     /// A service in which the server has weight 0 even without a drain.
     pub idle_in: Option<String>,
     /// A service in which the server is up, and the other passing servers do not make a quorum.

@@ -30,6 +30,7 @@ pub(crate) fn roll_state(monitor: &Monitor, selected: Drained) -> Result<RollSta
             state.weak_checks = Some(format!("{} has {checks}", *server.endpoint));
         }
         state.is_passing &= monitor.is_passing(id);
+        state.failed_attempts += monitor.checks_of(id).map(|check| check.failed).sum::<u64>();
         state.real_servers.extend(vs.real_servers.iter().map(|other| other.endpoint.addr));
         for key in service.keys() {
             if let ServiceKey::Addr { vip, .. } = key {

@@ -1,7 +1,7 @@
 //! `tcpcheck roll`: updates one real server at a time, as a client of the daemon.
 //!
-//! `preconditions` decides whether a server may be updated, and `steps` drains, updates and resumes it. The daemon records
-//! which drains belong to a roll, so the only state here is that of `sysctls`.
+//! `preconditions` decides whether a server may be updated, and `steps` drains, updates, resumes and observes it. The daemon
+//! records which drains belong to a roll, so the only state here is that of `sysctls`.
 
 mod preconditions;
 mod steps;

@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::time::Duration;
 
-use anyhow::{Context, Result, anyhow, ensure};
+use anyhow::{Context, Result, anyhow, bail, ensure};
 use clap::{Args, ValueHint};
 use lvs_core::runtime::cli::Wait;
 use lvs_core::sys::clock;
@@ -38,6 +38,9 @@ pub(crate) struct RollArgs {
     /// Fail if a server has not passed its health checks this long after its update
     #[arg(long, value_name = "TIME", default_value = "2m", value_parser = parse_duration)]
     wait: Duration,
+    /// Go on only after a server has been back in service this long without a failed check
+    #[arg(long, value_name = "TIME", default_value = "10s", value_parser = parse_duration)]
+    settle: Duration,
     /// The command that updates a server; it gets the server as its last argument
     #[arg(required = true, last = true, value_hint = ValueHint::CommandWithArguments)]
     command: Vec<String>,
@@ -92,7 +95,32 @@ fn roll_all(
         let step = Step { args, daemon, server, done, is_repeat: state.drained_by.is_some() };
         step.run(program, &signals).map_err(|e| anyhow!("{e:#}\n{}", step.what_remains(remaining)))?;
     }
+    verify_updated(daemon, &servers)
+}
+
+/// Fails if one of the servers that the roll has updated does not pass its checks.
+fn verify_updated(daemon: &Client, servers: &[Drained]) -> Result<()> {
+    for &server in servers {
+        if !daemon.roll_state(server)?.is_passing {
+            bail!(describe_failure(daemon, server));
+        }
+    }
     Ok(())
+}
+
+/// Describes the failure of an updated server, with the reason if the daemon still has it.
+fn describe_failure(daemon: &Client, server: Drained) -> String {
+    let failure = format!("{server} has failed a check after its update");
+    let services = daemon.status().map(|status| status.services).unwrap_or_default();
+    for entry in services.into_iter().flat_map(|service| service.servers) {
+        let is_selected = entry.address.parse().is_ok_and(|endpoint| server.selects(endpoint));
+        let failed_check = entry.checks.into_iter().find(|check| check.failures > 0);
+        match failed_check.and_then(|check| check.reason).or(entry.suspected) {
+            Some(reason) if is_selected => return format!("{failure}: {reason}"),
+            _ => {}
+        }
+    }
+    failure
 }
 
 fn warn(text: &str) {
@@ -122,7 +150,15 @@ impl Step<'_> {
             self.print("resumed without an update");
         }
         update_command::wait(started?).context(self.server)?;
-        self.resume()
+        self.resume()?;
+        self.settle(signals)?;
+        if self.is_repeat {
+            self.print(&format!(
+                "if you drained it on the other director, run there: tcpcheck resume {}",
+                self.server
+            ));
+        }
+        Ok(())
     }
 
     fn drain(&self) -> Result<()> {
@@ -162,11 +198,7 @@ impl Step<'_> {
         if !self.is_repeat {
             check_capacity(self.server, &state)?;
         }
-        if let Some(&previous) = self.done.last() {
-            let previous_state = self.daemon.roll_state(previous)?;
-            ensure!(previous_state.is_passing, "{previous} fails a check after its update");
-        }
-        Ok(())
+        verify_updated(self.daemon, self.done)
     }
 
     fn resume(&self) -> Result<()> {
@@ -180,13 +212,42 @@ impl Step<'_> {
         self.daemon.send(&Request::Resume(vec![self.server]))?;
         wait_for_all(self.daemon, &[self.server], &wait, Request::Serving)?;
         self.print("back in service");
-        if self.is_repeat {
-            self.print(&format!(
-                "if you drained it on the other director, run there: tcpcheck resume {}",
-                self.server
-            ));
-        }
         Ok(())
+    }
+
+    /// Observes the server for `--settle`, and then until its next checks have passed, because their interval may be longer.
+    fn settle(&self, signals: &Wait) -> Result<()> {
+        if self.args.settle.is_zero() {
+            return Ok(());
+        }
+        let (server, end) = (self.server, clock::now() + self.args.settle);
+        self.print(&format!("watching its checks for {} s", self.args.settle.as_secs_f64()));
+        let failed_before = self.daemon.roll_state(server)?.failed_attempts;
+        loop {
+            signals.pause(POLL_INTERVAL)?;
+            let now = clock::now();
+            let obstacle = self.daemon.send(&Request::Checked(server, now.since(end)))?;
+            let state = self.daemon.roll_state(server)?;
+            ensure!(state.drained_by.is_none(), "{server}: someone else has drained it meanwhile");
+            if !state.is_passing || state.failed_attempts > failed_before {
+                return self.reject(&state);
+            }
+            if now >= end && obstacle.is_empty() {
+                return Ok(());
+            }
+            ensure!(now < end + self.args.wait, "timed out while waiting for {obstacle}");
+        }
+    }
+
+    /// Fails the step, and drains the server again unless that would cause an outage.
+    fn reject(&self, state: &RollState) -> Result<()> {
+        let failure = describe_failure(self.daemon, self.server);
+        if let Some(service) = &state.needed_by {
+            bail!("{failure}\nit stays in service, because {service} has too few other working servers");
+        }
+        self.daemon.send(&Request::RollDrain(self.server)).context(failure.clone())?;
+        self.print("drained again");
+        bail!(failure)
     }
 
     fn state_of_own_drain(&self) -> Result<RollState> {

@@ -31,8 +31,9 @@ pub(crate) fn run(sim: &mut Simulation<'_>) -> Roll {
     let host = &sim.cluster.directors[master].host;
     host.ok(&format!("mkfifo {RESTARTED_FIFO}"));
     host.script(COMMAND, &format!("read -r _ <{RESTARTED_FIFO}"));
-    // The kernel still counts the connections that the earlier faults have broken.
-    let line = format!("tcpcheck roll --grace 0.5s {} -- {COMMAND}", addresses.join(" "));
+    // The kernel still counts the connections that the earlier faults have broken. Settling would take two more checks
+    // of each server, which are 6 s apart.
+    let line = format!("tcpcheck roll --grace 0.5s --settle 0 {} -- {COMMAND}", addresses.join(" "));
     sim.console.prompt(Verbosity::Steps, host, &line);
     let (begin, roll) = (clock::now(), host.spawn(&line));
 
