@@ -50,6 +50,7 @@ fn a_refused_roll_changes_nothing() {
     ] {
         assert_refused(&director, &format!("{ROLL} {command}"), 2, reason);
     }
+    assert_refused(&director, "tcpcheck roll -I{} 10.0.0.1 -- echo", 2, "contains '{}'");
     assert_refused(&director, "tcpcheck roll 10.0.0.1 10.0.0.7 -- true", 1, "no configured virtual server");
     assert_refused(&director, "tcpcheck roll 10.0.0.1 10.0.0.1 -- true", 1, "twice");
     host.ok("ipvsctl -e -t 10.0.0.100:80 -r 10.0.0.1 -g -w 0");
@@ -87,6 +88,18 @@ fn a_server_in_a_roll_keeps_the_vip_served_while_it_passes() {
     host.ok("tcpcheck drain 10.0.0.1");
     wait(10 * SECONDS, "an ordinary drain does not count", || !is_served());
     finish_update(host, 1);
+}
+
+#[test]
+fn a_placeholder_takes_the_server_instead_of_a_last_argument() {
+    let (director, _daemons) = master();
+    let output =
+        director.host.ok("tcpcheck roll --settle 0 -I{} 10.0.0.1 10.0.0.2:80 -- echo root@{} {},{} end");
+    for line in
+        ["\nroot@10.0.0.1 10.0.0.1,10.0.0.1 end\n", "\nroot@10.0.0.2:80 10.0.0.2:80,10.0.0.2:80 end\n"]
+    {
+        assert!(output.contains(line), "{output}");
+    }
 }
 
 #[test]

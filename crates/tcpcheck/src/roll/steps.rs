@@ -4,6 +4,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow, bail, ensure};
+use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, ValueHint};
 use lvs_core::runtime::cli::Wait;
 use lvs_core::sys::clock;
@@ -41,9 +42,40 @@ pub(crate) struct RollArgs {
     /// Go on only after a server has been back in service this long without a failed check
     #[arg(long, value_name = "TIME", default_value = "10s", value_parser = parse_duration)]
     settle: Duration,
-    /// The command that updates a server; it gets the server as its last argument
+    /// Put the server in place of TEXT in the command's arguments, as xargs does
+    #[arg(short = 'I', value_name = "TEXT", value_parser = NonEmptyStringValueParser::new())]
+    placeholder: Option<String>,
+    /// The command that updates a server; without -I, it gets the server as its last argument
     #[arg(required = true, last = true, value_hint = ValueHint::CommandWithArguments)]
     command: Vec<String>,
+}
+
+impl RollArgs {
+    /// Rejects a placeholder that no argument contains, because the command would then be the same for every server.
+    fn check_placeholder(&self) -> Result<(), UsageError> {
+        match &self.placeholder {
+            Some(text) if !self.command[1..].iter().any(|arg| arg.contains(text)) => {
+                Err(UsageError(format!(
+                    "-I: no argument of the command contains '{text}'; write it where the server belongs"
+                )))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Returns the command line that updates `server`.
+    fn command_for(&self, server: Drained) -> Vec<String> {
+        let (mut command, server) = (self.command.clone(), server.to_string());
+        match &self.placeholder {
+            Some(text) => {
+                for arg in &mut command[1..] {
+                    *arg = arg.replace(text, &server);
+                }
+            }
+            None => command.push(server),
+        }
+        command
+    }
 }
 
 /// Runs `tcpcheck roll`.
@@ -51,6 +83,7 @@ pub(crate) struct RollArgs {
 /// # Errors
 /// Fails if the command or a server is refused, and at the first step that fails.
 pub(crate) fn run(args: &RollArgs) -> Result<u8> {
+    args.check_placeholder()?;
     let program = update_command::locate(&args.command[0]).map_err(|e| UsageError(format!("{e:#}")))?;
     let daemon = args.targets.daemon.client()?;
     let mut plan = Vec::new();
@@ -143,7 +176,7 @@ impl Step<'_> {
         self.drain()?;
         let started = self.wait_for_connections(signals).and_then(|()| {
             self.print(&format!("running {}", self.args.command[0]));
-            update_command::start(program, &[&self.args.command[..], &[self.server.to_string()]].concat())
+            update_command::start(program, &self.args.command_for(self.server))
         });
         if started.is_err() && !self.is_repeat && self.state_of_own_drain().is_ok() {
             self.daemon.send(&Request::Resume(vec![self.server]))?;
