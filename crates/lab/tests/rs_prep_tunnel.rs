@@ -72,6 +72,14 @@ fn persisted_tunnel_survives_a_boot_with_a_wildcard_rp_filter() {
 }
 
 #[test]
+fn arp_settings_are_persisted_for_a_vip_on_the_tunnel() {
+    let host = Lab::new().host("r102", &["192.168.15.102/21"]);
+    host.ok("rs-prep up --tunnel 192.168.15.111");
+    host.ok("rs-prep persist 192.168.15.111 --format sysctl.d --write");
+    assert!(host.read("/etc/sysctl.d/90-lvs-real-server.conf").contains("all.arp_ignore = 1"));
+}
+
+#[test]
 fn check_and_fix_go_by_the_device_that_holds_the_vip() {
     with_tunnel_service(|host, assert_served| {
         host.ok("rs-prep up 192.168.15.111");

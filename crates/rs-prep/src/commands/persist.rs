@@ -1,6 +1,7 @@
 //! The `persist` subcommand: prints or installs the files from [`crate::plan::boot_files`].
 
 use std::io::ErrorKind;
+use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
@@ -12,8 +13,9 @@ use crate::checks::next_boot;
 use crate::cluster::role::SyncMode;
 use crate::cluster::vip::Vip;
 use crate::commands::check;
-use crate::commands::vip_args::{VipArgs, skip_unconfigured_tunnels, vip_as_held};
+use crate::commands::vip_args::{VipArgs, skip_unconfigured_tunnels, vip_as_held, vip_constructor};
 use crate::error::{SUCCESS, UsageError};
+use crate::host::HostState;
 use crate::host::kernel::Kernel;
 use crate::observe::boot_config;
 use crate::output::Output;
@@ -53,7 +55,7 @@ pub(crate) fn persist(dir: &Path, args: &Args, out: &mut Output) -> Result<u8> {
     } else {
         args.which.resolve(
             || Ok(host.clone()),
-            |addr| vip_as_held(&host, addr, args.tunnel),
+            |addr| named_vip(&host, addr, args),
             |role, host| {
                 sync_mode = role.sync_mode.or(sync_mode);
                 skip_unconfigured_tunnels(role, host)
@@ -104,6 +106,15 @@ pub(crate) fn persist(dir: &Path, args: &Args, out: &mut Output) -> Result<u8> {
         }
     }
     Ok(SUCCESS)
+}
+
+/// Returns the VIP for an address on the command line.
+fn named_vip(host: &HostState, addr: IpAddr, args: &Args) -> Vip {
+    match args.format {
+        // This format holds no address, so the VIP's device does not matter.
+        Format::Sysctl => vip_constructor(args.tunnel)(addr),
+        _ => vip_as_held(host, addr, args.tunnel),
+    }
 }
 
 /// Enables the unit by creating the symlink directly, because `systemctl` cannot run in an image.
