@@ -80,6 +80,18 @@ fn arp_settings_are_persisted_for_a_vip_on_the_tunnel() {
 }
 
 #[test]
+fn persist_keeps_a_tunnel_without_an_address_working() {
+    with_tunnel_service(|host, assert_served| {
+        host.ok("rs-prep up 192.168.15.111");
+        host.ok("rs-prep check --tunnel 192.168.15.111 --fix");
+        assert_served();
+        host.ok("rs-prep persist --tunnel 192.168.15.111 --format unit --write");
+        host.sh("cat /etc/sysctl.d/*lvs* | sysctl --load=-");
+        assert_served();
+    });
+}
+
+#[test]
 fn check_and_fix_go_by_the_device_that_holds_the_vip() {
     with_tunnel_service(|host, assert_served| {
         host.ok("rs-prep up 192.168.15.111");

@@ -69,7 +69,10 @@ pub(crate) fn persist(dir: &Path, args: &Args, out: &mut Output) -> Result<u8> {
     let existing_text = |format: Format| read_generated_file(&args.root.join(format.path()));
     let vips = boot_files::merge(&boot_files::vips_in(&existing_text(args.format)?), &vips);
     let sync_mode = sync_mode.or(boot_files::sync_mode_in(&existing_text(Format::Sysctl)?));
-    let (files, apply_command) = files(dir, args.format, &vips, sync_mode)?;
+    let (mut files, apply_command) = files(dir, args.format, &vips, sync_mode)?;
+    if vips.iter().any(|vip| host.tunnel_needs_rp_filter_off(vip.addr)) {
+        files.retain(|file| file.path != TUNNEL_SYSCTL);
+    }
     if !args.write {
         for file in &files {
             out.line(format_args!("# /{}\n{}", file.path, file.text))?;

@@ -196,6 +196,12 @@ impl HostState {
         self.has_on_non_arp_device(vip) && !self.has_ipv4("tunl0")
     }
 
+    /// Returns true if tunl0 passes the packets for `vip` only because rp_filter is off.
+    pub(crate) fn tunnel_needs_rp_filter_off(&self, vip: IpAddr) -> bool {
+        let is_unfiltered = |nic: &Nic| nic.up && self.effective_rp_filter(nic) == 0;
+        self.tunnel_lacks_address(vip) && self.nic("tunl0").is_some_and(is_unfiltered)
+    }
+
     /// Returns the effective rp_filter of `nic`.
     pub(crate) fn effective_rp_filter(&self, nic: &Nic) -> i32 {
         self.all.rp_filter.max(nic.settings.rp_filter)
