@@ -113,6 +113,23 @@ fn check_and_fix_go_by_the_device_that_holds_the_vip() {
 }
 
 #[test]
+fn check_and_fix_accept_another_ipip_device() {
+    with_tunnel_service(|host, assert_served| {
+        host.ok("ip link add tun0 type ipip local 192.168.15.102 remote 192.168.15.100");
+        host.ok("sysctl -qw net.ipv4.conf.all.arp_ignore=1 net.ipv4.conf.all.arp_announce=2");
+        host.ok("ip address add 192.168.15.111/32 dev tun0");
+        for fault in ["ip link set tun0 down", "sysctl -qw net.ipv4.conf.tun0.rp_filter=1"] {
+            host.ok(fault);
+            let check = host.run("rs-prep check --tunnel 192.168.15.111");
+            assert!(check.status == 1 && check.stdout.contains("tun0"), "{check}");
+            host.ok("rs-prep check --tunnel 192.168.15.111 --fix");
+            assert_served();
+        }
+        assert!(!host.ok("ip link show up").contains("tunl0"));
+    });
+}
+
+#[test]
 fn ip6ip6_traffic_reaches_service() {
     let lab = Lab::new();
     let host = lab.host("r102", &["2001:db8::102/64"]);

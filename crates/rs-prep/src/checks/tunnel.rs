@@ -3,6 +3,7 @@
 use crate::checks::rp_filter;
 use crate::cluster::expected::Expected;
 use crate::cluster::manual_tunnels::{Encapsulation, TunnelVip};
+use crate::cluster::vip::Vip;
 use crate::finding::Finding;
 use crate::host::HostState;
 use crate::observe::Observed;
@@ -20,29 +21,46 @@ pub(super) fn findings(host: &HostState, expected: &Expected, observed: &Observe
     devices.sort_unstable();
     devices.dedup();
     found.extend(devices.into_iter().filter_map(|device| rp_filter::on_tunnel(host, device)));
-    found.extend(ipip_rp_filter(host, expected, observed));
+    let mut checked = Vec::new();
+    for vip in &expected.vips {
+        let device = match host.ipip_device_of(vip.addr) {
+            Some(nic) => nic.name.as_str(),
+            None if vip.device() == "tunl0" => "tunl0",
+            None => continue,
+        };
+        if !checked.contains(&device) {
+            checked.push(device);
+            found.extend(ipip_rp_filter(host, observed, *vip, device));
+        }
+    }
     found
 }
 
-/// Reports an rp_filter on tunl0 that drops the clients now, or when sysctl.d is applied.
-fn ipip_rp_filter(host: &HostState, expected: &Expected, observed: &Observed) -> Option<Finding> {
-    let is_on_tunnel = |addr| host.addresses_of(addr).any(|held| held.device == "tunl0");
-    let vip = expected.vips.iter().find(|vip| vip.device() == "tunl0" || is_on_tunnel(vip.addr))?;
-    if host.tunnel_lacks_address(vip.addr) && host.effective_rp_filter(host.nic("tunl0")?) != 0 {
+/// Reports an rp_filter on the IP-in-IP device of `vip` that drops the clients now, or when sysctl.d is applied.
+fn ipip_rp_filter(host: &HostState, observed: &Observed, vip: Vip, device: &str) -> Option<Finding> {
+    let is_default_device = device == "tunl0";
+    if is_default_device
+        && host.tunnel_lacks_address(vip.addr)
+        && host.effective_rp_filter(host.nic(device)?) != 0
+    {
         let sentence = format!("{vip} is not on tunl0, so rp_filter drops every decapsulated packet");
         let command = format!("rs-prep down {vip} && rs-prep up --tunnel {vip}");
         return Some(Finding::error("tunnel-rp-filter", "tunl0", sentence).command(command));
     }
-    if let Some(finding) = rp_filter::on_tunnel(host, "tunl0") {
+    if let Some(finding) = rp_filter::on_tunnel(host, device) {
         return Some(finding);
     }
     let line = observed
         .boot
-        .setting("tunl0", "rp_filter")
+        .setting(device, "rp_filter")
         .filter(|line| line.value == 1 && host.all.rp_filter != 2)?;
     let sentence =
-        format!("{} sets rp_filter 1 on tunl0, which drops all clients when it is applied", line.place);
-    let advice = "write 2 there, or override a wildcard: rs-prep persist --format unit --write";
+        format!("{} sets rp_filter 1 on {device}, which drops all clients when it is applied", line.place);
+    let advice = if is_default_device {
+        "write 2 there, or override a wildcard: rs-prep persist --format unit --write"
+    } else {
+        "write 2 there, or override a wildcard with a line for this device"
+    };
     Some(Finding::warning("next-boot", "rp_filter", sentence).advice(advice.to_owned()))
 }
 

@@ -124,7 +124,7 @@ fn devices(host: &HostState, expected: &Expected) -> Vec<Finding> {
     let is_on_non_arp_device =
         |vip: &&Vip| host.addresses_of(vip.addr).any(|held| host.lacks_arp(&held.device));
     for vip in expected.vips.iter().filter(is_on_non_arp_device) {
-        let name = vip.device();
+        let name = host.ipip_device_of(vip.addr).map_or(vip.device(), |nic| &nic.name);
         let (code, what) = match host.nic(name) {
             Some(nic) if nic.up => continue,
             Some(_) => ("device-down", format!("{name} is down, so nothing sent to the VIP arrives")),
@@ -134,7 +134,11 @@ fn devices(host: &HostState, expected: &Expected) -> Vec<Finding> {
             ),
         };
         if found.iter().all(|other| other.subject != name) {
-            let steps = up_steps::device_steps(host, *vip);
+            let steps = if name == vip.device() {
+                up_steps::device_steps(host, *vip)
+            } else {
+                vec![Step::LinkUp { device: name.to_owned() }]
+            };
             found.push(Finding::error(code, name, what).steps(steps));
         }
     }

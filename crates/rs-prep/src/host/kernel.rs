@@ -274,6 +274,7 @@ fn nic(link: &Link, links: &[Link]) -> Result<Nic> {
         loopback: link.loopback,
         arp: link.arp,
         private: link.kind.as_deref().is_some_and(|kind| PRIVATE_LINK_KINDS.contains(&kind)),
+        ipip: link.kind.as_deref() == Some("ipip"),
         up: link.up,
         // Members of a VRF still answer ARP themselves, unlike bridge or bond ports.
         enslaved: master.is_some_and(|master| master.kind.as_deref() != Some("vrf")),

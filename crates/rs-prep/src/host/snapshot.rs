@@ -56,6 +56,8 @@ pub(crate) struct Nic {
     pub arp: bool,
     /// True for a VPN or container link, whose addresses are not VIPs.
     pub private: bool,
+    /// True for an IP-in-IP device, such as tunl0.
+    pub ipip: bool,
     /// True if the interface is administratively up.
     pub up: bool,
     /// True for a port of a bridge, bond or team, whose master device handles ARP.
@@ -188,6 +190,11 @@ impl HostState {
     /// Returns the effective arp_announce of `nic`.
     pub(crate) fn effective_arp_announce(&self, nic: &Nic) -> i32 {
         self.all.arp_announce.max(nic.settings.arp_announce)
+    }
+
+    /// Returns the IP-in-IP device that holds `addr`.
+    pub(crate) fn ipip_device_of(&self, addr: IpAddr) -> Option<&Nic> {
+        self.addresses_of(addr).filter_map(|held| self.nic(&held.device)).find(|nic| nic.ipip)
     }
 
     /// Returns true if tunl0 has no address because `vip` is on another device, such as `lo`. Even loose rp_filter then drops

@@ -7,7 +7,8 @@ use lvs_core::sys::sysctl::Key;
 
 /// Builds an interface that is up.
 pub(crate) fn nic(name: &str, arp: bool, settings: Settings) -> Nic {
-    Nic { name: name.to_owned(), arp, up: true, settings, loopback: name == "lo", ..Nic::default() }
+    let (loopback, ipip) = (name == "lo", name == "tunl0");
+    Nic { name: name.to_owned(), arp, up: true, settings, loopback, ipip, ..Nic::default() }
 }
 
 /// Builds a primary address with global scope.
