@@ -267,3 +267,21 @@ fn notrack_decides_which_state_rules_and_nat_rules_apply() {
         assert_eq!(skips_nat, is_untracked, "{raw}");
     }
 }
+
+#[test]
+fn notrack_in_an_ingress_chain_leaves_the_state_unknown() {
+    let packet = Inbound::new(None, Family::Inet, 112);
+    for family in ["netdev", "inet"] {
+        for (protocol, state, is_dropped) in
+            [(112, "untracked", false), (112, "new", false), (17, "untracked", true)]
+        {
+            let ruleset = Ruleset::from_nft(&format!(
+                "table {family} early {{\nchain exempt {{\ntype filter hook ingress device \"eth0\" priority filter;\n\
+                 ip protocol {protocol} notrack\n}}\n}}\n\
+                 table inet filter {{\nchain input {{\ntype filter hook input priority 0; policy drop;\n\
+                 ct state {state} accept\n}}\n}}\n"
+            ));
+            assert_eq!(!ruleset.drops(&packet).is_empty(), is_dropped, "{family} {protocol} {state}");
+        }
+    }
+}

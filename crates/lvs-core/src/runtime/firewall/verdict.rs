@@ -79,9 +79,11 @@ impl Ruleset {
     /// Returns the packet with the effect of the NOTRACK rules that it reaches.
     fn after_notrack<'p>(&self, packet: &Inbound<'p>) -> Inbound<'p> {
         let mut is_untracked = Some(false);
-        for (_, outcomes) in self.traverse(packet, Goal::Notrack) {
+        for (chain, outcomes) in self.traverse(packet, Goal::Notrack) {
             if outcomes.may_untrack && is_untracked != Some(true) {
-                is_untracked = (!outcomes.may_pass && !outcomes.may_return).then_some(true);
+                // An ingress chain sees only the packets of its devices, which are not modelled.
+                let is_ingress = chain.hook.as_deref() == Some("ingress");
+                is_untracked = (!is_ingress && !outcomes.may_pass && !outcomes.may_return).then_some(true);
             }
         }
         Inbound { is_untracked, ..*packet }
@@ -89,7 +91,7 @@ impl Ruleset {
 
     /// Returns each base chain that sees the packet, with what can happen there.
     fn traverse(&self, packet: &Inbound<'_>, goal: Goal) -> Vec<(&Chain, Outcomes<'_>)> {
-        let families = ["inet", if packet.family == Family::Inet { "ip" } else { "ip6" }];
+        let families = ["netdev", "inet", if packet.family == Family::Inet { "ip" } else { "ip6" }];
         let hooks = match packet.path {
             Path::Received => ["prerouting", "input"],
             Path::Forwarded => ["prerouting", "forward"],
@@ -100,6 +102,7 @@ impl Ruleset {
             let hook = base.hook.as_deref().unwrap_or_default();
             let is_relevant = match goal {
                 Goal::Verdict => hooks.contains(&hook),
+                Goal::Notrack if hook == "ingress" => !matches!(packet.path, Path::Sent),
                 Goal::Notrack => hook == hooks[0] && base.is_raw,
             };
             if !is_relevant || !families.contains(&base.family.as_str()) {
