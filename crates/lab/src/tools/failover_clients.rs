@@ -34,6 +34,7 @@ pub struct ClientLoad {
     over: Arc<AtomicBool>,
     new: Arc<Mutex<Traffic>>,
     thread: JoinHandle<ClientImpact>,
+    sources: Vec<SocketAddr>,
 }
 
 /// The results of all long-lived and new connections.
@@ -62,9 +63,16 @@ impl ClientLoad {
         let (end, list) = (Arc::clone(&over), Arc::clone(&new));
         client.on_net(move || {
             let mut clients = Clients::begin(service, running).expect("connections before the fault");
+            let sources =
+                clients.all.values().map(|c| c.stream.local_addr().expect("a bound socket")).collect();
             let thread = spawn(move || clients.run(&end, &list).expect("the clients' loop"));
-            Self { over, new, thread }
+            Self { over, new, thread, sources }
         })
+    }
+
+    /// Returns the client's address and port of each long-lived connection.
+    pub fn sources(&self) -> &[SocketAddr] {
+        &self.sources
     }
 
     /// Returns the results of the new connections that have finished so far.
