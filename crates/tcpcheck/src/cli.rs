@@ -29,7 +29,9 @@ pub(crate) struct Cli {
 #[derive(Debug, Subcommand)]
 pub(crate) enum Action {
     /// Run the daemon: health-check the real servers of a file and report or apply each change
-    #[command(after_help = "Example: tcpcheck watch --config /etc/keepalived/keepalived.conf --ipvs")]
+    #[command(
+        after_help = "Example: tcpcheck watch --rules /etc/lvs/rules --check https://192.168.15.111/healthz"
+    )]
     Watch(Box<WatchArgs>),
     /// Show the health of each real server (exit status 1 if one is down or a quorum is lost)
     #[command(after_help = "Example: tcpcheck status --watch")]
