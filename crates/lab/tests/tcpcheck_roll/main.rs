@@ -3,6 +3,7 @@
 mod failures;
 mod late_failures;
 mod traffic;
+mod web;
 
 use lab::{Daemon, Host, SECONDS};
 
