@@ -10,6 +10,6 @@ pub use client::{Client, ClientError, encode_response};
 pub use request::{Request, RequestError, WARNING_PREFIX, rule_line};
 pub use roll_state::{DrainOwner, RollState};
 pub use service_name::ServiceName;
-pub use status::{Check, Connections, Outage, Server, Service, Status};
+pub use status::{Check, Connections, Outage, Server, Service, Status, UnusedCheck};
 
 pub use crate::server_selection::{DrainMode, Drained, InvalidServer};

@@ -1,5 +1,7 @@
 //! The JSON of `tcpcheck status`.
 
+use std::fmt;
+
 use lvs_core::runtime::loaded_config::LoadedConfig;
 use lvs_core::runtime::notify::NotifyStatus;
 use serde::{Deserialize, Serialize};
@@ -29,9 +31,40 @@ pub struct Status {
     /// Why each MISC_CHECK program that is not run at all was rejected.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub disabled_checks: Vec<String>,
+    /// The `--check` options that select no service.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unused_checks: Vec<UnusedCheck>,
     /// The notify scripts that have failed.
     #[serde(flatten)]
     pub notify: NotifyStatus,
+}
+
+/// A `--check` option that selects no service of the table.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UnusedCheck {
+    /// The option's value.
+    pub check: String,
+    /// A value that sends the same request to the servers of a similar service, if the table has one.
+    pub suggestion: Option<String>,
+}
+
+impl UnusedCheck {
+    /// Returns what is wrong.
+    pub fn cause(&self) -> String {
+        format!("--check {}: the table has no service that it selects, so it is unused", self.check)
+    }
+
+    /// Returns how the option can be put to use.
+    pub fn remedy(&self) -> String {
+        let example = self.suggestion.as_deref().unwrap_or("VIP:PORT=TARGET");
+        format!("add that service, or name another one: --check {example}")
+    }
+}
+
+impl fmt::Display for UnusedCheck {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}; {}", self.cause(), self.remedy())
+    }
 }
 
 /// The status of a virtual server.

@@ -1,5 +1,6 @@
 //! The options that define checks. Most are for a table file, which cannot configure checks itself.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
@@ -7,8 +8,9 @@ use lvs_core::addr::Endpoint;
 use lvs_core::conf::model::{Check, CheckKind, Probe, RealServer, Status};
 use lvs_core::conf::{At, Diag, Parsed, Severity};
 use lvs_core::desired;
-use lvs_core::ipvs::table::Protocol;
+use lvs_core::ipvs::table::{Protocol, ServiceKey};
 use lvs_core::time::parse_duration;
+use lvs_protocol::tcpcheck::UnusedCheck;
 
 use super::options::{Via, duration_option};
 use super::service_check::{ServiceCheck, is_host_name};
@@ -147,17 +149,14 @@ impl CheckOptions {
         let mut targets = vec![Vec::new(); keys.len()];
         for text in &self.targets {
             let target = self.target(text)?;
-            let selected = target.select(&keys);
-            if selected.is_empty() {
-                let message =
-                    format!("--check {text}: the table has no service with this protocol, VIP and port yet");
-                findings.push(Diag::new(Severity::Warning, "check-without-service", None, message));
-            }
-            for index in selected {
+            for index in target.select(&keys) {
                 targets[index].push(target.clone());
                 let subject = format!("{} ", keys[index]);
                 findings.retain(|found| found.code != "no-checker" || !found.message.starts_with(&subject));
             }
+        }
+        for unused in self.unused(&keys) {
+            findings.push(Diag::new(Severity::Warning, "check-without-service", None, unused.to_string()));
         }
         for (service, targets) in config.virtual_servers.iter_mut().zip(targets) {
             service.delay_loop.value = self.interval.unwrap_or(DEFAULT_INTERVAL);
@@ -184,6 +183,26 @@ impl CheckOptions {
             words.push(format!("--check={check}"));
         }
         words
+    }
+
+    /// Returns the valid values of `--check` that select none of these services.
+    pub(crate) fn unused(&self, keys: &[ServiceKey]) -> Vec<UnusedCheck> {
+        let (mut unused, mut checked) = (Vec::new(), BTreeSet::new());
+        for text in &self.targets {
+            let Ok(check) = ServiceCheck::parse(text) else { continue };
+            let selected = check.select(keys);
+            if selected.is_empty() {
+                unused.push((text.clone(), check));
+            }
+            checked.extend(selected.into_iter().map(|index| keys[index]));
+        }
+        // The option was probably meant for a service that has no other.
+        let (with_check, without): (Vec<_>, Vec<_>) = keys.iter().partition(|key| checked.contains(*key));
+        let describe = |(check, parsed): (String, ServiceCheck)| UnusedCheck {
+            check,
+            suggestion: parsed.suggestion(&without).or_else(|| parsed.suggestion(&with_check)),
+        };
+        unused.into_iter().map(describe).collect()
     }
 
     /// Parses a value of `--check`, and applies `--check-host` and `--check-status` to it.
@@ -313,6 +332,29 @@ mod tests {
             let mut found: Vec<_> = checks.iter().map(|check| check.key.task.to_string()).collect();
             found.extend(parsed.findings.iter().map(|finding| finding.code.to_owned()));
             assert_eq!(found.join("; "), expected);
+        }
+    }
+
+    #[test]
+    fn suggestion_for_an_unused_check_selects_a_service() {
+        let two_ports = format!("{WEB}\n-A -t 10.0.0.9:3306");
+        for (rules, flags, expected) in [
+            (WEB, "http://10.0.0.9:8008/primary", Some("10.0.0.9:80=http://:8008/primary")),
+            (WEB, "10.0.0.9:81=https://shop.example/", Some("10.0.0.9:80=https://shop.example/")),
+            (&two_ports, "10.0.0.9:9200 --check http://10.0.0.9", Some("10.0.0.9:3306=:9200")),
+            (NAT, "http://[fd00::9]/a", Some("[fd00::9]:443=http:///a")),
+            (MARKS, "ping://fd00::9", Some("fwmark:1=ping://")),
+            (WEB, "http://10.0.0.8", None),
+        ] {
+            let keys = desired::keys(&load(rules, "--via rip").unwrap().0.config).concat();
+            let unused = |flags: &str| options(&format!("--check {flags}")).unwrap().unused(&keys);
+            let [found] = &unused(flags)[..] else { panic!("{flags}") };
+            assert_eq!(found.suggestion.as_deref(), expected);
+            if let Some(suggestion) = expected {
+                assert!(
+                    load(rules, &format!("--check {suggestion}")).is_ok() && unused(suggestion).is_empty()
+                );
+            }
         }
     }
 

@@ -88,6 +88,23 @@ impl ServiceCheck {
         }
     }
 
+    /// Returns a value of `--check` with the same request for the first of `keys` that has the same VIP or is a firewall mark.
+    pub(super) fn suggestion(&self, keys: &[ServiceKey]) -> Option<String> {
+        let Target { text, host, .. } = &self.target;
+        let (addr, target) = match self.selector {
+            Selector::Target(addr) => {
+                let bracketed = format!("[{host}]");
+                (Some(addr), text.replacen(if text.contains(&bracketed) { &bracketed } else { host }, "", 1))
+            }
+            Selector::Address(vip, _) => (Some(vip.addr), text.clone()),
+            Selector::Mark(_) => (None, text.clone()),
+        };
+        keys.iter().find_map(|key| match key {
+            ServiceKey::Addr { vip, .. } => (Some(vip.addr) == addr).then(|| format!("{vip}={target}")),
+            ServiceKey::Mark { mark, .. } => Some(format!("fwmark:{mark}={target}")),
+        })
+    }
+
     /// Returns the address and port to which the request for a real server goes.
     pub(super) fn destination(&self, server: Endpoint) -> Endpoint {
         match self.selector {

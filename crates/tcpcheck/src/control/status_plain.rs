@@ -21,11 +21,14 @@ pub(crate) fn render(status: &Status) -> String {
     out + &remarks(status)
 }
 
-/// Returns one line for each disabled check and each failed notify script, and one for unsaved changes.
+/// Returns one line for each disabled or unused check and each failed notify script, and one for unsaved changes.
 pub(super) fn remarks(status: &Status) -> String {
     let mut out = String::new();
     for why in &status.disabled_checks {
         let _ = writeln!(out, "MISC_CHECK disabled: {why}");
+    }
+    for unused in &status.unused_checks {
+        let _ = writeln!(out, "{unused}");
     }
     if let Some(count @ 1..) = status.unsaved_changes {
         let changes = pluralize(count, "unsaved change");

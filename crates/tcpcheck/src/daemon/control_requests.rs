@@ -107,6 +107,7 @@ impl Daemon {
         let config = self.loaded_config.as_ref().map(|config| config.for_client(request.is_trusted));
         let compared = self.compared_state();
         let mut status = Status { config, unsaved_changes, compared, ..self.status(request.is_trusted) };
+        status.unused_checks = self.args.checks.unused(&Vec::from_iter(self.monitor.all_keys()));
         if request.has_connections {
             if let Some(counts) = Counts::read(self.monitor.config(), self.monitor.services()) {
                 status.set_connections(&counts.seen);
