@@ -9,6 +9,7 @@ pub(crate) mod options;
 pub(crate) mod server_order;
 mod service_check;
 pub(crate) mod service_names;
+pub(crate) mod setup_warnings;
 mod table_entry;
 pub(crate) mod target_syntax;
 pub(crate) mod via_vip;

@@ -10,16 +10,17 @@ use lvs_core::compatibility::Compatibility;
 use lvs_core::conf::Parsed;
 use lvs_core::ipvs::table::ServiceFlags;
 use lvs_core::runtime::cli::{BraceTolerance, ConfigId};
-use lvs_core::runtime::config::DEFAULT_PATH;
+use lvs_core::runtime::config::{DEFAULT_PATH, addresses};
 use lvs_core::runtime::daemon::metrics_server;
 use lvs_core::time::parse_duration;
 
 use crate::checks::hold_down::HoldDown;
 use crate::config::check_options::CheckOptions;
 use crate::config::options::{Close, Options};
-use crate::config::{self, via_vip};
+use crate::config::{self, setup_warnings, via_vip};
 use crate::notify::events_output::Events;
 use crate::rules;
+use crate::table::backup_only::is_backup_only;
 
 /// The arguments of `tcpcheck watch`.
 #[derive(Clone, Debug, Args)]
@@ -145,6 +146,23 @@ impl WatchArgs {
             config::disable_init_files(config);
         }
         Ok(())
+    }
+
+    /// Returns the warnings of a start or reload about a configuration that is adjusted for the flags.
+    pub(crate) fn warnings(&self, parsed: &Parsed) -> Vec<String> {
+        let mut lines = Vec::from_iter(config::kubernetes_warning(parsed));
+        lines.extend(setup_warnings::no_service(parsed, &self.config));
+        if self.slow_start.is_some_and(|time| !time.is_zero()) {
+            lines.extend(setup_warnings::ineffective_slow_start(&parsed.config));
+        }
+        if parsed.is_table {
+            lines.extend(setup_warnings::silent_udp_checks(&parsed.config));
+            // With either option, no director is a backup.
+            if !self.by_vip && self.announce.is_none() && !is_backup_only() {
+                lines.extend(setup_warnings::forwarding_loop(&parsed.config, &addresses()));
+            }
+        }
+        lines
     }
 
     /// Returns the settings of the running table, or `None` without `--rules`.

@@ -15,9 +15,9 @@ use lvs_protocol::running_table::Store;
 
 use super::Daemon;
 use crate::allowed_scripts::Programs;
+use crate::config::notices;
 use crate::config::options::Options;
 use crate::config::via_vip::all_vips;
-use crate::config::{kubernetes_warning, notices};
 use crate::daemon::args::WatchArgs;
 use crate::daemon::reload_change_log::differences;
 use crate::drain::drain_file::DrainFile;
@@ -82,7 +82,7 @@ pub(super) fn prepare(
     old.options = args.options();
     let mut notes = Vec::new();
     if input.is_some() {
-        notes.extend(kubernetes_warning(&parsed).map(|line| (Level::Warn, line)));
+        notes.extend(args.warnings(&parsed).into_iter().map(|line| (Level::Warn, line)));
     }
     let (dump_files, (mut config, findings)) = (DumpFiles::of(&parsed), parsed.into());
     if let Some(input) = &input {

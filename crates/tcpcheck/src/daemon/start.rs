@@ -33,7 +33,7 @@ use super::{Daemon, dry_run};
 use crate::allowed_scripts::Programs;
 use crate::checks::via_vip;
 use crate::config::options::Via;
-use crate::config::{kubernetes_warning, notices, reserve_services_for_bad_rules, run_file};
+use crate::config::{notices, reserve_services_for_bad_rules, run_file};
 use crate::drain::drain_file::DrainFile;
 use crate::error::UsageError;
 use crate::log_lines::{log_all, print_all, shortened};
@@ -55,7 +55,7 @@ pub(crate) fn run(args: &WatchArgs) -> anyhow::Result<u8> {
     }
     let loaded = LoadedConfig::read(args.config.as_ref(), Tool::Tcpcheck);
     let (rules, parsed) = load(args)?;
-    print_warnings(kubernetes_warning(&parsed).as_slice());
+    print_warnings(&args.warnings(&parsed));
     let (dump_files, (mut config, findings)) = (DumpFiles::of(&parsed), parsed.into());
     if let Err(e) = config::enter_namespace_of(&config) {
         print_error("tcpcheck", e);

@@ -38,7 +38,8 @@ fn has_both_roles(config: &Config) -> bool {
     !both_roles(config, |address| own.contains(&address)).is_empty()
 }
 
-fn is_backup_only() -> bool {
+/// Returns true if IPVS forwards nothing while the backup sync daemon runs.
+pub(crate) fn is_backup_only() -> bool {
     matches!(sysctl::read(&Key::path("net/ipv4/vs/backup_only")), Ok(Some(n)) if n != 0)
 }
 
