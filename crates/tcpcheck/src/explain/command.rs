@@ -22,6 +22,7 @@ use lvs_protocol::running_table::{RunningTable, Store};
 use lvs_protocol::tcpcheck::{DrainMode, Drained};
 
 use crate::allowed_scripts::Programs;
+use crate::checks::outcome::{Outcome, Reason};
 use crate::checks::{Task, via_vip};
 use crate::config::build_checks::{CheckKey, ConfiguredCheck, ServerId, configured_checks, servers};
 use crate::config::check_options::CheckOptions;
@@ -33,6 +34,7 @@ use crate::control::client::real_servers;
 use crate::drain::drain_list::DrainList;
 use crate::engine::Engine;
 use crate::error::UsageError;
+use crate::explain::advice::Setup;
 use crate::explain::http_trace;
 use crate::explain::report::{Report, Reporter};
 use crate::table::state_file;
@@ -60,10 +62,15 @@ pub(crate) struct ExplainArgs {
 pub(crate) fn run(args: &ExplainArgs) -> anyhow::Result<u8> {
     args.id.apply();
     let (path, options) = source(args.config.as_deref());
-    let Parsed { mut config, findings, compatibility, .. } = load(&path, &options).map_err(|why| {
-        let is_guessed = args.config.is_none() && !Path::new(&path).exists();
-        UsageError(if is_guessed { format!("{why}; name yours with --config FILE") } else { why.to_string() })
-    })?;
+    let Parsed { mut config, findings, compatibility, is_table, .. } =
+        load(&path, &options).map_err(|why| {
+            let is_guessed = args.config.is_none() && !Path::new(&path).exists();
+            UsageError(if is_guessed {
+                format!("{why}; name yours with --config FILE")
+            } else {
+                why.to_string()
+            })
+        })?;
     if options.via == Via::Vip {
         via_vip::permitted()?;
     }
@@ -95,12 +102,13 @@ pub(crate) fn run(args: &ExplainArgs) -> anyhow::Result<u8> {
             writeln!(out, "\n{}", report.notes.join("\n"))?;
         }
     }
+    let setup = if is_table { Setup::Table } else { Setup::Conf };
     for check in &checks {
         let task = format!("{} {}", check.key.task, check.key.schedule);
         let mut reporter = Reporter::begin(out.as_mut(), task, services(&config, check, &ours))?;
         report.passed &= match &*check.key.task {
-            Task::Http(http) => http_trace::explain(http, check.key.schedule.timeout, &mut reporter)?,
-            _ => once(&config, &check.key, &programs, &mut reporter)?,
+            Task::Http(http) => http_trace::explain(http, check.key.schedule.timeout, setup, &mut reporter)?,
+            _ => once(&config, &check.key, &programs, setup, &mut reporter)?,
         };
         report.checks.push(reporter.check);
     }
@@ -154,6 +162,7 @@ fn once(
     config: &Config,
     key: &CheckKey,
     programs: &Arc<Programs>,
+    setup: Setup,
     reporter: &mut Reporter<impl Write>,
 ) -> io::Result<bool> {
     let mut engine = Engine::new(1)?;
@@ -171,7 +180,13 @@ fn once(
         engine.run_once(None, &mut done, &mut others)?;
     }
     let ended = done.remove(0);
-    reporter.end(ended.at.since(begun).as_secs_f64(), ended.outcome, Vec::new())
+    let mut advice = Vec::new();
+    if let (Task::Dns(dns), Outcome::Fail(Reason::Answer(why))) = (&*key.task, &ended.outcome) {
+        if dns.is_refusal(why) {
+            advice.push(setup.for_refused_query());
+        }
+    }
+    reporter.end(ended.at.since(begun).as_secs_f64(), ended.outcome, advice)
 }
 
 #[cfg(test)]

@@ -5,6 +5,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use lvs_core::addr::HostPort;
 use lvs_core::sys::clock;
 use lvs_core::sys::poll::{Interest, Poll};
 use lvs_core::sys::tls::Negotiated;
@@ -13,6 +14,7 @@ use lvs_core::time::Time;
 use crate::checks::http::fetch::Fetch;
 use crate::checks::http::{HttpCheck, Page, Response};
 use crate::checks::outcome::{Outcome, Progress, Reason};
+use crate::explain::advice::Setup;
 use crate::explain::report::Reporter;
 
 /// How long to keep waiting after the check's timeout, to distinguish a slow server from one that never responds.
@@ -24,13 +26,14 @@ const MAX_BODY_BYTES_SHOWN: usize = 400;
 pub(super) fn explain(
     http: &HttpCheck,
     timeout: Duration,
+    setup: Setup,
     reporter: &mut Reporter<impl Write>,
 ) -> io::Result<bool> {
     for page in &http.pages {
         let one = Arc::new(HttpCheck { pages: vec![page.clone()], ..http.clone() });
-        let mut steps = Steps { reporter: &mut *reporter, begun: clock::now(), seen: Seen::default() };
+        let mut steps = Steps { reporter: &mut *reporter, setup, begun: clock::now(), seen: Seen::default() };
         let outcome = steps.fetch(&one, timeout)?;
-        let advice = steps.seen.advice(http, page);
+        let advice = steps.seen.advice(http, page, setup);
         let seconds = steps.seconds();
         if !reporter.end(seconds, outcome, advice)? {
             return Ok(false);
@@ -51,6 +54,7 @@ struct Seen {
 
 struct Steps<'a, W> {
     reporter: &'a mut Reporter<W>,
+    setup: Setup,
     begun: Time,
     seen: Seen,
 }
@@ -74,6 +78,7 @@ impl<W: Write> Steps<'_, W> {
         poll.add(&fetch, 0, Interest::Write)?;
         let (mut end, mut is_late) = (self.begun + timeout, false);
         let mut events = Vec::new();
+        let setting = self.setup.timeout_setting();
         loop {
             poll.wait(Some(end), &mut events)?;
             let now = clock::now();
@@ -82,7 +87,7 @@ impl<W: Write> Steps<'_, W> {
                     return Ok(Outcome::Fail(fetch.timeout_reason()));
                 }
                 self.report_step(format_args!(
-                    "the check gives up here (connect_timeout); still waiting for a late response"
+                    "the check gives up here ({setting}); still waiting for a late response"
                 ))?;
                 end = now + EXTRA_TIME;
             }
@@ -94,7 +99,7 @@ impl<W: Write> Steps<'_, W> {
             match progress {
                 Progress::Watch(interest) => poll.modify(&fetch, 0, interest)?,
                 Progress::Done(_) if is_late => {
-                    let why = format!("it ended after its connect_timeout of {} s", timeout.as_secs_f64());
+                    let why = format!("it ended after its {setting} of {} s", timeout.as_secs_f64());
                     return Ok(Outcome::Fail(Reason::Answer(why)));
                 }
                 Progress::Done(outcome) => return Ok(outcome),
@@ -165,27 +170,30 @@ fn wanted(page: &Page) -> String {
 
 impl Seen {
     /// Returns hints about differences from a browser that may explain a failure.
-    fn advice(&self, http: &HttpCheck, page: &Page) -> Vec<&'static str> {
+    fn advice(&self, http: &HttpCheck, page: &Page, setup: Setup) -> Vec<&'static str> {
         let mut lines = Vec::new();
         if self.from.is_none() {
             return lines;
         }
         if matches!(self.status, Some(301..=308)) {
-            lines.push("A browser follows this redirect, but the check does not: use the target path, or accept the status with status_code.");
+            lines.push(setup.for_redirect());
         }
-        let by_address = format!("\r\nHost: {}\r\n", http.dial.to);
-        let host_is_address = page.request.windows(by_address.len()).any(|w| w == by_address.as_bytes());
-        if host_is_address {
-            lines.push(
-                "A browser sends the site's name in the Host header, but this check sends an address: write virtualhost NAME.",
-            );
+        if has_address_as_host(page) {
+            lines.push(setup.for_address_as_host());
         }
         if http.tls.is_some() && page.server_name.is_none() {
-            lines
-                .push("A browser also sends the name in the TLS handshake (SNI): write enable_sni beside virtualhost.");
+            lines.extend(setup.for_missing_server_name());
         }
         lines
     }
+}
+
+fn has_address_as_host(page: &Page) -> bool {
+    let request = String::from_utf8_lossy(&page.request);
+    request
+        .lines()
+        .filter_map(|line| line.strip_prefix("Host: "))
+        .any(|host| host.parse::<HostPort>().is_ok())
 }
 
 #[cfg(test)]
@@ -217,7 +225,7 @@ mod tests {
         let Task::Http(http) = &*key.task else { unreachable!() };
         let mut out = Vec::new();
         let mut reporter = Reporter::begin(Some(&mut out), key.task.to_string(), Vec::new()).unwrap();
-        let passed = explain(http, key.schedule.timeout, &mut reporter).unwrap();
+        let passed = explain(http, key.schedule.timeout, Setup::Conf, &mut reporter).unwrap();
         (passed, String::from_utf8(out).unwrap())
     }
 

@@ -7,6 +7,8 @@ use lvs_core::sys::socket::tcp::Dial;
 use lvs_core::time::Time;
 use simple_dns::{CLASS, Name, Packet, PacketFlag, QCLASS, QTYPE, Question, RCODE, TYPE, header_buffer};
 
+const REFUSED: &str = "REFUSED";
+
 /// Why a DNS_CHECK cannot be built, or why its response fails.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum DnsError {
@@ -65,10 +67,15 @@ impl DnsCheck {
             RCODE::ServerFailure => "SERVFAIL".to_owned(),
             RCODE::NameError => "NXDOMAIN".to_owned(),
             RCODE::NotImplemented => "NOTIMP".to_owned(),
-            RCODE::Refused => "REFUSED".to_owned(),
+            RCODE::Refused => REFUSED.to_owned(),
             _ => format!("error {}", response[3] & 0xf),
         };
         Some(Err(DnsError::ResponseCode(why, self.name.clone())))
+    }
+
+    /// Returns true if this reason for a failure says that the server refused the query.
+    pub(crate) fn is_refusal(&self, reason: &str) -> bool {
+        reason == DnsError::ResponseCode(REFUSED.to_owned(), self.name.clone()).to_string()
     }
 }
 
