@@ -67,6 +67,7 @@ codes! {
         => "these clients get no replies";
     QuorumLost, NoUsableServer => "clients are refused, or get the sorry server";
     NoServer, NoService, ServerKept => "clients sent to this real server fail";
+    CheckWithoutService => "a real server that would fail this check keeps its clients";
     ServerDown, ServerSuspected => "the other real servers carry its load";
     Flapping, VrrpNetwork, MasterNopreempt, MasterPreemptDelay => "clients are interrupted at each failover";
     TrackerFailed, NoProgram => "the VIP may be on a director whose service does not work";

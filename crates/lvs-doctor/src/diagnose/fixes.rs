@@ -37,6 +37,14 @@ pub(super) fn edit_vrrp(evidence: &Evidence, change: &str) -> String {
     }
 }
 
+/// Returns the commands that change the options of tcpcheck.
+pub(super) fn edit_tcpcheck_options(evidence: &Evidence, change: &str) -> String {
+    match evidence.daemons.deployment.unit("tcpcheck") {
+        Some(unit) => format!("vi {UNIT_OPTIONS} && systemctl restart {unit}  # {change}"),
+        None => format!("restart tcpcheck with other options  # {change}"),
+    }
+}
+
 /// Returns the commands that make the daemons use the file, each after ` && `.
 pub(super) fn and_reload(evidence: &Evidence) -> String {
     let mut commands = Vec::new();

@@ -16,6 +16,10 @@ pub(super) fn diagnose(evidence: &Evidence, found: &mut Problems) {
         let cause = format!("the table has changes that are not in {file}, so a reboot loses them");
         found.add(Note, Code::UnsavedChanges, file, &cause, &fixes::save(file));
     }
+    for unused in evidence.daemons.checks.get().iter().flat_map(|status| &status.unused_checks) {
+        let fix = fixes::edit_tcpcheck_options(evidence, &unused.remedy());
+        found.add(Warning, Code::CheckWithoutService, &unused.check, &unused.cause(), &fix);
+    }
     for service in evidence.daemons.checked_services() {
         if !service.quorum {
             lost_quorum(evidence, service, found);
@@ -112,6 +116,14 @@ pub(super) fn rejected_check<'a>(config: &'a Configuration, server: &Subject) ->
         CheckKind::Misc(misc) => config.rejection(&misc.command),
         _ => None,
     })
+}
+
+/// Returns true if a real server is known to have no check. Only the daemon knows those that its options define.
+pub(super) fn is_unchecked(evidence: &Evidence, server: &Subject) -> bool {
+    let mut with_checks = evidence.daemons.checked_servers().filter(|checked| !checked.checks.is_empty());
+    evidence.config.is_file_read
+        && evidence.config.checks_of(server).is_empty()
+        && !with_checks.any(|checked| checked.address.parse().is_ok_and(|at| server.is_server(at)))
 }
 
 /// Returns the address and port that the checks of a real server connect to, if none tests the server's own.

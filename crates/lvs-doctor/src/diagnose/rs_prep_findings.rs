@@ -74,7 +74,7 @@ fn dead_server(evidence: &Evidence, finding: &Finding, found: &mut Problems) {
     let mut finding = finding.clone();
     if let Some(to) = health_checks::other_target(config, server) {
         finding.sentence += &format!("; it gets clients because its health check connects to {to}");
-    } else if config.is_file_read && config.checks_of(server).is_empty() {
+    } else if health_checks::is_unchecked(evidence, server) {
         finding.sentence += "; it gets clients because it has no health check";
     }
     add(severity(&finding), &finding, found);
