@@ -50,7 +50,7 @@ fn own_addresses(evidence: &Evidence, instance: &Router, found: &mut Problems) {
         let vip = address.prefix.addr;
         let Some(link) = evidence.network.other_link_to(vip, interface) else { continue };
         let cause = format!("{name} uses {interface}, but its VIP {vip} is in the network of {}", link.name);
-        let fix = fixes::edit_vrrp(evidence, &format!("write interface {}", link.name));
+        let fix = fixes::change_interface(evidence, &link.name);
         found.add(Hint, Code::WrongInterface, name, &cause, &fix);
     }
 }
@@ -114,13 +114,15 @@ fn rejected(evidence: &Evidence, name: &str, counter: &str, found: &mut Problems
         "other_vips" | "foreign" => (Code::VridConflict, "virtual_ipaddress"),
         "interval" => (Code::AdvertRejected, "advert_int"),
         "version" | "auth_type" => (Code::AdvertRejected, counter),
+        "group" if evidence.config.has_vrrp_options => (Code::AdvertRejected, "multicast group"),
         "not_peer" | "group" => (Code::AdvertRejected, "unicast_peer or multicast group"),
         _ => {
             let cause = format!("{name} rejects advertisements in this check: {}", counter.replace('_', " "));
             return found.add(Warning, Code::AdvertRejected, name, &cause, "vrrpd status");
         }
     };
-    let cause = format!("{name} receives advertisements with its VRID that do not match its {keyword}");
-    let change = format!("make the directors agree on {keyword}, or give another cluster its own VRID");
+    let setting = fixes::vrrp_setting(evidence, keyword);
+    let cause = format!("{name} receives advertisements with its VRID that do not match its {setting}");
+    let change = format!("make the directors agree on {setting}, or give another cluster its own VRID");
     found.add(Warning, code, name, &cause, &fixes::edit_vrrp(evidence, &change));
 }

@@ -37,6 +37,33 @@ pub(super) fn edit_vrrp(evidence: &Evidence, change: &str) -> String {
     }
 }
 
+/// Returns the name of a VRRP setting on this director: its keyword in keepalived.conf, or the option of vrrpd.
+pub(super) fn vrrp_setting<'a>(evidence: &Evidence, keyword: &'a str) -> &'a str {
+    match keyword {
+        _ if !evidence.config.has_vrrp_options => keyword,
+        "interface" => "--interface",
+        "virtual_ipaddress" => "--vip",
+        "advert_int" => "--interval",
+        "version" => "--v3",
+        "auth_pass" | "auth_type" => "--password-file",
+        _ => keyword,
+    }
+}
+
+/// Like [`edit_vrrp`], for a change that no option of vrrpd can make.
+pub(super) fn edit_vrrp_keyword(evidence: &Evidence, change: &str) -> String {
+    if evidence.config.has_vrrp_options {
+        format!("man lvs-keepalived.conf  # with a keepalived.conf instead of vrrpd's options: {change}")
+    } else {
+        edit(evidence, change)
+    }
+}
+
+/// Returns the commands that move a VRRP instance to another interface.
+pub(super) fn change_interface(evidence: &Evidence, interface: &str) -> String {
+    edit_vrrp(evidence, &format!("write {} {interface}", vrrp_setting(evidence, "interface")))
+}
+
 /// Returns the commands that change the options of tcpcheck.
 pub(super) fn edit_tcpcheck_options(evidence: &Evidence, change: &str) -> String {
     match evidence.daemons.deployment.unit("tcpcheck") {

@@ -29,8 +29,10 @@ pub(super) fn diagnose(evidence: &Evidence, instance: &Router, found: &mut Probl
         }
         let Some(cause) = displaced_at_start(&evidence.config, instance) else { continue };
         if instance.age < window {
-            let fix =
-                fixes::edit_vrrp(evidence, "let vrrp_startup_delay wait until the switch port forwards");
+            let fix = fixes::edit_vrrp_keyword(
+                evidence,
+                "let vrrp_startup_delay wait until the switch port forwards",
+            );
             return found.add(severity, Code::Flapping, name, &cause, &fix);
         }
     }

@@ -77,7 +77,7 @@ fn explain_silence(evidence: &Evidence, instance: &Router, vip: IpAddr, other: &
         let fix = fixes::edit_vrrp(evidence, &format!("name one network on both hosts, such as {shared}"));
         (format!("it is reachable on {shared}, but {silence}"), fix)
     } else if peers.is_empty() {
-        let fix = fixes::edit_vrrp(evidence, "without multicast, give each director a unicast_peer");
+        let fix = fixes::edit_vrrp_keyword(evidence, "without multicast, give each director a unicast_peer");
         (format!("{silence}: the network drops multicast or IP protocol 112, or that host sends none"), fix)
     } else {
         let fix = format!("on {other}: lvs-doctor  # if it names no cause, let the network pass VRRP");

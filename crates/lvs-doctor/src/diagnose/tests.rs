@@ -173,6 +173,18 @@ fn only_increasing_counters_are_reported() {
 }
 
 #[test]
+fn fix_names_the_setting_that_this_director_has() {
+    let sample = |count: u32| json!({"state": "MASTER", "rejected": {"interval": count}});
+    for (has_options, setting, other) in
+        [(false, "advert_int", "--interval"), (true, "--interval", "advert_int")]
+    {
+        let text =
+            text(&director(&sample(1), &sample(2), &[]).with(|e| e.config.has_vrrp_options = has_options));
+        assert!(text.contains(setting) && !text.contains(other), "{text}");
+    }
+}
+
+#[test]
 fn probe_during_a_failover_is_not_trusted() {
     let evidence =
         director(&json!({"state": "BACKUP"}), &json!({"state": "MASTER"}), &[("two-holders", "10.0.0.1")]);

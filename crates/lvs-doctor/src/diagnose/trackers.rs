@@ -142,7 +142,7 @@ fn own_fault(evidence: &Evidence, instance: &Router) -> (String, String) {
 fn missing_source(evidence: &Evidence, Router { name, interface, .. }: &Router) -> (String, String) {
     let network = &evidence.network;
     if let Some(master) = network.link_named(interface).and_then(|link| network.link(link.master?)) {
-        let fix = fixes::edit_vrrp(evidence, &format!("write interface {}", master.name));
+        let fix = fixes::change_interface(evidence, &master.name);
         (format!("{interface} has no address, because it is a port of {}", master.name), fix)
     } else if evidence.config.instance(name).is_some_and(|config| *config.family == Family::Inet6) {
         let fix = format!("sysctl -w {}", word(&format!("net/ipv6/conf/{interface}/disable_ipv6=0")));

@@ -72,7 +72,7 @@ fn addresses(evidence: &Evidence, instance: &Router, found: &mut Problems) {
     let (name, network) = (&instance.name, &evidence.network);
     for (code, failures) in [(Code::VipUnset, &instance.unset), (Code::RouteUnset, &instance.unset_routes)] {
         for failure in failures {
-            let fix = fixes::edit_vrrp(evidence, "correct that line, or set up its interface");
+            let fix = fixes::edit_vrrp(evidence, "correct that setting, or set up its interface");
             found.add(Critical, code.clone(), name, &format!("{name} cannot set {failure}"), &fix);
         }
     }
