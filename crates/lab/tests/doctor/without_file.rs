@@ -95,3 +95,29 @@ fn killed_tcpcheck_is_reported_and_its_file_stays_the_default() {
     cluster.apply("d1", found["problems"][0]["fix"].as_str().unwrap());
     assert_healthy(host, &[]);
 }
+
+#[test]
+fn checks_from_options_are_known() {
+    // With these retries, a dead server keeps its clients for the whole test.
+    let from_rules = "start_tcpcheck() {
+        ipvsctl apply $F; ipvsctl -Sn >/etc/rules
+        start tcpcheck tcpcheck watch --rules /etc/rules --check 10.0.0.100:514=ping:// --retries 1000
+    }";
+    let cluster = DoctorCluster::start(Topology::Direct, &format!("{FROM_OPTIONS}; {from_rules}"));
+    cluster.wait_for_service();
+    let host = cluster.host("d1");
+    let found =
+        wait_for_report(host, "the unused check", |r| r["problems"][0]["code"] == "check-without-service");
+    assert_eq!(found["problems"][0]["severity"], "warning");
+
+    cluster.sh(
+        "d1",
+        "ipvsctl -A -u 10.0.0.100:514; ipvsctl -a -u 10.0.0.100:514 -r 10.0.0.77; ipvsctl -Sn >/etc/rules",
+    );
+    let found = wait_for_report(host, "the dead server", |r| r["problems"][0]["code"] == "no-server");
+    let problems = found["problems"].to_string();
+    assert!(
+        !problems.contains("no health check") && !problems.contains("check-without-service"),
+        "{problems}"
+    );
+}

@@ -89,3 +89,20 @@ fn check_option_decides_for_the_daemon_and_for_explain() {
     }
     assert!(status.contains("unchecked"), "{status}");
 }
+
+#[test]
+fn explain_advises_options_that_make_a_redirect_pass() {
+    let director = Director::new(WEB);
+    let _server = director.backends.serve(&["lab", "http", "80", "302 Found"]);
+    let watch = director.watch("--check http://10.0.0.100/#top --via rip");
+    let advice = director.host.run("tcpcheck explain 10.0.0.1").stdout;
+    for expected in ["GET / HTTP", "add --check-status 200-399", "--check VIP:PORT=URL"] {
+        assert!(advice.contains(expected), "{advice}");
+    }
+    assert!(!advice.contains("status_code") && !advice.contains("virtualhost"), "{advice}");
+    watch.stop(5 * SECONDS);
+
+    let _watch =
+        director.watch("--check 10.0.0.100:80=http://shop.example/ --check-status 200-399 --via rip");
+    assert!(director.host.ok("tcpcheck explain 10.0.0.1").contains("Host: shop.example"));
+}

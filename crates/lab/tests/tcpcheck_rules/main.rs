@@ -1,6 +1,7 @@
 //! `tcpcheck watch --rules`: the admin edits and saves the table as if no server had failed.
 
 mod bad_input;
+mod check_options;
 mod checks;
 mod directors;
 mod edits;
