@@ -5,6 +5,7 @@ mod invalid_config;
 mod json_keys;
 mod metrics_listen;
 mod readme;
+mod recipes;
 mod scripting;
 mod shell_completion;
 mod unix_rules;

@@ -5,13 +5,13 @@ use lab::{SECONDS, wait};
 
 use crate::example_scripts::{assert_lossless, expect_servers};
 
-fn blocks() -> Vec<&'static str> {
+pub(crate) fn blocks() -> Vec<&'static str> {
     let parts = include_str!("../../../../README.md").split("```");
     parts.filter_map(|part| part.strip_prefix("bash\n")).collect()
 }
 
 /// Runs the daemons as their units do, because these hosts have no systemd.
-const SYSTEMCTL: &str = "systemctl() {
+pub(crate) const SYSTEMCTL: &str = "systemctl() {
     . /etc/default/lvs-tools
     tcpcheck watch --ipvs $TCPCHECK_OPTIONS &
     vrrpd $VRRPD_OPTIONS

@@ -1,0 +1,353 @@
+//! The manual's recipes for health checks, each put into the README's commands.
+
+use std::collections::BTreeSet;
+use std::io::{self, Read, Write};
+use std::net::{IpAddr, SocketAddr, UdpSocket};
+
+use lab::{Daemon, Host, Lab, SECONDS, pause, wait};
+use socket2::{Domain, Socket, Type};
+
+use crate::readme::{SYSTEMCTL, blocks};
+
+const MANUAL: &str = include_str!("../../../../doc/balancing.md");
+const README_VIP: &str = "192.168.15.111";
+const README_SERVICE: &str = "-t 192.168.15.111:443";
+/// Two groups of clients, each given by the last bytes of its addresses.
+const CLIENTS: [[u8; 4]; 2] = [[1, 2, 3, 4], [5, 6, 7, 8]];
+
+/// One row of the manual's table.
+struct Recipe {
+    /// The arguments of `ipvsctl -A`.
+    services: Vec<&'static str>,
+    /// The other commands for the director.
+    commands: Vec<&'static str>,
+    options: String,
+}
+
+impl Recipe {
+    fn read(title: &str) -> Self {
+        let row = MANUAL.lines().find(|line| line.starts_with(&format!("| {title}"))).expect(title);
+        let [_, _, services, options, _] = Vec::from_iter(row.split('|')).try_into().expect("three cells");
+        let code = |cell: &'static str| cell.split('`').skip(1).step_by(2);
+        let (services, commands) = code(services).partition(|text| text.starts_with('-'));
+        Self { services, commands, options: code(options).collect::<Vec<_>>().join(" ") }
+    }
+
+    /// Returns the README's commands for a director, with the services and checks of this recipe.
+    fn director_script(&self, vips: &BTreeSet<IpAddr>) -> String {
+        let mut lines = Vec::from_iter(self.commands.iter().map(ToString::to_string));
+        for line in readme_block("TCPCHECK_OPTIONS=").lines() {
+            if line.contains(README_SERVICE) {
+                for service in &self.services {
+                    // A server's line names the service without its options.
+                    let words = service.split(' ').take(if line.contains(" -A ") { usize::MAX } else { 2 });
+                    lines.push(line.replace(README_SERVICE, &words.collect::<Vec<_>>().join(" ")));
+                }
+            } else if let Some((before, check)) = line.split_once("--check ") {
+                let (_, after) = check.split_once(' ').expect("more options");
+                lines.push(format!("{before}{} {after}", self.options));
+            } else {
+                let options = Vec::from_iter(vips.iter().map(|vip| format!("--vip {vip}")));
+                lines.push(line.replace(&format!("--vip {README_VIP}"), &options.join(" ")));
+            }
+        }
+        lines.join("\n")
+    }
+}
+
+fn readme_block(text: &str) -> &'static str {
+    blocks().into_iter().find(|block| block.contains(text)).expect(text)
+}
+
+/// The programs of one real server. Dropping the value crashes them.
+trait Application: Sized + Sync {
+    /// The addresses that clients use.
+    const SERVICES: &[&str];
+
+    fn start(host: &Host) -> Self;
+
+    /// Sends one request from `client`, and returns text that has the name of the server that got it.
+    fn request(client: SocketAddr, service: SocketAddr, running: &[Self]) -> io::Result<String>;
+}
+
+/// A director that follows a recipe, with two real servers and clients.
+struct Site<A> {
+    director: Host,
+    daemons: Daemon,
+    client: Host,
+    servers: [Host; 2],
+    running: Vec<A>,
+}
+
+impl<A: Application> Site<A> {
+    fn start(title: &str) -> Self {
+        let lab = Lab::new();
+        let vips: BTreeSet<_> = A::SERVICES.iter().map(|service| address(service).ip()).collect();
+        let servers =
+            [109, 110].map(|last| lab.host(&format!("r{last}"), &[&format!("192.168.15.{last}/24")]));
+        for server in &servers {
+            for vip in &vips {
+                server.ok(&[
+                    "bash",
+                    "-ec",
+                    &readme_block("rs-prep up").replace(README_VIP, &vip.to_string()),
+                ]);
+            }
+        }
+        let running = servers.iter().map(A::start).collect();
+        let clients = Vec::from_iter(CLIENTS.concat().iter().map(|last| format!("192.168.15.{last}/24")));
+        let client = lab.host("client", &Vec::from_iter(clients.iter().map(String::as_str)));
+
+        let director = lab.host("director", &["192.168.15.100/24"]);
+        let script = Recipe::read(title).director_script(&vips);
+        // The lab's kernel has only the legacy tables.
+        let script = format!("iptables() {{ iptables-legacy \"$@\"; }}\n{SYSTEMCTL}\n{script}");
+        let daemons = director.spawn(&["bash", "-ec", &script]);
+        daemons.wait_for_line("becoming master", 30 * SECONDS);
+        Self { director, daemons, client, servers, running }
+    }
+
+    /// Asserts that after 15 s each service gives these clients exactly these servers, and fails no request.
+    #[track_caller]
+    fn expect(&self, clients: [u8; 4], expected: &[&str]) {
+        pause(15 * SECONDS);
+        for service in A::SERVICES {
+            let mut reached = BTreeSet::new();
+            for last in clients {
+                let client = SocketAddr::from(([192, 168, 15, last], 0));
+                let response = self.request(client, address(service)).unwrap_or_else(|e| e.to_string());
+                let name = self.servers.iter().map(Host::name).find(|name| response.contains(name));
+                reached.insert(name.map_or(response, str::to_owned));
+            }
+            assert_eq!(Vec::from_iter(reached), expected, "{service}\n{}", self.daemons.log());
+        }
+    }
+
+    fn request(&self, client: SocketAddr, service: SocketAddr) -> io::Result<String> {
+        let running = &self.running;
+        self.client.on_net(|| A::request(client, service, running))
+    }
+
+    /// Asserts that all healthy servers get clients, and that one loses them after a crash and after a loss of power.
+    fn survives_failures(mut self) {
+        self.expect(CLIENTS[0], &["r109", "r110"]);
+        let status = self.director.ok("tcpcheck status");
+        assert!(!status.contains("unchecked") && !status.contains("--check"), "{status}");
+
+        self.running.pop();
+        self.expect(CLIENTS[0], &["r109"]);
+        // With persistence, only new clients reach the server that has returned.
+        self.running.push(A::start(&self.servers[1]));
+        self.expect(CLIENTS[1], &["r109", "r110"]);
+
+        self.servers[0].power_off();
+        self.expect(CLIENTS[1], &["r110"]);
+    }
+}
+
+fn address(text: &str) -> SocketAddr {
+    text.parse().expect("an address and port")
+}
+
+/// Sends `request` on a new connection, and returns the first part of the response.
+fn exchange(kind: Type, client: SocketAddr, service: SocketAddr, request: &[u8]) -> io::Result<String> {
+    let mut socket = Socket::new(Domain::IPV4, kind, None)?;
+    socket.bind(&client.into())?;
+    socket.connect_timeout(&service.into(), 2 * SECONDS)?;
+    socket.set_read_timeout(Some(2 * SECONDS))?;
+    socket.write_all(request)?;
+    let mut response = [0; 1024];
+    let length = socket.read(&mut response)?;
+    Ok(String::from_utf8_lossy(&response[..length]).into_owned())
+}
+
+fn wait_for_port(host: &Host, service: &str) {
+    wait(30 * SECONDS, service, || host.on_net(|| std::net::TcpStream::connect(service).is_ok()));
+}
+
+fn start_nginx(host: &Host, sites: &str) -> Daemon {
+    host.ok(
+        "openssl req -x509 -newkey ed25519 -nodes -subj /CN=example -keyout /etc/site.key -out /etc/site.crt",
+    );
+    let config = format!(
+        "daemon off; master_process off; pid /run/nginx.pid; events {{}}
+        http {{ access_log off; add_header X-Server $hostname always; ssl_protocols TLSv1.3;
+        ssl_certificate /etc/site.crt; ssl_certificate_key /etc/site.key; {sites} }}"
+    );
+    host.write("/etc/site.conf", &config);
+    let nginx = host.spawn("nginx -e stderr -c /etc/site.conf");
+    wait_for_port(host, "127.0.0.1:443");
+    nginx
+}
+
+/// On a TLS port, nginx answers this plain request with an error page, which names the server too.
+fn request_page(client: SocketAddr, service: SocketAddr) -> io::Result<String> {
+    exchange(Type::STREAM, client, service, b"GET / HTTP/1.0\r\n\r\n")
+}
+
+/// Two sites that each need their own name, in SNI and in the Host header. The blog only redirects.
+struct TwoSites {
+    _nginx: Daemon,
+}
+
+impl Application for TwoSites {
+    const SERVICES: &[&str] = &["192.168.15.111:443", "192.168.15.112:443"];
+
+    fn start(host: &Host) -> Self {
+        let sites = "server { listen 443 ssl default_server; ssl_reject_handshake on; return 404; }
+            server { listen 443 ssl; server_name shop.example; location / { return 404; } location = /healthz { return 200; } }
+            server { listen 443 ssl; server_name blog.example; location / { return 404; } location = / { return 302 /login; } }";
+        Self { _nginx: start_nginx(host, sites) }
+    }
+
+    fn request(client: SocketAddr, service: SocketAddr, _: &[Self]) -> io::Result<String> {
+        request_page(client, service)
+    }
+}
+
+#[test]
+fn two_web_sites() {
+    Site::<TwoSites>::start("Two web sites").survives_failures();
+}
+
+struct Database {
+    _server: Daemon,
+    health_page: Daemon,
+}
+
+impl Application for Database {
+    const SERVICES: &[&str] = &["192.168.15.111:3306"];
+
+    fn start(host: &Host) -> Self {
+        Self {
+            _server: host.serve(&["lab", "server", host.name(), "3306"]),
+            health_page: host.serve(&["lab", "http", "9200", "200 OK"]),
+        }
+    }
+
+    fn request(client: SocketAddr, service: SocketAddr, _: &[Self]) -> io::Result<String> {
+        exchange(Type::STREAM, client, service, b"")
+    }
+}
+
+#[test]
+fn database_with_a_health_page_on_another_port() {
+    let mut site = Site::<Database>::start("A database");
+    for (status, servers) in [("503 Not Synced", &["r110"][..]), ("200 OK", &["r109", "r110"])] {
+        site.running[0].health_page.kill();
+        site.running[0].health_page = site.servers[0].serve(&["lab", "http", "9200", status]);
+        site.expect(CLIENTS[0], servers);
+    }
+    site.survives_failures();
+}
+
+/// NSD, with the server's name in the TXT record of example.com.
+struct NameServer {
+    _nsd: Daemon,
+}
+
+impl Application for NameServer {
+    const SERVICES: &[&str] = &["192.168.15.111:53"];
+
+    fn start(host: &Host) -> Self {
+        let own = host.name().replace('r', "192.168.15.");
+        let config = format!(
+            "server:\nip-address: {README_VIP}\nip-address: {own}\nusername: \"\"\npidfile: \"\"\nxfrdfile: \"\"\n\
+             xfrdir: /run\nzonelistfile: /run/zones\nremote-control:\ncontrol-enable: no\n\
+             zone:\nname: example.com\nzonefile: /etc/example.zone\n"
+        );
+        host.write("/etc/site.conf", &config);
+        host.write(
+            "/etc/example.zone",
+            &format!("@ 60 SOA ns admin 1 60 60 60 60\n@ 60 TXT {}\n", host.name()),
+        );
+        // In a PID namespace of their own, all of NSD's processes die together.
+        let nsd = host.spawn("unshare --pid --kill-child nsd -d -c /etc/site.conf");
+        nsd.wait_for_line("nsd started", 30 * SECONDS);
+        Self { _nsd: nsd }
+    }
+
+    /// Asks over UDP and over TCP. An error of either fails the request.
+    fn request(client: SocketAddr, service: SocketAddr, _: &[Self]) -> io::Result<String> {
+        const QUERY: &[u8; 29] = b"\0\x01\0\0\0\x01\0\0\0\0\0\0\x07example\x03com\0\0\x10\0\x01";
+        exchange(Type::STREAM, client, service, &[&[0, 29], &QUERY[..]].concat())?;
+        exchange(Type::DGRAM, client, service, QUERY)
+    }
+}
+
+#[test]
+fn authoritative_dns() {
+    let site = Site::<NameServer>::start("Authoritative DNS");
+    // Without a name, a check asks for the root zone, which NSD refuses.
+    site.client.write("/run/rules", &site.director.ok("ipvsctl -Sn"));
+    let watch = site.client.spawn("tcpcheck watch --rules /run/rules --check dns://192.168.15.111 --via rip");
+    watch.wait_for_line("watching", 10 * SECONDS);
+    let advice = site.client.run("tcpcheck explain 192.168.15.109").stdout;
+    assert!(advice.contains("REFUSED") && advice.contains("=dns:///ZONE"), "{advice}");
+    watch.stop(5 * SECONDS);
+    site.client.ok("ipvsctl -C");
+    site.survives_failures();
+}
+
+/// A collector that never replies.
+struct Syslog {
+    name: String,
+    socket: UdpSocket,
+}
+
+impl Application for Syslog {
+    const SERVICES: &[&str] = &["192.168.15.111:514"];
+
+    fn start(host: &Host) -> Self {
+        let socket = host.on_net(|| UdpSocket::bind("0.0.0.0:514")).expect("a free port");
+        socket.set_nonblocking(true).expect("a socket");
+        Self { name: host.name().to_owned(), socket }
+    }
+
+    /// Like a syslog daemon, each client keeps its source port.
+    fn request(client: SocketAddr, service: SocketAddr, running: &[Self]) -> io::Result<String> {
+        const MESSAGE: &[u8] = b"<14>message";
+        UdpSocket::bind((client.ip(), 5140))?.send_to(MESSAGE, service)?;
+        pause(SECONDS);
+        let mut buffer = [0; 64];
+        for collector in running {
+            // The datagrams of the checks arrive here too.
+            while let Ok(length) = collector.socket.recv(&mut buffer) {
+                if &buffer[..length] == MESSAGE {
+                    return Ok(collector.name.clone());
+                }
+            }
+        }
+        Err(io::Error::other("the message was lost"))
+    }
+}
+
+#[test]
+fn syslog_over_udp() {
+    Site::<Syslog>::start("Syslog").survives_failures();
+}
+
+struct SiteOnTwoPorts {
+    _nginx: Daemon,
+}
+
+impl Application for SiteOnTwoPorts {
+    const SERVICES: &[&str] = &["192.168.15.111:80", "192.168.15.111:443"];
+
+    fn start(host: &Host) -> Self {
+        let site = "server { listen 80; listen 443 ssl; location / { return 404; } location = /healthz { return 200; } }";
+        Self { _nginx: start_nginx(host, site) }
+    }
+
+    fn request(client: SocketAddr, service: SocketAddr, _: &[Self]) -> io::Result<String> {
+        request_page(client, service)
+    }
+}
+
+#[test]
+fn two_ports_under_one_mark() {
+    if Lab::new().bare_host("probe").run("iptables-legacy -t mangle -S").status != 0 {
+        return lab::skip("this kernel has no iptables");
+    }
+    Site::<SiteOnTwoPorts>::start("Ports 80 and 443").survives_failures();
+}
