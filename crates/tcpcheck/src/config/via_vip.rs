@@ -72,7 +72,8 @@ pub(super) fn expand_via_vip(
         Task::Vip(Box::new(VipCheck { vip: Endpoint::new(vip.addr, port), dial: dial.clone() }))
     };
     let mut tasks: Vec<_> = vips.iter().filter(|vip| is_reachable_via(vip, server)).map(via).collect();
-    let is_request = |check: &Check| !matches!(check.kind, CheckKind::Tcp | CheckKind::Ping);
+    let is_request =
+        |check: &Check| matches!(check.kind, CheckKind::Http(_) | CheckKind::Ssl(_) | CheckKind::Smtp(_));
     if options.may_ignore_probes && !server.checks.iter().any(is_request) {
         tasks.push(task);
     }
@@ -170,6 +171,13 @@ mod tests {
         assert_eq!(checks_and_warnings("DR", &both, &options)[2..], [""; 0]);
         assert_eq!(checks_and_warnings("NAT", &both, &options)[2..], ["they are not reached by DR"]);
         assert_eq!(checks_and_warnings("DR", http, &options)[1..], ["only a TCP_CHECK can check the VIP"]);
+    }
+
+    #[test]
+    fn datagram_does_not_replace_the_standby() {
+        let options = Options { via: Via::Vip, may_ignore_probes: true, ..Options::default() };
+        let checks = checks_and_warnings("DR", "TCP_CHECK {\n}\nDNS_CHECK {\n}\n", &options);
+        assert_eq!(checks[1], "connect to 10.0.0.1:80");
     }
 
     #[test]
