@@ -211,3 +211,18 @@ fn a_director_that_adds_its_service_only_with_the_vip_takes_the_vip() {
     site.expect(high);
     wait(10 * SECONDS, "the service", || high.ok("ipvsadm -Sn").contains("192.168.15.111:80"));
 }
+
+#[test]
+fn a_configuration_without_a_virtual_server_needs_no_table() {
+    let tracking = "track_file {\n proxy weight -20\n }";
+    let config =
+        |priority| format!("track_file proxy {{\n file /etc/proxy\n}}\n{}", file(priority, tracking));
+    let [high, low] = routers([&config(110), &config(100)]);
+    let _running = [&high, &low].map(|host| {
+        host.write("/etc/proxy", "0\n");
+        host.spawn(&format!("{VRRPD} --follow-checks"))
+    });
+    wait(20 * SECONDS, "the preferred master", || holds(&high) && !holds(&low));
+    high.write("/etc/proxy", "1\n");
+    wait(20 * SECONDS, "the weight to move the VIP", || holds(&low) && !holds(&high));
+}

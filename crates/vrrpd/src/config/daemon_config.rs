@@ -75,12 +75,14 @@ impl DaemonConfig {
     /// Makes each instance's priority depend on the health checks behind its VIPs (`--follow-checks`). Members of a sync
     /// group use the VIPs of the whole group.
     pub fn follow_checks(&mut self) {
+        // Options say nothing about the services, but a file without a `virtual_server` describes floating addresses.
+        let needs_table = self.origin.is_none() || self.balanced != Balanced::default();
         let follower = |spec: &Spec| {
             let other = |o: &&Spec| {
                 o.name == spec.name || spec.sync_group.is_some() && o.sync_group == spec.sync_group
             };
             let vips = self.instances.iter().filter(other).flat_map(|o| &o.vips).map(|v| v.prefix.addr);
-            Follower { instance: spec.name.clone(), vips: vips.collect() }
+            Follower { instance: spec.name.clone(), vips: vips.collect(), needs_table }
         };
         self.tracked.followers = self.instances.iter().map(follower).collect();
         self.instances.iter_mut().for_each(|spec| spec.follows_checks = true);

@@ -28,6 +28,8 @@ pub struct Follower {
     pub instance: String,
     /// The VIPs of the instance.
     pub vips: Vec<IpAddr>,
+    /// True if the instance cannot serve its VIPs without an IPVS service.
+    pub needs_table: bool,
 }
 
 #[derive(Default)]
@@ -47,7 +49,8 @@ impl HealthCheckMonitor {
         watch: impl Fn(BorrowedFd<'_>) -> io::Result<()>,
     ) {
         self.followers = followers.to_vec();
-        if !followers.is_empty() && self.open.is_none() {
+        let is_start = self.open.is_none();
+        if !followers.is_empty() && is_start {
             match open().and_then(|open| watch(open.0.as_fd()).map(|()| open)) {
                 Ok(open) => self.open = Some(open),
                 Err(e) => log::error!(
@@ -57,8 +60,13 @@ impl HealthCheckMonitor {
             }
         }
         self.read();
-        if self.open.is_some() && self.deadline().is_none() {
+        if self.open.is_none() || !followers.iter().any(|follower| follower.needs_table) {
+            self.table = TableProbe::default();
+        } else if is_start {
             self.table.poll(has_recent_report, now);
+        } else {
+            // After a reload that adds the first `virtual_server`, tcpcheck may not have added it yet.
+            self.table.due.get_or_insert(now);
         }
     }
 
