@@ -2,6 +2,7 @@
 
 use lab::fixtures::vrrp_routers::{FILE, Program, VRRPD, file, holds, routers};
 use lab::{Daemon, Deadline, Host, SECONDS, Signal, pause, wait};
+use lvs_core::sys::clock;
 
 const SERVICE: &str = "virtual_server 192.168.15.111 80 {\n delay_loop 1\n lb_algo rr\n lb_kind NAT\n protocol TCP\n \
                        real_server 10.5.0.9 80 {\n TCP_CHECK {\n connect_timeout 1\n retry 0\n warmup 0\n }\n }\n}\n";
@@ -48,6 +49,14 @@ impl Site {
         site
     }
 
+    /// Gives the directors new configurations.
+    fn reconfigure(&self, high: &str, low: &str) {
+        for (host, instances) in [(&self.high, high), (&self.low, low)] {
+            host.write(FILE, &(instances.replace("advert_int 0.1", "advert_int 0.5") + SERVICE));
+            host.ok("vrrpd reload");
+        }
+    }
+
     /// Waits until only `master` holds the VIP.
     #[track_caller]
     fn expect(&self, master: &Host) {
@@ -64,6 +73,15 @@ impl Site {
             pause(SECONDS / 20);
         }
     }
+}
+
+/// Connects a director to the real server or disconnects it, and waits until its vrrpd has noticed.
+#[track_caller]
+fn set_reachable(host: &Host, is_reachable: bool) {
+    host.ok(&format!("ip link set ens224 {}", if is_reachable { "up" } else { "down" }));
+    wait(20 * SECONDS, "the status to follow the health check", || {
+        host.ok("vrrpd status").contains("no real server is reached") != is_reachable
+    });
 }
 
 #[test]
@@ -103,12 +121,75 @@ fn nopreempt_backup_takes_over() {
 fn one_master_remains_when_no_server_is_reachable() {
     let site = Site::new("", Program::Vrrpd);
     for host in [&site.high, &site.low] {
-        host.ok("ip link set ens224 down");
-        wait(20 * SECONDS, "the status to report no reachable real server", || {
-            host.ok("vrrpd status").contains("no real server is reached")
-        });
+        set_reachable(host, false);
     }
     wait(20 * SECONDS, "one master", || holds(&site.high) != holds(&site.low));
+}
+
+#[test]
+fn the_director_that_recovers_first_takes_the_vip_despite_nopreempt() {
+    let alone = file(100, "nopreempt");
+    let gateway = alone.replace("VI_1", "VI_2").replace("id 51", "id 52").replace("15.111", "15.112");
+    let grouped = format!("vrrp_sync_group G {{\n group {{\n VI_1\n VI_2\n }}\n}}\n{alone}{gateway}");
+    let site = Site::new("", Program::Vrrpd);
+    for twin in [alone, grouped] {
+        site.reconfigure(&twin, &twin);
+        for host in [&site.high, &site.low] {
+            set_reachable(host, false);
+        }
+        // An offer of the VIP stays open for two intervals.
+        pause(3 * SECONDS);
+        let (master, backup) =
+            if holds(&site.high) { (&site.high, &site.low) } else { (&site.low, &site.high) };
+        site.expect(master);
+        set_reachable(backup, true);
+        site.expect(backup);
+        set_reachable(master, true);
+    }
+}
+
+#[test]
+fn a_master_that_was_cut_off_yields_to_the_established_one() {
+    let site = Site::new("", Program::Vrrpd);
+    let twin = file(100, "nopreempt");
+    site.reconfigure(&twin, &twin);
+    let (high, low) = ((&site.high, &site.running[3]), (&site.low, &site.running[4]));
+    // The first turn cuts off the lower address, and the second the higher one.
+    for ((cut_off, router), (established, its_router)) in [(high, low), (low, high)] {
+        let port = cut_off.lab().port(cut_off.name(), "ens192");
+        let set_port =
+            |state| cut_off.lab().switch().ok(&format!("bridge link set dev {port} state {state}"));
+        set_port("0");
+        set_reachable(cut_off, false);
+        wait(20 * SECONDS, "two masters", || holds(cut_off) && holds(established));
+        let (start, lines_before) = (clock::now(), its_router.lines().len());
+        cut_off.ok("ip link set ens224 up");
+        router.wait_for_line_after(start, "is Up", 20 * SECONDS);
+        set_port("3");
+        site.expect(established);
+        let lines = its_router.lines_after(lines_before);
+        assert!(lines.iter().all(|line| !line.text.contains("backup with")), "{}", its_router.log());
+    }
+}
+
+#[test]
+fn a_release_does_not_accept_a_successor_without_a_table() {
+    let site = Site::new("", Program::Vrrpd);
+    let remove_table = |host: &Host, watch: &Daemon, router: &Daemon| {
+        watch.kill();
+        host.ok("ipvsadm -C");
+        router.wait_for_line("has no IPVS service", 10 * SECONDS);
+    };
+    remove_table(&site.low, &site.running[2], &site.running[4]);
+    let refused = site.high.run("vrrpd release --require-successor");
+    assert!(refused.status == 1 && holds(&site.high) && !holds(&site.low), "{refused}");
+
+    // If neither has a table, the VIP has other uses, or nothing is lost.
+    remove_table(&site.high, &site.running[1], &site.running[3]);
+    pause(3 * SECONDS);
+    let (master, backup) = if holds(&site.high) { (&site.high, &site.low) } else { (&site.low, &site.high) };
+    master.ok("vrrpd release --require-successor");
+    site.expect(backup);
 }
 
 #[test]

@@ -90,12 +90,26 @@ pub struct Tracked {
     /// True if this router is the last choice. It then sends each periodic advertisement twice.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_last_choice: bool,
+    /// What `--follow-checks` knows about this director. `None` without that option, for a floating address, and while
+    /// the director has services but reaches no real server.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ability: Option<Ability>,
+}
+
+/// Whether a director could serve the clients of an instance's VIPs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Ability {
+    /// It has services, and the health checks do not say that they are down.
+    CanServe,
+    /// It has no IPVS service, and would refuse every client.
+    NoService,
 }
 
 impl Tracked {
     /// Returns the result for an instance without provisional trackers.
     pub fn new(priority: u8, faults: u32) -> Self {
-        Self { priority, faults, last_choice_limit: None, is_last_choice: false }
+        Self { priority, faults, last_choice_limit: None, is_last_choice: false, ability: None }
     }
 }
 

@@ -12,6 +12,7 @@
 //! * An advertisement that is reordered behind its sender's priority 0 is discarded. Otherwise it would make the
 //!   successor step down and leave no master for three intervals.
 
+mod ability;
 mod backup;
 mod fault;
 mod garp_schedule;
@@ -56,6 +57,10 @@ pub struct Router {
     /// `Active_Adver_Interval`: the master's advertised interval in VRRPv3, otherwise this router's own.
     master_interval: Duration,
     master_seen: MasterStatus,
+    /// The last priority other than 0 that this backup has received.
+    master_priority: Option<u8>,
+    /// Until then, a master that has left priority 1 advertises less than its effective priority.
+    recovering_until: Option<Time>,
     /// True if this sync group member has won its own election and waits for the other members.
     election_won: bool,
     /// True if this backup has accepted a master since the last reload, which may have changed who should be master.
@@ -106,6 +111,8 @@ impl Router {
             source: None,
             master_interval,
             master_seen: MasterStatus::Unknown(Time::ZERO),
+            master_priority: None,
+            recovering_until: None,
             election_won: false,
             follows_master: false,
             has_open_offer: false,
@@ -295,6 +302,7 @@ impl Router {
         self.enter(State::Backup, cause, now, out);
         self.master_interval = self.params.advert_interval;
         self.master_seen = MasterStatus::Unknown(now);
+        self.master_priority = None;
         self.timers = Timers { master_down: Some(self.master_down_at(now)), ..Timers::default() };
     }
 

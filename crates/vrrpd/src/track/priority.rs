@@ -314,7 +314,8 @@ impl TrackedPriority {
             Doubt::Possible => Some(clamp_priority(1 + MAX_RANK * ranks.count() as i64)),
             Doubt::None | Doubt::LastChoice => None,
         };
-        Tracked { priority, faults, last_choice_limit, is_last_choice: self.doubt() == Doubt::LastChoice }
+        let is_last_choice = self.doubt() == Doubt::LastChoice;
+        Tracked { last_choice_limit, is_last_choice, ..Tracked::new(priority, faults) }
     }
 
     /// Returns true if the instance must wait for the first result of an object with weight 0.

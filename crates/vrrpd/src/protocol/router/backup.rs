@@ -17,9 +17,13 @@ impl Router {
             self.master_seen = MasterStatus::Resigned(advert.src);
             (self.election_won, self.follows_master) = (false, false);
             self.timers.preempt_delay = None;
-            let skew = skew(self.params.version, self.tracked.priority, self.master_interval);
-            self.timers.master_down = Some(now.max(self.startup_until) + skew);
-        } else if advert.priority >= self.tracked.priority {
+            let wait = if self.declines_handover() {
+                self.master_down_interval()
+            } else {
+                skew(self.params.version, self.tracked.priority, self.master_interval)
+            };
+            self.timers.master_down = Some(now.max(self.startup_until) + wait);
+        } else if advert.priority >= self.tracked.priority || self.is_master_recovering(advert) {
             self.timers.preempt_delay = None;
             self.accept(advert, now);
         } else if !self.may_preempt(advert, now, out) {
@@ -27,6 +31,7 @@ impl Router {
         } else {
             // Discard the advertisement. The master down timer keeps running from the last accepted one.
             self.master_seen = MasterStatus::Lower(advert.src, advert.priority);
+            self.master_priority = Some(advert.priority);
             self.follows_master = false;
         }
     }
@@ -45,6 +50,7 @@ impl Router {
 
     pub(super) fn accept(&mut self, advert: Advert, now: Time) {
         self.master_seen = MasterStatus::Master(advert.src, now);
+        self.master_priority = Some(advert.priority);
         (self.election_won, self.follows_master) = (false, true);
         if self.params.version == Version::V3 && advert.interval > Duration::ZERO {
             self.master_interval = advert.interval;

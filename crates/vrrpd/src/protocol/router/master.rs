@@ -10,20 +10,21 @@ use crate::protocol::validate::Advert;
 
 impl Router {
     pub(super) fn become_master(&mut self, cause: Cause, now: Time, out: &mut Vec<Action>) {
+        self.recovering_until = None;
         match self.predecessor() {
             // The advertisement moves the virtual MAC address here, so add the VIPs first. The old master still serves.
             Some(_) if self.params.use_vmac => {
                 out.extend([Action::TakeVips, Action::AwaitVips]);
-                self.advertise_now(out);
+                self.advertise_now(now, out);
             }
             // The old master serves until gratuitous ARP has moved the clients.
             Some(_) => {
-                self.advertise_now(out);
+                self.advertise_now(now, out);
                 out.extend([Action::TakeVips, Action::AwaitVips]);
             }
             // Advertise first: that stops other backups from taking over, and adding the VIPs takes time.
             None => {
-                self.advertise_now(out);
+                self.advertise_now(now, out);
                 out.push(Action::TakeVips);
             }
         }
@@ -33,9 +34,9 @@ impl Router {
         self.start_garp_timers(first_follow_up, now);
     }
 
-    fn advertise_now(&mut self, out: &mut Vec<Action>) {
+    fn advertise_now(&mut self, now: Time, out: &mut Vec<Action>) {
         self.has_open_offer = false;
-        out.push(Action::Advertise(self.tracked.priority));
+        out.push(Action::Advertise(self.advertised_priority(now)));
     }
 
     pub(super) fn tick_as_master(&mut self, now: Time, out: &mut Vec<Action>) {
@@ -46,9 +47,9 @@ impl Router {
     }
 
     fn advertise(&mut self, due: Time, now: Time, out: &mut Vec<Action>) {
-        self.advertise_now(out);
+        self.advertise_now(now, out);
         if self.tracked.is_last_choice {
-            self.advertise_now(out);
+            self.advertise_now(now, out);
         }
         let interval = self.params.advert_interval;
         // Schedule from the due time, so that delays do not accumulate.
@@ -69,7 +70,7 @@ impl Router {
     }
 
     pub(super) fn advert_as_master(&mut self, advert: Advert, now: Time, out: &mut Vec<Action>) {
-        let ours = self.tracked.priority;
+        let ours = self.advertised_priority(now);
         let is_preempted = (advert.priority, Some(advert.src)) > (ours, self.source);
         // The peer's notify scripts may have moved a resource, which this master would not claim again if it stayed.
         let takes_offer = self.has_open_offer && advert.priority == ours;
@@ -84,7 +85,7 @@ impl Router {
             // A last advertisement makes the winner send gratuitous ARP. It must go out now, or it could be mistaken for a
             // new master. It is skipped if our interval is shorter, because VRRPv3 backups would adopt that interval.
             if is_preempted && advert.interval <= self.params.advert_interval {
-                self.advertise_now(out);
+                self.advertise_now(now, out);
             }
         } else {
             self.respond_to_lower_master(advert, now, out);
@@ -128,7 +129,7 @@ impl Router {
     }
 
     fn advertise_at_once(&mut self, now: Time, out: &mut Vec<Action>) {
-        self.advertise_now(out);
+        self.advertise_now(now, out);
         self.timers.advert = Some(now + self.params.advert_interval);
     }
 

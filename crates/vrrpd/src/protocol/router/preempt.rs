@@ -34,6 +34,9 @@ impl Router {
     }
 
     pub(super) fn may_preempt(&mut self, advert: Advert, now: Time, out: &mut Vec<Action>) -> bool {
+        if self.replaces_unable_master(advert) {
+            return true;
+        }
         let is_low = self.tracked.last_choice_limit.is_some_and(|limit| advert.priority <= limit);
         if is_low && self.advert_pairs.observe(self.master_interval, now) {
             return true;

@@ -1,5 +1,6 @@
 //! The test fixture for the router state machine.
 
+mod ability;
 mod election;
 mod garp_schedule;
 mod handover;

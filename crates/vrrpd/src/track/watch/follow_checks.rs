@@ -19,6 +19,7 @@ use nix::sys::inotify::{AddWatchFlags, InitFlags, Inotify};
 
 use super::TrackChange;
 use super::missing_table::TableProbe;
+use crate::protocol::event::Ability;
 use crate::track::{Kind, TrackState};
 
 /// An instance whose priority depends on tcpcheck's health checks.
@@ -118,6 +119,16 @@ impl HealthCheckMonitor {
                 age.as_secs()
             );
         }
+    }
+
+    pub(super) fn ability(&self, instance: &str) -> Option<Ability> {
+        let follower = self.followers.iter().find(|follower| follower.instance == instance)?;
+        if self.table.is_missing {
+            return Some(Ability::NoService);
+        }
+        let is_balanced =
+            follower.needs_table || follower.vips.iter().any(|vip| self.served.contains_key(vip));
+        (is_balanced && !is_lost(&self.served, &follower.vips)).then_some(Ability::CanServe)
     }
 
     pub(super) fn all(&self) -> Vec<TrackChange> {

@@ -15,6 +15,7 @@ use lvs_core::time::{Time, earliest};
 use super::follow_checks::{Follower, HealthCheckMonitor};
 use super::process_monitor::ProcessMonitor;
 use super::script_runner::ScriptRunner;
+use crate::protocol::event::Ability;
 use crate::script_lookup::Programs;
 use crate::track::script_rules::Runs;
 use crate::track::{Kind, TrackState};
@@ -127,6 +128,11 @@ impl TrackWatcher {
         all.extend(self.checks.all());
         all.extend(self.bfd.all().map(|(name, state)| bfd_change((name.to_owned(), state))));
         all
+    }
+
+    /// Returns whether this director could serve an instance's VIPs, according to `--follow-checks`.
+    pub fn ability(&self, instance: &str) -> Option<Ability> {
+        self.checks.ability(instance)
     }
 
     /// Returns true if keepalived would not run this script's program.

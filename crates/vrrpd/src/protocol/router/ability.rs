@@ -1,0 +1,60 @@
+//! The election rules of `--follow-checks`, which keep the VIPs on a director that can serve them.
+//!
+//! A director that cannot serve has priority 1. Without an [`Ability`], none of these rules applies.
+
+use lvs_core::time::Time;
+
+use super::Router;
+use crate::protocol::event::Ability;
+use crate::protocol::validate::Advert;
+
+/// The priority of a director that cannot serve.
+const UNABLE: u8 = 1;
+/// The priority that a master advertises just after it has become able to serve. It beats only a director that cannot.
+const RECOVERING: u8 = 2;
+/// For how many intervals it does so: one in which another master advertises, and one for a lost advertisement.
+const RECOVERY_INTERVALS: u32 = 2;
+
+impl Router {
+    fn can_serve(&self) -> bool {
+        self.tracked.ability == Some(Ability::CanServe) && self.tracked.priority > UNABLE
+    }
+
+    /// Returns true if this backup takes over from the advertising master despite `nopreempt` and `preempt_delay`.
+    pub(super) fn replaces_unable_master(&self, advert: Advert) -> bool {
+        self.can_serve() && advert.priority == UNABLE
+    }
+
+    /// Starts the recovery of a master whose priority was `before`, if it has become able to serve.
+    ///
+    /// It may be master only because it was cut off from the LAN. If it won against the established master, which has the
+    /// connections, they would break.
+    pub(super) fn begin_recovery(&mut self, before: u8, now: Time) {
+        if before == UNABLE && self.can_serve() {
+            self.recovering_until = Some(now + self.params.advert_interval * RECOVERY_INTERVALS);
+        }
+    }
+
+    /// Returns the priority that this router advertises, and with which it competes against another master.
+    pub(super) fn advertised_priority(&self, now: Time) -> u8 {
+        if self.recovering_until.is_some_and(|until| now < until) {
+            return self.tracked.priority.min(RECOVERING);
+        }
+        self.tracked.priority
+    }
+
+    /// Returns true if the master has just begun its recovery. A backup must not preempt it before that has ended, or an
+    /// outage of all real servers would end with a needless failover.
+    pub(super) fn is_master_recovering(&self, advert: Advert) -> bool {
+        self.can_serve() && (self.master_priority, advert.priority) == (Some(UNABLE), RECOVERING)
+    }
+
+    /// Returns true if this backup waits a full master down interval after priority 0, in which the master can return.
+    ///
+    /// It does not if the master could not serve either. The wait would then only interrupt the VIPs' other traffic.
+    pub(super) fn declines_handover(&self) -> bool {
+        self.tracked.ability == Some(Ability::NoService)
+            && self.tracked.priority == UNABLE
+            && self.master_priority != Some(UNABLE)
+    }
+}
