@@ -3,6 +3,8 @@
 //! Before Linux 6.14, the kernel finds each page of the listing by counting entries from the start. That takes time
 //! proportional to the square of the table's size, and for each earlier entry that expires meanwhile, a later one is
 //! skipped. The entries are in the order of a hash, so the reader can go back by the proportion that the table shrank.
+//!
+//! Since Linux 7.1, the kernel resizes the hash table with its load, which changes that order. The reader then starts again.
 
 use std::borrow::Cow;
 use std::fs::File;
@@ -25,6 +27,8 @@ const MIN_CHECK_INTERVAL: Duration = Duration::from_millis(20);
 const CHECK_PAUSE_FACTOR: u32 = 4;
 /// On a table that changes faster than it can be read, going back must end: after this multiple of its size.
 const MAX_REREAD_FACTOR: u64 = 2;
+/// How often a pass starts again because the hash table was resized.
+const MAX_RESTARTS: u32 = 3;
 
 /// A place in the listing.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -54,14 +58,22 @@ pub(super) struct Listing {
     checkpoint: Option<(Position, u64)>,
     next_check: Time,
     reread_lines: u64,
+    count_buckets: fn() -> io::Result<u32>,
+    /// The size of the hash table when the reader was at the start.
+    buckets: u32,
+    restarts: u32,
     /// False if entries may have been skipped.
     pub(super) is_exact: bool,
 }
 
 impl Listing {
     pub(super) fn open() -> io::Result<Self> {
+        Self::new(file::open(PATH)?, count_buckets)
+    }
+
+    fn new(table: File, count_buckets: fn() -> io::Result<u32>) -> io::Result<Self> {
         Ok(Self {
-            table: BufReader::with_capacity(BUFFER_BYTES, file::open(PATH)?),
+            table: BufReader::with_capacity(BUFFER_BYTES, table),
             line: Vec::new(),
             position: Position::default(),
             fastest_read: Duration::MAX,
@@ -69,6 +81,9 @@ impl Listing {
             checkpoint: None,
             next_check: Time::ZERO,
             reread_lines: 0,
+            count_buckets,
+            buckets: count_buckets()?,
+            restarts: 0,
             is_exact: true,
         })
     }
@@ -93,6 +108,12 @@ impl Listing {
         let started = clock::now();
         let is_end = self.table.fill_buf()?.is_empty();
         let now = clock::now();
+        if is_end {
+            let buckets = (self.count_buckets)()?;
+            if buckets != self.buckets {
+                return self.restart(buckets);
+            }
+        }
         if self.slow_reads < SLOW_READS {
             self.fastest_read = self.fastest_read.min(now - started);
             let is_slow = now - started > self.fastest_read * SLOW_READ_FACTOR;
@@ -109,6 +130,16 @@ impl Listing {
         Ok(())
     }
 
+    fn restart(&mut self, buckets: u32) -> io::Result<()> {
+        self.is_exact = self.restarts < MAX_RESTARTS;
+        if self.is_exact {
+            self.table.rewind()?;
+            (self.position, self.checkpoint) = (Position::default(), None);
+            (self.buckets, self.restarts) = (buckets, self.restarts + 1);
+        }
+        Ok(())
+    }
+
     fn go_back(&mut self, to: Position, size: u64) -> io::Result<()> {
         self.is_exact = self.reread_lines <= MAX_REREAD_FACTOR * size;
         if self.is_exact {
@@ -119,6 +150,12 @@ impl Listing {
         }
         Ok(())
     }
+}
+
+/// Returns the current size of the kernel's hash table.
+fn count_buckets() -> io::Result<u32> {
+    let mut client = Client::open().map_err(io::Error::other)?;
+    Ok(client.info().map_err(io::Error::other)?.connection_table_size)
 }
 
 /// Returns the number of entries in the connection table, according to the counters of all real servers.
@@ -137,7 +174,32 @@ pub(super) fn table_size() -> io::Result<u64> {
 
 #[cfg(test)]
 mod tests {
+    use std::cell::Cell;
+    use std::io::Write;
+
     use super::*;
+
+    thread_local! {
+        static BUCKETS: Cell<u32> = const { Cell::new(4096) };
+    }
+
+    #[test]
+    fn a_resize_repeats_the_pass_and_constant_resizing_is_reported() {
+        for (resizes, passes, is_exact) in [(0, 1, true), (1, 2, true), (9, 4, false)] {
+            let mut table = tempfile::tempfile().unwrap();
+            table.write_all(b"first\nlast\n").unwrap();
+            table.rewind().unwrap();
+            let mut listing = Listing::new(table, || Ok(BUCKETS.get())).unwrap();
+            let mut begun = 0;
+            while let Some(line) = listing.next_line().unwrap() {
+                begun += u32::from(line.starts_with("first"));
+                if begun <= resizes {
+                    BUCKETS.set(BUCKETS.get() + 1);
+                }
+            }
+            assert_eq!((begun, listing.is_exact), (passes, is_exact), "{resizes} resizes");
+        }
+    }
 
     #[test]
     fn the_reader_goes_back_by_the_expired_entries_in_front_of_it_and_a_margin() {
