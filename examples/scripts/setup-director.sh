@@ -1,15 +1,16 @@
 #!/bin/bash
 # Makes this host a director with the recommended setup, now and at every boot.
-# Edit the VIP, the check and the rules, and run this on each director. The one
-# with the highest priority becomes master. For a VRRP password, first write it
-# to /etc/lvs/password.
+# Edit the VIP, the check and the rules, and run this on each director. For a
+# VRRP password, first write it to /etc/lvs/password.
+# Without a priority, the directors are twins: one that returns leaves the VIP
+# where it is. Otherwise, the one with the highest priority takes the VIP.
 # Existing rules and options are kept, so a second run changes only the
 # interface and the priority.
 set -euo pipefail
-usage='usage: setup-director.sh INTERFACE PRIORITY'
-interface=${1:?$usage} priority=${2:?$usage}
+usage='usage: setup-director.sh INTERFACE [PRIORITY]'
+interface=${1:?$usage} priority=${2-}
 vip=192.168.15.111
-checks="--check https://$vip/healthz --interval 1s --timeout 1s"
+checks="--check https://$vip/healthz --via vip --interval 1s --timeout 1s"
 rules="-A -t $vip:443 -s rr
 -a -t $vip:443 -r 192.168.15.109:443 -g -w 1
 -a -t $vip:443 -r 192.168.15.110:443 -g -w 1"
@@ -20,13 +21,13 @@ fail() {
   exit 2
 }
 ip link show dev "$interface" >/dev/null || fail "'ip link' lists the interfaces"
-[[ $priority =~ ^[1-9][0-9]{0,2}$ && $priority -le 255 ]] ||
+[[ $# = 1 || $priority =~ ^[1-9][0-9]{0,2}$ && $priority -le 255 ]] ||
   fail 'the priority must be a number from 1 to 255'
 if systemctl -q is-active keepalived; then
   fail 'this would stop keepalived.service; disable and stop it first'
 fi
 if grep -qs ^VRRPD_OPTIONS= $options || systemctl -q is-active vrrpd; then
-  for name in --interface --priority; do
+  for name in --interface ${priority:+--priority}; do
     grep -qs "^VRRPD_OPTIONS=.*$name" $options ||
       fail "vrrpd is already set up, but without $name in $options"
   done
@@ -38,7 +39,12 @@ if ! grep -qs ^TCPCHECK_OPTIONS= $options; then
   echo "TCPCHECK_OPTIONS=\"--rules /etc/lvs/rules $checks\"" >>$options
 fi
 if ! grep -q ^VRRPD_OPTIONS= $options; then
-  vrrp="--interface $interface --vrid 51 --priority $priority --vip $vip"
+  vrrp="--interface $interface --vrid 51"
+  if [ "$priority" ]; then
+    vrrp+=" --priority $priority --vip $vip"
+  else
+    vrrp+=" --vip $vip --nopreempt"
+  fi
   vrrp+=' --follow-checks --sync-connections'
   [ ! -e /etc/lvs/password ] || vrrp+=' --password-file /etc/lvs/password'
   echo "VRRPD_OPTIONS=\"$vrrp\"" >>$options
@@ -46,7 +52,7 @@ fi
 
 edit="/^VRRPD_OPTIONS=/ {
   s/(--interface[ =]+)[^ \"']+/\1$interface/
-  s/(--priority[ =]+)[0-9]+/\1$priority/
+  s/(--priority[ =]+)([0-9]+)/\1${priority:-\\2}/
 }"
 if [ "$(sed -E "$edit" $options)" != "$(cat $options)" ]; then
   systemctl stop vrrpd

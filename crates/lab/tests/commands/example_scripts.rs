@@ -3,7 +3,7 @@
 use lab::fixtures::example_cluster::{CLIENTS, ExampleCluster, FILE, RealServer, Side, VIP};
 use lab::fixtures::systemd;
 use lab::tools::traffic::Traffic;
-use lab::{Daemon, Host, SECONDS, bin, pause, source, wait};
+use lab::{Daemon, Host, Lab, SECONDS, bin, pause, source, wait};
 
 const WATCH: &str = "tcpcheck watch --ipvs --config /etc/rules --interval 2 --timeout 1 --retries 1";
 
@@ -240,4 +240,25 @@ fn scripts_build_the_example_cluster_which_survives_failures_and_a_reboot() {
 
     on_master("rm /etc/lvs/password && systemctl kill --signal=KILL vrrpd");
     wait(20 * SECONDS, "the unit removes the VIP of a daemon that cannot restart", || !master.holds_vip());
+}
+
+#[test]
+fn setup_without_a_priority_writes_the_readmes_options_and_keeps_an_earlier_priority() {
+    let host = Lab::new().host("d100", &["192.168.15.100/21"]);
+    host.ok("mkdir -p /etc/bin");
+    host.script("/etc/bin/systemctl", "[ $1 != -q ]");
+    let setup = |arguments: &str| {
+        let output = host.sh(&format!("PATH=/etc/bin:$PATH {} {arguments}", script("setup-director.sh")));
+        (output.status, host.read("/etc/default/lvs-tools"))
+    };
+    let (_, twin) = setup("ens192");
+    assert!(twin.lines().count() == 2 && include_str!("../../../../README.md").contains(&twin), "{twin}");
+    for (arguments, status) in [("ens192", 0), ("ens192 90", 2), ("ens192 ''", 2)] {
+        assert_eq!(setup(arguments), (status, twin.clone()), "{arguments}");
+    }
+
+    host.ok("rm /etc/default/lvs-tools");
+    let (_, preferred) = setup("ens192 110");
+    assert!(preferred.contains("--priority 110") && !preferred.contains("--nopreempt"), "{preferred}");
+    assert_eq!(setup("ens192"), (0, preferred));
 }

@@ -32,7 +32,7 @@ fn readme_builds_a_cluster_and_deploys_without_loss() {
     let script = format!("rm {FILE}\n{SYSTEMCTL}\n{on_director}");
     let _on_master = master.host.spawn(&["bash", "-ec", &script]);
     master.wait_for_vip(20 * SECONDS);
-    let _on_backup = backup.host.spawn(&["bash", "-ec", &script.replace("priority 100", "priority 90")]);
+    let _on_backup = backup.host.spawn(&["bash", "-ec", &script]);
     let client = cluster.start_client(443, 10);
     expect_servers(&client, &["r109", "r110"]);
 
