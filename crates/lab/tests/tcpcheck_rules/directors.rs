@@ -193,3 +193,19 @@ fn ipv6_unicast_peers_are_compared_without_multicast() {
     first.0.host.ok("tcpcheck drain 10.0.0.1");
     second.0.expect(&["fd00::101 different drains"]);
 }
+
+#[test]
+fn release_warns_about_a_difference_and_goes_on() {
+    let network = Network::new();
+    let twins = network.twins();
+    let [first, second] = &twins;
+    first.host.ok("tcpcheck drain 10.0.0.1");
+    let release = first.host.run("vrrpd release");
+    assert_eq!(release.status, 0, "{release}");
+    assert!(release.stderr.contains("director 10.0.0.102 differs from this one in the drains"), "{release}");
+    assert!(second.host.has_address("ens192", "10.0.0.100/32"));
+
+    first.host.ok("vrrpd resume");
+    second.host.ok("tcpcheck drain 10.0.0.1");
+    assert_eq!(first.host.run("vrrpd release").stderr, "", "the difference has just ended");
+}

@@ -6,8 +6,9 @@ use std::time::Duration;
 use anyhow::{Context, Result, bail, ensure};
 use lvs_core::sys::clock;
 use lvs_core::sys::poll::{Poll, Signals};
+use lvs_core::time::Time;
 use lvs_protocol::vrrpd::control_protocol::Command;
-use lvs_protocol::vrrpd::{Report, Router, State};
+use lvs_protocol::vrrpd::{Agreement, Report, Router, State};
 use nix::sys::signal::Signal::{SIGHUP, SIGINT, SIGQUIT, SIGTERM};
 
 use super::client::{change, finish, read};
@@ -20,6 +21,8 @@ const AGE_RESOLUTION: Duration = Duration::from_millis(1);
 /// Limits the wait once the connections are copied. Without a successor, a router leaves only after two advertisement
 /// intervals.
 const TIMEOUT: Duration = Duration::from_secs(10);
+/// The time within which another director repeats its checksums.
+const CHECKSUMS_TIMEOUT: Duration = Duration::from_millis(2500);
 
 /// The command received SIGINT, SIGTERM, SIGHUP or SIGQUIT.
 #[derive(Debug, thiserror::Error)]
@@ -28,7 +31,34 @@ struct Interrupted;
 
 /// Runs `vrrpd release`. Waits until the VIPs have moved, and reports what did not move with them.
 pub(super) fn release(socket: &str, instance: Option<&str>, requires_successor: bool) -> ExitCode {
-    finish(run(socket, instance, requires_successor))
+    let started = clock::now();
+    let result = run(socket, instance, requires_successor);
+    if result.is_ok() {
+        // If the daemon was stopped meanwhile, there is nothing to report.
+        let _ = warn_about_differences(socket, started);
+    }
+    finish(result)
+}
+
+/// Warns about each director that differs from this one. It may have been made equal just before the command `started`, so
+/// this waits for its next checksums.
+fn warn_about_differences(socket: &str, started: Time) -> Result<()> {
+    loop {
+        let mut different = read(socket)?.directors.unwrap_or_default();
+        different.retain(|director| director.state == Agreement::Different);
+        let waited = clock::now().since(started);
+        let is_current = different.iter().all(|director| director.age < Some(waited.as_secs_f64()));
+        if is_current || waited >= CHECKSUMS_TIMEOUT {
+            for director in different {
+                let (address, parts) = (director.address, director.describe_differences());
+                print_error(format!(
+                    "warning: director {address} differs from this one in {parts}; see 'lvs-doctor compare'"
+                ));
+            }
+            return Ok(());
+        }
+        Poll::new()?.wait(Some(clock::now() + POLL_INTERVAL), &mut Vec::new())?;
+    }
 }
 
 fn run(socket: &str, instance: Option<&str>, requires_successor: bool) -> Result<String> {
