@@ -209,3 +209,13 @@ fn release_warns_about_a_difference_and_goes_on() {
     second.host.ok("tcpcheck drain 10.0.0.1");
     assert_eq!(first.host.run("vrrpd release").stderr, "", "the difference has just ended");
 }
+
+#[test]
+fn drain_warns_on_the_backup_only() {
+    let network = Network::new();
+    let twins = network.twins();
+    let [master, backup] = twins.each_ref().map(|twin| twin.host.run("tcpcheck drain 10.0.0.1 --wait 5s"));
+    assert_eq!((master.status, master.stderr.as_str()), (0, ""));
+    assert_eq!(backup.status, 0, "{backup}");
+    assert!(backup.stderr.contains("this host does not have the VIP 10.0.0.100"), "{backup}");
+}

@@ -1,5 +1,6 @@
 //! `tcpcheck drain` and `tcpcheck resume`.
 
+use std::net::IpAddr;
 use std::time::Duration;
 
 use anyhow::{Context, anyhow, bail, ensure};
@@ -15,6 +16,7 @@ use lvs_protocol::tcpcheck::{
 
 use super::client::{SocketArgs, real_servers};
 use super::drain_wait;
+use crate::scale_out::by_vip::LocalVips;
 
 /// This many IPv6 addresses with ports fit into a request of 4096 bytes.
 const MAX_SERVERS_PER_REQUEST: usize = 80;
@@ -141,6 +143,18 @@ fn entries(args: &ServersArgs) -> anyhow::Result<drain_wait::TableEntries> {
     Ok(entries)
 }
 
+/// Returns a selected server whose clients do not pass through this host, and the VIP that they use.
+fn find_missing_vip(args: &ServersArgs) -> anyhow::Result<Option<(Drained, IpAddr)>> {
+    let (daemon, host) = (args.daemon.client()?, LocalVips::read()?);
+    for &server in &args.servers {
+        let state = daemon.roll_state(server)?;
+        if let Some(&vip) = state.vips.iter().find(|vip| !host.directs(**vip, &state.real_servers)) {
+            return Ok(Some((server, vip)));
+        }
+    }
+    Ok(None)
+}
+
 /// Runs `tcpcheck drain`. With `--wait`, it waits until the servers have no connections.
 ///
 /// # Errors
@@ -148,6 +162,16 @@ fn entries(args: &ServersArgs) -> anyhow::Result<drain_wait::TableEntries> {
 pub(crate) fn drain(args: &DrainArgs) -> anyhow::Result<u8> {
     let mode = if args.now { DrainMode::Now } else { DrainMode::Graceful };
     change(&args.change, |servers| Request::Drain { servers, mode, require_quorum: args.require_quorum })?;
+    // The drain is in effect, so a daemon that is too old or has --announce only means no warning.
+    if let Ok(Some((server, vip))) = find_missing_vip(&args.change) {
+        print_error(
+            "tcpcheck",
+            format_args!(
+                "{WARNING_PREFIX}this host does not have the VIP {vip}, and a drain affects no other director; \
+                 also drain {server} on the master"
+            ),
+        );
+    }
     if let Some(timeout) = args.wait {
         let left = drain_wait::wait(
             &args.change.daemon.client()?,
