@@ -37,6 +37,8 @@ use crate::problem::Subject;
 pub(crate) struct Evidence {
     pub host: String,
     pub is_director: bool,
+    /// The directory in which the example scripts are installed.
+    pub example_scripts: PathBuf,
     pub network: Network,
     pub config: Configuration,
     pub daemons: Daemons,

@@ -57,6 +57,12 @@ fn json(host: &Host, command: &str) -> Value {
     serde_json::from_str(&host.run(&format!("{command} --json")).stdout).unwrap_or_default()
 }
 
+/// Returns the problems with this code in a report of lvs-doctor.
+fn problems(report: &Value, code: &str) -> Vec<Value> {
+    let all = report["problems"].as_array().expect("a report");
+    all.iter().filter(|problem| problem["code"] == code).cloned().collect()
+}
+
 impl Director {
     fn start(host: Host, router: &str) -> Self {
         let tcpcheck = watch(&host, CHECKS);
@@ -218,4 +224,31 @@ fn drain_warns_on_the_backup_only() {
     assert_eq!((master.status, master.stderr.as_str()), (0, ""));
     assert_eq!(backup.status, 0, "{backup}");
     assert!(backup.stderr.contains("this host does not have the VIP 10.0.0.100"), "{backup}");
+}
+
+#[test]
+fn drain_that_a_reboot_has_lost_becomes_a_warning_after_a_minute() {
+    let network = Network::new();
+    let [rebooted, other] = network.twins();
+    for twin in [&rebooted, &other] {
+        twin.host.ok("tcpcheck drain 10.0.0.1");
+    }
+    rebooted.host.ok("vrrpd release --require-successor");
+    rebooted.tcpcheck.stop(5 * SECONDS);
+    rebooted.vrrpd.stop(5 * SECONDS);
+    assert_eq!(rebooted.host.sh("rm -r /run/lvs /run/vrrpd && ipvsadm -C").status, 0);
+    let twins = [Director::start(rebooted.host, ROUTER), other];
+    expect_on_both(&twins, "different drains");
+    let warnings = |twin: &Director| problems(&json(&twin.host, "lvs-doctor"), "directors-differ");
+    assert_eq!(warnings(&twins[0]), [Value::Null; 0]);
+
+    pause(60 * SECONDS);
+    for twin in &twins {
+        let warnings = warnings(twin);
+        let fix = warnings[0]["fix"].as_str().expect("a fix");
+        assert!(fix.contains("copy-director.sh 10.0.0.102 10.0.0.101"), "{warnings:?}");
+    }
+    twins[0].host.ok("tcpcheck drain 10.0.0.1");
+    expect_on_both(&twins, "equal");
+    assert_eq!(warnings(&twins[0]), [Value::Null; 0]);
 }

@@ -7,8 +7,8 @@ use lvs_core::text::pluralize;
 use lvs_protocol::findings;
 
 use super::{
-    config_findings, connection_sync, daemons, floating_ips, health_checks, ipvs_table, real_server,
-    rs_prep_findings, virtual_services, vrrp,
+    config_findings, connection_sync, daemons, floating_ips, health_checks, ipvs_table, other_directors,
+    real_server, rs_prep_findings, virtual_services, vrrp,
 };
 use crate::evidence::{Configuration, Daemons, Evidence, Ipvs, Observed};
 use crate::observe::network::Network;
@@ -57,6 +57,7 @@ fn diagnose_director(evidence: &Evidence, max_release: Duration, found: &mut Pro
     config_findings::diagnose(evidence, found);
     vrrp::diagnose(evidence, max_release, found);
     connection_sync::diagnose(evidence, found);
+    other_directors::diagnose(evidence, found);
     // The table and the probes skip what the health checks have already reported.
     health_checks::diagnose(evidence, found);
     ipvs_table::diagnose(evidence, found);
