@@ -44,6 +44,12 @@ groups:
         annotations:
           summary: "{{ $labels.exported_instance }} became master {{ $value | humanize }} times in 15 minutes on {{ $labels.instance }}"
           description: "Look for lost advertisements, or for a script whose result changes: `vrrpd status` shows the last changes."
+      - alert: LvsDirectorsDiffer # The metric itself waits for a minute.
+        expr: vrrpd_director_differs == 1
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} and director {{ $labels.peer }} differ in their {{ $labels.part }}"
+          description: "A failover would change which real servers clients reach. `lvs-doctor` there names the repair."
       - alert: LvsQuorumLost
         expr: tcpcheck_quorum == 0
         for: 1m
@@ -82,7 +88,7 @@ groups:
           summary: "{{ $labels.instance }} has {{ $value | humanize }} connections per hash bucket"
           description: "Every packet costs extra CPU time. `ipvsctl settings` says how to enlarge the table."
       - alert: LvsDoctorProblem # from `lvs-doctor --metrics`; the label severity is the problem's. Other rules cover the excluded codes.
-        expr: lvs_doctor_problems{code!~"split-brain|vrrp-fault|vip-unset|flapping|quorum-lost|server-down|conn_tab_bits"} > 0
+        expr: lvs_doctor_problems{code!~"split-brain|vrrp-fault|vip-unset|flapping|quorum-lost|server-down|conn_tab_bits|directors-differ"} > 0
         for: 5m
         annotations:
           summary: "lvs-doctor reports {{ $labels.code }} on {{ $labels.instance }}"

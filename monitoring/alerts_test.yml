@@ -101,3 +101,16 @@ tests:
               summary: "The notify_master script of VI_1 failed on a"
               description: "`vrrpd status` or `tcpcheck status` shows its exit status and its last line of stderr."
       - {eval_time: 5m, alertname: LvsNotifyScriptFailed, exp_alerts: []}
+  - interval: 1m
+    input_series:
+      - {series: 'vrrpd_director_differs{instance="a", peer="192.168.15.101", part="drains"}', values: "0 0 1 1 0"}
+    alert_rule_test:
+      - {eval_time: 1m, alertname: LvsDirectorsDiffer, exp_alerts: []}
+      - eval_time: 2m
+        alertname: LvsDirectorsDiffer
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a, peer: 192.168.15.101, part: drains}
+            exp_annotations:
+              summary: "a and director 192.168.15.101 differ in their drains"
+              description: "A failover would change which real servers clients reach. `lvs-doctor` there names the repair."
+      - {eval_time: 4m, alertname: LvsDirectorsDiffer, exp_alerts: []}

@@ -241,8 +241,11 @@ fn drain_that_a_reboot_has_lost_becomes_a_warning_after_a_minute() {
     expect_on_both(&twins, "different drains");
     let warnings = |twin: &Director| problems(&json(&twin.host, "lvs-doctor"), "directors-differ");
     assert_eq!(warnings(&twins[0]), [Value::Null; 0]);
+    let metric = r#"vrrpd_director_differs{peer="10.0.0.102",part="drains"}"#;
+    assert!(twins[0].host.ok("vrrpd metrics").contains(&format!("{metric} 0")));
 
     pause(60 * SECONDS);
+    assert!(twins[0].host.ok("vrrpd metrics").contains(&format!("{metric} 1")));
     for twin in &twins {
         let warnings = warnings(twin);
         let fix = warnings[0]["fix"].as_str().expect("a fix");

@@ -8,8 +8,8 @@ use lvs_protocol::tcpcheck::{Server, Service, Status};
 use crate::checks::latency_histogram::{BOUNDS, Histogram};
 use crate::monitor::Monitor;
 
-/// Formats the metrics in Prometheus text format.
-pub(crate) fn metrics(monitor: &Monitor, status: &Status) -> String {
+/// Formats the metrics in Prometheus text format. `is_unsaved` is `None` without `--rules`.
+pub(crate) fn metrics(monitor: &Monitor, status: &Status, is_unsaved: Option<bool>) -> String {
     let mut out = Metrics::default();
     out.family("tcpcheck_quorum", Kind::Gauge, "1 if the virtual server has its quorum.");
     for service in &status.services {
@@ -35,6 +35,10 @@ pub(crate) fn metrics(monitor: &Monitor, status: &Status) -> String {
         out.sample("tcpcheck_tries_total", &Labels::default().with("result", result), n);
     }
     out.single("tcpcheck_in_flight", Kind::Gauge, "Check attempts in progress.", status.in_flight);
+    if let Some(is_unsaved) = is_unsaved {
+        let help = "1 if the running table has changes that the rules file lacks.";
+        out.single("tcpcheck_table_unsaved", Kind::Gauge, help, u8::from(is_unsaved));
+    }
     latencies(&mut out, monitor.latencies());
     status.notify.write_metrics("tcpcheck", &mut out);
     out.text()

@@ -126,6 +126,7 @@ impl Daemon {
 
     /// Returns the daemon's metrics in Prometheus text format.
     pub(super) fn metrics(&self) -> String {
-        metrics::metrics(&self.monitor, &self.status(false))
+        let is_unsaved = self.rules.as_ref().map(|rules| rules.running().has_unsaved_edits());
+        metrics::metrics(&self.monitor, &self.status(false), is_unsaved)
     }
 }

@@ -1,7 +1,10 @@
 //! Formats a [`Report`] in the Prometheus text format.
 
 use lvs_core::prometheus::{Kind, Labels, Metrics};
-use lvs_protocol::vrrpd::{ConnectionSync, Report, Router, SyncState, Tracker, TrackerEffect};
+use lvs_protocol::checksums::Part;
+use lvs_protocol::vrrpd::{
+    Agreement, ConnectionSync, OtherDirector, Report, Router, SyncState, Tracker, TrackerEffect,
+};
 
 use crate::protocol::event::State;
 
@@ -104,8 +107,27 @@ pub fn render(report: &Report) -> String {
     if let Some(sync) = &report.connection_sync {
         write_sync(sync, &mut out);
     }
+    if let Some(directors) = &report.directors {
+        write_directors(directors, &mut out);
+    }
     report.notify.write_metrics("vrrpd", &mut out);
     out.text()
+}
+
+fn write_directors(directors: &[OtherDirector], out: &mut Metrics) {
+    let name = "vrrpd_director_differs";
+    out.family(
+        name,
+        Kind::Gauge,
+        "1 if another director differs in this part, and has differed for a minute.",
+    );
+    for director in directors.iter().filter(|director| director.state != Agreement::Unknown) {
+        let labels = Labels::default().with("peer", director.address);
+        for part in Part::ALL {
+            let differs = director.has_lasting_difference() && director.differences.contains(part);
+            out.sample(name, &labels.with("part", part), u8::from(differs));
+        }
+    }
 }
 
 fn write_sync(sync: &ConnectionSync, out: &mut Metrics) {

@@ -8,7 +8,7 @@ fn metrics_use_prometheus_text_format() {
     b.pass_server("10.0.0.1");
     b.fail_server("10.0.0.2");
     let status = snapshot(&b.monitor, 3, 100, true, b.now);
-    let text = crate::control::metrics::metrics(&b.monitor, &status);
+    let text = crate::control::metrics::metrics(&b.monitor, &status, None);
     let lines = [
         "# HELP tcpcheck_quorum 1 if the virtual server has its quorum.",
         "# TYPE tcpcheck_quorum gauge",
@@ -45,13 +45,13 @@ fn metrics_use_prometheus_text_format() {
     assert!(text.starts_with(&(lines.join("\n") + "\n")) && text.contains(end), "{text}");
     b.reload(&pair("").replace("10.0.0.", "10.1.0."));
     let mut status = snapshot(&b.monitor, 0, 0, true, b.now);
-    let after = crate::control::metrics::metrics(&b.monitor, &status);
+    let after = crate::control::metrics::metrics(&b.monitor, &status, None);
     let mut tries = lines.iter().filter(|line| line.starts_with("tcpcheck_tries"));
     assert!(
         tries.all(|line| after.contains(line)) && after.contains(end),
         "counters survive a reload: {after}"
     );
     status.services[0].name = "group \"web\"".to_owned();
-    let text = crate::control::metrics::metrics(&b.monitor, &status);
+    let text = crate::control::metrics::metrics(&b.monitor, &status, None);
     assert!(text.contains("tcpcheck_quorum{service=\"group \\\"web\\\"\"} 1\n"), "{text}");
 }
