@@ -83,7 +83,9 @@ codes! {
     InstanceDiffers, InstanceMissing, PeerMissing => "the VIP does not fail over cleanly";
     NextBoot, IfupAnnounces => "this real server fails, or attracts the VIP's clients, after its next boot";
     NoStandby, NatGatewayFixed => "the service stops if the master fails";
-    ServiceDiffers, DrainDiffers, DirectorsDiffer => "a failover changes which real servers clients reach";
+    ServiceDiffers, DrainDiffers, ChecksDiffer, DirectorsDiffer
+        => "a failover changes which real servers clients reach";
+    SavedTableDiffers => "the directors differ after a reboot";
     NoPrivileges, AdvertNat, IncludeMissing, MissingBrace, ExtraBrace, MissingQuote, OddCharacter,
     UnknownKeyword, MisplacedKeyword, MissingBlock, UnexpectedBrace, NoUnicastPeer, UnknownScheduler,
     ShellSyntax, UnquotedCommand, UnknownName, UntrackedScript, WeightInGroup, UnknownOption, WrittenTwice,

@@ -1,9 +1,11 @@
 //! Compares the reports of several directors for differences that would break a failover. Pure.
 
 mod own_problems;
+mod rules;
 
 use anyhow::{Context, Result, ensure};
 use lvs_core::shell::word;
+use lvs_protocol::tcpcheck::Drained;
 use lvs_protocol::vrrpd::State;
 
 use crate::config_summary::{ConfigSummary, Instance, Keywords, Service};
@@ -50,6 +52,7 @@ pub(crate) fn compare(reports: &[Report]) -> Result<Report> {
                 ineffective_settings(one, other, &mut found);
             }
             differences(*a, *b, &mut found);
+            rules::compare(*a, *b, &mut found);
         }
     }
     for (index, node) in nodes.iter().enumerate() {
@@ -119,10 +122,17 @@ fn missing(one: Node<'_>, other: Node<'_>, nodes: &[Node<'_>], found: &mut Probl
         found.add(Warning, Code::SyncDiffers, "lvs_sync_daemon", &cause, ALIGN);
     }
     let (Some(ours), Some(theirs)) = (&one.state.drained, &other.state.drained) else { return };
-    for server in ours.difference(theirs) {
+    for server in ours.difference(theirs).filter(|server| has_lasting_drain(one.state, server)) {
         let cause = format!("real server {server} is drained {only}");
         found.add(Warning, Code::DrainDiffers, server, &cause, &format!("on {b}: tcpcheck drain {server}"));
     }
+}
+
+/// Returns false if only a running roll has drained a server.
+fn has_lasting_drain(director: &Director, server: &str) -> bool {
+    let (Some(compared), Ok(server)) = (&director.compared, server.parse()) else { return true };
+    let mut drains = compared.drains.iter().map(|line| line.trim_end_matches(" now").parse::<Drained>());
+    drains.any(|drain| drain.is_ok_and(|drain| drain.selects(server)))
 }
 
 /// Returns the virtual servers and real servers that only `one` has, each with the name of its service.

@@ -12,6 +12,7 @@ use lvs_core::ipvs::table::{Protocol, ServiceKey};
 use lvs_core::runtime::firewall::{Action, Field, Rule, Ruleset};
 use lvs_core::runtime::notify::NotifyFailure;
 use lvs_core::sys::process::deployment::Deployment;
+use lvs_protocol::checksums::Checksum;
 use lvs_protocol::config_source::ConfigSource;
 use lvs_protocol::findings::{Setting, Severity};
 use lvs_protocol::rs_prep::{CheckReport, Holder, ProbeReport};
@@ -155,6 +156,8 @@ pub(crate) struct Configuration {
     /// True if `file` is that of `tcpcheck watch --rules`. The services of `model` then are those of its running table.
     pub has_rules: bool,
     pub has_unsaved_changes: bool,
+    /// The checksum of the table in the rules file.
+    pub saved_table: Option<Checksum>,
     /// True if vrrpd gets its instance from options. That part of `model` then comes from its status.
     pub has_vrrp_options: bool,
     pub model: Observed<Config>,

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 use std::net::IpAddr;
 
+use lvs_protocol::checksums::{Checksum, ComparedState};
 use lvs_protocol::vrrpd::State;
 use serde::{Deserialize, Serialize};
 
@@ -100,6 +101,12 @@ pub(crate) struct Director {
     /// The file of `tcpcheck watch --rules`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rules_file: Option<String>,
+    /// The checksum of the table in that file; `None` if it is unusable, or in the report of an older release.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub saved_table: Option<Checksum>,
+    /// `None` unless a tcpcheck with `--rules` reports it.
+    #[serde(flatten)]
+    pub compared: Option<ComparedState>,
 }
 
 impl Report {

@@ -255,3 +255,32 @@ fn drain_that_a_reboot_has_lost_becomes_a_warning_after_a_minute() {
     expect_on_both(&twins, "equal");
     assert_eq!(warnings(&twins[0]), [Value::Null; 0]);
 }
+
+#[test]
+fn compare_reports_an_unsaved_edit_and_other_checks() {
+    let network = Network::new();
+    let mut twins = network.twins();
+    let compare = |twins: &[Director; 2]| {
+        for twin in twins {
+            let report = twin.host.run("lvs-doctor --json").stdout;
+            twins[0].host.write(&format!("/run/{}.json", twin.host.name()), &report);
+        }
+        json(&twins[0].host, "lvs-doctor compare /run/d101.json /run/d102.json")
+    };
+    let save = |twin: &Director| assert_eq!(twin.host.sh(&format!("ipvsctl -Sn >{FILE}")).status, 0);
+    for twin in &twins {
+        twin.host.ok(&format!("ipvsctl -d {WEB} -r 10.0.0.2"));
+    }
+    save(&twins[1]);
+    let report = compare(&twins);
+    assert_eq!(problems(&report, "saved-table-differs").len(), 1, "{report}");
+    assert!(twins[0].host.ok("tcpcheck metrics").contains("tcpcheck_table_unsaved 1"));
+
+    save(&twins[0]);
+    wait(20 * SECONDS, "the save", || twins[0].host.ok("tcpcheck metrics").contains("table_unsaved 0"));
+    twins[1].restart_tcpcheck(&format!("{CHECKS} --check ping://10.0.0.100"));
+    let report = compare(&twins);
+    assert_eq!(problems(&report, "saved-table-differs"), [Value::Null; 0]);
+    let cause = &problems(&report, "checks-differ")[0]["cause"];
+    assert!(cause.as_str().is_some_and(|cause| cause.ends_with("has --check=ping://10.0.0.100")), "{cause}");
+}

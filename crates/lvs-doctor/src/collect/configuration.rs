@@ -50,9 +50,10 @@ pub(super) fn load(
         result => result.into(),
     };
     let is_file_read = model.get().is_some();
-    let mut has_unsaved_changes = false;
+    let (mut has_unsaved_changes, mut saved_table) = (false, None);
     if let Some(mut running) = running.filter(|_| has_rules) {
         running.detect_save(&System);
+        saved_table = running.read_file(&System).map(|in_file| running.checksum_of_file(&in_file));
         has_unsaved_changes = running.has_unsaved_edits();
         model = Observed::Seen(TableFile::parse(&file, running.rules(), &NoNames).into_config(&file).config);
     }
@@ -83,6 +84,7 @@ pub(super) fn load(
         is_file_read,
         has_rules,
         has_unsaved_changes,
+        saved_table,
         has_vrrp_options,
         model,
         summary,

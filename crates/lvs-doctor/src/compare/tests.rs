@@ -1,6 +1,7 @@
 use std::collections::BTreeSet;
 
 use lvs_core::conf::{Env, NoFiles, parse};
+use lvs_protocol::checksums::{Checksum, ComparedState};
 
 use super::*;
 
@@ -23,7 +24,7 @@ fn report(number: u8, config: &str, state: &str) -> Report {
             .collect(),
         drained: Some(BTreeSet::new()),
         config: Some(setup),
-        rules_file: None,
+        ..Director::default()
     };
     let json = serde_json::to_string(&Report {
         host: format!("d{number}"),
@@ -230,4 +231,40 @@ fn codes_and_subjects_of_other_releases_are_passed_on_unchanged() {
         assert_eq!([problem.code.to_string(), problem.subject.to_string()], [code, subject]);
         assert_eq!(serde_json::to_value(problem).unwrap(), json);
     }
+}
+
+/// Returns the report of a director with `--rules`, whose checksums are those of the given texts.
+fn with_rules(number: u8, table: &str, drain: Option<&str>, option: &str) -> Report {
+    let mut report = report(number, CONFIG, if number == 1 { "MASTER" } else { "BACKUP" });
+    let director = report.director.as_mut().unwrap();
+    let drains = Vec::from_iter(drain.map(str::to_owned));
+    director.drained = Some(drain.iter().map(|_| "10.0.0.11:80".to_owned()).collect());
+    director.rules_file = Some("/etc/lvs/rules".to_owned());
+    director.saved_table = Some(Checksum::of(table));
+    director.compared = Some(ComparedState::new(Checksum::of(table), drains, vec![option.to_owned()]));
+    serde_json::from_value(serde_json::to_value(report).unwrap()).unwrap()
+}
+
+#[test]
+fn checksums_show_what_the_summaries_lack() {
+    let second = with_rules(2, "other", Some("10.0.0.11 now"), "--rise=2");
+    let result = compare(&[with_rules(1, "table", Some("10.0.0.11"), "--rise=1"), second]).unwrap();
+    let causes: Vec<_> = result.problems.iter().map(|problem| &problem.cause).collect();
+    let expected = [
+        "'ipvsctl -Sn' prints different rules on d1 and d2",
+        "the drains differ: only d1 has 10.0.0.11; only d2 has 10.0.0.11 now",
+        "the checks differ: only d1 has --rise=1; only d2 has --rise=2",
+    ];
+    assert_eq!(causes, expected);
+}
+
+#[test]
+fn running_roll_and_older_report_are_no_difference() {
+    let [mut rolling, mut older] = [1, 2].map(|number| with_rules(number, "table", None, "--rise=1"));
+    rolling.director.as_mut().unwrap().drained = Some(["10.0.0.11:80".to_owned()].into());
+    let director = older.director.as_mut().unwrap();
+    (director.compared, director.saved_table) = (None, None);
+    let result = compare(&[rolling, older]).unwrap();
+    assert_eq!(result.status, crate::report::Status::Healthy, "{result:?}");
+    assert!(result.notes[0].cause.starts_with("the report of d2 lacks its check options and saved table"));
 }

@@ -37,6 +37,8 @@ pub(crate) fn diagnose(evidence: &Evidence, max_release: Duration) -> Report {
             drained: daemons.checks.get().and(Some(drained)),
             config: config.model.get().and(Some(config.summary.clone())),
             rules_file: config.has_rules.then(|| config.file.clone()),
+            saved_table: config.saved_table,
+            compared: daemons.checks.get().and_then(|status| status.compared.clone()),
         });
         crash = connection_sync::crash(config, daemons, ipvs);
     }

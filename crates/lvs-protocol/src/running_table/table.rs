@@ -14,6 +14,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Withheld;
 use super::edit::Edit;
+use crate::checksums::Checksum;
 
 /// The running table. Each table in it is stored as [`rule_text`], so equal tables have equal text.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -129,6 +130,12 @@ impl RunningTable {
     pub fn is_loaded(&self, in_file: &Table) -> bool {
         let text = rule_text(in_file);
         text == self.rules || text == self.saved
+    }
+
+    /// Returns the checksum of a file's table, without the services of other programs that a save includes.
+    pub fn checksum_of_file(&self, in_file: &Table) -> Checksum {
+        let (known, _) = self.split_off_new_services(in_file);
+        Checksum::of(&rule_text(&known))
     }
 
     /// Returns true if no load or save has been recorded since `earlier` was read.
