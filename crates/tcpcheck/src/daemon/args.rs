@@ -232,14 +232,14 @@ mod tests {
     #[test]
     fn compared_options_have_a_fixed_spelling() {
         let typed = "--via vip --timeout 500ms --interval 1 --retries 0 --rise 2 --hold-down 1m --slow-start 30 \
-            --brake 50 --no-suspicion --by-vip --check-host WWW.example.com --check https://[FD00:0::9] \
+            --brake 50 --quiescent --no-suspicion --by-vip --check-host WWW.example.com --check https://[FD00:0::9] \
             --check udp://10.0.0.9:7/0A --check dns://10.0.0.9/Example.com. --check ping://fd00::9 \
             --check smtp://10.0.0.9/ --check 10.0.0.9:21 --check http://10.0.0.9?a --check http://10.0.0.9:80/?a";
         let expected = "--brake=50 --by-vip --check-host=www.example.com --check=10.0.0.9:21 \
             --check=dns://10.0.0.9:53/example.com?type=A --check=http://10.0.0.9:80/?a \
             --check=https://[fd00::9]:443/ --check=ping://[fd00::9] --check=smtp://10.0.0.9:25 \
             --check=udp://10.0.0.9:7/0a --hold-down-max=300s --hold-down=60s --interval=1s --no-suspicion \
-            --retries=0 --rise=2 --slow-start=30s --timeout=0.5s --via=vip";
+            --quiescent --retries=0 --rise=2 --slow-start=30s --timeout=0.5s --via=vip";
         assert_eq!(compared(typed), expected);
         assert_eq!(compared(expected), expected);
 
