@@ -5,7 +5,22 @@ use lvs_protocol::checksums::ComparedState;
 use lvs_protocol::running_table::CHECKSUMS_INTERVAL;
 
 use super::Daemon;
+use super::args::WatchArgs;
 use crate::roll;
+
+/// What the daemon keeps between two publications.
+pub(super) struct ChecksumPublisher {
+    /// The options that the directors should share.
+    options: Vec<String>,
+    /// When to publish the checksums next.
+    pub(super) due: Option<Time>,
+}
+
+impl ChecksumPublisher {
+    pub(super) fn new(args: &WatchArgs) -> Self {
+        Self { options: args.compared_options(std::env::var_os), due: None }
+    }
+}
 
 impl Daemon {
     /// Returns what the directors should have in common, or `None` without `--rules`.
@@ -17,7 +32,7 @@ impl Daemon {
         Some(ComparedState::new(
             table,
             drains.lines().map(str::to_owned).collect(),
-            self.compared_options.clone(),
+            self.checksums.options.clone(),
         ))
     }
 
@@ -25,6 +40,6 @@ impl Daemon {
     pub(super) fn publish_checksums(&mut self, now: Time) {
         let (Some(rules), Some(state)) = (&self.rules, self.compared_state()) else { return };
         rules.publish_checksums(state.checksums, now);
-        self.checksums_due = Some(now + CHECKSUMS_INTERVAL);
+        self.checksums.due = Some(now + CHECKSUMS_INTERVAL);
     }
 }

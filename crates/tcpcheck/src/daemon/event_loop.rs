@@ -18,6 +18,7 @@ use lvs_core::sys::run_dir;
 use lvs_core::sys::signals::{ReceivedSignal, SignalCommand};
 use lvs_core::time::Time;
 
+use super::checksums::ChecksumPublisher;
 use super::compare_rules_file::RulesFileReader;
 use crate::allowed_scripts::Programs;
 use crate::compat::dump;
@@ -62,10 +63,7 @@ pub(crate) struct Daemon {
     /// The running table, with `--rules`.
     pub(super) rules: Option<Rules>,
     pub(super) rules_file: RulesFileReader,
-    /// The options that the directors should share.
-    pub(super) compared_options: Vec<String>,
-    /// When to publish the checksums next, with `--rules`.
-    pub(super) checksums_due: Option<Time>,
+    pub(super) checksums: ChecksumPublisher,
     pub(super) debounce: Debounce,
     pub(super) notify: Notifications,
     /// The control socket, metrics listener, signals and background reload.
@@ -140,7 +138,7 @@ impl Daemon {
         let passive =
             table.as_ref().filter(|_| args.uses_suspicion(std::env::var_os)).map(|_| Detector::new());
         Ok(Self {
-            compared_options: args.compared_options(std::env::var_os),
+            checksums: ChecksumPublisher::new(&args),
             args,
             loaded_config: None,
             dump_files: DumpFiles::default(),
@@ -150,7 +148,6 @@ impl Daemon {
             table,
             rules,
             rules_file: RulesFileReader::default(),
-            checksums_due: None,
             debounce: Debounce::default(),
             notify,
             runtime,
@@ -216,7 +213,7 @@ impl Daemon {
                 self.local_vips.as_ref().and_then(LocalVips::deadline),
                 self.runtime.deadline(),
                 self.served.due,
-                self.checksums_due,
+                self.checksums.due,
                 self.state_retry,
                 self.passive.as_ref().map(Detector::deadline),
             ];
@@ -255,7 +252,7 @@ impl Daemon {
         if self.served.due.is_some_and(|due| due <= now) {
             self.publish_served(now);
         }
-        if self.checksums_due.is_some_and(|due| due <= now) {
+        if self.checksums.due.is_some_and(|due| due <= now) {
             self.publish_checksums(now);
         }
         if self.state_retry.is_some_and(|due| due <= now) {
