@@ -297,6 +297,7 @@ mod tests {
             (WEB, "http://10.0.0.9/a", "fetch /a from 10.0.0.1:80"),
             (WEB, "ping://10.0.0.9", "connect to 10.0.0.1:80; ping 10.0.0.1"),
             (WEB, "http://10.0.0.9 --check 10.0.0.9:80", "fetch / from 10.0.0.1:80; connect to 10.0.0.1:80"),
+            (WEB, "10.0.0.9:80=:81 --via vip", "ask for 10.0.0.9:80 on 10.0.0.1; connect to 10.0.0.1:81"),
             (WEB, "http://10.0.0.9 --via vip", "ask for 10.0.0.9:80 on 10.0.0.1; fetch / from 10.0.0.1:80"),
             (WEB, "https://10.0.0.9", "connect to 10.0.0.1:80; check-without-service"),
             (NAT, "https://[fd00::9]", "fetch / from [fd00::1]:8443 over TLS"),

@@ -62,7 +62,10 @@ pub(super) fn expand_via_vip(
 ) -> Vec<Task> {
     let vips = vips.map(Vec::as_slice).unwrap_or_default();
     let Task::Tcp(dial) = &task else { return vec![task] };
-    if fallback_reason(check, server, vips).is_some() {
+    // A `--check` of another port tests something else than the service, such as an agent.
+    let is_other_port =
+        !check.probe.connect_to.is_written() && ![0, dial.to.port].contains(&server.endpoint.port);
+    if is_other_port || fallback_reason(check, server, vips).is_some() {
         return vec![task];
     }
     let configured_port = check.probe.connect_to.is_written().then_some(dial.to.port);

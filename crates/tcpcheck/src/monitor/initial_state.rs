@@ -252,7 +252,7 @@ impl Monitor {
     pub(super) fn update_all(&mut self, now: Time) {
         let config = Arc::clone(&self.config);
         for (id, _, server) in servers(&config) {
-            self.find_probe(id);
+            self.mark_probes(id);
             let up = self.checks_of(id).all(|c| c.state.is_up());
             let unproven = self.checks_of(id).any(|c| c.state.is_unproven());
             let weight = self.weight(id);

@@ -6,7 +6,7 @@ use lvs_protocol::tcpcheck::DrainMode;
 use smallvec::SmallVec;
 
 use super::MonitoredCheck;
-use super::vip_probes::VipProbe;
+use super::vip_probes::{Purpose, VipProbe};
 use crate::checks::outcome::Reason;
 
 /// The current outage of a server that had clients when it failed.
@@ -21,13 +21,13 @@ pub(super) struct Failure {
 /// The health and history of a real server.
 #[derive(Clone, Debug)]
 pub(crate) struct MonitoredServer {
-    checks: SmallVec<[u32; 1]>,
+    checks: SmallVec<[(u32, Purpose); 1]>,
     probe: VipProbe,
     health: ServerHealth,
     changed: Time,
     drain_changed: Time,
     died: Option<Box<(Time, Reason)>>,
-    failure: Option<Failure>,
+    failure: Option<Box<Failure>>,
     unproven: bool,
     unreported: bool,
     serves: bool,
@@ -53,7 +53,7 @@ impl MonitoredServer {
 
     /// Returns the state that survives a reload, which is everything but the checks.
     pub(super) fn carried_over(&self) -> Self {
-        Self { checks: SmallVec::new(), probe: self.probe.carried_over(), ..self.clone() }
+        Self { checks: SmallVec::new(), ..self.clone() }
     }
 
     pub(crate) fn health(&self) -> &ServerHealth {
@@ -81,11 +81,11 @@ impl MonitoredServer {
     }
 
     pub(super) fn failure(&self) -> Option<Failure> {
-        self.failure
+        self.failure.as_deref().copied()
     }
 
     pub(super) fn set_failure(&mut self, failure: Option<Failure>) {
-        self.failure = failure;
+        self.failure = failure.map(Box::new);
     }
 
     /// Returns true if each of the server's checks has passed at some time.
@@ -95,13 +95,24 @@ impl MonitoredServer {
 
     /// Returns the numbers of the checks that decide the server's state.
     pub(super) fn checks(&self) -> impl Iterator<Item = u32> + Clone {
-        let ignored = self.probe.ignored_check();
-        self.checks.iter().copied().filter(move |number| Some(*number) != ignored)
+        let counting = self.all_checks().filter(|(_, purpose)| *purpose != self.probe.ignored());
+        counting.map(|(number, _)| number)
     }
 
-    /// Like [`Self::checks`], but includes an ignored probe or an unused standby.
-    pub(super) fn all_checks(&self) -> &[u32] {
-        &self.checks
+    /// Like [`Self::checks`], but includes ignored probes and unused standbys.
+    pub(super) fn all_checks(&self) -> impl Iterator<Item = (u32, Purpose)> + Clone {
+        self.checks.iter().copied()
+    }
+
+    pub(super) fn set_purpose(&mut self, check: u32, purpose: Purpose) {
+        for (_, own) in self.checks.iter_mut().filter(|(number, _)| *number == check) {
+            *own = purpose;
+        }
+    }
+
+    /// Returns the number of the server's first probe that may be ignored.
+    pub(super) fn probe_check(&self) -> Option<u32> {
+        self.all_checks().find(|(_, purpose)| *purpose == Purpose::Probe).map(|(number, _)| number)
     }
 
     pub(super) fn probe(&self) -> VipProbe {
@@ -132,7 +143,7 @@ impl MonitoredServer {
     }
 
     pub(super) fn add_check(&mut self, number: u32) {
-        self.checks.push(number);
+        self.checks.push((number, Purpose::Regular));
     }
 
     /// Records the combined result of the server's checks.

@@ -26,13 +26,19 @@ pub(super) enum Role {
     Blocked,
 }
 
-/// The probe of one real server.
-#[derive(Clone, Copy, Debug, Default)]
+/// Why a real server has a check.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Purpose {
+    Regular,
+    /// A probe that may be ignored. If a server has several, the first decides for all.
+    Probe,
+    /// A connection to the server's own address that replaces an ignored probe.
+    Standby,
+}
+
+/// The state of a real server's probe.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct VipProbe {
-    /// The number of the check, or `None` if the server has no probe that may be ignored.
-    pub check: Option<u32>,
-    /// The number of the check that replaces an ignored probe.
-    pub standby: Option<u32>,
     pub role: Role,
     /// The consecutive failed attempts during which the server's other checks passed, up to [`LONE_FAILURES`].
     lone_failures: u8,
@@ -44,14 +50,9 @@ impl VipProbe {
         Self { role: Role::Blocked, ..Self::default() }
     }
 
-    /// Returns the state that survives a reload, which renumbers the checks.
-    pub(super) fn carried_over(self) -> Self {
-        Self { check: None, standby: None, ..self }
-    }
-
-    /// Returns the number of the check that runs but does not count.
-    pub(super) fn ignored_check(&self) -> Option<u32> {
-        if self.role == Role::Counts { self.standby } else { self.check }
+    /// Returns the purpose of the checks that run but do not count.
+    pub(super) fn ignored(&self) -> Purpose {
+        if self.role == Role::Counts { Purpose::Standby } else { Purpose::Probe }
     }
 
     fn fails_alone(&self) -> bool {
@@ -94,8 +95,8 @@ fn role_after_failure(probe: VipProbe, is_up: bool, tally: &Tally) -> Role {
 impl Monitor {
     /// Returns the probe of a real server, if it is ignored.
     pub(crate) fn ignored_probe(&self, id: ServerId) -> Option<&MonitoredCheck> {
-        let probe = self.server(id).probe();
-        self.check(probe.check?).filter(|_| probe.role != Role::Counts)
+        let server = self.server(id);
+        self.check(server.probe_check()?).filter(|_| server.probe().role != Role::Counts)
     }
 
     /// Removes and returns the pending warnings about ignored probes.
@@ -103,27 +104,34 @@ impl Monitor {
         std::mem::take(&mut self.probe_warnings)
     }
 
-    /// Finds the probe and its standby among the checks of a real server.
-    pub(super) fn find_probe(&mut self, id: ServerId) {
-        let mut probe = VipProbe::default();
-        let mut standby = None;
-        for &number in self.server(id).all_checks().iter().filter(|_| self.options.may_ignore_probes) {
-            match self.check(number).map(|check| &*check.key.task) {
-                Some(Task::Vip(via)) if probe.check.is_none() => {
-                    probe = VipProbe { check: Some(number), ..self.server(id).probe() };
-                    standby = Some(&via.dial);
+    /// Marks the probes and their standbys among the checks of a real server.
+    pub(super) fn mark_probes(&mut self, id: ServerId) {
+        if !self.options.may_ignore_probes {
+            return;
+        }
+        let task = |number: u32| Some(&*self.checks[number as usize].as_ref()?.key.task);
+        let numbers: Vec<_> = self.server(id).all_checks().map(|(number, _)| number).collect();
+        let server = self.services.edit_server(id);
+        for &probe in &numbers {
+            let Some(Task::Vip(via)) = task(probe) else { continue };
+            server.set_purpose(probe, Purpose::Probe);
+            for &other in &numbers {
+                if matches!(task(other), Some(Task::Tcp(dial)) if *dial == via.dial) {
+                    server.set_purpose(other, Purpose::Standby);
                 }
-                Some(Task::Tcp(dial)) if standby == Some(dial) => probe.standby = Some(number),
-                _ => {}
             }
         }
-        self.services.edit_server(id).set_probe(probe);
+        if server.probe_check().is_none() {
+            server.set_probe(VipProbe::default());
+        }
     }
 
     /// Updates the probe of a real server after an outcome of its check `observed`. Returns true if other checks count now.
     pub(super) fn review_probe(&mut self, id: ServerId, observed: u32) -> bool {
         let before = self.server(id).probe();
-        let Some(check) = before.check.and_then(|number| self.check(number)) else { return false };
+        let Some(check) = self.server(id).probe_check().and_then(|number| self.check(number)) else {
+            return false;
+        };
         let mut probe = VipProbe { lone_failures: self.count_lone_failures(id, check, observed), ..before };
         match (check.state.is_up(), check.state.failing_since()) {
             (true, None) if check.passed > 0 => probe.role = Role::Counts,
@@ -134,32 +142,32 @@ impl Monitor {
             // The probe is retrying, rising or has not run yet.
             _ => {}
         }
-        if (probe.role, probe.lone_failures) == (before.role, before.lone_failures) {
+        if probe == before {
             return false;
         }
         self.is_unsaved |= (probe.role == Role::Blocked) != (before.role == Role::Blocked);
         self.warn_if_first_blocked(id.vs, probe);
         self.services.edit_server(id).set_probe(probe);
-        probe.ignored_check() != before.ignored_check()
+        probe.ignored() != before.ignored()
     }
 
     fn count_lone_failures(&self, id: ServerId, check: &MonitoredCheck, observed: u32) -> u8 {
         let (server, Some(since)) = (self.server(id), check.state.failing_since()) else { return 0 };
-        let probe = server.probe();
-        for &number in server.all_checks().iter().filter(|number| Some(**number) != probe.check) {
+        for (number, _) in server.all_checks().filter(|(_, purpose)| *purpose != Purpose::Probe) {
             if !self.check(number).is_some_and(|other| other.state.has_passed_since(since)) {
                 return 0;
             }
         }
-        let has_failed = probe.check == Some(observed) && matches!(check.last, Some(Outcome::Fail(_)));
-        (probe.lone_failures + u8::from(has_failed)).min(LONE_FAILURES)
+        let has_failed =
+            server.probe_check() == Some(observed) && matches!(check.last, Some(Outcome::Fail(_)));
+        (server.probe().lone_failures + u8::from(has_failed)).min(LONE_FAILURES)
     }
 
     fn tally_probes(&self, vs: u32, failing_since: Time) -> Tally {
         let mut tally = Tally::default();
         for (.., server) in self.services[vs].servers() {
             let probe = server.probe();
-            let Some(check) = probe.check.and_then(|number| self.check(number)) else { continue };
+            let Some(check) = server.probe_check().and_then(|number| self.check(number)) else { continue };
             tally.all += 1;
             tally.passing += usize::from(check.passed > 0 && check.state.failures() == 0);
             tally.may_work += usize::from(check.passed > 0 || check.failed == 0);

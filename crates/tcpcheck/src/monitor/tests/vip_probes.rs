@@ -111,6 +111,21 @@ fn own_address_does_not_count_while_the_probe_passes() {
 }
 
 #[test]
+fn services_share_the_standby_of_a_server() {
+    let text = file(2, "").replace("10.0.0.100", "10.0.0.200") + &file(2, "");
+    let mut b = Fixture::start(&text, &Table::default(), options());
+    assert_eq!(run(&mut b, &[LISTENS_ON_VIP; 2]), "1 2");
+}
+
+#[test]
+fn all_probes_of_a_server_are_ignored_together() {
+    let text = file(2, "").replace("weight 1", "TCP_CHECK {\nconnect_port 443\n}");
+    for hosts in [[SILENT_VIP; 2], [LISTENS_ON_VIP; 2]] {
+        assert_eq!(run(&mut Fixture::start(&text, &Table::default(), options()), &hosts), "1 2");
+    }
+}
+
+#[test]
 fn without_rules_every_probe_counts() {
     let options = Options { via: Via::Vip, ..Options::default() };
     let mut b = Fixture::start(&file(2, ""), &Table::default(), options);
