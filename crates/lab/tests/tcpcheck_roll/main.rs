@@ -1,7 +1,8 @@
-//! `tcpcheck roll`: what clients see during a deployment, and how it refuses, stops and continues.
+//! `tcpcheck roll` and restart-real-server.sh: what clients see during a deployment, and how it refuses, stops and continues.
 
 mod failures;
 mod late_failures;
+mod self_drain;
 mod traffic;
 mod web;
 

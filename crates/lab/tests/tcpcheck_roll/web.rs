@@ -37,9 +37,9 @@ pub(crate) fn get(mut stream: &TcpStream, path: &str) -> io::Result<bool> {
 
 /// Sends requests until `stop` is set, and returns their number. Like a browser, it retries only on a reused connection.
 pub(crate) fn browse(path: &str, keep_alive: bool, stop: &AtomicBool) -> usize {
-    let (mut reused, mut count, deadline) = (None, 0, clock::now() + 100 * SECONDS);
+    let (mut reused, mut count, deadline) = (None, 0, clock::now() + 300 * SECONDS);
     while !stop.load(Ordering::Relaxed) {
-        assert!(clock::now() < deadline, "the roll did not end");
+        assert!(clock::now() < deadline, "the deployment did not end");
         count += 1;
         if !reused.as_ref().is_some_and(|stream| get(stream, path).expect(path)) {
             let stream = connect().expect(path);
