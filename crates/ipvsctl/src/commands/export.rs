@@ -41,6 +41,9 @@ pub(crate) struct Args {
     /// Alternative to the FILE argument
     #[arg(long, value_name = "FILE", conflicts_with = "file", value_hint = ValueHint::FilePath)]
     config: Option<String>,
+    /// Print only the services of 'tcpcheck watch --rules', without those of other programs
+    #[arg(long, conflicts_with_all = ["file", "config"])]
+    own: bool,
 }
 
 /// Prints the kernel's or a file's table in the requested format.
@@ -56,6 +59,7 @@ pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
             Content::Table(file, _) => file.table,
         },
         Some(file) => formats::table_of(file)?,
+        None if args.own => running_table::views::own_services()?,
         None => running_table::views::as_edited(&mut Client::open()?)?,
     };
     if args.format == Format::Keepalived {

@@ -9,11 +9,23 @@ use lvs_protocol::running_table::{RunningTable, Store, add_missing};
 
 use super::or_warn;
 use super::sync::request_sync;
+use crate::error::Failure;
 
 /// Returns the table as the admin has edited it.
 pub(crate) fn as_edited(kernel: &mut impl Ipvs) -> Result<Table, IpvsError> {
     let Some(running) = or_warn(read_current()) else { return kernel.read() };
     Ok(combine(running.table(), kernel.read()?))
+}
+
+/// Returns the running table alone. Fails if there is none.
+pub(crate) fn own_services() -> Result<Table, Failure> {
+    match read_current() {
+        Ok(Some(running)) => Ok(running.table()),
+        Ok(None) => {
+            Err(Failure::Refused("--own needs 'tcpcheck watch --rules', which has not run here".to_owned()))
+        }
+        Err(e) => Err(Failure::Refused(e.to_string())),
+    }
 }
 
 /// Returns the table from which `apply` would compute its changes towards `want`, without locking it.
