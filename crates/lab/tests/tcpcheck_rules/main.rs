@@ -3,6 +3,7 @@
 mod bad_input;
 mod check_options;
 mod checks;
+mod copy_director;
 mod directors;
 mod edits;
 mod other_programs;

@@ -1,0 +1,116 @@
+//! examples/scripts/copy-director.sh. The story `recommended` runs it with a real sshd.
+
+use std::fs;
+use std::os::unix::fs::PermissionsExt;
+use std::process::{Command, Stdio};
+
+use lab::{Daemon, SECONDS, bin, source};
+
+use crate::site::{FILE, Site, WEB, web};
+
+const FOREIGN: &str = "-A -t 10.0.0.200:80 -s rr\n";
+/// A stand-in for ssh, whose host is the PID of a lab host. With a negative `$CUT`, the copy loses that many bytes.
+const SSH: &str = r#"#!/bin/bash
+shift 2
+input=$(cat)
+[[ -z ${CUT:-} || $input != *'{ receive '* ]] || input=${input:0:CUT}
+exec nsenter --target "$1" --all sh -c "$2" <<<"$input"
+"#;
+
+/// Runs the script, and returns whether it has succeeded and what it has printed.
+fn copy_with(from: u32, to: u32, cut: &str) -> (bool, String) {
+    let directory = std::env::temp_dir().join(format!("ssh-{from}-{to}"));
+    fs::create_dir_all(&directory).unwrap();
+    fs::write(directory.join("ssh"), SSH).unwrap();
+    fs::set_permissions(directory.join("ssh"), fs::Permissions::from_mode(0o755)).unwrap();
+    let commands = bin("ipvsctl").with_file_name("");
+    let output = Command::new(source("examples/scripts/copy-director.sh"))
+        .args([from, to].map(|pid| pid.to_string()))
+        .env("PATH", format!("{}:{}:/usr/sbin:/usr/bin:/sbin:/bin", directory.display(), commands.display()))
+        .env("CUT", cut)
+        .stdin(Stdio::null())
+        .output()
+        .unwrap();
+    (output.status.success(), String::from_utf8([output.stdout, output.stderr].concat()).unwrap())
+}
+
+#[track_caller]
+fn copy(from: &Site, to: &Site) -> String {
+    let (has_succeeded, said) = copy_with(from.director.pid(), to.director.pid(), "");
+    assert!(has_succeeded, "{said}");
+    said
+}
+
+fn director(rules: &str, options: &str) -> (Site, Daemon) {
+    let site = Site::new(rules);
+    let daemon = site.watch(options);
+    (site, daemon)
+}
+
+#[test]
+fn table_and_drains_are_copied_and_other_services_stay() {
+    let (mut from, _first) = director(&web(&[(1, 1), (2, 2), (3, 3)]), "");
+    let (to, _second) = director(&(web(&[(1, 1), (2, 1)]) + "-A -t 10.0.0.100:81 -s rr\n"), "--rise 2");
+    from.director.ok(&format!("ipvsctl -a {WEB} -r 10.0.0.4 -w 4"));
+    from.director.ok("tcpcheck drain 10.0.0.2:80");
+    from.director.ok("tcpcheck drain 10.0.0.4 --now");
+    from.director.ok("ipvsadm -A -t 10.0.0.201:80");
+    from.fail(3);
+    from.expect(&[(1, 1), (2, 0)]);
+    to.director.input("ipvsadm -R", FOREIGN);
+    to.director.ok("tcpcheck drain 10.0.0.1 10.0.0.2");
+
+    let said = copy(&from, &to);
+    for line in [
+        "remove rule -A -t 10.0.0.100:81 -s rr",
+        "add    rule -a -t 10.0.0.100:80 -r 10.0.0.3:80 -g -w 3",
+        "add    drain 10.0.0.4 now",
+        "remove option tcpcheck --rise=2",
+    ] {
+        assert!(said.lines().any(|said| said == line), "{said}");
+    }
+    let rules = web(&[(1, 1), (2, 2), (3, 3), (4, 4)]);
+    assert_eq!([from.director.read(FILE), to.director.read(FILE)], [rules.clone(), rules.clone()]);
+    assert_eq!(to.saved(), rules + FOREIGN);
+    assert_eq!(to.weights(), [(1, 1), (2, 0), (3, 3)]);
+    assert_eq!(to.status()["drains"], from.status()["drains"]);
+    assert!(!copy(&from, &to).contains("Changes"));
+}
+
+#[test]
+fn unsaved_edit_of_the_target_is_undone_and_kept_in_a_backup() {
+    let [(from, _first), (to, _second)] = [(); 2].map(|()| director(&web(&[(1, 1)]), ""));
+    to.director.ok(&format!("ipvsctl -a {WEB} -r 10.0.0.2"));
+    copy(&from, &to);
+    assert_eq!((to.saved(), to.director.read(&format!("{FILE}~"))), (web(&[(1, 1)]), web(&[(1, 1), (2, 1)])));
+}
+
+#[test]
+fn director_that_reverts_edits_gets_the_table_too() {
+    let (from, _first) = director(&web(&[(1, 1), (2, 2)]), "--announce lo");
+    let (to, _second) = director(&web(&[(1, 1)]), "--announce lo");
+    copy(&from, &to);
+    to.expect(&[(1, 1), (2, 2)]);
+}
+
+#[test]
+fn failures_change_nothing_and_the_copy_can_be_repeated() {
+    let (from, _first) = director(&web(&[(1, 1), (2, 2)]), "");
+    let (to, _second) = director(&web(&[(1, 1)]), "");
+    let (empty, daemon) = director("", "");
+    let (from_pid, to_pid, empty_pid) = (from.director.pid(), to.director.pid(), empty.director.pid());
+    let assert_refused = |from, cut, why: &str| {
+        let (has_succeeded, said) = copy_with(from, to_pid, cut);
+        assert!(!has_succeeded && said.contains(why), "{said}");
+        assert_eq!((to.saved(), to.director.read(FILE)), (web(&[(1, 1)]), web(&[(1, 1)])));
+    };
+    assert_refused(empty_pid, "", "has no real server");
+    assert_refused(u32::MAX, "", "cannot read");
+    assert_refused(from_pid, "-60", "is incomplete");
+    copy(&from, &empty);
+    assert_eq!(empty.weights(), [(1, 1), (2, 2)]);
+    daemon.stop(5 * SECONDS);
+    assert_refused(empty_pid, "", "must run this release");
+    copy(&from, &to);
+    assert_eq!(to.weights(), [(1, 1), (2, 2)]);
+}

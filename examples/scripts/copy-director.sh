@@ -1,0 +1,172 @@
+#!/bin/bash
+# Gives director TO the running table and the drains of director FROM, and
+# saves the table on both:
+#   copy-director.sh 192.168.15.100 192.168.15.101
+# Run it wherever ssh can log in to both, as root or as a user with sudo.
+# "localhost", and this host's name or address, need no login.
+#
+# It lists the changes first, and on a terminal asks before it makes them.
+# Open connections and other programs' services stay. A rules file that is
+# replaced stays as FILE~. Different options are only named.
+# After a failure or an interruption, TO keeps serving; run it again.
+set -euo pipefail
+usage='usage: copy-director.sh FROM TO'
+from=${1:?$usage} to=${2:?$usage}
+
+fail() {
+  echo "copy-director.sh: $1" >&2
+  exit 1
+}
+
+# The functions from here to `on` run on a director.
+
+# Prints the strings below a top-level key of tcpcheck's status.
+status_strings() { # KEY [INNER_KEY]
+  # tcpcheck also exits with status 1 if a server is down.
+  { tcpcheck status --json || true; } |
+    sed -nE "/^  \"$1\": [[{]\$/,/^  []}]/ s/^    ${2:+\"$2\": }\"(.*)\",?\$/\\1/p"
+}
+
+quietly() { # COMMAND...: shows its output only if it fails
+  local output
+  output=$("$@" 2>&1) || fail "$HOSTNAME: $output"
+}
+
+running_table() { ipvsctl export --format rules --own; }
+
+# Prints one line for each rule, drain and option, beginning with its kind.
+describe() {
+  [ -n "$(status_strings check_options)" ] ||
+    fail "$HOSTNAME must run this release of 'tcpcheck watch --rules'"
+  running_table | sed 's/^/rule /'
+  status_strings drains | sed 's/^/drain /'
+  status_strings check_options | sed 's/^/option tcpcheck /'
+  { grep -s ^VRRPD_OPTIONS= /etc/default/lvs-tools || true; } |
+    { grep -oE -- "--vip[ =]+[^ \"']+" || true; } |
+    sed -E 's/[ =]+/=/; s/^/option vrrpd /'
+}
+
+# Replaces the rules file atomically, unless it has these rules already.
+save() { # RULES
+  local file
+  file=$(realpath "$(status_strings config file)")
+  [ "$(ipvsctl export --format rules "$file" 2>&1)" != "$1" ] || return 0
+  [ ! -e "$file" ] || { cp -p "$file" "$file~" && cp -p "$file" "$file.new"; }
+  printf '%s\n' "$1" >"$file.new"
+  sync "$file.new"
+  mv "$file.new" "$file"
+}
+
+save_running_table() {
+  local rules
+  rules=$(running_table)
+  [ -z "$rules" ] || save "$rules"
+}
+
+load() { # RULES
+  local previous
+  previous=$(running_table)
+  # A reload replaces the table only if the file has changed since the last
+  # save, which `status` makes the daemon notice.
+  save_running_table
+  [ "$previous" != "$1" ] || return 0
+  status_strings config file >/dev/null
+  save "$1"
+  tcpcheck reload >/dev/null || { save "$previous"; return 1; }
+}
+
+drain_all() { # DRAINS
+  local server mode
+  while read -r server mode; do
+    [ -z "$server" ] || quietly tcpcheck drain "$server" ${mode:+--now}
+  done <<<"$1"
+}
+
+set_drains() { # DRAINS
+  local server
+  [ "$(status_strings drains)" != "$1" ] || return 0
+  drain_all "$1"
+  for server in $(status_strings drains | grep -vxF -- "$1" | cut -d' ' -f1); do
+    quietly tcpcheck resume "$server"
+  done
+  # Resuming a host has also resumed its ports.
+  drain_all "$1"
+}
+
+receive() { # RULES DRAINS
+  load "$1"
+  set_drains "$2"
+  describe
+}
+
+save_and_describe() {
+  save_running_table
+  describe
+}
+
+# Runs one of those functions on a director. The call is in braces, so that it
+# runs only if it has arrived whole, and it finishes even if ssh is killed.
+on() { # HOST FUNCTION [ARGUMENT...]
+  local script
+  # shellcheck disable=SC2016 # expanded on the director
+  local as_root='[ "$(id -u)" = 0 ] && exec bash || exec sudo -n bash'
+  script="set -efuo pipefail; trap '' HUP INT PIPE
+    PATH=\$PATH:/usr/local/sbin:/usr/sbin
+    $(declare -f)
+    { $(printf '%q ' "${@:2}") </dev/null; }"
+  if is_local "$1"; then
+    sh -c "$as_root" <<<"$script"
+  else
+    ssh -oConnectTimeout=10 -- "$1" "$as_root" <<<"$script"
+  fi
+}
+
+is_local() { # HOST
+  case $1 in localhost | "$HOSTNAME") return 0 ;; esac
+  [[ $(ip -o address show 2>/dev/null) = *" $1/"* ]]
+}
+
+lines_of() { sed -n "s/^$1 //p" <<<"$2"; } # KIND DESCRIPTION
+
+# Prints the lines of a kind that only one of two descriptions has.
+differences() { # KIND OLD NEW
+  local old new
+  old=$(lines_of "$1" "$2" | sort) new=$(lines_of "$1" "$3" | sort)
+  comm -23 <(echo "$old") <(echo "$new") | sed -n "s/^./remove $1 &/p"
+  comm -13 <(echo "$old") <(echo "$new") | sed -n "s/^./add    $1 &/p"
+}
+
+changes() { # OLD NEW
+  differences rule "$1" "$2"
+  differences drain "$1" "$2"
+}
+
+source=$(on "$from" describe) || fail "cannot read $from; nothing is changed"
+target=$(on "$to" describe) || fail "cannot read $to; nothing is changed"
+rules=$(lines_of rule "$source")
+grep -q '^-a ' <<<"$rules" ||
+  fail "$from has no real server; did you mean: copy-director.sh $to $from"
+
+planned=$(changes "$target" "$source")
+if [ -n "$planned" ]; then
+  printf 'Changes on %s:\n%s\n' "$to" "$planned"
+  if [ -t 0 ]; then
+    read -rp "Make them? [y/N] " answer
+    [[ $answer = [yY]* ]] || fail 'nothing is changed'
+  fi
+fi
+
+target=$(on "$to" receive "$rules" "$(lines_of drain "$source")") ||
+  fail "the copy to $to is incomplete; run this command again"
+source=$(on "$from" save_and_describe) ||
+  fail "cannot save the table on $from; run this command again"
+left=$(changes "$target" "$source")
+[ -z "$left" ] || fail "the directors still differ; $to needs:"$'\n'"$left"
+echo "$from and $to have the same table and drains, and have saved the table."
+
+options=$(differences option "$target" "$source")
+[ -z "$options" ] || cat >&2 <<END
+copy-director.sh: warning: their options differ. To match $from,
+edit /etc/default/lvs-tools on $to, and restart that daemon:
+$options
+END
