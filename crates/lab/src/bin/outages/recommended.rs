@@ -1,10 +1,9 @@
 //! The setup that the README recommends, and a keepalived.conf with the same checks and timers.
 
 pub(crate) const RULES_FILE: &str = "/etc/lvs/rules";
-pub(crate) const TCPCHECK: &str =
-    "tcpcheck watch --rules /etc/lvs/rules --check https://192.168.15.111/healthz --interval 1s --timeout 1s";
+pub(crate) const TCPCHECK: &str = "tcpcheck watch --rules /etc/lvs/rules --check https://192.168.15.111/healthz --via vip --interval 1s --timeout 1s";
 pub(crate) const VRRPD: &str =
-    "vrrpd --interface ens192 --vrid 51 --vip 192.168.15.111 --follow-checks --sync-connections";
+    "vrrpd --interface ens192 --vrid 51 --vip 192.168.15.111 --nopreempt --follow-checks --sync-connections";
 
 const SERVERS: [&str; 2] = ["192.168.15.109", "192.168.15.110"];
 

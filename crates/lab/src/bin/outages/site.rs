@@ -166,7 +166,7 @@ impl Director {
                 host.ok("mkdir -p /etc/lvs");
                 host.write(recommended::RULES_FILE, &setup.rules);
                 let tcpcheck = host.spawn(recommended::TCPCHECK);
-                vec![host.spawn(&format!("{} --priority {priority}", recommended::VRRPD)), tcpcheck]
+                vec![host.spawn(recommended::VRRPD), tcpcheck]
             }
             Program::Separate => {
                 vec![host.spawn(&["vrrpd", "--config", FILE]), host.spawn("tcpcheck watch --ipvs")]
