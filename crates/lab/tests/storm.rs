@@ -89,7 +89,7 @@ fn every_cluster_layout_converges() {
 fn directors_with_a_rules_file_converge() {
     assert_first_seeds_pass(
         Mode::Rules,
-        &[|s| [" weight d", " kill "].iter().all(|step| s.to_string().contains(step))],
+        &[|s| ["twins=1", " weight d", " drain d", " kill "].iter().all(|step| s.to_string().contains(step))],
     );
 }
 

@@ -2,7 +2,6 @@
 
 use serde_json::Value;
 
-use super::expected::ManualChange;
 use super::{Expected, Invariant, Snapshot, Violation, table};
 use crate::storm::plan::{Instance, Layout, Node};
 
@@ -46,9 +45,9 @@ impl Diagnosis {
         match code {
             "config-changed" => self.has_unread_config,
             "conn_tab_bits" => settings.get::<u32>("closed") > 0,
-            "changed-by-hand" => settings.configured_servers().into_iter().any(|server| {
-                expected.manual_changes(director, server).iter().any(|change| *change != ManualChange::None)
-            }),
+            "changed-by-hand" => expected.may_be_edited(director),
+            // The doctor runs after all drains have ended.
+            "directors-differ" => settings.directors().iter().any(|id| expected.may_be_edited(*id)),
             "quorum-lost" => services.any(|service| {
                 *subject == service.to_string() && table::may_lack_quorum(expected, director, service)
             }),

@@ -91,7 +91,9 @@ fn check_master(expected: &Expected, snapshots: &[Snapshot], instance: Instance)
     let eligible = snapshots.iter().filter(|s| !is_released(s) && !expected.is_in_fault(s.director));
     let highest = eligible.clone().map(|s| expected.effective_priority(s, instance)).max();
     let may_win = |s: &&Snapshot| {
-        settings.is_on("nopreempt") || Some(expected.effective_priority(s, instance)) == highest
+        let priority = expected.effective_priority(s, instance);
+        // With `--follow-checks`, `nopreempt` does not protect priority 1.
+        !settings.preempts() && priority > 1 || Some(priority) == highest
     };
     let best: Vec<_> = eligible.filter(may_win).map(|s| s.director).collect();
     let masters: Vec<_> =

@@ -213,6 +213,12 @@ impl Expected {
         self.orders(director).drained[server as usize] != Allowed::default()
     }
 
+    pub(super) fn may_be_edited(&self, director: Director) -> bool {
+        self.settings.configured_servers().into_iter().any(|server| {
+            self.manual_changes(director, server).iter().any(|change| *change != ManualChange::None)
+        })
+    }
+
     pub(crate) fn script_fails(&self, director: Director) -> bool {
         self.orders(director).script_fails
     }

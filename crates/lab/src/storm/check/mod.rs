@@ -1,5 +1,6 @@
 //! The invariants, as pure functions of what the operator ordered and what was observed.
 
+mod agreement;
 mod doctor;
 mod election;
 mod expected;

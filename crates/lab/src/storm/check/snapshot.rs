@@ -1,5 +1,6 @@
 //! The observed state of one director.
 
+use std::collections::BTreeSet;
 use std::fmt;
 use std::net::IpAddr;
 
@@ -15,6 +16,10 @@ pub(crate) struct Snapshot {
     pub(crate) director: Director,
     /// From `vrrpd status`. `None` if vrrpd did not answer.
     pub(crate) instances: Option<Vec<InstanceStatus>>,
+    /// From `vrrpd status`, with a running table.
+    pub(crate) other_directors: Vec<DirectorStatus>,
+    /// The lines of `ipvsctl -Sn`, with a running table.
+    pub(crate) running_table: BTreeSet<String>,
     /// From `tcpcheck status`. `None` if tcpcheck did not answer.
     pub(crate) services: Option<Vec<ServiceStatus>>,
     /// All addresses, each with the name of its interface.
@@ -48,6 +53,13 @@ pub(crate) struct InstanceStatus {
 pub(crate) struct PeerStatus {
     /// Seconds since the peer's last advertisement.
     pub(crate) age: f64,
+}
+
+#[derive(Clone, Debug, Deserialize)]
+pub(crate) struct DirectorStatus {
+    pub(crate) address: IpAddr,
+    pub(crate) state: String,
+    pub(crate) differences: Vec<String>,
 }
 
 #[derive(Clone, Debug, Deserialize)]
@@ -87,6 +99,8 @@ impl Snapshot {
         Self {
             director,
             instances: None,
+            other_directors: Vec::new(),
+            running_table: BTreeSet::new(),
             services: None,
             addresses: Vec::new(),
             vmacs: Vec::new(),

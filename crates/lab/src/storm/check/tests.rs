@@ -7,11 +7,11 @@ use lvs_core::addr::{Family, Mac, Prefix};
 use lvs_core::ipvs::plan::DaemonRole;
 use lvs_core::ipvs::table::{self, Forward, Service, ServiceEntry, Table};
 
-use super::snapshot::{PeerStatus, ServerStatus};
+use super::snapshot::{DirectorStatus, PeerStatus, ServerStatus};
 use super::*;
 use crate::storm::plan::Director::{D1, D2};
 use crate::storm::plan::Server::{S1, S2};
-use crate::storm::plan::{Director, DrainMode, Instance};
+use crate::storm::plan::{Director, DrainMode, Instance, Node};
 
 const SETTINGS: &str = "layout=dr priority.d1=140 has.B=1 group=1 vmac.B=1 routes=1 sync=1 has.s3=0";
 const SERVERS: [&str; 2] = ["10.0.0.21:80", "10.0.0.22:80"];
@@ -33,6 +33,17 @@ impl Case {
         master.rules = vec![Rule { priority: 900, source: "10.8.1.0/24".parse().ok() }];
         master.sync_daemons = vec![DaemonRole::Master];
         Self { expected, snapshots }
+    }
+
+    /// The same directors with the recommended setup. Only their instances are adapted to it.
+    fn twins() -> Self {
+        let mut case =
+            Self { expected: Expected::new("layout=rules twins=1".parse().unwrap()), ..Self::correct() };
+        for instances in case.snapshots.iter_mut().filter_map(|snapshot| snapshot.instances.as_mut()) {
+            instances.truncate(1);
+            instances[0].name = "vrid-51".into();
+        }
+        case
     }
 
     fn set(&mut self, setting: &str) {
@@ -151,6 +162,40 @@ fn each_kind_of_damage_violates_its_invariant() {
 }
 
 #[test]
+fn directors_must_report_exactly_their_differences() {
+    let is_accepted = |case: &mut Case, state: &str, parts: &[&str]| {
+        for (snapshot, other) in case.snapshots.iter_mut().zip([D2, D1]) {
+            let address = Node::Director(other).address(Family::Inet);
+            let differences = parts.iter().map(ToString::to_string).collect();
+            snapshot.other_directors = vec![DirectorStatus { address, state: state.into(), differences }];
+        }
+        !case.violated().contains(&Invariant::Agreement)
+    };
+    let case = &mut Case::twins();
+    for snapshot in &mut case.snapshots {
+        snapshot.running_table.insert("-a -t 10.0.0.100:80 -r 10.0.0.21:80 -g -w 1".into());
+    }
+    assert!(case.violated().contains(&Invariant::Agreement), "neither lists the other");
+    case.expected.set_drained(D1, S2, Some(DrainMode::Now), Outcome::Accepted);
+    assert!(is_accepted(case, "equal", &[]), "the drained server is not in the table");
+    assert!(!is_accepted(case, "unknown", &[]) && !is_accepted(case, "different", &["table"]));
+    case.expected.set_drained(D1, S1, Some(DrainMode::Now), Outcome::Accepted);
+    assert!(is_accepted(case, "different", &["drains"]) && !is_accepted(case, "equal", &[]));
+    case.snapshots[1].running_table.insert("-A -t 10.0.0.100:81 -s rr".into());
+    assert!(
+        is_accepted(case, "different", &["table", "drains"]) && !is_accepted(case, "different", &["drains"])
+    );
+}
+
+#[test]
+fn only_a_master_that_can_serve_stays_beside_a_twin_that_can() {
+    let mut case = Case::twins();
+    assert!(!case.violated().contains(&Invariant::Master));
+    case.snapshots[0].services.as_mut().unwrap()[0].quorum = false;
+    assert!(case.violated().contains(&Invariant::Master));
+}
+
+#[test]
 fn refused_and_unanswered_requests_need_no_effect() {
     for outcome in [Outcome::Refused, Outcome::Unknown] {
         let mut case = Case::correct();
@@ -233,7 +278,7 @@ fn exits_need_a_reason() {
 }
 
 fn diagnosis(report: serde_json::Value) -> Diagnosis {
-    Diagnosis { node: crate::storm::plan::Node::Director(D1), report, has_unread_config: false }
+    Diagnosis { node: Node::Director(D1), report, has_unread_config: false }
 }
 
 #[test]

@@ -3,7 +3,7 @@
 use std::fmt;
 use std::time::Duration;
 
-use super::{Expected, Snapshot, election, host_state, table};
+use super::{Expected, Snapshot, agreement, election, host_state, table};
 use crate::storm::plan::keywords;
 
 keywords! {
@@ -31,6 +31,8 @@ keywords! {
         Table = "table",
         /// `tcpcheck status` matches server health and the IPVS table.
         Status = "status",
+        /// With `--rules`, `vrrpd status` reports a difference between two directors exactly while there is one.
+        Agreement = "agreement",
         /// With `--announce`, a VIP is set exactly while one of its services has quorum.
         Announce = "announce",
         /// A client that never expires its neighbor cache reaches the master at each VIP.
@@ -99,6 +101,7 @@ pub(crate) fn check_converged(
     // The other checks need the state of every instance.
     if found.is_empty() {
         found.extend(election::check(expected, snapshots, stable_for));
+        found.extend(agreement::check(expected, snapshots));
         for snapshot in snapshots {
             found.extend(host_state::check(expected, snapshot));
             found.extend(table::check(expected, snapshot));

@@ -51,7 +51,7 @@ const RULES_FILE_KNOBS: &[&str] = &[
 ];
 /// Its other settings, which no reload can change.
 const RULES_FIXED_KNOBS: &[&str] =
-    &["directors", "planned", "priority.d1", "priority.d2", "priority.d3", "nopreempt"];
+    &["directors", "planned", "twins", "priority.d1", "priority.d2", "priority.d3", "nopreempt"];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Incident {
@@ -72,6 +72,8 @@ enum Incident {
     Partition,
     ScriptFailure,
     ManualWeight,
+    /// An edit or a drain on one director with a running table, which the operator may repeat on the others.
+    Diverge,
     ClearTable,
     ServiceDown,
     ServerCableOut,
@@ -97,17 +99,21 @@ impl Incident {
         (Self::Partition, 3),
         (Self::ScriptFailure, 1),
         (Self::ManualWeight, 2),
+        (Self::Diverge, 4),
         (Self::ClearTable, 1),
         (Self::ServiceDown, 2),
         (Self::ServerCableOut, 1),
     ];
 
     fn applies_to(self, settings: &Settings) -> bool {
-        let is_planned =
-            matches!(self, Self::Reconfigure | Self::Restart | Self::Stop | Self::Release | Self::Drain);
+        let is_planned = matches!(
+            self,
+            Self::Reconfigure | Self::Restart | Self::Stop | Self::Release | Self::Drain | Self::Diverge
+        );
         let runs = |program| settings.programs().contains(&program);
         let has_target = match self {
             Self::ScriptFailure if settings.layout() == Layout::Rules => false,
+            Self::Diverge => settings.layout() == Layout::Rules,
             Self::Release | Self::ScriptFailure => runs(Program::Vrrpd),
             Self::Drain | Self::ManualWeight | Self::ClearTable | Self::ServiceDown => {
                 runs(Program::Tcpcheck)
@@ -162,6 +168,7 @@ fn initial_settings(layout: &'static str, rng: &mut Rng) -> Settings {
             "layout" => layout,
             name if layout == "rules" && RULES_FIXED_KNOBS.contains(&name) => rng.pick(knob.values),
             _ if layout == "rules" && !has_reader(knob, &settings) => continue,
+            "twins" => continue,
             "keepalived" if layout != "vrrp" => continue,
             "closed" if matches!(layout, "vrrp" | "announce") => continue,
             "planned" if !matches!(layout, "dr" | "nat") => continue,
@@ -250,7 +257,11 @@ impl Timeline {
             Incident::CableOut => self.span([cable(Down)], [cable(Up)]),
             Incident::Partition => self.partition(d),
             Incident::ScriptFailure => self.open_span(Action::Script(d, Down), Action::Script(d, Up)),
-            Incident::Drain | Incident::ManualWeight | Incident::ServiceDown | Incident::ServerCableOut => {
+            Incident::Drain
+            | Incident::ManualWeight
+            | Incident::Diverge
+            | Incident::ServiceDown
+            | Incident::ServerCableOut => {
                 self.add_for_server(incident, d);
             }
         }
@@ -268,6 +279,22 @@ impl Timeline {
             Incident::ManualWeight => {
                 let weight = self.rng.pick(&[Some(0), Some(7), None]);
                 self.after(0, [Action::Weight(d, s, weight)]);
+            }
+            Incident::Diverge => {
+                let is_edit = self.rng.one_in(2);
+                let change = |d| {
+                    if is_edit {
+                        Action::Weight(d, s, Some(7))
+                    } else {
+                        Action::Drain(d, s, DrainMode::Graceful)
+                    }
+                };
+                if self.rng.one_in(3) {
+                    let others = self.settings.directors().iter().filter(|other| **other != d);
+                    self.span([change(d)], others.map(|other| change(*other)));
+                } else {
+                    self.after(0, [change(d)]);
+                }
             }
             Incident::ServiceDown => self.open_span(Action::Service(s, Down), Action::Service(s, Up)),
             _ => self.span([Action::Cable(Node::Server(s), Down)], [Action::Cable(Node::Server(s), Up)]),

@@ -51,6 +51,9 @@ pub enum Software {
 /// The amount by which a failing script lowers the priority with [`Tracking::Weight`].
 pub(crate) const SCRIPT_WEIGHT: u8 = 30;
 
+/// vrrpd's priority without `--priority`.
+const DEFAULT_PRIORITY: u8 = 100;
+
 /// The definition of a setting.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Knob {
@@ -90,6 +93,8 @@ pub(super) const KNOBS: &[Knob] = &[
     knob("keepalived", RARELY, FIXED),
     // The schedule has no faults, so no request may fail.
     knob("planned", RARELY, FIXED),
+    // The directors have the options that the README recommends, without priorities.
+    knob("twins", &["0", "1", "1"], FIXED),
     knob("priority.d1", PRIORITIES, VRRPD),
     knob("priority.d2", PRIORITIES, VRRPD),
     knob("priority.d3", PRIORITIES, VRRPD),
@@ -283,8 +288,15 @@ impl Settings {
         self.is_on(&format!("vmac.{instance}"))
     }
 
+    pub(crate) fn preempts(&self) -> bool {
+        !self.is_on("nopreempt") && !self.is_on("twins")
+    }
+
     /// The configured priority. Members of a sync group have equal priorities, because they would flap otherwise.
     pub(crate) fn priority(&self, director: Director, instance: Instance) -> u8 {
+        if self.is_on("twins") {
+            return DEFAULT_PRIORITY;
+        }
         // On a compared site, no election may be a race.
         let is_preferred = self.is_compared() && director == Director::D1;
         if self.is_compared() && instance == Instance::A && self.text("start") == "owner" {

@@ -50,14 +50,14 @@ pub(super) fn request(
     }
 }
 
-/// Returns vrrpd's instances or tcpcheck's services, or `None` if the daemon does not answer.
+/// Returns the list at a JSON pointer in a daemon's status, or `None` if the daemon does not answer or has no such list.
 pub(super) fn status<T: DeserializeOwned>(
     host: &Host,
     program: Program,
+    pointer: &str,
     timeout: Duration,
 ) -> Option<Vec<T>> {
     let reply = request(host, program, "status", None, timeout);
     let mut status: Value = serde_json::from_str(reply.text.trim_start_matches("ok\n")).ok()?;
-    let pointer = if program == Program::Vrrpd { "/status/instances" } else { "/services" };
     Some(serde_json::from_value(status.pointer_mut(pointer)?.take()).expect("the released status format"))
 }

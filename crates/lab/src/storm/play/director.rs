@@ -38,6 +38,8 @@ pub(super) struct DirectorHost {
     layout: Layout,
     /// The options that select vrrpd's configuration.
     vrrpd_options: String,
+    /// tcpcheck's options with a rules file.
+    check_options: String,
     pub(super) software: Software,
     /// The daemons that the player talks to. A compared site sees none of them.
     programs: &'static [Program],
@@ -66,6 +68,7 @@ impl DirectorHost {
                 Layout::Rules => config::rules::vrrpd_options(settings, id),
                 _ => format!("--config {CONFIG_FILE}"),
             },
+            check_options: config::rules::check_options(settings),
             software: settings.software(id),
             programs: if settings.is_compared() { &[] } else { settings.programs() },
             is_corrupt: false,
@@ -170,7 +173,7 @@ impl DirectorHost {
             _ if self.is_supervised() => self.keepalived_command(),
             Program::Vrrpd => format!("vrrpd {}", self.vrrpd_options),
             Program::Tcpcheck if self.layout == Layout::Rules => {
-                format!("tcpcheck watch --rules {RULES_FILE} --interval 1s --timeout 1s")
+                format!("tcpcheck watch --rules {RULES_FILE} {}", self.check_options)
             }
             Program::Tcpcheck if self.layout == Layout::Announce => {
                 format!("tcpcheck watch --ipvs --config {CONFIG_FILE} --announce {ANNOUNCE_INTERFACE}")

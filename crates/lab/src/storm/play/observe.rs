@@ -1,4 +1,4 @@
-//! Takes a snapshot of a director without starting a process.
+//! Takes a snapshot of a director. Only a running table needs a process for that.
 
 use std::fs;
 use std::net::Ipv4Addr;
@@ -21,10 +21,15 @@ const SYNC_MULTICAST_GROUP: Ipv4Addr = Ipv4Addr::new(224, 0, 0, 81);
 
 pub(super) fn snapshot(director: Director, host: &Host, layout: Layout) -> Snapshot {
     let mut snapshot = Snapshot {
-        instances: control::status(host, Program::Vrrpd, STATUS_TIMEOUT),
-        services: control::status(host, Program::Tcpcheck, STATUS_TIMEOUT),
+        instances: control::status(host, Program::Vrrpd, "/status/instances", STATUS_TIMEOUT),
+        services: control::status(host, Program::Tcpcheck, "/services", STATUS_TIMEOUT),
         ..Snapshot::empty(director)
     };
+    if layout == Layout::Rules {
+        snapshot.running_table = host.run("ipvsctl -Sn").stdout.lines().map(str::to_owned).collect();
+        snapshot.other_directors =
+            control::status(host, Program::Vrrpd, "/status/directors", STATUS_TIMEOUT).unwrap_or_default();
+    }
     let result = host.on_net(|| {
         read_network(&mut snapshot)?;
         if layout == Layout::Vrrp { Ok(()) } else { read_ipvs(&mut snapshot) }

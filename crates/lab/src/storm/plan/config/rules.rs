@@ -28,10 +28,17 @@ pub(super) fn corrupt(text: &str, corruption: Corruption) -> String {
 
 pub(crate) fn vrrpd_options(settings: &Settings, director: Director) -> String {
     format!(
-        "--interface {NIC} --vrid {} --priority {} --vip {} --follow-checks --sync-connections{}",
+        "--interface {NIC} --vrid {}{} --vip {}{} --follow-checks --sync-connections",
         settings.vrid(Instance::A),
-        settings.priority(director, Instance::A),
+        only_if(
+            !settings.is_on("twins"),
+            format!(" --priority {}", settings.priority(director, Instance::A))
+        ),
         Instance::A.vip(),
-        only_if(settings.is_on("nopreempt"), " --nopreempt"),
+        only_if(!settings.preempts(), " --nopreempt"),
     )
+}
+
+pub(crate) fn check_options(settings: &Settings) -> String {
+    format!("{}--interval 1s --timeout 1s", only_if(settings.is_on("twins"), "--via vip "))
 }
