@@ -51,6 +51,10 @@ impl Diagnosis {
             "quorum-lost" => services.any(|service| {
                 *subject == service.to_string() && table::may_lack_quorum(expected, director, service)
             }),
+            // `--follow-checks`, after an edit that leaves the VIP without a server.
+            "tracker-failed" if settings.layout() == Layout::Rules => services
+                .filter(|service| service.vip.addr == Instance::A.vip())
+                .all(|service| table::may_lack_quorum(expected, director, service)),
             "no-usable-server" => services.any(|service| {
                 *subject == service.to_string() && table::may_lack_servers(expected, director, service)
             }),
