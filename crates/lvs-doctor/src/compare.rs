@@ -77,7 +77,9 @@ fn adapt_to_rules(file: &str, found: &mut Problems) {
                 format!("make the tables agree with ipvsctl, then run on each: ipvsctl -Sn > {}", word(file))
             }
             (ALIGN, _) => "give vrrpd the same settings on each director, and restart it".to_owned(),
-            (USE_UNICAST, _) => "let the network pass VRRP multicast, or use unicast_peer".to_owned(),
+            (USE_UNICAST, _) => {
+                "let the network pass VRRP multicast; unicast needs a keepalived.conf".to_owned()
+            }
             _ => continue,
         };
     }

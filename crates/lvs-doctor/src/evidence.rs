@@ -155,6 +155,8 @@ pub(crate) struct Configuration {
     pub is_file_read: bool,
     /// True if `file` is that of `tcpcheck watch --rules`. The services of `model` then are those of its running table.
     pub has_rules: bool,
+    /// True if `file` has a saved table, with or without `--rules`.
+    pub is_table: bool,
     pub has_unsaved_changes: bool,
     /// The checksum of the table in the rules file.
     pub saved_table: Option<Checksum>,

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Result, bail};
 use lvs_core::conf::model::CheckKind;
 use lvs_core::conf::schema::Tool;
-use lvs_core::conf::{Config, Env, NoFiles, parse};
+use lvs_core::conf::{Config, Env, NoFiles, Parsed, parse};
 use lvs_core::rule::NoNames;
 use lvs_core::runtime::config;
 use lvs_core::runtime::scripts::job::{ScriptError, ScriptPolicy};
@@ -44,7 +44,9 @@ pub(super) fn load(
         Some(file) => file,
         None => unit_option("TCPCHECK_OPTIONS", "--config").unwrap_or(default_file().to_owned()),
     };
-    let mut model = match read(&file, daemons) {
+    let parsed = read(&file, daemons);
+    let is_table = has_rules || parsed.as_ref().is_ok_and(|parsed| parsed.is_table);
+    let mut model = match parsed.map(|parsed| parsed.config) {
         Err(failure) if named.is_some() => bail!("{}", failure.reason),
         Err(_) if matches!(Path::new(&file).try_exists(), Ok(false)) => Observed::Skipped,
         result => result.into(),
@@ -62,7 +64,9 @@ pub(super) fn load(
 
     let routers = match (of_vrrpd, daemons.instances()) {
         (None, [instance]) => Some(from_status(instance)),
-        (Some(own), _) if named.is_none() && own.file != file => read(&own.file, daemons).ok(),
+        (Some(own), _) if named.is_none() && own.file != file => {
+            read(&own.file, daemons).ok().map(|parsed| parsed.config)
+        }
         _ => None,
     };
     match (&mut model, routers) {
@@ -83,6 +87,7 @@ pub(super) fn load(
         file,
         is_file_read,
         has_rules,
+        is_table,
         has_unsaved_changes,
         saved_table,
         has_vrrp_options,
@@ -107,14 +112,12 @@ pub(super) fn unexecutable_script(config: &Config, finding: &ConfigFinding) -> O
     }
 }
 
-fn read(file: &str, daemons: &Daemons) -> Result<Config, Failure> {
+fn read(file: &str, daemons: &Daemons) -> Result<Parsed, Failure> {
     if Path::new(file).metadata().is_ok_and(|metadata| !metadata.is_file()) {
         return Err(Failure::new("configuration", format!("{file}: not a regular file")));
     }
-    match config::load_as(daemons.deployment.compatibility(), file, Tool::Tcpcheck, None) {
-        Ok(parsed) => Ok(parsed.config),
-        Err(error) => Err(Failure::new("configuration", format!("{file}: {error}"))),
-    }
+    config::load_as(daemons.deployment.compatibility(), file, Tool::Tcpcheck, None)
+        .map_err(|error| Failure::new("configuration", format!("{file}: {error}")))
 }
 
 /// Returns the configuration that is equivalent to the options of a vrrpd without a file.

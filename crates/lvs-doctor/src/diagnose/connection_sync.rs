@@ -80,7 +80,7 @@ pub(super) fn crash(config: &Configuration, daemons: &Daemons, ipvs: &Ipvs) -> O
             (Some(true), "mh sends them to the same real servers")
         }
         Some(sync) => ((sync.state == SyncState::Down).then_some(false), sync.detail.as_str()),
-        None if setup.sync.is_some() => (None, "lvs_sync_daemon is configured, but no backup confirms it"),
+        None if setup.sync.is_some() => (None, "connection sync is configured, but no backup confirms it"),
         None if config.has_vrrp_options => (Some(false), "that takes vrrpd --sync-connections"),
         None => (Some(false), "that takes lvs_sync_daemon in global_defs"),
     };

@@ -15,10 +15,13 @@ pub(super) fn edit(evidence: &Evidence, change: &str) -> String {
     format!("vi {}{}  # {change}", word(&evidence.config.file), and_reload(evidence))
 }
 
-/// Returns the fix that changes a service: `in_conf` in keepalived.conf, or `in_rules` in a running table.
-pub(super) fn edit_service(evidence: &Evidence, in_conf: &str, in_rules: &str) -> String {
+/// Returns the fix that changes a service: `in_conf` in keepalived.conf, or `in_rules` in a saved table. A running table
+/// gets that change with the `command` of ipvsctl.
+pub(super) fn edit_service(evidence: &Evidence, in_conf: &str, in_rules: &str, command: &str) -> String {
     if evidence.config.has_rules {
-        format!("{in_rules}, then run: {}", save(&evidence.config.file))
+        format!("{in_rules} with ipvsctl {command}, then run: {}", save(&evidence.config.file))
+    } else if evidence.config.is_table {
+        edit(evidence, in_rules)
     } else {
         edit(evidence, in_conf)
     }

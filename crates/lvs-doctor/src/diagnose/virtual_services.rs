@@ -280,7 +280,7 @@ impl<'a> VirtualService<'a> {
 
     /// Returns the fix that takes a server of weight 0 out of a UDP service.
     fn removal(&self, server: Endpoint, found: &Problems) -> String {
-        if found.has(&Code::ServerDown, server) && !self.evidence.config.has_rules {
+        if found.has(&Code::ServerDown, server) && !self.evidence.config.is_table {
             return fixes::edit(self.evidence, "remove inhibit_on_failure from this service");
         }
         let family = if self.table.is_ipv6() { " -6" } else { "" };
@@ -301,7 +301,7 @@ impl<'a> VirtualService<'a> {
         let needed = if has_idle || is_database { TCP_KEEPALIVE_SECS } else { DEFAULT_TCP_TIMEOUT_SECS };
         if self.table.protocol() == Protocol::Tcp && timeout < needed {
             let cause = format!("IPVS forgets a connection to {name} that is idle for {timeout} s");
-            let fix = if self.evidence.config.has_rules {
+            let fix = if self.evidence.config.is_table {
                 "ipvsctl --set 7500 0 0  # at each boot, unless clients send keepalives".to_owned()
             } else {
                 fixes::edit(self.evidence, "add lvs_timeouts tcp 7500, unless clients send keepalives")
