@@ -75,9 +75,11 @@ pub(super) fn expand_via_vip(
         Task::Vip(Box::new(VipCheck { vip: Endpoint::new(vip.addr, port), dial: dial.clone() }))
     };
     let mut tasks: Vec<_> = vips.iter().filter(|vip| is_reachable_via(vip, server)).map(via).collect();
-    let is_request =
-        |check: &Check| matches!(check.kind, CheckKind::Http(_) | CheckKind::Ssl(_) | CheckKind::Smtp(_));
-    if options.may_ignore_probes && !server.checks.iter().any(is_request) {
+    let tests_port = |check: &Check| {
+        let is_request = matches!(check.kind, CheckKind::Http(_) | CheckKind::Ssl(_) | CheckKind::Smtp(_));
+        is_request && check.probe.connect_to.port == dial.to.port
+    };
+    if options.may_ignore_probes && !server.checks.iter().any(tests_port) {
         tasks.push(task);
     }
     tasks
@@ -181,6 +183,18 @@ mod tests {
         let options = Options { via: Via::Vip, may_ignore_probes: true, ..Options::default() };
         let checks = checks_and_warnings("DR", "TCP_CHECK {\n}\nDNS_CHECK {\n}\n", &options);
         assert_eq!(checks[1], "connect to 10.0.0.1:80");
+    }
+
+    /// Without it, the probes of servers whose service has stopped would fail alone, as behind a firewall.
+    #[test]
+    fn health_page_on_another_port_keeps_the_standby() {
+        let options = Options { via: Via::Vip, may_ignore_probes: true, ..Options::default() };
+        for (port, has_standby) in [(80, false), (9200, true)] {
+            let checks =
+                format!("TCP_CHECK {{\n}}\nHTTP_GET {{\nconnect_port {port}\nurl {{\npath /\n}}\n}}\n");
+            let checks = checks_and_warnings("DR", &checks, &options);
+            assert_eq!(checks.contains(&"connect to 10.0.0.1:80".to_owned()), has_standby, "{checks:?}");
+        }
     }
 
     #[test]
