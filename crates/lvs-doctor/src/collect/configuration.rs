@@ -13,7 +13,7 @@ use lvs_core::runtime::scripts::security::ProgramError;
 use lvs_core::sys::resolver::System;
 use lvs_core::table_file::TableFile;
 use lvs_protocol::config_source::{ConfigSource, default_file};
-use lvs_protocol::running_table::Store;
+use lvs_protocol::running_table::{RunningTable, Store};
 use lvs_protocol::vrrpd::Router;
 
 use crate::config_summary::ConfigSummary;
@@ -33,12 +33,8 @@ pub(super) fn load(
     config::set_config_id(id.or(loaded.as_ref().map(|loaded| loaded.id.clone())));
     // The running table outlasts its daemon, so it also names the file of one that has died.
     let running = Store::read_existing().ok().flatten().filter(|_| !daemons.running.contains("keepalived"));
-    let rules = match &running {
-        Some(running) => Some(running.file.clone()),
-        None if checks.is_some() || daemons.running.contains("keepalived") => None,
-        None => unit_option("TCPCHECK_OPTIONS", "--rules"),
-    };
-    let rules = rules.filter(|rules| Path::new(rules).exists() && named.is_none_or(|file| file == rules));
+    let rules = rules_file(running.as_ref(), checks.is_some() || daemons.running.contains("keepalived"));
+    let rules = rules.filter(|rules| named.is_none_or(|file| file == rules));
     let has_rules = rules.is_some();
     let file = match named.map(str::to_owned).or(rules).or(loaded.map(|loaded| loaded.file)) {
         Some(file) => file,
@@ -95,6 +91,16 @@ pub(super) fn load(
         summary,
         findings: Observed::Skipped,
     })
+}
+
+/// Returns the file of `--rules` if it exists. Without a running table, the unit's options name it, unless a daemon runs.
+fn rules_file(running: Option<&RunningTable>, has_daemon: bool) -> Option<String> {
+    let file = match running {
+        Some(running) => running.file.clone(),
+        None if has_daemon => return None,
+        None => unit_option("TCPCHECK_OPTIONS", "--rules")?,
+    };
+    Path::new(&file).exists().then_some(file)
 }
 
 /// Returns the script that a finding is about, if it lacks the execute permission.
