@@ -82,6 +82,8 @@ fn arp_settings_are_persisted_for_a_vip_on_the_tunnel() {
 #[test]
 fn persist_keeps_a_tunnel_without_an_address_working() {
     with_tunnel_service(|host, assert_served| {
+        host.ok("rs-prep persist --tunnel 192.168.15.111 --format unit --write");
+        assert!(host.try_read("/etc/sysctl.d/90-lvs-tunnel.conf").is_some());
         host.ok("rs-prep up 192.168.15.111");
         host.ok("rs-prep check --tunnel 192.168.15.111 --fix");
         assert_served();
@@ -94,6 +96,8 @@ fn persist_keeps_a_tunnel_without_an_address_working() {
 #[test]
 fn check_and_fix_go_by_the_device_that_holds_the_vip() {
     with_tunnel_service(|host, assert_served| {
+        host.ok("rs-prep persist --tunnel 192.168.15.111 --format unit --write");
+        assert!(host.try_read("/etc/sysctl.d/90-lvs-tunnel.conf").is_some());
         host.ok("rs-prep up 192.168.15.111");
         host.ok("rs-prep check --tunnel 192.168.15.111 --fix");
         assert_served();

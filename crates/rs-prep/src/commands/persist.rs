@@ -70,7 +70,8 @@ pub(crate) fn persist(dir: &Path, args: &Args, out: &mut Output) -> Result<u8> {
     let vips = boot_files::merge(&boot_files::vips_in(&existing_text(args.format)?), &vips);
     let sync_mode = sync_mode.or(boot_files::sync_mode_in(&existing_text(Format::Sysctl)?));
     let (mut files, apply_command) = files(dir, args.format, &vips, sync_mode)?;
-    if vips.iter().any(|vip| host.tunnel_needs_rp_filter_off(vip.addr)) {
+    let breaks_tunnel = vips.iter().any(|vip| host.tunnel_needs_rp_filter_off(vip.addr));
+    if breaks_tunnel {
         files.retain(|file| file.path != TUNNEL_SYSCTL);
     }
     if !args.write {
@@ -83,12 +84,10 @@ pub(crate) fn persist(dir: &Path, args: &Args, out: &mut Output) -> Result<u8> {
     files.iter().try_for_each(|file| is_generated(&args.root.join(file.path)).map(|_| ()))?;
     reject_second_format(args)?;
     for file in &files {
-        let path = args.root.join(file.path);
-        let directory = path.parent().map_or(Ok(()), file::create_dirs);
-        directory
-            .and_then(|()| replace_file(&path, file.text.as_bytes(), file.mode))
-            .with_context(|| format!("{}: cannot be written", path.display()))?;
-        out.done(format_args!("written: {}", path.display()))?;
+        write(&args.root, file, out)?;
+    }
+    if breaks_tunnel {
+        remove_leftover(&args.root.join(TUNNEL_SYSCTL), out)?;
     }
     if args.format == Format::Unit {
         enable(&args.root, out)?;
@@ -109,6 +108,24 @@ pub(crate) fn persist(dir: &Path, args: &Args, out: &mut Output) -> Result<u8> {
         }
     }
     Ok(SUCCESS)
+}
+
+fn write(root: &Path, file: &File, out: &mut Output) -> Result<()> {
+    let path = root.join(file.path);
+    let directory = path.parent().map_or(Ok(()), file::create_dirs);
+    directory
+        .and_then(|()| replace_file(&path, file.text.as_bytes(), file.mode))
+        .with_context(|| format!("{}: cannot be written", path.display()))?;
+    Ok(out.done(format_args!("written: {}", path.display()))?)
+}
+
+/// Removes a file that is now left out, if an earlier run has written it.
+fn remove_leftover(path: &Path, out: &mut Output) -> Result<()> {
+    if is_generated(path).unwrap_or(false) {
+        file::remove(path).with_context(|| format!("{}: cannot be removed", path.display()))?;
+        out.done(format_args!("removed: {}", path.display()))?;
+    }
+    Ok(())
 }
 
 /// Returns the VIP for an address on the command line.
