@@ -172,9 +172,14 @@ impl RunningTable {
     }
 
     /// Replaces the table with the file's if that has changed since the two last agreed. Returns the edits that this drops.
-    /// A file that has only gained services drops none. A file with errors removes nothing, because what it lacks may be on a
-    /// line that was skipped.
-    pub fn merge(&mut self, file: &TableFile) -> Result<Vec<Op>, EmptyFile> {
+    ///
+    /// A file that has only gained services from a save drops none. Such services are `in_kernel`, or at least some still are.
+    /// A file with errors removes nothing, because what it lacks may be on a line that was skipped.
+    pub fn merge(
+        &mut self,
+        file: &TableFile,
+        in_kernel: &BTreeSet<ServiceKey>,
+    ) -> Result<Vec<Op>, EmptyFile> {
         self.undo_clear();
         let text = rule_text(&file.table);
         if text.is_empty() && !self.rules.is_empty() {
@@ -184,7 +189,8 @@ impl RunningTable {
             return Ok(Vec::new());
         }
         let (known, new) = self.split_off_new_services(&file.table);
-        if rule_text(&known) == self.saved && self.is_editable {
+        let is_from_save = new.services.keys().any(|key| in_kernel.contains(key));
+        if is_from_save && rule_text(&known) == self.saved && self.is_editable {
             let mut table = self.table();
             add_missing(&mut table, new);
             (self.rules, self.saved) = (rule_text(&table), text);

@@ -10,7 +10,7 @@ use lvs_protocol::running_table::Access;
 use super::Daemon;
 use super::reload::{ReloadInput, prepare};
 use crate::log_lines::{LogLines, log_all};
-use crate::rules::{Rules, RulesReload};
+use crate::rules::{HostServices, Rules, RulesReload};
 use crate::table::KernelTable;
 use crate::table::backup_only::host_allows_dual_role;
 
@@ -87,7 +87,11 @@ impl Daemon {
         self.apply_stored_edits_with(reload.access(), now);
         let (Some(rules), Some(kernel)) = (&mut self.rules, &self.table) else { return Ok(Vec::new()) };
         let claim = |table: Table| Ok(kernel.owner.change(table.services.into_keys().collect())?);
-        let (parsed, notes) = rules.reload(&mut reload, &kernel.owner.services_of_others(), claim)?;
+        let host = HostServices {
+            in_kernel: kernel.keys().collect(),
+            of_other_daemons: kernel.owner.services_of_others(),
+        };
+        let (parsed, notes) = rules.reload(&mut reload, &host, claim)?;
         log_all(&notes);
         self.apply_running_table(parsed, Some(input), now)?;
         Ok(notes)

@@ -11,7 +11,7 @@ use lvs_core::conf::{Config, Diag, Parsed, Severity};
 use lvs_core::desired;
 use lvs_core::ipvs::Ipvs;
 use lvs_core::ipvs::sysctl_advice::{self, Setting};
-use lvs_core::ipvs::table::{ServiceKey, Table};
+use lvs_core::ipvs::table::Table;
 use lvs_core::runtime::config;
 use lvs_core::runtime::daemon::dump_files::DumpFiles;
 use lvs_core::runtime::daemon::events;
@@ -41,7 +41,7 @@ use crate::monitor::Monitor;
 use crate::monitor::manual_edits::detect::ServerEdits;
 use crate::notify::Notifications;
 use crate::notify::events_output::EventOutput;
-use crate::rules::{self, Rules};
+use crate::rules::{self, HostServices, Rules};
 use crate::scale_out::by_vip::LocalVips;
 use crate::scale_out::mh_order::sort_mh_servers;
 use crate::table::backup_only::disable_forwarding_until_master;
@@ -90,14 +90,14 @@ fn load(args: &WatchArgs) -> anyhow::Result<(Option<Rules>, Parsed)> {
         return Ok((None, args.load(true).map_err(as_usage_error)?));
     };
     let (rules, mut parsed) = if args.explain {
-        (None, rules::preview(&settings, &services_of_others()).map_err(as_usage_error)?)
+        (None, rules::preview(&settings, &read_host_services()).map_err(as_usage_error)?)
     } else {
         let hint = || format!("{}: --rules needs root and a writable /run", run_dir::LVS.path().display());
         let store = Store::create().with_context(hint)?;
         let claim = store.claim().with_context(hint)?;
         let claim = claim
             .context("another 'tcpcheck watch --rules' runs here; add your services to it with ipvsctl")?;
-        let (rules, parsed, notes) = Rules::start(store, claim, settings, &services_of_others())?;
+        let (rules, parsed, notes) = Rules::start(store, claim, settings, &read_host_services())?;
         print_all(&notes);
         (Some(rules), parsed)
     };
@@ -106,13 +106,18 @@ fn load(args: &WatchArgs) -> anyhow::Result<(Option<Rules>, Parsed)> {
     Ok((rules, parsed))
 }
 
-/// Returns the services that other daemons own, before this one has claimed any.
-fn services_of_others() -> BTreeSet<ServiceKey> {
-    if !service_owner::any_claimed() {
-        return BTreeSet::new();
+/// Reads the host's services before this daemon has claimed any. Errors recur, and are reported, when it opens the table.
+fn read_host_services() -> HostServices {
+    let mut host = HostServices::default();
+    if let Ok(mut client) = Client::open() {
+        let _ = client.services(|service| _ = host.in_kernel.insert(service.key));
     }
-    let owner = ServiceOwner::claim("tcpcheck", BTreeSet::new(), |_| false);
-    owner.map(|owner| owner.services_of_others()).unwrap_or_default()
+    if service_owner::any_claimed() {
+        if let Ok(owner) = ServiceOwner::claim("tcpcheck", BTreeSet::new(), |_| false) {
+            host.of_other_daemons = owner.services_of_others();
+        }
+    }
+    host
 }
 
 fn watch(
@@ -348,7 +353,7 @@ mod tests {
     use lvs_core::ipvs::IpvsError;
     use lvs_core::ipvs::fake::Fake;
     use lvs_core::ipvs::plan::Op;
-    use lvs_core::ipvs::table::Service;
+    use lvs_core::ipvs::table::{Service, ServiceKey};
 
     use super::*;
 

@@ -39,6 +39,13 @@ impl Settings {
     }
 }
 
+/// The services on this host that tell which of a file's services belong to other programs.
+#[derive(Default)]
+pub(crate) struct HostServices {
+    pub in_kernel: BTreeSet<ServiceKey>,
+    pub of_other_daemons: BTreeSet<ServiceKey>,
+}
+
 /// A valid rules file that has been read for a reload, with the lock of the running table.
 pub(crate) struct RulesReload {
     file: TableFile,
@@ -82,12 +89,11 @@ impl RulesReload {
 
 impl Rules {
     /// Returns the state and configuration to start with, and messages for the log. It stores nothing yet.
-    /// Other daemons own `services_of_others`.
     pub(crate) fn start(
         store: Store,
         claim: DaemonClaim,
         settings: Settings,
-        services_of_others: &BTreeSet<ServiceKey>,
+        host: &HostServices,
     ) -> anyhow::Result<(Self, Parsed, LogLines)> {
         let access = store.lock()?;
         let mut notes = describe_access(&access);
@@ -97,7 +103,7 @@ impl Rules {
         if let Err(e) = replica.refresh() {
             notes.push((Level::Error, format!("{e}; unsaved edits of the table are lost")));
         }
-        let file = merge_at_start(replica.change(), &settings.file, services_of_others, &mut notes)?;
+        let file = merge_at_start(replica.change(), &settings.file, host, &mut notes)?;
         let mut rules = Self {
             settings,
             replica,
@@ -133,13 +139,13 @@ impl Rules {
     pub(crate) fn reload(
         &mut self,
         reload: &mut RulesReload,
-        services_of_others: &BTreeSet<ServiceKey>,
+        host: &HostServices,
         claim: impl FnOnce(Table) -> anyhow::Result<()>,
     ) -> anyhow::Result<(Parsed, LogLines)> {
         ensure!(!reload.is_stale(self.running()), Superseded);
         let (mut file, mut running) = (std::mem::take(&mut reload.file), self.running().clone());
         let mut notes = describe_access(&reload.access);
-        notes.extend(merge(&mut running, &mut file, services_of_others)?);
+        notes.extend(merge(&mut running, &mut file, host)?);
         claim(running.table())?;
         self.replica.replace(running, &reload.access)?;
         self.timeouts = file.timeouts;
@@ -153,12 +159,12 @@ impl Rules {
 fn merge_at_start(
     running: &mut RunningTable,
     path: &str,
-    services_of_others: &BTreeSet<ServiceKey>,
+    host: &HostServices,
     notes: &mut LogLines,
 ) -> anyhow::Result<TableFile> {
     running.undo_clear();
     let merged = rules_file::read(path).and_then(|mut file| {
-        notes.extend(merge(running, &mut file, services_of_others)?);
+        notes.extend(merge(running, &mut file, host)?);
         Ok(file)
     });
     match merged {
@@ -176,11 +182,11 @@ fn merge_at_start(
 fn merge(
     running: &mut RunningTable,
     file: &mut TableFile,
-    services_of_others: &BTreeSet<ServiceKey>,
+    host: &HostServices,
 ) -> Result<LogLines, EmptyFile> {
     let services = &mut file.table.services;
     let mut omitted: Vec<_> =
-        services.keys().copied().filter(|key| services_of_others.contains(key)).collect();
+        services.keys().copied().filter(|key| host.of_other_daemons.contains(key)).collect();
     // The owner of all these services, or of one that is running, may be this daemon's predecessor. The claim waits for it.
     if omitted.len() == services.len() {
         omitted.clear();
@@ -197,7 +203,7 @@ fn merge(
         ));
     }
     let mut notes: LogLines = shortened(lines).map(|line| (Level::Warn, line)).collect();
-    let dropped = running.merge(file)?;
+    let dropped = running.merge(file, &host.in_kernel)?;
     notes.extend(describe_merge(running, &dropped));
     Ok(notes)
 }
@@ -224,15 +230,12 @@ fn describe_merge(running: &RunningTable, dropped: &[Op]) -> LogLines {
 }
 
 /// Returns the configuration that a start would use, without claiming or changing the running table.
-pub(crate) fn preview(
-    settings: &Settings,
-    services_of_others: &BTreeSet<ServiceKey>,
-) -> anyhow::Result<Parsed> {
+pub(crate) fn preview(settings: &Settings, host: &HostServices) -> anyhow::Result<Parsed> {
     let (mut file, mut running) = (rules_file::read(&settings.file)?, settings.empty_table()?);
     if let Some(stored) = Store::read_existing()? {
         running.take_rules_of(stored);
     }
-    merge(&mut running, &mut file, services_of_others)?;
+    merge(&mut running, &mut file, host)?;
     file.table = running.table();
     Ok(file.into_config(&settings.file))
 }

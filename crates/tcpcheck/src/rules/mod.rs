@@ -24,7 +24,9 @@ use lvs_protocol::running_table::{Access, RunningTable};
 
 use self::edits::EditSchedule;
 pub(crate) use self::file_comparison::FileComparison;
-pub(crate) use self::load::{RulesReload, Settings, discard_for, preview, preview_failed_servers};
+pub(crate) use self::load::{
+    HostServices, RulesReload, Settings, discard_for, preview, preview_failed_servers,
+};
 use self::replica::Replica;
 use self::withheld::WithheldServers;
 use crate::config::build_checks::ServerId;

@@ -20,7 +20,7 @@ use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 use tempfile::TempDir;
 
-use super::{FileComparison, Rules, RulesReload, Settings};
+use super::{FileComparison, HostServices, Rules, RulesReload, Settings};
 use crate::checks::outcome::{Outcome, Reason};
 use crate::config::options::Options;
 use crate::log_lines::LogLines;
@@ -320,7 +320,9 @@ impl Host {
             }
             Stage::Reload(mut reload, weight) => {
                 daemon.apply_stored_edits(reload.access(), self.now);
-                if let Ok((parsed, notes)) = daemon.rules.reload(&mut reload, &BTreeSet::new(), |_| Ok(())) {
+                if let Ok((parsed, notes)) =
+                    daemon.rules.reload(&mut reload, &HostServices::default(), |_| Ok(()))
+                {
                     self.forget_dropped(&notes);
                     daemon.apply_config(parsed, self.now);
                     self.promise_file(weight);
@@ -339,7 +341,7 @@ impl Host {
         let store = self.store();
         let claim = store.claim().unwrap().unwrap();
         let settings = Settings { file: self.file(), is_editable: true };
-        let (rules, parsed, notes) = Rules::start(store, claim, settings, &BTreeSet::new()).unwrap();
+        let (rules, parsed, notes) = Rules::start(store, claim, settings, &HostServices::default()).unwrap();
         self.forget_dropped(&notes);
         let found = self.kernel.read().unwrap();
         let options = Options { keeps_last_server: true, ..Options::default() };

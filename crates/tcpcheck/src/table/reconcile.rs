@@ -198,6 +198,11 @@ impl<I: Ipvs> Reconciler<I> {
         self.mirror.services.contains_key(key)
     }
 
+    /// Returns the services of the cached table.
+    pub(crate) fn keys(&self) -> impl Iterator<Item = ServiceKey> {
+        self.mirror.services.keys().copied()
+    }
+
     /// Sends an operation that does not affect services, such as setting the timeouts.
     pub(crate) fn execute(&mut self, op: Op) -> Result<(), IpvsError> {
         self.ipvs.apply(&[op]).pop().unwrap_or(Ok(()))

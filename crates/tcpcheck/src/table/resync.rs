@@ -118,6 +118,11 @@ impl KernelTable {
         self.reconciler.has(key)
     }
 
+    /// Returns the services that the kernel had at the last read or write.
+    pub(crate) fn keys(&self) -> impl Iterator<Item = ServiceKey> {
+        self.reconciler.keys()
+    }
+
     /// Removes all services except those of other tcpcheck daemons, and logs the removed ones that are not in `own`.
     pub(crate) fn clear(&mut self, own: &BTreeSet<ServiceKey>) {
         match self.reconciler.clear(&self.owner.services_of_others()) {

@@ -14,7 +14,8 @@ fn edited() -> RunningTable {
 
 /// Merges a file, and returns the resulting rules and the dropped edits.
 fn merge(running: &mut RunningTable, file: &str) -> Result<(String, Vec<String>), EmptyFile> {
-    let dropped = running.merge(&TableFile::parse("rules", file, &NoNames))?;
+    let in_kernel = parse_rules(FOREIGN).services.into_keys().collect();
+    let dropped = running.merge(&TableFile::parse("rules", file, &NoNames), &in_kernel)?;
     Ok((running.rules.clone(), dropped.iter().map(Op::to_string).collect()))
 }
 
@@ -64,6 +65,13 @@ fn edit_after_a_save_with_a_foreign_service_survives_its_load() {
     running.set_table(&parse_rules(&rules(&[1, 2, 3, 4])));
     assert_eq!(merge(&mut running, &file).unwrap(), (rules(&[1, 2, 3, 4]) + FOREIGN, vec![]));
     assert_eq!(running.unsaved_edits().len(), 1);
+}
+
+#[test]
+fn service_that_was_added_by_hand_replaces_the_table() {
+    let file = rules(&[1]) + "-A -t 10.0.0.201:80 -s rr\n";
+    let (merged, dropped) = merge(&mut edited(), &file).unwrap();
+    assert_eq!((merged, dropped.len()), (file, 2));
 }
 
 #[test]
