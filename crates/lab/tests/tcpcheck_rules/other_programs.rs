@@ -77,3 +77,15 @@ fn thresholds_and_method_of_the_original_ipvsadm_last() {
     assert_eq!(site.weights(), [(1, 1), (2, 0), (3, 3)]);
     assert!(site.director.ok("ipvsadm -Ln --thresholds").contains(" 500 "));
 }
+
+#[test]
+fn edit_of_the_original_ipvsadm_after_a_piped_save_survives_a_reload() {
+    let site = Site::new(&web(&[(1, 1)]));
+    let _daemon = site.watch("--resync 1h");
+    site.director.ok(&format!("ipvsctl -a {WEB} -r 10.0.0.2"));
+    site.status();
+    site.director.write(FILE, &site.saved());
+    site.director.ok(&format!("ipvsadm -a {WEB} -r 10.0.0.3"));
+    site.director.ok("tcpcheck reload");
+    assert_eq!(site.weights(), [(1, 1), (2, 1), (3, 1)]);
+}

@@ -42,7 +42,7 @@ impl Daemon {
             }
         };
         self.apply_stored_edits_with(&access, now);
-        // This comes first, because the file no longer looks like a save once the resync has adopted an edit.
+        // The table may have been saved through a pipe.
         if self.rules.as_ref().is_some_and(|rules| rules.running().has_unsaved_edits()) {
             self.start_file_comparison(now);
         }

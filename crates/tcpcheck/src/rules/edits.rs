@@ -6,6 +6,7 @@ use std::time::Duration;
 use lvs_core::conf::Parsed;
 use lvs_core::ipvs::plan::{Op, step};
 use lvs_core::ipvs::table::{Server, ServiceKey, Table};
+use lvs_core::rule::NoNames;
 use lvs_core::table_file::TableFile;
 use lvs_core::time::Time;
 use lvs_protocol::running_table::{Access, Save};
@@ -114,6 +115,8 @@ impl Rules {
         if !self.accepts_outside_edits() {
             return None;
         }
+        // After the edit, the file would no longer be recognized as a save. This is rare enough to read it here.
+        self.replica.change().detect_save(&NoNames);
         let (mut table, mut want) = (self.running().table(), want.clone());
         for op in edits {
             let Some(edit) = as_edit_of(&table, op, &want, may_be_handover) else { continue };
