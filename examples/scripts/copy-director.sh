@@ -7,7 +7,8 @@
 #
 # It lists the changes first, and on a terminal asks before it makes them.
 # Open connections and other programs' services stay. A rules file that is
-# replaced stays as FILE~. Different options are only named.
+# replaced stays as FILE~. Different options are only named, and a --drain-file
+# is not copied: it replaces TO's drains at the next reload.
 # After a failure or an interruption, TO keeps serving; run it again.
 set -euo pipefail
 usage='usage: copy-director.sh FROM TO'
@@ -37,7 +38,7 @@ running_table() { ipvsctl export --format rules --own; }
 # Prints one line for each rule, drain and option, beginning with its kind.
 describe() {
   [ -n "$(status_strings check_options)" ] ||
-    fail "$HOSTNAME must run this release of 'tcpcheck watch --rules'"
+    fail "$HOSTNAME must run this release of 'tcpcheck watch --rules', with the default socket"
   running_table | sed 's/^/rule /'
   status_strings drains | sed 's/^/drain /'
   status_strings check_options | sed 's/^/option tcpcheck /'
@@ -51,7 +52,11 @@ save() { # RULES
   local file
   file=$(realpath "$(status_strings config file)")
   [ "$(ipvsctl export --format rules "$file" 2>&1)" != "$1" ] || return 0
-  [ ! -e "$file" ] || { cp -p "$file" "$file~" && cp -p "$file" "$file.new"; }
+  if [ -e "$file" ]; then
+    [ -n "${has_backup-}" ] || cp -p "$file" "$file~"
+    cp -p "$file" "$file.new"
+  fi
+  has_backup=yes
   printf '%s\n' "$1" >"$file.new"
   sync "$file.new"
   mv "$file.new" "$file"
@@ -93,8 +98,24 @@ set_drains() { # DRAINS
   drain_all "$1"
 }
 
+# Prints the rules with weight 0 for the drained servers that they add or change.
+with_idle_drains() { # RULES DRAINS
+  awk 'FILENAME == ARGV[1] { is_running[$0]; next }
+    FILENAME == ARGV[2] { is_drained[$1]; next }
+    !($0 in is_running) && match($0, / -r [^ ]+/) {
+      host = server = substr($0, RSTART + 4, RLENGTH - 4)
+      sub(/:[0-9]+$/, "", host); gsub(/\[|\]/, "", host)
+      if (server in is_drained || host in is_drained) sub(/ -w [0-9]+/, " -w 0")
+    }
+    { print }' <(running_table) <(echo "$2") <(echo "$1")
+}
+
 receive() { # RULES DRAINS
+  # A server can be drained only once it is in the table.
+  load "$(with_idle_drains "$1" "$2")"
+  set_drains "$2"
   load "$1"
+  # With a --drain-file, that reload has replaced the drains.
   set_drains "$2"
   describe
 }

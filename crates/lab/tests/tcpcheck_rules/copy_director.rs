@@ -20,9 +20,9 @@ exec nsenter --target "$1" --all sh -c "$2" <<<"$input"
 /// Runs the script, and returns whether it has succeeded and what it has printed.
 fn copy_with(from: u32, to: u32, cut: &str) -> (bool, String) {
     let directory = std::env::temp_dir().join(format!("ssh-{from}-{to}"));
-    fs::create_dir_all(&directory).unwrap();
-    fs::write(directory.join("ssh"), SSH).unwrap();
-    fs::set_permissions(directory.join("ssh"), fs::Permissions::from_mode(0o755)).unwrap();
+    fs::create_dir_all(&directory).expect("a directory");
+    fs::write(directory.join("ssh"), SSH).expect("a script");
+    fs::set_permissions(directory.join("ssh"), fs::Permissions::from_mode(0o755)).expect("a mode");
     let commands = bin("ipvsctl").with_file_name("");
     let output = Command::new(source("examples/scripts/copy-director.sh"))
         .args([from, to].map(|pid| pid.to_string()))
@@ -30,8 +30,8 @@ fn copy_with(from: u32, to: u32, cut: &str) -> (bool, String) {
         .env("CUT", cut)
         .stdin(Stdio::null())
         .output()
-        .unwrap();
-    (output.status.success(), String::from_utf8([output.stdout, output.stderr].concat()).unwrap())
+        .expect("the script");
+    (output.status.success(), String::from_utf8([output.stdout, output.stderr].concat()).expect("text"))
 }
 
 #[track_caller]
@@ -78,11 +78,24 @@ fn table_and_drains_are_copied_and_other_services_stay() {
 }
 
 #[test]
-fn unsaved_edit_of_the_target_is_undone_and_kept_in_a_backup() {
+fn unsaved_edit_of_the_target_is_undone_and_its_file_is_kept() {
     let [(from, _first), (to, _second)] = [(); 2].map(|()| director(&web(&[(1, 1)]), ""));
+    let commented = format!("# web\n{}", web(&[(1, 1)]));
+    to.director.write(FILE, &commented);
     to.director.ok(&format!("ipvsctl -a {WEB} -r 10.0.0.2"));
     copy(&from, &to);
-    assert_eq!((to.saved(), to.director.read(&format!("{FILE}~"))), (web(&[(1, 1)]), web(&[(1, 1), (2, 1)])));
+    assert_eq!((to.saved(), to.director.read(&format!("{FILE}~"))), (web(&[(1, 1)]), commented));
+}
+
+#[test]
+fn new_server_that_is_drained_never_gets_a_weight() {
+    let (from, _first) = director(&web(&[(1, 1), (2, 5)]), "");
+    let (to, daemon) = director(&web(&[(1, 1)]), "--events rules");
+    from.director.ok("tcpcheck drain 10.0.0.2");
+    copy(&from, &to);
+    assert_eq!((to.saved(), to.weights()), (web(&[(1, 1), (2, 5)]), vec![(1, 1), (2, 0)]));
+    daemon.wait_for_line("-r 10.0.0.2:80 -g -w 0", 10 * SECONDS);
+    assert!(!daemon.log().contains("-r 10.0.0.2:80 -g -w 5"), "{}", daemon.log());
 }
 
 #[test]
