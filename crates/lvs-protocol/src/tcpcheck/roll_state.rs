@@ -13,7 +13,7 @@ pub struct RollState {
     /// True if the server is up, and the last attempt of none of its checks has failed.
     pub is_passing: bool,
     /// How many attempts of the server's checks have failed so far. An older daemon does not report them.
-    #[serde(default)]
+    #[serde(default, skip_serializing_if = "is_zero")]
     pub failed_attempts: u64,
     /// A service in which the server has weight 0 even without a drain.
     pub idle_in: Option<String>,
@@ -36,4 +36,8 @@ pub enum DrainOwner {
     Roll,
     /// `tcpcheck drain` or the drain file.
     Other,
+}
+
+fn is_zero(count: &u64) -> bool {
+    *count == 0
 }
