@@ -1,6 +1,8 @@
 //! The election rules of `--follow-checks`, which keep the VIPs on a director that can serve them.
 //!
-//! A director that cannot serve has priority 1. Without an [`Ability`], none of these rules applies.
+//! A director that cannot serve has priority 1. Without an [`Ability`], no rule changes the election.
+
+use std::time::Duration;
 
 use lvs_core::time::Time;
 
@@ -14,6 +16,8 @@ const UNABLE: u8 = 1;
 const RECOVERING: u8 = 2;
 /// For how many intervals it does so: one in which another master advertises, and one for a lost advertisement.
 const RECOVERY_INTERVALS: u32 = 2;
+/// The time in which another master responds to an advertisement with a lower priority.
+const OBJECTION_TIME: Duration = Duration::from_millis(20);
 
 impl Router {
     fn can_serve(&self) -> bool {
@@ -41,6 +45,14 @@ impl Router {
             return self.tracked.priority.min(RECOVERING);
         }
         self.tracked.priority
+    }
+
+    /// Returns how long after an advertisement the repeated gratuitous ARP of a new master is sent.
+    ///
+    /// A master that cannot serve may have been cut off until just now. If both went out together, it would take the clients of
+    /// the established master, and reset their connections, before that master's response arrives.
+    pub(super) fn time_for_objection(&self) -> Duration {
+        if self.tracked.priority == UNABLE { OBJECTION_TIME } else { Duration::ZERO }
     }
 
     /// Returns true if the master has just begun its recovery. A backup must not preempt it before that has ended, or an

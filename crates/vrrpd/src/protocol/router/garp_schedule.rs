@@ -40,7 +40,8 @@ impl Router {
     /// Starts the timers of a new master. Call this after entering the Master state, which clears all timers.
     pub(super) fn start_garp_timers(&mut self, first_follow_up: Option<Duration>, now: Time) {
         let garp = self.params.garp;
-        self.timers.garp_delay = (!garp.master_delay.is_zero()).then(|| now + garp.master_delay);
+        let delay = garp.master_delay + self.time_for_objection();
+        self.timers.garp_delay = (!garp.master_delay.is_zero()).then(|| now + delay);
         self.timers.garp_refresh = (!garp.refresh.is_zero()).then(|| now + garp.refresh);
         self.timers.extra_garp = (!garp.extra_if.is_zero()).then(|| now + garp.extra_if);
         // The follow-ups also answer the old master's last advertisement.

@@ -102,3 +102,20 @@ fn a_backup_without_a_service_ignores_priority_0_of_a_master_that_had_one() {
         assert_eq!(backup.until(State::Master).round(), seconds, "{ours} {ability:?} {theirs}");
     }
 }
+
+#[test]
+fn a_master_of_priority_1_lets_another_respond_before_it_repeats_gratuitous_arp() {
+    for (other, expected) in [(None, 5), (Some(100), 0)] {
+        let mut master = Fixture::priority(1);
+        let began = master.until(State::Master);
+        let mut sent = 0;
+        for _ in 0..5 {
+            sent += garps(master.tick().1);
+        }
+        assert_eq!(sent, 0);
+        if let Some(priority) = other {
+            master.input(began + 5.005, advert(100, priority));
+        }
+        assert_eq!(garps(master.input(began + 5.1, Input::Tick)), expected);
+    }
+}
