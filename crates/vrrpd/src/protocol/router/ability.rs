@@ -16,8 +16,9 @@ const UNABLE: u8 = 1;
 const RECOVERING: u8 = 2;
 /// For how many intervals it does so: one in which another master advertises, and one for a lost advertisement.
 const RECOVERY_INTERVALS: u32 = 2;
-/// The time in which another master responds to an advertisement with a lower priority.
-const OBJECTION_TIME: Duration = Duration::from_millis(20);
+/// The time in which another master responds to an advertisement with a lower priority. It is short, because a port that
+/// begins to forward within it lets only the gratuitous ARP through.
+const OBJECTION_TIME: Duration = Duration::from_millis(5);
 
 impl Router {
     fn can_serve(&self) -> bool {

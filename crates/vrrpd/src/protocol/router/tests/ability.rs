@@ -114,7 +114,7 @@ fn a_master_of_priority_1_lets_another_respond_before_it_repeats_gratuitous_arp(
         }
         assert_eq!(sent, 0);
         if let Some(priority) = other {
-            master.input(began + 5.005, advert(100, priority));
+            master.input(began + 5.002, advert(100, priority));
         }
         assert_eq!(garps(master.input(began + 5.1, Input::Tick)), expected);
     }
