@@ -102,7 +102,7 @@ impl Cluster {
     }
 
     /// Returns true if the action must be skipped: it is a fault that would only test keepalived, or it would take the
-    /// last director out of service in a schedule without faults.
+    /// last director out of service or abort a handover in a schedule without faults.
     fn spares(&mut self, action: &Action) -> bool {
         match *action {
             _ if self.expected.settings.is_compared() => false,
@@ -115,6 +115,13 @@ impl Cluster {
             }
             Action::Host(HostOp::Replug | HostOp::Fill | HostOp::Flush, director) => {
                 self.expected.settings.runs_keepalived(director)
+            }
+            // A second SIGTERM tells vrrpd not to wait for its successor.
+            Action::Daemon(DaemonOp::Stop, director, Program::Vrrpd)
+                if self.expected.settings.is_on("planned")
+                    && !self.director(director).is_responsive(Program::Vrrpd) =>
+            {
+                true
             }
             Action::Daemon(DaemonOp::Stop, director, Program::Vrrpd) | Action::Release(director, _) => {
                 let mut others = self.directors.iter_mut().filter(|(id, _)| **id != director);
