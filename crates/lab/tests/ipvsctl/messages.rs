@@ -57,6 +57,7 @@ fn errors_report_the_cause() {
     host.ok("ipvsctl -A -t 10.0.0.9:80 -s rr");
     let cases = [
         ("-a -t 10.0.0.9:80 -r 224.0.0.1", "not a unicast address"),
+        ("-A -t 10.0.0.9:81 -s roundrobin", "the schedulers are rr, wrr,"),
         ("-A -t 10.0.0.9:81 -s bogus", "scheduler 'bogus' is unknown or its module cannot be loaded"),
         (
             "-A -u 10.0.0.9:53 -s rr -p --pe nosuch",

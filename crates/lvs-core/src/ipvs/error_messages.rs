@@ -73,14 +73,18 @@ fn unknown_module(service: &Service) -> String {
     let of_scheduler = format!(
         "scheduler '{scheduler}' is unknown or its module cannot be loaded (modprobe ip_vs_{scheduler})"
     );
-    let Some(engine) = &service.engine else { return of_scheduler };
+    let is_standard = SCHEDULERS.contains(&scheduler.as_str());
+    let with_choices = format!("{of_scheduler}; the schedulers are {}", SCHEDULERS.join(", "));
+    let Some(engine) = &service.engine else {
+        return if is_standard { of_scheduler } else { with_choices };
+    };
     let of_engine = format!("persistence engine '{engine}'");
-    match (SCHEDULERS.contains(&scheduler.as_str()), ENGINES.contains(&engine.as_str())) {
+    match (is_standard, ENGINES.contains(&engine.as_str())) {
         (true, false) => format!(
             "{of_engine} is unknown or its module cannot be loaded (modprobe ip_vs_pe_{engine}); Linux has '{}'",
             ENGINES.join("', '")
         ),
-        (false, true) => of_scheduler,
+        (false, true) => with_choices,
         _ => format!("{of_scheduler}, or {of_engine} (modprobe ip_vs_pe_{engine})"),
     }
 }
