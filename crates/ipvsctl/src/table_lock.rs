@@ -1,4 +1,4 @@
-//! Makes the subcommands that change the table take turns.
+//! Makes the subcommands that change or save the table take turns.
 
 use std::io;
 
@@ -24,7 +24,8 @@ impl TableLock {
     }
 }
 
-fn wait_for_turn() -> io::Result<Lock> {
+/// Waits for other runs of ipvsctl, and keeps later ones waiting until the result is dropped.
+pub(crate) fn wait_for_turn() -> io::Result<Lock> {
     run_dir::prepare(run_dir::LVS.path())?;
     let path = run_dir::LVS.path().join(format!("ipvsctl-{}.lock", netns::name()?));
     if let Some(lock) = Lock::try_take(&path)? {

@@ -9,7 +9,7 @@ use lvs_core::runtime::cli::CompletionsArgs;
 use lvs_core::text::nearest;
 
 use super::{
-    apply, check, completions, connections, drain, export, hash_check, list, metrics, settings, top,
+    apply, check, completions, connections, drain, export, hash_check, list, metrics, save, settings, top,
 };
 use crate::error::Failure;
 use crate::output::{Results, help_line, print_error};
@@ -35,13 +35,16 @@ pub(crate) enum Command {
     #[command(after_help = "Example: ipvsctl list --json")]
     List(list::Args),
     /// Change the table to match a file, keeping existing connections
-    #[command(after_help = "Example: ipvsctl apply --dry-run /etc/keepalived/keepalived.conf")]
+    #[command(after_help = "Example: ipvsctl apply --dry-run /etc/lvs/rules")]
     Apply(apply::Args),
     /// Print the changes that 'apply' would make; exit with status 1 if there are any
-    #[command(after_help = "Example: ipvsctl diff /etc/keepalived/keepalived.conf")]
+    #[command(after_help = "Example: ipvsctl diff /etc/lvs/rules")]
     Diff(apply::DiffArgs),
+    /// Save the table to the rules file, which tcpcheck loads at boot
+    #[command(after_help = "Example: ipvsctl save")]
+    Save(save::Args),
     /// Check a file for errors and for settings that would fail in operation
-    #[command(after_help = "Example: ipvsctl check /etc/keepalived/keepalived.conf")]
+    #[command(after_help = "Example: ipvsctl check /etc/lvs/rules")]
     Check(check::Args),
     /// Print a shell completion script
     #[command(after_help = "Example: ipvsctl completions bash")]
@@ -152,6 +155,7 @@ fn run(command: &Command) -> Result<u8, Failure> {
         Command::List(args) => list::run(args),
         Command::Apply(args) => apply::run(args),
         Command::Diff(args) => apply::run_diff(args),
+        Command::Save(args) => save::run(args),
         Command::Check(args) => check::run(args),
         Command::Completions(args) => completions::run(args),
         Command::Connections(args) => connections::run(args),

@@ -34,7 +34,7 @@ pub(crate) fn open_editor() -> Option<Editor> {
     Some(editor)
 }
 
-/// Records that the rules file agrees with the running table, if `-S` has just been redirected to it.
+/// Records that the rules file agrees with the running table, if `save` or a redirected `-S` has just written it.
 pub(crate) fn detect_save() {
     // A mere listing must not wait for a lock.
     if !Store::read_existing().ok().flatten().is_some_and(|mut running| running.detect_save(&System)) {

@@ -33,7 +33,7 @@ pub(super) fn warn_if_withheld(editor: &Editor, servers: impl Iterator<Item = (S
     let state = format!("{}.*json", word(&editor.store().stem().to_string_lossy()));
     let text = format!(
         "warning: no clients go to {names}: down or drained when tcpcheck stopped\n\
-         start tcpcheck, or go on without it: ipvsctl -Sn >{file} && rm {state} && ipvsctl apply {file}"
+         start tcpcheck, or go on without it: ipvsctl save && rm {state} && ipvsctl apply {file}"
     );
     print_error("ipvsctl", text);
 }

@@ -1,4 +1,4 @@
-//! The tables that `-S`, `export`, `diff` and `apply` see. Each combines the running table with the kernel's, which has the
+//! The tables that `-S`, `save`, `export`, `diff` and `apply` see. Each combines the running table with the kernel's, which has the
 //! services of other programs.
 
 use std::io;
@@ -55,7 +55,7 @@ fn combine(mut running: Table, in_kernel: Table) -> Table {
 }
 
 /// Reads the running table, after its daemon has entered the edits of other programs.
-fn read_current() -> io::Result<Option<RunningTable>> {
+pub(crate) fn read_current() -> io::Result<Option<RunningTable>> {
     let Some(mut store) = Store::existing()? else { return Ok(None) };
     let Some(running) = store.read()? else { return Ok(None) };
     request_sync(&running);

@@ -12,6 +12,7 @@ const WITHOUT_DAEMONS: &[&str] = &[
     "ipvsctl diff",
     "ipvsctl diff --json",
     "ipvsctl -C; ipvsctl apply",
+    "ipvsctl save",
     "ipvsctl list",
     "ipvsctl list --json",
     "ipvsctl connections",

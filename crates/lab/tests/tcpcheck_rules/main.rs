@@ -10,6 +10,7 @@ mod other_programs;
 mod quiescent;
 mod random_runbooks;
 mod rules_file;
+mod save;
 mod site;
 mod stopped_daemon;
 mod vip_probes;

@@ -42,7 +42,7 @@ pub struct Save {
 
 /// The rules file is empty, as it is after an interrupted `ipvsctl -Sn > FILE`.
 #[derive(Debug, thiserror::Error)]
-#[error("{0} has no rules; save the running table with 'ipvsctl -Sn > {0}'")]
+#[error("{0} has no rules; save the running table with 'ipvsctl save'")]
 pub struct EmptyFile(String);
 
 impl RunningTable {

@@ -23,7 +23,7 @@ pub(crate) fn no_service(parsed: &Parsed, path: &str) -> Option<String> {
     // Without `--rules`, an empty file is read as a keepalived.conf.
     let may_be_table = *is_table || config.instances.is_empty() && *compatibility == Compatibility::Native;
     (may_be_table && config.virtual_servers.is_empty()).then(|| {
-        format!("{path} has no service, so nothing is checked; if it was saved with 'ipvsctl -Sn', the table was empty")
+        format!("{path} has no service, so nothing is checked; if it is a saved table, the save has failed or the table was empty")
     })
 }
 

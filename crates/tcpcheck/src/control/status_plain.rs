@@ -32,7 +32,7 @@ pub(super) fn remarks(status: &Status) -> String {
     }
     if let Some(count @ 1..) = status.unsaved_changes {
         let changes = pluralize(count, "unsaved change");
-        let _ = writeln!(out, "{changes}, which a reboot loses; save the table with 'ipvsctl -Sn'");
+        let _ = writeln!(out, "{changes}, which a reboot loses; save the table with 'ipvsctl save'");
     }
     out + &status.notify.to_string()
 }

@@ -88,7 +88,7 @@ impl Replica {
             Err(WriteError::Replaced) => return Err(Superseded),
             Err(WriteError::Io(_)) if self.has_write_failed => {}
             Err(WriteError::Io(e)) => {
-                log::error!("{e}; until it can be written, do not save the table with 'ipvsctl -S'");
+                log::error!("{e}; until it can be written, do not save the table");
                 self.has_write_failed = true;
             }
         }

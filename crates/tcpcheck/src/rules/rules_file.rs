@@ -9,12 +9,12 @@ use lvs_core::table_file::TableFile;
 /// Reads the file for a start. Bad rules are skipped, and reported as findings.
 pub(super) fn read(path: &str) -> anyhow::Result<TableFile> {
     let bytes = file::read_input(path, MAX_FILE_BYTES)
-        .map_err(|e| anyhow!("{path}: {e}; create it with 'ipvsctl -Sn > {path}'"))?;
+        .map_err(|e| anyhow!("{path}: {e}; create it with 'ipvsctl save {path}'"))?;
     let parsed = TableFile::parse(path, &conf::decode(&bytes), &System);
     if let Some(finding) = parsed.findings.iter().find(|finding| finding.severity == Severity::Error) {
         ensure!(
             !parsed.table.services.is_empty(),
-            "{finding}\n{path} has no valid rule; --rules takes the output of 'ipvsctl -Sn', and --config other files"
+            "{finding}\n{path} has no valid rule; --rules takes a file from 'ipvsctl save', and --config other files"
         );
     }
     Ok(parsed)

@@ -3,7 +3,7 @@
 use std::ffi::OsString;
 use std::fs::{File, Permissions};
 use std::io::{self, Write};
-use std::os::unix::fs::PermissionsExt;
+use std::os::unix::fs::{MetadataExt, PermissionsExt, fchown};
 use std::path::Path;
 
 use nix::errno::Errno;
@@ -14,8 +14,10 @@ use nix::unistd::{UnlinkatFlags, unlinkat};
 
 use super::open::Open;
 use super::resolve::{Location, Resolve};
+use super::trust_policy::UnsafePath;
 
 const WORLD_READABLE: u32 = 0o644;
+const OWNER_ONLY: u32 = 0o600;
 
 /// Replaces the file at `path`. Readers see the old or the new contents, even after a power failure.
 ///
@@ -58,6 +60,39 @@ pub fn write_output(path: &Path, contents: &[u8]) -> io::Result<()> {
     }
     at.trust.modify(&at.dir.inode)?;
     replace(&at, WORLD_READABLE, |file| file.write_all(contents))
+}
+
+/// Like [`replace_file`], for a file that the user maintains. Returns once the change is on the disk.
+///
+/// An existing file keeps its mode, owner and group, and a new one gets mode 0644, less the umask. A symbolic link stays, and its
+/// target is replaced.
+///
+/// # Errors
+/// See [`replace_file`]. Also fails if the file is not a regular one, or its owner cannot be kept. If only the final flush of the
+/// directory fails, the file has the new contents.
+pub fn replace_contents(path: &Path, contents: &[u8]) -> io::Result<()> {
+    let at = Location::resolve(path, Resolve::Target)?;
+    let old = at.file.as_ref().map(|file| file.fd.metadata()).transpose()?;
+    if at.is_proc_link || old.as_ref().is_some_and(|old| !old.is_file()) {
+        return Err(UnsafePath::WrongType("regular file").into());
+    }
+    at.trust.modify(&at.dir.inode)?;
+    let directory =
+        File::from(openat(&at.dir.fd, ".", OFlag::O_DIRECTORY | OFlag::O_CLOEXEC, Mode::empty())?);
+    let initial_mode = if old.is_some() { OWNER_ONLY } else { WORLD_READABLE };
+    replace(&at, initial_mode, |file| {
+        if let Some(old) = &old {
+            fchown(&*file, Some(old.uid()), Some(old.gid()))?;
+            file.set_permissions(old.permissions())?;
+        }
+        file.write_all(contents)?;
+        file.sync_all()
+    })?;
+    match directory.sync_all() {
+        // Some network file systems cannot flush a directory.
+        Err(e) if e.raw_os_error() == Some(libc::EINVAL) => Ok(()),
+        result => result,
+    }
 }
 
 fn replace(at: &Location, mode: u32, fill: impl FnOnce(&mut File) -> io::Result<()>) -> io::Result<()> {

@@ -1,0 +1,112 @@
+//! `ipvsctl save` writes the admin's whole table, or leaves the file as it was.
+
+use lab::{Host, SECONDS};
+
+use crate::site::{FILE, Site, WEB, web};
+
+const FOREIGN: &str = "-A -t 10.0.0.200:80 -s rr\n-a -t 10.0.0.200:80 -r 10.0.0.4:80 -m -w 1\n";
+
+#[track_caller]
+fn assert_refused(host: &Host, command: &str, file: &str, reason: &str) {
+    let before = host.read(file);
+    let save = host.sh(&format!("{command} {file}"));
+    assert!(save.status == 1 && save.stderr.contains(reason), "{save}");
+    assert_eq!(host.read(file), before);
+}
+
+#[test]
+fn command_that_status_advises_saves_failed_and_drained_servers() {
+    let mut site = Site::new(&web(&[(1, 1), (2, 2), (3, 3)]));
+    let daemon = site.watch("");
+    site.fail(2);
+    site.director.ok("tcpcheck drain 10.0.0.3");
+    site.director.ok(&format!("ipvsctl -e {WEB} -r 10.0.0.1 -w 7"));
+    site.expect(&[(1, 7), (3, 0)]);
+    let status = site.director.run("tcpcheck status").stdout;
+    let command = status.rsplit('\'').nth(1).expect("a quoted command");
+    for _ in 0..2 {
+        let save = site.director.run(command);
+        assert_eq!(save.stdout, format!("saved 1 service with 3 real servers to {FILE}\n"), "{save}");
+        assert_eq!(save.stderr, "");
+        assert_eq!(site.director.read(FILE), web(&[(1, 7), (2, 2), (3, 3)]));
+        assert_eq!(site.status()["unsaved_changes"], 0);
+    }
+
+    daemon.kill();
+    site.director.write(FILE, "damaged\n");
+    site.director.ok("ipvsctl save");
+    assert_eq!(site.director.read(FILE), web(&[(1, 7), (2, 2), (3, 3)]));
+}
+
+#[test]
+fn first_save_creates_the_directory_and_omits_the_services_of_kubernetes() {
+    let host = Site::new("").director;
+    host.ok("ip link add kube-ipvs0 type dummy");
+    host.ok("ip address add 10.0.0.200/32 dev kube-ipvs0");
+    let node_port = FOREIGN.replace("200:80", "101:30080");
+    host.input("ipvsadm -R", &(web(&[(1, 1)]) + FOREIGN + &node_port));
+    let save = host.run("ipvsctl save");
+    for service in ["10.0.0.200:80", "10.0.0.101:30080"] {
+        assert!(save.status == 0 && save.stderr.contains(&format!("{service} of kube-proxy")), "{save}");
+    }
+    assert_eq!(host.read("/etc/lvs/rules"), web(&[(1, 1)]));
+}
+
+#[test]
+fn omitted_service_and_overwritten_edit_are_named() {
+    let site = Site::new(&web(&[(1, 1)]));
+    let _daemon = site.watch("");
+    site.director.input("ipvsadm -R", FOREIGN);
+    site.director.write(FILE, &web(&[(1, 1), (2, 5)]));
+    let save = site.director.run("ipvsctl save");
+    assert!(save.stderr.contains("-t 10.0.0.200:80 of another program"), "{save}");
+    assert!(save.stderr.contains("-r 10.0.0.2:80 -g -w 5"), "{save}");
+    assert_eq!(site.director.read(FILE), web(&[(1, 1)]));
+
+    let advice = format!("ipvsctl -Sn | grep 10.0.0.200 >>{FILE} && tcpcheck reload && ipvsctl save");
+    assert_eq!(site.director.sh(&advice).status, 0);
+    assert_eq!(site.director.read(FILE), web(&[(1, 1)]) + FOREIGN);
+}
+
+#[test]
+fn file_keeps_its_mode_owner_and_link() {
+    let host = Site::new("").director;
+    host.input("ipvsctl -R", &web(&[(1, 1)]));
+    let save =
+        host.sh("cd /run && chown 12:34 rules && chmod 660 rules && ln -s rules link && ipvsctl save link");
+    assert_eq!(save.status, 0, "{save}");
+    assert_eq!(host.read(FILE), web(&[(1, 1)]));
+    assert_eq!(host.ok("stat -c %A,%u,%g /run/rules /run/link"), "-rw-rw----,12,34\nlrwxrwxrwx,0,0\n");
+}
+
+#[test]
+fn full_disk_missing_privilege_and_kill_leave_the_old_file() {
+    let (host, file) = (Site::new("").director, "/run/disk/rules");
+    host.input("ipvsctl -R", &web(&[(1, 1), (2, 1)]));
+    host.ok("mkdir /run/disk");
+    host.ok("mount -t tmpfs -o size=4k none /run/disk");
+    host.write(file, &web(&[(1, 1)]));
+    assert_refused(&host, "ipvsctl save", file, "No space left");
+    assert_eq!(host.ok("ls -A /run/disk"), "rules\n");
+
+    host.ok("mount -o remount,size=1m /run/disk");
+    assert_refused(&host, "setpriv --bounding-set -net_admin ipvsctl save", file, "CAP_NET_ADMIN");
+    // SIGXFSZ kills the process in the middle of its write.
+    assert_ne!(host.sh(&format!("prlimit --core=0 --fsize=50 ipvsctl save {file}")).status, 0);
+    assert_eq!(host.read(file), web(&[(1, 1)]));
+    host.ok(&format!("ipvsctl save {file}"));
+}
+
+#[test]
+fn save_that_would_lose_the_configuration_is_refused() {
+    let host = Site::new(&web(&[(1, 1)])).director;
+    assert_refused(&host, "ipvsctl save", FILE, "the table is empty");
+
+    host.ok(&format!("ipvsctl apply {FILE}"));
+    host.write("/run/k.conf", &host.ok("ipvsctl export --format keepalived"));
+    assert_refused(&host, "ipvsctl save", "/run/k.conf", "not a saved table");
+
+    let daemon = host.spawn("tcpcheck watch --ipvs --config /run/k.conf");
+    daemon.wait_for_line("watching", 10 * SECONDS);
+    assert_refused(&host, "ipvsctl save", FILE, "ipvsctl export --format rules /run/k.conf");
+}
