@@ -31,7 +31,7 @@ impl Setting {
         let advised = self.advised?;
         let Self { name, value, meaning, .. } = self;
         Some(format!(
-            "net.ipv4.vs.{name} is {value}: {meaning}; set it to {advised} (ipvsctl settings --fix)"
+            "net.ipv4.vs.{name} is {value}: {meaning}; set it to {advised} (ipvsctl settings --fix --persist)"
         ))
     }
 }

@@ -38,7 +38,8 @@ pub(super) fn udp_inhibit(vs: &VirtualServer, findings: &mut Findings) {
     let is_inhibited = |rs: &&RealServer| *rs.inhibit_on_failure && !rs.checks.is_empty();
     if let Some(rs) = vs.real_servers.iter().find(is_inhibited) {
         let message = "UDP clients that keep sending stay on a failed real server indefinitely, because it is not removed";
-        let help = "remove inhibit_on_failure and set net.ipv4.vs.expire_nodest_conn to 1, or add ops to schedule each datagram separately";
+        let help = "remove inhibit_on_failure and set net.ipv4.vs.expire_nodest_conn to 1 (ipvsctl settings --fix --persist), \
+                    or add ops to schedule each datagram separately";
         findings.warning("udp-inhibit", rs.inhibit_on_failure.place, message.to_owned()).help(help);
     }
 }
