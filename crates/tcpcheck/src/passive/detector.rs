@@ -3,11 +3,10 @@
 use std::collections::HashMap;
 use std::fs::File;
 use std::io::{BufRead, BufReader};
-use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use lvs_core::ipvs::{connection, proc_ip_vs};
+use lvs_core::ipvs::proc_ip_vs;
 use lvs_core::sys::{clock, file};
 use lvs_core::time::Time;
 use lvs_protocol::tcpcheck::Connections;
@@ -22,6 +21,7 @@ use crate::passive::fast_probe::{
     self, Budget, FRESH_PROBE_AGE, MAX_NEW_SERIES_PER_SAMPLE, MAX_SERIES, PROBE_TIMEOUT, RECHECK_INTERVAL,
     Stage, Step,
 };
+use crate::passive::half_open;
 use crate::passive::sampling_rate::SamplingRate;
 use crate::passive::stall_detection::Stall;
 
@@ -204,7 +204,7 @@ impl Detector {
             if probes.is_empty() || started >= MAX_NEW_SERIES_PER_SAMPLE {
                 continue;
             }
-            let table = table.get_or_insert_with(|| read(sample.connections));
+            let table = table.get_or_insert_with(|| half_open::read(sample.connections));
             let address = monitor.endpoint(*id).addr;
             let half_open = table.as_ref().map(|counts| counts.get(&address).copied().unwrap_or(0));
             if self.stalls.get_mut(id).is_some_and(|stall| stall.confirm(half_open)) {
@@ -281,57 +281,4 @@ fn set_suspicion(monitor: &mut Monitor, probe: &Task, reason: Option<&Reason>) -
     let checks: Vec<_> = checks_with(monitor, probe).map(|(number, _)| number).collect();
     checks.iter().for_each(|check| monitor.set_suspicion(*check, reason.cloned()));
     checks
-}
-
-/// The size of the largest IPVS connection table that is read. On most kernels, the time to list the table grows with
-/// the square of its size.
-const MAX_CONNECTIONS: u64 = 8192;
-/// The time limit for reading the connection table. Reading blocks the health checks, and connections of other services
-/// and namespaces make it slower.
-const READ_TIMEOUT: Duration = Duration::from_millis(50);
-const LINES_PER_CLOCK_READ: usize = 128;
-/// The kernel keeps a half-open connection for 60 s after its last SYN. Entries with less time left are from an earlier failure.
-const MIN_SECONDS_LEFT: u64 = 58;
-
-/// Returns the number of recent half-open connections by server address, or `None` if reading the table costs too much or fails.
-/// `connections` is the expected size of the table.
-fn read(connections: u64) -> Option<HashMap<IpAddr, u32>> {
-    if connections > MAX_CONNECTIONS {
-        return None;
-    }
-    let deadline = clock::now() + READ_TIMEOUT;
-    let mut table = BufReader::new(file::open(connection::PATH).ok()?);
-    let (mut counts, mut buffer) = (HashMap::new(), Vec::new());
-    loop {
-        for _ in 0..LINES_PER_CLOCK_READ {
-            let Some(line) = connection::next_line(&mut table, &mut buffer).ok()? else {
-                return Some(counts);
-            };
-            if let Some(server) = pending_at(&line) {
-                *counts.entry(server).or_default() += 1;
-            }
-        }
-        if clock::now() > deadline {
-            return None;
-        }
-    }
-}
-
-/// Returns the real server's address if a line of the connection table shows a recent half-open connection.
-fn pending_at(line: &str) -> Option<IpAddr> {
-    let entry = line.contains("SYN_RECV").then(|| connection::parse(line))??;
-    (entry.expires >= MIN_SECONDS_LEFT).then_some(entry.server.addr)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_recent_half_open_connections_count() {
-        let server = |state| pending_at(&format!("TCP C6336401 9C40 0A000064 0050 0A000001 0050 {state}"));
-        assert_eq!(server("SYN_RECV 59"), Some([10, 0, 0, 1].into()));
-        assert_eq!(server("SYN_RECV 40"), None);
-        assert_eq!(server("ESTABLISHED 899"), None);
-    }
 }

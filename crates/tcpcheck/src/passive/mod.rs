@@ -14,5 +14,6 @@
 pub(crate) mod connection_counts;
 pub(crate) mod detector;
 pub(crate) mod fast_probe;
+mod half_open;
 pub(crate) mod sampling_rate;
 pub(crate) mod stall_detection;
