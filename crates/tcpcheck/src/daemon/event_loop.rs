@@ -259,7 +259,7 @@ impl Daemon {
             self.save_state(now);
         }
         if let Some(passive) = &mut self.passive {
-            passive.tick(&self.monitor, &mut self.engine, now);
+            passive.tick(&mut self.monitor, &mut self.engine, now);
         }
         if self.notify.deadline().is_some_and(|due| due <= now) {
             self.notify.reap(now);

@@ -25,7 +25,13 @@ impl Monitor {
         while let Some(service) = self.services.next_marked() {
             service.settle_quorum(&self.options, &mut self.events);
             self.is_unsaved |= service.settle_brake(&self.checks, &self.options, &mut self.events);
-            divert_suspects::settle(service, &self.checks, &self.options, &mut self.events);
+            divert_suspects::settle(
+                service,
+                &self.checks,
+                &self.options,
+                self.keeps_bound_clients,
+                &mut self.events,
+            );
             self.is_unsaved |= std::mem::take(&mut service.edits_mut().is_unsaved);
             if !self.deferred.contains(service.index()) {
                 want.services.extend(service.entries());

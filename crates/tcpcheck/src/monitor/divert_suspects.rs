@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use lvs_core::conf::model::VirtualServer;
+use lvs_core::ipvs::table::{Protocol, ServiceFlags, ServiceKey};
 use lvs_core::time::Time;
 
 use super::{Monitor, MonitoredCheck, MonitoredServer, MonitoredService, brake};
@@ -37,8 +38,8 @@ struct Member {
     /// The server's index in its virtual server.
     index: u32,
     weight: u64,
-    /// How certain it is that the server is down, or `None` unless it failed a fast probe.
-    evidence: Option<Evidence>,
+    /// True if the server failed a fast probe, and the evidence outweighs the cost of moving its clients.
+    may_divert: bool,
     /// True if new clients are already diverted from the server.
     is_diverted: bool,
 }
@@ -51,24 +52,42 @@ fn select(vs: &VirtualServer, members: &[Member], limit: usize) -> Vec<u32> {
     let total: u64 = members.iter().map(|member| member.weight).sum();
     let quorum = if vs.sorry.is_some() { vs.quorum.saturating_sub(*vs.hysteresis) } else { 0 };
     let mut spare = total.saturating_sub(total.div_ceil(2).max(quorum.into()));
-    let mut suspects: Vec<_> = members.iter().filter(|member| is_harmless(vs, member)).collect();
+    let mut suspects: Vec<_> = members.iter().filter(|member| member.may_divert).collect();
     suspects.sort_by_key(|member| !member.is_diverted);
     let fits = |member: &&Member| spare.checked_sub(member.weight).map(|rest| spare = rest).is_some();
     suspects.into_iter().filter(fits).take(limit).map(|member| member.index).collect()
 }
 
-/// Returns true if the evidence that a real server is down outweighs the cost of moving its clients.
-fn is_harmless(vs: &VirtualServer, member: &Member) -> bool {
-    let Some(evidence) = member.evidence else { return false };
+/// Returns true if the evidence that a real server is down outweighs the cost of moving its clients. Weak evidence
+/// suffices only where weight 0 moves no session.
+fn is_harmless(
+    service: &MonitoredService,
+    weight: u64,
+    evidence: Evidence,
+    keeps_bound_clients: bool,
+) -> bool {
+    let vs = service.config();
     let is_strong = evidence == Evidence::Strong;
     match vs.scheduler.as_str() {
-        "rr" | "wrr" | "lc" | "wlc" | "sed" | "nq" | "twos" => is_strong || vs.persistence.is_none(),
-        "mh" | "lblc" | "lblcr" | "ovf" => is_strong,
+        "rr" | "wrr" | "lc" | "wlc" | "sed" | "nq" | "twos" => {
+            is_strong || vs.persistence.is_none() || keeps_bound_clients
+        }
+        "mh" => is_strong || hashes_each_connection(service),
+        "lblc" | "lblcr" | "ovf" => is_strong,
         // Weight 0 takes one hash slot, like weight 1. Lowering a larger weight would shift the slots of the other servers.
-        "sh" => is_strong && member.weight == 1,
+        "sh" => is_strong && weight == 1,
         // dh refuses the clients of a server with weight 0. With fo, a second server would be active beside the first.
         _ => false,
     }
+}
+
+/// Returns true if an `mh` service chooses a server for each connection, so that no client relies on returning to one.
+/// That excludes UDP, whose clients may keep their port for a whole session.
+fn hashes_each_connection(service: &MonitoredService) -> bool {
+    let vs = service.config();
+    let has_mh_port = vs.flags.has(ServiceFlags::SCHED_2);
+    let is_tcp = |key: &ServiceKey| matches!(key, ServiceKey::Addr { protocol: Protocol::Tcp, .. });
+    has_mh_port && vs.persistence.is_none() && service.keys().iter().all(is_tcp)
 }
 
 impl MonitoredCheck {
@@ -85,6 +104,17 @@ impl Monitor {
         let Some(watched) = self.checks.get_mut(check as usize).and_then(Option::as_mut) else { return };
         watched.suspicion = reason.map(Box::new);
         for id in &watched.servers {
+            self.services.edit(id.vs);
+        }
+    }
+
+    /// Records whether the kernel keeps persistent clients on a server with weight 0.
+    pub(crate) fn set_keeps_bound_clients(&mut self, keeps: bool) {
+        if std::mem::replace(&mut self.keeps_bound_clients, keeps) == keeps {
+            return;
+        }
+        let suspected = self.checks.iter().flatten().filter(|check| check.suspicion.is_some());
+        for id in suspected.flat_map(|check| &check.servers) {
             self.services.edit(id.vs);
         }
     }
@@ -124,9 +154,10 @@ pub(super) fn settle(
     service: &mut MonitoredService,
     checks: &[Option<MonitoredCheck>],
     options: &Options,
+    keeps_bound_clients: bool,
     events: &mut Vec<Event>,
 ) {
-    let diverted = diverted(service, checks, options);
+    let diverted = diverted(service, checks, options, keeps_bound_clients);
     let has_persistence = service.config().persistence.is_some();
     for rs in 0..service.config().real_servers.len() as u32 {
         let is_diverted = diverted.contains(&rs);
@@ -148,7 +179,12 @@ pub(super) fn settle(
 
 /// Returns the indexes of the real servers from which to divert new clients. They count towards `--brake` together
 /// with the servers that are down.
-fn diverted(service: &MonitoredService, checks: &[Option<MonitoredCheck>], options: &Options) -> Vec<u32> {
+fn diverted(
+    service: &MonitoredService,
+    checks: &[Option<MonitoredCheck>],
+    options: &Options,
+    keeps_bound_clients: bool,
+) -> Vec<u32> {
     // The cost of moving a client depends on the scheduler and the persistence.
     if !service.edits().services.is_empty() {
         return Vec::new();
@@ -158,8 +194,9 @@ fn diverted(service: &MonitoredService, checks: &[Option<MonitoredCheck>], optio
         let counted = server.health().quorum_weight(config);
         let weight = service.manual_weight(id.rs).map_or(counted, u64::from);
         if counted > 0 && weight > 0 {
-            let evidence = suspicion(server, checks).map(|(_, evidence)| evidence);
-            members.push(Member { index: id.rs, weight, evidence, is_diverted: server.health().suspected });
+            let may_divert = suspicion(server, checks)
+                .is_some_and(|(_, evidence)| is_harmless(service, weight, evidence, keeps_bound_clients));
+            members.push(Member { index: id.rs, weight, may_divert, is_diverted: server.health().suspected });
         }
     }
     let down = service.servers().filter(|(.., server)| !server.health().up).count();

@@ -59,6 +59,8 @@ pub(crate) struct Monitor {
     /// The checks, indexed by number. A removed check leaves `None`.
     pub(super) checks: Vec<Option<MonitoredCheck>>,
     pub(super) drains: DrainList,
+    /// True if the sysctl `expire_quiescent_template` is known to be 0. It is read only while there are suspects.
+    pub(super) keeps_bound_clients: bool,
     /// True if the manual edits, kept servers or blocked probes of a virtual server have changed since the state file was written.
     pub(super) is_unsaved: bool,
     /// Services to remove with the next table update.

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use lvs_core::ipvs::proc_ip_vs;
+use lvs_core::sys::sysctl::{self, Key};
 use lvs_core::sys::{clock, file};
 use lvs_core::time::Time;
 use lvs_protocol::tcpcheck::Connections;
@@ -24,6 +25,7 @@ use crate::passive::fast_probe::{
 use crate::passive::half_open;
 use crate::passive::sampling_rate::SamplingRate;
 use crate::passive::stall_detection::Stall;
+use crate::table::keep_connections::MOVE_PERSISTENT_CLIENTS;
 
 /// The longest time for which reading the counters delays the health checks.
 const TIME_SLICE: Duration = Duration::from_millis(1);
@@ -86,9 +88,13 @@ impl Detector {
     }
 
     /// Continues sampling and starts the probes that are due.
-    pub(crate) fn tick(&mut self, monitor: &Monitor, engine: &mut Engine, now: Time) {
+    pub(crate) fn tick(&mut self, monitor: &mut Monitor, engine: &mut Engine, now: Time) {
         if self.next_sample <= now {
             self.sample(monitor);
+            // A roll changes the sysctl, possibly during a diversion.
+            if self.series.iter().any(Option::is_some) {
+                monitor.set_keeps_bound_clients(keeps_bound_clients());
+            }
         }
         for slot in 0..self.series.len() {
             self.start_if_due(slot, monitor, engine, now);
@@ -113,6 +119,7 @@ impl Detector {
                 if is_confirmed {
                     self.budget.refund(&series.probe, now);
                 }
+                monitor.set_keeps_bound_clients(keeps_bound_clients());
                 let checks = set_suspicion(monitor, &series.probe, Some(&reason));
                 if !is_recheck {
                     let early = checks.iter().filter(|check| monitor.start_retries_early(**check, now));
@@ -265,6 +272,11 @@ impl Detector {
             }
         }
     }
+}
+
+/// Returns true if the kernel certainly keeps persistent clients on a server with weight 0.
+fn keeps_bound_clients() -> bool {
+    matches!(sysctl::read(&Key::path(MOVE_PERSISTENT_CLIENTS)), Ok(Some(0)))
 }
 
 fn engine_number(monitor: &Monitor, slot: usize) -> u32 {

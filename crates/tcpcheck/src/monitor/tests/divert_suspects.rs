@@ -55,6 +55,9 @@ fn the_evidence_needed_depends_on_the_cost_of_moving_a_client() {
         ("rr wrr lc wlc sed nq twos", "", 10, true, true),
         ("rr wrr lc wlc sed nq twos", "persistence_timeout 60", 10, false, true),
         ("mh lblc lblcr ovf", "", 10, false, true),
+        ("mh", "mh-port", 10, true, true),
+        ("mh", "mh-port \n persistence_timeout 60", 10, false, true),
+        ("sh", "sh-port", 1, false, true),
         ("sh", "", 1, false, true),
         ("sh dh fo", "", 10, false, false),
         ("dh fo", "", 1, false, false),
@@ -64,6 +67,28 @@ fn the_evidence_needed_depends_on_the_cost_of_moving_a_client() {
             let diverted = [Reason::TimedOut, Reason::Refused].map(|reason| is_diverted(&text, reason));
             assert_eq!(diverted, [on_silence, on_refusal], "{scheduler} {lines} weight {weight}");
         }
+    }
+}
+
+#[test]
+fn silence_does_not_move_hashed_udp_flows() {
+    let text = weighted("mh", "mh-port", &[1, 1]).replace("protocol TCP", "protocol UDP");
+    let mut b = Fixture::new(&text);
+    for (reason, expected) in [(Reason::TimedOut, false), (Reason::Refused, true)] {
+        b.suspect(0, Some(reason));
+        assert_eq!(b.monitor.server(ServerId { vs: 0, rs: 0 }).health().suspected, expected);
+    }
+}
+
+#[test]
+fn silence_diverts_a_persistent_service_only_while_no_session_moves() {
+    for (scheduler, expected) in [("rr", "1=0 2"), ("wlc", "1=0 2"), ("sh", "1 2"), ("mh", "1 2")] {
+        let mut b = Fixture::new(&weighted(scheduler, "persistence_timeout 60", &[1, 1]));
+        b.monitor.set_keeps_bound_clients(true);
+        assert_eq!(b.suspect(0, Some(Reason::TimedOut)), expected, "{scheduler}");
+        b.monitor.set_keeps_bound_clients(false);
+        b.flush();
+        assert_eq!(b.servers(80), "1 2", "{scheduler}");
     }
 }
 
