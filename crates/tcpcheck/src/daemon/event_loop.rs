@@ -215,7 +215,7 @@ impl Daemon {
                 self.served.due,
                 self.checksums.due,
                 self.state_retry,
-                self.passive.as_ref().map(Detector::deadline),
+                self.passive.as_ref().map(|passive| passive.deadline(&self.engine)),
             ];
             self.engine.run_once(until.into_iter().flatten().min(), &mut done, &mut events)?;
             done.drain(..).for_each(|ended| self.handle_outcome(ended));

@@ -1,6 +1,7 @@
 //! Runs the attempts of all checks concurrently. The descriptor limit bounds their number, and the rest wait in a queue.
 
 pub(crate) mod concurrency_limit;
+mod late_handshakes;
 mod multiplexer;
 pub(crate) mod start_attempts;
 pub(crate) mod timer_heap;

@@ -58,6 +58,8 @@ pub(crate) struct Engine {
     events: Vec<Event>,
     /// One timer per check: the deadline of its attempt in flight, or else the start of its next attempt.
     pub(super) timers: Timers,
+    /// When each attempt that has had no response yet becomes late. These timers do not end [`Self::run_once`].
+    pub(super) handshake_timers: Timers,
     pub(super) slots: Vec<Slot>,
     /// Checks whose connections were started and are not in the epoll set yet.
     pub(super) unwatched: Vec<u32>,
@@ -119,6 +121,7 @@ impl Engine {
             poll,
             events: Vec::new(),
             timers: Timers::default(),
+            handshake_timers: Timers::default(),
             slots: Vec::with_capacity(checks),
             unwatched: Vec::new(),
             frame_probes: FrameProbes::default(),
@@ -276,6 +279,7 @@ impl Engine {
     pub(super) fn progress(&mut self, check: u32, event: Event, now: Time, done: &mut Vec<Finished>) {
         let Some(slot) = self.slots.get_mut(check as usize) else { return };
         let State::InFlight(Running::Connection(attempt), since) = &mut slot.state else { return };
+        self.handshake_timers.remove(check);
         match attempt.ready(event, now.since(*since)) {
             Progress::Wait => {}
             Progress::RestartTimeout => self.timers.set(check, now + slot.timeout),
@@ -350,6 +354,7 @@ impl Engine {
                 Running::DatagramRequest(request) => self.datagrams.end(request, failed),
                 Running::Command(number) => self.commands.terminate(number, now),
             }
+            self.handshake_timers.remove(check);
             self.budget.release();
         }
     }

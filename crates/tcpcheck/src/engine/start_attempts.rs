@@ -10,6 +10,7 @@ use lvs_core::sys::poll::{self, Interest};
 use lvs_core::sys::socket::tcp::Dial;
 use lvs_core::time::Time;
 
+use super::late_handshakes::LATE_AFTER;
 use super::{CHANNELS, DATAGRAMS, Engine, Finished, PINGS, Running, State};
 use crate::checks::datagram::{Expected, dns, udp};
 use crate::checks::outcome::{Outcome, Reason};
@@ -78,6 +79,7 @@ impl Engine {
     fn mark_started(&mut self, check: u32, attempt: Running, now: Time) -> Duration {
         let slot = &mut self.slots[check as usize];
         slot.state = State::InFlight(attempt, now);
+        self.handshake_timers.set(check, now + LATE_AFTER);
         self.budget.take();
         slot.timeout
     }

@@ -7,10 +7,12 @@ use lvs_core::ipvs::table::{Protocol, ServiceFlags, ServiceKey};
 use lvs_core::time::Time;
 
 use super::{Monitor, MonitoredCheck, MonitoredServer, MonitoredService, brake};
+use crate::checks::Task;
 use crate::checks::outcome::Reason;
 use crate::config::build_checks::ServerId;
 use crate::config::options::Options;
 use crate::monitor::event::{Event, EventKind};
+use crate::passive::attempt_history::AttemptHistory;
 
 /// A probe timeout is strong evidence once the regular attempts have been failing for this long. Most clients have
 /// given up by then.
@@ -86,8 +88,11 @@ fn is_harmless(
 fn hashes_each_connection(service: &MonitoredService) -> bool {
     let vs = service.config();
     let has_mh_port = vs.flags.has(ServiceFlags::SCHED_2);
-    let is_tcp = |key: &ServiceKey| matches!(key, ServiceKey::Addr { protocol: Protocol::Tcp, .. });
     has_mh_port && vs.persistence.is_none() && service.keys().iter().all(is_tcp)
+}
+
+fn is_tcp(key: &ServiceKey) -> bool {
+    matches!(key, ServiceKey::Addr { protocol: Protocol::Tcp, .. })
 }
 
 impl MonitoredCheck {
@@ -106,6 +111,25 @@ impl Monitor {
         for id in &watched.servers {
             self.services.edit(id.vs);
         }
+    }
+
+    /// Returns the record of a check's recent attempts, unless the check has been removed.
+    pub(crate) fn attempt_history(&mut self, check: u32) -> Option<&mut AttemptHistory> {
+        Some(&mut self.checks.get_mut(check as usize)?.as_mut()?.history)
+    }
+
+    /// Returns true if a check counts for a real server, and its fast `probe` connects to the port that the clients use.
+    /// A failure elsewhere, such as at a health agent that restarts, does not show that clients fail.
+    pub(crate) fn tests_client_port(&self, id: ServerId, check: u32, probe: &Task) -> bool {
+        let dial = match probe {
+            Task::Tcp(dial) => dial,
+            Task::Vip(via) => &via.dial,
+            _ => return false,
+        };
+        let may_carry_tcp = |key: &ServiceKey| is_tcp(key) || key.vip().is_none();
+        dial.to == self.endpoint(id)
+            && self.services[id.vs].keys().iter().any(may_carry_tcp)
+            && self.server(id).checks().any(|own| own == check)
     }
 
     /// Records whether the kernel keeps persistent clients on a server with weight 0.

@@ -23,6 +23,7 @@ use crate::config::options::Options;
 use crate::config::server_order::ServerOrder;
 use crate::drain::drain_list::DrainList;
 use crate::monitor::manual_edits::edit;
+use crate::passive::attempt_history::AttemptHistory;
 
 /// An instruction from the monitor to the engine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -208,6 +209,7 @@ impl Monitor {
             unanswered: 0,
             weight: None,
             suspicion: None,
+            history: AttemptHistory::default(),
         }
     }
 

@@ -23,6 +23,7 @@ use crate::monitor::event::{Event, EventKind};
 use crate::monitor::provisional_checks::SameCheck;
 use crate::monitor::services::Services;
 use crate::monitor::{MonitoredServer, MonitoredService, slow_start};
+use crate::passive::attempt_history::AttemptHistory;
 
 /// A health check with its current state and counters.
 #[derive(Debug)]
@@ -47,6 +48,8 @@ pub(crate) struct MonitoredCheck {
     pub(super) weight: Option<RequestedWeight>,
     /// Why the last fast probe failed, until a probe or an attempt passes.
     pub(super) suspicion: Option<Box<Reason>>,
+    /// Limits the fast probes that the attempts start.
+    pub(super) history: AttemptHistory,
 }
 
 /// Tracks the health of all real servers and derives the desired IPVS table from it.

@@ -13,10 +13,11 @@ use lvs_core::time::Time;
 use lvs_protocol::tcpcheck::Connections;
 
 use crate::checks::Task;
-use crate::checks::outcome::Reason;
+use crate::checks::outcome::{Outcome, Reason};
 use crate::config::build_checks::ServerId;
 use crate::engine::{Engine, Finished};
 use crate::monitor::{Monitor, MonitoredCheck};
+use crate::passive::attempt_history::AttemptHistory;
 use crate::passive::connection_counts::Counts;
 use crate::passive::fast_probe::{
     self, Budget, FRESH_PROBE_AGE, MAX_NEW_SERIES_PER_SAMPLE, MAX_SERIES, PROBE_TIMEOUT, RECHECK_INTERVAL,
@@ -31,6 +32,8 @@ use crate::table::keep_connections::MOVE_PERSISTENT_CLIENTS;
 const TIME_SLICE: Duration = Duration::from_millis(1);
 /// The number of /proc lines or virtual servers that are processed between two reads of the clock.
 const BATCH_SIZE: usize = 256;
+/// Regular attempts start fast probes for this long after a real server's counters have last shown a client.
+const RECENT_TRAFFIC: Duration = Duration::from_secs(10);
 /// The totals of all IPVS traffic.
 const TOTALS_PATH: &str = "/proc/net/ip_vs_stats";
 
@@ -41,6 +44,8 @@ pub(crate) struct Detector {
     sampling_rate: SamplingRate,
     /// The recent history of each real server's connection counters. Servers without connections have no entry.
     stalls: HashMap<ServerId, Stall>,
+    /// When the counters of each real server last showed a client.
+    last_traffic: HashMap<ServerId, Time>,
     /// False until the first sample of this configuration is complete.
     has_baseline: bool,
     budget: Budget,
@@ -48,7 +53,7 @@ pub(crate) struct Detector {
     series: Vec<Option<Series>>,
 }
 
-/// The sequence of fast probes that is sent when the connections of a real server stall.
+/// The sequence of fast probes that is sent when a real server seems to have failed.
 struct Series {
     probe: Arc<Task>,
     stage: Stage,
@@ -76,6 +81,7 @@ impl Detector {
             sample: None,
             sampling_rate: SamplingRate::default(),
             stalls: HashMap::new(),
+            last_traffic: HashMap::new(),
             has_baseline: false,
             budget: Budget::default(),
             series: Vec::new(),
@@ -83,8 +89,9 @@ impl Detector {
     }
 
     /// Returns when [`Self::tick`] should run next.
-    pub(crate) fn deadline(&self) -> Time {
-        self.series.iter().flatten().filter_map(|series| series.due).fold(self.next_sample, Time::min)
+    pub(crate) fn deadline(&self, engine: &Engine) -> Time {
+        let probes = self.series.iter().flatten().filter_map(|series| series.due);
+        probes.chain(engine.handshake_deadline()).fold(self.next_sample, Time::min)
     }
 
     /// Continues sampling and starts the probes that are due.
@@ -96,15 +103,26 @@ impl Detector {
                 monitor.set_keeps_bound_clients(keeps_bound_clients());
             }
         }
+        while let Some(check) = engine.pop_late_handshake(now) {
+            let Some(history) = monitor.attempt_history(check) else { continue };
+            history.record_late_handshake();
+            if !history.is_distant() {
+                self.probe_after_attempt(check, Stage::Repeat, monitor, now);
+            }
+        }
         for slot in 0..self.series.len() {
             self.start_if_due(slot, monitor, engine, now);
         }
     }
 
-    /// Handles the outcome of a fast probe. Returns false if `ended` belongs to a regular check.
+    /// Handles the outcome of an attempt. Returns false if it belongs to a regular check, so the monitor must record it too.
     pub(crate) fn handle(&mut self, ended: &Finished, monitor: &mut Monitor, engine: &mut Engine) -> bool {
-        let Some(slot) = (ended.check as usize).checked_sub(monitor.check_count()) else { return false };
-        let Some(series) = self.series.get_mut(slot).and_then(Option::as_mut) else { return true };
+        let Some(slot) = (ended.check as usize).checked_sub(monitor.check_count()) else {
+            self.handle_regular(ended, monitor, engine);
+            return false;
+        };
+        // A series that has no probe in flight has taken the index of a canceled one, to which the outcome belongs.
+        let Some(Some(series @ Series { due: None, .. })) = self.series.get_mut(slot) else { return true };
         let (now, is_recheck) = (ended.at, series.stage == Stage::Recheck);
         match series.stage.step(&ended.outcome) {
             Step::Repeat => (series.stage, series.due) = (Stage::Repeat, Some(now)),
@@ -131,6 +149,59 @@ impl Detector {
         true
     }
 
+    /// Starts a series if a regular attempt was rejected, and cancels one if a late attempt has passed after all.
+    fn handle_regular(&mut self, ended: &Finished, monitor: &mut Monitor, engine: &mut Engine) {
+        let Some(check) = monitor.check(ended.check) else { return };
+        let is_down = !check.state.is_up();
+        let will_retry = check.state.failures() < check.key.schedule.retries;
+        let Some(history) = monitor.attempt_history(ended.check) else { return };
+        let was_late = history.record_end(matches!(ended.outcome, Outcome::Pass { .. }));
+        match ended.outcome {
+            _ if is_down => history.refund(),
+            Outcome::Pass { .. } if was_late => self.cancel_series(ended.check, monitor, engine),
+            Outcome::Fail(Reason::Refused | Reason::Unreachable) if will_retry => {
+                self.probe_after_attempt(ended.check, Stage::First, monitor, ended.at);
+            }
+            _ => {}
+        }
+    }
+
+    /// Starts a series at `stage` because of a regular attempt of a check, if new clients are likely to fail in the same way.
+    fn probe_after_attempt(&mut self, number: u32, stage: Stage, monitor: &mut Monitor, now: Time) {
+        let Some(check) = monitor.check(number) else { return };
+        // A check that has never passed may be misconfigured, or blocked by a firewall.
+        if check.passed == 0 || !check.state.is_up() || check.suspicion().is_some() {
+            return;
+        }
+        let Some(probe) = fast_probe::for_check(&check.key.task) else { return };
+        let affects_clients = |id: &ServerId| {
+            let has_clients =
+                self.last_traffic.get(id).is_some_and(|last| now.since(*last) <= RECENT_TRAFFIC);
+            has_clients && monitor.tests_client_port(*id, number, &probe)
+        };
+        if !check.servers.iter().any(affects_clients) || self.undecided_series(&probe).is_some() {
+            return;
+        }
+        if monitor.attempt_history(number).is_some_and(AttemptHistory::try_spend) {
+            self.begin_series(&probe, stage, now);
+        }
+    }
+
+    /// Stops the undecided series of a check, if it has one.
+    fn cancel_series(&mut self, check: u32, monitor: &Monitor, engine: &mut Engine) {
+        let probe = monitor.check(check).and_then(|check| fast_probe::for_check(&check.key.task));
+        let Some(slot) = probe.and_then(|probe| self.undecided_series(&probe)) else { return };
+        if self.series[slot].take().is_some_and(|series| series.due.is_none()) {
+            engine.stop(engine_number(monitor, slot));
+        }
+    }
+
+    /// Returns the index of a target's series, unless that has already made the server a suspect.
+    fn undecided_series(&self, probe: &Task) -> Option<usize> {
+        let is_match = |series: &Series| *series.probe == *probe && series.stage != Stage::Recheck;
+        self.series.iter().position(|series| series.as_ref().is_some_and(is_match))
+    }
+
     /// Prepares for a reload, which renumbers servers and checks. Probes in flight start again afterwards.
     pub(crate) fn interrupt(&mut self, monitor: &Monitor, engine: &mut Engine, now: Time) {
         for (slot, series) in self.series.iter_mut().enumerate() {
@@ -140,6 +211,7 @@ impl Detector {
             }
         }
         self.stalls.clear();
+        self.last_traffic.clear();
         (self.sample, self.has_baseline) = (None, false);
     }
 
@@ -148,7 +220,7 @@ impl Detector {
         let start = clock::now();
         let mut pending = self.sample.take().or_else(|| self.begin_sample(monitor, start));
         while let Some(mut sample) = pending.take() {
-            if !self.advance(&mut sample, monitor) {
+            if !self.advance(&mut sample, monitor, start) {
                 self.has_baseline = true;
                 self.probe_stalled(&sample, monitor, start);
             } else if clock::now() < start + TIME_SLICE {
@@ -176,7 +248,7 @@ impl Detector {
     }
 
     /// Processes the next `BATCH_SIZE` /proc lines or virtual servers. Returns false when the sample is complete.
-    fn advance(&mut self, sample: &mut Sample, monitor: &Monitor) -> bool {
+    fn advance(&mut self, sample: &mut Sample, monitor: &Monitor, now: Time) -> bool {
         if let Some(table) = &mut sample.table {
             let lines = table.lines().map_while(Result::ok).take(BATCH_SIZE);
             if lines.map(|line| sample.counts.take(&line, monitor.config())).count() == BATCH_SIZE {
@@ -192,8 +264,14 @@ impl Detector {
                     self.stalls.remove(&id);
                 } else if !self.has_baseline {
                     self.stalls.insert(id, Stall::new(*seen));
-                } else if self.stalls.entry(id).or_default().observe(*seen) {
-                    sample.stalled.push(id);
+                } else {
+                    let stall = self.stalls.entry(id).or_default();
+                    if stall.has_traffic(*seen) {
+                        self.last_traffic.insert(id, now);
+                    }
+                    if stall.observe(*seen) {
+                        sample.stalled.push(id);
+                    }
                 }
             }
         }
@@ -207,7 +285,9 @@ impl Detector {
         for id in &sample.stalled {
             let checks = monitor.checks_of(*id).filter(|c| c.state.is_up() && c.suspicion().is_none());
             let probes = checks.filter_map(|check| fast_probe::for_check(&check.key.task));
-            let probes: Vec<_> = probes.filter(|probe| self.budget.allows(probe, now)).collect();
+            let may_start =
+                |probe: &Task| self.budget.allows(probe, now) && self.undecided_series(probe).is_none();
+            let probes: Vec<_> = probes.filter(may_start).collect();
             if probes.is_empty() || started >= MAX_NEW_SERIES_PER_SAMPLE {
                 continue;
             }
@@ -216,23 +296,28 @@ impl Detector {
             let half_open = table.as_ref().map(|counts| counts.get(&address).copied().unwrap_or(0));
             if self.stalls.get_mut(id).is_some_and(|stall| stall.confirm(half_open)) {
                 started += probes.len();
-                probes.into_iter().for_each(|probe| self.begin_series(probe, now));
+                for probe in &probes {
+                    if self.begin_series(probe, Stage::First, now) {
+                        self.budget.spend(probe, now);
+                    }
+                }
             }
         }
     }
 
     /// Starts a series of fast probes. It replaces an earlier series for the same target, which a passed regular check
-    /// has made obsolete.
-    fn begin_series(&mut self, probe: Task, now: Time) {
-        let earlier = self.series.iter().position(|s| s.as_ref().is_some_and(|s| *s.probe == probe));
+    /// has made obsolete. Returns false if too many series are running.
+    fn begin_series(&mut self, probe: &Task, stage: Stage, now: Time) -> bool {
+        let earlier = self.series.iter().position(|s| s.as_ref().is_some_and(|s| *s.probe == *probe));
         let slot = earlier.or_else(|| self.series.iter().position(Option::is_none));
         let slot = slot.unwrap_or(self.series.len());
-        if slot < MAX_SERIES {
-            self.budget.spend(&probe, now);
-            self.series.resize_with(self.series.len().max(slot + 1), || None);
-            self.series[slot] =
-                Some(Series { probe: Arc::new(probe), stage: Stage::First, started: now, due: Some(now) });
+        if slot >= MAX_SERIES {
+            return false;
         }
+        self.series.resize_with(self.series.len().max(slot + 1), || None);
+        self.series[slot] =
+            Some(Series { probe: Arc::new(probe.clone()), stage, started: now, due: Some(now) });
+        true
     }
 
     fn start_if_due(&mut self, slot: usize, monitor: &Monitor, engine: &mut Engine, now: Time) {

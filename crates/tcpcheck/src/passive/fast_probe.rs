@@ -38,11 +38,11 @@ pub(crate) fn for_check(check: &Task) -> Option<Task> {
     }
 }
 
-/// The position of a fast probe in the series of probes that follows a connection stall.
+/// The position of a fast probe in its series.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Stage {
     First,
-    /// The first probe got no response.
+    /// The first probe, or a regular attempt in its place, got no response.
     Repeat,
     /// An earlier probe marked the server as suspected, and this one tests whether it has recovered.
     Recheck,
@@ -77,7 +77,7 @@ impl Stage {
     }
 }
 
-/// Limits how often each probe target gets a new series of probes. Checks of the same port share one budget.
+/// Limits how often stalled connections start a series of probes. Checks of the same port share one budget.
 #[derive(Debug, Default)]
 pub(crate) struct Budget {
     blocked_until: HashMap<Task, Time>,

@@ -1,9 +1,9 @@
 //! Passive failure detection ("suspicion"): diverts new clients from a failed real server before its health check removes it.
 //!
-//! 1. A server gets a fast probe, which is a bare connection attempt, only when its new connections stay half-open
-//!    ([`stall_detection`]).
-//! 2. Unless a fault is confirmed, it gets no other fast probe for a minute ([`fast_probe`]).
-//! 3. A refusal, or two probes without a response, make the server a suspect until a probe or a check passes.
+//! 1. A server gets a fast probe, which is a bare connection attempt, when its new connections stay half-open
+//!    ([`stall_detection`]). Unless a fault is confirmed, that happens at most once a minute ([`fast_probe`]).
+//! 2. While it has new clients, it also gets one when a regular attempt is refused or connects late ([`attempt_history`]).
+//! 3. A refused probe, or two SYNs without a response, make the server a suspect until a probe or a check passes.
 //! 4. A suspect gets weight 0 only where that is harmless for the scheduler and half of the weight remains
 //!    (`monitor::divert_suspects`).
 //! 5. Only the configured retries remove a server, and they start early only if they span a whole `delay_loop`.
@@ -11,6 +11,7 @@
 //! [`detector`] runs these steps, with [`connection_counts`] as its input and
 //! [`sampling_rate`] as its CPU budget.
 
+pub(crate) mod attempt_history;
 pub(crate) mod connection_counts;
 pub(crate) mod detector;
 pub(crate) mod fast_probe;

@@ -30,6 +30,11 @@ impl Stall {
         Self { last, ..Self::default() }
     }
 
+    /// Returns true if a connection has opened or closed since the last sample. Expiring entries only lower the counters.
+    pub(crate) fn has_traffic(&self, seen: Connections) -> bool {
+        seen.active > self.last.active || seen.inactive > self.last.inactive
+    }
+
     /// Records a sample. Returns true if the server keeps gaining active connections while none end, a possible stall
     /// that [`Self::confirm`] should examine.
     pub(crate) fn observe(&mut self, seen: Connections) -> bool {
