@@ -147,8 +147,8 @@ impl CheckState {
         self.schedule = schedule;
     }
 
-    /// Sets the time of the next attempt when a check resumes after `ha_suspend`.
-    pub(crate) fn postpone(&mut self, when: Time) {
+    /// Sets the time of the next attempt, overriding the schedule.
+    pub(crate) fn set_due(&mut self, when: Time) {
         self.due = when;
     }
 

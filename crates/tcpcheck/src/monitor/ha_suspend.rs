@@ -26,7 +26,7 @@ impl Monitor {
             match (is_in(&before), is_in(&self.suspended)) {
                 (false, true) => commands.push(EngineCommand::Stop(number)),
                 (true, false) => {
-                    watched.state.postpone(now);
+                    watched.state.set_due(now);
                     commands.push(EngineCommand::Start(number, now));
                 }
                 _ => {}

@@ -20,6 +20,7 @@ mod record_outcome;
 pub(crate) mod reload_carry_over;
 mod services;
 pub(crate) mod slow_start;
+mod spread_checks;
 mod startup_events;
 mod state;
 mod vip_probes;

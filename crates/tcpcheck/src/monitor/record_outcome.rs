@@ -25,8 +25,8 @@ impl Monitor {
     /// Records the outcome of an attempt. Returns when the next one is due, or `None` if the check is removed or suspended.
     pub(crate) fn observe(&mut self, check: u32, outcome: Outcome, now: Time) -> Option<Time> {
         let watched = self.checks.get_mut(check as usize)?.as_mut()?;
+        let was_due = watched.state.due();
         let verdict = watched.state.observe(&outcome, now);
-        let due = watched.state.due();
         let mut changed = matches!(verdict, Some(Verdict::Up | Verdict::Down));
         match &outcome {
             Outcome::Pass { weight, latency } => {
@@ -61,6 +61,10 @@ impl Monitor {
             }
             self.report_confirmed_state(id);
         }
+        if has_passed {
+            self.spread_check(check, was_due, now);
+        }
+        let due = self.check(check)?.state.due();
         if let Some(Verdict::Held(rest)) = verdict {
             for &id in &servers {
                 self.add_event(id.vs, EventKind::Held(id, self.endpoint(id), rest));

@@ -12,6 +12,7 @@ pub(crate) mod random_steps;
 mod reload;
 mod restart;
 mod slow_start;
+mod spread_checks;
 mod status;
 mod up_down;
 mod vip_probes;
