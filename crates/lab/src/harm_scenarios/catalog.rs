@@ -25,6 +25,7 @@ const BASE: Scenario = Scenario {
     service_time: Duration::ZERO,
     rate: 10,
     hold: None,
+    keep_alive: None,
     has_sessions: false,
     fault: Fault::Refusal,
     fault_duration: millis(2500),
@@ -166,6 +167,28 @@ pub const SH_DRAIN: Scenario = Scenario {
     ..SH_RESTART
 };
 
+/// Frequent checks notice a network gap, in a service that diverts new clients at once.
+pub const MH_PORT_GAP: Scenario = Scenario {
+    name: "`mh-port`, checks every second, network gap of 2 s",
+    service: "delay_loop 1\nlb_algo mh\nmh-port\nmh-fallback",
+    has_sessions: false,
+    ..SH_GAP
+};
+
+/// Frequent checks notice a network gap, in a service whose clients must not move.
+pub const SH_NOTICED_GAP: Scenario = Scenario {
+    name: "`sh`, checks every second, network gap of 2 s",
+    service: "delay_loop 1\nlb_algo sh",
+    ..SH_GAP
+};
+
+const RR_NOTICED_LOSS: Scenario = Scenario {
+    name: "`rr`, checks every second, 10% packet loss at one server",
+    service: "delay_loop 1\nlb_algo rr",
+    has_sessions: false,
+    ..PACKET_LOSS
+};
+
 const RR_REFUSES: Scenario = Scenario {
     name: "`rr`, a server refuses for good",
     duration: millis(22_000),
@@ -195,6 +218,7 @@ pub const ROUNDS: &[&[Scenario]] = &[
     &[RATE_LIMIT, SYN_FLOOD, BRIEF_REFUSAL, BRIEF_REFUSAL_NO_RETRY, SH_RESTART, MH_RESTART],
     &[SH_GAP, FO_GAP, PERSISTENT_GAP, PERSISTENT_PAUSE, PACKET_LOSS, SH_DRAIN],
     &[ALL_SLOW, SLOW_SMTP, LARGE_SERVER_PAUSE, LARGE_SERVER_GAP, FULL_ACCEPT_QUEUE],
+    &[MH_PORT_GAP, SH_NOTICED_GAP, RR_NOTICED_LOSS],
     &[STARVED_DIRECTOR],
     &[RR_REFUSES, WLC_REFUSES, SH_REFUSES],
     &[WRR_VANISHES, LC_VANISHES],

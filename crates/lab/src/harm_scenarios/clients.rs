@@ -31,7 +31,7 @@ pub struct Impact {
     pub requests: u32,
     /// New connections that were refused, timed out or got an error.
     pub failed: u32,
-    /// Open connections whose second request failed.
+    /// Open connections that were reset, or whose second request failed.
     pub broken: u32,
     /// The number of clients that moved to another real server although theirs neither refused connections nor was
     /// drained. `None` for services without sessions.
@@ -49,7 +49,7 @@ struct Client {
     phase: Phase,
     /// When the current phase ends.
     deadline: Duration,
-    is_second_request: bool,
+    was_served: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -57,6 +57,8 @@ enum Phase {
     Connecting,
     Waiting,
     Holding,
+    /// The client has had its last response, and has not closed yet.
+    Idle,
 }
 
 /// The results so far.
@@ -85,7 +87,7 @@ pub(super) fn run(
             let address = nth(network, 1 + tally.impact.requests % ADDRESSES);
             tally.impact.requests += 1;
             let (socket, phase, deadline) = (connect(address, service)?, Phase::Connecting, now + TIMEOUT);
-            clients.push(Client { socket, address, started: now, phase, deadline, is_second_request: false });
+            clients.push(Client { socket, address, started: now, phase, deadline, was_served: false });
             if scenario.fault == Fault::SynFlood && scenario.is_fault_active(now) {
                 (1..=FLOOD_FACTOR).try_for_each(|n| {
                     connect(Ipv4Addr::new(198, 19, 0, n as u8).into(), service).map(drop)
@@ -120,7 +122,7 @@ impl Client {
     fn advance(&mut self, is_ready: bool, now: Duration, scenario: &Scenario, tally: &mut Tally) -> bool {
         match (self.phase, is_ready) {
             (Phase::Connecting, true) | (Phase::Holding, false) if self.socket.write_all(b"?\n").is_ok() => {
-                if self.is_second_request {
+                if self.was_served {
                     self.deadline = now + TIMEOUT;
                 }
                 self.phase = Phase::Waiting;
@@ -129,14 +131,19 @@ impl Client {
             (Phase::Waiting, true) => {
                 if let Some(server) = self.read_server() {
                     tally.served(self.address, server, scenario.fault);
-                    let Some(hold) = scenario.hold.filter(|_| !self.is_second_request) else { return false };
-                    (self.phase, self.deadline, self.is_second_request) = (Phase::Holding, now + hold, true);
+                    (self.phase, self.deadline) = match (scenario.hold, scenario.keep_alive) {
+                        (Some(hold), _) if !self.was_served => (Phase::Holding, now + hold),
+                        (_, Some(idle)) => (Phase::Idle, now + idle),
+                        _ => return false,
+                    };
+                    self.was_served = true;
                     return true;
                 }
             }
+            (Phase::Idle, false) => return false,
             _ => {}
         }
-        if self.is_second_request {
+        if self.was_served {
             tally.impact.broken += 1;
         } else {
             tally.impact.failed += 1;

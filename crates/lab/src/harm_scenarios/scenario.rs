@@ -33,6 +33,8 @@ pub struct Scenario {
     pub(super) rate: u32,
     /// How long a client keeps its connection before it sends a second request.
     pub(super) hold: Option<Duration>,
+    /// How long a client leaves its connection open after the last response.
+    pub(super) keep_alive: Option<Duration>,
     /// Clients expect to return to the same server.
     pub(super) has_sessions: bool,
     pub(super) fault: Fault,
@@ -62,6 +64,13 @@ pub(super) enum Fault {
 }
 
 impl Scenario {
+    /// Returns this scenario with clients that leave their connections open for a while, as with HTTP keep-alive. The
+    /// first of them close before the fault begins.
+    #[must_use]
+    pub fn with_keep_alive(self) -> Self {
+        Self { keep_alive: Some(FAULT_START * 3 / 4), ..self }
+    }
+
     /// The `virtual_server` block for a port.
     pub(super) fn config(&self, port: u16) -> String {
         let server =

@@ -1,12 +1,12 @@
 //! Prints the impact of each scenario of [`lab::harm_scenarios`] with tcpcheck and with keepalived, as Markdown.
 
 use anyhow::Result;
-use lab::harm_scenarios::{Comparison, Impact, catalog, play};
+use lab::harm_scenarios::{Comparison, Impact, Scenario, catalog, play};
 
 use crate::print_line;
 
-/// Plays all scenarios.
-pub(crate) fn measure() -> Result<()> {
+/// Plays all scenarios, each changed by `adapt`.
+pub(crate) fn measure(adapt: fn(Scenario) -> Scenario) -> Result<()> {
     print_line(
         "Each cell is tcpcheck / keepalived. A client has moved if it changed server although its own neither refused nor was drained.\n",
     )?;
@@ -16,7 +16,8 @@ pub(crate) fn measure() -> Result<()> {
     print_line("|---|---|---|---|---|---|")?;
     let mut results = Vec::new();
     for round in catalog::ROUNDS {
-        for result in play(round) {
+        let round: Vec<_> = round.iter().copied().map(adapt).collect();
+        for result in play(&round) {
             let cells = [
                 cell(&result, |impact| impact.requests.to_string()),
                 cell(&result, |impact| impact.failed.to_string()),

@@ -12,17 +12,19 @@ use std::time::Duration;
 
 use anyhow::{Context, Result};
 use lab::fixtures::checker_pair_with_clients;
+use lab::harm_scenarios::Scenario;
 
 fn main() -> ExitCode {
     let words: Vec<String> = std::env::args().skip(1).collect();
     let done = match words.iter().map(String::as_str).collect::<Vec<_>>().as_slice() {
         ["failures", rounds] => rounds.parse().context("ROUNDS").and_then(server_failures::measure),
-        ["harm"] => harm::measure(),
+        ["harm"] => harm::measure(std::convert::identity),
+        ["harm", "keep-alive"] => harm::measure(Scenario::with_keep_alive),
         ["mixed", minutes] => {
             let span = minutes.parse().context("MINUTES").map(|m: u64| Duration::from_secs(60 * m));
             span.and_then(false_positives::measure)
         }
-        _ => Err(anyhow::anyhow!("failures ROUNDS, harm, or mixed MINUTES")),
+        _ => Err(anyhow::anyhow!("failures ROUNDS, harm [keep-alive], or mixed MINUTES")),
     };
     match done {
         Ok(()) => ExitCode::SUCCESS,
