@@ -1,6 +1,8 @@
 //! Passive failure detection: new clients avoid a failed real server long before its regular check fails, and healthy
 //! servers are not affected.
 
+mod keep_alive;
+
 use std::io::{BufRead, BufReader, Write};
 use std::net::TcpStream;
 
