@@ -12,6 +12,7 @@ pub mod checksums;
 pub mod config_source;
 pub mod findings;
 pub mod kubernetes;
+pub mod options_file;
 pub mod rs_prep;
 pub mod running_table;
 mod server_selection;

@@ -1,0 +1,121 @@
+//! Turns problems into findings with a source line, and recognizes shell syntax and pasted text as their cause.
+
+use lvs_core::conf::{Diag, Excerpt, Place, Severity};
+
+use super::syntax::{Word, split};
+use super::validate::{Kind, Problem};
+use super::variable::Variable;
+
+const INVALID: &str = "invalid-options";
+
+impl Variable {
+    /// Returns the findings for the problems of this variable's options. A missing file or interface gets the severity
+    /// `if_unavailable`.
+    pub(super) fn findings(&self, problems: &[Problem], if_unavailable: Severity) -> Vec<Diag> {
+        if let Some(word) = &self.ignored {
+            return vec![self.finding(Severity::Error, INVALID, Some(word), &self.why_ignored(word))];
+        }
+        if problems.iter().any(Problem::prevents_start) {
+            if let Some((word, message)) = self.syntax_mistake() {
+                return vec![self.finding(Severity::Error, INVALID, Some(&word), &message)];
+            }
+        }
+        let mut findings = Vec::new();
+        for problem in problems {
+            let (severity, code) = match problem.kind {
+                Kind::Invalid => (Severity::Error, INVALID),
+                Kind::Unavailable => (if_unavailable, INVALID),
+                Kind::Warning(code) => (Severity::Warning, code),
+            };
+            let mut finding =
+                self.finding(severity, code, self.locate(&problem.word).as_ref(), &problem.message);
+            if problem.prevents_start() && self.assigned_at.len() > 1 {
+                finding.help = Some(format!("only the last {} in the file counts; merge them", self.name));
+            }
+            findings.push(finding);
+        }
+        findings
+    }
+
+    fn why_ignored(&self, word: &Word) -> String {
+        if word.text.starts_with("export") {
+            "systemd ignores a line that starts with 'export'; remove that word".to_owned()
+        } else if word.text.contains('=') {
+            "this line is part of the previous value; add the closing quote there".to_owned()
+        } else {
+            format!("the unit does not use the variable {:?}; write {}", word.text, self.name)
+        }
+    }
+
+    /// Returns the first thing in the value that systemd passes on to the daemon, although that is hardly intended.
+    fn syntax_mistake(&self) -> Option<(Word, String)> {
+        for &(offset, c) in &self.value {
+            let before = &self.text[..offset];
+            let starts_word =
+                before.ends_with([' ', '\t', '\n', '"', '\'']) && !before.trim_end().ends_with("--password");
+            let message = match c {
+                '#' if starts_word => {
+                    "systemd reads this comment as options; move it above the variable".to_owned()
+                }
+                '$' if starts_word => "systemd does not expand variables here; write the value".to_owned(),
+                '=' if before.ends_with("_OPTIONS") => {
+                    return Some((
+                        self.assigned_at.last()?.clone(),
+                        "the closing quote is missing".to_owned(),
+                    ));
+                }
+                '\u{2010}'..='\u{2015}' | '\u{2212}' => {
+                    format!(
+                        "'{c}' is a typographic dash; type hyphens instead, two at the start of an option"
+                    )
+                }
+                '\u{2018}'..='\u{201f}' => format!("{c} is a typographic quote; type \" instead"),
+                '\u{a0}' => "this is a no-break space; type an ordinary one instead".to_owned(),
+                _ => continue,
+            };
+            return Some((Word { text: c.to_string(), offset }, message));
+        }
+        None
+    }
+
+    /// Returns the argument that is `text`, or else one that contains it, or else the name of the variable.
+    fn locate(&self, text: &str) -> Option<Word> {
+        let words = split(self.value.iter().copied());
+        let exact = words.iter().rfind(|word| word.text == text);
+        let partial = words.iter().rfind(|word| !text.is_empty() && word.text.contains(text));
+        exact.or(partial).or(self.assigned_at.last()).cloned()
+    }
+
+    fn finding(&self, severity: Severity, code: &'static str, at: Option<&Word>, message: &str) -> Diag {
+        Diag::new(severity, code, at.map(|word| self.excerpt(word)), format!("{}: {message}", self.name))
+    }
+
+    fn excerpt(&self, word: &Word) -> Excerpt {
+        let before = &self.text[..word.offset];
+        let line_start = before.rfind('\n').map_or(0, |newline| newline + 1);
+        let place = Place {
+            line: before.matches('\n').count() as u32 + 1,
+            col: before[line_start..].chars().count() as u32 + 1,
+            file: 0,
+            len: u16::try_from(word.text.chars().count()).unwrap_or(u16::MAX),
+        };
+        let line = self.text[line_start..].lines().next().unwrap_or_default();
+        Excerpt { file: self.file.clone(), place, text: mask_password(line) }
+    }
+}
+
+/// Hides the value of `--password`, even if the option is misspelled, without moving the other words.
+fn mask_password(line: &str) -> String {
+    let (mut masked, mut is_secret) = (String::new(), false);
+    for piece in line.split_inclusive([' ', '\t', '=']) {
+        if is_secret {
+            masked.extend(piece.chars().map(|c| if c.is_whitespace() { c } else { '*' }));
+            is_secret = piece.trim().is_empty() || piece.ends_with('=');
+        } else {
+            masked.push_str(piece);
+            let name = piece.trim_start_matches(|c: char| !c.is_alphanumeric());
+            is_secret = name.starts_with("pas") && !name.contains("file");
+        }
+    }
+    masked
+}

@@ -1,0 +1,20 @@
+//! The daemons' options in /etc/default/lvs-tools, which systemd appends to their command lines.
+//!
+//! `syntax` parses the file as systemd does, `variable` finds a daemon's options, and `unit` the arguments that precede them.
+//! `validate` applies the daemon's own parser on behalf of `check` and `reload`, and `diagnose` locates the problems.
+
+mod check;
+mod diagnose;
+mod reload;
+mod syntax;
+#[cfg(test)]
+mod tests;
+mod unit;
+mod validate;
+mod variable;
+
+pub use check::{CheckCommand, default_config};
+pub use reload::{InvalidOptions, Reloaded, RunningOptions, Scope, has_changed, old_daemon_warning};
+pub use unit::{Daemon, PATH};
+pub use validate::{DaemonOptions, Problem};
+pub use variable::{is_mentioned, value, value_in, words, words_in};

@@ -1,0 +1,176 @@
+//! Decides what a reload does with options that have changed in the file.
+
+use std::ffi::OsString;
+use std::fs;
+
+use lvs_core::compatibility::Compatibility;
+use lvs_core::conf::{Diag, Severity};
+use lvs_core::sys::process::deployment::Deployment;
+use lvs_core::sys::process::discovery;
+
+use super::unit::Daemon;
+use super::validate::{Accepted, DaemonOptions};
+use super::variable::{Variable, words};
+use crate::checksums::Checksum;
+use crate::tcpcheck::WARNING_PREFIX;
+
+/// What a reload applies.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Scope {
+    /// Only the configuration file. Scripts rely on such a reload to succeed, whatever the options file contains.
+    #[default]
+    Config,
+    /// The options too, for `vrrpd reload --all`.
+    All,
+}
+
+/// The options in the file are invalid.
+#[derive(Debug, thiserror::Error)]
+#[error("{}", .0.iter().map(Diag::to_string).collect::<Vec<_>>().join("\n"))]
+pub struct InvalidOptions(Vec<Diag>);
+
+/// The options of a daemon that was started from the file.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RunningOptions {
+    /// The options that precede those of the file.
+    leading: Vec<String>,
+    from_file: Vec<String>,
+}
+
+/// The result of reading the options again.
+#[derive(Debug)]
+pub struct Reloaded<T> {
+    /// The options to apply, and the successor of the running options once that has succeeded.
+    pub new: Option<(T, RunningOptions)>,
+    /// The lines that precede the daemon's response to a successful reload.
+    pub response: String,
+}
+
+impl<T> Default for Reloaded<T> {
+    fn default() -> Self {
+        Self { new: None, response: String::new() }
+    }
+}
+
+impl<T> Reloaded<T> {
+    /// Keeps the running options. The warning is logged too, because a signal gets no response.
+    fn not_applied(warning: &str) -> Self {
+        log::warn!("{warning}");
+        Self { new: None, response: format!("{WARNING_PREFIX}{warning}\n") }
+    }
+}
+
+impl RunningOptions {
+    /// Returns the options of this process if they end with those in the file. The `keepalived` command never uses the file as
+    /// the source, because it restarts a daemon with the options that it has read at its own start.
+    pub fn of_this_process(daemon: Daemon, compatibility: Compatibility) -> Option<Self> {
+        if compatibility == Compatibility::Keepalived {
+            return None;
+        }
+        let arguments = std::env::args_os().skip(daemon.command().len()).map(OsString::into_string);
+        Self::new(&arguments.collect::<Result<Vec<_>, _>>().ok()?, words(daemon))
+    }
+
+    pub(super) fn new(arguments: &[String], from_file: Vec<String>) -> Option<Self> {
+        let leading = arguments.strip_suffix(from_file.as_slice())?.to_vec();
+        (!from_file.is_empty()).then_some(Self { leading, from_file })
+    }
+
+    /// Returns the checksum for the daemon's status; see [`has_changed`].
+    pub fn checksum(&self) -> String {
+        Checksum::of_lines(&self.from_file).into()
+    }
+
+    /// Reads the file again. This may block, so call it outside the event loop.
+    ///
+    /// # Errors
+    /// The scope includes the options, and they are invalid.
+    pub fn reload<T: DaemonOptions>(&self, scope: Scope) -> Result<Reloaded<T>, InvalidOptions> {
+        match Variable::read(T::DAEMON.variable()) {
+            Ok(variable) => self.reload_from(&variable, scope),
+            Err(e) => Ok(Reloaded::not_applied(&format!("{e}; {} keeps its options", T::DAEMON.name()))),
+        }
+    }
+
+    pub(super) fn reload_from<T: DaemonOptions>(
+        &self,
+        variable: &Variable,
+        scope: Scope,
+    ) -> Result<Reloaded<T>, InvalidOptions> {
+        let (daemon, subject) = (T::DAEMON.name(), format!("{} in {}", variable.name, variable.file));
+        let next = Self { leading: self.leading.clone(), from_file: variable.words() };
+        if variable.ignored.is_none() && next == *self {
+            return Ok(Reloaded::default());
+        }
+        if variable.ignored.is_none() && next.from_file.is_empty() {
+            let warning =
+                format!("{subject} is empty or missing; {daemon} keeps its options until it restarts");
+            return Ok(Reloaded::not_applied(&warning));
+        }
+        if scope == Scope::Config {
+            return Ok(Reloaded::not_applied(&format!(
+                "{subject} has changed; to apply it: vrrpd reload --all"
+            )));
+        }
+
+        let (old, new) = (self.parse::<T>(variable)?, next.parse::<T>(variable)?);
+        let needing_restart = old.needing_restart(&new);
+        // A running daemon outlasts a missing interface, but must not advise a restart that would fail.
+        let if_unavailable = if needing_restart.is_empty() { Severity::Warning } else { Severity::Error };
+        let findings = variable.findings(&new.options.problems(), if_unavailable);
+        if findings.iter().any(|finding| finding.severity == Severity::Error) {
+            return Err(InvalidOptions(findings));
+        }
+        if !needing_restart.is_empty() {
+            return Ok(Reloaded::not_applied(&format!(
+                "{subject} is not applied, because the change of {} needs a restart{}",
+                needing_restart.join(", "),
+                restart_hint(T::DAEMON)
+            )));
+        }
+        let mut response = String::new();
+        for finding in findings {
+            response += &format!("{WARNING_PREFIX}{}\n", finding.headline());
+        }
+        response += &format!("{subject} applied\n");
+        Ok(Reloaded { new: Some((new.options, next)), response })
+    }
+
+    fn parse<T: DaemonOptions>(&self, variable: &Variable) -> Result<Accepted<T>, InvalidOptions> {
+        Accepted::parse(&[self.leading.as_slice(), &self.from_file].concat())
+            .map_err(|problem| InvalidOptions(variable.findings(&[problem], Severity::Error)))
+    }
+}
+
+fn restart_hint(daemon: Daemon) -> String {
+    match Deployment::detect() {
+        units @ Deployment::SeparateUnits => format!(": {}", units.restart(daemon.name())),
+        _ => String::new(),
+    }
+}
+
+/// Returns true if the options in the file differ from those of a daemon whose status has this `options_checksum`.
+pub fn has_changed(daemon: Daemon, checksum: &str) -> bool {
+    let Ok(variable) = Variable::read(daemon.variable()) else { return false };
+    String::from(Checksum::of_lines(&variable.words())) != checksum
+}
+
+/// Returns a response line for a daemon that is too old to reload its options, unless it already runs with those in the file.
+pub fn old_daemon_warning(daemon: Daemon) -> Option<String> {
+    let (name, variable) = (daemon.name(), Variable::read(daemon.variable()).ok()?);
+    let tail = format!("\0{}\0", variable.words().join("\0"));
+    for (_, pid) in discovery::running(&[name]) {
+        if fs::read(format!("/proc/{pid}/cmdline")).is_ok_and(|line| line.ends_with(tail.as_bytes())) {
+            return None;
+        }
+    }
+    if variable.words().is_empty() {
+        return None;
+    }
+    Some(format!(
+        "{WARNING_PREFIX}the running {name} is too old to reload {} in {}; run '{name} check', and restart it{}\n",
+        variable.name,
+        variable.file,
+        restart_hint(daemon)
+    ))
+}

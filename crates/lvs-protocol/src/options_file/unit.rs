@@ -1,0 +1,116 @@
+//! How vrrpd.service and tcpcheck.service build their daemon's command line.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use lvs_core::conf::schema::Tool;
+use lvs_core::runtime::config::DEFAULT_PATH;
+use lvs_core::sys::file;
+
+use super::syntax::split;
+
+/// The file for the options of both daemons.
+pub const PATH: &str = "/etc/default/lvs-tools";
+
+/// The units' environment files. A later one overrides an earlier one.
+pub(super) const ENVIRONMENT_FILES: [&str; 3] =
+    ["/etc/default/keepalived", "/etc/sysconfig/keepalived", PATH];
+
+/// The directories with changes to a unit. A file hides those of the same name in earlier directories.
+const UNIT_DIRECTORIES: [&str; 4] =
+    ["/lib/systemd/system", "/usr/local/lib/systemd/system", "/run/systemd/system", "/etc/systemd/system"];
+
+/// A daemon that has a variable in the options file.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Daemon {
+    /// `vrrpd`
+    Vrrpd,
+    /// `tcpcheck watch`
+    Tcpcheck,
+}
+
+impl Daemon {
+    /// Returns the name of the program and its unit.
+    pub fn name(self) -> &'static str {
+        self.tool().name()
+    }
+
+    /// Returns the name of the variable that holds the options.
+    pub fn variable(self) -> &'static str {
+        match self {
+            Self::Vrrpd => "VRRPD_OPTIONS",
+            Self::Tcpcheck => "TCPCHECK_OPTIONS",
+        }
+    }
+
+    pub(super) fn tool(self) -> Tool {
+        match self {
+            Self::Vrrpd => Tool::Vrrpd,
+            Self::Tcpcheck => Tool::Tcpcheck,
+        }
+    }
+
+    /// Returns the words of the command line that precede all options.
+    pub(super) fn command(self) -> &'static [&'static str] {
+        match self {
+            Self::Vrrpd => &["vrrpd"],
+            Self::Tcpcheck => &["tcpcheck", "watch"],
+        }
+    }
+
+    /// Returns the options that the unit always passes.
+    pub(super) fn fixed_options(self) -> &'static [&'static str] {
+        match self {
+            Self::Vrrpd => &["--default-config", DEFAULT_PATH],
+            Self::Tcpcheck => &["--ipvs"],
+        }
+    }
+}
+
+/// Returns the text of the daemon's unit, followed by its overrides.
+pub(super) fn read_unit(daemon: Daemon) -> String {
+    let (mut unit, mut overrides) = (String::new(), BTreeMap::new());
+    for directory in UNIT_DIRECTORIES {
+        let path = Path::new(directory).join(format!("{}.service", daemon.name()));
+        unit = file::read_to_string(&path).unwrap_or(unit);
+        let drop_ins = path.with_extension("service.d");
+        for name in file::list_dir(&drop_ins).into_iter().flatten() {
+            if name.as_encoded_bytes().ends_with(b".conf") {
+                let text = file::read_to_string(drop_ins.join(&name)).unwrap_or_default();
+                overrides.insert(name, text);
+            }
+        }
+    }
+    for text in overrides.values() {
+        unit.extend(["\n", text]);
+    }
+    unit
+}
+
+/// Returns the words of each variable that a unit sets with `Environment=`. Returns `None` if the site has changed the unit so
+/// much that its command line, or the files and interfaces that it sees, are unknown.
+pub(super) fn environment(daemon: Daemon, unit: &str) -> Option<BTreeMap<String, Vec<String>>> {
+    let fixed = [daemon.command(), daemon.fixed_options()].concat().join(" ");
+    let standard_command = format!("{fixed} $OPTIONS ${}", daemon.variable());
+    let mut variables = BTreeMap::new();
+    for line in unit.replace("\\\n", " ").lines() {
+        let Some((key, value)) = line.split_once('=') else { continue };
+        let value = value.trim();
+        match key.trim() {
+            "ExecStart" if !value.is_empty() && !value.ends_with(&standard_command) => return None,
+            "EnvironmentFile" if !ENVIRONMENT_FILES.contains(&value.trim_start_matches('-')) => return None,
+            "NetworkNamespacePath" | "RootDirectory" | "WorkingDirectory" | "LoadCredential" => return None,
+            "Environment" if value.contains('%') => return None,
+            "Environment" if value.is_empty() => variables.clear(),
+            "Environment" => {
+                for assignment in split(value.char_indices()) {
+                    let Some((name, value)) = assignment.text.split_once('=') else { continue };
+                    let words = split(value.char_indices()).into_iter().map(|word| word.text);
+                    variables.insert(name.to_owned(), words.collect());
+                }
+            }
+            _ => {}
+        }
+    }
+    Some(variables)
+}
