@@ -1,8 +1,8 @@
 //! The command line. Each subcommand's arguments are defined in the module that implements it.
 
 use clap::{Parser, Subcommand};
-use lvs_core::runtime::cli::{CheckArgs, CompletionsArgs};
-use lvs_protocol::config_source::default_file;
+use lvs_core::runtime::cli::CompletionsArgs;
+use lvs_protocol::options_file::{CheckCommand, Daemon, default_config};
 
 use crate::control::client::{SocketArgs, StatusArgs};
 use crate::control::drain_commands::{DrainArgs, ResumeArgs};
@@ -54,10 +54,10 @@ pub(crate) enum Action {
     /// Reload the daemon's configuration and report the result
     #[command(after_help = "Example: tcpcheck reload")]
     Reload(SocketArgs),
-    /// Validate a keepalived.conf, rule lines or JSON without changing anything
-    #[command(after_help = "Example: tcpcheck check /etc/keepalived/keepalived.conf")]
-    #[command(defer(|check| check.mut_arg("config", |file| file.default_value(default_file()))))]
-    Check(CheckArgs),
+    /// Validate a keepalived.conf, rule lines or JSON, and the daemon's options, without changing anything
+    #[command(after_help = "Example: tcpcheck check /etc/lvs/rules")]
+    #[command(defer(|check| check.mut_arg("config", |file| file.default_value(default_config(Daemon::Tcpcheck)))))]
+    Check(CheckCommand),
     /// Print a shell completion script
     #[command(after_help = "Example: tcpcheck completions bash")]
     Completions(CompletionsArgs),

@@ -34,7 +34,6 @@ use std::path::Path;
 use std::process::ExitCode;
 
 use clap::CommandFactory;
-use lvs_core::conf::schema::Tool;
 use lvs_core::runtime::cli::parse;
 use lvs_core::sys::output::{print_error, usage};
 use lvs_core::sys::process::pid1_init;
@@ -43,6 +42,7 @@ use crate::checks::http;
 use crate::cli::{Action, Cli};
 use crate::compat::genhash;
 use crate::control::{client, drain_commands};
+use crate::daemon::args::WatchArgs;
 use crate::error::UsageError;
 
 /// Runs tcpcheck and returns its exit status: 0 on success, 1 on failure, 2 for invalid arguments or configuration.
@@ -87,7 +87,7 @@ fn run(cli: Cli) -> anyhow::Result<u8> {
         Some(Action::Roll(args)) => roll::run(&args),
         Some(Action::Explain(args)) => explain::run(&args),
         Some(Action::Reload(args)) => client::reload(&args),
-        Some(Action::Check(args)) => Ok(args.run(Tool::Tcpcheck, Some(http::validate_regex))),
+        Some(Action::Check(args)) => Ok(args.run::<WatchArgs>(Some(http::validate_regex))),
         Some(Action::Completions(args)) => Ok(args.run(Cli::command()).map(|()| 0)?),
     }
 }

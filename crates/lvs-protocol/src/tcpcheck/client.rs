@@ -78,7 +78,11 @@ impl Client {
     /// # Errors
     /// The daemon does not respond, or rejects the request.
     pub fn send(&self, request: &Request) -> Result<String, ClientError> {
-        let timeout = if *request == Request::Reload { RELOAD_TIMEOUT } else { self.timeout };
+        let timeout = if matches!(request, Request::Reload | Request::ReloadAll) {
+            RELOAD_TIMEOUT
+        } else {
+            self.timeout
+        };
         let path = self.socket.clone();
         match control_socket::request(&path, &request.to_string(), timeout) {
             Ok(response) if response.contains('\n') => decode_response(request, &response),
@@ -155,6 +159,7 @@ fn decode_response(request: &Request, response: &str) -> Result<String, ClientEr
         Request::Drain { .. } | Request::Resume(_) => response.contains("is not a real server"),
         // The error may quote any text from the configuration.
         Request::Reload => false,
+        Request::ReloadAll => response.starts_with("'reload all' is not understood"),
         _ => response.contains("is not understood"),
     };
     Err(if is_too_old { ClientError::Unsupported } else { ClientError::Rejected(response.trim_end().into()) })

@@ -26,6 +26,8 @@ pub enum Request {
     Entries(Drained),
     /// Reloads the configuration, and responds when it is applied.
     Reload,
+    /// Like `Reload`, and also applies the options file.
+    ReloadAll,
     /// Drains all of the servers, or none if the request fails.
     Drain {
         /// The servers to drain.
@@ -105,6 +107,7 @@ impl Request {
             // Any user may send the requests above.
             _ if !trusted => return Err(RequestError::Denied),
             ("reload", "") => Self::Reload,
+            ("reload", "all") => Self::ReloadAll,
             ("sync", "rules") => Self::SyncRules,
             ("drain", arguments) => {
                 let (arguments, require_quorum) = strip_flag(arguments, " quorum");
@@ -143,6 +146,7 @@ impl fmt::Display for Request {
             Self::Entries(server) => write!(f, "places {server}"),
             Self::SyncRules => f.write_str("sync rules"),
             Self::Reload => f.write_str("reload"),
+            Self::ReloadAll => f.write_str("reload all"),
             Self::Drain { servers, mode, require_quorum } => {
                 let now = if *mode == DrainMode::Now { " now" } else { "" };
                 let quorum = if *require_quorum { " quorum" } else { "" };

@@ -20,6 +20,9 @@ pub struct Status {
     /// The configuration file.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub config: Option<LoadedConfig>,
+    /// The checksum of the applied options, if they come from the options file. Only trusted clients get it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub options_checksum: Option<String>,
     /// With `--rules`, the number of edits that the rules file lacks.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unsaved_changes: Option<usize>,

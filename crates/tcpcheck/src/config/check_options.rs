@@ -6,10 +6,11 @@ use std::time::Duration;
 use anyhow::{Context, ensure};
 use lvs_core::addr::Endpoint;
 use lvs_core::conf::model::{Check, CheckKind, Probe, RealServer, Status};
-use lvs_core::conf::{At, Diag, Parsed, Severity};
+use lvs_core::conf::{At, Config, Diag, Parsed, Severity};
 use lvs_core::desired;
 use lvs_core::ipvs::table::{Protocol, ServiceKey};
 use lvs_core::time::parse_duration;
+use lvs_protocol::options_file::Problem;
 use lvs_protocol::tcpcheck::UnusedCheck;
 
 use super::options::{Via, duration_option};
@@ -128,22 +129,23 @@ mod stored_targets {
     }
 }
 
+/// A probable mistake in a valid value of `--check`.
+struct CheckWarning {
+    code: &'static str,
+    value: String,
+    message: String,
+}
+
 impl CheckOptions {
     /// Sets the checks of a table file. Fails if a target is invalid, or if an option does not apply to a keepalived.conf.
     pub(crate) fn apply(&self, parsed: &mut Parsed) -> anyhow::Result<()> {
         let Parsed { config, findings, is_table, .. } = parsed;
-        ensure!(
-            *is_table || !self.quiescent,
-            "--quiescent needs a file with rule lines or JSON; in a keepalived.conf, write inhibit_on_failure"
-        );
-        if *self == (Self { via: self.via, quiescent: self.quiescent, ..Self::default() }) {
+        if !*is_table {
+            return self.validate_for_keepalived_conf();
+        }
+        if !self.defines_checks() {
             return Ok(());
         }
-        ensure!(
-            *is_table,
-            "--check, --interval, --timeout and --retries need a file with rule lines or JSON; in a keepalived.conf, \
-             write check blocks, and set delay_loop, connect_timeout and retry"
-        );
         // Each virtual server of a table has exactly one service.
         let keys = desired::keys(config).concat();
         let mut targets = vec![Vec::new(); keys.len()];
@@ -155,8 +157,8 @@ impl CheckOptions {
                 findings.retain(|found| found.code != "no-checker" || !found.message.starts_with(&subject));
             }
         }
-        for unused in self.unused(&keys) {
-            findings.push(Diag::new(Severity::Warning, "check-without-service", None, unused.to_string()));
+        for CheckWarning { code, message, .. } in self.warnings(config) {
+            findings.push(Diag::new(Severity::Warning, code, None, message));
         }
         for (service, targets) in config.virtual_servers.iter_mut().zip(targets) {
             service.delay_loop.value = self.interval.unwrap_or(DEFAULT_INTERVAL);
@@ -165,6 +167,64 @@ impl CheckOptions {
             }
         }
         Ok(())
+    }
+
+    fn defines_checks(&self) -> bool {
+        *self != Self { via: self.via, quiescent: self.quiescent, ..Self::default() }
+    }
+
+    fn validate_for_keepalived_conf(&self) -> anyhow::Result<()> {
+        ensure!(
+            !self.quiescent,
+            "--quiescent needs a file with rule lines or JSON; in a keepalived.conf, write inhibit_on_failure"
+        );
+        ensure!(
+            !self.defines_checks(),
+            "--check, --interval, --timeout and --retries need a file with rule lines or JSON; in a keepalived.conf, \
+             write check blocks, and set delay_loop, connect_timeout and retry"
+        );
+        Ok(())
+    }
+
+    /// Returns the errors and warnings of [`apply`](Self::apply). Without `services`, only the syntax is validated.
+    pub(crate) fn problems(&self, services: Option<&Parsed>) -> Vec<Problem> {
+        let mut problems = Vec::new();
+        for text in &self.targets {
+            problems.extend(self.target(text).err().map(|e| Problem::invalid(text, e.to_string())));
+        }
+        let Some(services) = services else { return problems };
+        if services.is_table {
+            for CheckWarning { code, value, message } in self.warnings(&services.config) {
+                problems.push(Problem::warning(code, &value, message));
+            }
+        } else if let Err(e) = self.validate_for_keepalived_conf() {
+            problems.push(Problem::invalid("--check", e));
+        }
+        problems
+    }
+
+    fn warnings(&self, table: &Config) -> Vec<CheckWarning> {
+        let keys = desired::keys(table).concat();
+        let mut warnings = Vec::new();
+        for unused in self.unused(&keys) {
+            let message = unused.to_string();
+            warnings.push(CheckWarning { code: "check-without-service", value: unused.check, message });
+        }
+        for text in &self.targets {
+            let Ok(check) = ServiceCheck::parse(text) else { continue };
+            let mut servers =
+                check.select(&keys).into_iter().flat_map(|index| &table.virtual_servers[index].real_servers);
+            let Some(server) = servers.find(|server| check.implies_other_port(*server.endpoint)) else {
+                continue;
+            };
+            let (implied, Endpoint { addr, port }) = (check.target.port, *server.endpoint);
+            let message = format!(
+                "--check {text} requests port {implied}, but {addr} serves port {port}; write :{port} in the URL, \
+                 or :{implied} if that is intended"
+            );
+            warnings.push(CheckWarning { code: "check-port", value: text.clone(), message });
+        }
+        warnings
     }
 
     /// Returns these options as [`Options::compared`](super::options::Options::compared) does, which also covers `--via`.
@@ -317,6 +377,8 @@ mod tests {
             ),
             (WEB, "10.0.0.9:81=http://", "connect to 10.0.0.1:80; check-without-service"),
             (NAT, "[fd00::9]:443=https://shop.example:9443", "fetch / from [fd00::1]:9443 over TLS"),
+            (NAT, "[fd00::9]:443=https://", "fetch / from [fd00::1]:443 over TLS; check-port"),
+            (NAT, "[fd00::9]:443=https://:443", "fetch / from [fd00::1]:443 over TLS"),
             (ALL_PORTS, "10.0.0.9:0=smtp://", "greet the mail server 10.0.0.1:25"),
             (MARKS, "fwmark:1=http:///a", "fetch /a from 10.0.0.1:80; fetch /a from [fd00::1]:80"),
             (MARKS, "fwmark:2=:80", "no-checker; no-checker; check-without-service"),
@@ -343,7 +405,9 @@ mod tests {
             (WEB, "http://10.0.0.9:8008/primary", Some("10.0.0.9:80=http://:8008/primary")),
             (WEB, "10.0.0.9:81=https://shop.example/", Some("10.0.0.9:80=https://shop.example/")),
             (&two_ports, "10.0.0.9:9200 --check http://10.0.0.9", Some("10.0.0.9:3306=:9200")),
-            (NAT, "http://[fd00::9]/a", Some("[fd00::9]:443=http:///a")),
+            (NAT, "http://[fd00::9]/a", Some("https://[fd00::9]:443/a")),
+            (NAT, "http://[fd00::9]:80/a", Some("[fd00::9]:443=http://:80/a")),
+            ("-A -t 10.0.0.9:8080", "http://10.0.0.9/a", Some("http://10.0.0.9:8080/a")),
             (MARKS, "ping://fd00::9", Some("fwmark:1=ping://")),
             (WEB, "http://10.0.0.8", None),
         ] {

@@ -100,9 +100,34 @@ impl ServiceCheck {
             Selector::Mark(_) => (None, text.clone()),
         };
         keys.iter().find_map(|key| match key {
-            ServiceKey::Addr { vip, .. } => (Some(vip.addr) == addr).then(|| format!("{vip}={target}")),
+            ServiceKey::Addr { vip, .. } => {
+                (Some(vip.addr) == addr).then(|| self.with_port_of(key).unwrap_or(format!("{vip}={target}")))
+            }
             ServiceKey::Mark { mark, .. } => Some(format!("fwmark:{mark}={target}")),
         })
+    }
+
+    /// Completes a URL that has the VIP but no port. Unlike `SERVICE=URL`, the result requests each server's own port.
+    fn with_port_of(&self, key: &ServiceKey) -> Option<String> {
+        let (Selector::Target(_), ServiceKey::Addr { protocol, vip }) = (self.selector, *key) else {
+            return None;
+        };
+        if !self.target.is_port_implied || self.protocol() != Some(protocol) {
+            return None;
+        }
+        let (scheme, rest) = self.target.text.split_once("://")?;
+        let scheme = match (scheme, vip.port) {
+            ("https", 80) => "http",
+            ("http", 443) => "https",
+            _ => scheme,
+        };
+        let path = rest.find(['/', '?']).map_or("", |start| &rest[start..]);
+        Some(format!("{scheme}://{vip}{path}"))
+    }
+
+    /// Returns true if the request goes to another port than the server's only because its URL has no port.
+    pub(super) fn implies_other_port(&self, server: Endpoint) -> bool {
+        self.target.is_port_implied && server.port != 0 && self.destination(server) != server
     }
 
     /// Returns the address and port to which the request for a real server goes.

@@ -28,6 +28,8 @@ pub(crate) struct Target {
     pub host: String,
     /// The port, or 0 for a ping.
     pub port: u16,
+    /// True if the port is not written, but is the default of the URL's scheme.
+    pub is_port_implied: bool,
     /// The type of check and its request.
     pub kind: CheckKind,
 }
@@ -74,7 +76,8 @@ impl Target {
             _ => anyhow!("'{text}': '{authority}' is not a valid host and port; {FORMS}"),
         })?;
         let kind = kind(scheme, &host, authority, path).map_err(|why| anyhow!("'{text}': {why}"))?;
-        Ok(Self { text: text.to_owned(), host, port, kind })
+        let is_port_implied = port != 0 && host_and_port(authority, None).is_none();
+        Ok(Self { text: text.to_owned(), host, port, is_port_implied, kind })
     }
 
     /// Returns the target in a fixed spelling, with every default written out.

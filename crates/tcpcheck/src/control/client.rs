@@ -9,9 +9,9 @@ use clap::Args;
 use lvs_core::conf::schema::Tool;
 use lvs_core::runtime::cli::{Candidate, typed_option_value};
 use lvs_core::sys::clock;
-use lvs_core::sys::output::{Results, stdout};
+use lvs_core::sys::output::{Results, print_error, stdout};
 use lvs_core::sys::poll::Poll;
-use lvs_protocol::tcpcheck::{Client, Request, Server};
+use lvs_protocol::tcpcheck::{Client, Request, Server, WARNING_PREFIX};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
@@ -113,6 +113,17 @@ pub(crate) fn reload(args: &SocketArgs) -> anyhow::Result<u8> {
         Results::print(&format!("sent SIGHUP to process {main}; see its log for the result of the reload\n"));
         return Ok(0);
     }
-    Results::print(&daemon.send(&Request::Reload)?);
+    print_response(&daemon.send(&Request::Reload)?);
     Ok(0)
+}
+
+/// Prints a response, with its warnings on standard error.
+pub(super) fn print_response(body: &str) {
+    for line in body.lines() {
+        if line.starts_with(WARNING_PREFIX) {
+            print_error("tcpcheck", line);
+        } else {
+            Results::print(&format!("{line}\n"));
+        }
+    }
 }

@@ -14,7 +14,7 @@ use lvs_protocol::tcpcheck::{
     Client, ClientError, DrainMode, Drained, Request, RequestError, WARNING_PREFIX,
 };
 
-use super::client::{SocketArgs, real_servers};
+use super::client::{SocketArgs, print_response, real_servers};
 use super::drain_wait;
 use crate::scale_out::by_vip::LocalVips;
 
@@ -119,16 +119,6 @@ fn change(args: &ServersArgs, request: impl Fn(Vec<Drained>) -> Request) -> anyh
         print_response(&daemon.send(&request(vec![*server]))?);
     }
     Ok(())
-}
-
-fn print_response(body: &str) {
-    for line in body.lines() {
-        if line.starts_with(WARNING_PREFIX) {
-            print_error("tcpcheck", line);
-        } else {
-            Results::print(&format!("{line}\n"));
-        }
-    }
 }
 
 /// Returns the IPVS table entries of the selected servers.

@@ -4,6 +4,7 @@ use anyhow::bail;
 use lvs_core::runtime::daemon::control_socket;
 use lvs_core::sys::clock;
 use lvs_core::sys::netlink::ipvs::Client;
+use lvs_protocol::options_file::{RunningOptions, Scope};
 use lvs_protocol::tcpcheck::{DrainMode, Request, RequestError, Status, encode_response};
 
 use super::Daemon;
@@ -55,7 +56,10 @@ impl Daemon {
                 snmp_tables::objects(monitor, &self.table.as_ref().and_then(read).unwrap_or_default())
             }
             Request::Entries(server) => format_entries(monitor, server),
-            Request::Reload => {
+            Request::Reload | Request::ReloadAll => {
+                if request == Request::ReloadAll {
+                    self.reload_scope = Scope::All;
+                }
                 self.runtime.request_reload(Some(client));
                 return Ok(None);
             }
@@ -108,6 +112,9 @@ impl Daemon {
         let compared = self.compared_state();
         let mut status = Status { config, unsaved_changes, compared, ..self.status(request.is_trusted) };
         status.unused_checks = self.args.checks.unused(&Vec::from_iter(self.monitor.all_keys()));
+        if request.is_trusted {
+            status.options_checksum = self.running_options.as_ref().map(RunningOptions::checksum);
+        }
         if request.has_connections {
             if let Some(counts) = Counts::read(self.monitor.config(), self.monitor.services()) {
                 status.set_connections(&counts.seen);

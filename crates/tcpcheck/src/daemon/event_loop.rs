@@ -17,6 +17,7 @@ use lvs_core::sys::rtnl::Monitor as AddressMonitor;
 use lvs_core::sys::run_dir;
 use lvs_core::sys::signals::{ReceivedSignal, SignalCommand};
 use lvs_core::time::Time;
+use lvs_protocol::options_file::{RunningOptions, Scope};
 
 use super::checksums::ChecksumPublisher;
 use super::compare_rules_file::RulesFileReader;
@@ -52,6 +53,10 @@ pub(super) const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// The running daemon.
 pub(crate) struct Daemon {
     pub args: WatchArgs,
+    /// `None` unless the daemon was started from the options file.
+    pub(super) running_options: Option<RunningOptions>,
+    /// What the next reload applies.
+    pub(super) reload_scope: Scope,
     pub(super) loaded_config: Option<LoadedConfig>,
     pub(super) dump_files: DumpFiles,
     /// The random seed that spreads the first attempts of the checks.
@@ -140,6 +145,8 @@ impl Daemon {
         Ok(Self {
             checksums: ChecksumPublisher::new(&args),
             args,
+            running_options: None,
+            reload_scope: Scope::Config,
             loaded_config: None,
             dump_files: DumpFiles::default(),
             seed,

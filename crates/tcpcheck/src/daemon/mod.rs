@@ -23,6 +23,7 @@ mod shutdown;
 pub(crate) mod start;
 pub(crate) mod sync_daemons;
 mod systemd_status;
+mod validate_options;
 
 pub(crate) use event_loop::Daemon;
 use event_loop::{ADDRESSES, RETRY_DELAY, RULES_FILE};

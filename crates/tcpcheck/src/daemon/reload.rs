@@ -11,9 +11,11 @@ use lvs_core::sys::netlink::ipvs::Client;
 use lvs_core::sys::process::background_task::Background;
 use lvs_core::sys::process::memory;
 use lvs_core::time::Time;
+use lvs_protocol::options_file::{Reloaded, RunningOptions, Scope};
 use lvs_protocol::running_table::Store;
 
 use super::Daemon;
+use super::checksums::ChecksumPublisher;
 use crate::allowed_scripts::Programs;
 use crate::config::notices;
 use crate::config::options::Options;
@@ -34,6 +36,14 @@ const CLEANUP_STACK_BYTES: usize = 128 << 10;
 pub(super) struct ReloadInput {
     loaded: LoadedConfig,
     drain_file: Option<DrainFile>,
+    /// The validated options that replace the running ones.
+    new_options: Option<Box<(WatchArgs, RunningOptions)>>,
+}
+
+impl ReloadInput {
+    pub(super) fn new_args(&self) -> Option<&WatchArgs> {
+        self.new_options.as_deref().map(|(args, _)| args)
+    }
 }
 
 /// A parsed configuration with everything that can be prepared before it is applied.
@@ -48,27 +58,47 @@ pub(super) struct PreparedReload {
     old: CurrentConfig,
 }
 
-/// The result of reading the file for a reload.
-pub(super) enum Reload {
+/// What a reload has read outside the event loop.
+pub(super) struct Reload {
+    services: Services,
+    /// The lines of the response that concern the options.
+    response: String,
+}
+
+enum Services {
     Config(Box<PreparedReload>),
     Rules(Box<RulesReload>, ReloadInput),
 }
 
-fn read(args: &WatchArgs, old: CurrentConfig) -> anyhow::Result<Reload> {
+fn read(
+    mut args: WatchArgs,
+    options: Option<&RunningOptions>,
+    scope: Scope,
+    old: CurrentConfig,
+) -> anyhow::Result<Reload> {
+    let Reloaded { new, response } = match options {
+        Some(options) => options.reload::<WatchArgs>(scope)?,
+        None => Reloaded::default(),
+    };
+    let mut new_options = None;
+    if let Some((new_args, options)) = new {
+        args.checks = new_args.checks;
+        new_options = Some(Box::new((args.clone(), options)));
+    }
     let loaded = LoadedConfig::read(args.config.as_ref(), Tool::Tcpcheck);
     let drain_file = args.drain_file.as_deref().map(DrainFile::read_valid).transpose()?;
-    let input = ReloadInput { loaded, drain_file };
+    let input = ReloadInput { loaded, drain_file, new_options };
     if args.rules.is_some() {
         let reload = RulesReload::read(Store::create()?, &args.config)?;
         require_schedulers(&mut Client::open()?, reload.table())?;
-        return Ok(Reload::Rules(reload.into(), input));
+        return Ok(Reload { services: Services::Rules(reload.into(), input), response });
     }
     let parsed = args.load(false)?;
     // As in keepalived, the reload of a keepalived.conf succeeds although the kernel refuses one of its services.
     if args.ipvs && parsed.is_table {
         require_schedulers(&mut Client::open()?, &desired::with_all_alive(&parsed.config))?;
     }
-    Ok(Reload::Config(prepare(args, old, parsed, Some(input)).into()))
+    Ok(Reload { services: Services::Config(prepare(&args, old, parsed, Some(input)).into()), response })
 }
 
 /// Prepares a configuration. `input` is `None` for an edit of the running table, which reads no file and repeats no warning.
@@ -102,20 +132,25 @@ impl Daemon {
     pub(super) fn start_reload(&mut self) {
         self.adopt_outside_edits_now(clock::now());
         let (args, current) = (self.args.clone(), self.monitor.current());
-        self.runtime.load_config(clock::now(), move || read(&args, current).map_err(|e| e.to_string()));
+        let (options, scope) = (self.running_options.clone(), std::mem::take(&mut self.reload_scope));
+        self.runtime.load_config(clock::now(), move || {
+            read(args, options.as_ref(), scope, current).map_err(|e| e.to_string())
+        });
     }
 
     /// Applies a configuration that was read successfully. Returns the response for the control client.
     pub(super) fn reload(&mut self, read: Result<Reload, String>, now: Time) -> Result<String, String> {
-        let result = match read {
-            Ok(Reload::Config(prepared)) => self.apply_reload(*prepared, now).map(|()| Vec::new()),
-            Ok(Reload::Rules(reload, input)) => self.reload_rules(*reload, input, now),
-            Err(why) => Err(anyhow::Error::msg(why)),
+        let refusal = |why: String| format!("{why}\nthe old configuration stays active");
+        let Reload { services, mut response } = read.map_err(refusal)?;
+        let result = match services {
+            Services::Config(prepared) => self.apply_reload(*prepared, now).map(|()| Vec::new()),
+            Services::Rules(reload, input) => self.reload_rules(*reload, input, now),
         };
-        let notes = result.map_err(|why| format!("{why}\nthe old configuration stays active"))?;
+        let notes = result.map_err(|why| refusal(why.to_string()))?;
+        response.extend(notes.into_iter().map(|(_, line)| line + "\n"));
         let done = format!("{} reloaded", self.args.config);
         log::info!("{done}");
-        Ok(notes.into_iter().map(|(_, line)| line + "\n").collect::<String>() + &done)
+        Ok(response + &done)
     }
 
     /// Makes a configuration active. Fails without a change if another daemon owns one of its services.
@@ -127,6 +162,10 @@ impl Daemon {
         let mut drain_file = None;
         if let Some(input) = input {
             (self.loaded_config, drain_file) = (Some(input.loaded), input.drain_file);
+            if let Some((args, options)) = input.new_options.map(|boxed| *boxed) {
+                self.checksums = ChecksumPublisher::new(&args);
+                (self.args, self.running_options) = (args, Some(options));
+            }
         }
         self.dump_files = dump_files;
         // Pending events refer to servers by their indexes in the old configuration, so flush them first.
@@ -230,7 +269,8 @@ mod tests {
 
         daemon.monitor.observe(0, Outcome::Fail(Reason::Refused), now);
         write([81, 80]);
-        daemon.reload(Ok(read(&daemon.args, daemon.monitor.current()).unwrap()), now).unwrap();
+        let reload = read(daemon.args.clone(), None, Scope::Config, daemon.monitor.current()).unwrap();
+        daemon.reload(Ok(reload), now).unwrap();
         daemon.notify.finish();
         let end = clock::now() + Duration::from_secs(10);
         let logged = || fs::read_to_string(&log_path).unwrap_or_default();

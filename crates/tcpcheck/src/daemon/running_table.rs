@@ -112,7 +112,8 @@ impl Daemon {
         input: Option<ReloadInput>,
         now: Time,
     ) -> anyhow::Result<()> {
-        self.args.adjust(&mut parsed)?;
-        self.apply_reload(prepare(&self.args, self.monitor.current(), parsed, input), now)
+        let args = input.as_ref().and_then(ReloadInput::new_args).unwrap_or(&self.args).clone();
+        args.adjust(&mut parsed)?;
+        self.apply_reload(prepare(&args, self.monitor.current(), parsed, input), now)
     }
 }

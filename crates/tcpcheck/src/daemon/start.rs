@@ -25,6 +25,7 @@ use lvs_core::sys::poll::Poll;
 use lvs_core::sys::process::{memory, sched_mlock};
 use lvs_core::sys::sysctl::{self, Key};
 use lvs_core::sys::{clock, run_dir};
+use lvs_protocol::options_file::{DaemonOptions, RunningOptions};
 use lvs_protocol::running_table::Store;
 
 use super::args::WatchArgs;
@@ -167,6 +168,7 @@ fn watch(
     let notify = Notifications::new(EventOutput::open(args.events, args.ipvs)?, args.ipvs)?;
     let mut daemon = Daemon::new(monitor, table, rules, notify, args.clone(), seed)?;
     (daemon.loaded_config, daemon.dump_files) = (Some(loaded), dump_files);
+    daemon.running_options = RunningOptions::of_this_process(WatchArgs::DAEMON, args.compatibility());
     daemon.set_programs(programs);
     daemon.execute(commands);
     let status = daemon.run();

@@ -28,6 +28,7 @@ pub(crate) use self::load::{
     HostServices, RulesReload, Settings, discard_for, preview, preview_failed_servers,
 };
 use self::replica::Replica;
+pub(crate) use self::rules_file::read as read_file;
 use self::withheld::WithheldServers;
 use crate::config::build_checks::ServerId;
 use crate::monitor::Monitor;

@@ -7,7 +7,7 @@ use lvs_core::sys::resolver::System;
 use lvs_core::table_file::TableFile;
 
 /// Reads the file for a start. Bad rules are skipped, and reported as findings.
-pub(super) fn read(path: &str) -> anyhow::Result<TableFile> {
+pub(crate) fn read(path: &str) -> anyhow::Result<TableFile> {
     let bytes = file::read_input(path, MAX_FILE_BYTES)
         .map_err(|e| anyhow!("{path}: {e}; create it with 'ipvsctl save {path}'"))?;
     let parsed = TableFile::parse(path, &conf::decode(&bytes), &System);
