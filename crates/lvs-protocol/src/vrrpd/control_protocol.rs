@@ -29,6 +29,8 @@ pub enum Command {
     Garp(Option<String>),
     /// Reload the configuration.
     Reload,
+    /// Reload the configuration and the options file.
+    ReloadAll,
 }
 
 /// The daemon's response to a [`Command`].
@@ -44,6 +46,11 @@ pub enum Response {
 }
 
 impl Response {
+    /// Returns true if the daemon is too old to know the command.
+    pub fn is_unsupported(&self) -> bool {
+        matches!(self, Self::Refused(why) if why.starts_with("not understood"))
+    }
+
     /// Encodes the response as one line of JSON.
     pub fn line(&self) -> Vec<u8> {
         // Serializing plain values cannot fail.
@@ -109,7 +116,7 @@ fn timeout(command: &Command) -> Duration {
     Duration::from_secs(match command {
         Command::Status => 2,
         // Reading the configuration times out after a minute, and an earlier reload may still be running.
-        Command::Reload => 150,
+        Command::Reload | Command::ReloadAll => 150,
         _ => 10,
     })
 }

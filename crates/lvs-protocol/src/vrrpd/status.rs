@@ -46,6 +46,9 @@ pub struct Report {
     /// The configuration file, if the daemon has one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub config: Option<LoadedConfig>,
+    /// The checksum of the applied options, if they come from the options file. Only trusted clients get it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub options_checksum: Option<String>,
     /// The virtual routers, in the configuration's order.
     pub instances: Vec<Router>,
     /// The sync groups.

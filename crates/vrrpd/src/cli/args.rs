@@ -1,14 +1,14 @@
 //! The subcommands and options, with their help texts.
 
 use std::net::SocketAddr;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::{Args, Parser, Subcommand};
-use lvs_core::runtime::cli::{BraceTolerance, CheckArgs, CompletionsArgs, ConfigId, dynamic_candidates};
+use lvs_core::runtime::cli::{BraceTolerance, CompletionsArgs, ConfigId, dynamic_candidates};
 use lvs_core::runtime::daemon::metrics_server;
 use lvs_core::time::parse_duration;
-use lvs_protocol::config_source::default_file;
+use lvs_protocol::options_file::{CheckCommand, Daemon, default_config};
 use lvs_protocol::vrrpd::control_protocol;
 
 use super::single_router::RouterArgs;
@@ -85,7 +85,7 @@ pub(super) enum Subcommands {
     /// Reload the configuration and wait for the result (exit status 1 if it is refused)
     #[command(after_help = "Example: vrrpd reload --all")]
     Reload {
-        /// Reload whatever runs here: the keepalived command, or tcpcheck and vrrpd
+        /// Reload whatever runs here: the keepalived command, or tcpcheck and vrrpd with their options in /etc/default/lvs-tools
         #[arg(long)]
         all: bool,
         /// Reload the keepalived command that has this process ID
@@ -113,10 +113,10 @@ pub(super) enum Subcommands {
     /// Run a command that stops keepalived on the master, and send all IPVS connections to the next master
     #[command(after_help = "Example: vrrpd handover systemctl disable --now keepalived")]
     Handover(handover::HandoverArgs),
-    /// Validate the VRRP settings of a configuration without changing anything
-    #[command(after_help = "Example: vrrpd check /etc/keepalived/keepalived.conf")]
-    #[command(defer(|check| check.mut_arg("config", |file| file.default_value(default_file()))))]
-    Check(CheckArgs),
+    /// Validate the VRRP settings of a configuration, and the daemon's options, without changing anything
+    #[command(after_help = "Example: vrrpd check")]
+    #[command(defer(|check| check.mut_arg("config", |file| file.default_value(default_config(Daemon::Vrrpd)))))]
+    Check(CheckCommand),
     /// Print a shell completion script
     #[command(after_help = "Example: vrrpd completions bash")]
     Completions(CompletionsArgs),
@@ -179,6 +179,13 @@ pub(super) struct DaemonArgs {
     pub(super) verbose: u8,
     #[command(flatten)]
     pub(super) target: SocketArgs,
+}
+
+impl DaemonArgs {
+    /// Returns the keepalived.conf to run, or `None` if the options configure the router.
+    pub(super) fn config_path(&self) -> Option<&Path> {
+        self.config.as_deref().or(self.default_config.as_deref()).filter(|_| self.router.interface.is_none())
+    }
 }
 
 /// Validates a daemon's name, which becomes part of its file names.

@@ -5,11 +5,10 @@ use std::ffi::OsString;
 use std::io::IsTerminal;
 use std::net::IpAddr;
 use std::os::fd::AsFd;
-use std::path::Path;
 use std::process::ExitCode;
 use std::time::Duration;
 
-use anyhow::{Context, Result, anyhow, bail};
+use anyhow::{Context, Result, bail};
 use clap::CommandFactory;
 use lvs_core::compatibility::Compatibility;
 use lvs_core::conf::schema::Tool;
@@ -17,26 +16,24 @@ use lvs_core::runtime::cli::{Wait, parse};
 use lvs_core::sys::clock;
 use lvs_core::sys::output::{Results, stdout};
 use lvs_core::sys::poll::Poll;
-use lvs_protocol::config_source::how_to_start;
-use lvs_protocol::tcpcheck;
-use lvs_protocol::vrrpd::control_protocol::{self, ClientError, Command};
-use lvs_protocol::vrrpd::{Router, State, run_dir};
-use lvs_supervisor::parent_socket;
-use nix::sys::signal::{Signal, kill};
-use nix::unistd::Pid;
+use lvs_protocol::vrrpd::control_protocol::Command;
+use lvs_protocol::vrrpd::{Router, State};
 
-use super::args::{Cli, InstanceArgs, Subcommands};
-use super::client::{self, change, fail, finish, message, read};
+use super::args::{Cli, DaemonArgs, InstanceArgs, Subcommands};
+use super::client::{self, change, fail, finish, read};
 use super::is_master::{self, POLL_INTERVAL, local_addresses, missing_vip};
 use super::output::print_error;
 use super::start_daemon::daemon;
-use super::{flush, handover, release, snmp_pass_persist, usage_hints};
+use super::{cleanup, flush, handover, release, reload, snmp_pass_persist, usage_hints};
 use crate::config::load_file::ConfigFile;
 use crate::report::{status_terminal, status_text};
 
 /// Runs the command line and returns the exit status: 0 for success, 1 for failure, 2 for invalid arguments or configuration.
 pub fn run(args: impl IntoIterator<Item = OsString>) -> ExitCode {
     let args: Vec<OsString> = args.into_iter().collect();
+    if let Some(status) = cleanup::despite_invalid_options(&args) {
+        return status;
+    }
     if let Some(line) = usage_hints::hint(&args) {
         print_error(&line);
         return ExitCode::from(2);
@@ -55,77 +52,21 @@ pub fn run(args: impl IntoIterator<Item = OsString>) -> ExitCode {
         }
         Some(Subcommands::Resume { args, wait }) => finish(run_resume(&args, wait)),
         Some(Subcommands::Garp(args)) => client::execute(&args.target.socket, &Command::Garp(args.instance)),
-        Some(Subcommands::Reload { pid: Some(pid), .. }) => process(pid),
-        Some(Subcommands::Reload { all: true, target, .. }) => all(&target.socket),
-        Some(Subcommands::Reload { target, .. }) => client::execute(&target.socket, &Command::Reload),
+        Some(Subcommands::Reload { pid: Some(pid), .. }) => reload::process(pid),
+        Some(Subcommands::Reload { all: true, target, .. }) => reload::all(&target.socket),
+        Some(Subcommands::Reload { target, .. }) => reload::one(&target.socket),
         Some(Subcommands::Flush { config, id, braces, as_keepalived, target }) => {
             id.apply();
             let braces = if as_keepalived { Compatibility::Keepalived.into() } else { braces };
             flush::flush(config.map(|path| ConfigFile::new(path).with_braces(braces)), &target.socket)
         }
         Some(Subcommands::Handover(args)) => handover::run(args),
-        Some(Subcommands::Check(args)) => ExitCode::from(args.run(Tool::Vrrpd, None)),
+        Some(Subcommands::Check(args)) => ExitCode::from(args.run::<DaemonArgs>(None)),
         Some(Subcommands::Completions(args)) => match args.run(Cli::command()) {
             Ok(()) => ExitCode::SUCCESS,
             Err(e) => fail(&e.into()),
         },
         None => daemon(cli.run),
-    }
-}
-
-/// Reading the configuration times out after a minute, and an earlier reload may still be running.
-const TIMEOUT: Duration = Duration::from_secs(150);
-
-/// Runs `vrrpd reload --all`. `socket` names the vrrpd to reload if no `keepalived` command runs.
-fn all(socket: &str) -> ExitCode {
-    match reload_each(socket) {
-        Ok(results) if results.is_empty() => {
-            fail(&anyhow!("neither vrrpd nor tcpcheck runs here: {}", how_to_start("vrrpd")))
-        }
-        Ok(results) => {
-            let has_failed = results.iter().any(Result::is_err);
-            results.into_iter().for_each(|result| _ = finish(result));
-            ExitCode::from(u8::from(has_failed))
-        }
-        Err(e) => fail(&e),
-    }
-}
-
-fn reload_each(socket: &str) -> Result<Vec<Result<String>>> {
-    // Only the parent can start or stop a daemon that the new configuration adds or removes.
-    let parents = parent_socket::running(None)?;
-    if !parents.is_empty() {
-        return Ok(parents.iter().filter_map(|path| reload("keepalived", path)).collect());
-    }
-    // A new VIP needs its services first.
-    let mut results: Vec<_> =
-        tcpcheck::Client::all(TIMEOUT).filter_map(|daemon| reload_tcpcheck(&daemon)).collect();
-    results.extend(reload("vrrpd", &run_dir::socket(run_dir::shared(), socket)?));
-    Ok(results)
-}
-
-/// Runs `vrrpd reload --pid`. A `keepalived` command without a control socket, such as an older one, gets SIGHUP.
-fn process(pid: i32) -> ExitCode {
-    let parents = parent_socket::running(Some(pid)).unwrap_or_default();
-    finish(parents.iter().find_map(|path| reload("keepalived", path)).unwrap_or_else(|| {
-        kill(Pid::from_raw(pid), Signal::SIGHUP).with_context(|| format!("cannot signal process {pid}"))?;
-        Ok(format!("sent SIGHUP to process {pid}; see its log for the result of the reload\n"))
-    }))
-}
-
-/// Reloads a process that speaks vrrpd's protocol. Returns `None` if it is not running.
-fn reload(name: &str, path: &Path) -> Option<Result<String>> {
-    Some(match control_protocol::send(path, &Command::Reload) {
-        Err(ClientError::NotRunning(_)) => return None,
-        Ok(response) => message(response),
-        Err(e) => Err(e).context(format!("cannot reload {name}")),
-    })
-}
-
-fn reload_tcpcheck(daemon: &tcpcheck::Client) -> Option<Result<String>> {
-    match daemon.send(&tcpcheck::Request::Reload) {
-        Err(tcpcheck::ClientError::NotRunning(_)) => None,
-        result => Some(result.context("tcpcheck")),
     }
 }
 

@@ -60,17 +60,18 @@ fn flush_all(source: Option<impl ConfigSource>, socket: &str, removed: &mut Stri
     // What the state file lists is removed even if the configuration is invalid.
     let _lock =
         remove_recorded(run_dir, &mut network, &mut vrid_locks, &mut report).map_err(StartError::from)?;
-    if let Some(config) = config {
-        if let Ok(config) = &config {
+    if let Some(config) = &config {
+        if let Ok(config) = config {
             vrid_locks.take(config.instances.iter())?;
             remove_configured(config, &mut network, &mut report).map_err(StartError::from)?;
         }
         if Handover::clean(&mut network.rtnl)? > 0 {
             *removed += "removed the rules of a handover that was not finished\n";
         }
-        config.map_err(InvalidConfig)?;
     }
-    Ok(AcceptFilter::new(socket).remove_leftover().map_err(StartError::from)?)
+    let filter_removed = AcceptFilter::new(socket).remove_leftover();
+    config.transpose().map_err(InvalidConfig)?;
+    Ok(filter_removed.map_err(StartError::from)?)
 }
 
 /// Removes everything that the state file lists from the host. The file still records maintenance mode afterwards.

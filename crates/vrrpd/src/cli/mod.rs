@@ -1,6 +1,7 @@
 //! The command line.
 
 mod args;
+mod cleanup;
 mod client;
 mod dispatch;
 mod flush;
@@ -9,10 +10,12 @@ mod is_master;
 mod output;
 mod progress_line;
 mod release;
+mod reload;
 mod single_router;
 mod snmp_pass_persist;
 mod start_daemon;
 mod usage_hints;
+mod validate_options;
 
 pub use dispatch::run;
 

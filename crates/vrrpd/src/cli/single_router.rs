@@ -35,7 +35,7 @@ pub(super) struct RouterArgs {
     priority: u8,
     /// An address to hold while master: 192.168.15.111/32 (may be repeated)
     #[arg(long, value_name = "ADDR/32", requires = "interface")]
-    vip: Vec<Prefix>,
+    pub(super) vip: Vec<Prefix>,
     /// Seconds between advertisements, such as 1 or 0.1s; version 2 takes whole seconds
     #[arg(long, value_name = "TIME", default_value = "1", value_parser = interval)]
     interval: Duration,
@@ -56,6 +56,28 @@ pub(super) struct RouterArgs {
     sync_connections: bool,
 }
 
+/// Why options that the parser has accepted describe no virtual router.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum InvalidRouter {
+    #[error("--vip {0}: a VIP is a single address: write {host}", host = Prefix::host(.0.addr))]
+    Subnet(Prefix),
+    #[error("--password: version 3 has none, and IPv6 is always version 3: leave it out")]
+    Password,
+    #[error("--interval: version 2 supports whole seconds only; use --v3")]
+    Interval,
+}
+
+impl InvalidRouter {
+    /// Returns the option or value that must change.
+    pub(super) fn word(&self) -> String {
+        match self {
+            Self::Subnet(vip) => vip.to_string(),
+            Self::Password => "--password".to_owned(),
+            Self::Interval => "--interval".to_owned(),
+        }
+    }
+}
+
 /// Parses an interval within the range that an advertisement can encode.
 fn interval(text: &str) -> Result<Duration> {
     let duration = parse_duration(text).map_err(|e| anyhow!("{e}"))?;
@@ -69,25 +91,36 @@ impl RouterArgs {
         let (Some(interface), Some(vrid)) = (&self.interface, self.vrid) else {
             bail!("--interface, --vrid and --vip are needed without --config");
         };
-        if let Some(bad) = self.vip.iter().find(|v| !v.is_host()) {
-            bail!("--vip {bad}: a VIP is a single address: write {}", Prefix::host(bad.addr));
-        }
-        let family = self.vip.first().map_or(Family::Inet, |v| Family::of(v.addr));
-        let version = if self.v3 || family == Family::Inet6 { Version::V3 } else { Version::V2 };
-        let auth = self.auth()?;
-        if version == Version::V3 && auth != Auth::None {
-            bail!("--password: version 3 has none, and IPv6 is always version 3: leave it out");
-        }
-        if version == Version::V2 && self.interval.subsec_nanos() != 0 {
-            bail!("--interval: version 2 supports whole seconds only; use --v3");
-        }
+        self.validate()?;
         Ok(DaemonConfig {
-            instances: vec![self.spec(interface, vrid, family, version, auth)],
+            instances: vec![self.spec(interface, vrid, self.auth()?)],
             ..DaemonConfig::default()
         })
     }
 
-    fn auth(&self) -> Result<Auth> {
+    pub(super) fn validate(&self) -> Result<(), InvalidRouter> {
+        if let Some(subnet) = self.vip.iter().find(|vip| !vip.is_host()) {
+            return Err(InvalidRouter::Subnet(*subnet));
+        }
+        match self.version() {
+            Version::V3 if self.password.is_some() || self.password_file.is_some() => {
+                Err(InvalidRouter::Password)
+            }
+            Version::V2 if self.interval.subsec_nanos() != 0 => Err(InvalidRouter::Interval),
+            _ => Ok(()),
+        }
+    }
+
+    /// Returns the address family of the advertisements.
+    pub(super) fn family(&self) -> Family {
+        self.vip.first().map_or(Family::Inet, |vip| Family::of(vip.addr))
+    }
+
+    fn version(&self) -> Version {
+        if self.v3 || self.family() == Family::Inet6 { Version::V3 } else { Version::V2 }
+    }
+
+    pub(super) fn auth(&self) -> Result<Auth> {
         let password = match (&self.password, &self.password_file) {
             (Some(text), _) => text.as_bytes().to_vec(),
             (None, Some(path)) => {
@@ -106,7 +139,8 @@ impl RouterArgs {
         Ok(Auth::Pass(std::array::from_fn(|i| password.get(i).copied().unwrap_or(0))))
     }
 
-    fn spec(&self, interface: &str, vrid: u8, family: Family, version: Version, auth: Auth) -> Spec {
+    fn spec(&self, interface: &str, vrid: u8, auth: Auth) -> Spec {
+        let (family, version) = (self.family(), self.version());
         let group: IpAddr = match family {
             Family::Inet => [224, 0, 0, 18].into(),
             Family::Inet6 => [0xff02, 0, 0, 0, 0, 0, 0, 0x12].into(),

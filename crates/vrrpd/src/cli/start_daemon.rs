@@ -8,11 +8,13 @@ use log::LevelFilter;
 use lvs_core::runtime::config::enter_namespace;
 use lvs_core::runtime::daemon::{events, start_failure};
 use lvs_core::sys::process::pid1_init;
+use lvs_protocol::options_file::{DaemonOptions, RunningOptions, Scope};
 
 use super::args::DaemonArgs;
 use super::flush::flush;
 use super::output::print_error;
 use super::single_router::RouterArgs;
+use super::validate_options::misplaced_vips;
 use crate::config::load_file::ConfigFile;
 use crate::config::split_brain_mode::Mode;
 use crate::config::{ConfigSource, DaemonConfig};
@@ -22,6 +24,8 @@ use crate::daemon::{Daemon, StartError};
 #[derive(Clone)]
 struct CliConfigSource {
     origin: Origin,
+    /// `None` unless the daemon was started from the options file.
+    options: Option<RunningOptions>,
     follow_checks: bool,
     split_brain: Option<Mode>,
     no_connection_handover: bool,
@@ -38,7 +42,12 @@ impl ConfigSource for CliConfigSource {
     fn read(&mut self) -> anyhow::Result<DaemonConfig> {
         let mut config = match &mut self.origin {
             Origin::ConfigFile(file) => file.read(),
-            Origin::Options(options) => options.config(),
+            Origin::Options(options) => {
+                for (_, warning) in misplaced_vips(options) {
+                    log::warn!("{warning}");
+                }
+                options.config()
+            }
         }?;
         if self.follow_checks {
             config.follow_checks();
@@ -49,6 +58,22 @@ impl ConfigSource for CliConfigSource {
         config.tracked.bird_socket.clone_from(&self.bird_socket);
         Ok(config)
     }
+
+    fn reload_options(&mut self, scope: Scope) -> anyhow::Result<String> {
+        let Some(running) = &mut self.options else { return Ok(String::new()) };
+        let reloaded = running.reload::<DaemonArgs>(scope)?;
+        if let Some((args, next)) = reloaded.new {
+            *running = next;
+            if let Origin::Options(router) = &mut self.origin {
+                **router = args.router;
+            }
+        }
+        Ok(reloaded.response)
+    }
+
+    fn options_checksum(&self) -> Option<String> {
+        self.options.as_ref().map(RunningOptions::checksum)
+    }
 }
 
 pub(super) fn daemon(run: DaemonArgs) -> ExitCode {
@@ -57,13 +82,14 @@ pub(super) fn daemon(run: DaemonArgs) -> ExitCode {
     }
     run.id.apply();
     let compatibility = run.braces.compatibility();
-    let path = run.config.or(run.default_config).filter(|_| run.router.interface.is_none());
+    let path = run.config_path().map(Path::to_owned);
     let origin = match &path {
         Some(path) => Origin::ConfigFile(ConfigFile::new(path.clone()).with_braces(run.braces)),
         None => Origin::Options(Box::new(run.router)),
     };
     let source = CliConfigSource {
         origin,
+        options: RunningOptions::of_this_process(DaemonArgs::DAEMON, compatibility),
         follow_checks: run.follow_checks,
         split_brain: run.split_brain,
         no_connection_handover: run.no_connection_handover,

@@ -7,6 +7,7 @@ use lvs_core::conf::model::SyncDaemon;
 use lvs_core::runtime::daemon::dump_files::DumpFiles;
 use lvs_core::runtime::loaded_config::LoadedConfig;
 use lvs_core::runtime::notify::startup_shutdown::LifecycleScripts;
+use lvs_protocol::options_file::Scope;
 
 use super::notify::NotifyConfig;
 use super::{Balanced, IpLine, Spec, Vip};
@@ -20,6 +21,19 @@ pub trait ConfigSource: Clone + Send + 'static {
     /// # Errors
     /// The configuration cannot be read or is invalid.
     fn read(&mut self) -> anyhow::Result<DaemonConfig>;
+
+    /// Reads the options file for the next [`read`](Self::read), and returns lines for the response to the reload.
+    ///
+    /// # Errors
+    /// The scope includes the options, and they are invalid.
+    fn reload_options(&mut self, _scope: Scope) -> anyhow::Result<String> {
+        Ok(String::new())
+    }
+
+    /// Returns the checksum of the options, if they come from the options file.
+    fn options_checksum(&self) -> Option<String> {
+        None
+    }
 }
 
 /// The complete configuration of the daemon, with all defaults applied.

@@ -4,14 +4,14 @@ use lvs_core::runtime::daemon::control_socket::Request;
 use lvs_core::runtime::daemon::events::DaemonEvent;
 use lvs_core::sys::clock;
 use lvs_core::time::Time;
+use lvs_protocol::options_file::Scope;
 use lvs_protocol::vrrpd::Report;
 use lvs_protocol::vrrpd::control_protocol::{self, Command, Response};
 
 use super::Daemon;
-use crate::config::{ConfigSource, DaemonConfig};
+use crate::config::ConfigSource;
 use crate::handover::Departure;
 use crate::host::state_file::SaveError;
-use crate::host::sync_daemons;
 use crate::instance::{configured_specs, select};
 use crate::maintenance::Maintenance;
 use crate::protocol::event::{Input, State};
@@ -28,13 +28,7 @@ impl<S: ConfigSource> Daemon<S> {
                     let text = metrics::render(&self.report());
                     self.runtime.send_metrics(clock::now(), text);
                 }
-                DaemonEvent::Read => {
-                    let mut source = self.source.clone();
-                    self.runtime.load_config(clock::now(), move || {
-                        let config = source.read().map_err(|e| format!("{e:#}"));
-                        config.inspect(sync_daemons::load_module).map(DaemonConfig::with_programs)
-                    });
-                }
+                DaemonEvent::Read => self.start_reload(),
                 DaemonEvent::Config(read) => {
                     self.recording.cause(&"the configuration was read");
                     self.process.reload_result = Some(self.reload(read.map_err(anyhow::Error::msg)));
@@ -53,6 +47,7 @@ impl<S: ConfigSource> Daemon<S> {
         match response {
             Some(Response::Status(mut report)) => {
                 report.config = self.loaded_config.as_ref().map(|config| config.for_client(request.trusted));
+                report.options_checksum = self.source.options_checksum().filter(|_| request.trusted);
                 self.runtime.respond(request.client, Response::Status(report).line());
             }
             Some(response) => self.runtime.respond(request.client, response.line()),
@@ -79,6 +74,10 @@ impl<S: ConfigSource> Daemon<S> {
                 self.apply_to_instances(name, &Input::Garp, "sends gratuitous ARP for the VIPs that it holds")
             }
             Command::Reload => return None,
+            Command::ReloadAll => {
+                self.process.reload_scope = Scope::All;
+                return None;
+            }
         })
     }
 

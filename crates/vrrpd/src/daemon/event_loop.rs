@@ -15,8 +15,10 @@ use lvs_core::sys::clock;
 use lvs_core::sys::poll::{Interest, Poll};
 use lvs_core::sys::process::pid1_init;
 use lvs_core::time::{Time, earliest};
+use lvs_protocol::options_file::Scope;
 
-use crate::config::{ConfigSource, DaemonConfig};
+use crate::config::ConfigSource;
+use crate::daemon::reload::Reload;
 use crate::daemon::sync_group_events::GroupChanges;
 use crate::handover::{Departure, Handover};
 use crate::host::network_io::NetworkIo;
@@ -55,7 +57,7 @@ pub struct Daemon<S> {
     pub(super) handover: Handover,
     pub(super) split_brain: Detector,
     /// Signals, control socket, metrics listener, systemd notifications and the thread that reads the configuration.
-    pub(crate) runtime: DaemonRuntime<DaemonConfig>,
+    pub(crate) runtime: DaemonRuntime<Reload<S>>,
     pub(super) notify_queue: NotifyQueue,
     pub(super) recording: Recording,
     pub(super) vrid_locks: VridLocks,
@@ -69,6 +71,8 @@ pub(super) struct ProcessState {
     pub(super) lifecycle_scripts: LifecycleScripts,
     /// True if a router has changed state since the last status update to systemd.
     pub(super) state_changed: bool,
+    /// What the next reload applies.
+    pub(super) reload_scope: Scope,
     /// The result of a reload. It is reported once the host is in the new state.
     pub(super) reload_result: Option<anyhow::Result<String>>,
     pub(super) stopping: bool,
@@ -89,6 +93,7 @@ impl ProcessState {
             lifecycle_scripts,
             realtime,
             state_changed: true,
+            reload_scope: Scope::Config,
             reload_result: None,
             stopping: false,
             delayed: None,

@@ -5,33 +5,61 @@ use lvs_core::conf::findings::report::pluralize;
 use lvs_core::sys::clock;
 use lvs_core::sys::process::memory;
 use lvs_core::time::Time;
+use lvs_protocol::options_file::Scope;
 
 use super::Daemon;
 use crate::config::{ConfigSource, DaemonConfig, Spec};
 use crate::daemon::start_error::check_interfaces;
+use crate::host::sync_daemons;
 use crate::instance::{Deadlines, Instance, OwnerId};
 use crate::notify::Event;
 use crate::protocol::event::{Input, State};
 
+/// What a reload has read outside the event loop.
+pub(crate) struct Reload<S> {
+    /// The source with its new options. It replaces the daemon's source only if the configuration is accepted.
+    source: S,
+    config: DaemonConfig,
+    /// The lines of the response that concern the options.
+    response: String,
+}
+
+impl<S: ConfigSource> Reload<S> {
+    fn read(mut source: S, scope: Scope) -> Result<Self> {
+        let response = source.reload_options(scope)?;
+        let config = source.read()?;
+        sync_daemons::load_module(&config);
+        Ok(Self { source, config: config.with_programs(), response })
+    }
+}
+
 impl<S: ConfigSource> Daemon<S> {
+    /// Starts reading the configuration in the background.
+    pub(super) fn start_reload(&mut self) {
+        let (source, scope) = (self.source.clone(), std::mem::take(&mut self.process.reload_scope));
+        self.runtime
+            .load_config(clock::now(), move || Reload::read(source, scope).map_err(|e| format!("{e:#}")));
+    }
+
     /// Applies a new configuration. If it is invalid, the current one stays in effect.
-    pub(super) fn reload(&mut self, read: Result<DaemonConfig>) -> Result<String> {
-        let checked = read.and_then(|config| {
+    pub(super) fn reload(&mut self, read: Result<Reload<S>>) -> Result<String> {
+        let checked = read.and_then(|reload| {
             let is_running =
                 |new: &Spec| self.instances.iter().any(|i| !i.retired && same_vrid(&i.spec, new));
-            check_interfaces(&config, &self.network.host, is_running)?;
-            self.vrid_locks.take(config.instances.iter())?;
-            Ok(config)
+            check_interfaces(&reload.config, &self.network.host, is_running)?;
+            self.vrid_locks.take(reload.config.instances.iter())?;
+            Ok(reload)
         });
-        let config = checked
+        let Reload { source, config, response } = checked
             .map_err(|e| anyhow!("the old configuration stays active, the new one is wrong:\n{e:#}"))?;
+        self.source = source;
         self.apply_config(config);
         let text = format!(
             "configuration reloaded: {}",
             pluralize(self.instances.iter().filter(|i| !i.retired).count(), "instance")
         );
         log::info!("{text}");
-        Ok(text)
+        Ok(response + &text)
     }
 
     /// Reports the result of a reload once its changes to the host are complete.
