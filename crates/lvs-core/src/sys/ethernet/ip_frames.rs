@@ -15,6 +15,8 @@ const IPV4: usize = 20;
 const TCP: usize = 20;
 /// The default TTL.
 const HOPS: u8 = 64;
+/// A maximum segment size of 1440, which suits both families. Firewalls against SYN floods drop a SYN without this option.
+const MSS_OPTION: [u8; 4] = [2, 4, 0x05, 0xa0];
 
 /// The source and destination of a TCP segment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -65,10 +67,15 @@ pub fn rst(path: &Path, sequence: u32) -> Vec<u8> {
     segment(path, TcpFlags::RST, sequence, HOPS)
 }
 
+fn options(flags: u8) -> &'static [u8] {
+    if flags == TcpFlags::SYN { &MSS_OPTION } else { &[] }
+}
+
 fn segment(path: &Path, flags: u8, sequence: u32, hops: u8) -> Vec<u8> {
+    let len = TCP + options(flags).len();
     match (path.from.addr, path.to.addr) {
         (IpAddr::V4(from), IpAddr::V4(to)) => {
-            let mut frame = ethernet(path.own, path.mac, EtherTypes::Ipv4, IPV4 + TCP);
+            let mut frame = ethernet(path.own, path.mac, EtherTypes::Ipv4, IPV4 + len);
             ipv4(&mut frame[ETHERNET..], from, to, IpNextHeaderProtocols::Tcp.0, hops, 0);
             fill(&mut frame[ETHERNET + IPV4..], path, flags, sequence, |packet| {
                 tcp::ipv4_checksum(packet, &from, &to)
@@ -76,7 +83,7 @@ fn segment(path: &Path, flags: u8, sequence: u32, hops: u8) -> Vec<u8> {
             frame
         }
         (IpAddr::V6(from), IpAddr::V6(to)) => {
-            let mut frame = ethernet(path.own, path.mac, EtherTypes::Ipv6, IPV6 + TCP);
+            let mut frame = ethernet(path.own, path.mac, EtherTypes::Ipv6, IPV6 + len);
             ipv6(&mut frame[ETHERNET..], from, to, IpNextHeaderProtocols::Tcp.0, hops);
             fill(&mut frame[ETHERNET + IPV6..], path, flags, sequence, |packet| {
                 tcp::ipv6_checksum(packet, &from, &to)
@@ -106,11 +113,13 @@ fn ipv4(bytes: &mut [u8], from: Ipv4Addr, to: Ipv4Addr, protocol: u8, ttl: u8, i
 }
 
 fn fill(bytes: &mut [u8], path: &Path, flags: u8, sequence: u32, sum: impl Fn(&TcpPacket<'_>) -> u16) {
+    bytes[TCP..].copy_from_slice(options(flags));
+    let header_words = u8::try_from(bytes.len() / 4).unwrap_or(0);
     if let Some(mut packet) = MutableTcpPacket::new(bytes) {
         packet.set_source(path.from.port);
         packet.set_destination(path.to.port);
         packet.set_sequence(sequence);
-        packet.set_data_offset(5);
+        packet.set_data_offset(header_words);
         packet.set_flags(flags);
         packet.set_window(1024);
         let sum = sum(&packet.to_immutable());

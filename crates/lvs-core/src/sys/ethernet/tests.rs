@@ -93,6 +93,16 @@ fn syn_goes_to_real_server_mac_and_vip() {
 }
 
 #[test]
+fn only_a_syn_has_the_mss_option() {
+    for (path, start) in [(path("10.0.0.1:1", "10.0.0.2:80"), 34), (path("[fd00::1]:1", "[fd00::2]:80"), 54)]
+    {
+        let frames = [syn(&path, 1), single_hop_syn(&path, 1), rst(&path, 1)];
+        let options = frames.map(|frame| hex(TcpPacket::new(&frame[start..]).unwrap().get_options_raw()));
+        assert_eq!(options, ["020405a0", "020405a0", ""]);
+    }
+}
+
+#[test]
 fn ipv6_segment_round_trips() {
     let path = path("[2001:db8::64]:40000", "[2001:db8::111]:80");
     let parsed = parse(&rst(&path, 7)).unwrap();
