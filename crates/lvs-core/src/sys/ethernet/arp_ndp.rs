@@ -39,6 +39,9 @@ pub(super) fn arp(own: Mac, operation: ArpOperation, sender: Ipv4Addr, target: (
 
 /// Builds a query for `target` that updates no cache: an ARP probe (RFC 5227 section 1.1), or a neighbour solicitation
 /// from the unspecified address (RFC 4862 section 5.4.2).
+///
+/// A booting host that is still testing `target` for duplicates takes this for a conflict, and gives up the address. Use
+/// [`cache_update_request`] to resolve another host's address.
 pub fn address_probe(own: Mac, target: IpAddr) -> Vec<u8> {
     match target {
         IpAddr::V4(target) => {
