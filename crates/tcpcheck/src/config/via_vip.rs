@@ -63,8 +63,8 @@ pub(super) fn expand_via_vip(
     let vips = vips.map(Vec::as_slice).unwrap_or_default();
     let Task::Tcp(dial) = &task else { return vec![task] };
     // A `--check` of another port tests something else than the service, such as an agent.
-    let is_other_port =
-        !check.probe.connect_to.is_written() && ![0, dial.to.port].contains(&server.endpoint.port);
+    let is_option = !check.place.is_written();
+    let is_other_port = is_option && ![0, dial.to.port].contains(&server.endpoint.port);
     if is_other_port || fallback_reason(check, server, vips).is_some() {
         return vec![task];
     }
@@ -176,6 +176,15 @@ mod tests {
         assert_eq!(checks_and_warnings("DR", &both, &options)[2..], [""; 0]);
         assert_eq!(checks_and_warnings("NAT", &both, &options)[2..], ["they are not reached by DR"]);
         assert_eq!(checks_and_warnings("DR", http, &options)[1..], ["only a TCP_CHECK can check the VIP"]);
+    }
+
+    #[test]
+    fn port_that_direct_routing_ignores_is_not_probed() {
+        let text = "virtual_server 10.0.0.100 80 {\nlb_kind DR\nprotocol TCP\n\
+                    real_server 10.0.0.1 8080 {\nTCP_CHECK {\n}\n}\n}\n";
+        let config = parse("file", text.as_bytes(), &mut NoFiles, &Env::default()).0;
+        let checks = configured_checks(&config, &Options { via: Via::Vip, ..Options::default() });
+        assert_eq!(checks[0].key.task.to_string(), "ask for 10.0.0.100:80 on 10.0.0.1");
     }
 
     #[test]
