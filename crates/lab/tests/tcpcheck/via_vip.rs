@@ -117,6 +117,22 @@ fn ipv6_checks_do_not_use_vip_as_source() {
     assert!(!watch.log().contains("its own address is checked"), "{}", watch.log());
 }
 
+/// A solicitation from the unspecified address would fail the server's duplicate address detection.
+#[test]
+fn booting_ipv6_server_keeps_its_address() {
+    let lab = Lab::new();
+    let (director, server) = (lab.host("director", &["fd00::101/64"]), lab.host("r1", &["fd00::9/64"]));
+    server.ok("rs-prep up fd00::100");
+    let _service = server.serve("lab server r1 80");
+    director.write(FILE, &port_80_service("fd00::100").replace("10.0.0.", "fd00::"));
+    let watch = director.spawn(&format!("{TCPCHECK} --via vip"));
+    watch.wait_for_line("[fd00::1]:80 is down", 10 * SECONDS);
+    server.ok("sysctl -qw net.ipv6.conf.ens192.accept_dad=1 net.ipv6.conf.ens192.dad_transmits=5");
+    server.ok("ip address add fd00::1/64 dev ens192");
+    assert!(server.ok("ip address show tentative").contains("fd00::1/64"));
+    watch.wait_for_line("[fd00::1]:80 is up", 20 * SECONDS);
+}
+
 /// A bond may change its MAC address when it switches to another NIC.
 #[test]
 fn follows_mac_address_change() {

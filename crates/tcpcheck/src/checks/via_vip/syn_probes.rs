@@ -56,6 +56,8 @@ struct FrameProbe {
     check: u32,
     rip: IpAddr,
     channel: usize,
+    /// The sender address of the ARP request or neighbor solicitation.
+    resolver: IpAddr,
     from: Endpoint,
     vip: Endpoint,
     /// The MAC address that the SYN was sent to, or `None` while ARP is pending.
@@ -105,7 +107,10 @@ impl FrameProbes {
         let port = self.free_port()?;
         let from = Endpoint::new(source, port);
         let (channel, vip) = (route.channel, via.vip);
-        let probe = FrameProbe { check, rip, channel, from, vip, mac: None, sequence, one_hop: false };
+        // The server caches this address, and that of `bindto` may currently be on the other director.
+        let resolver = route.source.filter(IpAddr::is_ipv6).unwrap_or(source);
+        let probe =
+            FrameProbe { check, rip, channel, resolver, from, vip, mac: None, sequence, one_hop: false };
         self.probes.insert(port, probe);
         if let Err(e) = self.send(port) {
             self.end(port, false);
@@ -199,7 +204,7 @@ impl FrameProbes {
         if !self.arp_waiters.join(probe.rip, port) {
             return Ok(());
         }
-        channel.send(&ethernet::request(channel.mac, probe.from.addr, probe.rip))
+        channel.send(&ethernet::cache_update_request(channel.mac, probe.resolver, probe.rip))
     }
 
     fn free_port(&mut self) -> io::Result<u16> {
@@ -288,8 +293,17 @@ mod tests {
         let [own, other] = [1, 2].map(|last| Mac([2, 0, 0, 0, 0, last]));
         let [from, vip] = ["10.0.0.101:61000", "10.0.0.100:80"].map(|at| at.parse::<Endpoint>().unwrap());
         let (rip, mac) = ("10.0.0.1".parse().unwrap(), Some(own));
-        let first =
-            FrameProbe { check: 0, rip, channel: 0, from, vip, mac, sequence: u32::MAX, one_hop: false };
+        let first = FrameProbe {
+            check: 0,
+            rip,
+            channel: 0,
+            resolver: from.addr,
+            from,
+            vip,
+            mac,
+            sequence: u32::MAX,
+            one_hop: false,
+        };
         let second = FrameProbe { sequence: 0, one_hop: true, ..first };
         assert_eq!([own, other].map(|mac| first.is_answered_by(mac, 0)), [true, false]);
         assert_eq!([own, other].map(|mac| second.is_answered_by(mac, 1)), [true, true]);
