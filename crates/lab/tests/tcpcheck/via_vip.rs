@@ -133,6 +133,25 @@ fn booting_ipv6_server_keeps_its_address() {
     watch.wait_for_line("[fd00::1]:80 is up", 20 * SECONDS);
 }
 
+/// A restart of the network recreates bonds and VLANs, usually with another index.
+#[test]
+fn probes_recover_on_a_recreated_interface() {
+    let lab = Lab::new();
+    let (director, server) = (lab.host("director", &["10.9.0.101/24"]), lab.host("r1", &["10.0.0.1/24"]));
+    server.ok("rs-prep up 10.0.0.100");
+    let _service = server.serve("lab server r1 10.0.0.100:80");
+    director.write(FILE, &port_80_service("10.0.0.100"));
+    let watch = director.spawn(&format!("{TCPCHECK} --via vip"));
+    for (count, index) in [(1, 50), (2, 51), (3, 51)] {
+        let wait_for = |line: &str| wait(10 * SECONDS, line, || watch.log().matches(line).count() == count);
+        wait_for("10.0.0.1:80 is down");
+        director.ok(&format!("ip link add lan index {index} link ens192 up type macvlan"));
+        director.ok("ip address add 10.0.0.101/24 dev lan");
+        wait_for("10.0.0.1:80 is up");
+        director.ok("ip link delete lan");
+    }
+}
+
 /// A bond may change its MAC address when it switches to another NIC.
 #[test]
 fn follows_mac_address_change() {

@@ -305,8 +305,8 @@ impl Engine {
     }
 
     /// Reads the responses on a packet socket of [`FrameProbes`].
-    fn receive_frames(&mut self, channel: u64, now: Time, done: &mut Vec<Finished>) {
-        for (check, refused) in self.frame_probes.receive(usize::try_from(channel).unwrap_or(usize::MAX)) {
+    fn receive_frames(&mut self, link: u64, now: Time, done: &mut Vec<Finished>) {
+        for (check, refused) in self.frame_probes.receive(u32::try_from(link).unwrap_or(u32::MAX)) {
             let State::InFlight(_, since) = &self.slots[check as usize].state else { continue };
             let passed = Outcome::pass(now.since(*since));
             let outcome = if refused { Outcome::Fail(Reason::Refused) } else { passed };

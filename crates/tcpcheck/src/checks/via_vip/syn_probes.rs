@@ -28,8 +28,8 @@ pub(crate) const RETRANSMIT_INTERVAL: Duration = Duration::from_secs(1);
 /// All `--via vip` attempts in flight, with cached routes and MAC addresses of their servers.
 #[derive(Default)]
 pub(crate) struct FrameProbes {
-    /// The packet sockets, one for each interface.
-    channels: Vec<EthernetChannel>,
+    /// The packet sockets, by interface index.
+    channels: HashMap<u32, EthernetChannel>,
     /// The attempts in flight, by source port.
     probes: HashMap<u16, FrameProbe>,
     last_port: u16,
@@ -42,10 +42,10 @@ pub(crate) struct FrameProbes {
     unreachable_by_frame: HashSet<IpAddr>,
 }
 
-/// The packet socket and source address that reach a real server.
+/// The interface and source address that reach a real server.
 #[derive(Clone, Copy)]
 struct Route {
-    channel: usize,
+    link: u32,
     /// The source address, or `None` if the interface has only VIPs. The check then needs `bindto`.
     source: Option<IpAddr>,
 }
@@ -55,7 +55,7 @@ struct Route {
 struct FrameProbe {
     check: u32,
     rip: IpAddr,
-    channel: usize,
+    link: u32,
     /// The sender address of the ARP request or neighbor solicitation.
     resolver: IpAddr,
     from: Endpoint,
@@ -83,7 +83,7 @@ impl FrameProbes {
     }
 
     /// Starts an attempt and returns the source port that identifies it. New sockets are registered with `token` plus their
-    /// index.
+    /// interface's index.
     ///
     /// Returns `None` if frames cannot reach the real server because it is local, behind a router or not on Ethernet. The
     /// caller then connects to the server's own address. Fails if no port is free, the link is down or CAP_NET_RAW is missing.
@@ -106,14 +106,13 @@ impl FrameProbes {
         };
         let port = self.free_port()?;
         let from = Endpoint::new(source, port);
-        let (channel, vip) = (route.channel, via.vip);
+        let (link, vip) = (route.link, via.vip);
         // The server caches this address, and that of `bindto` may currently be on the other director.
         let resolver = route.source.filter(IpAddr::is_ipv6).unwrap_or(source);
-        let probe =
-            FrameProbe { check, rip, channel, resolver, from, vip, mac: None, sequence, one_hop: false };
+        let probe = FrameProbe { check, rip, link, resolver, from, vip, mac: None, sequence, one_hop: false };
         self.probes.insert(port, probe);
         if let Err(e) = self.send(port) {
-            self.end(port, false);
+            self.end(port, true);
             return Err(e);
         }
         Ok(Some(port))
@@ -140,11 +139,15 @@ impl FrameProbes {
         if known { Reason::TimedOut } else { Reason::Unreachable }
     }
 
-    /// Reads the frames on a packet socket. Returns each check that got a response, with true if that was a reset.
-    pub(crate) fn receive(&mut self, channel: usize) -> Vec<(u32, bool)> {
+    /// Reads the frames of an interface. Returns each check that got a response, with true if that was a reset.
+    pub(crate) fn receive(&mut self, link: u32) -> Vec<(u32, bool)> {
+        let Some(Ok(received)) = self.channels.get(&link).map(EthernetChannel::receive) else {
+            // The interface is down or gone. Its socket would not work on a new one, even with the same index.
+            self.channels.remove(&link);
+            self.routes.retain(|_, route| route.link != link);
+            return Vec::new();
+        };
         let mut answered = Vec::new();
-        // If the link is down, its attempts time out.
-        let received = self.channels.get(channel).and_then(|w| w.receive().ok()).unwrap_or_default();
         for received in received {
             match received {
                 ParsedFrame::Claim { addr, mac, answer: true } => self.learn_mac(addr, mac),
@@ -162,7 +165,7 @@ impl FrameProbes {
         let target_mac = probe.mac?;
         if !reset {
             // Reset the half-open connection. The response counts even if the reset cannot be sent.
-            let channel = &self.channels[probe.channel];
+            let channel = self.channels.get(&probe.link)?;
             let _ = channel.send(&ethernet::rst(&probe.path(channel.mac, target_mac), ack));
         }
         if !probe.is_answered_by(mac, ack) {
@@ -195,7 +198,7 @@ impl FrameProbes {
     /// Sends the SYN, or an ARP request if the MAC address is unknown.
     fn send(&mut self, port: u16) -> io::Result<()> {
         let Some(probe) = self.probes.get_mut(&port) else { return Ok(()) };
-        let channel = &self.channels[probe.channel];
+        let channel = self.channels.get(&probe.link).ok_or(nix::errno::Errno::ENETDOWN)?;
         if let Some(mac) = self.macs.get(&probe.rip) {
             probe.mac = Some(*mac);
             let syn = if probe.one_hop { ethernet::single_hop_syn } else { ethernet::syn };
@@ -230,9 +233,9 @@ impl FrameProbes {
         let (None, Some(link)) = (route.gateway, route.link) else {
             return Ok(self.fall_back_to_connection(rip, "it is not on a LAN of this host"));
         };
-        let Some(channel) = self.channel(link, &mut rtnl, poll, token)? else {
+        if !self.open_channel(link, &mut rtnl, poll, token)? {
             return Ok(self.fall_back_to_connection(rip, "its interface is not Ethernet"));
-        };
+        }
         let source = match route.source.filter(|source| !self.vips.contains(source)) {
             Some(source) => Some(source),
             None => source_address::choose(&rtnl.addresses()?, link, rip, &self.vips),
@@ -241,7 +244,7 @@ impl FrameProbes {
             let why = "the interface to it has no address but VIPs (set a source address with bindto)";
             return Ok(self.fall_back_to_connection(rip, why));
         }
-        let route = Route { channel, source };
+        let route = Route { link, source };
         self.routes.insert(rip, route);
         self.unreachable_by_frame.remove(&rip);
         Ok(Some(route))
@@ -254,19 +257,19 @@ impl FrameProbes {
         None
     }
 
-    /// Returns the index of an interface's packet socket, opening it if needed. Returns `None` if the interface is not Ethernet.
-    fn channel(&mut self, index: u32, rtnl: &mut Rtnl, poll: &Poll, token: u64) -> io::Result<Option<usize>> {
+    /// Opens an interface's packet socket if needed. Returns false if the interface is not Ethernet.
+    fn open_channel(&mut self, index: u32, rtnl: &mut Rtnl, poll: &Poll, token: u64) -> io::Result<bool> {
         // If the interface disappeared after the route lookup, the next attempt repeats the lookup.
         let link = rtnl.link_at(index).ok().flatten().ok_or(nix::errno::Errno::EAGAIN)?;
-        if let Some(at) = self.channels.iter().position(|w| w.link == index) {
+        if let Some(channel) = self.channels.get_mut(&index) {
             // A bond's MAC address can change. A stale one in an ARP request would poison the real servers' caches.
-            self.channels[at].mac = link.mac.unwrap_or(self.channels[at].mac);
-            return Ok(Some(at));
+            channel.mac = link.mac.unwrap_or(channel.mac);
+            return Ok(true);
         }
-        let Some(channel) = EthernetChannel::open(&link, Arp::Replies)? else { return Ok(None) };
-        poll.add(&channel, token + self.channels.len() as u64, Interest::Read)?;
-        self.channels.push(channel);
-        Ok(Some(self.channels.len() - 1))
+        let Some(channel) = EthernetChannel::open(&link, Arp::Replies)? else { return Ok(false) };
+        poll.add(&channel, token + u64::from(index), Interest::Read)?;
+        self.channels.insert(index, channel);
+        Ok(true)
     }
 }
 
@@ -296,7 +299,7 @@ mod tests {
         let first = FrameProbe {
             check: 0,
             rip,
-            channel: 0,
+            link: 2,
             resolver: from.addr,
             from,
             vip,
