@@ -1,8 +1,8 @@
 //! `--via vip` as a default: which servers it removes, and where it must not interfere.
 
-use lab::{SECONDS, pause, wait};
+use lab::{Lab, SECONDS, pause, wait};
 
-use crate::site::{Site, WEB, kernel_table, web};
+use crate::site::{FILE, Site, WEB, kernel_table, web, weights};
 use crate::web_site::{WATCH, WebSite};
 
 const WARNING: &str = "ignoring --via vip";
@@ -58,8 +58,36 @@ fn only_remote_servers_with_direct_routing_and_tcp_are_probed() {
 
     site.director.ok("ip address add 10.0.0.102/24 dev ens192");
     site.director.ok(&format!("ipvsctl -a {WEB} -r 10.0.0.102 -g"));
-    wait(10 * SECONDS, "no probe", || checks(&site, "10.0.0.100:80") == ["connect to 10.0.0.1:80"]);
-    assert!(!site.director.ok("tcpcheck explain 10.0.0.1").contains("ask for"));
+    let either = "ask for 10.0.0.1:80 or 10.0.0.100:80 on 10.0.0.1";
+    wait(10 * SECONDS, either, || checks(&site, "10.0.0.100:80") == [either]);
+    assert!(site.director.ok("tcpcheck explain 10.0.0.1").contains(either));
+}
+
+#[test]
+fn directors_serve_beside_a_server_that_listens_only_on_the_vip() {
+    let lab = Lab::new();
+    let [backup, master, server] =
+        [1, 2, 3].map(|n| lab.host(&format!("h{n}"), &[&format!("10.0.0.{n}/24")]));
+    server.ok("rs-prep up 10.0.0.100");
+    master.ok("ip address add 10.0.0.100/32 dev ens192");
+    master.ok(&format!("ipvsctl -A {WEB}"));
+    master.ok(&format!("ipvsctl -a {WEB} -r 10.0.0.3 -g"));
+    let _services = [backup.serve("lab server h1 80"), server.serve("lab server h3 10.0.0.100:80")];
+    let service_of_master = master.serve("lab server h2 80");
+    backup.write(FILE, &web(&[(1, 1), (2, 1), (3, 1)]));
+    let daemon = backup.spawn(&format!("tcpcheck watch --rules {FILE} --via vip --interval 1 --timeout 1"));
+    daemon.wait_for_line("watching", 10 * SECONDS);
+    backup.ok("tcpcheck explain 10.0.0.2");
+    backup.ok("tcpcheck explain 10.0.0.3");
+    // The server's own address now drops the SYN instead of refusing it.
+    server.ok("ip rule add from 10.0.0.3 ipproto tcp blackhole");
+    backup.ok("tcpcheck explain 10.0.0.3");
+
+    // The master forwards the probe to a healthy server, whose response must not count.
+    service_of_master.kill();
+    wait(10 * SECONDS, "only the master is removed", || weights(&backup) == [(1, 1), (3, 1)]);
+    server.ok("rs-prep down --all");
+    wait(10 * SECONDS, "the server without the VIP is removed", || weights(&backup) == [(1, 1)]);
 }
 
 #[test]

@@ -72,12 +72,18 @@ pub struct VipCheck {
     /// The real server's own address, which determines the destination MAC. If no frame can reach the server, the check
     /// connects to this address instead.
     pub dial: Dial,
+    /// True if the server may be another director, whose IPVS would forward a SYN for the VIP to any server. The first SYN
+    /// then goes to the server's own address, and the check passes if either address accepts one.
+    pub may_be_director: bool,
 }
 
 impl fmt::Display for Task {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Tcp(dial) => write!(f, "connect to {}", dial.to),
+            Self::Vip(via) if via.may_be_director => {
+                write!(f, "ask for {} or {} on {}", via.dial.to, via.vip, via.dial.to.addr)
+            }
             Self::Vip(via) => write!(f, "ask for {} on {}", via.vip, via.dial.to.addr),
             Self::Http(http) => {
                 let way = if http.tls.is_some() { " over TLS" } else { "" };

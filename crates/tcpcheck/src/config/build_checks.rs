@@ -24,7 +24,7 @@ use crate::checks::schedule::Schedule;
 use crate::checks::smtp::SmtpCheck;
 use crate::checks::{MiscCheck, Task};
 use crate::config::options::Options;
-use crate::config::via_vip::{expand_via_vip, vips};
+use crate::config::via_vip::{expand_via_vip, probed_services};
 
 /// Identifies a real server by its indexes in the configuration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -60,7 +60,7 @@ pub(crate) struct ConfiguredCheck {
 pub(crate) fn configured_checks(config: &Config, options: &Options) -> Vec<ConfiguredCheck> {
     let mut schedules: HashMap<Schedule, Arc<Schedule>> = HashMap::new();
     let mut last: Option<Arc<Schedule>> = None;
-    let vips = vips(config, options);
+    let probed = probed_services(config, options);
     let tls = tls::settings(config);
     let mut all = CheckSet::default();
     for (id, vs, server) in servers(config) {
@@ -79,7 +79,7 @@ pub(crate) fn configured_checks(config: &Config, options: &Options) -> Vec<Confi
             last.take_if(|last| **last != schedule);
             let shared = || Arc::clone(schedules.entry(schedule).or_insert_with(|| Arc::new(schedule)));
             let schedule = last.get_or_insert_with(shared);
-            for task in expand_via_vip(task, check, server, vips.get(id.vs as usize), options) {
+            for task in expand_via_vip(task, check, server, probed.get(id.vs as usize), options) {
                 let schedule = Arc::clone(schedule);
                 all.add(CheckKey { task: Arc::new(task), schedule, alpha, log_all_failures }, id);
             }

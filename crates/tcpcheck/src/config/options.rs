@@ -31,7 +31,7 @@ pub(crate) struct Options {
     pub via: Via,
     /// True if a `--via vip` probe that works for no server of a service is ignored.
     pub may_ignore_probes: bool,
-    /// The addresses of this host. A service that has one of them as a real server gets no `--via vip` probes.
+    /// The addresses of this host. Where one is a real server, `--via vip` also accepts the servers' own addresses.
     pub own_addresses: BTreeSet<IpAddr>,
     /// The name under which the daemon runs.
     pub compatibility: Compatibility,

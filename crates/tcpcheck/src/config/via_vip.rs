@@ -5,7 +5,7 @@ use std::net::IpAddr;
 
 use lvs_core::addr::{Endpoint, Family};
 use lvs_core::conf::Config;
-use lvs_core::conf::model::{Check, CheckKind, RealServer, VirtualServer};
+use lvs_core::conf::model::{Check, CheckKind, RealServer};
 use lvs_core::desired;
 use lvs_core::ipvs::table::{Forward, ServiceKey};
 use lvs_core::runtime::config::addresses;
@@ -24,21 +24,28 @@ pub(crate) fn own_addresses(via: Via, has_rules: bool) -> BTreeSet<IpAddr> {
     addresses().into_iter().filter(|address| !address.is_loopback()).collect()
 }
 
-/// Returns true if this host is a real server of a virtual server. The other director then is one too, and its IPVS would
-/// pass a probe on to any server.
-fn includes_this_host(vs: &VirtualServer, options: &Options) -> bool {
-    vs.real_servers.iter().any(|server| options.own_addresses.contains(&server.endpoint.addr))
+/// What `--via vip` needs to know about a virtual server.
+pub(super) struct ProbedService {
+    vips: Vec<Endpoint>,
+    /// True if this host is one of the real servers. Any of the others may then be a director too.
+    includes_this_host: bool,
 }
 
-/// Returns the VIPs to probe for each virtual server, or an empty list without `--via vip`.
-pub(super) fn vips(config: &Config, options: &Options) -> Vec<Vec<Endpoint>> {
+fn is_this_host(server: &RealServer, options: &Options) -> bool {
+    options.own_addresses.contains(&server.endpoint.addr)
+}
+
+/// Returns an entry for each virtual server, or an empty list without `--via vip`.
+pub(super) fn probed_services(config: &Config, options: &Options) -> Vec<ProbedService> {
     if options.via == Via::Rip {
         return Vec::new();
     }
     let mut all = Vec::new();
     for (vs, keys) in config.virtual_servers.iter().zip(desired::keys(config)) {
-        let probed = if includes_this_host(vs, options) { &[] } else { keys.as_slice() };
-        all.push(probed.iter().filter_map(ServiceKey::vip).collect());
+        all.push(ProbedService {
+            vips: keys.iter().filter_map(ServiceKey::vip).collect(),
+            includes_this_host: vs.real_servers.iter().any(|server| is_this_host(server, options)),
+        });
     }
     all
 }
@@ -57,29 +64,30 @@ pub(super) fn expand_via_vip(
     task: Task,
     check: &Check,
     server: &RealServer,
-    vips: Option<&Vec<Endpoint>>,
+    service: Option<&ProbedService>,
     options: &Options,
 ) -> Vec<Task> {
-    let vips = vips.map(Vec::as_slice).unwrap_or_default();
-    let Task::Tcp(dial) = &task else { return vec![task] };
+    let (Task::Tcp(dial), Some(service)) = (&task, service) else { return vec![task] };
+    let (vips, may_be_director) = (&service.vips, service.includes_this_host);
     // A `--check` of another port tests something else than the service, such as an agent.
     let is_option = !check.place.is_written();
     let is_other_port = is_option && ![0, dial.to.port].contains(&server.endpoint.port);
-    if is_other_port || fallback_reason(check, server, vips).is_some() {
+    if is_other_port || is_this_host(server, options) || fallback_reason(check, server, vips).is_some() {
         return vec![task];
     }
     let configured_port = check.probe.connect_to.is_written().then_some(dial.to.port);
     let via = |vip: &Endpoint| {
         // A service with port 0 covers all ports, so use the check's port.
         let port = configured_port.or(Some(vip.port).filter(|p| *p != 0)).unwrap_or(dial.to.port);
-        Task::Vip(Box::new(VipCheck { vip: Endpoint::new(vip.addr, port), dial: dial.clone() }))
+        let vip = Endpoint::new(vip.addr, port);
+        Task::Vip(Box::new(VipCheck { vip, dial: dial.clone(), may_be_director }))
     };
     let mut tasks: Vec<_> = vips.iter().filter(|vip| is_reachable_via(vip, server)).map(via).collect();
     let tests_port = |check: &Check| {
         let is_request = matches!(check.kind, CheckKind::Http(_) | CheckKind::Ssl(_) | CheckKind::Smtp(_));
         is_request && check.probe.connect_to.port == dial.to.port
     };
-    if options.may_ignore_probes && !server.checks.iter().any(tests_port) {
+    if options.may_ignore_probes && !may_be_director && !server.checks.iter().any(tests_port) {
         tasks.push(task);
     }
     tasks
@@ -108,18 +116,17 @@ fn fallback_reason(check: &Check, server: &RealServer, vips: &[Endpoint]) -> Opt
 
 /// Returns a warning for each virtual server and reason where `--via vip` does not apply.
 pub(crate) fn fallback_warnings(config: &Config, options: &Options) -> Vec<String> {
-    let vips = vips(config, options);
+    let services = probed_services(config, options);
     let mut reasons = BTreeSet::new();
     for (id, vs, server) in servers(config).filter(|_| options.via == Via::Vip) {
         // Beside a TCP_CHECK, the other checks do not decide whether the VIP is tested.
         let has_tcp = server.checks.iter().any(|check| check.kind == CheckKind::Tcp);
         for check in server.checks.iter().filter(|check| !has_tcp || check.kind == CheckKind::Tcp) {
-            let vips = &vips[id.vs as usize];
-            let why = if vips.is_empty() && includes_this_host(vs, options) {
-                Some("this director is one of them")
-            } else {
-                fallback_reason(check, server, vips)
-            };
+            let service = &services[id.vs as usize];
+            let mut why = fallback_reason(check, server, &service.vips);
+            if why.is_none() && service.includes_this_host {
+                why = Some("this director is one of them, so the VIP is tried only if that fails");
+            }
             reasons.extend(why.map(|why| (id.vs, name(vs), why)));
         }
     }
@@ -207,13 +214,14 @@ mod tests {
     }
 
     #[test]
-    fn director_that_is_a_real_server_does_not_probe() {
+    fn director_that_is_a_real_server_connects_to_itself() {
         let checks = |last| {
             let own_addresses = [IpAddr::from([10, 0, 0, last])].into();
             let options = Options { via: Via::Vip, own_addresses, ..Options::default() };
             checks_and_warnings("DR", "TCP_CHECK {\n}\n", &options)
         };
-        assert_eq!(checks(1), ["connect to 10.0.0.1:80", "this director is one of them"]);
+        let warning = "this director is one of them, so the VIP is tried only if that fails";
+        assert_eq!(checks(1), ["connect to 10.0.0.1:80", warning]);
         assert_eq!(checks(2), ["ask for 10.0.0.100:80 on 10.0.0.1"]);
     }
 }

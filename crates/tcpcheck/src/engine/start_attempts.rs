@@ -27,7 +27,7 @@ const POLL_BATCH_SIZE: usize = 32;
 enum Launch {
     /// The attempt finished immediately.
     Done(Outcome),
-    /// The attempt is in flight. The optional duration is its retransmission interval.
+    /// The attempt is in flight. The optional duration is the time until its first retransmission.
     InFlight(Running, Option<Duration>),
     /// The attempt is connecting and is not in the epoll set yet.
     Unwatched(Attempt),
@@ -150,8 +150,8 @@ impl Engine {
         let sequence = now.as_nanos() as u32;
         match self.frame_probes.start(check, via, sequence, &self.poll, CHANNELS) {
             Ok(port) => {
-                Ok(port
-                    .map(|port| Launch::InFlight(Running::Frame(port), Some(via_vip::RETRANSMIT_INTERVAL))))
+                let delay = via_vip::first_retransmission(via);
+                Ok(port.map(|port| Launch::InFlight(Running::Frame(port), Some(delay))))
             }
             // This process lost CAP_NET_RAW, which is not a failure of the server.
             Err(e) if e.kind() == io::ErrorKind::PermissionDenied => {

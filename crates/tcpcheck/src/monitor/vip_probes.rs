@@ -114,6 +114,10 @@ impl Monitor {
         let server = self.services.edit_server(id);
         for &probe in &numbers {
             let Some(Task::Vip(via)) = task(probe) else { continue };
+            if via.may_be_director {
+                // This check already includes the server's own address.
+                continue;
+            }
             server.set_purpose(probe, Purpose::Probe);
             for &other in &numbers {
                 if matches!(task(other), Some(Task::Tcp(dial)) if *dial == via.dial) {

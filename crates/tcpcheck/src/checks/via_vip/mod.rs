@@ -4,4 +4,4 @@ pub(crate) mod arp_waiters;
 pub(crate) mod source_address;
 mod syn_probes;
 
-pub(crate) use syn_probes::{FrameProbes, RETRANSMIT_INTERVAL, permitted};
+pub(crate) use syn_probes::{FrameProbes, RETRANSMIT_INTERVAL, first_retransmission, permitted};

@@ -24,6 +24,13 @@ use crate::checks::via_vip::source_address;
 
 /// The retransmission interval of a SYN, equal to TCP's initial timeout.
 pub(crate) const RETRANSMIT_INTERVAL: Duration = Duration::from_secs(1);
+/// How long a server that may be a director has to respond at its own address, before the VIP is tried too.
+const OWN_ADDRESS_HEAD_START: Duration = Duration::from_millis(50);
+
+/// Returns the time from the start of an attempt to its first retransmission.
+pub(crate) fn first_retransmission(via: &VipCheck) -> Duration {
+    if via.may_be_director { OWN_ADDRESS_HEAD_START } else { RETRANSMIT_INTERVAL }
+}
 
 /// All `--via vip` attempts in flight, with cached routes and MAC addresses of their servers.
 #[derive(Default)]
@@ -60,6 +67,10 @@ struct FrameProbe {
     resolver: IpAddr,
     from: Endpoint,
     vip: Endpoint,
+    /// The own address of a server that may be a director, until it has refused the SYN.
+    own_address: Option<Endpoint>,
+    /// False while only the server's own address is tried.
+    tries_vip: bool,
     /// The MAC address that the SYN was sent to, or `None` while ARP is pending.
     mac: Option<Mac>,
     sequence: u32,
@@ -106,10 +117,21 @@ impl FrameProbes {
         };
         let port = self.free_port()?;
         let from = Endpoint::new(source, port);
-        let (link, vip) = (route.link, via.vip);
         // The server caches this address, and that of `bindto` may currently be on the other director.
         let resolver = route.source.filter(IpAddr::is_ipv6).unwrap_or(source);
-        let probe = FrameProbe { check, rip, link, resolver, from, vip, mac: None, sequence, one_hop: false };
+        let probe = FrameProbe {
+            check,
+            rip,
+            link: route.link,
+            resolver,
+            from,
+            vip: via.vip,
+            own_address: via.may_be_director.then_some(via.dial.to),
+            tries_vip: !via.may_be_director,
+            mac: None,
+            sequence,
+            one_hop: false,
+        };
         self.probes.insert(port, probe);
         if let Err(e) = self.send(port) {
             self.end(port, true);
@@ -120,6 +142,9 @@ impl FrameProbes {
 
     /// Resends an attempt's SYN or ARP request. Fails if the link is down or gone.
     pub(crate) fn retransmit(&mut self, port: u16) -> io::Result<()> {
+        if let Some(probe) = self.probes.get_mut(&port) {
+            probe.tries_vip = true;
+        }
         self.send(port)
     }
 
@@ -161,14 +186,23 @@ impl FrameProbes {
     /// Matches a TCP segment to its attempt. Responses from other hosts that hold the VIP are ignored.
     fn match_answer(&mut self, received: ParsedFrame) -> Option<(u32, bool)> {
         let ParsedFrame::Tcp { from, port, open, reset, ack, mac } = received else { return None };
-        let probe = self.probes.get_mut(&port).filter(|s| s.vip == from)?;
+        let probe = self.probes.get_mut(&port)?;
+        let is_own_address = probe.own_address == Some(from);
+        if !is_own_address && from != probe.vip {
+            return None;
+        }
         let target_mac = probe.mac?;
         if !reset {
             // Reset the half-open connection. The response counts even if the reset cannot be sent.
             let channel = self.channels.get(&probe.link)?;
-            let _ = channel.send(&ethernet::rst(&probe.path(channel.mac, target_mac), ack));
+            let _ = channel.send(&ethernet::rst(&probe.path(channel.mac, target_mac, from), ack));
         }
-        if !probe.is_answered_by(mac, ack) {
+        if is_own_address && reset {
+            (probe.own_address, probe.tries_vip) = (None, true);
+            let _ = self.send(port);
+            return None;
+        }
+        if !is_own_address && !probe.is_answered_by(mac, ack) {
             if !probe.one_hop {
                 // A new sequence number distinguishes the response from those to the earlier SYN.
                 (probe.one_hop, probe.sequence) = (true, probe.sequence.wrapping_add(1));
@@ -201,8 +235,7 @@ impl FrameProbes {
         let channel = self.channels.get(&probe.link).ok_or(nix::errno::Errno::ENETDOWN)?;
         if let Some(mac) = self.macs.get(&probe.rip) {
             probe.mac = Some(*mac);
-            let syn = if probe.one_hop { ethernet::single_hop_syn } else { ethernet::syn };
-            return channel.send(&syn(&probe.path(channel.mac, *mac), probe.sequence));
+            return probe.send_syns(channel, *mac);
         }
         if !self.arp_waiters.join(probe.rip, port) {
             return Ok(());
@@ -282,8 +315,19 @@ impl FrameProbe {
         self.mac == Some(mac) || self.one_hop && ack == self.sequence.wrapping_add(1)
     }
 
-    fn path(&self, own: Mac, mac: Mac) -> Path {
-        Path { own, mac, from: self.from, to: self.vip }
+    fn send_syns(&self, channel: &EthernetChannel, mac: Mac) -> io::Result<()> {
+        if let Some(own_address) = self.own_address {
+            channel.send(&ethernet::syn(&self.path(channel.mac, mac, own_address), self.sequence))?;
+        }
+        if self.tries_vip {
+            let syn = if self.one_hop { ethernet::single_hop_syn } else { ethernet::syn };
+            channel.send(&syn(&self.path(channel.mac, mac, self.vip), self.sequence))?;
+        }
+        Ok(())
+    }
+
+    fn path(&self, own: Mac, mac: Mac, to: Endpoint) -> Path {
+        Path { own, mac, from: self.from, to }
     }
 }
 
@@ -304,6 +348,8 @@ mod tests {
             from,
             vip,
             mac,
+            own_address: None,
+            tries_vip: true,
             sequence: u32::MAX,
             one_hop: false,
         };
