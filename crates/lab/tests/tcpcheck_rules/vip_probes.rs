@@ -1,5 +1,7 @@
 //! `--via vip` as a default: which servers it removes, and where it must not interfere.
 
+use std::net::TcpListener;
+
 use lab::{Lab, SECONDS, pause, wait};
 
 use crate::site::{FILE, Site, WEB, kernel_table, web, weights};
@@ -103,4 +105,23 @@ fn server_without_the_vip_is_removed() {
     daemon.wait_for_line("10.0.0.2:80 is up", 3 * SECONDS);
     let log = daemon.log();
     assert!(!log.contains("own addresses") && !log.contains("10.0.0.1:80 is down"), "{log}");
+}
+
+/// MariaDB blocks a host that keeps aborting connections.
+#[test]
+fn application_gets_no_connection_while_the_probe_passes() {
+    let lab = Lab::new();
+    let (director, server) = (lab.host("director", &["10.0.0.101/24"]), lab.host("r1", &["10.0.0.1/24"]));
+    server.ok("rs-prep up 10.0.0.100");
+    let application = server.on_net(|| TcpListener::bind("0.0.0.0:80").expect("a free port"));
+    application.set_nonblocking(true).expect("a socket");
+    director.write(FILE, &web(&[(1, 1)]));
+    let daemon = director.spawn(&format!("tcpcheck watch --rules {FILE} --via vip --interval 1 --timeout 1"));
+    daemon.wait_for_line("watching", 10 * SECONDS);
+    pause(3 * SECONDS);
+    director.ok("tcpcheck reload");
+    pause(3 * SECONDS);
+    assert!(application.accept().is_err());
+    server.ok("rs-prep down --all");
+    wait(10 * SECONDS, "a connection in place of the probe", || application.accept().is_ok());
 }

@@ -152,6 +152,16 @@ impl CheckState {
         self.due = when;
     }
 
+    /// Restarts an idle check in place of another one, whose attempt at `failed_at` has failed. That attempt counts as the
+    /// first failure, so that the late start does not delay the removal of a dead server.
+    pub(crate) fn continue_after_failure(&mut self, is_up: bool, failed_at: Time, now: Time) {
+        self.assumed &= !self.up && !is_up;
+        self.up = is_up;
+        (self.failures, self.failing_since) = (1, failed_at);
+        (self.passes, self.passing_since) = (0, None);
+        self.due = now;
+    }
+
     /// Makes the next attempt due now, after a failed fast probe. Returns true if it did.
     ///
     /// It does so only if the configured retries span a whole interval. Otherwise a short outage that the regular

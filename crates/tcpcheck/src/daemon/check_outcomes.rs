@@ -30,6 +30,8 @@ impl Daemon {
         if let Some(due) = self.monitor.observe(ended.check, ended.outcome, ended.at) {
             self.engine.schedule(ended.check, due);
         }
+        let standbys = self.monitor.take_standby_starts();
+        self.execute(standbys);
         for line in self.monitor.take_probe_warnings() {
             log::warn!("{line}");
         }

@@ -107,10 +107,8 @@ impl Monitor {
         let serves = |id: ServerId| {
             serving[id.vs as usize].as_ref().is_some_and(|s| s[id.rs as usize]) && !quiesced.contains(&id)
         };
-        let mut kept = BTreeSet::new();
-        for (id, _, server) in
-            servers(&config).filter(|(id, ..)| monitor.options.keeps_last_server && serves(*id))
-        {
+        let (mut kept, may_keep) = (BTreeSet::new(), monitor.options.keeps_last_server);
+        for (id, _, server) in servers(&config).filter(|(id, ..)| may_keep && serves(*id)) {
             if saved_state.kept.contains(&(keys[id.vs as usize][0], *server.endpoint)) {
                 kept.insert(id);
             }
@@ -133,7 +131,8 @@ impl Monitor {
             .set_config(config, keys, quorum, |id| MonitoredServer::new(serves(id), kept.contains(&id), now));
         monitor.restore_blocked_probes(&saved_state.blocked_probes);
         monitor.checks.reserve_exact(checks.len());
-        let commands = (0..).zip(checks).map(|(number, w)| monitor.add_check(number, w)).collect();
+        let mut commands: Vec<_> =
+            (0..).zip(checks).map(|(number, w)| monitor.add_check(number, w)).collect();
         monitor.keep_weights(|monitor, id| {
             let is_own = !changed.contains(&id) && !monitor.drains.contains(monitor.endpoint(id));
             let weight = weights[id.vs as usize].as_ref()?[id.rs as usize]?;
@@ -142,6 +141,7 @@ impl Monitor {
             Some(weight).filter(|weight| is_own && serves(id) && !(is_temporary && *weight == 0))
         });
         monitor.update_all(now);
+        commands.extend(monitor.stop_unneeded_standbys(now));
         monitor.restore_manual_edits(saved_state.edits, found);
         monitor.restore_service_edits(saved_state.service_edits.into_iter().filter(|edit| edit.is_in(found)));
         monitor.continue_slow_starts(&weights, now);
@@ -201,6 +201,7 @@ impl Monitor {
         MonitoredCheck {
             key,
             servers,
+            is_idle: false,
             state,
             last: None,
             excused: None,

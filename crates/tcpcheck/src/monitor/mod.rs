@@ -21,6 +21,7 @@ pub(crate) mod reload_carry_over;
 mod services;
 pub(crate) mod slow_start;
 mod spread_checks;
+mod standby_checks;
 mod startup_events;
 mod state;
 mod vip_probes;

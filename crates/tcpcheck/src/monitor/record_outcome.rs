@@ -22,10 +22,11 @@ impl MonitoredCheck {
 }
 
 impl Monitor {
-    /// Records the outcome of an attempt. Returns when the next one is due, or `None` if the check is removed or suspended.
+    /// Records the outcome of an attempt. Returns when the next one is due, unless the check is removed, suspended or idle.
     pub(crate) fn observe(&mut self, check: u32, outcome: Outcome, now: Time) -> Option<Time> {
         let watched = self.checks.get_mut(check as usize)?.as_mut()?;
         let was_due = watched.state.due();
+        let was_up = watched.state.is_up();
         let verdict = watched.state.observe(&outcome, now);
         let mut changed = matches!(verdict, Some(Verdict::Up | Verdict::Down));
         match &outcome {
@@ -53,6 +54,7 @@ impl Monitor {
             self.set_suspicion(check, (!has_passed).then_some(*reason));
         }
         for &id in &servers {
+            self.start_standbys(id, check, was_up, now);
             let has_other_checks = self.review_probe(id, check);
             // A new server is already up, but its first pass lets it replace a kept one.
             let may_replace_kept = is_first_pass || responds_differently;
@@ -72,7 +74,8 @@ impl Monitor {
         }
         let is_suspended = servers.iter().all(|id| self.suspended.contains(&id.vs));
         self.release_deferred_services(check, now);
-        (!is_suspended).then_some(due)
+        let is_idle = self.idle_if_unneeded(check, now);
+        (!is_suspended && !is_idle).then_some(due)
     }
 
     /// The address and port of a real server in the configuration.

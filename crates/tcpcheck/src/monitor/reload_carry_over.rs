@@ -106,6 +106,7 @@ impl Monitor {
         }
         self.keep_weights(|_, id| old_server(id)?.health().weight);
         self.update_all(now);
+        commands.extend(self.stop_unneeded_standbys(now));
         self.slow_starts.renumber(before.real_servers());
         self.add_changes(&known, now);
         commands
@@ -159,7 +160,10 @@ impl Monitor {
         for (number, watched) in (0..).zip(std::mem::take(&mut self.checks)) {
             let Some(watched) = watched else { continue };
             let is_suspended = watched.servers.iter().all(|s| suspended.contains(&s.vs));
-            if still.contains(&watched.key) && !is_suspended {
+            if watched.is_idle {
+                // Its state is outdated, and the new configuration may use it as a regular check.
+                commands.push(EngineCommand::Stop(number));
+            } else if still.contains(&watched.key) && !is_suspended {
                 same.insert(watched.key.clone(), (number, watched));
             } else {
                 commands.push(EngineCommand::Stop(number));

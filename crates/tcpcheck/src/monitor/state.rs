@@ -22,7 +22,7 @@ use crate::monitor::deferred_mh_services::DeferredServices;
 use crate::monitor::event::{Event, EventKind};
 use crate::monitor::provisional_checks::SameCheck;
 use crate::monitor::services::Services;
-use crate::monitor::{MonitoredServer, MonitoredService, slow_start};
+use crate::monitor::{EngineCommand, MonitoredServer, MonitoredService, slow_start};
 use crate::passive::attempt_history::AttemptHistory;
 
 /// A health check with its current state and counters.
@@ -32,6 +32,8 @@ pub(crate) struct MonitoredCheck {
     pub key: CheckKey,
     /// The real servers that use this check.
     pub servers: SmallVec<[ServerId; 1]>,
+    /// True for a standby that does not run, because its `--via vip` probe passes.
+    pub is_idle: bool,
     /// The up/down state machine.
     pub state: CheckState,
     /// The outcome of the latest attempt.
@@ -72,6 +74,7 @@ pub(crate) struct Monitor {
     pub(super) reserved: BTreeSet<ServiceKey>,
     pub(super) events: Vec<Event>,
     pub(super) probe_warnings: Vec<String>,
+    pub(super) standby_starts: Vec<EngineCommand>,
     pub(super) slow_starts: slow_start::SlowStarts,
     pub(super) latencies: Histogram,
     /// The number of failed attempts since startup, including those of removed checks.

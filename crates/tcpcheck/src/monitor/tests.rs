@@ -120,7 +120,8 @@ impl Fixture {
     fn run_checks(&mut self, duration: Duration, respond: impl Fn(ServerId, &Task) -> Outcome) {
         let end = self.now + duration;
         while self.now < end {
-            let (number, check) = self.monitor.numbered_checks().min_by_key(|(_, c)| c.state.due()).unwrap();
+            let running = self.monitor.numbered_checks().filter(|(_, check)| !check.is_idle);
+            let (number, check) = running.min_by_key(|(_, c)| c.state.due()).unwrap();
             self.now = self.now.max(check.state.due()) + Duration::from_millis(2);
             let outcome = respond(check.servers[0], &check.key.task);
             self.monitor.observe(number, outcome, self.now);

@@ -2,7 +2,7 @@
 //!
 //! A firewall that admits the VIP only from clients fails the probe of a healthy server. A failure therefore counts only if
 //! the probe works for another server of the service. Otherwise the server has the checks that it would have without
-//! `--via vip`. If the probe is its only check of the port, a standby connection to its own address runs for that case.
+//! `--via vip`. If the probe is its only check of the port, a standby connection to its own address replaces it.
 
 use lvs_core::time::Time;
 

@@ -110,6 +110,51 @@ fn own_address_does_not_count_while_the_probe_passes() {
     assert!(b.monitor.take_probe_warnings().is_empty());
 }
 
+/// Returns the number of connections to each server's own address so far.
+fn connections(b: &Fixture) -> Vec<u64> {
+    let standbys = b.monitor.checks().filter(|check| matches!(*check.key.task, Task::Tcp(_)));
+    standbys.map(|check| check.passed + check.failed).collect()
+}
+
+#[test]
+fn standby_connects_only_while_the_probe_fails() {
+    let mut b = start(2);
+    run(&mut b, &[HEALTHY; 2]);
+    assert_eq!(connections(&b), [0, 0]);
+    b.reload(&file(2, ""));
+    run(&mut b, &[SILENT_VIP, HEALTHY]);
+    let during_fault = connections(&b)[0];
+    assert!(during_fault > 1);
+    run(&mut b, &[HEALTHY; 2]);
+    assert!(connections(&b)[0] <= during_fault + 2 && connections(&b)[1] == 0, "{:?}", connections(&b));
+}
+
+#[test]
+fn late_start_of_the_standby_delays_no_removal() {
+    let mut b = start(1);
+    run(&mut b, &[HEALTHY]);
+    // The probe's first attempt, the standby's first attempt, and the probe's only retry.
+    for check in [0, 1, 0] {
+        b.monitor.observe(check, fail(), b.now);
+    }
+    assert!(!b.monitor.server(ServerId { vs: 0, rs: 0 }).health().up);
+}
+
+#[test]
+fn outdated_state_of_an_idle_standby_never_counts() {
+    for becomes_regular in [false, true] {
+        let text = file(2, "alpha").replace("retry 1 \n delay", "retry 0 \n delay");
+        let mut b = Fixture::start(&text, &Table::default(), options());
+        run(&mut b, &[HEALTHY; 2]);
+        b.log.clear();
+        if becomes_regular {
+            b.reload(&text.replace("lb_kind DR", "lb_kind NAT"));
+        }
+        assert_eq!(run(&mut b, &[SILENT_VIP; 2]), "1 2");
+        assert!(b.log.is_empty(), "{:?}", b.log);
+    }
+}
+
 #[test]
 fn services_share_the_standby_of_a_server() {
     let text = file(2, "").replace("10.0.0.100", "10.0.0.200") + &file(2, "");
