@@ -14,7 +14,9 @@ ipvsctl connections --json | jq -rn '
   | to_entries | sort_by(-.value) | .[:10][] | "  \(.key) \(.value)"'
 
 echo 'Real servers:'
-tcpcheck status --json | jq -r '
+status=$(tcpcheck status --json) || [ -n "$status" ]
+jq -r '
   .services[] | .name as $service | .servers[]
   | (if .drained then "drained" elif .up then "up" else "DOWN" end) as $state
-  | "  \($service) \(.address) \($state) weight \(.weight)"'
+  | "  \($service) \(.address) \($state) weight \(.weight)"' <<<"$status"
+jq -e 'all(.services[]; .quorum and all(.servers[]; .up))' <<<"$status" >/dev/null
