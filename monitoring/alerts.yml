@@ -57,6 +57,13 @@ groups:
         annotations:
           summary: "Too few real servers of {{ $labels.service }} are alive"
           description: "`tcpcheck status` on {{ $labels.instance }} shows which servers are down, since when and why."
+      - alert: LvsVipUnreachable
+        expr: tcpcheck_vip_unreachable == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The real servers of {{ $labels.service }} no longer respond at the VIP"
+          description: "Run `rs-prep check` on them. If a new firewall rule blocks only the director, restart tcpcheck on {{ $labels.instance }}."
       - alert: LvsRealServerDown
         expr: tcpcheck_server_up == 0
         for: 5m

@@ -114,3 +114,16 @@ tests:
               summary: "a and director 192.168.15.101 differ in their drains"
               description: "A failover would change which real servers clients reach. `lvs-doctor` there names the repair."
       - {eval_time: 4m, alertname: LvsDirectorsDiffer, exp_alerts: []}
+  - interval: 1m
+    input_series:
+      - {series: 'tcpcheck_vip_unreachable{instance="a", service="192.168.15.111:443"}', values: "0 1 1 0"}
+    alert_rule_test:
+      - {eval_time: 1m, alertname: LvsVipUnreachable, exp_alerts: []}
+      - eval_time: 2m
+        alertname: LvsVipUnreachable
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: a, service: "192.168.15.111:443"}
+            exp_annotations:
+              summary: "The real servers of 192.168.15.111:443 no longer respond at the VIP"
+              description: "Run `rs-prep check` on them. If a new firewall rule blocks only the director, restart tcpcheck on a."
+      - {eval_time: 3m, alertname: LvsVipUnreachable, exp_alerts: []}

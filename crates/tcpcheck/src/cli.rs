@@ -33,7 +33,7 @@ pub(crate) enum Action {
         after_help = "Example: tcpcheck watch --rules /etc/lvs/rules --check https://192.168.15.111/healthz"
     )]
     Watch(Box<WatchArgs>),
-    /// Show the health of each real server (exit status 1 if one is down or a quorum is lost)
+    /// Show the health of each real server (exit status 1 if one is down or a quorum or VIP is lost)
     #[command(after_help = "Example: tcpcheck status --watch")]
     Status(StatusArgs),
     /// Print the daemon's Prometheus metrics

@@ -125,3 +125,31 @@ fn application_gets_no_connection_while_the_probe_passes() {
     server.ok("rs-prep down --all");
     wait(10 * SECONDS, "a connection in place of the probe", || application.accept().is_ok());
 }
+
+#[test]
+fn loss_of_the_vip_on_all_servers_fails_only_the_status() {
+    let site = WebSite::new();
+    let (director, _daemon) = (&site.director, site.start(WATCH));
+    director.ok("ip address add 10.0.0.100/32 dev ens192");
+    let served_vips = || director.sh("cat /run/lvs/served-*").stdout;
+    let before = served_vips();
+    assert!(before.contains("10.0.0.100"), "{before}");
+    for server in [1, 2] {
+        site.server(server).ok("rs-prep down --all");
+    }
+    let alarm = "tcpcheck_vip_unreachable{service=\"10.0.0.100:80\"} 1";
+    wait(20 * SECONDS, alarm, || director.ok("tcpcheck metrics").contains(alarm));
+    site.expect(&[(1, 1), (2, 1)]);
+    let status = director.run("tcpcheck status");
+    assert!(status.status == 1 && status.stdout.contains("a restart of tcpcheck clears"), "{status}");
+
+    assert_eq!(served_vips(), before);
+    director.ok("tcpcheck drain 10.0.0.1 --wait 10s --require-quorum");
+    director.ok("tcpcheck resume 10.0.0.1 --wait 10s");
+    director.ok("tcpcheck roll --settle 1s 10.0.0.1 10.0.0.2 -- true");
+
+    for server in [1, 2] {
+        site.server(server).ok("rs-prep up 10.0.0.100");
+    }
+    wait(10 * SECONDS, "a healthy status", || director.run("tcpcheck status").status == 0);
+}

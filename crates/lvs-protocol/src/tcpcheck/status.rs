@@ -79,6 +79,9 @@ pub struct Service {
     pub quorum: bool,
     /// True if the sorry server is active.
     pub sorry: bool,
+    /// True if a server is up only because its `--via vip` probe is ignored, although that probe has passed before.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub vip_unreachable: bool,
     /// The real servers, in configuration order.
     pub servers: Vec<Server>,
     /// The manual edits in effect, as rule lines.
@@ -172,8 +175,10 @@ impl Status {
         }
     }
 
-    /// Returns true if all real servers are up and all services have their quorum.
+    /// Returns true if all real servers are up, all services have their quorum, and no VIP has become unreachable.
     pub fn is_healthy(&self) -> bool {
-        self.services.iter().all(|service| service.quorum && service.servers.iter().all(|server| server.up))
+        self.services.iter().all(|service| {
+            service.quorum && !service.vip_unreachable && service.servers.iter().all(|server| server.up)
+        })
     }
 }

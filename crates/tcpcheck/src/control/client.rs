@@ -61,7 +61,7 @@ pub(crate) fn real_servers() -> Vec<Candidate> {
     found
 }
 
-/// Runs `tcpcheck status`. Returns 0 if all real servers are up and all services have their quorum, otherwise 1.
+/// Runs `tcpcheck status`. Returns 0 if the status is healthy, otherwise 1.
 ///
 /// # Errors
 /// Fails if the daemon does not respond.

@@ -15,6 +15,11 @@ pub(crate) fn metrics(monitor: &Monitor, status: &Status, is_unsaved: Option<boo
     for service in &status.services {
         out.sample("tcpcheck_quorum", &labels(service), u8::from(service.quorum));
     }
+    let help = "1 if the real servers are up, but no longer respond at the VIP.";
+    out.family("tcpcheck_vip_unreachable", Kind::Gauge, help);
+    for service in &status.services {
+        out.sample("tcpcheck_vip_unreachable", &labels(service), u8::from(service.vip_unreachable));
+    }
     let mut servers = |name: &str, help: &str, value: fn(&Server) -> u32| {
         out.family(name, Kind::Gauge, help);
         for service in &status.services {

@@ -26,7 +26,14 @@ pub(crate) fn snapshot(
             .map(|(r, (s, h))| server(monitor, ServerId { vs: v as u32, rs: r as u32 }, s, h, trusted, now));
         let sorry = vs.sorry.is_some() && !health.quorum;
         let by_hand = monitor.services()[v].manual_edits().map(|op| op.to_string()).collect();
-        Service { name: name(vs), quorum: health.quorum, sorry, servers: servers.collect(), by_hand }
+        Service {
+            name: name(vs),
+            quorum: health.quorum,
+            sorry,
+            vip_unreachable: monitor.is_vip_unreachable(v as u32),
+            servers: servers.collect(),
+            by_hand,
+        }
     };
     let services = config.virtual_servers.iter().enumerate().map(service).collect();
     Status { checks: monitor.checks().count(), in_flight, limit, services, ..Status::default() }

@@ -21,9 +21,17 @@ pub(crate) fn render(status: &Status) -> String {
     out + &remarks(status)
 }
 
-/// Returns one line for each disabled or unused check and each failed notify script, and one for unsaved changes.
+/// Returns one line for each unreachable VIP, disabled or unused check and failed notify script, and for unsaved changes.
 pub(super) fn remarks(status: &Status) -> String {
     let mut out = String::new();
+    for service in status.services.iter().filter(|service| service.vip_unreachable) {
+        let _ = writeln!(
+            out,
+            "the real servers of {} no longer respond at the VIP, so clients may fail: run 'rs-prep check' on them; \
+             if a new firewall rule blocks only this director, a restart of tcpcheck clears this message",
+            service.name
+        );
+    }
     for why in &status.disabled_checks {
         let _ = writeln!(out, "MISC_CHECK disabled: {why}");
     }

@@ -99,6 +99,19 @@ impl Monitor {
         self.check(server.probe_check()?).filter(|_| server.probe().role != Role::Counts)
     }
 
+    /// Returns true if a server is up only because its probe is ignored, although that probe has passed since the start.
+    /// Either the servers have lost the VIP and clients fail, or they have a new firewall rule.
+    pub(crate) fn is_vip_unreachable(&self, vs: u32) -> bool {
+        for (id, _, server) in self.services[vs].servers() {
+            let Some(probe) = self.ignored_probe(id) else { continue };
+            let has_stopped_passing = probe.passed > 0 && probe.state.failures() > 0;
+            if has_stopped_passing && server.probe().role == Role::Blocked && server.health().up {
+                return true;
+            }
+        }
+        false
+    }
+
     /// Removes and returns the pending warnings about ignored probes.
     pub(crate) fn take_probe_warnings(&mut self) -> Vec<String> {
         std::mem::take(&mut self.probe_warnings)

@@ -74,6 +74,24 @@ fn firewall_on_all_servers_removes_none() {
 }
 
 #[test]
+fn ignored_probe_that_has_passed_fails_the_status_until_a_restart() {
+    let is_healthy_with = |b: &mut Fixture, host| {
+        assert_eq!(run(b, &[host; 2]), "1 2");
+        snapshot(&b.monitor, 0, 1, true, b.now).is_healthy()
+    };
+    let mut b = start(2);
+    assert!(is_healthy_with(&mut b, SILENT_VIP), "a firewall from the start");
+    assert!(is_healthy_with(&mut b, HEALTHY));
+    assert!(!is_healthy_with(&mut b, SILENT_VIP));
+    run(&mut b, &[DEAD; 2]);
+    assert!(!b.monitor.is_vip_unreachable(0), "the lost quorum has its own alert");
+    b.reload(&file(2, ""));
+    assert!(!is_healthy_with(&mut b, SILENT_VIP));
+    restart(&mut b, 2);
+    assert!(is_healthy_with(&mut b, SILENT_VIP));
+}
+
+#[test]
 fn firewall_that_reaches_the_servers_in_turn_ends_with_all_in_service() {
     let mut b = start(3);
     assert_eq!(run(&mut b, &[SILENT_VIP, HEALTHY, DEAD]), "2");
