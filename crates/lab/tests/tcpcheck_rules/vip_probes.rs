@@ -32,7 +32,8 @@ fn probe_that_all_servers_fail_is_ignored() {
             daemon = site.watch("--via vip --timeout 1");
         }
     }
-    assert!(site.director.ok("tcpcheck status").contains("timed out; this probe is ignored"));
+    let ignored = "timed out; this probe is ignored (ask for 10.0.0.100:80 on 10.0.0.1)";
+    assert!(site.director.ok("tcpcheck status").contains(ignored));
     site.director.ok(&format!("ipvsctl -a {WEB} -r 10.0.0.4 -g"));
     site.fail(1);
     daemon.wait_for_line("10.0.0.1:80 is down: connection refused", 2 * SECONDS);

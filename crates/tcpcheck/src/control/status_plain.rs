@@ -81,6 +81,9 @@ fn line(out: &mut String, s: &Server) {
         if let Some(rest) = c.held_down {
             let _ = write!(out, ", held down for {rest} s more");
         }
+        if s.checks.len() > 1 {
+            let _ = write!(out, " ({})", c.what);
+        }
     }
     if let Some(why) = &s.suspected {
         let _ = write!(out, "  suspected: {why}");
