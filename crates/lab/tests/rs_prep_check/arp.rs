@@ -141,3 +141,23 @@ fn ipv6_vip_leaks_only_from_nic_or_proxy() {
     assert_found_and_fixed(&server, "2001:db8::111", &["proxy-entry"]);
     assert_eq!(probed(), set(&[]));
 }
+
+#[test]
+fn probe_does_not_claim_the_address_of_a_booting_server() {
+    let lab = Lab::new();
+    let director = lab.host("director", &["10.0.0.101/24", "fd00::101/64"]);
+    let server = lab.host("r1", &["10.0.0.9/24"]);
+    server.ok("sysctl -qw net.ipv6.conf.ens192.accept_dad=1 net.ipv6.conf.ens192.dad_transmits=100");
+    server.ok("ip address add fd00::1/64 dev ens192");
+    let probe = director.run("rs-prep probe fd00::100 --dev ens192 -r fd00::1 -t 300ms --json");
+    assert!(probe.stdout.contains("no-server"), "{probe}");
+    let addresses = server.ok("ip address show tentative");
+    assert!(addresses.contains("fd00::1/64") && !addresses.contains("dadfailed"), "{addresses}");
+
+    // The kernel has no such detection for IPv4, but it caches the sender of any request other than an ARP probe.
+    director.ok("ip neighbour add 10.0.0.9 dev ens192 nud failed");
+    // Without this, the reply to a SYN would fill the cache too.
+    server.ok("ip rule add ipproto tcp blackhole");
+    director.run("rs-prep probe 10.0.0.100 --dev ens192 -r 10.0.0.9 -t 300ms");
+    assert!(server.ok("ip neighbour show 10.0.0.101").contains("lladdr"));
+}

@@ -40,7 +40,7 @@ pub(crate) struct DirectorGateway {
     pub vip: IpAddr,
 }
 
-/// Queries each gateway's link. The ARP probes have the sender 0.0.0.0, so they change no ARP cache (RFC 5227, 1.1).
+/// Queries each gateway's link.
 pub(crate) fn query(host: &HostState, expected: &Expected, routing: &PacketRoutes) -> Gateways {
     let vips = expected.vips.iter().map(|vip| vip.addr);
     let vips: Vec<_> =
@@ -103,7 +103,7 @@ fn query_router(host: &HostState, router: Router<'_>, vips: &[IpAddr]) -> Result
     let start = clock::now();
     for until in [start + RESEND_AFTER, start + TIMEOUT] {
         for target in targets.iter().filter(|target| claims.iter().all(|(addr, _)| addr != *target)) {
-            wire.send(&ethernet::address_probe(wire.mac, *target))?;
+            wire.query(*target)?;
         }
         wire.listen(until, |_, packet| {
             if let ParsedFrame::Claim { addr, mac, answer: true } = packet {

@@ -63,9 +63,13 @@ pub(crate) fn resolve(
         let unresolved =
             survey.servers.iter().filter(|server| server.macs.is_empty()).map(|server| server.rip);
         for target in unresolved {
-            wire.send(&ethernet::address_probe(wire.mac, target))?;
+            wire.query(target)?;
         }
-        wire.send(&vip_request(wire.mac, host, survey))?;
+        if survey.vip.is_ipv4() {
+            wire.send(&vip_request(wire.mac, host, survey))?;
+        } else {
+            wire.query(survey.vip)?;
+        }
         wire.listen(until, |_, packet| {
             record_claim(host, survey, packet);
             Ok(false)
@@ -74,9 +78,8 @@ pub(crate) fn resolve(
     Ok(())
 }
 
-/// Builds the ARP request or neighbor solicitation for the VIP, with a sender address if a suitable one exists, because
-/// proxy ARP and `arp_filter` ignore ARP probes. Real servers are resolved with ARP probes instead: a server that had
-/// cached this host's address would send no request of its own, and so would not reveal which sender address it uses.
+/// Builds the ARP request for the VIP, with a sender address if a suitable one exists, because proxy ARP and `arp_filter`
+/// ignore ARP probes.
 fn vip_request(own: Mac, host: &HostState, survey: &Survey) -> Vec<u8> {
     match source(host, survey, survey.vip) {
         Some(from) if !survey.served.contains(&from) => ethernet::request(own, from, survey.vip),

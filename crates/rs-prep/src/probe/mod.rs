@@ -3,6 +3,7 @@
 pub(crate) mod address_resolution;
 pub(crate) mod findings;
 pub mod packet_socket;
+mod query_sender;
 mod stages;
 pub(crate) mod survey;
 mod syn_direct_routing;

@@ -1,17 +1,20 @@
 //! Sends and receives Ethernet frames on one interface.
 
 use std::io::{self, ErrorKind};
+use std::net::IpAddr;
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
 use lvs_core::addr::Mac;
 use lvs_core::sys::clock;
-use lvs_core::sys::ethernet::ParsedFrame;
 use lvs_core::sys::ethernet::channel::{self, Arp};
+use lvs_core::sys::ethernet::{self, ParsedFrame};
 use lvs_core::sys::poll::{Interest, Poll};
 use lvs_core::sys::process::permission_hint::permission_hint;
 use lvs_core::sys::rtnl::{Link, Rtnl};
 use lvs_core::time::Time;
+
+use crate::probe::query_sender::QuerySender;
 
 /// Retransmission times, counted from the first request. RFC 5227, section 2.1.1, also sends three requests.
 pub(super) const RESEND_AFTER: [Duration; 2] = [Duration::from_millis(100), Duration::from_millis(300)];
@@ -20,6 +23,7 @@ pub(super) const RESEND_AFTER: [Duration; 2] = [Duration::from_millis(100), Dura
 pub struct PacketSocket {
     channel: channel::ProbeChannel,
     poll: Poll,
+    sender: QuerySender,
     /// The interface's name.
     pub(crate) device: String,
     /// The interface's MAC address.
@@ -48,7 +52,8 @@ impl PacketSocket {
         }
         let poll = Poll::new()?;
         poll.add(&channel, 0, Interest::Read)?;
-        Ok(Self { device: name.clone(), mac: channel.mac, channel, poll })
+        let sender = QuerySender::read(link, channel.mac)?;
+        Ok(Self { device: name.clone(), mac: channel.mac, channel, poll, sender })
     }
 
     /// Returns the interface index.
@@ -62,6 +67,14 @@ impl PacketSocket {
     /// Fails if the kernel rejects the frame.
     pub fn send(&self, frame: &[u8]) -> Result<()> {
         self.channel.send(frame).context("sending a frame")
+    }
+
+    /// Sends an ARP request or neighbor solicitation for `target`.
+    pub(crate) fn query(&self, target: IpAddr) -> Result<()> {
+        match self.sender.select(target) {
+            Some(from) => self.send(&ethernet::cache_update_request(self.mac, from, target)),
+            None => self.send(&ethernet::address_probe(self.mac, target)),
+        }
     }
 
     /// Calls `each` for every received frame, until it returns true or the deadline `until` passes.

@@ -233,7 +233,7 @@ fn exchange(
             match macs.get(&syn.next_hop) {
                 Some(mac) => send(wire, syn, *port, *mac, &open)?,
                 None if unresolved.insert(syn.next_hop) => {
-                    wire.send(&ethernet::address_probe(wire.mac, syn.next_hop))?;
+                    wire.query(syn.next_hop)?;
                 }
                 None => {}
             }

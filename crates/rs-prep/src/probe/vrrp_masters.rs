@@ -10,7 +10,7 @@ use lvs_core::addr::{Family, Mac};
 use lvs_core::conf::Config;
 use lvs_core::runtime::config as conf;
 use lvs_core::sys::clock;
-use lvs_core::sys::ethernet::{self, ParsedFrame};
+use lvs_core::sys::ethernet::ParsedFrame;
 use lvs_core::sys::poll::{Interest, Poll};
 use lvs_core::sys::socket::raw::RawIp;
 
@@ -107,7 +107,7 @@ fn advertises_vip(advertisement: &[u8], family: Family, vip: IpAddr, unlisted: &
 /// Resolves `sender` and returns its MAC address if that is in `answers`.
 fn mac_of(wire: &mut PacketSocket, sender: IpAddr, answers: &[Mac]) -> Result<Option<Mac>> {
     let mut found = None;
-    wire.send(&ethernet::address_probe(wire.mac, sender))?;
+    wire.query(sender)?;
     wire.listen(clock::now() + RESOLVE_TIMEOUT, |_, packet| {
         if let ParsedFrame::Claim { addr, mac, answer: true } = packet {
             found = Some(mac).filter(|mac| addr == sender && answers.contains(mac));
