@@ -68,10 +68,13 @@ pub(super) fn check_gateway(instance: &mut Monitored<'_>, network: &mut NetworkI
     let (Some(target), Some(link)) = (state.gateway.address(), *link) else { return };
     let Some(mac) = host.mac(link) else { return };
     // A source address of another host would redirect that host's traffic.
-    let frame = match source.filter(|source| host.owns(*source)) {
-        Some(source) => ethernet::cache_update_request(mac, source, target),
-        None => ethernet::address_probe(mac, target),
+    let own = source.filter(|source| host.owns(*source));
+    let Some(own) = own.or_else(|| host.primary(link, spec.family, |address| spec.has_vip(address))) else {
+        // A request without a source would fail the duplicate address detection of a booting gateway.
+        state.gateway = GatewayCheck::Done;
+        return;
     };
+    let frame = ethernet::cache_update_request(mac, own, target);
     garp.request(host, Request { link, target, frame, is_urgent: true }, now);
 }
 
