@@ -7,6 +7,7 @@ use proptest::test_runner::RngSeed;
 
 use super::random_steps::{Step, any_step, file};
 use super::*;
+use crate::config::options::Via;
 
 fn play(fixture: &mut Fixture, step: Step) {
     fixture.now = fixture.now + Duration::from_secs(1);
@@ -23,10 +24,12 @@ proptest! {
         steps in prop::collection::vec(any_step(), 1..80),
         brake_percent in prop::option::of(Just(25)),
         keeps_last_server in any::<bool>(),
+        via in select(vec![Via::Rip, Via::Vip]),
         slow_start in prop::option::of(Just(Duration::from_secs(10))),
         compatibility in select(vec![Compatibility::default(), Compatibility::Keepalived]),
     ) {
         let options = Options { brake_percent, keeps_last_server, slow_start, compatibility, ..Options::default() };
+        let options = Options { via, may_ignore_probes: keeps_last_server, ..options };
         let [mut marked, mut all] = [(); 2].map(|()| Fixture::start(&text, &Table::default(), options.clone()));
         for step in steps {
             play(&mut marked, step.clone());

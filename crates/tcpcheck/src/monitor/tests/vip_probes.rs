@@ -1,5 +1,10 @@
 //! Tests of the rule that a failed `--via vip` probe counts only if the probe works for another server.
 
+use proptest::prelude::*;
+use proptest::sample::select;
+use proptest::test_runner::RngSeed;
+
+use super::random_steps::{Step, any_step};
 use super::*;
 use crate::config::options::Via;
 
@@ -193,4 +198,62 @@ fn without_rules_every_probe_counts() {
     let options = Options { via: Via::Vip, ..Options::default() };
     let mut b = Fixture::start(&file(2, ""), &Table::default(), options);
     assert_eq!((run(&mut b, &[SILENT_VIP; 2]).as_str(), b.monitor.checks().count()), ("", 2));
+}
+
+/// Which checks a real server passes.
+#[derive(Clone, Copy, Debug)]
+struct Responses {
+    probe: bool,
+    connection: bool,
+    page: bool,
+}
+
+/// Generates the responses of the four hosts of [`random_steps::file`].
+fn any_responses() -> impl Strategy<Value = [Responses; 4]> {
+    let each = [0.5, 0.75, 0.75].map(prop::bool::weighted);
+    prop::array::uniform4(each.prop_map(|[probe, connection, page]| Responses { probe, connection, page }))
+}
+
+fn responses_of(hosts: [Responses; 4], server: Endpoint) -> Responses {
+    let std::net::IpAddr::V4(address) = server.addr else { panic!("{server} is not a generated host") };
+    hosts[usize::from(address.octets()[3]) - 1]
+}
+
+fn respond(hosts: [Responses; 4], task: &Task) -> Outcome {
+    let passes = match task {
+        Task::Vip(via) => responses_of(hosts, via.dial.to).probe,
+        Task::Tcp(dial) => responses_of(hosts, dial.to).connection,
+        Task::Http(http) => responses_of(hosts, http.dial.to).page,
+        other => panic!("{other} is not a generated check"),
+    };
+    if passes { pass() } else { fail() }
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), failure_persistence: None, ..Default::default() })]
+
+    #[test]
+    fn own_checks_decide_whatever_the_other_probes_do(
+        text in random_steps::file(),
+        page_port in select(vec![80, 9200]),
+        rounds in prop::collection::vec((any_step(), any_responses(), 0..30u64), 1..12),
+    ) {
+        let page = format!("HTTP_GET {{\nconnect_port {page_port}\nurl {{\npath /\n}}\n}}\nTCP_CHECK");
+        let mut b = Fixture::start(&text.replace("TCP_CHECK", &page), &Table::default(), options());
+        for (mut step, hosts, seconds) in rounds {
+            if let Step::Reload(text) = &mut step {
+                *text = text.replace("TCP_CHECK", &page);
+            }
+            random_steps::play(&mut b.monitor, step, |_| false, b.now);
+            b.run_checks(Duration::from_secs(seconds), |_, task| respond(hosts, task));
+            let has_settled = seconds >= 20;
+            for (id, config, server) in b.monitor.services().iter().flat_map(MonitoredService::servers) {
+                prop_assert!(b.monitor.checks_of(id).all(|check| !check.is_idle));
+                let host = responses_of(hosts, *config.endpoint);
+                if has_settled && (host.probe || !host.page) {
+                    prop_assert_eq!(server.health().up, host.page, "{:?}", id);
+                }
+            }
+        }
+    }
 }
