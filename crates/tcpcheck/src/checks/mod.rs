@@ -2,6 +2,7 @@
 //!
 //! [`Task`] lists the types. `up_down_state` decides from the outcomes whether a server is up, and `schedule` defines the timing.
 
+pub(crate) mod attempt_history;
 pub(crate) mod bfd;
 mod check_types;
 pub mod datagram;

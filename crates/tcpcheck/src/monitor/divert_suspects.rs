@@ -8,11 +8,11 @@ use lvs_core::time::Time;
 
 use super::{Monitor, MonitoredCheck, MonitoredServer, MonitoredService, brake};
 use crate::checks::Task;
+use crate::checks::attempt_history::AttemptHistory;
 use crate::checks::outcome::Reason;
 use crate::config::build_checks::ServerId;
 use crate::config::options::Options;
 use crate::monitor::event::{Event, EventKind};
-use crate::passive::attempt_history::AttemptHistory;
 
 /// A probe timeout is strong evidence once the regular attempts have been failing for this long. Most clients have
 /// given up by then.

@@ -17,13 +17,13 @@ use super::vip_probes::{Role, VipProbe};
 use super::virtual_server::Quorum;
 use super::{Monitor, MonitoredCheck, MonitoredServer, MonitoredService};
 use crate::checks::Task;
+use crate::checks::attempt_history::AttemptHistory;
 use crate::checks::up_down_state::{CheckState, InitialState};
 use crate::config::build_checks::{ConfiguredCheck, ServerId, configured_checks, servers};
 use crate::config::options::Options;
 use crate::config::server_order::ServerOrder;
 use crate::drain::drain_list::DrainList;
 use crate::monitor::manual_edits::edit;
-use crate::passive::attempt_history::AttemptHistory;
 
 /// An instruction from the monitor to the engine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

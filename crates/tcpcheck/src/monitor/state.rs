@@ -10,6 +10,7 @@ use lvs_core::ipvs::table::ServiceKey;
 use smallvec::SmallVec;
 
 use crate::checks::Task;
+use crate::checks::attempt_history::AttemptHistory;
 use crate::checks::latency_histogram::Histogram;
 use crate::checks::outcome::{Outcome, Reason, RequestedWeight};
 use crate::checks::up_down_state::CheckState;
@@ -23,7 +24,6 @@ use crate::monitor::event::{Event, EventKind};
 use crate::monitor::provisional_checks::SameCheck;
 use crate::monitor::services::Services;
 use crate::monitor::{EngineCommand, MonitoredServer, MonitoredService, slow_start};
-use crate::passive::attempt_history::AttemptHistory;
 
 /// A health check with its current state and counters.
 #[derive(Debug)]

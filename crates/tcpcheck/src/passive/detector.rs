@@ -13,11 +13,11 @@ use lvs_core::time::Time;
 use lvs_protocol::tcpcheck::Connections;
 
 use crate::checks::Task;
+use crate::checks::attempt_history::AttemptHistory;
 use crate::checks::outcome::{Outcome, Reason};
 use crate::config::build_checks::ServerId;
 use crate::engine::{Engine, Finished};
 use crate::monitor::{Monitor, MonitoredCheck};
-use crate::passive::attempt_history::AttemptHistory;
 use crate::passive::connection_counts::Counts;
 use crate::passive::fast_probe::{
     self, Budget, FRESH_PROBE_AGE, MAX_NEW_SERIES_PER_SAMPLE, MAX_SERIES, PROBE_TIMEOUT, RECHECK_INTERVAL,

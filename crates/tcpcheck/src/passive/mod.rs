@@ -2,7 +2,8 @@
 //!
 //! 1. A server gets a fast probe, which is a bare connection attempt, when its new connections stay half-open
 //!    ([`stall_detection`]). Unless a fault is confirmed, that happens at most once a minute ([`fast_probe`]).
-//! 2. While it has new clients, it also gets one when a regular attempt is refused or connects late ([`attempt_history`]).
+//! 2. While it has new clients, it also gets one when a regular attempt is refused or connects late
+//!    ([`crate::checks::attempt_history`]).
 //! 3. A refused probe, or two SYNs without a response, make the server a suspect until a probe or a check passes.
 //! 4. A suspect gets weight 0 only where that is harmless for the scheduler and half of the weight remains
 //!    (`monitor::divert_suspects`).
@@ -11,7 +12,6 @@
 //! [`detector`] runs these steps, with [`connection_counts`] as its input and
 //! [`sampling_rate`] as its CPU budget.
 
-pub(crate) mod attempt_history;
 pub(crate) mod connection_counts;
 pub(crate) mod detector;
 pub(crate) mod fast_probe;

@@ -33,12 +33,12 @@ impl AttemptHistory {
     const MAX_CREDIT: u8 = MAX_BURST * PASSES_PER_SERIES;
 
     /// Records that the handshake of the attempt in flight is late.
-    pub(super) fn record_late_handshake(&mut self) {
+    pub(crate) fn record_late_handshake(&mut self) {
         self.is_late = true;
     }
 
     /// Records the end of an attempt. Returns true if its handshake was late.
-    pub(super) fn record_end(&mut self, has_passed: bool) -> bool {
+    pub(crate) fn record_end(&mut self, has_passed: bool) -> bool {
         if has_passed {
             self.late_passes = if self.is_late { self.late_passes.saturating_add(1) } else { 0 };
             self.credit = (self.credit + 1).min(Self::MAX_CREDIT);
@@ -47,19 +47,19 @@ impl AttemptHistory {
     }
 
     /// Returns true if a late handshake is normal for this server.
-    pub(super) fn is_distant(&self) -> bool {
+    pub(crate) fn is_distant(&self) -> bool {
         self.late_passes >= DISTANT_AFTER_LATE_PASSES
     }
 
     /// Spends the credit for one series of probes. Returns false if there is too little.
-    pub(super) fn try_spend(&mut self) -> bool {
+    pub(crate) fn try_spend(&mut self) -> bool {
         let Some(rest) = self.credit.checked_sub(PASSES_PER_SERIES) else { return false };
         self.credit = rest;
         true
     }
 
     /// Restores the full credit, because the server has really failed.
-    pub(super) fn refund(&mut self) {
+    pub(crate) fn refund(&mut self) {
         self.credit = Self::MAX_CREDIT;
     }
 }
