@@ -307,3 +307,26 @@ fn a_configuration_without_a_virtual_server_needs_no_table() {
     high.write("/etc/proxy", "1\n");
     wait(20 * SECONDS, "the weight to move the VIP", || holds(&low) && !holds(&high));
 }
+
+#[test]
+fn an_instance_beside_a_rules_file_needs_a_table() {
+    let [high, low] = routers([&file(150, ""), &file(100, "")]);
+    let follow = format!("{VRRPD} --follow-checks");
+    let _other = low.spawn(VRRPD);
+    wait(20 * SECONDS, "the first master", || holds(&low));
+
+    // tcpcheck has failed to start, so only its options show that the host is a director.
+    let router = high.spawn(&format!("env TCPCHECK_OPTIONS=--rules=/etc/rules {follow}"));
+    router.wait_for_line("has no IPVS service", 10 * SECONDS);
+    pause(2 * SECONDS);
+    assert!(holds(&low) && !holds(&high), "{}", router.log());
+    router.stop(20 * SECONDS);
+
+    let _router = high.spawn(&follow);
+    wait(20 * SECONDS, "a floating address to move", || holds(&high));
+    high.write("/etc/rules", "");
+    let _watch = high.spawn("tcpcheck watch --rules /etc/rules");
+    wait(20 * SECONDS, "the VIP to leave the empty table", || holds(&low) && !holds(&high));
+    high.input("ipvsctl -R", "-A -t 192.168.15.112:80 -s rr\n");
+    wait(20 * SECONDS, "the VIP to return", || holds(&high) && !holds(&low));
+}

@@ -12,6 +12,7 @@ use lvs_protocol::options_file::Scope;
 use super::notify::NotifyConfig;
 use super::{Balanced, IpLine, Spec, Vip};
 use crate::config::split_brain_mode;
+use crate::track::Setup;
 use crate::track::watch::{Follower, TrackedBlocks};
 
 /// Provides the configuration at startup and on every reload, from a file or from command-line options.
@@ -89,18 +90,32 @@ impl DaemonConfig {
     /// Makes each instance's priority depend on the health checks behind its VIPs (`--follow-checks`). Members of a sync
     /// group use the VIPs of the whole group.
     pub fn follow_checks(&mut self) {
-        // Options say nothing about the services, but a file without a `virtual_server` describes floating addresses.
-        let needs_table = self.origin.is_none() || self.balanced != Balanced::default();
+        self.tracked.setup = if self.origin.is_none() {
+            Setup::Options
+        } else if self.balanced != Balanced::default() {
+            Setup::VirtualServers
+        } else if tcpcheck_has_rules_option() {
+            Setup::BesideRules
+        } else {
+            Setup::FloatingIp
+        };
         let follower = |spec: &Spec| {
             let other = |o: &&Spec| {
                 o.name == spec.name || spec.sync_group.is_some() && o.sync_group == spec.sync_group
             };
             let vips = self.instances.iter().filter(other).flat_map(|o| &o.vips).map(|v| v.prefix.addr);
-            Follower { instance: spec.name.clone(), vips: vips.collect(), needs_table }
+            Follower { instance: spec.name.clone(), vips: vips.collect() }
         };
         self.tracked.followers = self.instances.iter().map(follower).collect();
         self.instances.iter_mut().for_each(|spec| spec.follows_checks = true);
     }
+}
+
+/// Returns true if tcpcheck is meant to run with `--rules`, even if it has failed to start. The units give both daemons the
+/// variables of /etc/default/lvs-tools.
+fn tcpcheck_has_rules_option() -> bool {
+    let options = std::env::var("TCPCHECK_OPTIONS").unwrap_or_default();
+    options.split_whitespace().any(|word| word == "--rules" || word.starts_with("--rules="))
 }
 
 /// `static_ipaddress`, `static_routes` and `static_rules`: set for as long as the daemon runs.

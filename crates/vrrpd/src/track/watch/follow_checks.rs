@@ -1,5 +1,6 @@
-//! `--follow-checks`: reads which VIPs have a reachable real server from tcpcheck's state files, using inotify.
+//! `--follow-checks`: watches tcpcheck's state files and the kernel's table, and reports each instance's [`Assessment`].
 
+use std::collections::BTreeMap;
 use std::ffi::OsStr;
 use std::fs;
 use std::io;
@@ -14,13 +15,18 @@ use lvs_core::sys::clock;
 use lvs_core::sys::file;
 use lvs_core::sys::run_dir;
 use lvs_core::time::Time;
-use lvs_core::vip_status_file::{MAX_FILE_AGE, Served, is_lost, parse};
+use lvs_core::vip_status_file::{MAX_FILE_AGE, parse};
+use lvs_protocol::running_table::Store;
 use nix::sys::inotify::{AddWatchFlags, InitFlags, Inotify};
 
 use super::TrackChange;
-use super::missing_table::TableProbe;
+use super::table_probe::TableProbe;
 use crate::protocol::event::Ability;
-use crate::track::{Kind, TrackState};
+use crate::track::Kind;
+use crate::track::ability::{Assessment, CheckReport, KernelTable, Setup, assess, needs_table};
+
+/// The kernel does not announce changes of the IPVS table, so it is polled.
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// An instance whose priority depends on tcpcheck's health checks.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -29,8 +35,6 @@ pub struct Follower {
     pub instance: String,
     /// The VIPs of the instance.
     pub vips: Vec<IpAddr>,
-    /// True if the instance cannot serve its VIPs without an IPVS service.
-    pub needs_table: bool,
 }
 
 #[derive(Default)]
@@ -38,18 +42,24 @@ pub(super) struct HealthCheckMonitor {
     followers: Vec<Follower>,
     /// The inotify handle and the path of tcpcheck's VIP status file. Created once an instance uses `--follow-checks`.
     open: Option<(Inotify, PathBuf)>,
-    served: Served,
+    setup: Setup,
+    report: CheckReport,
     table: TableProbe,
+    next_poll: Option<Time>,
+    /// The latest result for each follower, by the name of its instance.
+    assessments: BTreeMap<String, Assessment>,
 }
 
 impl HealthCheckMonitor {
     pub(super) fn configure(
         &mut self,
         followers: &[Follower],
+        setup: Setup,
         now: Time,
         watch: impl Fn(BorrowedFd<'_>) -> io::Result<()>,
     ) {
         self.followers = followers.to_vec();
+        self.setup = setup;
         let is_start = self.open.is_none();
         if !followers.is_empty() && is_start {
             match open().and_then(|open| watch(open.0.as_fd()).map(|()| open)) {
@@ -61,21 +71,73 @@ impl HealthCheckMonitor {
             }
         }
         self.read();
-        if self.open.is_none() || !followers.iter().any(|follower| follower.needs_table) {
-            self.table = TableProbe::default();
+        if self.open.is_none() || followers.is_empty() {
+            (self.table, self.next_poll) = (TableProbe::default(), None);
         } else if is_start {
-            self.table.poll(has_recent_report, now);
+            self.table = TableProbe::at_start();
+            self.poll_table(now);
         } else {
-            // After a reload that adds the first `virtual_server`, tcpcheck may not have added it yet.
-            self.table.due.get_or_insert(now);
+            self.next_poll.get_or_insert(now);
         }
+        self.reassess();
     }
 
     pub(super) fn deadline(&self) -> Option<Time> {
-        self.table.due
+        self.next_poll
     }
 
     pub(super) fn process_events(&mut self, now: Time, changes: &mut Vec<TrackChange>) {
+        let has_new_report = self.take_file_events();
+        let is_due = self.next_poll.is_some_and(|due| due <= now);
+        if !has_new_report && !is_due {
+            return;
+        }
+        if has_new_report {
+            self.read();
+        }
+        if is_due || self.table.state == KernelTable::Empty {
+            self.poll_table(now);
+        } else {
+            self.table.read();
+        }
+        if self.reassess() {
+            changes.extend(self.all());
+        }
+    }
+
+    fn poll_table(&mut self, now: Time) {
+        self.next_poll = Some(now + POLL_INTERVAL);
+        self.report.has_running_table = Store::exists();
+        if !needs_table(self.setup, &self.report) {
+            // If a reload adds the first `virtual_server`, tcpcheck thus has two polls to add its service.
+            self.table = TableProbe::default();
+        } else if let Some(is_current) = self.table.poll(has_recent_report) {
+            self.report.is_current = is_current;
+        }
+    }
+
+    /// Assesses every follower, and returns true if a result has changed.
+    fn reassess(&mut self) -> bool {
+        let lacked_table = self.lacks_table();
+        let before = std::mem::take(&mut self.assessments);
+        for Follower { instance, vips } in &self.followers {
+            let assessment = assess(self.setup, self.table.state, &self.report, vips);
+            self.assessments.insert(instance.clone(), assessment);
+        }
+        if self.lacks_table() && !lacked_table {
+            log::warn!(
+                "--follow-checks: this host has no IPVS service, so other routers are preferred: see 'tcpcheck status'"
+            );
+        }
+        self.assessments != before
+    }
+
+    fn lacks_table(&self) -> bool {
+        self.assessments.values().any(|assessment| assessment.ability == Some(Ability::NoService))
+    }
+
+    /// Reads the pending inotify events, and returns true if a VIP status file may have changed.
+    fn take_file_events(&self) -> bool {
         let mut changed = false;
         while let Some(Ok(events)) = self.open.as_ref().map(|(inotify, _)| inotify.read_events()) {
             if events.is_empty() {
@@ -95,15 +157,7 @@ impl HealthCheckMonitor {
                 e.name.as_deref().is_some_and(is_ours) || e.mask.contains(AddWatchFlags::IN_Q_OVERFLOW)
             });
         }
-        if changed {
-            self.read();
-        }
-        if changed && self.table.is_missing || self.deadline().is_some_and(|due| due <= now) {
-            changed |= self.table.poll(has_recent_report, now);
-        }
-        if changed {
-            changes.extend(self.all());
-        }
+        changed
     }
 
     fn read(&mut self) {
@@ -111,7 +165,7 @@ impl HealthCheckMonitor {
         let files = served_files(path);
         let texts: String =
             files.iter().filter_map(|path| String::from_utf8(file::read_state(path).ok()?).ok()).collect();
-        self.served = parse(&texts);
+        self.report.served = parse(&texts);
         let old = files.iter().filter_map(|file| age(file)).max().filter(|age| *age > MAX_FILE_AGE);
         if let Some(age) = old.filter(|_| !self.followers.is_empty()) {
             log::warn!(
@@ -122,22 +176,15 @@ impl HealthCheckMonitor {
     }
 
     pub(super) fn ability(&self, instance: &str) -> Option<Ability> {
-        let follower = self.followers.iter().find(|follower| follower.instance == instance)?;
-        if self.table.is_missing {
-            return Some(Ability::NoService);
-        }
-        let is_balanced =
-            follower.needs_table || follower.vips.iter().any(|vip| self.served.contains_key(vip));
-        (is_balanced && !is_lost(&self.served, &follower.vips)).then_some(Ability::CanServe)
+        self.assessments.get(instance)?.ability
     }
 
     pub(super) fn all(&self) -> Vec<TrackChange> {
-        let change = |f: &Follower| {
-            let is_down = self.table.is_missing || is_lost(&self.served, &f.vips);
-            let state = if is_down { TrackState::Down } else { TrackState::Up };
-            TrackChange { kind: Kind::Checks, name: f.instance.clone(), state }
-        };
-        self.followers.iter().map(change).collect()
+        let mut all = Vec::new();
+        for (instance, assessment) in &self.assessments {
+            all.push(TrackChange { kind: Kind::Checks, name: instance.clone(), state: assessment.state });
+        }
+        all
     }
 }
 

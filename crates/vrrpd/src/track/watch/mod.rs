@@ -1,10 +1,10 @@
 //! Observes the tracked objects: runs scripts, reads files, counts processes, and follows BIRD and tcpcheck.
 
 mod follow_checks;
-mod missing_table;
 mod proc_fs;
 mod process_monitor;
 mod script_runner;
+mod table_probe;
 mod watcher;
 
 pub use follow_checks::Follower;

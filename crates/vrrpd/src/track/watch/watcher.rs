@@ -18,7 +18,7 @@ use super::script_runner::ScriptRunner;
 use crate::protocol::event::Ability;
 use crate::script_lookup::Programs;
 use crate::track::script_rules::Runs;
-use crate::track::{Kind, TrackState};
+use crate::track::{Kind, Setup, TrackState};
 
 /// The configuration blocks that at least one instance tracks.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -35,6 +35,8 @@ pub struct TrackedBlocks {
     pub bird_socket: Option<PathBuf>,
     /// The instances whose priority depends on tcpcheck's health checks (`--follow-checks`).
     pub followers: Vec<Follower>,
+    /// How the host is configured, for the `followers`.
+    pub setup: Setup,
     /// `global_defs`, for the script user and script security.
     pub global: Global,
     /// The resolved programs of the scripts.
@@ -89,7 +91,7 @@ impl TrackWatcher {
         self.files.set_compatibility(blocks.programs.compatibility);
         self.files.configure(&blocks.files, now, |fd| poll.add(fd, 1, Interest::Read));
         self.processes.configure(&blocks.processes, now, |fd| poll.add(fd, 2, Interest::Read));
-        self.checks.configure(&blocks.followers, now, |fd| poll.add(fd, 3, Interest::Read));
+        self.checks.configure(&blocks.followers, blocks.setup, now, |fd| poll.add(fd, 3, Interest::Read));
         self.bfd.set_socket(blocks.bird_socket.as_deref());
         self.bfd.configure(&blocks.bfd, |fd| poll.add(fd, 4, Interest::Read));
     }

@@ -1,0 +1,131 @@
+//! `--follow-checks`: decides whether this director can serve the VIPs of an instance.
+
+use std::net::IpAddr;
+
+use lvs_core::vip_status_file::{Served, is_lost};
+
+use super::TrackState;
+use crate::protocol::event::Ability;
+
+/// How the host is configured, which determines whether its VIPs need an IPVS table.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Setup {
+    /// vrrpd runs from command-line options.
+    Options,
+    /// vrrpd runs a keepalived.conf that has a `virtual_server`.
+    VirtualServers,
+    /// The keepalived.conf has no `virtual_server`, and tcpcheck is configured with `--rules`.
+    BesideRules,
+    /// Neither configuration mentions load balancing.
+    #[default]
+    FloatingIp,
+}
+
+/// What is known about the kernel's IPVS table.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) enum KernelTable {
+    /// The table is not needed, or cannot be read.
+    #[default]
+    Unknown,
+    HasServices,
+    /// The table may be about to be filled again, as between `ipvsadm -C` and `ipvsadm -R`.
+    JustEmptied,
+    /// The table has been empty since the previous poll, or since vrrpd started.
+    Empty,
+}
+
+/// What tcpcheck has published. Its files outlast the daemon.
+#[derive(Debug, Default)]
+pub(super) struct CheckReport {
+    pub(super) served: Served,
+    /// True if a running tcpcheck maintains `served`. This is determined only for a [`KernelTable::Empty`].
+    pub(super) is_current: bool,
+    /// True if `tcpcheck watch --rules` has run since the boot.
+    pub(super) has_running_table: bool,
+}
+
+/// The result for one instance.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Assessment {
+    /// Selects the router's election rules.
+    pub(super) ability: Option<Ability>,
+    /// The state of the tracker that lowers the instance's priority.
+    pub(super) state: TrackState,
+}
+
+/// Returns true if the host would refuse the clients of its VIPs without an IPVS service.
+pub(super) fn needs_table(setup: Setup, report: &CheckReport) -> bool {
+    setup != Setup::FloatingIp || report.has_running_table
+}
+
+/// Decides whether this director can serve `vips`.
+pub(super) fn assess(setup: Setup, table: KernelTable, report: &CheckReport, vips: &[IpAddr]) -> Assessment {
+    let needs_table = needs_table(setup, report);
+    let are_servers_down = is_lost(&report.served, vips);
+    let lacks_table = match table {
+        KernelTable::Unknown | KernelTable::HasServices => false,
+        KernelTable::JustEmptied => are_servers_down,
+        // A running tcpcheck restores its services, or with `--by-vip` adds them when the VIP arrives.
+        KernelTable::Empty => are_servers_down || !report.is_current,
+    };
+    if needs_table && lacks_table {
+        return Assessment { ability: Some(Ability::NoService), state: TrackState::Down };
+    }
+    if are_servers_down {
+        return Assessment { ability: None, state: TrackState::Down };
+    }
+    let is_balanced = needs_table || vips.iter().any(|vip| report.served.contains_key(vip));
+    Assessment { ability: is_balanced.then_some(Ability::CanServe), state: TrackState::Up }
+}
+
+#[cfg(test)]
+mod tests {
+    use lvs_core::vip_status_file::parse;
+
+    use super::KernelTable::{Empty, HasServices, JustEmptied, Unknown};
+    use super::*;
+
+    const SERVES: Assessment = Assessment { ability: Some(Ability::CanServe), state: TrackState::Up };
+    const FLOATS: Assessment = Assessment { ability: None, state: TrackState::Up };
+    const NO_SERVER: Assessment = Assessment { ability: None, state: TrackState::Down };
+    const NO_SERVICE: Assessment = Assessment { ability: Some(Ability::NoService), state: TrackState::Down };
+
+    #[test]
+    fn every_setup_with_every_state_of_tcpcheck() {
+        let (vips, up, down) = ([IpAddr::from([10, 0, 0, 9])], "10.0.0.9 up", "10.0.0.9 down");
+        for (tcpcheck, table, served, is_current, on_director, on_floating_ip) in [
+            ("serving", HasServices, up, true, SERVES, SERVES),
+            ("serving, table unreadable", Unknown, up, true, SERVES, SERVES),
+            ("serving with --by-vip", Empty, up, true, SERVES, SERVES),
+            ("failing", HasServices, down, true, NO_SERVER, NO_SERVER),
+            ("failing for another VIP", HasServices, "10.0.0.8 down", true, SERVES, FLOATS),
+            ("empty", Empty, "", false, NO_SERVICE, FLOATS),
+            ("empty, service refused", Empty, down, true, NO_SERVICE, NO_SERVER),
+            ("stopped", HasServices, up, false, SERVES, SERVES),
+            ("stopped while failing", HasServices, down, false, NO_SERVER, NO_SERVER),
+            ("stopped, cleared its table", JustEmptied, down, false, NO_SERVICE, NO_SERVER),
+            ("stopped, table being replaced", JustEmptied, up, false, SERVES, SERVES),
+            ("stopped, table deleted", Empty, up, false, NO_SERVICE, SERVES),
+            ("never started", Empty, "", false, NO_SERVICE, FLOATS),
+            ("never started, manual table", HasServices, "", false, SERVES, FLOATS),
+        ] {
+            for (setup, has_running_table, expected) in [
+                (Setup::Options, false, on_director),
+                (Setup::Options, true, on_director),
+                (Setup::VirtualServers, false, on_director),
+                (Setup::BesideRules, false, on_director),
+                (Setup::BesideRules, true, on_director),
+                (Setup::FloatingIp, false, on_floating_ip),
+                // tcpcheck got `--rules` from somewhere other than the options file.
+                (Setup::FloatingIp, true, on_director),
+            ] {
+                let report = CheckReport { served: parse(served), is_current, has_running_table };
+                assert_eq!(
+                    assess(setup, table, &report, &vips),
+                    expected,
+                    "{setup:?}, {tcpcheck}: {report:?}"
+                );
+            }
+        }
+    }
+}
