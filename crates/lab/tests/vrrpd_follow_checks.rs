@@ -193,6 +193,37 @@ fn a_release_does_not_accept_a_successor_without_a_table() {
 }
 
 #[test]
+fn a_release_accepts_a_successor_without_a_server_only_if_the_master_has_none() {
+    let site = Site::new("", Program::Vrrpd);
+    set_reachable(&site.low, false);
+    let refused = site.high.run("vrrpd release --require-successor");
+    assert!(refused.status == 1 && holds(&site.high) && !holds(&site.low), "{refused}");
+
+    set_reachable(&site.high, false);
+    site.high.ok("vrrpd release --require-successor");
+    site.expect(&site.low);
+}
+
+#[test]
+fn an_outage_of_the_real_server_does_not_move_the_vip() {
+    let site = Site::new("", Program::Vrrpd);
+    let directors = [&site.high, &site.low];
+    for (state, is_down) in [("down", true), ("up", false)] {
+        for host in directors {
+            host.ok(&format!("ip link set ens224 {state}"));
+        }
+        wait(20 * SECONDS, "both directors to notice", || {
+            directors
+                .iter()
+                .all(|host| host.ok("vrrpd status").contains("no real server is reached") == is_down)
+        });
+        pause(5 * SECONDS);
+        let status = site.low.ok("vrrpd status");
+        assert!(!status.contains("MASTER"), "{status}");
+    }
+}
+
+#[test]
 fn a_director_without_a_table_leaves_the_vip_to_one_that_serves() {
     let site = Site::new("", Program::Vrrpd);
     let (high, watch, router) = (&site.high, &site.running[1], &site.running[3]);

@@ -8,7 +8,7 @@ use lvs_core::sys::clock;
 use lvs_core::sys::poll::{Poll, Signals};
 use lvs_core::time::Time;
 use lvs_protocol::vrrpd::control_protocol::Command;
-use lvs_protocol::vrrpd::{Agreement, Report, Router, State};
+use lvs_protocol::vrrpd::{Agreement, Report, Router, State, TrackerKind};
 use nix::sys::signal::Signal::{SIGHUP, SIGINT, SIGQUIT, SIGTERM};
 
 use super::client::{change, finish, read};
@@ -89,7 +89,8 @@ fn run(socket: &str, instance: Option<&str>, requires_successor: bool) -> Result
         take_back(socket, instance, &before, &abandoned).context("no other router takes over")?;
         let names: Vec<&str> = abandoned.iter().map(|router| router.name.as_str()).collect();
         bail!(
-            "{}: no other router takes over, so this host keeps the VIPs; check the backup",
+            "{}: no other router takes over, so this host keeps the VIPs; the backup may be down, released or unable \
+             to serve: run 'vrrpd status' there",
             names.join(", ")
         );
     }
@@ -99,9 +100,27 @@ fn run(socket: &str, instance: Option<&str>, requires_successor: bool) -> Result
             "{name}: no other router takes over: {vips} is on no host now; 'vrrpd resume' takes it back"
         ));
     }
+    warn_about_unable_successors(&report, waited());
     let last = report.handover.and_then(|handover| handover.last);
     last.iter().filter(|last| last.lost > 0 && last.age <= waited()).for_each(print_error);
     Ok(done)
+}
+
+/// Warns if a director that can serve has been succeeded by a router of priority 1 in the last `waited` seconds. That is no
+/// error, because the priority may be configured.
+fn warn_about_unable_successors(report: &Report, waited: f64) {
+    for router in &report.instances {
+        let follows_checks = router.tracked.iter().any(|tracker| tracker.kind == TrackerKind::Checks);
+        if !follows_checks || router.priority == 1 || router.state != State::Released {
+            continue;
+        }
+        if let Some(peer) = router.peers.iter().find(|peer| peer.priority == 1 && peer.age <= waited) {
+            print_error(format!(
+                "warning: {}: the master {} has priority 1, so it may reach no real server; 'vrrpd resume' takes the VIPs back",
+                router.name, peer.address
+            ));
+        }
+    }
 }
 
 /// Waits for the handovers that began in the last `waited` seconds, and returns the status after them. A caller

@@ -57,6 +57,7 @@ pub enum Input {
     /// Shuts down without waiting for a successor (the Shutdown event of the RFC).
     StopNow,
     /// Sends priority 0 once, so that even a `nopreempt` backup takes over. The router stays master if none does.
+    /// With [`Ability::NoServer`], it first waits for the other directors' health checks.
     GiveWay,
     /// VIPs that were removed externally have been restored and need gratuitous ARP.
     Restored,
@@ -90,8 +91,7 @@ pub struct Tracked {
     /// True if this router is the last choice. It then sends each periodic advertisement twice.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_last_choice: bool,
-    /// What `--follow-checks` knows about this director. `None` without that option, for a floating address, and while
-    /// the director has services but reaches no real server.
+    /// What `--follow-checks` knows about this director. `None` without that option, and for a floating address.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ability: Option<Ability>,
 }
@@ -104,6 +104,8 @@ pub enum Ability {
     CanServe,
     /// It has no IPVS service, and would refuse every client.
     NoService,
+    /// It has services, but the health checks find no usable real server.
+    NoServer,
 }
 
 impl Tracked {

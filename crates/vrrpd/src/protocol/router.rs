@@ -20,6 +20,7 @@ mod leaving;
 mod master;
 mod preempt;
 mod reload;
+mod shared_outage;
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -61,6 +62,7 @@ pub struct Router {
     master_priority: Option<u8>,
     /// Until then, a master that has left priority 1 advertises less than its effective priority.
     recovering_until: Option<Time>,
+    outage: shared_outage::OutageHistory,
     /// True if this sync group member has won its own election and waits for the other members.
     election_won: bool,
     /// True if this backup has accepted a master since the last reload, which may have changed who should be master.
@@ -113,6 +115,7 @@ impl Router {
             master_seen: MasterStatus::Unknown(Time::ZERO),
             master_priority: None,
             recovering_until: None,
+            outage: shared_outage::OutageHistory::default(),
             election_won: false,
             follows_master: false,
             has_open_offer: false,
@@ -243,7 +246,7 @@ impl Router {
                 self.resume_while_leaving(now, out);
             }
             Input::Restored | Input::Garp if self.state.holds_vips() => self.send_garp_burst(out),
-            Input::GiveWay if self.state == State::Master => self.offer_takeover(now, out),
+            Input::GiveWay if self.state == State::Master => self.give_way(now, out),
             Input::Reached if self.state == State::Master => self.reassert_master(now, out),
             Input::GroupMaster if self.state == State::Backup => self.become_master(Cause::Group, now, out),
             Input::GroupBackup if self.state == State::Master => self.follow_group(now, out),

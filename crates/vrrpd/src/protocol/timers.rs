@@ -40,6 +40,8 @@ pub struct Timers {
     pub master_down: Option<Time>,
     /// When `preempt_delay` ends and a lower-priority master may be preempted.
     pub preempt_delay: Option<Time>,
+    /// When a master that has lost its real servers offers its VIPs.
+    pub offer: Option<Time>,
     /// When the second burst of gratuitous ARP is due.
     pub garp_delay: Option<Time>,
     /// When the next periodic gratuitous ARP is due.
@@ -63,6 +65,7 @@ impl Timers {
         earliest([
             self.advert,
             self.master_down,
+            self.offer,
             self.garp_delay,
             self.garp_refresh,
             self.extra_garp,

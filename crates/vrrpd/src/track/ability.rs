@@ -72,7 +72,7 @@ pub(super) fn assess(setup: Setup, table: KernelTable, report: &CheckReport, vip
         return Assessment { ability: Some(Ability::NoService), state: TrackState::Down };
     }
     if are_servers_down {
-        return Assessment { ability: None, state: TrackState::Down };
+        return Assessment { ability: Some(Ability::NoServer), state: TrackState::Down };
     }
     let is_balanced = needs_table || vips.iter().any(|vip| report.served.contains_key(vip));
     Assessment { ability: is_balanced.then_some(Ability::CanServe), state: TrackState::Up }
@@ -87,7 +87,7 @@ mod tests {
 
     const SERVES: Assessment = Assessment { ability: Some(Ability::CanServe), state: TrackState::Up };
     const FLOATS: Assessment = Assessment { ability: None, state: TrackState::Up };
-    const NO_SERVER: Assessment = Assessment { ability: None, state: TrackState::Down };
+    const NO_SERVER: Assessment = Assessment { ability: Some(Ability::NoServer), state: TrackState::Down };
     const NO_SERVICE: Assessment = Assessment { ability: Some(Ability::NoService), state: TrackState::Down };
 
     #[test]

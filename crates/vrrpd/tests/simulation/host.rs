@@ -4,7 +4,7 @@ use std::net::IpAddr;
 use std::rc::Rc;
 
 use lvs_core::time::Time;
-use vrrpd::protocol::event::{Action, Input, State, Tracked};
+use vrrpd::protocol::event::{Ability, Action, Input, State, Tracked};
 use vrrpd::protocol::packet::{Auth, Version};
 use vrrpd::protocol::params::{OWNER, Params};
 use vrrpd::protocol::router::Router;
@@ -28,6 +28,8 @@ pub(crate) struct Leg {
     /// The simulation time of the last advertisement. `next_advert_by` is the deadline for the next one.
     pub(crate) last_advert: Option<u64>,
     pub(crate) next_advert_by: u64,
+    /// `None` without `--follow-checks`.
+    ability: Option<Ability>,
     own_fault: bool,
     group_fault: bool,
     /// The local time since which this backup has received only lower priorities.
@@ -79,6 +81,7 @@ impl Leg {
             holds: false,
             last_advert: None,
             next_advert_by: 0,
+            ability: None,
             own_fault: false,
             group_fault: false,
             lower_priority_since: None,
@@ -88,7 +91,7 @@ impl Leg {
 
     fn restart(&mut self) {
         let (params, own_fault) = (self.params.clone(), self.own_fault);
-        *self = Self { own_fault, ..Self::new(params) };
+        *self = Self { own_fault, ability: self.ability, ..Self::new(params) };
     }
 
     /// Tracks received priorities, to verify preempt_delay independently of the router's own timers.
@@ -111,7 +114,8 @@ impl Leg {
     }
 
     fn entered(&mut self, to: State, cause: Cause, now: Time) {
-        if let (State::Master, Cause::Preempted { .. }) = (to, cause) {
+        let replaces_unable = self.ability.is_some() && matches!(cause, Cause::Preempted { theirs: 1, .. });
+        if to == State::Master && matches!(cause, Cause::Preempted { .. }) && !replaces_unable {
             assert!(self.params.preempt, "preempted despite nopreempt");
             let lower_priority_since = self.lower_priority_since.map(|t| now - t);
             assert!(
@@ -125,7 +129,13 @@ impl Leg {
 
     fn tracked(&self, priority: u8) -> Tracked {
         let bit = |on, bit| if on { bit } else { 0 };
-        Tracked::new(priority, bit(self.own_fault, OWN) | bit(self.group_fault, GROUP))
+        let faults = bit(self.own_fault, OWN) | bit(self.group_fault, GROUP);
+        let priority = match self.ability {
+            None => priority,
+            Some(Ability::CanServe) => priority.max(2),
+            Some(Ability::NoServer | Ability::NoService) => 1,
+        };
+        Tracked { ability: self.ability, ..Tracked::new(priority, faults) }
     }
 
     pub(crate) fn state(&self) -> State {
@@ -251,6 +261,24 @@ impl Host {
             self.handle_input(leg, Input::Track(tracked), now);
         }
         self.settle(now);
+    }
+
+    pub(crate) fn can_serve(&self) -> bool {
+        self.legs[0].ability == Some(Ability::CanServe)
+    }
+
+    /// Sets the ability of all routers, as `--follow-checks` does.
+    pub(crate) fn set_ability(&mut self, ability: Ability, now: Time) {
+        let is_demoted = self.can_serve() && ability != Ability::CanServe;
+        for at in 0..self.legs.len() {
+            let leg = &mut self.legs[at];
+            leg.ability = Some(ability);
+            let tracked = leg.tracked(leg.params.priority);
+            self.handle_input(at, Input::Track(tracked), now);
+            if is_demoted {
+                self.handle_input(at, Input::GiveWay, now);
+            }
+        }
     }
 
     /// Passes a router its tracking state if that has changed.

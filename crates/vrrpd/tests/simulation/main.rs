@@ -6,7 +6,7 @@
 //! * Either all members of a sync group are master, or none.
 //! * A running master advertises on time, whatever it receives.
 //! * Two masters that can reach each other resolve the conflict within one advertisement interval.
-//! * No router preempts despite `nopreempt` or before `preempt_delay`.
+//! * No router preempts despite `nopreempt` or before `preempt_delay`, unless it replaces a director that cannot serve.
 //! * A reload changes no state.
 //!
 //! After the last fault, there is a master within the master down interval, it stays without a new cause, and a handover has no gap.
@@ -17,11 +17,13 @@
 // Clippy allows unwrap and panic only inside #[test] functions, but this whole program is a test.
 #![allow(clippy::unwrap_used, clippy::panic, clippy::print_stdout)]
 
+use std::ops::Range;
 use std::time::Duration;
 
 use vrrpd::protocol::event::{Input, State};
 use vrrpd::protocol::params::Params;
 
+mod abilities;
 mod faults;
 mod host;
 mod many_routers;
@@ -149,13 +151,18 @@ fn number(name: &str) -> Option<u64> {
     std::env::var(name).ok().and_then(|v| v.parse().ok())
 }
 
-#[test]
-fn fault_schedules_converge_to_one_master() {
+/// Returns the seeds that the environment selects.
+fn seeds() -> Range<u64> {
     let first = number("VRRPD_FIRST").unwrap_or(0);
-    let seeds = match number("VRRPD_SEED") {
+    match number("VRRPD_SEED") {
         Some(seed) => seed..seed + 1,
         None => first..first + number("VRRPD_SCHEDULES").unwrap_or(1_000),
-    };
+    }
+}
+
+#[test]
+fn fault_schedules_converge_to_one_master() {
+    let seeds = seeds();
     let mut sum = Totals::default();
     for seed in seeds.clone() {
         let run = std::panic::catch_unwind(|| schedule(seed));

@@ -8,7 +8,7 @@ use std::net::IpAddr;
 use std::rc::Rc;
 use std::time::Duration;
 
-use vrrpd::protocol::event::{Input, State};
+use vrrpd::protocol::event::{Ability, Input, State};
 use vrrpd::protocol::packet::Packet;
 use vrrpd::protocol::params::Params;
 use vrrpd::protocol::timers::master_down;
@@ -158,6 +158,15 @@ impl World {
         }
     }
 
+    /// Changes the result of a host's health checks.
+    pub(crate) fn set_ability(&mut self, i: usize, ability: Ability) {
+        if self.hosts[i].runs() {
+            let now = self.hosts[i].local(self.now);
+            self.hosts[i].set_ability(ability, now);
+            self.finish(i);
+        }
+    }
+
     /// Passes an input to one router, if its daemon is alive.
     pub(crate) fn send_input(&mut self, i: usize, leg: usize, input: Input) {
         if self.hosts[i].alive {
@@ -219,7 +228,8 @@ impl World {
         let host = &mut self.hosts[i];
         let l = &mut host.legs[leg];
         l.last_advert = Some(self.now);
-        let interval = nanos(l.params.advert_interval);
+        // A master that offers its VIPs skips one advertisement.
+        let interval = nanos(l.params.advert_interval) * if priority == 0 { 2 } else { 1 };
         l.next_advert_by = self.now + interval + interval / DRIFT_DIVISOR + 10;
         let packet = Packet {
             version: l.params.version,

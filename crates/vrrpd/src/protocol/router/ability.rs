@@ -8,20 +8,30 @@ use lvs_core::time::Time;
 
 use super::Router;
 use crate::protocol::event::Ability;
+use crate::protocol::timers::skew;
 use crate::protocol::validate::Advert;
 
 /// The priority of a director that cannot serve.
-const UNABLE: u8 = 1;
-/// The priority that a master advertises just after it has become able to serve. It beats only a director that cannot.
-const RECOVERING: u8 = 2;
-/// For how many intervals it does so: one in which another master advertises, and one for a lost advertisement.
-const RECOVERY_INTERVALS: u32 = 2;
+pub(super) const UNABLE: u8 = 1;
+/// The priority that a master advertises just after it has lost its real servers, or has become able to serve. It beats
+/// only a director that cannot serve.
+pub(super) const UNSETTLED: u8 = 2;
+/// For how many intervals a recovery lasts: one in which another master advertises, and one for a lost advertisement.
+pub(super) const RECOVERY_INTERVALS: u32 = 2;
 /// The time in which another master responds to an advertisement with a lower priority. It is short, because a port that
 /// begins to forward within it lets only the gratuitous ARP through.
 const OBJECTION_TIME: Duration = Duration::from_millis(5);
+/// The time that `vrrpd release --require-successor` gets to undo a release, once it has waited half an interval longer than
+/// the skew time.
+const UNDO_TIME: Duration = Duration::from_millis(400);
 
 impl Router {
-    fn can_serve(&self) -> bool {
+    /// Returns true if the director has priority 1 for this reason. The address owner never has.
+    pub(super) fn is_unable(&self, reason: Ability) -> bool {
+        self.tracked.ability == Some(reason) && self.tracked.priority == UNABLE
+    }
+
+    pub(super) fn can_serve(&self) -> bool {
         self.tracked.ability == Some(Ability::CanServe) && self.tracked.priority > UNABLE
     }
 
@@ -42,8 +52,11 @@ impl Router {
 
     /// Returns the priority that this router advertises, and with which it competes against another master.
     pub(super) fn advertised_priority(&self, now: Time) -> u8 {
+        if self.timers.offer.is_some() {
+            return UNSETTLED;
+        }
         if self.recovering_until.is_some_and(|until| now < until) {
-            return self.tracked.priority.min(RECOVERING);
+            return self.tracked.priority.min(UNSETTLED);
         }
         self.tracked.priority
     }
@@ -59,15 +72,23 @@ impl Router {
     /// Returns true if the master has just begun its recovery. A backup must not preempt it before that has ended, or an
     /// outage of all real servers would end with a needless failover.
     pub(super) fn is_master_recovering(&self, advert: Advert) -> bool {
-        self.can_serve() && (self.master_priority, advert.priority) == (Some(UNABLE), RECOVERING)
+        self.can_serve() && (self.master_priority, advert.priority) == (Some(UNABLE), UNSETTLED)
     }
 
-    /// Returns true if this backup waits a full master down interval after priority 0, in which the master can return.
+    /// Returns how long after priority 0 this backup takes over. One that cannot serve gives the master time to return.
     ///
     /// It does not if the master could not serve either. The wait would then only interrupt the VIPs' other traffic.
-    pub(super) fn declines_handover(&self) -> bool {
-        self.tracked.ability == Some(Ability::NoService)
-            && self.tracked.priority == UNABLE
-            && self.master_priority != Some(UNABLE)
+    pub(super) fn wait_after_priority_zero(&self, now: Time) -> Duration {
+        let skew = skew(self.params.version, self.tracked.priority, self.master_interval);
+        if self.master_priority == Some(UNABLE) {
+            skew
+        } else if self.is_unable(Ability::NoService) || self.ignores_offer(now) {
+            self.master_down_interval()
+        } else if self.is_unable(Ability::NoServer) {
+            // A sorry server or the last real server may still respond, so the wait is as short as possible.
+            self.master_down_interval().min(skew + self.master_interval / 2 + UNDO_TIME)
+        } else {
+            skew
+        }
     }
 }

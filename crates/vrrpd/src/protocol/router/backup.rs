@@ -13,17 +13,17 @@ use crate::protocol::validate::Advert;
 
 impl Router {
     pub(super) fn advert_as_backup(&mut self, advert: Advert, now: Time, out: &mut Vec<Action>) {
+        self.observe_master_checks(advert, now);
         if advert.priority == 0 {
             self.master_seen = MasterStatus::Resigned(advert.src);
             (self.election_won, self.follows_master) = (false, false);
             self.timers.preempt_delay = None;
-            let wait = if self.declines_handover() {
-                self.master_down_interval()
-            } else {
-                skew(self.params.version, self.tracked.priority, self.master_interval)
-            };
+            let wait = self.wait_after_priority_zero(now);
             self.timers.master_down = Some(now.max(self.startup_until) + wait);
-        } else if advert.priority >= self.tracked.priority || self.is_master_recovering(advert) {
+        } else if advert.priority >= self.tracked.priority
+            || self.is_master_recovering(advert)
+            || self.waits_for_master_checks(advert)
+        {
             self.timers.preempt_delay = None;
             self.accept(advert, now);
         } else if !self.may_preempt(advert, now, out) {

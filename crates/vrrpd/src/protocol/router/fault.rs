@@ -18,12 +18,13 @@ impl Router {
             State::Master => self.begin_recovery(before.priority, now),
             _ => (),
         }
+        self.observe_own_checks(before, now);
     }
 
     fn fail(&mut self, now: Time, out: &mut Vec<Action>) {
         if self.state == State::Master {
             // If the interface is still up, this saves the backup from waiting for its master down timer.
-            out.push(Action::Advertise(0));
+            self.resign(out);
             out.push(Action::DropVips);
         }
         self.enter(State::Fault, Cause::Failed { faults: self.tracked.faults }, now, out);

@@ -23,7 +23,7 @@ impl Router {
         self.rejoin = false;
         match self.state {
             State::Master => {
-                out.push(Action::Advertise(0));
+                self.resign(out);
                 self.enter(State::Leaving, cause, now, out);
                 self.leave_to = to;
                 self.successor = None;
@@ -43,7 +43,10 @@ impl Router {
     pub(super) fn stop_now(&mut self, now: Time, out: &mut Vec<Action>) {
         match self.state {
             State::Stopped => return,
-            State::Master => out.extend([Action::Advertise(0), Action::DropVips]),
+            State::Master => {
+                self.resign(out);
+                out.push(Action::DropVips);
+            }
             State::Leaving => out.push(Action::DropVips),
             State::Init | State::Backup | State::Fault | State::Released => (),
         }

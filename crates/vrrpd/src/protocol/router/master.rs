@@ -40,6 +40,9 @@ impl Router {
     }
 
     pub(super) fn tick_as_master(&mut self, now: Time, out: &mut Vec<Action>) {
+        if Timers::take(&mut self.timers.offer, now).is_some() {
+            self.offer_takeover(now, out);
+        }
         if let Some(due) = Timers::take(&mut self.timers.advert, now) {
             self.advertise(due, now, out);
         }
@@ -128,7 +131,7 @@ impl Router {
         self.schedule_final_garp(now);
     }
 
-    fn advertise_at_once(&mut self, now: Time, out: &mut Vec<Action>) {
+    pub(super) fn advertise_at_once(&mut self, now: Time, out: &mut Vec<Action>) {
         self.advertise_now(now, out);
         self.timers.advert = Some(now + self.params.advert_interval);
     }

@@ -1,7 +1,7 @@
 //! The election rules of `--follow-checks`.
 
 use super::*;
-use crate::protocol::event::Ability::{self, CanServe, NoService};
+use crate::protocol::event::Ability::{self, CanServe, NoServer, NoService};
 
 fn track(priority: u8, ability: Option<Ability>) -> Input {
     Input::Track(Tracked { ability, ..Tracked::new(priority, 0) })
@@ -87,10 +87,12 @@ fn a_backup_lets_a_recovering_master_finish_but_preempts_a_configured_priority_2
 }
 
 #[test]
-fn a_backup_without_a_service_ignores_priority_0_of_a_master_that_had_one() {
+fn a_backup_that_cannot_serve_is_slow_to_succeed_a_master_that_could() {
     for (ours, ability, theirs, seconds) in [
         (1, Some(NoService), 100, 5.0),
         (1, Some(NoService), 1, 2.0),
+        (1, Some(NoServer), 100, 3.0),
+        (1, Some(NoServer), 1, 2.0),
         (1, Some(CanServe), 100, 2.0),
         (1, None, 100, 2.0),
         (255, Some(NoService), 255, 1.0),
