@@ -48,7 +48,7 @@ impl TryFrom<String> for Checksum {
 }
 
 string_enum! {
-    /// What one of the [`Checksums`] covers.
+    /// What a checksum covers.
     Part {
         /// The running table.
         Table = "table",
@@ -56,6 +56,8 @@ string_enum! {
         Drains = "drains",
         /// The options of `tcpcheck watch` that decide health and weights.
         CheckOptions = "check_options",
+        /// The VIPs of a shared VRRP instance. vrrpd compares them itself, so they are not among the [`Checksums`].
+        Vips = "vips",
     }
 }
 

@@ -123,6 +123,31 @@ fn each_kind_of_difference_is_reported_on_both_until_it_ends() {
 }
 
 #[test]
+fn vips_are_compared_after_each_reload() {
+    let configure = |host: &Host, vips: &str| {
+        let settings = format!("interface ens192\n virtual_router_id 51\n virtual_ipaddress {{\n{vips}\n}}");
+        host.write("/etc/vrrp.conf", &format!("vrrp_instance V {{\n{settings}\n}}\n"));
+    };
+    let network = Network::new();
+    let twins = [101, 102].map(|last| {
+        let host = network.host(last);
+        configure(&host, "10.0.0.100");
+        Director::start(host, "--config /etc/vrrp.conf")
+    });
+    expect_on_both(&twins, "equal");
+
+    configure(&twins[0].host, "10.0.0.100\n10.0.0.99");
+    twins[0].host.ok("vrrpd reload");
+    let release = twins[0].host.run("vrrpd release");
+    assert!(release.stderr.contains("differs from this one in the VIPs"), "{release}");
+    expect_on_both(&twins, "different vips");
+
+    configure(&twins[1].host, "10.0.0.99\n10.0.0.100");
+    twins[1].host.ok("vrrpd reload");
+    expect_on_both(&twins, "equal");
+}
+
+#[test]
 fn health_other_services_and_a_running_roll_are_no_difference() {
     let network = Network::new();
     let twins = network.twins();

@@ -10,7 +10,7 @@ use crate::checksums::Part;
 const GRACE_SECONDS: f64 = 60.0;
 
 string_enum! {
-    /// Whether another director has the same running table, drains and check options as this one.
+    /// Whether another director has the same running table, drains, check options and VIPs as this one.
     Agreement {
         /// All checksums are equal.
         Equal = "equal",
@@ -48,6 +48,7 @@ impl OtherDirector {
             Part::Table => "the table",
             Part::Drains => "the drains",
             Part::CheckOptions => "the check options",
+            Part::Vips => "the VIPs",
             Part::Unknown => "other settings",
         };
         let parts: Vec<_> = self.differences.iter().map(describe).collect();

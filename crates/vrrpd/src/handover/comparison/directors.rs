@@ -5,8 +5,10 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use lvs_core::time::Time;
-use lvs_protocol::checksums::{Checksums, Part};
+use lvs_protocol::checksums::{Checksum, Checksums, Part};
 use lvs_protocol::vrrpd::{Agreement, OtherDirector, round};
+
+use crate::instance::OwnerId;
 
 /// A director is unknown after three lost messages.
 const SILENCE_TIMEOUT: Duration = Duration::from_secs(7);
@@ -26,8 +28,20 @@ enum Unknown {
     NoLocalChecksums,
 }
 
+/// All checksums of a director.
+#[derive(Clone, Default)]
+pub(super) struct Summary {
+    /// `None` while the director's tcpcheck publishes none.
+    pub(super) checksums: Option<Checksums>,
+    /// The checksums of its VIPs, by the corresponding instance of this host.
+    pub(super) vips: BTreeMap<OwnerId, Checksum>,
+}
+
+#[derive(Default)]
 struct Director {
     checksums: Option<Checksums>,
+    /// The VIP checksums with their times of arrival. One message may cover only some of the instances.
+    vips: BTreeMap<OwnerId, (Checksum, Time)>,
     last_message: Time,
     different_since: Option<Time>,
 }
@@ -37,20 +51,24 @@ impl Director {
         now.since(self.last_message) >= SILENCE_TIMEOUT
     }
 
-    fn differences(&self, own: Option<Checksums>, now: Time) -> Result<Vec<Part>, Unknown> {
+    fn differences(&self, own: &Summary, now: Time) -> Result<Vec<Part>, Unknown> {
         if self.is_silent(now) {
             return Err(Unknown::Silent);
         }
         let theirs = self.checksums.ok_or(Unknown::NoRemoteChecksums)?;
-        Ok(own.ok_or(Unknown::NoLocalChecksums)?.differences(&theirs))
+        let mut parts = own.checksums.ok_or(Unknown::NoLocalChecksums)?.differences(&theirs);
+        if self.vips.iter().any(|(id, (theirs, _))| own.vips.get(id).is_some_and(|ours| ours != theirs)) {
+            parts.push(Part::Vips);
+        }
+        Ok(parts)
     }
 
-    fn compare(&mut self, own: Option<Checksums>, now: Time) {
+    fn compare(&mut self, own: &Summary, now: Time) {
         let differs = self.differences(own, now).is_ok_and(|parts| !parts.is_empty());
         self.different_since = differs.then(|| self.different_since.unwrap_or(now));
     }
 
-    fn status(&self, address: IpAddr, own: Option<Checksums>, now: Time) -> OtherDirector {
+    fn status(&self, address: IpAddr, own: &Summary, now: Time) -> OtherDirector {
         let seconds_since = |then| round(now.since(then).as_secs_f64());
         let status = OtherDirector { age: Some(seconds_since(self.last_message)), ..silent(address) };
         match self.differences(own, now) {
@@ -87,42 +105,40 @@ fn silent(address: IpAddr) -> OtherDirector {
 #[derive(Default)]
 pub(super) struct Directors {
     /// This host's checksums at the last review.
-    own: Option<Checksums>,
+    own: Summary,
     others: BTreeMap<IpAddr, Director>,
 }
 
 impl Directors {
     /// Records a director's message. While the list is full of others that keep sending, a new one is ignored.
-    pub(super) fn record(&mut self, address: IpAddr, checksums: Option<Checksums>, now: Time) {
+    pub(super) fn record(&mut self, address: IpAddr, theirs: Summary, now: Time) {
         let has_room =
             |others: &BTreeMap<_, _>| others.len() < MAX_DIRECTORS || others.contains_key(&address);
         if !has_room(&self.others) {
             self.others.retain(|_, director| !director.is_silent(now));
         }
         if has_room(&self.others) {
-            let different_since = self.others.get(&address).and_then(|known| known.different_since);
-            let mut director = Director { checksums, last_message: now, different_since };
-            director.compare(self.own, now);
-            self.others.insert(address, director);
+            let director = self.others.entry(address).or_default();
+            (director.checksums, director.last_message) = (theirs.checksums, now);
+            for (id, checksum) in theirs.vips {
+                director.vips.insert(id, (checksum, now));
+            }
+            director.compare(&self.own, now);
         }
     }
 
     /// Compares all directors with this host's current checksums, and forgets those that have long been silent.
-    pub(super) fn review(&mut self, own: Option<Checksums>, now: Time) {
+    pub(super) fn review(&mut self, own: Summary, now: Time) {
         self.own = own;
         self.others.retain(|_, director| now.since(director.last_message) < RETENTION);
         for director in self.others.values_mut() {
-            director.compare(own, now);
+            director.vips.retain(|_, (_, received)| now.since(*received) < SILENCE_TIMEOUT);
+            director.compare(&self.own, now);
         }
     }
 
     /// Returns the directors in the order of their addresses. The `expected` ones are listed even without a message.
-    pub(super) fn status(
-        &self,
-        own: Option<Checksums>,
-        expected: &[IpAddr],
-        now: Time,
-    ) -> Vec<OtherDirector> {
+    pub(super) fn status(&self, own: &Summary, expected: &[IpAddr], now: Time) -> Vec<OtherDirector> {
         let mut all: BTreeMap<_, _> = expected.iter().map(|address| (*address, silent(*address))).collect();
         for (address, director) in &self.others {
             all.insert(*address, director.status(*address, own, now));
@@ -133,8 +149,6 @@ impl Directors {
 
 #[cfg(test)]
 mod tests {
-    use lvs_protocol::checksums::Checksum;
-
     use super::*;
 
     fn at(seconds: u64) -> Time {
@@ -144,6 +158,29 @@ mod tests {
     fn checksums(table: u8, drains: u8) -> Checksums {
         let [table, drains, check_options] = [table, drains, 0].map(|byte| Checksum([byte; 8]));
         Checksums { table, drains, check_options }
+    }
+
+    fn summary(checksums: Option<Checksums>) -> Summary {
+        Summary { checksums, ..Summary::default() }
+    }
+
+    #[test]
+    fn vips_differ_only_while_the_other_director_sends_them() {
+        let without_vips = summary(Some(checksums(0, 0)));
+        let with_vips =
+            |text| Summary { vips: [(OwnerId::STATIC, Checksum::of(text))].into(), ..without_vips.clone() };
+        let (own, mut directors) = (with_vips("ours"), Directors::default());
+        for (seconds, theirs, expected) in [
+            (0, without_vips.clone(), vec![]),
+            (2, with_vips("ours"), vec![]),
+            (4, with_vips("others"), vec![Part::Vips]),
+            (6, without_vips.clone(), vec![Part::Vips]),
+            (12, without_vips.clone(), vec![]),
+        ] {
+            directors.review(own.clone(), at(seconds));
+            directors.record([10, 0, 0, 2].into(), theirs, at(seconds));
+            assert_eq!(directors.status(&own, &[], at(seconds))[0].differences, expected, "at {seconds}");
+        }
     }
 
     #[test]
@@ -159,24 +196,24 @@ mod tests {
             (14, Some(Some(checksums(1, 1))), Agreement::Different, Some(0.0)),
             (16, Some(None), Agreement::Unknown, None),
         ] {
-            directors.review(own, at(seconds));
+            directors.review(summary(own), at(seconds));
             if let Some(theirs) = message {
-                directors.record([10, 0, 0, 2].into(), theirs, at(seconds));
+                directors.record([10, 0, 0, 2].into(), summary(theirs), at(seconds));
             }
-            let status = directors.status(own, &[], at(seconds)).remove(0);
+            let status = directors.status(&summary(own), &[], at(seconds)).remove(0);
             assert_eq!((status.state, status.different_for), (state, different_for), "at {seconds}");
         }
-        directors.review(own, at(16) + RETENTION);
-        assert_eq!(directors.status(own, &[], at(16) + RETENTION), []);
+        directors.review(summary(own), at(16) + RETENTION);
+        assert_eq!(directors.status(&summary(own), &[], at(16) + RETENTION), []);
     }
 
     #[test]
     fn many_senders_neither_grow_the_list_nor_displace_a_director_that_keeps_sending() {
         let (real, mut directors) = (IpAddr::from([10, 0, 1, 1]), Directors::default());
         for second in 0..30 {
-            directors.record(real, None, at(second.into()));
+            directors.record(real, summary(None), at(second.into()));
             for last in 0..=255 {
-                directors.record([192, 0, second, last].into(), None, at(second.into()));
+                directors.record([192, 0, second, last].into(), summary(None), at(second.into()));
             }
             assert_eq!(directors.others.len(), MAX_DIRECTORS);
             assert!(directors.others.contains_key(&real));

@@ -10,8 +10,8 @@ use lvs_core::time::Time;
 use lvs_protocol::running_table::Store;
 use lvs_protocol::vrrpd::OtherDirector;
 
-use super::directors::Directors;
-use super::message::ChecksumMessage;
+use super::directors::{Directors, Summary};
+use super::message::{ChecksumMessage, vip_checksum};
 use super::unicast::{Binding, UnicastSockets};
 use crate::config::Spec;
 use crate::handover::control::Channels;
@@ -49,8 +49,9 @@ impl Comparison {
             *self = Self::default();
             return;
         }
-        let checksums = Store::read_checksums(now);
-        self.directors.review(checksums, now);
+        let own = own_summary(instances, now);
+        let checksums = own.checksums;
+        self.directors.review(own, now);
         self.address = naming_instance(instances).and_then(|instance| instance.source).or(self.address);
         let Some(address) = self.address else { return };
         let destinations = destinations(instances, sync_daemon, host);
@@ -90,7 +91,7 @@ impl Comparison {
             let is_shared =
                 instances.iter().any(|instance| !instance.retired && message.shares(&instance.spec));
             if is_shared && Some(message.director) != self.address {
-                self.directors.record(message.director, message.checksums, now);
+                self.directors.record(message.director, their_summary(&message, instances), now);
             }
         };
         self.channels.receive_datagrams(|_, _, datagram| record(datagram));
@@ -111,8 +112,26 @@ impl Comparison {
             expected.extend(unicast_peers(instance));
             expected.extend(instance.router.master().filter(|master| Some(*master) != instance.source));
         }
-        Some(self.directors.status(Store::read_checksums(now), &expected, now))
+        Some(self.directors.status(&own_summary(instances, now), &expected, now))
     }
+}
+
+fn own_summary(instances: &[Instance], now: Time) -> Summary {
+    let mut vips = BTreeMap::new();
+    for instance in instances.iter().filter(|instance| !instance.retired) {
+        vips.insert(instance.id, vip_checksum(&instance.spec));
+    }
+    Summary { checksums: Store::read_checksums(now), vips }
+}
+
+fn their_summary(message: &ChecksumMessage, instances: &[Instance]) -> Summary {
+    let mut vips = BTreeMap::new();
+    for instance in instances {
+        if let Some(checksum) = message.vip_checksum_for(&instance.spec) {
+            vips.insert(instance.id, checksum);
+        }
+    }
+    Summary { checksums: message.checksums, vips }
 }
 
 /// Returns the instance whose source address identifies this director. The choice does not depend on the configuration's order.

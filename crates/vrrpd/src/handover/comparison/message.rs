@@ -1,12 +1,14 @@
 //! The control message with a director's checksums. Releases that do not know its kind ignore it.
 //!
 //! ```text
-//! control header | VIPs | the director's address | checksums of the table, the drains and the check options
+//! control header | VIPs | the director's address | checksums of the table, the drains and the check options | VIP checksums
 //! ```
 //!
 //! The port of each VIP is the VRID of its instance. The checksums have 8 bytes each, and are absent if they are unknown.
+//! There is one VIP checksum for each named VIP, which covers all VIPs of its instance. Earlier releases send none.
 //! Further bytes are ignored, so a later release can add to the message.
 
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use lvs_core::addr::Endpoint;
@@ -18,9 +20,34 @@ use crate::handover::control::{
 };
 
 /// With this limit, a datagram fits into IPv6's smallest packet.
-const MAX_VIPS_PER_DATAGRAM: usize = 60;
+const MAX_VIPS_PER_DATAGRAM: usize = 40;
 /// More than one VIP is named, so that an instance is still recognized if one director has an additional VIP.
 const MAX_VIPS_PER_INSTANCE: usize = 4;
+
+/// Returns the checksum of an instance's VIPs, whatever their order, prefix lengths and interfaces.
+pub(super) fn vip_checksum(spec: &Spec) -> Checksum {
+    let sorted: BTreeSet<IpAddr> = spec.vips.iter().map(|vip| vip.prefix.addr).collect();
+    let lines: Vec<String> = sorted.iter().map(IpAddr::to_string).collect();
+    Checksum::of_lines(&lines)
+}
+
+/// A VIP that identifies one of the sender's instances.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct NamedVip {
+    endpoint: Endpoint,
+    /// The [`vip_checksum`] of that instance.
+    checksum: Option<Checksum>,
+}
+
+impl NamedVip {
+    fn belongs_to(&self, spec: &Spec) -> bool {
+        self.endpoint.port == u16::from(spec.vrid) && spec.has_vip(self.endpoint.addr)
+    }
+
+    fn is_link_local(&self) -> bool {
+        matches!(self.endpoint.addr, IpAddr::V6(address) if address.is_unicast_link_local())
+    }
+}
 
 /// A director's checksums, for the directors that share one of its instances.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -29,48 +56,73 @@ pub(super) struct ChecksumMessage {
     pub(super) director: IpAddr,
     /// `None` while the sender's tcpcheck publishes none.
     pub(super) checksums: Option<Checksums>,
-    vips: Vec<Endpoint>,
+    vips: Vec<NamedVip>,
 }
 
 impl ChecksumMessage {
     pub(super) fn new(director: IpAddr, checksums: Option<Checksums>, instances: &[&Spec]) -> Self {
         let mut vips = Vec::new();
         for spec in instances {
-            let named = spec.vips.iter().take(MAX_VIPS_PER_INSTANCE);
-            vips.extend(named.map(|vip| Endpoint::new(vip.prefix.addr, spec.vrid.into())));
+            let checksum = Some(vip_checksum(spec));
+            for vip in spec.vips.iter().take(MAX_VIPS_PER_INSTANCE) {
+                vips.push(NamedVip { endpoint: Endpoint::new(vip.prefix.addr, spec.vrid.into()), checksum });
+            }
         }
         Self { director, checksums, vips }
     }
 
     /// Returns true if the sender has an instance with the VRID and one of the VIPs of `spec`.
     pub(super) fn shares(&self, spec: &Spec) -> bool {
-        self.vips.iter().any(|vip| vip.port == u16::from(spec.vrid) && spec.has_vip(vip.addr))
+        self.vips.iter().any(|vip| vip.belongs_to(spec))
+    }
+
+    /// Returns the sender's [`vip_checksum`] for its instance that corresponds to `spec`.
+    pub(super) fn vip_checksum_for(&self, spec: &Spec) -> Option<Checksum> {
+        // Instances on different networks may have the same VRID and the same link-local address.
+        self.vips.iter().find(|vip| vip.belongs_to(spec) && !vip.is_link_local())?.checksum
     }
 
     pub(super) fn encode(&self) -> Vec<Vec<u8>> {
-        let mut rest = encode_item(&Endpoint::new(self.director, 0));
-        if let Some(Checksums { table, drains, check_options }) = self.checksums {
-            rest.extend([table.0, drains.0, check_options.0].concat());
+        let mut datagrams = Vec::new();
+        for vips in self.vips.chunks(MAX_VIPS_PER_DATAGRAM) {
+            let mut rest = encode_item(&Endpoint::new(self.director, 0));
+            if let Some(Checksums { table, drains, check_options }) = self.checksums {
+                rest.extend([table.0, drains.0, check_options.0].concat());
+                for checksum in vips.iter().filter_map(|vip| vip.checksum) {
+                    rest.extend(checksum.0);
+                }
+            }
+            let endpoints: Vec<Endpoint> = vips.iter().map(|vip| vip.endpoint).collect();
+            datagrams.push(encode_frame(CHECKSUMS_KIND, &endpoints, &rest));
         }
-        self.vips
-            .chunks(MAX_VIPS_PER_DATAGRAM)
-            .map(|vips| encode_frame(CHECKSUMS_KIND, vips, &rest))
-            .collect()
+        datagrams
     }
 
     /// Returns `None` for any other datagram.
     pub(super) fn decode(datagram: &[u8]) -> Option<Self> {
-        let (CHECKSUMS_KIND, vips, rest) = decode_frame(datagram)? else { return None };
-        let (director, checksums) = rest.split_at_checked(ITEM_BYTES)?;
-        Some(Self { director: decode_item(director)?.addr, checksums: decode_checksums(checksums), vips })
+        let (CHECKSUMS_KIND, endpoints, rest) = decode_frame(datagram)? else { return None };
+        let (director, mut rest) = rest.split_at_checked(ITEM_BYTES)?;
+        let checksums = take_checksums(&mut rest);
+        let mut vips = Vec::new();
+        for endpoint in endpoints {
+            vips.push(NamedVip { endpoint, checksum: take_checksum(&mut rest) });
+        }
+        Some(Self { director: decode_item(director)?.addr, checksums, vips })
     }
 }
 
-fn decode_checksums(bytes: &[u8]) -> Option<Checksums> {
-    let (table, rest) = bytes.split_first_chunk()?;
-    let (drains, rest) = rest.split_first_chunk()?;
-    let [table, drains, check_options] = [*table, *drains, *rest.first_chunk()?].map(Checksum);
-    Some(Checksums { table, drains, check_options })
+fn take_checksums(bytes: &mut &[u8]) -> Option<Checksums> {
+    Some(Checksums {
+        table: take_checksum(bytes)?,
+        drains: take_checksum(bytes)?,
+        check_options: take_checksum(bytes)?,
+    })
+}
+
+fn take_checksum(bytes: &mut &[u8]) -> Option<Checksum> {
+    let (first, rest) = bytes.split_first_chunk()?;
+    *bytes = rest;
+    Some(Checksum(*first))
 }
 
 #[cfg(test)]
@@ -96,15 +148,16 @@ mod tests {
     fn format_is_fixed_and_a_truncated_message_has_no_checksums() {
         let sent = message(&[&spec(51, &["10.0.0.9/32"])]);
         let expected = [
-            &b"\0\0\0\x4e\0\x01\0\0handover\x20\x01"[..],
+            &b"\0\0\0\x56\0\x01\0\0handover\x20\x01"[..],
             &[0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 255, 255, 10, 0, 0, 9, 0, 51],
             &[0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 255, 255, 10, 0, 0, 2, 0, 0],
             &[[1; 8], [2; 8], [3; 8]].concat(),
+            &Checksum::of("10.0.0.9\n").0,
         ]
         .concat();
         assert_eq!(sent.encode().concat(), expected);
         assert_eq!(ChecksumMessage::decode(&[&expected[..], b"later"].concat()), Some(sent));
-        for length in 0..expected.len() {
+        for length in 0..expected.len() - 8 {
             assert_eq!(ChecksumMessage::decode(&expected[..length]).and_then(|m| m.checksums), None);
         }
     }
@@ -114,6 +167,28 @@ mod tests {
         let sent = message(&[&spec(51, &["10.0.0.8/32", "10.0.0.9/32"])]);
         assert!(sent.shares(&spec(51, &["10.0.0.9/32"])));
         assert!(!sent.shares(&spec(52, &["10.0.0.9/32"])) && !sent.shares(&spec(51, &["10.0.0.7/32"])));
+    }
+
+    #[test]
+    fn vips_are_compared_by_instance_in_any_order() {
+        let other_network = spec(51, &["fe80::1/64", "fd01::9/64"]);
+        let sent = message(&[&other_network, &spec(51, &["fe80::1/64", "fd00::9/64", "10.0.0.9/32"])]);
+        let received = ChecksumMessage::decode(&sent.encode().concat()).unwrap();
+        for (own, is_equal) in [
+            (spec(51, &["10.0.0.9/24", "fd00::9/64", "fe80::1/64"]), true),
+            (spec(51, &["fe80::1/64", "fd00::9/64"]), false),
+        ] {
+            assert_eq!(received.vip_checksum_for(&own).unwrap() == vip_checksum(&own), is_equal);
+        }
+    }
+
+    #[test]
+    fn message_of_an_earlier_release_has_no_vip_checksum() {
+        let own = spec(51, &["10.0.0.9/32"]);
+        let datagram = message(&[&own]).encode().concat();
+        let received = ChecksumMessage::decode(&datagram[..datagram.len() - 8]).unwrap();
+        assert!(received.shares(&own) && received.checksums.is_some());
+        assert_eq!(received.vip_checksum_for(&own), None);
     }
 
     #[test]
