@@ -148,6 +148,21 @@ fn vips_are_compared_after_each_reload() {
 }
 
 #[test]
+fn the_backup_reports_missing_multicast_until_it_arrives() {
+    let network = Network::new();
+    let twins = network.twins();
+    let reports = |director: &Director| director.host.ok("vrrpd status").contains("multicast  none arrives");
+    assert!(!twins.iter().any(reports));
+    for (flood, is_reported) in [("off", true), ("on", false)] {
+        for director in &twins {
+            let port = network.lab.port(director.host.name(), "ens192");
+            network.lab.switch().ok(&format!("bridge link set dev {port} mcast_flood {flood}"));
+        }
+        wait(40 * SECONDS, "the status to follow the switch", || twins.iter().any(reports) == is_reported);
+    }
+}
+
+#[test]
 fn health_other_services_and_a_running_roll_are_no_difference() {
     let network = Network::new();
     let twins = network.twins();

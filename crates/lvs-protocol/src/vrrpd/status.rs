@@ -125,6 +125,9 @@ pub struct Router {
     /// A network problem other than an address conflict, such as a firewall that drops advertisements.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub trouble: Option<String>,
+    /// True if this backup receives the master's advertisements only as direct copies, and none by multicast.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub multicast_missing: bool,
     /// The state of `auth_hmac`, if it is configured.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub auth_hmac: Option<Signing>,

@@ -86,6 +86,9 @@ fn router(
         unset_routes: i.unset_ip_lines.clone(),
         rivals: conflicts(i, split_brain),
         trouble: split_brain.and_then(|state| state.trouble(spec)),
+        multicast_missing: split_brain
+            .zip(i.router.master())
+            .is_some_and(|(state, master)| state.lacks_multicast_from(master)),
         auth_hmac: signing(i),
         peers: peers(i, moment),
         counters: i.stats.counters,

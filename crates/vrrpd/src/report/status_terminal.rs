@@ -11,7 +11,7 @@ const VALUE_COLUMN: usize = 13;
 /// The column of the state change that follows `1m 40s ago`.
 const TRANSITION_COLUMN: usize = 16;
 /// The labels of lines that report a problem.
-const PROBLEM_LABELS: [&str; 3] = ["not set", "rival", "trouble"];
+const PROBLEM_LABELS: [&str; 4] = ["not set", "rival", "trouble", "multicast"];
 
 const RED: &str = "1;31";
 const GREEN: &str = "1;32";

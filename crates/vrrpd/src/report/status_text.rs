@@ -62,6 +62,13 @@ fn write_router(f: &mut String, r: &Router) -> fmt::Result {
     if let Some(trouble) = &r.trouble {
         writeln!(f, "  trouble    {trouble}")?;
     }
+    if r.multicast_missing {
+        writeln!(
+            f,
+            "  multicast  none arrives from the master, only direct copies of its advertisements; allow multicast on the \
+             network, or use unicast_peer in a keepalived.conf"
+        )?;
+    }
     if let Some(master) = r.master.filter(|_| r.state == State::Backup) {
         writeln!(f, "  master     {master}")?;
     }

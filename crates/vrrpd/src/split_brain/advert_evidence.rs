@@ -12,6 +12,8 @@ use crate::protocol::validate::Reject;
 /// A captured advertisement reaches the VRRP socket within this time unless something drops it.
 pub(super) const MAX_DELIVERY_DELAY: Duration = Duration::from_millis(50);
 const MAX_SENDERS: usize = 16;
+/// After this many direct copies in a row, the loss of the multicast advertisements is no accident.
+const MIN_COPIES_IN_A_ROW: u8 = 5;
 
 /// What happened to the latest advertisement of a sender.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -36,6 +38,8 @@ struct Sender {
     /// The number of advertisements captured since one last reached the VRRP socket.
     captured: u8,
     counted_at: Time,
+    /// The number of direct copies captured since the last regular advertisement.
+    copies: u8,
 }
 
 /// The routers that an instance has seen most recently.
@@ -60,6 +64,17 @@ impl Senders {
             (sender.captured, sender.counted_at) = (sender.captured.saturating_add(1), now);
         }
         sender.captured > 2
+    }
+
+    /// Records whether a captured advertisement is a direct copy of a multicast one.
+    pub(super) fn count_copy(&mut self, addr: IpAddr, is_copy: bool, now: Time) {
+        let sender = self.touch(addr, now);
+        sender.copies = if is_copy { sender.copies.saturating_add(1) } else { 0 };
+    }
+
+    /// Returns true if only direct copies have recently arrived from `addr`.
+    pub(super) fn has_only_copies(&self, addr: IpAddr) -> bool {
+        self.0.iter().any(|s| s.addr == addr && s.copies >= MIN_COPIES_IN_A_ROW)
     }
 
     /// Records a conclusion drawn from a captured advertisement.
@@ -115,6 +130,7 @@ impl Senders {
                 last_seen: now,
                 captured: 0,
                 counted_at: now,
+                copies: 0,
             });
             self.0.len() - 1
         });

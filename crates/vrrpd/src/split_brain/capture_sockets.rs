@@ -41,6 +41,8 @@ pub struct CapturedAdvert {
     pub link: u32,
     /// The source MAC address.
     pub mac: Mac,
+    /// True if the frame was addressed to a multicast group, rather than to this host or to all hosts.
+    pub is_multicast_frame: bool,
     /// The IP header.
     pub header: IpHeader,
     /// The VRRP message.
@@ -193,11 +195,14 @@ fn claim(link: u32, frame: &[u8]) -> Option<Observation> {
 }
 
 fn advert(link: u32, frame: &[u8]) -> Option<Observation> {
+    const GROUP_BIT: u8 = 1;
+    let destination = Mac(*frame.first_chunk()?);
     let mac = Mac(*frame.get(6..)?.first_chunk()?);
     let listener::IpPacket { src, dst, ttl, payload } = listener::packet(frame)?;
     Some(Observation::Advert(CapturedAdvert {
         link,
         mac,
+        is_multicast_frame: destination.0[0] & GROUP_BIT != 0 && destination != Mac::BROADCAST,
         header: IpHeader { src, dst, ttl },
         payload: payload.to_owned(),
     }))

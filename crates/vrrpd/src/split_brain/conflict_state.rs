@@ -58,6 +58,12 @@ impl ConflictState {
         }
     }
 
+    /// Returns true if the advertisements of `master` arrive only because this host is one of its
+    /// [direct targets](Self::direct_targets).
+    pub fn lacks_multicast_from(&self, master: IpAddr) -> bool {
+        self.senders.has_only_copies(master)
+    }
+
     /// Adds a confirmed address conflict. `is_on_link` is true if the other host answered on the network that carries
     /// the advertisements.
     pub(super) fn open(

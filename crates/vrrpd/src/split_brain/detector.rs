@@ -16,6 +16,7 @@ use super::gateway_check::{GatewayCheck, check_gateway, find_gateway, observe_ga
 use super::instance_view::{Monitored, States};
 use super::probe_schedule::Claim;
 use super::probes;
+use crate::config::Spec;
 use crate::config::split_brain_mode::Mode;
 use crate::host::network_io::NetworkIo;
 use crate::instance::Instance;
@@ -292,7 +293,7 @@ fn is_competing(instance: &Monitored<'_>, link: u32, claim: Claim, network: &Net
 /// Records a captured advertisement. Returns true if it is addressed to the instance and the firewall drops it.
 fn observe_advert(instance: &mut Monitored<'_>, advert: &CapturedAdvert, now: Time) -> bool {
     let Monitored { spec, split_brain: state, rx_link, source, .. } = instance;
-    let CapturedAdvert { link, mac, header, ref payload } = *advert;
+    let CapturedAdvert { link, mac, is_multicast_frame, header, ref payload } = *advert;
     let Some(&vrid) = payload.get(1).filter(|_| *rx_link == Some(link) && *source != Some(header.src)) else {
         return false;
     };
@@ -310,6 +311,9 @@ fn observe_advert(instance: &mut Monitored<'_>, advert: &CapturedAdvert, now: Ti
         }
         return false;
     }
+    // The result of a temporary capture would remain after the network has been repaired.
+    let is_copy = captures_as_backup(spec) && header.dst.is_multicast() && !is_multicast_frame;
+    state.senders.count_copy(header.src, is_copy, now);
     // Only IP protocol 112 is captured, which an instance with AH does not use.
     if spec.ah_key.is_some() || !state.senders.captured(header.src, mac, now) {
         return false;
@@ -345,10 +349,14 @@ fn open_conflict(
 /// before it takes over, so the capture starts only after the takeover and continues only if a firewall was found.
 fn always_captures(instance: &Monitored<'_>) -> bool {
     let Monitored { spec, split_brain: state, router, .. } = instance;
-    let detects_in_time = spec.params.advert_interval >= MAX_DELIVERY_DELAY;
+    let detects_in_time = captures_as_backup(spec);
     match router.state() {
         State::Backup => detects_in_time || state.dropped_peer.is_some(),
         State::Master => !detects_in_time && state.schedule.rounds() == 0,
         _ => false,
     }
+}
+
+fn captures_as_backup(spec: &Spec) -> bool {
+    spec.params.advert_interval >= MAX_DELIVERY_DELAY
 }
