@@ -101,7 +101,11 @@ fn write_tracked(f: &mut String, r: &Router) -> fmt::Result {
     for t in &r.tracked {
         let effect = if t.effect == TrackerEffect::None { String::new() } else { format!(": {}", t.effect) };
         let last = t.last_result.as_ref().map(|r| format!(" (last run: {r})")).unwrap_or_default();
-        let why = if t.never_passed { " choice, because it has never passed" } else { "" };
+        let why = match t.effect {
+            TrackerEffect::Last if t.never_passed => " choice, because it has never passed",
+            TrackerEffect::Last => " choice for master",
+            _ => "",
+        };
         writeln!(f, "  tracks     {} {} is {}{effect}{why}{last}", t.kind, t.name, t.state)?;
     }
     Ok(())
