@@ -15,6 +15,7 @@ const USAGE: &str = "usage: lab SUBCOMMAND
   init NAME                                    run as process 1 of a host
   server NAME PORT|ADDRESS:PORT...             send NAME to each client
   app NAME PORT[=WHAT]...                      pass health checks of any type, and send NAME on request
+  keep-alive NAME PORT                         pass HTTPS checks, send NAME on request, and keep the connection
   echo NAME PORT                               echo each line, prefixed with NAME
   http PORT STATUS [tls|cut|chunked]           serve one web page
   smtp PORT [GREETING HELLO SECONDS]           accept email and print it
@@ -53,6 +54,7 @@ fn run(words: &[&str]) -> Result<()> {
             let ports = ports.iter().map(|port| port.parse()).collect::<Result<Vec<_>>>()?;
             lab::tools::app_server::run(name, &ports)
         }
+        ["keep-alive", name, port] => lab::tools::keep_alive_server::run(name, port.parse()?),
         ["get", service] => get(service, ClientProtocol::Banner),
         ["get", service, client_protocol] => {
             get(service, ClientProtocol::named(client_protocol).context("PROTOCOL")?)

@@ -6,6 +6,8 @@ pub mod check_cpu_baseline;
 pub mod echo;
 pub mod failover_clients;
 pub mod http_server;
+pub mod keep_alive_clients;
+pub mod keep_alive_server;
 pub mod smtp_server;
 pub mod stall_monitor;
 pub mod tcp_server;
