@@ -1,107 +1,130 @@
 //! The guest side of `scripts/bench cluster`: measures how long clients fail after each fault, beside keepalived.
 //!
 //! An outage depends on when the fault falls between two advertisements or health checks. Every program therefore gets each
-//! fault at the same fractions of that interval, counted from a packet on the wire.
+//! fault at the same fractions of that interval, counted from a packet on the wire. Each fault hits a new cluster.
 
-mod recommended;
+mod setup;
 mod site;
 
 use std::io::{Write, stdout};
 use std::time::Duration;
 
-use anyhow::{Result, bail};
+use anyhow::Result;
+use clap::{Parser, ValueEnum};
+use lab::fixtures::example_cluster::Director;
+use lab::tools::keep_alive_clients::Usage;
 use lab::{SECONDS, pause};
 use lvs_core::sys::clock;
+use lvs_core::time::Time;
 
-use site::{Fault, Program, Setup, Site};
+use setup::{Program, Setup};
+use site::{Fault, Site, outage};
 
-/// The moments of the faults, as fractions of the interval.
-const PHASES: [f64; 5] = [0.1, 0.3, 0.5, 0.7, 0.9];
+/// Measure how long clients fail after each fault
+#[derive(Parser)]
+struct Options {
+    /// readme, recipe, persistent, expiring, or the path of a keepalived.conf with the README's addresses
+    setup: String,
+    /// Measure only these programs
+    #[arg(long, value_delimiter = ',')]
+    programs: Option<Vec<Program>>,
+    /// Inject only these faults
+    #[arg(long, value_delimiter = ',')]
+    faults: Option<Vec<Fault>>,
+    /// How often to inject each fault
+    #[arg(long, default_value_t = 15)]
+    runs: u32,
+    /// Inject no fault, and count the false alarms in this time
+    #[arg(long)]
+    minutes: Option<u32>,
+}
 
-const SERVER_FAULTS: &[Fault] = &[Fault::ServerCrashes, Fault::ServerVanishes];
-const ALL_FAULTS: &[Fault] =
-    &[Fault::MasterLosesPower, Fault::MasterStops, Fault::ServerCrashes, Fault::ServerVanishes];
+/// The results of all runs of one fault.
+#[derive(Default)]
+struct Series {
+    new: Vec<Duration>,
+    returning: Vec<Duration>,
+    /// The new clients' lost connections in each failover.
+    lost: Vec<usize>,
+}
 
 fn main() -> Result<()> {
-    let arguments: Vec<String> = std::env::args().skip(1).collect();
-    match arguments.as_slice() {
-        [] => measure_recommended(),
-        [file] => measure_outages(
-            &read(file)?,
-            ALL_FAULTS,
-            &[Program::Separate, Program::DropIn, Program::Keepalived],
-        ),
-        [file, minutes] => count_false_alarms(&read(file)?, minutes.parse()?),
-        _ => bail!("usage: outages [FILE [MINUTES without a fault]]"),
+    let options = Options::parse();
+    let setup = Setup::load(&options.setup)?;
+    if let Some(minutes) = options.minutes {
+        return count_false_alarms(&setup, minutes);
     }
-}
-
-fn read(file: &str) -> Result<Setup> {
-    Ok(Setup { config: std::fs::read_to_string(file)?, ..Setup::default() })
-}
-
-fn measure_recommended() -> Result<()> {
-    for (is_persistent, sysctl, faults) in [
-        (false, None, ALL_FAULTS),
-        (true, None, SERVER_FAULTS),
-        (true, Some("net.ipv4.vs.expire_quiescent_template=1"), SERVER_FAULTS),
-    ] {
-        writeln!(stdout(), "persistence: {is_persistent}; sysctl: {}", sysctl.unwrap_or("none"))?;
-        let (config, rules) =
-            (recommended::keepalived_conf(is_persistent), recommended::rules(is_persistent));
-        measure_outages(
-            &Setup { config, rules, sysctl },
-            faults,
-            &[Program::Recommended, Program::Keepalived],
-        )?;
-    }
-    Ok(())
-}
-
-fn measure_outages(setup: &Setup, faults: &[Fault], programs: &[Program]) -> Result<()> {
-    writeln!(
-        stdout(),
-        "| Fault | Program | New clients: mean, worst | Returning clients |\n|---|---|---|---|"
-    )?;
-    for &fault in faults {
-        for &program in programs {
-            let (mut new, mut persistent) = (Vec::new(), Vec::new());
-            for phase in PHASES {
-                let mut site = Site::start(setup, program);
-                let failed_at = site.inject(fault, phase)?;
-                let [of_new, of_persistent] = site.outages(failed_at)?;
-                new.push(of_new);
-                persistent.push(of_persistent);
+    let columns = "Fault | Program | Clients | New: mean, worst | Returning | Lost connections in all runs";
+    writeln!(stdout(), "{}\n| {columns} |\n|---|---|---|---|---|---|", options.setup)?;
+    for &fault in options.faults.as_deref().unwrap_or(Fault::value_variants()) {
+        for &program in options.programs.as_deref().unwrap_or(setup.default_programs()) {
+            for &usage in fault.usages(program) {
+                let Series { new, returning, lost } = measure(&setup, program, fault, usage, options.runs)?;
+                let (new, returning) = (summary(&new), summary(&returning));
+                let lost =
+                    if lost.is_empty() { "-".to_owned() } else { lost.iter().sum::<usize>().to_string() };
+                writeln!(stdout(), "| {fault:?} | {program:?} | {usage:?} | {new} | {returning} | {lost} |")?;
             }
-            writeln!(stdout(), "| {fault:?} | {program:?} | {} | {} |", summary(&new), summary(&persistent))?;
         }
     }
     Ok(())
 }
 
+fn measure(setup: &Setup, program: Program, fault: Fault, usage: Usage, runs: u32) -> Result<Series> {
+    let mut series = Series::default();
+    for run in 0..runs {
+        let mut site = Site::start(setup, program, run.into());
+        // The backup has no part in a real server's failure.
+        let backup = fault.is_failover().then(|| site.start_backup());
+        let (new, returning) = site.start_clients(usage);
+        let phase = (f64::from(run) + 0.5) / f64::from(runs);
+        match &backup {
+            Some(backup) => site.wait_for_advertisement(backup, phase)?,
+            None => site.wait_for_check(phase)?,
+        }
+        let failed_at = clock::now();
+        site.inject(fault);
+        let injection = failed_at..clock::now();
+        series.new.push(outage(&new, &injection)?);
+        if let Some(returning) = returning {
+            series.returning.push(outage(&returning, &injection)?);
+        }
+        if fault.is_failover() {
+            series.lost.push(new.finish().total());
+        }
+    }
+    Ok(series)
+}
+
 fn summary(outages: &[Duration]) -> String {
+    let Some(worst) = outages.iter().max() else { return "-".to_owned() };
     let mean = outages.iter().sum::<Duration>() / outages.len() as u32;
-    let worst = outages.iter().max().unwrap_or(&Duration::ZERO);
     format!("{:.2} s, {:.2} s", mean.as_secs_f64(), worst.as_secs_f64())
 }
 
 /// Runs two healthy clusters side by side, with clients and a busy loop on each master. Both commands write the same log lines.
 fn count_false_alarms(setup: &Setup, minutes: u32) -> Result<()> {
-    let programs = [Program::DropIn, Program::Keepalived];
-    let sites = programs.map(|program| Site::start(setup, program));
+    let clusters = [Program::DropIn, Program::Keepalived].map(|program| {
+        let site = Site::start(setup, program, 0);
+        let backup = site.start_backup();
+        let clients = site.start_clients(Usage::Closing);
+        (program, site, backup, clients)
+    });
     let _busy_loops =
-        sites.each_ref().map(|site| site.master.host.spawn(&["sh", "-c", "while :; do :; done"]));
+        clusters.each_ref().map(|(_, site, ..)| site.master.host.spawn(&["sh", "-c", "while :; do :; done"]));
     let start = clock::now();
     pause(minutes * 60 * SECONDS);
     writeln!(
         stdout(),
         "| In {minutes} min | Failovers | Removed servers | Failed requests |\n|---|---|---|---|"
     )?;
-    for (program, site) in programs.iter().zip(&sites) {
-        let failovers = site.backup.count_log_lines(start, "Entering MASTER STATE");
-        let removals = site.master.count_log_lines(start, "Removing service");
-        let mut requests = site.new_clients.requests_since(start);
-        requests.0.extend(site.persistent_clients.requests_since(start).0);
+    for (program, site, backup, (new, returning)) in &clusters {
+        let failovers = count_log_lines(backup, start, "Entering MASTER STATE");
+        let removals = count_log_lines(&site.master, start, "Removing service");
+        let mut requests = new.requests_since(start);
+        if let Some(returning) = returning {
+            requests.0.extend(returning.requests_since(start).0);
+        }
         writeln!(
             stdout(),
             "| {program:?} | {failovers} | {removals} | {} of {} |",
@@ -110,4 +133,9 @@ fn count_false_alarms(setup: &Setup, minutes: u32) -> Result<()> {
         )?;
     }
     Ok(())
+}
+
+fn count_log_lines(director: &Director, since: Time, text: &str) -> usize {
+    let lines = director.daemon("keepalived").lines();
+    lines.iter().filter(|line| line.at >= since && line.text.contains(text)).count()
 }

@@ -1,35 +1,27 @@
-//! The example cluster with clients on port 443, and the faults that the benchmark injects.
+//! A cluster with clients on port 443, and the faults that the benchmark injects.
 
 use std::io::Read;
+use std::ops::Range;
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
-use lab::fixtures::example_cluster::{CLIENTS, ExampleCluster, FILE, RealServer, Side, VIP};
-use lab::tools::traffic::Traffic;
-use lab::{Daemon, Host, SECONDS, Signal, bin, pause, wait};
-use lvs_core::conf::{Config, Env, NoFiles, parse};
+use clap::ValueEnum;
+use lab::fixtures::example_cluster::Director;
+use lab::fixtures::keep_alive_site::{KeepAliveSite, Sources};
+use lab::tools::keep_alive_clients::{Clients, MAX_LATENCY, Usage};
+use lab::{Host, SECONDS, pause};
 use lvs_core::sys::clock;
 use lvs_core::time::Time;
 use socket2::{Domain, Protocol, Socket, Type};
 
-use crate::recommended;
+use crate::setup::{Program, Role, Setup};
 
 const MASTER_ADDRESS: [u8; 4] = [192, 168, 15, 100];
-const NEW_CLIENTS: &str = "198.18.0.0/16";
-const PORTS_PER_SECOND: usize = 500;
+const CONNECTIONS_PER_SECOND: u32 = 40;
+const MAX_OUTAGE: Duration = Duration::from_secs(90);
 const IPPROTO_VRRP: i32 = 112;
 
-/// What runs on the directors.
-#[derive(Clone, Copy, Debug)]
-pub(crate) enum Program {
-    /// The separate daemons with a rules file and options.
-    Recommended,
-    Separate,
-    DropIn,
-    Keepalived,
-}
-
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, ValueEnum)]
 pub(crate) enum Fault {
     MasterLosesPower,
     MasterStops,
@@ -37,101 +29,88 @@ pub(crate) enum Fault {
     ServerVanishes,
 }
 
-/// The configuration of both directors.
-#[derive(Default)]
-pub(crate) struct Setup {
-    /// The master's keepalived.conf.
-    pub(crate) config: String,
-    /// The same table for [`Program::Recommended`].
-    pub(crate) rules: String,
-    pub(crate) sysctl: Option<&'static str>,
-}
-
-pub(crate) struct Site {
-    pub(crate) new_clients: Clients,
-    pub(crate) persistent_clients: Clients,
-    pub(crate) master: Director,
-    pub(crate) backup: Director,
-    /// The first one suffers the faults.
-    servers: [RealServer; 2],
-    applications: [Option<Daemon>; 2],
-    config: Config,
-    cluster: ExampleCluster,
-}
-
-impl Site {
-    /// Returns when the cluster has served its clients for a few seconds.
-    pub(crate) fn start(setup: &Setup, program: Program) -> Self {
-        let cluster = ExampleCluster::new(Side::Ours);
-        // The clients' host is also the gateway.
-        cluster.client.ok("ip address add 192.168.8.1/21 dev ens192");
-        cluster.client.ok(&format!("ip route add local {NEW_CLIENTS} dev lo"));
-        let mut servers = [109, 110].map(|last| cluster.real_server(last));
-        let applications = servers.each_mut().map(|server| {
-            server.host.ok(&format!("rs-prep up {VIP}"));
-            // The fixture's own service does not answer HTTPS checks.
-            server.kill_service();
-            Some(server.host.serve(&format!("lab app {} 443", server.host.name())))
-        });
-        let master = Director::start(cluster.director(100).host, setup, program, 100);
-        wait(30 * SECONDS, "the VIP", || master.host.has_address("ens192", &format!("{VIP}/32")));
-        let backup = Director::start(cluster.director(101).host, setup, program, 90);
-        // If they started together, round robin could bind all persistent clients to one server.
-        let [persistent_clients, new_clients] = [CLIENTS, NEW_CLIENTS].map(|addresses| {
-            let clients = Clients::start(&cluster.client, addresses);
-            pause(2 * SECONDS);
-            wait(30 * SECONDS, "answers from both servers", || {
-                let requests = clients.requests_since(clock::now() - 2 * SECONDS);
-                requests.failed() == 0 && requests.by_server().len() == 2
-            });
-            clients
-        });
-        let (config, _) = parse(FILE, setup.config.as_bytes(), &mut NoFiles, &Env::default());
-        Self { new_clients, persistent_clients, master, backup, servers, applications, config, cluster }
+impl Fault {
+    pub(crate) fn is_failover(self) -> bool {
+        matches!(self, Self::MasterLosesPower | Self::MasterStops)
     }
 
-    /// Injects a fault at `phase` of the interval after the master's next advertisement or check, and returns its time.
-    pub(crate) fn inject(&mut self, fault: Fault, phase: f64) -> Result<Time> {
-        let interval = match fault {
-            Fault::MasterLosesPower | Fault::MasterStops => {
-                wait_for_packet_of_master(&self.backup.host, IPPROTO_VRRP.into())?;
-                *self.config.instances[0].advert_interval
-            }
-            Fault::ServerCrashes | Fault::ServerVanishes => {
-                wait_for_packet_of_master(&self.servers[0].host, Protocol::TCP)?;
-                *self.config.virtual_servers[0].delay_loop
-            }
-        };
-        pause(interval.mul_f64(phase));
-        let now = clock::now();
+    /// Returns the kinds of client to measure. A failover gets busy clients, which notice a lost connection. Only tcpcheck
+    /// observes the traffic, so one kind is enough for keepalived.
+    pub(crate) fn usages(self, program: Program) -> &'static [Usage] {
+        match (self.is_failover(), program) {
+            (true, _) => &[Usage::Busy],
+            (false, Program::Keepalived) => &[Usage::KeepAlive],
+            (false, _) => &[Usage::Closing, Usage::KeepAlive],
+        }
+    }
+}
+
+pub(crate) struct Site<'a> {
+    pub(crate) master: Director,
+    network: KeepAliveSite,
+    setup: &'a Setup,
+    program: Program,
+}
+
+impl<'a> Site<'a> {
+    /// Starts the real servers and the master.
+    pub(crate) fn start(setup: &'a Setup, program: Program, seed: u64) -> Self {
+        let network = KeepAliveSite::new(seed);
+        let master = setup.start_director(network.director_host(MASTER_ADDRESS[3]), program, Role::Master);
+        master.wait_for_vip(30 * SECONDS);
+        Self { master, network, setup, program }
+    }
+
+    pub(crate) fn start_backup(&self) -> Director {
+        self.setup.start_director(self.network.director_host(101), self.program, Role::Backup)
+    }
+
+    /// Starts the new clients and, for a persistent service, the returning ones.
+    pub(crate) fn start_clients(&self, usage: Usage) -> (Clients, Option<Clients>) {
+        let start = |sources| self.network.start_clients(sources, usage, CONNECTIONS_PER_SECOND);
+        // If they started together, round robin could bind all returning clients to one server.
+        let returning = self.setup.is_persistent().then(|| start(Sources::Returning));
+        (start(Sources::New), returning)
+    }
+
+    /// Waits for the master's next advertisement, and then for the fraction `phase` of the interval.
+    pub(crate) fn wait_for_advertisement(&self, backup: &Director, phase: f64) -> Result<()> {
+        wait_for_packet_of_master(&backup.host, IPPROTO_VRRP.into())?;
+        pause(self.setup.config.instances[0].advert_interval.mul_f64(phase));
+        Ok(())
+    }
+
+    /// Waits for the next check of the server that will fail, and then for the fraction `phase` of the interval.
+    pub(crate) fn wait_for_check(&self, phase: f64) -> Result<()> {
+        wait_for_packet_of_master(&self.network.servers[0].host, Protocol::TCP)?;
+        pause(self.setup.config.virtual_servers[0].delay_loop.mul_f64(phase));
+        Ok(())
+    }
+
+    pub(crate) fn inject(&mut self, fault: Fault) {
         match fault {
             Fault::MasterLosesPower => self.master.host.power_off(),
-            Fault::MasterStops => self.master.daemons[0].signal(Signal::SIGTERM),
-            Fault::ServerCrashes => self.applications[0] = None,
-            Fault::ServerVanishes => self.servers[0].host.unplug(),
+            Fault::MasterStops => drop(self.master.stop()),
+            Fault::ServerCrashes => self.network.servers[0].application.kill(),
+            Fault::ServerVanishes => self.network.servers[0].host.unplug(),
         }
-        Ok(now)
     }
+}
 
-    /// Waits until requests succeed again. Returns the time from the fault to the start of the last failed request, for the
-    /// new and the persistent clients.
-    pub(crate) fn outages(&self, failed_at: Time) -> Result<[Duration; 2]> {
-        for first_port in (1024..61_024).step_by(PORTS_PER_SECOND) {
-            // A client that happens to reuse the port of a failed request meets its old IPVS entry, and fails again.
-            let range =
-                format!("net.ipv4.ip_local_port_range={first_port} {}", first_port + PORTS_PER_SECOND - 1);
-            self.cluster.client.ok(&["sysctl", "-w", &range]);
-            pause(SECONDS);
-            // The newest requests may not have timed out yet.
-            let end = clock::now() - SECONDS / 2;
-            let outages = [&self.new_clients, &self.persistent_clients]
-                .map(|clients| clients.requests_since(failed_at).failed_for(failed_at, end));
-            if let [Some(new), Some(persistent)] = outages {
-                return Ok([new, persistent]);
-            }
+/// Waits until no request has failed for three seconds. Returns the time from the fault to the start of the last failed one.
+/// `injection` is a period, because a stop takes seconds.
+pub(crate) fn outage(clients: &Clients, injection: &Range<Time>) -> Result<Duration> {
+    let failed_at = injection.start;
+    while clock::now() < failed_at + MAX_OUTAGE {
+        pause(SECONDS / 2);
+        let requests = clients.requests_since(failed_at).0;
+        let last_failure =
+            requests.iter().rfind(|request| request.answer.is_err()).map_or(failed_at, |r| r.at);
+        if clock::now() - MAX_LATENCY > last_failure.max(injection.end) + 3 * SECONDS {
+            return Ok(last_failure.since(failed_at));
         }
-        bail!("the clients still fail after two minutes")
     }
+    bail!("the clients still fail after {MAX_OUTAGE:?}")
 }
 
 fn wait_for_packet_of_master(host: &Host, protocol: Protocol) -> Result<()> {
@@ -142,60 +121,4 @@ fn wait_for_packet_of_master(host: &Host, protocol: Protocol) -> Result<()> {
         socket.read_exact(&mut header).context("no packet from the master")?;
     }
     Ok(())
-}
-
-pub(crate) struct Director {
-    /// The first one runs VRRP.
-    daemons: Vec<Daemon>,
-    pub(crate) host: Host,
-}
-
-impl Director {
-    fn start(host: Host, setup: &Setup, program: Program, priority: u8) -> Self {
-        let mut config = setup.config.replace("priority 100", &format!("priority {priority}"));
-        if priority < 100 {
-            config = config.replace("state MASTER", "state BACKUP");
-        }
-        host.write(FILE, &config);
-        if let Some(setting) = setup.sysctl {
-            host.ok(&["sysctl", "-w", setting]);
-        }
-        let daemons = match program {
-            Program::Recommended => {
-                host.ok(&format!("rm {FILE}"));
-                host.ok("mkdir -p /etc/lvs");
-                host.write(recommended::RULES_FILE, &setup.rules);
-                let tcpcheck = host.spawn(recommended::TCPCHECK);
-                vec![host.spawn(recommended::VRRPD), tcpcheck]
-            }
-            Program::Separate => {
-                vec![host.spawn(&["vrrpd", "--config", FILE]), host.spawn("tcpcheck watch --ipvs")]
-            }
-            Program::DropIn => {
-                host.ok(&format!("ln -s {} /etc/keepalived/keepalived", bin("vrrpd").display()));
-                vec![host.spawn("/etc/keepalived/keepalived -n -l -G")]
-            }
-            Program::Keepalived => vec![host.spawn("keepalived -n -l -G")],
-        };
-        Self { daemons, host }
-    }
-
-    pub(crate) fn count_log_lines(&self, since: Time, text: &str) -> usize {
-        self.daemons[0].lines().iter().filter(|line| line.at >= since && line.text.contains(text)).count()
-    }
-}
-
-/// Clients that together send 40 requests per second.
-pub(crate) struct Clients(Daemon);
-
-impl Clients {
-    fn start(host: &Host, addresses: &str) -> Self {
-        Self(host.spawn(&format!(
-            "lab client {VIP}:443 --from {addresses} --rate 40 --timeout 300 --protocol tcp"
-        )))
-    }
-
-    pub(crate) fn requests_since(&self, start: Time) -> Traffic {
-        Traffic::read(&self.0.lines()).between(start, clock::now())
-    }
 }

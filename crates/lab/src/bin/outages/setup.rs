@@ -1,0 +1,94 @@
+//! The configurations that the benchmark compares, and the programs that run them.
+
+use anyhow::{Context, Result};
+use clap::ValueEnum;
+use lab::fixtures::example_cluster::{Director, FILE, Side};
+use lab::fixtures::keep_alive_site::SERVERS;
+use lab::fixtures::readme_setup::{FAST_FAILOVER_SYSCTLS, Variant};
+use lab::{Host, bin};
+use lvs_core::conf::{Config, Env, NoFiles, parse};
+
+const DROP_IN: &str = "/etc/keepalived/keepalived";
+
+/// What runs on the directors.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub(crate) enum Program {
+    /// vrrpd and tcpcheck
+    Daemons,
+    /// Our keepalived command
+    DropIn,
+    /// The original keepalived
+    Keepalived,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Role {
+    Master,
+    Backup,
+}
+
+/// The configuration of both directors.
+pub(crate) struct Setup {
+    /// If this is set, the daemons use a rules file and options instead of `text`.
+    variant: Option<Variant>,
+    /// The master's keepalived.conf.
+    text: String,
+    pub(crate) config: Config,
+    sysctls: &'static [&'static str],
+}
+
+impl Setup {
+    /// Loads a setup by its name, or from the path of a keepalived.conf.
+    pub(crate) fn load(name: &str) -> Result<Self> {
+        let (variant, sysctls): (_, &[&str]) = match name {
+            "readme" => (Some(Variant::Plain), &[]),
+            "recipe" => (Some(Variant::FastFailover), FAST_FAILOVER_SYSCTLS),
+            "persistent" => (Some(Variant::Persistent), &[]),
+            "expiring" => (Some(Variant::Persistent), &["net.ipv4.vs.expire_quiescent_template=1"]),
+            _ => (None, &[]),
+        };
+        let text = match variant {
+            Some(variant) => variant.keepalived_conf(&SERVERS),
+            None => std::fs::read_to_string(name)
+                .with_context(|| format!("{name} is neither a setup nor a readable file; try --help"))?,
+        };
+        let (config, _) = parse(FILE, text.as_bytes(), &mut NoFiles, &Env::default());
+        Ok(Self { variant, text, config, sysctls })
+    }
+
+    pub(crate) fn is_persistent(&self) -> bool {
+        self.config.virtual_servers[0].persistence.is_some()
+    }
+
+    pub(crate) fn default_programs(&self) -> &'static [Program] {
+        match self.variant {
+            Some(_) => &[Program::Daemons, Program::Keepalived],
+            None => Program::value_variants(),
+        }
+    }
+
+    pub(crate) fn start_director(&self, host: Host, program: Program, role: Role) -> Director {
+        if !self.sysctls.is_empty() {
+            host.ok(&[&["sysctl", "-w"], self.sysctls].concat());
+        }
+        if let (Some(variant), Program::Daemons) = (self.variant, program) {
+            return variant.start_director(host);
+        }
+        let mut text = self.text.clone();
+        if self.variant.is_none() && role == Role::Backup {
+            text = text.replace("priority 100", "priority 90").replace("state MASTER", "state BACKUP");
+        }
+        host.ok("mkdir -p /etc/keepalived");
+        host.write(FILE, &text);
+        let mut director = match program {
+            Program::Daemons => Director::on(host, Side::Ours),
+            Program::Keepalived => Director::on(host, Side::Peer),
+            Program::DropIn => {
+                host.ok(&format!("ln -s {} {DROP_IN}", bin("vrrpd").display()));
+                Director::with_commands(host, vec![("keepalived", format!("{DROP_IN} -n -l -G"))])
+            }
+        };
+        director.start();
+        director
+    }
+}
