@@ -36,6 +36,11 @@ fn has(schedule: &Schedule, setting: &str) -> bool {
     schedule.settings.to_string().contains(setting)
 }
 
+fn mentions(schedule: &Schedule, parts: &[&str]) -> bool {
+    let text = schedule.to_string();
+    parts.iter().all(|part| text.contains(part))
+}
+
 #[test]
 fn vrrpd_converges_beside_vrrpd_and_keepalived() {
     assert_first_seeds_pass(Mode::Vrrp, &[|s| !has(s, "keepalived=1"), |s| has(s, "keepalived=1")]);
@@ -89,7 +94,13 @@ fn every_cluster_layout_converges() {
 fn directors_with_a_rules_file_converge() {
     assert_first_seeds_pass(
         Mode::Rules,
-        &[|s| ["twins=1", " weight d", " drain d", " kill "].iter().all(|step| s.to_string().contains(step))],
+        &[
+            |s| !has(s, "fast-failover=1") && mentions(s, &["twins=1", " weight d", " drain d", " kill "]),
+            |s| {
+                !has(s, "persistence=1")
+                    && mentions(s, &["twins=1", "fast-failover=1", " freeze ", " service "])
+            },
+        ],
     );
 }
 

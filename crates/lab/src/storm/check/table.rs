@@ -66,13 +66,13 @@ fn check_options(
     entry: &ServiceEntry,
 ) -> Option<Violation> {
     let settings = &expected.settings;
-    let holds = entry.service.scheduler == settings.text("scheduler")
+    let holds = entry.service.scheduler == settings.scheduler()
         && entry.service.persistence == settings.is_on("persistence").then_some(PERSISTENCE_TIMEOUT)
         && entry.servers.values().all(|server| server.forward == service.forward);
     Invariant::Table.require(holds, || format!("{service} on {director} has wrong options: {entry:?}"))
 }
 
-/// Returns the weights in the kernel, without the last server of a running table if that stays although it has failed.
+/// Returns the weights in the kernel. The last server of a running table stays although it has failed, and counts as out of service.
 fn weights(expected: &Expected, service: VirtualService, entry: &ServiceEntry) -> Weights {
     let settings = &expected.settings;
     let mut weights: Weights =
@@ -80,7 +80,11 @@ fn weights(expected: &Expected, service: VirtualService, entry: &ServiceEntry) -
     if settings.layout() == Layout::Rules && weights.values().filter(|weight| **weight > 0).count() == 1 {
         for server in settings.servers().iter().filter(|server| !expected.is_up(**server)) {
             let failed = service.endpoint(settings.host_of(*server)).to_string();
-            weights.retain(|address, weight| *address != failed || *weight == 0);
+            if settings.keeps_failed_servers() {
+                weights.entry(failed).and_modify(|weight| *weight = 0);
+            } else {
+                weights.retain(|address, weight| *address != failed || *weight == 0);
+            }
         }
     }
     weights
@@ -156,7 +160,7 @@ fn quorum_and_weights(
     let total_weight: u32 = cases.iter().map(|case| settings.weight(case.server)).sum();
     let has_quorum = live_weight >= total_weight.min(settings.get("quorum"));
     let is_sorry = !has_quorum && settings.has_sorry_server();
-    let out_of_service = settings.is_on("inhibit").then_some(0);
+    let out_of_service = settings.keeps_failed_servers().then_some(0);
     let weight = |case: &ServerCase| match (case.drain, case.manual) {
         (Some(DrainMode::Now), _) => None,
         (_, ManualChange::Deleted) if settings.layout() == Layout::Rules => None,

@@ -50,8 +50,16 @@ const RULES_FILE_KNOBS: &[&str] = &[
     "persistence",
 ];
 /// Its other settings, which no reload can change.
-const RULES_FIXED_KNOBS: &[&str] =
-    &["directors", "planned", "twins", "priority.d1", "priority.d2", "priority.d3", "nopreempt"];
+const RULES_FIXED_KNOBS: &[&str] = &[
+    "directors",
+    "planned",
+    "twins",
+    "priority.d1",
+    "priority.d2",
+    "priority.d3",
+    "nopreempt",
+    "fast-failover",
+];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Incident {
@@ -168,7 +176,7 @@ fn initial_settings(layout: &'static str, rng: &mut Rng) -> Settings {
             "layout" => layout,
             name if layout == "rules" && RULES_FIXED_KNOBS.contains(&name) => rng.pick(knob.values),
             _ if layout == "rules" && !has_reader(knob, &settings) => continue,
-            "twins" => continue,
+            "twins" | "fast-failover" => continue,
             "keepalived" if layout != "vrrp" => continue,
             "closed" if matches!(layout, "vrrp" | "announce") => continue,
             "planned" if !matches!(layout, "dr" | "nat") => continue,

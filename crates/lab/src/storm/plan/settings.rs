@@ -136,6 +136,8 @@ pub(super) const KNOBS: &[Knob] = &[
     knob("drop-in.d3", EVEN, FIXED),
     // The number of closed connections in the master's table when the steps begin.
     knob("closed", &["0", "0", "0", "0", "2000", "2000", "20000", "100000"], FIXED),
+    // The directors follow the manual's recipe "Fail over in under a second".
+    knob("fast-failover", &["0", "0", "1"], FIXED),
 ];
 
 pub(super) fn all_knobs() -> impl Iterator<Item = &'static Knob> {
@@ -331,6 +333,15 @@ impl Settings {
     /// Returns true if each director's only real server is itself.
     pub(crate) fn has_own_server(&self) -> bool {
         self.layout() == Layout::Local && self.is_on("own-server")
+    }
+
+    pub(crate) fn scheduler(&self) -> &'static str {
+        if self.is_on("fast-failover") { "mh" } else { self.text("scheduler") }
+    }
+
+    /// Returns true if a failed server stays in the table with weight 0. `--quiescent` skips persistent services.
+    pub(crate) fn keeps_failed_servers(&self) -> bool {
+        self.is_on("inhibit") || (self.is_on("fast-failover") && !self.is_on("persistence"))
     }
 
     pub(crate) fn has_sorry_server(&self) -> bool {

@@ -10,6 +10,7 @@ use nix::mount::{MsFlags, mount};
 use super::journal::Journal;
 use super::process::{Loaded, Process};
 use super::responder::Responder;
+use crate::fixtures::readme_setup::FAST_FAILOVER_SYSCTLS;
 use crate::storm::check::Outcome;
 use crate::storm::plan::config::site::{SCRIPT_DIRECTORY, TRACKED_FILE};
 use crate::storm::plan::config::{self, SCRIPT_FAILS_FILE};
@@ -58,6 +59,9 @@ impl DirectorHost {
             let size = format!("size={RUN_BYTES}");
             Ok(mount(None::<&str>, "/run", None::<&str>, MsFlags::MS_REMOUNT, Some(size.as_str()))?)
         });
+        if settings.is_on("fast-failover") {
+            host.ok(&[&["sysctl", "-w"], FAST_FAILOVER_SYSCTLS].concat());
+        }
         let mut director = Self {
             processes: BTreeMap::new(),
             _identity: Responder::start(&host, &[IDENTITY_PORT], None),

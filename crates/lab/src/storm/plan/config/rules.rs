@@ -6,10 +6,12 @@ use crate::storm::plan::{Corruption, Director, Instance, Settings};
 
 pub(super) fn render(settings: &Settings) -> String {
     let persistence = only_if(settings.is_on("persistence"), format!(" -p {PERSISTENCE_TIMEOUT}"));
+    let flags = if settings.is_on("persistence") { " -b mh-fallback" } else { " -b mh-port,mh-fallback" };
+    let flags = only_if(settings.is_on("fast-failover"), flags);
     let mut rules = Vec::new();
     for service in settings.services() {
         let (vip, (_, method)) = (service.vip, service.method());
-        rules.push(format!("-A -t {vip} -s {}{persistence}", settings.text("scheduler")));
+        rules.push(format!("-A -t {vip} -s {}{flags}{persistence}", settings.scheduler()));
         for server in settings.configured_servers() {
             let endpoint = service.endpoint(settings.host_of(server));
             rules.push(format!("-a -t {vip} -r {endpoint} {method} -w {}", settings.weight(server)));
@@ -28,7 +30,7 @@ pub(super) fn corrupt(text: &str, corruption: Corruption) -> String {
 
 pub(crate) fn vrrpd_options(settings: &Settings, director: Director) -> String {
     format!(
-        "--interface {NIC} --vrid {}{} --vip {}{} --follow-checks --sync-connections",
+        "--interface {NIC} --vrid {}{} --vip {}{}{} --follow-checks --sync-connections",
         settings.vrid(Instance::A),
         only_if(
             !settings.is_on("twins"),
@@ -36,9 +38,14 @@ pub(crate) fn vrrpd_options(settings: &Settings, director: Director) -> String {
         ),
         Instance::A.vip(),
         only_if(!settings.preempts(), " --nopreempt"),
+        only_if(settings.is_on("fast-failover"), " --v3 --interval 0.2s"),
     )
 }
 
 pub(crate) fn check_options(settings: &Settings) -> String {
-    format!("{}--interval 1s --timeout 1s", only_if(settings.is_on("twins"), "--via vip "))
+    format!(
+        "{}{}--interval 1s --timeout 1s",
+        only_if(settings.is_on("twins"), "--via vip "),
+        only_if(settings.is_on("fast-failover"), "--quiescent ")
+    )
 }
