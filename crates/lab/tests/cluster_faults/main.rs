@@ -2,6 +2,7 @@
 //! are repaired.
 
 mod connections;
+mod fast_failover;
 mod handover;
 mod handover_instances;
 mod handover_limits;
