@@ -2,6 +2,7 @@
 //! are repaired.
 
 mod connections;
+mod demo;
 mod fast_failover;
 mod handover;
 mod handover_instances;

@@ -6,11 +6,10 @@ use std::sync::Mutex;
 use anyhow::{Result, anyhow, bail};
 use lab::cluster::Plan;
 use lab::cluster::downtime_limits::vip_drop_reason;
-use lab::fixtures::example_cluster::Side;
 use lab::tools::stall_monitor::StallMonitor;
 
 use crate::console::{Console, Paint};
-use crate::simulation::{ClientRates, Outcome};
+use crate::simulation::{ClientRates, Outcome, Setup};
 use crate::{config_files, faults, report, simulation};
 
 /// Clusters spend most of their time waiting, so several can run at once.
@@ -70,7 +69,7 @@ fn simulate(plan: Plan, stalls: &StallMonitor) -> Result<String> {
     let result = std::thread::spawn(move || {
         simulation::play(
             plan,
-            Side::Ours,
+            Setup::ConfigFile,
             &mut Console::silent(),
             ClientRates::CONCURRENT,
             &stalls,

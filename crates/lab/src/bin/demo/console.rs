@@ -115,6 +115,7 @@ impl Console {
 
     /// Prints a command as if it had been typed on `host`.
     pub(crate) fn prompt(&self, level: Verbosity, host: &Host, line: &str) {
+        let line = line.replace('\n', &format!("\n{INDENT}"));
         self.write(
             level,
             &self.paint(Paint::Tool, format_args!("{INDENT}{}# {}", host.name(), line.trim_end())),

@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use lab::cluster::downtime_limits::{Fault, Limit, limit, no_preempt_reason};
 use lab::cluster::{Backend, Holder, Service};
-use lab::fixtures::example_cluster::Side;
 use lab::tools::traffic::Traffic;
 use lab::{SECONDS, Signal};
 use lvs_core::sys::clock;
@@ -13,9 +12,9 @@ use lvs_core::time::Time;
 
 use crate::connection_survival::OpenConnections;
 use crate::console::{Paint, Verbosity};
+use crate::readme_cluster;
 use crate::report::Span;
-use crate::roll;
-use crate::simulation::{Clients, Simulation};
+use crate::simulation::{Clients, Setup, Simulation};
 use crate::timeline::Second;
 
 /// The longest wait for a recovery. A configuration may allow hours.
@@ -61,13 +60,6 @@ pub(crate) fn all(sim: &mut Simulation<'_>, alive: &[bool]) -> Vec<Row> {
         rows.extend(master_returns(sim, &selected));
         rows.extend(master_stops(sim, &selected));
     }
-    rows
-}
-
-/// Runs all faults, and then a rolling deployment.
-pub(crate) fn all_and_roll(sim: &mut Simulation<'_>, alive: &[bool]) -> Vec<Row> {
-    let rows = all(sim, alive);
-    sim.roll = Some(roll::run(sim));
     rows
 }
 
@@ -398,7 +390,7 @@ fn restore_vip_holder(sim: &mut Simulation<'_>, service: usize, to: usize) {
 
 /// Returns the name of the VRRP daemon under test.
 fn vrrp_daemon(sim: &Simulation<'_>) -> &'static str {
-    if sim.side == Side::Ours { "vrrpd" } else { "keepalived" }
+    if sim.setup == Setup::Peer { "keepalived" } else { "vrrpd" }
 }
 
 /// Returns the services whose VIP fails over when the first director is lost.
@@ -429,7 +421,11 @@ fn master_returns(sim: &mut Simulation<'_>, selected: &[usize]) -> Vec<Row> {
     let begin = clock::now();
     sim.cluster.directors[0] = sim.cluster.boot_director(0);
     sim.cluster.run_program(0);
-    sim.cluster.start(0);
+    if sim.setup == Setup::Readme {
+        readme_cluster::start_after_reboot(sim);
+    } else {
+        sim.cluster.start(0);
+    }
     end(sim, selected, Fault::MasterReturns, begin, |sim, n| {
         let plan = &sim.cluster.plan;
         sim.holder(n) == 0

@@ -1,4 +1,4 @@
-//! `./scripts/demo`: builds the cluster of a keepalived.conf, injects faults, and reports the downtime.
+//! `./scripts/demo`: builds the README's cluster or that of a keepalived.conf, injects faults, and reports the downtime.
 //!
 //! Runs inside the kernel that `scripts/lab/kernel` starts. `--plan` alone needs no kernel.
 
@@ -7,6 +7,7 @@ mod config_files;
 mod connection_survival;
 mod console;
 mod faults;
+mod readme_cluster;
 mod report;
 mod roll;
 mod scale_out;
@@ -19,16 +20,16 @@ use std::process::ExitCode;
 
 use anyhow::{Context, Result, bail};
 use lab::cluster::Plan;
-use lab::fixtures::example_cluster::{CONFIG, Side};
+use lab::fixtures::example_cluster::CONFIG;
 use lab::tools::stall_monitor::StallMonitor;
 
 use console::{Console, Paint, Verbosity};
-use simulation::ClientRates;
+use simulation::{ClientRates, Setup};
 
 const USAGE: &str =
     "demo [--config FILE]... [--peer] [--plan] [--two|--many] [--verbose] [--log FILE] [--colour]";
 
-/// The configuration that is used without `--config`.
+/// The configuration that the demo suggests for `--config`.
 const EXAMPLE: &str = "examples/seed-keepalived.conf";
 
 #[derive(Default)]
@@ -61,7 +62,7 @@ fn main() -> ExitCode {
         }
     }
     let plan = match options.files.as_slice() {
-        [] => config_files::plan_from_texts(&[(EXAMPLE, CONFIG.as_bytes().to_vec())]),
+        [] => readme_cluster::plan(&console),
         files => config_files::planned(files),
     };
     let plan = match plan {
@@ -71,21 +72,34 @@ fn main() -> ExitCode {
             return ExitCode::from(2);
         }
     };
-    let name = options.files.first().map_or(EXAMPLE, String::as_str);
+    let name = options.files.first().map_or("README.md", String::as_str);
     console.heading(&format!("The cluster of {name}"));
     print_plan(&console, &plan);
     if options.plan {
         return ExitCode::SUCCESS;
     }
+    simulate(&mut console, &plan, &options.files, options.peer)
+}
+
+/// Runs the cluster of `files`, or the README's if there are none, and prints the report.
+fn simulate(console: &mut Console, plan: &Plan, files: &[String], with_peer: bool) -> ExitCode {
     let stalls = StallMonitor::start();
-    let is_example = options.files.is_empty();
-    let steps = if is_example { faults::all_and_roll } else { faults::all };
-    let ours = simulation::play(plan.clone(), Side::Ours, &mut console, ClientRates::SINGLE, &stalls, steps);
-    let peer = options.peer.then(|| {
+    let rates = if files.is_empty() { ClientRates::README } else { ClientRates::SINGLE };
+    let ours = if files.is_empty() {
+        simulation::play(plan.clone(), Setup::Readme, console, rates, &stalls, readme_cluster::operate)
+    } else {
+        simulation::play(plan.clone(), Setup::ConfigFile, console, rates, &stalls, faults::all)
+    };
+    let peer = with_peer.then(|| {
         console.heading("The same faults with keepalived, ipvsadm and sysctl");
-        simulation::play(plan.clone(), Side::Peer, &mut console, ClientRates::SINGLE, &stalls, faults::all)
+        simulation::play(plan.clone(), Setup::Peer, console, rates, &stalls, faults::all)
     });
-    report::print(&console, &plan, &ours, peer.as_ref(), is_example)
+    let is_example = files.iter().any(|file| std::fs::read_to_string(file).is_ok_and(|text| text == CONFIG));
+    let status = report::print(console, plan, &ours, peer.as_ref(), is_example);
+    if files.is_empty() {
+        console.line(format_args!("  With a keepalived.conf: ./scripts/demo --config {EXAMPLE}"));
+    }
+    status
 }
 
 fn status(passed: bool) -> ExitCode {

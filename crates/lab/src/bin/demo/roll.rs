@@ -7,8 +7,10 @@ use crate::console::{Paint, Verbosity};
 use crate::report::Span;
 use crate::simulation::Simulation;
 
-/// The roll's command. The hosts have no SSH, so it waits until the simulation has restarted the server.
-const COMMAND: &str = "/etc/restart";
+/// The directory of the README's program `update`. The hosts have no SSH, so the program prints [`RESTART_REQUEST`] and its
+/// argument, and waits until the simulation has restarted that server.
+const PROGRAM_DIRECTORY: &str = "/run";
+const RESTART_REQUEST: &str = "restart requested for ";
 const RESTARTED_FIFO: &str = "/run/restarted";
 
 /// The result of a roll.
@@ -20,34 +22,29 @@ pub(crate) struct Roll {
     pub(crate) outage: Span,
 }
 
-/// Runs the roll on the director that holds the first service's VIP.
-pub(crate) fn run(sim: &mut Simulation<'_>) -> Roll {
-    sim.console.step("A deployment restarts each real server");
-    let mut addresses = Vec::new();
-    for server in &sim.cluster.plan.servers {
-        addresses.extend(server.machine.interfaces.values().flatten().next().map(|a| a.addr.to_string()));
-    }
-    let master = sim.holder(0);
-    let host = &sim.cluster.directors[master].host;
+/// Runs the roll `command` on the director that holds the first service's VIP.
+pub(crate) fn run(sim: &mut Simulation<'_>, command: &str) -> Roll {
+    sim.console.step("A deployment restarts one real server at a time");
+    let host = sim.cluster.directors[sim.holder(0)].host.clone();
     host.ok(&format!("mkfifo {RESTARTED_FIFO}"));
-    host.script(COMMAND, &format!("read -r _ <{RESTARTED_FIFO}"));
-    // The kernel still counts the connections that the earlier faults have broken. Settling would take two more checks
-    // of each server, which are 6 s apart.
-    let line = format!("tcpcheck roll --grace 0.5s --settle 0 {} -- {COMMAND}", addresses.join(" "));
-    sim.console.prompt(Verbosity::Steps, host, &line);
-    let (begin, roll) = (clock::now(), host.spawn(&line));
+    let program = format!("echo \"{RESTART_REQUEST}$1\"; read -r _ <{RESTARTED_FIFO}");
+    host.script(&format!("{PROGRAM_DIRECTORY}/update"), &program);
+    sim.console.prompt(Verbosity::Steps, &host, command);
+    let begin = clock::now();
+    let roll = host.spawn(&["sh", "-c", &format!("PATH={PROGRAM_DIRECTORY}:$PATH; exec {command}")]);
 
-    let (mut lines_read, mut restarted) = (0, 0);
+    let mut lines_read = 0;
     let end = sim.watch(60 * SECONDS, |sim| {
         let has_exited = !roll.running();
         for line in roll.lines_after(lines_read) {
             lines_read += 1;
-            sim.console.output(Verbosity::Steps, &line.text);
-            if line.text.ends_with(&format!("running {COMMAND}")) {
-                sim.cluster.servers[restarted].1 = None;
-                sim.cluster.serve(restarted);
-                sim.cluster.directors[master].host.sh(&format!("echo >{RESTARTED_FIFO}"));
-                restarted += 1;
+            if let Some(address) = line.text.strip_prefix(RESTART_REQUEST) {
+                restart_server(sim, address);
+                host.write(RESTARTED_FIFO, "\n");
+            } else if is_progress_of_later_server(&line.text) {
+                sim.console.output(Verbosity::Details, &line.text);
+            } else {
+                sim.console.output(Verbosity::Steps, &line.text);
             }
         }
         has_exited
@@ -70,4 +67,19 @@ pub(crate) fn run(sim: &mut Simulation<'_>) -> Roll {
         }
     }
     result
+}
+
+/// Returns true for a line that only repeats a step of the first server, other than the server's return.
+fn is_progress_of_later_server(line: &str) -> bool {
+    line.starts_with('[') && !line.starts_with("[1/") && !line.contains("back in service")
+}
+
+fn restart_server(sim: &mut Simulation<'_>, address: &str) {
+    for number in 0..sim.cluster.servers.len() {
+        let mut addresses = sim.cluster.plan.servers[number].machine.interfaces.values().flatten();
+        if addresses.any(|own| own.addr.to_string() == address) {
+            sim.cluster.servers[number].1 = None;
+            sim.cluster.serve(number);
+        }
+    }
 }

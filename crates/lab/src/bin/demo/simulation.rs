@@ -16,8 +16,20 @@ use lvs_core::time::Time;
 use crate::connection_survival::Survival;
 use crate::console::{Console, Paint, Verbosity};
 use crate::faults::Row;
+use crate::readme_cluster;
 use crate::report::Span;
 use crate::roll::Roll;
+
+/// How the directors are set up.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Setup {
+    /// Our daemons, with the README's commands.
+    Readme,
+    /// Our daemons, with the plan's keepalived.conf.
+    ConfigFile,
+    /// keepalived, with the same file.
+    Peer,
+}
 
 /// Client request rates and the polling interval.
 #[derive(Clone, Copy)]
@@ -37,6 +49,8 @@ impl ClientRates {
     /// The rates for a single cluster on the lab's CPU.
     pub(crate) const SINGLE: Self =
         Self { steady: [60, 30], new: 10, poll_interval: Duration::from_millis(100), slow: 1.0 };
+    /// The rates for the README's cluster, whose short outages could fall between two of fewer new clients.
+    pub(crate) const README: Self = Self { new: 30, ..Self::SINGLE };
     /// The rates for one of several concurrent clusters.
     pub(crate) const CONCURRENT: Self =
         Self { steady: [8, 8], new: 3, poll_interval: Duration::from_millis(300), slow: 4.0 };
@@ -47,17 +61,19 @@ const REQUEST_TIMEOUT: Duration = Duration::from_millis(200);
 /// The maximum factor by which timeouts and request intervals are stretched on a busy machine.
 const MAX_SLOWDOWN: f64 = 6.0;
 /// The time that a cluster may need to start serving, in addition to its configured timers.
-const START_TIMEOUT: Duration = Duration::from_secs(20);
+pub(crate) const START_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The cluster with its clients.
 pub(crate) struct Simulation<'s> {
     pub(crate) cluster: Cluster,
-    pub(crate) side: Side,
+    pub(crate) setup: Setup,
     pub(crate) console: &'s mut Console,
     pub(crate) clients: Vec<Clients>,
     pub(crate) pace: ClientRates,
     pub(crate) survivals: Vec<Survival>,
     pub(crate) roll: Option<Roll>,
+    /// The paths and contents of the files that the first director keeps across a reboot with [`Setup::Readme`].
+    pub(crate) boot_files: Vec<(&'static str, String)>,
     stalls: StallMonitor,
     begin: Time,
     /// The slowdown factor of this machine, measured during startup.
@@ -91,28 +107,33 @@ pub(crate) struct Outcome {
 /// Builds the cluster, waits until it serves clients, and runs `faults`.
 pub(crate) fn play(
     plan: Plan,
-    side: Side,
+    setup: Setup,
     console: &mut Console,
     pace: ClientRates,
     stalls: &StallMonitor,
     faults: fn(&mut Simulation<'_>, &[bool]) -> Vec<Row>,
 ) -> Outcome {
     let mut sim = Simulation {
-        cluster: Cluster::new(plan, side),
-        side,
+        cluster: Cluster::new(plan, if setup == Setup::Peer { Side::Peer } else { Side::Ours }),
+        setup,
         console,
         clients: Vec::new(),
         pace,
         survivals: Vec::new(),
         roll: None,
+        boot_files: Vec::new(),
         stalls: stalls.clone(),
         begin: clock::now(),
         slow: 1.0,
         next_count: Time::ZERO,
         groups: 0,
     };
-    sim.prepare();
-    sim.start();
+    if setup == Setup::Readme {
+        readme_cluster::build(&mut sim);
+    } else {
+        sim.prepare();
+        sim.start();
+    }
     let alive = sim.serve();
     let rows = if alive.contains(&true) { faults(&mut sim, &alive) } else { Vec::new() };
     let all = sim.span(sim.begin, clock::now());
@@ -223,7 +244,7 @@ impl Simulation<'_> {
             Paint::Plain,
             &format!("sending {rate} requests per second to each service, from eight addresses"),
         );
-        self.show_table(Verbosity::Steps);
+        self.show_table(if self.setup == Setup::Readme { Verbosity::Details } else { Verbosity::Steps });
         alive
     }
 
@@ -233,7 +254,7 @@ impl Simulation<'_> {
 
     /// Shows the first director's table, if the file has services.
     pub(crate) fn show_table(&mut self, level: Verbosity) {
-        let program = if self.side == Side::Ours { "ipvsctl -Ln" } else { "ipvsadm -Ln" };
+        let program = if self.setup == Setup::Peer { "ipvsadm -Ln" } else { "ipvsctl -Ln" };
         let master = self.cluster.directors.iter().find(|d| d.host.is_on());
         let has_services = !self.cluster.plan.directors[0].config.virtual_servers.is_empty();
         if let Some(director) = master.filter(|_| has_services) {
@@ -243,9 +264,13 @@ impl Simulation<'_> {
 
     /// Shows what `lvs-doctor` reports on the first director.
     pub(crate) fn show_diagnosis(&mut self) {
-        let director = self.cluster.directors.iter().find(|director| director.host.is_on());
-        if let Some(director) = director.filter(|_| self.side == Side::Ours) {
-            self.console.command(Verbosity::Details, &director.host, "lvs-doctor");
+        let level = match self.setup {
+            Setup::Readme => Verbosity::Steps,
+            Setup::ConfigFile => Verbosity::Details,
+            Setup::Peer => return,
+        };
+        if let Some(director) = self.cluster.directors.iter().find(|director| director.host.is_on()) {
+            self.console.command(level, &director.host, "lvs-doctor");
         }
     }
 

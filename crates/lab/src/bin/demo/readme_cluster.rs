@@ -1,0 +1,115 @@
+//! `./scripts/demo` without options: builds and operates the README's cluster with the README's commands.
+//!
+//! The machines and the downtime limits are planned from a keepalived.conf with the same settings. Only `--peer` runs that file.
+
+use anyhow::Result;
+use lab::cluster::Plan;
+use lab::fixtures::example_cluster::FILE;
+use lab::fixtures::readme_setup::{OPTIONS_FILE, RULES_FILE, Variant, commands, needs_systemd, start_units};
+use lab::{Host, SECONDS};
+use lvs_core::sys::clock;
+
+use crate::console::{Console, Verbosity};
+use crate::faults::Row;
+use crate::simulation::{START_TIMEOUT, Simulation};
+use crate::{config_files, faults, roll};
+
+/// The last byte of each real server's address, in the order of the plan. The first one joins the running cluster.
+const SERVERS: [u8; 3] = [108, 109, 110];
+
+pub(crate) fn plan(console: &Console) -> Result<Plan> {
+    let text = Variant::Plain.keepalived_conf(&SERVERS);
+    console.details(&[format!("The limits refer to this equivalent of the README's setup:\n{text}")]);
+    let file = (FILE, text.into_bytes());
+    let mut plan = config_files::plan_from_texts(&[file.clone(), file])?;
+    plan.notes.clear();
+    Ok(plan)
+}
+
+/// Sets up the first two real servers and both directors.
+pub(crate) fn build(sim: &mut Simulation<'_>) {
+    sim.console.step("Two real servers are prepared");
+    for (number, level) in [(1, Verbosity::Steps), (2, Verbosity::Details)] {
+        run(sim.console, level, &sim.cluster.servers[number].0, &commands("rs-prep up"));
+    }
+    sim.console.step("Both directors get the same commands (systemctl is simulated)");
+    for (number, level) in [(0, Verbosity::Steps), (1, Verbosity::Details)] {
+        let host = sim.cluster.directors[number].host.clone();
+        host.ok(&["rm", FILE]);
+        run(sim.console, level, &host, &Variant::Plain.director_commands());
+        sim.cluster.directors[number] = start_units(host);
+        sim.watch(START_TIMEOUT, |sim| sim.cluster.directors[0].holds_vip());
+    }
+}
+
+/// Follows the rest of the README, and then runs all faults.
+pub(crate) fn operate(sim: &mut Simulation<'_>, alive: &[bool]) -> Vec<Row> {
+    show_status(sim);
+    add_server(sim);
+    // The default times would make the roll take over half a minute.
+    let command = commands("tcpcheck roll")[0].replacen("roll", "roll --grace 1s --settle 1s", 1);
+    sim.roll = Some(roll::run(sim, &command));
+    let master = &sim.cluster.directors[0].host;
+    sim.boot_files = [OPTIONS_FILE, RULES_FILE].map(|path| (path, master.read(path))).into();
+    faults::all(sim, alive)
+}
+
+/// Starts the first director after a reboot, from the files that it had saved.
+pub(crate) fn start_after_reboot(sim: &mut Simulation<'_>) {
+    let host = sim.cluster.directors[0].host.clone();
+    host.ok(&["rm", FILE]);
+    host.ok("mkdir -p /etc/lvs");
+    for (path, text) in &sim.boot_files {
+        host.write(path, text);
+    }
+    sim.cluster.directors[0] = start_units(host);
+}
+
+fn show_status(sim: &mut Simulation<'_>) {
+    let master = sim.cluster.directors[0].host.clone();
+    sim.watch(START_TIMEOUT, |sim| {
+        sim.pass(SECONDS);
+        master.run("vrrpd status").stdout.contains(": equal")
+    });
+    sim.console.step("The cluster serves its clients");
+    let status = sim.console.command(Verbosity::Details, &master, "vrrpd status").stdout;
+    sim.console.prompt(Verbosity::Steps, &master, "vrrpd status");
+    let comparison = status.lines().skip_while(|line| !line.starts_with("other director"));
+    for line in status.lines().take(2).chain(["  ..."]).chain(comparison) {
+        sim.console.output(Verbosity::Steps, line);
+    }
+    // tcpcheck prints the README's table only on a terminal.
+    sim.console.prompt(Verbosity::Steps, &master, "tcpcheck status");
+    for line in master.ok(&["script", "-qec", "env NO_COLOR=1 tcpcheck status", "/dev/null"]).lines() {
+        sim.console.output(Verbosity::Steps, line);
+    }
+}
+
+fn add_server(sim: &mut Simulation<'_>) {
+    sim.console.step("A third server is prepared, and added on both directors");
+    let server = sim.cluster.servers[0].0.clone();
+    run(sim.console, Verbosity::Details, &server, &commands("rs-prep up"));
+    let begin = clock::now();
+    for (director, level) in sim.cluster.directors.iter().zip([Verbosity::Steps, Verbosity::Details]) {
+        run(sim.console, level, &director.host, &commands("ipvsctl -a"));
+    }
+    let served_at = sim.watch(START_TIMEOUT, |sim| {
+        sim.clients[0].between(begin, clock::now()).by_server().contains_key(server.name())
+    });
+    assert!(served_at.is_some(), "the added server {} gets no clients", server.name());
+}
+
+/// Prints commands at `level` and runs them. Their output is logged as details. Panics if one fails.
+fn run(console: &Console, level: Verbosity, host: &Host, commands: &[String]) {
+    for command in commands {
+        console.prompt(level, host, command);
+        if needs_systemd(command) {
+            continue;
+        }
+        let output = host.sh(command);
+        assert_eq!(output.status, 0, "{output}");
+        for line in output.stdout.lines().chain(output.stderr.lines()) {
+            console.output(Verbosity::Details, line);
+        }
+    }
+}
