@@ -2,13 +2,17 @@
 # Gives director TO the running table and the drains of director FROM, and
 # saves the table on both:
 #   copy-director.sh 192.168.15.100 192.168.15.101
-# Run it wherever ssh can log in to both, as root or as a user with sudo.
-# "localhost", and this host's name or address, need no login.
+# Run it wherever ssh can log in to both, as root or as a user who may use sudo
+# without a password. "localhost", and this host's name or address, need no login.
 #
 # It lists the changes first, and on a terminal asks before it makes them.
-# Open connections and other programs' services stay. A rules file that is
-# replaced stays as FILE~. Different options are only named, and a --drain-file
-# is not copied: it replaces TO's drains at the next reload.
+# Open connections and other programs' services stay. Different options and VIPs
+# are only named, and a --drain-file is not copied: it replaces TO's drains at
+# the next reload.
+#
+# It names what it replaces. A rules file stays as FILE~, and TO's running table,
+# with its unsaved edits, as FILE.running~. Earlier backups get a number. To
+# restore one, copy it to FILE and run `tcpcheck reload`.
 # After a failure or an interruption, TO keeps serving; run it again.
 set -euo pipefail
 usage='usage: copy-director.sh FROM TO'
@@ -19,7 +23,8 @@ fail() {
   exit 1
 }
 
-# The functions from here to `on` run on a director.
+# The functions from here to `on` run on a director, which `on` names here.
+director=
 
 # Prints the strings below a top-level key of tcpcheck's status.
 status_strings() { # KEY [INNER_KEY]
@@ -35,7 +40,8 @@ quietly() { # COMMAND...: shows its output only if it fails
 
 running_table() { ipvsctl export --format rules --own; }
 
-# Prints one line for each rule, drain and option, beginning with its kind.
+# Prints one line for each rule, drain and option, for a rules file with edits
+# that are not loaded, and for different VIPs. Each line begins with its kind.
 describe() {
   [ -n "$(status_strings check_options)" ] ||
     fail "$HOSTNAME must run this release of 'tcpcheck watch --rules', with the default socket"
@@ -45,21 +51,59 @@ describe() {
   { grep -s ^VRRPD_OPTIONS= /etc/default/lvs-tools || true; } |
     { grep -oE -- "--vip[ =]+[^ \"']+" || true; } |
     sed -E 's/[ =]+/=/; s/^/option vrrpd /'
+  if [[ $(tcpcheck status --json) = *'"changed_on_disk": true'* ]]; then
+    echo "edited $(rules_file)"
+  fi
+  local vips_differ='"differences": *\[[^]]*"vips"'
+  if [[ $(vrrpd status --json 2>/dev/null) =~ $vips_differ ]]; then
+    echo 'differs vips'
+  fi
+}
+
+rules_file() { realpath "$(status_strings config file)"; }
+
+file_has() { [ "$(ipvsctl export --format rules "$1" 2>&1)" = "$2" ]; } # FILE RULES
+
+# Writes FILE.new, with the mode and owner of FILE.
+write_new() { # FILE RULES
+  [ ! -e "$1" ] || cp -p "$1" "$1.new"
+  printf '%s\n' "$2" >"$1.new"
+  sync "$1.new"
+}
+
+# Keeps the rules file as it was before this run first replaced it.
+back_up_file() { # FILE
+  if [ -e "$1" ] && [ -z "${has_backup-}" ]; then
+    cp -p --backup=numbered "$1" "$1~"
+    echo "On $director, the previous rules file is kept as $1~" >&2
+  fi
+  has_backup=yes
+}
+
+back_up_running_table() { # NEW_RULES
+  local file rules
+  file=$(rules_file)
+  rules=$(running_table)
+  [[ -n $rules && $rules != "$1" ]] || return 0
+  write_new "$file" "$rules"
+  mv --backup=numbered "$file.new" "$file.running~"
+  printf 'On %s, this restores the previous table: cp %q.running~ %q && tcpcheck reload\n' \
+    "$director" "$file" "$file" >&2
 }
 
 # Replaces the rules file atomically, unless it has these rules already.
 save() { # RULES
   local file
-  file=$(realpath "$(status_strings config file)")
-  [ "$(ipvsctl export --format rules "$file" 2>&1)" != "$1" ] || return 0
-  if [ -e "$file" ]; then
-    [ -n "${has_backup-}" ] || cp -p "$file" "$file~"
-    cp -p "$file" "$file.new"
+  file=$(rules_file)
+  ! file_has "$file" "$1" || return 0
+  back_up_file "$file"
+  # Release 0.3.0 has no `ipvsctl save`.
+  if [[ -n $1 && $1 = "$(running_table)" ]] && ipvsctl save --help &>/dev/null; then
+    quietly ipvsctl save
+  else
+    write_new "$file" "$1"
+    mv "$file.new" "$file"
   fi
-  has_backup=yes
-  printf '%s\n' "$1" >"$file.new"
-  sync "$file.new"
-  mv "$file.new" "$file"
 }
 
 save_running_table() {
@@ -111,6 +155,7 @@ with_idle_drains() { # RULES DRAINS
 }
 
 receive() { # RULES DRAINS
+  back_up_running_table "$1"
   # A server can be drained only once it is in the table.
   load "$(with_idle_drains "$1" "$2")"
   set_drains "$2"
@@ -133,6 +178,7 @@ on() { # HOST FUNCTION [ARGUMENT...]
   local as_root='[ "$(id -u)" = 0 ] && exec bash || exec sudo -n bash'
   script="set -efuo pipefail; trap '' HUP INT PIPE
     PATH=\$PATH:/usr/local/sbin:/usr/sbin
+    director=$(printf %q "$1")
     $(declare -f)
     { $(printf '%q ' "${@:2}") </dev/null; }"
   if is_local "$1"; then
@@ -162,15 +208,29 @@ changes() { # OLD NEW
   differences drain "$1" "$2"
 }
 
+print_plan() {
+  local planned
+  planned=$(changes "$target" "$source")
+  [ -z "$planned" ] || printf 'Changes on %s:\n%s\n' "$to" "$planned"
+  print_edited_file "$to" "$target"
+  print_edited_file "$from" "$source"
+}
+
+print_edited_file() { # HOST DESCRIPTION
+  local file
+  file=$(lines_of edited "$2")
+  [ -z "$file" ] || echo "On $1, $file has edits that 'tcpcheck reload' has not loaded. The copy replaces them."
+}
+
 source=$(on "$from" describe) || fail "cannot read $from; nothing is changed"
 target=$(on "$to" describe) || fail "cannot read $to; nothing is changed"
 rules=$(lines_of rule "$source")
 grep -q '^-a ' <<<"$rules" ||
   fail "$from has no real server; did you mean: copy-director.sh $to $from"
 
-planned=$(changes "$target" "$source")
+planned=$(print_plan)
 if [ -n "$planned" ]; then
-  printf 'Changes on %s:\n%s\n' "$to" "$planned"
+  echo "$planned"
   if [ -t 0 ]; then
     read -rp "Make them? [y/N] " answer
     [[ $answer = [yY]* ]] || fail 'nothing is changed'
@@ -188,6 +248,11 @@ echo "$from and $to have the same table and drains, and have saved the table."
 options=$(differences option "$target" "$source")
 [ -z "$options" ] || cat >&2 <<END
 copy-director.sh: warning: their options differ. To match $from,
-edit /etc/default/lvs-tools on $to, and restart that daemon:
+edit /etc/default/lvs-tools on $to, and run 'vrrpd reload --all' there
+(or restart the daemon, if the reload cannot apply them):
 $options
+END
+[ -z "$(lines_of differs "$target")" ] || cat >&2 <<END
+copy-director.sh: warning: the directors run with different VIPs, which a copy
+does not change. Configure the same ones, and run 'vrrpd reload --all' on both.
 END

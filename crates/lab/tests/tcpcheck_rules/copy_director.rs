@@ -78,13 +78,42 @@ fn table_and_drains_are_copied_and_other_services_stay() {
 }
 
 #[test]
-fn unsaved_edit_of_the_target_is_undone_and_its_file_is_kept() {
+fn unsaved_edit_of_the_target_is_undone_and_can_be_restored() {
     let [(from, _first), (to, _second)] = [(); 2].map(|()| director(&web(&[(1, 1)]), ""));
     let commented = format!("# web\n{}", web(&[(1, 1)]));
     to.director.write(FILE, &commented);
     to.director.ok(&format!("ipvsctl -a {WEB} -r 10.0.0.2"));
+    let said = copy(&from, &to);
     copy(&from, &to);
     assert_eq!((to.saved(), to.director.read(&format!("{FILE}~"))), (web(&[(1, 1)]), commented));
+    let (_, restore) = said.lines().find_map(|line| line.split_once("the previous table: ")).expect(&said);
+    assert_eq!(to.director.sh(restore).status, 0);
+    to.expect(&[(1, 1), (2, 1)]);
+}
+
+#[test]
+fn edited_file_of_the_source_is_named_and_kept() {
+    let [(from, _first), (to, _second)] = [(); 2].map(|()| director(&web(&[(1, 1)]), ""));
+    let (edited, backup) = (web(&[(1, 1), (2, 1)]), format!("{FILE}~"));
+    from.director.write(FILE, &edited);
+    let said = copy(&from, &to);
+    assert!(said.contains(&format!("{FILE} has edits")) && said.contains(&backup), "{said}");
+    assert_eq!(from.director.read(&backup), edited);
+}
+
+#[test]
+fn typo_in_the_options_does_not_stop_a_copy() {
+    let (from, _first) = director(&web(&[(1, 1), (2, 2)]), "");
+    let (to, _second) = director(&web(&[(1, 1)]), "");
+    for (site, vip) in [(&from, "10.0.0.100"), (&to, "10.0.0.99")] {
+        let options =
+            format!("TCPCHECK_OPTIONS=\"--rules {FILE} --intervall 1\nVRRPD_OPTIONS=\"--vip {vip}\"\n");
+        site.director.ok("mkdir -p /etc/default");
+        site.director.write("/etc/default/lvs-tools", &options);
+    }
+    let said = copy(&from, &to);
+    assert!(said.contains("add    option vrrpd --vip=10.0.0.100"), "{said}");
+    assert_eq!(to.weights(), [(1, 1), (2, 2)]);
 }
 
 #[test]
