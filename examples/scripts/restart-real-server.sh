@@ -10,10 +10,13 @@
 # 1. The script creates the file, and waits NOTICE_TIME for the directors.
 # 2. It waits for the open connections, for 5 s at least and GRACE_TIME at most.
 #    If a new client arrives, this is the last working server, or a director has
-#    not noticed. The script then removes the file, and fails.
+#    not noticed. The script then removes the file, and fails. It cannot see
+#    the clients of a port that DNAT forwards to a container. If it sees no
+#    client at all, it warns and goes on.
 # 3. It runs the command, which should stop the application gracefully.
 # 4. It removes the file, waits up to START_TIME for the page to pass, and waits
-#    NOTICE_TIME again, after which the page must still pass.
+#    NOTICE_TIME again, after which the page must still pass. A redirect passes
+#    with a warning.
 #
 # After a failure or a signal in steps 3 and 4, the file stays, so the server
 # remains drained until a later run succeeds. That also holds for a file that
@@ -31,8 +34,18 @@ fail() {
   exit 1
 }
 
+warn() { echo "restart-real-server.sh: warning: $1" >&2; }
+
 # Like the directors, this does not verify the certificate.
-page_passes() { curl --silent --fail --insecure --globoff --noproxy '*' --max-time 5 --output /dev/null "$url"; }
+page_passes() {
+  local status
+  status=$(curl --silent --fail --insecure --globoff --noproxy '*' --max-time 5 \
+    --output /dev/null --write-out '%{http_code}' "$url") || return 1
+  if [[ $status = 3* && -z ${has_redirected-} ]]; then
+    has_redirected=yes
+    warn "$url redirects with status $status, which passes here, but by default fails the directors' check"
+  fi
+}
 
 # Half-open connections include the directors' probes of the VIP.
 open_clients() { ss -Htn state connected exclude syn-recv exclude time-wait src "$service" | awk '{print $NF}'; }
@@ -55,7 +68,8 @@ flock --nonblock 9 || fail "another restart is running on this server"
 [ -e "$file" ] || trap 'rm -f "$file"' EXIT
 touch "$file"
 echo "waiting $NOTICE_TIME s for the directors to drain this server"
-sleep "$NOTICE_TIME" 9>&-
+# Clients still arrive at first, which shows whether ss can see them. The pipe runs both commands at once.
+early=$(exec 9>&-; sleep "$NOTICE_TIME" | watch_clients)
 if page_passes; then
   fail "$url passes although $file exists, so nothing was restarted"
 fi
@@ -72,6 +86,9 @@ while true; do
     break
   fi
 done
+if [ -z "$early$known" ]; then
+  warn "no client of $service was seen; if DNAT forwards them to a container, the restart may interrupt them"
+fi
 
 trap 'touch "$file"; echo "this server stays drained; repeat this command, or remove $file" >&2' EXIT
 echo "running $1"

@@ -163,6 +163,7 @@ fn no_request_is_lost_with_three_active_directors() {
         for server in &mut servers {
             let script = server.begin_restart();
             server.finish_restart(&script);
+            assert!(!script.log().contains("warning"), "{}", script.log());
         }
     });
     for (host, _) in &directors {
@@ -222,4 +223,21 @@ fn the_file_stays_only_after_the_command_has_begun() {
     let script = server.begin_restart();
     server.finish_restart(&script);
     assert!(!server.is_draining());
+}
+
+#[test]
+fn a_redirect_and_unseen_clients_cause_warnings() {
+    let lab = Lab::new();
+    let mut server = Server::boot(&lab, 1);
+    let page =
+        format!("location /moved {{ if (-f {FILE}) {{ return 503; }} return 302 /login; }} location /slow");
+    server.host.write("/etc/site.conf", &server.host.read("/etc/site.conf").replace("location /slow", &page));
+    server.nginx.stop(5 * SECONDS);
+    server.nginx = start_nginx(&server.host);
+    let script = server.start_script(&format!("{FILE} 10.0.1.100:80 http://127.0.0.1/moved true"));
+    expect_exit(
+        &script,
+        0,
+        &["warning: no client of 10.0.1.100:80", "redirects with status 302", "back in service"],
+    );
 }
