@@ -51,8 +51,9 @@ pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
     if args.first().is_some_and(|program| Path::new(program).ends_with(genhash::NAME)) {
         return genhash::run(&args);
     }
-    if let Some(hint) =
-        subcommand_hints::for_synonym(&args).or_else(|| subcommand_hints::for_daemon_option(&args))
+    if let Some(hint) = subcommand_hints::for_synonym(&args)
+        .or_else(|| subcommand_hints::for_daemon_option(&args))
+        .or_else(|| subcommand_hints::for_roll_command(&args))
     {
         usage("tcpcheck", &hint, true);
         return ExitCode::from(2);

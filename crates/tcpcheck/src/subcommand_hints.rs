@@ -4,6 +4,7 @@
 
 use std::ffi::OsString;
 
+use clap::error::ErrorKind;
 use clap::{Command, CommandFactory};
 use lvs_core::text::nearest;
 use lvs_protocol::tcpcheck::Drained;
@@ -68,6 +69,18 @@ pub(crate) fn for_daemon_option(args: &[OsString]) -> Option<String> {
     (is_option_of(cli.find_subcommand("watch")?) && !is_option_of(&cli) && !has_subcommand).then(|| {
         format!("'{typed}' needs a subcommand; 'tcpcheck watch {typed} ...' runs the daemon, and 'tcpcheck check FILE' validates a configuration")
     })
+}
+
+/// Returns the usage error for a `roll` without `--`, whose command the parser would take for a server.
+pub(crate) fn for_roll_command(args: &[OsString]) -> Option<String> {
+    if args.get(1)? != "roll" || args.iter().any(|arg| arg == "--") {
+        return None;
+    }
+    let error = Cli::command().try_get_matches_from(args).err()?;
+    let reason = error.to_string();
+    let reason = reason.lines().next()?;
+    matches!(error.kind(), ErrorKind::ValueValidation | ErrorKind::UnknownArgument)
+        .then(|| format!("{reason}\nput '--' before the command: tcpcheck roll ADDRESS... -- COMMAND\n"))
 }
 
 /// Returns true if `word` resembles `undrain`. A word with a colon, such as `undrain:80`, is a target and never
