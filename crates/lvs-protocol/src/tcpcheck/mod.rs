@@ -8,7 +8,7 @@ mod status;
 
 pub use client::{Client, ClientError, encode_response};
 pub use request::{Request, RequestError, WARNING_PREFIX, rule_line};
-pub use roll_state::{DrainOwner, RollState};
+pub use roll_state::{CheckHistory, DrainOwner, FailureTimes, RollState};
 pub use service_name::ServiceName;
 pub use status::{Check, Connections, Outage, Server, Service, Status, UnusedCheck};
 

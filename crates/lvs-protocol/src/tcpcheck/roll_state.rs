@@ -15,6 +15,9 @@ pub struct RollState {
     /// How many attempts of the server's checks have failed so far. An older daemon does not report them.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub failed_attempts: u64,
+    /// How the server's checks have failed. An older daemon does not report this.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub history: Option<CheckHistory>,
     /// A service in which the server has weight 0 even without a drain.
     pub idle_in: Option<String>,
     /// A service in which the server is up, and the other passing servers do not make a quorum.
@@ -27,6 +30,39 @@ pub struct RollState {
     pub vips: BTreeSet<IpAddr>,
     /// All real servers of those services.
     pub real_servers: BTreeSet<IpAddr>,
+}
+
+/// The current and past failures of a real server.
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+pub struct CheckHistory {
+    /// True if the server is down in one of its services.
+    pub is_down: bool,
+    /// True if the server is up, and only timeouts keep it from passing.
+    pub is_only_slow: bool,
+    /// When the server last went down, in nanoseconds of the monotonic clock.
+    pub went_down: Option<u64>,
+    /// The latest failed attempts of all its checks.
+    pub latest: FailureTimes,
+}
+
+/// When an attempt last failed in each way, in nanoseconds of the monotonic clock.
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+pub struct FailureTimes {
+    /// Nothing listened on the port.
+    pub refusal: Option<u64>,
+    /// An attempt timed out, and the one before it had not failed.
+    pub single_timeout: Option<u64>,
+    /// Any other failure, such as a reset, a wrong status or a repeated timeout.
+    pub other: Option<u64>,
+}
+
+impl FailureTimes {
+    /// Keeps the later time of each kind.
+    pub fn merge(&mut self, times: Self) {
+        self.refusal = self.refusal.max(times.refusal);
+        self.single_timeout = self.single_timeout.max(times.single_timeout);
+        self.other = self.other.max(times.other);
+    }
 }
 
 /// The origin of a drain.

@@ -1,7 +1,7 @@
 //! Describes a real server to `tcpcheck roll`.
 
 use lvs_core::ipvs::table::ServiceKey;
-use lvs_protocol::tcpcheck::{DrainMode, DrainOwner, Drained, RequestError, RollState};
+use lvs_protocol::tcpcheck::{CheckHistory, DrainMode, DrainOwner, Drained, RequestError, RollState};
 
 use crate::checks::Task;
 use crate::config::build_checks::servers;
@@ -13,7 +13,8 @@ pub(crate) fn roll_state(monitor: &Monitor, selected: Drained) -> Result<RollSta
     let drains = monitor.drains().with(selected, DrainMode::Graceful);
     let owner =
         if monitor.drains().of_rolls().contains(&selected) { DrainOwner::Roll } else { DrainOwner::Other };
-    let mut state = RollState { is_passing: true, ..RollState::default() };
+    let history = Some(check_history(monitor, selected));
+    let mut state = RollState { is_passing: true, history, ..RollState::default() };
     for (id, vs, server) in servers(monitor.config()).filter(|(_, _, s)| selected.selects(*s.endpoint)) {
         let (service, health) = (&monitor.services()[id.vs as usize], monitor.server(id).health());
         if health.drained {
@@ -41,4 +42,22 @@ pub(crate) fn roll_state(monitor: &Monitor, selected: Drained) -> Result<RollSta
         state.has_persistence |= vs.persistence.is_some() || monitor.service_edits().next().is_some();
     }
     if state.real_servers.is_empty() { Err(RequestError::UnknownServer(selected)) } else { Ok(state) }
+}
+
+fn check_history(monitor: &Monitor, selected: Drained) -> CheckHistory {
+    let mut history = CheckHistory::default();
+    let mut not_passing = Vec::new();
+    for (id, ..) in servers(monitor.config()).filter(|(_, _, s)| selected.selects(*s.endpoint)) {
+        let server = monitor.server(id);
+        history.is_down |= !server.health().up;
+        history.went_down = history.went_down.max(server.died().map(|(time, _)| time.as_nanos()));
+        for check in monitor.checks_of(id) {
+            history.latest.merge(check.failure_times());
+        }
+        if !monitor.is_passing(id) {
+            not_passing.push(id);
+        }
+    }
+    history.is_only_slow = !not_passing.is_empty() && not_passing.iter().all(|id| monitor.is_only_slow(*id));
+    history
 }

@@ -207,6 +207,7 @@ impl Monitor {
             excused: None,
             passed: 0,
             failed: 0,
+            failure_times: None,
             unanswered: 0,
             weight: None,
             suspicion: None,

@@ -9,6 +9,7 @@ pub(crate) mod divert_suspects;
 pub(crate) mod drained_servers;
 mod dynamic_weight;
 pub(crate) mod event;
+mod failure_times;
 pub(crate) mod ha_suspend;
 pub(crate) mod initial_state;
 mod last_server;

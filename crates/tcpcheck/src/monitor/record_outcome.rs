@@ -36,8 +36,9 @@ impl Monitor {
                 changed |= *weight != watched.weight;
                 watched.weight = *weight;
             }
-            Outcome::Fail(_) => {
+            Outcome::Fail(reason) => {
                 watched.failed += 1;
+                watched.record_failure(reason, now);
                 let counts =
                     |id: &ServerId| self.services[id.vs].server(id.rs).checks().any(|own| own == check);
                 self.failures += u64::from(watched.servers.iter().any(counts));

@@ -7,6 +7,7 @@ use lvs_core::conf::Config;
 use lvs_core::conf::findings::report::pluralize;
 use lvs_core::conf::model::{BfdSession, TrackFile};
 use lvs_core::ipvs::table::ServiceKey;
+use lvs_protocol::tcpcheck::FailureTimes;
 use smallvec::SmallVec;
 
 use crate::checks::Task;
@@ -44,6 +45,8 @@ pub(crate) struct MonitoredCheck {
     pub passed: u64,
     /// The number of failed attempts.
     pub failed: u64,
+    /// When attempts last failed, if any has.
+    pub(super) failure_times: Option<Box<FailureTimes>>,
     /// The consecutive attempts that got no response at all, or a refusal.
     pub(super) unanswered: u32,
     /// The weight requested by the last passed attempt (`misc_dynamic`, FILE_CHECK).
