@@ -50,6 +50,9 @@ fn a_refused_roll_changes_nothing() {
     ] {
         assert_refused(&director, &format!("{ROLL} {command}"), 2, reason);
     }
+    for command in ["update", "ssh -n host update"] {
+        assert_refused(&director, &format!("tcpcheck roll 10.0.0.1 {command}"), 2, "'--' before the command");
+    }
     assert_refused(&director, "tcpcheck roll -I{} 10.0.0.1 -- echo", 2, "contains '{}'");
     assert_refused(&director, "tcpcheck roll 10.0.0.1 10.0.0.7 -- true", 1, "no configured virtual server");
     assert_refused(&director, "tcpcheck roll 10.0.0.1 10.0.0.1 -- true", 1, "twice");
@@ -60,7 +63,7 @@ fn a_refused_roll_changes_nothing() {
     host.ok("tcpcheck resume 10.0.0.1");
     second.kill();
     director.expect(&[1]);
-    assert_refused(&director, &roll, 1, "too few working servers");
+    assert_refused(&director, "tcpcheck roll 10.0.0.1 -- true", 1, "too few working servers");
 
     // A backup that is also a real server has the VIP on its loopback interface.
     host.sh(&format!(

@@ -1,7 +1,10 @@
 //! Releases that pass their first check and fail later.
 
-use lab::fixtures::tcpcheck_director::{Director, two_servers};
-use lab::{SECONDS, pause, wait};
+use std::net::TcpListener;
+
+use lab::fixtures::tcpcheck_director::{Director, FILE, two_servers};
+use lab::{Daemon, SECONDS, pause, wait};
+use lvs_core::sys::clock;
 
 use crate::failures::master;
 use crate::{expect_exit, finish_update, install_update};
@@ -71,4 +74,54 @@ fn every_updated_server_is_verified_before_an_update_and_at_the_end() {
         assert!(!roll.log().contains("updating 10.0.0.9"), "{}", roll.log());
         director.expect(&[2, 9]);
     }
+}
+
+/// Starts a master with a rules file and the README's timers. The servers listen, and must be on 10.0.0.1 to 10.0.0.4.
+fn master_of<const N: usize>(servers: [&str; N]) -> (Director, Daemon, [TcpListener; N]) {
+    let rules = servers.map(|server| format!("-a -t 10.0.0.100:80 -r {server} -m\n")).concat();
+    let director = Director::new(&format!("-A -t 10.0.0.100:80 -s rr\n{rules}"));
+    director.backends.ok("ip address add 10.0.0.3/24 dev ens192");
+    director.backends.ok("ip address add 10.0.0.4/24 dev ens192");
+    director.host.ok("ip address add 10.0.0.100/32 dev ens192");
+    let listeners = servers.map(|server| listen(&director, server));
+    let watch = director.host.spawn(&format!("tcpcheck watch --rules {FILE} --interval 1s --timeout 1s"));
+    watch.wait_for_line("watching", 10 * SECONDS);
+    (director, watch, listeners)
+}
+
+fn listen(director: &Director, server: &str) -> TcpListener {
+    director.backends.on_net(|| TcpListener::bind(server).expect("a free port"))
+}
+
+#[test]
+fn a_release_that_crashes_and_restarts_fails_a_roll_of_four() {
+    let servers = ["10.0.0.1:80", "10.0.0.2:80", "10.0.0.3:80", "10.0.0.4:80"];
+    for uptime in [3, 10, 14] {
+        let (director, _watch, [mut first, _others @ ..]) = master_of(servers);
+        let roll = director.host.spawn(&format!("tcpcheck roll {} -- true", servers.join(" ")));
+        roll.wait_for_line("running true", 10 * SECONDS);
+        let deadline = clock::now() + 60 * SECONDS;
+        while roll.running() && clock::now() < deadline {
+            pause(uptime * SECONDS);
+            drop(first);
+            pause(2 * SECONDS);
+            first = listen(&director, servers[0]);
+        }
+        expect_exit(&roll, 1, &["10.0.0.1:80 has failed a check after its update: connection refused"]);
+        assert!(!roll.log().contains("[3/4]"), "{uptime} s: {}", roll.log());
+    }
+}
+
+#[test]
+fn an_update_may_restart_another_port_of_its_address() {
+    let (director, watch, [first, _others @ ..]) = master_of(["10.0.0.1:80", "10.0.0.1:81", "10.0.0.2:80"]);
+    install_update(&director.host);
+    let roll = director.host.spawn("tcpcheck roll --settle 2s 10.0.0.1:80 10.0.0.1:81 -- /etc/update");
+    finish_update(&director.host, 0);
+    roll.wait_for_line("updating 10.0.0.1:81", 20 * SECONDS);
+    drop(first);
+    watch.wait_for_line("connection refused", 10 * SECONDS);
+    let _first = listen(&director, "10.0.0.1:80");
+    finish_update(&director.host, 0);
+    expect_exit(&roll, 0, &[]);
 }

@@ -4,7 +4,7 @@ use std::net::TcpStream;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 
-use lab::{Daemon, Host, Lab, SECONDS, Signal, pause};
+use lab::{Daemon, Host, Lab, SECONDS, Signal, pause, wait};
 
 use crate::web::{browse, connect, get, start_nginx};
 use crate::{expect_exit, finish_update, install_update, sysctls};
@@ -125,6 +125,42 @@ fn a_release_that_answers_503_reaches_one_server_and_no_client() {
     site.servers[0].0.write("/run/broken", "");
     finish_update(&site.director, 0);
     expect_exit(&roll, 1, &["503", "remaining: 10.0.0.1 10.0.0.2"]);
+    assert!(site.idle_connections().iter().all(|stream| get(stream, "/").unwrap()));
+}
+
+#[test]
+fn one_slow_check_starts_the_settling_again() {
+    let site = Site::new(ROUND_ROBIN);
+    let roll = site.director.spawn("tcpcheck roll 10.0.0.1 -- true");
+    roll.wait_for_line("watching its checks", 10 * SECONDS);
+    let signal_worker =
+        |name| site.servers[0].0.sh(&format!("kill -{name} $(pgrep -P $(cat /run/nginx.pid))"));
+    signal_worker("STOP");
+    roll.wait_for_line("a check timed out; watching for another 10 s", 10 * SECONDS);
+    signal_worker("CONT");
+    expect_exit(&roll, 0, &[]);
+    assert_eq!(site.drained_count(), 0);
+}
+
+#[test]
+fn a_rollback_updates_the_kept_server_after_another_one_serves() {
+    let site = Site::new(ROUND_ROBIN);
+    for (index, state) in [(1, "DOWN"), (0, "KEPT")] {
+        site.servers[index].0.write("/run/broken", "");
+        wait(20 * SECONDS, state, || site.director.run("tcpcheck status").stdout.contains(state));
+    }
+    expect_exit(
+        &site.director.spawn("tcpcheck roll 10.0.0.1 -- true"),
+        1,
+        &["include another failed server"],
+    );
+    let roll = site.director.spawn(&format!("{ROLL} -- /etc/update"));
+    for number in [2, 1] {
+        roll.wait_for_line(&format!("updating 10.0.0.{number}"), 20 * SECONDS);
+        site.servers[number - 1].0.ok("rm /run/broken");
+        finish_update(&site.director, 0);
+    }
+    expect_exit(&roll, 0, &[]);
     assert!(site.idle_connections().iter().all(|stream| get(stream, "/").unwrap()));
 }
 

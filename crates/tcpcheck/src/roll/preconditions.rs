@@ -1,4 +1,4 @@
-//! Decides whether a roll may update a server.
+//! Decides whether a roll may update its servers, and in which order.
 
 use lvs_protocol::tcpcheck::{DrainOwner, Drained, RollState};
 
@@ -15,8 +15,38 @@ pub(super) enum Refusal {
     NoWeight(Drained, String),
     #[error("{0}: without it, {1} would have too few working servers; see 'tcpcheck status'")]
     Needed(Drained, String),
+    #[error(
+        "{0} is down, but {1} has too few working servers without it; include another failed server, or repair one without a roll"
+    )]
+    DownButNeeded(Drained, String),
     #[error("{0}: this host does not have its VIP {1}; run the roll on the director that does")]
     VipElsewhere(Drained, std::net::IpAddr),
+}
+
+/// The groups of servers, in the order of their updates.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum Turn {
+    /// An earlier roll has left the server drained.
+    Unfinished,
+    /// The update costs no capacity, and may add some.
+    Down,
+    /// The server still gets clients, until another one has been repaired.
+    DownButNeeded,
+    Working,
+}
+
+/// Moves the servers that an update may repair to the front, and otherwise keeps the order.
+pub(super) fn sort_plan(plan: &mut [(Drained, RollState)]) {
+    plan.sort_by_key(|(_, state)| match (state.drained_by, is_down(state), &state.needed_by) {
+        (Some(DrainOwner::Roll), ..) => Turn::Unfinished,
+        (_, true, None) => Turn::Down,
+        (_, true, Some(_)) => Turn::DownButNeeded,
+        (_, false, _) => Turn::Working,
+    });
+}
+
+fn is_down(state: &RollState) -> bool {
+    state.history.map_or(!state.is_passing, |history| history.is_down)
 }
 
 /// Checks the servers that a roll will update, in that order.
@@ -41,7 +71,11 @@ pub(super) fn check_plan(plan: &[(Drained, RollState)], host: &LocalVips) -> Res
 
 /// Checks that every service of the server works without it.
 pub(super) fn check_capacity(server: Drained, state: &RollState) -> Result<(), Refusal> {
-    state.needed_by.clone().map_or(Ok(()), |service| Err(Refusal::Needed(server, service)))
+    match state.needed_by.clone() {
+        Some(service) if is_down(state) => Err(Refusal::DownButNeeded(server, service)),
+        Some(service) => Err(Refusal::Needed(server, service)),
+        None => Ok(()),
+    }
 }
 
 /// Checks that the server's clients pass through this host, because a drain affects no other director.

@@ -13,9 +13,11 @@ use lvs_core::text::pluralize;
 use lvs_core::time::parse_duration;
 use lvs_protocol::tcpcheck::{Client, DrainOwner, Drained, Request, RollState, WARNING_PREFIX};
 
-use super::preconditions::{check_capacity, check_plan, check_vips};
+use super::observation::{Failure, Settling, Verdict};
+use super::preconditions::{check_capacity, check_plan, check_vips, sort_plan};
 use super::sysctls::Sysctls;
 use super::update_command;
+use super::updated_servers::{UpdatedServers, describe_failure};
 use crate::control::drain_commands::{ServersArgs, wait_for_all};
 use crate::control::drain_wait::open_connections;
 use crate::error::UsageError;
@@ -90,7 +92,7 @@ pub(crate) fn run(args: &RollArgs) -> Result<u8> {
     for server in &args.targets.servers {
         plan.push((*server, daemon.roll_state(*server)?));
     }
-    plan.sort_by_key(|(_, state)| state.drained_by != Some(DrainOwner::Roll));
+    sort_plan(&mut plan);
 
     let mut sysctls = Sysctls::lock()?;
     let result = roll_all(args, &daemon, &program, &plan, &mut sysctls);
@@ -123,37 +125,14 @@ fn roll_all(
         sysctls.enable(MOVE_PERSISTENT_CLIENTS)?;
     }
     let servers: Vec<Drained> = plan.iter().map(|(server, _)| *server).collect();
+    let mut done = UpdatedServers::default();
     for (index, &(server, ref state)) in plan.iter().enumerate() {
-        let (done, remaining) = servers.split_at(index);
-        let step = Step { args, daemon, server, done, is_repeat: state.drained_by.is_some() };
-        step.run(program, &signals).map_err(|e| anyhow!("{e:#}\n{}", step.what_remains(remaining)))?;
+        let step = Step { args, daemon, server, done: &done, is_repeat: state.drained_by.is_some() };
+        step.run(program, &signals)
+            .map_err(|e| anyhow!("{e:#}\n{}", step.what_remains(&servers[index..])))?;
+        done.add(server, clock::now());
     }
-    verify_updated(daemon, &servers)
-}
-
-/// Fails if one of the servers that the roll has updated does not pass its checks.
-fn verify_updated(daemon: &Client, servers: &[Drained]) -> Result<()> {
-    for &server in servers {
-        if !daemon.roll_state(server)?.is_passing {
-            bail!(describe_failure(daemon, server));
-        }
-    }
-    Ok(())
-}
-
-/// Describes the failure of an updated server, with the reason if the daemon still has it.
-fn describe_failure(daemon: &Client, server: Drained) -> String {
-    let failure = format!("{server} has failed a check after its update");
-    let services = daemon.status().map(|status| status.services).unwrap_or_default();
-    for entry in services.into_iter().flat_map(|service| service.servers) {
-        let is_selected = entry.address.parse().is_ok_and(|endpoint| server.selects(endpoint));
-        let failed_check = entry.checks.into_iter().find(|check| check.failures > 0);
-        match failed_check.and_then(|check| check.reason).or(entry.suspected) {
-            Some(reason) if is_selected => return format!("{failure}: {reason}"),
-            _ => {}
-        }
-    }
-    failure
+    done.verify(daemon, args.wait, || Ok(signals.pause(POLL_INTERVAL)?))
 }
 
 fn warn(text: &str) {
@@ -166,13 +145,14 @@ struct Step<'a> {
     daemon: &'a Client,
     server: Drained,
     /// The servers that this roll has already updated.
-    done: &'a [Drained],
+    done: &'a UpdatedServers,
     /// True if an earlier roll left the server drained, so that it may be partly updated.
     is_repeat: bool,
 }
 
 impl Step<'_> {
     fn run(&self, program: &Path, signals: &Wait) -> Result<()> {
+        self.done.verify(self.daemon, self.args.wait, || Ok(signals.pause(POLL_INTERVAL)?))?;
         self.drain()?;
         let started = self.wait_for_connections(signals).and_then(|()| {
             self.print(&format!("running {}", self.args.command[0]));
@@ -207,8 +187,8 @@ impl Step<'_> {
         let (entries, deadline) = (self.daemon.entries(self.server)?, clock::now() + self.args.grace);
         let mut is_announced = false;
         loop {
-            signals.pause(POLL_INTERVAL)?;
-            self.check_still_safe()?;
+            self.pause_while_drained(signals)?;
+            self.done.verify(self.daemon, self.args.wait, || self.pause_while_drained(signals))?;
             let count = open_connections(&entries)?;
             if count == 0 {
                 return Ok(());
@@ -225,13 +205,15 @@ impl Step<'_> {
         }
     }
 
-    fn check_still_safe(&self) -> Result<()> {
+    /// Pauses once, and fails if the server must not stay drained.
+    fn pause_while_drained(&self, signals: &Wait) -> Result<()> {
+        signals.pause(POLL_INTERVAL)?;
         let state = self.state_of_own_drain()?;
         check_vips(self.server, &state, &LocalVips::read()?)?;
         if !self.is_repeat {
             check_capacity(self.server, &state)?;
         }
-        verify_updated(self.daemon, self.done)
+        Ok(())
     }
 
     fn resume(&self) -> Result<()> {
@@ -253,28 +235,32 @@ impl Step<'_> {
         if self.args.settle.is_zero() {
             return Ok(());
         }
-        let (server, end) = (self.server, clock::now() + self.args.settle);
-        self.print(&format!("watching its checks for {} s", self.args.settle.as_secs_f64()));
-        let failed_before = self.daemon.roll_state(server)?.failed_attempts;
+        let (server, seconds) = (self.server, self.args.settle.as_secs_f64());
+        let mut settling = Settling::new(&self.daemon.roll_state(server)?, clock::now());
+        self.print(&format!("watching its checks for {seconds} s"));
         loop {
             signals.pause(POLL_INTERVAL)?;
-            let now = clock::now();
+            let (now, started) = (clock::now(), settling.started());
+            let end = started + self.args.settle;
             let obstacle = self.daemon.send(&Request::Checked(server, now.since(end)))?;
             let state = self.daemon.roll_state(server)?;
             ensure!(state.drained_by.is_none(), "{server}: someone else has drained it meanwhile");
-            if !state.is_passing || state.failed_attempts > failed_before {
-                return self.reject(&state);
+            let is_overdue = now >= end + self.args.wait;
+            match settling.observe(&state, now) {
+                Verdict::Failed(failure) => return self.reject(&state, failure),
+                _ if settling.started() != started => {
+                    self.print(&format!("a check timed out; watching for another {seconds} s"));
+                }
+                Verdict::Passing if now >= end && obstacle.is_empty() => return Ok(()),
+                Verdict::Retrying if is_overdue => return self.reject(&state, Failure::Timeouts),
+                _ => ensure!(!is_overdue, "timed out while waiting for {obstacle}"),
             }
-            if now >= end && obstacle.is_empty() {
-                return Ok(());
-            }
-            ensure!(now < end + self.args.wait, "timed out while waiting for {obstacle}");
         }
     }
 
     /// Fails the step, and drains the server again unless that would cause an outage.
-    fn reject(&self, state: &RollState) -> Result<()> {
-        let failure = describe_failure(self.daemon, self.server);
+    fn reject(&self, state: &RollState, failure: Failure) -> Result<()> {
+        let failure = describe_failure(self.daemon, self.server, failure);
         if let Some(service) = &state.needed_by {
             bail!("{failure}\nit stays in service, because {service} has too few other working servers");
         }
@@ -309,7 +295,7 @@ impl Step<'_> {
     }
 
     fn print(&self, text: &str) {
-        let (number, total) = (self.done.len() + 1, self.args.targets.servers.len());
+        let (number, total) = (self.done.count() + 1, self.args.targets.servers.len());
         Results::print(&format!("[{number}/{total}] {}: {text}\n", self.server));
     }
 }

@@ -1,0 +1,166 @@
+//! Decides from its health checks whether an updated server works.
+
+use lvs_core::time::Time;
+use lvs_protocol::tcpcheck::RollState;
+
+/// How often a timeout may start the settling of one server again.
+const MAX_RESTARTS: u32 = 2;
+
+/// The state of an updated server.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Verdict {
+    Passing,
+    /// An attempt has timed out, and its retry will decide.
+    Retrying,
+    Failed(Failure),
+}
+
+/// What is known about a failure even after the server has recovered.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub(super) enum Failure {
+    #[error("connection refused")]
+    Refused,
+    #[error("it went down")]
+    WentDown,
+    #[error("its checks keep timing out")]
+    Timeouts,
+    #[error("see 'tcpcheck status'")]
+    Other,
+}
+
+/// Returns the state of a server that has settled at `since`. Of its past failures, only the signs of a crash count,
+/// because a long roll would otherwise fail on any sporadic error.
+pub(super) fn after_settling(state: &RollState, since: Time) -> Verdict {
+    let history = state.history.unwrap_or_default();
+    if is_after(history.latest.refusal, since) {
+        Verdict::Failed(Failure::Refused)
+    } else if is_after(history.went_down, since) {
+        Verdict::Failed(Failure::WentDown)
+    } else if state.is_passing {
+        Verdict::Passing
+    } else if history.is_only_slow {
+        Verdict::Retrying
+    } else {
+        Verdict::Failed(Failure::Other)
+    }
+}
+
+fn is_after(nanoseconds: Option<u64>, time: Time) -> bool {
+    nanoseconds > Some(time.as_nanos())
+}
+
+/// The observation of a server that has just returned to service.
+pub(super) struct Settling {
+    resumed: Time,
+    /// The count of failed attempts at `resumed`, which is all that an older daemon reports.
+    failed_attempts: u64,
+    /// When the settling has last started.
+    started: Time,
+    restarts: u32,
+    last_timeout: Option<u64>,
+    /// True from a timeout until all checks pass again. One pause of the server may delay several checks.
+    is_recovering: bool,
+}
+
+impl Settling {
+    pub(super) fn new(state: &RollState, now: Time) -> Self {
+        Self {
+            resumed: now,
+            failed_attempts: state.failed_attempts,
+            started: now,
+            restarts: 0,
+            last_timeout: state.history.and_then(|history| history.latest.single_timeout),
+            is_recovering: false,
+        }
+    }
+
+    /// Returns when the settling has last started.
+    pub(super) fn started(&self) -> Time {
+        self.started
+    }
+
+    /// Returns the server's state, and starts the settling again after a single timeout.
+    pub(super) fn observe(&mut self, state: &RollState, now: Time) -> Verdict {
+        let verdict = after_settling(state, self.resumed);
+        if matches!(verdict, Verdict::Failed(_)) {
+            return verdict;
+        }
+        let Some(history) = state.history else {
+            let has_failed = state.failed_attempts > self.failed_attempts;
+            return if has_failed { Verdict::Failed(Failure::Other) } else { verdict };
+        };
+        if is_after(history.latest.other, self.resumed) {
+            return Verdict::Failed(Failure::Other);
+        }
+        if history.latest.single_timeout > self.last_timeout && !self.is_recovering {
+            if self.restarts == MAX_RESTARTS {
+                return Verdict::Failed(Failure::Timeouts);
+            }
+            self.restarts += 1;
+            self.started = now;
+            self.is_recovering = true;
+        }
+        self.last_timeout = history.latest.single_timeout;
+        self.is_recovering &= !state.is_passing;
+        verdict
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use lvs_protocol::tcpcheck::{CheckHistory, FailureTimes};
+
+    use super::*;
+
+    fn passing_after(latest: FailureTimes) -> RollState {
+        let history = Some(CheckHistory { latest, ..CheckHistory::default() });
+        RollState { is_passing: true, history, ..RollState::default() }
+    }
+
+    fn timed_out(time: u64, has_recovered: bool) -> RollState {
+        let latest = FailureTimes { single_timeout: Some(time), ..FailureTimes::default() };
+        let history = Some(CheckHistory { latest, is_only_slow: !has_recovered, ..CheckHistory::default() });
+        RollState { is_passing: has_recovered, history, ..RollState::default() }
+    }
+
+    fn at(nanoseconds: u64) -> Time {
+        Time::from_nanos(nanoseconds)
+    }
+
+    #[test]
+    fn third_pause_fails_the_settling_however_many_checks_each_delays() {
+        let mut settling = Settling::new(&timed_out(5, true), at(10));
+        for pause in [20, 30] {
+            assert_eq!(settling.observe(&timed_out(pause, false), at(pause)), Verdict::Retrying);
+            assert_eq!(settling.observe(&timed_out(pause + 1, true), at(pause + 2)), Verdict::Passing);
+            assert_eq!(settling.started(), at(pause));
+        }
+        assert_eq!(settling.observe(&timed_out(40, true), at(41)), Verdict::Failed(Failure::Timeouts));
+    }
+
+    #[test]
+    fn past_error_counts_only_while_settling() {
+        let state = passing_after(FailureTimes { other: Some(20), ..FailureTimes::default() });
+        assert_eq!(Settling::new(&state, at(10)).observe(&state, at(30)), Verdict::Failed(Failure::Other));
+        assert_eq!(after_settling(&state, at(10)), Verdict::Passing);
+    }
+
+    #[test]
+    fn crash_counts_unless_it_precedes_the_settling() {
+        let refused = passing_after(FailureTimes { refusal: Some(20), ..FailureTimes::default() });
+        let history = Some(CheckHistory { went_down: Some(20), ..CheckHistory::default() });
+        let was_down = RollState { history, ..refused.clone() };
+        for (state, failure) in [(refused, Failure::Refused), (was_down, Failure::WentDown)] {
+            assert_eq!(after_settling(&state, at(10)), Verdict::Failed(failure));
+            assert_eq!(after_settling(&state, at(30)), Verdict::Passing);
+        }
+    }
+
+    #[test]
+    fn any_failed_attempt_of_an_older_daemon_fails_the_settling() {
+        let state = |failed_attempts| RollState { is_passing: true, failed_attempts, ..RollState::default() };
+        let mut settling = Settling::new(&state(3), at(10));
+        assert_eq!(settling.observe(&state(3), at(20)), Verdict::Passing);
+        assert_eq!(settling.observe(&state(4), at(30)), Verdict::Failed(Failure::Other));
+    }
+}

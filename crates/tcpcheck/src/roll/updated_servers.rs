@@ -1,0 +1,84 @@
+//! Verifies that the servers which a roll has updated keep working.
+
+use std::net::IpAddr;
+use std::time::Duration;
+
+use anyhow::{Result, bail, ensure};
+use lvs_core::sys::clock;
+use lvs_core::time::Time;
+use lvs_protocol::tcpcheck::{Client, Drained};
+
+use super::observation::{Failure, Verdict, after_settling};
+
+/// The updated servers, each with the time from which its failures count.
+#[derive(Default)]
+pub(super) struct UpdatedServers(Vec<(Drained, Time)>);
+
+impl UpdatedServers {
+    pub(super) fn count(&self) -> usize {
+        self.0.len()
+    }
+
+    /// Adds a server that has settled. Its update may have restarted the other ports of its address, so their
+    /// failures until now do not count.
+    pub(super) fn add(&mut self, server: Drained, now: Time) {
+        for (earlier, since) in &mut self.0 {
+            if address(*earlier) == address(server) {
+                *since = now;
+            }
+        }
+        self.0.push((server, now));
+    }
+
+    /// Fails if a server has failed. While one retries a check, calls `pause` and asks again, for at most `timeout`.
+    pub(super) fn verify(
+        &self,
+        daemon: &Client,
+        timeout: Duration,
+        pause: impl Fn() -> Result<()>,
+    ) -> Result<()> {
+        let deadline = clock::now() + timeout;
+        while let Some(server) = self.find_retrying(daemon)? {
+            ensure!(clock::now() < deadline, describe_failure(daemon, server, Failure::Timeouts));
+            pause()?;
+        }
+        Ok(())
+    }
+
+    fn find_retrying(&self, daemon: &Client) -> Result<Option<Drained>> {
+        let mut retrying = None;
+        for &(server, since) in &self.0 {
+            match after_settling(&daemon.roll_state(server)?, since) {
+                Verdict::Passing => {}
+                Verdict::Retrying => retrying = Some(server),
+                Verdict::Failed(failure) => bail!(describe_failure(daemon, server, failure)),
+            }
+        }
+        Ok(retrying)
+    }
+}
+
+fn address(server: Drained) -> IpAddr {
+    match server {
+        Drained::Host(address) => address,
+        Drained::Server(endpoint) => endpoint.addr,
+    }
+}
+
+/// Describes the failure of an updated server, with the check's own reason if the daemon still has it.
+pub(super) fn describe_failure(daemon: &Client, server: Drained, failure: Failure) -> String {
+    let reason = current_reason(daemon, server).unwrap_or_else(|| failure.to_string());
+    format!("{server} has failed a check after its update: {reason}")
+}
+
+fn current_reason(daemon: &Client, server: Drained) -> Option<String> {
+    for entry in daemon.status().ok()?.services.into_iter().flat_map(|service| service.servers) {
+        let is_selected = entry.address.parse().is_ok_and(|endpoint| server.selects(endpoint));
+        let failed_check = entry.checks.into_iter().find(|check| check.failures > 0);
+        let reason = failed_check.and_then(|check| check.reason).or(entry.suspected);
+        if is_selected && reason.is_some() {
+            return reason;
+        }
+    }
+    None
+}
