@@ -1,5 +1,6 @@
 //! `tcpcheck roll` and restart-real-server.sh: what clients see during a deployment, and how it refuses, stops and continues.
 
+mod dual_stack;
 mod failures;
 mod late_failures;
 mod self_drain;

@@ -1,0 +1,72 @@
+//! The manual's update command for servers that have an IPv4 and an IPv6 address.
+
+use std::net::TcpStream;
+
+use lab::{Daemon, Host, Lab, SECONDS, wait};
+
+use crate::web::{get, start_nginx};
+use crate::{expect_exit, finish_update, install_update};
+
+const MANUAL: &str = include_str!("../../../../man/tcpcheck.8");
+const NGINX: &str = "daemon off; user root; pid /run/nginx.pid; events {}
+    http { access_log off; server { listen 80; listen [::]:80; root /run;
+    location /slow { limit_rate 1000; } location / { return 200 ok; } } }";
+const RULES: &str = "-A -t 10.0.0.100:80 -s rr
+-a -t 10.0.0.100:80 -r 10.0.0.1 -g
+-a -t 10.0.0.100:80 -r 10.0.0.2 -g
+-A -t [2001:db8::100]:80 -s rr
+-a -t [2001:db8::100]:80 -r [2001:db8::1]:80 -g
+-a -t [2001:db8::100]:80 -r [2001:db8::2]:80 -g
+";
+
+fn boot(lab: &Lab, number: u8) -> Host {
+    let host =
+        lab.host(&format!("h{number}"), &[&format!("10.0.0.{number}/24"), &format!("2001:db8::{number}/64")]);
+    wait(10 * SECONDS, "usable addresses", || host.ok("ip -6 address show tentative").is_empty());
+    host
+}
+
+fn real_server(lab: &Lab, number: u8) -> (Daemon, Host) {
+    let host = boot(lab, number);
+    host.ok("rs-prep up 10.0.0.100 2001:db8::100");
+    host.write("/etc/site.conf", NGINX);
+    host.write("/run/slow", &"x".repeat(5_000));
+    (start_nginx(&host), host)
+}
+
+#[test]
+fn clients_of_both_families_are_served_during_each_update() {
+    let lab = Lab::new();
+    let servers = [1, 2].map(|n| real_server(&lab, n));
+    let [director, client] = [101, 50].map(|n| boot(&lab, n));
+    director.ok("ip address add 10.0.0.100/32 dev ens192");
+    director.ok("ip address add 2001:db8::100/128 dev ens192 nodad preferred_lft 0");
+    director.write("/etc/rules", RULES);
+    let watch = director.spawn("tcpcheck watch --rules /etc/rules --interval 1s --timeout 1s");
+    watch.wait_for_line("watching", 10 * SECONDS);
+    let (_, example) = MANUAL.split_once("# update-both").expect("the example");
+    let example = example.split("\n.Ed").next().unwrap().replace("ssh -n", "/etc/update");
+    director.script("/etc/update-both", &format!("#{example}"));
+    install_update(&director);
+    let connect_twice =
+        |vip: &str| client.on_net(|| [(); 2].map(|()| TcpStream::connect((vip, 80)).expect(vip)));
+
+    let downloads = connect_twice("2001:db8::100");
+    let roll = director.spawn("tcpcheck roll --settle 1s 10.0.0.1 10.0.0.2 -- /etc/update-both");
+    assert!(downloads.iter().all(|stream| get(stream, "/slow").unwrap()));
+    assert!(!roll.log().contains("updating"), "{}", roll.log());
+    drop(downloads);
+
+    let mut restarted = Vec::new();
+    for (number, (nginx, host)) in (1..).zip(&servers) {
+        roll.wait_for_line(&format!("updating 10.0.0.{number}"), 30 * SECONDS);
+        nginx.stop(5 * SECONDS);
+        for vip in ["10.0.0.100", "2001:db8::100"] {
+            assert!(connect_twice(vip).iter().all(|stream| get(stream, "/").unwrap()), "{vip}");
+        }
+        restarted.push(start_nginx(host));
+        finish_update(&director, 0);
+    }
+    expect_exit(&roll, 0, &[]);
+    assert_eq!(director.ok("ipvsadm -Sn").matches("-w 1").count(), 4);
+}
