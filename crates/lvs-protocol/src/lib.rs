@@ -16,5 +16,6 @@ pub mod options_file;
 pub mod rs_prep;
 pub mod running_table;
 mod server_selection;
+pub mod sysctl_command;
 pub mod tcpcheck;
 pub mod vrrpd;

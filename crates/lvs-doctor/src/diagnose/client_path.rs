@@ -6,6 +6,7 @@ use lvs_core::addr::{Endpoint, Family};
 use lvs_core::ipvs::table::Protocol;
 use lvs_core::runtime::firewall::{Inbound, Ruleset, Translation};
 use lvs_core::shell::word;
+use lvs_protocol::sysctl_command::set_permanently;
 use lvs_protocol::vrrpd::State;
 
 use super::fixes;
@@ -144,8 +145,8 @@ pub(super) fn distant_clients(
         DistantClients::Filtered(other) => {
             let cause =
                 format!("rp_filter drops distant clients on {device}: the default route uses {other}");
-            let setting = format!("net/ipv4/conf/{device}/rp_filter=2");
-            found.add(Hint, Code::RpFilter, device, &cause, &format!("sysctl -w {}", word(&setting)));
+            let fix = set_permanently(&format!("net/ipv4/conf/{device}/rp_filter"), 2);
+            found.add(Hint, Code::RpFilter, device, &cause, &fix);
             return Some(cause);
         }
         _ if !replies_here => return None,

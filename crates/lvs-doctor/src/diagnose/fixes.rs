@@ -5,6 +5,7 @@ use std::net::IpAddr;
 use lvs_core::runtime::config::DEFAULT_PATH;
 use lvs_core::shell::word;
 use lvs_protocol::config_source::hint_for_rules;
+use lvs_protocol::sysctl_command::set_permanently;
 
 use crate::evidence::Evidence;
 use crate::observe::network::Network;
@@ -105,7 +106,8 @@ pub(super) fn release(instance: &str) -> String {
 /// Returns the command that hides the clients' addresses from a NAT server, so that its routes do not matter.
 pub(super) fn snat(server: IpAddr) -> String {
     let tool = if server.is_ipv4() { "iptables" } else { "ip6tables" };
-    format!("sysctl -w net.ipv4.vs.conntrack=1 && {tool} -t nat -A POSTROUTING -d {server} -j MASQUERADE")
+    let keep_conntrack = set_permanently("net.ipv4.vs.conntrack", 1);
+    format!("{keep_conntrack} && {tool} -t nat -A POSTROUTING -d {server} -j MASQUERADE")
 }
 
 /// Returns what is wrong with an interface that cannot be used, and the fix.

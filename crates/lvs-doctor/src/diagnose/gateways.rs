@@ -4,6 +4,7 @@ use std::net::IpAddr;
 
 use lvs_core::runtime::firewall::Action;
 use lvs_core::shell::word;
+use lvs_protocol::sysctl_command::set_permanently;
 use lvs_protocol::vrrpd::TrackerKind;
 
 use crate::evidence::Evidence;
@@ -28,7 +29,7 @@ pub(super) fn diagnose(evidence: &Evidence, vip: IpAddr, found: &mut Problems) -
         || evidence.rules.get()?.rules().any(|rule| matches!(rule.action, Action::Snat(_)));
     if may_be_router && !held.forwards && vip.is_ipv4() && network.has_unforwarded_packets {
         let cause = format!("IP forwarding is off on {}, so {vip} cannot be a gateway", held.device);
-        found.add(Note, Code::Forwarding, &held.device, &cause, "sysctl -w net.ipv4.ip_forward=1");
+        found.add(Note, Code::Forwarding, &held.device, &cause, &set_permanently("net.ipv4.ip_forward", 1));
     }
     None
 }

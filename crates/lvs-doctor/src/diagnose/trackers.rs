@@ -5,6 +5,7 @@
 use lvs_core::addr::Family;
 use lvs_core::conf::model::Command;
 use lvs_core::shell::word;
+use lvs_protocol::sysctl_command::set_permanently;
 use lvs_protocol::vrrpd::{Router, State, Tracker, TrackerKind, TrackerState};
 
 use super::fixes;
@@ -145,7 +146,7 @@ fn missing_source(evidence: &Evidence, Router { name, interface, .. }: &Router) 
         let fix = fixes::change_interface(evidence, &master.name);
         (format!("{interface} has no address, because it is a port of {}", master.name), fix)
     } else if evidence.config.instance(name).is_some_and(|config| *config.family == Family::Inet6) {
-        let fix = format!("sysctl -w {}", word(&format!("net/ipv6/conf/{interface}/disable_ipv6=0")));
+        let fix = set_permanently(&format!("net/ipv6/conf/{interface}/disable_ipv6"), 0);
         (format!("{interface} has no link-local IPv6 address to send advertisements from"), fix)
     } else {
         let fix = format!("ip address add ADDRESS/LENGTH dev {}  # this host's own address", word(interface));

@@ -10,6 +10,7 @@ use lvs_core::ipvs::table::Protocol;
 use lvs_core::runtime::firewall::{Action, Translation};
 use lvs_core::shell::word;
 use lvs_protocol::rs_prep::PortState;
+use lvs_protocol::sysctl_command::set_permanently;
 use lvs_protocol::vrrpd::State;
 
 use super::client_path::{self, FirstPacket, client_test};
@@ -219,7 +220,7 @@ impl<'a> VirtualService<'a> {
                 Code::UdpInhibit => {
                     ("it remains in the table at weight 0".to_owned(), self.removal(server, found))
                 }
-                _ => (format!("net.ipv4.vs.{code} is 0"), format!("sysctl -w net.ipv4.vs.{code}=1")),
+                _ => (format!("net.ipv4.vs.{code} is 0"), set_permanently(&format!("net.ipv4.vs.{code}"), 1)),
             };
             let cause = format!("{who} of {} stay with the lost server {server}, because {why}", self.name);
             found.add(severity, code, &self.name, &cause, &fix);
@@ -283,13 +284,14 @@ impl<'a> VirtualService<'a> {
         if found.has(&Code::ServerDown, server) && !self.evidence.config.is_table {
             return fixes::edit(self.evidence, "remove inhibit_on_failure from this service");
         }
+        let expire = set_permanently("net.ipv4.vs.expire_nodest_conn", 1);
         let family = if self.table.is_ipv6() { " -6" } else { "" };
         let service = match self.table.endpoint() {
             Some(to) => format!("-u {}", word(&to.to_string())),
             None => format!("-f {}{family}", self.table.mark.unwrap_or(0)),
         };
         let server = server.to_string();
-        format!("sysctl -w net.ipv4.vs.expire_nodest_conn=1 && ipvsctl -d {service} -r {}", word(&server))
+        format!("{expire} && ipvsctl -d {service} -r {}", word(&server))
     }
 
     /// Points out the idle timeout if it is short, or the clients seem to keep idle connections. An expired one leaves no trace.

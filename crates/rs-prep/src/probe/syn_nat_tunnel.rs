@@ -19,6 +19,7 @@ use lvs_core::sys::rtnl::{RouteKind, Rtnl};
 use lvs_core::sys::socket::raw::Route;
 use lvs_core::sys::sysctl::{self, Key};
 use lvs_protocol::rs_prep::{PortState, RoutedReport};
+use lvs_protocol::sysctl_command::set_permanently;
 
 use super::address_resolution::neighbours;
 use super::packet_socket::{PacketSocket, RESEND_AFTER};
@@ -302,8 +303,7 @@ impl RoutedResult {
         if self.has_idle_snat {
             let sentence =
                 format!("{bypass}: the SNAT rule has no effect on IPVS while net.ipv4.vs.conntrack is 0");
-            return new("nat-conntrack", &at, sentence)
-                .command("sysctl -w net.ipv4.vs.conntrack=1".to_owned());
+            return new("nat-conntrack", &at, sentence).command(set_permanently("net.ipv4.vs.conntrack", 1));
         }
         new("nat-gateway", &at, bypass).advice(if self.is_on_link {
             format!(

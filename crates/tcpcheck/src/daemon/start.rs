@@ -27,6 +27,7 @@ use lvs_core::sys::sysctl::{self, Key};
 use lvs_core::sys::{clock, run_dir};
 use lvs_protocol::options_file::{DaemonOptions, RunningOptions};
 use lvs_protocol::running_table::Store;
+use lvs_protocol::sysctl_command::set_permanently;
 
 use super::args::WatchArgs;
 use super::save_and_restore::load_saved_state;
@@ -275,7 +276,8 @@ impl Daemon {
             if self.monitor.is_quiescent() {
                 log::warn!(
                     "net.ipv4.vs.{name} is 0, but --quiescent needs 1: a client that reuses the port of a closed connection \
-                     still reaches a failed server; set it with sysctl, and in /etc/sysctl.d"
+                     still reaches a failed server; run: {}",
+                    set_permanently(&format!("net.ipv4.vs.{name}"), 1)
                 );
             } else {
                 log::info!("net.ipv4.vs.{name} is 0: {meaning}");

@@ -24,8 +24,8 @@ pub(super) fn opening(targets: &[Target], templates_expire: bool) -> String {
         let _ = writeln!(
             text,
             "note: clients bound by persistence ({seconds} s) still reach the server, and each new connection \
-             renews the binding; 'sysctl net.ipv4.vs.expire_quiescent_template=1' sends them to other servers, \
-             and --skip-persistent does not wait for them"
+             renews the binding; 'sysctl net.ipv4.vs.expire_quiescent_template=1' sends them to other servers \
+             ('ipvsctl settings --persist' keeps that after a reboot), and --skip-persistent does not wait for them"
         );
     }
     if let Some(t) = targets.iter().find(|t| t.service.scheduler == "dh") {

@@ -4,6 +4,7 @@ use lvs_core::addr::Family;
 use lvs_core::ipvs::sysctl_advice;
 use lvs_core::sys::sysctl::Key;
 use lvs_protocol::findings::{Setting, Severity};
+use lvs_protocol::sysctl_command::set_permanently;
 
 /// The command that applies every safe fix.
 pub(super) const FIX_COMMAND: &str = "ipvsctl settings --fix --persist";
@@ -43,7 +44,7 @@ impl Entry {
     /// Marks the entry as a problem that the value `advised` solves.
     pub(super) fn advise(mut self, severity: Severity, meaning: &str, advised: i32) -> Self {
         let fix = match self.target {
-            Target::Manual => format!("sysctl -w {}={advised}", self.setting.key),
+            Target::Manual => set_permanently(&self.setting.key, advised),
             _ => FIX_COMMAND.to_owned(),
         };
         self.setting.advised = Some(advised);

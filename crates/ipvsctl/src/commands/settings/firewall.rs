@@ -4,6 +4,7 @@ use lvs_core::addr::{Endpoint, Family};
 use lvs_core::ipvs::table::{Forward, Protocol, ServiceEntry, ServiceKey, Table};
 use lvs_core::runtime::firewall::{ConnectionState, Dropped, Inbound, Ruleset};
 use lvs_protocol::findings::Severity;
+use lvs_protocol::sysctl_command::set_permanently;
 
 use super::entry::Entry;
 use super::host_state::NatInterface;
@@ -12,9 +13,10 @@ use super::host_state::NatInterface;
 /// Kubernetes nodes have many thousands of both.
 const MAX_RULE_EVALUATIONS: usize = 2_000_000;
 
-/// Permanently makes connection tracking see whole NAT connections. `--persist` loads `ip_vs` in time for the sysctl.
-const KEEP_CONNTRACK: &str = "echo net.ipv4.vs.conntrack=1 >/etc/sysctl.d/91-lvs-conntrack.conf \
-    && sysctl -w net.ipv4.vs.conntrack=1 && ipvsctl settings --persist";
+/// Returns the command that makes connection tracking see whole NAT connections.
+fn keep_conntrack() -> String {
+    set_permanently("net.ipv4.vs.conntrack", 1)
+}
 
 /// A virtual service with an address and a port.
 #[derive(Clone, Copy)]
@@ -153,7 +155,7 @@ fn invalid_packets(rules: &Ruleset, open: &[Service<'_>], keeps_conntrack: bool)
     let fix = if !drop.is_firewalld {
         service.accept_command(drop)
     } else if !keeps_conntrack && affected.iter().any(|(service, _)| service.is_nat()) {
-        KEEP_CONNTRACK.to_owned()
+        keep_conntrack()
     } else {
         firewall_cmd(affected.iter().map(|(service, _)| service.firewalld_notrack()))
     };
@@ -183,7 +185,7 @@ fn nat_replies(rules: &Ruleset, interface: &NatInterface) -> Option<Entry> {
     let command = drop.chain.accept_command(TCP, None);
     // Accept only what comes from the real servers' network.
     let fix = match command.split_once(" -j ") {
-        _ if drop.is_firewalld || drops_only_invalid => KEEP_CONNTRACK.to_owned(),
+        _ if drop.is_firewalld || drops_only_invalid => keep_conntrack(),
         Some((rule, target)) => format!("{rule} -i {} -j {target}", interface.name),
         None => command.replace(" meta ", &format!(" iifname {} meta ", interface.name)),
     };
@@ -257,7 +259,7 @@ mod tests {
                 "--direct --add-rule ipv4 raw PREROUTING 0 -d 10.0.0.1 -p tcp --dport 80 -j CT --notrack"
             )
         );
-        assert_eq!(fixes(Forward::Masq, 80, "tcp dport 80 accept"), [KEEP_CONNTRACK; 2]);
+        assert_eq!(fixes(Forward::Masq, 80, "tcp dport 80 accept"), vec![keep_conntrack(); 2]);
     }
 
     #[test]
@@ -268,7 +270,7 @@ mod tests {
             let saved = format!("*filter\n:FORWARD ACCEPT [0:0]\n-A FORWARD {matches} -j DROP\nCOMMIT\n");
             nat_replies(&Ruleset::from_saved("ip", &saved), &nat).unwrap().setting.fix.unwrap()
         };
-        assert_eq!(fix("-m conntrack --ctstate INVALID"), KEEP_CONNTRACK);
+        assert_eq!(fix("-m conntrack --ctstate INVALID"), keep_conntrack());
         assert!(fix("-i eth1").ends_with("-i eth1 -j ACCEPT"));
     }
 
