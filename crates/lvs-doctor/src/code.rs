@@ -66,7 +66,8 @@ codes! {
     ConnReuseMode = "conn_reuse_mode", UdpInhibit
         => "these clients get no replies";
     QuorumLost, NoUsableServer => "clients are refused, or get the sorry server";
-    NoServer, NoService, ServerKept => "clients sent to this real server fail";
+    NoServer, NoService => "clients sent to this real server fail";
+    ServerKept => "clients sent to this real server fail, unless its check is wrong";
     CheckWithoutService => "a real server that would fail this check keeps its clients";
     ServerDown, ServerSuspected => "the other real servers carry its load";
     Flapping, VrrpNetwork, MasterNopreempt, MasterPreemptDelay => "clients are interrupted at each failover";

@@ -56,6 +56,13 @@ impl Problems {
         }
     }
 
+    /// Replaces the usual effect of the problem that was added last.
+    pub(crate) fn set_last_effect(&mut self, effect: &str) {
+        if let Some(last) = self.0.last_mut() {
+            effect.clone_into(&mut last.effect);
+        }
+    }
+
     /// Returns the problems that make clients fail.
     pub(crate) fn critical(&self) -> impl Iterator<Item = &Problem> {
         self.0.iter().filter(|problem| problem.severity == Severity::Critical)

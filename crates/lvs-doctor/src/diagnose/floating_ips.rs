@@ -153,9 +153,10 @@ impl FloatingIp<'_> {
             Some(owner) if owner.is_stopped => {
                 ("a signal has stopped it", format!("kill -CONT {}", owner.pid))
             }
-            _ if answer == Some(Silent) && listener.backlog > 0 => {
-                ("its queue of connections is full", fixes::release(&self.instance.name))
-            }
+            _ if answer == Some(Silent) && listener.backlog > 0 => (
+                "its queue of connections is full",
+                fixes::release(&self.instance.name, "repair the service"),
+            ),
             _ => return None,
         };
         let cause = format!("{program} listens on {name}, but {why}");
@@ -220,7 +221,13 @@ impl FloatingIp<'_> {
             return Some(Service::not_tested(&vip, &cause, &test));
         }
         if self.has_failed_tracker() {
-            found.add(Critical, Code::NoListener, vip, &cause, &fixes::release(&self.instance.name));
+            found.add(
+                Critical,
+                Code::NoListener,
+                vip,
+                &cause,
+                &fixes::release(&self.instance.name, "repair the service"),
+            );
             return Some(Service::failing(&vip, &cause));
         }
         if let Some(listener) = elsewhere {

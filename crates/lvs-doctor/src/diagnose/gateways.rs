@@ -3,10 +3,10 @@
 use std::net::IpAddr;
 
 use lvs_core::runtime::firewall::Action;
-use lvs_core::shell::word;
 use lvs_protocol::sysctl_command::set_permanently;
 use lvs_protocol::vrrpd::TrackerKind;
 
+use super::fixes;
 use crate::evidence::Evidence;
 use crate::observe::network::DistantClients;
 use crate::report::Severity::{Critical, Note, Warning};
@@ -20,7 +20,7 @@ pub(super) fn diagnose(evidence: &Evidence, vip: IpAddr, found: &mut Problems) -
         let tracked = evidence.daemons.instance(name).map_or(&[][..], |status| &status.tracked);
         if !tracked.iter().any(|tracker| tracker.kind == TrackerKind::Interface && tracker.name == *uplink) {
             let cause = format!("the uplink {uplink} is down, and {name} does not track it");
-            let fix = format!("vrrpd release {}  # then add {uplink} to track_interface", word(name));
+            let fix = fixes::release(name, &format!("repair {uplink} and add it to track_interface"));
             found.add(if held.forwards { Critical } else { Warning }, Code::UplinkDown, name, &cause, &fix);
             return held.forwards.then_some(cause);
         }

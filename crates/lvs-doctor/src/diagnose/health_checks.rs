@@ -50,6 +50,11 @@ fn lost_quorum(evidence: &Evidence, service: &CheckedService, found: &mut Proble
     if let Some(dead) = servers.iter().find(|server| !server.up) {
         cause += &format!("; {}: {}", dead.address, failure_reason(evidence, dead));
         found.add(Critical, Code::QuorumLost, name, &cause, &format!("tcpcheck explain {}", dead.address));
+        if !service.sorry && servers.iter().any(|server| server.kept) {
+            found.set_last_effect(
+                "clients go to a real server that is down, and fail unless its check is wrong",
+            );
+        }
     } else if service.sorry {
         found.add(Critical, Code::QuorumLost, name, &cause, &resume_command(servers));
     }

@@ -21,6 +21,7 @@ use crate::output_formats;
 use crate::report::{Code, Status};
 use crate::verdict::Verdict::{self, Failing, NotTested, Served};
 
+mod advice;
 mod causes;
 mod samples;
 mod services;

@@ -24,7 +24,11 @@ pub(super) fn diagnose(evidence: &Evidence, instance: &Router, found: &mut Probl
     }
     let failed: Vec<_> = instance.failed_trackers().map(|tracker| describe(config, tracker)).collect();
     let what = failed.join(", ");
+    let only_checks_fail = instance.failed_trackers().all(|tracker| tracker.kind == TrackerKind::Checks);
     let repair = match instance.failed_trackers().next() {
+        Some(_) if only_checks_fail => {
+            "tcpcheck status  # repair the real servers, their checks or the table".to_owned()
+        }
         Some(tracker) if tracker.kind == TrackerKind::Interface => {
             fixes::dead_link(&evidence.network, &tracker.name).1
         }
@@ -34,11 +38,18 @@ pub(super) fn diagnose(evidence: &Evidence, instance: &Router, found: &mut Probl
         State::Fault if failed.is_empty() => fault(evidence, instance, own_fault(evidence, instance), found),
         State::Released | State::Init => {}
         _ if failed.is_empty() => {}
+        // vrrpd moves the VIP by itself if another director can serve, so a release would gain nothing.
+        State::Master if only_checks_fail => {
+            let cause = format!(
+                "{name} keeps the VIP although no real server is known to be up: no other director has taken over"
+            );
+            found.add(Warning, Code::TrackerFailed, name, &cause, &repair);
+        }
         State::Master => {
             let cause =
                 format!("{name} keeps the VIP although {what} fails: {}", why_master(config, instance));
             let has_passed = instance.failed_trackers().any(|tracker| !tracker.never_passed);
-            let fix = if has_passed { fixes::release(name) } else { repair };
+            let fix = if has_passed { fixes::release(name, "repair this host") } else { repair };
             found.add(Warning, Code::TrackerFailed, name, &cause, &fix);
         }
         state if may_be_replica(evidence, instance) => {
