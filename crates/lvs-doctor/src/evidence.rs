@@ -479,6 +479,12 @@ impl Probes {
         self.completed().filter(move |probe| probe.vip == vip)
     }
 
+    /// Returns whether a real server answered ARP or neighbor discovery in this run, or `None` if no probe tested that.
+    pub(crate) fn is_resolved(&self, server: IpAddr) -> Option<bool> {
+        let results = self.completed().flat_map(|probe| &probe.servers).filter(|tested| tested.rip == server);
+        results.map(|tested| !tested.macs.is_empty()).max()
+    }
+
     pub(crate) fn has_finding(&self, vip: IpAddr, code: &Code) -> bool {
         self.of(vip).flat_map(|probe| &probe.findings).any(|finding| finding.code == *code)
     }

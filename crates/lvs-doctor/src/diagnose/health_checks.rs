@@ -160,9 +160,13 @@ fn explain_answer(evidence: &Evidence, server: &str) -> Option<String> {
         (Answer::Silent, Some(vip)) if evidence.balanced_vips().contains(vip) => {
             format!("the checks leave from the VIP {vip}, to which a server that has it too cannot reply")
         }
-        (Answer::Silent, _) if evidence.network.neighbours.contains(&addr) => {
-            format!("the host is up, so a firewall or NAT rule blocks port {port}, or its route is wrong")
-        }
+        (Answer::Silent, _) => match evidence.probes.is_resolved(addr) {
+            Some(true) => {
+                format!("the host answers ARP or NDP, so a firewall, NAT rule or route may block port {port}")
+            }
+            Some(false) => "the host does not answer ARP or NDP".to_owned(),
+            None => format!("port {port} does not respond: the host is down, or its packets are dropped"),
+        },
         (Answer::Refused, _) if evidence.network.has(addr) => {
             let other =
                 evidence.sockets.get()?.listeners.iter().find(|l| l.at.port == port && !l.covers(addr))?;

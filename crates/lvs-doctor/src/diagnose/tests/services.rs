@@ -386,7 +386,12 @@ fn failed_check_is_compared_with_a_connection_to_the_server() {
     evidence.probes.answers.insert(at, Answer::Silent);
     assert!(!text(&evidence).contains("firewall"));
     evidence.network.neighbours.insert(at.addr);
-    assert!(text(&evidence).contains("a firewall or NAT rule blocks port 80"));
+    assert!(!text(&evidence).contains("firewall"), "a neighbour entry outlasts its host");
+    for (macs, expected) in [(json!([]), "does not answer ARP"), (json!(["02:00:00:00:00:01"]), "firewall")] {
+        let probed = json!([{"rip": at.addr, "macs": macs, "ports": []}]);
+        evidence.probes.vips[0].edit().servers = from_value(probed).unwrap();
+        assert!(text(&evidence).contains(expected), "{}", text(&evidence));
+    }
     evidence.probes.sources.insert(at.addr, VIP.into());
     assert!(text(&evidence).contains("the checks leave from the VIP"));
 }
