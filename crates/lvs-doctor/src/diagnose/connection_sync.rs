@@ -2,7 +2,7 @@
 
 use lvs_core::addr::Endpoint;
 use lvs_core::ipvs::table::Protocol;
-use lvs_protocol::vrrpd::{HandoverState, SyncState};
+use lvs_protocol::vrrpd::{HandoverState, State, SyncState};
 
 use super::client_path::{Blocked, FirstPacket};
 use super::fixes;
@@ -10,6 +10,8 @@ use crate::config_summary::Service;
 use crate::evidence::{Configuration, Daemons, Evidence, Ipvs};
 use crate::report::Severity::Warning;
 use crate::report::{Code, Problems, Survival};
+
+const NO_SUCCESSOR: &str = "there may be no director that can take over";
 
 /// Reports the sync problems that vrrpd has detected, or else a missing sync daemon.
 pub(super) fn diagnose(evidence: &Evidence, found: &mut Problems) {
@@ -33,7 +35,49 @@ pub(super) fn diagnose(evidence: &Evidence, found: &mut Problems) {
         found.add(Warning, Code::SyncDown, "lvs_sync_daemon", &cause, &fix);
     } else if sync.state == SyncState::Unconfirmed && !evidence.daemons.is_failing_over() {
         let fix = "on the other director: lvs-doctor  # the network must pass the sync port, UDP 8848";
-        found.add(Warning, Code::SyncUnconfirmed, "lvs_sync_daemon", &cause, fix);
+        if is_alone(&evidence.daemons) {
+            found.add(
+                Warning,
+                Code::SyncUnconfirmed,
+                "lvs_sync_daemon",
+                &format!("{NO_SUCCESSOR}; {cause}"),
+                fix,
+            );
+            found.set_last_effect(
+                "if this director fails, the service may stop, or lose its open connections",
+            );
+        } else {
+            found.add(Warning, Code::SyncUnconfirmed, "lvs_sync_daemon", &cause, fix);
+        }
+    }
+}
+
+/// Returns true if this host is the master of every instance, and no backup offers to take its connections.
+fn is_alone(daemons: &Daemons) -> bool {
+    let Some(status) = daemons.vrrp.get() else { return false };
+    status.instances.iter().all(|instance| instance.state == State::Master)
+        && status.handover.as_ref().is_none_or(|handover| handover.peers.is_empty())
+}
+
+/// Returns why a director that has the connection table may still not take over. Connection sync goes on while a
+/// director is released or in FAULT.
+fn doubt_about_takeover(daemons: &Daemons) -> Option<&'static str> {
+    let status = daemons.vrrp.get().filter(|status| !status.instances.is_empty())?;
+    let has_state = |state| status.instances.iter().any(|instance| instance.state == state);
+    if !has_state(State::Master) && !has_state(State::Backup) {
+        return Some("this director cannot take over");
+    }
+    let Some(handover) = &status.handover else {
+        return has_state(State::Master)
+            .then_some("a backup confirms that it can take over only once there are clients");
+    };
+    match handover.cause.as_deref()? {
+        "no_answer" => Some(NO_SUCCESSOR),
+        "no_services" => Some("the backup lacks a service or a real server"),
+        "disabled" if has_state(State::Master) => {
+            Some("without the handover, no backup confirms that it can take over")
+        }
+        _ => None,
     }
 }
 
@@ -54,6 +98,9 @@ pub(super) fn planned_failover(evidence: &Evidence) -> Option<Survival> {
     let handover = evidence.daemons.vrrp.get()?.handover.as_ref()?;
     Some(match blocked_handover(evidence) {
         Some((reason, _)) => Survival { connections_survive: Some(false), reason },
+        None if handover.cause.as_deref() == Some("no_answer") => {
+            Survival { connections_survive: None, reason: format!("{NO_SUCCESSOR}; {}", handover.detail) }
+        }
         None => Survival {
             connections_survive: (handover.state != HandoverState::Unconfirmed)
                 .then_some(handover.state == HandoverState::Ready),
@@ -84,5 +131,8 @@ pub(super) fn crash(config: &Configuration, daemons: &Daemons, ipvs: &Ipvs) -> O
         None if config.has_vrrp_options => (Some(false), "that takes vrrpd --sync-connections"),
         None => (Some(false), "that takes lvs_sync_daemon in global_defs"),
     };
+    if let (Some(true), Some(doubt)) = (connections_survive, doubt_about_takeover(daemons)) {
+        return Some(Survival { connections_survive: None, reason: doubt.to_owned() });
+    }
     Some(Survival { connections_survive, reason: reason.to_owned() })
 }
