@@ -162,6 +162,8 @@ pub(crate) struct Configuration {
     pub saved_table: Option<Checksum>,
     /// True if vrrpd gets its instance from options. That part of `model` then comes from its status.
     pub has_vrrp_options: bool,
+    /// The file of vrrpd, if that is not `file`.
+    pub vrrp_file: Option<String>,
     pub model: Observed<Config>,
     /// The summary of `model`; empty without one.
     pub summary: ConfigSummary,

@@ -58,11 +58,11 @@ pub(super) fn load(
     let has_vrrp_options = of_vrrpd.is_none()
         && (daemons.vrrp_before.is_some() || unit_option("VRRPD_OPTIONS", "--vip").is_some());
 
-    let routers = match (of_vrrpd, daemons.instances()) {
-        (None, [instance]) => Some(from_status(instance)),
-        (Some(own), _) if named.is_none() && own.file != file => {
-            read(&own.file, daemons).ok().map(|parsed| parsed.config)
-        }
+    let vrrp_file =
+        of_vrrpd.as_ref().map(|own| own.file.clone()).filter(|own| named.is_none() && *own != file);
+    let routers = match (&vrrp_file, daemons.instances()) {
+        (Some(own), _) => read(own, daemons).ok().map(|parsed| parsed.config),
+        (None, [instance]) if of_vrrpd.is_none() => Some(from_status(instance)),
         _ => None,
     };
     match (&mut model, routers) {
@@ -87,6 +87,7 @@ pub(super) fn load(
         has_unsaved_changes,
         saved_table,
         has_vrrp_options,
+        vrrp_file,
         model,
         summary,
         findings: Observed::Skipped,

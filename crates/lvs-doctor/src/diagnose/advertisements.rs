@@ -39,7 +39,10 @@ fn own_addresses(evidence: &Evidence, instance: &Router, found: &mut Problems) {
     let Some(config) = evidence.config.instance(name) else { return };
     if let Some(source) = config.source.as_deref().filter(|source| !evidence.network.has(**source)) {
         let cause = format!("{name} advertises from {source}, which is not an address of this host");
-        let fix = fixes::edit(evidence, "correct unicast_src_ip here and unicast_peer on the other hosts");
+        let fix = fixes::edit_vrrp_keyword(
+            evidence,
+            "correct unicast_src_ip here and unicast_peer on the other hosts",
+        );
         found.add(Hint, Code::SourceMissing, name, &cause, &fix);
     }
     if let Some(Rule { text, .. }) = translating_rule(evidence, instance) {
@@ -59,7 +62,7 @@ fn own_addresses(evidence: &Evidence, instance: &Router, found: &mut Problems) {
 fn unicast_peers(evidence: &Evidence, instance: &Router, found: &mut Problems) {
     let (Router { name, interface, .. }, network) = (instance, &evidence.network);
     let peers = evidence.config.peers_of(name);
-    let fix = fixes::edit(evidence, "list the other director's address");
+    let fix = fixes::edit_vrrp_keyword(evidence, "list the other director's address");
     let are_own = peers.iter().all(|peer| network.has(*peer) || evidence.config.instance_of(*peer).is_some());
     if are_own && !peers.is_empty() {
         let cause = format!("the unicast_peer of {name} is this host's own address or a VIP");
@@ -75,7 +78,8 @@ fn unicast_peers(evidence: &Evidence, instance: &Router, found: &mut Problems) {
         }
         if let Some(link) = network.other_link_to(peer, interface) {
             let cause = format!("{name} uses {interface}, but its unicast_peer {peer} is on {}", link.name);
-            let fix = fixes::edit(evidence, &format!("write interface {} on both hosts", link.name));
+            let fix =
+                fixes::edit_vrrp_keyword(evidence, &format!("write interface {} on both hosts", link.name));
             found.add(Hint, Code::PeerOffInterface, name, &cause, &fix);
         }
     }

@@ -35,7 +35,7 @@ pub(super) fn save(rules: &str) -> String {
 /// Returns the commands that change a VRRP instance, which may be defined by options instead of a file.
 pub(super) fn edit_vrrp(evidence: &Evidence, change: &str) -> String {
     match evidence.daemons.deployment.unit("vrrpd") {
-        _ if !evidence.config.has_vrrp_options => edit(evidence, change),
+        _ if !evidence.config.has_vrrp_options => edit_vrrp_keyword(evidence, change),
         Some(unit) => format!("vi {UNIT_OPTIONS} && systemctl restart {unit}  # {change}"),
         None => format!("restart vrrpd with other options, or with --config  # {change}"),
     }
@@ -58,6 +58,8 @@ pub(super) fn vrrp_setting<'a>(evidence: &Evidence, keyword: &'a str) -> &'a str
 pub(super) fn edit_vrrp_keyword(evidence: &Evidence, change: &str) -> String {
     if evidence.config.has_vrrp_options {
         format!("man lvs-keepalived.conf  # with a keepalived.conf instead of vrrpd's options: {change}")
+    } else if let Some(file) = &evidence.config.vrrp_file {
+        format!("vi {} && vrrpd reload  # {change}", word(file))
     } else {
         edit(evidence, change)
     }

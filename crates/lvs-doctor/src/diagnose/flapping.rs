@@ -22,7 +22,9 @@ pub(super) fn diagnose(evidence: &Evidence, instance: &Router, found: &mut Probl
     for (severity, window) in [(Warning, instance.interval * WINDOW_INTERVALS), (Note, LONG_WINDOW_SECS)] {
         if let Some((what, suspects)) = changes(&evidence.config, instance, window) {
             let (why, fix) = match recent_failure(instance, window) {
-                Some(why) => (why, fixes::edit(evidence, "give it at least fall 3, or a longer timeout")),
+                Some(why) => {
+                    (why, fixes::edit_vrrp_keyword(evidence, "give it at least fall 3, or a longer timeout"))
+                }
                 None => (suspects, LIST_CHANGES.to_owned()),
             };
             return found.add(severity, Code::Flapping, name, &format!("{name} {what}; {why}"), &fix);

@@ -142,7 +142,10 @@ fn own_fault(evidence: &Evidence, instance: &Router) -> (String, String) {
     } else if instance.faults.contains(&TrackerKind::Source) {
         missing_source(evidence, instance)
     } else if instance.faults.contains(&TrackerKind::Peer) {
-        ("it has no unicast peer".to_owned(), fixes::edit(evidence, "add the other hosts to unicast_peer"))
+        (
+            "it has no unicast peer".to_owned(),
+            fixes::edit_vrrp_keyword(evidence, "add the other hosts to unicast_peer"),
+        )
     } else if instance.faults.contains(&TrackerKind::Group) {
         ("another member of its sync group has failed".to_owned(), "vrrpd status".to_owned())
     } else {

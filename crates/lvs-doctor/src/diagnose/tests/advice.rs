@@ -29,3 +29,20 @@ fn gateway_without_an_uplink_releases_only_to_a_successor() {
         DistantClients::LinkDown("eth1".into());
     assert!(finding(&evidence, &Code::UplinkDown).fix.starts_with("vrrpd release --require-successor V"));
 }
+
+/// Makes a director one with `tcpcheck watch --rules`.
+fn with_rules(mut evidence: Evidence) -> Evidence {
+    let config = &mut evidence.config;
+    (config.file, config.has_rules, config.is_table) = ("/etc/lvs/rules".to_owned(), true, true);
+    let loaded = json!({"file": config.file, "id": "", "changed_on_disk": false});
+    evidence.daemons.checks = check_status(json!({"config": loaded}));
+    evidence
+}
+
+#[test]
+fn instance_beside_a_rules_file_is_edited_in_its_own_file() {
+    let status = json!({"name": "V", "state": "FAULT", "faults": ["peer"]});
+    let mut evidence = with_rules(director(&status, &status, &[]));
+    evidence.config.vrrp_file = Some("/etc/vrrp.conf".to_owned());
+    assert!(finding(&evidence, &Code::VrrpFault).fix.starts_with("vi /etc/vrrp.conf && vrrpd reload"));
+}
