@@ -74,7 +74,7 @@ fn adapt_to_rules(file: &str, found: &mut Problems) {
     for problem in &mut found.0 {
         problem.fix = match (problem.fix.as_str(), &problem.code) {
             (ALIGN, Code::ServiceDiffers) => {
-                format!("make the tables agree with ipvsctl, then run on each: ipvsctl -Sn > {}", word(file))
+                format!("make the tables agree with ipvsctl, then run on each: ipvsctl save {}", word(file))
             }
             (ALIGN, _) => "give vrrpd the same settings on each director, and restart it".to_owned(),
             (USE_UNICAST, _) => {

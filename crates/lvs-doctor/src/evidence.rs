@@ -158,6 +158,8 @@ pub(crate) struct Configuration {
     /// True if `file` has a saved table, with or without `--rules`.
     pub is_table: bool,
     pub has_unsaved_changes: bool,
+    /// True if the rules file is missing or has no rules.
+    pub has_no_saved_rules: bool,
     /// The checksum of the table in the rules file.
     pub saved_table: Option<Checksum>,
     /// True if vrrpd gets its instance from options. That part of `model` then comes from its status.

@@ -33,7 +33,7 @@ pub(super) fn load(
     config::set_config_id(id.or(loaded.as_ref().map(|loaded| loaded.id.clone())));
     // The running table outlasts its daemon, so it also names the file of one that has died.
     let running = Store::read_existing().ok().flatten().filter(|_| !daemons.running.contains("keepalived"));
-    let rules = rules_file(running.as_ref(), checks.is_some() || daemons.running.contains("keepalived"));
+    let rules = rules_file(running.as_ref(), daemons, checks.is_some());
     let rules = rules.filter(|rules| named.is_none_or(|file| file == rules));
     let has_rules = rules.is_some();
     let file = match named.map(str::to_owned).or(rules).or(loaded.map(|loaded| loaded.file)) {
@@ -42,36 +42,52 @@ pub(super) fn load(
     };
     let parsed = read(&file, daemons);
     let is_table = has_rules || parsed.as_ref().is_ok_and(|parsed| parsed.is_table);
-    let mut model = match parsed.map(|parsed| parsed.config) {
+    let model: Observed<Config> = match parsed.map(|parsed| parsed.config) {
         Err(failure) if named.is_some() => bail!("{}", failure.reason),
-        Err(_) if matches!(Path::new(&file).try_exists(), Ok(false)) => Observed::Skipped,
+        Err(_) if is_missing(&file) => Observed::Skipped,
         result => result.into(),
     };
     let is_file_read = model.get().is_some();
-    let (mut has_unsaved_changes, mut saved_table) = (false, None);
-    if let Some(mut running) = running.filter(|_| has_rules) {
-        running.detect_save(&System);
-        saved_table = running.read_file(&System).map(|in_file| running.checksum_of_file(&in_file));
-        has_unsaved_changes = running.has_unsaved_edits();
-        model = Observed::Seen(TableFile::parse(&file, running.rules(), &NoNames).into_config(&file).config);
+    let mut config =
+        Configuration { file, is_file_read, has_rules, is_table, model, ..Configuration::default() };
+    if let Some(running) = running.filter(|_| has_rules) {
+        use_running_table(&mut config, running);
     }
-    let has_vrrp_options = of_vrrpd.is_none()
+    config.has_vrrp_options = of_vrrpd.is_none()
         && (daemons.vrrp_before.is_some() || unit_option("VRRPD_OPTIONS", "--vip").is_some());
+    config.vrrp_file = of_vrrpd.map(|own| own.file).filter(|own| named.is_none() && *own != config.file);
+    use_instances_of_vrrpd(&mut config, daemons);
+    config.summary = summarize(&config, daemons);
+    Ok(config)
+}
 
-    let vrrp_file =
-        of_vrrpd.as_ref().map(|own| own.file.clone()).filter(|own| named.is_none() && *own != file);
-    let routers = match (&vrrp_file, daemons.instances()) {
+/// Replaces the services of the rules file with those of the running table, and records how the two differ.
+fn use_running_table(config: &mut Configuration, mut running: RunningTable) {
+    running.detect_save(&System);
+    let (file, in_file) = (&config.file, running.read_file(&System));
+    config.saved_table = in_file.as_ref().map(|table| running.checksum_of_file(table));
+    config.has_no_saved_rules = is_missing(file) || in_file.is_some_and(|table| table.services.is_empty());
+    config.has_unsaved_changes = running.has_unsaved_edits();
+    config.model = Observed::Seen(TableFile::parse(file, running.rules(), &NoNames).into_config(file).config);
+}
+
+/// Adds the instances of a vrrpd that has options or a file of its own.
+fn use_instances_of_vrrpd(config: &mut Configuration, daemons: &Daemons) {
+    let routers = match (&config.vrrp_file, daemons.instances()) {
         (Some(own), _) => read(own, daemons).ok().map(|parsed| parsed.config),
-        (None, [instance]) if of_vrrpd.is_none() => Some(from_status(instance)),
+        (None, [instance]) if config.has_vrrp_options => Some(from_status(instance)),
         _ => None,
     };
-    match (&mut model, routers) {
+    match (&mut config.model, routers) {
         (Observed::Seen(model), Some(routers)) => model.instances = routers.instances,
-        (Observed::Skipped, Some(routers)) => model = Observed::Seen(routers),
+        (Observed::Skipped, Some(routers)) => config.model = Observed::Seen(routers),
         _ => {}
     }
-    let mut summary = model.get().map(ConfigSummary::of).unwrap_or_default();
-    if let (true, [instance]) = (has_vrrp_options, &mut summary.instances[..]) {
+}
+
+fn summarize(config: &Configuration, daemons: &Daemons) -> ConfigSummary {
+    let mut summary = config.model.get().map(ConfigSummary::of).unwrap_or_default();
+    if let (true, [instance]) = (config.has_vrrp_options, &mut summary.instances[..]) {
         // The status does not show these.
         instance.keywords.remove("auth_type");
         instance.nopreempt = None;
@@ -79,29 +95,22 @@ pub(super) fn load(
             summary.sync.get_or_insert_default();
         }
     }
-    Ok(Configuration {
-        file,
-        is_file_read,
-        has_rules,
-        is_table,
-        has_unsaved_changes,
-        saved_table,
-        has_vrrp_options,
-        vrrp_file,
-        model,
-        summary,
-        findings: Observed::Skipped,
-    })
+    summary
 }
 
-/// Returns the file of `--rules` if it exists. Without a running table, the unit's options name it, unless a daemon runs.
-fn rules_file(running: Option<&RunningTable>, has_daemon: bool) -> Option<String> {
-    let file = match running {
-        Some(running) => running.file.clone(),
-        None if has_daemon => return None,
-        None => unit_option("TCPCHECK_OPTIONS", "--rules")?,
+/// Returns the file of `--rules`. Without a running table, the unit's options name it, unless a daemon runs without them.
+/// A missing file counts only while a daemon depends on it, because the table or the options may be left over.
+fn rules_file(running: Option<&RunningTable>, daemons: &Daemons, tcpcheck_answers: bool) -> Option<String> {
+    let (file, is_needed) = match running {
+        Some(running) => (running.file.clone(), tcpcheck_answers),
+        None if tcpcheck_answers || daemons.running.contains("keepalived") => return None,
+        None => (unit_option("TCPCHECK_OPTIONS", "--rules")?, daemons.running.contains("vrrpd")),
     };
-    Path::new(&file).exists().then_some(file)
+    (is_needed || Path::new(&file).exists()).then_some(file)
+}
+
+fn is_missing(file: &str) -> bool {
+    matches!(Path::new(file).try_exists(), Ok(false))
 }
 
 /// Returns the script that a finding is about, if it lacks the execute permission.

@@ -85,6 +85,6 @@ fn saved_tables(a: Node<'_>, b: Node<'_>, found: &mut Problems) {
         None => ("each director", a),
     };
     let file = node.state.rules_file.as_deref().unwrap_or_default();
-    let fix = format!("on {place}: ipvsctl -Sn > {}", word(file));
+    let fix = format!("on {place}: ipvsctl save {}", word(file));
     found.add(Warning, Code::SavedTableDiffers, file, &cause, &fix);
 }

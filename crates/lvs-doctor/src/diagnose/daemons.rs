@@ -93,6 +93,12 @@ fn with_status(evidence: &Evidence, name: &str, status: &Daemon<'_>, found: &mut
     let Some(config) = &status.config else { return };
     let cause = format!("{} has changed since {name} loaded it", config.file);
     match config.changed_on_disk {
+        Some(true) if name == "tcpcheck" && evidence.config.has_rules => {
+            found.add(Warning, Code::ConfigChanged, name, &cause, &fixes::reconcile_rules(evidence));
+            if evidence.config.has_no_saved_rules {
+                found.set_last_effect("the file is empty or missing, so no client is served after a reboot");
+            }
+        }
         Some(true) => found.add(Warning, Code::ConfigChanged, name, &cause, &format!("{name} reload")),
         Some(false) => {}
         None => found.unknown("configuration", "only root can compare the loaded one with the file"),

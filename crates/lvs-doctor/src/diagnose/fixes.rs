@@ -16,20 +16,38 @@ pub(super) fn edit(evidence: &Evidence, change: &str) -> String {
     format!("vi {}{}  # {change}", word(&evidence.config.file), and_reload(evidence))
 }
 
-/// Returns the fix that changes a service: `in_conf` in keepalived.conf, or `in_rules` in a saved table. A running table
-/// gets that change with the `command` of ipvsctl.
-pub(super) fn edit_service(evidence: &Evidence, in_conf: &str, in_rules: &str, command: &str) -> String {
-    if evidence.config.has_rules {
-        format!("{in_rules} with ipvsctl {command}, then run: {}", save(&evidence.config.file))
-    } else if evidence.config.is_table {
-        edit(evidence, in_rules)
-    } else {
-        edit(evidence, in_conf)
+/// Returns the fix that changes a service: `in_conf` in keepalived.conf, or `in_rules` in a saved table. It edits the file,
+/// because `ipvsctl -E` and `-e` reset every option that is not repeated.
+pub(super) fn edit_service(evidence: &Evidence, in_conf: &str, in_rules: &str) -> String {
+    let fix = edit(evidence, if evidence.config.is_table { in_rules } else { in_conf });
+    // The reload would drop the unsaved changes.
+    if evidence.config.has_unsaved_changes && !has_edited_rules(evidence) {
+        return format!("{} && {fix}", save(&evidence.config.file));
     }
+    fix
 }
 
-pub(super) fn save(rules: &str) -> String {
-    format!("ipvsctl -Sn > {}", word(rules))
+fn save(rules: &str) -> String {
+    format!("ipvsctl save {}", word(rules))
+}
+
+/// Returns true if the rules file has services, and has changed since tcpcheck loaded it.
+fn has_edited_rules(Evidence { config, daemons, .. }: &Evidence) -> bool {
+    let loaded = daemons.status("tcpcheck").and_then(|status| status.config);
+    !config.has_no_saved_rules && loaded.is_some_and(|loaded| loaded.changed_on_disk == Some(true))
+}
+
+/// Returns the fix for a rules file that differs from the running table. If both have changed, the admin must choose.
+pub(super) fn reconcile_rules(evidence: &Evidence) -> String {
+    let file = &evidence.config.file;
+    if !has_edited_rules(evidence) {
+        save(file)
+    } else if evidence.config.has_unsaved_changes {
+        let choice = "'tcpcheck reload' keeps only the file's changes, 'ipvsctl save' only the table's";
+        format!("ipvsctl diff {}  # {choice}", word(file))
+    } else {
+        "tcpcheck reload".to_owned()
+    }
 }
 
 /// Returns the commands that change a VRRP instance, which may be defined by options instead of a file.

@@ -14,7 +14,7 @@ pub(super) fn diagnose(evidence: &Evidence, found: &mut Problems) {
     if evidence.config.has_unsaved_changes {
         let file = &evidence.config.file;
         let cause = format!("the table has changes that are not in {file}, so a reboot loses them");
-        found.add(Note, Code::UnsavedChanges, file, &cause, &fixes::save(file));
+        found.add(Note, Code::UnsavedChanges, file, &cause, &fixes::reconcile_rules(evidence));
     }
     for unused in evidence.daemons.checks.get().iter().flat_map(|status| &status.unused_checks) {
         let fix = fixes::edit_tcpcheck_options(evidence, &unused.remedy());

@@ -55,7 +55,7 @@ fn capacity(evidence: &Evidence, name: &str, service: &TableService, found: &mut
     }
     if usable.iter().all(|server| (1..=server.connections()).contains(&server.upper_threshold)) {
         let cause = format!("every real server of {name} has reached its connection limit");
-        let fix = fixes::edit_service(evidence, "raise uthreshold or add real servers", "raise -x", "-e");
+        let fix = fixes::edit_service(evidence, "raise uthreshold or add real servers", "raise -x");
         found.add(Critical, Code::Overloaded, name, &cause, &fix);
     }
     missing_fallback(evidence, name, service, found);
@@ -66,7 +66,7 @@ fn capacity(evidence: &Evidence, name: &str, service: &TableService, found: &mut
     if has_choice && service.persistence.is_some() && busy.connections() >= MIN_UNEVEN_CONNECTIONS {
         let cause = format!("all clients of {name} use {}, because persistence is on", busy.endpoint());
         let in_conf = "remove persistence_timeout, unless the clients need it";
-        let fix = fixes::edit_service(evidence, in_conf, "unless clients need it, omit -p", "-E");
+        let fix = fixes::edit_service(evidence, in_conf, "unless clients need it, omit -p");
         found.add(Note, Code::Persistence, name, &cause, &fix);
     }
 }
@@ -80,7 +80,7 @@ fn missing_fallback(evidence: &Evidence, name: &str, service: &TableService, fou
         let (server, flag) = (idle.endpoint(), format!("{}-fallback", service.scheduler));
         let cause = format!("without {flag}, {name} refuses the clients that hash to {server} at weight 0");
         let change = format!("add {flag} to this service");
-        let fix = fixes::edit_service(evidence, &change, &format!("add -b {flag}"), "-E");
+        let fix = fixes::edit_service(evidence, &change, &format!("add -b {flag}"));
         found.add(Critical, Code::NoFallback, name, &cause, &fix);
     }
 }

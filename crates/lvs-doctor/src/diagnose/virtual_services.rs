@@ -285,6 +285,13 @@ impl<'a> VirtualService<'a> {
             return fixes::edit(self.evidence, "remove inhibit_on_failure from this service");
         }
         let expire = set_permanently("net.ipv4.vs.expire_nodest_conn", 1);
+        // A deletion would also remove the server from the running table, so that it never returns.
+        if self.evidence.config.has_rules {
+            return format!(
+                "{expire} && tcpcheck drain --now {}  # resume it later",
+                word(&server.to_string())
+            );
+        }
         let family = if self.table.is_ipv6() { " -6" } else { "" };
         let service = match self.table.endpoint() {
             Some(to) => format!("-u {}", word(&to.to_string())),

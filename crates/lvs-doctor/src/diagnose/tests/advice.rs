@@ -46,3 +46,34 @@ fn instance_beside_a_rules_file_is_edited_in_its_own_file() {
     evidence.config.vrrp_file = Some("/etc/vrrp.conf".to_owned());
     assert!(finding(&evidence, &Code::VrrpFault).fix.starts_with("vi /etc/vrrp.conf && vrrpd reload"));
 }
+
+#[test]
+fn changed_rules_file_is_reloaded_only_if_that_loses_nothing() {
+    for (is_empty, has_unsaved_changes, command) in [
+        (false, false, "tcpcheck reload"),
+        (false, true, "ipvsctl diff /etc/lvs/rules"),
+        (true, false, "ipvsctl save /etc/lvs/rules"),
+        (true, true, "ipvsctl save /etc/lvs/rules"),
+    ] {
+        let mut evidence = with_rules(balancer("tcp", &[]));
+        evidence.daemons.checks =
+            check_status(json!({"config": {"file": "", "id": "", "changed_on_disk": true}}));
+        evidence.config.has_no_saved_rules = is_empty;
+        evidence.config.has_unsaved_changes = has_unsaved_changes;
+        let fix = finding(&evidence, &Code::ConfigChanged).fix;
+        assert!(fix.starts_with(command), "{fix}");
+        if has_unsaved_changes {
+            assert_eq!(finding(&evidence, &Code::UnsavedChanges).fix, fix);
+        }
+    }
+}
+
+#[test]
+fn service_is_changed_without_losing_its_other_options_or_unsaved_changes() {
+    let mut evidence = with_rules(balancer("tcp", &[]));
+    evidence.config.has_unsaved_changes = true;
+    let server = &mut evidence.ipvs.table.edit().services[0].servers[0];
+    (server.upper_threshold, server.active_connections) = (1, 1);
+    let fix = finding(&evidence, &Code::Overloaded).fix;
+    assert!(fix.starts_with("ipvsctl save /etc/lvs/rules && vi /etc/lvs/rules && tcpcheck reload"), "{fix}");
+}
