@@ -31,7 +31,7 @@ macro_rules! codes {
 }
 
 codes! {
-    NoIpvs => "no virtual service works";
+    NoIpvs, EmptyTable => "no virtual service works";
     ConfigInvalid, NoInterface => "the next reload fails, and a restart leaves out the affected blocks";
     DaemonStopped, DaemonUnresponsive
         => "this director neither fails over nor removes dead real servers reliably";

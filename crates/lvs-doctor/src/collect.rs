@@ -190,7 +190,7 @@ fn collect_director(
     let has_services = !config.summary.services.is_empty();
     ipvs.is_missing = has_services && !is_loaded && !programs::has_ipvs_module();
     ipvs.table = Observed::Seen(Table::default());
-    if is_loaded && (has_services || !config.is_file_read) {
+    if is_loaded && (has_services || config.has_rules || !config.is_file_read) {
         ipvs.table = Job::start("ipvsctl", &["list"]).finish(deadline);
     }
     let mut settings = None;

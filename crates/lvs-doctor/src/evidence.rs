@@ -70,6 +70,13 @@ impl Evidence {
         self.daemons.instance(self.config.instance_of(vip)?)
     }
 
+    /// Returns true for a director with `--rules` that has no virtual service, neither its own nor another program's.
+    pub(crate) fn has_empty_table(&self) -> bool {
+        self.config.has_rules
+            && self.config.summary.services.is_empty()
+            && self.ipvs.table.get().is_some_and(|table| table.services.is_empty())
+    }
+
     /// Returns the rules that may set a firewall mark, or `None` if the rules are unknown.
     pub(crate) fn mark_rules(&self, mark: u32) -> Option<Vec<&Rule>> {
         let may_set = |rule: &&Rule| match rule.action {

@@ -13,7 +13,7 @@ use lvs_core::ipvs::table::{Protocol, ServiceKey};
 use lvs_protocol::vrrpd::Tracker;
 
 use super::client_path::{self, FirstPacket, client_test};
-use super::{fixes, gateways};
+use super::{fixes, gateways, ipvs_table};
 use crate::config_summary::key_name;
 use crate::evidence::Evidence;
 use crate::floating::{self, DATABASE_PORTS, WEB_PORTS};
@@ -209,6 +209,9 @@ impl FloatingIp<'_> {
     /// Returns `None` for a VIP that is only the gateway of NAT real servers.
     fn without_listener(&self, found: &mut Problems) -> Option<Service> {
         let (vip, is_balancer) = (self.vip, !self.evidence.config.virtual_servers().is_empty());
+        if let Some(cause) = ipvs_table::empty_table(self.evidence, vip, found) {
+            return Some(Service::failing(&vip, &cause));
+        }
         if is_balancer && self.forwards() {
             return None;
         }

@@ -43,6 +43,23 @@ pub(super) fn diagnose(evidence: &Evidence, found: &mut Problems) {
     }
 }
 
+/// Reports a director with `--rules` that has no virtual service at all. It holds `vip`, on which nothing listens.
+/// Returns the cause.
+pub(super) fn empty_table(evidence: &Evidence, vip: IpAddr, found: &mut Problems) -> Option<String> {
+    if !evidence.has_empty_table() {
+        return None;
+    }
+    let config = &evidence.config;
+    let cause = format!("this director holds {vip}, but its IPVS table is empty, and nothing listens there");
+    let fix = if config.is_file_read && !config.has_no_saved_rules {
+        format!("ipvsctl apply {}", word(&config.file))
+    } else {
+        fixes::edit(evidence, "restore the rules, for example from the other director")
+    };
+    found.add(Critical, Code::EmptyTable, vip, &cause, &fix);
+    Some(cause)
+}
+
 fn capacity(evidence: &Evidence, name: &str, service: &TableService, found: &mut Problems) {
     let mut usable: Vec<_> = service.servers.iter().filter(|server| server.weight > 0).collect();
     if usable.is_empty() {

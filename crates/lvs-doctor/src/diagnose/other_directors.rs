@@ -26,6 +26,9 @@ pub(super) fn diagnose(evidence: &Evidence, found: &mut Problems) {
 fn copy(evidence: &Evidence, other: IpAddr) -> String {
     let script = shell::path(evidence.example_scripts.join("copy-director.sh"));
     match master_and_backup(evidence.daemons.instances(), other) {
+        Some((from, to)) if from != other && evidence.has_empty_table() => {
+            format!("{script} {to} {from}  # the table of this director is empty")
+        }
         Some((from, to)) => format!("{script} {from} {to}  # swap them if the backup is right"),
         None => format!("{script} FROM TO  # FROM is the director that is right"),
     }

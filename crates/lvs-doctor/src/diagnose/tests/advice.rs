@@ -1,6 +1,7 @@
 //! A fix must be safe to run on every director, and a report must claim only what was observed.
 
 use super::*;
+use crate::evidence::Table;
 use crate::report::Problem;
 
 /// Returns the problem or note with this code.
@@ -76,4 +77,15 @@ fn service_is_changed_without_losing_its_other_options_or_unsaved_changes() {
     (server.upper_threshold, server.active_connections) = (1, 1);
     let fix = finding(&evidence, &Code::Overloaded).fix;
     assert!(fix.starts_with("ipvsctl save /etc/lvs/rules && vi /etc/lvs/rules && tcpcheck reload"), "{fix}");
+}
+
+#[test]
+fn empty_table_is_critical_only_where_a_vip_has_no_other_use() {
+    let empty = |listeners: &[&str]| {
+        with_rules(master("", listeners)).with(|e| e.ipvs.table = Seen(Table::default()))
+    };
+    assert_verdict(&empty(&["0.0.0.0:22"]), Failing, &["empty-table"]);
+    assert_verdict(&empty(&["0.0.0.0:80"]), Served, &[]);
+    assert_verdict(&empty(&[]).with(|backup| backup.network.addresses.clear()), NotTested, &[]);
+    assert_verdict(&empty(&[]).with(|floating| floating.config.has_rules = false), NotTested, &[]);
 }
