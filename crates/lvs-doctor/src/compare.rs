@@ -3,6 +3,8 @@
 mod own_problems;
 mod rules;
 
+use std::collections::BTreeSet;
+
 use anyhow::{Context, Result, ensure};
 use lvs_core::shell::word;
 use lvs_protocol::tcpcheck::Drained;
@@ -126,8 +128,23 @@ fn missing(one: Node<'_>, other: Node<'_>, nodes: &[Node<'_>], found: &mut Probl
     let (Some(ours), Some(theirs)) = (&one.state.drained, &other.state.drained) else { return };
     for server in ours.difference(theirs).filter(|server| has_lasting_drain(one.state, server)) {
         let cause = format!("real server {server} is drained {only}");
-        found.add(Warning, Code::DrainDiffers, server, &cause, &format!("on {b}: tcpcheck drain {server}"));
+        let fix = if would_empty_a_service(other.setup, server, &(ours | theirs)) {
+            format!("on {a}: resume the server if it can serve; repeating the drains would leave none")
+        } else {
+            format!("on {b}: tcpcheck drain {}", word(server))
+        };
+        found.add(Warning, Code::DrainDiffers, server, &cause, &fix);
     }
+}
+
+/// Returns true if a service of the real server `name` has no server with a weight besides those in `drained`.
+fn would_empty_a_service(setup: &ConfigSummary, name: &str, drained: &BTreeSet<String>) -> bool {
+    for service in setup.services.values().filter(|service| service.servers.contains_key(name)) {
+        if service.servers.iter().all(|(address, server)| server.weight == 0 || drained.contains(address)) {
+            return true;
+        }
+    }
+    false
 }
 
 /// Returns false if only a running roll has drained a server.

@@ -268,3 +268,15 @@ fn running_roll_and_older_report_are_no_difference() {
     assert_eq!(result.status, crate::report::Status::Healthy, "{result:?}");
     assert!(result.notes[0].cause.starts_with("the report of d2 lacks its check options and saved table"));
 }
+
+#[test]
+fn drains_are_repeated_only_if_a_server_remains() {
+    let mut reports = [report(1, CONFIG, "MASTER"), report(2, CONFIG, "BACKUP")];
+    reports[0].director.as_mut().unwrap().drained = Some(["10.0.0.11:80".to_owned()].into());
+    assert_eq!(compare(&reports).unwrap().problems[0].fix, "on d2: tcpcheck drain 10.0.0.11:80");
+
+    reports[1].director.as_mut().unwrap().drained = Some(["10.0.0.12:80".to_owned()].into());
+    let problems = compare(&reports).unwrap().problems;
+    assert_eq!(problems.len(), 2);
+    assert!(problems.iter().all(|problem| problem.fix.contains("resume")), "{problems:?}");
+}

@@ -88,7 +88,7 @@ fn real_server(evidence: &Evidence, service: &CheckedService, server: &CheckedSe
     };
     let is_symptom = code == Code::ServerDown && !service.quorum;
     let fix = if server.drained {
-        resume_command(std::slice::from_ref(server))
+        resume_command(std::slice::from_ref(server)) + "  # once its maintenance is over"
     } else {
         format!("tcpcheck explain {address}")
     };
