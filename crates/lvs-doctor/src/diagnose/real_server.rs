@@ -8,7 +8,7 @@ use lvs_protocol::findings;
 use lvs_protocol::rs_prep::CheckReport;
 
 use super::client_path::{Blocked, FirstPacket};
-use super::rs_prep_findings;
+use super::{fixes, rs_prep_findings};
 use crate::evidence::{Evidence, Finding};
 use crate::report::Severity::{Critical, Note, Warning};
 use crate::report::{Code, Problems};
@@ -32,7 +32,17 @@ pub(super) fn diagnose(evidence: &Evidence, check: &CheckReport<Finding>, found:
             Code::NatGateway if evidence.is_director && masquerades => Note,
             _ => rs_prep_findings::severity(finding),
         };
-        rs_prep_findings::add(severity, finding, found);
+        if finding.code == Code::OwnTable && config.has_rules {
+            found.add(
+                severity,
+                Code::OwnTable,
+                &finding.subject,
+                &finding.sentence,
+                &own_table_fix(evidence, finding),
+            );
+        } else {
+            rs_prep_findings::add(severity, finding, found);
+        }
     }
     firewall(evidence, found);
     // For NAT services with firewall marks, rs-prep lists the real server's endpoints. It has no VIP by which to
@@ -46,6 +56,19 @@ pub(super) fn diagnose(evidence: &Evidence, check: &CheckReport<Finding>, found:
             found.unknown("rs-prep check", what);
         }
     }
+}
+
+/// Returns the fix for a director whose running table interferes with its role as a real server. A deleted service would
+/// be missing after a failover, and `backup_only` has no effect without the connection sync that the advice names.
+fn own_table_fix(evidence: &Evidence, Finding { commands, advice, .. }: &Finding) -> String {
+    if commands.iter().any(|command| command.starts_with("ipvsctl -D")) {
+        return match evidence.daemons.vrrp.get() {
+            Some(_) => "tcpcheck status  # resume or repair a real server".to_owned(),
+            None => fixes::start(evidence, "vrrpd"),
+        };
+    }
+    let separator = if commands.is_empty() || advice.is_empty() { "" } else { "  # and " };
+    format!("{}{separator}{}", commands.join("; "), advice.join("; "))
 }
 
 /// Reports the services of this real server that its own firewall blocks.

@@ -20,6 +20,8 @@ pub(super) fn none(evidence: &Evidence, vip: IpAddr, finding: &Finding, found: &
         silent_master(evidence, name, vip, found);
     } else if is_routed(evidence, vip) {
         return;
+    } else if evidence.config.has_vrrp_options && evidence.config.instances().is_empty() {
+        // Only the status of vrrpd names its VIPs, and the missing status has been reported.
     } else if evidence.config.needs("vrrpd") {
         let cause = format!("{vip} has a virtual server, but is a VIP of no VRRP instance");
         let fix = fixes::edit_vrrp(evidence, "add it to the VIPs of each director");
@@ -30,7 +32,9 @@ pub(super) fn none(evidence: &Evidence, vip: IpAddr, finding: &Finding, found: &
         }
     } else {
         let cause = format!("{vip} has a virtual server, but is on no interface of this director");
-        let fix = format!("ip address add {vip} dev INTERFACE  # for failover, start vrrpd instead");
+        let fix = format!(
+            "start vrrpd with this VIP; only without a second director: ip address add {vip} dev INTERFACE"
+        );
         found.add(Hint, Code::VipNotMoved, vip, &cause, &fix);
     }
     found.add(Critical, Code::NoHolder, vip, &finding.sentence, "on each director: lvs-doctor");

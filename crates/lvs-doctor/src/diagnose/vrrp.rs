@@ -103,6 +103,9 @@ fn stale_vip(evidence: &Evidence, instance: &Router, prefix: Prefix, index: u32,
         if evidence.network.ignores_arp || vip.is_ipv6() || is_configured {
             return;
         }
+        if evidence.real_server.get().is_some() {
+            fix = format!("rs-prep up {vip}");
+        }
         "with arp_ignore 0, each host that has it there answers ARP for it"
     } else if !is_standby {
         return;

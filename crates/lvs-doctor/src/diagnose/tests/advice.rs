@@ -89,3 +89,24 @@ fn empty_table_is_critical_only_where_a_vip_has_no_other_use() {
     assert_verdict(&empty(&[]).with(|backup| backup.network.addresses.clear()), NotTested, &[]);
     assert_verdict(&empty(&[]).with(|floating| floating.config.has_rules = false), NotTested, &[]);
 }
+
+#[test]
+fn director_that_is_a_real_server_keeps_its_service() {
+    let fix = |command: &str| {
+        let own_table = json!({"code": "own-table", "severity": "error", "subject": "", "sentence": "",
+            "commands": [command], "advice": ["vrrpd --sync-connections"]});
+        let real_server = check_report(json!({"findings": [own_table]}));
+        finding(&Evidence { real_server, ..with_rules(balancer("tcp", &[])) }, &Code::OwnTable).fix
+    };
+    assert!(!fix("ipvsctl -D -t 10.0.0.1:80").contains("-D"));
+    assert!(fix("sysctl -qw net.ipv4.vs.backup_only=1").contains("--sync-connections"));
+}
+
+#[test]
+fn vips_of_a_stopped_vrrpd_are_not_called_missing() {
+    let Evidence { probes, .. } = director(&json!({}), &json!({}), &[("no-holder", "10.0.0.1")]);
+    let mut evidence = Evidence { is_director: true, probes, ..Evidence::default() };
+    evidence.config.has_vrrp_options = true;
+    evidence.daemons.vrrp = Failed(Failure::new("vrrpd status", "no vrrpd runs".to_owned()));
+    assert_eq!(codes(&evidence), ["daemon-stopped", "no-holder"]);
+}
