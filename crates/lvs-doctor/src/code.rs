@@ -91,7 +91,8 @@ codes! {
     UnknownKeyword, MisplacedKeyword, MissingBlock, UnexpectedBrace, NoUnicastPeer, UnknownScheduler,
     ShellSyntax, UnquotedCommand, UnknownName, UntrackedScript, WeightInGroup, UnknownOption, WrittenTwice,
     BadNumber, OutOfRange, WeightNoFailover, NopreemptDiffers, Redirected, ArpRules, VipStranger, VipOnly,
-    SloppyTcp = "sloppy_tcp", Drained, UnsavedChanges, Failover, Replica, Persistence, NotChecked, NotTested
+    SloppyTcp = "sloppy_tcp", Drained, UnsavedChanges, Failover, Replica, Persistence, NotChecked, NotTested,
+    NotEnabled
         => UNSPECIFIC_EFFECT;
 }
 

@@ -22,7 +22,7 @@ use serde::de::DeserializeOwned;
 
 use crate::code::Code;
 use crate::evidence::{CheckStatus, ConfigFinding, Daemons, Evidence, Failure, Observed, Table, VrrpStatus};
-use crate::observe::{connections, network, programs, sockets};
+use crate::observe::{connections, network, programs, sockets, units};
 use crate::subprocess::Job;
 
 /// The time limit for all subprocesses, which keeps a run under 5 seconds. Unfinished checks are reported as unknown.
@@ -99,6 +99,7 @@ fn find_daemons() -> Daemons {
     let deployment = Deployment::detect();
     let mut daemons = Daemons {
         deployment,
+        units: units::read(),
         privileges: programs::privileges(),
         start_failure: start_failure::read(),
         is_masked: deployment.unit("vrrpd").is_some_and(programs::is_masked),

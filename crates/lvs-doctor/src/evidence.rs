@@ -31,6 +31,7 @@ use crate::observe::network::Network;
 use crate::observe::programs::Privileges;
 use crate::observe::requests::Answer;
 use crate::observe::sockets::Sockets;
+use crate::observe::units::Units;
 use crate::problem::Subject;
 
 /// Everything that is known about this host.
@@ -266,6 +267,7 @@ pub(crate) struct Daemons {
     /// Which of them run in this network namespace.
     pub running: BTreeSet<&'static str>,
     pub deployment: Deployment,
+    pub units: Units,
     pub privileges: Privileges,
     /// The `--socket` option that selects a daemon, if it needs one.
     pub socket_options: BTreeMap<&'static str, String>,

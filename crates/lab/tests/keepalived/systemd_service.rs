@@ -84,7 +84,13 @@ fn follow_the_doctor(host: &Host) {
     let restart = fix("daemon-unresponsive");
     ok("kill -CONT $(cat /run/vrrp.pid)");
     follow(&restart);
-    ok("systemctl disable --now keepalived");
+    let is_noted = || {
+        systemd::run(host, &format!("{} --json", bin("lvs-doctor").display())).stdout.contains("not-enabled")
+    };
+    assert!(!is_noted());
+    ok("systemctl disable keepalived");
+    assert!(is_noted(), "the unit would not start at boot");
+    ok("systemctl stop keepalived");
 }
 
 /// The service returns after a crash. After SIGKILL, it returns only if the site's override says so.

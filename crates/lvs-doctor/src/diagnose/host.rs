@@ -7,8 +7,8 @@ use lvs_core::text::pluralize;
 use lvs_protocol::findings;
 
 use super::{
-    config_findings, connection_sync, daemons, floating_ips, health_checks, ipvs_table, other_directors,
-    real_server, rs_prep_findings, virtual_services, vrrp,
+    config_findings, connection_sync, daemons, floating_ips, health_checks, ipvs_table, next_boot,
+    other_directors, real_server, rs_prep_findings, virtual_services, vrrp,
 };
 use crate::evidence::{Configuration, Daemons, Evidence, Ipvs, Observed};
 use crate::observe::network::Network;
@@ -50,12 +50,14 @@ pub(crate) fn diagnose(evidence: &Evidence, max_release: Duration) -> Report {
         without_role(evidence, &mut found);
     }
     add_socket_options(daemons, &mut found);
+    next_boot::mark_temporary_fixes(&mut found);
     let planned_failover = connection_sync::planned_failover(evidence);
     Report { roles, director, services, planned_failover, crash, ..Report::new(evidence.host.clone(), found) }
 }
 
 fn diagnose_director(evidence: &Evidence, max_release: Duration, found: &mut Problems) -> Vec<Service> {
     daemons::diagnose(evidence, found);
+    next_boot::disabled_units(&evidence.daemons.units, found);
     config_findings::diagnose(evidence, found);
     vrrp::diagnose(evidence, max_release, found);
     connection_sync::diagnose(evidence, found);

@@ -12,6 +12,7 @@ mod gateways;
 mod health_checks;
 mod host;
 mod ipvs_table;
+mod next_boot;
 mod other_directors;
 mod real_server;
 mod rs_prep_findings;

@@ -5,4 +5,5 @@ pub(crate) mod network;
 pub(crate) mod programs;
 pub(crate) mod requests;
 pub(crate) mod sockets;
+pub(crate) mod units;
 pub(crate) mod vrrp_support;

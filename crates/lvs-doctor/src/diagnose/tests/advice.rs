@@ -1,5 +1,7 @@
 //! A fix must be safe to run on every director, and a report must claim only what was observed.
 
+use lvs_protocol::sysctl_command::set_permanently;
+
 use super::*;
 use crate::evidence::Table;
 use crate::report::Problem;
@@ -109,4 +111,50 @@ fn vips_of_a_stopped_vrrpd_are_not_called_missing() {
     evidence.config.has_vrrp_options = true;
     evidence.daemons.vrrp = Failed(Failure::new("vrrpd status", "no vrrpd runs".to_owned()));
     assert_eq!(codes(&evidence), ["daemon-stopped", "no-holder"]);
+}
+
+#[test]
+fn units_that_would_not_start_at_boot_are_noted() {
+    let both = "tcpcheck.service vrrpd.service";
+    for (active, enabled, expected) in [
+        ("", "", None),
+        (both, "lvs-director.target", None),
+        ("lvs-director.target tcpcheck.service vrrpd.service", both, None),
+        ("keepalived.service", "keepalived.service", None),
+        (both, "", Some("systemctl enable lvs-director.target")),
+        ("vrrpd.service", "", Some("systemctl enable vrrpd.service")),
+        (
+            both,
+            "keepalived.service",
+            Some("systemctl enable lvs-director.target && systemctl disable keepalived.service"),
+        ),
+    ] {
+        let mut evidence = master("", &["0.0.0.0:80"]);
+        evidence.daemons.units.active = active.split_whitespace().collect();
+        evidence.daemons.units.enabled = enabled.split_whitespace().collect();
+        let report = diagnose(&evidence, HOUR);
+        assert_eq!(report.status, Status::Healthy);
+        assert_eq!(report.notes.first().map(|note| note.fix.as_str()), expected, "{active}; {enabled}");
+    }
+}
+
+#[test]
+fn fix_that_a_reboot_undoes_says_so() {
+    for (command, is_temporary) in [
+        ("on 10.1.0.2: rs-prep check --fix 10.0.0.1", true),
+        ("iptables -I INPUT -p 112 -j ACCEPT", true),
+        ("ip route replace default via 10.0.0.254", true),
+        ("sysctl -w net.ipv4.conf.eth0.accept_local=1", true),
+        (&set_permanently("net.ipv4.ip_forward", 1), false),
+        (&set_permanently("net.ipv4.vs.conntrack", 1), false),
+        (
+            "firewall-cmd --permanent --direct --add-rule ipv4 raw PREROUTING 0 -j CT && firewall-cmd --reload",
+            false,
+        ),
+    ] {
+        let mut evidence = director(&json!({}), &json!({}), &[("leak", "a server")]);
+        evidence.probes.vips[0].edit().findings[0].commands.push(command.to_owned());
+        let fix = finding(&evidence, &Code::Leak).fix;
+        assert_eq!(fix.contains("  # for the next boot"), is_temporary, "{fix}");
+    }
 }

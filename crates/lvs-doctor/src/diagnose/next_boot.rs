@@ -1,0 +1,74 @@
+//! Points out what a reboot would undo: units that were only started, and fixes that change only the running system.
+
+use crate::observe::units::{KEEPALIVED, TARGET, Units};
+use crate::report::Severity::Note;
+use crate::report::{Code, Problems};
+
+/// Parts of commands whose effect ends at a reboot, each with the way to keep it. The first match applies.
+const TEMPORARY_COMMANDS: [(&[&str], &str); 4] = [
+    (
+        &[
+            "rs-prep up",
+            "rs-prep check --fix",
+            "rs-prep heal",
+            ".arp_ignore=",
+            ".arp_announce=",
+            ".backup_only=",
+        ],
+        "use rs-prep persist",
+    ),
+    (&[" -j ", "nft insert", "nft delete"], "save the firewall's rules"),
+    (
+        &["ip route add", "ip -6 route add", " route replace", "ip address add"],
+        "change the network configuration",
+    ),
+    (&["sysctl -w", "sysctl -qw"], "add it to /etc/sysctl.d"),
+];
+
+/// Notes the active units that are not enabled. A cluster manager may start them, so that is not a problem.
+pub(super) fn disabled_units(Units { active, enabled }: &Units, found: &mut Problems) {
+    let mut disabled = Vec::new();
+    for &unit in active {
+        let starts_with_target = unit != KEEPALIVED && enabled.contains(TARGET);
+        if unit != TARGET && !starts_with_target && !enabled.contains(unit) {
+            disabled.push(unit);
+        }
+    }
+    let unit = match disabled[..] {
+        [] => return,
+        [only] => only,
+        _ => TARGET,
+    };
+    let mut fix = format!("systemctl enable {unit}");
+    // keepalived.service conflicts with each of the other units.
+    for other in enabled.iter().filter(|other| (**other == KEEPALIVED) != (unit == KEEPALIVED)) {
+        fix += &format!(" && systemctl disable {other}");
+    }
+    let cause = format!("{unit} is not enabled, so it will not start at boot");
+    found.add(Note, Code::NotEnabled, unit, &cause, &fix);
+}
+
+/// Adds a reminder to each fix that a reboot would undo. Many of them come from the other commands.
+pub(super) fn mark_temporary_fixes(found: &mut Problems) {
+    for problem in &mut found.0 {
+        let (commands, separator) = match problem.fix.split_once("  # ") {
+            Some((commands, _)) => (commands, "; "),
+            None => (problem.fix.as_str(), "  # "),
+        };
+        if let Some(remedy) = how_to_keep(commands) {
+            problem.fix += &format!("{separator}for the next boot, {remedy}");
+        }
+    }
+}
+
+/// Returns how the effect of `commands` can survive a reboot, or `None` if nothing more is needed.
+fn how_to_keep(commands: &str) -> Option<&'static str> {
+    // A permanent fix ends with the command that stores or activates it, so only the last one counts.
+    let last = commands.rsplit(['&', ';']).next()?;
+    for (parts, remedy) in TEMPORARY_COMMANDS {
+        if parts.iter().any(|part| last.contains(part)) {
+            return Some(remedy);
+        }
+    }
+    None
+}
