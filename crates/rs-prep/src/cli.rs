@@ -6,13 +6,14 @@ use std::process::ExitCode;
 
 use anyhow::Result;
 use clap::error::{ContextKind, ContextValue};
-use clap::{CommandFactory, Parser, Subcommand};
+use clap::{CommandFactory, Parser, Subcommand, ValueEnum};
 use lvs_core::runtime::cli::{CompletionsArgs, parse};
 use lvs_core::runtime::config;
 
 use crate::commands::{check, down, heal, persist, probe, unpersist, up};
 use crate::error::{FAILURE, SUCCESS, USAGE, UsageError, hint, is_denied};
 use crate::output::{self, Output};
+use crate::plan::boot_files::Format;
 use crate::state_file;
 
 /// Configure and check an LVS real server (backend): put the virtual IP on lo and hide it from ARP
@@ -35,13 +36,13 @@ pub(crate) struct Cli {
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
     /// Add VIPs to this host: ARP settings first, then the address, then the host route
-    #[command(after_help = "Example: rs-prep up --config /etc/keepalived/keepalived.conf")]
+    #[command(after_help = "Example: rs-prep up 192.168.15.111")]
     Up(up::Args),
     /// Remove VIPs from this host, and restore the original settings after the last one
     #[command(after_help = "Example: rs-prep down --all")]
     Down(down::Args),
     /// Check this real server for configuration errors and show how to fix them
-    #[command(after_help = "Example: rs-prep check --config /etc/keepalived/keepalived.conf")]
+    #[command(after_help = "Example: rs-prep check 192.168.15.111")]
     Check(check::Args),
     /// Test which hosts answer ARP for a VIP and whether the real servers accept its traffic
     #[command(after_help = "Example: rs-prep probe 192.168.15.111 --dev ens192 --port 443")]
@@ -50,9 +51,7 @@ pub(crate) enum Command {
     #[command(after_help = "Example: rs-prep heal 192.168.15.111 --dev ens192")]
     Heal(heal::Args),
     /// Print or write the files that restore the VIPs and settings at boot
-    #[command(
-        after_help = "Example: rs-prep persist --config /etc/keepalived/keepalived.conf --format unit --write"
-    )]
+    #[command(after_help = "Example: rs-prep persist 192.168.15.111 --format unit --write")]
     Persist(persist::Args),
     /// Remove the files that persist wrote
     #[command(after_help = "Example: rs-prep unpersist")]
@@ -64,7 +63,12 @@ pub(crate) enum Command {
 
 /// Runs rs-prep. The exit status is 0 on success, 1 on failure, and 2 for an invalid command line or configuration.
 pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
-    let cli: Cli = match parse("rs-prep", with_config_option(args.into_iter().collect())) {
+    let args = with_config_option(args.into_iter().collect());
+    if let Some(message) = missing_format(&args) {
+        output::print_notice(format_args!("{message}"));
+        return ExitCode::from(USAGE);
+    }
+    let cli: Cli = match parse("rs-prep", args) {
         Ok(cli) => cli,
         Err(status) => return ExitCode::from(status),
     };
@@ -90,6 +94,23 @@ fn with_config_option(mut args: Vec<OsString>) -> Vec<OsString> {
         }
     }
     args
+}
+
+/// Returns the error for `persist` without `--format`. That of clap would not list the values.
+fn missing_format(args: &[OsString]) -> Option<String> {
+    let error = Cli::try_parse_from(args).err()?;
+    let ContextValue::Strings(missing) = error.get(ContextKind::InvalidArg)? else { return None };
+    if !missing.iter().any(|option| option.starts_with("--format")) {
+        return None;
+    }
+    let mut names = Vec::new();
+    for format in Format::value_variants() {
+        names.push(format.to_possible_value()?.get_name().to_owned());
+    }
+    Some(format!(
+        "persist needs --format, one of: {}; '--format unit' suits any host with systemd",
+        names.join(", ")
+    ))
 }
 
 /// Runs the selected subcommand and returns its exit status.

@@ -40,3 +40,12 @@ fn a_file_in_place_of_the_vips_is_the_configuration() {
         assert!(parse(wrong).is_err(), "{wrong:?}");
     }
 }
+
+#[test]
+fn persist_without_a_format_lists_the_formats() {
+    let message = |line: &str| missing_format(&Vec::from_iter(line.split(' ').map(OsString::from)));
+    assert!(message("rs-prep persist 192.0.2.1").unwrap().contains("networkd, ifupdown"));
+    for other in ["rs-prep persist --format unit", "rs-prep persist --help", "rs-prep heal"] {
+        assert_eq!(message(other), None, "{other}");
+    }
+}
