@@ -4,4 +4,5 @@ mod faults;
 mod healthy;
 mod packets;
 mod planned_clusters;
+mod twins;
 mod without_file;

@@ -75,3 +75,20 @@ fn settings_advice_matches_client_impact() {
     director.ok("sysctl -p /etc/sysctl.d/90-lvs-director.conf");
     assert_eq!(advised(), [""; 0]);
 }
+
+#[test]
+fn advised_sysctls_survive_a_boot() {
+    let lab = lab::Lab::new();
+    let host = lab.host("director", &["10.0.0.1/24"]);
+    for key in ["net.ipv4.vs.expire_nodest_conn", "net.ipv4.vs.sloppy_sctp", "net/ipv4/conf/ens192/rp_filter"]
+    {
+        let output = host.sh(&lvs_protocol::sysctl_command::set_permanently(key, 1));
+        assert_eq!(output.status, 0, "{output}");
+        assert_eq!(host.ok(&format!("sysctl -n {key}")), "1\n");
+        assert!(host.read("/etc/modules-load.d/lvs-director.conf").ends_with("\nip_vs\n"));
+
+        host.ok(&format!("sysctl -w {key}=0"));
+        host.sh("sysctl -p /etc/sysctl.d/9?-lvs-*.conf");
+        assert_eq!(host.ok(&format!("sysctl -n {key}")), "1\n", "{key}");
+    }
+}

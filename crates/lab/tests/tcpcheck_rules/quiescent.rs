@@ -39,6 +39,7 @@ fn weight_of_a_failed_server_is_no_edit() {
     let mut site = Site::new(&rules(3));
     let daemon = site.watch("--quiescent --resync 1");
     assert!(daemon.log().contains(WARNING), "{}", daemon.log());
+    assert!(daemon.log().contains("=1 && ipvsctl settings --persist"), "{}", daemon.log());
     site.fail(1);
     site.expect(&[(1, 0), (2, 1)]);
     assert!(site.director.ok("ipvsadm -Sn").contains("sh-fallback"));

@@ -1,0 +1,87 @@
+//! An admin follows the advice of `lvs-doctor` on both directors of the recommended setup.
+
+use lab::fixtures::doctor_cluster::{DoctorCluster, Fault, Topology, wait_for_report};
+use serde_json::Value;
+
+/// Runs the daemons from the options file, as the units do. The health page has a port of its own, so it can fail alone.
+const TWINS: &str = r#"
+configure() {
+    ipvsctl apply $F; rm $F; mkdir -p /etc/lvs; ipvsctl -Sn | tee /run/rules >/etc/lvs/rules
+    tee /run/options >/etc/default/lvs-tools <<END
+TCPCHECK_OPTIONS="--rules /etc/lvs/rules --check 10.0.0.100:80=http://:81/ --via vip --interval 1s --timeout 1s"
+VRRPD_OPTIONS="--interface ens192 --vrid 51 --vip 10.0.0.100 --nopreempt --follow-checks --sync-connections"
+END
+}
+start_tcpcheck() { [ ! -e $F ] || configure; . /etc/default/lvs-tools; start tcpcheck tcpcheck watch --ipvs $TCPCHECK_OPTIONS; }
+start_vrrpd() { . /etc/default/lvs-tools; start vrrpd vrrpd $VRRPD_OPTIONS; }"#;
+
+/// Returns a healthy cluster whose master is d1.
+fn twins() -> DoctorCluster {
+    let first_boot = "case $(uname -n) in r?) start page lab app page 81;; d2) start_vrrpd() { :; };; esac";
+    let cluster = DoctorCluster::start(Topology::Direct, &format!("{TWINS}; {first_boot}"));
+    cluster.sh("d2", &format!("{TWINS}; start_vrrpd"));
+    cluster.wait_for_service();
+    wait_for_report(cluster.host("d1"), "the backup", |report| {
+        report["status"] == "healthy" && report["crash"]["connections_survive"] == true
+    });
+    cluster
+}
+
+fn has_problem(report: &Value, code: &str) -> bool {
+    report["problems"].as_array().is_some_and(|all| all.iter().any(|problem| problem["code"] == code))
+}
+
+#[test]
+fn advice_for_a_wrong_health_page_keeps_the_site_up() {
+    let cluster = twins();
+    cluster.sh("r1 r2", "stop page; start page lab app page 81=404");
+    for name in ["d1", "d2", "d1"] {
+        let found = wait_for_report(cluster.host(name), "the checks", |r| has_problem(r, "tracker-failed"));
+        assert!(!found.to_string().contains("clients are refused"), "{found}");
+        for problem in found["problems"].as_array().unwrap() {
+            cluster.host(name).sh(problem["fix"].as_str().unwrap());
+        }
+    }
+    cluster.wait_for_service();
+}
+
+#[test]
+fn report_claims_only_what_it_has_observed() {
+    let cluster = twins();
+    let master = cluster.host("d1");
+    cluster.sh("d2", "vrrpd release");
+    for name in ["d1", "d2"] {
+        let found =
+            wait_for_report(cluster.host(name), "no promise", |r| r["crash"]["connections_survive"] != true);
+        assert!(found["crash"]["reason"].to_string().contains("take over"), "{found}");
+    }
+
+    cluster.sh("d2", "stop vrrpd");
+    let found = wait_for_report(master, "the lost backup", |r| has_problem(r, "sync-unconfirmed"));
+    assert!(
+        found["problems"][0]["cause"].as_str().unwrap().starts_with("there may be no director"),
+        "{found}"
+    );
+
+    cluster.sh("r1", "ip link set ens192 down");
+    let found = wait_for_report(master, "the dead server", |r| has_problem(r, "server-down"));
+    assert!(found["problems"][0]["cause"].to_string().contains("does not answer ARP"), "{found}");
+}
+
+#[test]
+fn lost_rules_are_a_warning_before_a_boot_and_critical_after_it() {
+    let cluster = twins();
+    let master = cluster.host("d1");
+    for cause in [": >/etc/lvs/rules", "rm /etc/lvs/rules"] {
+        cluster.check_faults(&[Fault { on: "d1", cause, repair: "", expect: &[("d1", "config-changed")] }]);
+        assert_eq!(master.read("/etc/lvs/rules"), master.read("/run/rules"));
+    }
+
+    cluster.sh("d2 d1", "stop vrrpd; stop tcpcheck; rm -r /run/lvs; ipvsctl -C; : >/etc/lvs/rules");
+    cluster.sh("d1", &format!("{TWINS}; start_tcpcheck; start_vrrpd"));
+    let found = wait_for_report(master, "the empty table", |r| r["problems"][0]["code"] == "empty-table");
+    assert!(found["status"] == "critical" && !cluster.serves(), "{found}");
+    let fix = found["problems"][0]["fix"].as_str().unwrap();
+    cluster.sh("d1", &format!("vi() {{ cp /run/rules $1; }}; {fix}"));
+    cluster.wait_for_service();
+}
