@@ -54,7 +54,7 @@ pub(crate) fn collect(file: Option<&str>, id: Option<String>) -> Result<Evidence
     let config = configuration::load(file, id, &daemons, checked)?;
     let mut evidence = Evidence { host: config::host_name(), config, daemons, ..Evidence::default() };
     evidence.network.addresses = config::addresses();
-    evidence.example_scripts = programs::example_scripts();
+    evidence.scripts_dir = programs::scripts_dir();
     let is_real_server = is_real_server(&evidence, has_daemon);
     evidence.is_director = has_daemon || !is_real_server;
     let (path, id) = (evidence.config.file.clone(), config::env().id);

@@ -39,8 +39,8 @@ use crate::problem::Subject;
 pub(crate) struct Evidence {
     pub host: String,
     pub is_director: bool,
-    /// The directory in which the example scripts are installed.
-    pub example_scripts: PathBuf,
+    /// The directory in which copy-director.sh is installed.
+    pub scripts_dir: PathBuf,
     pub network: Network,
     pub config: Configuration,
     pub daemons: Daemons,

@@ -8,8 +8,7 @@ use crate::report::Severity::{Note, Warning};
 use crate::report::{Code, Problems};
 
 const ALIGN_OPTIONS: &str = "make TCPCHECK_OPTIONS equal on the directors, and restart tcpcheck";
-const ALIGN_DRAINS: &str =
-    "repeat the drains on the other director, or run the example script copy-director.sh";
+const ALIGN_DRAINS: &str = "repeat the drains on the other director, or run copy-director.sh";
 
 /// Reports the differences between two directors that `found` does not have yet.
 pub(super) fn compare(a: Node<'_>, b: Node<'_>, found: &mut Problems) {

@@ -24,7 +24,7 @@ pub(super) fn diagnose(evidence: &Evidence, found: &mut Problems) {
 
 /// Returns the command that makes the tables and the drains equal.
 fn copy(evidence: &Evidence, other: IpAddr) -> String {
-    let script = shell::path(evidence.example_scripts.join("copy-director.sh"));
+    let script = shell::path(evidence.scripts_dir.join("copy-director.sh"));
     match master_and_backup(evidence.daemons.instances(), other) {
         Some((from, to)) if from != other && evidence.has_empty_table() => {
             format!("{script} {to} {from}  # the table of this director is empty")

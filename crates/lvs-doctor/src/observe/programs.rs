@@ -18,9 +18,9 @@ pub(crate) struct Process {
     pub is_stopped: bool,
 }
 
-/// Returns the directory of the example scripts that were installed with this program, or else that of the packages.
-pub(crate) fn example_scripts() -> PathBuf {
-    let below = |prefix: &Path| prefix.join("share/doc/lvs-tools/examples/scripts");
+/// Returns the directory of the scripts that were installed with this program, or else that of the packages.
+pub(crate) fn scripts_dir() -> PathBuf {
+    let below = |prefix: &Path| prefix.join("share/lvs-tools");
     let program = std::env::current_exe().unwrap_or_default();
     let own = program.ancestors().nth(2).map(below).filter(|directory| directory.is_dir());
     own.unwrap_or_else(|| below(Path::new("/usr")))
