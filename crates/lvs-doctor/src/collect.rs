@@ -17,6 +17,7 @@ use lvs_core::sys::clock;
 use lvs_core::sys::poll::Poll;
 use lvs_core::sys::process::deployment::Deployment;
 use lvs_core::time::Time;
+use lvs_protocol::options_file;
 use lvs_protocol::vrrpd::SyncState;
 use serde::de::DeserializeOwned;
 
@@ -113,7 +114,7 @@ fn find_daemons() -> Daemons {
             daemons.isolated.insert(name, *pid);
         }
         // `keepalived -r FILE` starts vrrpd with a socket of its own.
-        let Some(socket) = programs::option(args.iter().map(String::as_str), "--socket") else { continue };
+        let Some(socket) = options_file::value_in(args, "--socket") else { continue };
         if processes.len() == 1 && socket != name {
             daemons.socket_options.insert(name, format!("--socket={socket}"));
         }

@@ -78,7 +78,9 @@ fn adapt_to_rules(file: &str, found: &mut Problems) {
             (ALIGN, Code::ServiceDiffers) => {
                 format!("make the tables agree with ipvsctl, then run on each: ipvsctl save {}", word(file))
             }
-            (ALIGN, _) => "give vrrpd the same settings on each director, and restart it".to_owned(),
+            (ALIGN, _) => {
+                "give vrrpd the same settings on each director, then run vrrpd reload --all".to_owned()
+            }
             (USE_UNICAST, _) => {
                 "let the network pass VRRP multicast; unicast needs a keepalived.conf".to_owned()
             }

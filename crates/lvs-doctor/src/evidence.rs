@@ -15,6 +15,7 @@ use lvs_core::sys::process::deployment::Deployment;
 use lvs_protocol::checksums::Checksum;
 use lvs_protocol::config_source::ConfigSource;
 use lvs_protocol::findings::{Setting, Severity};
+use lvs_protocol::options_file;
 use lvs_protocol::rs_prep::{CheckReport, Holder, ProbeReport};
 use lvs_protocol::tcpcheck::ServiceName;
 pub(crate) use lvs_protocol::tcpcheck::{
@@ -316,6 +317,14 @@ impl Daemons {
 
     pub(crate) fn checked_servers(&self) -> impl Iterator<Item = &CheckedServer> {
         self.checked_services().iter().flat_map(|service| &service.servers)
+    }
+
+    /// Returns the checksum of a daemon's options, if it takes them from the options file and can reload them.
+    pub(crate) fn options_checksum(&self, daemon: options_file::Daemon) -> Option<&str> {
+        match daemon {
+            options_file::Daemon::Vrrpd => self.vrrp.get()?.options_checksum.as_deref(),
+            options_file::Daemon::Tcpcheck => self.checks.get()?.options_checksum.as_deref(),
+        }
     }
 
     /// Returns the common status of vrrpd or tcpcheck, if that daemon has answered.

@@ -13,12 +13,12 @@ use lvs_core::runtime::scripts::security::ProgramError;
 use lvs_core::sys::resolver::System;
 use lvs_core::table_file::TableFile;
 use lvs_protocol::config_source::{ConfigSource, default_file};
+use lvs_protocol::options_file::{self, Daemon};
 use lvs_protocol::running_table::{RunningTable, Store};
 use lvs_protocol::vrrpd::Router;
 
 use crate::config_summary::ConfigSummary;
 use crate::evidence::{CheckStatus, ConfigFinding, Configuration, Daemons, Failure, Observed};
-use crate::observe::programs::unit_option;
 
 /// # Errors
 /// The user has named a file that cannot be read. Any other file may be missing.
@@ -38,7 +38,7 @@ pub(super) fn load(
     let has_rules = rules.is_some();
     let file = match named.map(str::to_owned).or(rules).or(loaded.map(|loaded| loaded.file)) {
         Some(file) => file,
-        None => unit_option("TCPCHECK_OPTIONS", "--config").unwrap_or(default_file().to_owned()),
+        None => options_file::value(Daemon::Tcpcheck, "--config").unwrap_or(default_file().to_owned()),
     };
     let parsed = read(&file, daemons);
     let is_table = has_rules || parsed.as_ref().is_ok_and(|parsed| parsed.is_table);
@@ -54,7 +54,7 @@ pub(super) fn load(
         use_running_table(&mut config, running);
     }
     config.has_vrrp_options = of_vrrpd.is_none()
-        && (daemons.vrrp_before.is_some() || unit_option("VRRPD_OPTIONS", "--vip").is_some());
+        && (daemons.vrrp_before.is_some() || options_file::value(Daemon::Vrrpd, "--vip").is_some());
     config.vrrp_file = of_vrrpd.map(|own| own.file).filter(|own| named.is_none() && *own != config.file);
     use_instances_of_vrrpd(&mut config, daemons);
     config.summary = summarize(&config, daemons);
@@ -104,7 +104,7 @@ fn rules_file(running: Option<&RunningTable>, daemons: &Daemons, tcpcheck_answer
     let (file, is_needed) = match running {
         Some(running) => (running.file.clone(), tcpcheck_answers),
         None if tcpcheck_answers || daemons.running.contains("keepalived") => return None,
-        None => (unit_option("TCPCHECK_OPTIONS", "--rules")?, daemons.running.contains("vrrpd")),
+        None => (options_file::value(Daemon::Tcpcheck, "--rules")?, daemons.running.contains("vrrpd")),
     };
     (is_needed || Path::new(&file).exists()).then_some(file)
 }

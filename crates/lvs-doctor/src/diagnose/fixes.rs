@@ -5,11 +5,13 @@ use std::net::IpAddr;
 use lvs_core::runtime::config::DEFAULT_PATH;
 use lvs_core::shell::word;
 use lvs_protocol::config_source::hint_for_rules;
+use lvs_protocol::options_file::{self, Daemon};
 use lvs_protocol::sysctl_command::set_permanently;
 
 use crate::evidence::Evidence;
 use crate::observe::network::Network;
-use crate::observe::programs::UNIT_OPTIONS;
+
+pub(super) const RELOAD_ALL: &str = "vrrpd reload --all";
 
 /// Returns the fix that makes `change` in the configuration, and applies it.
 pub(super) fn edit(evidence: &Evidence, change: &str) -> String {
@@ -52,10 +54,10 @@ pub(super) fn reconcile_rules(evidence: &Evidence) -> String {
 
 /// Returns the commands that change a VRRP instance, which may be defined by options instead of a file.
 pub(super) fn edit_vrrp(evidence: &Evidence, change: &str) -> String {
-    match evidence.daemons.deployment.unit("vrrpd") {
-        _ if !evidence.config.has_vrrp_options => edit_vrrp_keyword(evidence, change),
-        Some(unit) => format!("vi {UNIT_OPTIONS} && systemctl restart {unit}  # {change}"),
-        None => format!("restart vrrpd with other options, or with --config  # {change}"),
+    if evidence.config.has_vrrp_options {
+        edit_options(evidence, Daemon::Vrrpd, change)
+    } else {
+        edit_vrrp_keyword(evidence, change)
     }
 }
 
@@ -88,12 +90,22 @@ pub(super) fn change_interface(evidence: &Evidence, interface: &str) -> String {
     edit_vrrp(evidence, &format!("write {} {interface}", vrrp_setting(evidence, "interface")))
 }
 
-/// Returns the commands that change the options of tcpcheck.
-pub(super) fn edit_tcpcheck_options(evidence: &Evidence, change: &str) -> String {
-    match evidence.daemons.deployment.unit("tcpcheck") {
-        Some(unit) => format!("vi {UNIT_OPTIONS} && systemctl restart {unit}  # {change}"),
-        None => format!("restart tcpcheck with other options  # {change}"),
+/// Returns the commands that change a daemon's options. A typo must not stop the daemon.
+pub(super) fn edit_options(evidence: &Evidence, daemon: Daemon, change: &str) -> String {
+    match apply_options(evidence, daemon) {
+        Some(apply) => format!("vi {} && {apply}  # {change}", options_file::PATH),
+        None => format!("restart {} with other options  # {change}", daemon.name()),
     }
+}
+
+/// Returns the commands that validate and apply the options file, or `None` if the daemon does not use it.
+pub(super) fn apply_options(Evidence { daemons, .. }: &Evidence, daemon: Daemon) -> Option<String> {
+    // The reload warns about each option that needs a restart.
+    if daemons.options_checksum(daemon).is_some() {
+        return Some(RELOAD_ALL.to_owned());
+    }
+    let unit = daemons.deployment.unit(daemon.name())?;
+    Some(format!("{} check --options && systemctl restart {unit}", daemon.name()))
 }
 
 /// Returns the commands that make the daemons use the file, each after ` && `.

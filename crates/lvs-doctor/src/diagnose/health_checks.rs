@@ -3,6 +3,7 @@
 use lvs_core::addr::Endpoint;
 use lvs_core::conf::model::CheckKind;
 use lvs_core::shell::word;
+use lvs_protocol::options_file::Daemon;
 
 use super::{config_findings, fixes};
 use crate::evidence::{CheckedServer, CheckedService, ConfigFinding, Configuration, Evidence};
@@ -17,7 +18,7 @@ pub(super) fn diagnose(evidence: &Evidence, found: &mut Problems) {
         found.add(Note, Code::UnsavedChanges, file, &cause, &fixes::reconcile_rules(evidence));
     }
     for unused in evidence.daemons.checks.get().iter().flat_map(|status| &status.unused_checks) {
-        let fix = fixes::edit_tcpcheck_options(evidence, &unused.remedy());
+        let fix = fixes::edit_options(evidence, Daemon::Tcpcheck, &unused.remedy());
         found.add(Warning, Code::CheckWithoutService, &unused.check, &unused.cause(), &fix);
     }
     for service in evidence.daemons.checked_services() {

@@ -4,10 +4,11 @@ use std::net::IpAddr;
 
 use lvs_core::shell;
 use lvs_protocol::checksums::Part;
+use lvs_protocol::options_file::Daemon;
 use lvs_protocol::vrrpd::Router;
 
+use super::fixes;
 use crate::evidence::Evidence;
-use crate::observe::programs::UNIT_OPTIONS;
 use crate::report::Severity::Warning;
 use crate::report::{Code, Problems};
 
@@ -47,8 +48,5 @@ fn master_and_backup(instances: &[Router], other: IpAddr) -> Option<(IpAddr, IpA
 
 fn align_options(evidence: &Evidence) -> String {
     let change = "make TCPCHECK_OPTIONS equal; 'tcpcheck status --json' shows the check_options of each";
-    match evidence.daemons.deployment.unit("tcpcheck") {
-        Some(unit) => format!("vi {UNIT_OPTIONS} && systemctl restart {unit}  # {change}"),
-        None => format!("restart tcpcheck with the other director's options  # {change}"),
-    }
+    fixes::edit_options(evidence, Daemon::Tcpcheck, change)
 }

@@ -4,11 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use caps::{CapSet, Capability};
-use lvs_core::sys::file;
 use lvs_core::sys::process::discovery;
-
-/// The environment file of vrrpd.service and tcpcheck.service.
-pub(crate) const UNIT_OPTIONS: &str = "/etc/default/lvs-tools";
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Process {
@@ -87,16 +83,4 @@ pub(crate) fn daemons(name: &'static str) -> Vec<(u32, Vec<String>)> {
 /// Returns whether a process sees other files than this one, as in a container.
 pub(crate) fn is_isolated(pid: u32) -> Option<bool> {
     Some(fs::read_link(format!("/proc/{pid}/ns/mnt")).ok()? != fs::read_link("/proc/self/ns/mnt").ok()?)
-}
-
-/// Returns the value of the option `name`, which is written as `NAME VALUE` or `NAME=VALUE`.
-pub(crate) fn option<'a>(args: impl Iterator<Item = &'a str>, name: &str) -> Option<String> {
-    args.flat_map(|arg| arg.splitn(2, '=')).skip_while(|word| *word != name).nth(1).map(str::to_owned)
-}
-
-/// Returns the value of an option that a systemd unit gets from `variable`.
-pub(crate) fn unit_option(variable: &str, name: &str) -> Option<String> {
-    let text = file::read_to_string(UNIT_OPTIONS).ok()?;
-    let value = text.lines().rev().find_map(|line| line.trim().strip_prefix(variable)?.strip_prefix('='))?;
-    option(value.trim_matches(['"', '\'']).split_whitespace(), name)
 }
