@@ -33,6 +33,7 @@ macro_rules! codes {
 codes! {
     NoIpvs, EmptyTable => "no virtual service works";
     ConfigInvalid, NoInterface => "the next reload fails, and a restart leaves out the affected blocks";
+    InvalidOptions => "the next start of the daemon fails, also at boot";
     DaemonStopped, DaemonUnresponsive
         => "this director neither fails over nor removes dead real servers reliably";
     SourceMissing, PeerOffInterface, PasswordMismatch, AdvertRejected, VrrpFirewall, AdvertNotSent,
@@ -92,7 +93,7 @@ codes! {
     ShellSyntax, UnquotedCommand, UnknownName, UntrackedScript, WeightInGroup, UnknownOption, WrittenTwice,
     BadNumber, OutOfRange, WeightNoFailover, NopreemptDiffers, Redirected, ArpRules, VipStranger, VipOnly,
     SloppyTcp = "sloppy_tcp", Drained, UnsavedChanges, Failover, Replica, Persistence, NotChecked, NotTested,
-    NotEnabled
+    NotEnabled, OptionsChanged, VipOnOtherInterface
         => UNSPECIFIC_EFFECT;
 }
 

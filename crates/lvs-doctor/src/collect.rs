@@ -1,6 +1,7 @@
 //! Works out the host's role and runs the commands that apply to it.
 
 mod configuration;
+mod options;
 mod probes;
 
 use std::path::Path;
@@ -66,6 +67,7 @@ pub(crate) fn collect(file: Option<&str>, id: Option<String>) -> Result<Evidence
     let omits_vips = evidence.config.summary.omits_vips_of(&evidence.network.addresses);
     let check_args = [&["check"][..], if omits_vips { &[] } else { config_args }].concat();
     let real_server = is_real_server.then(|| Job::start("rs-prep", &check_args));
+    let option_checks = options::OptionChecks::start(&evidence, checked);
     evidence.rules = observe("firewall", clock::now() + RULES_TIMEOUT, || Some(Ruleset::parse(&rulesets()?)));
     if evidence.is_director || !evidence.config.is_file_read {
         let failed_servers = checked.map(failed_tcp_servers).unwrap_or_default();
@@ -93,6 +95,7 @@ pub(crate) fn collect(file: Option<&str>, id: Option<String>) -> Result<Evidence
         (latest, _) => latest,
     };
     evidence.daemons.checks = checks.finish(deadline);
+    evidence.options = option_checks.finish(&evidence.daemons, deadline);
     Ok(evidence)
 }
 

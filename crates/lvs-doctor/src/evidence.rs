@@ -45,6 +45,7 @@ pub(crate) struct Evidence {
     pub network: Network,
     pub config: Configuration,
     pub daemons: Daemons,
+    pub options: Vec<Options>,
     pub ipvs: Ipvs,
     pub probes: Probes,
     pub rules: Observed<Ruleset>,
@@ -335,6 +336,16 @@ impl Daemons {
         };
         Some(Daemon { config: ConfigSource::of(config.as_ref()), notify_failures: &notify.notify_failures })
     }
+}
+
+/// What the options file holds for one daemon.
+#[derive(Debug)]
+pub(crate) struct Options {
+    pub daemon: options_file::Daemon,
+    /// The result of `check --options`.
+    pub findings: Observed<Vec<ConfigFinding>>,
+    /// True if the daemon still runs with earlier options.
+    pub has_changed: bool,
 }
 
 /// The status fields that both vrrpd and tcpcheck report.

@@ -1,6 +1,8 @@
 //! An admin follows the advice of `lvs-doctor` on both directors of the recommended setup.
 
-use lab::fixtures::doctor_cluster::{DoctorCluster, Fault, Topology, wait_for_report};
+use lab::fixtures::doctor_cluster::{
+    DoctorCluster, Fault, Topology, assert_healthy, report, wait_for_report,
+};
 use serde_json::Value;
 
 /// Runs the daemons from the options file, as the units do. The health page has a port of its own, so it can fail alone.
@@ -84,4 +86,24 @@ fn lost_rules_are_a_warning_before_a_boot_and_critical_after_it() {
     let fix = found["problems"][0]["fix"].as_str().unwrap();
     cluster.sh("d1", &format!("vi() {{ cp /run/rules $1; }}; {fix}"));
     cluster.wait_for_service();
+}
+
+#[test]
+fn options_are_reported_until_they_are_valid_and_applied() {
+    let cluster = twins();
+    let master = cluster.host("d1");
+    for mistake in ["s/--timeout/--timout/", "s/^VRRPD/export &/", "/^VRRPD/d"] {
+        cluster.sh("d1", &format!("sed -i '{mistake}' /etc/default/lvs-tools"));
+        let found = report(master);
+        assert!(found["status"] == "warning" && found["problems"][0]["code"] == "invalid-options", "{found}");
+        let fix = found["problems"][0]["fix"].as_str().unwrap();
+        cluster.sh("d1", &format!("vi() {{ cp /run/options $2; }}; {fix}"));
+    }
+
+    cluster.sh("d1", "sed -i 's/--interval 1s/--interval 2s/' /etc/default/lvs-tools");
+    let found = report(master);
+    let note = found["notes"].as_array().unwrap().iter().find(|note| note["code"] == "options-changed");
+    assert!(found["status"] == "healthy" && note.is_some(), "{found}");
+    cluster.sh("d1", note.unwrap()["fix"].as_str().unwrap());
+    assert_healthy(master, &[]);
 }

@@ -7,7 +7,7 @@ use lvs_core::text::pluralize;
 use lvs_protocol::findings;
 
 use super::{
-    config_findings, connection_sync, daemons, floating_ips, health_checks, ipvs_table, next_boot,
+    config_findings, connection_sync, daemons, floating_ips, health_checks, ipvs_table, next_boot, options,
     other_directors, real_server, rs_prep_findings, virtual_services, vrrp,
 };
 use crate::evidence::{Configuration, Daemons, Evidence, Ipvs, Observed};
@@ -57,6 +57,7 @@ pub(crate) fn diagnose(evidence: &Evidence, max_release: Duration) -> Report {
 
 fn diagnose_director(evidence: &Evidence, max_release: Duration, found: &mut Problems) -> Vec<Service> {
     daemons::diagnose(evidence, found);
+    options::diagnose(evidence, found);
     next_boot::disabled_units(&evidence.daemons.units, found);
     config_findings::diagnose(evidence, found);
     vrrp::diagnose(evidence, max_release, found);

@@ -13,6 +13,7 @@ mod health_checks;
 mod host;
 mod ipvs_table;
 mod next_boot;
+mod options;
 mod other_directors;
 mod real_server;
 mod rs_prep_findings;

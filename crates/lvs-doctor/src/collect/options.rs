@@ -1,0 +1,47 @@
+//! Has the daemons' programs validate the options for their next start.
+
+use lvs_core::sys::process::deployment::Deployment;
+use lvs_core::time::Time;
+use lvs_protocol::options_file::{self, Daemon};
+
+use crate::evidence::{CheckStatus, ConfigFinding, Daemons, Evidence, Options};
+use crate::observe::programs::Privileges;
+use crate::subprocess::Job;
+
+/// A running `check --options` for each daemon that has options in the file, or had them at its start.
+pub(super) struct OptionChecks(Vec<(Daemon, Job<ConfigFinding>)>);
+
+impl OptionChecks {
+    pub(super) fn start(
+        Evidence { config, daemons, is_director, .. }: &Evidence,
+        checks: Option<&CheckStatus>,
+    ) -> Self {
+        let is_separate =
+            matches!(daemons.deployment, Deployment::SeparateUnits | Deployment::SeparateCommands);
+        // Another user may be unable to read the files that the options name.
+        let can_validate = *is_director && is_separate && daemons.privileges == Privileges::ThisUser;
+        let mut jobs = Vec::new();
+        for (daemon, checksum) in [
+            (Daemon::Tcpcheck, checks.and_then(|status| status.options_checksum.as_ref())),
+            (Daemon::Vrrpd, daemons.vrrp_before.as_ref().and_then(|status| status.options_checksum.as_ref())),
+        ] {
+            let name = daemon.name();
+            let is_used = daemons.running.contains(name) || config.needs(name);
+            if can_validate && is_used && (checksum.is_some() || options_file::is_mentioned(daemon)) {
+                jobs.push((daemon, Job::start(name, &["check", "--options"])));
+            }
+        }
+        Self(jobs)
+    }
+
+    pub(super) fn finish(self, daemons: &Daemons, deadline: Time) -> Vec<Options> {
+        let mut results = Vec::new();
+        for (daemon, job) in self.0 {
+            let has_changed = daemons
+                .options_checksum(daemon)
+                .is_some_and(|running| options_file::has_changed(daemon, running));
+            results.push(Options { daemon, findings: job.finish_lines(deadline).into(), has_changed });
+        }
+        results
+    }
+}
