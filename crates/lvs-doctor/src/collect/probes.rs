@@ -89,7 +89,7 @@ fn select(evidence: &Evidence, config_args: &[&str]) -> BTreeMap<(IpAddr, u16), 
     let Evidence { config, network, daemons, ipvs, .. } = evidence;
     let mut probes = BTreeMap::new();
     // rs-prep takes the real servers from the file, or else from the kernel.
-    let is_file_current = config.is_file_read && !config.has_unsaved_changes;
+    let is_file_current = config.is_file_read && !config.has_unsaved_changes && !config.has_no_saved_rules;
     for service in config.summary.services.values().filter(|_| is_file_current) {
         if let (Some(vip), 1..) = (service.vip, service.servers.len()) {
             probes.insert((vip, 0), config_args.iter().map(ToString::to_string).collect());

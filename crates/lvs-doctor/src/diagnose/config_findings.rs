@@ -12,6 +12,10 @@ use crate::report::Severity::{self, Critical, Hint, Note, Warning};
 use crate::report::{Code, Problems};
 
 pub(super) fn diagnose(evidence: &Evidence, found: &mut Problems) {
+    // An emptied rules file has been reported with the command that restores it.
+    if evidence.config.has_no_saved_rules && found.has(&Code::ConfigChanged, "tcpcheck") {
+        return;
+    }
     for finding in evidence.config.findings.items() {
         let is_tolerated = evidence.daemons.deployment.compatibility().tolerates_errors()
             && matches!(finding.code, Code::MissingBrace | Code::ExtraBrace);
