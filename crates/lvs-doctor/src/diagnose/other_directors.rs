@@ -17,8 +17,13 @@ pub(super) fn diagnose(evidence: &Evidence, found: &mut Problems) {
     for other in status.directors.iter().flatten().filter(|other| other.has_lasting_difference()) {
         let cause =
             format!("director {} differs from this one in {}", other.address, other.describe_differences());
-        let needs_copy = other.differences.iter().any(|part| *part != Part::CheckOptions);
-        let fix = if needs_copy { copy(evidence, other.address) } else { align_options(evidence) };
+        let fix = if other.differences.contains(&Part::Vips) {
+            fixes::edit_vrrp(evidence, "give each director the same VIPs; 'vrrpd status' lists them")
+        } else if other.differences == [Part::CheckOptions] {
+            align_options(evidence)
+        } else {
+            copy(evidence, other.address)
+        };
         found.add(Warning, Code::DirectorsDiffer, other.address, &cause, &fix);
     }
 }

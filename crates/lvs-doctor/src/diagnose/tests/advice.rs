@@ -172,3 +172,16 @@ fn server_without_the_vip_is_critical_only_while_it_gets_clients() {
         assert_eq!((report.status, &report.problems[0].code), (status, &Code::VipMissing));
     }
 }
+
+#[test]
+fn different_vips_are_repaired_by_a_reload_instead_of_a_copy() {
+    let other =
+        json!({"address": "10.0.0.3", "state": "different", "differences": ["vips"], "different_for": 90});
+    let mut evidence = with_rules(balancer("tcp", &[]));
+    evidence.config.has_vrrp_options = true;
+    let status = evidence.daemons.vrrp.edit();
+    status.directors = from_value(json!([other])).unwrap();
+    status.options_checksum = Some(String::new());
+    let fix = finding(&evidence, &Code::DirectorsDiffer).fix;
+    assert!(fix.starts_with("vi /etc/default/lvs-tools && vrrpd reload --all"), "{fix}");
+}
