@@ -93,7 +93,7 @@ codes! {
     ShellSyntax, UnquotedCommand, UnknownName, UntrackedScript, WeightInGroup, UnknownOption, WrittenTwice,
     BadNumber, OutOfRange, WeightNoFailover, NopreemptDiffers, Redirected, ArpRules, VipStranger, VipOnly,
     SloppyTcp = "sloppy_tcp", Drained, UnsavedChanges, Failover, Replica, Persistence, NotChecked, NotTested,
-    NotEnabled, OptionsChanged, VipOnOtherInterface
+    NoMulticast, NotEnabled, OptionsChanged, VipOnOtherInterface
         => UNSPECIFIC_EFFECT;
 }
 

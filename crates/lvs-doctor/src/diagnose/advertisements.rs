@@ -10,7 +10,7 @@ use lvs_protocol::vrrpd::{Router, State};
 use super::fixes;
 use crate::evidence::Evidence;
 use crate::observe::vrrp_support::VRRP;
-use crate::report::Severity::{Hint, Warning};
+use crate::report::Severity::{Hint, Note, Warning};
 use crate::report::{Code, Problems};
 
 pub(super) fn diagnose(evidence: &Evidence, instance: &Router, found: &mut Problems) {
@@ -18,6 +18,12 @@ pub(super) fn diagnose(evidence: &Evidence, instance: &Router, found: &mut Probl
     if let Some(trouble) = &instance.trouble {
         let fix = format!("tcpdump -ni {}  # check the cable, the VLAN and the firewall", word(interface));
         found.add(Warning, Code::VrrpNetwork, name, &format!("{name}: {trouble}"), &fix);
+    }
+    // A switch that converts multicast to unicast looks the same, and does no harm.
+    if instance.multicast_missing {
+        let cause = format!("{name} receives no multicast from the master, only direct copies");
+        let fix = "let the network pass multicast, or use unicast_peer in a keepalived.conf";
+        found.add(Note, Code::NoMulticast, name, &cause, fix);
     }
     own_addresses(evidence, instance, found);
     unicast_peers(evidence, instance, found);

@@ -185,3 +185,9 @@ fn different_vips_are_repaired_by_a_reload_instead_of_a_copy() {
     let fix = finding(&evidence, &Code::DirectorsDiffer).fix;
     assert!(fix.starts_with("vi /etc/default/lvs-tools && vrrpd reload --all"), "{fix}");
 }
+
+#[test]
+fn missing_multicast_is_noted() {
+    let status = json!({"state": "BACKUP", "multicast_missing": true});
+    assert_notes(&director(&status, &status, &[]), &["no-multicast"]);
+}
