@@ -12,7 +12,6 @@ use lvs_core::sys::file;
 use lvs_core::sys::output::{Results, print_error};
 use lvs_core::sys::process::deployment::Deployment;
 
-use super::syntax::assignments;
 use super::unit::{self, Daemon, ENVIRONMENT_FILES, PATH};
 use super::validate::{Accepted, DaemonOptions};
 use super::variable::{Variable, is_mentioned, value};
@@ -167,11 +166,9 @@ fn is_options_file(path: &str) -> bool {
 }
 
 pub(super) fn has_options(text: &str) -> bool {
-    // keepalived.conf has assignments too, but their names start with a dollar sign.
     let is_mentioned =
         |daemon: Daemon| Variable::parse(daemon.variable(), PATH, text.to_owned()).is_mentioned();
-    assignments(text).iter().all(|assignment| !assignment.name.text.starts_with('$'))
-        && (is_mentioned(Daemon::Vrrpd) || is_mentioned(Daemon::Tcpcheck))
+    is_mentioned(Daemon::Vrrpd) || is_mentioned(Daemon::Tcpcheck)
 }
 
 fn is_missing(path: &str) -> bool {

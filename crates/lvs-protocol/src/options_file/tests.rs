@@ -82,6 +82,13 @@ fn unusual_files_that_work_have_no_error() {
 }
 
 #[test]
+fn other_variables_are_no_misspellings() {
+    for name in ["SNMPD_OPTIONS", "KEEPALIVED_OPTIONS", "@_OLD", "OPTIONS"] {
+        assert!(!variable(&format!("{name}=-x")).is_mentioned(), "{name}");
+    }
+}
+
+#[test]
 fn error_hides_the_password() {
     for option in ["--password secret", "--password=a=secret", "--pasword  secret", "\u{2013}password secret"]
     {

@@ -73,10 +73,13 @@ impl Variable {
     }
 }
 
-/// Returns true if `written` is a misspelling of `name`. A longer name, such as `VRRPD_OPTIONS_OLD`, is deliberate.
+/// Returns true if `written` is a misspelling of `name`. Names such as `VRRPD_OPTIONS_OLD` and `SNMPD_OPTIONS` are deliberate.
 fn resembles(written: &str, name: &str) -> bool {
-    written.trim_start_matches('\u{feff}') == name
-        || !written.contains(name) && nearest(&written.to_ascii_uppercase(), [name].into_iter()).is_some()
+    let written = written.trim_start_matches('\u{feff}').to_ascii_uppercase();
+    if written.contains(name) {
+        return written == name;
+    }
+    written.chars().next() == name.chars().next() && nearest(&written, [name].into_iter()).is_some()
 }
 
 /// Returns the daemon's options on this host. There are none if the file cannot be read.
