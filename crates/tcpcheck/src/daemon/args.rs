@@ -22,81 +22,94 @@ use crate::notify::events_output::Events;
 use crate::rules;
 use crate::table::backup_only::is_backup_only;
 
+// The headings of the help.
+const CONFIGURATION: &str = "Configuration";
+const CHECKS: &str = "Health checks";
+const RECOVERY: &str = "Failure and recovery";
+const TABLE: &str = "IPVS table";
+const MONITORING: &str = "Monitoring and control";
+
 /// The arguments of `tcpcheck watch`.
 #[derive(Clone, Debug, Args)]
 #[command(group = ArgGroup::new("table").args(["ipvs", "rules"]).multiple(true))]
 pub(crate) struct WatchArgs {
-    /// Load the table that 'ipvsctl -Sn' has saved, and keep later edits with ipvsctl; implies --ipvs
+    /// Load the table that 'ipvsctl save' has written, and keep later edits with ipvsctl; implies --ipvs
     #[arg(long, value_name = "FILE", conflicts_with = "config", value_hint = ValueHint::FilePath)]
+    #[arg(help_heading = CONFIGURATION)]
     pub rules: Option<String>,
     /// The virtual servers: a keepalived.conf, or the output of 'ipvsctl -Sn' or 'ipvsctl list --json'
     #[arg(long, short = 'f', value_name = "FILE", default_value = DEFAULT_PATH, value_hint = ValueHint::FilePath)]
+    #[arg(help_heading = CONFIGURATION)]
     pub config: String,
-    #[command(flatten)]
-    pub checks: CheckOptions,
-    #[command(flatten)]
+    #[command(flatten, next_help_heading = CONFIGURATION)]
     pub id: ConfigId,
-    #[command(flatten)]
+    #[command(flatten, next_help_heading = CONFIGURATION)]
     pub braces: BraceTolerance,
-    /// Update the kernel's IPVS table from the configuration and the health checks
-    #[arg(long)]
-    pub ipvs: bool,
-    /// Print each state change (default: text without --ipvs, nothing with it)
-    #[arg(long, value_enum, value_name = "FORM")]
-    pub events: Option<Events>,
-    /// How often to check the IPVS table for changes made by other programs
-    #[arg(long, default_value = "10s", value_name = "TIME", value_parser = parse_duration)]
-    pub resync: Duration,
-    /// Remove the configured services from the table on exit
-    #[arg(long, requires = "table")]
-    pub clear_on_exit: bool,
-    /// Add the VIP of each virtual server that has its quorum to this interface, for a routing daemon to announce
-    #[arg(long, value_name = "IFACE", requires = "table")]
-    pub announce: Option<String>,
-    /// Balance only the VIPs that this node holds, and serve the others locally (for two directors that are also real
-    /// servers and each master of a different VIP)
-    #[arg(long, requires = "table", conflicts_with = "announce")]
-    pub by_vip: bool,
+    /// File of drained servers, one ADDRESS[:PORT] per line; read at startup and on reload
+    #[arg(long, value_name = "FILE", help_heading = CONFIGURATION)]
+    pub drain_file: Option<PathBuf>,
     /// Dry run: describe the checks and print the rules that would be applied
-    #[arg(long)]
+    #[arg(long, help_heading = CONFIGURATION)]
     pub explain: bool,
+    #[command(flatten, next_help_heading = CHECKS)]
+    pub checks: CheckOptions,
+    /// Start attempts early by a random amount of up to this percentage of the interval [default: 5; under keepalived, 0]
+    #[arg(long, value_name = "PERCENT", value_parser = clap::value_parser!(u8).range(0..=50))]
+    #[arg(help_heading = CHECKS)]
+    pub jitter: Option<u8>,
+    /// How to close the connection of a passed attempt
+    #[arg(long, value_enum, default_value_t = Close::Fin, help_heading = CHECKS)]
+    pub close: Close,
+    /// BIRD's control socket, for BFD_CHECK [default: /run/bird/bird.ctl, else /run/bird.ctl]
+    #[arg(long, value_name = "PATH", help_heading = CHECKS)]
+    pub bird_socket: Option<PathBuf>,
     /// Consecutive passed attempts that bring a failed server back
     #[arg(long, default_value_t = 1, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
+    #[arg(help_heading = RECOVERY)]
     pub rise: u32,
     /// Flap damping: keep a server out this long after its second outage, doubling with each further outage
-    #[arg(long, value_name = "TIME", value_parser = parse_duration)]
+    #[arg(long, value_name = "TIME", value_parser = parse_duration, help_heading = RECOVERY)]
     pub hold_down: Option<Duration>,
     /// Maximum hold-down; staying up for longer resets it [default: 5m]
-    #[arg(long, value_name = "TIME", value_parser = parse_duration)]
+    #[arg(long, value_name = "TIME", value_parser = parse_duration, help_heading = RECOVERY)]
     pub hold_down_max: Option<Duration>,
     /// Raise the weight of a recovered server gradually over this time
-    #[arg(long, value_name = "TIME", value_parser = parse_duration)]
+    #[arg(long, value_name = "TIME", value_parser = parse_duration, help_heading = RECOVERY)]
     pub slow_start: Option<Duration>,
     /// Remove at most this percentage of a virtual server's real servers
     #[arg(long, value_name = "PERCENT", value_parser = clap::value_parser!(u8).range(1..=100))]
+    #[arg(help_heading = RECOVERY)]
     pub brake: Option<u8>,
     /// Disable passive failure detection: no fast probes, and only the configured checks take a server out
     /// [also: TCPCHECK_NO_SUSPICION=1]
-    #[arg(long)]
+    #[arg(long, help_heading = RECOVERY)]
     pub no_suspicion: bool,
-    /// Start attempts early by a random amount of up to this percentage of the interval [default: 5; under keepalived, 0]
-    #[arg(long, value_name = "PERCENT", value_parser = clap::value_parser!(u8).range(0..=50))]
-    pub jitter: Option<u8>,
-    /// How to close the connection of a passed attempt
-    #[arg(long, value_enum, default_value_t = Close::Fin)]
-    pub close: Close,
-    /// BIRD's control socket, for BFD_CHECK [default: /run/bird/bird.ctl, else /run/bird.ctl]
-    #[arg(long, value_name = "PATH")]
-    pub bird_socket: Option<PathBuf>,
+    /// Update the kernel's IPVS table from the configuration and the health checks
+    #[arg(long, help_heading = TABLE)]
+    pub ipvs: bool,
+    /// How often to check the IPVS table for changes made by other programs
+    #[arg(long, default_value = "10s", value_name = "TIME", value_parser = parse_duration)]
+    #[arg(help_heading = TABLE)]
+    pub resync: Duration,
+    /// Remove the configured services from the table on exit
+    #[arg(long, requires = "table", help_heading = TABLE)]
+    pub clear_on_exit: bool,
+    /// Add the VIP of each virtual server that has its quorum to this interface, for a routing daemon to announce
+    #[arg(long, value_name = "IFACE", requires = "table", help_heading = TABLE)]
+    pub announce: Option<String>,
+    /// Balance only the VIPs that this node holds, and serve the others locally (for two directors that are also real
+    /// servers and each master of a different VIP)
+    #[arg(long, requires = "table", conflicts_with = "announce", help_heading = TABLE)]
+    pub by_vip: bool,
+    /// Print each state change (default: text without --ipvs, nothing with it)
+    #[arg(long, value_enum, value_name = "FORM", help_heading = MONITORING)]
+    pub events: Option<Events>,
     /// Path of the control socket for status, metrics, drain and resume (default with --ipvs: in /run/lvs)
-    #[arg(long, value_name = "PATH")]
+    #[arg(long, value_name = "PATH", help_heading = MONITORING)]
     pub socket: Option<PathBuf>,
     /// Serve Prometheus metrics over HTTP at this address; a port alone uses the loopback address [default: off]
-    #[arg(long, value_name = "[ADDRESS:]PORT", value_parser = metrics_server::address)]
+    #[arg(long, value_name = "[ADDRESS:]PORT", value_parser = metrics_server::address, help_heading = MONITORING)]
     pub metrics_listen: Option<SocketAddr>,
-    /// File of drained servers, one ADDRESS[:PORT] per line; read at startup and on reload
-    #[arg(long, value_name = "FILE")]
-    pub drain_file: Option<PathBuf>,
 }
 
 impl WatchArgs {
