@@ -44,7 +44,7 @@ pub(super) enum Subcommands {
         target: SocketArgs,
     },
     /// Print the state; exit with 0 if this host is master and holds the VIPs, 1 if not, and 2 if that is unknown
-    #[command(after_help = "Example: vrrpd is-master VI_1")]
+    #[command(after_help = "Example: vrrpd is-master")]
     IsMaster {
         #[command(flatten)]
         args: InstanceArgs,
@@ -62,7 +62,7 @@ pub(super) enum Subcommands {
     #[command(after_help = "Example: vrrpd snmp")]
     Snmp(SocketArgs),
     /// Fail over to another router and stay out of the election (maintenance mode)
-    #[command(after_help = "Example: vrrpd release --require-successor VI_1")]
+    #[command(after_help = "Example: vrrpd release --require-successor")]
     Release {
         #[command(flatten)]
         args: InstanceArgs,
@@ -71,7 +71,7 @@ pub(super) enum Subcommands {
         require_successor: bool,
     },
     /// End maintenance mode and rejoin the election
-    #[command(after_help = "Example: vrrpd resume VI_1")]
+    #[command(after_help = "Example: vrrpd resume")]
     Resume {
         #[command(flatten)]
         args: InstanceArgs,
@@ -80,7 +80,7 @@ pub(super) enum Subcommands {
         wait: Option<Duration>,
     },
     /// Send gratuitous ARP for the VIPs to refresh ARP caches
-    #[command(after_help = "Example: vrrpd garp VI_1")]
+    #[command(after_help = "Example: vrrpd garp")]
     Garp(InstanceArgs),
     /// Reload the configuration and wait for the result (exit status 1 if it is refused)
     #[command(after_help = "Example: vrrpd reload --all")]
@@ -95,7 +95,7 @@ pub(super) enum Subcommands {
         target: SocketArgs,
     },
     /// Remove the addresses, routes, rules and interfaces that a killed daemon left behind
-    #[command(after_help = "Example: vrrpd flush --config /etc/keepalived/keepalived.conf")]
+    #[command(after_help = "Example: vrrpd flush")]
     Flush {
         /// Also remove what this keepalived.conf configures, not only what the state file lists
         #[arg(long, short = 'f', value_name = "FILE")]

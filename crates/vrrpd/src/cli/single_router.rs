@@ -33,7 +33,8 @@ pub(super) struct RouterArgs {
     /// The priority of this host; the highest one becomes master
     #[arg(long, value_name = "1-255", default_value_t = 100, value_parser = clap::value_parser!(u8).range(1..))]
     priority: u8,
-    /// An address to hold while master: 192.168.15.111/32 (may be repeated)
+    /// An address to hold while master (repeatable). The first one selects VRRP over IPv4 or IPv6, so its family must be
+    /// the same on all hosts
     #[arg(long, value_name = "ADDR/32", requires = "interface")]
     pub(super) vip: Vec<Prefix>,
     /// Seconds between advertisements, such as 1 or 0.1s; version 2 takes whole seconds

@@ -37,6 +37,10 @@ pub(super) fn hint(args: &[OsString]) -> Option<String> {
     if let Some(hint) = subcommand_hint(args) {
         return Some(hint);
     }
+    let has = |option: &str| args.iter().any(|arg| arg.as_encoded_bytes().starts_with(option.as_bytes()));
+    if has("-i") && (has("--vrid") || has("--vip")) && !has("--interface") {
+        return Some("-i is short for --config-id, as in keepalived; did you mean '--interface'?".to_owned());
+    }
     match error.kind() {
         ErrorKind::UnknownArgument => keepalived_hint(args),
         // There is no default configuration file, so that the daemon is never started by mistake.
@@ -127,6 +131,12 @@ mod tests {
         {
             assert_eq!(hint_for(line), "", "{line}");
         }
+    }
+
+    #[test]
+    fn config_id_beside_a_router_suggests_interface() {
+        assert!(hint_for("vrrpd -i eth0 --vrid 51 --vip 10.0.0.1").contains("did you mean '--interface'"));
+        assert_eq!(hint_for("vrrpd -i one --interface eth0 --vrid 51"), "");
     }
 
     #[test]

@@ -78,8 +78,10 @@ pub(super) fn check_interfaces(
 ) -> Result<(), StartError> {
     let is_missing =
         |s: &&Spec| !config.dynamic_interfaces && host.link(&s.interface).is_none() && !is_running(s);
+    // Only a configuration file has keywords.
+    let keyword = if config.origin.is_some() { "; with dynamic_interfaces vrrpd waits for it" } else { "" };
     let missing = config.instances.iter().filter(is_missing).map(|Spec { name, interface, .. }| {
-        format!("{name}: there is no interface '{interface}' ('ip link' lists them; with dynamic_interfaces vrrpd waits for it)")
+        format!("{name}: there is no interface '{interface}' ('ip link' lists them{keyword})")
     });
     let name_conflict = |s: &Spec| {
         let conflicts = |l: &&Link| !vmac::is_macvlan(l) && s.vmacs().any(|v| v.name == l.name);
