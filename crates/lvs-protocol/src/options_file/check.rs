@@ -5,7 +5,7 @@ use std::path::Path;
 use clap::parser::ValueSource;
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches};
 use lvs_core::compatibility::Compatibility;
-use lvs_core::conf::findings::report::{has_unaccepted_warning, report};
+use lvs_core::conf::findings::report::{has_unaccepted_warning, report, run_for};
 use lvs_core::conf::{Diag, RegexValidator, Severity};
 use lvs_core::runtime::cli::{CheckArgs, ReportArgs};
 use lvs_core::sys::file;
@@ -68,36 +68,33 @@ impl FromArgMatches for CheckCommand {
 impl CheckCommand {
     /// Prints the findings for the daemon whose options are `T`, and returns the exit status.
     pub fn run<T: DaemonOptions>(&self, regex: Option<RegexValidator>) -> u8 {
-        let check_config = || self.config.run(T::DAEMON.tool(), regex);
         match &self.file {
             Some(path) if self.only_options || is_options_file(path) => self.check_file::<T>(path),
-            None if self.only_options => self.check_host::<T>().unwrap_or(0),
-            None if is_mentioned(T::DAEMON)
-                && Deployment::detect().compatibility() == Compatibility::Native =>
-            {
-                match self.check_host::<T>() {
-                    // If the options need the configuration, its absence has just been reported.
-                    Some(status) if is_missing(default_config(T::DAEMON)) => status,
-                    status => check_config().max(status.unwrap_or(0)),
-                }
-            }
-            _ => check_config(),
+            None if self.only_options => match read_host(T::DAEMON) {
+                Some((words, variable)) => self.validate::<T>(&words, &variable, Severity::Error),
+                None => 0,
+            },
+            None if uses_options(T::DAEMON) => self.check_host::<T>(regex),
+            _ => self.config.run(T::DAEMON.tool(), regex),
         }
     }
 
-    /// Validates the options for the next start. Returns `None` if they are unknown.
-    fn check_host<T: DaemonOptions>(&self) -> Option<u8> {
-        let variables = Variable::read(COMMON_VARIABLE)
-            .and_then(|common| Ok((common, Variable::read(T::DAEMON.variable())?)));
-        let why = match variables {
-            Ok((common, own)) => match arguments(T::DAEMON, &unit::read_unit(T::DAEMON), [&common, &own]) {
-                Some(words) => return Some(self.validate::<T>(&words, &own, Severity::Error)),
-                None => format!("the unit of {} is customized", T::DAEMON.name()),
-            },
-            Err(e) => e.to_string(),
-        };
-        print_error(T::DAEMON.name(), format_args!("the options are not validated: {why}"));
-        None
+    /// Validates the options for the next start, and then the configuration.
+    fn check_host<T: DaemonOptions>(&self, regex: Option<RegexValidator>) -> u8 {
+        let (tool, path) = (T::DAEMON.tool(), default_config(T::DAEMON));
+        let Some((words, variable)) = read_host(T::DAEMON) else { return self.config.run(tool, regex) };
+        let status = self.validate::<T>(&words, &variable, Severity::Error);
+        // If the options need the configuration, its absence has just been reported.
+        if matches!(Path::new(path).try_exists(), Ok(false)) {
+            return status;
+        }
+        let table =
+            Accepted::<T>::parse(&words).ok().and_then(|accepted| accepted.options.validate_table(path));
+        let Some((config, findings)) = table else { return status.max(self.config.run(tool, regex)) };
+        let is_strict = self.is_strict(&findings);
+        let report = run_for(Some(tool), path, Ok((config, findings)), self.report.format(), is_strict);
+        Results::print(&report.text);
+        status.max(report.status)
     }
 
     /// Validates a file that may be meant for another host, or be installed before the files that it names.
@@ -135,13 +132,33 @@ impl CheckCommand {
         self.print(&variable.file, &variable.findings(&problems, if_unavailable), variable.name)
     }
 
+    fn is_strict(&self, findings: &[Diag]) -> bool {
+        self.report.accepted_if_strict().is_some_and(|accepted| has_unaccepted_warning(findings, accepted))
+    }
+
     fn print(&self, path: &str, findings: &[Diag], contents: &str) -> u8 {
-        let accepted = self.report.accepted_if_strict();
-        let is_strict = accepted.is_some_and(|accepted| has_unaccepted_warning(findings, accepted));
-        let report = report(None, path, findings, contents, self.report.format(), is_strict);
+        let report = report(None, path, findings, contents, self.report.format(), self.is_strict(findings));
         Results::print(&report.text);
         report.status
     }
+}
+
+/// Returns true if the daemon has options on this host, and is not run by the `keepalived` command.
+fn uses_options(daemon: Daemon) -> bool {
+    is_mentioned(daemon) && Deployment::detect().compatibility() == Compatibility::Native
+}
+
+/// Returns the options for the next start with the daemon's variable, or prints why they are unknown.
+fn read_host(daemon: Daemon) -> Option<(Vec<String>, Variable)> {
+    let why = match (Variable::read(COMMON_VARIABLE), Variable::read(daemon.variable())) {
+        (Ok(common), Ok(own)) => match arguments(daemon, &unit::read_unit(daemon), [&common, &own]) {
+            Some(words) => return Some((words, own)),
+            None => format!("the unit of {} is customized", daemon.name()),
+        },
+        (Err(e), _) | (_, Err(e)) => e.to_string(),
+    };
+    print_error(daemon.name(), format_args!("the options are not validated: {why}"));
+    None
 }
 
 /// Returns the options that `unit` passes to the daemon, unless they are unknown. The files override the unit's own variables.
@@ -171,13 +188,9 @@ pub(super) fn has_options(text: &str) -> bool {
     is_mentioned(Daemon::Vrrpd) || is_mentioned(Daemon::Tcpcheck)
 }
 
-fn is_missing(path: &str) -> bool {
-    matches!(Path::new(path).try_exists(), Ok(false))
-}
-
-/// Returns the configuration for a `check` without a file. Before the first start, only the options may name it.
+/// Returns the configuration for a `check` without a file: the one that the daemon's options name, or else the usual default.
 pub fn default_config(daemon: Daemon) -> &'static str {
-    if is_missing(default_file()) {
+    if uses_options(daemon) {
         for option in ["--rules", "--config", "-f"] {
             if let Some(path) = value(daemon, option) {
                 // clap needs a default value that lives as long as the process.

@@ -5,6 +5,7 @@ use std::path::Path;
 
 use clap::error::ContextKind;
 use clap::{ArgMatches, Args, Command};
+use lvs_core::conf::{Config, Diag};
 
 use super::unit::Daemon;
 
@@ -15,6 +16,12 @@ pub trait DaemonOptions: Args {
 
     /// Returns the problems that the parser cannot find. This may read files, but changes nothing.
     fn problems(&self) -> Vec<Problem>;
+
+    /// Validates a file of rules together with the health checks that these options add. Returns `None` for any other file,
+    /// and if the options do not affect it.
+    fn validate_table(&self, _path: &str) -> Option<(Config, Vec<Diag>)> {
+        None
+    }
 
     /// Returns true if a reload can change the option with the long name `option` to its value in `new`.
     fn can_reload(&self, option: &str, new: &Self) -> bool;

@@ -3,10 +3,11 @@
 use std::io::ErrorKind;
 use std::path::Path;
 
-use lvs_core::conf::Parsed;
 use lvs_core::conf::schema::Tool;
-use lvs_core::runtime::config;
+use lvs_core::conf::{Config, Diag, Parsed};
+use lvs_core::runtime::config::{self, table_facts};
 use lvs_core::sys::file;
+use lvs_core::table_findings::{self, Located};
 use lvs_protocol::options_file::{Daemon, DaemonOptions, Problem};
 
 use super::args::WatchArgs;
@@ -30,6 +31,18 @@ impl DaemonOptions for WatchArgs {
             problems.extend(DrainFile::read(path).err().map(|e| Problem::unavailable("--drain-file", e)));
         }
         problems
+    }
+
+    fn validate_table(&self, path: &str) -> Option<(Config, Vec<Diag>)> {
+        let texts = [(path.to_owned(), file::read(path).ok()?)].into();
+        let parsed = config::load_as(self.compatibility(), path, Tool::Tcpcheck, None).ok();
+        let mut parsed = parsed.filter(|parsed| parsed.is_table)?;
+        // The warnings that the options add are among their own problems.
+        let mut findings = parsed.findings.clone();
+        self.checks.apply(&mut parsed).ok()?;
+        findings.retain(|finding| parsed.findings.contains(finding));
+        let located = Located::of_config(&parsed.config, findings, texts);
+        Some((parsed.config, table_findings::warnings(&located, &table_facts::host(&located))))
     }
 
     fn can_reload(&self, option: &str, _: &Self) -> bool {
