@@ -17,6 +17,7 @@ mod provisional_checks;
 mod rtnl_lock;
 mod script_environment;
 mod script_privileges;
+mod separate_units;
 mod stalls;
 mod stop;
 mod systemd_service;

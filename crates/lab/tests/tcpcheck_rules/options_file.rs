@@ -1,0 +1,176 @@
+//! `check` and `reload` cover the options in /etc/default/lvs-tools.
+
+use lab::{Daemon, Host, Lab, SECONDS, wait};
+use lvs_protocol::options_file::PATH;
+
+use crate::site::{FILE, web, weights};
+use crate::web_site::WebSite;
+
+const CHECKS: &str =
+    "--rules /run/rules --check http://10.0.0.100/healthz --via vip --interval 1 --timeout 1";
+const ROUTER: &str = "--interface ens192 --vrid 51 --vip 10.0.0.100 --nopreempt --follow-checks";
+
+fn write_options(host: &Host, checks: &str, router: &str) {
+    host.write(PATH, &format!("TCPCHECK_OPTIONS=\"{checks}\"\nVRRPD_OPTIONS=\"{router}\"\n"));
+}
+
+fn holds(host: &Host, last_byte: u8) -> bool {
+    host.has_address("ens192", &format!("10.0.0.{last_byte}/32"))
+}
+
+/// Starts both daemons, and waits until the director is master.
+fn start(site: &WebSite) -> [Daemon; 2] {
+    let daemons = [
+        site.start(&format!("tcpcheck watch --ipvs {CHECKS}")),
+        site.director.spawn(&format!("vrrpd {ROUTER}")),
+    ];
+    wait(20 * SECONDS, "the VIP", || holds(&site.director, 100));
+    daemons
+}
+
+fn status(host: &Host, daemon: &str) -> serde_json::Value {
+    serde_json::from_str(&host.run(&format!("{daemon} status --json")).stdout).expect("JSON")
+}
+
+#[track_caller]
+fn expect(host: &Host, command: &str, status: i32, text: &str) {
+    let output = host.run(command);
+    assert!(
+        output.status == status && (output.stdout.contains(text) || output.stderr.contains(text)),
+        "{output}"
+    );
+}
+
+#[test]
+fn reload_changes_vips_and_checks_without_a_failover() {
+    let site = WebSite::new();
+    let host = &site.director;
+    write_options(host, CHECKS, ROUTER);
+    let _daemons = start(&site);
+    site.fail_page(2);
+    site.expect(&[(1, 1)]);
+    let (checker, router) = (status(host, "tcpcheck"), status(host, "vrrpd"));
+
+    let checks = CHECKS.replace("healthz", "healthz2") + " --retries 100";
+    write_options(host, &checks, &format!("{ROUTER} --vip 10.0.0.200"));
+    for command in ["tcpcheck reload", "vrrpd reload"] {
+        expect(host, command, 0, "to apply it: vrrpd reload --all");
+    }
+    assert!(!holds(host, 200));
+    expect(host, "vrrpd reload --all", 0, "applied");
+    assert!(holds(host, 100) && holds(host, 200));
+    assert_eq!(weights(host), [(1, 1)], "a failed server stays out");
+    assert_ne!(status(host, "tcpcheck")["checksums"], checker["checksums"]);
+    assert_ne!(status(host, "vrrpd")["options_checksum"], router["options_checksum"]);
+    expect(host, "tcpcheck explain 10.0.0.1:80", 0, "/healthz2");
+    for command in ["tcpcheck reload", "vrrpd reload", "vrrpd reload --all"] {
+        assert_eq!(host.run(command).stderr, "");
+        assert!(holds(host, 200));
+    }
+
+    host.ok("tcpcheck drain 10.0.0.1");
+    write_options(host, &CHECKS.replace("healthz", "always"), ROUTER);
+    host.ok("vrrpd reload --all");
+    site.expect(&[(1, 0), (2, 1)]);
+    assert!(holds(host, 100) && !holds(host, 200));
+    let since = |status: &serde_json::Value| status["instances"][0]["since"].as_f64().unwrap();
+    assert!((since(&status(host, "vrrpd")) - since(&router)).abs() < 1.0, "the master has changed its state");
+}
+
+#[test]
+fn options_that_cannot_be_applied_change_nothing() {
+    let site = WebSite::new();
+    let host = &site.director;
+    write_options(host, CHECKS, ROUTER);
+    let _daemons = start(&site);
+    let checksums = status(host, "tcpcheck")["checksums"].clone();
+    for (checks, router, exit_status, text) in [
+        ("", "--vip 10.0.0.2000", 1, "lvs-tools:2:"),
+        ("--retrys 3", "", 1, "did you mean '--retries'"),
+        ("--retries 9 --rise 2", "--priority 9", 0, "--rise needs a restart"),
+        ("", "--vip fd00::1", 0, "--vip needs a restart"),
+    ] {
+        write_options(host, &format!("{CHECKS} {checks}"), &format!("{router} {ROUTER} --vip 10.0.0.200"));
+        expect(host, "vrrpd reload --all", exit_status, text);
+        assert!(holds(host, 100) && !holds(host, 200), "{text}");
+    }
+
+    host.write(FILE, "-A -t typo");
+    write_options(host, &format!("{CHECKS} --retries 9"), ROUTER);
+    expect(host, "vrrpd reload --all", 1, "typo");
+    host.write(FILE, &web(&[(1, 5), (2, 1)]));
+    write_options(host, &format!("{CHECKS} --check htp://10.0.0.100"), ROUTER);
+    expect(host, "vrrpd reload --all", 1, "htp:// is unknown");
+    assert_eq!(status(host, "tcpcheck")["checksums"], checksums);
+
+    // Scripts such as copy-director.sh reload the table, whatever the options are.
+    host.ok("tcpcheck reload");
+    site.expect(&[(1, 5), (2, 1)]);
+}
+
+#[test]
+fn daemons_with_other_arguments_ignore_the_file() {
+    let site = WebSite::new();
+    write_options(&site.director, "--typo", &format!("{ROUTER} --vip 10.0.0.200"));
+    let _daemons = start(&site);
+    let output = site.director.run("vrrpd reload --all");
+    assert!(output.status == 0 && output.stderr.is_empty() && !holds(&site.director, 200), "{output}");
+}
+
+#[test]
+fn check_validates_the_options_before_the_first_start() {
+    let host = &Lab::new().host("director", &["10.0.0.101/24"]);
+    host.write(FILE, &web(&[(1, 1)]));
+    write_options(host, CHECKS, ROUTER);
+    expect(host, "tcpcheck check", 0, "with 1 real server");
+    expect(host, "vrrpd check --strict", 0, "0 errors");
+
+    write_options(host, &format!("{CHECKS} --retrys 3"), &format!("{ROUTER} --vip 10.0.0.200/24"));
+    host.ok(&format!("cp {PATH} /run/candidate"));
+    for file in ["", "/run/candidate"] {
+        expect(host, &format!("tcpcheck check {file}"), 2, "did you mean '--retries'");
+        expect(host, &format!("vrrpd check --json {file}"), 2, "\"line\":2");
+    }
+    expect(host, &format!("tcpcheck check {FILE}"), 0, "0 errors");
+
+    // A named file may be meant for another host.
+    write_options(host, "--rules /run/missing", &ROUTER.replace("ens192", "missing"));
+    for daemon in ["tcpcheck", "vrrpd"] {
+        expect(host, &format!("{daemon} check"), 2, "missing");
+        expect(host, &format!("{daemon} check {PATH}"), 0, "1 warning");
+    }
+    expect(host, &format!("vrrpd {}", ROUTER.replace("ens192", "missing")), 1, "('ip link' lists them)");
+}
+
+#[test]
+fn each_check_validates_what_its_daemon_would_run() {
+    let host = &Lab::new().host("director", &["10.0.0.101/24"]);
+    host.ok("mkdir -p /etc/keepalived");
+    host.write("/etc/keepalived/keepalived.conf", &lab::fixtures::vrrp_routers::file(100, ""));
+    host.write(FILE, "-A -u 10.0.0.100:53\n-a -u 10.0.0.100:53 -r 10.0.0.1\n-A -f 1\n-a -f 1 -r 10.0.0.1\n");
+    let checks = format!("--rules {FILE} --check dns://10.0.0.100");
+    write_options(host, &checks, "--follow-checks");
+    expect(host, "vrrpd check", 0, "keepalived.conf: 0 errors");
+    expect(host, "tcpcheck check", 1, "-f 1 gets no TCP check");
+    write_options(host, &format!("{checks} --check fwmark:1=:80"), "--follow-checks");
+    expect(host, "tcpcheck check", 0, "rules: 0 errors");
+    host.write(FILE, &(host.read(FILE) + "-a -f 1 -r 10.0.0.2 -w heavy\n"));
+    expect(host, "tcpcheck check", 2, "rules:5:");
+}
+
+#[test]
+fn check_and_start_warn_about_another_subnet_and_an_implied_port() {
+    let host = &Lab::new().host("director", &["10.0.0.101/24"]);
+    host.nic("inner", &["10.1.0.2/24"]);
+    host.write(FILE, "-A -t 10.0.0.100:80\n-a -t 10.0.0.100:80 -r 10.1.0.5:8080 -m\n");
+    let checks = format!("--rules {FILE} --check 10.0.0.100:80=http:///healthz");
+    let router = format!("{ROUTER} --vip 10.1.0.1");
+    write_options(host, &checks, &router);
+    for (daemon, arguments, warning) in [
+        ("tcpcheck", format!("watch {checks}"), "requests port 80, but 10.1.0.5 serves port 8080"),
+        ("vrrpd", router, "10.1.0.1 is in the subnet of inner"),
+    ] {
+        expect(host, &format!("{daemon} check --options --strict"), 1, warning);
+        host.spawn(&format!("{daemon} {arguments}")).wait_for_line(warning, 10 * SECONDS);
+    }
+}
