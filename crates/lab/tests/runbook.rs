@@ -139,7 +139,8 @@ stop() { kill "$1"; while [ -e "/proc/$1/exe" ]; do sleep 0.05; done; }
 case "$*" in
 "enable --now keepalived") keepalived -G -f $file -p /run/k.pid -r /run/kv.pid -c /run/kc.pid;;
 "disable --now keepalived") stop "$(cat /run/k.pid)";;
-"enable --now lvs-director.target")
+"enable lvs-director.target") ;;
+"start lvs-director.target tcpcheck vrrpd")
   setsid tcpcheck watch --ipvs --config $file >/run/tcpcheck.log 2>&1 &
   until grep -q watching /run/tcpcheck.log; do sleep 0.05; done
   setsid vrrpd --config $file >/run/vrrpd.log 2>&1 &

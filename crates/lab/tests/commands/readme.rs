@@ -12,6 +12,7 @@ pub(crate) fn blocks() -> Vec<&'static str> {
 
 /// Runs the daemons as their units do, because these hosts have no systemd.
 pub(crate) const SYSTEMCTL: &str = "systemctl() {
+    [ $1 = start ] || return 0
     . /etc/default/lvs-tools
     tcpcheck watch --ipvs $TCPCHECK_OPTIONS &
     vrrpd $VRRPD_OPTIONS
