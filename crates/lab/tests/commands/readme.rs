@@ -23,7 +23,7 @@ fn readme_builds_a_cluster_and_deploys_without_loss() {
     let [_build, on_server, on_director, _verify, add_server, deploy, list_failed] =
         blocks().try_into().expect("seven blocks");
     let cluster = ExampleCluster::new(Side::Ours);
-    let mut servers = [109, 110, 108].map(|last| cluster.real_server(last));
+    let mut servers = [108, 109, 110].map(|last| cluster.real_server(last));
     for server in &servers {
         server.host.ok(&["bash", "-ec", &format!("rm {FILE}\n{on_server}")]);
     }
@@ -45,7 +45,7 @@ fn readme_builds_a_cluster_and_deploys_without_loss() {
     master.host.ok("mkfifo /run/stopped");
     master.host.script("/etc/update", "echo updating $1; cat /run/stopped");
     let deployment = master.host.spawn(&["bash", "-ec", &format!("PATH=$PATH:/etc\n{deploy}")]);
-    for (server, address) in servers.iter_mut().zip(["192.168.15.109", "192.168.15.110"]) {
+    for (server, address) in servers.iter_mut().zip(["192.168.15.108", "192.168.15.109", "192.168.15.110"]) {
         deployment.wait_for_line(&format!("updating {address}"), 30 * SECONDS);
         server.kill_service();
         master.host.sh(": >/run/stopped");

@@ -18,7 +18,8 @@ struct Server {
 }
 
 impl Server {
-    /// Boots a server with the manual's health page. `/slow` takes ten seconds.
+    /// Boots a server with the manual's health page. `/slow` takes ten seconds, and the application behind the page fails
+    /// while /run/broken exists.
     fn boot(lab: &Lab, number: u8) -> Self {
         let host = lab.host(&format!("r{number}"), &[&format!("10.0.0.{number}/16")]);
         host.ok("ip route add default via 10.0.0.254");
@@ -27,7 +28,8 @@ impl Server {
         let health_page = block.expect("the manual's lines for nginx").0.replace("/srv/draining", FILE);
         let config = format!(
             "daemon off; user root; pid /run/nginx.pid; events {{}} http {{ access_log off; server {{ listen 80; root /run;
-             location /slow {{ limit_rate 1000; }} location / {{ return 200 ok; }} {health_page} }} }}"
+             location /slow {{ limit_rate 1000; }} location / {{ return 200 ok; }} {health_page} }}
+             server {{ listen 8080; if (-f /run/broken) {{ return 500; }} return 200; }} }}"
         );
         host.write("/etc/site.conf", &config);
         host.write("/run/slow", &"x".repeat(10_000));
@@ -240,4 +242,14 @@ fn a_redirect_and_unseen_clients_cause_warnings() {
         0,
         &["warning: no client of 10.0.1.100:80", "redirects with status 302", "back in service"],
     );
+}
+
+#[test]
+fn health_page_fails_with_the_application() {
+    let lab = Lab::new();
+    let server = Server::boot(&lab, 1);
+    let check = "tcpcheck http://127.0.0.1/healthz --retries 0";
+    server.host.ok(check);
+    server.host.write("/run/broken", "");
+    assert_eq!(server.host.run(check).status, 1);
 }
