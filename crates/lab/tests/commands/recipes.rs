@@ -1,4 +1,4 @@
-//! The manual's recipes for health checks, each put into the README's commands.
+//! The manual's recipes for health checks.
 
 use std::collections::BTreeSet;
 use std::io::{self, Read, Write};
@@ -11,48 +11,14 @@ use crate::readme::{SYSTEMCTL, blocks};
 
 const MANUAL: &str = include_str!("../../../../doc/balancing.md");
 const README_VIP: &str = "192.168.15.111";
-const README_SERVICE: &str = "-t 192.168.15.111:443";
 /// Two groups of clients, each given by the last bytes of its addresses.
 const CLIENTS: [[u8; 4]; 2] = [[1, 2, 3, 4], [5, 6, 7, 8]];
 
-/// One row of the manual's table.
-struct Recipe {
-    /// The arguments of `ipvsctl -A`.
-    services: Vec<&'static str>,
-    /// The other commands for the director.
-    commands: Vec<&'static str>,
-    options: String,
-}
-
-impl Recipe {
-    fn read(title: &str) -> Self {
-        let row = MANUAL.lines().find(|line| line.starts_with(&format!("| {title}"))).expect(title);
-        let [_, _, services, options, _] = Vec::from_iter(row.split('|')).try_into().expect("three cells");
-        let code = |cell: &'static str| cell.split('`').skip(1).step_by(2);
-        let (services, commands) = code(services).partition(|text| text.starts_with('-'));
-        Self { services, commands, options: code(options).collect::<Vec<_>>().join(" ") }
-    }
-
-    /// Returns the README's commands for a director, with the services and checks of this recipe.
-    fn director_script(&self, vips: &BTreeSet<IpAddr>) -> String {
-        let mut lines = Vec::from_iter(self.commands.iter().map(ToString::to_string));
-        for line in readme_block("TCPCHECK_OPTIONS=").lines() {
-            if line.contains(README_SERVICE) {
-                for service in &self.services {
-                    // A server's line names the service without its options.
-                    let words = service.split(' ').take(if line.contains(" -A ") { usize::MAX } else { 2 });
-                    lines.push(line.replace(README_SERVICE, &words.collect::<Vec<_>>().join(" ")));
-                }
-            } else if let Some((before, check)) = line.split_once("--check ") {
-                let (_, after) = check.split_once(' ').expect("more options");
-                lines.push(format!("{before}{} {after}", self.options));
-            } else {
-                let options = Vec::from_iter(vips.iter().map(|vip| format!("--vip {vip}")));
-                lines.push(line.replace(&format!("--vip {README_VIP}"), &options.join(" ")));
-            }
-        }
-        lines.join("\n")
-    }
+/// Returns the commands of the recipe whose heading begins with `title`.
+fn recipe(title: &str) -> &'static str {
+    let (_, section) = MANUAL.split_once(&format!("\n### {title}")).expect(title);
+    let (_, block) = section.split_once("```bash\n").expect("a block of commands");
+    block.split_once("```").expect("the end of the block").0
 }
 
 fn readme_block(text: &str) -> &'static str {
@@ -99,7 +65,7 @@ impl<A: Application> Site<A> {
         let client = lab.host("client", &Vec::from_iter(clients.iter().map(String::as_str)));
 
         let director = lab.host("director", &["192.168.15.100/24"]);
-        let script = Recipe::read(title).director_script(&vips);
+        let script = format!("{}systemctl start", recipe(title));
         // The lab's kernel has only the legacy tables.
         let script = format!("iptables() {{ iptables-legacy \"$@\"; }}\n{SYSTEMCTL}\n{script}");
         let daemons = director.spawn(&["bash", "-ec", &script]);
@@ -183,6 +149,28 @@ fn start_nginx(host: &Host, sites: &str) -> Daemon {
 /// On a TLS port, nginx answers this plain request with an error page, which names the server too.
 fn request_page(client: SocketAddr, service: SocketAddr) -> io::Result<String> {
     exchange(Type::STREAM, client, service, b"GET / HTTP/1.0\r\n\r\n")
+}
+
+struct OneSite {
+    _nginx: Daemon,
+}
+
+impl Application for OneSite {
+    const SERVICES: &[&str] = &["192.168.15.111:80"];
+
+    fn start(host: &Host) -> Self {
+        let site = "server { listen 80; location / { return 404; } location = /healthz { return 200; } }";
+        Self { _nginx: start_nginx(host, site) }
+    }
+
+    fn request(client: SocketAddr, service: SocketAddr, _: &[Self]) -> io::Result<String> {
+        request_page(client, service)
+    }
+}
+
+#[test]
+fn one_http_site() {
+    Site::<OneSite>::start("One HTTP site").survives_failures();
 }
 
 /// Two sites that each need their own name, in SNI and in the Host header. The blog only redirects.
