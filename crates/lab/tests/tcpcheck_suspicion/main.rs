@@ -279,7 +279,7 @@ fn short_faults_and_slow_servers_break_no_connection() {
         catalog::LARGE_SERVER_PAUSE,
         catalog::SH_DRAIN,
     ];
-    // These refuse some requests, with either program.
+    // These refuse some requests, unless a fast probe precedes the next client of that server.
     let restarts = [catalog::BRIEF_REFUSAL, catalog::SH_RESTART];
     let mut scenarios = [&harmless[..], &restarts].concat();
     scenarios.iter_mut().for_each(|scenario| scenario.duration = 10 * SECONDS);
@@ -288,7 +288,11 @@ fn short_faults_and_slow_servers_break_no_connection() {
         let impact = &result.tcpcheck;
         assert!(impact.requests >= 10, "{result:#?}");
         assert_eq!((impact.broken, impact.moved.unwrap_or(0)), (0, 0), "{result:#?}");
-        assert_eq!(impact.failed == 0, index < harmless.len(), "{result:#?}");
+        if index < harmless.len() {
+            assert_eq!(impact.failed, 0, "{result:#?}");
+        } else {
+            assert!(result.keepalived.failed > 0, "the fault had no effect: {result:#?}");
+        }
     }
     let Comparison { tcpcheck: rate_limited, .. } = &results[0];
     assert!(
