@@ -1,0 +1,255 @@
+//! The setups: their machines, files and options.
+
+use std::net::{IpAddr, Ipv6Addr, SocketAddr};
+use std::time::Duration;
+
+use lab::SECONDS;
+use lab::fixtures::example_cluster::{CONFIG, VIP};
+use lab::fixtures::readme_setup::RULES_FILE;
+
+use crate::programs;
+
+const README: &str = include_str!("../../../../README.md");
+const FLOATING_IP_GUIDE: &str = include_str!("../../../../doc/vip.md");
+
+/// A machine's name, and the last part of its addresses.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Node {
+    pub(crate) name: &'static str,
+    pub(crate) number: u8,
+}
+
+/// The initial master. It has the higher priority, if the priorities differ.
+pub(crate) const A: Node = Node { name: "a", number: 100 };
+pub(crate) const B: Node = Node { name: "b", number: 101 };
+pub(crate) const DIRECTORS: [Node; 2] = [A, B];
+/// Every machine's default gateway, which has the addresses of the clients.
+pub(crate) const GATEWAY: Node = Node { name: "gateway", number: 1 };
+const S1: Node = Node { name: "s1", number: 109 };
+const S2: Node = Node { name: "s2", number: 110 };
+const S3: Node = Node { name: "s3", number: 102 };
+const S4: Node = Node { name: "s4", number: 103 };
+
+impl Node {
+    pub(crate) fn is_director(self) -> bool {
+        DIRECTORS.contains(&self)
+    }
+
+    pub(crate) fn ipv4(self) -> IpAddr {
+        IpAddr::from([192, 168, 15, self.number])
+    }
+
+    fn ipv6(self) -> IpAddr {
+        Ipv6Addr::new(0x2001, 0xdb8, 0, 0, 0, 0, 0, self.number.into()).into()
+    }
+}
+
+/// What the directors run.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Kind {
+    /// tcpcheck.service with a rules file, and vrrpd.service.
+    Rules,
+    /// keepalived.service.
+    DropIn,
+    /// Only vrrpd.service, without IPVS.
+    FloatingIp,
+}
+
+/// A port of the VIP, and the machines that serve it.
+pub(crate) struct Service {
+    pub(crate) port: u16,
+    pub(crate) servers: Vec<Node>,
+}
+
+/// The configuration of a pair and its servers. Its texts are those of director a; see [`adapt`].
+pub(crate) struct Setup {
+    pub(crate) name: &'static str,
+    pub(crate) kind: Kind,
+    pub(crate) vip: IpAddr,
+    pub(crate) services: Vec<Service>,
+    pub(crate) scheduler: &'static str,
+    pub(crate) tcpcheck_options: String,
+    pub(crate) vrrpd_options: String,
+    pub(crate) keepalived_conf: Option<String>,
+    /// A command that each director runs once it has its table.
+    pub(crate) tuning: Option<&'static str>,
+    /// The port of the health page, or `None` if the checks only connect.
+    pub(crate) health_port: Option<u16>,
+    pub(crate) check_interval: Duration,
+    /// Whether the servers that are not directors listen only on the VIP.
+    pub(crate) listens_only_on_vip: bool,
+}
+
+impl Setup {
+    /// The README's cluster. It uses HTTP, because TLS is slow in a debug build.
+    pub(crate) fn twins() -> Self {
+        Self {
+            name: "twins",
+            kind: Kind::Rules,
+            vip: VIP.parse().expect("an address"),
+            services: vec![Service { port: 80, servers: vec![S1, S2] }],
+            scheduler: "rr",
+            tcpcheck_options: between(README, "\nTCPCHECK_OPTIONS=\"", "\"").replace("https:", "http:"),
+            vrrpd_options: between(README, "\nVRRPD_OPTIONS=\"", "\"").to_owned(),
+            keepalived_conf: None,
+            tuning: None,
+            health_port: Some(80),
+            check_interval: SECONDS,
+            listens_only_on_vip: false,
+        }
+    }
+
+    pub(crate) fn ipv6() -> Self {
+        let (twins, vip) = (Self::twins(), "2001:db8::111");
+        Self {
+            name: "ipv6",
+            vip: vip.parse().expect("an address"),
+            tcpcheck_options: twins.tcpcheck_options.replace(VIP, &format!("[{vip}]")),
+            vrrpd_options: twins.vrrpd_options.replace(VIP, vip),
+            ..twins
+        }
+    }
+
+    pub(crate) fn fast_failover() -> Self {
+        let twins = Self::twins();
+        Self {
+            name: "fast_failover",
+            scheduler: "mh -b mh-port,mh-fallback",
+            tcpcheck_options: format!("{} --quiescent", twins.tcpcheck_options),
+            vrrpd_options: format!("{} --v3 --interval 0.2s", twins.vrrpd_options),
+            tuning: Some("ipvsctl settings --fix --persist"),
+            ..twins
+        }
+    }
+
+    pub(crate) fn database() -> Self {
+        Self {
+            name: "database",
+            services: vec![Service { port: 3306, servers: vec![S1, S2] }],
+            tcpcheck_options: rules_with(&format!("--check {VIP}:3306=http://:9200/ --via vip")),
+            health_port: Some(9200),
+            ..Self::twins()
+        }
+    }
+
+    pub(crate) fn priorities() -> Self {
+        Self {
+            name: "priorities",
+            tcpcheck_options: rules_with(""),
+            vrrpd_options: format!(
+                "--interface ens192 --vrid 51 --priority 100 --vip {VIP} --follow-checks --sync-connections"
+            ),
+            health_port: None,
+            ..Self::twins()
+        }
+    }
+
+    pub(crate) fn instance_file() -> Self {
+        let instance = format!(
+            "vrrp_instance VI_1 {{
+                interface ens192
+                virtual_router_id 51
+                priority 100
+                unicast_peer {{
+                    {peer}
+                }}
+                virtual_ipaddress {{
+                    {VIP}
+                }}
+            }}\n",
+            peer = B.ipv4()
+        );
+        Self {
+            name: "instance_file",
+            tcpcheck_options: rules_with(&format!("--check http://{VIP}/healthz")),
+            vrrpd_options: "--follow-checks".to_owned(),
+            keepalived_conf: Some(instance),
+            ..Self::twins()
+        }
+    }
+
+    pub(crate) fn serving_directors() -> Self {
+        Self {
+            name: "serving_directors",
+            services: vec![Service { port: 80, servers: vec![S1, S2, A, B] }],
+            tcpcheck_options: rules_with("--via vip"),
+            health_port: None,
+            listens_only_on_vip: true,
+            ..Self::twins()
+        }
+    }
+
+    pub(crate) fn drop_in() -> Self {
+        Self {
+            name: "drop_in",
+            kind: Kind::DropIn,
+            services: vec![
+                Service { port: 443, servers: vec![S1, S2] },
+                Service { port: 7885, servers: vec![S3, S4] },
+            ],
+            tcpcheck_options: String::new(),
+            vrrpd_options: String::new(),
+            keepalived_conf: Some(CONFIG.to_owned()),
+            health_port: None,
+            check_interval: 6 * SECONDS,
+            ..Self::twins()
+        }
+    }
+
+    pub(crate) fn floating_ip() -> Self {
+        let conf = between(FLOATING_IP_GUIDE, "# /etc/keepalived/keepalived.conf\n", "```");
+        Self {
+            name: "floating_ip",
+            kind: Kind::FloatingIp,
+            vip: IpAddr::from([192, 168, 15, 50]),
+            services: vec![Service { port: 443, servers: vec![A, B] }],
+            tcpcheck_options: String::new(),
+            vrrpd_options: "--follow-checks".to_owned(),
+            keepalived_conf: Some(conf.replace("tcpcheck", &programs::resolve("tcpcheck"))),
+            health_port: None,
+            check_interval: 2 * SECONDS,
+            ..Self::twins()
+        }
+    }
+
+    /// Returns the machines that run the application. Events that affect one server take the first.
+    pub(crate) fn servers(&self) -> Vec<Node> {
+        self.services.iter().flat_map(|service| service.servers.clone()).collect()
+    }
+
+    /// Returns a machine's address in the family of the VIP.
+    pub(crate) fn address(&self, node: Node) -> IpAddr {
+        if self.vip.is_ipv6() { node.ipv6() } else { node.ipv4() }
+    }
+
+    /// Returns the text of the rules file.
+    pub(crate) fn rules(&self) -> String {
+        let mut rules = String::new();
+        for Service { port, servers } in &self.services {
+            let service = SocketAddr::new(self.vip, *port);
+            rules += &format!("-A -t {service} -s {}\n", self.scheduler);
+            for &server in servers {
+                let server = SocketAddr::new(self.address(server), *port);
+                rules += &format!("-a -t {service} -r {server} -g -w 1\n");
+            }
+        }
+        rules
+    }
+}
+
+/// Adapts the options or the keepalived.conf of director a: b has a lower priority, and a as its peer.
+pub(crate) fn adapt(text: &str, director: Node) -> String {
+    if director == A {
+        return text.to_owned();
+    }
+    text.replace("priority 100", "priority 90").replace(&B.ipv4().to_string(), &A.ipv4().to_string())
+}
+
+fn rules_with(checks: &str) -> String {
+    format!("--rules {RULES_FILE} --interval 1s --timeout 1s {checks}")
+}
+
+fn between<'a>(page: &'a str, start: &str, end: &str) -> &'a str {
+    let (_, rest) = page.split_once(start).expect("the start of the setup in the manual");
+    rest.split_once(end).expect("the end of the setup in the manual").0
+}
