@@ -33,10 +33,6 @@ pub(super) fn diagnose(evidence: &Evidence, found: &mut Problems) {
                 }
                 (NatGateway | NatConntrack | NatRefused | VipMissing | TunnelBroken, server)
                     if serves_clients(evidence, probe.vip, server) => {}
-                (VipMissing | RipOnly | TunnelBroken, server) if is_replaced(evidence, server) => {
-                    add(Warning, finding, found);
-                    found.set_last_effect(ServerDown.effect());
-                }
                 (NatGateway, _) => nat_gateway(evidence, finding, found),
                 (NoServer | NoService, _) => dead_server(evidence, finding, found),
                 _ => add(severity(finding), finding, found),
@@ -57,22 +53,6 @@ fn is_out_of_rotation(evidence: &Evidence, subject: &Subject) -> bool {
     }
     let mut active = evidence.daemons.checked_servers().filter(|server| !server.drained);
     !active.any(|server| server.address.parse().is_ok_and(|at| subject.is_server(at)))
-}
-
-/// Returns true if tcpcheck has taken a real server out of each of its services, and those still have their quorum.
-fn is_replaced(evidence: &Evidence, subject: &Subject) -> bool {
-    let mut is_listed = false;
-    for service in evidence.daemons.checked_services() {
-        for server in
-            service.servers.iter().filter(|s| s.address.parse().is_ok_and(|at| subject.is_server(at)))
-        {
-            if server.up || server.kept || !service.quorum {
-                return false;
-            }
-            is_listed = true;
-        }
-    }
-    is_listed
 }
 
 /// Returns true if a real server has completed a handshake with a client of `vip` during this run.

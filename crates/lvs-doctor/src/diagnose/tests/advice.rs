@@ -160,20 +160,6 @@ fn fix_that_a_reboot_undoes_says_so() {
 }
 
 #[test]
-fn server_without_the_vip_is_critical_only_while_it_gets_clients() {
-    for (up, kept, status) in
-        [(true, false, Status::Critical), (false, true, Status::Critical), (false, false, Status::Warning)]
-    {
-        let server = json!({"address": "10.1.0.2:80", "up": up, "kept": kept});
-        let service = json!({"name": "10.0.0.1:80", "quorum": true, "sorry": false, "servers": [server]});
-        let mut evidence = director(&json!({}), &json!({}), &[("vip-missing", "10.1.0.2:80")]);
-        evidence.daemons.checks = check_status(json!({"services": [service]}));
-        let report = diagnose(&evidence, HOUR);
-        assert_eq!((report.status, &report.problems[0].code), (status, &Code::VipMissing));
-    }
-}
-
-#[test]
 fn different_vips_are_repaired_by_a_reload_instead_of_a_copy() {
     let other =
         json!({"address": "10.0.0.3", "state": "different", "differences": ["vips"], "different_for": 90});
