@@ -110,11 +110,7 @@ impl Daemon {
         args: WatchArgs,
         seed: u64,
     ) -> io::Result<Self> {
-        let mut engine = Engine::new(monitor.checks().count())?;
-        engine.set_vips(all_vips(monitor.config()));
-        engine.set_files(&monitor.files(), args.compatibility());
-        engine.set_bird_socket(args.bird_socket.as_deref());
-        engine.set_bfd_sessions(&monitor.bfd_sessions());
+        let engine = Self::engine_for(&monitor, &args)?;
         for scripts in notify.descriptors() {
             engine.watch(scripts, SCRIPTS, Interest::Read)?;
         }
@@ -173,6 +169,15 @@ impl Daemon {
             programs: Arc::default(),
             stop: false,
         })
+    }
+
+    fn engine_for(monitor: &Monitor, args: &WatchArgs) -> io::Result<Engine> {
+        let mut engine = Engine::new(monitor.checks().count())?;
+        engine.set_vips(all_vips(monitor.config()));
+        engine.set_files(&monitor.files(), args.compatibility());
+        engine.set_bird_socket(args.bird_socket.as_deref());
+        engine.set_bfd_sessions(&monitor.bfd_sessions());
+        Ok(engine)
     }
 
     /// Sets the programs that checks and notifications may run.
