@@ -72,8 +72,8 @@ pub struct VipCheck {
     /// The real server's own address, which determines the destination MAC. If no frame can reach the server, the check
     /// connects to this address instead.
     pub dial: Dial,
-    /// True if the server may be another director, whose IPVS would forward a SYN for the VIP to any server. The first SYN
-    /// then goes to the server's own address, and the check passes if either address accepts one.
+    /// True if the server may be another director, whose IPVS would forward a SYN for the VIP to any server. Unless only this
+    /// host forwards, the check then also passes if the server's own address accepts a SYN.
     pub may_be_director: bool,
 }
 

@@ -125,7 +125,8 @@ pub(crate) fn fallback_warnings(config: &Config, options: &Options) -> Vec<Strin
             let service = &services[id.vs as usize];
             let mut why = fallback_reason(check, server, &service.vips);
             if why.is_none() && service.includes_this_host {
-                why = Some("this director is one of them, so the VIP is tried only if that fails");
+                why =
+                    Some("this director is one of them, so only a master with backup_only requires the VIP");
             }
             reasons.extend(why.map(|why| (id.vs, name(vs), why)));
         }
@@ -220,7 +221,7 @@ mod tests {
             let options = Options { via: Via::Vip, own_addresses, ..Options::default() };
             checks_and_warnings("DR", "TCP_CHECK {\n}\n", &options)
         };
-        let warning = "this director is one of them, so the VIP is tried only if that fails";
+        let warning = "this director is one of them, so only a master with backup_only requires the VIP";
         assert_eq!(checks(1), ["connect to 10.0.0.1:80", warning]);
         assert_eq!(checks(2), ["ask for 10.0.0.100:80 on 10.0.0.1"]);
     }

@@ -128,7 +128,7 @@ impl Monitor {
         for &probe in &numbers {
             let Some(Task::Vip(via)) = task(probe) else { continue };
             if via.may_be_director {
-                // This check already includes the server's own address.
+                // This check decides by itself whether the server's own address suffices.
                 continue;
             }
             server.set_purpose(probe, Purpose::Probe);

@@ -1,6 +1,7 @@
 //! `--via vip`: TCP checks of the VIP on a real server, sent as raw Ethernet frames.
 
 pub(crate) mod arp_waiters;
+mod destinations;
 pub(crate) mod source_address;
 mod syn_probes;
 

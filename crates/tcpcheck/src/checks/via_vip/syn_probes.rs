@@ -20,6 +20,7 @@ use lvs_core::sys::rtnl::{RouteKind, Rtnl};
 use crate::checks::VipCheck;
 use crate::checks::outcome::Reason;
 use crate::checks::via_vip::arp_waiters::ArpWaiters;
+use crate::checks::via_vip::destinations::{Destinations, is_only_forwarder};
 use crate::checks::via_vip::source_address;
 
 /// The retransmission interval of a SYN, equal to TCP's initial timeout.
@@ -47,6 +48,8 @@ pub(crate) struct FrameProbes {
     vips: BTreeSet<IpAddr>,
     /// Real servers that cannot be reached directly by MAC address. Each is logged once.
     unreachable_by_frame: HashSet<IpAddr>,
+    /// The servers that may be directors and have accepted a SYN for a VIP, each with that VIP.
+    accepted_vips: HashSet<(IpAddr, Endpoint)>,
 }
 
 /// The interface and source address that reach a real server.
@@ -119,6 +122,11 @@ impl FrameProbes {
         let from = Endpoint::new(source, port);
         // The server caches this address, and that of `bindto` may currently be on the other director.
         let resolver = route.source.filter(IpAddr::is_ipv6).unwrap_or(source);
+        let destinations = if via.may_be_director {
+            Destinations::choose(is_only_forwarder(), self.accepted_vips.contains(&(rip, via.vip)))
+        } else {
+            Destinations::Vip
+        };
         let probe = FrameProbe {
             check,
             rip,
@@ -126,8 +134,8 @@ impl FrameProbes {
             resolver,
             from,
             vip: via.vip,
-            own_address: via.may_be_director.then_some(via.dial.to),
-            tries_vip: !via.may_be_director,
+            own_address: (destinations != Destinations::Vip).then_some(via.dial.to),
+            tries_vip: destinations != Destinations::OwnAddressFirst,
             mac: None,
             sequence,
             one_hop: false,
@@ -215,6 +223,13 @@ impl FrameProbes {
             // The server responded for an older connection from this port. The reset has closed it, so send the SYN again.
             let _ = self.send(port);
             return None;
+        }
+        if !is_own_address && probe.own_address.is_some() {
+            if reset {
+                // The server's own address may still accept its SYN.
+                return None;
+            }
+            self.accepted_vips.insert((probe.rip, probe.vip));
         }
         Some((check, reset))
     }
@@ -316,12 +331,13 @@ impl FrameProbe {
     }
 
     fn send_syns(&self, channel: &EthernetChannel, mac: Mac) -> io::Result<()> {
-        if let Some(own_address) = self.own_address {
-            channel.send(&ethernet::syn(&self.path(channel.mac, mac, own_address), self.sequence))?;
-        }
+        // The first response ends the attempt, and that of the VIP says more.
         if self.tries_vip {
             let syn = if self.one_hop { ethernet::single_hop_syn } else { ethernet::syn };
             channel.send(&syn(&self.path(channel.mac, mac, self.vip), self.sequence))?;
+        }
+        if let Some(own_address) = self.own_address {
+            channel.send(&ethernet::syn(&self.path(channel.mac, mac, own_address), self.sequence))?;
         }
         Ok(())
     }
