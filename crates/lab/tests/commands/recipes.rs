@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::io::{self, Read, Write};
-use std::net::{IpAddr, SocketAddr, UdpSocket};
+use std::net::{SocketAddr, UdpSocket};
 
 use lab::{Daemon, Host, Lab, SECONDS, pause, wait};
 use socket2::{Domain, Socket, Type};
