@@ -110,3 +110,12 @@ fn save_that_would_lose_the_configuration_is_refused() {
     daemon.wait_for_line("watching", 10 * SECONDS);
     assert_refused(&host, "ipvsctl save", FILE, "ipvsctl export --format rules /run/k.conf");
 }
+
+#[test]
+fn save_names_a_line_that_the_daemon_has_skipped() {
+    let typo = format!("-a {WEB} -r 10.0.0.2 -g -w one\n");
+    let site = Site::new(&(web(&[(1, 1)]) + &typo));
+    let _daemon = site.watch("");
+    let save = site.director.run("ipvsctl save");
+    assert!(save.status == 0 && save.stderr.contains(&typo), "{save}");
+}

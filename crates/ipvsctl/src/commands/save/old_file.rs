@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use lvs_core::conf::Severity;
 use lvs_core::ipvs::table::Table;
 use lvs_core::rule::Names;
 use lvs_core::table_file::{InputFormat, TableFile, detect_format};
@@ -41,14 +42,27 @@ impl OldFile {
         Ok(())
     }
 
-    /// Returns the file's rules that `table` lacks. If the file was loaded into `running`, there are none, because
-    /// the admin has changed them on purpose since.
+    /// Returns the file's rules that `table` lacks. If the file was loaded into `running`, those are only the invalid
+    /// ones, because the admin has changed the others on purpose since.
     pub(super) fn lost_rules(&self, table: &Table, running: Option<&RunningTable>) -> Vec<String> {
+        let mut lost = self.invalid_rules();
         if running.is_some_and(|running| running.is_loaded(&self.parsed.table)) {
-            return Vec::new();
+            return lost;
         }
         let (old, new) = (rule_text(&self.parsed.table), rule_text(table));
         let kept: BTreeSet<_> = new.lines().collect();
-        old.lines().filter(|line| !kept.contains(line)).map(str::to_owned).collect()
+        lost.extend(old.lines().filter(|line| !kept.contains(line)).map(str::to_owned));
+        lost
+    }
+
+    /// Returns the lines that tcpcheck skips at its start.
+    fn invalid_rules(&self) -> Vec<String> {
+        let mut lines = Vec::new();
+        for finding in &self.parsed.findings {
+            if let (Severity::Error, Some(excerpt)) = (finding.severity, &finding.at) {
+                lines.push(excerpt.text.clone());
+            }
+        }
+        lines
     }
 }
