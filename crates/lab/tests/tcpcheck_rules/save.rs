@@ -119,3 +119,12 @@ fn save_names_a_line_that_the_daemon_has_skipped() {
     let save = site.director.run("ipvsctl save");
     assert!(save.status == 0 && save.stderr.contains(&typo), "{save}");
 }
+
+#[test]
+fn first_save_writes_the_file_that_the_options_name() {
+    let host = Site::new("").director;
+    host.write("/etc/default/lvs-tools", "TCPCHECK_OPTIONS=\"--rules /etc/site.rules\"\n");
+    host.input("ipvsctl -R", &web(&[(1, 1)]));
+    host.ok("ipvsctl save");
+    assert_eq!(host.read("/etc/site.rules"), web(&[(1, 1)]));
+}

@@ -19,6 +19,7 @@ use lvs_core::sys::resolver::System;
 use lvs_core::text::pluralize;
 use lvs_protocol::config_source::ConfigSource;
 use lvs_protocol::kubernetes::Proxy;
+use lvs_protocol::options_file::{self, Daemon};
 use lvs_protocol::running_table::rule_text;
 use lvs_protocol::tcpcheck;
 
@@ -52,15 +53,17 @@ pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
         Failure::Refused(format!("nothing is saved: {e}; restart tcpcheck to recreate the running table"))
     })?;
     let (selection, default_path) = match &running {
-        Some(running) => (Selection::of_running(running.table(), &in_kernel), running.file.as_str()),
+        Some(running) => (Selection::of_running(running.table(), &in_kernel), running.file.clone()),
         None => {
             check_for_health_checkers()?;
-            (Selection::of_kernel(in_kernel, &Proxy::on_this_host()), DEFAULT_RULES_FILE)
+            let configured = options_file::value(Daemon::Tcpcheck, "--rules");
+            let path = configured.unwrap_or_else(|| DEFAULT_RULES_FILE.to_owned());
+            (Selection::of_kernel(in_kernel, &Proxy::on_this_host()), path)
         }
     };
 
-    let path = args.output.as_deref().unwrap_or(default_path);
-    let is_rules_file = Path::new(path) == Path::new(default_path);
+    let path = args.output.as_deref().unwrap_or(&default_path);
+    let is_rules_file = Path::new(path) == Path::new(&default_path);
     let old = OldFile::parse(&read_if_present(path).map_err(|e| cannot_save(path, &e))?, &System);
     old.check_replacement(&selection.table, is_rules_file)
         .map_err(|refusal| Failure::Refused(format!("{path} is not replaced: {refusal}")))?;
