@@ -140,6 +140,9 @@ fn loss_of_the_vip_on_all_servers_fails_only_the_status() {
     }
     let alarm = "tcpcheck_vip_unreachable{service=\"10.0.0.100:80\"} 1";
     wait(20 * SECONDS, alarm, || director.ok("tcpcheck metrics").contains(alarm));
+    wait(10 * SECONDS, "both probes are ignored", || {
+        director.run("tcpcheck status").stdout.matches("this probe is ignored").count() == 2
+    });
     site.expect(&[(1, 1), (2, 1)]);
     let status = director.run("tcpcheck status");
     assert!(status.status == 1 && status.stdout.contains("a restart of tcpcheck clears"), "{status}");
