@@ -159,7 +159,8 @@ impl Application for OneSite {
     const SERVICES: &[&str] = &["192.168.15.111:80"];
 
     fn start(host: &Host) -> Self {
-        let site = "server { listen 80; location / { return 404; } location = /healthz { return 200; } }";
+        let site = "server { listen 80; location / { return 404; } location = /healthz { return 200; } }
+            server { listen 443 ssl; return 404; }";
         Self { _nginx: start_nginx(host, site) }
     }
 
