@@ -97,9 +97,19 @@ fn check_weights(
     entry: &ServiceEntry,
     status: &ServiceStatus,
 ) -> Option<Violation> {
-    let cases = combinations(expected, director, service);
-    let allowed: BTreeSet<_> =
-        cases.iter().map(|case| quorum_and_weights(expected, director, service, case)).collect();
+    let mut allowed = BTreeSet::new();
+    for cases in combinations(expected, director, service) {
+        let (has_quorum, weights) = quorum_and_weights(expected, director, service, &cases);
+        if expected.settings.layout() == Layout::Rules && weights.values().all(|weight| *weight == 0) {
+            // The last server may have failed before its drain, and then stays with weight 0.
+            for case in cases.iter().filter(|case| case.drain == Some(DrainMode::Graceful)) {
+                let mut with_last = weights.clone();
+                with_last.insert(service.endpoint(expected.settings.host_of(case.server)).to_string(), 0);
+                allowed.insert((has_quorum, with_last));
+            }
+        }
+        allowed.insert((has_quorum, weights));
+    }
     let actual = (status.quorum, weights(expected, service, entry));
     Invariant::Table.require(allowed.contains(&actual), || {
         format!("{service} on {director} has (quorum, weights) {actual:?}, expected one of {allowed:?}")
