@@ -250,9 +250,13 @@ impl DirectorHost {
 
     /// Runs a command, logs its output and returns whether it succeeded.
     pub(super) fn run(&self, command: &str) -> bool {
+        self.output_of(command).status == 0
+    }
+
+    pub(super) fn output_of(&self, command: &str) -> crate::Output {
         let output = self.host.run_for(command, 60 * crate::SECONDS);
         self.journal.note(output.to_string().replace('\n', " "));
-        output.status == 0
+        output
     }
 
     /// Records that the interface is about to disappear, which may fail a start or a reload that is in progress.

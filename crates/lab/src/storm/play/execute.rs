@@ -221,7 +221,9 @@ impl Cluster {
         let is_recorded = self.layout() == Layout::Rules;
         let host = self.director(director);
         let is_noticed = host.is_responsive(Program::Tcpcheck) || is_recorded;
-        let outcome = match (host.run(&command), is_noticed) {
+        let output = host.output_of(&command);
+        let outcome = match (output.status == 0, is_noticed) {
+            (false, _) if output.stderr.contains("only the kernel was changed") => Outcome::Unknown,
             (false, _) => Outcome::Refused,
             (true, true) => Outcome::Accepted,
             (true, false) => Outcome::Unknown,
