@@ -125,7 +125,7 @@ fn oversized_config_does_not_abort_daemon() {
     };
     let services = |count: u16| (1..=count).map(service).collect::<String>();
     // Limits in kilobytes: too little for the new configuration, then plenty.
-    let applied = [33_000, 400_000].map(|limit| {
+    let applied = [34_000, 400_000].map(|limit| {
         host.write(FILE, &services(1));
         let watch = host.spawn(&["sh", "-c", &format!("ulimit -v {limit}; exec {TCPCHECK}")]);
         watch.wait_for_line("watching 1 service", 20 * SECONDS);
