@@ -23,14 +23,22 @@ const LONG_SILENCE: Duration = Duration::from_secs(10);
 enum Evidence {
     /// The server has not responded for a short time, which a network gap or a full accept queue also causes.
     Weak,
+    /// The same, but another server responded at that time, so this director was not cut off.
+    Witnessed,
     /// The server refused the connection, or has been failing for at least `LONG_SILENCE`.
     Strong,
 }
 
 impl Evidence {
-    /// Rates the reason of a failed probe, given how long the regular attempts have been failing.
-    fn of(reason: &Reason, failing_for: Duration) -> Self {
-        if *reason == Reason::Refused || failing_for >= LONG_SILENCE { Self::Strong } else { Self::Weak }
+    /// Rates the reason for which the fast probe of a check has failed.
+    fn of(reason: &Reason, check: &MonitoredCheck) -> Self {
+        if *reason == Reason::Refused || check.state.failing_for() >= LONG_SILENCE {
+            Self::Strong
+        } else if check.has_witness {
+            Self::Witnessed
+        } else {
+            Self::Weak
+        }
     }
 }
 
@@ -74,7 +82,8 @@ fn is_harmless(
         "rr" | "wrr" | "lc" | "wlc" | "sed" | "nq" | "twos" => {
             is_strong || vs.persistence.is_none() || keeps_bound_clients
         }
-        "mh" => is_strong || hashes_each_connection(service),
+        // A director that returns from a network gap must hash like its peer, or it breaks the connections that began there.
+        "mh" => is_strong || evidence == Evidence::Witnessed && hashes_each_connection(service),
         "lblc" | "lblcr" | "ovf" => is_strong,
         // Weight 0 takes one hash slot, like weight 1. Lowering a larger weight would shift the slots of the other servers.
         "sh" => is_strong && weight == 1,
@@ -111,6 +120,32 @@ impl Monitor {
         for id in &watched.servers {
             self.services.edit(id.vs);
         }
+    }
+
+    /// Records whether another server responded while the fast probe of a newly suspected check failed.
+    pub(crate) fn set_has_witness(&mut self, check: u32, has_witness: bool) {
+        if let Some(Some(watched)) = self.checks.get_mut(check as usize) {
+            watched.has_witness = has_witness;
+        }
+    }
+
+    /// Returns the passing checks of a service's other servers, if diverting from a silent server needs a witness there.
+    pub(crate) fn witnesses(&self, suspect: ServerId) -> Vec<&MonitoredCheck> {
+        let service = &self.services[suspect.vs];
+        if service.config().scheduler.as_str() != "mh" || !hashes_each_connection(service) {
+            return Vec::new();
+        }
+        let is_passing = |check: &&MonitoredCheck| {
+            check.passed > 0 && check.state.failures() == 0 && check.suspicion.is_none()
+        };
+        let mut witnesses = Vec::new();
+        for (id, config, _) in service.servers() {
+            let address = config.endpoint.addr;
+            if address != self.endpoint(suspect).addr && !self.options.own_addresses.contains(&address) {
+                witnesses.extend(self.checks_of(id).filter(is_passing));
+            }
+        }
+        witnesses
     }
 
     /// Returns the record of a check's recent attempts, unless the check has been removed.
@@ -168,9 +203,9 @@ fn suspicion<'c>(
     checks: &'c [Option<MonitoredCheck>],
 ) -> Option<(&'c Reason, Evidence)> {
     let own = server.checks().flat_map(|number| &checks[number as usize]);
-    let failed = own.filter_map(|check| Some((check.suspicion()?, check.state.failing_for())));
+    let failed = own.filter_map(|check| Some((check.suspicion()?, check)));
     let (reason, _) = failed.clone().min_by_key(|(reason, _)| **reason != Reason::Refused)?;
-    Some((reason, failed.map(|(reason, failing_for)| Evidence::of(reason, failing_for)).max()?))
+    Some((reason, failed.map(|(reason, check)| Evidence::of(reason, check)).max()?))
 }
 
 /// Decides which real servers with a failed fast probe get no new clients, and adds an event for each change.

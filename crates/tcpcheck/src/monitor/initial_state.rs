@@ -211,6 +211,7 @@ impl Monitor {
             unanswered: 0,
             weight: None,
             suspicion: None,
+            has_witness: false,
             history: AttemptHistory::default(),
         }
     }

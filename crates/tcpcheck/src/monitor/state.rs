@@ -53,6 +53,8 @@ pub(crate) struct MonitoredCheck {
     pub(super) weight: Option<RequestedWeight>,
     /// Why the last fast probe failed, until a probe or an attempt passes.
     pub(super) suspicion: Option<Box<Reason>>,
+    /// True if another server responded while that probe failed, which shows that this director was not cut off.
+    pub(super) has_witness: bool,
     /// Limits the fast probes that the attempts start.
     pub(super) history: AttemptHistory,
 }

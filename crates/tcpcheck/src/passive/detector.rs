@@ -1,6 +1,6 @@
 //! Samples the kernel's connection counters, runs the fast probes, and reports suspects to the monitor.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::fs::File;
 use std::io::{BufRead, BufReader};
 use std::sync::Arc;
@@ -51,6 +51,8 @@ pub(crate) struct Detector {
     budget: Budget,
     /// The running series of fast probes. The engine runs the one at index N under check number `check_count() + N`.
     series: Vec<Option<Series>>,
+    /// The indexes of the series whose witness is being probed, under the check number of index N + [`MAX_SERIES`].
+    pending_witnesses: HashSet<usize>,
 }
 
 /// The sequence of fast probes that is sent when a real server seems to have failed.
@@ -61,6 +63,8 @@ struct Series {
     started: Time,
     /// When the next probe is due; `None` while one is in flight.
     due: Option<Time>,
+    /// True if the witness has responded: another server that was probed together with the last probe.
+    has_witness: bool,
 }
 
 /// A reading of the connection counters of all real servers, which takes several time slices for a large table.
@@ -85,6 +89,7 @@ impl Detector {
             has_baseline: false,
             budget: Budget::default(),
             series: Vec::new(),
+            pending_witnesses: HashSet::new(),
         }
     }
 
@@ -121,6 +126,13 @@ impl Detector {
             self.handle_regular(ended, monitor, engine);
             return false;
         };
+        if let Some(slot) = slot.checked_sub(MAX_SERIES) {
+            self.pending_witnesses.remove(&slot);
+            if let Some(Some(series)) = self.series.get_mut(slot) {
+                series.has_witness = matches!(ended.outcome, Outcome::Pass { .. });
+            }
+            return true;
+        }
         // A series that has no probe in flight has taken the index of a canceled one, to which the outcome belongs.
         let Some(Some(series @ Series { due: None, .. })) = self.series.get_mut(slot) else { return true };
         let (now, is_recheck) = (ended.at, series.stage == Stage::Recheck);
@@ -140,6 +152,9 @@ impl Detector {
                 monitor.set_keeps_bound_clients(keeps_bound_clients());
                 let checks = set_suspicion(monitor, &series.probe, Some(&reason));
                 if !is_recheck {
+                    for &check in &checks {
+                        monitor.set_has_witness(check, series.has_witness);
+                    }
                     let early = checks.iter().filter(|check| monitor.start_retries_early(**check, now));
                     early.for_each(|check| engine.schedule(*check, now));
                     self.recheck_peers(&checks, monitor, now);
@@ -209,6 +224,9 @@ impl Detector {
                 engine.stop(engine_number(monitor, slot));
                 series.due = Some(now);
             }
+        }
+        for slot in self.pending_witnesses.drain() {
+            engine.stop(engine_number(monitor, MAX_SERIES + slot));
         }
         self.stalls.clear();
         self.last_traffic.clear();
@@ -315,8 +333,13 @@ impl Detector {
             return false;
         }
         self.series.resize_with(self.series.len().max(slot + 1), || None);
-        self.series[slot] =
-            Some(Series { probe: Arc::new(probe.clone()), stage, started: now, due: Some(now) });
+        self.series[slot] = Some(Series {
+            probe: Arc::new(probe.clone()),
+            stage,
+            started: now,
+            due: Some(now),
+            has_witness: false,
+        });
         true
     }
 
@@ -339,10 +362,14 @@ impl Detector {
                 return;
             }
         }
-        (series.started, series.due) = (now, None);
-        let number = engine_number(monitor, slot);
-        engine.set_task(number, Arc::clone(&series.probe), PROBE_TIMEOUT);
-        engine.schedule(number, now);
+        (series.started, series.due, series.has_witness) = (now, None, false);
+        send_probe(engine, engine_number(monitor, slot), Arc::clone(&series.probe), now);
+        if series.stage == Stage::Repeat {
+            if let Some(witness) = witness_probe(monitor, &series.probe) {
+                self.pending_witnesses.insert(slot);
+                send_probe(engine, engine_number(monitor, MAX_SERIES + slot), Arc::new(witness), now);
+            }
+        }
     }
 
     /// Reprobes the other suspected servers in the services of a newly suspected one. In a rolling restart they have
@@ -362,6 +389,23 @@ impl Detector {
 /// Returns true if the kernel certainly keeps persistent clients on a server with weight 0.
 fn keeps_bound_clients() -> bool {
     matches!(sysctl::read(&Key::path(MOVE_PERSISTENT_CLIENTS)), Ok(Some(0)))
+}
+
+fn send_probe(engine: &mut Engine, number: u32, probe: Arc<Task>, now: Time) {
+    engine.set_task(number, probe, PROBE_TIMEOUT);
+    engine.schedule(number, now);
+}
+
+/// Returns a probe of another server, if a failure of `probe` must be told apart from a network gap of this director.
+fn witness_probe(monitor: &Monitor, probe: &Task) -> Option<Task> {
+    for (_, check) in checks_with(monitor, probe) {
+        for witness in check.servers.iter().flat_map(|id| monitor.witnesses(*id)) {
+            if let Some(probe) = fast_probe::for_check(&witness.key.task) {
+                return Some(probe);
+            }
+        }
+    }
+    None
 }
 
 fn engine_number(monitor: &Monitor, slot: usize) -> u32 {

@@ -6,6 +6,7 @@ impl Fixture {
     /// Sets the suspicion of a check and returns the servers of port 80.
     fn suspect(&mut self, check: u32, reason: Option<Reason>) -> String {
         self.monitor.set_suspicion(check, reason);
+        self.monitor.set_has_witness(check, true);
         self.flush();
         self.servers(80)
     }
@@ -145,5 +146,15 @@ fn diversions_are_limited_by_half_the_weight_and_by_the_brake() {
         assert_eq!(b.servers(80), suspected, "{brake_percent:?}");
         b.fail_server("10.0.0.6");
         assert_eq!(b.servers(80), with_a_dead_one, "{brake_percent:?}");
+    }
+}
+
+#[test]
+fn silence_without_a_witness_changes_no_hash() {
+    for (scheduler, lines, expected) in [("mh", "mh-port", "1 2"), ("rr", "", "1=0 2")] {
+        let mut b = Fixture::new(&weighted(scheduler, lines, &[1, 1]));
+        b.monitor.set_suspicion(0, Some(Reason::TimedOut));
+        b.flush();
+        assert_eq!(b.servers(80), expected, "{scheduler}");
     }
 }
