@@ -363,6 +363,11 @@ impl Engine {
         while let Some(check) = self.timers.pop_due(now) {
             let slot = &mut self.slots[check as usize];
             match &slot.state {
+                State::InFlight(Running::Frame(port), _)
+                    if self.frame_probes.has_stopped_listening(*port) =>
+                {
+                    self.report(check, Outcome::Fail(Reason::Refused), now, done);
+                }
                 State::InFlight(Running::Frame(port), since) if now < *since + slot.timeout => {
                     let (port, end) = (*port, *since + slot.timeout);
                     // Ignore errors, because a later retransmission may succeed.

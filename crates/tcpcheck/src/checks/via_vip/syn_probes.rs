@@ -50,6 +50,8 @@ pub(crate) struct FrameProbes {
     unreachable_by_frame: HashSet<IpAddr>,
     /// The servers that may be directors and have accepted a SYN for a VIP, each with that VIP.
     accepted_vips: HashSet<(IpAddr, Endpoint)>,
+    /// The own addresses at which such servers have accepted a SYN.
+    accepted_own_addresses: HashSet<Endpoint>,
 }
 
 /// The interface and source address that reach a real server.
@@ -74,6 +76,8 @@ struct FrameProbe {
     own_address: Option<Endpoint>,
     /// False while only the server's own address is tried.
     tries_vip: bool,
+    /// True if the server's own address has refused the SYN, although it has accepted an earlier one.
+    has_stopped_listening: bool,
     /// The MAC address that the SYN was sent to, or `None` while ARP is pending.
     mac: Option<Mac>,
     sequence: u32,
@@ -136,6 +140,7 @@ impl FrameProbes {
             vip: via.vip,
             own_address: (destinations != Destinations::Vip).then_some(via.dial.to),
             tries_vip: destinations != Destinations::OwnAddressFirst,
+            has_stopped_listening: false,
             mac: None,
             sequence,
             one_hop: false,
@@ -146,6 +151,12 @@ impl FrameProbes {
             return Err(e);
         }
         Ok(Some(port))
+    }
+
+    /// Returns true if the server refuses at its own address, where it used to listen. The attempt should then fail instead
+    /// of retransmitting: a master forwards the SYN for the VIP, so waiting would only turn the refusal into a slower timeout.
+    pub(crate) fn has_stopped_listening(&self, port: u16) -> bool {
+        self.probes.get(&port).is_some_and(|probe| probe.has_stopped_listening)
     }
 
     /// Resends an attempt's SYN or ARP request. Fails if the link is down or gone.
@@ -205,7 +216,11 @@ impl FrameProbes {
             let channel = self.channels.get(&probe.link)?;
             let _ = channel.send(&ethernet::rst(&probe.path(channel.mac, target_mac, from), ack));
         }
+        if is_own_address && open {
+            self.accepted_own_addresses.insert(from);
+        }
         if is_own_address && reset {
+            probe.has_stopped_listening = self.accepted_own_addresses.contains(&from);
             (probe.own_address, probe.tries_vip) = (None, true);
             let _ = self.send(port);
             return None;
@@ -366,6 +381,7 @@ mod tests {
             mac,
             own_address: None,
             tries_vip: true,
+            has_stopped_listening: false,
             sequence: u32::MAX,
             one_hop: false,
         };
