@@ -129,11 +129,31 @@ fn a_stop_during_a_shared_outage_is_not_mistaken_for_an_offer() {
         }
         // The stop comes before, during or after the offer, but not so close behind it that it looks like reordering.
         world.run(world.now + rng.pick(&[1, 1000, 2150, 3000, 9000]) * MILLISECOND);
-        // Without a delay, the network keeps the order of the packets.
-        world.delay = 0;
-        world.stop(0);
-        let longest_skew = world.slowest().0.min(SECOND);
-        world.run(world.now + longest_skew);
-        assert_eq!(world.masters(0), [1], "seed {seed}: {}", world.show());
+        assert_prompt_takeover_after_stop(&mut world, seed);
     }
+}
+
+#[test]
+fn a_stop_just_after_a_shared_outage_is_not_mistaken_for_an_offer() {
+    for seed in 0..300 {
+        let mut rng = Rng::new(seed);
+        let mut world = serving_pair(&mut rng);
+        for (ability, milliseconds) in [(NoServer, [100, 1000, 2150, 9000]), (CanServe, [1, 300, 1500, 3000])]
+        {
+            for i in 0..2 {
+                world.set_ability(i, ability);
+            }
+            world.run(world.now + rng.pick(&milliseconds) * MILLISECOND);
+        }
+        assert_prompt_takeover_after_stop(&mut world, seed);
+    }
+}
+
+fn assert_prompt_takeover_after_stop(world: &mut World, seed: u64) {
+    // Without a delay, the network keeps the order of the packets.
+    world.delay = 0;
+    world.stop(0);
+    let longest_skew = world.slowest().0.min(SECOND);
+    world.run(world.now + longest_skew);
+    assert_eq!(world.masters(0), [1], "seed {seed}: {}", world.show());
 }

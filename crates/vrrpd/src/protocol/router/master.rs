@@ -36,7 +36,9 @@ impl Router {
 
     fn advertise_now(&mut self, now: Time, out: &mut Vec<Action>) {
         self.has_open_offer = false;
-        out.push(Action::Advertise(self.advertised_priority(now)));
+        let priority = self.advertised_priority(now);
+        self.observe_own_advert(priority);
+        out.push(Action::Advertise(priority));
     }
 
     pub(super) fn tick_as_master(&mut self, now: Time, out: &mut Vec<Action>) {

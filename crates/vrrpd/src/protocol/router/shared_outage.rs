@@ -20,13 +20,15 @@ use crate::protocol::validate::Advert;
 /// delays the failover from a master that alone has lost its servers.
 const GRACE_TIME: Duration = Duration::from_millis(1800);
 
-/// What a backup has seen of an outage.
+/// What a router remembers of an outage.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct OutageHistory {
     /// When this director last regained a real server.
     recovered_at: Option<Time>,
     /// When the master's priority dropped to 2, unless it has changed since.
     master_failed_at: Option<Time>,
+    /// True from the start of this master's grace time until it advertises another priority than 2.
+    is_offer_expected: bool,
 }
 
 impl Router {
@@ -34,18 +36,23 @@ impl Router {
     pub(super) fn give_way(&mut self, now: Time, out: &mut Vec<Action>) {
         if self.is_unable(Ability::NoServer) {
             self.timers.offer = Some(now + GRACE_TIME);
+            self.outage.is_offer_expected = true;
             self.advertise_at_once(now, out);
         } else {
             self.offer_takeover(now, out);
         }
     }
 
-    /// Sends priority 0 for a master that leaves. During an outage, priority 1 precedes it, so that no backup mistakes it
-    /// for an offer.
+    /// Notes a priority that this master advertises, as its backups do in [`Self::observe_master_checks`].
+    pub(super) fn observe_own_advert(&mut self, priority: u8) {
+        self.outage.is_offer_expected &= priority == UNSETTLED;
+    }
+
+    /// Sends priority 0 for a master that leaves. During and just after an outage, its effective priority goes first, so
+    /// that no backup mistakes the 0 for an offer.
     pub(super) fn resign(&self, out: &mut Vec<Action>) {
-        let is_offering = self.timers.offer.is_some() || self.has_open_offer;
-        if is_offering && self.is_unable(Ability::NoServer) {
-            out.push(Action::Advertise(UNABLE));
+        if self.outage.is_offer_expected {
+            out.push(Action::Advertise(self.tracked.priority));
         }
         out.push(Action::Advertise(0));
     }
