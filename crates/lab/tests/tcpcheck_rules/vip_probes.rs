@@ -1,6 +1,6 @@
 //! `--via vip` as a default: which servers it removes, and where it must not interfere.
 
-use std::net::TcpListener;
+use std::net::{SocketAddr, TcpListener};
 
 use lab::{Lab, SECONDS, pause, wait};
 
@@ -89,8 +89,44 @@ fn directors_serve_beside_a_server_that_listens_only_on_the_vip() {
     // The master forwards the probe to a healthy server, whose response must not count.
     service_of_master.kill();
     wait(10 * SECONDS, "only the master is removed", || weights(&backup) == [(1, 1), (3, 1)]);
+    // A timeout would come seconds later than the master's own result, and a shared outage would move the VIP.
+    daemon.wait_for_line("10.0.0.2:80 is down: connection refused", SECONDS);
     server.ok("rs-prep down --all");
     wait(10 * SECONDS, "the server without the VIP is removed", || weights(&backup) == [(1, 1)]);
+}
+
+#[test]
+fn serving_master_tolerates_a_firewall_that_precedes_its_start() {
+    for (net, length, ip) in [("10.0.0.", 24, "ip -4"), ("fd00::", 64, "ip -6")] {
+        let lab = Lab::new();
+        let [master, server] = [1, 2].map(|n| lab.host(&format!("h{n}"), &[&format!("{net}{n}/{length}")]));
+        let [local, remote, vip] =
+            [1, 2, 100].map(|n| SocketAddr::new(format!("{net}{n}").parse().expect("an address"), 80));
+        master.ok(&format!("ip address add {net}100 dev ens192 preferred_lft 0"));
+        let _listeners = [&master, &server].map(|host| {
+            wait(10 * SECONDS, "usable addresses", || host.ok("ip -6 address show tentative").is_empty());
+            host.on_net(|| TcpListener::bind("[::]:80").expect("a free port"))
+        });
+        server.ok(&format!("rs-prep up {net}100"));
+        master.ok("ipvsctl --start-daemon master --mcast-interface ens192 --mcast-group ff02::81");
+        master.ok("sysctl net.ipv4.vs.backup_only=1");
+        master.write(FILE, &format!("-A -t {vip}\n-a -t {vip} -r {local}\n-a -t {vip} -r {remote}\n"));
+        let start = || {
+            let watch = format!("tcpcheck watch --rules {FILE} --via vip --interval 1 --timeout 1");
+            let daemon = master.spawn(&watch);
+            daemon.wait_for_line("watching", 10 * SECONDS);
+            pause(8 * SECONDS);
+            master.ok("tcpcheck status");
+            daemon
+        };
+
+        // A new rule cannot be told from a lost VIP, for which the server must go.
+        let daemon = start();
+        server.ok(&format!("{ip} rule add from {net}100 to {net}1 blackhole"));
+        daemon.wait_for_line(&format!("{remote} is down: timed out"), 10 * SECONDS);
+        daemon.stop(5 * SECONDS);
+        start();
+    }
 }
 
 #[test]
