@@ -79,7 +79,11 @@ fn every_updated_server_is_verified_before_an_update_and_at_the_end() {
 /// Starts a master with a rules file and the README's timers. The servers listen, and must be on 10.0.0.1 to 10.0.0.4.
 fn master_of<const N: usize>(servers: [&str; N]) -> (Director, Daemon, [TcpListener; N]) {
     let rules = servers.map(|server| format!("-a -t 10.0.0.100:80 -r {server} -m\n")).concat();
-    let director = Director::new(&format!("-A -t 10.0.0.100:80 -s rr\n{rules}"));
+    master_with(&format!("-A -t 10.0.0.100:80 -s rr\n{rules}"), servers)
+}
+
+fn master_with<const N: usize>(rules: &str, servers: [&str; N]) -> (Director, Daemon, [TcpListener; N]) {
+    let director = Director::new(rules);
     director.backends.ok("ip address add 10.0.0.3/24 dev ens192");
     director.backends.ok("ip address add 10.0.0.4/24 dev ens192");
     director.host.ok("ip address add 10.0.0.100/32 dev ens192");
@@ -124,4 +128,36 @@ fn an_update_may_restart_another_port_of_its_address() {
     let _first = listen(&director, "10.0.0.1:80");
     finish_update(&director.host, 0);
     expect_exit(&roll, 0, &[]);
+}
+
+/// The first and the third address may belong to one machine, as the IPv4 and the IPv6 address of a server do.
+#[test]
+fn an_update_may_restart_an_address_that_is_only_in_other_services() {
+    let rules = "-A -t 10.0.0.100:80\n-A -t 10.0.0.100:81
+        -a -t 10.0.0.100:80 -r 10.0.0.1:80 -m\n-a -t 10.0.0.100:80 -r 10.0.0.2:80 -m
+        -a -t 10.0.0.100:81 -r 10.0.0.3:80 -m\n-a -t 10.0.0.100:81 -r 10.0.0.4:80 -m\n";
+    let servers = ["10.0.0.1:80", "10.0.0.2:80", "10.0.0.3:80", "10.0.0.4:80"];
+    let failure = "10.0.0.1 has failed a check after its update";
+    for (next, is_during_update, status, message) in [
+        ("10.0.0.3", true, 0, "warning: 10.0.0.1 failed a check during the update of 10.0.0.3"),
+        ("10.0.0.3", false, 1, failure),
+        ("10.0.0.2", true, 1, failure),
+    ] {
+        let (director, watch, [first, _others @ ..]) = master_with(rules, servers);
+        install_update(&director.host);
+        let roll = director.host.spawn(&format!("tcpcheck roll 10.0.0.1 {next} -- /etc/update"));
+        finish_update(&director.host, 0);
+        roll.wait_for_line(&format!("updating {next}"), 30 * SECONDS);
+        if !is_during_update {
+            finish_update(&director.host, 0);
+            roll.wait_for_line(&format!("{next}: watching its checks"), 10 * SECONDS);
+        }
+        drop(first);
+        watch.wait_for_line("connection refused", 10 * SECONDS);
+        let _first = listen(&director, servers[0]);
+        if is_during_update {
+            finish_update(&director.host, 0);
+        }
+        expect_exit(&roll, status, &[message]);
+    }
 }

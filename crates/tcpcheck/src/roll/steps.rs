@@ -128,9 +128,10 @@ fn roll_all(
     let mut done = UpdatedServers::default();
     for (index, &(server, ref state)) in plan.iter().enumerate() {
         let step = Step { args, daemon, server, done: &done, is_repeat: state.drained_by.is_some() };
-        step.run(program, &signals)
+        let restarted = step
+            .run(program, &signals)
             .map_err(|e| anyhow!("{e:#}\n{}", step.what_remains(&servers[index..])))?;
-        done.add(server, clock::now());
+        done.add(server, &restarted, clock::now());
     }
     done.verify(daemon, args.wait, || Ok(signals.pause(POLL_INTERVAL)?))
 }
@@ -151,7 +152,8 @@ struct Step<'a> {
 }
 
 impl Step<'_> {
-    fn run(&self, program: &Path, signals: &Wait) -> Result<()> {
+    /// Updates the server, and returns the earlier ones that this may have restarted.
+    fn run(&self, program: &Path, signals: &Wait) -> Result<Vec<Drained>> {
         self.done.verify(self.daemon, self.args.wait, || Ok(signals.pause(POLL_INTERVAL)?))?;
         self.drain()?;
         let started = self.wait_for_connections(signals).and_then(|()| {
@@ -164,6 +166,14 @@ impl Step<'_> {
         }
         update_command::wait(started?).context(self.server)?;
         self.resume()?;
+        let restarted = self.done.restarted_with(self.daemon, self.server)?;
+        for earlier in &restarted {
+            warn(&format!(
+                "{earlier} failed a check during the update of {}; if they are one machine, see \"Servers with two \
+                 addresses\" in tcpcheck(8)",
+                self.server
+            ));
+        }
         self.settle(signals)?;
         if self.is_repeat {
             self.print(&format!(
@@ -171,7 +181,7 @@ impl Step<'_> {
                 self.server
             ));
         }
-        Ok(())
+        Ok(restarted)
     }
 
     fn drain(&self) -> Result<()> {

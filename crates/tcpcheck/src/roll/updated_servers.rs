@@ -1,9 +1,11 @@
 //! Verifies that the servers which a roll has updated keep working.
 
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::time::Duration;
 
 use anyhow::{Result, bail, ensure};
+use lvs_core::ipvs::table::ServiceKey;
 use lvs_core::sys::clock;
 use lvs_core::time::Time;
 use lvs_protocol::tcpcheck::{Client, Drained};
@@ -19,11 +21,26 @@ impl UpdatedServers {
         self.0.len()
     }
 
-    /// Adds a server that has settled. Its update may have restarted the other ports of its address, so their
-    /// failures until now do not count.
-    pub(super) fn add(&mut self, server: Drained, now: Time) {
+    /// Returns the servers that the update of `server` may just have restarted, as other addresses of its machine: those
+    /// that have failed meanwhile and share no service with it.
+    pub(super) fn restarted_with(&self, daemon: &Client, server: Drained) -> Result<Vec<Drained>> {
+        let mut restarted = Vec::new();
+        for &(earlier, since) in &self.0 {
+            if address(earlier) != address(server)
+                && after_settling(&daemon.roll_state(earlier)?, since) != Verdict::Passing
+                && services(daemon, earlier)?.is_disjoint(&services(daemon, server)?)
+            {
+                restarted.push(earlier);
+            }
+        }
+        Ok(restarted)
+    }
+
+    /// Adds a server that has settled. Failures until now do not count for the `restarted` servers, or for the other ports
+    /// of its address.
+    pub(super) fn add(&mut self, server: Drained, restarted: &[Drained], now: Time) {
         for (earlier, since) in &mut self.0 {
-            if address(*earlier) == address(server) {
+            if address(*earlier) == address(server) || restarted.contains(earlier) {
                 *since = now;
             }
         }
@@ -56,6 +73,10 @@ impl UpdatedServers {
         }
         Ok(retrying)
     }
+}
+
+fn services(daemon: &Client, server: Drained) -> Result<BTreeSet<ServiceKey>> {
+    Ok(daemon.entries(server)?.into_iter().map(|(service, _)| service).collect())
 }
 
 fn address(server: Drained) -> IpAddr {
