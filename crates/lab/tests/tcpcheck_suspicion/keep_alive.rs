@@ -142,6 +142,20 @@ fn mh_port_avoids_a_dead_server() {
     expect_quick_diversion(&mut Cluster::with_rules(MH_PORT));
 }
 
+/// The director cannot tell this from a gap of its own, after which it must hash like its peer.
+#[test]
+fn mh_port_keeps_a_silent_server_if_only_the_director_responds() {
+    let site = web_servers();
+    let _local = site.ours.director.serve("lab app web 80");
+    let rules =
+        format!("-A -t {VIP}:80 {MH_PORT}\n-a -t {VIP}:80 -r 10.0.0.1\n-a -t {VIP}:80 -r 10.0.0.101\n");
+    let daemon = watch(&site, &rules, "--interval 1s --timeout 1s");
+    let mut cluster = Cluster::new(site, daemon);
+    cluster.run_clients(5 * SECONDS);
+    cluster.network_gap(2 * SECONDS);
+    assert!(!cluster.daemon.log().contains("is suspected"), "{}", cluster.daemon.log());
+}
+
 #[test]
 fn persistent_service_diverts_only_while_bound_clients_stay() {
     let mut cluster = Cluster::with_rules("-s rr -p 600");

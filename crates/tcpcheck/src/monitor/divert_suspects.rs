@@ -140,8 +140,7 @@ impl Monitor {
         };
         let mut witnesses = Vec::new();
         for (id, config, _) in service.servers() {
-            let address = config.endpoint.addr;
-            if address != self.endpoint(suspect).addr && !self.options.own_addresses.contains(&address) {
+            if config.endpoint.addr != self.endpoint(suspect).addr {
                 witnesses.extend(self.checks_of(id).filter(is_passing));
             }
         }

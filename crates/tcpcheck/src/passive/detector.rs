@@ -26,6 +26,7 @@ use crate::passive::fast_probe::{
 use crate::passive::half_open;
 use crate::passive::sampling_rate::SamplingRate;
 use crate::passive::stall_detection::Stall;
+use crate::passive::witness;
 use crate::table::keep_connections::MOVE_PERSISTENT_CLIENTS;
 
 /// The longest time for which reading the counters delays the health checks.
@@ -365,7 +366,8 @@ impl Detector {
         (series.started, series.due, series.has_witness) = (now, None, false);
         send_probe(engine, engine_number(monitor, slot), Arc::clone(&series.probe), now);
         if series.stage == Stage::Repeat {
-            if let Some(witness) = witness_probe(monitor, &series.probe) {
+            let mut checks = checks_with(monitor, &series.probe);
+            if let Some(witness) = checks.find_map(|(_, check)| witness::probe_for(monitor, check)) {
                 self.pending_witnesses.insert(slot);
                 send_probe(engine, engine_number(monitor, MAX_SERIES + slot), Arc::new(witness), now);
             }
@@ -394,18 +396,6 @@ fn keeps_bound_clients() -> bool {
 fn send_probe(engine: &mut Engine, number: u32, probe: Arc<Task>, now: Time) {
     engine.set_task(number, probe, PROBE_TIMEOUT);
     engine.schedule(number, now);
-}
-
-/// Returns a probe of another server, if a failure of `probe` must be told apart from a network gap of this director.
-fn witness_probe(monitor: &Monitor, probe: &Task) -> Option<Task> {
-    for (_, check) in checks_with(monitor, probe) {
-        for witness in check.servers.iter().flat_map(|id| monitor.witnesses(*id)) {
-            if let Some(probe) = fast_probe::for_check(&witness.key.task) {
-                return Some(probe);
-            }
-        }
-    }
-    None
 }
 
 fn engine_number(monitor: &Monitor, slot: usize) -> u32 {

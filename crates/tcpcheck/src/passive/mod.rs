@@ -18,3 +18,4 @@ pub(crate) mod fast_probe;
 mod half_open;
 pub(crate) mod sampling_rate;
 pub(crate) mod stall_detection;
+mod witness;
