@@ -92,7 +92,7 @@ fn lost_rules_are_a_warning_before_a_boot_and_critical_after_it() {
 fn options_are_reported_until_they_are_valid_and_applied() {
     let cluster = twins();
     let master = cluster.host("d1");
-    for mistake in ["s/--timeout/--timout/", "s/^VRRPD/export &/", "/^VRRPD/d"] {
+    for mistake in ["s/--timeout/--timout/", "s/^VRRPD/VRRP/", "/^VRRPD/d"] {
         cluster.sh("d1", &format!("sed -i '{mistake}' /etc/default/lvs-tools"));
         let found = report(master);
         assert!(found["status"] == "warning" && found["problems"][0]["code"] == "invalid-options", "{found}");

@@ -159,6 +159,18 @@ fn each_check_validates_what_its_daemon_would_run() {
 }
 
 #[test]
+fn check_finds_the_configuration_however_the_options_name_it() {
+    let host = &Lab::new().host("director", &["10.0.0.101/24"]);
+    host.write("/run/broken.conf", "vrrp_instance A {\ninterface ens192\n}\n");
+    for text in
+        ["OPTIONS=--config /run/broken.conf\nVRRPD_OPTIONS=-v\n", "VRRPD_OPTIONS=-f/run/broken.conf\n"]
+    {
+        host.write(PATH, text);
+        expect(host, "vrrpd check", 2, "broken.conf:1:");
+    }
+}
+
+#[test]
 fn check_and_start_warn_about_another_subnet_and_an_implied_port() {
     let host = &Lab::new().host("director", &["10.0.0.101/24"]);
     host.nic("inner", &["10.1.0.2/24"]);
@@ -172,5 +184,19 @@ fn check_and_start_warn_about_another_subnet_and_an_implied_port() {
     ] {
         expect(host, &format!("{daemon} check --options --strict"), 1, warning);
         host.spawn(&format!("{daemon} {arguments}")).wait_for_line(warning, 10 * SECONDS);
+    }
+}
+
+#[test]
+fn host_without_systemd_may_have_shell_syntax_in_the_file() {
+    let host = &Lab::new().host("director", &["10.0.0.101/24"]);
+    host.ok("mkdir -p /etc/keepalived");
+    host.write("/etc/keepalived/keepalived.conf", &lab::fixtures::vrrp_routers::file(100, ""));
+    for line in ["export VRRPD_OPTIONS=-v", "VRRPD_OPTIONS=\"--config $FILE\"", "VRRPD_OPTIONS=-v # for now"]
+    {
+        host.write(PATH, line);
+        expect(host, "vrrpd check", 0, "keepalived.conf: 0 errors");
+        expect(host, "vrrpd check --options", 0, "not validated");
+        expect(host, &format!("vrrpd check {PATH}"), 2, "systemd");
     }
 }

@@ -14,7 +14,7 @@ use lvs_core::sys::process::deployment::Deployment;
 
 use super::unit::{self, Daemon, ENVIRONMENT_FILES, PATH};
 use super::validate::{Accepted, DaemonOptions};
-use super::variable::{Variable, is_mentioned, value};
+use super::variable::{self, Variable, value_in};
 use crate::config_source::default_file;
 
 const MAX_FILE_BYTES: usize = 1 << 20;
@@ -143,22 +143,47 @@ impl CheckCommand {
     }
 }
 
-/// Returns true if the daemon has options on this host, and is not run by the `keepalived` command.
+/// Returns true if the daemon has options on this host, and is run neither by the `keepalived` command nor by a script.
 fn uses_options(daemon: Daemon) -> bool {
-    is_mentioned(daemon) && Deployment::detect().compatibility() == Compatibility::Native
+    Variable::read(daemon.variable()).is_ok_and(|own| own.is_mentioned() && !is_for_a_shell(&own))
+        && Deployment::detect().compatibility() == Compatibility::Native
 }
 
-/// Returns the options for the next start with the daemon's variable, or prints why they are unknown.
+/// Returns true if the variable is evidently read by the site's own init script.
+fn is_for_a_shell(variable: &Variable) -> bool {
+    variable.has_shell_syntax() && Deployment::detect() == Deployment::SeparateCommands
+}
+
+/// Why the options for the next start are unknown.
+#[derive(Debug, thiserror::Error)]
+enum UnknownOptions {
+    #[error(transparent)]
+    Unreadable(#[from] std::io::Error),
+    #[error("the unit of {0} is customized")]
+    CustomUnit(&'static str),
+    #[error("they have shell syntax, and this host does not run systemd")]
+    ShellSyntax,
+}
+
+/// Returns the options for the next start, with the daemon's variable.
+fn next_options(daemon: Daemon) -> Result<(Vec<String>, Variable), UnknownOptions> {
+    let (common, own) = (Variable::read(COMMON_VARIABLE)?, Variable::read(daemon.variable())?);
+    if is_for_a_shell(&own) {
+        return Err(UnknownOptions::ShellSyntax);
+    }
+    match arguments(daemon, &unit::read_unit(daemon), [&common, &own]) {
+        Some(words) => Ok((words, own)),
+        None => Err(UnknownOptions::CustomUnit(daemon.name())),
+    }
+}
+
+/// Returns the [`next_options`], or prints why they are unknown.
 fn read_host(daemon: Daemon) -> Option<(Vec<String>, Variable)> {
-    let why = match (Variable::read(COMMON_VARIABLE), Variable::read(daemon.variable())) {
-        (Ok(common), Ok(own)) => match arguments(daemon, &unit::read_unit(daemon), [&common, &own]) {
-            Some(words) => return Some((words, own)),
-            None => format!("the unit of {} is customized", daemon.name()),
-        },
-        (Err(e), _) | (_, Err(e)) => e.to_string(),
-    };
-    print_error(daemon.name(), format_args!("the options are not validated: {why}"));
-    None
+    let options = next_options(daemon);
+    if let Err(why) = &options {
+        print_error(daemon.name(), format_args!("the options are not validated: {why}"));
+    }
+    options.ok()
 }
 
 /// Returns the options that `unit` passes to the daemon, unless they are unknown. The files override the unit's own variables.
@@ -190,13 +215,25 @@ pub(super) fn has_options(text: &str) -> bool {
 
 /// Returns the configuration for a `check` without a file: the one that the daemon's options name, or else the usual default.
 pub fn default_config(daemon: Daemon) -> &'static str {
-    if uses_options(daemon) {
-        for option in ["--rules", "--config", "-f"] {
-            if let Some(path) = value(daemon, option) {
-                // clap needs a default value that lives as long as the process.
-                return path.leak();
-            }
+    if !uses_options(daemon) {
+        return default_file();
+    }
+    let words = match next_options(daemon) {
+        Ok((words, _)) => words,
+        Err(_) => variable::words(daemon),
+    };
+    match named_config(&words) {
+        // clap needs a default value that lives as long as the process.
+        Some(path) => path.to_owned().leak(),
+        None => default_file(),
+    }
+}
+
+fn named_config(words: &[String]) -> Option<&str> {
+    for option in ["--rules", "--config", "-f"] {
+        if let Some(path) = value_in(words, option) {
+            return Some(path);
         }
     }
-    default_file()
+    words.iter().find_map(|word| word.strip_prefix("-f"))
 }

@@ -68,6 +68,12 @@ impl Variable {
         self.is_assigned() || self.ignored.is_some()
     }
 
+    /// Returns true if a shell would give the variable another value than systemd does.
+    pub(super) fn has_shell_syntax(&self) -> bool {
+        self.ignored.as_ref().is_some_and(|word| word.text.starts_with("export"))
+            || self.value.iter().any(|(_, c)| matches!(c, '$' | '`' | '#'))
+    }
+
     pub(super) fn words(&self) -> Vec<String> {
         split(self.value.iter().copied()).into_iter().map(|word| word.text).collect()
     }
