@@ -4,22 +4,18 @@ use std::path::Path;
 
 use clap::parser::ValueSource;
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches};
-use lvs_core::compatibility::Compatibility;
 use lvs_core::conf::findings::report::{has_unaccepted_warning, report, run_for};
 use lvs_core::conf::{Diag, RegexValidator, Severity};
 use lvs_core::runtime::cli::{CheckArgs, ReportArgs};
 use lvs_core::sys::file;
 use lvs_core::sys::output::{Results, print_error};
-use lvs_core::sys::process::deployment::Deployment;
 
+use super::next_start::{COMMON_VARIABLE, arguments, default_config, next_options, uses_options};
 use super::unit::{self, Daemon, ENVIRONMENT_FILES, PATH};
 use super::validate::{Accepted, DaemonOptions};
-use super::variable::{self, Variable, value_in};
-use crate::config_source::default_file;
+use super::variable::Variable;
 
 const MAX_FILE_BYTES: usize = 1 << 20;
-/// The variable that both units pass before the daemon's own.
-const COMMON_VARIABLE: &str = "OPTIONS";
 
 /// The arguments of `check`. They extend [`CheckArgs`], whose fields are private.
 #[derive(Clone, Debug)]
@@ -143,40 +139,6 @@ impl CheckCommand {
     }
 }
 
-/// Returns true if the daemon has options on this host, and is run neither by the `keepalived` command nor by a script.
-fn uses_options(daemon: Daemon) -> bool {
-    Variable::read(daemon.variable()).is_ok_and(|own| own.is_mentioned() && !is_for_a_shell(&own))
-        && Deployment::detect().compatibility() == Compatibility::Native
-}
-
-/// Returns true if the variable is evidently read by the site's own init script.
-fn is_for_a_shell(variable: &Variable) -> bool {
-    variable.has_shell_syntax() && Deployment::detect() == Deployment::SeparateCommands
-}
-
-/// Why the options for the next start are unknown.
-#[derive(Debug, thiserror::Error)]
-enum UnknownOptions {
-    #[error(transparent)]
-    Unreadable(#[from] std::io::Error),
-    #[error("the unit of {0} is customized")]
-    CustomUnit(&'static str),
-    #[error("they have shell syntax, and this host does not run systemd")]
-    ShellSyntax,
-}
-
-/// Returns the options for the next start, with the daemon's variable.
-fn next_options(daemon: Daemon) -> Result<(Vec<String>, Variable), UnknownOptions> {
-    let (common, own) = (Variable::read(COMMON_VARIABLE)?, Variable::read(daemon.variable())?);
-    if is_for_a_shell(&own) {
-        return Err(UnknownOptions::ShellSyntax);
-    }
-    match arguments(daemon, &unit::read_unit(daemon), [&common, &own]) {
-        Some(words) => Ok((words, own)),
-        None => Err(UnknownOptions::CustomUnit(daemon.name())),
-    }
-}
-
 /// Returns the [`next_options`], or prints why they are unknown.
 fn read_host(daemon: Daemon) -> Option<(Vec<String>, Variable)> {
     let options = next_options(daemon);
@@ -184,17 +146,6 @@ fn read_host(daemon: Daemon) -> Option<(Vec<String>, Variable)> {
         print_error(daemon.name(), format_args!("the options are not validated: {why}"));
     }
     options.ok()
-}
-
-/// Returns the options that `unit` passes to the daemon, unless they are unknown. The files override the unit's own variables.
-pub(super) fn arguments(daemon: Daemon, unit: &str, variables: [&Variable; 2]) -> Option<Vec<String>> {
-    let mut environment = unit::environment(daemon, unit)?;
-    let mut words: Vec<String> = daemon.fixed_options().iter().map(ToString::to_string).collect();
-    for variable in variables {
-        let in_unit = environment.remove(variable.name).unwrap_or_default();
-        words.extend(if variable.is_assigned() { variable.words() } else { in_unit });
-    }
-    Some(words)
 }
 
 /// Recognizes an options file by its name or its contents. A pipe is left unopened, because it can be read only once.
@@ -211,29 +162,4 @@ pub(super) fn has_options(text: &str) -> bool {
     let is_mentioned =
         |daemon: Daemon| Variable::parse(daemon.variable(), PATH, text.to_owned()).is_mentioned();
     is_mentioned(Daemon::Vrrpd) || is_mentioned(Daemon::Tcpcheck)
-}
-
-/// Returns the configuration for a `check` without a file: the one that the daemon's options name, or else the usual default.
-pub fn default_config(daemon: Daemon) -> &'static str {
-    if !uses_options(daemon) {
-        return default_file();
-    }
-    let words = match next_options(daemon) {
-        Ok((words, _)) => words,
-        Err(_) => variable::words(daemon),
-    };
-    match named_config(&words) {
-        // clap needs a default value that lives as long as the process.
-        Some(path) => path.to_owned().leak(),
-        None => default_file(),
-    }
-}
-
-fn named_config(words: &[String]) -> Option<&str> {
-    for option in ["--rules", "--config", "-f"] {
-        if let Some(path) = value_in(words, option) {
-            return Some(path);
-        }
-    }
-    words.iter().find_map(|word| word.strip_prefix("-f"))
 }

@@ -1,10 +1,12 @@
 //! The daemons' options in /etc/default/lvs-tools, which systemd appends to their command lines.
 //!
 //! `syntax` parses the file as systemd does, `variable` finds a daemon's options, and `unit` the arguments that precede them.
-//! `validate` applies the daemon's own parser on behalf of `check` and `reload`, and `diagnose` locates the problems.
+//! `next_start` combines them for this host. `validate` applies the daemon's own parser on behalf of `check` and `reload`, and
+//! `diagnose` locates the problems.
 
 mod check;
 mod diagnose;
+mod next_start;
 mod reload;
 mod syntax;
 #[cfg(test)]
@@ -13,7 +15,8 @@ mod unit;
 mod validate;
 mod variable;
 
-pub use check::{CheckCommand, default_config};
+pub use check::CheckCommand;
+pub use next_start::default_config;
 pub use reload::{InvalidOptions, Reloaded, RunningOptions, Scope, has_changed, old_daemon_warning};
 pub use unit::{Daemon, PATH};
 pub use validate::{DaemonOptions, Problem};

@@ -1,12 +1,10 @@
 //! Decides what a reload does with options that have changed in the file.
 
 use std::ffi::OsString;
-use std::fs;
 
 use lvs_core::compatibility::Compatibility;
 use lvs_core::conf::{Diag, Severity};
 use lvs_core::sys::process::deployment::Deployment;
-use lvs_core::sys::process::discovery;
 
 use super::unit::Daemon;
 use super::validate::{Accepted, DaemonOptions};
@@ -158,14 +156,9 @@ pub fn has_changed(daemon: Daemon, checksum: &str) -> bool {
 /// Returns a response line for a daemon that is too old to reload its options, unless it already runs with those in the file.
 pub fn old_daemon_warning(daemon: Daemon) -> Option<String> {
     let (name, variable) = (daemon.name(), Variable::read(daemon.variable()).ok()?);
-    if variable.words().is_empty() {
+    let words = variable.words();
+    if words.is_empty() || daemon.command_lines().iter().any(|line| line.ends_with(&words)) {
         return None;
-    }
-    let tail = format!("\0{}\0", variable.words().join("\0"));
-    for (_, pid) in discovery::running(&[name]) {
-        if fs::read(format!("/proc/{pid}/cmdline")).is_ok_and(|line| line.ends_with(tail.as_bytes())) {
-            return None;
-        }
     }
     Some(format!(
         "{WARNING_PREFIX}the running {name} is too old to reload {} in {}; run '{name} check', and restart it{}\n",

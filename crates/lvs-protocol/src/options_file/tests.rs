@@ -1,7 +1,8 @@
 use clap::Args;
 use lvs_core::conf::Severity;
 
-use super::check::{arguments, has_options};
+use super::check::has_options;
+use super::next_start::arguments;
 use super::unit::ENVIRONMENT_FILES;
 use super::validate::Accepted;
 use super::variable::Variable;

@@ -6,6 +6,7 @@ use std::path::Path;
 use lvs_core::conf::schema::Tool;
 use lvs_core::runtime::config::DEFAULT_PATH;
 use lvs_core::sys::file;
+use lvs_core::sys::process::discovery;
 
 use super::syntax::split;
 
@@ -56,6 +57,17 @@ impl Daemon {
             Self::Vrrpd => &["vrrpd"],
             Self::Tcpcheck => &["tcpcheck", "watch"],
         }
+    }
+
+    /// Returns the command line of each running process of the program.
+    pub(super) fn command_lines(self) -> Vec<Vec<String>> {
+        let mut lines = Vec::new();
+        for (_, pid) in discovery::running(&[self.name()]) {
+            if let Ok(line) = std::fs::read_to_string(format!("/proc/{pid}/cmdline")) {
+                lines.push(line.split_terminator('\0').map(str::to_owned).collect());
+            }
+        }
+        lines
     }
 
     /// Returns the options that the unit always passes.
