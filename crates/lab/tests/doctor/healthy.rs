@@ -47,6 +47,21 @@ fn floating_ip_guide() {
 }
 
 #[test]
+fn floating_ip_with_its_own_command_line_beside_an_options_file() {
+    let host = Lab::new().host("d1", &["10.0.0.101/24"]);
+    host.write("/etc/vip.conf", &lab::fixtures::vrrp_routers::file(100, ""));
+    for line in ["TCPCHECK_OPTIONS=--rules /etc/missing", "VRRPD_OPTIONS=-v", "VRRPD_OPTIONS=-f /etc/missing"]
+    {
+        host.write("/etc/default/lvs-tools", line);
+        let daemon = host.spawn("vrrpd --config /etc/vip.conf -v");
+        daemon.wait_for_line("becoming master", 20 * SECONDS);
+        let output = host.run("lvs-doctor");
+        assert_eq!(output.status, 0, "{line}: {output}");
+        daemon.stop(10 * SECONDS);
+    }
+}
+
+#[test]
 fn two_machines_guide() {
     for (file, options) in
         [(two_machines::config().to_owned(), ""), (two_machines::split_config(), "--by-vip")]

@@ -15,7 +15,7 @@ use lvs_core::table_file::TableFile;
 use lvs_protocol::config_source::{ConfigSource, default_file};
 use lvs_protocol::options_file::{self, Daemon};
 use lvs_protocol::running_table::{RunningTable, Store};
-use lvs_protocol::vrrpd::Router;
+use lvs_protocol::vrrpd::{Router, TrackerKind};
 
 use crate::config_summary::ConfigSummary;
 use crate::evidence::{CheckStatus, ConfigFinding, Configuration, Daemons, Failure, Observed};
@@ -104,9 +104,18 @@ fn rules_file(running: Option<&RunningTable>, daemons: &Daemons, tcpcheck_answer
     let (file, is_needed) = match running {
         Some(running) => (running.file.clone(), tcpcheck_answers),
         None if tcpcheck_answers || daemons.running.contains("keepalived") => return None,
-        None => (options_file::value(Daemon::Tcpcheck, "--rules")?, daemons.running.contains("vrrpd")),
+        None => (options_file::value(Daemon::Tcpcheck, "--rules")?, expects_tcpcheck(daemons)),
     };
     (is_needed || Path::new(&file).exists()).then_some(file)
+}
+
+/// Returns true if vrrpd runs, and either follows the checks or starts together with tcpcheck at boot.
+fn expects_tcpcheck(daemons: &Daemons) -> bool {
+    let mut trackers = daemons.instances().iter().flat_map(|instance| &instance.tracked);
+    let is_enabled =
+        ["tcpcheck.service", "lvs-director.target"].iter().any(|unit| daemons.units.enabled.contains(unit));
+    daemons.running.contains("vrrpd")
+        && (is_enabled || trackers.any(|tracker| tracker.kind == TrackerKind::Checks))
 }
 
 fn is_missing(file: &str) -> bool {

@@ -26,8 +26,12 @@ impl OptionChecks {
             (Daemon::Vrrpd, daemons.vrrp_before.as_ref().and_then(|status| status.options_checksum.as_ref())),
         ] {
             let name = daemon.name();
-            let is_used = daemons.running.contains(name) || config.needs(name);
-            if can_validate && is_used && (checksum.is_some() || options_file::is_mentioned(daemon)) {
+            let uses_unit = if daemons.running.contains(name) {
+                daemons.units.active.contains(format!("{name}.service").as_str())
+            } else {
+                config.needs(name)
+            };
+            if can_validate && (checksum.is_some() || uses_unit && options_file::is_mentioned(daemon)) {
                 jobs.push((daemon, Job::start(name, &["check", "--options"])));
             }
         }
