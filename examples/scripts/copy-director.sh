@@ -75,7 +75,7 @@ write_new() { # FILE RULES
 back_up_file() { # FILE
   if [ -e "$1" ] && [ -z "${has_backup-}" ]; then
     cp -p --backup=numbered "$1" "$1~"
-    echo "On $director, the previous rules file is kept as $1~" >&2
+    echo "On $director, the previous rules file is kept as $1~" >&2 || true # ssh may be gone
   fi
   has_backup=yes
 }
@@ -88,7 +88,7 @@ back_up_running_table() { # NEW_RULES
   write_new "$file" "$rules"
   mv --backup=numbered "$file.new" "$file.running~"
   printf 'On %s, this restores the previous table: cp %q.running~ %q && tcpcheck reload\n' \
-    "$director" "$file" "$file" >&2
+    "$director" "$file" "$file" >&2 || true
 }
 
 # Replaces the rules file atomically, unless it has these rules already.

@@ -10,10 +10,14 @@ use crate::site::{FILE, Site, WEB, web};
 
 const FOREIGN: &str = "-A -t 10.0.0.200:80 -s rr\n";
 /// A stand-in for ssh, whose host is the PID of a lab host. With a negative `$CUT`, the copy loses that many bytes.
+/// With `CUT=stderr`, its messages cannot be written, as after the loss of the connection.
 const SSH: &str = r#"#!/bin/bash
 shift 2
 input=$(cat)
-[[ -z ${CUT:-} || $input != *'{ receive '* ]] || input=${input:0:CUT}
+[[ $input = *'{ receive '* ]] && case $CUT in
+  -*) input=${input:0:CUT};;
+  stderr) exec 2>/dev/full;;
+esac
 exec nsenter --target "$1" --all sh -c "$2" <<<"$input"
 "#;
 
@@ -155,4 +159,12 @@ fn failures_change_nothing_and_the_copy_can_be_repeated() {
     assert_refused(empty_pid, "", "must run this release");
     copy(&from, &to);
     assert_eq!(to.weights(), [(1, 1), (2, 2)]);
+}
+
+#[test]
+fn copy_finishes_although_its_messages_are_lost() {
+    let rules = web(&[(1, 1), (2, 2)]);
+    let [(from, _first), (to, _second)] = [director(&rules, ""), director(&web(&[(1, 1)]), "")];
+    let (_, said) = copy_with(from.director.pid(), to.director.pid(), "stderr");
+    assert_eq!((to.saved(), to.director.read(FILE)), (rules.clone(), rules), "{said}");
 }
