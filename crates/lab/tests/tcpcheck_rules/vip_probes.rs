@@ -87,6 +87,7 @@ fn directors_serve_beside_a_server_that_listens_only_on_the_vip() {
     backup.ok("tcpcheck explain 10.0.0.3");
 
     // The master forwards the probe to a healthy server, whose response must not count.
+    pause(3 * SECONDS); // The daemon must first have seen it listen.
     service_of_master.kill();
     wait(10 * SECONDS, "only the master is removed", || weights(&backup) == [(1, 1), (3, 1)]);
     // A timeout would come seconds later than the master's own result, and a shared outage would move the VIP.
