@@ -132,16 +132,16 @@ impl<'a> RouterPair<'a> {
     /// Runs an election, a graceful stop, a restart and a crash. The outcome must not depend on which program has
     /// which role.
     fn run_failovers(&self) {
-        let low = self.start(1);
-        let high = self.start(0);
-        if self.case.preempts {
+        let (low, high) = if self.case.preempts {
+            let (low, high) = (self.start(1), self.start(0));
             self.master_is(0, &[&high, &low]);
+            (low, high)
         } else {
             // Without preemption the first master stays, so make the higher-priority router the first.
-            low.stop(10 * SECONDS);
+            let high = self.start(0);
             self.master_is(0, &[&high]);
-        }
-        let low = if low.running() { low } else { self.start(1) };
+            (self.start(1), high)
+        };
         wait(self.case.timeout(), "the lower-priority router to be backup", || {
             low.log().to_lowercase().contains("backup")
         });
