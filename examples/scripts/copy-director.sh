@@ -71,10 +71,19 @@ write_new() { # FILE RULES
   sync "$1.new"
 }
 
+# Renames an existing backup to BACKUP.~N~. BusyBox has no `mv --backup`.
+number_backup() { # BACKUP
+  local number=1
+  [ -e "$1" ] || return 0
+  while [ -e "$1.~$number~" ]; do number=$((number + 1)); done
+  mv "$1" "$1.~$number~"
+}
+
 # Keeps the rules file as it was before this run first replaced it.
 back_up_file() { # FILE
   if [ -e "$1" ] && [ -z "${has_backup-}" ]; then
-    cp -p --backup=numbered "$1" "$1~"
+    number_backup "$1~"
+    cp -p "$1" "$1~"
     echo "On $director, the previous rules file is kept as $1~" >&2 || true # ssh may be gone
   fi
   has_backup=yes
@@ -86,7 +95,8 @@ back_up_running_table() { # NEW_RULES
   rules=$(running_table)
   [[ -n $rules && $rules != "$1" ]] || return 0
   write_new "$file" "$rules"
-  mv --backup=numbered "$file.new" "$file.running~"
+  number_backup "$file.running~"
+  mv "$file.new" "$file.running~"
   printf 'On %s, this restores the previous table: cp %q.running~ %q && tcpcheck reload\n' \
     "$director" "$file" "$file" >&2 || true
 }

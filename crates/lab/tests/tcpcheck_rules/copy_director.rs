@@ -168,3 +168,22 @@ fn copy_finishes_although_its_messages_are_lost() {
     let (_, said) = copy_with(from.director.pid(), to.director.pid(), "stderr");
     assert_eq!((to.saved(), to.director.read(FILE)), (rules.clone(), rules), "{said}");
 }
+
+#[test]
+fn copies_with_busybox_keep_every_backup() {
+    let [(from, _first), (to, _second)] = [(); 2].map(|()| director(&web(&[(1, 1)]), ""));
+    let replace_tools = to.director.sh("for tool in awk cp cut grep id mv realpath sed sync; do
+            mount --bind $(command -v busybox) $(command -v $tool) || exit
+        done");
+    assert_eq!(replace_tools.status, 0, "{replace_tools}");
+    for weight in 2..=4 {
+        from.director.ok(&format!("ipvsctl -e {WEB} -r 10.0.0.1 -w {weight}"));
+        copy(&from, &to);
+        assert_eq!(to.director.read(FILE), web(&[(1, weight)]));
+    }
+    for (suffix, weight) in [("~.~1~", 1), ("~.~2~", 2), ("~", 3)] {
+        for backup in [format!("{FILE}{suffix}"), format!("{FILE}.running{suffix}")] {
+            assert_eq!(to.director.read(&backup), web(&[(1, weight)]), "{backup}");
+        }
+    }
+}
