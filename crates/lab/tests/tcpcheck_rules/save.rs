@@ -80,6 +80,16 @@ fn file_keeps_its_mode_owner_and_link() {
 }
 
 #[test]
+fn file_keeps_its_acl() {
+    let host = Site::new("").director;
+    host.input("ipvsctl -R", &web(&[(1, 1)]));
+    host.ok(&format!("setfacl -m u:4711:rw,g::r,o::- {FILE}"));
+    let before = host.ok(&format!("getfacl {FILE}"));
+    host.ok(&format!("ipvsctl save {FILE}"));
+    assert_eq!((host.read(FILE), host.ok(&format!("getfacl {FILE}"))), (web(&[(1, 1)]), before));
+}
+
+#[test]
 fn full_disk_missing_privilege_and_kill_leave_the_old_file() {
     let (host, file) = (Site::new("").director, "/run/disk/rules");
     host.input("ipvsctl -R", &web(&[(1, 1), (2, 1)]));

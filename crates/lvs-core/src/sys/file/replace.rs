@@ -3,7 +3,7 @@
 use std::ffi::OsString;
 use std::fs::{File, Permissions};
 use std::io::{self, Write};
-use std::os::unix::fs::{MetadataExt, PermissionsExt, fchown};
+use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
 use nix::errno::Errno;
@@ -12,6 +12,7 @@ use nix::libc;
 use nix::sys::stat::Mode;
 use nix::unistd::{UnlinkatFlags, unlinkat};
 
+use super::acl::copy_access;
 use super::open::Open;
 use super::resolve::{Location, Resolve};
 use super::trust_policy::UnsafePath;
@@ -64,16 +65,16 @@ pub fn write_output(path: &Path, contents: &[u8]) -> io::Result<()> {
 
 /// Like [`replace_file`], for a file that the user maintains. Returns once the change is on the disk.
 ///
-/// An existing file keeps its mode, owner and group, and a new one gets mode 0644, less the umask. A symbolic link stays, and its
-/// target is replaced.
+/// An existing file keeps its mode, owner and group, and where possible its ACL and SELinux label. A new one gets mode 0644, less
+/// the umask. A symbolic link stays, and its target is replaced.
 ///
 /// # Errors
 /// See [`replace_file`]. Also fails if the file is not a regular one, or its owner cannot be kept. If only the final flush of the
 /// directory fails, the file has the new contents.
 pub fn replace_contents(path: &Path, contents: &[u8]) -> io::Result<()> {
     let at = Location::resolve(path, Resolve::Target)?;
-    let old = at.file.as_ref().map(|file| file.fd.metadata()).transpose()?;
-    if at.is_proc_link || old.as_ref().is_some_and(|old| !old.is_file()) {
+    let old = at.file.as_ref();
+    if at.is_proc_link || old.is_some_and(|old| !old.inode.is(libc::S_IFREG)) {
         return Err(UnsafePath::WrongType("regular file").into());
     }
     at.trust.modify(&at.dir.inode)?;
@@ -81,9 +82,8 @@ pub fn replace_contents(path: &Path, contents: &[u8]) -> io::Result<()> {
         File::from(openat(&at.dir.fd, ".", OFlag::O_DIRECTORY | OFlag::O_CLOEXEC, Mode::empty())?);
     let initial_mode = if old.is_some() { OWNER_ONLY } else { WORLD_READABLE };
     replace(&at, initial_mode, |file| {
-        if let Some(old) = &old {
-            fchown(&*file, Some(old.uid()), Some(old.gid()))?;
-            file.set_permissions(old.permissions())?;
+        if let Some(old) = old {
+            copy_access(&old.fd, file)?;
         }
         file.write_all(contents)?;
         file.sync_all()
