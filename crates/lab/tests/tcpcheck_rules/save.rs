@@ -138,3 +138,49 @@ fn first_save_writes_the_file_that_the_options_name() {
     host.ok("ipvsctl save");
     assert_eq!(host.read("/etc/site.rules"), web(&[(1, 1)]));
 }
+
+#[test]
+fn undone_deletion_is_named_under_any_name_of_the_rules_file() {
+    let site = Site::new(&web(&[(1, 1), (2, 1)]));
+    let (_daemon, host) = (site.watch(""), &site.director);
+    host.ok("ln -s rules /run/link");
+    for name in ["", "rules", "link"] {
+        host.ok(&format!("ipvsctl -a {WEB} -r 10.0.0.3"));
+        host.write(FILE, &web(&[(1, 1)]));
+        let save = host.sh(&format!("cd /run && ipvsctl save {name}"));
+        let warning = format!("restored 1 deleted rule:\n-a {WEB} -r 10.0.0.2:80 -g -w 1\n");
+        assert!(save.status == 0 && save.stderr.ends_with(&warning), "{save}");
+        assert_eq!(host.sh(&format!("ipvsctl -d {WEB} -r 10.0.0.3 && ipvsctl save")).stderr, "");
+    }
+
+    host.write("/run/copy", &web(&[(1, 1)]));
+    for script in [
+        "ipvsctl save /run/copy".to_owned(),
+        format!("ipvsctl -a {WEB} -r 10.0.0.4 && ipvsctl save"),
+        format!("sed -i /10.0.0.4/d {FILE} && ipvsctl -d {WEB} -r 10.0.0.4 && ipvsctl save"),
+        format!("rm {FILE} && ipvsctl save"),
+    ] {
+        let save = host.sh(&script);
+        assert!(save.status == 0 && save.stderr.is_empty(), "{save}");
+    }
+}
+
+#[test]
+fn dropped_timeouts_are_named_with_the_commands_that_keep_them() {
+    let site = Site::new("");
+    let host = &site.director;
+    host.input("ipvsctl -R", &web(&[(1, 1)]));
+    let with_defaults = host.ok("ipvsctl list --json");
+    host.write(FILE, &with_defaults);
+    assert_eq!(host.run(&format!("ipvsctl save {FILE}")).stderr, "");
+
+    host.write(FILE, &with_defaults.replace("900", "7500"));
+    let _daemon = site.watch("");
+    let save = host.run("ipvsctl save");
+    assert!(save.status == 0 && save.stderr.contains("timeouts"), "{save}");
+    for command in save.stderr.split('\'').skip(1).step_by(2) {
+        host.ok(command);
+    }
+    host.ok("tcpcheck reload");
+    assert!(host.ok("ipvsctl -L --timeout").contains("7500 120 300"));
+}

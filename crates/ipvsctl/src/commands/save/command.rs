@@ -16,7 +16,6 @@ use lvs_core::sys::netlink::ipvs::Client;
 use lvs_core::sys::process::discovery;
 use lvs_core::sys::process::permission_hint::permission_hint;
 use lvs_core::sys::resolver::System;
-use lvs_core::text::pluralize;
 use lvs_protocol::config_source::ConfigSource;
 use lvs_protocol::kubernetes::Proxy;
 use lvs_protocol::options_file::{self, Daemon};
@@ -63,9 +62,9 @@ pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
     };
 
     let path = args.output.as_deref().unwrap_or(&default_path);
-    let is_rules_file = Path::new(path) == Path::new(&default_path);
+    let is_default_path = Path::new(path) == Path::new(&default_path);
     let old = OldFile::parse(&read_if_present(path).map_err(|e| cannot_save(path, &e))?, &System);
-    old.check_replacement(&selection.table, is_rules_file)
+    old.check_replacement(&selection.table, is_default_path)
         .map_err(|refusal| Failure::Refused(format!("{path} is not replaced: {refusal}")))?;
     write(Path::new(path), &selection.table).map_err(|e| cannot_save(path, &e))?;
     running_table::detect_save();
@@ -75,12 +74,18 @@ pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
     if let Some(note) = selection.note_on_omitted(path) {
         print_error("ipvsctl", note);
     }
-    let lost = if is_rules_file { old.lost_rules(&selection.table, running.as_ref()) } else { Vec::new() };
-    if !lost.is_empty() {
-        let (count, lines) = (pluralize(lost.len(), "rule"), lost.join("\n"));
-        print_error("ipvsctl", format!("warning: {path} had {count} that the saved table lacks:\n{lines}"));
+    let mut losses = Vec::from_iter(old.lost_timeouts());
+    if is_same_file(Path::new(path), Path::new(&default_path)) {
+        losses.extend(old.undone_edits(&selection.table, running.as_ref()));
+    }
+    for loss in losses {
+        print_error("ipvsctl", format!("warning: {path} {loss}"));
     }
     Ok(0)
+}
+
+fn is_same_file(first: &Path, second: &Path) -> bool {
+    matches!((first.canonicalize(), second.canonicalize()), (Ok(first), Ok(second)) if first == second)
 }
 
 /// Fails if tcpcheck removes failed servers from the kernel's table, and warns if another program may do so.

@@ -3,10 +3,15 @@
 use std::collections::BTreeSet;
 
 use lvs_core::conf::Severity;
+use lvs_core::ipvs::plan::{Op, Scope, Timeouts, changes};
 use lvs_core::ipvs::table::Table;
 use lvs_core::rule::Names;
 use lvs_core::table_file::{InputFormat, TableFile, detect_format};
+use lvs_core::text::pluralize;
 use lvs_protocol::running_table::{RunningTable, rule_text};
+
+/// The kernel's timeouts after a boot.
+const DEFAULT_TIMEOUTS: Timeouts = Timeouts { tcp: 900, tcp_fin: 120, udp: 300 };
 
 /// Why a file must not be replaced.
 #[derive(Debug, thiserror::Error)]
@@ -42,9 +47,60 @@ impl OldFile {
         Ok(())
     }
 
+    /// Describes the edits of the rules file that saving `table` undoes. Each text continues the file's name.
+    pub(super) fn undone_edits(&self, table: &Table, running: Option<&RunningTable>) -> Vec<String> {
+        let lost = self.lost_rules(table, running);
+        let restored = running.map(|running| self.restored_rules(running)).unwrap_or_default();
+        let mut texts = Vec::new();
+        if !lost.is_empty() {
+            let (count, lines) = (pluralize(lost.len(), "rule"), lost.join("\n"));
+            texts.push(format!("had {count} that the saved table lacks:\n{lines}"));
+        }
+        if !restored.is_empty() {
+            let (count, lines) = (pluralize(restored.len(), "deleted rule"), restored.join("\n"));
+            texts.push(format!(
+                "was edited without 'tcpcheck reload', so the save has restored {count}:\n{lines}"
+            ));
+        }
+        texts
+    }
+
+    /// Describes the timeouts of a JSON file, unless they are the defaults. The text continues the file's name.
+    pub(super) fn lost_timeouts(&self) -> Option<String> {
+        let timeouts = self.parsed.timeouts?;
+        let Timeouts { tcp, tcp_fin, udp } = DEFAULT_TIMEOUTS;
+        let pairs = [(timeouts.tcp, tcp), (timeouts.tcp_fin, tcp_fin), (timeouts.udp, udp)];
+        // A value of 0 leaves a timeout as it is.
+        if pairs.iter().all(|(value, default)| *value == 0 || value == default) {
+            return None;
+        }
+        Some(format!(
+            "had connection timeouts, which rule lines cannot hold; to keep them, run 'tcpcheck reload', and then \
+             'ipvsctl {}' now and at every boot",
+            Op::SetTimeouts(timeouts)
+        ))
+    }
+
+    /// Returns the running services and servers that were deleted from the file since its last load or save.
+    fn restored_rules(&self, running: &RunningTable) -> Vec<String> {
+        // A missing or empty file is no edit: a reload refuses it, and advises a save.
+        if self.parsed.table.services.is_empty() {
+            return Vec::new();
+        }
+        let unsaved: BTreeSet<_> = running.unsaved_edits().iter().map(Op::to_string).collect();
+        let mut restored = Vec::new();
+        for op in changes(&self.parsed.table, &running.table(), &Scope::Everything) {
+            let rule = op.to_string();
+            if matches!(op, Op::AddService(..) | Op::AddServer(..)) && !unsaved.contains(&rule) {
+                restored.push(rule);
+            }
+        }
+        restored
+    }
+
     /// Returns the file's rules that `table` lacks. If the file was loaded into `running`, those are only the invalid
     /// ones, because the admin has changed the others on purpose since.
-    pub(super) fn lost_rules(&self, table: &Table, running: Option<&RunningTable>) -> Vec<String> {
+    fn lost_rules(&self, table: &Table, running: Option<&RunningTable>) -> Vec<String> {
         let mut lost = self.invalid_rules();
         if running.is_some_and(|running| running.is_loaded(&self.parsed.table)) {
             return lost;
