@@ -26,13 +26,20 @@ pub struct Setting {
 }
 
 impl Setting {
-    /// Returns a one-line warning if the setting should be changed.
+    /// Returns a one-line warning if another value is advised.
     pub fn warning(&self) -> Option<String> {
         let advised = self.advised?;
         let Self { name, value, meaning, .. } = self;
-        Some(format!(
-            "net.ipv4.vs.{name} is {value}: {meaning}; set it to {advised} (ipvsctl settings --fix --persist)"
-        ))
+        let command = "ipvsctl settings --fix --persist";
+        let advice = match *name {
+            // Either value harms some clients, and a table does not show which harm is less.
+            "expire_nodest_conn" => format!(
+                "leave it at {value} unless you use --quiescent or inhibit_on_failure, or your clients prefer a reset to a \
+                 wait (then run: {command})"
+            ),
+            _ => format!("set it to {advised} ({command})"),
+        };
+        Some(format!("net.ipv4.vs.{name} is {value}: {meaning}; {advice}"))
     }
 }
 
