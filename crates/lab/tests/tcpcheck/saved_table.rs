@@ -80,6 +80,7 @@ fn check_option_decides_for_the_daemon_and_for_explain() {
 
     let explained = host.ok("tcpcheck explain 10.0.0.1");
     assert!(explained.contains("GET /healthz") && explained.contains("Host: www.example.com"), "{explained}");
+    assert!(explained.contains("it EXPIRED at 2001-01-01T00:00:00Z"), "{explained}");
     assert_eq!(host.run("tcpcheck explain 10.0.0.2").status, 1);
     host.sh(&format!("cp {FILE} /run/other && tcpcheck explain -f /run/other 10.0.0.2"));
 

@@ -2,9 +2,11 @@
 
 use std::io::{self, Write};
 use std::net::SocketAddr;
+use std::ops::RangeInclusive;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use humantime::format_rfc3339_seconds;
 use lvs_core::addr::HostPort;
 use lvs_core::sys::clock;
 use lvs_core::sys::poll::{Interest, Poll};
@@ -46,7 +48,8 @@ pub(super) fn explain(
 #[derive(Debug, Default, PartialEq)]
 struct Seen {
     from: Option<SocketAddr>,
-    negotiated: Option<Negotiated>,
+    is_negotiated: bool,
+    has_certificate: bool,
     is_request_sent: bool,
     /// The status code once the response has begun, or 0 while its headers are incomplete.
     status: Option<u16>,
@@ -126,16 +129,7 @@ impl<W: Write> Steps<'_, W> {
                 ))?;
             }
         }
-        if let (None, Some(negotiated)) = (&self.seen.negotiated, fetch.connection().negotiated()) {
-            self.report_step(format_args!(
-                "the server takes {} with {}",
-                negotiated.version, negotiated.suite
-            ))?;
-            if let Some(subject) = &negotiated.certificate {
-                self.reporter.quote(&format!("its certificate is for {subject}"))?;
-            }
-            self.seen.negotiated = Some(negotiated);
-        }
+        self.report_handshake(fetch)?;
         if !self.seen.is_request_sent && fetch.sent() >= page.request.len() {
             self.seen.is_request_sent = true;
             self.report_step(format_args!("asks"))?;
@@ -148,6 +142,37 @@ impl<W: Write> Steps<'_, W> {
             self.reporter.quote(&format!("wanted: {}", wanted(page)))?;
         }
         Ok(())
+    }
+
+    /// Reports the TLS version and the certificate, which may arrive in a later packet.
+    fn report_handshake(&mut self, fetch: &Fetch) -> io::Result<()> {
+        let Some(Negotiated { version, suite, certificate }) = fetch.connection().negotiated() else {
+            return Ok(());
+        };
+        if !self.seen.is_negotiated {
+            self.seen.is_negotiated = true;
+            self.report_step(format_args!("the server takes {version} with {suite}"))?;
+        }
+        if let (false, Some(subject)) = (self.seen.has_certificate, certificate) {
+            self.seen.has_certificate = true;
+            self.reporter.quote(&format!("its certificate is for {subject}"))?;
+            if let Some(period) = fetch.connection().certificate_validity() {
+                self.reporter.quote(&describe_validity(&period, UNIX_EPOCH + clock::unix()))?;
+            }
+        }
+        Ok(())
+    }
+}
+
+fn describe_validity(period: &RangeInclusive<SystemTime>, now: SystemTime) -> String {
+    let (start, end) = (format_rfc3339_seconds(*period.start()), format_rfc3339_seconds(*period.end()));
+    let effect = "a browser rejects it, but the check does not";
+    if now > *period.end() {
+        format!("it EXPIRED at {end}: {effect}")
+    } else if now < *period.start() {
+        format!("it is NOT VALID before {start}: {effect}")
+    } else {
+        format!("it expires at {end}")
     }
 }
 
@@ -252,5 +277,19 @@ mod tests {
         }
         let (passed, text) = output("virtualhost www.example\nurl {\npath /\nstatus_code 301\n}", moved);
         assert!(passed && text.ends_with("passed\n") && !text.contains("browser"), "{text}");
+    }
+
+    #[test]
+    fn certificate_is_valid_only_between_its_dates() {
+        let day = |number: u64| UNIX_EPOCH + Duration::from_secs((number - 1) * 86_400);
+        for (today, expected) in [
+            (1, "it is NOT VALID before 1970-01-02T00:00:00Z"),
+            (2, "it expires at 1970-01-04T00:00:00Z"),
+            (4, "it expires at 1970-01-04T00:00:00Z"),
+            (5, "it EXPIRED at 1970-01-04T00:00:00Z"),
+        ] {
+            let text = describe_validity(&(day(2)..=day(4)), day(today));
+            assert!(text.starts_with(expected), "{text}");
+        }
     }
 }

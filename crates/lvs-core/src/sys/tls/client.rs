@@ -7,9 +7,11 @@
 use std::ffi::{CStr, CString, c_int, c_long, c_ulong};
 use std::io::{self, ErrorKind};
 use std::net::TcpStream;
+use std::ops::RangeInclusive;
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd};
 use std::ptr::null_mut;
 use std::sync::Arc;
+use std::time::SystemTime;
 
 use nix::errno::Errno;
 
@@ -307,6 +309,23 @@ impl Stream {
             (self.lib.X509_free)(certificate);
         }
         Some(CStr::from_bytes_until_nul(&text).ok()?.to_string_lossy().into_owned())
+    }
+
+    /// Returns the period in which the server's certificate is valid. Returns `None` until a certificate has arrived, if its
+    /// dates are malformed, and before OpenSSL 1.1.1.
+    pub fn certificate_validity(&self) -> Option<RangeInclusive<SystemTime>> {
+        let (not_before, not_after) = (self.lib.not_before?, self.lib.not_after?);
+        // SAFETY: `ssl` is valid. The certificate and its times live until `X509_free`.
+        unsafe {
+            let certificate = (self.lib.peer_certificate)(self.ssl);
+            if certificate.is_null() {
+                return None;
+            }
+            let start = self.lib.system_time(not_before(certificate));
+            let end = self.lib.system_time(not_after(certificate));
+            (self.lib.X509_free)(certificate);
+            Some(start?..=end?)
+        }
     }
 
     /// Returns the negotiated parameters, or `None` before the handshake has finished.

@@ -8,6 +8,7 @@ use std::ffi::{CStr, c_char, c_int, c_long, c_ulong, c_void};
 use std::ptr::{null, null_mut};
 use std::sync::LazyLock;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use nix::libc;
 
@@ -42,6 +43,12 @@ macro_rules! functions {
             pub set_security_level: Option<unsafe extern "C" fn(Pointer, c_int)>,
             /// Sets the options of a context. `None` in OpenSSL 1.0, where `SSL_CTX_ctrl` does this.
             pub set_options: Option<unsafe extern "C" fn(Pointer, c_ulong) -> c_ulong>,
+            /// Returns the start of a certificate's validity, which the certificate owns. `None` in OpenSSL 1.0.
+            pub not_before: Option<unsafe extern "C" fn(Pointer) -> Pointer>,
+            /// Like `not_before`, for the end.
+            pub not_after: Option<unsafe extern "C" fn(Pointer) -> Pointer>,
+            /// Converts such a time to UTC, and returns 1 if it is valid. `None` before OpenSSL 1.1.1.
+            pub time_to_tm: Option<unsafe extern "C" fn(Pointer, *mut libc::tm) -> c_int>,
         }
 
         impl Library {
@@ -61,6 +68,9 @@ macro_rules! functions {
                             .or_else(|| function(library, c"SSL_get_peer_certificate"))?,
                         set_security_level: function(library, c"SSL_CTX_set_security_level"),
                         set_options: function(library, c"SSL_CTX_set_options"),
+                        not_before: function(library, c"X509_get0_notBefore"),
+                        not_after: function(library, c"X509_get0_notAfter"),
+                        time_to_tm: function(library, c"ASN1_TIME_to_tm"),
                     })
                 }
             }
@@ -176,6 +186,23 @@ impl Library {
                 None => drop((self.SSL_CTX_ctrl)(context, OPTIONS, options as c_long, null_mut())),
             }
         }
+    }
+
+    /// Converts a time of a certificate. One before 1970 becomes the Unix epoch.
+    ///
+    /// # Safety
+    /// The pointer must point to an `ASN1_TIME`.
+    pub(super) unsafe fn system_time(&self, time: Pointer) -> Option<SystemTime> {
+        let convert = self.time_to_tm?;
+        // SAFETY: the caller guarantees `time`, and a `tm` of zeros is valid.
+        let seconds = unsafe {
+            let mut utc: libc::tm = std::mem::zeroed();
+            if convert(time, &raw mut utc) != 1 {
+                return None;
+            }
+            libc::timegm(&raw mut utc)
+        };
+        UNIX_EPOCH.checked_add(Duration::from_secs(seconds.try_into().unwrap_or(0)))
     }
 
     /// Takes the oldest error from OpenSSL's error queue and returns its description.

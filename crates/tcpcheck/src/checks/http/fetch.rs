@@ -2,9 +2,10 @@
 
 use std::io::{self, ErrorKind, Read, Write};
 use std::net::{SocketAddr, TcpStream};
+use std::ops::RangeInclusive;
 use std::os::fd::{AsFd, BorrowedFd};
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use lvs_core::sys::poll::{Interest, Poll};
 use lvs_core::sys::socket::tcp::{self, Connecting, Dial};
@@ -251,6 +252,14 @@ impl Connection {
         match self {
             Self::Plain(_) => None,
             Self::Tls(stream) => stream.negotiated(),
+        }
+    }
+
+    /// Returns the period in which the server's certificate is valid, if that is known.
+    pub(crate) fn certificate_validity(&self) -> Option<RangeInclusive<SystemTime>> {
+        match self {
+            Self::Plain(_) => None,
+            Self::Tls(stream) => stream.certificate_validity(),
         }
     }
 
