@@ -32,6 +32,21 @@ fn last_server_stays_until_another_passes() {
 }
 
 #[test]
+fn drain_warns_of_refusals_only_if_no_kept_server_gets_clients() {
+    let mut site = Site::new(&web(&[(1, 1), (2, 1)]));
+    let daemon = site.watch("");
+    site.fail(2);
+    site.expect(&[(1, 1)]);
+    site.fail(1);
+    daemon.wait_for_line("quorum lost", 20 * SECONDS);
+    for (server, weight, warning) in [(2, 1, "go to one that fails its check"), (1, 0, "are refused")] {
+        let drain = site.director.run(&format!("tcpcheck drain 10.0.0.{server}"));
+        assert!(drain.stderr.contains(warning), "{drain}");
+        site.expect(&[(1, weight)]);
+    }
+}
+
+#[test]
 fn last_server_is_one_that_responds() {
     let site = WebSite::new();
     let daemon = site.start(WATCH);

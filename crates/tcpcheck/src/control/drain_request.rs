@@ -76,9 +76,14 @@ impl DrainRequest {
 
 fn quorum_warning(monitor: &Monitor, index: usize) -> Option<&'static str> {
     let (vs, health) = (&monitor.config().virtual_servers[index], monitor.services()[index].health());
+    let mut servers = health.servers.iter().zip(&vs.real_servers);
+    let uses_kept_server = servers.any(|(server, config)| server.kept && server.effective(config) > 0);
     match (health.quorum, vs.sorry.is_some(), health.live_weight(vs)) {
         (true, ..) => None,
         (false, true, _) => Some("the quorum is lost, so new clients go to the sorry server"),
+        (false, false, 0) if uses_kept_server => {
+            Some("no healthy real server is left, so new clients go to one that fails its check")
+        }
         (false, false, 0) => Some("no real server is left, so new clients are refused"),
         (false, false, _) => Some("the quorum is lost"),
     }
