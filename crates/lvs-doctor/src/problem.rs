@@ -35,6 +35,19 @@ pub(crate) struct Problem {
     /// The code of the problem that explains this one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub symptom_of: Option<Code>,
+    #[serde(skip)]
+    pub scope: Scope,
+}
+
+/// Which of a real server's services its problem affects.
+#[derive(Clone, Debug, Default)]
+pub(crate) enum Scope {
+    #[default]
+    All,
+    /// Those on this VIP.
+    Vip(IpAddr),
+    /// The one with this name.
+    Service(String),
 }
 
 /// What a problem is about. In JSON it is a string.

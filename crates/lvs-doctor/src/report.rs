@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 pub(crate) use crate::code::Code;
 use crate::config_summary::ConfigSummary;
-pub(crate) use crate::problem::{Problem, Severity, Subject};
+pub(crate) use crate::problem::{Problem, Scope, Severity, Subject};
 use crate::ranking;
 use crate::verdict::Service;
 
@@ -41,7 +41,16 @@ impl Problems {
         let effect = if severity <= Severity::Warning { code.effect() } else { "" };
         let [cause, effect, fix] = [cause, effect, fix].map(str::to_owned);
         let subject = Subject::of(subject);
-        self.0.push(Problem { code, severity, subject, cause, effect, fix, symptom_of: None });
+        self.0.push(Problem {
+            code,
+            severity,
+            subject,
+            cause,
+            effect,
+            fix,
+            symptom_of: None,
+            scope: Scope::All,
+        });
     }
 
     pub(crate) fn has(&self, code: &Code, subject: impl Display) -> bool {
@@ -60,6 +69,13 @@ impl Problems {
     pub(crate) fn set_last_effect(&mut self, effect: &str) {
         if let Some(last) = self.0.last_mut() {
             effect.clone_into(&mut last.effect);
+        }
+    }
+
+    /// Limits the problem that was added last to some of its real server's services.
+    pub(crate) fn set_last_scope(&mut self, scope: Scope) {
+        if let Some(last) = self.0.last_mut() {
+            last.scope = scope;
         }
     }
 

@@ -4,5 +4,6 @@ mod faults;
 mod healthy;
 mod packets;
 mod planned_clusters;
+mod shared_servers;
 mod twins;
 mod without_file;

@@ -9,7 +9,7 @@ use super::{config_findings, fixes};
 use crate::evidence::{CheckedServer, CheckedService, ConfigFinding, Configuration, Evidence};
 use crate::observe::requests::Answer;
 use crate::report::Severity::{Critical, Note, Warning};
-use crate::report::{Code, Problems, Subject};
+use crate::report::{Code, Problems, Scope, Subject};
 
 pub(super) fn diagnose(evidence: &Evidence, found: &mut Problems) {
     if evidence.config.has_unsaved_changes {
@@ -94,6 +94,10 @@ fn real_server(evidence: &Evidence, service: &CheckedService, server: &CheckedSe
         format!("tcpcheck explain {address}")
     };
     found.add(severity, code, address, &format!("real server {address} {state}"), &fix);
+    // The services of a virtual server group have other names in the table.
+    if server.kept && evidence.ipvs.services().iter().any(|listed| listed.name() == service.name) {
+        found.set_last_scope(Scope::Service(service.name.clone()));
+    }
     if is_symptom {
         found.blame_last_on(Code::QuorumLost);
     }

@@ -10,13 +10,14 @@ use super::traffic::Traffic;
 use super::{config_findings, fixes, health_checks, vip_holders};
 use crate::evidence::{Evidence, Finding, Observed};
 use crate::report::Severity::{self, Critical, Hint, Note, Warning};
-use crate::report::{Code, Problems, Subject};
+use crate::report::{Code, Problems, Scope, Subject};
 
 /// Reports the findings of the probes, except those that the problems in `found` already cover.
 pub(super) fn diagnose(evidence: &Evidence, found: &mut Problems) {
     use Code::*;
     let is_failing_over = evidence.daemons.is_failing_over();
     for probe in evidence.probes.completed() {
+        let first_new = found.0.len();
         for finding in &probe.findings {
             match (&finding.code, &finding.subject) {
                 (NoHolder | TwoHolders | NatGateway, _) if is_failing_over => {}
@@ -37,6 +38,10 @@ pub(super) fn diagnose(evidence: &Evidence, found: &mut Problems) {
                 (NoServer | NoService, _) => dead_server(evidence, finding, found),
                 _ => add(severity(finding), finding, found),
             }
+        }
+        // A server that is gone also fails the VIPs that were not probed.
+        for problem in found.0[first_new..].iter_mut().filter(|problem| problem.code != NoServer) {
+            problem.scope = Scope::Vip(probe.vip);
         }
     }
     let all = &evidence.probes.vips;

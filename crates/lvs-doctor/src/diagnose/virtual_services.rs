@@ -21,7 +21,7 @@ use crate::floating::DATABASE_PORTS;
 use crate::observe::connections::Entry;
 use crate::observe::requests::Answer;
 use crate::report::Severity::{self, Critical, Note, Warning};
-use crate::report::{Code, Problems, Subject};
+use crate::report::{Code, Problems, Scope, Subject};
 use crate::verdict::Service;
 
 /// Each service is compared with every sampled connection and every problem.
@@ -129,9 +129,19 @@ impl<'a> VirtualService<'a> {
             Code::Forwarding | Code::ForwardFirewall => self.has_nat(),
             Code::Firewall => self.first_packet().and_then(FirstPacket::blocked).is_some(),
             _ if problem.subject == subject => true,
+            _ if !self.is_in(&problem.scope) => false,
             _ => self.servers.iter().any(|server| problem.subject.is_server(server.endpoint())),
         })?;
         Some(&problem.cause)
+    }
+
+    fn is_in(&self, scope: &Scope) -> bool {
+        match scope {
+            Scope::All => true,
+            // A firewall mark whose rules name no address may be for any VIP.
+            Scope::Vip(vip) => self.vips.is_empty() || self.vips.contains(vip),
+            Scope::Service(name) => *name == self.name,
+        }
     }
 
     /// Returns `None` for a firewall mark, or if the rules are unknown.
