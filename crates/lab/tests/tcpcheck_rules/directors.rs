@@ -53,6 +53,11 @@ fn watch(host: &Host, options: &str) -> Daemon {
     daemon
 }
 
+fn configure(host: &Host, vips: &str) {
+    let settings = format!("interface ens192\n virtual_router_id 51\n virtual_ipaddress {{\n{vips}\n}}");
+    host.write("/etc/vrrp.conf", &format!("vrrp_instance V {{\n{settings}\n}}\n"));
+}
+
 fn json(host: &Host, command: &str) -> Value {
     serde_json::from_str(&host.run(&format!("{command} --json")).stdout).unwrap_or_default()
 }
@@ -124,10 +129,6 @@ fn each_kind_of_difference_is_reported_on_both_until_it_ends() {
 
 #[test]
 fn vips_are_compared_after_each_reload() {
-    let configure = |host: &Host, vips: &str| {
-        let settings = format!("interface ens192\n virtual_router_id 51\n virtual_ipaddress {{\n{vips}\n}}");
-        host.write("/etc/vrrp.conf", &format!("vrrp_instance V {{\n{settings}\n}}\n"));
-    };
     let network = Network::new();
     let twins = [101, 102].map(|last| {
         let host = network.host(last);
@@ -254,6 +255,39 @@ fn release_warns_about_a_difference_and_goes_on() {
     first.host.ok("vrrpd resume");
     second.host.ok("tcpcheck drain 10.0.0.1");
     assert_eq!(first.host.run("vrrpd release").stderr, "", "the difference has just ended");
+}
+
+#[test]
+fn release_that_requires_a_successor_keeps_a_service_whose_vip_all_others_lack() {
+    const RELEASE: &str = "vrrpd release --require-successor";
+    let holds = |host: &Host, last: u8| host.has_address("ens192", &format!("10.0.0.{last}/32"));
+    let network = Network::new();
+    let (first, second) = (network.host(101), network.host(102));
+    configure(&first, "10.0.0.100\n10.0.0.99\n10.0.0.98");
+    configure(&second, "10.0.0.100");
+    let master = Director::start(first, "--config /etc/vrrp.conf");
+    wait(20 * SECONDS, "a master", || holds(&master.host, 99));
+    let backup = Director::start(second, "--config /etc/vrrp.conf");
+    master.host.ok("ipvsctl -A -t 10.0.0.99:80");
+    master.expect(&["10.0.0.102 different table vips"]);
+
+    for instance in ["", " V"] {
+        let refused = master.host.run(&format!("{RELEASE}{instance}"));
+        assert!(refused.status == 1 && refused.stderr.contains("would take 10.0.0.99;"), "{refused}");
+        assert!(holds(&master.host, 99) && !holds(&backup.host, 100));
+    }
+
+    // The backup still lacks 10.0.0.98, which has no service.
+    configure(&backup.host, "10.0.0.100\n10.0.0.99");
+    backup.host.ok("vrrpd reload");
+    let release = master.host.run(RELEASE);
+    assert!(release.status == 0 && release.stderr.contains("and the VIPs"), "{release}");
+    wait(10 * SECONDS, "the VIP on the backup", || holds(&backup.host, 99));
+
+    // A backup gives up no VIP.
+    master.host.ok("ipvsctl -A -t 10.0.0.98:80");
+    master.host.ok("vrrpd resume --wait 20s");
+    master.host.ok(RELEASE);
 }
 
 #[test]

@@ -30,6 +30,9 @@ pub struct OtherDirector {
     pub differences: Vec<Part>,
     /// Seconds for which the directors have differed without interruption.
     pub different_for: Option<f64>,
+    /// The VIPs of this host that the director is known to lack. It may lack others too.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub missing_vips: Vec<IpAddr>,
     /// Why the state is unknown.
     pub reason: Option<String>,
     /// Seconds since its last message, if there was one.

@@ -7,6 +7,7 @@ mod dispatch;
 mod flush;
 mod handover;
 mod is_master;
+mod other_directors;
 mod output;
 mod progress_line;
 mod release;

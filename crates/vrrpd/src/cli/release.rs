@@ -6,12 +6,12 @@ use std::time::Duration;
 use anyhow::{Context, Result, bail, ensure};
 use lvs_core::sys::clock;
 use lvs_core::sys::poll::{Poll, Signals};
-use lvs_core::time::Time;
 use lvs_protocol::vrrpd::control_protocol::Command;
-use lvs_protocol::vrrpd::{Agreement, Report, Router, State, TrackerKind};
+use lvs_protocol::vrrpd::{Report, Router, State, TrackerKind};
 use nix::sys::signal::Signal::{SIGHUP, SIGINT, SIGQUIT, SIGTERM};
 
 use super::client::{change, finish, read};
+use super::other_directors::{require_vips_elsewhere, warn_about_differences};
 use super::output::print_error;
 use super::progress_line::ProgressLine;
 
@@ -21,8 +21,6 @@ const AGE_RESOLUTION: Duration = Duration::from_millis(1);
 /// Limits the wait once the connections are copied. Without a successor, a router leaves only after two advertisement
 /// intervals.
 const TIMEOUT: Duration = Duration::from_secs(10);
-/// The time within which another director repeats its checksums.
-const CHECKSUMS_TIMEOUT: Duration = Duration::from_millis(2500);
 
 /// The command received SIGINT, SIGTERM, SIGHUP or SIGQUIT.
 #[derive(Debug, thiserror::Error)]
@@ -40,28 +38,10 @@ pub(super) fn release(socket: &str, instance: Option<&str>, requires_successor: 
     finish(result)
 }
 
-/// Warns about each director that differs from this one. It may have been made equal just before the command `started`, so
-/// this waits for its next checksums.
-fn warn_about_differences(socket: &str, started: Time) -> Result<()> {
-    loop {
-        let mut different = read(socket)?.directors.unwrap_or_default();
-        different.retain(|director| director.state == Agreement::Different);
-        let waited = clock::now().since(started);
-        let is_current = different.iter().all(|director| director.age < Some(waited.as_secs_f64()));
-        if is_current || waited >= CHECKSUMS_TIMEOUT {
-            for director in different {
-                let (address, parts) = (director.address, director.describe_differences());
-                print_error(format!(
-                    "warning: director {address} differs from this one in {parts}; see 'lvs-doctor compare'"
-                ));
-            }
-            return Ok(());
-        }
-        Poll::new()?.wait(Some(clock::now() + POLL_INTERVAL), &mut Vec::new())?;
-    }
-}
-
 fn run(socket: &str, instance: Option<&str>, requires_successor: bool) -> Result<String> {
+    if requires_successor {
+        require_vips_elsewhere(socket, instance)?;
+    }
     let before = requires_successor.then(|| read(socket)).transpose()?;
     if let Some(router) = before.as_ref().and_then(|before| without_master(before, instance)) {
         bail!("{}: nothing is released, because no other router is master", router.name);

@@ -5,9 +5,10 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use lvs_core::time::Time;
-use lvs_protocol::checksums::{Checksum, Checksums, Part};
+use lvs_protocol::checksums::{Checksums, Part};
 use lvs_protocol::vrrpd::{Agreement, OtherDirector, round};
 
+use super::vips::InstanceVips;
 use crate::instance::OwnerId;
 
 /// A director is unknown after three lost messages.
@@ -33,15 +34,15 @@ enum Unknown {
 pub(super) struct Summary {
     /// `None` while the director's tcpcheck publishes none.
     pub(super) checksums: Option<Checksums>,
-    /// The checksums of its VIPs, by the corresponding instance of this host.
-    pub(super) vips: BTreeMap<OwnerId, Checksum>,
+    /// Its VIPs, by the corresponding instance of this host.
+    pub(super) vips: BTreeMap<OwnerId, InstanceVips>,
 }
 
 #[derive(Default)]
 struct Director {
     checksums: Option<Checksums>,
-    /// The VIP checksums with their times of arrival. One message may cover only some of the instances.
-    vips: BTreeMap<OwnerId, (Checksum, Time)>,
+    /// The VIPs with their times of arrival. One message may cover only some of the instances.
+    vips: BTreeMap<OwnerId, (InstanceVips, Time)>,
     last_message: Time,
     different_since: Option<Time>,
 }
@@ -57,10 +58,18 @@ impl Director {
         }
         let theirs = self.checksums.ok_or(Unknown::NoRemoteChecksums)?;
         let mut parts = own.checksums.ok_or(Unknown::NoLocalChecksums)?.differences(&theirs);
-        if self.vips.iter().any(|(id, (theirs, _))| own.vips.get(id).is_some_and(|ours| ours != theirs)) {
+        if self.shared_instances(own).any(|(ours, theirs)| ours.checksum != theirs.checksum) {
             parts.push(Part::Vips);
         }
         Ok(parts)
+    }
+
+    /// Iterates over this host's and the director's VIPs for each instance that both have.
+    fn shared_instances<'a>(
+        &'a self,
+        own: &'a Summary,
+    ) -> impl Iterator<Item = (&'a InstanceVips, &'a InstanceVips)> {
+        self.vips.iter().filter_map(|(id, (theirs, _))| Some((own.vips.get(id)?, theirs)))
     }
 
     fn compare(&mut self, own: &Summary, now: Time) {
@@ -70,7 +79,10 @@ impl Director {
 
     fn status(&self, address: IpAddr, own: &Summary, now: Time) -> OtherDirector {
         let seconds_since = |then| round(now.since(then).as_secs_f64());
-        let status = OtherDirector { age: Some(seconds_since(self.last_message)), ..silent(address) };
+        let mut status = OtherDirector { age: Some(seconds_since(self.last_message)), ..silent(address) };
+        for (ours, theirs) in self.shared_instances(own) {
+            status.missing_vips.extend(ours.missing_from(theirs));
+        }
         match self.differences(own, now) {
             Err(why) => OtherDirector { reason: Some(why.to_string()), ..status },
             Ok(parts) if parts.is_empty() => {
@@ -96,6 +108,7 @@ fn silent(address: IpAddr) -> OtherDirector {
         state: Agreement::Unknown,
         differences: Vec::new(),
         different_for: None,
+        missing_vips: Vec::new(),
         reason: Some(Unknown::Silent.to_string()),
         age: None,
     }
@@ -120,8 +133,8 @@ impl Directors {
         if has_room(&self.others) {
             let director = self.others.entry(address).or_default();
             (director.checksums, director.last_message) = (theirs.checksums, now);
-            for (id, checksum) in theirs.vips {
-                director.vips.insert(id, (checksum, now));
+            for (id, vips) in theirs.vips {
+                director.vips.insert(id, (vips, now));
             }
             director.compare(&self.own, now);
         }
@@ -149,6 +162,8 @@ impl Directors {
 
 #[cfg(test)]
 mod tests {
+    use lvs_protocol::checksums::Checksum;
+
     use super::*;
 
     fn at(seconds: u64) -> Time {
@@ -167,13 +182,15 @@ mod tests {
     #[test]
     fn vips_differ_only_while_the_other_director_sends_them() {
         let without_vips = summary(Some(checksums(0, 0)));
-        let with_vips =
-            |text| Summary { vips: [(OwnerId::STATIC, Checksum::of(text))].into(), ..without_vips.clone() };
-        let (own, mut directors) = (with_vips("ours"), Directors::default());
+        let with_vips = |last: u8| {
+            let vips = InstanceVips::new(vec![[10, 0, 0, last].into()]);
+            Summary { vips: [(OwnerId::STATIC, vips)].into(), ..without_vips.clone() }
+        };
+        let (own, mut directors) = (with_vips(8), Directors::default());
         for (seconds, theirs, expected) in [
             (0, without_vips.clone(), vec![]),
-            (2, with_vips("ours"), vec![]),
-            (4, with_vips("others"), vec![Part::Vips]),
+            (2, with_vips(8), vec![]),
+            (4, with_vips(9), vec![Part::Vips]),
             (6, without_vips.clone(), vec![Part::Vips]),
             (12, without_vips.clone(), vec![]),
         ] {

@@ -11,8 +11,9 @@ use lvs_protocol::running_table::Store;
 use lvs_protocol::vrrpd::OtherDirector;
 
 use super::directors::{Directors, Summary};
-use super::message::{ChecksumMessage, vip_checksum};
+use super::message::ChecksumMessage;
 use super::unicast::{Binding, UnicastSockets};
+use super::vips::InstanceVips;
 use crate::config::Spec;
 use crate::handover::control::Channels;
 use crate::handover::sync_target::SyncTarget;
@@ -119,7 +120,7 @@ impl Comparison {
 fn own_summary(instances: &[Instance], now: Time) -> Summary {
     let mut vips = BTreeMap::new();
     for instance in instances.iter().filter(|instance| !instance.retired) {
-        vips.insert(instance.id, vip_checksum(&instance.spec));
+        vips.insert(instance.id, InstanceVips::of(&instance.spec));
     }
     Summary { checksums: Store::read_checksums(now), vips }
 }
@@ -127,8 +128,8 @@ fn own_summary(instances: &[Instance], now: Time) -> Summary {
 fn their_summary(message: &ChecksumMessage, instances: &[Instance]) -> Summary {
     let mut vips = BTreeMap::new();
     for instance in instances {
-        if let Some(checksum) = message.vip_checksum_for(&instance.spec) {
-            vips.insert(instance.id, checksum);
+        if let Some(theirs) = message.vips_for(&instance.spec) {
+            vips.insert(instance.id, theirs);
         }
     }
     Summary { checksums: message.checksums, vips }

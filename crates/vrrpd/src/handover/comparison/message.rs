@@ -8,12 +8,12 @@
 //! There is one VIP checksum for each named VIP, which covers all VIPs of its instance. Earlier releases send none.
 //! Further bytes are ignored, so a later release can add to the message.
 
-use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use lvs_core::addr::Endpoint;
 use lvs_protocol::checksums::{Checksum, Checksums};
 
+use super::vips::InstanceVips;
 use crate::config::Spec;
 use crate::handover::control::{
     CHECKSUMS_KIND, ITEM_BYTES, decode_frame, decode_item, encode_frame, encode_item,
@@ -24,18 +24,11 @@ const MAX_VIPS_PER_DATAGRAM: usize = 40;
 /// More than one VIP is named, so that an instance is still recognized if one director has an additional VIP.
 const MAX_VIPS_PER_INSTANCE: usize = 4;
 
-/// Returns the checksum of an instance's VIPs, whatever their order, prefix lengths and interfaces.
-pub(super) fn vip_checksum(spec: &Spec) -> Checksum {
-    let sorted: BTreeSet<IpAddr> = spec.vips.iter().map(|vip| vip.prefix.addr).collect();
-    let lines: Vec<String> = sorted.iter().map(IpAddr::to_string).collect();
-    Checksum::of_lines(&lines)
-}
-
 /// A VIP that identifies one of the sender's instances.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct NamedVip {
     endpoint: Endpoint,
-    /// The [`vip_checksum`] of that instance.
+    /// The checksum of all VIPs of that instance.
     checksum: Option<Checksum>,
 }
 
@@ -63,7 +56,7 @@ impl ChecksumMessage {
     pub(super) fn new(director: IpAddr, checksums: Option<Checksums>, instances: &[&Spec]) -> Self {
         let mut vips = Vec::new();
         for spec in instances {
-            let checksum = Some(vip_checksum(spec));
+            let checksum = Some(InstanceVips::of(spec).checksum);
             for vip in spec.vips.iter().take(MAX_VIPS_PER_INSTANCE) {
                 vips.push(NamedVip { endpoint: Endpoint::new(vip.prefix.addr, spec.vrid.into()), checksum });
             }
@@ -76,10 +69,16 @@ impl ChecksumMessage {
         self.vips.iter().any(|vip| vip.belongs_to(spec))
     }
 
-    /// Returns the sender's [`vip_checksum`] for its instance that corresponds to `spec`.
-    pub(super) fn vip_checksum_for(&self, spec: &Spec) -> Option<Checksum> {
+    /// Returns the VIPs of the sender's instance that corresponds to `spec`, if the message has their checksum.
+    pub(super) fn vips_for(&self, spec: &Spec) -> Option<InstanceVips> {
         // Instances on different networks may have the same VRID and the same link-local address.
-        self.vips.iter().find(|vip| vip.belongs_to(spec) && !vip.is_link_local())?.checksum
+        let checksum = self.vips.iter().find(|vip| vip.belongs_to(spec) && !vip.is_link_local())?.checksum?;
+        let (mut known, mut elsewhere) = (Vec::new(), Vec::new());
+        for vip in &self.vips {
+            let list = if vip.checksum == Some(checksum) { &mut known } else { &mut elsewhere };
+            list.push(vip.endpoint.addr);
+        }
+        Some(InstanceVips { checksum, known, elsewhere })
     }
 
     pub(super) fn encode(&self) -> Vec<Vec<u8>> {
@@ -178,7 +177,38 @@ mod tests {
             (spec(51, &["10.0.0.9/24", "fd00::9/64", "fe80::1/64"]), true),
             (spec(51, &["fe80::1/64", "fd00::9/64"]), false),
         ] {
-            assert_eq!(received.vip_checksum_for(&own).unwrap() == vip_checksum(&own), is_equal);
+            assert_eq!(
+                received.vips_for(&own).unwrap().checksum == InstanceVips::of(&own).checksum,
+                is_equal
+            );
+        }
+    }
+
+    #[test]
+    fn vip_is_missing_only_if_the_checksum_proves_it() {
+        // Each digit stands for one VIP.
+        let addresses = |digits: &str| Vec::from_iter(digits.chars().map(|digit| format!("10.0.0.{digit}")));
+        let instance =
+            |vrid, digits| spec(vrid, &Vec::from_iter(addresses(digits).iter().map(String::as_str)));
+        for (ours, theirs, in_other_instance, expected) in [
+            ("12", "1", "9", "2"),
+            ("123", "42", "9", "13"),
+            ("1", "12", "9", ""),
+            ("12", "1", "2", ""),
+            ("123456", "654321", "9", ""),
+            ("123456", "1234567", "9", ""),
+            ("123456", "65431", "9", "2"),
+            ("1234567", "12345", "9", "67"),
+            ("123456", "123457", "9", ""),
+        ] {
+            let own = instance(51, ours);
+            let sent = message(&[&instance(51, theirs), &instance(52, in_other_instance)]);
+            let missing = InstanceVips::of(&own).missing_from(&sent.vips_for(&own).unwrap());
+            assert_eq!(
+                Vec::from_iter(missing.iter().map(IpAddr::to_string)),
+                addresses(expected),
+                "{ours} and {theirs}"
+            );
         }
     }
 
@@ -188,7 +218,7 @@ mod tests {
         let datagram = message(&[&own]).encode().concat();
         let received = ChecksumMessage::decode(&datagram[..datagram.len() - 8]).unwrap();
         assert!(received.shares(&own) && received.checksums.is_some());
-        assert_eq!(received.vip_checksum_for(&own), None);
+        assert_eq!(received.vips_for(&own), None);
     }
 
     #[test]

@@ -7,5 +7,6 @@ mod directors;
 mod exchange;
 mod message;
 mod unicast;
+mod vips;
 
 pub(super) use exchange::Comparison;
