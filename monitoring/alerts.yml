@@ -31,6 +31,13 @@ groups:
         annotations:
           summary: "{{ $labels.exported_instance }} cannot become master on {{ $labels.instance }}"
           description: "An interface, script or process that it depends on has failed: `vrrpd status` names it."
+      - alert: LvsDirectorReleasedForLong
+        expr: vrrpd_state{state="RELEASED"} == 1
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.exported_instance }} has been released on {{ $labels.instance }} for an hour"
+          description: "It cannot take over if the master fails. If its maintenance is over, run `vrrpd resume` there."
       - alert: LvsAddressNotSet
         expr: vrrpd_addresses_unset > 0
         for: 1m
@@ -84,7 +91,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The daemon at {{ $labels.instance }} does not answer"
-          description: "Run `systemctl status vrrpd tcpcheck` on that director. The other director serves in the meantime if it is healthy."
+          description: "Run `systemctl status vrrpd tcpcheck` there. Without vrrpd, a healthy backup takes over. Without tcpcheck, the VIP stays, and servers that fail keep their clients."
       - alert: LvsConnectionTableOverloaded
         expr: >-
           sum by (cluster, instance) (ipvs_server_active_connections + ipvs_server_inactive_connections)

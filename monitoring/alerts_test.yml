@@ -55,7 +55,7 @@ tests:
           - exp_labels: {severity: critical, job: lvs, instance: "a:9112"}
             exp_annotations:
               summary: "The daemon at a:9112 does not answer"
-              description: "Run `systemctl status vrrpd tcpcheck` on that director. The other director serves in the meantime if it is healthy."
+              description: "Run `systemctl status vrrpd tcpcheck` there. Without vrrpd, a healthy backup takes over. Without tcpcheck, the VIP stays, and servers that fail keep their clients."
       - eval_time: 7m
         alertname: LvsQuorumLost
         exp_alerts:
@@ -127,3 +127,17 @@ tests:
               summary: "The real servers of 192.168.15.111:443 no longer respond at the VIP"
               description: "Run `rs-prep check` on them. If a new firewall rule blocks only the director, restart tcpcheck on a."
       - {eval_time: 3m, alertname: LvsVipUnreachable, exp_alerts: []}
+  - interval: 1m
+    input_series:
+      - {series: 'vrrpd_state{instance="a", exported_instance="VI_1", state="RELEASED"}', values: "1+0x60 0"}
+      - {series: 'vrrpd_state{instance="b", exported_instance="VI_1", state="RELEASED"}', values: "0+0x61"}
+    alert_rule_test:
+      - {eval_time: 59m, alertname: LvsDirectorReleasedForLong, exp_alerts: []}
+      - eval_time: 60m
+        alertname: LvsDirectorReleasedForLong
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a, exported_instance: VI_1, state: RELEASED}
+            exp_annotations:
+              summary: "VI_1 has been released on a for an hour"
+              description: "It cannot take over if the master fails. If its maintenance is over, run `vrrpd resume` there."
+      - {eval_time: 61m, alertname: LvsDirectorReleasedForLong, exp_alerts: []}
