@@ -20,6 +20,15 @@ const USAGE: &str = "ipvsctl SUBCOMMAND [OPTIONS]
        ipvsctl -A|-a|-L|... [OPTIONS]
            (ipvsadm's options; 'ipvsctl -h' lists them)";
 
+/// Nonexistent subcommands that admins may try, and what to run instead. The closest spelling would mislead: for `import` it
+/// is `export`.
+const GUESSES: [(&[&str], &str); 4] = [
+    (&["import", "load"], "did you mean 'apply'?"),
+    (&["add", "create"], "'-A' adds a service, and '-a' a real server; see 'ipvsctl -h'"),
+    (&["rm", "remove", "del", "delete"], "'-D' deletes a service, and '-d' a real server; see 'ipvsctl -h'"),
+    (&["flush"], "'-C' deletes all services"),
+];
+
 /// The command line.
 #[derive(Debug, Parser)]
 #[command(name = TOOL, version, about, override_usage = USAGE)]
@@ -129,6 +138,9 @@ fn usage_error(e: &clap::Error) -> String {
             return error.text;
         }
     }
+    if let Some((_, advice)) = GUESSES.iter().find(|(guesses, _)| guesses.contains(&word.as_str())) {
+        return format!("'{word}' is not a subcommand; {advice}");
+    }
     let names: Vec<String> = list().into_iter().map(|(name, _)| name).collect();
     // By spelling, `undrain` is closest to `drain`, which does the opposite.
     let undoes_drain = word.starts_with('u') && nearest(word, ["undrain", "uncordon"].into_iter()).is_some();
@@ -195,6 +207,14 @@ mod tests {
             nothing.contains("the subcommands are list, apply,") && nothing.contains("'ipvsctl -h'"),
             "{nothing}"
         );
+    }
+
+    #[test]
+    fn guessed_subcommands_lead_to_the_command_with_that_effect() {
+        for (typed, advice) in [("import f", "'apply'"), ("add", "'-a'"), ("rm", "'-d'"), ("flush", "'-C'")] {
+            let error = error_for(&format!("ipvsctl {typed}"));
+            assert!(error.contains(advice), "{error}");
+        }
     }
 
     #[test]

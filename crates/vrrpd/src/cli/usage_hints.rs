@@ -28,8 +28,12 @@ const GUESSES: [(&str, &str); 5] = [
         "to move the VIPs to this host, run 'vrrpd release' on the current master; 'vrrpd is-master' tests whether this host has them",
     ),
     ("state show list info", "did you mean 'status'?"),
-    ("validate verify test configtest", "did you mean 'check'?"),
+    ("validate verify test configtest checkconfig", "did you mean 'check'?"),
 ];
+
+/// Options with which other daemons validate their configuration. By spelling, `--default-config` would be suggested.
+const CHECK_OPTIONS: [&str; 5] =
+    ["--check-config", "--config-check", "--test-config", "--configtest", "--validate"];
 
 /// Returns a message that names the right command, or `None` if the command line is valid or its intent is unknown.
 pub(super) fn hint(args: &[OsString]) -> Option<String> {
@@ -42,6 +46,9 @@ pub(super) fn hint(args: &[OsString]) -> Option<String> {
         return Some("-i is short for --config-id, as in keepalived; did you mean '--interface'?".to_owned());
     }
     match error.kind() {
+        ErrorKind::UnknownArgument if CHECK_OPTIONS.into_iter().any(has) => {
+            Some("no option validates the configuration; did you mean 'vrrpd check'?".to_owned())
+        }
         ErrorKind::UnknownArgument => keepalived_hint(args),
         // There is no default configuration file, so that the daemon is never started by mistake.
         ErrorKind::MissingRequiredArgument if args.iter().skip(1).all(|arg| arg == "-v") => Some(format!(
@@ -115,6 +122,7 @@ mod tests {
             ("failback,unrelease VI_1,undrain", "mean 'resume'"),
             ("takeover,promote", "'vrrpd release' on the current master"),
             ("show", "mean 'status'"),
+            ("--check-config,--config /a --validate,--check-config=/a", "mean 'vrrpd check'"),
         ] {
             for line in lines.split(',') {
                 let hint = hint_for(&format!("vrrpd {line}"));
