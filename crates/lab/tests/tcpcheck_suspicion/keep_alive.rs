@@ -156,6 +156,25 @@ fn mh_port_keeps_a_silent_server_if_only_the_director_responds() {
     assert!(!cluster.daemon.log().contains("is suspected"), "{}", cluster.daemon.log());
 }
 
+/// Without sync, another director would hash a diverted connection to the first server, which resets it.
+#[test]
+fn active_active_director_avoids_a_silent_server_only_with_connection_sync() {
+    for has_sync in [false, true] {
+        let site = web_servers();
+        if has_sync {
+            site.ours.director.ok("ipvsctl --start-daemon master --mcast-interface ens192");
+        }
+        let rules =
+            format!("-A -t {VIP}:80 {MH_PORT}\n-a -t {VIP}:80 -r 10.0.0.1\n-a -t {VIP}:80 -r 10.0.0.2\n");
+        let daemon = watch(&site, &rules, "--announce vip0 --interval 1s --timeout 1s");
+        let mut cluster = Cluster::new(site, daemon);
+        cluster.run_clients(5 * SECONDS);
+        cluster.network_gap(2 * SECONDS);
+        let log = cluster.daemon.log();
+        assert_eq!(log.contains("is suspected"), has_sync, "{log}");
+    }
+}
+
 #[test]
 fn persistent_service_diverts_only_while_bound_clients_stay() {
     let mut cluster = Cluster::with_rules("-s rr -p 600");

@@ -136,8 +136,10 @@ impl Daemon {
         }
         let announcer =
             args.announce.as_deref().map(Announcer::open).transpose().map_err(io::Error::other)?;
-        let passive =
-            table.as_ref().filter(|_| args.uses_suspicion(std::env::var_os)).map(|_| Detector::new());
+        let passive = table
+            .as_ref()
+            .filter(|_| args.uses_suspicion(std::env::var_os))
+            .map(|_| Detector::new(announcer.is_some()));
         Ok(Self {
             checksums: ChecksumPublisher::new(&args),
             args,

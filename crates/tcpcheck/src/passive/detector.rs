@@ -6,7 +6,9 @@ use std::io::{BufRead, BufReader};
 use std::sync::Arc;
 use std::time::Duration;
 
+use lvs_core::ipvs::plan::DaemonRole;
 use lvs_core::ipvs::proc_ip_vs;
+use lvs_core::sys::netlink::ipvs::Client;
 use lvs_core::sys::sysctl::{self, Key};
 use lvs_core::sys::{clock, file};
 use lvs_core::time::Time;
@@ -54,6 +56,8 @@ pub(crate) struct Detector {
     series: Vec<Option<Series>>,
     /// The indexes of the series whose witness is being probed, under the check number of index N + [`MAX_SERIES`].
     pending_witnesses: HashSet<usize>,
+    /// True with `--announce`, where a router may move any connection to another director.
+    is_active_active: bool,
 }
 
 /// The sequence of fast probes that is sent when a real server seems to have failed.
@@ -80,7 +84,7 @@ struct Sample {
 }
 
 impl Detector {
-    pub(crate) fn new() -> Self {
+    pub(crate) fn new(is_active_active: bool) -> Self {
         Self {
             next_sample: Time::ZERO,
             sample: None,
@@ -91,6 +95,7 @@ impl Detector {
             budget: Budget::default(),
             series: Vec::new(),
             pending_witnesses: HashSet::new(),
+            is_active_active,
         }
     }
 
@@ -365,7 +370,8 @@ impl Detector {
         }
         (series.started, series.due, series.has_witness) = (now, None, false);
         send_probe(engine, engine_number(monitor, slot), Arc::clone(&series.probe), now);
-        if series.stage == Stage::Repeat {
+        // A witness permits a change of the hashes. Another active director can follow that only through connection sync.
+        if series.stage == Stage::Repeat && (!self.is_active_active || sends_connections()) {
             let mut checks = checks_with(monitor, &series.probe);
             if let Some(witness) = checks.find_map(|(_, check)| witness::probe_for(monitor, check)) {
                 self.pending_witnesses.insert(slot);
@@ -391,6 +397,12 @@ impl Detector {
 /// Returns true if the kernel certainly keeps persistent clients on a server with weight 0.
 fn keeps_bound_clients() -> bool {
     matches!(sysctl::read(&Key::path(MOVE_PERSISTENT_CLIENTS)), Ok(Some(0)))
+}
+
+/// Returns true if a sync daemon sends this director's connections to the others, whoever has started it.
+fn sends_connections() -> bool {
+    let Ok(mut client) = Client::open() else { return false };
+    client.daemons().is_ok_and(|daemons| daemons.iter().any(|daemon| daemon.role == DaemonRole::Master))
 }
 
 fn send_probe(engine: &mut Engine, number: u32, probe: Arc<Task>, now: Time) {
