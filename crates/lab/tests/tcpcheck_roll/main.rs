@@ -3,6 +3,7 @@
 mod dual_stack;
 mod failures;
 mod late_failures;
+mod replicas;
 mod self_drain;
 mod traffic;
 mod web;

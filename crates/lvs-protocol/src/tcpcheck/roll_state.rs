@@ -54,6 +54,12 @@ pub struct FailureTimes {
     pub single_timeout: Option<u64>,
     /// Any other failure, such as a reset, a wrong status or a repeated timeout.
     pub other: Option<u64>,
+    /// A series of responses with HTTP status 503 began. They also count as `other`. An older daemon does not report this.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub first_503: Option<u64>,
+    /// Any failure but that status took the check down, or kept it down. An older daemon does not report this.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub down_without_503: Option<u64>,
 }
 
 impl FailureTimes {
@@ -62,6 +68,8 @@ impl FailureTimes {
         self.refusal = self.refusal.max(times.refusal);
         self.single_timeout = self.single_timeout.max(times.single_timeout);
         self.other = self.other.max(times.other);
+        self.first_503 = self.first_503.max(times.first_503);
+        self.down_without_503 = self.down_without_503.max(times.down_without_503);
     }
 }
 

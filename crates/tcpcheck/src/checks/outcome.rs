@@ -124,6 +124,11 @@ impl Reason {
         matches!(self, Self::Command(failed) if matches!(failed.end, RunResult::NotStarted(_)))
     }
 
+    /// Returns true if a health page responded with 503, by which a running application asks for a pause.
+    pub(crate) fn is_http_503(&self) -> bool {
+        matches!(self, Self::Answer(text) if text.ends_with(": HTTP status 503"))
+    }
+
     /// Describes for how long this failure of a broken MISC_CHECK does not count.
     pub(crate) fn excuse(&self) -> &'static str {
         if self.is_not_started() {
@@ -201,6 +206,13 @@ impl fmt::Display for Reason {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::checks::http::HttpError;
+
+    #[test]
+    fn status_503_is_recognized_in_the_error_of_an_http_check() {
+        let reason = |code| Reason::Answer(HttpError::Status("/503".to_owned(), code).to_string());
+        assert_eq!([503, 500].map(|code| reason(code).is_http_503()), [true, false]);
+    }
 
     #[test]
     fn unreachable_network_differs_from_unreachable_host() {

@@ -8,9 +8,10 @@ use crate::checks::outcome::{Outcome, Reason};
 use crate::config::build_checks::ServerId;
 
 impl MonitoredCheck {
-    /// Records a failed attempt, before it becomes the last outcome.
+    /// Records a failed attempt, after it has updated the state and before it becomes the last outcome.
     pub(super) fn record_failure(&mut self, reason: &Reason, now: Time) {
         let is_repeated = matches!(self.last, Some(Outcome::Fail(_)));
+        let was_503 = matches!(&self.last, Some(Outcome::Fail(last)) if last.is_http_503());
         let times = self.failure_times.get_or_insert_default();
         let time = match reason {
             Reason::Refused | Reason::PortUnreachable => &mut times.refusal,
@@ -18,6 +19,12 @@ impl MonitoredCheck {
             _ => &mut times.other,
         };
         *time = Some(now.as_nanos());
+        if reason.is_http_503() && !was_503 {
+            times.first_503 = Some(now.as_nanos());
+        }
+        if !reason.is_http_503() && !self.state.is_up() {
+            times.down_without_503 = Some(now.as_nanos());
+        }
     }
 
     /// Returns when the check last failed in each way.

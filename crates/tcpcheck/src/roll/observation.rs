@@ -1,5 +1,7 @@
 //! Decides from its health checks whether an updated server works.
 
+use std::ops::Range;
+
 use lvs_core::time::Time;
 use lvs_protocol::tcpcheck::RollState;
 
@@ -31,11 +33,19 @@ pub(super) enum Failure {
 /// Returns the state of a server that has settled at `since`. Of its past failures, only the signs of a crash count,
 /// because a long roll would otherwise fail on any sporadic error.
 pub(super) fn after_settling(state: &RollState, since: Time) -> Verdict {
+    let verdict = without_outages(state, since);
+    let went_down = is_after(state.history.unwrap_or_default().went_down, since);
+    if went_down && verdict != Verdict::Failed(Failure::Refused) {
+        return Verdict::Failed(Failure::WentDown);
+    }
+    verdict
+}
+
+/// Like [`after_settling`], but counts only refusals and present failures.
+pub(super) fn without_outages(state: &RollState, since: Time) -> Verdict {
     let history = state.history.unwrap_or_default();
     if is_after(history.latest.refusal, since) {
         Verdict::Failed(Failure::Refused)
-    } else if is_after(history.went_down, since) {
-        Verdict::Failed(Failure::WentDown)
     } else if state.is_passing {
         Verdict::Passing
     } else if history.is_only_slow {
@@ -43,6 +53,15 @@ pub(super) fn after_settling(state: &RollState, since: Time) -> Verdict {
     } else {
         Verdict::Failed(Failure::Other)
     }
+}
+
+/// Returns true if a server began to respond with 503 during the `update` of another, has recovered, and has had no other
+/// failure that counts after `since`. A replica does so while the updated one copies its data.
+pub(super) fn has_only_paused(state: &RollState, since: Time, update: &Range<Time>) -> bool {
+    let latest = state.history.unwrap_or_default().latest;
+    latest.first_503.is_some_and(|began| update.contains(&Time::from_nanos(began)))
+        && !is_after(latest.down_without_503, since)
+        && !matches!(without_outages(state, since), Verdict::Failed(_))
 }
 
 fn is_after(nanoseconds: Option<u64>, time: Time) -> bool {
@@ -153,6 +172,23 @@ mod tests {
         for (state, failure) in [(refused, Failure::Refused), (was_down, Failure::WentDown)] {
             assert_eq!(after_settling(&state, at(10)), Verdict::Failed(failure));
             assert_eq!(after_settling(&state, at(30)), Verdict::Passing);
+        }
+    }
+
+    #[test]
+    fn pause_must_begin_during_the_update_and_hide_no_other_failure() {
+        let pause = FailureTimes { first_503: Some(25), other: Some(35), ..FailureTimes::default() };
+        for (state, expected) in [
+            (passing_after(pause), true),
+            (passing_after(FailureTimes { refusal: Some(5), down_without_503: Some(5), ..pause }), true),
+            (passing_after(FailureTimes { first_503: Some(15), ..pause }), false),
+            (passing_after(FailureTimes { first_503: Some(31), ..pause }), false),
+            (passing_after(FailureTimes { first_503: None, ..pause }), false),
+            (passing_after(FailureTimes { refusal: Some(22), ..pause }), false),
+            (passing_after(FailureTimes { down_without_503: Some(22), ..pause }), false),
+            (RollState { is_passing: false, ..passing_after(pause) }, false),
+        ] {
+            assert_eq!(has_only_paused(&state, at(10), &(at(20)..at(30))), expected, "{state:?}");
         }
     }
 

@@ -125,13 +125,13 @@ fn roll_all(
         sysctls.enable(MOVE_PERSISTENT_CLIENTS)?;
     }
     let servers: Vec<Drained> = plan.iter().map(|(server, _)| *server).collect();
-    let mut done = UpdatedServers::default();
+    let mut done = UpdatedServers::new(args.settle);
     for (index, &(server, ref state)) in plan.iter().enumerate() {
         let step = Step { args, daemon, server, done: &done, is_repeat: state.drained_by.is_some() };
-        let restarted = step
+        let excused = step
             .run(program, &signals)
             .map_err(|e| anyhow!("{e:#}\n{}", step.what_remains(&servers[index..])))?;
-        done.add(server, &restarted, clock::now());
+        done.add(server, &excused, clock::now());
     }
     done.verify(daemon, args.wait, || Ok(signals.pause(POLL_INTERVAL)?))
 }
@@ -152,9 +152,10 @@ struct Step<'a> {
 }
 
 impl Step<'_> {
-    /// Updates the server, and returns the earlier ones that this may have restarted.
+    /// Updates the server, and returns the earlier ones whose failures this may have caused.
     fn run(&self, program: &Path, signals: &Wait) -> Result<Vec<Drained>> {
         self.done.verify(self.daemon, self.args.wait, || Ok(signals.pause(POLL_INTERVAL)?))?;
+        let began = clock::now();
         self.drain()?;
         let started = self.wait_for_connections(signals).and_then(|()| {
             self.print(&format!("running {}", self.args.command[0]));
@@ -166,8 +167,9 @@ impl Step<'_> {
         }
         update_command::wait(started?).context(self.server)?;
         self.resume()?;
-        let restarted = self.done.restarted_with(self.daemon, self.server)?;
-        for earlier in &restarted {
+        let update = began..clock::now();
+        let mut excused = self.done.restarted_with(self.daemon, self.server)?;
+        for earlier in &excused {
             warn(&format!(
                 "{earlier} failed a check during the update of {}; if they are one machine, see \"Servers with two \
                  addresses\" in tcpcheck(8)",
@@ -175,13 +177,20 @@ impl Step<'_> {
             ));
         }
         self.settle(signals)?;
+        for earlier in self.done.paused_during(self.daemon, &update)? {
+            warn(&format!(
+                "{earlier} responded with 503 during the update of {}, and has recovered",
+                self.server
+            ));
+            excused.push(earlier);
+        }
         if self.is_repeat {
             self.print(&format!(
                 "if you drained it on the other director, run there: tcpcheck resume {}",
                 self.server
             ));
         }
-        Ok(restarted)
+        Ok(excused)
     }
 
     fn drain(&self) -> Result<()> {

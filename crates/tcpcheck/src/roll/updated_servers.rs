@@ -2,32 +2,41 @@
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
+use std::ops::Range;
 use std::time::Duration;
 
 use anyhow::{Result, bail, ensure};
 use lvs_core::ipvs::table::ServiceKey;
 use lvs_core::sys::clock;
 use lvs_core::time::Time;
-use lvs_protocol::tcpcheck::{Client, Drained};
+use lvs_protocol::tcpcheck::{Client, Drained, RollState};
 
-use super::observation::{Failure, Verdict, after_settling};
+use super::observation::{Failure, Verdict, after_settling, has_only_paused, without_outages};
 
-/// The updated servers, each with the time from which its failures count.
-#[derive(Default)]
-pub(super) struct UpdatedServers(Vec<(Drained, Time)>);
+/// The servers that a roll has updated so far.
+pub(super) struct UpdatedServers {
+    /// Each server with the time from which its failures count.
+    servers: Vec<(Drained, Time)>,
+    /// False with `--settle 0`, where a server may go down and recover unless it refuses a check.
+    counts_outages: bool,
+}
 
 impl UpdatedServers {
+    pub(super) fn new(settle: Duration) -> Self {
+        Self { servers: Vec::new(), counts_outages: !settle.is_zero() }
+    }
+
     pub(super) fn count(&self) -> usize {
-        self.0.len()
+        self.servers.len()
     }
 
     /// Returns the servers that the update of `server` may just have restarted, as other addresses of its machine: those
     /// that have failed meanwhile and share no service with it.
     pub(super) fn restarted_with(&self, daemon: &Client, server: Drained) -> Result<Vec<Drained>> {
         let mut restarted = Vec::new();
-        for &(earlier, since) in &self.0 {
+        for &(earlier, since) in &self.servers {
             if address(earlier) != address(server)
-                && after_settling(&daemon.roll_state(earlier)?, since) != Verdict::Passing
+                && self.verdict(&daemon.roll_state(earlier)?, since) != Verdict::Passing
                 && services(daemon, earlier)?.is_disjoint(&services(daemon, server)?)
             {
                 restarted.push(earlier);
@@ -36,15 +45,26 @@ impl UpdatedServers {
         Ok(restarted)
     }
 
-    /// Adds a server that has settled. Failures until now do not count for the `restarted` servers, or for the other ports
+    /// Returns the servers whose only failure is a past 503 that began during the `update` of another.
+    pub(super) fn paused_during(&self, daemon: &Client, update: &Range<Time>) -> Result<Vec<Drained>> {
+        let mut paused = Vec::new();
+        for &(earlier, since) in &self.servers {
+            if has_only_paused(&daemon.roll_state(earlier)?, since, update) {
+                paused.push(earlier);
+            }
+        }
+        Ok(paused)
+    }
+
+    /// Adds a server that has settled. Failures until now do not count for the `excused` servers, or for the other ports
     /// of its address.
-    pub(super) fn add(&mut self, server: Drained, restarted: &[Drained], now: Time) {
-        for (earlier, since) in &mut self.0 {
-            if address(*earlier) == address(server) || restarted.contains(earlier) {
+    pub(super) fn add(&mut self, server: Drained, excused: &[Drained], now: Time) {
+        for (earlier, since) in &mut self.servers {
+            if address(*earlier) == address(server) || excused.contains(earlier) {
                 *since = now;
             }
         }
-        self.0.push((server, now));
+        self.servers.push((server, now));
     }
 
     /// Fails if a server has failed. While one retries a check, calls `pause` and asks again, for at most `timeout`.
@@ -64,14 +84,18 @@ impl UpdatedServers {
 
     fn find_retrying(&self, daemon: &Client) -> Result<Option<Drained>> {
         let mut retrying = None;
-        for &(server, since) in &self.0 {
-            match after_settling(&daemon.roll_state(server)?, since) {
+        for &(server, since) in &self.servers {
+            match self.verdict(&daemon.roll_state(server)?, since) {
                 Verdict::Passing => {}
                 Verdict::Retrying => retrying = Some(server),
                 Verdict::Failed(failure) => bail!(describe_failure(daemon, server, failure)),
             }
         }
         Ok(retrying)
+    }
+
+    fn verdict(&self, state: &RollState, since: Time) -> Verdict {
+        if self.counts_outages { after_settling(state, since) } else { without_outages(state, since) }
     }
 }
 
