@@ -18,8 +18,13 @@ struct Site {
 impl Site {
     #[track_caller]
     fn new(lines: &str, other: Program) -> Self {
+        Self::with_service(SERVICE, lines, other)
+    }
+
+    #[track_caller]
+    fn with_service(service: &str, lines: &str, other: Program) -> Self {
         // A backup has two intervals to accept the master's offer. A loaded guest can stall for longer than 0.2 s.
-        let config = |priority| file(priority, lines).replace("advert_int 0.1", "advert_int 0.5") + SERVICE;
+        let config = |priority| file(priority, lines).replace("advert_int 0.1", "advert_int 0.5") + service;
         let [high, low] = routers([&config(150), &config(100)]);
         let lab = high.lab();
         lab.segment("inside");
@@ -202,6 +207,24 @@ fn a_release_accepts_a_successor_without_a_server_only_if_the_master_has_none() 
     set_reachable(&site.high, false);
     site.high.ok("vrrpd release --require-successor");
     site.expect(&site.low);
+}
+
+#[test]
+fn a_release_accepts_a_successor_with_suspended_checks_unless_they_have_failed() {
+    let service = SERVICE.replace("protocol TCP", "protocol TCP\n ha_suspend\n alpha");
+    let site = Site::with_service(&service, "", Program::Vrrpd);
+    set_reachable(&site.high, true);
+    let status = site.low.ok("vrrpd status");
+    assert!(status.contains("no real server is reached"), "its priority must stay low: {status}");
+    site.high.ok("vrrpd release --require-successor");
+    site.expect(&site.low);
+    set_reachable(&site.low, true);
+
+    set_reachable(&site.low, false);
+    site.high.ok("vrrpd resume");
+    site.expect(&site.high);
+    let refused = site.high.run("vrrpd release --require-successor");
+    assert!(refused.status == 1 && holds(&site.high), "{refused}");
 }
 
 #[test]

@@ -5,11 +5,13 @@ mod request;
 mod roll_state;
 mod service_name;
 mod status;
+mod vip_report;
 
 pub use client::{Client, ClientError, encode_response};
 pub use request::{Request, RequestError, WARNING_PREFIX, rule_line};
 pub use roll_state::{CheckHistory, DrainOwner, FailureTimes, RollState};
 pub use service_name::ServiceName;
 pub use status::{Check, Connections, Outage, Server, Service, Status, UnusedCheck};
+pub use vip_report::VipReport;
 
 pub use crate::server_selection::{DrainMode, Drained, InvalidServer};

@@ -10,7 +10,7 @@ use lvs_core::runtime::ownership::table_owner;
 use lvs_core::sys::clock;
 use lvs_core::sys::file::{self, replace_run_file};
 use lvs_core::time::Time;
-use lvs_core::vip_status_file::{Served, print};
+use lvs_protocol::tcpcheck::VipReport;
 
 use super::{Daemon, RETRY_DELAY};
 
@@ -21,7 +21,7 @@ const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(10);
 #[derive(Default)]
 pub(crate) struct ServedFile {
     /// The contents that were last written.
-    written: Served,
+    written: VipReport,
     /// When to rewrite or touch the file next.
     pub due: Option<Time>,
     failed: bool,
@@ -29,22 +29,22 @@ pub(crate) struct ServedFile {
 
 impl ServedFile {
     /// Writes the file if its contents changed, and touches it otherwise. Only the first of consecutive errors is logged.
-    fn write(&mut self, path: io::Result<PathBuf>, served: Served, now: Time) {
+    fn write(&mut self, path: io::Result<PathBuf>, report: VipReport, now: Time) {
         let result = path.and_then(|path| {
-            if self.written == served {
+            if self.written == report {
                 // The file is not created until there is a service.
-                return if served.is_empty() {
+                return if report.served.is_empty() {
                     Ok(())
                 } else {
                     file::open(path)?.set_modified(UNIX_EPOCH + clock::unix())
                 };
             }
-            replace_run_file(&path, print(&served).as_bytes())
+            replace_run_file(&path, report.to_string().as_bytes())
         });
         self.due = Some(now + if result.is_ok() { HEARTBEAT_INTERVAL } else { RETRY_DELAY });
         let failed = std::mem::replace(&mut self.failed, result.is_err());
         match result {
-            Ok(()) => self.written = served,
+            Ok(()) => self.written = report,
             Err(e) if !failed => {
                 log::error!("cannot write the list of served VIPs for vrrpd: {e}; trying again every second");
             }
@@ -55,7 +55,7 @@ impl ServedFile {
     /// Schedules a rewrite if the file has been deleted.
     pub(super) fn forget_missing(&mut self, path: io::Result<PathBuf>, now: Time) {
         if path.is_ok_and(|path| !path.exists()) {
-            self.written.clear();
+            self.written = VipReport::default();
             // After a failure, a retry is already scheduled.
             if !self.failed {
                 self.due = Some(now);
@@ -71,22 +71,26 @@ impl Daemon {
     /// clients to that server in the middle of its update.
     pub(super) fn publish_served(&mut self, now: Time) {
         let Some(table) = &self.table else { return };
-        let mut served = Served::new();
+        let mut report = VipReport::default();
         // vrrpd ignores a VIP that is not listed, and would take it from a director that serves it.
         if let Some(rules) = &mut self.rules {
             let skipped = rules.skipped_services(|key| table.has(key));
-            served.extend(skipped.iter().filter_map(vip).map(|vip| (vip, false)));
+            report.served.extend(skipped.iter().filter_map(vip).map(|vip| (vip, false)));
         }
         for service in self.monitor.services() {
             let has_quorum = self.monitor.has_quorum_apart_from_rolls(service);
+            let is_unchecked = !has_quorum && self.monitor.has_unchecked_server(service);
             for key in service.keys() {
                 let Some(vip) = vip(key) else { continue };
                 // The kernel refuses an unknown scheduler. With `--by-vip`, a service is added only after its VIP.
                 let is_loaded = table.has(key) || self.local_vips.is_some();
-                *served.entry(vip).or_default() |= is_loaded && has_quorum;
+                *report.served.entry(vip).or_default() |= is_loaded && has_quorum;
+                if is_loaded && is_unchecked {
+                    report.unchecked.insert(vip);
+                }
             }
         }
-        self.served.write(self.served_path(), served, now);
+        self.served.write(self.served_path(), report, now);
     }
 
     /// Returns the path of this daemon's file. Each daemon in a network namespace has its own.
@@ -100,8 +104,8 @@ impl Daemon {
 
     /// Marks all VIPs as not served, after the table has been cleared.
     pub(super) fn publish_nothing_served(&mut self, now: Time) {
-        let lost = self.served.written.keys().map(|vip| (*vip, false)).collect();
-        self.served.write(self.served_path(), lost, now);
+        let served = self.served.written.served.keys().map(|vip| (*vip, false)).collect();
+        self.served.write(self.served_path(), VipReport { served, ..VipReport::default() }, now);
     }
 }
 

@@ -7,13 +7,20 @@ use lvs_core::conf::Config;
 use lvs_core::conf::model::{Target, VirtualServer};
 use lvs_core::time::Time;
 
-use super::Monitor;
+use super::{Monitor, MonitoredService};
 use crate::monitor::initial_state::EngineCommand;
 
 impl Monitor {
     /// Returns true if the checks of this virtual server are suspended.
     pub(crate) fn is_suspended(&self, vs: u32) -> bool {
         self.suspended.contains(&vs)
+    }
+
+    /// Returns true if a server is down only because its suspended checks have never run, as with `alpha` on a backup.
+    pub(crate) fn has_unchecked_server(&self, service: &MonitoredService) -> bool {
+        let has_failed = |id| self.checks_of(id).any(|check| check.failed > 0 && !check.state.is_up());
+        self.is_suspended(service.index())
+            && service.servers().any(|(id, _, server)| !server.health().up && !has_failed(id))
     }
 
     /// Suspends the checks of these virtual servers and resumes those of all others.

@@ -8,7 +8,7 @@ use crate::config::ConfigSource;
 use crate::instance::Instance;
 use crate::keepalived_log;
 use crate::notify::Event;
-use crate::protocol::event::{Input, State, Tracked};
+use crate::protocol::event::{Input, State};
 use crate::track::priority::Doubt;
 use crate::track::{Kind, TrackState};
 
@@ -16,8 +16,7 @@ impl<S: ConfigSource> Daemon<S> {
     /// Passes the tracked priority and faults to a router, and starts it once all its trackers have a result.
     pub(super) fn update_tracked(&mut self, at: usize, now: Time) {
         let instance = &mut self.instances[at];
-        let tracked =
-            Tracked { ability: self.watch.ability(&instance.spec.name), ..instance.tracking.tracked() };
+        let tracked = self.watch.with_ability(&instance.spec.name, instance.tracking.tracked());
         instance.highest_priority = instance.highest_priority.max(tracked.priority);
         let begins = instance.router.state() == State::Init
             && !instance.tracking.is_pending()

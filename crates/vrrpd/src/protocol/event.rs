@@ -94,6 +94,9 @@ pub struct Tracked {
     /// What `--follow-checks` knows about this director. `None` without that option, and for a floating address.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ability: Option<Ability>,
+    /// True if [`Ability::NoServer`] is only assumed, because the health checks first run when the VIPs arrive.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_unchecked: bool,
 }
 
 /// Whether a director could serve the clients of an instance's VIPs.
@@ -111,7 +114,14 @@ pub enum Ability {
 impl Tracked {
     /// Returns the result for an instance without provisional trackers.
     pub fn new(priority: u8, faults: u32) -> Self {
-        Self { priority, faults, last_choice_limit: None, is_last_choice: false, ability: None }
+        Self {
+            priority,
+            faults,
+            last_choice_limit: None,
+            is_last_choice: false,
+            ability: None,
+            is_unchecked: false,
+        }
     }
 }
 

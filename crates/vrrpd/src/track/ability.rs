@@ -2,7 +2,8 @@
 
 use std::net::IpAddr;
 
-use lvs_core::vip_status_file::{Served, is_lost};
+use lvs_core::vip_status_file::is_lost;
+use lvs_protocol::tcpcheck::VipReport;
 
 use super::TrackState;
 use crate::protocol::event::Ability;
@@ -37,8 +38,8 @@ pub(super) enum KernelTable {
 /// What tcpcheck has published. Its files outlast the daemon.
 #[derive(Debug, Default)]
 pub(super) struct CheckReport {
-    pub(super) served: Served,
-    /// True if a running tcpcheck maintains `served`. This is determined only for a [`KernelTable::Empty`].
+    pub(super) vips: VipReport,
+    /// True if a running tcpcheck maintains `vips`. This is determined only for a [`KernelTable::Empty`].
     pub(super) is_current: bool,
     /// True if `tcpcheck watch --rules` has run since the boot.
     pub(super) has_running_table: bool,
@@ -51,6 +52,14 @@ pub(super) struct Assessment {
     pub(super) ability: Option<Ability>,
     /// The state of the tracker that lowers the instance's priority.
     pub(super) state: TrackState,
+    /// True if the servers count as down only because their checks have never run.
+    pub(super) is_unchecked: bool,
+}
+
+impl Assessment {
+    const fn new(ability: Option<Ability>, state: TrackState) -> Self {
+        Self { ability, state, is_unchecked: false }
+    }
 }
 
 /// Returns true if the host would refuse the clients of its VIPs without an IPVS service.
@@ -61,7 +70,7 @@ pub(super) fn needs_table(setup: Setup, report: &CheckReport) -> bool {
 /// Decides whether this director can serve `vips`.
 pub(super) fn assess(setup: Setup, table: KernelTable, report: &CheckReport, vips: &[IpAddr]) -> Assessment {
     let needs_table = needs_table(setup, report);
-    let are_servers_down = is_lost(&report.served, vips);
+    let are_servers_down = is_lost(&report.vips.served, vips);
     let lacks_table = match table {
         KernelTable::Unknown | KernelTable::HasServices => false,
         KernelTable::JustEmptied => are_servers_down,
@@ -69,26 +78,26 @@ pub(super) fn assess(setup: Setup, table: KernelTable, report: &CheckReport, vip
         KernelTable::Empty => are_servers_down || !report.is_current,
     };
     if needs_table && lacks_table {
-        return Assessment { ability: Some(Ability::NoService), state: TrackState::Down };
+        return Assessment::new(Some(Ability::NoService), TrackState::Down);
     }
     if are_servers_down {
-        return Assessment { ability: Some(Ability::NoServer), state: TrackState::Down };
+        let is_unchecked = vips.iter().any(|vip| report.vips.unchecked.contains(vip));
+        return Assessment { ability: Some(Ability::NoServer), state: TrackState::Down, is_unchecked };
     }
-    let is_balanced = needs_table || vips.iter().any(|vip| report.served.contains_key(vip));
-    Assessment { ability: is_balanced.then_some(Ability::CanServe), state: TrackState::Up }
+    let is_balanced = needs_table || vips.iter().any(|vip| report.vips.served.contains_key(vip));
+    Assessment::new(is_balanced.then_some(Ability::CanServe), TrackState::Up)
 }
 
 #[cfg(test)]
 mod tests {
-    use lvs_core::vip_status_file::parse;
-
     use super::KernelTable::{Empty, HasServices, JustEmptied, Unknown};
     use super::*;
 
-    const SERVES: Assessment = Assessment { ability: Some(Ability::CanServe), state: TrackState::Up };
-    const FLOATS: Assessment = Assessment { ability: None, state: TrackState::Up };
-    const NO_SERVER: Assessment = Assessment { ability: Some(Ability::NoServer), state: TrackState::Down };
-    const NO_SERVICE: Assessment = Assessment { ability: Some(Ability::NoService), state: TrackState::Down };
+    const SERVES: Assessment = Assessment::new(Some(Ability::CanServe), TrackState::Up);
+    const FLOATS: Assessment = Assessment::new(None, TrackState::Up);
+    const NO_SERVER: Assessment = Assessment::new(Some(Ability::NoServer), TrackState::Down);
+    const UNCHECKED: Assessment = Assessment { is_unchecked: true, ..NO_SERVER };
+    const NO_SERVICE: Assessment = Assessment::new(Some(Ability::NoService), TrackState::Down);
 
     #[test]
     fn every_setup_with_every_state_of_tcpcheck() {
@@ -99,6 +108,8 @@ mod tests {
             ("serving with --by-vip", Empty, up, true, SERVES, SERVES),
             ("failing", HasServices, down, true, NO_SERVER, NO_SERVER),
             ("failing for another VIP", HasServices, "10.0.0.8 down", true, SERVES, FLOATS),
+            ("suspended", HasServices, "10.0.0.9 down\n10.0.0.9 unchecked", true, UNCHECKED, UNCHECKED),
+            ("other suspended", HasServices, "10.0.0.9 down\n10.0.0.8 unchecked", true, NO_SERVER, NO_SERVER),
             ("empty", Empty, "", false, NO_SERVICE, FLOATS),
             ("empty, service refused", Empty, down, true, NO_SERVICE, NO_SERVER),
             ("stopped", HasServices, up, false, SERVES, SERVES),
@@ -119,7 +130,7 @@ mod tests {
                 // tcpcheck got `--rules` from somewhere other than the options file.
                 (Setup::FloatingIp, true, on_director),
             ] {
-                let report = CheckReport { served: parse(served), is_current, has_running_table };
+                let report = CheckReport { vips: VipReport::parse(served), is_current, has_running_table };
                 assert_eq!(
                     assess(setup, table, &report, &vips),
                     expected,

@@ -84,7 +84,7 @@ impl Router {
             skew
         } else if self.is_unable(Ability::NoService) || self.ignores_offer(now) {
             self.master_down_interval()
-        } else if self.is_unable(Ability::NoServer) {
+        } else if self.is_unable(Ability::NoServer) && !self.tracked.is_unchecked {
             // A sorry server or the last real server may still respond, so the wait is as short as possible.
             self.master_down_interval().min(skew + self.master_interval / 2 + UNDO_TIME)
         } else {

@@ -15,8 +15,9 @@ use lvs_core::sys::clock;
 use lvs_core::sys::file;
 use lvs_core::sys::run_dir;
 use lvs_core::time::Time;
-use lvs_core::vip_status_file::{MAX_FILE_AGE, parse};
+use lvs_core::vip_status_file::MAX_FILE_AGE;
 use lvs_protocol::running_table::Store;
+use lvs_protocol::tcpcheck::VipReport;
 use nix::sys::inotify::{AddWatchFlags, InitFlags, Inotify};
 
 use super::TrackChange;
@@ -165,7 +166,7 @@ impl HealthCheckMonitor {
         let files = served_files(path);
         let texts: String =
             files.iter().filter_map(|path| String::from_utf8(file::read_state(path).ok()?).ok()).collect();
-        self.report.served = parse(&texts);
+        self.report.vips = VipReport::parse(&texts);
         let old = files.iter().filter_map(|file| age(file)).max().filter(|age| *age > MAX_FILE_AGE);
         if let Some(age) = old.filter(|_| !self.followers.is_empty()) {
             log::warn!(
@@ -175,8 +176,8 @@ impl HealthCheckMonitor {
         }
     }
 
-    pub(super) fn ability(&self, instance: &str) -> Option<Ability> {
-        self.assessments.get(instance)?.ability
+    pub(super) fn assessment(&self, instance: &str) -> Option<&Assessment> {
+        self.assessments.get(instance)
     }
 
     pub(super) fn all(&self) -> Vec<TrackChange> {

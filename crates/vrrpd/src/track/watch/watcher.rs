@@ -15,7 +15,7 @@ use lvs_core::time::{Time, earliest};
 use super::follow_checks::{Follower, HealthCheckMonitor};
 use super::process_monitor::ProcessMonitor;
 use super::script_runner::ScriptRunner;
-use crate::protocol::event::Ability;
+use crate::protocol::event::Tracked;
 use crate::script_lookup::Programs;
 use crate::track::script_rules::Runs;
 use crate::track::{Kind, Setup, TrackState};
@@ -132,9 +132,10 @@ impl TrackWatcher {
         all
     }
 
-    /// Returns whether this director could serve an instance's VIPs, according to `--follow-checks`.
-    pub fn ability(&self, instance: &str) -> Option<Ability> {
-        self.checks.ability(instance)
+    /// Adds what `--follow-checks` knows about an instance to the result of its trackers.
+    pub fn with_ability(&self, instance: &str, tracked: Tracked) -> Tracked {
+        let Some(assessment) = self.checks.assessment(instance) else { return tracked };
+        Tracked { ability: assessment.ability, is_unchecked: assessment.is_unchecked, ..tracked }
     }
 
     /// Returns true if keepalived would not run this script's program.

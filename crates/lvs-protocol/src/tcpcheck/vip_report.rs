@@ -1,0 +1,50 @@
+//! The contents of the file in which tcpcheck publishes the state of its VIPs for `vrrpd --follow-checks`.
+
+use std::collections::BTreeSet;
+use std::fmt;
+use std::net::IpAddr;
+
+use lvs_core::vip_status_file::{self, Served};
+
+/// Follows a VIP on a line of its own, which an older vrrpd ignores.
+const UNCHECKED_SUFFIX: &str = " unchecked";
+
+/// The state of a director's VIPs.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub struct VipReport {
+    /// Whether each VIP has a service with its quorum.
+    pub served: Served,
+    /// The VIPs with a service that lacks its quorum while `ha_suspend` keeps its checks from running for the first time.
+    pub unchecked: BTreeSet<IpAddr>,
+}
+
+impl VipReport {
+    /// Parses one file, or several concatenated. Unknown lines are ignored.
+    pub fn parse(text: &str) -> Self {
+        let unchecked = text.lines().filter_map(|line| line.strip_suffix(UNCHECKED_SUFFIX)?.parse().ok());
+        Self { served: vip_status_file::parse(text), unchecked: unchecked.collect() }
+    }
+}
+
+impl fmt::Display for VipReport {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&vip_status_file::print(&self.served))?;
+        for vip in &self.unchecked {
+            writeln!(f, "{vip}{UNCHECKED_SUFFIX}")?;
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn unchecked_vip_is_down_for_an_older_reader() {
+        let vip = IpAddr::from([10, 0, 0, 1]);
+        let report = VipReport { served: [(vip, false)].into(), unchecked: [vip].into() };
+        assert_eq!(vip_status_file::parse(&report.to_string()), report.served);
+        assert_eq!(VipReport::parse(&report.to_string()), report);
+    }
+}
