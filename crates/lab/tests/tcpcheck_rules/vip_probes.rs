@@ -2,7 +2,8 @@
 
 use std::net::{SocketAddr, TcpListener};
 
-use lab::{Lab, SECONDS, pause, wait};
+use lab::{Host, Lab, SECONDS, pause, wait};
+use lvs_protocol::tcpcheck::Status;
 
 use crate::site::{FILE, Site, WEB, kernel_table, web, weights};
 use crate::web_site::{WATCH, WebSite};
@@ -16,6 +17,19 @@ fn checks(site: &Site, service: &str) -> Vec<String> {
     let service = services.find(|found| found["name"] == service).expect(service);
     let checks = service["servers"][0]["checks"].as_array().into_iter().flatten();
     checks.filter_map(|check| check["what"].as_str().map(str::to_owned)).collect()
+}
+
+/// Waits until a server of the first service has passed `count` more probes, at an interval of 1 s.
+#[track_caller]
+fn wait_for_passed_probes(director: &Host, server: &str, count: u32) {
+    let passed = || {
+        let json = director.run("tcpcheck status --json").stdout;
+        let status: Status = serde_json::from_str(&json).expect(&json);
+        status.services[0].servers.iter().find(|found| found.address == server).expect(server).checks[0]
+            .passed
+    };
+    let wanted = passed() + u64::from(count);
+    wait((count + 10) * SECONDS, &format!("{server} passes its probes"), || passed() >= wanted);
 }
 
 /// The servers of a [`Site`] lack the VIP, which looks like a firewall to the director.
@@ -87,7 +101,7 @@ fn directors_serve_beside_a_server_that_listens_only_on_the_vip() {
     backup.ok("tcpcheck explain 10.0.0.3");
 
     // The master forwards the probe to a healthy server, whose response must not count.
-    pause(3 * SECONDS); // The daemon must first have seen it listen.
+    wait_for_passed_probes(&backup, "10.0.0.2:80", 1);
     service_of_master.kill();
     wait(10 * SECONDS, "only the master is removed", || weights(&backup) == [(1, 1), (3, 1)]);
     // A timeout would come seconds later than the master's own result, and a shared outage would move the VIP.
@@ -121,12 +135,27 @@ fn serving_master_tolerates_a_firewall_that_precedes_its_start() {
             daemon
         };
 
+        let firewall = |action| server.ok(&format!("{ip} rule {action} from {net}100 to {net}1 blackhole"));
+        let removal = format!("{remote} is down: timed out");
+
         // A new rule cannot be told from a lost VIP, for which the server must go.
         let daemon = start();
-        server.ok(&format!("{ip} rule add from {net}100 to {net}1 blackhole"));
-        daemon.wait_for_line(&format!("{remote} is down: timed out"), 10 * SECONDS);
+        firewall("add");
+        daemon.wait_for_line(&removal, 10 * SECONDS);
         daemon.stop(5 * SECONDS);
-        start();
+
+        // The firewall is open while it restarts.
+        let daemon = start();
+        for action in ["del", "add"] {
+            firewall(action);
+            wait_for_passed_probes(&master, &remote.to_string(), 3);
+        }
+
+        // After 30 s without the firewall, the master requires the VIP.
+        firewall("del");
+        pause(35 * SECONDS);
+        firewall("add");
+        daemon.wait_for_line(&removal, 10 * SECONDS);
     }
 }
 

@@ -106,6 +106,11 @@ impl CheckState {
         self.up && self.failures == 0 && self.last_pass_began > time
     }
 
+    /// Returns when the latest passed attempt began.
+    pub(crate) fn last_pass_began(&self) -> Time {
+        self.last_pass_began
+    }
+
     /// Returns when the next attempt should start.
     pub(crate) fn due(&self) -> Time {
         self.due

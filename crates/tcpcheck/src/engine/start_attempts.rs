@@ -147,8 +147,7 @@ impl Engine {
 
     /// Starts a `--via vip` attempt. Returns `None` if the real server cannot be reached directly by MAC address.
     fn probe_by_frame(&mut self, check: u32, via: &VipCheck, now: Time) -> io::Result<Option<Launch>> {
-        let sequence = now.as_nanos() as u32;
-        match self.frame_probes.start(check, via, sequence, &self.poll, CHANNELS) {
+        match self.frame_probes.start(check, via, now, &self.poll, CHANNELS) {
             Ok(port) => {
                 let delay = via_vip::first_retransmission(via);
                 Ok(port.map(|port| Launch::InFlight(Running::Frame(port), Some(delay))))

@@ -19,6 +19,7 @@ use super::{Monitor, MonitoredCheck, MonitoredServer, MonitoredService};
 use crate::checks::Task;
 use crate::checks::attempt_history::AttemptHistory;
 use crate::checks::up_down_state::{CheckState, InitialState};
+use crate::checks::via_vip::VipTrust;
 use crate::config::build_checks::{ConfiguredCheck, ServerId, configured_checks, servers};
 use crate::config::options::Options;
 use crate::config::server_order::ServerOrder;
@@ -202,6 +203,7 @@ impl Monitor {
             key,
             servers,
             is_idle: false,
+            vip_trust: VipTrust::Unknown,
             state,
             last: None,
             excused: None,

@@ -15,6 +15,7 @@ use crate::checks::attempt_history::AttemptHistory;
 use crate::checks::latency_histogram::Histogram;
 use crate::checks::outcome::{Outcome, Reason, RequestedWeight};
 use crate::checks::up_down_state::CheckState;
+use crate::checks::via_vip::VipTrust;
 use crate::config::build_checks::{CheckKey, ServerId};
 use crate::config::options::Options;
 use crate::config::server_order::ServerOrder;
@@ -35,6 +36,8 @@ pub(crate) struct MonitoredCheck {
     pub servers: SmallVec<[ServerId; 1]>,
     /// True for a standby that does not run, because its `--via vip` probe passes.
     pub is_idle: bool,
+    /// For a `--via vip` probe that may be ignored: whether its server normally accepts it.
+    pub(super) vip_trust: VipTrust,
     /// The up/down state machine.
     pub state: CheckState,
     /// The outcome of the latest attempt.

@@ -9,6 +9,7 @@ use lvs_core::time::Time;
 use super::{Monitor, MonitoredCheck};
 use crate::checks::Task;
 use crate::checks::outcome::Outcome;
+use crate::checks::via_vip::VipTrust;
 use crate::config::build_checks::ServerId;
 use crate::config::service_names::name;
 
@@ -99,12 +100,12 @@ impl Monitor {
         self.check(server.probe_check()?).filter(|_| server.probe().role != Role::Counts)
     }
 
-    /// Returns true if a server is up only because its probe is ignored, although that probe has passed since the start.
+    /// Returns true if a server is up only because its probe is ignored, although that probe used to work.
     /// Either the servers have lost the VIP and clients fail, or they have a new firewall rule.
     pub(crate) fn is_vip_unreachable(&self, vs: u32) -> bool {
         for (id, _, server) in self.services[vs].servers() {
             let Some(probe) = self.ignored_probe(id) else { continue };
-            let has_stopped_passing = probe.passed > 0 && probe.state.failures() > 0;
+            let has_stopped_passing = probe.vip_trust == VipTrust::Trusted && probe.state.failures() > 0;
             if has_stopped_passing && server.probe().role == Role::Blocked && server.health().up {
                 return true;
             }
@@ -159,6 +160,9 @@ impl Monitor {
             // The probe is retrying, rising or has not run yet.
             _ => {}
         }
+        if self.server(id).probe_check() == Some(observed) {
+            self.update_trust(observed, probe.fails_alone());
+        }
         if probe == before {
             return false;
         }
@@ -166,6 +170,15 @@ impl Monitor {
         self.warn_if_first_blocked(id.vs, probe);
         self.services.edit_server(id).set_probe(probe);
         probe.ignored() != before.ignored()
+    }
+
+    fn update_trust(&mut self, probe: u32, fails_alone: bool) {
+        let Some(check) = &mut self.checks[probe as usize] else { return };
+        match check.last {
+            Some(Outcome::Pass { .. }) => check.vip_trust.record_pass(check.state.last_pass_began()),
+            _ if fails_alone => check.vip_trust.record_lone_failure(),
+            _ => check.vip_trust.record_gap(),
+        }
     }
 
     fn count_lone_failures(&self, id: ServerId, check: &MonitoredCheck, observed: u32) -> u8 {

@@ -7,6 +7,8 @@ use lvs_core::ipvs::plan::DaemonRole;
 use lvs_core::sys::netlink::ipvs::Client;
 use lvs_core::sys::sysctl::{self, Key};
 
+use super::VipTrust;
+
 /// Where the SYNs of one attempt go. The attempt passes if any of them is accepted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Destinations {
@@ -18,11 +20,11 @@ pub(super) enum Destinations {
 }
 
 impl Destinations {
-    /// A server that has never accepted the VIP from this host may have a firewall that admits it only from clients.
-    pub(super) fn choose(is_only_forwarder: bool, has_accepted_vip: bool) -> Self {
-        match (is_only_forwarder, has_accepted_vip) {
-            (true, true) => Self::Vip,
-            (true, false) => Self::Both,
+    /// A server that is not known to accept the VIP from this host may have a firewall that admits it only from clients.
+    pub(super) fn choose(is_only_forwarder: bool, trust: VipTrust) -> Self {
+        match (is_only_forwarder, trust) {
+            (true, VipTrust::Trusted) => Self::Vip,
+            (true, _) => Self::Both,
             (false, _) => Self::OwnAddressFirst,
         }
     }

@@ -16,12 +16,14 @@ use lvs_core::sys::ethernet::sender::FrameSender;
 use lvs_core::sys::ethernet::{self, ParsedFrame, Path};
 use lvs_core::sys::poll::{Interest, Poll};
 use lvs_core::sys::rtnl::{RouteKind, Rtnl};
+use lvs_core::time::Time;
 
 use crate::checks::VipCheck;
 use crate::checks::outcome::Reason;
 use crate::checks::via_vip::arp_waiters::ArpWaiters;
 use crate::checks::via_vip::destinations::{Destinations, is_only_forwarder};
 use crate::checks::via_vip::source_address;
+use crate::checks::via_vip::vip_history::{Accepted, VipHistory};
 
 /// The retransmission interval of a SYN, equal to TCP's initial timeout.
 pub(crate) const RETRANSMIT_INTERVAL: Duration = Duration::from_secs(1);
@@ -48,8 +50,8 @@ pub(crate) struct FrameProbes {
     vips: BTreeSet<IpAddr>,
     /// Real servers that cannot be reached directly by MAC address. Each is logged once.
     unreachable_by_frame: HashSet<IpAddr>,
-    /// The servers that may be directors and have accepted a SYN for a VIP, each with that VIP.
-    accepted_vips: HashSet<(IpAddr, Endpoint)>,
+    /// How the servers that may be directors have responded at their VIPs.
+    vip_history: VipHistory,
     /// The own addresses at which such servers have accepted a SYN.
     accepted_own_addresses: HashSet<Endpoint>,
 }
@@ -66,6 +68,7 @@ struct Route {
 #[derive(Clone, Copy)]
 struct FrameProbe {
     check: u32,
+    started: Time,
     rip: IpAddr,
     link: u32,
     /// The sender address of the ARP request or neighbor solicitation.
@@ -76,6 +79,7 @@ struct FrameProbe {
     own_address: Option<Endpoint>,
     /// False while only the server's own address is tried.
     tries_vip: bool,
+    accepted: Accepted,
     /// True if the server's own address has refused the SYN, although it has accepted an earlier one.
     has_stopped_listening: bool,
     /// The MAC address that the SYN was sent to, or `None` while ARP is pending.
@@ -109,7 +113,7 @@ impl FrameProbes {
         &mut self,
         check: u32,
         via: &VipCheck,
-        sequence: u32,
+        now: Time,
         poll: &Poll,
         token: u64,
     ) -> io::Result<Option<u16>> {
@@ -127,12 +131,13 @@ impl FrameProbes {
         // The server caches this address, and that of `bindto` may currently be on the other director.
         let resolver = route.source.filter(IpAddr::is_ipv6).unwrap_or(source);
         let destinations = if via.may_be_director {
-            Destinations::choose(is_only_forwarder(), self.accepted_vips.contains(&(rip, via.vip)))
+            Destinations::choose(is_only_forwarder(), self.vip_history.begin_attempt((rip, via.vip)))
         } else {
             Destinations::Vip
         };
         let probe = FrameProbe {
             check,
+            started: now,
             rip,
             link: route.link,
             resolver,
@@ -140,9 +145,10 @@ impl FrameProbes {
             vip: via.vip,
             own_address: (destinations != Destinations::Vip).then_some(via.dial.to),
             tries_vip: destinations != Destinations::OwnAddressFirst,
+            accepted: Accepted::Undecided,
             has_stopped_listening: false,
             mac: None,
-            sequence,
+            sequence: now.as_nanos() as u32,
             one_hop: false,
         };
         self.probes.insert(port, probe);
@@ -171,6 +177,7 @@ impl FrameProbes {
     pub(crate) fn end(&mut self, port: u16, failed: bool) {
         let Some(probe) = self.probes.remove(&port) else { return };
         self.arp_waiters.leave(probe.rip, port);
+        self.vip_history.end_attempt((probe.rip, probe.vip), port, probe.accepted, probe.started);
         if failed {
             self.routes.remove(&probe.rip);
             self.macs.remove(&probe.rip);
@@ -196,6 +203,9 @@ impl FrameProbes {
             match received {
                 ParsedFrame::Claim { addr, mac, answer: true } => self.learn_mac(addr, mac),
                 ParsedFrame::Claim { .. } => {}
+                ParsedFrame::Tcp { from, port, open: true, .. } if !self.probes.contains_key(&port) => {
+                    self.vip_history.record_late_response(from, port);
+                }
                 ParsedFrame::Tcp { .. } => answered.extend(self.match_answer(received)),
             }
         }
@@ -218,6 +228,9 @@ impl FrameProbes {
         }
         if is_own_address && open {
             self.accepted_own_addresses.insert(from);
+            if probe.tries_vip {
+                probe.accepted = probe.accepted.max(Accepted::OwnAddress);
+            }
         }
         if is_own_address && reset {
             probe.has_stopped_listening = self.accepted_own_addresses.contains(&from);
@@ -244,7 +257,7 @@ impl FrameProbes {
                 // The server's own address may still accept its SYN.
                 return None;
             }
-            self.accepted_vips.insert((probe.rip, probe.vip));
+            probe.accepted = Accepted::Vip;
         }
         Some((check, reset))
     }
@@ -373,6 +386,7 @@ mod tests {
         let (rip, mac) = ("10.0.0.1".parse().unwrap(), Some(own));
         let first = FrameProbe {
             check: 0,
+            started: Time::ZERO,
             rip,
             link: 2,
             resolver: from.addr,
@@ -381,6 +395,7 @@ mod tests {
             mac,
             own_address: None,
             tries_vip: true,
+            accepted: Accepted::Undecided,
             has_stopped_listening: false,
             sequence: u32::MAX,
             one_hop: false,

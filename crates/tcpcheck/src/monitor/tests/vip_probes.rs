@@ -33,7 +33,11 @@ fn start(count: usize) -> Fixture {
 
 /// Runs the checks on their schedule for a minute, and returns the servers in the table.
 fn run(b: &mut Fixture, hosts: &[Host]) -> String {
-    b.run_checks(Duration::from_secs(60), |id, task| {
+    run_for(b, 60, hosts)
+}
+
+fn run_for(b: &mut Fixture, seconds: u64, hosts: &[Host]) -> String {
+    b.run_checks(Duration::from_secs(seconds), |id, task| {
         let Host(on_vip, on_own) = hosts[id.rs as usize];
         let passes = if matches!(task, Task::Vip(_)) { on_vip } else { on_own };
         if passes { pass() } else { Outcome::Fail(Reason::TimedOut) }
@@ -94,6 +98,21 @@ fn ignored_probe_that_has_passed_fails_the_status_until_a_restart() {
     assert!(!is_healthy_with(&mut b, SILENT_VIP));
     restart(&mut b, 2);
     assert!(is_healthy_with(&mut b, SILENT_VIP));
+}
+
+#[test]
+fn probe_that_was_blocked_at_first_must_pass_for_30_seconds_before_an_alarm() {
+    for (first, seconds, expected) in [(SILENT_VIP, 25, false), (SILENT_VIP, 45, true), (DEAD, 15, true)] {
+        let mut b = start(2);
+        run(&mut b, &[first; 2]);
+        // Separate periods do not add up.
+        for _ in 0..2 {
+            b.reload(&file(2, ""));
+            run_for(&mut b, seconds, &[HEALTHY; 2]);
+            assert_eq!(run(&mut b, &[SILENT_VIP; 2]), "1 2");
+            assert_eq!(b.monitor.is_vip_unreachable(0), expected, "{seconds} s");
+        }
+    }
 }
 
 #[test]
