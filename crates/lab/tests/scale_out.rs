@@ -4,11 +4,10 @@
 use std::sync::Mutex;
 use std::time::Duration;
 
-use lab::fixtures::scale_out::{Routing, ScaleOutCluster, guide};
+use lab::fixtures::scale_out::{Guide, Routing, ScaleOutCluster};
 use lab::tools::failover_clients::ClientImpact;
 
-/// The BFD interval that is passed to [`guide`].
-const BFD_INTERVAL: u32 = 1000;
+const GUIDE: Guide = Guide { bfd_interval_ms: 1000, has_sync: true };
 
 /// Removes and restores directors in several ways. At most `allowed` connections may break per event.
 fn cycle_directors(cluster: &mut ScaleOutCluster, allowed: usize) {
@@ -50,7 +49,7 @@ static SERIAL: Mutex<()> = Mutex::new(());
 #[test]
 fn director_changes_break_no_connection() {
     let _serial = SERIAL.lock();
-    let mut cluster = ScaleOutCluster::new(&[Routing::Bird; 3], &guide(BFD_INTERVAL));
+    let mut cluster = ScaleOutCluster::new(&[Routing::Bird; 3], GUIDE);
     cycle_directors(&mut cluster, 0);
     let impact = lose_while_drained(&mut cluster, true);
     assert!(impact.broken.is_empty(), "{impact}");
@@ -60,8 +59,7 @@ fn director_changes_break_no_connection() {
 #[ignore = "long: repeats the same faults without lvs_sync_daemon"]
 fn without_sync_at_most_one_connection_breaks() {
     let _serial = SERIAL.lock();
-    let mut cluster =
-        ScaleOutCluster::new(&[Routing::Bird; 3], &guide(BFD_INTERVAL).replace("lvs_sync_daemon ens192", ""));
+    let mut cluster = ScaleOutCluster::new(&[Routing::Bird; 3], Guide { has_sync: false, ..GUIDE });
     cycle_directors(&mut cluster, 1);
     let impact = lose_while_drained(&mut cluster, false);
     assert!(
@@ -74,8 +72,5 @@ fn without_sync_at_most_one_connection_breaks() {
 #[ignore = "long: repeats the same faults with FRR"]
 fn frr_announces_like_bird() {
     let _serial = SERIAL.lock();
-    cycle_directors(
-        &mut ScaleOutCluster::new(&[Routing::Frr, Routing::Bird, Routing::Frr], &guide(BFD_INTERVAL)),
-        0,
-    );
+    cycle_directors(&mut ScaleOutCluster::new(&[Routing::Frr, Routing::Bird, Routing::Frr], GUIDE), 0);
 }

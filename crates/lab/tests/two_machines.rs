@@ -35,7 +35,7 @@ fn inject_faults(machines: &mut TwoMachines, names: &[&str]) {
 
 #[test]
 fn documented_config_forms_cluster() {
-    let (_serial, mut machines) = start_cluster(config(), [Side::Ours, Side::Ours]);
+    let (_serial, mut machines) = start_cluster(&config(), [Side::Ours, Side::Ours]);
     let [a, b] = machines.run_status_commands();
     assert!(a.contains("MASTER") && b.contains("BACKUP"), "{a}\n{b}");
     for answer in [a, b] {
@@ -46,20 +46,20 @@ fn documented_config_forms_cluster() {
 
 #[test]
 fn maintenance_has_no_client_impact() {
-    let (_serial, mut machines) = start_cluster(config(), [Side::Ours, Side::Ours]);
+    let (_serial, mut machines) = start_cluster(&config(), [Side::Ours, Side::Ours]);
     let names = ["vrrpd release, vrrpd resume", "vrrpd is stopped, and started", "both daemons reload"];
     inject_faults(&mut machines, &names);
 }
 
 #[test]
 fn killed_daemon_has_no_client_impact() {
-    let (_serial, mut machines) = start_cluster(config(), [Side::Ours, Side::Ours]);
+    let (_serial, mut machines) = start_cluster(&config(), [Side::Ours, Side::Ours]);
     inject_faults(&mut machines, &["vrrpd is killed", "tcpcheck is killed"]);
 }
 
 #[test]
 fn lost_master_costs_one_election() {
-    let (_serial, mut machines) = start_cluster(config(), [Side::Ours, Side::Ours]);
+    let (_serial, mut machines) = start_cluster(&config(), [Side::Ours, Side::Ours]);
     inject_faults(&mut machines, &["the master's link is lost for 4 s", "the master loses its power"]);
 }
 
@@ -123,7 +123,7 @@ fn moving_split_vip_has_no_client_impact() {
 /// connection breaks.
 #[test]
 fn interoperates_with_keepalived_peer() {
-    let (_serial, machines) = start_cluster(config(), [Side::Ours, Side::Peer]);
+    let (_serial, machines) = start_cluster(&config(), [Side::Ours, Side::Peer]);
     let load = machines.start_clients(VIPS[0]);
     let more = |count: usize| {
         let first = load.completed_requests().0.len();

@@ -2,6 +2,7 @@
 
 use lab::fixtures::example_cluster::{CLIENTS, ExampleCluster, FILE, RealServer, Side, VIP};
 use lab::fixtures::systemd;
+use lab::fixtures::{manual, readme_setup};
 use lab::tools::traffic::Traffic;
 use lab::{Daemon, Host, Lab, SECONDS, bin, pause, source, wait};
 
@@ -252,7 +253,10 @@ fn setup_without_a_priority_writes_the_readmes_options_and_keeps_an_earlier_prio
         (output.status, host.read("/etc/default/lvs-tools"))
     };
     let (_, twin) = setup("ens192");
-    assert!(twin.lines().count() == 2 && include_str!("../../../../README.md").contains(&twin), "{twin}");
+    assert!(
+        twin.lines().count() == 2 && manual::block(readme_setup::DIRECTOR_BLOCK).contains(&twin),
+        "{twin}"
+    );
     for (arguments, status) in [("ens192", 0), ("ens192 90", 2), ("ens192 ''", 2)] {
         assert_eq!(setup(arguments), (status, twin.clone()), "{arguments}");
     }

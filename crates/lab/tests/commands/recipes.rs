@@ -4,26 +4,15 @@ use std::collections::BTreeSet;
 use std::io::{self, Read, Write};
 use std::net::{SocketAddr, UdpSocket};
 
+use lab::fixtures::manual::{block, follow};
+use lab::fixtures::readme_setup::SERVER_BLOCK;
+use lab::fixtures::units;
 use lab::{Daemon, Host, Lab, SECONDS, pause, wait};
 use socket2::{Domain, Socket, Type};
 
-use crate::readme::{SYSTEMCTL, blocks};
-
-const MANUAL: &str = include_str!("../../../../doc/balancing.md");
 const README_VIP: &str = "192.168.15.111";
 /// Two groups of clients, each given by the last bytes of its addresses.
 const CLIENTS: [[u8; 4]; 2] = [[1, 2, 3, 4], [5, 6, 7, 8]];
-
-/// Returns the commands of the recipe whose heading begins with `title`.
-fn recipe(title: &str) -> &'static str {
-    let (_, section) = MANUAL.split_once(&format!("\n### {title}")).expect(title);
-    let (_, block) = section.split_once("```bash\n").expect("a block of commands");
-    block.split_once("```").expect("the end of the block").0
-}
-
-fn readme_block(text: &str) -> &'static str {
-    blocks().into_iter().find(|block| block.contains(text)).expect(text)
-}
 
 /// The programs of one real server. Dropping the value crashes them.
 trait Application: Sized + Sync {
@@ -39,25 +28,21 @@ trait Application: Sized + Sync {
 /// A director that follows a recipe, with two real servers and clients.
 struct Site<A> {
     director: Host,
-    daemons: Daemon,
+    daemons: [Daemon; 2],
     client: Host,
     servers: [Host; 2],
     running: Vec<A>,
 }
 
 impl<A: Application> Site<A> {
-    fn start(title: &str) -> Self {
+    fn start(heading: &str) -> Self {
         let lab = Lab::new();
         let vips: BTreeSet<_> = A::SERVICES.iter().map(|service| address(service).ip()).collect();
         let servers =
             [109, 110].map(|last| lab.host(&format!("r{last}"), &[&format!("192.168.15.{last}/24")]));
         for server in &servers {
             for vip in &vips {
-                server.ok(&[
-                    "bash",
-                    "-ec",
-                    &readme_block("rs-prep up").replace(README_VIP, &vip.to_string()),
-                ]);
+                follow(server, &block(SERVER_BLOCK).replace(README_VIP, &vip.to_string()));
             }
         }
         let running = servers.iter().map(A::start).collect();
@@ -65,11 +50,10 @@ impl<A: Application> Site<A> {
         let client = lab.host("client", &Vec::from_iter(clients.iter().map(String::as_str)));
 
         let director = lab.host("director", &["192.168.15.100/24"]);
-        let script = format!("{}systemctl start", recipe(title));
         // The lab's kernel has only the legacy tables.
-        let script = format!("iptables() {{ iptables-legacy \"$@\"; }}\n{SYSTEMCTL}\n{script}");
-        let daemons = director.spawn(&["bash", "-ec", &script]);
-        daemons.wait_for_line("becoming master", 30 * SECONDS);
+        follow(&director, &block(&format!("balancing#{heading}:1")).replace("iptables", "iptables-legacy"));
+        let daemons = units::DIRECTOR.map(|unit| units::start(&director, unit));
+        daemons[1].wait_for_line("becoming master", 30 * SECONDS);
         Self { director, daemons, client, servers, running }
     }
 
@@ -85,7 +69,7 @@ impl<A: Application> Site<A> {
                 let name = self.servers.iter().map(Host::name).find(|name| response.contains(name));
                 reached.insert(name.map_or(response, str::to_owned));
             }
-            assert_eq!(Vec::from_iter(reached), expected, "{service}\n{}", self.daemons.log());
+            assert_eq!(Vec::from_iter(reached), expected, "{service}\n{}", self.daemons[0].log());
         }
     }
 
@@ -171,7 +155,7 @@ impl Application for OneSite {
 
 #[test]
 fn one_http_site() {
-    Site::<OneSite>::start("One HTTP site").survives_failures();
+    Site::<OneSite>::start("one-http-site").survives_failures();
 }
 
 /// Two sites that each need their own name, in SNI and in the Host header. The blog only redirects.
@@ -196,7 +180,7 @@ impl Application for TwoSites {
 
 #[test]
 fn two_web_sites() {
-    Site::<TwoSites>::start("Two web sites").survives_failures();
+    Site::<TwoSites>::start("two-web-sites").survives_failures();
 }
 
 struct Database {
@@ -221,7 +205,7 @@ impl Application for Database {
 
 #[test]
 fn database_with_a_health_page_on_another_port() {
-    let mut site = Site::<Database>::start("A database");
+    let mut site = Site::<Database>::start("a-database");
     for (status, servers) in [("503 Not Synced", &["r110"][..]), ("200 OK", &["r109", "r110"])] {
         site.running[0].health_page.kill();
         site.running[0].health_page = site.servers[0].serve(&["lab", "http", "9200", status]);
@@ -266,7 +250,7 @@ impl Application for NameServer {
 
 #[test]
 fn authoritative_dns() {
-    let site = Site::<NameServer>::start("Authoritative DNS");
+    let site = Site::<NameServer>::start("authoritative-dns");
     // Without a name, a check asks for the root zone, which NSD refuses.
     site.client.write("/run/rules", &site.director.ok("ipvsctl -Sn"));
     let watch = site.client.spawn("tcpcheck watch --rules /run/rules --check dns://192.168.15.111 --via rip");
@@ -313,7 +297,7 @@ impl Application for Syslog {
 
 #[test]
 fn syslog_over_udp() {
-    Site::<Syslog>::start("Syslog").survives_failures();
+    Site::<Syslog>::start("syslog-over-udp").survives_failures();
 }
 
 struct SiteOnTwoPorts {
@@ -338,5 +322,5 @@ fn two_ports_under_one_mark() {
     if Lab::new().bare_host("probe").run("iptables-legacy -t mangle -S").status != 0 {
         return lab::skip("this kernel has no iptables");
     }
-    Site::<SiteOnTwoPorts>::start("Ports 80 and 443").survives_failures();
+    Site::<SiteOnTwoPorts>::start("ports-80-and-443-with-common-persistence").survives_failures();
 }

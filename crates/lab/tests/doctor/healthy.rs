@@ -2,7 +2,8 @@
 
 use lab::fixtures::doctor_cluster::{DoctorCluster, Topology, assert_healthy};
 use lab::fixtures::example_cluster::{Director, ExampleCluster, FILE, Side};
-use lab::fixtures::scale_out::{Routing, ScaleOutCluster, guide};
+use lab::fixtures::manual;
+use lab::fixtures::scale_out::{Guide, Routing, ScaleOutCluster};
 use lab::fixtures::two_machines::{self, TwoMachines};
 use lab::{Lab, SECONDS, bin};
 
@@ -32,7 +33,7 @@ fn example_configurations() {
 
 #[test]
 fn floating_ip_guide() {
-    let file = include_str!("../../../../doc/vip.md").split("```\n").nth(1).expect("the configuration");
+    let file = manual::block("vip#configure-both-machines:1");
     let file = file.replace("\"tcpcheck", &format!("\"{}", bin("tcpcheck").display()));
     let lab = Lab::new();
     let nodes = [100, 90].map(|priority| {
@@ -63,9 +64,7 @@ fn floating_ip_with_its_own_command_line_beside_an_options_file() {
 
 #[test]
 fn two_machines_guide() {
-    for (file, options) in
-        [(two_machines::config().to_owned(), ""), (two_machines::split_config(), "--by-vip")]
-    {
+    for (file, options) in [(two_machines::config(), ""), (two_machines::split_config(), "--by-vip")] {
         let mut cluster = TwoMachines::new(&file, [Side::Ours; 2]);
         for director in &mut cluster.machines {
             director.options = options;
@@ -81,7 +80,7 @@ fn two_machines_guide() {
 
 #[test]
 fn scale_out_guide() {
-    let cluster = ScaleOutCluster::new(&[Routing::Bird; 2], &guide(1000));
+    let cluster = ScaleOutCluster::new(&[Routing::Bird; 2], Guide { bfd_interval_ms: 1000, has_sync: true });
     cluster.directors.iter().for_each(|director| assert_healthy(&director.host, &[]));
 }
 

@@ -3,25 +3,32 @@
 use lab::fixtures::doctor_cluster::{
     DoctorCluster, Fault, Topology, assert_healthy, report, wait_for_report,
 };
+use lab::fixtures::units;
 use serde_json::Value;
 
-/// Runs the daemons from the options file, as the units do. The health page has a port of its own, so it can fail alone.
-const TWINS: &str = r#"
-configure() {
+/// Replaces the keepalived.conf with rules and options. The health page has a port of its own, so it can fail alone.
+const CONFIGURE: &str = r#"configure() {
     ipvsctl apply $F; rm $F; mkdir -p /etc/lvs; ipvsctl -Sn | tee /run/rules >/etc/lvs/rules
     tee /run/options >/etc/default/lvs-tools <<END
 TCPCHECK_OPTIONS="--rules /etc/lvs/rules --check 10.0.0.100:80=http://:81/ --via vip --interval 1s --timeout 1s"
 VRRPD_OPTIONS="--interface ens192 --vrid 51 --vip 10.0.0.100 --nopreempt --follow-checks --sync-connections"
 END
+}"#;
+
+/// Returns `script`, preceded by functions that start the daemons as the units do.
+fn with_units(script: &str) -> String {
+    let [tcpcheck, vrrpd] = units::DIRECTOR.map(units::command);
+    format!(
+        "{CONFIGURE}; start_tcpcheck() {{ [ ! -e $F ] || configure; start tcpcheck {tcpcheck}; }}
+        start_vrrpd() {{ start vrrpd {vrrpd}; }}; {script}"
+    )
 }
-start_tcpcheck() { [ ! -e $F ] || configure; . /etc/default/lvs-tools; start tcpcheck tcpcheck watch --ipvs $TCPCHECK_OPTIONS; }
-start_vrrpd() { . /etc/default/lvs-tools; start vrrpd vrrpd $VRRPD_OPTIONS; }"#;
 
 /// Returns a healthy cluster whose master is d1.
 fn twins() -> DoctorCluster {
     let first_boot = "case $(uname -n) in r?) start page lab app page 81;; d2) start_vrrpd() { :; };; esac";
-    let cluster = DoctorCluster::start(Topology::Direct, &format!("{TWINS}; {first_boot}"));
-    cluster.sh("d2", &format!("{TWINS}; start_vrrpd"));
+    let cluster = DoctorCluster::start(Topology::Direct, &with_units(first_boot));
+    cluster.sh("d2", &with_units("start_vrrpd"));
     cluster.wait_for_service();
     wait_for_report(cluster.host("d1"), "the backup", |report| {
         report["status"] == "healthy" && report["crash"]["connections_survive"] == true
@@ -80,7 +87,7 @@ fn lost_rules_are_a_warning_before_a_boot_and_critical_after_it() {
     }
 
     cluster.sh("d2 d1", "stop vrrpd; stop tcpcheck; rm -r /run/lvs; ipvsctl -C; : >/etc/lvs/rules");
-    cluster.sh("d1", &format!("{TWINS}; start_tcpcheck; start_vrrpd"));
+    cluster.sh("d1", &with_units("start_tcpcheck; start_vrrpd"));
     let found = wait_for_report(master, "the empty table", |r| r["problems"][0]["code"] == "empty-table");
     assert!(found["status"] == "critical" && !cluster.serves(), "{found}");
     let fix = found["problems"][0]["fix"].as_str().unwrap();

@@ -1,13 +1,11 @@
 //! Boots a director, a real server, or a machine that is both. The daemons start as their units start them.
 
-use std::fs;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
-use std::os::unix::fs::symlink;
-use std::os::unix::net::UnixDatagram;
 
 use lab::fixtures::example_cluster::FILE;
-use lab::fixtures::readme_setup::{OPTIONS_FILE, RULES_FILE};
-use lab::{CommandLine, Daemon, Host, Lab, Line, SECONDS, wait};
+use lab::fixtures::readme_setup::RULES_FILE;
+use lab::fixtures::units;
+use lab::{Daemon, Host, Lab, Line, SECONDS};
 use lvs_core::time::Time;
 
 use crate::application::Application;
@@ -97,17 +95,12 @@ impl<'a> Machine<'a> {
             self.install(FILE, &adapt(conf, self.node));
         }
         if setup.kind == Kind::DropIn {
-            symlink(programs::resolve("vrrpd"), self.path("/run/keepalived")).expect("the drop-in's link");
-            return self.start_unit("/run/keepalived --dont-fork --log-console", &[]);
+            return self.start_unit(units::DROP_IN);
         }
 
         let has_typo = mistake == Some(Mistake::MistypedOption);
         let tcpcheck = setup.tcpcheck_options.clone() + if has_typo { " --retrys 3" } else { "" };
-        let vrrpd = adapt(&setup.vrrpd_options, self.node);
-        let options_file = format!("TCPCHECK_OPTIONS=\"{tcpcheck}\"\nVRRPD_OPTIONS=\"{vrrpd}\"\n");
-        self.install(OPTIONS_FILE, &options_file);
-        let variables =
-            ["OPTIONS=".to_owned(), format!("TCPCHECK_OPTIONS={tcpcheck}"), format!("VRRPD_OPTIONS={vrrpd}")];
+        units::write_options(&self.host, &tcpcheck, &adapt(&setup.vrrpd_options, self.node));
 
         if setup.kind == Kind::Rules {
             let rules = if mistake == Some(Mistake::EmptyRules) { String::new() } else { setup.rules() };
@@ -115,8 +108,7 @@ impl<'a> Machine<'a> {
             if setup.servers().contains(&self.node) {
                 self.host.write("/proc/sys/net/ipv4/vs/backup_only", "1");
             }
-            let line = programs::resolve(&format!("tcpcheck watch --ipvs {tcpcheck}"));
-            let started = self.start_unit(&line, &variables);
+            let started = self.start_unit("tcpcheck");
             if mistake.is_none() {
                 started?;
                 if let Some(command) = setup.tuning {
@@ -124,21 +116,11 @@ impl<'a> Machine<'a> {
                 }
             }
         }
-        self.start_unit(&programs::resolve(&format!("vrrpd --default-config {FILE} {vrrpd}")), &variables)
+        self.start_unit("vrrpd")
     }
 
-    /// Starts a daemon like a unit with `Type=notify`, and waits until it is ready or has exited.
-    fn start_unit(&mut self, line: &str, variables: &[String]) -> Result<(), Rejected> {
-        let socket_path = format!("/run/notify-{}", self.daemons.len());
-        let socket = UnixDatagram::bind(self.path(&socket_path)).expect("a notification socket");
-        socket.set_nonblocking(true).expect("a nonblocking socket");
-        let env = format!("env NOTIFY_SOCKET={socket_path}").words();
-        let daemon = self.host.spawn(&[env, variables.to_vec(), line.words()].concat());
-        wait(30 * SECONDS, &format!("the start of {line}"), || {
-            let mut message = [0; 1024];
-            let length = socket.recv(&mut message).unwrap_or(0);
-            String::from_utf8_lossy(&message[..length]).contains("READY=1") || !daemon.running()
-        });
+    fn start_unit(&mut self, unit: &str) -> Result<(), Rejected> {
+        let daemon = units::start_from(&programs::directory(), &self.host, unit);
         let mut result = Ok(());
         if !daemon.running() {
             assert_eq!(daemon.wait_for_exit(SECONDS), USAGE_ERROR, "{}", daemon.log());
@@ -150,13 +132,8 @@ impl<'a> Machine<'a> {
 
     fn install(&self, file: &str, text: &str) {
         let (directory, _) = file.rsplit_once('/').expect("an absolute path");
-        fs::create_dir_all(self.path(directory)).expect("a directory on the host");
+        self.host.ok(&["mkdir", "-p", directory]);
         self.host.write(file, text);
-    }
-
-    /// Returns the path through which the test reaches a file of this machine.
-    fn path(&self, file: &str) -> String {
-        format!("/proc/{}/root{file}", self.host.pid())
     }
 
     /// Returns the times at which the VIP was added to the LAN interface (true) or removed from it (false).

@@ -9,8 +9,12 @@ pub(crate) fn other_commit() -> Option<PathBuf> {
     Some(Path::new(&lab::source("")).join(directory))
 }
 
+/// Returns the directory of the commands under test.
+pub(crate) fn directory() -> PathBuf {
+    other_commit().unwrap_or_else(|| lab::bin("vrrpd").with_file_name(""))
+}
+
 /// Replaces the first word of a command line with the path of that command.
 pub(crate) fn resolve(line: &str) -> String {
-    let directory = other_commit().unwrap_or_else(|| lab::bin("vrrpd").with_file_name(""));
-    directory.join(line).display().to_string()
+    directory().join(line).display().to_string()
 }

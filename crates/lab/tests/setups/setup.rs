@@ -5,12 +5,10 @@ use std::time::Duration;
 
 use lab::SECONDS;
 use lab::fixtures::example_cluster::{CONFIG, VIP};
-use lab::fixtures::readme_setup::RULES_FILE;
+use lab::fixtures::manual::{between, block};
+use lab::fixtures::readme_setup::{DIRECTOR_BLOCK, FAST_RECIPE, RULES_FILE, fast_options};
 
 use crate::programs;
-
-const README: &str = include_str!("../../../../README.md");
-const FLOATING_IP_GUIDE: &str = include_str!("../../../../doc/vip.md");
 
 /// A machine's name, and the last part of its addresses.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -83,14 +81,15 @@ pub(crate) struct Setup {
 impl Setup {
     /// The README's cluster. It uses HTTP, because TLS is slow in a debug build.
     pub(crate) fn twins() -> Self {
+        let readme = block(DIRECTOR_BLOCK);
         Self {
             name: "twins",
             kind: Kind::Rules,
             vip: VIP.parse().expect("an address"),
             services: vec![Service { port: 80, servers: vec![S1, S2] }],
             scheduler: "rr",
-            tcpcheck_options: between(README, "\nTCPCHECK_OPTIONS=\"", "\"").replace("https:", "http:"),
-            vrrpd_options: between(README, "\nVRRPD_OPTIONS=\"", "\"").to_owned(),
+            tcpcheck_options: between(&readme, "\nTCPCHECK_OPTIONS=\"", "\"").replace("https:", "http:"),
+            vrrpd_options: between(&readme, "\nVRRPD_OPTIONS=\"", "\"").to_owned(),
             keepalived_conf: None,
             tuning: None,
             health_port: Some(80),
@@ -114,10 +113,10 @@ impl Setup {
         let twins = Self::twins();
         Self {
             name: "fast_failover",
-            scheduler: "mh -b mh-port,mh-fallback",
-            tcpcheck_options: format!("{} --quiescent", twins.tcpcheck_options),
-            vrrpd_options: format!("{} --v3 --interval 0.2s", twins.vrrpd_options),
-            tuning: Some("ipvsctl settings --fix --persist"),
+            scheduler: between(&FAST_RECIPE, " -s ", "\n"),
+            tcpcheck_options: format!("{} {}", twins.tcpcheck_options, fast_options("TCPCHECK_OPTIONS")),
+            vrrpd_options: format!("{} {}", twins.vrrpd_options, fast_options("VRRPD_OPTIONS")),
+            tuning: FAST_RECIPE.lines().find(|line| line.starts_with("ipvsctl settings")),
             ..twins
         }
     }
@@ -197,7 +196,7 @@ impl Setup {
     }
 
     pub(crate) fn floating_ip() -> Self {
-        let conf = between(FLOATING_IP_GUIDE, "# /etc/keepalived/keepalived.conf\n", "```");
+        let conf = block("vip#configure-both-machines:1");
         Self {
             name: "floating_ip",
             kind: Kind::FloatingIp,
@@ -247,9 +246,4 @@ pub(crate) fn adapt(text: &str, director: Node) -> String {
 
 fn rules_with(checks: &str) -> String {
     format!("--rules {RULES_FILE} --interval 1s --timeout 1s {checks}")
-}
-
-fn between<'a>(page: &'a str, start: &str, end: &str) -> &'a str {
-    let (_, rest) = page.split_once(start).expect("the start of the setup in the manual");
-    rest.split_once(end).expect("the end of the setup in the manual").0
 }

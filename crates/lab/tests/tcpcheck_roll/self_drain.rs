@@ -3,12 +3,12 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 
+use lab::fixtures::manual;
 use lab::{Daemon, Host, Lab, SECONDS, Signal, pause, source, wait};
 
 use crate::web::{browse, start_nginx};
 use crate::{expect_exit, finish_update, install_update};
 
-const MANUAL: &str = include_str!("../../../../doc/operating.md");
 const FILE: &str = "/run/draining";
 const ARGUMENTS: &str = "/run/draining 10.0.1.100:80 http://127.0.0.1/healthz";
 
@@ -24,8 +24,8 @@ impl Server {
         let host = lab.host(&format!("r{number}"), &[&format!("10.0.0.{number}/16")]);
         host.ok("ip route add default via 10.0.0.254");
         host.ok("rs-prep up 10.0.1.100");
-        let block = MANUAL.split_once("```nginx\n").and_then(|(_, rest)| rest.split_once("```"));
-        let health_page = block.expect("the manual's lines for nginx").0.replace("/srv/draining", FILE);
+        let health_page =
+            manual::block("operating#let-a-server-drain-itself:1").replace("/srv/draining", FILE);
         let config = format!(
             "daemon off; user root; pid /run/nginx.pid; events {{}} http {{ access_log off; server {{ listen 80; root /run;
              location /slow {{ limit_rate 1000; }} location / {{ return 200 ok; }} {health_page} }}

@@ -1,5 +1,6 @@
 //! `check` and `reload` cover the options in /etc/default/lvs-tools.
 
+use lab::fixtures::units::{self, write_options};
 use lab::{Daemon, Host, Lab, SECONDS, wait};
 use lvs_protocol::options_file::PATH;
 
@@ -10,20 +11,13 @@ const CHECKS: &str =
     "--rules /run/rules --check http://10.0.0.100/healthz --via vip --interval 1 --timeout 1";
 const ROUTER: &str = "--interface ens192 --vrid 51 --vip 10.0.0.100 --nopreempt --follow-checks";
 
-fn write_options(host: &Host, checks: &str, router: &str) {
-    host.write(PATH, &format!("TCPCHECK_OPTIONS=\"{checks}\"\nVRRPD_OPTIONS=\"{router}\"\n"));
-}
-
 fn holds(host: &Host, last_byte: u8) -> bool {
     host.has_address("ens192", &format!("10.0.0.{last_byte}/32"))
 }
 
 /// Starts both daemons, and waits until the director is master.
 fn start(site: &WebSite) -> [Daemon; 2] {
-    let daemons = [
-        site.start(&format!("tcpcheck watch --ipvs {CHECKS}")),
-        site.director.spawn(&format!("vrrpd {ROUTER}")),
-    ];
+    let daemons = [site.start(&units::command("tcpcheck")), units::start(&site.director, "vrrpd")];
     wait(20 * SECONDS, "the VIP", || holds(&site.director, 100));
     daemons
 }
@@ -112,7 +106,9 @@ fn options_that_cannot_be_applied_change_nothing() {
 fn daemons_with_other_arguments_ignore_the_file() {
     let site = WebSite::new();
     write_options(&site.director, "--typo", &format!("{ROUTER} --vip 10.0.0.200"));
-    let _daemons = start(&site);
+    let _tcpcheck = site.start(&format!("tcpcheck watch --ipvs {CHECKS}"));
+    let _vrrpd = site.director.spawn(&format!("vrrpd {ROUTER}"));
+    wait(20 * SECONDS, "the VIP", || holds(&site.director, 100));
     let output = site.director.run("vrrpd reload --all");
     assert!(output.status == 0 && output.stderr.is_empty() && !holds(&site.director, 200), "{output}");
 }

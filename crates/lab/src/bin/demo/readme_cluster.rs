@@ -5,7 +5,9 @@
 use anyhow::Result;
 use lab::cluster::Plan;
 use lab::fixtures::example_cluster::FILE;
-use lab::fixtures::readme_setup::{OPTIONS_FILE, RULES_FILE, Variant, commands, needs_systemd, start_units};
+use lab::fixtures::manual::{block, commands, needs_systemd};
+use lab::fixtures::readme_setup::{DIRECTOR_BLOCK, RULES_FILE, SERVER_BLOCK, Variant, start_units};
+use lab::fixtures::units::OPTIONS_FILE;
 use lab::{Host, SECONDS};
 use lvs_core::sys::clock;
 
@@ -30,13 +32,13 @@ pub(crate) fn plan(console: &Console) -> Result<Plan> {
 pub(crate) fn build(sim: &mut Simulation<'_>) {
     sim.console.step("Two real servers are prepared");
     for (number, level) in [(1, Verbosity::Steps), (2, Verbosity::Details)] {
-        run(sim.console, level, &sim.cluster.servers[number].0, &commands("rs-prep up"));
+        run(sim.console, level, &sim.cluster.servers[number].0, SERVER_BLOCK);
     }
     sim.console.step("Both directors get the same commands (systemctl is simulated)");
     for (number, level) in [(0, Verbosity::Steps), (1, Verbosity::Details)] {
         let host = sim.cluster.directors[number].host.clone();
         host.ok(&["rm", FILE]);
-        run(sim.console, level, &host, &Variant::Plain.director_commands());
+        run(sim.console, level, &host, DIRECTOR_BLOCK);
         sim.cluster.directors[number] = start_units(host);
         sim.watch(START_TIMEOUT, |sim| sim.cluster.directors[0].holds_vip());
     }
@@ -47,8 +49,9 @@ pub(crate) fn operate(sim: &mut Simulation<'_>, alive: &[bool]) -> Vec<Row> {
     show_status(sim);
     add_server(sim);
     // The default times would make the roll take over half a minute.
-    let command = commands("tcpcheck roll")[0].replacen("roll", "roll --grace 1s --settle 1s", 1);
-    sim.roll = Some(roll::run(sim, &command));
+    let command =
+        block("README#add-a-server-and-deploy:2").replacen("roll", "roll --grace 1s --settle 1s", 1);
+    sim.roll = Some(roll::run(sim, command.trim_end()));
     let master = &sim.cluster.directors[0].host;
     sim.boot_files = [OPTIONS_FILE, RULES_FILE].map(|path| (path, master.read(path))).into();
     faults::all(sim, alive)
@@ -88,10 +91,10 @@ fn show_status(sim: &mut Simulation<'_>) {
 fn add_server(sim: &mut Simulation<'_>) {
     sim.console.step("A third server is prepared, and added on both directors");
     let server = sim.cluster.servers[0].0.clone();
-    run(sim.console, Verbosity::Details, &server, &commands("rs-prep up"));
+    run(sim.console, Verbosity::Details, &server, SERVER_BLOCK);
     let begin = clock::now();
     for (director, level) in sim.cluster.directors.iter().zip([Verbosity::Steps, Verbosity::Details]) {
-        run(sim.console, level, &director.host, &commands("ipvsctl -a"));
+        run(sim.console, level, &director.host, "README#add-a-server-and-deploy:1");
     }
     let served_at = sim.watch(START_TIMEOUT, |sim| {
         sim.clients[0].between(begin, clock::now()).by_server().contains_key(server.name())
@@ -99,9 +102,9 @@ fn add_server(sim: &mut Simulation<'_>) {
     assert!(served_at.is_some(), "the added server {} gets no clients", server.name());
 }
 
-/// Prints commands at `level` and runs them. Their output is logged as details. Panics if one fails.
-fn run(console: &Console, level: Verbosity, host: &Host, commands: &[String]) {
-    for command in commands {
+/// Prints a block's commands at `level` and runs them. Their output is logged as details. Panics if one fails.
+fn run(console: &Console, level: Verbosity, host: &Host, name: &str) {
+    for command in &commands(&block(name)) {
         console.prompt(level, host, command);
         if needs_systemd(command) {
             continue;

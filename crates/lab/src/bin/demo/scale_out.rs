@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use lab::fixtures::scale_out::{OPEN_CONNECTIONS, Routing, ScaleOutCluster, VIP, guide};
+use lab::fixtures::scale_out::{Guide, OPEN_CONNECTIONS, Routing, ScaleOutCluster, VIP};
 use lab::tools::failover_clients::ClientImpact;
 
 use crate::console::{Console, Paint, Verbosity};
@@ -21,7 +21,8 @@ pub(crate) fn run(mut console: Console) -> bool {
     console.heading("Three directors for one VIP");
     console.paragraph(Paint::Plain, "  ", "A client, a router, the directors d1 to d3 and the real servers s1 to s4, as in doc/scale-out.md. \
          tcpcheck manages the IPVS table and the VIP, BIRD announces the VIP, and the router distributes the flows.");
-    let mut cluster = ScaleOutCluster::new(&[Routing::Bird; 3], &guide(300));
+    let mut cluster =
+        ScaleOutCluster::new(&[Routing::Bird; 3], Guide { bfd_interval_ms: 300, has_sync: true });
     console.command(Verbosity::Steps, &cluster.router, &format!("ip route show {VIP}"));
     console.command(Verbosity::Steps, &cluster.directors[0].host, "ipvsctl -Ln");
     for director in &cluster.directors {

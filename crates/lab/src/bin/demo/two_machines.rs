@@ -11,7 +11,7 @@ const INDENT: &str = "               ";
 /// Runs the scenario and returns true if the client impact stayed within what doc/figures.md states.
 pub(crate) fn run(console: &Console) -> bool {
     console.heading("A cluster of two machines");
-    let mut machines = TwoMachines::new(config(), [Side::Ours, Side::Ours]);
+    let mut machines = TwoMachines::new(&config(), [Side::Ours, Side::Ours]);
     machines.start();
     console.line("  a (the master) and b are both director and real server, as in doc/balancing.md.");
     for director in &machines.machines {

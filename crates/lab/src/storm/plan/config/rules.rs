@@ -1,13 +1,16 @@
 //! Renders the rules file and the options of a director without a keepalived.conf.
 
 use super::{PERSISTENCE_TIMEOUT, lines, only_if};
+use crate::fixtures::manual::between;
+use crate::fixtures::readme_setup::{FAST_RECIPE, fast_options};
 use crate::storm::plan::topology::NIC;
 use crate::storm::plan::{Corruption, Director, Instance, Settings};
 
 pub(super) fn render(settings: &Settings) -> String {
     let persistence = only_if(settings.is_on("persistence"), format!(" -p {PERSISTENCE_TIMEOUT}"));
-    let flags = if settings.is_on("persistence") { " -b mh-fallback" } else { " -b mh-port,mh-fallback" };
-    let flags = only_if(settings.is_on("fast-failover"), flags);
+    let flags =
+        if settings.is_on("persistence") { "mh-fallback" } else { between(&FAST_RECIPE, " -b ", "\n") };
+    let flags = only_if(settings.is_on("fast-failover"), format!(" -b {flags}"));
     let mut rules = Vec::new();
     for service in settings.services() {
         let (vip, (_, method)) = (service.vip, service.method());
@@ -38,7 +41,7 @@ pub(crate) fn vrrpd_options(settings: &Settings, director: Director) -> String {
         ),
         Instance::A.vip(),
         only_if(!settings.preempts(), " --nopreempt"),
-        only_if(settings.is_on("fast-failover"), " --v3 --interval 0.2s"),
+        only_if(settings.is_on("fast-failover"), format!(" {}", fast_options("VRRPD_OPTIONS"))),
     )
 }
 
@@ -46,6 +49,6 @@ pub(crate) fn check_options(settings: &Settings) -> String {
     format!(
         "{}{}--interval 1s --timeout 1s",
         only_if(settings.is_on("twins"), "--via vip "),
-        only_if(settings.is_on("fast-failover"), "--quiescent ")
+        only_if(settings.is_on("fast-failover"), format!("{} ", fast_options("TCPCHECK_OPTIONS")))
     )
 }
