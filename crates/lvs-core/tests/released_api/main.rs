@@ -7,7 +7,7 @@
 
 // Version 0.2.0. Its API includes that of 0.1.0.
 include!("4ef773bb.rs");
-// The builds of version 0.3.0. The recording of the last one, fe7e0d47, is identical to that of 8c8b660a.
+// The first build of version 0.3.0.
 include!("9a0736b7.rs");
-include!("f7a29162.rs");
-include!("8c8b660a.rs");
+// Version 0.3.1. Its API includes that of the later builds of 0.3.0: f7a29162, 8c8b660a and fe7e0d47.
+include!("bb86acb5.rs");

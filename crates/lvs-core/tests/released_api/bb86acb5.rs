@@ -118,7 +118,7 @@ const _: () = { use lvs_core::sys::ethernet::channel::{Arp, PORTS, ProbeChannel,
 const _: () = { use lvs_core::sys::ethernet::listener::{IpPacket, Kind, Listener, packet}; };
 const _: () = { use lvs_core::sys::ethernet::sender::{FrameSender, Frames}; };
 const _: () = { use lvs_core::sys::fifo::{Pipe}; };
-const _: () = { use lvs_core::sys::file::{Open, UnsafePath, create_dirs, create_run_dir, list_dir, open, read, read_input, read_limited, read_state, read_to_string, remove, remove_dir, rename, replace_file, replace_run_file, symlink, write_output}; };
+const _: () = { use lvs_core::sys::file::{Open, UnsafePath, create_dirs, create_run_dir, list_dir, open, read, read_input, read_limited, read_state, read_to_string, remove, remove_dir, rename, replace_contents, replace_file, replace_run_file, symlink, write_output}; };
 const _: () = { use lvs_core::sys::firewall::{Action, Chain, ConnectionState, Dropped, Field, Inbound, Packet, Rule, Ruleset, Rulesets, Syntax, Translation, allow_vrrp, dropped_by, dropped_vrrp, rulesets}; };
 const _: () = { use lvs_core::sys::frame::{Heard, ParsedFrame, Path, acquaint, address_probe, announcement, announcements, cache_update_request, channel, direct, listener, parse, question, request, router_announcement, rst, sender, single_hop_syn, syn, syn_of_one_hop}; };
 const _: () = { use lvs_core::sys::frame::channel::{Arp, PORTS, ProbeChannel, Wire}; };
@@ -1616,6 +1616,7 @@ const _: () = { fn f(a0: impl AsRef<std::path::Path>) -> std::io::Result<String>
 const _: () = { fn f(a0: impl AsRef<std::path::Path>) -> std::io::Result<()> { lvs_core::sys::file::remove(a0) } };
 const _: () = { fn f(a0: impl AsRef<std::path::Path>) -> std::io::Result<()> { lvs_core::sys::file::remove_dir(a0) } };
 const _: () = { fn f(a0: impl AsRef<std::path::Path>, a1: impl AsRef<std::path::Path>) -> std::io::Result<()> { lvs_core::sys::file::rename(a0, a1) } };
+const _: () = { fn f(a0: &std::path::Path, a1: &[u8]) -> std::io::Result<()> { lvs_core::sys::file::replace_contents(a0, a1) } };
 const _: () = { fn f(a0: &std::path::Path, a1: &[u8], a2: u32) -> std::io::Result<()> { lvs_core::sys::file::replace_file(a0, a1, a2) } };
 const _: () = { fn f(a0: &std::path::Path, a1: &[u8]) -> std::io::Result<()> { lvs_core::sys::file::replace_run_file(a0, a1) } };
 const _: () = { fn f(a0: impl AsRef<std::path::Path>, a1: impl AsRef<std::path::Path>) -> std::io::Result<()> { lvs_core::sys::file::symlink(a0, a1) } };
@@ -2029,6 +2030,7 @@ const _: () = { fn f(v: lvs_core::table_file::TableFile) { let _: *const lvs_cor
 const _: () = { fn f(v: lvs_core::table_file::TableFile) { let _: *const Option<lvs_core::ipvs::plan::Timeouts> = &raw const v.timeouts; } };
 const _: () = { fn f(v: lvs_core::table_file::TableFile) { let _: *const Vec<lvs_core::ipvs::plan::Daemon> = &raw const v.daemons; } };
 const _: () = { fn f(v: lvs_core::table_file::TableFile) { let _: *const Vec<lvs_core::conf::Diag> = &raw const v.findings; } };
+const _: () = { fn f(a0: lvs_core::table_file::TableFile, a1: &str) -> lvs_core::conf::Parsed { <lvs_core::table_file::TableFile>::into_config(a0, a1) } };
 const _: () = { fn f(a0: &str, a1: &str, a2: &dyn lvs_core::rule::Names) -> lvs_core::table_file::TableFile { <lvs_core::table_file::TableFile>::parse(a0, a1, a2) } };
 const _: () = { fn g<X: Send + Sync + Unpin + std::panic::UnwindSafe + std::panic::RefUnwindSafe + std::fmt::Debug + Default>() {} fn f() { g::<lvs_core::table_file::TableFile>() } };
 const _: () = { fn f(a0: &lvs_core::ipvs::plan::Op) -> Option<impl serde::ser::Serialize + use<>> { lvs_core::table_file::change_to_json(a0) } };
