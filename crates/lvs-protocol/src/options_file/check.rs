@@ -5,15 +5,20 @@ use std::path::Path;
 use clap::parser::ValueSource;
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches};
 use lvs_core::conf::findings::report::{has_unaccepted_warning, report, run_for};
+use lvs_core::conf::schema::Tool;
 use lvs_core::conf::{Diag, RegexValidator, Severity};
-use lvs_core::runtime::cli::{CheckArgs, ReportArgs};
+use lvs_core::runtime::cli::{CheckArgs, ConfigId, ReportArgs};
+use lvs_core::runtime::config::{DEFAULT_PATH, load_and_validate, set_config_id};
 use lvs_core::sys::file;
 use lvs_core::sys::output::{Results, print_error};
 
-use super::next_start::{COMMON_VARIABLE, arguments, default_config, next_options, uses_options};
+use super::next_start::{
+    COMMON_VARIABLE, UnknownOptions, arguments, default_config, next_options, uses_options,
+    vrrpd_options_with_default_config,
+};
 use super::unit::{self, Daemon, ENVIRONMENT_FILES, PATH};
 use super::validate::{Accepted, DaemonOptions};
-use super::variable::Variable;
+use super::variable::{Variable, value, value_in};
 
 const MAX_FILE_BYTES: usize = 1 << 20;
 
@@ -21,6 +26,7 @@ const MAX_FILE_BYTES: usize = 1 << 20;
 #[derive(Clone, Debug)]
 pub struct CheckCommand {
     config: CheckArgs,
+    id: ConfigId,
     report: ReportArgs,
     /// The file that the user has named.
     file: Option<String>,
@@ -49,6 +55,7 @@ impl FromArgMatches for CheckCommand {
             .find(|id| matches.value_source(id) == Some(ValueSource::CommandLine));
         Ok(Self {
             config: CheckArgs::from_arg_matches(matches)?,
+            id: ConfigId::from_arg_matches(matches)?,
             report: ReportArgs::from_arg_matches(matches)?,
             file: typed.and_then(|id| matches.get_one::<String>(id)).cloned(),
             only_options: matches.get_flag("options"),
@@ -67,10 +74,12 @@ impl CheckCommand {
         match &self.file {
             Some(path) if self.only_options || is_options_file(path) => self.check_file::<T>(path),
             None if self.only_options => match read_host(T::DAEMON) {
-                Some((words, variable)) => self.validate::<T>(&words, &variable, Severity::Error),
-                None => 0,
+                Ok((words, variable)) => self.validate::<T>(&words, &variable, Severity::Error),
+                Err(_) => 0,
             },
-            None if uses_options(T::DAEMON) => self.check_host::<T>(regex),
+            None if uses_options(T::DAEMON) => {
+                self.check_host::<T>(regex).max(self.check_instances(T::DAEMON))
+            }
             _ => self.config.run(T::DAEMON.tool(), regex),
         }
     }
@@ -78,7 +87,16 @@ impl CheckCommand {
     /// Validates the options for the next start, and then the configuration.
     fn check_host<T: DaemonOptions>(&self, regex: Option<RegexValidator>) -> u8 {
         let (tool, path) = (T::DAEMON.tool(), default_config(T::DAEMON));
-        let Some((words, variable)) = read_host(T::DAEMON) else { return self.config.run(tool, regex) };
+        let (words, variable) = match read_host(T::DAEMON) {
+            Ok(options) => options,
+            // Such a vrrpd has no configuration file.
+            Err(UnknownOptions::StartedByShell { command_line, .. })
+                if value_in(&command_line, "--vip").is_some() =>
+            {
+                return 0;
+            }
+            Err(_) => return self.config.run(tool, regex),
+        };
         let status = self.validate::<T>(&words, &variable, Severity::Error);
         // If the options need the configuration, its absence has just been reported.
         if matches!(Path::new(path).try_exists(), Ok(false)) {
@@ -91,6 +109,19 @@ impl CheckCommand {
         let report = run_for(Some(tool), path, Ok((config, findings)), self.report.format(), is_strict);
         Results::print(&report.text);
         status.max(report.status)
+    }
+
+    /// Reports the errors of vrrpd's keepalived.conf beside `--rules`. Scripts rely on `tcpcheck check` to cover VRRP too.
+    fn check_instances(&self, daemon: Daemon) -> u8 {
+        if daemon != Daemon::Tcpcheck || value(daemon, "--rules").is_none() {
+            return 0;
+        }
+        let Some(words) = vrrpd_options_with_default_config() else { return 0 };
+        self.id.apply();
+        set_config_id(value_in(&words, "--config-id").or(value_in(&words, "-i")).map(str::to_owned));
+        let Ok((_, mut findings)) = load_and_validate(DEFAULT_PATH, None) else { return 0 };
+        findings.retain(|finding| finding.stops(Tool::Vrrpd, false));
+        if findings.is_empty() { 0 } else { self.print(DEFAULT_PATH, &findings, "") }
     }
 
     /// Validates a file that may be meant for another host, or be installed before the files that it names.
@@ -140,12 +171,12 @@ impl CheckCommand {
 }
 
 /// Returns the [`next_options`], or prints why they are unknown.
-fn read_host(daemon: Daemon) -> Option<(Vec<String>, Variable)> {
+fn read_host(daemon: Daemon) -> Result<(Vec<String>, Variable), UnknownOptions> {
     let options = next_options(daemon);
     if let Err(why) = &options {
         print_error(daemon.name(), format_args!("the options are not validated: {why}"));
     }
-    options.ok()
+    options
 }
 
 /// Recognizes an options file by its name or its contents. A pipe is left unopened, because it can be read only once.

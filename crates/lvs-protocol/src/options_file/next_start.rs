@@ -1,8 +1,7 @@
 //! Finds the options and the configuration with which a daemon will next start on this host.
 
-use std::path::Path;
-
 use lvs_core::compatibility::Compatibility;
+use lvs_core::runtime::config::DEFAULT_PATH;
 use lvs_core::sys::process::deployment::Deployment;
 
 use super::unit::{self, Daemon};
@@ -23,13 +22,22 @@ fn is_for_a_shell(variable: &Variable) -> bool {
     variable.has_shell_syntax() && Deployment::detect() == Deployment::SeparateCommands
 }
 
+/// Returns the command line of a daemon that runs outside its unit, if a shell seems to have expanded the variable for it.
+fn started_by_a_shell(daemon: Daemon, variable: &Variable) -> Option<Vec<String>> {
+    if !variable.has_shell_syntax() {
+        return None;
+    }
+    let words = variable.words();
+    let is_literal = |line: &[String]| variable.ignored.is_none() && line.ends_with(&words);
+    daemon.command_lines_outside_unit().into_iter().find(|line| !is_literal(line))
+}
+
 /// Returns true if the daemon runs outside its unit, and the variable only adds to arguments that configure it.
 fn has_own_command_line(daemon: Daemon, variable: &Variable) -> bool {
-    let active_unit = format!("/run/systemd/units/invocation:{}.service", daemon.name());
-    if !variable.is_assigned() || Path::new(&active_unit).is_symlink() {
+    if !variable.is_assigned() {
         return false;
     }
-    for line in daemon.command_lines() {
+    for line in daemon.command_lines_outside_unit() {
         let Some(leading) = line.strip_suffix(variable.words().as_slice()) else { continue };
         if named_config(leading).is_some() || value_in(leading, "--vip").is_some() {
             return true;
@@ -47,6 +55,8 @@ pub(super) enum UnknownOptions {
     CustomUnit(&'static str),
     #[error("they have shell syntax, and this host does not run systemd")]
     ShellSyntax,
+    #[error("they have shell syntax, and {name} runs outside its unit")]
+    StartedByShell { name: &'static str, command_line: Vec<String> },
     #[error("{0} runs outside its unit, with a command line of its own")]
     OwnCommandLine(&'static str),
 }
@@ -56,6 +66,9 @@ pub(super) fn next_options(daemon: Daemon) -> Result<(Vec<String>, Variable), Un
     let (common, own) = (Variable::read(COMMON_VARIABLE)?, Variable::read(daemon.variable())?);
     if is_for_a_shell(&own) {
         return Err(UnknownOptions::ShellSyntax);
+    }
+    if let Some(command_line) = started_by_a_shell(daemon, &own) {
+        return Err(UnknownOptions::StartedByShell { name: daemon.name(), command_line });
     }
     if has_own_command_line(daemon, &own) {
         return Err(UnknownOptions::OwnCommandLine(daemon.name()));
@@ -84,6 +97,7 @@ pub fn default_config(daemon: Daemon) -> &'static str {
     }
     let words = match next_options(daemon) {
         Ok((words, _)) => words,
+        Err(UnknownOptions::StartedByShell { command_line, .. }) => command_line,
         Err(_) => variable::words(daemon),
     };
     match named_config(&words) {
@@ -91,6 +105,17 @@ pub fn default_config(daemon: Daemon) -> &'static str {
         Some(path) => path.to_owned().leak(),
         None => default_file(),
     }
+}
+
+/// Returns vrrpd's options if its instances come from the default keepalived.conf, or will at its next start.
+pub(super) fn vrrpd_options_with_default_config() -> Option<Vec<String>> {
+    let vrrpd = Daemon::Vrrpd;
+    let words = match next_options(vrrpd) {
+        Ok((words, own)) if own.is_assigned() && vrrpd.command_lines_outside_unit().is_empty() => words,
+        _ => vrrpd.command_lines().pop()?,
+    };
+    let path = named_config(&words).or(value_in(&words, "--default-config"));
+    (path == Some(DEFAULT_PATH) && value_in(&words, "--interface").is_none()).then_some(words)
 }
 
 fn named_config(words: &[String]) -> Option<&str> {

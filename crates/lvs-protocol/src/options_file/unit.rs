@@ -59,15 +59,27 @@ impl Daemon {
         }
     }
 
-    /// Returns the command line of each running process of the program.
+    /// Returns the command line of each running daemon. The program's other subcommands do not count.
     pub(super) fn command_lines(self) -> Vec<Vec<String>> {
         let mut lines = Vec::new();
         for (_, pid) in discovery::running(&[self.name()]) {
-            if let Ok(line) = std::fs::read_to_string(format!("/proc/{pid}/cmdline")) {
-                lines.push(line.split_terminator('\0').map(str::to_owned).collect());
+            let Ok(text) = std::fs::read_to_string(format!("/proc/{pid}/cmdline")) else { continue };
+            let line: Vec<String> = text.split_terminator('\0').map(str::to_owned).collect();
+            let is_daemon = line.get(1).is_some_and(|first| match self {
+                Self::Vrrpd => first.starts_with('-'),
+                Self::Tcpcheck => first == "watch",
+            });
+            if is_daemon {
+                lines.push(line);
             }
         }
         lines
+    }
+
+    /// Like [`Self::command_lines`], but empty while the daemon's unit is active.
+    pub(super) fn command_lines_outside_unit(self) -> Vec<Vec<String>> {
+        let active_unit = format!("/run/systemd/units/invocation:{}.service", self.name());
+        if Path::new(&active_unit).is_symlink() { Vec::new() } else { self.command_lines() }
     }
 
     /// Returns the options that the unit always passes.
