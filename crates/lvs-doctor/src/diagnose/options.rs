@@ -37,6 +37,7 @@ fn add(evidence: &Evidence, options: &Options, finding: &ConfigFinding, found: &
     let (severity, code) = match finding.severity {
         Severity::Error if found.has(&Code::DaemonStopped, name) => (Critical, Code::InvalidOptions),
         Severity::Error => (Warning, Code::InvalidOptions),
+        Severity::Note => (Note, finding.code.clone()),
         _ if finding.code == Code::VipOnOtherInterface => (Note, finding.code.clone()),
         _ => (Hint, finding.code.clone()),
     };

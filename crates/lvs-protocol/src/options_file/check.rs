@@ -12,15 +12,14 @@ use lvs_core::runtime::config::{DEFAULT_PATH, load_and_validate, set_config_id};
 use lvs_core::sys::file;
 use lvs_core::sys::output::{Results, print_error};
 
+use super::ignored_text::ignored_text;
 use super::next_start::{
     COMMON_VARIABLE, UnknownOptions, arguments, default_config, next_options, uses_options,
     vrrpd_options_with_default_config,
 };
 use super::unit::{self, Daemon, ENVIRONMENT_FILES, PATH};
-use super::validate::{Accepted, DaemonOptions};
-use super::variable::{Variable, value, value_in};
-
-const MAX_FILE_BYTES: usize = 1 << 20;
+use super::validate::{Accepted, DaemonOptions, Problem};
+use super::variable::{MAX_FILE_BYTES, Variable, value, value_in, words_in};
 
 /// The arguments of `check`. They extend [`CheckArgs`], whose fields are private.
 #[derive(Clone, Debug)]
@@ -74,13 +73,20 @@ impl CheckCommand {
         match &self.file {
             Some(path) if self.only_options || is_options_file(path) => self.check_file::<T>(path),
             None if self.only_options => match read_host(T::DAEMON) {
-                Ok((words, variable)) => self.validate::<T>(&words, &variable, Severity::Error),
+                Ok((words, variable)) => self.check_options::<T>(&words, &variable),
                 Err(_) => 0,
             },
             None if uses_options(T::DAEMON) => {
                 self.check_host::<T>(regex).max(self.check_instances(T::DAEMON))
             }
-            _ => self.config.run(T::DAEMON.tool(), regex),
+            None => {
+                let notes = ignored_text(T::DAEMON);
+                if !notes.is_empty() {
+                    self.print(PATH, &notes, "");
+                }
+                self.config.run(T::DAEMON.tool(), regex)
+            }
+            Some(_) => self.config.run(T::DAEMON.tool(), regex),
         }
     }
 
@@ -97,7 +103,7 @@ impl CheckCommand {
             }
             Err(_) => return self.config.run(tool, regex),
         };
-        let status = self.validate::<T>(&words, &variable, Severity::Error);
+        let status = self.check_options::<T>(&words, &variable);
         // If the options need the configuration, its absence has just been reported.
         if matches!(Path::new(path).try_exists(), Ok(false)) {
             return status;
@@ -138,25 +144,23 @@ impl CheckCommand {
         };
         let [common, own] =
             [COMMON_VARIABLE, T::DAEMON.variable()].map(|name| Variable::parse(name, path, text.clone()));
+        let mut findings = own.ignored_text();
         if !own.is_mentioned() {
-            return self.print(path, &[], &format!("{} is not set", own.name));
+            return self.print(path, &findings, &format!("{} is not set", own.name));
         }
         let with_unit = |unit: &str| arguments(T::DAEMON, unit, [&common, &own]);
         let words = with_unit(&unit::read_unit(T::DAEMON)).or_else(|| with_unit("")).unwrap_or_default();
-        self.validate::<T>(&words, &own, Severity::Warning)
+        let problems = problems::<T>(&words, value_in(&words_in(&text, Daemon::Tcpcheck), "--rules"));
+        findings.extend(own.findings(&problems, Severity::Warning));
+        self.print(path, &findings, own.name)
     }
 
-    fn validate<T: DaemonOptions>(
-        &self,
-        words: &[String],
-        variable: &Variable,
-        if_unavailable: Severity,
-    ) -> u8 {
-        let problems = match Accepted::<T>::parse(words) {
-            Ok(accepted) => accepted.options.problems(),
-            Err(problem) => vec![problem],
-        };
-        self.print(&variable.file, &variable.findings(&problems, if_unavailable), variable.name)
+    /// Validates this host's options. Ignored text comes first, because it may be the cause of an error.
+    fn check_options<T: DaemonOptions>(&self, words: &[String], variable: &Variable) -> u8 {
+        let problems = problems::<T>(words, value(Daemon::Tcpcheck, "--rules").as_deref());
+        let mut findings = ignored_text(T::DAEMON);
+        findings.extend(variable.findings(&problems, Severity::Error));
+        self.print(&variable.file, &findings, variable.name)
     }
 
     fn is_strict(&self, findings: &[Diag]) -> bool {
@@ -167,6 +171,13 @@ impl CheckCommand {
         let report = report(None, path, findings, contents, self.report.format(), self.is_strict(findings));
         Results::print(&report.text);
         report.status
+    }
+}
+
+fn problems<T: DaemonOptions>(words: &[String], rules: Option<&str>) -> Vec<Problem> {
+    match Accepted::<T>::parse(words) {
+        Ok(Accepted { options, .. }) => [options.problems(), options.notes(words, rules)].concat(),
+        Err(problem) => vec![problem],
     }
 }
 

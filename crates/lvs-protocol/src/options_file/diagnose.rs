@@ -26,6 +26,7 @@ impl Variable {
                 Kind::Invalid => (Severity::Error, INVALID),
                 Kind::Unavailable => (if_unavailable, INVALID),
                 Kind::Warning(code) => (Severity::Warning, code),
+                Kind::Note(code) => (Severity::Note, code),
             };
             let mut finding =
                 self.finding(severity, code, self.locate(&problem.word).as_ref(), &problem.message);
@@ -90,7 +91,7 @@ impl Variable {
         Diag::new(severity, code, at.map(|word| self.excerpt(word)), format!("{}: {message}", self.name))
     }
 
-    fn excerpt(&self, word: &Word) -> Excerpt {
+    pub(super) fn excerpt(&self, word: &Word) -> Excerpt {
         let before = &self.text[..word.offset];
         let line_start = before.rfind('\n').map_or(0, |newline| newline + 1);
         let place = Place {

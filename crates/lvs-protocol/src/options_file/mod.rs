@@ -2,10 +2,11 @@
 //!
 //! `syntax` parses the file as systemd does, `variable` finds a daemon's options, and `unit` the arguments that precede them.
 //! `next_start` combines them for this host. `validate` applies the daemon's own parser on behalf of `check` and `reload`, and
-//! `diagnose` locates the problems.
+//! `diagnose` locates the problems. `ignored_text` finds what never reaches that parser.
 
 mod check;
 mod diagnose;
+mod ignored_text;
 mod next_start;
 mod reload;
 mod syntax;
@@ -16,6 +17,7 @@ mod validate;
 mod variable;
 
 pub use check::CheckCommand;
+pub use ignored_text::ignored_text;
 pub use next_start::default_config;
 pub use reload::{InvalidOptions, Reloaded, RunningOptions, Scope, has_changed, old_daemon_warning};
 pub use unit::{Daemon, PATH};

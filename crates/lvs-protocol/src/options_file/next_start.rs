@@ -17,6 +17,15 @@ pub(super) fn uses_options(daemon: Daemon) -> bool {
         && Deployment::detect().compatibility() == Compatibility::Native
 }
 
+/// Returns false if the `keepalived` command or a shell evidently reads the daemon's options.
+pub(super) fn is_read_by_systemd(daemon: Daemon) -> bool {
+    Deployment::detect().compatibility() == Compatibility::Native
+        && !matches!(
+            next_options(daemon),
+            Err(UnknownOptions::ShellSyntax | UnknownOptions::StartedByShell { .. })
+        )
+}
+
 /// Returns true if the variable is evidently read by the site's own init script.
 fn is_for_a_shell(variable: &Variable) -> bool {
     variable.has_shell_syntax() && Deployment::detect() == Deployment::SeparateCommands

@@ -10,6 +10,21 @@ type Input<'a> = Peekable<CharIndices<'a>>;
 /// Characters, each with its byte offset in the file.
 pub(super) type Located = Vec<(usize, char)>;
 
+/// A line, or an assignment that may span several.
+pub(super) struct Statement<'a> {
+    /// The text as it is written, without its indentation and its line end.
+    pub text: &'a str,
+    pub offset: usize,
+    pub kind: StatementKind,
+}
+
+pub(super) enum StatementKind {
+    Assignment(Assignment),
+    Comment,
+    /// A line without an equals sign.
+    Other,
+}
+
 /// A `NAME=value` statement.
 pub(super) struct Assignment {
     /// Everything before the equals sign, such as `export NAME`.
@@ -33,16 +48,21 @@ fn is_space(c: char) -> bool {
     matches!(c, ' ' | '\t') || is_newline(c)
 }
 
-/// Returns the assignments of a file in their order.
-pub(super) fn assignments(text: &str) -> Vec<Assignment> {
+/// Returns the statements of a file in their order.
+pub(super) fn statements(text: &str) -> Vec<Statement<'_>> {
     let mut input = text.char_indices().peekable();
     let mut found = Vec::new();
     while let Some((offset, first)) = input.find(|(_, c)| !is_space(*c)) {
         let is_comment = matches!(first, '#' | ';');
-        if let Some((end, '=')) = input.find(|(_, c)| is_newline(*c) || *c == '=' && !is_comment) {
-            let name = Word { text: text[offset..end].trim_end_matches(is_space).to_owned(), offset };
-            found.push(Assignment { name, value: read_value(&mut input) });
+        let mut kind = if is_comment { StatementKind::Comment } else { StatementKind::Other };
+        while let Some((end, c)) = input.next_if(|(_, c)| !is_newline(*c)) {
+            if c == '=' && !is_comment {
+                let name = Word { text: text[offset..end].trim_end_matches(is_space).to_owned(), offset };
+                kind = StatementKind::Assignment(Assignment { name, value: read_value(&mut input) });
+            }
         }
+        let end = input.peek().map_or(text.len(), |(end, _)| *end);
+        found.push(Statement { text: &text[offset..end], offset, kind });
     }
     found
 }

@@ -83,6 +83,48 @@ fn unusual_files_that_work_have_no_error() {
 }
 
 #[test]
+fn ignored_text_gets_a_note_with_its_place() {
+    for (text, place, cause) in [
+        ("@=\"a\" --b", "f:1:19:", "inside the quotes"),
+        ("@='é'\t'--b'", "f:1:20:", "joins"),
+        ("@=\"a\" \\\n--b", "f:2:1:", "joins"),
+        ("@=\"a\" #b", "f:1:19:", "above the variable"),
+        ("@=a\n  --b", "f:2:3:", "ignores this line"),
+        ("@=a\nOTHER=b\n\"--check c=d\"", "f:3:1:", "ignores this line"),
+        ("@=a\n@+=\" --password secret\"", "f:2:1:", "'+='"),
+        ("@ += a", "f:1:1:", "'+='"),
+        ("@=a\n# b \\\n @=c", "f:2:5:", "254"),
+        ("@=\"a \\\n b \\ \n c\"", "f:2:4:", "a space"),
+        ("@=\"a \\\r\n b\"\r\n", "f:1:18:", "carriage return"),
+        ("@=a \\\r\n b", "f:1:17:", "carriage return"),
+        ("@=a\nOTHER=\u{fffd}", "f:2:7:", "UTF-8"),
+    ] {
+        let notes = variable(text).ignored_text();
+        assert_eq!(notes.len(), 1, "{text}");
+        let note = notes[0].to_string();
+        assert!(note.starts_with(&format!("{place} note")) && note.contains(cause), "{text}: {note}");
+        assert!(!note.contains("secret"), "{note}");
+    }
+}
+
+#[test]
+fn text_that_takes_effect_gets_no_note() {
+    for text in [
+        "@=\"a \\\n  --b\n  --c\" \r\n",
+        "@=\"a \" --b",
+        "@=\"a\" \\\n  --b",
+        "@=\"a\"'b'c\\ d",
+        "# a \\\n\n@=b",
+        "# a \\\\\n@=b",
+        "# a \\\r\n@=b",
+        "#@=\"a \\\n# --b \u{fffd}\"\n@=c",
+        "OTHER=\"a\" --b\nOTHER+=c\n@=d",
+    ] {
+        assert!(variable(text).ignored_text().is_empty(), "{text}");
+    }
+}
+
+#[test]
 fn other_variables_are_no_misspellings() {
     for name in ["SNMPD_OPTIONS", "KEEPALIVED_OPTIONS", "@_OLD", "OPTIONS"] {
         assert!(!variable(&format!("{name}=-x")).is_mentioned(), "{name}");

@@ -17,6 +17,11 @@ pub trait DaemonOptions: Args {
     /// Returns the problems that the parser cannot find. This may read files, but changes nothing.
     fn problems(&self) -> Vec<Problem>;
 
+    /// Returns the notes that only `check` prints. `words` are these options as written, and `rules` is tcpcheck's `--rules`.
+    fn notes(&self, _words: &[String], _rules: Option<&str>) -> Vec<Problem> {
+        Vec::new()
+    }
+
     /// Validates a file of rules together with the health checks that these options add. Returns `None` for any other file,
     /// and if the options do not affect it.
     fn validate_table(&self, _path: &str) -> Option<(Config, Vec<Diag>)> {
@@ -41,6 +46,7 @@ pub(super) enum Kind {
     Invalid,
     Unavailable,
     Warning(&'static str),
+    Note(&'static str),
 }
 
 impl Problem {
@@ -59,6 +65,11 @@ impl Problem {
         Self { kind: Kind::Warning(code), ..Self::invalid(word, message) }
     }
 
+    /// Creates a probable mistake that a working site may have, and that `--strict` therefore does not count.
+    pub fn note(code: &'static str, word: &str, message: impl Display) -> Self {
+        Self { kind: Kind::Note(code), ..Self::invalid(word, message) }
+    }
+
     /// Returns a problem if the configuration file does not exist. With the option `alternative`, none would be needed.
     pub fn missing_config(path: &Path, alternative: &str) -> Option<Self> {
         let name = path.to_string_lossy();
@@ -67,7 +78,7 @@ impl Problem {
     }
 
     pub(super) fn prevents_start(&self) -> bool {
-        !matches!(self.kind, Kind::Warning(_))
+        matches!(self.kind, Kind::Invalid | Kind::Unavailable)
     }
 }
 

@@ -5,8 +5,10 @@ use std::io::{self, ErrorKind};
 use lvs_core::sys::file;
 use lvs_core::text::nearest;
 
-use super::syntax::{Located, Word, assignments, split};
+use super::syntax::{Located, StatementKind, Word, split, statements};
 use super::unit::{Daemon, ENVIRONMENT_FILES, PATH};
+
+pub(super) const MAX_FILE_BYTES: usize = 1 << 20;
 
 /// What one file says about a variable.
 #[derive(Debug)]
@@ -26,7 +28,8 @@ pub(super) struct Variable {
 impl Variable {
     pub(super) fn parse(name: &'static str, file: &str, text: String) -> Self {
         let (mut assigned_at, mut value, mut ignored) = (Vec::new(), Vec::new(), None);
-        for assignment in assignments(&text) {
+        for statement in statements(&text) {
+            let StatementKind::Assignment(assignment) = statement.kind else { continue };
             let written = assignment.name.text.as_str();
             if written == name {
                 assigned_at.push(assignment.name);
@@ -47,17 +50,22 @@ impl Variable {
     /// Reads the last of the units' environment files that mentions the variable.
     pub(super) fn read(name: &'static str) -> io::Result<Self> {
         for path in ENVIRONMENT_FILES.into_iter().rev() {
-            let bytes = match file::read(path) {
-                Ok(bytes) => bytes,
-                Err(e) if e.kind() == ErrorKind::NotFound => continue,
-                Err(e) => return Err(io::Error::new(e.kind(), format!("{path}: {e}"))),
-            };
-            let variable = Self::parse(name, path, String::from_utf8_lossy(&bytes).into_owned());
+            let variable = Self::read_from(name, path)?;
             if variable.is_mentioned() {
                 return Ok(variable);
             }
         }
         Ok(Self::parse(name, PATH, String::new()))
+    }
+
+    /// Reads one file. A missing file counts as empty.
+    pub(super) fn read_from(name: &'static str, path: &str) -> io::Result<Self> {
+        let bytes = match file::open(path).and_then(|input| file::read_limited(input, MAX_FILE_BYTES)) {
+            Ok(bytes) => bytes,
+            Err(e) if e.kind() == ErrorKind::NotFound => Vec::new(),
+            Err(e) => return Err(io::Error::new(e.kind(), format!("{path}: {e}"))),
+        };
+        Ok(Self::parse(name, path, String::from_utf8_lossy(&bytes).into_owned()))
     }
 
     pub(super) fn is_assigned(&self) -> bool {

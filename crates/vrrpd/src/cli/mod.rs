@@ -7,6 +7,7 @@ mod dispatch;
 mod flush;
 mod handover;
 mod is_master;
+mod option_notes;
 mod other_directors;
 mod output;
 mod progress_line;

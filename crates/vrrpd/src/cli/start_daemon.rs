@@ -12,6 +12,7 @@ use lvs_protocol::options_file::{DaemonOptions, RunningOptions, Scope};
 
 use super::args::DaemonArgs;
 use super::flush::flush;
+use super::option_notes::ignored_options;
 use super::output::print_error;
 use super::single_router::RouterArgs;
 use super::validate_options::misplaced_vips;
@@ -107,6 +108,12 @@ pub(super) fn daemon(run: DaemonArgs) -> ExitCode {
     }
     if let Err(e) = entered {
         log::error!("{e}");
+    }
+    if let Some(config) = &path {
+        let words: Vec<_> = std::env::args_os().map(|word| word.to_string_lossy().into_owned()).collect();
+        for (_, warning) in ignored_options(&words, config) {
+            log::warn!("{warning}");
+        }
     }
     let status = serve(source, &run.target.socket, run.record.as_deref(), run.metrics_listen);
     log::logger().flush();

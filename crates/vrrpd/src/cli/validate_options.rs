@@ -8,6 +8,7 @@ use lvs_core::sys::rtnl::{Address, Rtnl};
 use lvs_protocol::options_file::{Daemon, DaemonOptions, Problem};
 
 use super::args::DaemonArgs;
+use super::option_notes::{compare_with_rules, ignored_options};
 use super::single_router::RouterArgs;
 use crate::host::snapshot::HostSnapshot;
 
@@ -19,6 +20,18 @@ impl DaemonOptions for DaemonArgs {
             Some(path) => Vec::from_iter(Problem::missing_config(path, "--interface, --vrid and --vip")),
             None => router_problems(&self.router),
         }
+    }
+
+    fn notes(&self, words: &[String], rules: Option<&str>) -> Vec<Problem> {
+        let mut notes = Vec::new();
+        if let Some(config) = self.config_path() {
+            for (option, message) in ignored_options(words, config) {
+                notes.push(Problem::note("ignored-option", option, message));
+            }
+        } else if let Some(rules) = rules {
+            notes = compare_with_rules(&self.router.vip, rules);
+        }
+        notes
     }
 
     fn can_reload(&self, option: &str, new: &Self) -> bool {
