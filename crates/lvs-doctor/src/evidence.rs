@@ -346,6 +346,8 @@ pub(crate) struct Options {
     pub findings: Observed<Vec<ConfigFinding>>,
     /// True if the daemon still runs with earlier options.
     pub has_changed: bool,
+    /// True if a reload has found that the options in the file need a restart.
+    pub needs_restart: bool,
 }
 
 /// The status fields that both vrrpd and tcpcheck report.

@@ -44,8 +44,22 @@ impl OptionChecks {
             let has_changed = daemons
                 .options_checksum(daemon)
                 .is_some_and(|running| options_file::has_changed(daemon, running));
-            results.push(Options { daemon, findings: job.finish_lines(deadline).into(), has_changed });
+            let needs_restart = restart_checksum(daemons, daemon)
+                .is_some_and(|refused| !options_file::has_changed(daemon, refused));
+            results.push(Options {
+                daemon,
+                findings: job.finish_lines(deadline).into(),
+                has_changed,
+                needs_restart,
+            });
         }
         results
+    }
+}
+
+fn restart_checksum(daemons: &Daemons, daemon: Daemon) -> Option<&str> {
+    match daemon {
+        Daemon::Vrrpd => daemons.vrrp.get()?.restart_checksum.as_deref(),
+        Daemon::Tcpcheck => daemons.checks.get()?.restart_checksum.as_deref(),
     }
 }

@@ -10,7 +10,7 @@ use crate::report::{Code, Problems};
 
 /// Must run after the daemons have been diagnosed.
 pub(super) fn diagnose(evidence: &Evidence, found: &mut Problems) {
-    for options @ Options { daemon, findings, has_changed } in &evidence.options {
+    for options @ Options { daemon, findings, has_changed, needs_restart } in &evidence.options {
         // The options of a customized unit are never known, which must not make its host unhealthy.
         if let Some(failure) = findings.failure() {
             let fix = format!("{} check --options", daemon.name());
@@ -27,7 +27,13 @@ pub(super) fn diagnose(evidence: &Evidence, found: &mut Problems) {
         if *has_changed && !found.has(&Code::InvalidOptions, daemon.name()) {
             let cause =
                 format!("{} has changed, but {} still has the old options", daemon.variable(), daemon.name());
-            found.add(Note, Code::OptionsChanged, daemon.name(), &cause, fixes::RELOAD_ALL);
+            let (name, deployment) = (daemon.name(), evidence.daemons.deployment);
+            let fix = match deployment.unit(name) {
+                _ if !needs_restart => fixes::RELOAD_ALL.to_owned(),
+                Some(_) => deployment.restart(name),
+                None => format!("restart {name} with the new options"),
+            };
+            found.add(Note, Code::OptionsChanged, name, &cause, &fix);
         }
     }
 }

@@ -33,12 +33,14 @@ pub struct RunningOptions {
     /// The options that precede those of the file.
     leading: Vec<String>,
     from_file: Vec<String>,
+    /// The checksum of the latest options that a reload could not apply without a restart.
+    needing_restart: Option<String>,
 }
 
 /// The result of reading the options again.
 #[derive(Debug)]
 pub struct Reloaded<T> {
-    /// The options to apply, and the successor of the running options once that has succeeded.
+    /// The options to run with, and the successor of the running options once the reload has succeeded.
     pub new: Option<(T, RunningOptions)>,
     /// The lines that precede the daemon's response to a successful reload.
     pub response: String,
@@ -71,12 +73,17 @@ impl RunningOptions {
 
     pub(super) fn new(arguments: &[String], from_file: Vec<String>) -> Option<Self> {
         let leading = arguments.strip_suffix(from_file.as_slice())?.to_vec();
-        (!from_file.is_empty()).then_some(Self { leading, from_file })
+        (!from_file.is_empty()).then_some(Self { leading, from_file, needing_restart: None })
     }
 
     /// Returns the checksum for the daemon's status; see [`has_changed`].
     pub fn checksum(&self) -> String {
         Checksum::of_lines(&self.from_file).into()
+    }
+
+    /// Returns the checksum of the options that a reload has found to need a restart, if there are any.
+    pub fn restart_checksum(&self) -> Option<String> {
+        self.needing_restart.clone()
     }
 
     /// Reads the file again. This may block, so call it outside the event loop.
@@ -96,8 +103,8 @@ impl RunningOptions {
         scope: Scope,
     ) -> Result<Reloaded<T>, InvalidOptions> {
         let (daemon, subject) = (T::DAEMON.name(), format!("{} in {}", variable.name, variable.file));
-        let next = Self { leading: self.leading.clone(), from_file: variable.words() };
-        if variable.ignored.is_none() && next == *self {
+        let next = Self { leading: self.leading.clone(), from_file: variable.words(), needing_restart: None };
+        if variable.ignored.is_none() && next.from_file == self.from_file {
             return Ok(Reloaded::default());
         }
         if variable.ignored.is_none() && next.from_file.is_empty() {
@@ -120,11 +127,13 @@ impl RunningOptions {
             return Err(InvalidOptions(findings));
         }
         if !needing_restart.is_empty() {
-            return Ok(Reloaded::not_applied(&format!(
+            let warning = format!(
                 "{subject} is not applied, because the change of {} needs a restart{}",
                 needing_restart.join(", "),
                 restart_hint(T::DAEMON)
-            )));
+            );
+            let kept = Self { needing_restart: Some(next.checksum()), ..self.clone() };
+            return Ok(Reloaded { new: Some((old.options, kept)), ..Reloaded::not_applied(&warning) });
         }
         let mut response = String::new();
         for finding in findings {

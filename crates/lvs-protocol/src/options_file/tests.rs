@@ -156,8 +156,12 @@ fn reload_applies_all_changes_or_none() {
     assert_ne!(next.checksum(), running.checksum());
     assert_eq!(reload("@='--vip  1'", Scope::Config).unwrap().response, "");
 
+    let reloaded = reload("@=--vip 2 --priority 9 --nopreempt", Scope::All).unwrap();
+    assert!(reloaded.response.contains("--priority, --nopreempt needs a restart"), "{reloaded:?}");
+    let (kept, next) = reloaded.new.unwrap();
+    assert_eq!((kept.vip, kept.priority, next.checksum()), (vec![1], 100, running.checksum()));
+
     for (text, scope, warning) in [
-        ("@=--vip 2 --priority 9 --nopreempt", Scope::All, "--priority, --nopreempt needs a restart"),
         ("@=", Scope::All, "empty or missing"),
         ("", Scope::All, "empty or missing"),
         ("@=--vip 2", Scope::Config, "vrrpd reload --all"),

@@ -49,6 +49,9 @@ pub struct Report {
     /// The checksum of the applied options, if they come from the options file. Only trusted clients get it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub options_checksum: Option<String>,
+    /// The checksum of the options that a reload has found to need a restart. Only trusted clients get it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub restart_checksum: Option<String>,
     /// The virtual routers, in the configuration's order.
     pub instances: Vec<Router>,
     /// The sync groups.

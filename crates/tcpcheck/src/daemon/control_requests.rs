@@ -112,8 +112,9 @@ impl Daemon {
         let compared = self.compared_state();
         let mut status = Status { config, unsaved_changes, compared, ..self.status(request.is_trusted) };
         status.unused_checks = self.args.checks.unused(&Vec::from_iter(self.monitor.all_keys()));
-        if request.is_trusted {
-            status.options_checksum = self.running_options.as_ref().map(RunningOptions::checksum);
+        if let Some(options) = self.running_options.as_ref().filter(|_| request.is_trusted) {
+            status.options_checksum = Some(options.checksum());
+            status.restart_checksum = options.restart_checksum();
         }
         if request.has_connections {
             if let Some(counts) = Counts::read(self.monitor.config(), self.monitor.services()) {

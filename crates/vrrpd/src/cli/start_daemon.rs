@@ -72,8 +72,8 @@ impl ConfigSource for CliConfigSource {
         Ok(reloaded.response)
     }
 
-    fn options_checksum(&self) -> Option<String> {
-        self.options.as_ref().map(RunningOptions::checksum)
+    fn running_options(&self) -> Option<&RunningOptions> {
+        self.options.as_ref()
     }
 }
 

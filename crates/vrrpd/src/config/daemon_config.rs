@@ -7,7 +7,7 @@ use lvs_core::conf::model::SyncDaemon;
 use lvs_core::runtime::daemon::dump_files::DumpFiles;
 use lvs_core::runtime::loaded_config::LoadedConfig;
 use lvs_core::runtime::notify::startup_shutdown::LifecycleScripts;
-use lvs_protocol::options_file::Scope;
+use lvs_protocol::options_file::{RunningOptions, Scope};
 
 use super::notify::NotifyConfig;
 use super::{Balanced, IpLine, Spec, Vip};
@@ -31,8 +31,8 @@ pub trait ConfigSource: Clone + Send + 'static {
         Ok(String::new())
     }
 
-    /// Returns the checksum of the options, if they come from the options file.
-    fn options_checksum(&self) -> Option<String> {
+    /// Returns the options, if they come from the options file.
+    fn running_options(&self) -> Option<&RunningOptions> {
         None
     }
 }

@@ -47,7 +47,10 @@ impl<S: ConfigSource> Daemon<S> {
         match response {
             Some(Response::Status(mut report)) => {
                 report.config = self.loaded_config.as_ref().map(|config| config.for_client(request.trusted));
-                report.options_checksum = self.source.options_checksum().filter(|_| request.trusted);
+                if let Some(options) = self.source.running_options().filter(|_| request.trusted) {
+                    report.options_checksum = Some(options.checksum());
+                    report.restart_checksum = options.restart_checksum();
+                }
                 self.runtime.respond(request.client, Response::Status(report).line());
             }
             Some(response) => self.runtime.respond(request.client, response.line()),
