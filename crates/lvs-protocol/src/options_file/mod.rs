@@ -19,7 +19,9 @@ mod variable;
 pub use check::CheckCommand;
 pub use ignored_text::ignored_text;
 pub use next_start::default_config;
-pub use reload::{InvalidOptions, Reloaded, RunningOptions, Scope, has_changed, old_daemon_warning};
+pub use reload::{
+    InvalidOptions, Reloaded, RunningOptions, Scope, are_applied, has_changed, old_daemon_warning,
+};
 pub use unit::{Daemon, PATH};
 pub use validate::{DaemonOptions, Problem};
 pub use variable::{is_mentioned, value, value_in, words, words_in};

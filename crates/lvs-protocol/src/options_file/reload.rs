@@ -6,6 +6,7 @@ use lvs_core::compatibility::Compatibility;
 use lvs_core::conf::{Diag, Severity};
 use lvs_core::sys::process::deployment::Deployment;
 
+use super::next_start::is_read_by_systemd;
 use super::unit::Daemon;
 use super::validate::{Accepted, DaemonOptions};
 use super::variable::{Variable, words};
@@ -160,6 +161,17 @@ fn restart_hint(daemon: Daemon) -> String {
 pub fn has_changed(daemon: Daemon, checksum: &str) -> bool {
     let Ok(variable) = Variable::read(daemon.variable()) else { return false };
     String::from(Checksum::of_lines(&variable.words())) != checksum
+}
+
+/// Returns false if the file has options with which no daemon runs. `checksums` holds the `options_checksum` of each daemon
+/// that follows the file. Any other daemon still has the options of its command line.
+pub fn are_applied(daemon: Daemon, checksums: &[String]) -> bool {
+    if !checksums.is_empty() {
+        return !checksums.iter().any(|checksum| has_changed(daemon, checksum));
+    }
+    let words = words(daemon);
+    let has_words = |line: &Vec<String>| line.windows(words.len()).any(|part| part == words);
+    words.is_empty() || daemon.command_lines().iter().any(has_words) || !is_read_by_systemd(daemon)
 }
 
 /// Returns a response line for a daemon that is too old to reload its options, unless it already runs with those in the file.

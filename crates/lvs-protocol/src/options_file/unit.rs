@@ -44,6 +44,11 @@ impl Daemon {
         }
     }
 
+    /// Returns true if the daemon runs in this network namespace, whatever its control socket is.
+    pub fn is_running(self) -> bool {
+        !self.command_lines().is_empty()
+    }
+
     pub(super) fn tool(self) -> Tool {
         match self {
             Self::Vrrpd => Tool::Vrrpd,

@@ -12,7 +12,7 @@ use lvs_core::runtime::ownership::service_owner;
 use lvs_core::sys::process::permission_hint::permission_hint;
 use serde::de::DeserializeOwned;
 
-use super::{Drained, Request, RollState, Status, rule_line};
+use super::{Drained, Request, RollState, Status, UnprovenService, rule_line};
 use crate::config_source::how_to_start;
 
 const SUCCESS: &str = "ok\n";
@@ -121,6 +121,14 @@ impl Client {
     /// The daemon does not respond, does not know the server, or does not allow a roll.
     pub fn roll_state(&self, server: Drained) -> Result<RollState, ClientError> {
         self.read_json(&Request::RollState(server))
+    }
+
+    /// Returns the services in which no server has passed the checks that a reload has changed.
+    ///
+    /// # Errors
+    /// The daemon does not respond, or is too old.
+    pub fn unproven_services(&self) -> Result<Vec<UnprovenService>, ClientError> {
+        self.read_json(&Request::Unproven)
     }
 
     fn read_json<T: DeserializeOwned>(&self, request: &Request) -> Result<T, ClientError> {

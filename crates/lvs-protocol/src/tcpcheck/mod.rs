@@ -5,6 +5,7 @@ mod request;
 mod roll_state;
 mod service_name;
 mod status;
+mod unproven_service;
 mod vip_report;
 
 pub use client::{Client, ClientError, encode_response};
@@ -12,6 +13,7 @@ pub use request::{Request, RequestError, WARNING_PREFIX, rule_line};
 pub use roll_state::{CheckHistory, DrainOwner, FailureTimes, RollState};
 pub use service_name::ServiceName;
 pub use status::{Check, Connections, Outage, Server, Service, Status, UnusedCheck};
+pub use unproven_service::UnprovenService;
 pub use vip_report::VipReport;
 
 pub use crate::server_selection::{DrainMode, Drained, InvalidServer};

@@ -28,6 +28,10 @@ pub enum Request {
     Reload,
     /// Like `Reload`, and also applies the options file.
     ReloadAll,
+    /// Returns each [`UnprovenService`](super::UnprovenService) as JSON.
+    Unproven,
+    /// Skips the warmup of the changed checks that have not run yet.
+    SkipWarmup,
     /// Drains all of the servers, or none if the request fails.
     Drain {
         /// The servers to drain.
@@ -108,6 +112,8 @@ impl Request {
             _ if !trusted => return Err(RequestError::Denied),
             ("reload", "") => Self::Reload,
             ("reload", "all") => Self::ReloadAll,
+            ("unproven", "") => Self::Unproven,
+            ("skip-warmup", "") => Self::SkipWarmup,
             ("sync", "rules") => Self::SyncRules,
             ("drain", arguments) => {
                 let (arguments, require_quorum) = strip_flag(arguments, " quorum");
@@ -147,6 +153,8 @@ impl fmt::Display for Request {
             Self::SyncRules => f.write_str("sync rules"),
             Self::Reload => f.write_str("reload"),
             Self::ReloadAll => f.write_str("reload all"),
+            Self::Unproven => f.write_str("unproven"),
+            Self::SkipWarmup => f.write_str("skip-warmup"),
             Self::Drain { servers, mode, require_quorum } => {
                 let now = if *mode == DrainMode::Now { " now" } else { "" };
                 let quorum = if *require_quorum { " quorum" } else { "" };

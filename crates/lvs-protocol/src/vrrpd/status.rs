@@ -54,6 +54,9 @@ pub struct Report {
     pub restart_checksum: Option<String>,
     /// The virtual routers, in the configuration's order.
     pub instances: Vec<Router>,
+    /// The latest VIPs that reloads have removed from the configuration, and not added again.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub removed_vips: Vec<IpAddr>,
     /// The sync groups.
     pub groups: Vec<Group>,
     /// The state of connection sync; absent without `lvs_sync_daemon`.

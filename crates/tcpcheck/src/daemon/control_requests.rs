@@ -4,7 +4,7 @@ use anyhow::bail;
 use lvs_core::runtime::daemon::control_socket;
 use lvs_core::sys::clock;
 use lvs_core::sys::netlink::ipvs::Client;
-use lvs_protocol::options_file::{RunningOptions, Scope};
+use lvs_protocol::options_file::Scope;
 use lvs_protocol::tcpcheck::{DrainMode, Request, RequestError, Status, encode_response};
 
 use super::Daemon;
@@ -63,6 +63,11 @@ impl Daemon {
                 self.runtime.request_reload(Some(client));
                 return Ok(None);
             }
+            Request::Unproven => serde_json::to_string(&monitor.unproven_services())?,
+            Request::SkipWarmup => {
+                self.skip_warmup();
+                String::new()
+            }
             Request::Drain { servers, mode, require_quorum } => {
                 self.change_drains(line, &DrainRequest::new(monitor, servers, Some(mode), require_quorum)?)?
             }
@@ -89,6 +94,12 @@ impl Daemon {
             }
             Request::Typed(op) => self.handle_reported_edit(&op) + "\n",
         }))
+    }
+
+    fn skip_warmup(&mut self) {
+        for (check, due) in self.monitor.skip_warmup(clock::now()) {
+            self.engine.schedule(check, due);
+        }
     }
 
     /// Saves a drain first, so that it survives a restart, and applies it to the table before the client gets the response.

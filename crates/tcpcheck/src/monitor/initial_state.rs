@@ -12,6 +12,7 @@ use lvs_core::ipvs::table::{ServiceKey, Table};
 use lvs_core::time::Time;
 use lvs_protocol::tcpcheck::DrainMode;
 
+use super::changed_checks::Trial;
 use super::services::Services;
 use super::vip_probes::{Role, VipProbe};
 use super::virtual_server::Quorum;
@@ -209,6 +210,7 @@ impl Monitor {
             excused: None,
             passed: 0,
             failed: 0,
+            trial: Trial::Over,
             failure_times: None,
             unanswered: 0,
             weight: None,

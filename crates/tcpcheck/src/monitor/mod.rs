@@ -3,6 +3,7 @@
 //! The monitor does no I/O. `observe` records check outcomes, and `settle` returns the desired services.
 
 mod brake;
+mod changed_checks;
 pub(crate) mod deferred_mh_services;
 pub(crate) mod desired_table;
 pub(crate) mod divert_suspects;

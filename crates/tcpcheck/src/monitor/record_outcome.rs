@@ -48,6 +48,7 @@ impl Monitor {
         let has_passed = matches!(outcome, Outcome::Pass { .. });
         let is_first_pass = has_passed && watched.passed == 1;
         let responds_differently = watched.count_unanswered(&outcome);
+        watched.trial = watched.trial.after_attempt(&outcome);
         watched.last = Some(outcome);
         let servers = watched.servers.clone();
         // A pass clears a suspicion, and a failure strengthens it.

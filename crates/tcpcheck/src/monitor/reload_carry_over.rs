@@ -100,7 +100,10 @@ impl Monitor {
         self.checks.reserve_exact(checks.len());
         let kept: HashSet<u32> = checks.iter().filter_map(|(number, _)| *number).collect();
         let mut free = (0..).filter(|number| !kept.contains(number));
-        for (number, watched) in checks {
+        for (number, mut watched) in checks {
+            if !is_edit {
+                watched.trial = watched.trial.after_reload(number.is_none());
+            }
             let start = number.or_else(|| free.next()).map(|n| self.add_check(n, watched));
             commands.extend(start.filter(|_| number.is_none()));
         }

@@ -21,6 +21,7 @@ use crate::config::options::Options;
 use crate::config::server_order::ServerOrder;
 use crate::config::service_names::name;
 use crate::drain::drain_list::DrainList;
+use crate::monitor::changed_checks::Trial;
 use crate::monitor::deferred_mh_services::DeferredServices;
 use crate::monitor::event::{Event, EventKind};
 use crate::monitor::provisional_checks::SameCheck;
@@ -48,6 +49,8 @@ pub(crate) struct MonitoredCheck {
     pub passed: u64,
     /// The number of failed attempts.
     pub failed: u64,
+    /// Whether the check has passed since a reload changed it.
+    pub(super) trial: Trial,
     /// When attempts last failed, if any has.
     pub(super) failure_times: Option<Box<FailureTimes>>,
     /// The consecutive attempts that got no response at all, or a refusal.

@@ -88,6 +88,9 @@ pub(super) enum Subcommands {
         /// Reload whatever runs here: the keepalived command, or tcpcheck and vrrpd with their options in /etc/default/lvs-tools
         #[arg(long)]
         all: bool,
+        /// Also fail if an option is not applied, no server passes a changed check, or a removed VIP still has a service
+        #[arg(long, requires = "all", conflicts_with = "pid")]
+        strict: bool,
         /// Reload the keepalived command that has this process ID
         #[arg(long, conflicts_with_all = ["all", "socket"], value_parser = clap::value_parser!(i32).range(1..))]
         pid: Option<i32>,

@@ -47,6 +47,7 @@ impl<S: ConfigSource> Daemon<S> {
         match response {
             Some(Response::Status(mut report)) => {
                 report.config = self.loaded_config.as_ref().map(|config| config.for_client(request.trusted));
+                report.removed_vips.clone_from(&self.process.removed_vips);
                 if let Some(options) = self.source.running_options().filter(|_| request.trusted) {
                     report.options_checksum = Some(options.checksum());
                     report.restart_checksum = options.restart_checksum();

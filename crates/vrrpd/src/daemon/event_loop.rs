@@ -4,6 +4,7 @@
 //! in between.
 
 use std::io;
+use std::net::IpAddr;
 use std::time::Duration;
 
 use lvs_core::compatibility::Compatibility;
@@ -75,6 +76,8 @@ pub(super) struct ProcessState {
     pub(super) reload_scope: Scope,
     /// The result of a reload. It is reported once the host is in the new state.
     pub(super) reload_result: Option<anyhow::Result<String>>,
+    /// The VIPs that reloads have removed, the latest first.
+    pub(super) removed_vips: Vec<IpAddr>,
     pub(super) stopping: bool,
     /// A release or a stop that waits for the connections to be copied.
     pub(super) delayed: Option<Departure>,
@@ -95,6 +98,7 @@ impl ProcessState {
             state_changed: true,
             reload_scope: Scope::Config,
             reload_result: None,
+            removed_vips: Vec::new(),
             stopping: false,
             delayed: None,
             last_stop: None,

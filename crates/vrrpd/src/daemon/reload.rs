@@ -1,5 +1,7 @@
 //! Applies a reloaded configuration. Instances that remain configured keep their state.
 
+use std::collections::BTreeSet;
+
 use anyhow::{Result, anyhow};
 use lvs_core::conf::findings::report::pluralize;
 use lvs_core::sys::clock;
@@ -14,6 +16,9 @@ use crate::host::sync_daemons;
 use crate::instance::{Deadlines, Instance, OwnerId};
 use crate::notify::Event;
 use crate::protocol::event::{Input, State};
+
+/// Bounds the status of a host whose addresses change all the time.
+const MAX_REMOVED_VIPS: usize = 256;
 
 /// What a reload has read outside the event loop.
 pub(crate) struct Reload<S> {
@@ -53,6 +58,7 @@ impl<S: ConfigSource> Daemon<S> {
         let Reload { source, config, response } = checked
             .map_err(|e| anyhow!("the old configuration stays active, the new one is wrong:\n{e:#}"))?;
         self.source = source;
+        self.record_removed_vips(&config);
         self.apply_config(config);
         let text = format!(
             "configuration reloaded: {}",
@@ -69,6 +75,15 @@ impl<S: ConfigSource> Daemon<S> {
             // Another reload may have been requested meanwhile.
             self.handle_runtime_events();
         }
+    }
+
+    /// Records the VIPs that `next` lacks, so that a repeated `vrrpd reload --all` still warns about their services.
+    fn record_removed_vips(&mut self, next: &DaemonConfig) {
+        let wanted = next.instances.iter().flat_map(|spec| &spec.vips).chain(&next.static_config.addresses);
+        let mut seen: BTreeSet<_> = wanted.map(|vip| vip.prefix.addr).collect();
+        let current = self.instances.iter().flat_map(|instance| &instance.spec.vips);
+        let former = current.map(|vip| vip.prefix.addr).chain(self.process.removed_vips.iter().copied());
+        self.process.removed_vips = former.filter(|vip| seen.insert(*vip)).take(MAX_REMOVED_VIPS).collect();
     }
 
     fn apply_config(&mut self, config: DaemonConfig) {

@@ -1,5 +1,8 @@
 //! `vrrpd reload`: reloads vrrpd, the `keepalived` command, or everything that runs on this host.
 
+mod changed_checks;
+mod verify;
+
 use std::path::Path;
 use std::process::ExitCode;
 use std::time::Duration;
@@ -15,6 +18,7 @@ use lvs_supervisor::parent_socket;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
+use self::verify::Verification;
 use super::client::{change, fail, message};
 use super::output::print_error;
 
@@ -27,20 +31,29 @@ pub(super) fn one(socket: &str) -> ExitCode {
 }
 
 /// Runs `vrrpd reload --all`. `socket` names the vrrpd to reload if no `keepalived` command runs.
-pub(super) fn all(socket: &str) -> ExitCode {
-    match reload_each(socket) {
+pub(super) fn all(socket: &str, is_strict: bool) -> ExitCode {
+    let mut verification = Verification::new(socket, is_strict);
+    let results = match reload_each(socket, &mut verification) {
         Ok(results) if results.is_empty() => {
-            fail(&anyhow!("neither vrrpd nor tcpcheck runs here: {}", how_to_start("vrrpd")))
+            return fail(&anyhow!("neither vrrpd nor tcpcheck runs here: {}", how_to_start("vrrpd")));
         }
-        Ok(results) => {
-            let has_failed = results.iter().any(Result::is_err);
-            for result in results {
-                print_result(result);
-            }
-            ExitCode::from(u8::from(has_failed))
-        }
-        Err(e) => fail(&e),
+        Ok(results) => results,
+        Err(e) => return fail(&e),
+    };
+    let has_failed = results.iter().any(Result::is_err);
+    for result in results {
+        print_result(result);
     }
+    let warnings = verification.finish(has_failed);
+    for warning in &warnings {
+        print_error(format_args!("{WARNING_PREFIX}{warning}"));
+    }
+    if is_strict && !has_failed && !warnings.is_empty() {
+        return fail(&anyhow!(
+            "--strict: the reload is not undone; resolve the warnings before you change another director"
+        ));
+    }
+    ExitCode::from(u8::from(has_failed))
 }
 
 /// Runs `vrrpd reload --pid`. A `keepalived` command without a control socket, such as an older one, gets SIGHUP.
@@ -53,7 +66,7 @@ pub(super) fn process(pid: i32) -> ExitCode {
     }))
 }
 
-fn reload_each(socket: &str) -> Result<Vec<Result<String>>> {
+fn reload_each(socket: &str, verification: &mut Verification<'_>) -> Result<Vec<Result<String>>> {
     // Only the parent can start or stop a daemon that the new configuration adds or removes.
     let parents = parent_socket::running(None)?;
     if !parents.is_empty() {
@@ -62,6 +75,7 @@ fn reload_each(socket: &str) -> Result<Vec<Result<String>>> {
     // A new VIP needs its services and checks first, so vrrpd keeps its options if tcpcheck has failed.
     let mut results: Vec<_> =
         tcpcheck::Client::all(TIMEOUT).filter_map(|daemon| reload_tcpcheck(&daemon)).collect();
+    verification.before_vrrpd(results.iter().flatten().any(|response| response.contains(WARNING_PREFIX)));
     let command = if results.iter().all(Result::is_ok) { Command::ReloadAll } else { Command::Reload };
     results.extend(reload("vrrpd", &run_dir::socket(run_dir::shared(), socket)?, &command));
     Ok(results)

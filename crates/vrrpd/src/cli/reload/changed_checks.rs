@@ -1,0 +1,66 @@
+//! Waits for the first attempts of the health checks that a reload has changed.
+
+use std::time::Duration;
+
+use anyhow::{Context, Result};
+use lvs_core::runtime::cli::{Wait, WaitError};
+use lvs_core::sys::output::Results;
+use lvs_core::text::pluralize;
+use lvs_protocol::tcpcheck::{Client, ClientError, Request, UnprovenService};
+
+const MAX_WAIT: Duration = Duration::from_secs(5);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+
+pub(super) fn tcpcheck_daemons() -> impl Iterator<Item = Client> {
+    Client::all(MAX_WAIT)
+}
+
+/// Returns a warning for each service whose servers all fail. With `is_strict`, a missing result is a warning too.
+pub(super) fn wait(is_strict: bool) -> Result<Vec<String>> {
+    if is_strict {
+        for daemon in tcpcheck_daemons() {
+            // The next request reports a daemon that is too old or does not respond.
+            let _ = daemon.send(&Request::SkipWarmup);
+        }
+    }
+    let wait = Wait::start(MAX_WAIT)?;
+    let mut services = unproven_services(is_strict)?;
+    while services.iter().any(|service| service.is_pending) {
+        match wait.pause(POLL_INTERVAL) {
+            Ok(()) => services = unproven_services(is_strict)?,
+            Err(WaitError::TimedOut) => break,
+            Err(e) => return Err(e.into()),
+        }
+    }
+    let (failed, pending): (Vec<_>, Vec<_>) =
+        services.iter().partition(|service| is_strict || !service.is_pending);
+    if !pending.is_empty() {
+        let count = pluralize(pending.len(), "service");
+        Results::print(&format!(
+            "the changed checks of {count} have not passed yet; see 'tcpcheck status'\n"
+        ));
+    }
+    Ok(failed.into_iter().map(warning).collect())
+}
+
+fn unproven_services(is_strict: bool) -> Result<Vec<UnprovenService>> {
+    let mut services = Vec::new();
+    for daemon in tcpcheck_daemons() {
+        match daemon.unproven_services() {
+            Err(ClientError::NotRunning(_)) => {}
+            Err(ClientError::Unsupported) if !is_strict => {}
+            result => services.extend(result.context("tcpcheck")?),
+        }
+    }
+    Ok(services)
+}
+
+fn warning(UnprovenService { name, is_pending, failure }: &UnprovenService) -> String {
+    let result = if *is_pending {
+        format!("no real server has passed the changed checks within {} s", MAX_WAIT.as_secs())
+    } else {
+        "all real servers fail the changed checks".to_owned()
+    };
+    let reason = failure.as_ref().map(|why| format!(": {why}")).unwrap_or_default();
+    format!("{name}: {result}{reason}; see 'tcpcheck status'")
+}
