@@ -152,6 +152,19 @@ fn a_stop_on_a_large_table_keeps_busy_connections() {
     assert_eq!((failures(), cluster.sync_settings()), (0, before), "{}", cluster.logs());
 }
 
+/// When a host shuts down, both systemd and Podman send SIGTERM to a container.
+#[test]
+fn a_burst_of_sigterms_keeps_the_connections() {
+    for command in [VRRPD, DROP_IN] {
+        let cluster = Cluster::start(command, [SERVER; 2], |_| ());
+        let stream = cluster.connect();
+        cluster.routers[0].signal(Signal::SIGTERM);
+        pause(Duration::from_millis(5)); // signals that are pending together merge
+        assert_eq!(cluster.routers[0].stop(TIMEOUT), 0, "{}", cluster.logs());
+        assert!(holds(&cluster.directors[1]) && request(&stream).is_ok(), "{}", cluster.logs());
+    }
+}
+
 /// Without the second signal, the stop would wait three seconds for the kernel's last reports.
 #[test]
 fn a_second_signal_ends_the_copy_at_once() {
@@ -159,6 +172,7 @@ fn a_second_signal_ends_the_copy_at_once() {
     let (_stream, before) = (cluster.connect(), cluster.sync_settings());
     cluster.routers[0].signal(Signal::SIGTERM);
     cluster.routers[0].wait_for_line(LARGE_TABLE, TIMEOUT);
+    pause(SECONDS / 2); // an immediate SIGTERM would count as a copy of the first
     assert_eq!(cluster.routers[0].stop(2 * SECONDS), 0, "{}", cluster.logs());
     assert!(!holds(&cluster.directors[0]), "{}", cluster.logs());
     assert_eq!(cluster.sync_settings(), before);

@@ -1,7 +1,7 @@
 //! What a site can observe while the daemon stops.
 
 use lab::fixtures::vrrp_routers::{file, holds};
-use lab::{Host, SECONDS, Signal, wait};
+use lab::{Host, SECONDS, Signal, pause, wait};
 
 use crate::{BINARIES, CONF, VRRP_PID, host, pid, read_proc};
 
@@ -183,6 +183,7 @@ fn notify_scripts_start_before_a_successor_takes_over() {
     vrrpd.signal(Signal::SIGTERM);
     wait(20 * SECONDS, "STOP", || is_last("STOP"));
     assert!(holds(&host), "{}", vrrpd.log());
+    pause(SECONDS / 2); // an immediate SIGTERM would count as a copy of the first
     assert_eq!(vrrpd.stop(20 * SECONDS), 0, "{}", vrrpd.log());
     assert_eq!(events(&host).matches("STOP").count(), 1);
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use lab::fixtures::capture;
 use lab::fixtures::vrrp_routers::{Program, VRRPD, file, holds, router, routers};
 use lab::tools::traffic::{Request, Traffic};
-use lab::{Daemon, SECONDS, Signal, wait};
+use lab::{Daemon, SECONDS, Signal, pause, wait};
 use lvs_core::sys::clock;
 use lvs_core::time::Time;
 
@@ -114,6 +114,7 @@ fn commands_target_configured_instance_not_leaving_one() {
     // A second SIGTERM stops the leaving instance at once. That would fail if the release had applied to it.
     daemon.signal(Signal::SIGTERM);
     wait(20 * SECONDS, "the new instance to stop", || states() == "51 LEAVING, 52 STOP");
+    pause(SECONDS / 2); // an immediate SIGTERM would count as a copy of the first
     daemon.signal(Signal::SIGTERM);
     assert_eq!(daemon.wait_for_exit(20 * SECONDS), 0);
 }

@@ -15,6 +15,7 @@ use lvs_core::runtime::notify::startup_shutdown::LifecycleScripts;
 use lvs_core::sys::clock;
 use lvs_core::sys::poll::{Interest, Poll};
 use lvs_core::sys::process::pid1_init;
+use lvs_core::sys::signals::ReceivedSignal;
 use lvs_core::time::{Time, earliest};
 use lvs_protocol::options_file::Scope;
 
@@ -81,8 +82,8 @@ pub(super) struct ProcessState {
     pub(super) stopping: bool,
     /// A release or a stop that waits for the connections to be copied.
     pub(super) delayed: Option<Departure>,
-    /// The time of the last stop request, and whether the parent process sent it.
-    pub(super) last_stop: Option<(Time, bool)>,
+    /// The time and the signal of the last stop request.
+    pub(super) last_stop: Option<(Time, ReceivedSignal)>,
 }
 
 impl ProcessState {

@@ -6,6 +6,7 @@ use lvs_core::runtime::daemon::dump_files::Dump;
 use lvs_core::sys::clock;
 use lvs_core::sys::signals::{ReceivedSignal, SignalCommand};
 use lvs_core::time::Time;
+use nix::libc::SIGTERM;
 
 use super::Daemon;
 use crate::compat::dump_formats;
@@ -17,15 +18,17 @@ use crate::protocol::event::Input;
 /// A signal to the process group arrives twice: directly, and forwarded by the parent. Stop requests from both within
 /// this window count as one.
 const STOP_DEDUP_WINDOW: Duration = Duration::from_secs(1);
+/// When a host shuts down, both systemd and Podman send SIGTERM to a container. All within this window count as one.
+const SIGTERM_DEDUP_WINDOW: Duration = Duration::from_millis(100);
 
 impl<S: ConfigSource> Daemon<S> {
     pub(super) fn handle_signal(&mut self, signal: ReceivedSignal) {
         match signal.command() {
-            SignalCommand::Stop
-                if is_duplicate_stop(self.process.last_stop, clock::now(), signal.by_parent) => {}
+            SignalCommand::Stop if is_duplicate_stop(self.process.last_stop, clock::now(), signal) => {}
             SignalCommand::Stop => {
-                self.process.last_stop = Some((clock::now(), signal.by_parent));
                 self.stop();
+                // A copy of the signal may have been pending meanwhile, so the window begins only now.
+                self.process.last_stop = Some((clock::now(), signal));
             }
             SignalCommand::Reload => self.runtime.request_reload(None),
             SignalCommand::Data => {
@@ -101,27 +104,39 @@ impl<S: ConfigSource> Daemon<S> {
     }
 }
 
-/// Returns true if a stop request is a copy of the previous one that arrived by the other path.
-fn is_duplicate_stop(last_stop: Option<(Time, bool)>, now: Time, by_parent: bool) -> bool {
-    last_stop.is_some_and(|(at, parent)| parent != by_parent && now - at < STOP_DEDUP_WINDOW)
+/// Returns true if a stop request is a copy of the previous one.
+fn is_duplicate_stop(last_stop: Option<(Time, ReceivedSignal)>, now: Time, signal: ReceivedSignal) -> bool {
+    let Some((at, last)) = last_stop else { return false };
+    if last.by_parent != signal.by_parent {
+        return now - at < STOP_DEDUP_WINDOW;
+    }
+    last.number == SIGTERM && signal.number == SIGTERM && now - at < SIGTERM_DEDUP_WINDOW
 }
 
 #[cfg(test)]
 mod tests {
+    use nix::libc::SIGINT;
+
     use super::*;
 
     #[test]
-    fn forwarded_stop_signal_is_deduplicated() {
-        let at = |tenths: u32| Time::ZERO + Duration::from_millis(100) * tenths;
-        let last_stop = |by_parent| Some((at(1), by_parent));
-        assert!(!is_duplicate_stop(None, at(1), true), "the first request is not a duplicate");
-        for parent in [true, false] {
-            assert!(is_duplicate_stop(last_stop(parent), at(2), !parent));
-            assert!(!is_duplicate_stop(last_stop(parent), at(2), parent), "a second Ctrl-C is a new request");
-            assert!(
-                !is_duplicate_stop(last_stop(parent), at(20), !parent),
-                "a later signal is a new request"
-            );
+    fn copies_of_a_stop_signal_are_deduplicated() {
+        let [term, ctrl_c] = [SIGTERM, SIGINT].map(ReceivedSignal::new);
+        let forwarded = ReceivedSignal { by_parent: true, ..term };
+        assert!(!is_duplicate_stop(None, Time::ZERO, term), "the first request is not a duplicate");
+        for (first, millis, second, expected) in [
+            (ctrl_c, 900, forwarded, true),
+            (forwarded, 900, term, true),
+            (term, 1000, forwarded, false),
+            (term, 99, term, true),
+            (forwarded, 99, forwarded, true),
+            (term, 100, term, false),
+            (ctrl_c, 5, ctrl_c, false),
+            (term, 5, ctrl_c, false),
+        ] {
+            let now = Time::ZERO + Duration::from_millis(millis);
+            let is_duplicate = is_duplicate_stop(Some((Time::ZERO, first)), now, second);
+            assert_eq!(is_duplicate, expected, "{second:?} {millis} ms after {first:?}");
         }
     }
 }
