@@ -4,8 +4,19 @@ use super::rule::{Action, Match, Rule};
 use super::values::{Field, first_port, number};
 
 /// The extensions that match every packet unless they have options.
-const PLAIN_EXTENSIONS: [&str; 9] =
-    ["tcp", "udp", "sctp", "multiport", "conntrack", "state", "addrtype", "pkttype", "comment"];
+const PLAIN_EXTENSIONS: [&str; 11] = [
+    "tcp",
+    "udp",
+    "sctp",
+    "icmp",
+    "icmp6",
+    "multiport",
+    "conntrack",
+    "state",
+    "addrtype",
+    "pkttype",
+    "comment",
+];
 
 /// Returns `None` for a rule that only counts or logs.
 pub(super) fn parse(text: &str) -> Option<Rule> {
@@ -59,6 +70,8 @@ fn field(option: &str) -> Option<Field> {
         "--dport" | "--dports" => Field::Port,
         "--ctstate" | "--state" => Field::State,
         "--dst-type" => Field::AddressType,
+        "--icmp-type" => Field::IcmpType,
+        "--icmpv6-type" => Field::Icmpv6Type,
         "--pkt-type" => Field::PacketType,
         _ => return None,
     })

@@ -127,6 +127,11 @@ impl Parser<'_> {
                 self.is_opaque = true;
                 (Match::Unknown, 1)
             }
+            [header @ ("icmp" | "icmpv6"), "type", ..] if !self.is_opaque => {
+                let field = if header == "icmp" { Field::IcmpType } else { Field::Icmpv6Type };
+                self.matches.push(Match::parse(Field::Protocol, false, header));
+                return 2 + self.comparison(field, &tokens[2..]);
+            }
             // A header field, such as `tcp dport`, implies its protocol.
             [header @ ("ip" | "ip6"), ..] => (Match::parse(Field::Family, false, header), 1),
             [header, ..] if is_protocol(header) => (Match::parse(Field::Protocol, false, header), 1),

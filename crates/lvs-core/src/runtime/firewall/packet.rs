@@ -7,6 +7,11 @@ use super::values::{Field, Value};
 use crate::addr::Family;
 use crate::ipvs::table::Protocol;
 
+const ICMP: u8 = 1;
+const ICMPV6: u8 = 58;
+const DESTINATION_UNREACHABLE: u8 = 3;
+const PACKET_TOO_BIG: u8 = 2;
+
 /// The way that a packet takes through this host.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Path {
@@ -34,6 +39,7 @@ pub struct Inbound<'a> {
     pub(super) protocol: u8,
     pub(super) destination: Option<IpAddr>,
     pub(super) port: Option<u16>,
+    pub(super) icmp_type: Option<u8>,
     pub(super) state: ConnectionState,
     /// Whether a NOTRACK rule overrides `state`, or `None` if that is unknown.
     pub(super) is_untracked: Option<bool>,
@@ -52,10 +58,21 @@ impl<'a> Inbound<'a> {
             protocol,
             destination: None,
             port: None,
+            icmp_type: None,
             state: ConnectionState::New,
             is_untracked: Some(false),
             source: None,
             path: Path::Received,
+        }
+    }
+
+    /// Describes the ICMP "fragmentation needed" or ICMPv6 "packet too big" message that a router sends to `destination`.
+    pub fn too_big(destination: IpAddr) -> Self {
+        let (protocol, icmp_type) =
+            if destination.is_ipv4() { (ICMP, DESTINATION_UNREACHABLE) } else { (ICMPV6, PACKET_TOO_BIG) };
+        Self {
+            icmp_type: Some(icmp_type),
+            ..Self::new(None, Family::of(destination), protocol).to(destination)
         }
     }
 
@@ -113,6 +130,7 @@ impl<'a> Inbound<'a> {
                 Some(false)
             }
             Field::Port => value.includes_number(self.port?),
+            Field::IcmpType | Field::Icmpv6Type => value.includes_number(self.icmp_type?.into()),
             Field::State => self.has_state(value),
             Field::PacketType => value.includes_number(if self.is_multicast() { 2 } else { 0 }),
             Field::AddressType if self.path == Path::Received => {

@@ -31,6 +31,8 @@ const PACKET_TYPES: Symbols =
     &[("host", 0), ("unicast", 0), ("broadcast", 1), ("multicast", 2), ("other", 3)];
 const ADDRESS_TYPES: Symbols =
     &[("unicast", 1), ("local", 2), ("broadcast", 3), ("anycast", 4), ("multicast", 5)];
+const ICMP_TYPES: Symbols = &[("echo-reply", 0), ("destination-unreachable", 3), ("echo-request", 8)];
+const ICMPV6_TYPES: Symbols = &[("packet-too-big", 2), ("echo-request", 128), ("echo-reply", 129)];
 /// Only iptables counts a translated address as a state.
 const STATES: Symbols =
     &[("invalid", 1), ("established", 2), ("related", 4), ("new", 8), ("untracked", 0x40), ("dnat", 0x80)];
@@ -61,6 +63,10 @@ pub enum Field {
     PacketType,
     /// The type of the route to the destination, such as local.
     AddressType,
+    /// The type of an ICMP message.
+    IcmpType,
+    /// The type of an ICMPv6 message.
+    Icmpv6Type,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -87,6 +93,8 @@ impl Value {
             Field::State => Self::numbers(text, STATES),
             Field::PacketType => Self::numbers(text, PACKET_TYPES),
             Field::AddressType => Self::numbers(text, ADDRESS_TYPES),
+            Field::IcmpType => Self::numbers(text, ICMP_TYPES),
+            Field::Icmpv6Type => Self::numbers(text, ICMPV6_TYPES),
         };
         parsed.unwrap_or(Self::Unknown)
     }
