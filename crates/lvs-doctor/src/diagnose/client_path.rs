@@ -114,12 +114,7 @@ impl<'a> FirstPacket<'a> {
             return None;
         }
         let drop = self.rules.drops(&self.packet).into_iter().next()?;
-        let (port, name) = (self.to.port, self.protocol.to_string().to_lowercase());
-        let fix = if drop.is_firewalld {
-            format!("firewall-cmd --permanent --add-port={port}/{name} && firewall-cmd --reload")
-        } else {
-            drop.chain.accept_command(self.protocol.number().try_into().ok()?, Some(port))
-        };
+        let fix = drop.open_command(self.protocol, self.to);
         Some(Blocked { rule: drop.rule, fix })
     }
 

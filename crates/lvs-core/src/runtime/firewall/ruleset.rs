@@ -71,23 +71,6 @@ impl Chain {
     pub fn parsed_rules(&self) -> &[Rule] {
         &self.parsed
     }
-
-    /// Returns a command that makes this chain accept an IP protocol, or one destination port of it.
-    pub fn accept_command(&self, protocol: u8, port: Option<u16>) -> String {
-        let (table, name) = (&self.table, &self.name);
-        // iptables-nft refuses to work with its own tables once nft has added a rule to them.
-        let is_iptables = self.syntax == Syntax::Iptables
-            || self.family != "inet" && self.hook.as_ref().is_some_and(|h| h.to_uppercase() == self.name);
-        if is_iptables {
-            let tool = if self.family == "ip6" { "ip6tables" } else { "iptables" };
-            let table = if self.table == "filter" { String::new() } else { format!(" -t {table}") };
-            let port = port.map(|port| format!(" --dport {port}")).unwrap_or_default();
-            format!("{tool}{table} -I {name} -p {protocol}{port} -j ACCEPT")
-        } else {
-            let port = port.map(|port| format!(" th dport {port}")).unwrap_or_default();
-            format!("nft insert rule {} {table} {name} meta l4proto {protocol}{port} accept", self.family)
-        }
-    }
 }
 
 /// The chains of all active tables. Dormant tables see no packets and are left out.

@@ -1,5 +1,6 @@
 use super::*;
-use crate::addr::Family;
+use crate::addr::{Endpoint, Family};
+use crate::ipvs::table::Protocol;
 
 const GROUP: [u8; 4] = [224, 0, 0, 18];
 
@@ -283,5 +284,40 @@ fn notrack_in_an_ingress_chain_leaves_the_state_unknown() {
             ));
             assert_eq!(!ruleset.drops(&packet).is_empty(), is_dropped, "{family} {protocol} {state}");
         }
+    }
+}
+
+#[test]
+fn a_rule_for_pings_does_not_admit_other_icmp_messages() {
+    for (family, vip, iptables, nft, is_dropped) in [
+        ("ip", "10.0.0.1", "-p icmp -m icmp --icmp-type 8", "icmp type { 0, 8 }", true),
+        ("ip", "10.0.0.1", "-p icmp -m icmp --icmp-type 3/4", "icmp type 3 icmp code 4", false),
+        ("ip", "10.0.0.1", "-p icmp -m icmp --icmp-type any", "icmp type != redirect", false),
+        ("ip6", "fd00::1", "-p ipv6-icmp -m icmp6 --icmpv6-type 129", "icmpv6 type echo-reply", true),
+        ("ip6", "fd00::1", "-p ipv6-icmp -m icmp6 --icmpv6-type 2", "icmpv6 type 1-4", false),
+    ] {
+        let saved = format!("*filter\n:INPUT DROP\n-A INPUT {iptables} -j ACCEPT\n");
+        let listed = format!(
+            "table inet t {{\nchain c {{\ntype filter hook input priority 0; policy drop;\n{nft} accept\n}}\n}}\n"
+        );
+        for rules in [Ruleset::from_saved(family, &saved), Ruleset::from_nft(&listed)] {
+            let drops = rules.drops(&Inbound::too_big(vip.parse().unwrap()));
+            assert_eq!(!drops.is_empty(), is_dropped, "{rules:?}");
+        }
+    }
+}
+
+#[test]
+fn opening_a_service_leaves_other_ports_and_denied_clients_out() {
+    let (enabled_ufw, disabled_ufw) = ("-A ufw-before-input -i lo -j ACCEPT", ":ufw-before-input -");
+    for (line, port, expected) in [
+        (enabled_ufw, 80, "ufw allow 80/tcp"),
+        (enabled_ufw, 0, "ufw allow proto tcp to 10.0.0.1"),
+        (disabled_ufw, 80, "iptables -I INPUT -p 6 --dport 80 -j ACCEPT"),
+        (disabled_ufw, 0, "iptables -I INPUT -d 10.0.0.1 -p 6 -j ACCEPT"),
+    ] {
+        let rules = Ruleset::from_saved("ip", &format!("*filter\n:INPUT DROP\n{line}\n"));
+        let drops = rules.drops(&Inbound::new(None, Family::Inet, 6));
+        assert_eq!(drops[0].open_command(Protocol::Tcp, Endpoint::new([10, 0, 0, 1], port)), expected);
     }
 }

@@ -19,6 +19,8 @@ pub struct Dropped<'a> {
     pub rule: String,
     /// True if firewalld manages the chain. It discards rules that were not added with `firewall-cmd`.
     pub is_firewalld: bool,
+    /// True if ufw is enabled and manages the chain.
+    pub(super) is_ufw: bool,
 }
 
 /// Whether a NAT rule changes a packet.
@@ -48,7 +50,12 @@ impl Ruleset {
                 _ => "policy DROP",
             };
             let rule = format!("{} {}: {rule}", chain.family, chain.table);
-            drops.push(Dropped { chain, rule, is_firewalld: self.is_firewalld(&chain.table) });
+            drops.push(Dropped {
+                chain,
+                rule,
+                is_firewalld: self.is_firewalld(&chain.table),
+                is_ufw: self.is_ufw(chain),
+            });
         }
         drops
     }
@@ -74,6 +81,16 @@ impl Ruleset {
     pub(super) fn is_firewalld(&self, table: &str) -> bool {
         table == "firewalld"
             || self.chains().iter().any(|chain| chain.table == table && chain.name == "INPUT_ZONES")
+    }
+
+    /// Returns true if ufw has rules in the table of `base`. A disabled ufw leaves empty chains behind.
+    fn is_ufw(&self, base: &Chain) -> bool {
+        let name = if base.family == "ip6" { "ufw6-before-input" } else { "ufw-before-input" };
+        self.chains().iter().any(|chain| {
+            chain.name == name
+                && (&chain.family, &chain.table) == (&base.family, &base.table)
+                && !chain.rules.is_empty()
+        })
     }
 
     /// Returns the packet with the effect of the NOTRACK rules that it reaches.

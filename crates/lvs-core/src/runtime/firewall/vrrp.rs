@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::path::Path;
 
+use super::fixes::ufw_exception;
 use super::{Inbound, Ruleset, Rulesets, rulesets};
 use crate::addr::Family;
 use crate::conf::DroppedVrrp;
@@ -95,10 +96,10 @@ fn find_drops(packets: Vec<Inbound<'_>>) -> Vec<DroppedVrrp> {
             multicast: packet.is_multicast(),
             allow: if drop.is_firewalld {
                 firewalld_command(packet.protocol)
+            } else if drop.is_ufw {
+                ufw_command(packet.family, packet.protocol)
             } else {
-                ufw_command(packet.family)
-                    .filter(|_| drop.chain.table == "filter")
-                    .unwrap_or_else(|| drop.chain.accept_command(packet.protocol, None))
+                drop.chain.accept_command(packet.protocol, None)
             },
             rule: drop.rule,
         }));
@@ -116,8 +117,8 @@ pub fn allow_vrrp(family: Family) -> String {
     {
         return firewalld_command(PROTOCOL_VRRP);
     }
-    if let Some(command) = ufw_command(family) {
-        return command;
+    if is_ufw_enabled() {
+        return ufw_command(family, PROTOCOL_VRRP);
     }
     // iptables names its chains in capitals. Helpers such as fail2ban add their own tables beside `filter`.
     match chains.iter().filter(|chain| chain.name != "INPUT").min_by_key(|chain| chain.table != "filter") {
@@ -141,11 +142,12 @@ fn firewalld_command(protocol: u8) -> String {
     format!("firewall-cmd --permanent {option} && firewall-cmd --reload")
 }
 
-/// Returns the ufw command that allows advertisements, if ufw is enabled.
-fn ufw_command(family: Family) -> Option<String> {
-    let is_enabled = |text: String| text.lines().any(|line| line.trim() == "ENABLED=yes");
-    file::read_to_string("/etc/ufw/ufw.conf").is_ok_and(is_enabled).then(|| {
-        let group = if family == Family::Inet { "224.0.0.18" } else { "ff02::12" };
-        format!("ufw allow to {group}, and with unicast_peer: ufw allow from PEER")
-    })
+/// Returns the command that allows advertisements under ufw. Before version 0.36.2, `ufw allow` cannot select VRRP.
+fn ufw_command(family: Family, protocol: u8) -> String {
+    ufw_exception(family, "input", &format!("-p {protocol}"))
+}
+
+fn is_ufw_enabled() -> bool {
+    let settings = file::read_to_string("/etc/ufw/ufw.conf").unwrap_or_default();
+    settings.lines().any(|line| line.trim() == "ENABLED=yes")
 }
