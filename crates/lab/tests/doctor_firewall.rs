@@ -1,6 +1,8 @@
 //! `lvs-doctor` and `ipvsctl settings` on clusters that a firewall breaks. These tests need a kernel with iptables.
 
-use lab::fixtures::doctor_cluster::{DoctorCluster, Fault, Topology, assert_healthy, report};
+use lab::fixtures::doctor_cluster::{
+    DoctorCluster, Fault, Topology, assert_healthy, report, wait_for_report,
+};
 
 const WEB: &str = "10.0.0.100:80";
 
@@ -28,12 +30,33 @@ fn printed_fix_repairs_the_firewall() {
         Topology::Nat,
         &[
             ("d1", "INPUT -p tcp --dport 80 -m comment --comment 'no -j ACCEPT' -j REJECT", "firewall"),
-            ("d1", "INPUT -m conntrack --ctstate INVALID -j DROP", "invalid_packets"),
+            ("d1", "INPUT -p tcp -m conntrack --ctstate INVALID -j DROP", "invalid_packets"),
             ("d1", "FORWARD -j DROP", "forward_firewall"),
             ("r1", "INPUT -p tcp --dport 80 -j DROP", "firewall"),
             ("d2", "INPUT -p 112 -j DROP", "vrrp-firewall"),
         ],
     );
+}
+
+#[test]
+fn fixes_for_invalid_packets_admit_no_denied_client() {
+    let cluster = DoctorCluster::start(Topology::Direct, USE_LEGACY);
+    let master = cluster.host("d1");
+    cluster.sh(
+        "d1",
+        "iptables -A INPUT -m conntrack --ctstate INVALID -j DROP; iptables -A INPUT -s 172.16.0.1 -j DROP",
+    );
+    for (list, code, status) in [("problems", "invalid_packets", "warning"), ("notes", "path_mtu", "healthy")]
+    {
+        let report = wait_for_report(master, code, |report| {
+            report[list][0]["code"] == code && report["status"] == status
+        });
+        cluster.apply("d1", report[list][0]["fix"].as_str().expect("a fix"));
+        assert!(!cluster.serves(), "{report}");
+    }
+    assert_healthy(master, &[]);
+    cluster.sh("d1", "iptables -D INPUT -s 172.16.0.1 -j DROP");
+    cluster.wait_for_service();
 }
 
 #[test]

@@ -79,7 +79,7 @@ codes! {
     SyncFirewall => "open connections break at every failover, even a planned one";
     InvalidPackets = "invalid_packets", ConntrackInvalid
         => "closed connections stay open on the director and the real servers";
-    Mtu, ScheduleIcmp = "schedule_icmp" => "large responses hang for clients behind a small MTU";
+    Mtu, PathMtu = "path_mtu", ScheduleIcmp = "schedule_icmp" => "large responses hang for clients behind a small MTU";
     ConnTabBits = "conn_tab_bits", ConnLfactor = "conn_lfactor"
         => "every packet costs more CPU time, which limits throughput";
     InstanceDiffers, InstanceMissing, PeerMissing => "the VIP does not fail over cleanly";

@@ -133,6 +133,7 @@ fn diagnose_kernel_settings(ipvs: &Ipvs, network: &Network, config: &Configurati
         let severity = match setting.severity {
             // Directors can share a VIP only without VRRP and ARP.
             _ if setting.name == Code::ScheduleIcmp && is_only_director => continue,
+            _ if setting.name == Code::PathMtu => Severity::Note,
             findings::Severity::Error => Critical,
             findings::Severity::Warning => Warning,
             findings::Severity::Unknown => {

@@ -1,8 +1,11 @@
 //! Checks whether the firewall drops packets of the virtual services. It filters them before IPVS sees them.
 
+use std::collections::BTreeSet;
+
 use lvs_core::addr::{Endpoint, Family};
 use lvs_core::ipvs::table::{Forward, Protocol, ServiceEntry, ServiceKey, Table};
 use lvs_core::runtime::firewall::{ConnectionState, Dropped, Inbound, Ruleset};
+use lvs_core::shell::word;
 use lvs_protocol::findings::Severity;
 use lvs_protocol::sysctl_command::set_permanently;
 
@@ -12,6 +15,28 @@ use super::host_state::NatInterface;
 /// The limit on services times firewall rules. Every service is evaluated against every rule, and hosts such as
 /// Kubernetes nodes have many thousands of both.
 const MAX_RULE_EVALUATIONS: usize = 2_000_000;
+
+/// The condition for TCP packets that cannot open a connection. A rule with it admits no client that another rule refuses.
+const IPTABLES_NOT_OPENING: &str = "! --tcp-flags SYN,ACK SYN";
+const NFT_NOT_OPENING: &str = "tcp flags and '(syn|ack)' != syn";
+
+/// The ICMP message with which a router reports a packet that exceeds the MTU, and the conditions that select it.
+struct TooBig {
+    name: &'static str,
+    iptables: &'static str,
+    nft: &'static str,
+}
+
+const FRAGMENTATION_NEEDED: TooBig = TooBig {
+    name: "fragmentation-needed",
+    iptables: "-p icmp --icmp-type fragmentation-needed",
+    nft: "icmp type destination-unreachable icmp code frag-needed",
+};
+const PACKET_TOO_BIG: TooBig = TooBig {
+    name: "packet-too-big",
+    iptables: "-p icmpv6 --icmpv6-type packet-too-big",
+    nft: "icmpv6 type packet-too-big",
+};
 
 /// Returns the command that makes connection tracking see whole NAT connections.
 fn keep_conntrack() -> String {
@@ -45,26 +70,22 @@ impl Service<'_> {
         if self.vip.addr.is_ipv4() { "ipv4" } else { "ipv6" }
     }
 
-    /// Returns the `firewall-cmd` option that accepts new connections.
-    fn firewalld_accept(&self) -> String {
-        let (protocol, family) = (self.protocol.to_string().to_lowercase(), self.firewalld_family());
-        match self.vip {
-            Endpoint { addr, port: 0 } => format!(
-                "--add-rich-rule='rule family={family} destination address={addr} protocol value={protocol} accept'"
-            ),
-            Endpoint { port, .. } => format!("--add-port={port}/{protocol}"),
+    /// Returns the `firewall-cmd` options that exempt some packets for the VIP from connection tracking.
+    fn firewalld_notrack(&self, conditions: &str) -> String {
+        let (family, vip) = (self.firewalld_family(), self.vip.addr);
+        format!("--direct --add-rule {family} raw PREROUTING 0 -d {vip} {conditions} -j CT --notrack")
+    }
+
+    /// Returns the conditions for the packets of a TCP service, in the syntaxes of iptables and nft.
+    fn tcp_conditions(&self) -> (String, String) {
+        match self.vip.port {
+            0 => ("-p tcp".to_owned(), "meta l4proto tcp".to_owned()),
+            port => (format!("-p tcp --dport {port}"), format!("tcp dport {port}")),
         }
     }
 
-    /// Returns the `firewall-cmd` options that exempt a TCP service from connection tracking.
-    fn firewalld_notrack(&self) -> String {
-        let port = if self.vip.port == 0 { String::new() } else { format!(" --dport {}", self.vip.port) };
-        let (family, vip) = (self.firewalld_family(), self.vip.addr);
-        format!("--direct --add-rule {family} raw PREROUTING 0 -d {vip} -p tcp{port} -j CT --notrack")
-    }
-
-    fn accept_command(&self, drop: &Dropped<'_>) -> String {
-        drop.chain.accept_command(self.protocol_number(), Some(self.vip.port).filter(|port| *port != 0))
+    fn too_big_message(&self) -> TooBig {
+        if self.vip.addr.is_ipv4() { FRAGMENTATION_NEEDED } else { PACKET_TOO_BIG }
     }
 }
 
@@ -100,11 +121,18 @@ pub(super) fn check(
         }
     }
     let mut entries = vec![service_ports(&blocked)];
-    entries.extend(invalid_packets(rules, &open, keeps_conntrack));
-    let has_tcp = open.iter().any(|service| service.protocol == Protocol::Tcp);
+    // Connection tracking sees a whole connection only with NAT and `net.ipv4.vs.conntrack`. Otherwise it considers the
+    // closing packets and the ICMP errors invalid.
+    let is_tracked = |service: &Service<'_>| keeps_conntrack && service.is_nat();
+    let untracked: Vec<_> = open
+        .into_iter()
+        .filter(|service| service.protocol == Protocol::Tcp && !is_tracked(service))
+        .collect();
+    entries.extend(invalid_packets(rules, &untracked));
+    entries.extend(path_mtu(rules, &untracked));
     entries.extend(
         nat.iter()
-            .filter(|_| has_tcp && !keeps_conntrack)
+            .filter(|_| !untracked.is_empty() && !keeps_conntrack)
             .filter_map(|interface| nat_replies(rules, interface)),
     );
     entries
@@ -127,23 +155,15 @@ fn service_ports(blocked: &[(Service<'_>, Dropped<'_>)]) -> Entry {
     let entry = Entry::new("firewall", "firewall", count(blocked), "no rule is known to block a service");
     let Some((service, drop)) = blocked.first() else { return entry };
     let meaning = format!("the firewall drops new connections to {} ({})", describe(blocked), drop.rule);
-    let fix = if drop.is_firewalld {
-        firewall_cmd([service.firewalld_accept()])
-    } else {
-        service.accept_command(drop)
-    };
-    entry.problem(Severity::Error, &meaning, fix)
+    entry.problem(Severity::Error, &meaning, drop.open_command(service.protocol, service.vip))
 }
 
-/// Reports a firewall rule that drops clients' FIN and RST packets as INVALID. Connection tracking sees a whole
-/// connection only with NAT and `net.ipv4.vs.conntrack`, and otherwise considers these packets invalid.
-fn invalid_packets(rules: &Ruleset, open: &[Service<'_>], keeps_conntrack: bool) -> Option<Entry> {
-    let is_tracked = |service: &Service<'_>| keeps_conntrack && service.is_nat();
-    let exposed = open.iter().filter(|service| service.protocol == Protocol::Tcp && !is_tracked(service));
+/// Reports a firewall rule that drops clients' FIN and RST packets as INVALID.
+fn invalid_packets(rules: &Ruleset, untracked: &[Service<'_>]) -> Option<Entry> {
     let drop = |service: &Service<'_>| {
         rules.drops(&service.first_packet().state(ConnectionState::Invalid)).into_iter().next()
     };
-    let affected: Vec<_> = exposed.filter_map(|service| Some((*service, drop(service)?))).collect();
+    let affected: Vec<_> = untracked.iter().filter_map(|service| Some((*service, drop(service)?))).collect();
     let (service, drop) = affected.first()?;
     let meaning = format!(
         "the firewall drops the FIN and RST packets of {}, which connection tracking considers INVALID on a director ({})",
@@ -153,13 +173,61 @@ fn invalid_packets(rules: &Ruleset, open: &[Service<'_>], keeps_conntrack: bool)
     let entry = Entry::new("invalid_packets", "invalid_packets", count(&affected), "");
     // firewalld drops invalid packets before any rule that can be added to it, so they must not become invalid.
     let fix = if !drop.is_firewalld {
-        service.accept_command(drop)
-    } else if !keeps_conntrack && affected.iter().any(|(service, _)| service.is_nat()) {
+        let (iptables, nft) = service.tcp_conditions();
+        drop.exception_command(
+            &format!("{iptables} {IPTABLES_NOT_OPENING} -m conntrack --ctstate INVALID"),
+            &format!("{nft} {NFT_NOT_OPENING} ct state invalid"),
+        )
+    } else if affected.iter().any(|(service, _)| service.is_nat()) {
         keep_conntrack()
     } else {
-        firewall_cmd(affected.iter().map(|(service, _)| service.firewalld_notrack()))
+        firewall_cmd(
+            affected.iter().map(|(service, _)| service.firewalld_notrack(&service.tcp_conditions().0)),
+        )
     };
     Some(entry.problem(Severity::Warning, &meaning, fix))
+}
+
+/// Reports a firewall rule that drops the ICMP messages of path MTU discovery, which IPVS must pass on to the real server.
+/// This is only advice, because the paths of all clients may carry full-sized packets.
+fn path_mtu(rules: &Ruleset, untracked: &[Service<'_>]) -> Option<Entry> {
+    let mut affected = Vec::new();
+    for service in untracked {
+        let message = Inbound::too_big(service.vip.addr).state(ConnectionState::Invalid);
+        if let Some(drop) = rules.drops(&message).into_iter().next() {
+            affected.push((*service, drop));
+        }
+    }
+    let (service, drop) = affected.first()?;
+    let TooBig { name, iptables, nft } = service.too_big_message();
+    let meaning = format!(
+        "the firewall drops the ICMP message {name} for {}, so large responses hang for clients behind a tunnel ({})",
+        describe(&affected),
+        drop.rule
+    );
+    let fix = if !drop.is_firewalld {
+        drop.exception_command(iptables, nft)
+    } else if affected.iter().any(|(service, _)| service.is_nat()) {
+        keep_conntrack()
+    } else {
+        let changes = affected.iter().flat_map(|(service, _)| firewalld_too_big(rules, service));
+        firewall_cmd(BTreeSet::from_iter(changes))
+    };
+    Some(Entry::new("path_mtu", "path_mtu", count(&affected), "").problem(Severity::Advice, &meaning, fix))
+}
+
+/// Returns the `firewall-cmd` options that admit the ICMP messages of path MTU discovery for the VIP of a service.
+fn firewalld_too_big(rules: &Ruleset, service: &Service<'_>) -> Vec<String> {
+    let TooBig { name, iptables, .. } = service.too_big_message();
+    let (family, vip) = (service.firewalld_family(), service.vip.addr);
+    let mut changes = vec![service.firewalld_notrack(iptables)];
+    // A zone with the target DROP or REJECT accepts no untracked ICMP either.
+    if !rules.drops(&Inbound::too_big(vip)).is_empty() {
+        changes.push(format!(
+            "--add-rich-rule='rule family={family} destination address={vip} icmp-type name={name} accept'"
+        ));
+    }
+    changes
 }
 
 /// Returns a command that permanently applies each of these changes to firewalld.
@@ -182,12 +250,14 @@ fn nat_replies(rules: &Ruleset, interface: &NatInterface) -> Option<Entry> {
         "the firewall does not forward the replies of the NAT real servers on {}{why} ({})",
         interface.name, drop.rule
     );
-    let command = drop.chain.accept_command(TCP, None);
-    // Accept only what comes from the real servers' network.
-    let fix = match command.split_once(" -j ") {
-        _ if drop.is_firewalld || drops_only_invalid => keep_conntrack(),
-        Some((rule, target)) => format!("{rule} -i {} -j {target}", interface.name),
-        None => command.replace(" meta ", &format!(" iifname {} meta ", interface.name)),
+    let fix = if drop.is_firewalld || drops_only_invalid {
+        keep_conntrack()
+    } else {
+        let name = word(&interface.name);
+        drop.exception_command(
+            &format!("-i {name} -p tcp {IPTABLES_NOT_OPENING}"),
+            &format!("iifname {name} {NFT_NOT_OPENING}"),
+        )
     };
     Some(Entry::new("forward_firewall", "forward_firewall", 1, "").problem(Severity::Error, &meaning, fix))
 }
@@ -212,7 +282,7 @@ mod tests {
         let entries = check(&table, Some(&rules), &[nat], keeps_conntrack);
         entries
             .iter()
-            .filter(|entry| entry.setting.severity != Severity::Ok)
+            .filter(|entry| !matches!(entry.setting.severity, Severity::Ok | Severity::Advice))
             .map(|entry| entry.setting.name)
             .collect()
     }
@@ -253,13 +323,18 @@ mod tests {
                 "--add-rich-rule='rule family=ipv4 destination address=10.0.0.1 protocol value=tcp accept'"
             )
         );
+        let notrack = |conditions| {
+            firewall_cmd([format!(
+                "--direct --add-rule ipv4 raw PREROUTING 0 -d 10.0.0.1 {conditions} -j CT --notrack"
+            )])
+        };
         assert_eq!(
-            fixes(Forward::Route, 80, "tcp dport 80 accept"),
-            command(
-                "--direct --add-rule ipv4 raw PREROUTING 0 -d 10.0.0.1 -p tcp --dport 80 -j CT --notrack"
-            )
+            fixes(Forward::Route, 80, "tcp dport 80 accept\nmeta l4proto icmp accept"),
+            ["-p tcp --dport 80", "-p icmp --icmp-type fragmentation-needed"].map(notrack)
         );
-        assert_eq!(fixes(Forward::Masq, 80, "tcp dport 80 accept"), vec![keep_conntrack(); 2]);
+        let without_icmp = fixes(Forward::Route, 80, "tcp dport 80 accept");
+        assert!(without_icmp[1].contains("icmp-type name=fragmentation-needed accept"), "{without_icmp:?}");
+        assert_eq!(fixes(Forward::Masq, 80, "tcp dport 80 accept"), vec![keep_conntrack(); 3]);
     }
 
     #[test]
@@ -271,7 +346,7 @@ mod tests {
             nat_replies(&Ruleset::from_saved("ip", &saved), &nat).unwrap().setting.fix.unwrap()
         };
         assert_eq!(fix("-m conntrack --ctstate INVALID"), keep_conntrack());
-        assert!(fix("-i eth1").ends_with("-i eth1 -j ACCEPT"));
+        assert!(fix("-i eth1").ends_with("-i eth1 -p tcp ! --tcp-flags SYN,ACK SYN -j ACCEPT"));
     }
 
     #[test]
