@@ -26,6 +26,20 @@ fn has_vip(host: &Host) -> bool {
     host.ok("ip -o -4 address show dev lo").contains(VIP)
 }
 
+fn has_host_scope(host: &Host, vip: &str) -> bool {
+    host.ok("ip -o -4 address show scope host").contains(vip)
+}
+
+/// Removes the VIPs, and runs the commands of the persisted unit.
+fn reboot(host: &Host) {
+    host.ok("rs-prep down --all");
+    for line in host.read("/etc/systemd/system/rs-prep.service").lines() {
+        if let Some(command) = line.strip_prefix("ExecStart=") {
+            host.ok(command);
+        }
+    }
+}
+
 fn arp(host: &Host) -> String {
     host.ok("sysctl -n net.ipv4.conf.all.arp_ignore net.ipv4.conf.all.arp_announce")
 }

@@ -2,7 +2,7 @@
 
 use lab::Lab;
 
-use crate::{arp, real_server, state};
+use crate::{VIP, arp, has_host_scope, has_vip, real_server, reboot, state};
 
 #[test]
 fn persisted_files_reproduce_state() {
@@ -74,4 +74,43 @@ fn unpersist_continues_after_removal_error() {
         2,
         "the address file and the sysctl file are removed"
     );
+}
+
+#[test]
+fn a_persisted_scope_stays_until_another_is_given() {
+    let lab = Lab::new();
+    let host = real_server(&lab);
+    for arguments in ["192.168.15.111 --format networkd", "2001:db8::111 --format unit"] {
+        assert_eq!(host.run(&format!("rs-prep persist {arguments} --scope host --write")).status, 2);
+    }
+    assert_eq!(host.ok("rs-prep unpersist"), "", "nothing was written");
+
+    host.ok("rs-prep persist 192.168.15.111 2001:db8::111 --scope host --format unit --write");
+    host.ok("rs-prep persist 192.168.15.111 192.168.15.112 --format unit --write");
+    reboot(&host);
+    assert!(has_host_scope(&host, VIP) && !has_host_scope(&host, "192.168.15.112"));
+    for repair in ["check --fix", "up"] {
+        host.ok("ip address del 192.168.15.111/32 dev lo");
+        host.ok(&format!("rs-prep {repair} {VIP}"));
+        assert!(has_host_scope(&host, VIP), "{repair}");
+    }
+
+    let changed = host.run("rs-prep persist 192.168.15.111 --scope global --format unit --write");
+    assert!(changed.stderr.contains("scope host now, but not after the next boot"), "{changed}");
+    reboot(&host);
+    assert!(has_vip(&host) && !has_host_scope(&host, VIP));
+}
+
+#[test]
+fn down_prints_the_command_that_retires_a_persisted_vip() {
+    let lab = Lab::new();
+    let host = real_server(&lab);
+    host.ok("rs-prep persist 192.168.15.111 192.168.15.112 --scope host --format unit --write");
+    reboot(&host);
+    let down = host.run("rs-prep down 192.168.15.111");
+    assert_eq!(down.status, 0, "{down}");
+    let (_, command) = down.stderr.split_once("run: ").expect("a warning about the boot file");
+    host.ok(&["sh", "-c", command]);
+    reboot(&host);
+    assert!(!has_vip(&host) && has_host_scope(&host, "192.168.15.112"));
 }

@@ -21,7 +21,7 @@ use crate::host::kernel::Kernel;
 use crate::host::step::Step;
 use crate::host::{HostState, run_steps};
 use crate::observe::nat_reply_path::ReplyPath;
-use crate::observe::{self, Observed};
+use crate::observe::{self, Observed, persisted};
 use crate::output::{Output, print_notice};
 use crate::plan::fix::{self, FixPlan};
 use crate::state_file::{self, StateFile};
@@ -181,7 +181,7 @@ fn fix(dir: &Path, kernel: &mut Kernel, args: &Args, expected: &Expected) -> Res
     let expected = refresh_desired_state(dir, args, expected, &host)?;
     let observed = observe::observe(kernel, &host, &expected);
     let found = checks::run_all(&host, &expected, &observed);
-    let FixPlan { steps, vips } = fix::plan(&host, &expected.vips, &found);
+    let FixPlan { steps, vips } = fix::plan(&host, &expected.vips, &found, persisted::host_scoped());
     let saved = store.load()?;
     let next = saved.after_fix(&host, &vips, &steps);
     if next != saved {

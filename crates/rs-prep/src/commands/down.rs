@@ -10,6 +10,7 @@ use crate::cluster::vip::Vip;
 use crate::error::SUCCESS;
 use crate::host::kernel::Kernel;
 use crate::host::run_steps;
+use crate::observe::persisted::Persisted;
 use crate::output::Output;
 use crate::plan::down_steps;
 use crate::state_file::{self, StateFile};
@@ -57,5 +58,22 @@ pub(crate) fn down(dir: &Path, args: &Args, out: &mut Output) -> Result<u8> {
     for vip in &plan.gone {
         out.done(format_args!("{vip}: gone from this host"))?;
     }
+    // systemd sets this variable for ExecStop. When the unit stops, its VIPs are meant to return.
+    if std::env::var_os("SERVICE_RESULT").is_none() {
+        warn_if_persisted(&vips, out);
+    }
     Ok(SUCCESS)
+}
+
+fn warn_if_persisted(vips: &[Vip], out: &Output) {
+    let Some(persisted) = Persisted::read() else { return };
+    let returning: Vec<_> = vips.iter().filter(|vip| persisted.has(vip.addr)).map(Vip::to_string).collect();
+    if !returning.is_empty() {
+        out.notice(format_args!(
+            "/{} adds {} again at the next boot; to prevent that, run: {}",
+            persisted.format.path(),
+            returning.join(" "),
+            persisted.retire_command(vips)
+        ));
+    }
 }

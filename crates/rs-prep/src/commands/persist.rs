@@ -1,5 +1,6 @@
 //! The `persist` subcommand: prints or installs the files from [`crate::plan::boot_files`].
 
+use std::collections::BTreeSet;
 use std::io::ErrorKind;
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
@@ -13,6 +14,7 @@ use crate::checks::next_boot;
 use crate::cluster::role::SyncMode;
 use crate::cluster::vip::Vip;
 use crate::commands::check;
+use crate::commands::up::Scope;
 use crate::commands::vip_args::{VipArgs, skip_unconfigured_tunnels, vip_as_held, vip_constructor};
 use crate::error::{SUCCESS, UsageError};
 use crate::host::HostState;
@@ -31,6 +33,9 @@ pub(crate) struct Args {
     /// The given VIPs use tunneling (lb_kind TUN)
     #[arg(long, conflicts_with = "config")]
     pub tunnel: bool,
+    /// Address scope of the given IPv4 VIPs; host needs --format unit [default: as persisted, or global]
+    #[arg(long, value_enum)]
+    pub scope: Option<Scope>,
     /// The network configuration system of this host
     #[arg(long, value_enum)]
     pub format: Format,
@@ -67,9 +72,11 @@ pub(crate) fn persist(dir: &Path, args: &Args, out: &mut Output) -> Result<u8> {
     }
     // Keep previously persisted VIPs. Files not written by rs-prep are rejected below.
     let existing_text = |format: Format| read_generated_file(&args.root.join(format.path()));
-    let vips = boot_files::merge(&boot_files::vips_in(&existing_text(args.format)?), &vips);
+    let existing = existing_text(args.format)?;
+    let host_scoped = host_scoped(args, &vips, &existing)?;
+    let vips = boot_files::merge(&boot_files::vips_in(&existing), &vips);
     let sync_mode = sync_mode.or(boot_files::sync_mode_in(&existing_text(Format::Sysctl)?));
-    let (mut files, apply_command) = files(dir, args.format, &vips, sync_mode)?;
+    let (mut files, apply_command) = files(dir, args.format, &vips, &host_scoped, sync_mode)?;
     let breaks_tunnel = vips.iter().any(|vip| host.tunnel_needs_rp_filter_off(vip.addr));
     if breaks_tunnel {
         files.retain(|file| file.path != TUNNEL_SYSCTL);
@@ -95,7 +102,16 @@ pub(crate) fn persist(dir: &Path, args: &Args, out: &mut Output) -> Result<u8> {
     if args.format != Format::Sysctl {
         let list: Vec<_> = vips.iter().map(ToString::to_string).collect();
         out.done(format_args!("it holds: {} (to leave one out, unpersist first)", list.join(" ")))?;
+        if args.root == Path::new("/") {
+            warn_of_scope_changes(&host, &vips, &host_scoped, out);
+        }
     }
+    report_next_boot(args, &apply_command, out)?;
+    Ok(SUCCESS)
+}
+
+/// Reports when the written files take effect, or what prevents that.
+fn report_next_boot(args: &Args, apply_command: &str, out: &mut Output) -> Result<()> {
     if !matches!(args.format, Format::Unit | Format::Ifupdown) {
         for why in next_boot::overriding_lines(&boot_config::read_config(&args.root)) {
             out.notice(why);
@@ -107,7 +123,40 @@ pub(crate) fn persist(dir: &Path, args: &Args, out: &mut Output) -> Result<u8> {
             out.done(format_args!("takes effect at the next boot, or immediately with: {apply_command}"))?;
         }
     }
-    Ok(SUCCESS)
+    Ok(())
+}
+
+/// Returns the VIPs that get scope host: those of the `existing` file, with `--scope` applied to the `requested` ones.
+fn host_scoped(args: &Args, requested: &[Vip], existing: &str) -> Result<BTreeSet<IpAddr>, UsageError> {
+    let persisted = boot_files::host_scoped_in(existing);
+    let ipv4: BTreeSet<_> = requested.iter().map(|vip| vip.addr).filter(IpAddr::is_ipv4).collect();
+    match args.scope {
+        None => Ok(persisted),
+        Some(Scope::Global) => Ok(&persisted - &ipv4),
+        Some(Scope::Host) if args.format != Format::Unit => {
+            Err(UsageError("--scope host needs --format unit".to_owned()))
+        }
+        Some(Scope::Host) if ipv4.is_empty() => {
+            Err(UsageError("IPv6 addresses have no scope host; leave --scope out".to_owned()))
+        }
+        Some(Scope::Host) => Ok(&persisted | &ipv4),
+    }
+}
+
+/// Warns about each VIP whose scope on this host differs from the persisted one.
+fn warn_of_scope_changes(host: &HostState, vips: &[Vip], host_scoped: &BTreeSet<IpAddr>, out: &Output) {
+    for vip in vips {
+        let Some(held) = host.addresses_of(vip.addr).find(|held| host.is_vip(held)) else { continue };
+        match (held.host_scope, host_scoped.contains(&vip.addr)) {
+            (true, false) => out.notice(format_args!(
+                "{vip}: it has scope host now, but not after the next boot; --scope host with --format unit keeps it"
+            )),
+            (false, true) => out.notice(format_args!(
+                "{vip}: it has scope global now, and the unit cannot start while it does; nothing else may add it at boot"
+            )),
+            _ => {}
+        }
+    }
 }
 
 fn write(root: &Path, file: &File, out: &mut Output) -> Result<()> {
@@ -175,12 +224,13 @@ fn files(
     dir: &Path,
     format: Format,
     vips: &[Vip],
+    host_scoped: &BTreeSet<IpAddr>,
     sync_mode: Option<SyncMode>,
 ) -> Result<(Vec<File>, String)> {
     let file = std::env::current_exe().context("cannot determine the path of rs-prep")?;
     let dir = std::path::absolute(dir).with_context(|| dir.display().to_string())?;
     let state_dir = Some(dir.as_path()).filter(|dir| *dir != Path::new(state_file::DEFAULT_DIR));
-    Ok(boot_files::files(format, vips, Program { file: &file, state_dir }, sync_mode)?)
+    Ok(boot_files::files(format, vips, Program { file: &file, state_dir, host_scoped }, sync_mode)?)
 }
 
 /// Returns the contents of a file written by rs-prep, or an empty string if there is no such file.

@@ -11,6 +11,7 @@ use crate::error::{SUCCESS, UsageError};
 use crate::host::kernel::Kernel;
 use crate::host::step::Step;
 use crate::host::{HostState, run_steps};
+use crate::observe::persisted;
 use crate::output::{Output, print_notice};
 use crate::plan::address_labels;
 use crate::plan::up_steps;
@@ -25,7 +26,7 @@ pub(crate) struct Args {
     /// The VIPs use tunneling (lb_kind TUN): add them to tunl0 or ip6tnl0 instead of lo
     #[arg(long, conflicts_with = "config")]
     pub tunnel: bool,
-    /// Address scope [default: global]; with host, this host never uses the VIP as a source address
+    /// Address scope [default: as persisted, or global]; with host, this host never uses the VIP as a source address
     #[arg(long, value_enum)]
     pub scope: Option<Scope>,
     /// Label for a single IPv4 VIP [default: the next free one of lo:0, lo:1, ...]
@@ -55,7 +56,13 @@ pub(crate) enum Scope {
 pub(crate) fn up(dir: &Path, args: &Args, out: &mut Output) -> Result<u8> {
     let host_scope = args.scope.map(|scope| scope == Scope::Host);
     let route = !args.no_route;
-    let mut options = UpOptions { route, host_scope, label: args.label.clone(), ..UpOptions::default() };
+    let mut options = UpOptions {
+        route,
+        host_scope,
+        host_scoped: persisted::host_scoped(),
+        label: args.label.clone(),
+        ..UpOptions::default()
+    };
     let mut kernel = Kernel::open()?;
     let vips = args.which.resolve(
         || kernel.read(),

@@ -4,6 +4,7 @@ pub(crate) mod boot_config;
 mod collect;
 pub(crate) mod gateway_arp_query;
 pub(crate) mod nat_reply_path;
+pub(crate) mod persisted;
 pub(crate) mod route_lookups;
 
 pub(crate) use collect::{Observed, listeners, observe};

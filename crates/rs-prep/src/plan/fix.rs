@@ -1,5 +1,8 @@
 //! Plans `check --fix`: merges the steps of the findings and of `up` in an order that never exposes a VIP in ARP.
 
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+
 use crate::cluster::vip::Vip;
 use crate::finding::Finding;
 use crate::host::HostState;
@@ -16,8 +19,14 @@ pub(crate) struct FixPlan {
     pub vips: Vec<Vip>,
 }
 
-/// Plans the fixes for `findings`. A VIP that must stay on a NIC is not touched.
-pub(crate) fn plan(host: &HostState, vips: &[Vip], findings: &[Finding]) -> FixPlan {
+/// Plans the fixes for `findings`. A VIP that must stay on a NIC is not touched, and those in `host_scoped` return with
+/// scope host.
+pub(crate) fn plan(
+    host: &HostState,
+    vips: &[Vip],
+    findings: &[Finding],
+    host_scoped: BTreeSet<IpAddr>,
+) -> FixPlan {
     let (mut settings, removals): (Vec<_>, Vec<_>) =
         distinct_steps(findings).into_iter().partition(Step::is_setting);
     let adds_vips = findings.iter().any(|finding| finding.fixed_by_up || finding.code == "vip-on-nic");
@@ -35,7 +44,7 @@ pub(crate) fn plan(host: &HostState, vips: &[Vip], findings: &[Finding]) -> FixP
                 settings.push(step);
             }
         }
-        let options = UpOptions::default();
+        let options = UpOptions { host_scoped, ..UpOptions::default() };
         let free: Vec<_> =
             vips.iter().copied().filter(|vip| check_conflicts(&after, *vip, &options).is_ok()).collect();
         rest.extend(up_steps::addresses_and_routes(&after, &free, &options));

@@ -98,7 +98,7 @@ fn placement(vip: Vip, options: &UpOptions, labels: &mut Labels<'_>) -> Placemen
     let v4 = vip.family() == Family::Inet;
     let label = v4.then(|| options.label.clone().unwrap_or_else(|| labels.next(vip.device())));
     // The kernel derives the scope of an IPv6 address from the address itself.
-    let host_scope = v4 && options.host_scope.unwrap_or(false);
+    let host_scope = v4 && options.host_scope.unwrap_or(options.host_scoped.contains(&vip.addr));
     Placement { prefix: vip.prefix(), device: vip.device().to_owned(), label, host_scope }
 }
 

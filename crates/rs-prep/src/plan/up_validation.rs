@@ -1,5 +1,6 @@
 //! The options of `up`, and the validation that runs before anything is changed.
 
+use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr};
 
 use lvs_core::addr::{Family, Prefix};
@@ -15,9 +16,10 @@ use crate::plan::address_labels;
 pub(crate) struct UpOptions {
     /// True to add the customary host route. The kernel's local route is sufficient without it.
     pub route: bool,
-    /// True for scope host, which stops the VIP being used as a source address. `None` keeps the current scope or uses
-    /// global.
+    /// True for scope host, which stops the VIP being used as a source address. `None` keeps the current scope.
     pub host_scope: Option<bool>,
+    /// The VIPs that are added with scope host instead of global if `host_scope` is `None`.
+    pub host_scoped: BTreeSet<IpAddr>,
     /// The label for a single VIP. Defaults to the next free one of `lo:0`, `lo:1` and so on.
     pub label: Option<String>,
     /// VIPs for which this host is also a director.
@@ -28,7 +30,14 @@ pub(crate) struct UpOptions {
 
 impl Default for UpOptions {
     fn default() -> Self {
-        Self { route: true, host_scope: None, label: None, director_vips: Vec::new(), sync_mode: None }
+        Self {
+            route: true,
+            host_scope: None,
+            host_scoped: BTreeSet::new(),
+            label: None,
+            director_vips: Vec::new(),
+            sync_mode: None,
+        }
     }
 }
 

@@ -5,7 +5,8 @@ fn vips() -> Vec<Vip> {
 }
 
 fn program(file: &str) -> Program<'_> {
-    Program { file: Path::new(file), state_dir: None }
+    static NO_VIPS: BTreeSet<IpAddr> = BTreeSet::new();
+    Program { file: Path::new(file), state_dir: None, host_scoped: &NO_VIPS }
 }
 
 fn last(format: Format) -> File {
@@ -132,7 +133,8 @@ fn ifup_does_nothing_for_ipv6() {
 fn unit_quotes_program_and_state_dir() {
     let file = Path::new("/opt/50% \"new\" up 10.9.9.9 /rs-prep");
     let dir = Some(Path::new("/srv/a$b 1"));
-    let (files, _) = files(Format::Unit, &vips()[..1], Program { file, state_dir: dir }, None).unwrap();
+    let (files, _) =
+        files(Format::Unit, &vips()[..1], Program { file, state_dir: dir, ..program("") }, None).unwrap();
     let words = r#""/opt/50%% \"new\" up 10.9.9.9 /rs-prep" --state-dir "/srv/a$$b 1""#;
     let text = &files[0].text;
     assert!(text.contains(&format!("\nExecStart={words} up 192.168.15.111\n")), "{text}");
@@ -161,4 +163,13 @@ fn old_networkmanager_is_detected() {
     let old = |version| outdated_network_manager(version).is_some();
     assert!(old("1.40.16-13.el8") && old("1.36.6\n") && old("0.9"));
     assert!(!old("1.42.4\n") && !old("1.52.0-1.el10") && !old("2.0") && !old(""));
+}
+
+#[test]
+fn unit_keeps_the_scope_and_the_device_of_each_vip() {
+    let [a, b, c, d] = [1, 2, 3, 4].map(|last| IpAddr::from([10, 0, 0, last]));
+    let vips = [Vip::direct(a), Vip::direct(b), Vip::tunnel(c), Vip::tunnel(d)];
+    let host_scoped = BTreeSet::from([b, d]);
+    let text = unit_text(&vips, Program { host_scoped: &host_scoped, ..program("rs-prep") });
+    assert_eq!((vips_in(&text), host_scoped_in(&text)), (vips.to_vec(), host_scoped), "{text}");
 }

@@ -19,7 +19,7 @@ fn fixed(host: HostState, expected: &Expected, codes: &[&str]) -> Vec<String> {
     let observed: Vec<_> =
         found.iter().map(|finding| finding.code).filter(|code| *code != "no-gateway").collect();
     assert_eq!(observed, codes);
-    let FixPlan { steps, .. } = plan(&host, &expected.vips, &found);
+    let FixPlan { steps, .. } = plan(&host, &expected.vips, &found, BTreeSet::new());
     let after = with(host, &steps);
     let rest = checks::run_all(&after, expected, &Observed::default());
     assert!(finding::ready(&rest), "{rest:?}");
@@ -53,7 +53,7 @@ fn recorded_vip_with_wide_mask_is_fixed() {
 
 #[test]
 fn no_findings_yield_empty_plan() {
-    assert_eq!(plan(&bare_host(), &[], &[]), FixPlan::default());
+    assert_eq!(plan(&bare_host(), &[], &[], BTreeSet::new()), FixPlan::default());
 }
 
 const VIP: &str = "192.168.15.111";
@@ -73,7 +73,7 @@ fn steps(
             .map(|(prefix, secondary)| Address { secondary: *secondary, ..held(prefix, "ens192", "") }),
     );
     change(&mut host);
-    plan(&host, &expected.vips, &checks::run_all(&host, expected, observed))
+    plan(&host, &expected.vips, &checks::run_all(&host, expected, observed), BTreeSet::new())
 }
 
 const NO_CHANGE: fn(&mut HostState) = |_| {};
@@ -227,6 +227,7 @@ fn shared_step_is_applied_once() {
     let named = Expected { fix_codes: vec!["proxy-arp".to_owned()], ..Expected::default() };
     let found = checks::run_all(&host, &named, &Observed::default());
     assert_eq!(found.iter().map(|finding| finding.code).collect::<Vec<_>>(), ["proxy-arp", "proxy-arp"]);
-    let steps: Vec<_> = plan(&host, &[], &found).steps.iter().map(ToString::to_string).collect();
+    let steps: Vec<_> =
+        plan(&host, &[], &found, BTreeSet::new()).steps.iter().map(ToString::to_string).collect();
     assert_eq!(steps, ["sysctl -qw net.ipv4.conf.all.proxy_arp=0"]);
 }

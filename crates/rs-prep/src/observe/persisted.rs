@@ -1,0 +1,54 @@
+//! Reads back the VIPs that `persist` has stored for the next boot.
+
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+use std::path::Path;
+
+use clap::ValueEnum;
+use lvs_core::sys::file;
+
+use crate::cluster::vip::Vip;
+use crate::plan::boot_files::{self, FILE_HEADER, Format, UNIT_SYMLINK};
+
+/// The contents of the boot file that adds this host's VIPs.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Persisted {
+    pub format: Format,
+    pub vips: Vec<Vip>,
+    pub host_scoped: BTreeSet<IpAddr>,
+}
+
+impl Persisted {
+    /// Returns `None` unless a readable file of `persist` lists VIPs. A disabled unit does not count.
+    pub(crate) fn read() -> Option<Self> {
+        for &format in Format::value_variants() {
+            let path = if format == Format::Unit { UNIT_SYMLINK } else { format.path() };
+            let text = file::read_to_string(Path::new("/").join(path)).unwrap_or_default();
+            let vips = boot_files::vips_in(&text);
+            if text.starts_with(FILE_HEADER) && !vips.is_empty() {
+                return Some(Self { format, vips, host_scoped: boot_files::host_scoped_in(&text) });
+            }
+        }
+        None
+    }
+
+    pub(crate) fn has(&self, addr: IpAddr) -> bool {
+        self.vips.iter().any(|vip| vip.addr == addr)
+    }
+
+    /// Returns the command that takes `retired` out of the boot file, and keeps the other VIPs as they are.
+    pub(crate) fn retire_command(&self, retired: &[Vip]) -> String {
+        let mut kept = self.vips.clone();
+        kept.retain(|vip| retired.iter().all(|other| other.addr != vip.addr));
+        let mut command = "rs-prep unpersist".to_owned();
+        for group in boot_files::arguments(&kept, &self.host_scoped) {
+            command += &format!(" && rs-prep persist {group} --format {} --write", self.format.name());
+        }
+        command
+    }
+}
+
+/// Returns the VIPs that are persisted with scope host.
+pub(crate) fn host_scoped() -> BTreeSet<IpAddr> {
+    Persisted::read().map(|persisted| persisted.host_scoped).unwrap_or_default()
+}
