@@ -10,6 +10,7 @@ use clap::{CommandFactory, Parser, Subcommand, ValueEnum};
 use lvs_core::runtime::cli::{CompletionsArgs, parse};
 use lvs_core::runtime::config;
 
+use crate::cluster::vip;
 use crate::commands::{check, down, heal, persist, probe, unpersist, up};
 use crate::error::{FAILURE, SUCCESS, USAGE, UsageError, hint, is_denied};
 use crate::output::{self, Output};
@@ -64,7 +65,7 @@ pub(crate) enum Command {
 /// Runs rs-prep. The exit status is 0 on success, 1 on failure, and 2 for an invalid command line or configuration.
 pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
     let args = with_config_option(args.into_iter().collect());
-    if let Some(message) = missing_format(&args) {
+    if let Some(message) = missing_format(&args).or_else(|| guessed_subcommand(&args)) {
         output::print_notice(format_args!("{message}"));
         return ExitCode::from(USAGE);
     }
@@ -103,14 +104,22 @@ fn missing_format(args: &[OsString]) -> Option<String> {
     if !missing.iter().any(|option| option.starts_with("--format")) {
         return None;
     }
-    let mut names = Vec::new();
-    for format in Format::value_variants() {
-        names.push(format.to_possible_value()?.get_name().to_owned());
-    }
+    let names: Vec<_> = Format::value_variants().iter().map(|format| format.name()).collect();
     Some(format!(
         "persist needs --format, one of: {}; '--format unit' suits any host with systemd",
         names.join(", ")
     ))
+}
+
+/// Returns the error for a likely guess that resembles no subcommand.
+fn guessed_subcommand(args: &[OsString]) -> Option<String> {
+    let error = Cli::try_parse_from(args).err()?;
+    let ContextValue::String(word) = error.get(ContextKind::InvalidSubcommand)? else { return None };
+    let advice = match word.as_str() {
+        "status" | "show" | "list" => "to see the VIPs and their state, run: rs-prep check".to_owned(),
+        other => format!("to add this VIP, run: rs-prep up {}", vip::parse(other).ok()?),
+    };
+    Some(format!("'{word}' is not a subcommand; {advice}"))
 }
 
 /// Runs the selected subcommand and returns its exit status.
