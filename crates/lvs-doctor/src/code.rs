@@ -54,8 +54,8 @@ codes! {
     GcThresh3 = "gc_thresh3", NoRoute, NotConnected, PortDiffers, CheckPort, CheckProtocol, QuorumUnreachable
         => "healthy real servers get no clients";
     NoFallback, Circle, OwnTable, TwoServers => "some new connections fail";
-    DeviceDown, ArpMute, VipMissing, VipFiltered, NoTunnel, TunnelRpFilter, TunnelBroken, RpFilter, RipOnly,
-    NoListener
+    DeviceDown, ArpMute, VipMissing, VipLost, VipFiltered, NoTunnel, TunnelRpFilter, TunnelBroken, RpFilter,
+    RipOnly, NoListener
         => "clients sent to that host fail";
     NatConntrack, NatGateway, NatRefused, GatewayDirector, NoGateway, AsymmetricRoute, Nat, VipMask,
     StaleRoute

@@ -76,8 +76,11 @@ pub(crate) fn collect(file: Option<&str>, id: Option<String>) -> Result<Evidence
     if let Some(job) = real_server {
         evidence.real_server = job.finish(deadline);
     }
-    if evidence.real_server.get().is_some_and(|found| found.vips.is_empty()) {
-        evidence.real_server = Observed::Skipped;
+    if let Some(check) = evidence.real_server.get() {
+        evidence.vip_notes.clone_from(&check.notes);
+        if check.vips.is_empty() {
+            evidence.real_server = Observed::Skipped;
+        }
     }
 
     if let Some(before) = &evidence.daemons.vrrp_before {

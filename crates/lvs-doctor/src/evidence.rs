@@ -52,6 +52,8 @@ pub(crate) struct Evidence {
     pub sockets: Observed<Sockets>,
     /// The result of `rs-prep check`.
     pub real_server: Observed<CheckReport<Finding>>,
+    /// The notes of `rs-prep check`, which a host can have even after it has lost its last VIP.
+    pub vip_notes: Vec<Finding>,
 }
 
 impl Evidence {

@@ -44,7 +44,7 @@ pub struct Setting<Code = String> {
 pub struct Finding<Code = String, Subject = String> {
     /// A stable identifier for scripts, such as `arp-ignore`.
     pub code: Code,
-    /// `Error` or `Warning`.
+    /// `Error`, `Warning` or `Note`.
     pub severity: Severity,
     /// The affected VIP, interface, service or file.
     pub subject: Subject,

@@ -16,6 +16,9 @@ pub struct CheckReport<F = Finding> {
     pub vips: Vec<String>,
     /// The problems that remain.
     pub findings: Vec<F>,
+    /// Observations that a working host can have. They are separate because earlier readers count every finding.
+    #[serde(default = "Vec::new", skip_serializing_if = "Vec::is_empty")]
+    pub notes: Vec<F>,
     /// The steps that `--fix` has applied.
     pub mended: Vec<String>,
     /// The error that stopped `--fix`, if any.

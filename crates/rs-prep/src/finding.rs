@@ -48,6 +48,10 @@ impl Finding {
         Self { severity: Severity::Warning, ..Self::error(code, subject, sentence) }
     }
 
+    pub(crate) fn note(code: &'static str, subject: &(impl ToString + ?Sized), sentence: String) -> Self {
+        Self { severity: Severity::Note, ..Self::error(code, subject, sentence) }
+    }
+
     /// Returns the finding as it is printed.
     pub(crate) fn report(&self) -> findings::Finding {
         let Self { code, severity, subject, sentence, commands, advice, .. } = self.clone();

@@ -49,6 +49,14 @@ impl Output {
         if output::Results::is_closed() { Ok(()) } else { output::print_findings(&text) }
     }
 
+    /// Prints each note with its remedies, unless `--quiet` is set.
+    ///
+    /// # Errors
+    /// As [`Output::findings`].
+    pub(crate) fn notes(&self, notes: &[Finding]) -> io::Result<()> {
+        if self.quiet { Ok(()) } else { self.findings(notes) }
+    }
+
     /// Prints a notice to standard error.
     pub(crate) fn notice(&self, text: impl Display) {
         print_notice(text);

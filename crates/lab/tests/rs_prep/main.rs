@@ -3,6 +3,7 @@
 mod config_file;
 mod errors;
 mod interruption;
+mod network_manager;
 mod persist;
 mod up_down;
 

@@ -46,6 +46,9 @@ pub(crate) fn diagnose(evidence: &Evidence, max_release: Duration) -> Report {
         roles.push("real server".to_owned());
         real_server::diagnose(evidence, check, &mut found);
     }
+    for note in &evidence.vip_notes {
+        rs_prep_findings::add(Severity::Note, note, &mut found);
+    }
     if roles.is_empty() {
         without_role(evidence, &mut found);
     }

@@ -50,7 +50,8 @@ pub(super) fn disabled_units(Units { active, enabled }: &Units, found: &mut Prob
 
 /// Adds a reminder to each fix that a reboot would undo. Many of them come from the other commands.
 pub(super) fn mark_temporary_fixes(found: &mut Problems) {
-    for problem in &mut found.0 {
+    // A lost VIP is already in a boot file.
+    for problem in found.0.iter_mut().filter(|problem| problem.code != Code::VipLost) {
         let (commands, separator) = match problem.fix.split_once("  # ") {
             Some((commands, _)) => (commands, "; "),
             None => (problem.fix.as_str(), "  # "),

@@ -8,6 +8,7 @@ mod listener;
 mod local_ipvs_table;
 mod nat_real_server;
 pub(crate) mod next_boot;
+mod notes;
 mod redirect;
 mod removal_safety;
 mod rp_filter;
@@ -15,6 +16,7 @@ mod run_all;
 mod tunnel;
 mod vip_address;
 
+pub(crate) use notes::notes;
 pub(crate) use run_all::run_all;
 
 #[cfg(test)]

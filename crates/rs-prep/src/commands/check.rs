@@ -77,6 +77,7 @@ pub(crate) fn check(dir: &Path, args: &Args, out: &mut Output) -> Result<u8> {
         ready: done.is_ok() && finding::ready(&found) && !vips.is_empty(),
         vips,
         findings: found.iter().map(Finding::report).collect(),
+        notes: checks::notes(&host, &expected, &observed).iter().map(Finding::report).collect(),
         mended: done.iter().flatten().map(ToString::to_string).collect(),
         error: done.as_ref().err().map(|error| format!("{error:#}")),
         not_checked: not_checked(&expected, &observed),
@@ -202,6 +203,7 @@ fn print(out: &mut Output, report: &CheckReport) -> Result<()> {
         out.line(format_args!("fixed: {step}"))?;
     }
     out.findings(&report.findings)?;
+    out.notes(&report.notes)?;
     for what in &report.not_checked {
         out.done(format_args!("not checked: {what}"))?;
     }

@@ -7,10 +7,12 @@ use lvs_core::addr::Endpoint;
 use lvs_core::ipvs::plan::DaemonRole;
 use lvs_core::ipvs::table::{Protocol, Table};
 use lvs_core::sys::proc_net;
+use lvs_core::sys::process::discovery;
 
 use super::boot_config::{self, BootConfig};
 use super::gateway_arp_query::{self, Gateways};
 use super::nat_reply_path;
+use super::persisted::Persisted;
 use super::route_lookups::{self, PacketRoutes};
 use crate::cluster::expected::Expected;
 use crate::firewall::{self, DnatRule, Rules};
@@ -40,6 +42,10 @@ pub(crate) struct Observed {
     pub sync_daemons: Vec<DaemonRole>,
     /// The configuration that applies at the next boot.
     pub boot: BootConfig,
+    /// The VIPs that `persist` has stored.
+    pub persisted: Option<Persisted>,
+    /// True if NetworkManager runs in this network namespace.
+    pub has_network_manager: bool,
 }
 
 impl Observed {
@@ -70,6 +76,8 @@ pub(crate) fn observe(kernel: &mut Kernel, host: &HostState, expected: &Expected
         ipvs_table: ipvs_table(),
         sync_daemons: sync_daemons(),
         boot: boot_config::read_config(Path::new("/")),
+        persisted: Persisted::read(),
+        has_network_manager: !discovery::running(&["NetworkManager"]).is_empty(),
     }
 }
 
