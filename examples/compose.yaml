@@ -14,6 +14,7 @@ services:
       # Maintenance mode and drains outlast the container, until the host reboots.
       - vrrpd:/run/vrrpd
       - lvs:/run/lvs
+    # With Podman, use `always`, and enable podman-restart.service. Otherwise the container does not start at boot.
     restart: unless-stopped
 volumes:
   vrrpd:
