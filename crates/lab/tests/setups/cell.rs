@@ -17,6 +17,8 @@ pub(crate) struct Cell {
     pub(crate) status: [Option<i32>; 2],
     /// The exit statuses of `lvs-doctor --nagios` on a and b.
     pub(crate) doctor: [Option<i32>; 2],
+    /// True if a firewall blocks the probes of lvs-doctor, which then cannot tell that the servers have the VIP.
+    pub(crate) is_doctor_blocked: bool,
     pub(crate) remarks: Vec<String>,
 }
 
@@ -38,7 +40,8 @@ impl Cell {
         if later != clients {
             remarks.push(format!("then {later}"));
         }
-        Self { event, clients, vip_path: site.vip_path(), status, doctor, remarks }
+        let is_doctor_blocked = site.setup.has_firewall;
+        Self { event, clients, vip_path: site.vip_path(), status, doctor, is_doctor_blocked, remarks }
     }
 
     pub(crate) fn broken_rule(&self) -> Option<&'static str> {
@@ -46,7 +49,8 @@ impl Cell {
         if self.clients.has_failures && on_master != Some(NAGIOS_CRITICAL) {
             return Some("clients keep failing, but lvs-doctor is not critical on the master");
         }
-        let has_alarm = self.status.iter().chain(&self.doctor).flatten().any(|status| *status != 0);
+        let fails = |statuses: [Option<i32>; 2]| statuses.iter().flatten().any(|status| *status != 0);
+        let has_alarm = fails(self.status) || fails(self.doctor) && !self.is_doctor_blocked;
         if self.event == Event::None && has_alarm {
             return Some("a healthy site raises an alarm");
         }

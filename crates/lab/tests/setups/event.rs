@@ -7,10 +7,13 @@ use crate::site::{SETTLE_INTERVALS, Site};
 
 /// The length of a reboot or an outage in check intervals, which is enough for the checks to remove a server.
 const OUTAGE_INTERVALS: usize = 8;
+/// For how many check intervals a restarting firewall is open, which is enough for each director to pass a probe.
+const OPEN_FIREWALL_INTERVALS: usize = 3;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Event {
     None,
+    FirewallRestarts,
     ServerCrashes,
     ServerReboots,
     ServerLosesVip,
@@ -24,8 +27,9 @@ pub(crate) enum Event {
 
 impl Event {
     /// All events in the order of play. `None` defines the initial state, and the permanent ones come last.
-    pub(crate) const ALL: [Self; 11] = [
+    pub(crate) const ALL: [Self; 12] = [
         Self::None,
+        Self::FirewallRestarts,
         Self::ServerCrashes,
         Self::ServerReboots,
         Self::ServerLosesVip,
@@ -41,6 +45,7 @@ impl Event {
     pub(crate) fn name(self) -> &'static str {
         match self {
             Self::None => "none",
+            Self::FirewallRestarts => "a server's firewall restarts",
             Self::ServerCrashes => "one server crashes",
             Self::ServerReboots => "one server reboots",
             Self::ServerLosesVip => "one server loses the VIP",
@@ -56,6 +61,10 @@ impl Event {
 
     pub(crate) fn applies_to(self, setup: &Setup) -> bool {
         match self {
+            Self::None | Self::ServerCrashes | Self::MasterLosesPower => true,
+            Self::FirewallRestarts => setup.has_firewall,
+            // To save time, the remaining events are played on the same setups without the firewall.
+            _ if setup.has_firewall => self == Self::ServerLosesVip,
             Self::ServerLosesVip | Self::AllServersLoseVip | Self::MasterLosesServers => {
                 setup.kind != Kind::FloatingIp
             }
@@ -80,6 +89,11 @@ impl Event {
         let servers = site.setup.servers();
         match self {
             Self::None => return Ok(Some(watch_checks(site).to_owned())),
+            Self::FirewallRestarts => {
+                site.machine(servers[0]).set_firewall(false);
+                site.clients.run(OPEN_FIREWALL_INTERVALS);
+                site.machine(servers[0]).set_firewall(true);
+            }
             Self::ServerCrashes => site.machine(servers[0]).application = None,
             Self::ServerReboots => {
                 site.power_off(servers[0]);
@@ -119,6 +133,7 @@ impl Event {
             }
             Self::MasterLosesServers => set_can_serve(site, A, true),
             Self::None
+            | Self::FirewallRestarts
             | Self::ServerReboots
             | Self::ApplicationsFailAndRecover
             | Self::MasterLosesPower

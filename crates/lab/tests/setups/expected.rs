@@ -21,7 +21,7 @@ pub(crate) fn compare(table: &str, setup: &str, cells: &[Cell]) -> Vec<String> {
             Some(index) => rows.remove(index),
             None => "no row",
         };
-        if row != cell.to_string() {
+        if !row.split_whitespace().eq(cell.to_string().split_whitespace()) {
             problems.push(format!("expected: {row}\nobserved: {cell}"));
         }
         if let Some(rule) = cell.broken_rule() {
@@ -45,6 +45,7 @@ mod tests {
             vip_path: vec!["a", "b"],
             status: [Some(0); 2],
             doctor: doctor.map(Some),
+            is_doctor_blocked: false,
             remarks: Vec::new(),
         }
     }

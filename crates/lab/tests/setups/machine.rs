@@ -10,7 +10,7 @@ use lvs_core::time::Time;
 
 use crate::application::Application;
 use crate::programs;
-use crate::setup::{GATEWAY, Kind, Node, Setup, adapt};
+use crate::setup::{DIRECTORS, GATEWAY, Kind, Node, Setup, adapt};
 
 const USAGE_ERROR: i32 = 2;
 
@@ -58,6 +58,9 @@ impl<'a> Machine<'a> {
         let address_monitor = node.is_director().then(|| host.spawn("ip -o monitor address dev ens192"));
         host.ok(&format!("ip route add default via {}", setup.address(GATEWAY)));
         let mut machine = Self { setup, node, application: None, daemons: Vec::new(), address_monitor, host };
+        if setup.has_firewall && !node.is_director() {
+            machine.set_firewall(true);
+        }
         if setup.servers().contains(&node) {
             if setup.kind != Kind::FloatingIp {
                 machine.add_loopback_vip();
@@ -65,6 +68,14 @@ impl<'a> Machine<'a> {
             machine.start_application();
         }
         machine
+    }
+
+    /// Makes the VIP silent for the directors, or undoes that. It uses routing rules, because some test kernels lack iptables.
+    pub(crate) fn set_firewall(&self, is_on: bool) {
+        let (action, vip) = (if is_on { "add" } else { "delete" }, self.setup.vip);
+        for director in DIRECTORS {
+            self.host.ok(&format!("ip rule {action} from {vip} to {} blackhole", director.ipv4()));
+        }
     }
 
     pub(crate) fn add_loopback_vip(&self) {

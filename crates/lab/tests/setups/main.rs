@@ -113,6 +113,16 @@ fn serving_directors() {
 }
 
 #[test]
+fn firewalled_twins() {
+    verify(&Setup::firewalled_twins());
+}
+
+#[test]
+fn firewalled_serving() {
+    verify(&Setup::firewalled_serving());
+}
+
+#[test]
 fn drop_in() {
     verify(&Setup::drop_in());
 }

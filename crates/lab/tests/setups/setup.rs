@@ -76,6 +76,8 @@ pub(crate) struct Setup {
     pub(crate) check_interval: Duration,
     /// Whether the servers that are not directors listen only on the VIP.
     pub(crate) listens_only_on_vip: bool,
+    /// Whether those servers admit the VIP only from clients.
+    pub(crate) has_firewall: bool,
 }
 
 impl Setup {
@@ -95,6 +97,7 @@ impl Setup {
             health_port: Some(80),
             check_interval: SECONDS,
             listens_only_on_vip: false,
+            has_firewall: false,
         }
     }
 
@@ -175,6 +178,19 @@ impl Setup {
             health_port: None,
             listens_only_on_vip: true,
             ..Self::twins()
+        }
+    }
+
+    pub(crate) fn firewalled_twins() -> Self {
+        Self { name: "firewalled_twins", has_firewall: true, ..Self::twins() }
+    }
+
+    pub(crate) fn firewalled_serving() -> Self {
+        Self {
+            name: "firewalled_serving",
+            has_firewall: true,
+            listens_only_on_vip: false,
+            ..Self::serving_directors()
         }
     }
 
