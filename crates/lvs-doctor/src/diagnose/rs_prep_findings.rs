@@ -39,9 +39,11 @@ pub(super) fn diagnose(evidence: &Evidence, found: &mut Problems) {
                 _ => add(severity(finding), finding, found),
             }
         }
-        // A server that is gone also fails the VIPs that were not probed.
-        for problem in found.0[first_new..].iter_mut().filter(|problem| problem.code != NoServer) {
-            problem.scope = Scope::Vip(probe.vip);
+        for problem in &mut found.0[first_new..] {
+            // A server that is gone, or has the wrong gateway, also fails the VIPs that were not probed.
+            if !matches!(problem.code, NoServer | NatGateway) {
+                problem.scope = Scope::Vip(probe.vip);
+            }
         }
     }
     let all = &evidence.probes.vips;
