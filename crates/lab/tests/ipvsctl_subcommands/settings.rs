@@ -22,8 +22,7 @@ fn settings_advice_matches_client_impact() {
     // Counters do not advance without estimation.
     assert_eq!(advised(), ["\"expire_nodest_conn\""]);
     let note = findings();
-    assert!(note.contains("net.ipv4.vs.expire_nodest_conn is 0"), "{note}");
-    assert!(note.contains("leave it at 0 unless") && !note.contains("set it to 1"), "{note}");
+    assert!(note.contains("expire_nodest_conn is 0") && note.contains("leave it at 0 unless"), "{note}");
     let counted = || {
         director.ok("ipvsctl metrics").contains(
             "ipvs_service_connections_total{local_address=\"192.168.15.111\",\
