@@ -294,7 +294,12 @@ fn short_faults_and_slow_servers_break_no_connection() {
             assert!(result.keepalived.failed > 0, "the fault had no effect: {result:#?}");
         }
     }
-    let Comparison { tcpcheck: rate_limited, .. } = &results[0];
+    let [Comparison { tcpcheck: rate_limited, .. }, .., refusal, sh_restart] = &results[..] else {
+        panic!("{results:#?}")
+    };
+    assert!(!refusal.is_worse(), "{refusal:#?}");
+    // Weighted `sh` is not diverted, so both fail the same requests, except for one that races with the restart.
+    assert!(sh_restart.tcpcheck.failed <= sh_restart.keepalived.failed + 1, "{sh_restart:#?}");
     assert!(
         rate_limited.probes <= 6,
         "each of the three servers gets at most two regular checks: {rate_limited:?}"
