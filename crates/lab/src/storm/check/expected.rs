@@ -56,6 +56,8 @@ pub(super) struct Orders {
     /// True if single instances were released or resumed since the last request for the whole host.
     has_instance_orders: bool,
     pub(super) drained: [Allowed<Option<DrainMode>>; 3],
+    /// By server: true if it may have been down when it was drained.
+    pub(super) may_have_failed_before_drain: [bool; 3],
     manual: [Allowed<ManualChange>; 3],
     script_fails: bool,
 }
@@ -151,6 +153,9 @@ impl Expected {
     ) {
         let orders = &mut self.orders[director as usize];
         orders.drained[server as usize].update(mode, outcome);
+        // Every fault that can fail a check can also end a manual change. An unanswered request may take effect at any time.
+        orders.may_have_failed_before_drain[server as usize] |=
+            outcome == Outcome::Unknown || self.manual_may_end[director as usize][server as usize];
         if self.settings.layout() != Layout::Rules {
             orders.manual[server as usize].update(ManualChange::None, outcome);
         }

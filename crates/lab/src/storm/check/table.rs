@@ -102,7 +102,13 @@ fn check_weights(
         let (has_quorum, weights) = quorum_and_weights(expected, director, service, &cases);
         if expected.settings.layout() == Layout::Rules && weights.values().all(|weight| *weight == 0) {
             // The last server may have failed before its drain, and then stays with weight 0.
-            for case in cases.iter().filter(|case| case.drain == Some(DrainMode::Graceful)) {
+            for case in &cases {
+                let may_be_kept = expected.orders(director).may_have_failed_before_drain
+                    [case.server as usize]
+                    && case.manual != ManualChange::Deleted;
+                if case.drain != Some(DrainMode::Graceful) || !may_be_kept {
+                    continue;
+                }
                 let mut with_last = weights.clone();
                 with_last.insert(service.endpoint(expected.settings.host_of(case.server)).to_string(), 0);
                 allowed.insert((has_quorum, with_last));

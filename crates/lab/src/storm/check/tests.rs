@@ -196,6 +196,26 @@ fn only_a_master_that_can_serve_stays_beside_a_twin_that_can() {
 }
 
 #[test]
+fn failed_server_outlasts_only_a_drain_that_followed_its_failure() {
+    for fails_first in [true, false] {
+        let mut case = Case::twins();
+        case.set("has.s3=0");
+        case.expected.set_service_up(S2, false);
+        if fails_first {
+            case.expected.set_service_up(S1, false);
+        }
+        for snapshot in &mut case.snapshots {
+            case.expected.set_drained(snapshot.director, S1, Some(DrainMode::Graceful), Outcome::Accepted);
+            snapshot.services.as_mut().unwrap()[0].quorum = false;
+            snapshot.table.services.values_mut().next().unwrap().servers =
+                [(SERVERS[0].parse().unwrap(), table::Server::new(Forward::Route, 0))].into();
+        }
+        case.expected.set_service_up(S1, false);
+        assert_eq!(case.violated().contains(&Invariant::Table), !fails_first);
+    }
+}
+
+#[test]
 fn refused_and_unanswered_requests_need_no_effect() {
     for outcome in [Outcome::Refused, Outcome::Unknown] {
         let mut case = Case::correct();
