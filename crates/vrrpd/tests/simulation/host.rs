@@ -28,6 +28,8 @@ pub(crate) struct Leg {
     /// The simulation time of the last advertisement. `next_advert_by` is the deadline for the next one.
     pub(crate) last_advert: Option<u64>,
     pub(crate) next_advert_by: u64,
+    /// True from the loss of its ability to serve until this router sends priority 0, or can serve again.
+    pub(crate) may_offer: bool,
     /// `None` without `--follow-checks`.
     ability: Option<Ability>,
     own_fault: bool,
@@ -81,6 +83,7 @@ impl Leg {
             holds: false,
             last_advert: None,
             next_advert_by: 0,
+            may_offer: false,
             ability: None,
             own_fault: false,
             group_fault: false,
@@ -273,6 +276,7 @@ impl Host {
         for at in 0..self.legs.len() {
             let leg = &mut self.legs[at];
             leg.ability = Some(ability);
+            leg.may_offer = is_demoted || (leg.may_offer && ability != Ability::CanServe);
             let tracked = leg.tracked(leg.params.priority);
             self.handle_input(at, Input::Track(tracked), now);
             if is_demoted {

@@ -229,7 +229,8 @@ impl World {
         let l = &mut host.legs[leg];
         l.last_advert = Some(self.now);
         // A master that offers its VIPs skips one advertisement.
-        let interval = nanos(l.params.advert_interval) * if priority == 0 { 2 } else { 1 };
+        let is_offer = priority == 0 && std::mem::take(&mut l.may_offer) && l.state() == State::Master;
+        let interval = nanos(l.params.advert_interval) * if is_offer { 2 } else { 1 };
         l.next_advert_by = self.now + interval + interval / DRIFT_DIVISOR + 10;
         let packet = Packet {
             version: l.params.version,
