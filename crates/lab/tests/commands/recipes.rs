@@ -183,6 +183,24 @@ fn two_web_sites() {
     Site::<TwoSites>::start("two-web-sites").survives_failures();
 }
 
+#[test]
+fn retired_vip_leaves_the_other_site_running() {
+    let site = Site::<TwoSites>::start("two-web-sites");
+    let director = &site.director;
+    follow(director, &block("operating#retire-a-vip:1"));
+    director.ok(&["sed", "-Ei", "s/--(vip|check) 192.168.15.112[^ ]* //", units::OPTIONS_FILE]);
+    follow(director, &block("operating#change-the-configuration:1"));
+    assert!(!director.has_address("ens192", "192.168.15.112/32"));
+    for server in &site.servers {
+        follow(server, &(block("operating#retire-a-vip:2") + &block(SERVER_BLOCK)));
+        for state in [server.ok("ip address"), server.read("/etc/systemd/system/rs-prep.service")] {
+            assert!(state.contains(README_VIP) && !state.contains("192.168.15.112"), "{state}");
+        }
+    }
+    site.request(address("192.168.15.1:0"), address(TwoSites::SERVICES[0])).expect("a response");
+    director.ok("tcpcheck status");
+}
+
 struct Database {
     _server: Daemon,
     health_page: Daemon,
@@ -298,6 +316,38 @@ impl Application for Syslog {
 #[test]
 fn syslog_over_udp() {
     Site::<Syslog>::start("syslog-over-udp").survives_failures();
+}
+
+#[test]
+fn udp_clients_with_a_fixed_port_leave_a_dead_server_with_the_sysctl() {
+    let site = Site::<Syslog>::start("syslog-over-udp");
+    site.director.ok("ipvsctl -E -u 192.168.15.111:514 -s rr");
+    follow(&site.director, &block("balancing#set-an-ipvs-sysctl:1"));
+    site.expect(CLIENTS[0], &["r109", "r110"]);
+    site.servers[0].power_off();
+    site.expect(CLIENTS[0], &["r110"]);
+}
+
+#[test]
+fn stopped_server_fails_both_udp_ports_without_the_icmp_rate_limit() {
+    let mut site = Site::<Syslog>::start("syslog-over-udp");
+    site.servers[1].ok("sysctl -w net.ipv4.icmp_ratelimit=0");
+    let _second_port = site.servers[0].serve("lab udp 2055");
+    let rules = site.director.ok("ipvsctl -Sn").replace(":514", ":2055");
+    assert_eq!(site.director.input("ipvsctl -R", &rules).status, 0);
+    site.director.ok(&[
+        "sed",
+        "-i",
+        "s|--via|--check 192.168.15.111:2055=udp://:2055 &|",
+        units::OPTIONS_FILE,
+    ]);
+    site.director.ok("vrrpd reload --all");
+    site.running.pop();
+    site.expect(CLIENTS[0], &["r109"]);
+    for _ in 0..10 {
+        assert!(!site.director.ok("ipvsctl -Ln").contains("192.168.15.110"), "{}", site.daemons[0].log());
+        pause(2 * SECONDS);
+    }
 }
 
 struct SiteOnTwoPorts {
