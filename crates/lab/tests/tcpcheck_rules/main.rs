@@ -10,6 +10,7 @@ mod options_file;
 mod other_programs;
 mod quiescent;
 mod random_runbooks;
+mod reload_result;
 mod rules_file;
 mod save;
 mod site;

@@ -7,16 +7,16 @@ use lvs_protocol::options_file::PATH;
 use crate::site::{FILE, web, weights};
 use crate::web_site::WebSite;
 
-const CHECKS: &str =
+pub(crate) const CHECKS: &str =
     "--rules /run/rules --check http://10.0.0.100/healthz --via vip --interval 1 --timeout 1";
-const ROUTER: &str = "--interface ens192 --vrid 51 --vip 10.0.0.100 --nopreempt --follow-checks";
+pub(crate) const ROUTER: &str = "--interface ens192 --vrid 51 --vip 10.0.0.100 --nopreempt --follow-checks";
 
-fn holds(host: &Host, last_byte: u8) -> bool {
+pub(crate) fn holds(host: &Host, last_byte: u8) -> bool {
     host.has_address("ens192", &format!("10.0.0.{last_byte}/32"))
 }
 
 /// Starts both daemons, and waits until the director is master.
-fn start(site: &WebSite) -> [Daemon; 2] {
+pub(crate) fn start(site: &WebSite) -> [Daemon; 2] {
     let daemons = [site.start(&units::command("tcpcheck")), units::start(&site.director, "vrrpd")];
     wait(20 * SECONDS, "the VIP", || holds(&site.director, 100));
     daemons
@@ -27,7 +27,7 @@ fn status(host: &Host, daemon: &str) -> serde_json::Value {
 }
 
 #[track_caller]
-fn expect(host: &Host, command: &str, status: i32, text: &str) {
+pub(crate) fn expect(host: &Host, command: &str, status: i32, text: &str) {
     let output = host.run(command);
     assert!(
         output.status == status && (output.stdout.contains(text) || output.stderr.contains(text)),
@@ -111,6 +111,7 @@ fn daemons_with_other_arguments_ignore_the_file() {
     wait(20 * SECONDS, "the VIP", || holds(&site.director, 100));
     let output = site.director.run("vrrpd reload --all");
     assert!(output.status == 0 && output.stderr.is_empty() && !holds(&site.director, 200), "{output}");
+    expect(&site.director, "vrrpd reload --all --strict", 1, "other options than VRRPD_OPTIONS");
 }
 
 #[test]
@@ -194,5 +195,75 @@ fn host_without_systemd_may_have_shell_syntax_in_the_file() {
         expect(host, "vrrpd check", 0, "keepalived.conf: 0 errors");
         expect(host, "vrrpd check --options", 0, "not validated");
         expect(host, &format!("vrrpd check {PATH}"), 2, "systemd");
+    }
+}
+
+#[test]
+fn script_of_the_site_may_source_the_file_beside_systemd() {
+    let host = &Lab::new().host("director", &["10.0.0.101/24"]);
+    host.ok("mkdir -p /run/systemd/system");
+    host.write(FILE, &web(&[(1, 1)]));
+    write_options(host, "--rules $RULES", "--interface ens192 --vrid 51 --vip $VIP");
+    for (name, arguments) in [("vrrpd", "$VRRPD_OPTIONS"), ("tcpcheck", "watch $TCPCHECK_OPTIONS")] {
+        expect(host, &format!("{name} check"), 2, "does not expand variables");
+        let script = format!("RULES={FILE} VIP=10.0.0.100; . {PATH}; exec {name} {arguments}");
+        let _daemon = host.spawn(&["sh", "-c", &script]);
+        wait(10 * SECONDS, "the daemon", || host.run(&format!("{name} metrics")).status == 0);
+        expect(host, &format!("{name} check"), 0, "runs outside its unit");
+    }
+}
+
+#[test]
+fn check_of_the_rules_covers_the_errors_of_the_instance() {
+    const CONF: &str = "/etc/keepalived/keepalived.conf";
+    let host = &Lab::new().host("director", &["10.0.0.101/24"]);
+    host.ok("mkdir -p /etc/keepalived");
+    host.write(FILE, &web(&[(1, 1)]));
+    write_options(host, CHECKS, "--follow-checks");
+    host.ok("tcpcheck check --strict");
+    host.write(CONF, &lab::fixtures::vrrp_routers::file(100, "unknown_keyword"));
+    host.ok("tcpcheck check --strict");
+    host.write(CONF, "vrrp_instance A {\n");
+    expect(host, "tcpcheck check", 2, "keepalived.conf:1:");
+    for unused in [ROUTER, "--config /run/other.conf"] {
+        write_options(host, CHECKS, unused);
+        host.ok("tcpcheck check");
+    }
+}
+
+#[test]
+fn options_without_the_intended_effect_get_only_a_note() {
+    let host = &Lab::new().host("director", &["10.0.0.101/24"]);
+    host.write(FILE, &web(&[(1, 1)]));
+    host.write("/run/instance.conf", &lab::fixtures::vrrp_routers::file(100, ""));
+    let beside_a_file = "--config /run/instance.conf --v3 --priority=100";
+    for (router, note) in [
+        (beside_a_file, "--priority is ignored"),
+        (&format!("{ROUTER} --vip 10.0.0.1"), "[vip-is-real-server]"),
+        (&ROUTER.replace(".100", ".10"), "did you mean '--vip 10.0.0.100'"),
+    ] {
+        write_options(host, CHECKS, router);
+        for subject in ["--options", PATH] {
+            expect(host, &format!("vrrpd check --strict {subject}"), 0, note);
+        }
+    }
+    host.write(FILE, &(host.read(FILE) + "-A -f 1\n"));
+    expect(host, "vrrpd check --options", 0, "0 notes");
+    host.spawn(&format!("vrrpd {beside_a_file}")).wait_for_line("--v3 is ignored", 10 * SECONDS);
+}
+
+#[test]
+fn check_names_a_file_that_gives_the_daemon_no_options() {
+    let host = &Lab::new().host("director", &["10.0.0.101/24"]);
+    host.ok("mkdir -p /etc/keepalived");
+    host.write("/etc/keepalived/keepalived.conf", &lab::fixtures::vrrp_routers::file(100, ""));
+    for (command, note) in [
+        ("echo VRRPD_OPTIONS+=-v >", "'+='"),
+        (r"printf 'VRRPD_OPTIONS=-v\nSITE=\351\n' >", "not UTF-8"),
+        ("truncate -s 2M", "size limit"),
+        ("mkdir", "[unreadable]"),
+    ] {
+        host.ok(&["sh", "-c", &format!("rm -f {PATH}; {command} {PATH}")]);
+        expect(host, "vrrpd check", 0, note);
     }
 }

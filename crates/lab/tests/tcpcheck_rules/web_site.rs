@@ -10,10 +10,11 @@ use crate::site::{FILE, web, weights};
 pub(crate) const WATCH: &str =
     "tcpcheck watch --rules /run/rules --check http://10.0.0.100/healthz --via vip --interval 1 --timeout 1";
 const NGINX: &str = "daemon off; master_process off; user root; pid /run/nginx.pid; events {}
-    http { access_log off; server { listen 80;
+    http { access_log off; server { listen 80; location /missing { return 404; }
     location /healthz { if (-f /run/unhealthy) { return 503; } return 200; } location / { return 200; } } }";
 
 pub(crate) struct WebSite {
+    pub lab: Lab,
     pub client: Host,
     pub director: Host,
     servers: [(Host, Daemon); 2],
@@ -34,7 +35,7 @@ impl WebSite {
             });
             (host, nginx)
         });
-        Self { client: lab.host("client", &["10.0.0.50/24"]), director, servers }
+        Self { client: lab.host("client", &["10.0.0.50/24"]), director, servers, lab }
     }
 
     /// Starts a daemon, and waits until each of its checks has run.
