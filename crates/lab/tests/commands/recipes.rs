@@ -232,6 +232,17 @@ fn database_with_a_health_page_on_another_port() {
     site.survives_failures();
 }
 
+#[test]
+fn drain_keeps_passive_ftp_connections_on_the_server_of_their_session() {
+    let site = Site::<Database>::start("a-database");
+    let _ftp = site.servers.each_ref().map(|host| host.serve(&["lab", "server", host.name(), "21", "30000"]));
+    let rules = site.director.ok("ipvsctl -Sn").replace(":3306", ":21").replace("-s rr", "-s rr -p 600");
+    assert_eq!(site.director.input("ipvsctl -R", &rules).status, 0);
+    let server = site.client.ok("lab get 192.168.15.111:21");
+    site.director.ok(&format!("tcpcheck drain {}", server.replace('r', "192.168.15.")));
+    assert_eq!(site.client.ok("lab get 192.168.15.111:30000"), server);
+}
+
 /// NSD, with the server's name in the TXT record of example.com.
 struct NameServer {
     _nsd: Daemon,
