@@ -1,6 +1,7 @@
 //! The fixture for the monitor's tests, which inject outcomes and use a simulated clock.
 
 mod brake;
+mod capacity;
 mod deferred_mh_services;
 mod divert_suspects;
 mod drain;
