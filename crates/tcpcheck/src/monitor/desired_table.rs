@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use lvs_core::ipvs::table::{Service, ServiceEntry, ServiceKey, Table};
 
-use super::{Monitor, MonitoredService, divert_suspects};
+use super::{Monitor, MonitoredService, capacity, divert_suspects};
 use crate::config::entry_endpoint;
 use crate::monitor::manual_edits::edit::zero_weight;
 use crate::scale_out::mh_order::IdleWeights;
@@ -15,7 +15,7 @@ impl Monitor {
         self.services.has_marked() || !self.gone.is_empty() || !self.events.is_empty()
     }
 
-    /// Updates the quorum and `--brake` state of the virtual servers that changed. Returns their desired services and
+    /// Updates the quorum and the capacity of the virtual servers that changed. Returns their desired services and
     /// the services to remove, or `None` if nothing changed.
     pub(crate) fn settle(&mut self) -> Option<(Table, BTreeSet<ServiceKey>)> {
         if !self.services.has_marked() && self.gone.is_empty() {
@@ -24,14 +24,10 @@ impl Monitor {
         let mut want = Table::default();
         while let Some(service) = self.services.next_marked() {
             service.settle_quorum(&self.options, &mut self.events);
-            self.is_unsaved |= service.settle_brake(&self.checks, &self.options, &mut self.events);
-            divert_suspects::settle(
-                service,
-                &self.checks,
-                &self.options,
-                self.keeps_bound_clients,
-                &mut self.events,
-            );
+            let facts = capacity::facts::collect(service, &self.checks, self.keeps_bound_clients);
+            let decision = capacity::decide(&facts, &self.options);
+            self.is_unsaved |= service.keep(decision.kept, &mut self.events);
+            divert_suspects::apply(service, &decision.diverted, &self.checks, &mut self.events);
             self.is_unsaved |= std::mem::take(&mut service.edits_mut().is_unsaved);
             if !self.deferred.contains(service.index()) {
                 want.services.extend(service.entries());

@@ -1,17 +1,15 @@
-//! Decides which of the suspects that [`crate::passive`] reports get weight 0, so that new clients go to other servers.
+//! Rates the suspects that [`crate::passive`] reports, and gives weight 0 to those that [`super::capacity`] selects.
 
 use std::time::Duration;
 
-use lvs_core::conf::model::VirtualServer;
 use lvs_core::ipvs::table::{Protocol, ServiceFlags, ServiceKey};
 use lvs_core::time::Time;
 
-use super::{Monitor, MonitoredCheck, MonitoredServer, MonitoredService, brake};
+use super::{Monitor, MonitoredCheck, MonitoredServer, MonitoredService};
 use crate::checks::Task;
 use crate::checks::attempt_history::AttemptHistory;
 use crate::checks::outcome::Reason;
 use crate::config::build_checks::ServerId;
-use crate::config::options::Options;
 use crate::monitor::event::{Event, EventKind};
 
 /// A probe timeout is strong evidence once the regular attempts have been failing for this long. Most clients have
@@ -42,40 +40,20 @@ impl Evidence {
     }
 }
 
-/// A real server that is up and in service.
-#[derive(Debug)]
-struct Member {
-    /// The server's index in its virtual server.
-    index: u32,
-    weight: u64,
-    /// True if the server failed a fast probe, and the evidence outweighs the cost of moving its clients.
-    may_divert: bool,
-    /// True if new clients are already diverted from the server.
-    is_diverted: bool,
-}
-
-/// Returns the indexes of at most `limit` real servers from which to divert new clients.
-///
-/// At least half of the weight stays in service, so the other servers get at most twice their load. If the virtual
-/// server has a sorry server, enough weight stays to keep the quorum too.
-fn select(vs: &VirtualServer, members: &[Member], limit: usize) -> Vec<u32> {
-    let total: u64 = members.iter().map(|member| member.weight).sum();
-    let quorum = if vs.sorry.is_some() { vs.quorum.saturating_sub(*vs.hysteresis) } else { 0 };
-    let mut spare = total.saturating_sub(total.div_ceil(2).max(quorum.into()));
-    let mut suspects: Vec<_> = members.iter().filter(|member| member.may_divert).collect();
-    suspects.sort_by_key(|member| !member.is_diverted);
-    let fits = |member: &&Member| spare.checked_sub(member.weight).map(|rest| spare = rest).is_some();
-    suspects.into_iter().filter(fits).take(limit).map(|member| member.index).collect()
-}
-
 /// Returns true if the evidence that a real server is down outweighs the cost of moving its clients. Weak evidence
 /// suffices only where weight 0 moves no session.
-fn is_harmless(
+pub(super) fn may_divert(
     service: &MonitoredService,
+    rs: u32,
+    checks: &[Option<MonitoredCheck>],
     weight: u64,
-    evidence: Evidence,
     keeps_bound_clients: bool,
 ) -> bool {
+    let Some((_, evidence)) = suspicion(service.server(rs), checks) else { return false };
+    // A manual edit may have changed the scheduler or the persistence, on which the cost depends.
+    if weight == 0 || !service.edits().services.is_empty() {
+        return false;
+    }
     let vs = service.config();
     let is_strong = evidence == Evidence::Strong;
     match vs.scheduler.as_str() {
@@ -207,15 +185,13 @@ fn suspicion<'c>(
     Some((reason, failed.map(|(reason, check)| Evidence::of(reason, check)).max()?))
 }
 
-/// Decides which real servers with a failed fast probe get no new clients, and adds an event for each change.
-pub(super) fn settle(
+/// Diverts new clients from exactly these real servers, and adds an event for each change.
+pub(super) fn apply(
     service: &mut MonitoredService,
+    diverted: &[u32],
     checks: &[Option<MonitoredCheck>],
-    options: &Options,
-    keeps_bound_clients: bool,
     events: &mut Vec<Event>,
 ) {
-    let diverted = diverted(service, checks, options, keeps_bound_clients);
     let has_persistence = service.config().persistence.is_some();
     for rs in 0..service.config().real_servers.len() as u32 {
         let is_diverted = diverted.contains(&rs);
@@ -233,30 +209,4 @@ pub(super) fn settle(
         };
         events.push(service.event(kind));
     }
-}
-
-/// Returns the indexes of the real servers from which to divert new clients. They count towards `--brake` together
-/// with the servers that are down.
-fn diverted(
-    service: &MonitoredService,
-    checks: &[Option<MonitoredCheck>],
-    options: &Options,
-    keeps_bound_clients: bool,
-) -> Vec<u32> {
-    // The cost of moving a client depends on the scheduler and the persistence.
-    if !service.edits().services.is_empty() {
-        return Vec::new();
-    }
-    let mut members = Vec::new();
-    for (id, config, server) in service.servers() {
-        let counted = server.health().quorum_weight(config);
-        let weight = service.manual_weight(id.rs).map_or(counted, u64::from);
-        if counted > 0 && weight > 0 {
-            let may_divert = suspicion(server, checks)
-                .is_some_and(|(_, evidence)| is_harmless(service, weight, evidence, keeps_bound_clients));
-            members.push(Member { index: id.rs, weight, may_divert, is_diverted: server.health().suspected });
-        }
-    }
-    let down = service.servers().filter(|(.., server)| !server.health().up).count();
-    select(service.config(), &members, brake::max_removed(service, options).saturating_sub(down))
 }

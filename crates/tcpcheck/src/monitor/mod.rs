@@ -2,7 +2,7 @@
 //!
 //! The monitor does no I/O. `observe` records check outcomes, and `settle` returns the desired services.
 
-mod brake;
+mod capacity;
 mod changed_checks;
 pub(crate) mod deferred_mh_services;
 pub(crate) mod desired_table;
@@ -13,13 +13,13 @@ pub(crate) mod event;
 mod failure_times;
 pub(crate) mod ha_suspend;
 pub(crate) mod initial_state;
-mod last_server;
 pub(crate) mod manual_edits;
 pub(crate) mod provisional_checks;
 pub(crate) mod quiescent;
 mod real_server;
 mod record_outcome;
 pub(crate) mod reload_carry_over;
+mod responses;
 mod services;
 pub(crate) mod slow_start;
 mod spread_checks;

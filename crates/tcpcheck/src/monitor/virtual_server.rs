@@ -8,9 +8,9 @@ use lvs_core::conf::model::{RealServer, VirtualServer};
 use lvs_core::desired::{self, ServiceHealth};
 use lvs_core::ipvs::table::{ServiceEntry, ServiceKey};
 
+use super::MonitoredServer;
 use super::event::{Event, EventKind};
 use super::manual_edits::edit::ManualEdits;
-use super::{MonitoredCheck, MonitoredServer, brake};
 use crate::config::build_checks::ServerId;
 use crate::config::options::Options;
 use crate::config::service_names::name;
@@ -148,15 +148,9 @@ impl MonitoredService {
         }));
     }
 
-    /// Decides which failed servers stay in the table, and adds an event if their number changes. Returns true if they are
+    /// Keeps exactly these failed servers in the table, and adds an event if their number changes. Returns true if they are
     /// not the same as before.
-    pub(super) fn settle_brake(
-        &mut self,
-        checks: &[Option<MonitoredCheck>],
-        options: &Options,
-        events: &mut Vec<Event>,
-    ) -> bool {
-        let kept = brake::kept(self, checks, options);
+    pub(super) fn keep(&mut self, kept: BTreeSet<u32>, events: &mut Vec<Event>) -> bool {
         for rs in 0..self.servers.len() as u32 {
             let may_serve = !self.is_sorry_active() && !self.is_manually_idle(rs);
             self.server_mut(rs).settle(kept.contains(&rs), may_serve);

@@ -6,7 +6,7 @@
 //!    ([`crate::checks::attempt_history`]).
 //! 3. A refused probe, or two SYNs without a response, make the server a suspect until a probe or a check passes.
 //! 4. A suspect gets weight 0 only where that is harmless for the scheduler and half of the weight remains
-//!    (`monitor::divert_suspects`).
+//!    (`monitor::divert_suspects` and `monitor::capacity`).
 //! 5. Only the configured retries remove a server, and they start early only if they span a whole `delay_loop`.
 //!
 //! [`detector`] runs these steps, with [`connection_counts`] as its input and
