@@ -91,6 +91,10 @@ pub(crate) enum Reason {
     TimedOut,
     /// A request got no response within this time.
     Silent(Duration),
+    /// An HTTP check connected, but did not finish before its timeout.
+    SlowPage,
+    /// An SMTP check connected, but got no reply within this time.
+    SlowReply(Duration),
     /// The host does not answer ARP, or a router reports it as unreachable. For a missing route, see `NoRoute`.
     Unreachable,
     /// This host or a router has no route to the server.
@@ -149,6 +153,11 @@ impl Reason {
         }
     }
 
+    /// Returns true if the attempt ran out of time, with or without a connection.
+    pub(crate) fn is_timeout(&self) -> bool {
+        matches!(self, Self::TimedOut | Self::Silent(_) | Self::SlowPage | Self::SlowReply(_))
+    }
+
     /// Maps an errno to a failure reason.
     pub(crate) fn from_errno(errno: i32) -> Self {
         match errno {
@@ -166,7 +175,7 @@ impl Reason {
     pub(crate) fn code(&self) -> &'static str {
         match self {
             Self::Refused | Self::PortUnreachable => "refused",
-            Self::TimedOut | Self::Silent(_) => "timeout",
+            Self::TimedOut | Self::Silent(_) | Self::SlowPage | Self::SlowReply(_) => "timeout",
             Self::Unreachable | Self::NoRoute => "unreachable",
             Self::Reset => "reset",
             Self::Source => "source",
@@ -182,8 +191,10 @@ impl fmt::Display for Reason {
         match self {
             Self::Refused => f.write_str("connection refused"),
             Self::PortUnreachable => f.write_str("ICMP port unreachable"),
-            Self::TimedOut => f.write_str("timed out"),
-            Self::Silent(time) => write!(f, "no answer within {} s", time.as_secs_f64()),
+            Self::TimedOut | Self::SlowPage => f.write_str("timed out"),
+            Self::Silent(time) | Self::SlowReply(time) => {
+                write!(f, "no answer within {} s", time.as_secs_f64())
+            }
             Self::Unreachable => f.write_str("host unreachable"),
             Self::NoRoute => {
                 f.write_str("network unreachable: this host, or a router on the way, has no route")

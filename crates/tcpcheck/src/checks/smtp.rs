@@ -66,6 +66,11 @@ impl SmtpSession {
         Ok(Self { smtp, stream, awaits: Awaited::Greeting, received: Vec::new() })
     }
 
+    /// Returns true once the TCP handshake is complete.
+    pub(crate) fn is_connected(&self) -> bool {
+        self.stream.peer_addr().is_ok()
+    }
+
     /// Handles readable data. `elapsed` is the time since the attempt started.
     pub(crate) fn ready(&mut self, elapsed: Duration) -> Progress {
         let before = self.awaits;

@@ -63,6 +63,7 @@ impl Attempt {
         match self {
             Self::Tcp(_) => Outcome::Fail(Reason::TimedOut),
             Self::HttpCheck(fetch) => Outcome::Fail(fetch.timeout_reason()),
+            Self::SmtpSession(session) if session.is_connected() => Outcome::Fail(Reason::SlowReply(timeout)),
             Self::SmtpSession(_) => Outcome::Fail(Reason::Silent(timeout)),
         }
     }

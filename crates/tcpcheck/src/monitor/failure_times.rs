@@ -15,7 +15,7 @@ impl MonitoredCheck {
         let times = self.failure_times.get_or_insert_default();
         let time = match reason {
             Reason::Refused | Reason::PortUnreachable => &mut times.refusal,
-            _ if is_timeout(reason) && !is_repeated => &mut times.single_timeout,
+            _ if reason.is_timeout() && !is_repeated => &mut times.single_timeout,
             _ => &mut times.other,
         };
         *time = Some(now.as_nanos());
@@ -37,13 +37,9 @@ impl Monitor {
     /// Returns true if a server is up, and each of its checks and fast probes that is failing has timed out.
     pub(crate) fn is_only_slow(&self, id: ServerId) -> bool {
         let has_error = |check: &MonitoredCheck| {
-            matches!(&check.last, Some(Outcome::Fail(reason)) if !is_timeout(reason))
-                || check.suspicion().is_some_and(|reason| !is_timeout(reason))
+            matches!(&check.last, Some(Outcome::Fail(reason)) if !reason.is_timeout())
+                || check.suspicion().is_some_and(|reason| !reason.is_timeout())
         };
         self.server(id).health().up && !self.checks_of(id).any(has_error)
     }
-}
-
-fn is_timeout(reason: &Reason) -> bool {
-    matches!(reason, Reason::TimedOut | Reason::Silent(_))
 }

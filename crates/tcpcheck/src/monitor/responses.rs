@@ -17,7 +17,9 @@ pub(super) fn responds(
         if check.unanswered <= allowed {
             // A ping says nothing about the port.
             has_response |= !matches!(*check.key.task, Task::Ping(_));
-        } else if !(is_request && check.last == Some(Outcome::Fail(Reason::TimedOut))) {
+        } else if !(is_request
+            && matches!(check.last, Some(Outcome::Fail(Reason::TimedOut | Reason::SlowPage))))
+        {
             // Only a health page may be slow, if another check shows that the port is open.
             return false;
         }

@@ -92,7 +92,13 @@ impl Fetch {
 
     /// Returns why the attempt fails if its timeout expires now.
     pub(crate) fn timeout_reason(&self) -> Reason {
-        if self.search.is_some() { Reason::Answer(self.slow_regex()) } else { Reason::TimedOut }
+        if self.search.is_some() {
+            Reason::Answer(self.slow_regex())
+        } else if self.connection.connected_from().is_some() {
+            Reason::SlowPage
+        } else {
+            Reason::TimedOut
+        }
     }
 
     fn slow_regex(&self) -> String {

@@ -86,7 +86,7 @@ fn missing_response_times_out() {
     let silent = TcpListener::bind("127.0.0.1:0").unwrap();
     let port = silent.local_addr().unwrap().port();
     let check = format!("HTTP_GET {{\nconnect_port {port}\nconnect_timeout 0.2\nurl {{\npath /\n}}\n}}");
-    assert_eq!(run_check(&check), Outcome::Fail(Reason::TimedOut));
+    assert_eq!(run_check(&check), Outcome::Fail(Reason::SlowPage));
 }
 
 #[test]

@@ -158,7 +158,7 @@ fn non_tls_server_fails_and_silent_server_times_out() {
     let silent = TcpListener::bind("127.0.0.1:0").unwrap();
     let port = silent.local_addr().unwrap().port();
     let late = format!("SSL_GET {{\nconnect_port {port}\nconnect_timeout 0.2\nurl {{\npath /\n}}\n}}");
-    assert_eq!(run_check(&late), Outcome::Fail(Reason::TimedOut));
+    assert_eq!(run_check(&late), Outcome::Fail(Reason::SlowPage));
     drop(silent);
     assert_eq!(check(port, "url {\npath /\n}"), Outcome::Fail(Reason::Refused));
 }
