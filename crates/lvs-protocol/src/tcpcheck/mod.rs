@@ -12,7 +12,7 @@ pub use client::{Client, ClientError, encode_response};
 pub use request::{Request, RequestError, WARNING_PREFIX, rule_line};
 pub use roll_state::{CheckHistory, DrainOwner, FailureTimes, RollState};
 pub use service_name::ServiceName;
-pub use status::{Check, Connections, Outage, Server, Service, Status, UnusedCheck};
+pub use status::{Check, Connections, Outage, Server, Service, Status, Symptom, UnusedCheck};
 pub use unproven_service::UnprovenService;
 pub use vip_report::VipReport;
 

@@ -85,11 +85,38 @@ pub struct Service {
     /// True if a server is up only because its `--via vip` probe is ignored, although that probe has passed before.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub vip_unreachable: bool,
+    /// What is wrong with the failed servers that `--fail-open` keeps, while it keeps any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub fail_open: Option<Symptom>,
+    /// Without `--fail-open`, the number of servers among which it would share the clients of the one that is kept.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub fail_open_would_keep: Option<usize>,
     /// The real servers, in configuration order.
     pub servers: Vec<Server>,
     /// The manual edits in effect, as rule lines.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub by_hand: Vec<String>,
+}
+
+/// How a real server fails its checks although it responds. The worse symptom is the greater one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Symptom {
+    /// It accepts the connection, but the check times out.
+    Slow,
+    /// It has responded with an error since it last passed.
+    Error,
+}
+
+impl Symptom {
+    /// Says that `--fail-open` keeps a service's servers with this symptom.
+    pub fn explain(self) -> String {
+        let symptom = match self {
+            Self::Slow => "are slow",
+            Self::Error => "answer with an error",
+        };
+        format!("--fail-open keeps the failed real servers in service: they {symptom}")
+    }
 }
 
 /// The status of a real server within one virtual server.
@@ -109,7 +136,7 @@ pub struct Server {
     /// Why passive failure detection diverts new clients from the server, if it does.
     #[serde(default)]
     pub suspected: Option<String>,
-    /// True if `--brake` or `--rules` keeps the server in the table although it is down.
+    /// True if `--brake`, `--rules` or `--fail-open` keeps the server in the table although it is down.
     pub kept: bool,
     /// Seconds since the server last went up or down, or since the daemon started.
     pub since: f64,

@@ -23,6 +23,8 @@ pub(crate) struct Options {
     pub brake_percent: Option<u8>,
     /// True if the last server of a service stays in the table when it fails.
     pub keeps_last_server: bool,
+    /// Whether failed servers that respond get clients while none is steady.
+    pub fail_open: FailOpen,
     /// True if a failed server gets weight 0 instead of leaving the table.
     pub quiescent: bool,
     /// True if passed attempts close their connections with RST.
@@ -47,6 +49,7 @@ impl Options {
             hold_down,
             slow_start,
             brake_percent,
+            fail_open,
             quiescent,
             via,
             jitter_percent: _,
@@ -63,6 +66,7 @@ impl Options {
         }
         words.extend(slow_start.map(|time| duration_option("--slow-start", time)));
         words.extend(brake_percent.map(|percent| format!("--brake={percent}")));
+        words.extend((fail_open == FailOpen::On).then(|| "--fail-open".to_owned()));
         words.extend(quiescent.then(|| "--quiescent".to_owned()));
         words
     }
@@ -85,6 +89,16 @@ pub(crate) enum Via {
     Vip,
 }
 
+/// The state of `--fail-open`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum FailOpen {
+    /// The other options exclude it.
+    Unavailable,
+    /// The monitor only tracks which servers qualify, so that a reload can turn it on during a peak.
+    Off,
+    On,
+}
+
 /// How the connection of a passed attempt is closed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 pub(crate) enum Close {
@@ -103,6 +117,7 @@ impl Default for Options {
             slow_start: None,
             brake_percent: None,
             keeps_last_server: false,
+            fail_open: FailOpen::Unavailable,
             quiescent: false,
             reset: false,
             via: Via::Rip,

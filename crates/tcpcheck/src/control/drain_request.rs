@@ -49,6 +49,20 @@ impl DrainRequest {
         Ok(Self { servers, drains, mode })
     }
 
+    /// Validates the drain of a roll. It requires the quorum, except for a server that `--fail-open` keeps beside others.
+    pub(crate) fn for_roll(monitor: &Monitor, server: Drained) -> Result<Self, RequestError> {
+        let mut request = Self::new(monitor, vec![server], Some(DrainMode::Graceful), false)?;
+        for index in monitor.services_with(server) {
+            let drains = &request.drains;
+            if monitor.takes_needed_capacity(index, drains) && !monitor.can_spare_kept_servers(index, drains)
+            {
+                return Err(RequestError::NoQuorum(name(&monitor.config().virtual_servers[index])));
+            }
+        }
+        request.drains.add_for_roll(server);
+        Ok(request)
+    }
+
     /// Returns the response, with a warning for each effect on other clients. The monitor must have applied the request.
     pub(crate) fn response(&self, monitor: &Monitor) -> String {
         self.servers.iter().map(|server| self.describe(*server, monitor)).collect()

@@ -23,7 +23,12 @@ pub(crate) fn roll_state(monitor: &Monitor, selected: Drained) -> Result<RollSta
         if health.weight.unwrap_or(*server.weight) == 0 || service.is_manually_idle(id.rs) {
             state.idle_in = Some(name(vs));
         }
-        if monitor.server(id).counts_as_up() && !monitor.has_quorum_with(id.vs as usize, &drains) {
+        // A busy server recovers as soon as it is drained, which must not stop its update.
+        let has_recovered =
+            health.drained && monitor.server(id).changed() > monitor.server(id).drain_changed();
+        let is_spare = monitor.has_quorum_with(id.vs as usize, &drains)
+            || ((health.kept || has_recovered) && monitor.can_spare_kept_servers(id.vs as usize, &drains));
+        if monitor.server(id).counts_as_up() && !is_spare {
             state.needed_by = Some(name(vs));
         }
         if monitor.checks_of(id).all(|check| matches!(*check.key.task, Task::Tcp(_) | Task::Vip(_))) {

@@ -31,6 +31,8 @@ pub(crate) fn snapshot(
             quorum: health.quorum,
             sorry,
             vip_unreachable: monitor.is_vip_unreachable(v as u32),
+            fail_open: monitor.services()[v].fail_open().symptom(),
+            fail_open_would_keep: monitor.services()[v].fail_open().would_keep(),
             servers: servers.collect(),
             by_hand,
         }

@@ -21,7 +21,8 @@ pub(crate) fn render(status: &Status) -> String {
     out + &remarks(status)
 }
 
-/// Returns one line for each unreachable VIP, disabled or unused check and failed notify script, and for unsaved changes.
+/// Returns one line for each unreachable VIP, service that fails open, disabled or unused check and failed notify script, and
+/// for unsaved changes.
 pub(super) fn remarks(status: &Status) -> String {
     let mut out = String::new();
     for service in status.services.iter().filter(|service| service.vip_unreachable) {
@@ -31,6 +32,11 @@ pub(super) fn remarks(status: &Status) -> String {
              if a new firewall rule blocks only this director, a restart of tcpcheck clears this message",
             service.name
         );
+    }
+    for service in &status.services {
+        if let Some(symptom) = service.fail_open {
+            let _ = writeln!(out, "{}: {}", service.name, symptom.explain());
+        }
     }
     for why in &status.disabled_checks {
         let _ = writeln!(out, "MISC_CHECK disabled: {why}");

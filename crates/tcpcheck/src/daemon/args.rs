@@ -16,7 +16,7 @@ use lvs_core::time::parse_duration;
 
 use crate::checks::hold_down::HoldDown;
 use crate::config::check_options::CheckOptions;
-use crate::config::options::{Close, Options};
+use crate::config::options::{Close, FailOpen, Options};
 use crate::config::{self, setup_warnings, via_vip};
 use crate::notify::events_output::Events;
 use crate::rules;
@@ -80,6 +80,9 @@ pub(crate) struct WatchArgs {
     #[arg(long, value_name = "PERCENT", value_parser = clap::value_parser!(u8).range(1..=100))]
     #[arg(help_heading = RECOVERY)]
     pub brake: Option<u8>,
+    /// With --rules: while all servers of a service are slow or answer with an error, keep those that respond
+    #[arg(long, requires = "rules", conflicts_with_all = ["config", "announce"], help_heading = RECOVERY)]
+    pub fail_open: bool,
     /// Disable passive failure detection: no fast probes, and only the configured checks take a server out
     /// [also: TCPCHECK_NO_SUSPICION=1]
     #[arg(long, help_heading = RECOVERY)]
@@ -200,6 +203,17 @@ impl WatchArgs {
         words
     }
 
+    /// Returns the state of `--fail-open`. With `--announce`, every director would withdraw the VIP for a whole peak.
+    pub(crate) fn fail_open(&self) -> FailOpen {
+        if self.rules.is_none() || self.announce.is_some() {
+            FailOpen::Unavailable
+        } else if self.fail_open {
+            FailOpen::On
+        } else {
+            FailOpen::Off
+        }
+    }
+
     /// Returns the flags that affect checks and weights.
     pub(crate) fn options(&self) -> Options {
         Options {
@@ -209,6 +223,7 @@ impl WatchArgs {
             slow_start: self.slow_start,
             brake_percent: self.brake,
             keeps_last_server: self.rules.is_some(),
+            fail_open: self.fail_open(),
             quiescent: self.checks.quiescent,
             reset: self.close == Close::Rst,
             via: self.checks.via,
@@ -273,6 +288,15 @@ mod tests {
         for options in ["", "--interval 6 --timeout 3000ms --retries 2 --rise 1", local] {
             assert_eq!(compared(options), "--interval=6s --retries=2 --rise=1 --timeout=3s --via=rip");
         }
+    }
+
+    #[test]
+    fn fail_open_needs_rules_excludes_announce_and_is_compared() {
+        for others in ["--ipvs", "--config file", "--rules file --announce lo"] {
+            let line = format!("watch --fail-open {others}");
+            assert!(Watch::try_parse_from(line.split(' ')).is_err(), "{line}");
+        }
+        assert_eq!(compared("--fail-open"), format!("--fail-open {}", compared("")));
     }
 
     #[test]

@@ -5,7 +5,7 @@ use lvs_core::runtime::daemon::control_socket;
 use lvs_core::sys::clock;
 use lvs_core::sys::netlink::ipvs::Client;
 use lvs_protocol::options_file::Scope;
-use lvs_protocol::tcpcheck::{DrainMode, Request, RequestError, Status, encode_response};
+use lvs_protocol::tcpcheck::{Request, RequestError, Status, encode_response};
 
 use super::Daemon;
 use crate::compat::snmp_tables::{self, Counters};
@@ -84,9 +84,7 @@ impl Daemon {
             Request::RollState(_) if self.table.is_none() => bail!(RequestError::NoTable),
             Request::RollState(server) => serde_json::to_string(&roll_state(monitor, server)?)?,
             Request::RollDrain(server) => {
-                let mut request = DrainRequest::new(monitor, vec![server], Some(DrainMode::Graceful), true)?;
-                request.drains.add_for_roll(server);
-                self.change_drains(line, &request)?
+                self.change_drains(line, &DrainRequest::for_roll(monitor, server)?)?
             }
             Request::RollEnded => {
                 self.rewrite_table(clock::now());

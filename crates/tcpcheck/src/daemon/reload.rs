@@ -82,7 +82,7 @@ fn read(
     };
     let mut new_options = None;
     if let Some((new_args, options)) = new {
-        args.checks = new_args.checks;
+        (args.checks, args.fail_open) = (new_args.checks, new_args.fail_open);
         new_options = Some(Box::new((args.clone(), options)));
     }
     let loaded = LoadedConfig::read(args.config.as_ref(), Tool::Tcpcheck);
@@ -184,6 +184,7 @@ impl Daemon {
         if let Some(passive) = &mut self.passive {
             passive.interrupt(&self.monitor, &mut self.engine, now);
         }
+        self.monitor.set_fail_open(self.args.fail_open());
         let commands = self.monitor.reload(next, self.seed, now);
         self.engine.set_vips(all_vips(self.monitor.config()));
         self.engine.set_files(&self.monitor.files(), self.args.compatibility());

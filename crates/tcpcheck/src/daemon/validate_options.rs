@@ -46,7 +46,10 @@ impl DaemonOptions for WatchArgs {
     }
 
     fn can_reload(&self, option: &str, _: &Self) -> bool {
-        matches!(option, "check" | "check-host" | "check-status" | "interval" | "timeout" | "retries")
+        matches!(
+            option,
+            "check" | "check-host" | "check-status" | "interval" | "timeout" | "retries" | "fail-open"
+        )
     }
 }
 

@@ -24,9 +24,14 @@ impl Monitor {
         let mut want = Table::default();
         while let Some(service) = self.services.next_marked() {
             service.settle_quorum(&self.options, &mut self.events);
-            let facts = capacity::facts::collect(service, &self.checks, self.keeps_bound_clients);
+            let facts = capacity::facts::collect(
+                service,
+                &self.checks,
+                self.keeps_bound_clients,
+                self.last_outcome_at,
+            );
             let decision = capacity::decide(&facts, &self.options);
-            self.is_unsaved |= service.keep(decision.kept, &mut self.events);
+            self.is_unsaved |= service.keep(&decision, &mut self.events);
             divert_suspects::apply(service, &decision.diverted, &self.checks, &mut self.events);
             self.is_unsaved |= std::mem::take(&mut service.edits_mut().is_unsaved);
             if !self.deferred.contains(service.index()) {

@@ -10,6 +10,7 @@ use lvs_protocol::tcpcheck::{DrainMode, Drained};
 
 use crate::config::build_checks::{ServerId, servers};
 use crate::config::entry_endpoint;
+use crate::config::options::FailOpen;
 use crate::drain::drain_list::DrainList;
 use crate::monitor::event::EventKind;
 use crate::monitor::{Monitor, MonitoredService};
@@ -63,6 +64,23 @@ impl Monitor {
         }
         health.update_quorum(service.config());
         health.quorum
+    }
+
+    /// With `--fail-open`, returns true if `drains` takes only kept servers from this virtual server, and leaves one with clients.
+    pub(crate) fn can_spare_kept_servers(&self, index: usize, drains: &DrainList) -> bool {
+        if self.options.fail_open != FailOpen::On {
+            return false;
+        }
+        let mut leaves_one = false;
+        for (_, config, server) in self.services()[index].servers() {
+            let health = server.health();
+            if !drains.contains(*config.endpoint) {
+                leaves_one |= server.counts_as_up() && health.effective(config) > 0;
+            } else if health.up && !health.drained {
+                return false;
+            }
+        }
+        leaves_one
     }
 
     /// Returns true if a virtual server has its quorum, or lacks it only because a roll has drained servers that are up.

@@ -4,6 +4,7 @@ use std::fmt;
 use std::time::Duration;
 
 use lvs_core::addr::Endpoint;
+use lvs_protocol::tcpcheck::Symptom;
 
 use crate::checks::outcome::Reason;
 use crate::config::build_checks::ServerId;
@@ -35,6 +36,8 @@ pub(crate) enum EventKind {
     QuorumLost(bool),
     /// `--brake` or `--rules` keeps this many failed real servers in the table.
     Braked(usize),
+    /// `--fail-open` keeps failed real servers that have this symptom.
+    FailedOpen(Symptom),
     /// No failed real server is kept in the table any longer.
     Released,
     /// A real server was drained.
@@ -69,6 +72,7 @@ impl fmt::Display for Event {
                 f,
                 "BRAKE: too many real servers are down at once; {n} of them stay in the table although they are dead"
             ),
+            EventKind::FailedOpen(symptom) => f.write_str(&symptom.explain()),
             EventKind::Released => f.write_str("brake released: no dead real server stays in the table"),
             EventKind::Drained(_, e) => write!(f, "real server {e} drained: no new connections"),
             EventKind::Removed(_, e) => write!(f, "real server {e} taken out: its connections end"),

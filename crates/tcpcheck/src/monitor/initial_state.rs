@@ -13,6 +13,7 @@ use lvs_core::time::Time;
 use lvs_protocol::tcpcheck::DrainMode;
 
 use super::changed_checks::Trial;
+use super::responses::RecentAttempts;
 use super::services::Services;
 use super::vip_probes::{Role, VipProbe};
 use super::virtual_server::Quorum;
@@ -146,6 +147,7 @@ impl Monitor {
         commands.extend(monitor.stop_unneeded_standbys(now));
         monitor.restore_manual_edits(saved_state.edits, found);
         monitor.restore_service_edits(saved_state.service_edits.into_iter().filter(|edit| edit.is_in(found)));
+        monitor.restore_steadiness(now);
         monitor.continue_slow_starts(&weights, now);
         monitor.add_startup_events(&serving);
         (monitor, commands)
@@ -213,6 +215,7 @@ impl Monitor {
             trial: Trial::Over,
             failure_times: None,
             unanswered: 0,
+            recent: RecentAttempts::default(),
             weight: None,
             suspicion: None,
             has_witness: false,

@@ -26,6 +26,7 @@ mod spread_checks;
 mod standby_checks;
 mod startup_events;
 mod state;
+mod steadiness;
 mod vip_probes;
 mod virtual_server;
 

@@ -28,6 +28,8 @@ pub(crate) struct MonitoredServer {
     drain_changed: Time,
     died: Option<Box<(Time, Reason)>>,
     failure: Option<Box<Failure>>,
+    slow_at: Option<Time>,
+    qualified: bool,
     unproven: bool,
     unreported: bool,
     serves: bool,
@@ -45,6 +47,8 @@ impl MonitoredServer {
             drain_changed: now,
             died: None,
             failure: None,
+            slow_at: None,
+            qualified: kept,
             unproven: false,
             unreported: false,
             serves,
@@ -86,6 +90,25 @@ impl MonitoredServer {
 
     pub(super) fn set_failure(&mut self, failure: Option<Failure>) {
         self.failure = failure.map(Box::new);
+        self.qualified = false;
+    }
+
+    /// Returns true if `--fail-open` may keep or restore the server during its current outage.
+    pub(super) fn is_qualified(&self) -> bool {
+        self.qualified
+    }
+
+    pub(super) fn qualify(&mut self) {
+        self.qualified = true;
+    }
+
+    /// Returns when a retry last timed out, unless the server has become steady since.
+    pub(super) fn slow_at(&self) -> Option<Time> {
+        self.slow_at
+    }
+
+    pub(super) fn set_slow_at(&mut self, time: Option<Time>) {
+        self.slow_at = time;
     }
 
     /// Returns true if each of the server's checks has passed at some time. A pass of the probe stands for its standby.

@@ -8,6 +8,7 @@ use super::{Monitor, MonitoredCheck};
 use crate::checks::outcome::{Outcome, Reason};
 use crate::checks::up_down_state::Verdict;
 use crate::config::build_checks::ServerId;
+use crate::config::options::FailOpen;
 use crate::monitor::event::EventKind;
 
 impl MonitoredCheck {
@@ -49,6 +50,7 @@ impl Monitor {
         let is_first_pass = has_passed && watched.passed == 1;
         let responds_differently = watched.count_unanswered(&outcome);
         watched.trial = watched.trial.after_attempt(&outcome);
+        let has_new_response = watched.recent.record(&outcome);
         watched.last = Some(outcome);
         let servers = watched.servers.clone();
         // A pass clears a suspicion, and a failure strengthens it.
@@ -63,6 +65,7 @@ impl Monitor {
             if changed || has_other_checks || may_replace_kept && self.services[id.vs].has_kept_server() {
                 self.update(id, now);
             }
+            self.review_fail_open(id, check, has_new_response, now);
             self.report_confirmed_state(id);
         }
         if has_passed {
@@ -78,6 +81,18 @@ impl Monitor {
         self.release_deferred_services(check, now);
         let is_idle = self.idle_if_unneeded(check, now);
         (!is_suspended && !is_idle).then_some(due)
+    }
+
+    /// Updates the inputs of `--fail-open` after an attempt, and marks the service if the rule may decide differently.
+    fn review_fail_open(&mut self, id: ServerId, check: u32, has_new_response: bool, now: Time) {
+        if self.options.fail_open == FailOpen::Unavailable {
+            return;
+        }
+        self.last_outcome_at = now;
+        self.review_steadiness(id, check, now);
+        if has_new_response && self.services[id.vs].may_fail_open() {
+            self.services.edit(id.vs);
+        }
     }
 
     /// The address and port of a real server in the configuration.
@@ -124,7 +139,9 @@ impl Monitor {
         let server = self.services.edit_server(id);
         server.set_failure(failure);
         if let Some(whole) = self.options.slow_start {
-            server.set_share(self.slow_starts.changed(id, reason.is_none(), now, whole));
+            // A kept server already carries its full load, which the others could not take.
+            let is_warm = server.health().kept && self.options.fail_open == FailOpen::On;
+            server.set_share(self.slow_starts.changed(id, reason.is_none() && !is_warm, now, whole));
         }
         server.record_transition(reason.clone(), now);
         let is_deferred = self.deferred.contains(id.vs);

@@ -95,6 +95,11 @@ impl Monitor {
             Some(server) => server.carried_over(),
             None => MonitoredServer::new(serves_at_once && !failed.contains(&id), false, now),
         });
+        for vs in 0..self.services().len() as u32 {
+            if let Some(old_vs) = before.virtual_server(vs) {
+                self.services.edit(vs).continue_fail_open(&old[old_vs]);
+            }
+        }
         self.restore_manual_edits(edits, &Table::default());
         self.restore_service_edits(service_edits);
         self.checks.reserve_exact(checks.len());

@@ -1,8 +1,81 @@
 //! Determines whether a server that fails its checks still responds.
 
+use lvs_protocol::tcpcheck::Symptom;
+
 use super::{MonitoredCheck, MonitoredServer};
 use crate::checks::Task;
 use crate::checks::outcome::{Outcome, Reason};
+
+/// A kept server counts as unreachable after this many consecutive attempts without a connection.
+const MAX_UNCONNECTED: u8 = 3;
+
+/// How a server responds to its checks, from best to worst.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Response {
+    Passing,
+    /// No attempt has finished yet.
+    Unknown,
+    Failing(Symptom),
+    Unreachable,
+}
+
+impl Response {
+    /// Returns the worst response among the checks that count for a server.
+    pub(super) fn of(server: &MonitoredServer, checks: &[Option<MonitoredCheck>]) -> Self {
+        let mut worst = Self::Passing;
+        for check in server.checks().flat_map(|number| &checks[number as usize]) {
+            let RecentAttempts { has_outcome, symptom, unconnected } = check.recent;
+            // One lost packet must not cut the connections of a kept server.
+            let may_retry = check.state.is_up() || (server.health().kept && symptom.is_some());
+            if unconnected == MAX_UNCONNECTED || (unconnected > 0 && !may_retry) {
+                return Self::Unreachable;
+            }
+            worst = worst.max(match symptom {
+                Some(symptom) => Self::Failing(symptom),
+                None if has_outcome => Self::Passing,
+                None => Self::Unknown,
+            });
+        }
+        worst
+    }
+
+    pub(super) fn symptom(self) -> Option<Symptom> {
+        if let Self::Failing(symptom) = self { Some(symptom) } else { None }
+    }
+}
+
+/// A summary of a check's attempts since it last passed.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct RecentAttempts {
+    has_outcome: bool,
+    /// The worst symptom of the attempts that connected.
+    symptom: Option<Symptom>,
+    /// The consecutive attempts without a connection, up to [`MAX_UNCONNECTED`].
+    unconnected: u8,
+}
+
+impl RecentAttempts {
+    /// Adds an attempt. Returns true if that has changed the summary.
+    pub(super) fn record(&mut self, outcome: &Outcome) -> bool {
+        let (symptom, unconnected) = match outcome {
+            Outcome::Unknown(_) => return false,
+            Outcome::Pass { .. } => (None, 0),
+            Outcome::Fail(Reason::Answer(_)) => (Some(Symptom::Error), 0),
+            Outcome::Fail(Reason::SlowPage | Reason::SlowReply(_)) => {
+                (self.symptom.or(Some(Symptom::Slow)), 0)
+            }
+            Outcome::Fail(_) => (self.symptom, (self.unconnected + 1).min(MAX_UNCONNECTED)),
+        };
+        let next = Self { has_outcome: true, symptom, unconnected };
+        std::mem::replace(self, next) != next
+    }
+}
+
+/// Returns true if a check of the server has got an error since it last passed, even if the server is unreachable now.
+pub(super) fn has_error(server: &MonitoredServer, checks: &[Option<MonitoredCheck>]) -> bool {
+    let mut own = server.checks().flat_map(|number| &checks[number as usize]);
+    own.any(|check| check.recent.symptom == Some(Symptom::Error))
+}
 
 /// Returns true if a server responds, even if with an error. `allows_retries` overlooks the latest attempts without a response.
 pub(super) fn responds(

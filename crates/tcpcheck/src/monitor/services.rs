@@ -3,10 +3,12 @@
 use std::collections::BTreeSet;
 use std::ops::Index;
 
+use lvs_core::time::Time;
+
 use super::{MonitoredServer, MonitoredService};
 use crate::config::build_checks::ServerId;
 
-/// The virtual servers in configuration order. The only mutable access marks a virtual server for the next table update.
+/// The virtual servers in configuration order. Any change that may affect the table marks its virtual server for the next update.
 #[derive(Default)]
 pub(super) struct Services {
     all: Vec<MonitoredService>,
@@ -32,6 +34,15 @@ impl Services {
     /// Marks the virtual server of a real server, and returns the real server for modification.
     pub(super) fn edit_server(&mut self, id: ServerId) -> &mut MonitoredServer {
         self.edit(id.vs).server_mut(id.rs)
+    }
+
+    /// Records that a retry of a real server has timed out. Only the first of a series can change the table.
+    pub(super) fn record_slow_retry(&mut self, id: ServerId, now: Time) {
+        let server = self.all[id.vs as usize].server_mut(id.rs);
+        if server.slow_at().is_none() {
+            self.dirty.insert(id.vs);
+        }
+        server.set_slow_at(Some(now));
     }
 
     pub(super) fn has_marked(&self) -> bool {

@@ -4,6 +4,7 @@
 
 use lvs_core::time::Time;
 
+use super::responses::RecentAttempts;
 use super::vip_probes::{Purpose, Role};
 use super::{EngineCommand, Monitor};
 use crate::config::build_checks::ServerId;
@@ -58,6 +59,7 @@ impl Monitor {
             standby.is_idle = false;
             standby.state.continue_after_failure(was_up, since, now);
             (standby.last, standby.suspicion, standby.unanswered) = (None, None, 1);
+            standby.recent = RecentAttempts::default();
             self.standby_starts.push(EngineCommand::Start(number, now));
         }
     }

@@ -7,6 +7,7 @@ use lvs_core::conf::Config;
 use lvs_core::conf::findings::report::pluralize;
 use lvs_core::conf::model::{BfdSession, TrackFile};
 use lvs_core::ipvs::table::ServiceKey;
+use lvs_core::time::Time;
 use lvs_protocol::tcpcheck::FailureTimes;
 use smallvec::SmallVec;
 
@@ -17,7 +18,7 @@ use crate::checks::outcome::{Outcome, Reason, RequestedWeight};
 use crate::checks::up_down_state::CheckState;
 use crate::checks::via_vip::VipTrust;
 use crate::config::build_checks::{CheckKey, ServerId};
-use crate::config::options::Options;
+use crate::config::options::{FailOpen, Options};
 use crate::config::server_order::ServerOrder;
 use crate::config::service_names::name;
 use crate::drain::drain_list::DrainList;
@@ -25,6 +26,7 @@ use crate::monitor::changed_checks::Trial;
 use crate::monitor::deferred_mh_services::DeferredServices;
 use crate::monitor::event::{Event, EventKind};
 use crate::monitor::provisional_checks::SameCheck;
+use crate::monitor::responses::RecentAttempts;
 use crate::monitor::services::Services;
 use crate::monitor::{EngineCommand, MonitoredServer, MonitoredService, slow_start};
 
@@ -55,6 +57,8 @@ pub(crate) struct MonitoredCheck {
     pub(super) failure_times: Option<Box<FailureTimes>>,
     /// The consecutive attempts that got no response at all, or a refusal.
     pub(super) unanswered: u32,
+    /// What the attempts since the last pass show, for `--fail-open`.
+    pub(super) recent: RecentAttempts,
     /// The weight requested by the last passed attempt (`misc_dynamic`, FILE_CHECK).
     pub(super) weight: Option<RequestedWeight>,
     /// Why the last fast probe failed, until a probe or an attempt passes.
@@ -74,6 +78,8 @@ pub(crate) struct Monitor {
     pub(super) services: Services,
     /// The checks, indexed by number. A removed check leaves `None`.
     pub(super) checks: Vec<Option<MonitoredCheck>>,
+    /// When the latest attempt of any check has finished.
+    pub(super) last_outcome_at: Time,
     pub(super) drains: DrainList,
     /// True if the sysctl `expire_quiescent_template` is known to be 0. It is read only while there are suspects.
     pub(super) keeps_bound_clients: bool,
@@ -106,6 +112,11 @@ impl Monitor {
     /// Returns true with `--quiescent`.
     pub(crate) fn is_quiescent(&self) -> bool {
         self.options.quiescent
+    }
+
+    /// Turns `--fail-open` on or off. The reload that follows applies it to all services.
+    pub(crate) fn set_fail_open(&mut self, fail_open: FailOpen) {
+        self.options.fail_open = fail_open;
     }
 
     /// Returns the virtual servers, in configuration order.

@@ -6,6 +6,7 @@ mod deferred_mh_services;
 mod divert_suspects;
 mod drain;
 mod dynamic_weight;
+mod fail_open;
 mod last_server;
 mod marking;
 mod metrics;
@@ -76,13 +77,15 @@ struct Fixture {
     table: Table,
     now: Time,
     log: Vec<String>,
+    /// The number of operations on the table so far.
+    writes: usize,
 }
 
 impl Fixture {
     fn start(text: &str, found: &Table, options: Options) -> Self {
         let saved_state = SavedState::default();
         let (monitor, _) = Monitor::start(config(text), options, saved_state, found, 1, Time::ZERO);
-        let mut fixture = Self { monitor, table: found.clone(), now: Time::ZERO, log: Vec::new() };
+        let mut fixture = Self { monitor, table: found.clone(), now: Time::ZERO, log: Vec::new(), writes: 0 };
         fixture.flush();
         fixture
     }
@@ -97,6 +100,7 @@ impl Fixture {
             let now = keys.filter_map(|k| self.table.services.get(k).map(|e| (*k, e.clone()))).collect();
             for op in diff(&Table { services: now }, &want, &Scope::Services(gone.clone())) {
                 assert!(step(&mut self.table, &op), "refused: {op}");
+                self.writes += 1;
             }
         }
         self.log.extend(self.monitor.take_events().iter().map(ToString::to_string));

@@ -9,6 +9,7 @@ use lvs_core::desired::{self, ServiceHealth};
 use lvs_core::ipvs::table::{ServiceEntry, ServiceKey};
 
 use super::MonitoredServer;
+use super::capacity::{Decision, FailOpenEffect};
 use super::event::{Event, EventKind};
 use super::manual_edits::edit::ManualEdits;
 use crate::config::build_checks::ServerId;
@@ -25,6 +26,8 @@ pub(crate) struct MonitoredService {
     servers: Vec<MonitoredServer>,
     /// The indexes of the failed servers that stay in the table.
     kept: BTreeSet<u32>,
+    fail_open: FailOpenEffect,
+    may_fail_open: bool,
     edits: ManualEdits,
 }
 
@@ -47,8 +50,20 @@ impl MonitoredService {
     ) -> Self {
         let count = config.virtual_servers[index as usize].real_servers.len() as u32;
         let servers: Vec<_> = (0..count).map(|rs| server(ServerId { vs: index, rs })).collect();
-        let kept = (0..count).filter(|rs| servers[*rs as usize].health().kept).collect();
-        Self { config: Arc::clone(config), index, keys, quorum, servers, kept, edits: ManualEdits::default() }
+        let kept: BTreeSet<_> = (0..count).filter(|rs| servers[*rs as usize].health().kept).collect();
+        // The saved state does not say which rule has kept the servers. The first decision corrects this.
+        let fail_open = if kept.is_empty() { FailOpenEffect::None } else { FailOpenEffect::Keeps(None) };
+        Self {
+            config: Arc::clone(config),
+            index,
+            keys,
+            quorum,
+            servers,
+            kept,
+            fail_open,
+            may_fail_open: false,
+            edits: ManualEdits::default(),
+        }
     }
 
     pub(crate) fn config(&self) -> &VirtualServer {
@@ -95,6 +110,20 @@ impl MonitoredService {
 
     pub(super) fn has_kept_server(&self) -> bool {
         !self.kept.is_empty()
+    }
+
+    pub(crate) fn fail_open(&self) -> FailOpenEffect {
+        self.fail_open
+    }
+
+    /// Returns true if no server is steady, and a failed one qualifies for `--fail-open`.
+    pub(super) fn may_fail_open(&self) -> bool {
+        self.may_fail_open
+    }
+
+    /// Takes over what has been reported for this virtual server before a reload, so that no event repeats it.
+    pub(super) fn continue_fail_open(&mut self, old: &Self) {
+        self.fail_open = old.fail_open;
     }
 
     pub(super) fn edits(&self) -> &ManualEdits {
@@ -148,18 +177,29 @@ impl MonitoredService {
         }));
     }
 
-    /// Keeps exactly these failed servers in the table, and adds an event if their number changes. Returns true if they are
-    /// not the same as before.
-    pub(super) fn keep(&mut self, kept: BTreeSet<u32>, events: &mut Vec<Event>) -> bool {
+    /// Keeps the failed servers of a decision in the table, and adds an event if there is a change to report. Returns true if
+    /// they are not the same as before.
+    pub(super) fn keep(&mut self, decision: &Decision, events: &mut Vec<Event>) -> bool {
         for rs in 0..self.servers.len() as u32 {
             let may_serve = !self.is_sorry_active() && !self.is_manually_idle(rs);
-            self.server_mut(rs).settle(kept.contains(&rs), may_serve);
+            self.server_mut(rs).settle(decision.kept.contains(&rs), may_serve);
         }
-        match kept.len() {
-            count if count == self.kept.len() => {}
-            0 => events.push(self.event(EventKind::Released)),
-            count => events.push(self.event(EventKind::Braked(count))),
+        for &rs in &decision.qualified {
+            self.server_mut(rs).qualify();
         }
-        std::mem::replace(&mut self.kept, kept) != self.kept
+        self.may_fail_open = !decision.qualified.is_empty();
+        let reported = self.fail_open.symptom();
+        self.fail_open = match decision.fail_open {
+            FailOpenEffect::Keeps(None) => FailOpenEffect::Keeps(reported),
+            effect => effect,
+        };
+        match (self.fail_open.symptom(), decision.kept.len()) {
+            (Some(symptom), _) if reported == Some(symptom) => {}
+            (Some(symptom), _) => events.push(self.event(EventKind::FailedOpen(symptom))),
+            (None, count) if count == self.kept.len() && reported.is_none() => {}
+            (None, 0) => events.push(self.event(EventKind::Released)),
+            (None, count) => events.push(self.event(EventKind::Braked(count))),
+        }
+        std::mem::replace(&mut self.kept, decision.kept.clone()) != self.kept
     }
 }

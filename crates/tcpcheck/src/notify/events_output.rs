@@ -163,7 +163,7 @@ impl Event {
             EventKind::Held(..) => "held",
             EventKind::QuorumGained => "quorum-gained",
             EventKind::QuorumLost(_) => "quorum-lost",
-            EventKind::Braked(_) => "braked",
+            EventKind::Braked(_) | EventKind::FailedOpen(_) => "braked",
             EventKind::Released => "released",
             EventKind::Drained(..) => "drained",
             EventKind::Removed(..) => "removed",

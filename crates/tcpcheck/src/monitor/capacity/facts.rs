@@ -3,8 +3,9 @@
 use lvs_core::desired::ServerHealth;
 use lvs_core::time::Time;
 
+use super::FailOpenEffect;
 use crate::monitor::real_server::Failure;
-use crate::monitor::responses::responds;
+use crate::monitor::responses::{Response, has_error, responds};
 use crate::monitor::{MonitoredCheck, MonitoredService, divert_suspects};
 
 pub(in crate::monitor) struct ServiceFacts {
@@ -12,6 +13,9 @@ pub(in crate::monitor) struct ServiceFacts {
     pub is_sorry_active: bool,
     /// The live weight below which the sorry server takes over, or 0 without one.
     pub sorry_threshold: u32,
+    /// True if `--fail-open` kept servers in the previous decision.
+    pub fails_open: bool,
+    pub now: Time,
 }
 
 pub(in crate::monitor) struct ServerFacts {
@@ -32,6 +36,13 @@ pub(in crate::monitor) struct ServerFacts {
     pub responds: bool,
     /// True if the server responds, or has not used up its retries since it did.
     pub responded_recently: bool,
+    pub response: Response,
+    /// True if the server has responded with an error since it last passed.
+    pub has_error: bool,
+    /// True if one of its retries has timed out recently.
+    pub is_unsteady: bool,
+    /// True if an earlier decision has qualified the server for `--fail-open`.
+    pub is_qualified: bool,
     /// True if the server failed a fast probe, and the evidence outweighs the cost of moving its clients.
     pub may_divert: bool,
 }
@@ -40,6 +51,7 @@ pub(in crate::monitor) fn collect(
     service: &MonitoredService,
     checks: &[Option<MonitoredCheck>],
     keeps_bound_clients: bool,
+    now: Time,
 ) -> ServiceFacts {
     let mut servers = Vec::new();
     for (id, config, server) in service.servers() {
@@ -58,10 +70,15 @@ pub(in crate::monitor) fn collect(
             has_passed: server.has_passed_all(checks),
             responds: responds(server, checks, false),
             responded_recently: responds(server, checks, true),
+            response: Response::of(server, checks),
+            has_error: has_error(server, checks),
+            is_unsteady: server.slow_at().is_some(),
+            is_qualified: server.is_qualified(),
             may_divert: divert_suspects::may_divert(service, id.rs, checks, live_weight, keeps_bound_clients),
         });
     }
     let vs = service.config();
     let sorry_threshold = if vs.sorry.is_some() { vs.quorum.saturating_sub(*vs.hysteresis) } else { 0 };
-    ServiceFacts { servers, is_sorry_active: service.is_sorry_active(), sorry_threshold }
+    let fails_open = matches!(service.fail_open(), FailOpenEffect::Keeps(_));
+    ServiceFacts { servers, is_sorry_active: service.is_sorry_active(), sorry_threshold, fails_open, now }
 }

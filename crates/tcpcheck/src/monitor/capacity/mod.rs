@@ -3,13 +3,15 @@
 //! [`decide`] combines all rules that preserve a service's capacity. It sees only the values that [`facts`] collects.
 
 pub(super) mod facts;
+mod fail_open;
 mod last_server;
 
 use std::collections::BTreeSet;
 
 use facts::{ServerFacts, ServiceFacts};
+use lvs_protocol::tcpcheck::Symptom;
 
-use crate::config::options::Options;
+use crate::config::options::{FailOpen, Options};
 
 /// The servers whose place in the table differs from the result of their checks, by their indexes.
 #[derive(Default)]
@@ -18,6 +20,30 @@ pub(super) struct Decision {
     pub kept: BTreeSet<u32>,
     /// The servers that are up, but get no new clients.
     pub diverted: Vec<u32>,
+    /// The failed servers that qualify for `--fail-open` from now until they are up.
+    pub qualified: Vec<u32>,
+    pub fail_open: FailOpenEffect,
+}
+
+/// What `--fail-open` does for a service.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum FailOpenEffect {
+    #[default]
+    None,
+    /// It keeps servers with this symptom, which is unknown just after a restart.
+    Keeps(Option<Symptom>),
+    /// It is off, and would share the clients of the last server among this many.
+    WouldKeep(usize),
+}
+
+impl FailOpenEffect {
+    pub(crate) fn symptom(self) -> Option<Symptom> {
+        if let Self::Keeps(symptom) = self { symptom } else { None }
+    }
+
+    pub(crate) fn would_keep(self) -> Option<usize> {
+        if let Self::WouldKeep(count) = self { Some(count) } else { None }
+    }
 }
 
 pub(super) fn decide(service: &ServiceFacts, options: &Options) -> Decision {
@@ -32,8 +58,22 @@ pub(super) fn decide(service: &ServiceFacts, options: &Options) -> Decision {
         return decision;
     }
     decision.kept = brake(down, max_removed);
-    if options.keeps_last_server {
-        decision.kept.extend(last_server::select(servers));
+    if !options.keeps_last_server {
+        return decision;
+    }
+    let selection = fail_open::select(service);
+    decision.qualified = selection.qualified;
+    if options.fail_open == FailOpen::On {
+        decision.kept.extend(selection.finishing);
+        if !selection.serving.is_empty() {
+            decision.kept.extend(selection.serving);
+            decision.fail_open = FailOpenEffect::Keeps(selection.symptom);
+            return decision;
+        }
+    }
+    decision.kept.extend(last_server::select(servers));
+    if options.fail_open == FailOpen::Off && decision.kept.len() == 1 && selection.serving.len() > 1 {
+        decision.fail_open = FailOpenEffect::WouldKeep(selection.serving.len());
     }
     decision
 }

@@ -6,6 +6,7 @@ use proptest::test_runner::RngSeed;
 
 use super::random_steps::{Step, any_step, file, play};
 use super::*;
+use crate::config::options::FailOpen;
 
 /// Generates one service whose servers all get clients.
 fn plain_service() -> impl Strategy<Value = String> {
@@ -67,8 +68,12 @@ proptest! {
     }
 
     #[test]
-    fn failures_never_empty_a_service_of_a_rules_file(text in plain_service(), steps in check_results()) {
-        let options = Options { keeps_last_server: true, ..Options::default() };
+    fn failures_never_empty_a_service_of_a_rules_file(
+        text in plain_service(),
+        steps in check_results(),
+        fail_open in select(&[FailOpen::Off, FailOpen::On]),
+    ) {
+        let options = Options { fail_open, keeps_last_server: true, ..Options::default() };
         let mut fixture = Fixture::start(&text, &Table::default(), options);
         for step in steps {
             advance(&mut fixture, step);

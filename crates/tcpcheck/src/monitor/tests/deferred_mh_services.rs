@@ -7,7 +7,7 @@ const HASHED: &str = "lb_algo mh \n alpha";
 /// Starts a monitor as `--announce` does, with `found` as the existing table.
 fn announcing(text: &str, found: &Table, options: Options) -> Fixture {
     let (monitor, _) = Monitor::start(config(text), options, SavedState::default(), found, 1, Time::ZERO);
-    let mut fixture = Fixture { monitor, table: found.clone(), now: Time::ZERO, log: Vec::new() };
+    let mut fixture = Fixture { monitor, table: found.clone(), now: Time::ZERO, log: Vec::new(), writes: 0 };
     fixture.monitor.defer_new_mh_services(|key| !found.services.contains_key(key), Time::ZERO);
     fixture.flush();
     fixture

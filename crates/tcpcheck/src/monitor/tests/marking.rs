@@ -7,7 +7,7 @@ use proptest::test_runner::RngSeed;
 
 use super::random_steps::{Step, any_step, file};
 use super::*;
-use crate::config::options::Via;
+use crate::config::options::{FailOpen, Via};
 
 fn play(fixture: &mut Fixture, step: Step) {
     fixture.now = fixture.now + Duration::from_secs(1);
@@ -24,12 +24,14 @@ proptest! {
         steps in prop::collection::vec(any_step(), 1..80),
         brake_percent in prop::option::of(Just(25)),
         keeps_last_server in any::<bool>(),
+        fail_open in select(&[FailOpen::Off, FailOpen::On]),
         via in select(vec![Via::Rip, Via::Vip]),
         slow_start in prop::option::of(Just(Duration::from_secs(10))),
         compatibility in select(vec![Compatibility::default(), Compatibility::Keepalived]),
     ) {
         let options = Options { brake_percent, keeps_last_server, slow_start, compatibility, ..Options::default() };
-        let options = Options { via, may_ignore_probes: keeps_last_server, ..options };
+        let fail_open = if keeps_last_server { fail_open } else { FailOpen::Unavailable };
+        let options = Options { via, fail_open, may_ignore_probes: keeps_last_server, ..options };
         let [mut marked, mut all] = [(); 2].map(|()| Fixture::start(&text, &Table::default(), options.clone()));
         for step in steps {
             play(&mut marked, step.clone());

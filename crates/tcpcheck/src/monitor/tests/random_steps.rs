@@ -50,7 +50,8 @@ pub(crate) fn file() -> impl Strategy<Value = String> {
 
 pub(crate) fn any_step() -> impl Strategy<Value = Step> {
     let weighted = Outcome::Pass { latency: Duration::ZERO, weight: Some(RequestedWeight::Is(5)) };
-    let outcome = select(vec![pass(), weighted, fail(), fail(), fail()]);
+    let [slow, error] = [Reason::SlowPage, Reason::Answer("HTTP status 503".to_owned())].map(Outcome::Fail);
+    let outcome = select(vec![pass(), pass(), weighted, fail(), fail(), fail(), slow, error]);
     let reason = select(vec![None, Some(Reason::Refused), Some(Reason::Unknown)]);
     let mode = select(&[None, Some(DrainMode::Graceful), Some(DrainMode::Now)]);
     let edit = "-E -t 10\\.0\\.0\\.100:80 -s (rr|sh)|-[ae] -t 10\\.0\\.0\\.100:8[01] -r 10\\.0\\.0\\.[1-5] -w [0-2]|\
