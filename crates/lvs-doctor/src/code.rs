@@ -69,6 +69,7 @@ codes! {
     QuorumLost, NoUsableServer => "clients are refused, or get the sorry server";
     NoServer, NoService => "clients sent to this real server fail";
     ServerKept => "clients sent to this real server fail, unless its check is wrong";
+    FailOpen => "clients fail if one real server cannot carry the whole load";
     CheckWithoutService => "a real server that would fail this check keeps its clients";
     ServerDown, ServerSuspected => "the other real servers carry its load";
     Flapping, VrrpNetwork, MasterNopreempt, MasterPreemptDelay => "clients are interrupted at each failover";

@@ -4,6 +4,7 @@ use lvs_core::addr::Endpoint;
 use lvs_core::conf::model::CheckKind;
 use lvs_core::shell::word;
 use lvs_protocol::options_file::Daemon;
+use lvs_protocol::tcpcheck::Symptom;
 
 use super::{config_findings, fixes};
 use crate::evidence::{CheckedServer, CheckedService, ConfigFinding, Configuration, Evidence};
@@ -25,6 +26,7 @@ pub(super) fn diagnose(evidence: &Evidence, found: &mut Problems) {
         if !service.quorum {
             lost_quorum(evidence, service, found);
         }
+        fail_open(evidence, service, found);
         for server in &service.servers {
             real_server(evidence, service, server, found);
             ineffective_checks(&evidence.config, server, found);
@@ -61,6 +63,39 @@ fn lost_quorum(evidence: &Evidence, service: &CheckedService, found: &mut Proble
     }
 }
 
+/// Reports the servers that `--fail-open` keeps as one problem, or names the option where it would spread the load.
+fn fail_open(evidence: &Evidence, service: &CheckedService, found: &mut Problems) {
+    let name = &service.name;
+    let Some(kept) = service.servers.iter().find(|server| server.kept && !server.drained) else { return };
+    if let Some(symptom) = service.fail_open {
+        let (cause, fix) =
+            (format!("{name}: {}", symptom.explain()), format!("tcpcheck explain {}", kept.address));
+        found.add(Critical, Code::ServerKept, name, &cause, &fix);
+        found.set_last_effect(match symptom {
+            Symptom::Slow => "clients wait longer, and fail if they give up first",
+            Symptom::Error => "clients fail, unless only the health page does",
+        });
+        limit_last_to(evidence, service, found);
+    }
+    if let Some(count) = service.fail_open_would_keep {
+        let cause = format!(
+            "{} gets all clients of {name}, although {count} real servers respond; --fail-open would use them all",
+            kept.address
+        );
+        let fix =
+            fixes::edit_options(evidence, Daemon::Tcpcheck, "add --fail-open, unless they fail on purpose");
+        found.add(Note, Code::FailOpen, name, &cause, &fix);
+    }
+}
+
+/// Records that the latest problem affects only this service.
+fn limit_last_to(evidence: &Evidence, service: &CheckedService, found: &mut Problems) {
+    // The services of a virtual server group have other names in the table.
+    if evidence.ipvs.services().iter().any(|listed| listed.name() == service.name) {
+        found.set_last_scope(Scope::Service(service.name.clone()));
+    }
+}
+
 /// Returns the command that ends the drains among `servers`, or that shows their state if there are none.
 pub(super) fn resume_command(servers: &[CheckedServer]) -> String {
     let (mut ports, mut hosts) = (String::new(), String::new());
@@ -80,6 +115,7 @@ fn real_server(evidence: &Evidence, service: &CheckedService, server: &CheckedSe
     let (address, reason) = (&server.address, failure_reason(evidence, server));
     let (severity, code, state) = match &server.suspected {
         _ if server.drained => (Note, Code::Drained, "is drained".to_owned()),
+        _ if server.kept && service.fail_open.is_some() => return,
         _ if !server.up && server.kept => {
             (Critical, Code::ServerKept, format!("is down but still gets clients: {reason}"))
         }
@@ -94,9 +130,8 @@ fn real_server(evidence: &Evidence, service: &CheckedService, server: &CheckedSe
         format!("tcpcheck explain {address}")
     };
     found.add(severity, code, address, &format!("real server {address} {state}"), &fix);
-    // The services of a virtual server group have other names in the table.
-    if server.kept && evidence.ipvs.services().iter().any(|listed| listed.name() == service.name) {
-        found.set_last_scope(Scope::Service(service.name.clone()));
+    if server.kept {
+        limit_last_to(evidence, service, found);
     }
     if is_symptom {
         found.blame_last_on(Code::QuorumLost);
