@@ -33,8 +33,8 @@ enum Fault {
     HostLoss,
 }
 
-fn web_servers() -> Site {
-    let mut site = Site::new(2);
+fn web_servers(count: u8) -> Site {
+    let mut site = Site::new(count);
     for server in &mut site.servers {
         server.start("lab app web 80");
     }
@@ -44,7 +44,7 @@ fn web_servers() -> Site {
 impl Cluster {
     /// Starts a saved table with these options of its service, and with the checks of the README.
     fn with_rules(options: &str) -> Self {
-        let site = web_servers();
+        let site = web_servers(2);
         let rules = format!(
             "-A -t {VIP}:80 {options}\n-a -t {VIP}:80 -r 10.0.0.1 -g\n-a -t {VIP}:80 -r 10.0.0.2 -g\n"
         );
@@ -142,10 +142,26 @@ fn mh_port_avoids_a_dead_server() {
     expect_quick_diversion(&mut Cluster::with_rules(MH_PORT));
 }
 
+#[test]
+fn mh_port_avoids_two_hosts_that_vanish_together() {
+    let site = web_servers(4);
+    let servers = [1, 2, 3, 4].map(|n| format!("-a -t {VIP}:80 -r 10.0.0.{n} -g\n")).concat();
+    let flags = format!("--check http://{VIP}/healthz --via vip --interval 1s --timeout 1s");
+    let daemon = watch(&site, &format!("-A -t {VIP}:80 {MH_PORT}\n{servers}"), &flags);
+    let mut cluster = Cluster::new(site, daemon);
+    cluster.run_clients(5 * SECONDS);
+    for server in &cluster.site.servers[..2] {
+        server.host.unplug();
+    }
+    let began = clock::now();
+    let outage = cluster.run_clients(4 * SECONDS).expect("a failed client").since(began);
+    assert!(outage < 2 * SECONDS, "{outage:?}\n{}", cluster.daemon.log());
+}
+
 /// The director cannot tell this from a gap of its own, after which it must hash like its peer.
 #[test]
 fn mh_port_keeps_a_silent_server_if_only_the_director_responds() {
-    let site = web_servers();
+    let site = web_servers(2);
     let _local = site.ours.director.serve("lab app web 80");
     let rules =
         format!("-A -t {VIP}:80 {MH_PORT}\n-a -t {VIP}:80 -r 10.0.0.1\n-a -t {VIP}:80 -r 10.0.0.101\n");
@@ -160,7 +176,7 @@ fn mh_port_keeps_a_silent_server_if_only_the_director_responds() {
 #[test]
 fn active_active_director_avoids_a_silent_server_only_with_connection_sync() {
     for has_sync in [false, true] {
-        let site = web_servers();
+        let site = web_servers(2);
         if has_sync {
             site.ours.director.ok("ipvsctl --start-daemon master --mcast-interface ens192");
         }
@@ -199,7 +215,7 @@ fn network_gap_breaks_no_connection_and_moves_no_session() {
 
 #[test]
 fn distant_server_gets_no_extra_probes() {
-    let site = web_servers();
+    let site = web_servers(2);
     // Only the checks are delayed, so that the clients' handshakes cause no probe.
     for line in [
         "ip link add far link ens192 type macvlan mode bridge",
@@ -221,7 +237,7 @@ fn distant_server_gets_no_extra_probes() {
 
 #[test]
 fn failed_attempt_diverts_nobody_unless_clients_use_its_port() {
-    let mut site = web_servers();
+    let mut site = web_servers(2);
     for server in &mut site.servers {
         server.serve_name("9000");
     }

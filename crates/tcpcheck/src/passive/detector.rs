@@ -28,7 +28,7 @@ use crate::passive::fast_probe::{
 use crate::passive::half_open;
 use crate::passive::sampling_rate::SamplingRate;
 use crate::passive::stall_detection::Stall;
-use crate::passive::witness;
+use crate::passive::witness::{self, MAX_WITNESSES};
 use crate::table::keep_connections::MOVE_PERSISTENT_CLIENTS;
 
 /// The longest time for which reading the counters delays the health checks.
@@ -54,7 +54,8 @@ pub(crate) struct Detector {
     budget: Budget,
     /// The running series of fast probes. The engine runs the one at index N under check number `check_count() + N`.
     series: Vec<Option<Series>>,
-    /// The indexes of the series whose witness is being probed, under the check number of index N + [`MAX_SERIES`].
+    /// The witnesses that are being probed. Each series has [`MAX_WITNESSES`] consecutive numbers, and witness N runs under
+    /// the check number of index N + [`MAX_SERIES`].
     pending_witnesses: HashSet<usize>,
     /// True with `--announce`, where a router may move any connection to another director.
     is_active_active: bool,
@@ -68,7 +69,7 @@ struct Series {
     started: Time,
     /// When the next probe is due; `None` while one is in flight.
     due: Option<Time>,
-    /// True if the witness has responded: another server that was probed together with the last probe.
+    /// True if a witness has responded: another server that was probed together with the last probe.
     has_witness: bool,
 }
 
@@ -132,10 +133,10 @@ impl Detector {
             self.handle_regular(ended, monitor, engine);
             return false;
         };
-        if let Some(slot) = slot.checked_sub(MAX_SERIES) {
-            self.pending_witnesses.remove(&slot);
-            if let Some(Some(series)) = self.series.get_mut(slot) {
-                series.has_witness = matches!(ended.outcome, Outcome::Pass { .. });
+        if let Some(witness) = slot.checked_sub(MAX_SERIES) {
+            self.pending_witnesses.remove(&witness);
+            if let Some(Some(series)) = self.series.get_mut(witness / MAX_WITNESSES) {
+                series.has_witness |= matches!(ended.outcome, Outcome::Pass { .. });
             }
             return true;
         }
@@ -231,8 +232,8 @@ impl Detector {
                 series.due = Some(now);
             }
         }
-        for slot in self.pending_witnesses.drain() {
-            engine.stop(engine_number(monitor, MAX_SERIES + slot));
+        for witness in self.pending_witnesses.drain() {
+            engine.stop(engine_number(monitor, MAX_SERIES + witness));
         }
         self.stalls.clear();
         self.last_traffic.clear();
@@ -372,10 +373,11 @@ impl Detector {
         send_probe(engine, engine_number(monitor, slot), Arc::clone(&series.probe), now);
         // A witness permits a change of the hashes. Another active director can follow that only through connection sync.
         if series.stage == Stage::Repeat && (!self.is_active_active || sends_connections()) {
-            let mut checks = checks_with(monitor, &series.probe);
-            if let Some(witness) = checks.find_map(|(_, check)| witness::probe_for(monitor, check)) {
-                self.pending_witnesses.insert(slot);
-                send_probe(engine, engine_number(monitor, MAX_SERIES + slot), Arc::new(witness), now);
+            // All witnesses are probed now, because a later one could respond only after this director's own gap has ended.
+            let checks = checks_with(monitor, &series.probe).map(|(_, check)| check);
+            for (witness, probe) in (slot * MAX_WITNESSES..).zip(witness::probes_for(monitor, checks)) {
+                self.pending_witnesses.insert(witness);
+                send_probe(engine, engine_number(monitor, MAX_SERIES + witness), Arc::new(probe), now);
             }
         }
     }

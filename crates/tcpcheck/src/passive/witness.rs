@@ -1,4 +1,7 @@
-//! Chooses a second server to probe, whose response shows that this director is not cut off from the network.
+//! Chooses other servers to probe, whose response shows that this director is not cut off from the network.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::net::IpAddr;
 
 use lvs_core::sys::rtnl::{RouteKind, Rtnl};
 
@@ -6,22 +9,42 @@ use crate::checks::Task;
 use crate::monitor::{Monitor, MonitoredCheck};
 use crate::passive::fast_probe;
 
-/// Returns a probe of another host, if the silence of `check` must be told apart from a network gap of this director.
-pub(super) fn probe_for(monitor: &Monitor, check: &MonitoredCheck) -> Option<Task> {
-    for witness in check.servers.iter().flat_map(|id| monitor.witnesses(*id)) {
-        if let Some(probe) = fast_probe::for_check(&witness.key.task).filter(leaves_this_host) {
-            return Some(probe);
+/// The number of hosts that are probed. A single one may have failed together with the suspect.
+pub(super) const MAX_WITNESSES: usize = 3;
+
+/// Returns probes of other hosts, if the silence of these checks must be told apart from a network gap of this director.
+pub(super) fn probes_for<'a>(
+    monitor: &Monitor,
+    checks: impl Iterator<Item = &'a MonitoredCheck>,
+) -> Vec<Task> {
+    let mut by_host = BTreeMap::new();
+    for witness in checks.flat_map(|check| &check.servers).flat_map(|id| monitor.witnesses(*id)) {
+        let Some(probe) = fast_probe::for_check(&witness.key.task) else { continue };
+        if let Some(host) = target(&probe) {
+            by_host.entry(host).or_insert(probe);
         }
     }
-    None
+    let (mut candidates, mut probes) = (VecDeque::from_iter(by_host), Vec::new());
+    while probes.len() < MAX_WITNESSES {
+        // Adjacent addresses often share a hypervisor or a rack, so take the first, the last and the middle one.
+        let index = [0, candidates.len().saturating_sub(1), candidates.len() / 2][probes.len()];
+        let Some((host, probe)) = candidates.remove(index) else { break };
+        if is_remote(host) {
+            probes.push(probe);
+        }
+    }
+    probes
 }
 
-fn leaves_this_host(probe: &Task) -> bool {
-    let dial = match probe {
-        Task::Tcp(dial) | Task::Ping(dial) => dial,
-        Task::Vip(via) => &via.dial,
-        _ => return false,
-    };
+fn target(probe: &Task) -> Option<IpAddr> {
+    match probe {
+        Task::Tcp(dial) | Task::Ping(dial) => Some(dial.to.addr),
+        Task::Vip(via) => Some(via.dial.to.addr),
+        _ => None,
+    }
+}
+
+fn is_remote(host: IpAddr) -> bool {
     let Ok(mut rtnl) = Rtnl::open() else { return false };
-    matches!(rtnl.route_to(dial.to.addr), Ok(Some(route)) if route.kind == RouteKind::Unicast)
+    matches!(rtnl.route_to(host), Ok(Some(route)) if route.kind == RouteKind::Unicast)
 }
