@@ -175,8 +175,10 @@ fn initial_settings(layout: &'static str, rng: &mut Rng) -> Settings {
         let value = match knob.name {
             "layout" => layout,
             name if layout == "rules" && RULES_FIXED_KNOBS.contains(&name) => rng.pick(knob.values),
+            // A copy of the generator leaves the rest of the schedule independent of this setting.
+            "fail-open" if layout == "rules" => rng.clone().pick(knob.values),
             _ if layout == "rules" && !has_reader(knob, &settings) => continue,
-            "twins" | "fast-failover" => continue,
+            "twins" | "fast-failover" | "fail-open" => continue,
             "keepalived" if layout != "vrrp" => continue,
             "closed" if matches!(layout, "vrrp" | "announce") => continue,
             "planned" if !matches!(layout, "dr" | "nat") => continue,

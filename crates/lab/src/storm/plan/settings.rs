@@ -138,6 +138,7 @@ pub(super) const KNOBS: &[Knob] = &[
     knob("closed", &["0", "0", "0", "0", "2000", "2000", "20000", "100000"], FIXED),
     // The directors follow the manual's recipe "Fail over in under a second".
     knob("fast-failover", &["0", "0", "1"], FIXED),
+    knob("fail-open", EVEN, FIXED),
 ];
 
 pub(super) fn all_knobs() -> impl Iterator<Item = &'static Knob> {

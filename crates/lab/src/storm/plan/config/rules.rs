@@ -47,7 +47,8 @@ pub(crate) fn vrrpd_options(settings: &Settings, director: Director) -> String {
 
 pub(crate) fn check_options(settings: &Settings) -> String {
     format!(
-        "{}{}--interval 1s --timeout 1s",
+        "{}{}{}--interval 1s --timeout 1s",
+        only_if(settings.is_on("fail-open"), "--fail-open "),
         only_if(settings.is_on("twins"), "--via vip "),
         only_if(settings.is_on("fast-failover"), format!("{} ", fast_options("TCPCHECK_OPTIONS")))
     )
