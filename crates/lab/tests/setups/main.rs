@@ -83,6 +83,11 @@ fn twins() {
 }
 
 #[test]
+fn fail_open() {
+    verify(&Setup::fail_open());
+}
+
+#[test]
 fn ipv6() {
     verify(&Setup::ipv6());
 }

@@ -101,6 +101,15 @@ impl Setup {
         }
     }
 
+    pub(crate) fn fail_open() -> Self {
+        let twins = Self::twins();
+        Self {
+            name: "fail_open",
+            tcpcheck_options: format!("{} --fail-open", twins.tcpcheck_options),
+            ..twins
+        }
+    }
+
     pub(crate) fn ipv6() -> Self {
         let (twins, vip) = (Self::twins(), "2001:db8::111");
         Self {
