@@ -39,6 +39,8 @@ pub(in crate::monitor) struct ServerFacts {
     pub response: Response,
     /// True if the server has responded with an error since it last passed.
     pub has_error: bool,
+    /// True if a timeout took the server down.
+    pub failed_by_timeout: bool,
     /// True if one of its retries has timed out recently.
     pub is_unsteady: bool,
     /// True if an earlier decision has qualified the server for `--fail-open`.
@@ -72,6 +74,7 @@ pub(in crate::monitor) fn collect(
             responded_recently: responds(server, checks, true),
             response: Response::of(server, checks),
             has_error: has_error(server, checks),
+            failed_by_timeout: server.died().is_some_and(|(_, reason)| reason.is_timeout()),
             is_unsteady: server.slow_at().is_some(),
             is_qualified: server.is_qualified(),
             may_divert: divert_suspects::may_divert(service, id.rs, checks, live_weight, keeps_bound_clients),

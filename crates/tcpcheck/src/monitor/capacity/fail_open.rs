@@ -25,7 +25,7 @@ pub(super) struct Selection {
     pub serving: BTreeSet<u32>,
     /// The servers that were drained or set to weight 0 while kept. They stay to finish their requests.
     pub finishing: Vec<u32>,
-    /// The worst symptom of the `serving` servers, unless none has shown one yet.
+    /// The worst symptom for which a server is selected, unless none has shown one yet.
     pub symptom: Option<Symptom>,
 }
 
@@ -50,7 +50,23 @@ pub(super) fn select(service: &ServiceFacts) -> Selection {
             selection.finishing.push(server.index);
         }
     }
+    if pool.up == 0 && selection.symptom == Some(Symptom::Slow) {
+        selection.serving.extend(last_server_with_error(&service.servers));
+    }
     selection
+}
+
+/// Returns the server that had all clients when its health page began to fail. It stays as it would without the option,
+/// because the slow ones that return beside it may be hung.
+fn last_server_with_error(servers: &[ServerFacts]) -> Option<u32> {
+    let serving: Vec<_> = servers.iter().filter(|server| server.serves && is_enabled(server)).collect();
+    for server in &serving {
+        let was_last = serving.len() == 1 || server.health.kept;
+        if was_last && !server.failed_by_timeout && server.response == Response::Failing(Symptom::Error) {
+            return Some(server.index);
+        }
+    }
+    None
 }
 
 /// Returns true if the administrator wants the server to get clients.

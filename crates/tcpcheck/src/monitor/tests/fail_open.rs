@@ -66,8 +66,6 @@ fn keeps_the_servers_that_respond_unless_one_is_steady() {
         ("eees", "1 2 3 4"),
         ("sxrs", "1 4"),
         ("eeex", "1 2 3"),
-        ("esss", "2 3 4"),
-        ("eess", "3 4"),
         ("sss.", "4"),
         ("eee.", "4"),
     ] {
@@ -124,10 +122,24 @@ fn third_attempt_without_a_connection_removes_a_kept_server() {
 }
 
 #[test]
-fn server_that_drains_itself_stays_out_when_it_becomes_slow() {
+fn servers_that_drain_themselves_stay_out() {
+    for (before, during, expected) in [
+        ("e...", "esss", "2 3 4"),
+        ("e...", "ssss", "2 3 4"),
+        ("ssss", "esss", "2 3 4"),
+        ("ee..", "eess", "3 4"),
+    ] {
+        let mut fixture = healthy();
+        run(&mut fixture, 5, before);
+        assert_eq!(run(&mut fixture, 20, during), expected, "{before}, then {during}");
+    }
+}
+
+#[test]
+fn hung_server_does_not_displace_the_last_one() {
     let mut fixture = healthy();
-    run(&mut fixture, 5, "e...");
-    assert_eq!(run(&mut fixture, 20, "ssss"), "2 3 4");
+    assert_eq!(run(&mut fixture, 5, "srr."), "4");
+    assert_eq!(run(&mut fixture, 60, "srre"), "1 4");
 }
 
 #[test]
