@@ -6,6 +6,7 @@ mod checks;
 mod copy_director;
 mod directors;
 mod edits;
+mod fail_open;
 mod options_file;
 mod other_programs;
 mod quiescent;

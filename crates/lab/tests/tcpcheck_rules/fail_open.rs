@@ -1,0 +1,116 @@
+//! `--fail-open` on the README's twins, with servers of limited capacity.
+
+use lab::fixtures::busy_site::{BusySite, Checker, SERVERS, Settings};
+use lab::fixtures::manual::{block, follow};
+use lab::tools::limited_servers::{Condition, Limits};
+use lab::{Deadline, SECONDS, wait};
+
+const KEEPS: &str = "--fail-open keeps the failed real servers in service";
+
+fn start(checker: Checker) -> BusySite {
+    let limits = Limits { workers: 2, ..Settings::DEFAULT.limits };
+    let mut site = BusySite::start(checker, Settings { limits, ..Settings::DEFAULT }, 1);
+    site.load(50, 3 * SECONDS);
+    site
+}
+
+fn set_all(site: &BusySite, condition: Condition) {
+    for server in 0..SERVERS.len() {
+        site.applications.set(server, condition);
+    }
+}
+
+#[track_caller]
+fn wait_for_kept(site: &BusySite, count: usize) {
+    for director in &site.directors {
+        wait(20 * SECONDS, "the kept servers", || {
+            let status = director.host.run("tcpcheck status");
+            status.status == 1 && status.stdout.matches("KEPT").count() == count
+        });
+    }
+}
+
+#[test]
+fn peak_is_served_and_moves_no_vip() {
+    let mut site = start(Checker::FailOpen);
+    site.load(130, 20 * SECONDS);
+    site.load(30, 15 * SECONDS);
+    let log = site.directors[0].daemon("tcpcheck").log();
+    assert!(log.contains(&format!("{KEEPS}: they are slow")), "{log}");
+    let summary = site.finish();
+    assert!(summary.answered >= 92.0 && !summary.has_vip_moved, "{summary:?}\n{log}");
+}
+
+#[test]
+fn manual_turns_it_on_while_all_health_pages_fail() {
+    let mut site = start(Checker::Readme);
+    set_all(&site, Condition::HealthPageFails);
+    wait_for_kept(&site, 1);
+    let report = site.directors[0].host.run("lvs-doctor --json").stdout;
+    assert!(report.contains("although 4 real servers respond; --fail-open"), "{report}");
+
+    for index in [1, 0, 0] {
+        follow(&site.directors[index].host, &block("balancing#survive-a-peak:1"));
+    }
+    wait_for_kept(&site, 4);
+    let master = &site.directors[0];
+    let [status, report] = ["tcpcheck status", "lvs-doctor"].map(|line| master.host.run(line).stdout);
+    for text in [master.daemon("tcpcheck").log(), status, report] {
+        let text = text.split_whitespace().collect::<Vec<_>>().join(" ");
+        assert_eq!(text.matches(&format!("{KEEPS}: they answer with an error")).count(), 1, "{text}");
+    }
+
+    site.load(70, 3 * SECONDS);
+    site.directors[0].daemon("tcpcheck").kill();
+    site.directors[0].restart("tcpcheck");
+    site.load(70, 10 * SECONDS);
+    wait_for_kept(&site, 4);
+    assert_eq!(site.finish().answered, 100.0);
+}
+
+#[test]
+fn slow_servers_stay_and_a_vanished_one_leaves_without_via_vip() {
+    let mut site = start(Checker::FailOpen);
+    site.directors[0].host.ok(&["sed", "-i", "s/--via vip//", "/etc/default/lvs-tools"]);
+    site.directors[0].restart("tcpcheck");
+    set_all(&site, Condition::HealthPageSlow);
+    wait_for_kept(&site, 4);
+    site.servers[0].unplug();
+    wait_for_kept(&site, 3);
+    site.load(50, 3 * SECONDS);
+    assert_eq!(site.finish().answered, 100.0);
+}
+
+/// Rolls back a release that has put all servers into this condition, with a load that one server can carry.
+fn roll_back(condition: Condition) {
+    let mut site = start(Checker::FailOpen);
+    set_all(&site, condition);
+    wait_for_kept(&site, 4);
+    let addresses = SERVERS.map(|last_byte| format!("192.168.15.{last_byte}"));
+    let line = format!("tcpcheck roll --settle 2s --grace 2s {} -- echo updating", addresses.join(" "));
+    let roll = site.directors[0].host.spawn(&line);
+    let mut deadline = Deadline::new(120 * SECONDS);
+    while roll.running() && !deadline.is_over() {
+        site.load(15, SECONDS / 2);
+        for (server, address) in addresses.iter().enumerate() {
+            if roll.log().contains(&format!("updating {address}")) {
+                site.applications.set(server, Condition::Healthy);
+            }
+        }
+    }
+    assert_eq!(roll.wait_for_exit(SECONDS), 0, "{}", roll.log());
+    site.directors[0].host.ok("tcpcheck status");
+    // The kept servers leave with their open requests once an updated one can replace them.
+    let summary = site.finish();
+    assert!(summary.answered >= 95.0 && !summary.has_vip_moved, "{summary:?}\n{}", roll.log());
+}
+
+#[test]
+fn rollback_works_while_all_answer_503() {
+    roll_back(Condition::HealthPageFails);
+}
+
+#[test]
+fn rollback_works_while_all_are_slow() {
+    roll_back(Condition::HealthPageSlow);
+}
