@@ -54,9 +54,8 @@ impl Dropped<'_> {
             };
             return format!("firewall-cmd --permanent {option} && firewall-cmd --reload");
         }
-        // ufw appends the rule, so the clients that it denies stay out. That does not help against a rule for the port
-        // itself, and its commands do not support SCTP.
-        if self.is_ufw && !self.rule.contains("dport ") && protocol != Protocol::Sctp {
+        // ufw appends the rule, so the clients that it denies stay out. Its commands do not support SCTP.
+        if self.reaches_ufw_allow && protocol != Protocol::Sctp {
             return match port {
                 0 => format!("ufw allow proto {name} to {addr}"),
                 _ => format!("ufw allow {port}/{name}"),

@@ -307,17 +307,37 @@ fn a_rule_for_pings_does_not_admit_other_icmp_messages() {
     }
 }
 
+const ENABLED_UFW: &str =
+    ":ufw-user-input -\n-A INPUT -j ufw-before-input\n-A ufw-before-input -j ufw-user-input";
+
 #[test]
 fn opening_a_service_leaves_other_ports_and_denied_clients_out() {
-    let (enabled_ufw, disabled_ufw) = ("-A ufw-before-input -i lo -j ACCEPT", ":ufw-before-input -");
+    let disabled_ufw = ":ufw-before-input -\n-A INPUT -j ufw-before-input";
     for (line, port, expected) in [
-        (enabled_ufw, 80, "ufw allow 80/tcp"),
-        (enabled_ufw, 0, "ufw allow proto tcp to 10.0.0.1"),
+        (ENABLED_UFW, 80, "ufw allow 80/tcp"),
+        (ENABLED_UFW, 0, "ufw allow proto tcp to 10.0.0.1"),
         (disabled_ufw, 80, "iptables -I INPUT -p 6 --dport 80 -j ACCEPT"),
         (disabled_ufw, 0, "iptables -I INPUT -d 10.0.0.1 -p 6 -j ACCEPT"),
     ] {
         let rules = Ruleset::from_saved("ip", &format!("*filter\n:INPUT DROP\n{line}\n"));
         let drops = rules.drops(&Inbound::new(None, Family::Inet, 6));
         assert_eq!(drops[0].open_command(Protocol::Tcp, Endpoint::new([10, 0, 0, 1], port)), expected);
+    }
+}
+
+#[test]
+fn ufw_allow_is_advised_only_if_no_earlier_rule_drops_the_packet() {
+    let vip = Endpoint::new([10, 0, 0, 1], 80);
+    for (rule, is_advised) in [
+        ("-A ufw-user-input -s 192.0.2.1/32 -p tcp -m tcp --dport 80 -j DROP", true),
+        ("-A INPUT -j REJECT", true),
+        ("-A ufw-user-input -p tcp -m tcp --dport 80 -j DROP", false),
+        ("-A ufw-user-input -p tcp -m multiport --dports 80,443 -j DROP", false),
+        ("-A ufw-user-input -d 10.0.0.1/32 -j DROP", false),
+        ("-A ufw-user-input -i eth0 -j DROP", false),
+    ] {
+        let rules = Ruleset::from_saved("ip", &format!("*filter\n:INPUT DROP\n{ENABLED_UFW}\n{rule}\n"));
+        let drops = rules.drops(&Inbound::new(Some("eth0"), Family::Inet, 6).to(vip.addr).port(vip.port));
+        assert_eq!(drops[0].open_command(Protocol::Tcp, vip).starts_with("ufw allow"), is_advised, "{rule}");
     }
 }

@@ -8,6 +8,8 @@ use crate::addr::Family;
 
 /// The kernel's limit on nested jumps.
 const MAX_JUMP_DEPTH: usize = 16;
+/// The chains to which `ufw allow` appends its rules.
+const UFW_USER_CHAINS: [&str; 2] = ["ufw-user-input", "ufw6-user-input"];
 
 /// A firewall rule or chain policy that is certain to drop a packet.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -21,6 +23,8 @@ pub struct Dropped<'a> {
     pub is_firewalld: bool,
     /// True if ufw is enabled and manages the chain.
     pub(super) is_ufw: bool,
+    /// True if the packet can reach a rule that `ufw allow` appends.
+    pub(super) reaches_ufw_allow: bool,
 }
 
 /// Whether a NAT rule changes a packet.
@@ -55,6 +59,7 @@ impl Ruleset {
                 rule,
                 is_firewalld: self.is_firewalld(&chain.table),
                 is_ufw: self.is_ufw(chain),
+                reaches_ufw_allow: outcomes.may_reach_ufw_allow,
             });
         }
         drops
@@ -151,6 +156,7 @@ struct Outcomes<'a> {
     may_pass: bool,
     may_return: bool,
     may_untrack: bool,
+    may_reach_ufw_allow: bool,
     /// The last rule that may drop the packet.
     dropped_by: Option<&'a Rule>,
     /// The last rule that may translate the packet.
@@ -188,6 +194,7 @@ impl<'a> Traversal<'a, '_> {
                     let called = self.call(name, depth + 1);
                     outcomes.may_pass |= called.may_pass;
                     outcomes.may_untrack |= called.may_untrack;
+                    outcomes.may_reach_ufw_allow |= called.may_reach_ufw_allow;
                     outcomes.dropped_by = called.dropped_by.or(outcomes.dropped_by);
                     outcomes.translated_by = called.translated_by.or(outcomes.translated_by);
                     if called.may_return && matches!(rule.action, Action::Jump(_)) {
@@ -200,6 +207,7 @@ impl<'a> Traversal<'a, '_> {
                 return outcomes;
             }
         }
+        outcomes.may_reach_ufw_allow |= UFW_USER_CHAINS.contains(&chain.name.as_str());
         Outcomes { may_return: true, ..outcomes }
     }
 
