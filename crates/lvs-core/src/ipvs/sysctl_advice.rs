@@ -34,8 +34,8 @@ impl Setting {
         let advice = match *name {
             // Either value harms some clients, and a table does not show which harm is less.
             "expire_nodest_conn" => format!(
-                "leave it at {value} unless you use --quiescent or inhibit_on_failure, or your clients prefer a reset to a \
-                 wait (then run: {command})"
+                "leave it at {value} unless you use --quiescent or inhibit_on_failure, have UDP clients with a fixed source \
+                 port, or prefer a reset to a wait (then run: {command})"
             ),
             _ => format!("set it to {advised} ({command})"),
         };
