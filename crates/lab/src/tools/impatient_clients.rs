@@ -16,7 +16,7 @@ use crate::rng::Rng;
 
 /// The network of the clients' addresses, which their host must treat as local.
 pub const NETWORK: &str = "198.18.0.0/24";
-const PATIENCE: Duration = Duration::from_secs(10);
+const TIMEOUT: Duration = Duration::from_secs(10);
 const TICK: Duration = Duration::from_millis(50);
 /// Ports are used in turn, because a client that reuses one would meet its old IPVS entry.
 const FIRST_PORT: u16 = 1024;
@@ -119,7 +119,7 @@ impl Clients {
         let is_sent = send_request(&socket).is_ok();
         self.poll.add(&socket, port.into(), if is_sent { Interest::Read } else { Interest::Write })?;
         self.connections
-            .insert(port, Connection { request, socket, deadline: now + PATIENCE, is_sent, received: 0 });
+            .insert(port, Connection { request, socket, deadline: now + TIMEOUT, is_sent, received: 0 });
         Ok(())
     }
 

@@ -87,7 +87,7 @@ fn fault(site: &mut BusySite, count: usize, condition: Condition, load: u32, sec
     }
 }
 
-/// Counts only the requests that arrive once the queues have outgrown the clients' patience.
+/// Counts only the requests that arrive once the queues have outgrown the clients' timeout.
 fn long_overload(site: &mut BusySite) {
     warm_up(site, USUAL_LOAD);
     site.load(130, 50 * SECONDS);

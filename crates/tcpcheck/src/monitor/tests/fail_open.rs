@@ -93,7 +93,7 @@ fn restores_only_servers_that_failed_shortly_before() {
 }
 
 #[test]
-fn single_timeout_restores_nobody() {
+fn single_timeout_restores_no_server() {
     let mut fixture = healthy();
     run(&mut fixture, 5, "sss.");
     for expected in ["4", "1 2 3 4"] {
