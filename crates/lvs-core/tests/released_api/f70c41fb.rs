@@ -1274,8 +1274,8 @@ const _: () = { fn f(v: lvs_core::runtime::firewall::Chain) { let _: *const Stri
 const _: () = { fn f(v: lvs_core::runtime::firewall::Chain) { let _: *const Option<String> = &raw const v.hook; } };
 const _: () = { fn f(v: lvs_core::runtime::firewall::Chain) { let _: *const bool = &raw const v.drops_by_default; } };
 const _: () = { fn f(v: lvs_core::runtime::firewall::Chain) { let _: *const Vec<String> = &raw const v.rules; } };
-const _: () = { fn f<'this>(a0: &'this lvs_core::runtime::firewall::Chain) -> &'this [lvs_core::runtime::firewall::Rule] { <lvs_core::runtime::firewall::Chain>::parsed_rules(a0) } };
 const _: () = { fn f(a0: &lvs_core::runtime::firewall::Chain, a1: u8, a2: Option<u16>) -> String { <lvs_core::runtime::firewall::Chain>::accept_command(a0, a1, a2) } };
+const _: () = { fn f<'this>(a0: &'this lvs_core::runtime::firewall::Chain) -> &'this [lvs_core::runtime::firewall::Rule] { <lvs_core::runtime::firewall::Chain>::parsed_rules(a0) } };
 const _: () = { fn g<X: Send + Sync + Unpin + std::panic::UnwindSafe + std::panic::RefUnwindSafe + Clone + std::fmt::Debug + PartialEq + Eq>() {} fn f() { g::<lvs_core::runtime::firewall::Chain>() } };
 const _: () = { fn f() -> lvs_core::runtime::firewall::ConnectionState { lvs_core::runtime::firewall::ConnectionState::New } };
 const _: () = { fn f() -> lvs_core::runtime::firewall::ConnectionState { lvs_core::runtime::firewall::ConnectionState::Invalid } };
@@ -1284,6 +1284,8 @@ const _: () = { fn g<X: Send + Sync + Unpin + std::panic::UnwindSafe + std::pani
 const _: () = { fn f<'a>(v: lvs_core::runtime::firewall::Dropped<'a>) { let _: *const &'a lvs_core::runtime::firewall::Chain = &raw const v.chain; } };
 const _: () = { fn f<'a>(v: lvs_core::runtime::firewall::Dropped<'a>) { let _: *const String = &raw const v.rule; } };
 const _: () = { fn f<'a>(v: lvs_core::runtime::firewall::Dropped<'a>) { let _: *const bool = &raw const v.is_firewalld; } };
+const _: () = { fn f(a0: &lvs_core::runtime::firewall::Dropped<'_>, a1: &str, a2: &str) -> String { <lvs_core::runtime::firewall::Dropped<'_>>::exception_command(a0, a1, a2) } };
+const _: () = { fn f(a0: &lvs_core::runtime::firewall::Dropped<'_>, a1: lvs_core::ipvs::table::Protocol, a2: lvs_core::addr::Endpoint) -> String { <lvs_core::runtime::firewall::Dropped<'_>>::open_command(a0, a1, a2) } };
 const _: () = { fn g<'a, X: Send + Sync + Unpin + std::panic::UnwindSafe + std::panic::RefUnwindSafe + Clone + std::fmt::Debug + PartialEq + Eq>() {} fn f<'a>() { g::<lvs_core::runtime::firewall::Dropped<'a>>() } };
 const _: () = { fn f() -> lvs_core::runtime::firewall::Field { lvs_core::runtime::firewall::Field::InInterface } };
 const _: () = { fn f() -> lvs_core::runtime::firewall::Field { lvs_core::runtime::firewall::Field::OutInterface } };
@@ -1296,9 +1298,12 @@ const _: () = { fn f() -> lvs_core::runtime::firewall::Field { lvs_core::runtime
 const _: () = { fn f() -> lvs_core::runtime::firewall::Field { lvs_core::runtime::firewall::Field::State } };
 const _: () = { fn f() -> lvs_core::runtime::firewall::Field { lvs_core::runtime::firewall::Field::PacketType } };
 const _: () = { fn f() -> lvs_core::runtime::firewall::Field { lvs_core::runtime::firewall::Field::AddressType } };
-const _: () = { use lvs_core::runtime::firewall::Field as E; fn f(v: lvs_core::runtime::firewall::Field) { match v { E::InInterface { .. } | E::OutInterface { .. } | E::SourceMac { .. } | E::Family { .. } | E::Protocol { .. } | E::Source { .. } | E::Destination { .. } | E::Port { .. } | E::State { .. } | E::PacketType { .. } | E::AddressType { .. } | _ => {} } } };
+const _: () = { fn f() -> lvs_core::runtime::firewall::Field { lvs_core::runtime::firewall::Field::IcmpType } };
+const _: () = { fn f() -> lvs_core::runtime::firewall::Field { lvs_core::runtime::firewall::Field::Icmpv6Type } };
+const _: () = { use lvs_core::runtime::firewall::Field as E; fn f(v: lvs_core::runtime::firewall::Field) { match v { E::InInterface { .. } | E::OutInterface { .. } | E::SourceMac { .. } | E::Family { .. } | E::Protocol { .. } | E::Source { .. } | E::Destination { .. } | E::Port { .. } | E::State { .. } | E::PacketType { .. } | E::AddressType { .. } | E::IcmpType { .. } | E::Icmpv6Type { .. } | _ => {} } } };
 const _: () = { fn g<X: Send + Sync + Unpin + std::panic::UnwindSafe + std::panic::RefUnwindSafe + Clone + Copy + std::fmt::Debug + PartialEq + Eq>() {} fn f() { g::<lvs_core::runtime::firewall::Field>() } };
 const _: () = { fn f<'a>(a0: impl Into<Option<&'a str>>, a1: lvs_core::addr::Family, a2: u8) -> lvs_core::runtime::firewall::Inbound<'a> { <lvs_core::runtime::firewall::Inbound<'a>>::new(a0, a1, a2) } };
+const _: () = { fn f<'a>(a0: std::net::IpAddr) -> lvs_core::runtime::firewall::Inbound<'a> { <lvs_core::runtime::firewall::Inbound<'a>>::too_big(a0) } };
 const _: () = { fn f<'a>(a0: lvs_core::runtime::firewall::Inbound<'a>, a1: std::net::IpAddr) -> lvs_core::runtime::firewall::Inbound<'a> { <lvs_core::runtime::firewall::Inbound<'a>>::to(a0, a1) } };
 const _: () = { fn f<'a>(a0: lvs_core::runtime::firewall::Inbound<'a>, a1: u16) -> lvs_core::runtime::firewall::Inbound<'a> { <lvs_core::runtime::firewall::Inbound<'a>>::port(a0, a1) } };
 const _: () = { fn f<'a>(a0: lvs_core::runtime::firewall::Inbound<'a>, a1: lvs_core::runtime::firewall::ConnectionState) -> lvs_core::runtime::firewall::Inbound<'a> { <lvs_core::runtime::firewall::Inbound<'a>>::state(a0, a1) } };
@@ -2016,6 +2021,7 @@ const _: () = { fn f(a0: &mut lvs_core::sys::tls::Stream, a1: &mut [u8]) -> std:
 const _: () = { fn f(a0: &lvs_core::sys::tls::Stream) -> lvs_core::sys::poll::Interest { <lvs_core::sys::tls::Stream>::interest(a0) } };
 const _: () = { fn f(a0: &mut lvs_core::sys::tls::Stream) { <lvs_core::sys::tls::Stream>::close(a0) } };
 const _: () = { fn f<'this>(a0: &'this lvs_core::sys::tls::Stream) -> &'this std::net::TcpStream { <lvs_core::sys::tls::Stream>::tcp(a0) } };
+const _: () = { fn f(a0: &lvs_core::sys::tls::Stream) -> Option<std::ops::RangeInclusive<std::time::SystemTime>> { <lvs_core::sys::tls::Stream>::certificate_validity(a0) } };
 const _: () = { fn f(a0: &lvs_core::sys::tls::Stream) -> Option<lvs_core::sys::tls::Negotiated> { <lvs_core::sys::tls::Stream>::negotiated(a0) } };
 const _: () = { fn g<X: Unpin + std::panic::UnwindSafe + std::panic::RefUnwindSafe + Send + Drop + std::os::fd::AsFd>() {} fn f() { g::<lvs_core::sys::tls::Stream>() } };
 const _: () = { fn f() -> lvs_core::table_file::InputFormat { lvs_core::table_file::InputFormat::Keepalived } };
