@@ -46,7 +46,7 @@ pub(crate) enum Action {
     #[command(after_help = "Example: tcpcheck resume 192.168.15.109:443 --wait 2m")]
     Resume(ResumeArgs),
     /// Update real servers one at a time: drain each, run a command, and resume it when it is healthy
-    #[command(after_help = "Example: tcpcheck roll 192.168.15.109 192.168.15.110 -- ./update")]
+    #[command(after_help = "Example: tcpcheck roll --strict 192.168.15.109 192.168.15.110 -- ./update")]
     Roll(RollArgs),
     /// Run the health checks of a real server once and show each step with its timing
     #[command(after_help = "Example: tcpcheck explain 192.168.15.109:443")]

@@ -74,6 +74,17 @@ fn a_503_must_end_before_the_next_server_has_settled() {
 }
 
 #[test]
+fn strict_counts_a_503_that_has_ended() {
+    for options in ["--strict", "--strict --settle 0"] {
+        let update = SecondUpdate::begin(options);
+        update.fail_donor(503);
+        update.repair_donor();
+        update.finish();
+        expect_exit(&update.roll, 1, &[FAILURE]);
+    }
+}
+
+#[test]
 fn a_503_that_begins_after_the_update_fails_the_roll() {
     let update = SecondUpdate::begin("");
     update.finish();

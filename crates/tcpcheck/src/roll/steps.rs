@@ -44,6 +44,9 @@ pub(crate) struct RollArgs {
     /// Go on only after a server has been back in service this long without a failed check
     #[arg(long, value_name = "TIME", default_value = "10s", value_parser = parse_duration)]
     settle: Duration,
+    /// Fail if an updated server responds with 503 during a later update; omit it for a database whose donor does so
+    #[arg(long)]
+    strict: bool,
     /// Put the server in place of TEXT in the command's arguments, as xargs does
     #[arg(short = 'I', value_name = "TEXT", value_parser = NonEmptyStringValueParser::new())]
     placeholder: Option<String>,
@@ -125,7 +128,7 @@ fn roll_all(
         sysctls.enable(MOVE_PERSISTENT_CLIENTS)?;
     }
     let servers: Vec<Drained> = plan.iter().map(|(server, _)| *server).collect();
-    let mut done = UpdatedServers::new(args.settle);
+    let mut done = UpdatedServers::new(args.settle, args.strict);
     for (index, &(server, ref state)) in plan.iter().enumerate() {
         let step = Step { args, daemon, server, done: &done, is_repeat: state.drained_by.is_some() };
         let excused = step
@@ -179,7 +182,8 @@ impl Step<'_> {
         self.settle(signals)?;
         for earlier in self.done.paused_during(self.daemon, &update)? {
             warn(&format!(
-                "{earlier} responded with 503 during the update of {}, and has recovered",
+                "{earlier} responded with 503 during the update of {}, and has recovered; unless it is a database's donor, \
+                 use --strict",
                 self.server
             ));
             excused.push(earlier);

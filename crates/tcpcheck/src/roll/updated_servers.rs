@@ -17,13 +17,15 @@ use super::observation::{Failure, Verdict, after_settling, has_only_paused, with
 pub(super) struct UpdatedServers {
     /// Each server with the time from which its failures count.
     servers: Vec<(Drained, Time)>,
-    /// False with `--settle 0`, where a server may go down and recover unless it refuses a check.
+    /// False with `--settle 0` but not `--strict`, where a server may go down and recover unless it refuses a check.
     counts_outages: bool,
+    /// True with `--strict`, where a 503 is a failure like any other.
+    is_strict: bool,
 }
 
 impl UpdatedServers {
-    pub(super) fn new(settle: Duration) -> Self {
-        Self { servers: Vec::new(), counts_outages: !settle.is_zero() }
+    pub(super) fn new(settle: Duration, is_strict: bool) -> Self {
+        Self { servers: Vec::new(), counts_outages: is_strict || !settle.is_zero(), is_strict }
     }
 
     pub(super) fn count(&self) -> usize {
@@ -45,11 +47,11 @@ impl UpdatedServers {
         Ok(restarted)
     }
 
-    /// Returns the servers whose only failure is a past 503 that began during the `update` of another.
+    /// Returns the servers whose only failure is a past 503 that began during the `update` of another. `--strict` excuses none.
     pub(super) fn paused_during(&self, daemon: &Client, update: &Range<Time>) -> Result<Vec<Drained>> {
         let mut paused = Vec::new();
         for &(earlier, since) in &self.servers {
-            if has_only_paused(&daemon.roll_state(earlier)?, since, update) {
+            if !self.is_strict && has_only_paused(&daemon.roll_state(earlier)?, since, update) {
                 paused.push(earlier);
             }
         }
