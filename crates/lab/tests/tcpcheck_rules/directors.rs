@@ -291,6 +291,38 @@ fn release_that_requires_a_successor_keeps_a_service_whose_vip_all_others_lack()
 }
 
 #[test]
+fn release_that_requires_a_successor_only_warns_about_a_vip_in_another_instance() {
+    for (interface, others) in
+        [("ens192", "10.0.0.91\n10.0.0.92\n10.0.0.93\n10.0.0.94"), ("ens224", "10.0.0.91")]
+    {
+        let network = Network::new();
+        network.lab.segment("second");
+        let start = |last: u8, first: &str, second: &str| {
+            let host = network.host(last);
+            host.nic_on("second", "ens224", &[&format!("10.0.1.{last}/24")]);
+            configure(&host, first);
+            let settings =
+                format!("interface {interface}\n virtual_router_id 52\n virtual_ipaddress {{\n{second}\n}}");
+            host.write(
+                "/etc/vrrp.conf",
+                &format!("{}vrrp_instance W {{\n{settings}\n}}\n", host.read("/etc/vrrp.conf")),
+            );
+            let director = Director::start(host, "--config /etc/vrrp.conf");
+            director.host.ok("ipvsctl -A -t 10.0.0.99:80");
+            director
+        };
+        let master = start(101, "10.0.0.100\n10.0.0.99", others);
+        master.host.ok("vrrpd is-master --wait 20s");
+        let backup = start(102, "10.0.0.100", &format!("{others}\n10.0.0.99"));
+        master.expect(&["10.0.0.102 different vips"]);
+
+        let release = master.host.run("vrrpd release --require-successor");
+        assert!(release.status == 0 && release.stderr.contains("in the VIPs"), "{release}");
+        wait(10 * SECONDS, "the VIP on the backup", || backup.host.has_address(interface, "10.0.0.99/32"));
+    }
+}
+
+#[test]
 fn drain_warns_on_the_backup_only() {
     let network = Network::new();
     let twins = network.twins();

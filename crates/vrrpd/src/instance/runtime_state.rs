@@ -23,7 +23,7 @@ impl OwnerId {
     /// The owner of the static addresses, routes and rules.
     pub const STATIC: Self = Self(0);
 
-    fn next() -> Self {
+    pub(crate) fn next() -> Self {
         static NEXT: AtomicU64 = AtomicU64::new(1);
         Self(NEXT.fetch_add(1, Ordering::Relaxed))
     }

@@ -8,7 +8,7 @@ use lvs_core::time::Time;
 use lvs_protocol::checksums::{Checksums, Part};
 use lvs_protocol::vrrpd::{Agreement, OtherDirector, round};
 
-use super::vips::InstanceVips;
+use super::vips::{self, InstanceVips};
 use crate::instance::OwnerId;
 
 /// A director is unknown after three lost messages.
@@ -36,6 +36,8 @@ pub(super) struct Summary {
     pub(super) checksums: Option<Checksums>,
     /// Its VIPs, by the corresponding instance of this host.
     pub(super) vips: BTreeMap<OwnerId, InstanceVips>,
+    /// Only for this host: its instances on each interface.
+    pub(super) interfaces: BTreeMap<String, Vec<OwnerId>>,
 }
 
 #[derive(Default)]
@@ -72,6 +74,17 @@ impl Director {
         self.vips.iter().filter_map(|(id, (theirs, _))| Some((own.vips.get(id)?, theirs)))
     }
 
+    /// Returns those of this host's VIPs that the director is proven to lack. Each interface has messages of its own, and any
+    /// VIP may be on one from which none arrives.
+    fn missing_vips(&self, own: &Summary) -> Vec<IpAddr> {
+        for instances in own.interfaces.values() {
+            if !instances.iter().any(|id| self.vips.contains_key(id)) {
+                return Vec::new();
+            }
+        }
+        vips::missing(&Vec::from_iter(self.shared_instances(own)))
+    }
+
     fn compare(&mut self, own: &Summary, now: Time) {
         let differs = self.differences(own, now).is_ok_and(|parts| !parts.is_empty());
         self.different_since = differs.then(|| self.different_since.unwrap_or(now));
@@ -79,10 +92,11 @@ impl Director {
 
     fn status(&self, address: IpAddr, own: &Summary, now: Time) -> OtherDirector {
         let seconds_since = |then| round(now.since(then).as_secs_f64());
-        let mut status = OtherDirector { age: Some(seconds_since(self.last_message)), ..silent(address) };
-        for (ours, theirs) in self.shared_instances(own) {
-            status.missing_vips.extend(ours.missing_from(theirs));
-        }
+        let status = OtherDirector {
+            age: Some(seconds_since(self.last_message)),
+            missing_vips: self.missing_vips(own),
+            ..silent(address)
+        };
         match self.differences(own, now) {
             Err(why) => OtherDirector { reason: Some(why.to_string()), ..status },
             Ok(parts) if parts.is_empty() => {
@@ -197,6 +211,28 @@ mod tests {
             directors.review(own.clone(), at(seconds));
             directors.record([10, 0, 0, 2].into(), theirs, at(seconds));
             assert_eq!(directors.status(&own, &[], at(seconds))[0].differences, expected, "at {seconds}");
+        }
+    }
+
+    #[test]
+    fn vip_is_missing_only_if_no_interface_can_have_it() {
+        let address = |last: u8| IpAddr::from([10, 0, 0, last]);
+        let instance =
+            |id: OwnerId, lasts: &[u8]| (id, InstanceVips::new(lasts.iter().copied().map(address).collect()));
+        let (first, second) = (OwnerId::STATIC, OwnerId::next());
+        let own = Summary {
+            vips: [instance(first, &[1, 2]), instance(second, &[3])].into(),
+            interfaces: [("eth0".to_owned(), vec![first]), ("eth1".to_owned(), vec![second])].into(),
+            checksums: None,
+        };
+        let mut directors = Directors::default();
+        for (message, expected) in [
+            (instance(first, &[1]), vec![]),
+            (instance(second, &[3]), vec![address(2)]),
+            (instance(second, &[3, 2]), vec![]),
+        ] {
+            directors.record(address(9), Summary { vips: [message].into(), ..Summary::default() }, at(0));
+            assert_eq!(directors.status(&own, &[], at(0))[0].missing_vips, expected);
         }
     }
 

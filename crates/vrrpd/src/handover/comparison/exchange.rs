@@ -118,11 +118,12 @@ impl Comparison {
 }
 
 fn own_summary(instances: &[Instance], now: Time) -> Summary {
-    let mut vips = BTreeMap::new();
+    let mut summary = Summary { checksums: Store::read_checksums(now), ..Summary::default() };
     for instance in instances.iter().filter(|instance| !instance.retired) {
-        vips.insert(instance.id, InstanceVips::of(&instance.spec));
+        summary.vips.insert(instance.id, InstanceVips::of(&instance.spec));
+        summary.interfaces.entry(instance.spec.interface.clone()).or_default().push(instance.id);
     }
-    Summary { checksums: Store::read_checksums(now), vips }
+    summary
 }
 
 fn their_summary(message: &ChecksumMessage, instances: &[Instance]) -> Summary {
@@ -132,7 +133,7 @@ fn their_summary(message: &ChecksumMessage, instances: &[Instance]) -> Summary {
             vips.insert(instance.id, theirs);
         }
     }
-    Summary { checksums: message.checksums, vips }
+    Summary { checksums: message.checksums, vips, ..Summary::default() }
 }
 
 /// Returns the instance whose source address identifies this director. The choice does not depend on the configuration's order.

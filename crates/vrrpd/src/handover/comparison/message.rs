@@ -8,6 +8,7 @@
 //! There is one VIP checksum for each named VIP, which covers all VIPs of its instance. Earlier releases send none.
 //! Further bytes are ignored, so a later release can add to the message.
 
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 use lvs_core::addr::Endpoint;
@@ -73,11 +74,11 @@ impl ChecksumMessage {
     pub(super) fn vips_for(&self, spec: &Spec) -> Option<InstanceVips> {
         // Instances on different networks may have the same VRID and the same link-local address.
         let checksum = self.vips.iter().find(|vip| vip.belongs_to(spec) && !vip.is_link_local())?.checksum?;
-        let (mut known, mut elsewhere) = (Vec::new(), Vec::new());
+        let mut elsewhere: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for vip in &self.vips {
-            let list = if vip.checksum == Some(checksum) { &mut known } else { &mut elsewhere };
-            list.push(vip.endpoint.addr);
+            elsewhere.entry(vip.checksum?).or_default().push(vip.endpoint.addr);
         }
+        let known = elsewhere.remove(&checksum)?;
         Some(InstanceVips { checksum, known, elsewhere })
     }
 
@@ -126,6 +127,7 @@ fn take_checksum(bytes: &mut &[u8]) -> Option<Checksum> {
 
 #[cfg(test)]
 mod tests {
+    use super::super::vips;
     use super::*;
     use crate::config::Vip;
     use crate::config::tests::plain;
@@ -195,6 +197,7 @@ mod tests {
             ("123", "42", "9", "13"),
             ("1", "12", "9", ""),
             ("12", "1", "2", ""),
+            ("12", "1", "34562", ""),
             ("123456", "654321", "9", ""),
             ("123456", "1234567", "9", ""),
             ("123456", "65431", "9", "2"),
@@ -203,7 +206,7 @@ mod tests {
         ] {
             let own = instance(51, ours);
             let sent = message(&[&instance(51, theirs), &instance(52, in_other_instance)]);
-            let missing = InstanceVips::of(&own).missing_from(&sent.vips_for(&own).unwrap());
+            let missing = vips::missing(&[(&InstanceVips::of(&own), &sent.vips_for(&own).unwrap())]);
             assert_eq!(
                 Vec::from_iter(missing.iter().map(IpAddr::to_string)),
                 addresses(expected),

@@ -1,6 +1,6 @@
-//! Compares the VIPs of an instance with what another director's message reveals about its own.
+//! Compares this host's VIPs with what another director's messages reveal about its own.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 use lvs_protocol::checksums::Checksum;
@@ -17,8 +17,8 @@ pub(super) struct InstanceVips {
     pub(super) checksum: Checksum,
     /// The VIPs in their configured order. A message names only the first few.
     pub(super) known: Vec<IpAddr>,
-    /// The VIPs that the same message names for other instances.
-    pub(super) elsewhere: Vec<IpAddr>,
+    /// The VIPs that the same message names for other instances, by the checksum of their instance.
+    pub(super) elsewhere: BTreeMap<Checksum, Vec<IpAddr>>,
 }
 
 impl InstanceVips {
@@ -27,32 +27,45 @@ impl InstanceVips {
     }
 
     pub(super) fn new(all: Vec<IpAddr>) -> Self {
-        Self { checksum: checksum(&all), known: all, elsewhere: Vec::new() }
+        Self { checksum: checksum(&all), known: all, elsewhere: BTreeMap::new() }
     }
 
-    /// Returns those of this host's VIPs that the other director is proven to lack.
-    pub(super) fn missing_from(&self, theirs: &Self) -> Vec<IpAddr> {
-        if self.checksum == theirs.checksum {
-            return Vec::new();
+    /// Looks for the list that has this checksum. The candidates are the known VIPs, `ours`, `ours` without any one VIP, and
+    /// `ours` without its last VIPs.
+    fn complete_list(&self, ours: &Self) -> Option<Vec<IpAddr>> {
+        if self.checksum == ours.checksum {
+            return Some(ours.known.clone());
         }
-        let Some(present) = theirs.complete_list(&self.known) else { return Vec::new() };
-        let mut missing = self.known.clone();
-        missing.retain(|vip| !present.contains(vip) && !theirs.elsewhere.contains(vip));
-        missing
-    }
-
-    /// Looks for the list that has this checksum. The candidates are the known VIPs, `ours` without any one VIP, and `ours`
-    /// without its last VIPs.
-    fn complete_list(&self, ours: &[IpAddr]) -> Option<Vec<IpAddr>> {
         let mut candidates = vec![self.known.clone()];
-        if ours.len() <= MAX_SEARCHED_VIPS {
-            for index in 0..ours.len() {
-                let (before, after) = (&ours[..index], &ours[index + 1..]);
+        if ours.known.len() <= MAX_SEARCHED_VIPS {
+            for index in 0..ours.known.len() {
+                let (before, after) = (&ours.known[..index], &ours.known[index + 1..]);
                 candidates.extend([[before, after].concat(), before.to_vec()]);
             }
         }
         candidates.into_iter().find(|list| checksum(list) == self.checksum)
     }
+}
+
+/// Returns those of this host's VIPs that another director is proven to lack. `shared` has this host's and the director's
+/// VIPs for each instance that both have.
+///
+/// A VIP may have moved to any other instance, so the proof needs the complete list of each.
+pub(super) fn missing(shared: &[(&InstanceVips, &InstanceVips)]) -> Vec<IpAddr> {
+    let (mut complete, mut present) = (BTreeSet::new(), BTreeSet::new());
+    for (ours, theirs) in shared {
+        let Some(list) = theirs.complete_list(ours) else { return Vec::new() };
+        complete.insert(theirs.checksum);
+        present.extend(list);
+    }
+    for (expected, named) in shared.iter().flat_map(|(_, theirs)| &theirs.elsewhere) {
+        if complete.insert(*expected) && checksum(named) != *expected {
+            return Vec::new();
+        }
+        present.extend(named);
+    }
+    let own = shared.iter().flat_map(|(ours, _)| &ours.known);
+    own.filter(|vip| !present.contains(vip)).copied().collect()
 }
 
 fn checksum(vips: &[IpAddr]) -> Checksum {
