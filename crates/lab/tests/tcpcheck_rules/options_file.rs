@@ -232,6 +232,32 @@ fn check_of_the_rules_covers_the_errors_of_the_instance() {
 }
 
 #[test]
+fn check_of_the_rules_accepts_an_instance_with_which_vrrpd_runs() {
+    const CONF: &str = "/etc/keepalived/keepalived.conf";
+    const AS_NOBODY: &str = "setpriv --reuid 65534 --regid 65534 --clear-groups tcpcheck check";
+    let host = &Lab::new().host("director", &["10.0.0.101/24"]);
+    host.ok("mkdir -p /etc/keepalived");
+    host.write(FILE, &web(&[(1, 1)]));
+    let instance = |lines| {
+        format!("vrrp_instance A {{\ninterface ens192\nvirtual_ipaddress {{\n10.0.0.100\n}}\n{lines}\n")
+    };
+
+    write_options(host, CHECKS, "--tolerate-braces");
+    host.write(CONF, &instance("virtual_router_id 51"));
+    host.ok("tcpcheck check");
+    host.write(CONF, &instance(""));
+    expect(host, "tcpcheck check", 2, "missing-vrid");
+
+    write_options(host, CHECKS, "--follow-checks");
+    host.write("/etc/keepalived/private", "virtual_router_id 51\n");
+    host.ok("chmod 600 /etc/keepalived/private");
+    host.write(CONF, &instance("include private\n}"));
+    host.ok(AS_NOBODY);
+    host.write(CONF, &instance("include private"));
+    expect(host, AS_NOBODY, 2, "missing-brace");
+}
+
+#[test]
 fn options_without_the_intended_effect_get_only_a_note() {
     let host = &Lab::new().host("director", &["10.0.0.101/24"]);
     host.write(FILE, &web(&[(1, 1)]));
