@@ -10,7 +10,7 @@ use lab::{Host, SECONDS, pause, wait};
 use lvs_core::sys::clock;
 
 use crate::options_file::{CHECKS, ROUTER, expect, holds, start};
-use crate::site::FILE;
+use crate::site::{FILE, web};
 use crate::web_site::WebSite;
 
 const PLAIN: &str = "vrrpd reload --all";
@@ -112,6 +112,24 @@ fn only_failures_of_changed_checks_count() {
     host.ok(STRICT);
     host.write(FILE, &format!("{rules}-A -t 10.0.0.100:81\n-a -t 10.0.0.100:81 -r 10.0.0.1\n"));
     expect_warning(host, "10.0.0.100:81: all real servers fail");
+}
+
+#[test]
+fn added_server_ends_the_warning_only_by_passing_the_changed_check() {
+    let site = WebSite::new();
+    let host = &site.director;
+    host.write(FILE, &web(&[(1, 1)]));
+    write_options(host, CHECKS, ROUTER);
+    let _daemons = start(&site);
+    site.fail_page(1);
+    site.fail_page(2);
+    write_options(host, &CHECKS.replace("healthz", "healthz2"), ROUTER);
+    expect(host, STRICT, 1, "HTTP status 503");
+
+    host.ok("ipvsctl -a -t 10.0.0.100:80 -r 10.0.0.2");
+    expect(host, STRICT, 1, "HTTP status 503");
+    site.server(2).ok("rm /run/unhealthy");
+    wait(10 * SECONDS, "a strict reload to pass", || host.run(STRICT).status == 0);
 }
 
 #[test]

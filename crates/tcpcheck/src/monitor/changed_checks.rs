@@ -70,6 +70,12 @@ impl Monitor {
         checked.filter_map(|service| self.unproven_service(service)).collect()
     }
 
+    /// Returns true if a reload has changed the checks of all of a service's servers, and none has passed them yet.
+    pub(super) fn is_on_trial(&self, service: &MonitoredService) -> bool {
+        let checks = service.servers().filter_map(|(.., server)| self.least_proven_check(server));
+        checks.map(|check| check.trial).min().is_some_and(|best| best != Trial::Over)
+    }
+
     fn unproven_service(&self, service: &MonitoredService) -> Option<UnprovenService> {
         let (mut is_pending, mut failure) = (false, None);
         for (.., server) in service.servers() {

@@ -73,6 +73,7 @@ impl Monitor {
         self.deferred = DeferredServices::default();
         let edits = self.manual_edits().map(|(op, weight)| (op.clone(), weight)).collect();
         let service_edits: Vec<_> = self.service_edits().cloned().collect();
+        let on_trial: Vec<_> = self.services().iter().map(|service| self.is_on_trial(service)).collect();
         let old = std::mem::take(&mut self.services);
         let old_server = |id| before.real_server(id).map(|id| old[id.vs].server(id.rs));
         let known = |id| match old_server(id) {
@@ -106,7 +107,10 @@ impl Monitor {
         let kept: HashSet<u32> = checks.iter().filter_map(|(number, _)| *number).collect();
         let mut free = (0..).filter(|number| !kept.contains(number));
         for (number, mut watched) in checks {
-            if !is_edit {
+            // A server that an edit adds gets the changed checks too, and must not end their trial without passing them.
+            let is_on_trial =
+                |id: &ServerId| before.virtual_server(id.vs).is_some_and(|vs| on_trial[vs as usize]);
+            if !is_edit || number.is_none() && watched.servers.iter().any(is_on_trial) {
                 watched.trial = watched.trial.after_reload(number.is_none());
             }
             let start = number.or_else(|| free.next()).map(|n| self.add_check(n, watched));
