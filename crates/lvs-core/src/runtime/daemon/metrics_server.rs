@@ -152,7 +152,8 @@ fn validate(head: &str) -> Result<(), ErrorResponse> {
             "the head of the request is longer than 32 KiB\n",
         ));
     }
-    let mut lines = head.trim_start().lines();
+    // The head ends before the line feed of its last line.
+    let mut lines = head.trim_start().trim_end_matches('\r').lines();
     let words: Vec<&str> = lines.next().unwrap_or_default().split(' ').collect();
     let [method, target, version] = words[..] else { return bad("not HTTP/1\n") };
     match version.strip_prefix("HTTP/").map(str::as_bytes) {
@@ -249,6 +250,7 @@ mod tests {
         for good in [
             "GET /metrics HTTP/1.1\r\nHost: x",
             "GET /metrics?name=up HTTP/1.0",
+            "GET /metrics HTTP/1.0\r",
             "\r\nHEAD http://10.0.0.1:9112/metrics HTTP/1.1\r\nhost:",
             "GET HTTP://x/metrics?a HTTP/1.1\nHost: x\nCookie: a:b",
         ] {
