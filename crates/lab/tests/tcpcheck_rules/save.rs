@@ -90,6 +90,17 @@ fn file_keeps_its_acl() {
 }
 
 #[test]
+fn file_does_not_gain_the_default_acl_of_its_directory() {
+    let (host, file) = (Site::new("").director, "/run/shared/rules");
+    host.input("ipvsctl -R", &web(&[(1, 1)]));
+    host.ok("install -D -m 660 /dev/null /run/shared/rules");
+    host.ok("setfacl -d -m u:4711:rw /run/shared");
+    let before = host.ok(&format!("getfacl {file}"));
+    host.ok(&format!("ipvsctl save {file}"));
+    assert_eq!((host.read(file), host.ok(&format!("getfacl {file}"))), (web(&[(1, 1)]), before));
+}
+
+#[test]
 fn full_disk_missing_privilege_and_kill_leave_the_old_file() {
     let (host, file) = (Site::new("").director, "/run/disk/rules");
     host.input("ipvsctl -R", &web(&[(1, 1), (2, 1)]));

@@ -9,6 +9,7 @@ use std::os::unix::fs::{MetadataExt, PermissionsExt, fchown};
 use std::path::Path;
 use std::ptr;
 
+use nix::errno::Errno;
 use nix::{NixPath, libc};
 
 use super::fifo_and_socket::descriptor_path;
@@ -34,6 +35,8 @@ pub(super) fn copy_access(old: &File, new: &File) -> io::Result<()> {
         // If the policy forbids this, the file has the default label of its directory.
         try_set_attribute(new, SELINUX_LABEL, &label);
     }
+    // A new file inherits the default ACL of its directory.
+    remove_acl(new)?;
     let mut mode = metadata.mode();
     if let Some(acl) = attribute(old, ACL) {
         if !try_set_attribute(new, ACL, &acl) {
@@ -66,6 +69,14 @@ fn attribute(file: &File, name: &CStr) -> Option<Vec<u8>> {
     });
     value.truncate(usize::try_from(size.ok()?).ok()?);
     Some(value)
+}
+
+fn remove_acl(file: &File) -> io::Result<()> {
+    if attribute(file, ACL).is_some() {
+        // SAFETY: the name ends in NUL.
+        Errno::result(unsafe { libc::fremovexattr(file.as_raw_fd(), ACL.as_ptr()) })?;
+    }
+    Ok(())
 }
 
 fn try_set_attribute(file: &File, name: &CStr, value: &[u8]) -> bool {
