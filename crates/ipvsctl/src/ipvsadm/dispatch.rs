@@ -82,7 +82,12 @@ pub(super) fn execute(s: &mut Invocation, command: Command) -> Result<u8, ExitEr
 
 pub(super) fn change(s: &mut Invocation, op: Op) -> Result<u8, ExitError> {
     let ops = [op];
-    match running_table::load(&mut s.client, &ops).refused.pop() {
+    let mut loaded = if s.program.emulates_ipvsadm() {
+        running_table::load(&mut s.client, &ops)
+    } else {
+        running_table::load_with_warning(&mut s.client, &ops)
+    };
+    match loaded.refused.pop() {
         None => {
             notify_tcpcheck::changed(s.program, &ops);
             Ok(0)

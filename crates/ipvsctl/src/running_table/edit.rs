@@ -11,13 +11,30 @@ use lvs_core::sys::netlink::ipvs::Client;
 use lvs_core::sys::resolver::System;
 use lvs_protocol::running_table::{Editor, Store};
 
+use super::kept_server::last_server_warning;
 use super::stopped_daemon::warn_if_withheld;
 use super::sync::request_sync;
 use super::{or_warn, views};
+use crate::output::print_error;
 
 /// Applies `ops` to the kernel's table and to the running table.
 pub(crate) fn load(kernel: &mut Client, ops: &dyn Ops) -> Loaded {
-    let Some(mut editor) = open_editor() else { return kernel.load(ops, &mut || None) };
+    load_through(open_editor(), kernel, ops)
+}
+
+/// Like [`load`], for a single change. Warns if it takes out the server that tcpcheck keeps as the last one.
+pub(crate) fn load_with_warning(kernel: &mut Client, ops: &[Op; 1]) -> Loaded {
+    let editor = open_editor();
+    let warning = editor.as_ref().and_then(|editor| last_server_warning(editor, &ops[0]));
+    let loaded = load_through(editor, kernel, ops);
+    if let Some(warning) = warning.filter(|_| loaded.refused.is_empty()) {
+        print_error("ipvsctl", warning);
+    }
+    loaded
+}
+
+fn load_through(editor: Option<Editor>, kernel: &mut Client, ops: &dyn Ops) -> Loaded {
+    let Some(mut editor) = editor else { return kernel.load(ops, &mut || None) };
     let loaded = load_and_commit(&mut editor, kernel, ops, &mut || None);
     let servers = (0..ops.count()).filter_map(|index| match ops.at(index) {
         Op::AddServer(service, server, _) | Op::EditServer(service, server, _) => Some((service, server)),

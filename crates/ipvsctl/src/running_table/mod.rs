@@ -2,11 +2,12 @@
 //! these functions use only the kernel's table.
 
 mod edit;
+mod kept_server;
 mod stopped_daemon;
 mod sync;
 pub(crate) mod views;
 
-pub(crate) use edit::{EditedTables, detect_save, load, open_editor};
+pub(crate) use edit::{EditedTables, detect_save, load, load_with_warning, open_editor};
 
 use crate::output::print_error;
 

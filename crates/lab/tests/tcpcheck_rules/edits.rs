@@ -211,3 +211,24 @@ fn apply_warns_when_json_makes_a_failure_or_a_drain_last() {
     site.director.ok(&format!("ipvsctl apply {FILE}"));
     assert_eq!(site.director.input("ipvsctl apply -", &web(&THREE[..1])).stderr, "");
 }
+
+#[test]
+fn taking_out_the_kept_server_warns_except_as_ipvsadm() {
+    for (program, edit, warns) in
+        [("ipvsctl", "-d", true), ("ipvsctl", "-e -w 0", true), ("/etc/ipvsadm", "-d", false)]
+    {
+        let mut site = Site::new(&web(&[(1, 1), (2, 1), (3, 1)]));
+        site.director.ok(&["sh", "-c", "ln -s $(command -v ipvsctl) /etc/ipvsadm"]);
+        let _daemon = site.watch("");
+        site.fail(2);
+        site.fail(3);
+        site.expect(&[(1, 1)]);
+        site.fail(1);
+        wait(10 * SECONDS, "the kept server", || site.status()["services"][0]["servers"][0]["kept"] == true);
+
+        let take_out = |server: u8| site.director.run(&format!("{program} {edit} {WEB} -r 10.0.0.{server}"));
+        assert_eq!(take_out(3).stderr, "");
+        let output = take_out(1);
+        assert!(output.status == 0 && output.stderr.contains("had all clients") == warns, "{output}");
+    }
+}
