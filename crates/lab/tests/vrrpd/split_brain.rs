@@ -20,7 +20,7 @@ const FILTERS: [(&str, &str); 3] = [
         "nft -f - <<'END'\ntable inet firewalld {\nchain filter_IN_public {\ntcp dport 22 accept\n}\n\
          chain filter_INPUT {\ntype filter hook input priority 10; policy accept;\nct state { established, related } accept\n\
          iifname lo accept\njump filter_IN_public\nmeta l4proto { icmp, ipv6-icmp } accept\nreject with icmpx admin-prohibited\n}\n}\nEND",
-        "firewall-cmd --permanent --add-protocol=vrrp",
+        "firewall-cmd --permanent --add-protocol=112",
     ),
 ];
 

@@ -20,8 +20,10 @@ const PROTOCOL_VRRP: u8 = 112;
 const PROTOCOL_AH: u8 = 51;
 /// Files that exist while firewalld runs: its pid file, and systemd's record of the unit.
 const FIREWALLD_FILES: [&str; 2] = ["/run/firewalld.pid", "/run/systemd/units/invocation:firewalld.service"];
-/// The service definition that the packages install.
-const FIREWALLD_SERVICE: &str = "firewalld/services/lvs-tools.xml";
+/// Allows all traffic between directors: VRRP, AH, relayed packets and connection sync. It does not name our service
+/// definition, because a zone with an unknown service keeps firewalld from loading any of the site's rules.
+const FIREWALLD_COMMAND: &str = "firewall-cmd --permanent --add-protocol=112 --add-protocol=51 --add-protocol=4 \
+                                 && firewall-cmd --permanent --add-port=8848/udp && firewall-cmd --reload";
 
 /// An incoming VRRP advertisement without an authentication header.
 #[derive(Clone, Copy, Debug)]
@@ -95,7 +97,7 @@ fn find_drops(packets: Vec<Inbound<'_>>) -> Vec<DroppedVrrp> {
             family: packet.family,
             multicast: packet.is_multicast(),
             allow: if drop.is_firewalld {
-                firewalld_command(packet.protocol)
+                FIREWALLD_COMMAND.to_owned()
             } else if drop.is_ufw {
                 ufw_command(packet.family, packet.protocol)
             } else {
@@ -115,7 +117,7 @@ pub fn allow_vrrp(family: Family) -> String {
     if chains.iter().any(|chain| chain.table == "firewalld")
         || FIREWALLD_FILES.iter().any(|path| Path::new(path).symlink_metadata().is_ok())
     {
-        return firewalld_command(PROTOCOL_VRRP);
+        return FIREWALLD_COMMAND.to_owned();
     }
     if is_ufw_enabled() {
         return ufw_command(family, PROTOCOL_VRRP);
@@ -129,17 +131,6 @@ pub fn allow_vrrp(family: Family) -> String {
         None if family == Family::Inet => "iptables -I INPUT -p 112 -j ACCEPT".to_owned(),
         None => "ip6tables -I INPUT -p 112 -j ACCEPT".to_owned(),
     }
-}
-
-/// Returns the firewalld command that allows advertisements. Our service definition also allows connection sync.
-fn firewalld_command(protocol: u8) -> String {
-    let has_service = ["/etc", "/usr/lib"].iter().any(|dir| Path::new(dir).join(FIREWALLD_SERVICE).exists());
-    let option = match protocol {
-        _ if has_service => "--add-service=lvs-tools",
-        PROTOCOL_AH => "--add-protocol=ah",
-        _ => "--add-protocol=vrrp",
-    };
-    format!("firewall-cmd --permanent {option} && firewall-cmd --reload")
 }
 
 /// Returns the command that allows advertisements under ufw. Before version 0.36.2, `ufw allow` cannot select VRRP.
