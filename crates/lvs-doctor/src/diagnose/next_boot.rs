@@ -66,6 +66,9 @@ pub(super) fn mark_temporary_fixes(found: &mut Problems) {
 fn how_to_keep(commands: &str) -> Option<&'static str> {
     // A permanent fix ends with the command that stores or activates it, so only the last one counts.
     let last = commands.rsplit(['&', ';']).next()?;
+    if last.contains("firewall-cmd --permanent") {
+        return None;
+    }
     for (parts, remedy) in TEMPORARY_COMMANDS {
         if parts.iter().any(|part| last.contains(part)) {
             return Some(remedy);

@@ -230,10 +230,14 @@ fn firewalld_too_big(rules: &Ruleset, service: &Service<'_>) -> Vec<String> {
     changes
 }
 
-/// Returns a command that permanently applies each of these changes to firewalld.
+/// Returns a command that applies each of these changes to firewalld, and then stores it. firewalld does not test a permanent
+/// rule, and falls back to its stock rules at boot if one cannot be loaded.
 fn firewall_cmd(changes: impl IntoIterator<Item = String>) -> String {
-    let commands = changes.into_iter().map(|options| format!("firewall-cmd --permanent {options} && "));
-    commands.chain(["firewall-cmd --reload".to_owned()]).collect()
+    let mut commands = Vec::new();
+    for options in changes {
+        commands.push(format!("firewall-cmd {options} && firewall-cmd --permanent {options}"));
+    }
+    commands.join(" && ")
 }
 
 /// Reports a firewall rule that drops the replies of NAT real servers. Without `net.ipv4.vs.conntrack`, the client's
@@ -288,7 +292,7 @@ mod tests {
     }
 
     #[test]
-    fn fixes_for_firewalld_are_permanent() {
+    fn fixes_for_firewalld_are_permanent_and_store_only_rules_that_load() {
         let fixes = |forward, port, allowed: &str| {
             let mut entry = ServiceEntry::new(table::Service::new("rr", Family::Inet));
             entry.servers.insert(Endpoint::new([10, 1, 0, 2], port), Server::new(forward, 1));
@@ -315,7 +319,8 @@ mod tests {
                 .filter_map(|entry| entry.setting.fix)
                 .collect::<Vec<_>>()
         };
-        let command = |options: &str| [firewall_cmd([options.to_owned()])];
+        let command =
+            |options: &str| [format!("firewall-cmd --permanent {options} && firewall-cmd --reload")];
         assert_eq!(fixes(Forward::Route, 80, ""), command("--add-port=80/tcp"));
         assert_eq!(
             fixes(Forward::Route, 0, ""),
@@ -324,9 +329,9 @@ mod tests {
             )
         );
         let notrack = |conditions| {
-            firewall_cmd([format!(
-                "--direct --add-rule ipv4 raw PREROUTING 0 -d 10.0.0.1 {conditions} -j CT --notrack"
-            )])
+            let rule =
+                format!("--direct --add-rule ipv4 raw PREROUTING 0 -d 10.0.0.1 {conditions} -j CT --notrack");
+            format!("firewall-cmd {rule} && firewall-cmd --permanent {rule}")
         };
         assert_eq!(
             fixes(Forward::Route, 80, "tcp dport 80 accept\nmeta l4proto icmp accept"),

@@ -148,7 +148,7 @@ fn fix_that_a_reboot_undoes_says_so() {
         (&set_permanently("net.ipv4.ip_forward", 1), false),
         (&set_permanently("net.ipv4.vs.conntrack", 1), false),
         (
-            "firewall-cmd --permanent --direct --add-rule ipv4 raw PREROUTING 0 -j CT && firewall-cmd --reload",
+            "firewall-cmd --direct --add-rule ipv4 raw X 0 -j CT && firewall-cmd --permanent --direct --add-rule ipv4 raw X 0 -j CT",
             false,
         ),
     ] {
