@@ -73,6 +73,17 @@ fn uncertain_drop_is_not_reported() {
     assert!(drops("accept", "ip protocol 112 drop"));
 }
 
+#[test]
+fn firewalld_is_recognized_on_iptables() {
+    for (chain, expected) in [("INPUT_ZONES", true), ("INPUT_POLICIES", true), ("INPUT_OWN", false)] {
+        let saved = format!(
+            "*filter\n:INPUT ACCEPT [0:0]\n:{chain} - [0:0]\n-A INPUT -j {chain}\n-A INPUT -j REJECT\n"
+        );
+        let rules = Ruleset::from_saved("ip", &saved);
+        assert_eq!(rules.drops(&packet(true).into())[0].is_firewalld, expected, "{chain}");
+    }
+}
+
 /// Mirrors the chains that firewalld creates for a zone.
 #[test]
 fn chains_are_followed() {

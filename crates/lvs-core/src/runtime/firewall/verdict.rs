@@ -10,6 +10,8 @@ use crate::addr::Family;
 const MAX_JUMP_DEPTH: usize = 16;
 /// The chains to which `ufw allow` appends its rules.
 const UFW_USER_CHAINS: [&str; 2] = ["ufw-user-input", "ufw6-user-input"];
+/// Chains that only the iptables backend of firewalld has: the first in versions 0 and 1, and the second in version 2.
+const FIREWALLD_CHAINS: [&str; 2] = ["INPUT_ZONES", "INPUT_POLICIES"];
 
 /// A firewall rule or chain policy that is certain to drop a packet.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -84,8 +86,9 @@ impl Ruleset {
 
     /// Returns true if firewalld manages `table`. Its iptables backend adds chains to the standard tables.
     pub(super) fn is_firewalld(&self, table: &str) -> bool {
-        table == "firewalld"
-            || self.chains().iter().any(|chain| chain.table == table && chain.name == "INPUT_ZONES")
+        let is_firewalld_chain =
+            |chain: &Chain| chain.table == table && FIREWALLD_CHAINS.contains(&chain.name.as_str());
+        table == "firewalld" || self.chains().iter().any(is_firewalld_chain)
     }
 
     /// Returns true if ufw has rules in the table of `base`. A disabled ufw leaves empty chains behind.
