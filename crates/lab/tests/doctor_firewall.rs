@@ -3,6 +3,9 @@
 use lab::fixtures::doctor_cluster::{
     DoctorCluster, Fault, Topology, assert_healthy, report, wait_for_report,
 };
+use lab::fixtures::manual::block;
+use lab::fixtures::units;
+use lab::{Lab, SECONDS, wait};
 
 const WEB: &str = "10.0.0.100:80";
 
@@ -110,7 +113,7 @@ fn strangers_and_rules_that_spare_the_clients_are_no_problem() {
              iptables -A INPUT -s 10.0.0.0/24,172.16.0.0/24 -j ACCEPT; iptables -P INPUT DROP",
         );
         // The earlier clients must no longer count as evidence.
-        lab::pause(130 * lab::SECONDS);
+        lab::pause(130 * SECONDS);
         let idle = report(master);
         assert!(idle["status"] == "healthy" && idle["notes"].to_string().contains("admits only"), "{idle}");
         cluster.assert_undisturbed(WEB);
@@ -126,4 +129,57 @@ fn untracked_clients_need_a_rule_for_their_state() {
     let repair = "iptables -R INPUT 1 -m state --state UNTRACKED -j ACCEPT";
     cluster.check_faults(&[Fault { on: "d1", cause, repair, expect: &[("d1", "firewall")] }]);
     cluster.assert_undisturbed(WEB);
+}
+
+/// Returns the commands that load the ufw rules of a block of the manual into a built-in chain.
+fn ufw_rules(name: &str, chain: &str) -> String {
+    let mut commands = String::new();
+    for rule in block(name).lines().filter_map(|line| line.strip_prefix("-A ufw-before-")) {
+        let (_, conditions) = rule.split_once(' ').expect("a rule");
+        commands += &format!("iptables-legacy -I {chain} {conditions}\n");
+    }
+    commands
+}
+
+#[test]
+fn nat_replies_that_a_failover_would_lose_are_noted() {
+    let cluster = DoctorCluster::start(Topology::Nat, USE_LEGACY);
+    let master = cluster.host("d1");
+    let like_ufw = "iptables -F FORWARD; iptables -P FORWARD DROP; iptables -A FORWARD -m conntrack --ctstate ESTABLISHED -j ACCEPT";
+    cluster.sh("d1", &format!("{}\n{like_ufw}", block("firewall#use-nat:1")));
+    cluster.wait_for_service();
+    let found =
+        wait_for_report(master, "the note", |report| report["notes"][0]["code"] == "forward_firewall");
+    assert!(
+        found["status"] == "healthy" && found["planned_failover"]["connections_survive"] != true,
+        "{found}"
+    );
+
+    let manual = ufw_rules("firewall#use-nat:2", "FORWARD").replace("ens224", "ens192").replace("8080", "80");
+    for remedy in [found["notes"][0]["fix"].as_str().expect("a fix"), &manual] {
+        cluster.sh("d1", &format!("{like_ufw}; {remedy}"));
+        assert_healthy(master, &[]);
+    }
+}
+
+#[test]
+fn manual_admits_the_sync_of_directors_without_ipv4() {
+    let lab = Lab::new();
+    let directors = ["100", "101"].map(|last| {
+        let host = lab.host(last, &[&format!("2001:db8::{last}/64")]);
+        let rules =
+            ufw_rules("firewall#configure-ufw:2", "INPUT") + &ufw_rules("firewall#configure-ufw:4", "INPUT");
+        host.ok(&["sh", "-ec", &format!("iptables-legacy -P INPUT DROP\n{rules}")]);
+        host.write("/run/rules", "-A -t [2001:db8::111]:443\n");
+        units::write_options(
+            &host,
+            "--rules /run/rules",
+            "--interface ens192 --vrid 51 --vip 2001:db8::111 --sync-connections",
+        );
+        let daemons = units::DIRECTOR.map(|unit| units::start(&host, unit));
+        (host, daemons)
+    });
+    for (host, _) in &directors {
+        wait(30 * SECONDS, "the other director's messages", || host.ok("vrrpd status").contains(": equal"));
+    }
 }

@@ -137,6 +137,9 @@ fn diagnose_kernel_settings(ipvs: &Ipvs, network: &Network, config: &Configurati
             // Directors can share a VIP only without VRRP and ARP.
             _ if setting.name == Code::ScheduleIcmp && is_only_director => continue,
             _ if setting.name == Code::PathMtu => Severity::Note,
+            findings::Severity::Advice if setting.name == Code::ForwardFirewall && config.needs("vrrpd") => {
+                Severity::Note
+            }
             findings::Severity::Error => Critical,
             findings::Severity::Warning => Warning,
             findings::Severity::Unknown => {

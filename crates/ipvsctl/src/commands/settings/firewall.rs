@@ -130,11 +130,13 @@ pub(super) fn check(
         .collect();
     entries.extend(invalid_packets(rules, &untracked));
     entries.extend(path_mtu(rules, &untracked));
-    entries.extend(
-        nat.iter()
-            .filter(|_| !untracked.is_empty() && !keeps_conntrack)
-            .filter_map(|interface| nat_replies(rules, interface)),
-    );
+    for interface in nat {
+        if keeps_conntrack {
+            entries.extend(nat_replies_after_failover(rules, interface));
+        } else if !untracked.is_empty() {
+            entries.extend(nat_replies(rules, interface));
+        }
+    }
     entries
 }
 
@@ -243,10 +245,7 @@ fn firewall_cmd(changes: impl IntoIterator<Item = String>) -> String {
 /// Reports a firewall rule that drops the replies of NAT real servers. Without `net.ipv4.vs.conntrack`, the client's
 /// SYN leaves no conntrack entry, so the reply is INVALID.
 fn nat_replies(rules: &Ruleset, interface: &NatInterface) -> Option<Entry> {
-    const TCP: u8 = 6;
-    let reply = Inbound::new(interface.name.as_str(), interface.family, TCP)
-        .state(ConnectionState::Invalid)
-        .forwarded();
+    let reply = nat_reply(interface, ConnectionState::Invalid);
     let drop = rules.drops(&reply).into_iter().next()?;
     let drops_only_invalid = rules.drops(&reply.state(ConnectionState::New)).is_empty();
     let why = if drops_only_invalid { ", which are INVALID without net.ipv4.vs.conntrack" } else { "" };
@@ -257,13 +256,42 @@ fn nat_replies(rules: &Ruleset, interface: &NatInterface) -> Option<Entry> {
     let fix = if drop.is_firewalld || drops_only_invalid {
         keep_conntrack()
     } else {
-        let name = word(&interface.name);
-        drop.exception_command(
-            &format!("-i {name} -p tcp {IPTABLES_NOT_OPENING}"),
-            &format!("iifname {name} {NFT_NOT_OPENING}"),
-        )
+        forward_replies(&drop, interface)
     };
     Some(Entry::new("forward_firewall", "forward_firewall", 1, "").problem(Severity::Error, &meaning, fix))
+}
+
+/// Reports a firewall rule that drops the replies of NAT real servers after a failover. The new master has no conntrack entry
+/// for a synchronized connection, so a reply that precedes the client's next packet is NEW. This is only advice, because a
+/// director may have no backup.
+fn nat_replies_after_failover(rules: &Ruleset, interface: &NatInterface) -> Option<Entry> {
+    let drop = rules.drops(&nat_reply(interface, ConnectionState::New)).into_iter().next()?;
+    let name = &interface.name;
+    let meaning = format!(
+        "after a failover, the firewall does not forward the replies of the NAT real servers on {name} until their client \
+         sends again, so slow responses hang ({})",
+        drop.rule
+    );
+    let fix = if drop.is_firewalld {
+        format!("firewall-cmd --list-all-policies  # add one that forwards from the zone of {}", word(name))
+    } else {
+        forward_replies(&drop, interface)
+    };
+    Some(Entry::new("forward_firewall", "forward_firewall", 1, "").problem(Severity::Advice, &meaning, fix))
+}
+
+fn nat_reply(interface: &NatInterface, state: ConnectionState) -> Inbound<'_> {
+    const TCP: u8 = 6;
+    Inbound::new(interface.name.as_str(), interface.family, TCP).state(state).forwarded()
+}
+
+/// Returns the command that forwards the real servers' TCP packets, except those that open a connection.
+fn forward_replies(drop: &Dropped<'_>, interface: &NatInterface) -> String {
+    let name = word(&interface.name);
+    drop.exception_command(
+        &format!("-i {name} -p tcp {IPTABLES_NOT_OPENING}"),
+        &format!("iifname {name} {NFT_NOT_OPENING}"),
+    )
 }
 
 #[cfg(test)]
@@ -352,6 +380,22 @@ mod tests {
         };
         assert_eq!(fix("-m conntrack --ctstate INVALID"), keep_conntrack());
         assert!(fix("-i eth1").ends_with("-i eth1 -p tcp ! --tcp-flags SYN,ACK SYN -j ACCEPT"));
+    }
+
+    #[test]
+    fn replies_that_only_a_failover_would_lose_are_advice() {
+        let nat =
+            [NatInterface { family: Family::Inet, name: "eth1".to_owned(), forwards: true, has_vmac: false }];
+        let advice = |exception: &str| {
+            let saved = format!(
+                "*filter\n:FORWARD DROP [0:0]\n-A FORWARD -m conntrack --ctstate RELATED,ESTABLISHED -j ACCEPT\n{exception}\n"
+            );
+            let entries = check(&Table::default(), Some(&Ruleset::from_saved("ip", &saved)), &nat, true);
+            entries.into_iter().map(|entry| entry.setting).find(|setting| setting.name == "forward_firewall")
+        };
+        let setting = advice("").unwrap();
+        assert_eq!(setting.severity, Severity::Advice);
+        assert!(advice(&setting.fix.unwrap().replace("iptables -I", "-A")).is_none());
     }
 
     #[test]
