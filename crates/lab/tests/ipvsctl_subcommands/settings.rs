@@ -1,6 +1,7 @@
 //! `ipvsctl settings`.
 
 use lab::{Daemon, SECONDS, pause, wait};
+use lvs_core::ipvs::sysctl_advice::EXPIRE_NODEST_CONN_RULE;
 
 use crate::{Cluster, VIP};
 
@@ -22,7 +23,7 @@ fn settings_advice_matches_client_impact() {
     // Counters do not advance without estimation.
     assert_eq!(advised(), ["\"expire_nodest_conn\""]);
     let note = findings();
-    assert!(note.contains("expire_nodest_conn is 0") && note.contains("leave it at 0 unless"), "{note}");
+    assert!(note.contains("expire_nodest_conn is 0") && note.contains(EXPIRE_NODEST_CONN_RULE), "{note}");
     let counted = || {
         director.ok("ipvsctl metrics").contains(
             "ipvs_service_connections_total{local_address=\"192.168.15.111\",\
@@ -75,6 +76,25 @@ fn settings_advice_matches_client_impact() {
     assert!(director.ok("cat /etc/modules-load.d/lvs-director.conf").ends_with("\nip_vs\n"));
     director.ok("sysctl -p /etc/sysctl.d/90-lvs-director.conf");
     assert_eq!(advised(), [""; 0]);
+}
+
+#[test]
+fn fix_names_the_cost_of_expire_nodest_conn_except_beside_mh() {
+    let host = lab::Lab::new().host("director", &["10.0.0.1/24"]);
+    let value = || host.ok("sysctl -n net.ipv4.vs.expire_nodest_conn");
+    host.ok("ipvsctl -A -t 10.0.0.100:80 -s rr");
+    let listing = host.ok("ipvsctl settings");
+    assert!(listing.contains(EXPIRE_NODEST_CONN_RULE) && !listing.contains("advised"), "{listing}");
+
+    let fixed = host.run("ipvsctl settings --fix --persist");
+    assert_eq!(value(), "1\n");
+    let (_, undo) = fixed.stderr.split_once("to undo it: ").expect("a note");
+    host.ok(&["sh", "-c", undo]);
+    host.ok("sysctl -p /etc/sysctl.d/90-lvs-director.conf");
+    assert_eq!(value(), "0\n");
+
+    host.ok("ipvsctl -E -t 10.0.0.100:80 -s mh");
+    assert_eq!((host.run("ipvsctl settings --fix").stderr, value()), (String::new(), "1\n".to_owned()));
 }
 
 #[test]

@@ -321,7 +321,7 @@ fn draining_the_last_server_warns_and_fails_the_status() {
 }
 
 #[test]
-fn daemon_notes_both_sides_of_expire_nodest_conn() {
+fn daemon_notes_the_rule_for_expire_nodest_conn() {
     let site = site("80");
     let notes = |value: u8| {
         site.ours.director.ok(&format!("sysctl -qw net.ipv4.vs.expire_nodest_conn={value}"));
@@ -331,7 +331,7 @@ fn daemon_notes_both_sides_of_expire_nodest_conn() {
         named
     };
     let named = notes(0);
-    assert!(named.len() == 1 && named[0].contains("expire_nodest_conn is 0: "), "{named:?}");
-    assert!(named[0].contains("outage") && !named[0].to_lowercase().contains("warn"), "{named:?}");
+    assert!(named.len() == 1 && named[0].contains("expire_nodest_conn is 0; "), "{named:?}");
+    assert!(named[0].contains("leave it at 0") && !named[0].to_lowercase().contains("warn"), "{named:?}");
     assert_eq!(notes(1), [""; 0]);
 }

@@ -12,6 +12,10 @@ use crate::text::pluralize;
 pub const NAMES: [&str; 5] =
     ["expire_nodest_conn", "expire_quiescent_template", "conn_reuse_mode", "sloppy_tcp", "run_estimation"];
 
+/// When to turn on `expire_nodest_conn`. Either value harms some clients, and a table does not show which harm is less.
+pub const EXPIRE_NODEST_CONN_RULE: &str =
+    "leave it at 0, except with --quiescent, inhibit_on_failure or UDP without -o";
+
 /// A sysctl with its effect on the clients of a table.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Setting {
@@ -30,16 +34,12 @@ impl Setting {
     pub fn warning(&self) -> Option<String> {
         let advised = self.advised?;
         let Self { name, value, meaning, .. } = self;
-        let command = "ipvsctl settings --fix --persist";
-        let advice = match *name {
-            // Either value harms some clients, and a table does not show which harm is less.
-            "expire_nodest_conn" => format!(
-                "leave it at {value} unless you use --quiescent or inhibit_on_failure, have UDP clients with a fixed source \
-                 port, or prefer a reset to a wait (then run: {command})"
+        Some(match *name {
+            "expire_nodest_conn" => format!("net.ipv4.vs.{name} is {value}; {EXPIRE_NODEST_CONN_RULE}"),
+            _ => format!(
+                "net.ipv4.vs.{name} is {value}: {meaning}; set it to {advised} (ipvsctl settings --fix --persist)"
             ),
-            _ => format!("set it to {advised} ({command})"),
-        };
-        Some(format!("net.ipv4.vs.{name} is {value}: {meaning}; {advice}"))
+        })
     }
 }
 

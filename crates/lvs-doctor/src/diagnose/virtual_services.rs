@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use lvs_core::addr::Endpoint;
+use lvs_core::ipvs::sysctl_advice::EXPIRE_NODEST_CONN_RULE;
 use lvs_core::ipvs::table::Protocol;
 use lvs_core::runtime::firewall::{Action, Translation};
 use lvs_core::shell::word;
@@ -232,7 +233,13 @@ impl<'a> VirtualService<'a> {
                 }
                 _ => (format!("net.ipv4.vs.{code} is 0"), set_permanently(&format!("net.ipv4.vs.{code}"), 1)),
             };
-            let cause = format!("{who} of {} stay with the lost server {server}, because {why}", self.name);
+            let mut cause =
+                format!("{who} of {} stay with the lost server {server}, because {why}", self.name);
+            if code == Code::ExpireNodestConn {
+                cause += &format!(
+                    "; 1 would reset them, also after a short network outage, so {EXPIRE_NODEST_CONN_RULE}"
+                );
+            }
             found.add(severity, code, &self.name, &cause, &fix);
             last_cause = Some(cause);
         }

@@ -272,15 +272,15 @@ impl Daemon {
         // Either value of expire_nodest_conn harms some clients, so the choice is left to the site.
         let (choices, others): (Vec<_>, Vec<_>) =
             settings.into_iter().flatten().partition(|setting| setting.name == "expire_nodest_conn");
-        if let Some(Setting { name, value: 0, meaning, .. }) = choices.first() {
+        if let Some(setting @ Setting { name, value: 0, .. }) = choices.first() {
             if self.monitor.is_quiescent() {
                 log::warn!(
                     "net.ipv4.vs.{name} is 0, but --quiescent needs 1: a client that reuses the port of a closed connection \
                      still reaches a failed server; run: {}",
                     set_permanently(&format!("net.ipv4.vs.{name}"), 1)
                 );
-            } else {
-                log::info!("net.ipv4.vs.{name} is 0: {meaning}");
+            } else if let Some(rule) = setting.warning() {
+                log::info!("{rule}");
             }
         }
         if let Some(line) = others.iter().find_map(Setting::warning) {

@@ -4,6 +4,7 @@ use std::fmt::Write;
 use std::path::Path;
 
 use lvs_core::addr::Family;
+use lvs_core::ipvs::sysctl_advice::EXPIRE_NODEST_CONN_RULE;
 use lvs_core::ipvs::table::Table;
 use lvs_core::runtime::config;
 use lvs_core::runtime::config::table_facts::evaluate_sysctls;
@@ -12,12 +13,13 @@ use lvs_core::sys::file::{self, replace_file};
 use lvs_core::sys::netlink::ipvs::Client;
 use lvs_core::sys::sysctl::{self, Key};
 use lvs_protocol::findings::Severity;
+use lvs_protocol::sysctl_command::set_permanently;
 
-use super::entry::{Entry, Target, ipvs_key, is_nearly_full, neighbour_key};
+use super::entry::{EXPIRE_NODEST_CONN, Entry, Target, ipvs_key, is_nearly_full, neighbour_key};
 use super::host_state::{self, NatInterface, Neighbours};
 use super::{connection_table, firewall};
 use crate::error::Failure;
-use crate::output::{Results, fit_line};
+use crate::output::{Results, fit_line, print_error};
 use crate::snapshot::Snapshot;
 
 /// The options of `settings`.
@@ -26,7 +28,7 @@ pub(crate) struct Args {
     /// Print one JSON array
     #[arg(long)]
     json: bool,
-    /// Apply the advised values that are safe to set; the firewall is never changed
+    /// Apply the advised values, and set expire_nodest_conn to 1; the firewall is never changed
     #[arg(long)]
     fix: bool,
     /// Restore the values at boot (/etc/sysctl.d, /etc/modules-load.d, /etc/modprobe.d); with --fix the advised ones
@@ -45,6 +47,9 @@ pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
         for Entry { setting, target } in &entries {
             if let (Target::Sysctl { key, .. }, Some(value)) = (target, setting.advised) {
                 sysctl::write(key, value).map_err(|e| Failure::Refused(e.to_string()))?;
+                if setting.name == EXPIRE_NODEST_CONN {
+                    name_cost_of_expiry(&snapshot, &setting.key, args.persist);
+                }
             }
         }
         entries = check(&snapshot)?;
@@ -60,6 +65,19 @@ pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
     };
     Results::print(&text);
     Ok(0)
+}
+
+/// Prints the cost of `expire_nodest_conn`, which `--fix` has turned on. A service with `mh` needs that value.
+fn name_cost_of_expiry(snapshot: &Snapshot, key: &str, is_persisted: bool) {
+    if snapshot.entries.iter().any(|entry| entry.service.service.scheduler == "mh") {
+        return;
+    }
+    let undo = if is_persisted { set_permanently(key, 0) } else { format!("sysctl -w {key}=0") };
+    let note = format!(
+        "note: {key} is now 1, so a network outage that fails the checks also resets open connections\n\
+         help: {EXPIRE_NODEST_CONN_RULE}; to undo it: {undo}"
+    );
+    print_error("ipvsctl", note);
 }
 
 fn check(snapshot: &Snapshot) -> Result<Vec<Entry>, Failure> {
@@ -85,6 +103,9 @@ fn text(entries: &[Entry]) -> String {
         out += &fit_line(&format!("    {}", setting.meaning), 4);
         // A command stays on one line, so that it can be copied.
         let _ = match (setting.advised, target, &setting.fix) {
+            (Some(value), ..) if setting.name == EXPIRE_NODEST_CONN => {
+                writeln!(out, "    --fix sets it to {value}")
+            }
             (Some(value), Target::Sysctl { .. }, _) => writeln!(out, "    advised: {value} (--fix sets it)"),
             (Some(value), _, Some(fix)) => writeln!(out, "    advised: {value}: {fix}"),
             (None, _, Some(fix)) => writeln!(out, "    fix: {fix}"),

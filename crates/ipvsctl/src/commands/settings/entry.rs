@@ -6,7 +6,8 @@ use lvs_core::sys::sysctl::Key;
 use lvs_protocol::findings::{Setting, Severity};
 use lvs_protocol::sysctl_command::set_permanently;
 
-/// The command that applies every safe fix.
+pub(super) const EXPIRE_NODEST_CONN: &str = "expire_nodest_conn";
+/// The command that applies the advised values.
 pub(super) const FIX_COMMAND: &str = "ipvsctl settings --fix --persist";
 
 /// What `--fix` and `--persist` may do with a setting.
@@ -65,6 +66,10 @@ pub(super) fn ipvs_key(name: &str) -> Key {
 
 impl From<sysctl_advice::Setting> for Entry {
     fn from(sysctl_advice::Setting { name, value, meaning, advised }: sysctl_advice::Setting) -> Self {
+        let meaning = match name {
+            EXPIRE_NODEST_CONN => format!("{meaning}; {}", sysctl_advice::EXPIRE_NODEST_CONN_RULE),
+            _ => meaning,
+        };
         let entry = Self::sysctl(name, ipvs_key(name), value, &meaning, true);
         match advised {
             Some(advised) => entry.advise(Severity::Advice, &meaning, advised),
