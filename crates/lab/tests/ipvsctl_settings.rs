@@ -31,22 +31,37 @@ fn setting_description(director: &Host, name: &str) -> String {
     line.expect("a description follows the sysctl's name").to_owned()
 }
 
+/// Connects from the given source port and returns the responding server's name.
+fn get_from(clients: &Host, port: u16) -> std::io::Result<String> {
+    clients.on_net(|| {
+        let socket = Socket::new(Domain::IPV4, Type::STREAM, None)?;
+        socket.bind(&SocketAddr::from(([198, 18, 0, 1], port)).into())?;
+        let service: SocketAddr = format!("{VIP}:80").parse().expect("an address");
+        socket.connect_timeout(&service.into(), SECONDS)?;
+        let mut name = String::new();
+        TcpStream::from(socket).read_to_string(&mut name)?;
+        Ok(name)
+    })
+}
+
+#[test]
+fn conn_reuse_mode_2_moves_a_reused_port_off_a_removed_server() {
+    let site = site("server", "rr");
+    let DirectorSetup { director, clients, .. } = &site.ours;
+    let first = get_from(clients, 5000).expect("a response");
+    director.ok(&format!("ipvsadm -d -t {VIP}:80 -r 10.0.0.{}", &first[1..]));
+    assert!(get_from(clients, 5000).is_err());
+    assert!(setting_description(director, "conn_reuse_mode").contains("2 would schedule it again"));
+
+    set(director, "conn_reuse_mode", 2);
+    assert_ne!(get_from(clients, 5000).expect("a response"), first);
+}
+
 #[test]
 fn conn_reuse_mode_description_matches_behavior() {
     let site = site("server", "rr");
     let DirectorSetup { director, clients, .. } = &site.ours;
-    // Connects from the given source port and returns the responding server's name.
-    let get = |port: u16| {
-        clients.on_net(|| {
-            let socket = Socket::new(Domain::IPV4, Type::STREAM, None).expect("a socket");
-            socket.bind(&SocketAddr::from(([198, 18, 0, 1], port)).into()).expect("the port");
-            let service: SocketAddr = format!("{VIP}:80").parse().expect("an address");
-            socket.connect_timeout(&service.into(), SECONDS).expect("a connection");
-            let mut name = String::new();
-            TcpStream::from(socket).read_to_string(&mut name).expect("a response");
-            name
-        })
-    };
+    let get = |port| get_from(clients, port).expect("a response");
     // vrrpd writes 0x7003 during a handover, and relies on the kernel to ignore the high bits.
     let cases = [(0, 0, false), (0, 1, false), (0, 2, true), (0, 0x7003, true), (1, 0, true), (1, 1, true)];
     for (port, (expire, reuse, is_moved)) in (5000..).zip(cases) {

@@ -125,7 +125,11 @@ fn is_udp(key: &ServiceKey) -> bool {
 fn port_reuse(mode: i32, read: &impl Fn(&str) -> Option<i32>) -> (String, Option<i32>) {
     if mode <= 1 && read("expire_nodest_conn") == Some(0) {
         let meaning = "with expire_nodest_conn 0, a client that reuses a source port goes to the real server of its old connection, \
-                       even at weight 0";
+                       even at weight 0 or after its removal; 2 would schedule it again, except in a persistent service";
+        return (meaning.to_owned(), None);
+    }
+    if read("expire_nodest_conn") == Some(0) {
+        let meaning = "a client that reuses a source port is scheduled to an active real server, except in a persistent service";
         return (meaning.to_owned(), None);
     }
     // Linux 5.16 added both `run_estimation` and the fix. Older stable kernels may have only the fix.
