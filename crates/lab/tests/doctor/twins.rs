@@ -114,3 +114,18 @@ fn options_are_reported_until_they_are_valid_and_applied() {
     cluster.sh("d1", note.unwrap()["fix"].as_str().unwrap());
     assert_healthy(master, &[]);
 }
+
+#[test]
+fn survival_is_not_promised_while_the_backup_lacks_a_vip() {
+    let cluster = twins();
+    let add_vip = "sed -i 's/--nopreempt/--vip 10.0.0.200 &/' /etc/default/lvs-tools; vrrpd reload --all";
+    cluster.sh("d1", add_vip);
+    let found =
+        wait_for_report(cluster.host("d1"), "no promise", |r| r["crash"]["connections_survive"] != true);
+    assert_eq!(found["status"], "healthy", "{found}");
+    for event in ["crash", "planned_failover"] {
+        assert_eq!(found[event]["reason"], "director 10.0.0.2 lacks the VIP 10.0.0.200", "{found}");
+    }
+    cluster.sh("d2", add_vip);
+    wait_for_report(cluster.host("d1"), "the promise", |r| r["crash"]["connections_survive"] == true);
+}

@@ -2,6 +2,7 @@
 
 use lvs_core::addr::Endpoint;
 use lvs_core::ipvs::table::Protocol;
+use lvs_protocol::checksums::Part;
 use lvs_protocol::vrrpd::{HandoverState, State, SyncState};
 
 use super::client_path::{Blocked, FirstPacket};
@@ -79,6 +80,26 @@ fn doubt_about_takeover(daemons: &Daemons) -> Option<&'static str> {
         }
         _ => None,
     }
+}
+
+/// Withdraws the promise that connections survive if those of some VIP or NAT server may not.
+pub(super) fn unless_in_doubt(survival: Survival, evidence: &Evidence, found: &Problems) -> Survival {
+    if survival.connections_survive != Some(true) {
+        return survival;
+    }
+    let directors = evidence.daemons.vrrp.get().and_then(|status| status.directors.as_deref());
+    let other = directors.unwrap_or_default().iter().find(|other| other.differences.contains(&Part::Vips));
+    let reason = match other {
+        Some(other) => match other.missing_vips.first() {
+            Some(vip) => format!("director {} lacks the VIP {vip}", other.address),
+            None => format!("director {} differs from this one in the VIPs", other.address),
+        },
+        None if found.has(&Code::ForwardFirewall, Code::ForwardFirewall) => {
+            "the firewall would drop some replies of the NAT real servers".to_owned()
+        }
+        None => return survival,
+    };
+    Survival { connections_survive: None, reason }
 }
 
 /// Returns a description of the firewall rule that keeps the directors from exchanging their connections, if any.

@@ -54,7 +54,8 @@ pub(crate) fn diagnose(evidence: &Evidence, max_release: Duration) -> Report {
     }
     add_socket_options(daemons, &mut found);
     next_boot::mark_temporary_fixes(&mut found);
-    let planned_failover = connection_sync::planned_failover(evidence);
+    let [planned_failover, crash] = [connection_sync::planned_failover(evidence), crash]
+        .map(|survival| Some(connection_sync::unless_in_doubt(survival?, evidence, &found)));
     Report { roles, director, services, planned_failover, crash, ..Report::new(evidence.host.clone(), found) }
 }
 
