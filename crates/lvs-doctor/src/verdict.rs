@@ -8,7 +8,7 @@ const ON_STANDBY: &str = "another director has the VIP";
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum Verdict {
     Served,
-    /// Some or all clients fail. The report has a critical problem that says why.
+    /// Some or all clients fail. The report has a problem that says why.
     Failing,
     NotTested,
 }

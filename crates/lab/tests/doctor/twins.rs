@@ -129,3 +129,19 @@ fn survival_is_not_promised_while_the_backup_lacks_a_vip() {
     cluster.sh("d2", add_vip);
     wait_for_report(cluster.host("d1"), "the promise", |r| r["crash"]["connections_survive"] == true);
 }
+
+#[test]
+fn vip_whose_only_service_was_deleted_is_failing() {
+    let cluster = twins();
+    cluster.sh(
+        "d1",
+        "sed -i 's/--nopreempt/--vip 10.0.0.200 --vip 10.0.0.201 &/' /etc/default/lvs-tools; vrrpd reload --all
+        ipvsctl -A -t 10.0.0.201:80; ipvsctl -D -t 10.0.0.100:80",
+    );
+    let found =
+        wait_for_report(cluster.host("d1"), "the unused check", |r| has_problem(r, "check-without-service"));
+    for (vip, verdict) in [("10.0.0.100", "failing"), ("10.0.0.200", "not-tested")] {
+        let mut services = found["services"].as_array().unwrap().iter();
+        assert!(services.any(|service| service["name"] == vip && service["verdict"] == verdict), "{found}");
+    }
+}

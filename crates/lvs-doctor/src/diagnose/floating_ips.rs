@@ -209,7 +209,8 @@ impl FloatingIp<'_> {
     /// Returns `None` for a VIP that is only the gateway of NAT real servers.
     fn without_listener(&self, found: &mut Problems) -> Option<Service> {
         let (vip, is_balancer) = (self.vip, !self.evidence.config.virtual_servers().is_empty());
-        if let Some(cause) = ipvs_table::empty_table(self.evidence, vip, found) {
+        let empty_table = ipvs_table::empty_table(self.evidence, vip, found);
+        if let Some(cause) = empty_table.or_else(|| ipvs_table::deleted_services(vip, found)) {
             return Some(Service::failing(&vip, &cause));
         }
         if is_balancer && self.forwards() {

@@ -1,7 +1,7 @@
 //! Diagnoses the kernel's IPVS table: missing services, and services without a usable real server.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 
 use lvs_core::shell::word;
 
@@ -9,7 +9,7 @@ use super::{fixes, health_checks};
 use crate::config_summary::Service;
 use crate::evidence::{Evidence, TableService};
 use crate::report::Severity::{Critical, Hint, Note, Warning};
-use crate::report::{Code, Problems};
+use crate::report::{Code, Problem, Problems};
 
 /// A scheduler would have spread this many connections.
 const MIN_UNEVEN_CONNECTIONS: u64 = 4;
@@ -58,6 +58,25 @@ pub(super) fn empty_table(evidence: &Evidence, vip: IpAddr, found: &mut Problems
     };
     found.add(Critical, Code::EmptyTable, vip, &cause, &fix);
     Some(cause)
+}
+
+/// Recognizes a VIP without a listener whose services were deleted: a `--check` still names it. Returns the cause.
+pub(super) fn deleted_services(vip: IpAddr, found: &mut Problems) -> Option<String> {
+    let is_for_vip = |problem: &&mut Problem| {
+        problem.code == Code::CheckWithoutService && names_address(&problem.subject.to_string(), vip)
+    };
+    let problem = found.0.iter_mut().find(is_for_vip)?;
+    let cause = format!("{vip} has no service and nothing listens there, so its clients are refused");
+    problem.effect.clone_from(&cause);
+    Some(cause)
+}
+
+/// Returns true if the value of a `--check` option has `address` in its service or its target.
+fn names_address(check: &str, address: IpAddr) -> bool {
+    let is_address = |part: &str| {
+        part.parse() == Ok(address) || part.parse().is_ok_and(|endpoint: SocketAddr| endpoint.ip() == address)
+    };
+    check.split(['=', '/', '[', ']']).any(is_address)
 }
 
 fn capacity(evidence: &Evidence, name: &str, service: &TableService, found: &mut Problems) {
