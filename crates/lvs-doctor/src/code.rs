@@ -36,6 +36,7 @@ codes! {
     InvalidOptions => "the next start of the daemon fails, also at boot";
     DaemonStopped, DaemonUnresponsive
         => "this director neither fails over nor removes dead real servers reliably";
+    RunFull => "a release or a drain is refused, and the VIP stays even if this director loses its real servers";
     SourceMissing, PeerOffInterface, PasswordMismatch, AdvertRejected, VrrpFirewall, AdvertNotSent,
     WrongInterface
         => "the directors can both become master";

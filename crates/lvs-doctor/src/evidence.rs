@@ -279,6 +279,8 @@ pub(crate) struct Daemons {
     pub isolated: BTreeMap<&'static str, u32>,
     /// True if the systemd unit that runs vrrpd is masked.
     pub is_masked: bool,
+    /// A runtime directory in which no file can be written.
+    pub full_directory: Option<PathBuf>,
     /// Why the last start of vrrpd failed.
     pub start_failure: Option<String>,
     /// An earlier sample of `vrrp`, which shows the counters that are still increasing.

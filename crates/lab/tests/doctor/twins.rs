@@ -145,3 +145,19 @@ fn vip_whose_only_service_was_deleted_is_failing() {
         assert!(services.any(|service| service["name"] == vip && service["verdict"] == verdict), "{found}");
     }
 }
+
+#[test]
+fn run_directory_is_reported_only_when_it_is_full() {
+    let mount = "mkdir -p /run/lvs; mount -t tmpfs -o size=256k,nr_inodes=64,mode=755 none /run/lvs";
+    let cluster = DoctorCluster::start(Topology::Direct, mount);
+    cluster.sh("d1", "head -c 200k /dev/zero >/run/lvs/other");
+    assert_healthy(cluster.host("d1"), &[]);
+    for cause in ["! cat /dev/zero >/run/lvs/other", "! seq -f /run/lvs/other%g 64 | xargs touch"] {
+        cluster.check_faults(&[Fault {
+            on: "d1",
+            cause,
+            repair: "rm /run/lvs/other*",
+            expect: &[("d1", "run-full")],
+        }]);
+    }
+}

@@ -3,11 +3,11 @@
 
 use lvs_core::conf::Config;
 use lvs_core::runtime::notify::NotifyFailure;
-use lvs_core::shell::word;
+use lvs_core::shell::{self, word};
 use lvs_core::sys::process::deployment::Deployment;
 
 use super::{config_findings, fixes};
-use crate::evidence::{Daemon, Evidence, Failure};
+use crate::evidence::{Daemon, Daemons, Evidence, Failure};
 use crate::observe::programs::Privileges;
 use crate::report::Severity::{Critical, Hint, Warning};
 use crate::report::{Code, Problems};
@@ -115,5 +115,16 @@ fn notify_failure(evidence: &Evidence, failure: &NotifyFailure, found: &mut Prob
             found.blame_last_on(Code::NoProgram);
             return config_findings::add(evidence, severity, Code::NoProgram, finding, found);
         }
+    }
+}
+
+/// Reports a runtime directory that is full. The original keepalived does not use these directories.
+pub(super) fn full_directory(daemons: &Daemons, found: &mut Problems) {
+    let Some(directory) = &daemons.full_directory else { return };
+    if daemons.running.contains("vrrpd") || daemons.running.contains("tcpcheck") {
+        let path = shell::path(directory);
+        let cause = format!("the file system of {path} is full, so the daemons cannot write their state");
+        let fix = format!("df -h {path}; df -i {path}  # then delete what has filled it");
+        found.add(Warning, Code::RunFull, directory.display(), &cause, &fix);
     }
 }

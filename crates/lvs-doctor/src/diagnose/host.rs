@@ -61,6 +61,7 @@ pub(crate) fn diagnose(evidence: &Evidence, max_release: Duration) -> Report {
 
 fn diagnose_director(evidence: &Evidence, max_release: Duration, found: &mut Problems) -> Vec<Service> {
     daemons::diagnose(evidence, found);
+    daemons::full_directory(&evidence.daemons, found);
     options::diagnose(evidence, found);
     next_boot::disabled_units(&evidence.daemons.units, found);
     config_findings::diagnose(evidence, found);

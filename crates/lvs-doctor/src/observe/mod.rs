@@ -4,6 +4,7 @@ pub(crate) mod connections;
 pub(crate) mod network;
 pub(crate) mod programs;
 pub(crate) mod requests;
+pub(crate) mod run_directories;
 pub(crate) mod sockets;
 pub(crate) mod units;
 pub(crate) mod vrrp_support;
