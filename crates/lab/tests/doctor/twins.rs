@@ -161,3 +161,19 @@ fn run_directory_is_reported_only_when_it_is_full() {
         }]);
     }
 }
+
+#[test]
+fn reverse_path_filter_is_noted_once_it_drops_clients() {
+    let second_network = "ip link add eth1 up type veth; ip address add 172.16.0.2/24 dev eth1";
+    for cause in [second_network, "ip route del default"] {
+        let cluster = DoctorCluster::new(Topology::Direct);
+        cluster.sh("d1", &format!("sysctl -qw net.ipv4.conf.all.rp_filter=1; {cause}"));
+        assert_healthy(cluster.host("d1"), &[]);
+        assert!(!cluster.serves());
+        assert_healthy(cluster.host("d1"), &["rp-filter"]);
+        let found = report(cluster.host("d1"));
+        let note = found["notes"].as_array().unwrap().iter().find(|note| note["code"] == "rp-filter");
+        cluster.sh("d1", &note.unwrap()["fix"].as_str().unwrap().replace("ROUTER", "10.0.0.254"));
+        cluster.wait_for_service();
+    }
+}

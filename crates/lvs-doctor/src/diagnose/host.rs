@@ -8,7 +8,7 @@ use lvs_protocol::findings;
 
 use super::{
     config_findings, connection_sync, daemons, floating_ips, health_checks, ipvs_table, next_boot, options,
-    other_directors, real_server, rs_prep_findings, virtual_services, vrrp,
+    other_directors, real_server, reverse_path, rs_prep_findings, virtual_services, vrrp,
 };
 use crate::evidence::{Configuration, Daemons, Evidence, Ipvs, Observed};
 use crate::observe::network::Network;
@@ -72,6 +72,7 @@ fn diagnose_director(evidence: &Evidence, max_release: Duration, found: &mut Pro
     health_checks::diagnose(evidence, found);
     ipvs_table::diagnose(evidence, found);
     diagnose_kernel_settings(&evidence.ipvs, &evidence.network, &evidence.config, found);
+    reverse_path::diagnose(&evidence.network, found);
     rs_prep_findings::diagnose(evidence, found);
     let mut services = virtual_services::diagnose(evidence, found);
     services.extend(floating_ips::diagnose(evidence, found));

@@ -16,6 +16,7 @@ mod next_boot;
 mod options;
 mod other_directors;
 mod real_server;
+mod reverse_path;
 mod rs_prep_findings;
 mod split_brain;
 mod trackers;

@@ -22,6 +22,8 @@ pub(crate) struct Network {
     pub vips: BTreeMap<IpAddr, HeldVip>,
     /// True if an IPv4 packet for another host has ever been dropped because forwarding was off.
     pub has_unforwarded_packets: bool,
+    /// True if reverse path filtering has ever dropped a packet.
+    pub has_filtered_packets: bool,
     /// True if `arp_ignore` is set for any interface.
     pub ignores_arp: bool,
     /// True if IPVS sends a new connection to the server of the last one from the same port, whatever its weight.
@@ -77,9 +79,33 @@ pub(crate) struct HeldVip {
     pub link: u32,
     /// True if the interface forwards packets, so that the VIP may be a gateway.
     pub forwards: bool,
+    pub reverse_path_filter: ReversePathFilter,
     pub distant_clients: DistantClients,
     /// The default gateway and this host's own address towards it, if that gateway should deliver the VIP's packets.
     pub gateway: Option<(IpAddr, IpAddr)>,
+}
+
+/// The effective `rp_filter` of an interface.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum ReversePathFilter {
+    #[default]
+    Off,
+    /// Drops a packet unless the route to its source uses the same interface.
+    Strict,
+    /// Drops a packet if there is no route to its source.
+    Loose,
+}
+
+impl ReversePathFilter {
+    fn of(link: &Link, vip: IpAddr) -> Self {
+        let filter = |scope| setting(&Key::conf(Family::Inet, scope, "rp_filter"));
+        match filter("all").max(filter(&link.name)) {
+            _ if vip.is_ipv6() || !has_arp(link) => Self::Off,
+            0 => Self::Off,
+            1 => Self::Strict,
+            _ => Self::Loose,
+        }
+    }
 }
 
 /// Whether clients beyond this host's own networks can use a VIP.
@@ -107,6 +133,7 @@ pub(crate) fn read(floating: &BTreeSet<IpAddr>, balanced: &BTreeSet<IpAddr>) -> 
         links: rtnl.links()?,
         keeps_server_on_port_reuse: matches!(reuse_mode, Ok(Some(0))),
         has_unforwarded_packets: proc_net::counter("snmp", "InAddrErrors") > 0,
+        has_filtered_packets: proc_net::counter("netstat", "IPReversePathFilter") > 0,
         ..Network::default()
     };
     for scope in network.links.iter().map(|link| link.name.as_str()).chain(["all"]) {
@@ -127,6 +154,7 @@ pub(crate) fn read(floating: &BTreeSet<IpAddr>, balanced: &BTreeSet<IpAddr>) -> 
             device: link.name.clone(),
             link: link.index,
             forwards: setting(&Key::conf(Family::of(addr), &link.name, "forwarding")) != 0,
+            reverse_path_filter: ReversePathFilter::of(link, addr),
             distant_clients: distant_clients(&mut rtnl, &network.links, link, addr, &addresses),
             gateway: gateway.filter(|(_, source)| !vips.contains(source)),
         };
@@ -178,8 +206,7 @@ fn distant_clients(
     let Some(route) = route.filter(|route| !matches!(route.kind, RouteKind::Other(_))) else {
         return DistantClients::NoRoute;
     };
-    let filter = |scope| setting(&Key::conf(Family::Inet, scope, "rp_filter"));
-    let is_strict = vip.is_ipv4() && has_arp(link) && filter("all").max(filter(&link.name)) == 1;
+    let is_strict = ReversePathFilter::of(link, vip) == ReversePathFilter::Strict;
     match links.iter().find(|out| Some(out.index) == route.link) {
         Some(out) if !out.usable() && out.index != link.index => DistantClients::LinkDown(out.name.clone()),
         Some(out) if is_strict && out.index != link.index => DistantClients::Filtered(out.name.clone()),
