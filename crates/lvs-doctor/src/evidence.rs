@@ -410,7 +410,7 @@ pub(crate) struct TableService {
     pub family: Option<String>,
     #[serde(default)]
     pub scheduler: String,
-    /// The first is the fallback flag of `sh` and `mh`.
+    /// For `sh` and `mh`, the first is the fallback flag and the second is the port flag.
     #[serde(default)]
     pub scheduler_flags: [bool; 3],
     pub persistence: Option<serde::de::IgnoredAny>,

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
 
+use lvs_core::addr::Endpoint;
 use lvs_core::shell::word;
 
 use super::{fixes, health_checks};
@@ -100,11 +101,30 @@ fn capacity(evidence: &Evidence, name: &str, service: &TableService, found: &mut
     usable.retain(|server| server.connections() > 0);
     let [busy] = usable[..] else { return };
     if has_choice && service.persistence.is_some() && busy.connections() >= MIN_UNEVEN_CONNECTIONS {
-        let cause = format!("all clients of {name} use {}, because persistence is on", busy.endpoint());
-        let in_conf = "remove persistence_timeout, unless the clients need it";
-        let fix = fixes::edit_service(evidence, in_conf, "unless clients need it, omit -p");
-        found.add(Note, Code::Persistence, name, &cause, &fix);
+        single_server(evidence, service, busy.endpoint(), found);
     }
+}
+
+/// Notes why one server has all clients of a persistent service. A hash of the address would keep them there even without
+/// persistence.
+fn single_server(evidence: &Evidence, service: &TableService, server: Endpoint, found: &mut Problems) {
+    let (name, scheduler) = (service.name(), service.scheduler.as_str());
+    let hashes_address =
+        scheduler == "dh" || ["sh", "mh"].contains(&scheduler) && !service.scheduler_flags[1];
+    let mut cause = format!("all clients of {name} use {server}, because persistence is on");
+    let fix = if hashes_address {
+        cause += &format!(" and the scheduler {scheduler} hashes only an address");
+        let in_conf = "remove persistence_timeout and use lb_algo wlc, unless clients must keep their server";
+        fixes::edit_service(
+            evidence,
+            in_conf,
+            "unless clients must keep their server, omit -p and use -s wlc",
+        )
+    } else {
+        let in_conf = "remove persistence_timeout, unless the clients need it";
+        fixes::edit_service(evidence, in_conf, "unless clients need it, omit -p")
+    };
+    found.add(Note, Code::Persistence, name, &cause, &fix);
 }
 
 /// Reports a hashing scheduler that still selects a real server of weight 0. It gives no share to one that never had a weight.

@@ -177,3 +177,22 @@ fn missing_multicast_is_noted() {
     let status = json!({"state": "BACKUP", "multicast_missing": true});
     assert_notes(&director(&status, &status, &[]), &["no-multicast"]);
 }
+
+#[test]
+fn advice_for_an_uneven_service_names_a_scheduler_that_hashes_the_address() {
+    for (scheduler, hashes_port, needs_change) in
+        [("rr", false, false), ("sh", false, true), ("mh", true, false)]
+    {
+        let server = |address: &str, connections: u64| {
+            json!({"address": address, "port": 80, "forward": "masq", "weight": 1,
+                "upper_threshold": 0, "active_connections": connections, "inactive_connections": 0})
+        };
+        let service = json!({"protocol": "tcp", "address": "10.0.0.1", "port": 80, "scheduler": scheduler,
+            "scheduler_flags": [false, hashes_port, false], "persistence": 600,
+            "servers": [server("10.1.0.2", 9), server("10.1.0.3", 0)]});
+        let mut evidence = balancer("tcp", &[]);
+        evidence.ipvs.table.edit().services = vec![from_value(service).unwrap()];
+        let fix = finding(&evidence, &Code::Persistence).fix;
+        assert_eq!(fix.contains("lb_algo wlc"), needs_change, "{scheduler}: {fix}");
+    }
+}
