@@ -87,3 +87,15 @@ fn vip_on_lo_accepts_direct_routing() {
         director.run("lab get 192.168.15.111:7885").stdout == "r102\n"
     });
 }
+
+#[test]
+fn address_on_a_dummy_interface_is_named_in_a_note() {
+    let lab = Lab::new();
+    let host = real_server(&lab);
+    host.ok("ip link add vips up type dummy");
+    host.ok("ip address add 192.168.15.111/32 dev vips");
+    for command in ["rs-prep check", "lvs-doctor"] {
+        let output = host.run(command);
+        assert!(output.status == 1 && output.stdout.contains("192.168.15.111 on vips"), "{output}");
+    }
+}

@@ -1,4 +1,5 @@
-//! Notes about VIPs that a network manager may expose, or may have removed. They never affect the result of `check`.
+//! Notes about VIPs that a network manager may expose or may have removed, and about addresses that may be VIPs.
+//! They never affect the result of `check`.
 
 use crate::cluster::expected::Expected;
 use crate::cluster::vip::Vip;
@@ -19,6 +20,9 @@ pub(crate) fn notes(host: &HostState, expected: &Expected, observed: &Observed) 
             }
         }
     }
+    if expected.vips.is_empty() && expected.nat.services.is_empty() {
+        notes.extend(unchecked_addresses(host));
+    }
     // A director also has the VIP on its network interface whenever it is master.
     if observed.has_network_manager && host.director_daemons.is_empty() {
         for vip in expected.vips.iter().filter(|vip| vip.addr.is_ipv4()) {
@@ -30,6 +34,23 @@ pub(crate) fn notes(host: &HostState, expected: &Expected, observed: &Observed) 
         }
     }
     notes
+}
+
+/// Names the addresses on other interfaces without ARP, such as a dummy. They may be VIPs, or serve another purpose.
+fn unchecked_addresses(host: &HostState) -> Option<Finding> {
+    const MAX_NAMED: usize = 5;
+    let candidates: Vec<_> = host.non_arp_vips().filter(|held| !host.is_loopback(&held.device)).collect();
+    let first = candidates.first()?;
+    let named = &candidates[..candidates.len().min(MAX_NAMED)];
+    let places: Vec<_> =
+        named.iter().map(|held| format!("{} on {}", held.prefix.addr, held.device)).collect();
+    let addresses: Vec<_> = named.iter().map(|held| held.prefix.addr.to_string()).collect();
+    let sentence = format!(
+        "an address outside lo is checked as a VIP only if you name it, such as {}",
+        places.join(", ")
+    );
+    let note = Finding::note("vip-unchecked", &first.prefix.addr, sentence);
+    Some(note.command(format!("rs-prep check {}", addresses.join(" "))))
 }
 
 fn lost(vip: Vip, persisted: &Persisted) -> Finding {
