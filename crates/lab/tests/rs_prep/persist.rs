@@ -114,3 +114,22 @@ fn down_prints_the_command_that_retires_a_persisted_vip() {
     reboot(&host);
     assert!(!has_vip(&host) && has_host_scope(&host, "192.168.15.112"));
 }
+
+#[test]
+fn command_that_retires_a_vip_keeps_the_state_directory() {
+    let lab = Lab::new();
+    let host = real_server(&lab);
+    let persist = |arguments: &str| {
+        host.ok(&[
+            "sh",
+            "-c",
+            &format!("rs-prep --state-dir '/run/my $5%' persist --format unit {arguments}"),
+        ])
+    };
+    let expected = persist("192.168.15.112");
+    persist("192.168.15.111 192.168.15.112 --write");
+    let down = host.run("rs-prep down 192.168.15.111");
+    let (_, command) = down.stderr.split_once("run: ").expect("a warning about the boot file");
+    host.ok(&["sh", "-c", command]);
+    assert!(expected.contains(&host.read("/etc/systemd/system/rs-prep.service")), "{command}");
+}

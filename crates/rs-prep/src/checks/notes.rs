@@ -60,7 +60,7 @@ fn lost(vip: Vip, persisted: &Persisted) -> Finding {
     );
     let arguments = boot_files::arguments(&[vip], &persisted.host_scoped).concat();
     Finding::note("vip-lost", &vip, sentence)
-        .command(format!("rs-prep up {arguments}"))
+        .command(format!("{} up {arguments}", persisted.program()))
         .advice(format!("or, if the VIP is retired: {}", persisted.retire_command(&[vip])))
 }
 
@@ -72,14 +72,15 @@ fn global_scope(vip: Vip, persisted: Option<&Persisted>) -> Finding {
          clients of the other real servers"
     );
     let arguments = boot_files::arguments(&[vip], &[vip.addr].into()).concat();
+    let program = persisted.map_or("rs-prep".to_owned(), Persisted::program);
     // The local route keeps the connections open while the address is replaced.
     let route = format!("local {vip} dev lo metric 9");
     let note = Finding::note("vip-scope", &vip, sentence).command(format!(
-        "ip route replace {route} && ip address del {} dev {} && rs-prep up {arguments} && ip route del {route}",
+        "ip route replace {route} && ip address del {} dev {} && {program} up {arguments} && ip route del {route}",
         vip.prefix(),
         vip.device()
     ));
-    let persist = format!("rs-prep persist {arguments} --format unit --write");
+    let persist = format!("{program} persist {arguments} --format unit --write");
     if persisted.is_some_and(|persisted| persisted.format == Format::Unit && persisted.has(vip.addr)) {
         return note.command(persist);
     }

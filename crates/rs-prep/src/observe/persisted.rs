@@ -2,9 +2,10 @@
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use clap::ValueEnum;
+use lvs_core::shell;
 use lvs_core::sys::file;
 
 use crate::cluster::vip::Vip;
@@ -16,6 +17,8 @@ pub(crate) struct Persisted {
     pub format: Format,
     pub vips: Vec<Vip>,
     pub host_scoped: BTreeSet<IpAddr>,
+    /// The unit's `--state-dir`, if it has one.
+    pub state_dir: Option<PathBuf>,
 }
 
 impl Persisted {
@@ -26,7 +29,9 @@ impl Persisted {
             let text = file::read_to_string(Path::new("/").join(path)).unwrap_or_default();
             let vips = boot_files::vips_in(&text);
             if text.starts_with(FILE_HEADER) && !vips.is_empty() {
-                return Some(Self { format, vips, host_scoped: boot_files::host_scoped_in(&text) });
+                let (host_scoped, state_dir) =
+                    (boot_files::host_scoped_in(&text), boot_files::state_dir_in(&text));
+                return Some(Self { format, vips, host_scoped, state_dir });
             }
         }
         None
@@ -42,9 +47,18 @@ impl Persisted {
         kept.retain(|vip| retired.iter().all(|other| other.addr != vip.addr));
         let mut command = "rs-prep unpersist".to_owned();
         for group in boot_files::arguments(&kept, &self.host_scoped) {
-            command += &format!(" && rs-prep persist {group} --format {} --write", self.format.name());
+            command +=
+                &format!(" && {} persist {group} --format {} --write", self.program(), self.format.name());
         }
         command
+    }
+
+    /// Returns the beginning of a command that uses the same state as the boot file.
+    pub(crate) fn program(&self) -> String {
+        match &self.state_dir {
+            Some(dir) => format!("rs-prep --state-dir {}", shell::path(dir)),
+            None => "rs-prep".to_owned(),
+        }
     }
 }
 

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 use std::net::IpAddr;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use clap::ValueEnum;
 use lvs_core::addr::Family;
@@ -137,6 +137,15 @@ pub(crate) fn vips_in(text: &str) -> Vec<Vip> {
 pub(crate) fn host_scoped_in(text: &str) -> BTreeSet<IpAddr> {
     let lines = text.lines().filter(|line| line.starts_with("ExecStart=") && line.contains(" --scope host "));
     lines.flat_map(vips_in).map(|vip| vip.addr).collect()
+}
+
+/// Returns the `--state-dir` of a generated unit.
+pub(crate) fn state_dir_in(text: &str) -> Option<PathBuf> {
+    let command = text.lines().find_map(|line| line.strip_prefix("ExecStop="))?;
+    // The quoting of `unit_word` is also valid in a shell.
+    let words = shlex::split(command)?;
+    let [_, option, dir, ..] = &words[..] else { return None };
+    (option == "--state-dir").then(|| dir.replace("%%", "%").replace("$$", "$").into())
 }
 
 /// Groups VIPs by the options that they need, and returns the arguments of `up` or `persist` for each group.
