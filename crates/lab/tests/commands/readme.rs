@@ -2,7 +2,8 @@
 
 use lab::fixtures::example_cluster::{ExampleCluster, FILE, Side};
 use lab::fixtures::manual::{block, follow};
-use lab::fixtures::readme_setup::{DIRECTOR_BLOCK, SERVER_BLOCK};
+use lab::fixtures::readme_setup::{DIRECTOR_BLOCK, FAST_RECIPE, RULES_FILE, SERVER_BLOCK};
+use lab::fixtures::units;
 use lab::{SECONDS, wait};
 
 use crate::example_scripts::{assert_lossless, expect_servers};
@@ -51,4 +52,14 @@ fn readme_builds_a_cluster_and_deploys_without_loss() {
     master.host.power_off();
     backup.wait_for_vip(20 * SECONDS);
     expect_servers(&client, &["r108", "r109", "r110"]);
+}
+
+#[test]
+fn fast_recipe_stops_at_its_first_failure() {
+    let host = lab::Lab::new().host("director", &["192.168.15.100/21"]);
+    units::write_options(&host, "--rules /etc/lvs/rules", "--interface ens192");
+    let before = host.read(units::OPTIONS_FILE);
+    // The first command fails because its service does not exist, as it does on a kernel without mh.
+    assert_ne!(host.sh(&FAST_RECIPE).status, 0);
+    assert_eq!((host.read(units::OPTIONS_FILE), host.try_read(RULES_FILE)), (before, None));
 }

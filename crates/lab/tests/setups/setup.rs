@@ -125,10 +125,10 @@ impl Setup {
         let twins = Self::twins();
         Self {
             name: "fast_failover",
-            scheduler: between(&FAST_RECIPE, " -s ", "\n"),
+            scheduler: between(&FAST_RECIPE, " -s ", " &&"),
             tcpcheck_options: format!("{} {}", twins.tcpcheck_options, fast_options("TCPCHECK_OPTIONS")),
             vrrpd_options: format!("{} {}", twins.vrrpd_options, fast_options("VRRPD_OPTIONS")),
-            tuning: FAST_RECIPE.lines().find(|line| line.starts_with("ipvsctl settings")),
+            tuning: FAST_RECIPE.split(" &&\n").find(|line| line.starts_with("ipvsctl settings")),
             ..twins
         }
     }

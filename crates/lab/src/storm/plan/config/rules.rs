@@ -9,7 +9,7 @@ use crate::storm::plan::{Corruption, Director, Instance, Settings};
 pub(super) fn render(settings: &Settings) -> String {
     let persistence = only_if(settings.is_on("persistence"), format!(" -p {PERSISTENCE_TIMEOUT}"));
     let flags =
-        if settings.is_on("persistence") { "mh-fallback" } else { between(&FAST_RECIPE, " -b ", "\n") };
+        if settings.is_on("persistence") { "mh-fallback" } else { between(&FAST_RECIPE, " -b ", " &&") };
     let flags = only_if(settings.is_on("fast-failover"), format!(" -b {flags}"));
     let mut rules = Vec::new();
     for service in settings.services() {
