@@ -14,17 +14,17 @@ jobs:
     env:
       HOMEPAGE: ${{ github.server_url }}/${{ github.repository }}
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
       - run: ./packaging/release-notes "$GITHUB_REF_NAME"
       - run: MAINTAINER=$(git log -1 --format='%cn <%ce>') ./scripts/package
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v6
         with: {name: packages, path: target/package/lvs-tools*}
 
   reproduce:
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
       - run: ./packaging/reproduce
 
   image:
@@ -35,11 +35,11 @@ jobs:
     runs-on: ${{ matrix.runner }}
     timeout-minutes: 30
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/download-artifact@v4
+      - uses: actions/checkout@v6
+      - uses: actions/download-artifact@v7
         with: {name: packages, path: target/package}
       - run: sudo ./packaging/image
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v6
         with:
           name: image-${{ matrix.runner }}
           path: target/package/*-image-*
@@ -50,8 +50,8 @@ jobs:
     permissions:
       contents: write
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/download-artifact@v4
+      - uses: actions/checkout@v6
+      - uses: actions/download-artifact@v7
         with: {path: target/package, merge-multiple: true}
       - run: ./packaging/checksums
       - run: ./packaging/release-notes "$GITHUB_REF_NAME" >target/notes.md
