@@ -4,12 +4,12 @@
 //!
 //! `config` derives the health checks from keepalived.conf, `checks` implements each check type, and `engine` runs them.
 //! `monitor` turns their outcomes into the desired table, `table` writes that to the kernel, and `notify` reports events.
-//! `daemon` is the event loop and `control` is its control socket. `once` implements `tcpcheck TARGET...`, and `explain`
-//! and `roll` implement those subcommands. `rules` holds the running table of `--rules`, and `compat` has keepalived's formats.
+//! `daemon` is the event loop, `control` is its control socket, and `commands` has the command line and the other subcommands.
+//! `rules` holds the running table of `--rules`, and `compat` has keepalived's formats.
 
 mod allowed_scripts;
 pub mod checks;
-mod cli;
+mod commands;
 mod compat;
 pub mod config;
 mod control;
@@ -17,16 +17,12 @@ mod daemon;
 pub mod drain;
 mod engine;
 mod error;
-mod explain;
 mod log_lines;
 mod monitor;
 mod notify;
-mod once;
 mod passive;
-mod roll;
 mod rules;
 mod scale_out;
-mod subcommand_hints;
 mod table;
 
 use std::ffi::OsString;
@@ -39,9 +35,8 @@ use lvs_core::sys::output::{print_error, usage};
 use lvs_core::sys::process::pid1_init;
 
 use crate::checks::http;
-use crate::cli::{Action, Cli};
-use crate::compat::genhash;
-use crate::control::{client, drain_commands};
+use crate::commands::cli::{Action, Cli};
+use crate::commands::{client, explain, genhash, hints, once, roll};
 use crate::daemon::args::WatchArgs;
 use crate::error::UsageError;
 
@@ -51,9 +46,9 @@ pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
     if args.first().is_some_and(|program| Path::new(program).ends_with(genhash::NAME)) {
         return genhash::run(&args);
     }
-    if let Some(hint) = subcommand_hints::for_synonym(&args)
-        .or_else(|| subcommand_hints::for_daemon_option(&args))
-        .or_else(|| subcommand_hints::for_roll_command(&args))
+    if let Some(hint) = hints::for_synonym(&args)
+        .or_else(|| hints::for_daemon_option(&args))
+        .or_else(|| hints::for_roll_command(&args))
     {
         usage("tcpcheck", &hint, true);
         return ExitCode::from(2);
@@ -83,8 +78,8 @@ fn run(cli: Cli) -> anyhow::Result<u8> {
         }
         Some(Action::Status(args)) => client::status(&args),
         Some(Action::Metrics(args)) => client::metrics(&args),
-        Some(Action::Drain(args)) => drain_commands::drain(&args),
-        Some(Action::Resume(args)) => drain_commands::resume(&args),
+        Some(Action::Drain(args)) => commands::drain::drain(&args),
+        Some(Action::Resume(args)) => commands::drain::resume(&args),
         Some(Action::Roll(args)) => roll::run(&args),
         Some(Action::Explain(args)) => explain::run(&args),
         Some(Action::Reload(args)) => client::reload(&args),

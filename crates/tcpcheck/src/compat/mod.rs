@@ -1,7 +1,6 @@
-//! keepalived's formats for the programs that read them: its log lines, its dump file, its SNMP tables and `genhash`.
+//! keepalived's formats for the programs that read them: its log lines, its dump file and its SNMP tables.
 
 pub(crate) mod dump;
-pub(crate) mod genhash;
 pub(crate) mod log_lines;
 pub(crate) mod snmp_tables;
 

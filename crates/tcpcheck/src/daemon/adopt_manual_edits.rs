@@ -6,7 +6,7 @@ use lvs_core::sys::clock;
 
 use crate::daemon::Daemon;
 use crate::log_lines::shortened;
-use crate::monitor::manual_edits::edit::{EditEffect, may_be_kept};
+use crate::monitor::service::manual_edits::edit::{EditEffect, may_be_kept};
 use crate::table::backup_only::handover_may_zero_weights;
 
 impl Daemon {

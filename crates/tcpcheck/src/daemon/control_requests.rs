@@ -10,7 +10,7 @@ use lvs_protocol::tcpcheck::{Request, RequestError, Status, encode_response};
 use super::Daemon;
 use crate::compat::snmp_tables::{self, Counters};
 use crate::control::drain_request::DrainRequest;
-use crate::control::drain_wait::format_entries;
+use crate::control::entries::format_entries;
 use crate::control::roll_state::roll_state;
 use crate::control::status_json::snapshot;
 use crate::control::{metrics, readiness};

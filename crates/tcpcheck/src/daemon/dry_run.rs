@@ -108,7 +108,7 @@ mod tests {
     use lvs_core::ipvs::table::{Service, ServiceEntry};
 
     use super::*;
-    use crate::cli::{Action, Cli};
+    use crate::commands::cli::{Action, Cli};
     use crate::drain::drain_list::DrainList;
 
     fn args(flags: &str) -> WatchArgs {

@@ -9,7 +9,7 @@ use lvs_core::sys::rtnl::{Monitor as AddressMonitor, Rtnl};
 use lvs_core::time::Time;
 
 use super::{ADDRESSES, Daemon};
-use crate::monitor::ha_suspend;
+use crate::monitor::check::ha_suspend;
 use crate::scale_out::by_vip::LocalVips;
 
 impl Daemon {

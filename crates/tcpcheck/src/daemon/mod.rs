@@ -4,24 +4,20 @@
 //! modules handles one kind of event or connects one feature to the event loop.
 
 pub(crate) mod adopt_manual_edits;
-pub(crate) mod announce_timing;
 pub(crate) mod apply_changes;
 pub(crate) mod args;
 mod check_outcomes;
-mod checksums;
-mod compare_rules_file;
 mod control_requests;
 pub(crate) mod dry_run;
 mod event_loop;
 pub(crate) mod local_addresses;
 pub(crate) mod reload;
-pub(crate) mod reload_change_log;
-mod running_table;
+mod rules;
 mod save_and_restore;
+mod scale_out;
 pub(crate) mod served_vips_file;
 mod shutdown;
 pub(crate) mod start;
-pub(crate) mod sync_daemons;
 mod systemd_status;
 mod validate_options;
 

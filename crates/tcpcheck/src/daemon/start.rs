@@ -40,7 +40,7 @@ use crate::drain::drain_file::DrainFile;
 use crate::error::UsageError;
 use crate::log_lines::{log_all, print_all, shortened};
 use crate::monitor::Monitor;
-use crate::monitor::manual_edits::detect::ServerEdits;
+use crate::monitor::service::manual_edits::detect::ServerEdits;
 use crate::notify::Notifications;
 use crate::notify::events_output::EventOutput;
 use crate::rules::{self, HostServices, Rules};

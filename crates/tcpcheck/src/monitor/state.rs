@@ -22,13 +22,14 @@ use crate::config::options::{FailOpen, Options};
 use crate::config::server_order::ServerOrder;
 use crate::config::service_names::name;
 use crate::drain::drain_list::DrainList;
-use crate::monitor::changed_checks::Trial;
-use crate::monitor::deferred_mh_services::DeferredServices;
+use crate::monitor::check::changed_checks::Trial;
+use crate::monitor::check::provisional_checks::SameCheck;
+use crate::monitor::check::responses::RecentAttempts;
 use crate::monitor::event::{Event, EventKind};
-use crate::monitor::provisional_checks::SameCheck;
-use crate::monitor::responses::RecentAttempts;
-use crate::monitor::services::Services;
-use crate::monitor::{EngineCommand, MonitoredServer, MonitoredService, slow_start};
+use crate::monitor::server::slow_start;
+use crate::monitor::service::deferred_mh_services::DeferredServices;
+use crate::monitor::service::services::Services;
+use crate::monitor::{EngineCommand, MonitoredServer, MonitoredService};
 
 /// A health check with its current state and counters.
 #[derive(Debug)]

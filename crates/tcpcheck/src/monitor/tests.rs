@@ -33,12 +33,12 @@ use super::*;
 use crate::checks::Task;
 use crate::checks::hold_down::HoldDown;
 use crate::checks::outcome::{Outcome, Reason, RequestedWeight};
+use crate::commands::status_plain::render;
 use crate::config::build_checks::{ServerId, configured_checks};
 use crate::config::options::Options;
 use crate::config::service_names::name;
-use crate::control::drain_wait::format_entries;
+use crate::control::entries::format_entries;
 use crate::control::status_json::snapshot;
-use crate::control::status_plain::render;
 use crate::drain::drain_list::DrainList;
 use crate::passive::connection_counts::Counts;
 

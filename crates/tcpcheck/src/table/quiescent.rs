@@ -4,8 +4,8 @@ use lvs_core::ipvs::table::Table;
 
 use crate::config::entry_endpoint;
 use crate::monitor::Monitor;
-use crate::monitor::manual_edits::edit::zero_weight;
-use crate::monitor::quiescent::applies_to;
+use crate::monitor::service::manual_edits::edit::zero_weight;
+use crate::monitor::service::quiescent::applies_to;
 
 /// Adds the failed servers to the services in `want`, with weight 0.
 pub(super) fn keep_failed_servers(monitor: &Monitor, want: &mut Table) {

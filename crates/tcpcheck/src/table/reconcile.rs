@@ -11,7 +11,7 @@ use lvs_core::ipvs::table::{Forward, Server, ServiceKey, Table, Tunnel};
 use lvs_core::ipvs::{Ipvs, IpvsError};
 
 use crate::config::server_order::ServerOrder;
-use crate::monitor::manual_edits::detect::{self, ServerEdits};
+use crate::monitor::service::manual_edits::detect::{self, ServerEdits};
 use crate::scale_out::mh_order::{IdleWeights, order_for_mh};
 
 /// An IPVS table with a cached copy of its contents.

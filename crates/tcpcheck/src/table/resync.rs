@@ -20,7 +20,7 @@ use lvs_core::text::pluralize;
 use lvs_core::time::Time;
 
 use crate::config::server_order::ServerOrder;
-use crate::monitor::manual_edits::detect::ServerEdits;
+use crate::monitor::service::manual_edits::detect::ServerEdits;
 use crate::scale_out::mh_order::IdleWeights;
 use crate::table::reconcile::{Keep, Reconciler, RejectedOp};
 

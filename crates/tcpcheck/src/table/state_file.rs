@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use crate::config::check_options::CheckOptions;
 use crate::drain::drain_list::DrainList;
 use crate::monitor::SavedState;
-use crate::monitor::manual_edits::edit::ServiceChange;
+use crate::monitor::service::manual_edits::edit::ServiceChange;
 
 /// The format of the file.
 #[derive(Default, Serialize, Deserialize)]

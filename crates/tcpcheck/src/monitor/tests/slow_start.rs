@@ -1,7 +1,7 @@
 //! Tests of `--slow-start`.
 
 use super::*;
-use crate::monitor::slow_start::share_of;
+use crate::monitor::server::slow_start::share_of;
 
 #[test]
 fn slow_start_ramps_weight() {

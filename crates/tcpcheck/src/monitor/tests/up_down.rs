@@ -129,7 +129,7 @@ fn ha_suspend_follows_the_vip() {
     let vip: std::net::IpAddr = "10.0.0.100".parse().unwrap();
     let mut b = Fixture::new(&pair("ha_suspend"));
     let suspended_with = |b: &Fixture, local: &[std::net::IpAddr]| {
-        ha_suspend::to_suspend(b.monitor.config(), &local.iter().copied().collect())
+        check::ha_suspend::to_suspend(b.monitor.config(), &local.iter().copied().collect())
     };
     let rest = suspended_with(&b, &[]);
     assert_eq!(b.monitor.suspend(rest, b.now), [EngineCommand::Stop(0), EngineCommand::Stop(1)]);

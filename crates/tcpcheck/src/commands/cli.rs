@@ -1,0 +1,105 @@
+//! The command line. Each subcommand's arguments are defined in the module that implements it.
+
+use clap::{Parser, Subcommand};
+use lvs_core::runtime::cli::CompletionsArgs;
+use lvs_protocol::options_file::{CheckCommand, Daemon, default_config};
+
+use crate::commands::client::{SocketArgs, StatusArgs};
+use crate::commands::drain::{DrainArgs, ResumeArgs};
+use crate::commands::explain::ExplainArgs;
+use crate::commands::once::args::OnceArgs;
+use crate::commands::roll::RollArgs;
+use crate::daemon::args::WatchArgs;
+
+/// Health-check real servers and update the IPVS table
+#[derive(Debug, Parser)]
+#[command(name = "tcpcheck", version, args_conflicts_with_subcommands = true, subcommand_negates_reqs = true)]
+#[command(arg_required_else_help = true)]
+#[command(after_help = "Example: tcpcheck 192.168.15.109:443 192.168.15.110:443 --timeout 10s")]
+pub(crate) struct Cli {
+    /// The subcommand; without one, the targets are checked once
+    #[command(subcommand)]
+    pub action: Option<Action>,
+    /// The targets and how to check them
+    #[command(flatten)]
+    pub once: OnceArgs,
+}
+
+/// The subcommands of tcpcheck.
+#[derive(Debug, Subcommand)]
+pub(crate) enum Action {
+    /// Run the daemon: health-check the real servers of a file and report or apply each change
+    #[command(
+        after_help = "Example: tcpcheck watch --rules /etc/lvs/rules --check https://192.168.15.111/healthz"
+    )]
+    Watch(Box<WatchArgs>),
+    /// Show the health of each real server (exit status 1 if one is down or a quorum or VIP is lost)
+    #[command(after_help = "Example: tcpcheck status --watch")]
+    Status(StatusArgs),
+    /// Print the daemon's Prometheus metrics
+    #[command(after_help = "Example: tcpcheck metrics")]
+    Metrics(SocketArgs),
+    /// Take real servers out of service; existing connections continue unless --now is given
+    #[command(after_help = "Example: tcpcheck drain 192.168.15.109:443 --wait 10m --skip-inactive")]
+    Drain(DrainArgs),
+    /// Put drained real servers back into service
+    #[command(after_help = "Example: tcpcheck resume 192.168.15.109:443 --wait 2m")]
+    Resume(ResumeArgs),
+    /// Update real servers one at a time: drain each, run a command, and resume it when it is healthy
+    #[command(after_help = "Example: tcpcheck roll --strict 192.168.15.109 192.168.15.110 -- ./update")]
+    Roll(RollArgs),
+    /// Run the health checks of a real server once and show each step with its timing
+    #[command(after_help = "Example: tcpcheck explain 192.168.15.109:443")]
+    Explain(ExplainArgs),
+    /// Reload the daemon's configuration and report the result
+    #[command(after_help = "Example: tcpcheck reload")]
+    Reload(SocketArgs),
+    /// Validate a keepalived.conf, rule lines or JSON, and the daemon's options, without changing anything
+    #[command(after_help = "Example: tcpcheck check /etc/lvs/rules")]
+    #[command(defer(|check| check.mut_arg("config", |file| file.default_value(default_config(Daemon::Tcpcheck)))))]
+    Check(CheckCommand),
+    /// Print a shell completion script
+    #[command(after_help = "Example: tcpcheck completions bash")]
+    Completions(CompletionsArgs),
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use super::*;
+
+    fn watch(flags: &str) -> Result<Box<WatchArgs>, clap::Error> {
+        let words = format!("tcpcheck watch --config f {flags}");
+        let cli = Cli::try_parse_from(words.split_whitespace())?;
+        let Some(Action::Watch(watch)) = cli.action else { unreachable!("{words}") };
+        Ok(watch)
+    }
+
+    #[test]
+    fn every_subcommand_has_a_valid_example() {
+        assert_eq!(lvs_core::runtime::cli::bad_examples::<Cli>(), Vec::<String>::new());
+    }
+
+    #[test]
+    fn man_page_lists_every_subcommand_and_option() {
+        let page = include_str!("../../../../man/tcpcheck.8");
+        assert_eq!(lvs_core::runtime::cli::missing_in_manual::<Cli>(page), Vec::<String>::new());
+    }
+
+    #[test]
+    fn conflicting_flags_are_rejected() {
+        assert!(watch("--clear-on-exit").is_err());
+        assert!(watch("--check").is_err(), "check is a subcommand, not a flag");
+        assert!(watch("--clear-on-exit --ipvs").is_ok());
+        let held = |flags: &str| watch(flags).unwrap();
+        assert!(held("--hold-down 10m --hold-down-max 5m").conflict().is_some());
+        for (flags, most) in [("", 600), (" --hold-down-max 10m", 600), (" --hold-down-max 20m", 1200)] {
+            let flags = format!("--hold-down 10m{flags}");
+            let held = held(&flags);
+            assert_eq!(held.conflict(), None);
+            assert_eq!(held.options().hold_down.unwrap().max, Duration::from_secs(most));
+        }
+        assert_eq!(held("--hold-down 1s").options().hold_down.unwrap().max, Duration::from_secs(300));
+    }
+}

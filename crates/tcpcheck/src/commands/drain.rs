@@ -1,0 +1,183 @@
+//! `tcpcheck drain` and `tcpcheck resume`.
+
+use std::net::IpAddr;
+use std::time::Duration;
+
+use anyhow::{Context, anyhow, bail, ensure};
+use clap::Args;
+use lvs_core::runtime::cli::{Wait, dynamic_candidates};
+use lvs_core::sys::clock;
+use lvs_core::sys::output::{Results, print_error};
+use lvs_core::text::pluralize;
+use lvs_core::time::parse_duration;
+use lvs_protocol::tcpcheck::{
+    Client, ClientError, DrainMode, Drained, Request, RequestError, WARNING_PREFIX,
+};
+
+use super::client::{SocketArgs, print_response, real_servers};
+use super::drain_wait;
+use crate::scale_out::by_vip::LocalVips;
+
+/// This many IPv6 addresses with ports fit into a request of 4096 bytes.
+const MAX_SERVERS_PER_REQUEST: usize = 80;
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
+
+/// The real servers that `tcpcheck drain` or `tcpcheck resume` acts on.
+#[derive(Debug, Args)]
+pub(crate) struct ServersArgs {
+    /// Real servers; an address without a port selects all of its ports
+    #[arg(required = true, value_name = "ADDRESS[:PORT]", add = dynamic_candidates(real_servers))]
+    pub servers: Vec<Drained>,
+    /// The daemon to send the command to
+    #[command(flatten)]
+    pub daemon: SocketArgs,
+}
+
+/// The arguments of `tcpcheck drain`.
+#[derive(Debug, Args)]
+pub(crate) struct DrainArgs {
+    /// The real servers to drain
+    #[command(flatten)]
+    pub change: ServersArgs,
+    /// Wait until no connections remain; exit with status 1 after this time (30s, 10m)
+    #[arg(long, visible_alias = "timeout", value_name = "TIME", value_parser = parse_duration)]
+    pub wait: Option<Duration>,
+    /// With --wait, do not wait for inactive connections (closing TCP connections and all UDP flows)
+    #[arg(long, requires = "wait")]
+    pub skip_inactive: bool,
+    /// Remove the servers from the table at once: their connections end and persistent clients move
+    #[arg(long, conflicts_with = "wait")]
+    pub now: bool,
+    /// Change nothing and fail if a service would be left without its quorum or without a real server
+    #[arg(long)]
+    pub require_quorum: bool,
+}
+
+/// The arguments of `tcpcheck resume`.
+#[derive(Debug, Args)]
+pub(crate) struct ResumeArgs {
+    /// The real servers to resume
+    #[command(flatten)]
+    pub change: ServersArgs,
+    /// Resume only after a new health check has passed, and wait until the servers get clients; exit with status 1 after this time
+    #[arg(long, value_name = "TIME", value_parser = parse_duration)]
+    pub wait: Option<Duration>,
+}
+
+/// Runs `tcpcheck resume`.
+///
+/// # Errors
+/// Fails if the daemon does not respond or does not know a server, or if a server is not in service after the wait.
+pub(crate) fn resume(ResumeArgs { change: args, wait }: &ResumeArgs) -> anyhow::Result<u8> {
+    let Some(timeout) = *wait else { return change(args, Request::Resume).map(|()| 0) };
+    let daemon = args.daemon.client()?;
+    let (wait, started) = (Wait::start(timeout)?, clock::now());
+    // A server that is being restarted may still count as up, so it stays drained until it has passed again.
+    let checked = |server| Request::Checked(server, clock::now().since(started));
+    wait_for_all(&daemon, &args.servers, &wait, checked).context("nothing is resumed")?;
+    change(args, Request::Resume)?;
+    wait_for_all(&daemon, &args.servers, &wait, Request::Serving).context("resumed, but not in service")?;
+    Ok(0)
+}
+
+/// Repeats a [readiness](crate::control::readiness) request until all servers are ready in the same round.
+pub(crate) fn wait_for_all(
+    daemon: &Client,
+    servers: &[Drained],
+    wait: &Wait,
+    request: impl Fn(Drained) -> Request,
+) -> anyhow::Result<()> {
+    'round: loop {
+        for server in servers {
+            let obstacle = daemon.send(&request(*server))?;
+            if !obstacle.is_empty() {
+                wait.pause(POLL_INTERVAL).map_err(|why| anyhow!("{why} while waiting for {obstacle}"))?;
+                continue 'round;
+            }
+        }
+        return Ok(());
+    }
+}
+
+/// Drains or resumes the servers, in one request if the daemon accepts that.
+fn change(args: &ServersArgs, request: impl Fn(Vec<Drained>) -> Request) -> anyhow::Result<()> {
+    let (daemon, for_all) = (args.daemon.client()?, request(args.servers.clone()));
+    let is_guarded = matches!(for_all, Request::Drain { require_quorum: true, .. });
+    if args.servers.len() <= MAX_SERVERS_PER_REQUEST {
+        match daemon.send(&for_all) {
+            Err(ClientError::Unsupported) if !is_guarded => {}
+            response => return Ok(response.map(|body| print_response(&body))?),
+        }
+    }
+    ensure!(!is_guarded, "--require-quorum takes at most {MAX_SERVERS_PER_REQUEST} addresses at a time");
+    for server in &args.servers {
+        if daemon.entries(*server).is_ok_and(|entries| entries.is_empty()) {
+            bail!(RequestError::UnknownServer(*server));
+        }
+    }
+    for server in &args.servers {
+        print_response(&daemon.send(&request(vec![*server]))?);
+    }
+    Ok(())
+}
+
+/// Returns the IPVS table entries of the selected servers.
+fn entries(args: &ServersArgs) -> anyhow::Result<drain_wait::TableEntries> {
+    let mut entries = drain_wait::TableEntries::new();
+    for server in &args.servers {
+        match args.daemon.client()?.entries(*server) {
+            Err(ClientError::Unsupported) => entries.extend(drain_wait::find_in_table(*server)?),
+            response => entries.extend(response?),
+        }
+    }
+    Ok(entries)
+}
+
+/// Returns a selected server whose clients do not pass through this host, and the VIP that they use.
+fn find_missing_vip(args: &ServersArgs) -> anyhow::Result<Option<(Drained, IpAddr)>> {
+    let (daemon, host) = (args.daemon.client()?, LocalVips::read()?);
+    for &server in &args.servers {
+        let state = daemon.roll_state(server)?;
+        if let Some(&vip) = state.vips.iter().find(|vip| !host.directs(**vip, &state.real_servers)) {
+            return Ok(Some((server, vip)));
+        }
+    }
+    Ok(None)
+}
+
+/// Runs `tcpcheck drain`. With `--wait`, it waits until the servers have no connections.
+///
+/// # Errors
+/// Fails if the daemon does not respond or does not know a server, or if connections remain after the wait.
+pub(crate) fn drain(args: &DrainArgs) -> anyhow::Result<u8> {
+    let mode = if args.now { DrainMode::Now } else { DrainMode::Graceful };
+    change(&args.change, |servers| Request::Drain { servers, mode, require_quorum: args.require_quorum })?;
+    // The drain is in effect, so a daemon that is too old or has --announce only means no warning.
+    if let Ok(Some((server, vip))) = find_missing_vip(&args.change) {
+        print_error(
+            "tcpcheck",
+            format_args!(
+                "{WARNING_PREFIX}this host does not have the VIP {vip}, and a drain affects no other director; \
+                 also drain {server} on the master"
+            ),
+        );
+    }
+    if let Some(timeout) = args.wait {
+        let left = drain_wait::wait(
+            &args.change.daemon.client()?,
+            &args.change.servers,
+            &entries(&args.change)?,
+            timeout,
+            args.skip_inactive,
+        )?;
+        if left.persistent > 0 {
+            let clients = pluralize(usize::try_from(left.persistent).unwrap_or(usize::MAX), "client");
+            print_error(
+                "tcpcheck",
+                format_args!("persistence binds {clients} to it, who may still come back"),
+            );
+        }
+        Results::print(&format!("no {}connection is left\n", if left.inactive > 0 { "open " } else { "" }));
+    }
+    Ok(0)
+}

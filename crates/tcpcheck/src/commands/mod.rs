@@ -1,0 +1,15 @@
+//! The command line, and every subcommand except the daemon itself.
+//!
+//! Code belongs here if it runs in the administrator's shell. No other module imports this one.
+
+pub(crate) mod cli;
+pub(crate) mod client;
+pub(crate) mod drain;
+mod drain_wait;
+pub(crate) mod explain;
+pub(crate) mod genhash;
+pub(crate) mod hints;
+pub(crate) mod once;
+pub(crate) mod roll;
+pub(crate) mod status_plain;
+mod status_terminal;

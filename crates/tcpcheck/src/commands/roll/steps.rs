@@ -1,0 +1,324 @@
+//! The arguments and steps of a roll, and its report after a failure.
+
+use std::path::Path;
+use std::time::Duration;
+
+use anyhow::{Context, Result, anyhow, bail, ensure};
+use clap::builder::NonEmptyStringValueParser;
+use clap::{Args, ValueHint};
+use lvs_core::runtime::cli::Wait;
+use lvs_core::sys::clock;
+use lvs_core::sys::output::{Results, print_error};
+use lvs_core::text::pluralize;
+use lvs_core::time::parse_duration;
+use lvs_protocol::tcpcheck::{Client, DrainOwner, Drained, Request, RollState, WARNING_PREFIX};
+
+use super::observation::{Failure, Settling, Verdict};
+use super::preconditions::{check_capacity, check_plan, check_vips, sort_plan};
+use super::update_command;
+use super::updated_servers::{UpdatedServers, describe_failure};
+use crate::commands::drain::{ServersArgs, wait_for_all};
+use crate::commands::drain_wait::open_connections;
+use crate::drain::roll_sysctls::Sysctls;
+use crate::error::UsageError;
+use crate::scale_out::by_vip::LocalVips;
+use crate::table::keep_connections::MOVE_PERSISTENT_CLIENTS;
+
+/// The sysctl that reschedules a client which reuses the port of a closed connection to a drained server.
+const MOVE_REUSED_PORTS: &str = "net/ipv4/vs/expire_nodest_conn";
+/// The pause before each count of the connections. The first lets handshakes finish, which the kernel counts as inactive.
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
+
+/// The arguments of `tcpcheck roll`.
+#[derive(Debug, Args)]
+pub(crate) struct RollArgs {
+    /// The real servers to update
+    #[command(flatten)]
+    targets: ServersArgs,
+    /// Wait this long for a server's open connections, then update it anyway
+    #[arg(long, value_name = "TIME", default_value = "1m", value_parser = parse_duration)]
+    grace: Duration,
+    /// Fail if a server has not passed its health checks this long after its update
+    #[arg(long, value_name = "TIME", default_value = "2m", value_parser = parse_duration)]
+    wait: Duration,
+    /// Go on only after a server has been back in service this long without a failed check
+    #[arg(long, value_name = "TIME", default_value = "10s", value_parser = parse_duration)]
+    settle: Duration,
+    /// Fail if an updated server responds with 503 during a later update; omit it for a database whose donor does so
+    #[arg(long)]
+    strict: bool,
+    /// Put the server in place of TEXT in the command's arguments, as xargs does
+    #[arg(short = 'I', value_name = "TEXT", value_parser = NonEmptyStringValueParser::new())]
+    placeholder: Option<String>,
+    /// The command that updates a server; without -I, it gets the server as its last argument
+    #[arg(required = true, last = true, value_hint = ValueHint::CommandWithArguments)]
+    command: Vec<String>,
+}
+
+impl RollArgs {
+    /// Rejects a placeholder that no argument contains, because the command would then be the same for every server.
+    fn check_placeholder(&self) -> Result<(), UsageError> {
+        match &self.placeholder {
+            Some(text) if !self.command[1..].iter().any(|arg| arg.contains(text)) => {
+                Err(UsageError(format!(
+                    "-I: no argument of the command contains '{text}'; write it where the server belongs"
+                )))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Returns the command line that updates `server`.
+    fn command_for(&self, server: Drained) -> Vec<String> {
+        let (mut command, server) = (self.command.clone(), server.to_string());
+        match &self.placeholder {
+            Some(text) => {
+                for arg in &mut command[1..] {
+                    *arg = arg.replace(text, &server);
+                }
+            }
+            None => command.push(server),
+        }
+        command
+    }
+}
+
+/// Runs `tcpcheck roll`.
+///
+/// # Errors
+/// Fails if the command or a server is refused, and at the first step that fails.
+pub(crate) fn run(args: &RollArgs) -> Result<u8> {
+    args.check_placeholder()?;
+    let program = update_command::locate(&args.command[0]).map_err(|e| UsageError(format!("{e:#}")))?;
+    let daemon = args.targets.daemon.client()?;
+    let mut plan = Vec::new();
+    for server in &args.targets.servers {
+        plan.push((*server, daemon.roll_state(*server)?));
+    }
+    sort_plan(&mut plan);
+
+    let mut sysctls = Sysctls::lock()?;
+    let result = roll_all(args, &daemon, &program, &plan, &mut sysctls);
+    match sysctls.restore() {
+        // A daemon that does not respond now reads the sysctls again within a minute.
+        Ok(true) => _ = daemon.send(&Request::RollEnded),
+        Ok(false) => {}
+        Err(e) => warn(&format!("cannot restore {e}")),
+    }
+    result.map(|()| 0)
+}
+
+fn roll_all(
+    args: &RollArgs,
+    daemon: &Client,
+    program: &Path,
+    plan: &[(Drained, RollState)],
+    sysctls: &mut Sysctls,
+) -> Result<()> {
+    check_plan(plan, &LocalVips::read()?).context("nothing is updated")?;
+    if let Some(weakness) = plan.iter().find_map(|(_, state)| state.weak_checks.as_ref()) {
+        warn(&format!(
+            "{weakness}, so a broken release may reach every server; check the application with 'tcpcheck watch --check' or HTTP_GET"
+        ));
+    }
+    // From here on, a signal ends the current step instead of the process.
+    let signals = Wait::start(Duration::from_secs(u32::MAX.into()))?;
+    sysctls.enable(MOVE_REUSED_PORTS)?;
+    if plan.iter().any(|(_, state)| state.has_persistence) {
+        sysctls.enable(MOVE_PERSISTENT_CLIENTS)?;
+    }
+    let servers: Vec<Drained> = plan.iter().map(|(server, _)| *server).collect();
+    let mut done = UpdatedServers::new(args.settle, args.strict);
+    for (index, &(server, ref state)) in plan.iter().enumerate() {
+        let step = Step { args, daemon, server, done: &done, is_repeat: state.drained_by.is_some() };
+        let excused = step
+            .run(program, &signals)
+            .map_err(|e| anyhow!("{e:#}\n{}", step.what_remains(&servers[index..])))?;
+        done.add(server, &excused, clock::now());
+    }
+    done.verify(daemon, args.wait, || Ok(signals.pause(POLL_INTERVAL)?))
+}
+
+fn warn(text: &str) {
+    print_error("tcpcheck", format_args!("{WARNING_PREFIX}{text}"));
+}
+
+/// The part of a roll that concerns one server.
+struct Step<'a> {
+    args: &'a RollArgs,
+    daemon: &'a Client,
+    server: Drained,
+    /// The servers that this roll has already updated.
+    done: &'a UpdatedServers,
+    /// True if an earlier roll left the server drained, so that it may be partly updated.
+    is_repeat: bool,
+}
+
+impl Step<'_> {
+    /// Updates the server, and returns the earlier ones whose failures this may have caused.
+    fn run(&self, program: &Path, signals: &Wait) -> Result<Vec<Drained>> {
+        self.done.verify(self.daemon, self.args.wait, || Ok(signals.pause(POLL_INTERVAL)?))?;
+        let began = clock::now();
+        self.drain()?;
+        let started = self.wait_for_connections(signals).and_then(|()| {
+            self.print(&format!("running {}", self.args.command[0]));
+            update_command::start(program, &self.args.command_for(self.server))
+        });
+        if started.is_err() && !self.is_repeat && self.state_of_own_drain().is_ok() {
+            self.daemon.send(&Request::Resume(vec![self.server]))?;
+            self.print("resumed without an update");
+        }
+        update_command::wait(started?).context(self.server)?;
+        self.resume()?;
+        let update = began..clock::now();
+        let mut excused = self.done.restarted_with(self.daemon, self.server)?;
+        for earlier in &excused {
+            warn(&format!(
+                "{earlier} failed a check during the update of {}; if they are one machine, see \"Servers with two \
+                 addresses\" in tcpcheck(8)",
+                self.server
+            ));
+        }
+        self.settle(signals)?;
+        for earlier in self.done.paused_during(self.daemon, &update)? {
+            warn(&format!(
+                "{earlier} responded with 503 during the update of {}, and has recovered; unless it is a database's donor, \
+                 use --strict",
+                self.server
+            ));
+            excused.push(earlier);
+        }
+        if self.is_repeat {
+            self.print(&format!(
+                "if you drained it on the other director, run there: tcpcheck resume {}",
+                self.server
+            ));
+        }
+        Ok(excused)
+    }
+
+    fn drain(&self) -> Result<()> {
+        check_plan(&[(self.server, self.daemon.roll_state(self.server)?)], &LocalVips::read()?)?;
+        let response = self.daemon.send(&Request::RollDrain(self.server))?;
+        self.print(if self.is_repeat { "still drained by an earlier roll" } else { "drained" });
+        response.lines().filter_map(|line| line.strip_prefix(WARNING_PREFIX)).for_each(warn);
+        Ok(())
+    }
+
+    /// Waits for at most `--grace`. Fails as soon as the update would no longer be safe.
+    fn wait_for_connections(&self, signals: &Wait) -> Result<()> {
+        let (entries, deadline) = (self.daemon.entries(self.server)?, clock::now() + self.args.grace);
+        let mut is_announced = false;
+        loop {
+            self.pause_while_drained(signals)?;
+            self.done.verify(self.daemon, self.args.wait, || self.pause_while_drained(signals))?;
+            let count = open_connections(&entries)?;
+            if count == 0 {
+                return Ok(());
+            }
+            let connections = pluralize(count, "connection");
+            if clock::now() >= deadline {
+                self.print(&format!("going on with {connections} still open"));
+                return Ok(());
+            }
+            if !is_announced {
+                self.print(&format!("waiting for {connections}"));
+                is_announced = true;
+            }
+        }
+    }
+
+    /// Pauses once, and fails if the server must not stay drained.
+    fn pause_while_drained(&self, signals: &Wait) -> Result<()> {
+        signals.pause(POLL_INTERVAL)?;
+        let state = self.state_of_own_drain()?;
+        check_vips(self.server, &state, &LocalVips::read()?)?;
+        if !self.is_repeat {
+            check_capacity(self.server, &state)?;
+        }
+        Ok(())
+    }
+
+    fn resume(&self) -> Result<()> {
+        self.print("waiting for its checks");
+        let (wait, updated) = (Wait::start(self.args.wait)?, clock::now());
+        let checked = |server| Request::Checked(server, clock::now().since(updated));
+        wait_for_all(self.daemon, &[self.server], &wait, checked)?;
+        if check_vips(self.server, &self.state_of_own_drain()?, &LocalVips::read()?).is_err() {
+            warn("the VIP moved during the update, to a director where the roll has drained nothing");
+        }
+        self.daemon.send(&Request::Resume(vec![self.server]))?;
+        wait_for_all(self.daemon, &[self.server], &wait, Request::Serving)?;
+        self.print("back in service");
+        Ok(())
+    }
+
+    /// Observes the server for `--settle`, and then until its next checks have passed, because their interval may be longer.
+    fn settle(&self, signals: &Wait) -> Result<()> {
+        if self.args.settle.is_zero() {
+            return Ok(());
+        }
+        let (server, seconds) = (self.server, self.args.settle.as_secs_f64());
+        let mut settling = Settling::new(&self.daemon.roll_state(server)?, clock::now());
+        self.print(&format!("watching its checks for {seconds} s"));
+        loop {
+            signals.pause(POLL_INTERVAL)?;
+            let (now, started) = (clock::now(), settling.started());
+            let end = started + self.args.settle;
+            let obstacle = self.daemon.send(&Request::Checked(server, now.since(end)))?;
+            let state = self.daemon.roll_state(server)?;
+            ensure!(state.drained_by.is_none(), "{server}: someone else has drained it meanwhile");
+            let is_overdue = now >= end + self.args.wait;
+            match settling.observe(&state, now) {
+                Verdict::Failed(failure) => return self.reject(&state, failure),
+                _ if settling.started() != started => {
+                    self.print(&format!("a check timed out; watching for another {seconds} s"));
+                }
+                Verdict::Passing if now >= end && obstacle.is_empty() => return Ok(()),
+                Verdict::Retrying if is_overdue => return self.reject(&state, Failure::Timeouts),
+                _ => ensure!(!is_overdue, "timed out while waiting for {obstacle}"),
+            }
+        }
+    }
+
+    /// Fails the step, and drains the server again unless that would cause an outage.
+    fn reject(&self, state: &RollState, failure: Failure) -> Result<()> {
+        let failure = describe_failure(self.daemon, self.server, failure);
+        if let Some(service) = &state.needed_by {
+            bail!("{failure}\nit stays in service, because {service} has too few other working servers");
+        }
+        self.daemon.send(&Request::RollDrain(self.server)).context(failure.clone())?;
+        self.print("drained again");
+        bail!(failure)
+    }
+
+    fn state_of_own_drain(&self) -> Result<RollState> {
+        let (server, state) = (self.server, self.daemon.roll_state(self.server)?);
+        let action = if state.drained_by.is_some() { "drained" } else { "resumed" };
+        ensure!(
+            state.drained_by == Some(DrainOwner::Roll),
+            "{server}: someone else has {action} it meanwhile"
+        );
+        Ok(state)
+    }
+
+    fn what_remains(&self, remaining: &[Drained]) -> String {
+        let (server, list) =
+            (self.server, remaining.iter().map(Drained::to_string).collect::<Vec<_>>().join(" "));
+        let verb = match self.daemon.roll_state(server) {
+            Ok(state) if state.drained_by == Some(DrainOwner::Roll) => "stays",
+            Ok(_) => return format!("remaining: {list}"),
+            Err(_) => "may still be",
+        };
+        format!(
+            "remaining: {list}\n\
+             {server} {verb} drained; repeat this command to begin with it\n\
+             to keep it out after a failover, run on the other director: tcpcheck drain {server}"
+        )
+    }
+
+    fn print(&self, text: &str) {
+        let (number, total) = (self.done.count() + 1, self.args.targets.servers.len());
+        Results::print(&format!("[{number}/{total}] {}: {text}\n", self.server));
+    }
+}

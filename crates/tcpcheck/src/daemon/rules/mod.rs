@@ -1,0 +1,5 @@
+//! Connects `--rules` to the event loop. The decisions about the running table are in [`crate::rules`].
+
+pub(super) mod checksums;
+pub(super) mod compare_rules_file;
+mod running_table;

@@ -1,0 +1,119 @@
+//! With `--rules`: applies the configurations that [`Rules`] returns to the monitor and the kernel.
+
+use lvs_core::conf::Parsed;
+use lvs_core::ipvs::plan::Op;
+use lvs_core::ipvs::table::Table;
+use lvs_core::sys::clock;
+use lvs_core::time::Time;
+use lvs_protocol::running_table::Access;
+
+use crate::daemon::Daemon;
+use crate::daemon::reload::{ReloadInput, prepare};
+use crate::log_lines::{LogLines, log_all};
+use crate::rules::{HostServices, Rules, RulesReload};
+use crate::table::KernelTable;
+use crate::table::backup_only::host_allows_dual_role;
+
+impl Daemon {
+    /// Applies the edits that ipvsctl has stored, or tries again soon if another one is in progress.
+    pub(in crate::daemon) fn apply_stored_edits(&mut self, now: Time) {
+        let Some(rules) = &mut self.rules else { return };
+        if let Ok(access) = rules.try_lock(now) {
+            self.apply_stored_edits_with(&access, now);
+        }
+    }
+
+    fn apply_stored_edits_with(&mut self, access: &Access, now: Time) {
+        let (Some(rules), Some(kernel)) = (&mut self.rules, &self.table) else { return };
+        let services_of_others = || kernel.owner.services_of_others();
+        if let Some(parsed) = rules.take_stored_edits(access, kernel.interval, services_of_others, now) {
+            self.apply_edited_table(parsed, now);
+        }
+    }
+
+    /// Runs a resync, unless ipvsctl is changing the kernel's table.
+    pub(in crate::daemon) fn resync_under_lock(&mut self, now: Time) {
+        let (Some(rules), Some(kernel)) = (&mut self.rules, &mut self.table) else { return };
+        let access = match rules.try_lock(now) {
+            Ok(access) => access,
+            Err(retry) => {
+                kernel.next_resync = retry;
+                return;
+            }
+        };
+        self.apply_stored_edits_with(&access, now);
+        // The table may have been saved through a pipe.
+        if self.rules.as_ref().is_some_and(|rules| rules.running().has_unsaved_edits()) {
+            self.start_file_comparison(now);
+        }
+        self.apply_changes(now);
+        self.resync(now);
+        let Some(rules) = &mut self.rules else { return };
+        rules.publish_withheld(&self.monitor, now);
+        if let Some(parsed) = rules.finish_resync(&access, now) {
+            self.apply_edited_table(parsed, now);
+        }
+    }
+
+    /// Adopts the edits of other programs without waiting for the next resync, unless those of ipvsctl are still to be applied.
+    pub(in crate::daemon) fn adopt_outside_edits_now(&mut self, now: Time) {
+        if !self.rules.as_ref().is_some_and(Rules::accepts_outside_edits) {
+            return;
+        }
+        if let Some(kernel) = &mut self.table {
+            kernel.require_full_read();
+        }
+        self.resync_under_lock(now);
+        if self.table.as_ref().is_some_and(KernelTable::is_decision_deferred)
+            && !host_allows_dual_role(self.config())
+        {
+            self.resync_under_lock(now);
+        }
+    }
+
+    /// Enters the edits that a resync found into the running table. Returns `want` with them, so that they are not reverted.
+    pub(in crate::daemon) fn adopt_into_rules(&mut self, edits: &[Op], want: &Table) -> Option<Table> {
+        let may_be_handover = host_allows_dual_role(self.config());
+        self.rules.as_mut()?.adopt_outside_edits(edits, want, may_be_handover)
+    }
+
+    /// Reloads the rules file, and returns messages for the admin. After an error, the running table is unchanged.
+    pub(in crate::daemon) fn reload_rules(
+        &mut self,
+        mut reload: RulesReload,
+        input: ReloadInput,
+        now: Time,
+    ) -> anyhow::Result<LogLines> {
+        self.apply_stored_edits_with(reload.access(), now);
+        let (Some(rules), Some(kernel)) = (&mut self.rules, &self.table) else { return Ok(Vec::new()) };
+        let claim = |table: Table| Ok(kernel.owner.change(table.services.into_keys().collect())?);
+        let host = HostServices {
+            in_kernel: kernel.keys().collect(),
+            of_other_daemons: kernel.owner.services_of_others(),
+        };
+        let (parsed, notes) = rules.reload(&mut reload, &host, claim)?;
+        log_all(&notes);
+        self.apply_running_table(parsed, Some(input), now)?;
+        Ok(notes)
+    }
+
+    fn apply_edited_table(&mut self, parsed: Parsed, now: Time) {
+        if let Err(why) = self.apply_running_table(parsed, None, now) {
+            log::error!("the edited table cannot be applied: {why}");
+        }
+        if let Some(rules) = &mut self.rules {
+            rules.record_apply_time(clock::now() - now);
+        }
+    }
+
+    fn apply_running_table(
+        &mut self,
+        mut parsed: Parsed,
+        input: Option<ReloadInput>,
+        now: Time,
+    ) -> anyhow::Result<()> {
+        let args = input.as_ref().and_then(ReloadInput::new_args).unwrap_or(&self.args).clone();
+        args.adjust(&mut parsed)?;
+        self.apply_reload(prepare(&args, self.monitor.current(), parsed, input), now)
+    }
+}

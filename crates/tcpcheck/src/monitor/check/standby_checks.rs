@@ -1,0 +1,72 @@
+//! Runs the standby connection of a `--via vip` probe only while that probe fails or is ignored.
+//!
+//! Unlike a probe, a connection reaches the application. MariaDB, for example, blocks a host that aborts too many.
+
+use lvs_core::time::Time;
+
+use super::responses::RecentAttempts;
+use super::vip_probes::{Purpose, Role};
+use crate::config::build_checks::ServerId;
+use crate::monitor::{EngineCommand, Monitor};
+
+impl Monitor {
+    /// Removes and returns the commands that start the standbys of probes that have begun to fail.
+    pub(crate) fn take_standby_starts(&mut self) -> Vec<EngineCommand> {
+        std::mem::take(&mut self.standby_starts)
+    }
+
+    /// Makes the unneeded standbys idle after a start or a reload, and returns the commands that stop them.
+    pub(in crate::monitor) fn stop_unneeded_standbys(&mut self, now: Time) -> Vec<EngineCommand> {
+        let mut commands = Vec::new();
+        for number in 0..self.checks.len() as u32 {
+            if self.idle_if_unneeded(number, now) {
+                commands.push(EngineCommand::Stop(number));
+            }
+        }
+        commands
+    }
+
+    /// Makes a check idle if none of its servers needs it. Returns true if it is idle.
+    pub(in crate::monitor) fn idle_if_unneeded(&mut self, number: u32, now: Time) -> bool {
+        let Some(check) = self.check(number) else { return false };
+        // `--announce` may be waiting for a rising check.
+        let is_idle = !check.state.is_rising(now) && !check.servers.iter().any(|id| self.needs(*id, number));
+        if let Some(check) = &mut self.checks[number as usize] {
+            check.is_idle = is_idle;
+        }
+        is_idle
+    }
+
+    fn needs(&self, id: ServerId, number: u32) -> bool {
+        let server = self.server(id);
+        let Some(probe) = server.probe_check().and_then(|probe| self.check(probe)) else { return true };
+        let is_standby = server.all_checks().any(|own| own == (number, Purpose::Standby));
+        !is_standby || server.probe().role != Role::Counts || probe.state.failures() > 0
+    }
+
+    /// Starts the idle standbys of a real server if `observed` is its probe and has failed. `was_up` is the state of that
+    /// check before the attempt.
+    pub(in crate::monitor) fn start_standbys(
+        &mut self,
+        id: ServerId,
+        observed: u32,
+        was_up: bool,
+        now: Time,
+    ) {
+        let server = self.services[id.vs].server(id.rs);
+        if server.probe_check() != Some(observed) {
+            return;
+        }
+        let Some(since) = self.check(observed).and_then(|probe| probe.state.failing_since()) else { return };
+        for (number, _) in server.all_checks() {
+            let Some(standby) = self.checks[number as usize].as_mut().filter(|check| check.is_idle) else {
+                continue;
+            };
+            standby.is_idle = false;
+            standby.state.continue_after_failure(was_up, since, now);
+            (standby.last, standby.suspicion, standby.unanswered) = (None, None, 1);
+            standby.recent = RecentAttempts::default();
+            self.standby_starts.push(EngineCommand::Start(number, now));
+        }
+    }
+}

@@ -1,0 +1,223 @@
+//! With `--rules`: decides whether a failed `--via vip` probe takes its server out of service.
+//!
+//! A firewall that admits the VIP only from clients fails the probe of a healthy server. A failure therefore counts only if
+//! the probe works for another server of the service. Otherwise the server has the checks that it would have without
+//! `--via vip`. If the probe is its only check of the port, a standby connection to its own address replaces it.
+
+use lvs_core::time::Time;
+
+use crate::checks::Task;
+use crate::checks::outcome::Outcome;
+use crate::checks::via_vip::VipTrust;
+use crate::config::build_checks::ServerId;
+use crate::config::service_names::name;
+use crate::monitor::{Monitor, MonitoredCheck};
+
+/// The number of consecutive attempts that a probe must fail alone. The first may have begun before the server recovered.
+const LONE_FAILURES: u8 = 2;
+
+/// Whether a probe decides the state of its server.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(in crate::monitor) enum Role {
+    #[default]
+    Counts,
+    /// The probe is ignored, because no server has passed its own since this one began to fail.
+    Unconfirmed,
+    /// The probe is ignored, because it failed on all servers while this server passed its other checks.
+    Blocked,
+}
+
+/// Why a real server has a check.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::monitor) enum Purpose {
+    Regular,
+    /// A probe that may be ignored. If a server has several, the first decides for all.
+    Probe,
+    /// A connection to the server's own address that replaces an ignored probe.
+    Standby,
+}
+
+/// The state of a real server's probe.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(in crate::monitor) struct VipProbe {
+    pub role: Role,
+    /// The consecutive failed attempts during which the server's other checks passed, up to [`LONE_FAILURES`].
+    lone_failures: u8,
+}
+
+impl VipProbe {
+    /// Returns a probe that the previous daemon has found to be blocked.
+    pub(in crate::monitor) fn blocked() -> Self {
+        Self { role: Role::Blocked, ..Self::default() }
+    }
+
+    /// Returns the purpose of the checks that run but do not count.
+    pub(in crate::monitor) fn ignored(&self) -> Purpose {
+        if self.role == Role::Counts { Purpose::Standby } else { Purpose::Probe }
+    }
+
+    fn fails_alone(&self) -> bool {
+        self.lone_failures == LONE_FAILURES
+    }
+}
+
+/// The probes of all servers of a service, counted by their state.
+#[derive(Debug, Default)]
+struct Tally {
+    all: usize,
+    passing: usize,
+    /// Those that have no outcome yet, or have passed at some time.
+    may_work: usize,
+    failing_alone: usize,
+    blocked: usize,
+    /// True if a probe has passed since the one to be decided began to fail.
+    has_later_pass: bool,
+}
+
+/// Returns the role of a probe that is down. `is_up` is the state of its server so far.
+fn role_after_failure(probe: VipProbe, is_up: bool, tally: &Tally) -> Role {
+    // One new server without the firewall must not take over the clients of many that have it.
+    let has_firewall = tally.blocked > tally.passing;
+    if tally.has_later_pass && !has_firewall {
+        return Role::Counts;
+    }
+    // A server that is out because it lacks the VIP stays out when the others crash.
+    let is_excused = is_up || probe.role != Role::Counts;
+    if !is_excused && !has_firewall && tally.may_work > 0 && tally.failing_alone < tally.all {
+        return Role::Counts;
+    }
+    if probe.role == Role::Blocked || (probe.fails_alone() && (has_firewall || tally.passing == 0)) {
+        Role::Blocked
+    } else {
+        Role::Unconfirmed
+    }
+}
+
+impl Monitor {
+    /// Returns the probe of a real server, if it is ignored.
+    pub(crate) fn ignored_probe(&self, id: ServerId) -> Option<&MonitoredCheck> {
+        let server = self.server(id);
+        self.check(server.probe_check()?).filter(|_| server.probe().role != Role::Counts)
+    }
+
+    /// Returns true if a server is up only because its probe is ignored, although that probe used to work.
+    /// Either the servers have lost the VIP and clients fail, or they have a new firewall rule.
+    pub(crate) fn is_vip_unreachable(&self, vs: u32) -> bool {
+        for (id, _, server) in self.services[vs].servers() {
+            let Some(probe) = self.ignored_probe(id) else { continue };
+            let has_stopped_passing = probe.vip_trust == VipTrust::Trusted && probe.state.failures() > 0;
+            if has_stopped_passing && server.probe().role == Role::Blocked && server.health().up {
+                return true;
+            }
+        }
+        false
+    }
+
+    /// Removes and returns the pending warnings about ignored probes.
+    pub(crate) fn take_probe_warnings(&mut self) -> Vec<String> {
+        std::mem::take(&mut self.probe_warnings)
+    }
+
+    /// Marks the probes and their standbys among the checks of a real server.
+    pub(in crate::monitor) fn mark_probes(&mut self, id: ServerId) {
+        if !self.options.may_ignore_probes {
+            return;
+        }
+        let task = |number: u32| Some(&*self.checks[number as usize].as_ref()?.key.task);
+        let numbers: Vec<_> = self.server(id).all_checks().map(|(number, _)| number).collect();
+        let server = self.services.edit_server(id);
+        for &probe in &numbers {
+            let Some(Task::Vip(via)) = task(probe) else { continue };
+            if via.may_be_director {
+                // This check decides by itself whether the server's own address suffices.
+                continue;
+            }
+            server.set_purpose(probe, Purpose::Probe);
+            for &other in &numbers {
+                if matches!(task(other), Some(Task::Tcp(dial)) if *dial == via.dial) {
+                    server.set_purpose(other, Purpose::Standby);
+                }
+            }
+        }
+        if server.probe_check().is_none() {
+            server.set_probe(VipProbe::default());
+        }
+    }
+
+    /// Updates the probe of a real server after an outcome of its check `observed`. Returns true if other checks count now.
+    pub(in crate::monitor) fn review_probe(&mut self, id: ServerId, observed: u32) -> bool {
+        let before = self.server(id).probe();
+        let Some(check) = self.server(id).probe_check().and_then(|number| self.check(number)) else {
+            return false;
+        };
+        let mut probe = VipProbe { lone_failures: self.count_lone_failures(id, check, observed), ..before };
+        match (check.state.is_up(), check.state.failing_since()) {
+            (true, None) if check.passed > 0 => probe.role = Role::Counts,
+            (false, Some(since)) => {
+                let tally = self.tally_probes(id.vs, since);
+                probe.role = role_after_failure(probe, self.server(id).health().up, &tally);
+            }
+            // The probe is retrying, rising or has not run yet.
+            _ => {}
+        }
+        if self.server(id).probe_check() == Some(observed) {
+            self.update_trust(observed, probe.fails_alone());
+        }
+        if probe == before {
+            return false;
+        }
+        self.is_unsaved |= (probe.role == Role::Blocked) != (before.role == Role::Blocked);
+        self.warn_if_first_blocked(id.vs, probe);
+        self.services.edit_server(id).set_probe(probe);
+        probe.ignored() != before.ignored()
+    }
+
+    fn update_trust(&mut self, probe: u32, fails_alone: bool) {
+        let Some(check) = &mut self.checks[probe as usize] else { return };
+        match check.last {
+            Some(Outcome::Pass { .. }) => check.vip_trust.record_pass(check.state.last_pass_began()),
+            _ if fails_alone => check.vip_trust.record_lone_failure(),
+            _ => check.vip_trust.record_gap(),
+        }
+    }
+
+    fn count_lone_failures(&self, id: ServerId, check: &MonitoredCheck, observed: u32) -> u8 {
+        let (server, Some(since)) = (self.server(id), check.state.failing_since()) else { return 0 };
+        for (number, _) in server.all_checks().filter(|(_, purpose)| *purpose != Purpose::Probe) {
+            if !self.check(number).is_some_and(|other| other.state.has_passed_since(since)) {
+                return 0;
+            }
+        }
+        let has_failed =
+            server.probe_check() == Some(observed) && matches!(check.last, Some(Outcome::Fail(_)));
+        (server.probe().lone_failures + u8::from(has_failed)).min(LONE_FAILURES)
+    }
+
+    fn tally_probes(&self, vs: u32, failing_since: Time) -> Tally {
+        let mut tally = Tally::default();
+        for (.., server) in self.services[vs].servers() {
+            let probe = server.probe();
+            let Some(check) = server.probe_check().and_then(|number| self.check(number)) else { continue };
+            tally.all += 1;
+            tally.passing += usize::from(check.passed > 0 && check.state.failures() == 0);
+            tally.may_work += usize::from(check.passed > 0 || check.failed == 0);
+            tally.failing_alone += usize::from(probe.fails_alone());
+            tally.blocked += usize::from(probe.role == Role::Blocked);
+            tally.has_later_pass |= check.state.has_passed_since(failing_since);
+        }
+        tally
+    }
+
+    /// Adds a warning if `next`, the new state of a probe, is the first of its service to be evidently blocked.
+    fn warn_if_first_blocked(&mut self, vs: u32, next: VipProbe) {
+        let is_evident = |probe: VipProbe| probe.role == Role::Blocked && probe.fails_alone();
+        let service = &self.services[vs];
+        if is_evident(next) && !service.servers().any(|(.., server)| is_evident(server.probe())) {
+            self.probe_warnings.push(format!(
+                "{}: ignoring --via vip, because the real servers respond only at their own addresses: either their \
+                 firewall must admit the VIP from this director, or clients fail too; run 'rs-prep check' on them",
+                name(service.config())
+            ));
+        }
+    }
+}

@@ -1,0 +1,158 @@
+//! Updates the state of real servers from the outcome of a check attempt.
+
+use lvs_core::addr::Endpoint;
+use lvs_core::time::Time;
+
+use super::real_server::Failure;
+use crate::checks::outcome::{Outcome, Reason};
+use crate::checks::up_down_state::Verdict;
+use crate::config::build_checks::ServerId;
+use crate::config::options::FailOpen;
+use crate::monitor::event::EventKind;
+use crate::monitor::{Monitor, MonitoredCheck};
+
+impl MonitoredCheck {
+    /// Returns why this check considers the server down, if it does.
+    fn down_reason(&self) -> Option<Reason> {
+        match &self.last {
+            _ if self.state.is_up() => None,
+            Some(Outcome::Fail(why)) => Some(why.clone()),
+            _ => Some(Reason::Unknown),
+        }
+    }
+}
+
+impl Monitor {
+    /// Records the outcome of an attempt. Returns when the next one is due, unless the check is removed, suspended or idle.
+    pub(crate) fn observe(&mut self, check: u32, outcome: Outcome, now: Time) -> Option<Time> {
+        let watched = self.checks.get_mut(check as usize)?.as_mut()?;
+        let was_due = watched.state.due();
+        let was_up = watched.state.is_up();
+        let verdict = watched.state.observe(&outcome, now);
+        let mut changed = matches!(verdict, Some(Verdict::Up | Verdict::Down));
+        match &outcome {
+            Outcome::Pass { weight, latency } => {
+                self.latencies.add(*latency);
+                watched.passed += 1;
+                changed |= *weight != watched.weight;
+                watched.weight = *weight;
+            }
+            Outcome::Fail(reason) => {
+                watched.failed += 1;
+                watched.record_failure(reason, now);
+                let counts =
+                    |id: &ServerId| self.services[id.vs].server(id.rs).checks().any(|own| own == check);
+                self.failures += u64::from(watched.servers.iter().any(counts));
+            }
+            Outcome::Unknown(_) => {}
+        }
+        let has_passed = matches!(outcome, Outcome::Pass { .. });
+        let is_first_pass = has_passed && watched.passed == 1;
+        let responds_differently = watched.count_unanswered(&outcome);
+        watched.trial = watched.trial.after_attempt(&outcome);
+        let has_new_response = watched.recent.record(&outcome);
+        watched.last = Some(outcome);
+        let servers = watched.servers.clone();
+        // A pass clears a suspicion, and a failure strengthens it.
+        if let Some(reason) = watched.suspicion.take() {
+            self.set_suspicion(check, (!has_passed).then_some(*reason));
+        }
+        for &id in &servers {
+            self.start_standbys(id, check, was_up, now);
+            let has_other_checks = self.review_probe(id, check);
+            // A new server is already up, but its first pass lets it replace a kept one.
+            let may_replace_kept = is_first_pass || responds_differently;
+            if changed || has_other_checks || may_replace_kept && self.services[id.vs].has_kept_server() {
+                self.update(id, now);
+            }
+            self.review_fail_open(id, check, has_new_response, now);
+            self.report_confirmed_state(id);
+        }
+        if has_passed {
+            self.spread_check(check, was_due, now);
+        }
+        let due = self.check(check)?.state.due();
+        if let Some(Verdict::Held(rest)) = verdict {
+            for &id in &servers {
+                self.add_event(id.vs, EventKind::Held(id, self.endpoint(id), rest));
+            }
+        }
+        let is_suspended = servers.iter().all(|id| self.suspended.contains(&id.vs));
+        self.release_deferred_services(check, now);
+        let is_idle = self.idle_if_unneeded(check, now);
+        (!is_suspended && !is_idle).then_some(due)
+    }
+
+    /// Updates the inputs of `--fail-open` after an attempt, and marks the service if the rule may decide differently.
+    fn review_fail_open(&mut self, id: ServerId, check: u32, has_new_response: bool, now: Time) {
+        if self.options.fail_open == FailOpen::Unavailable {
+            return;
+        }
+        self.last_outcome_at = now;
+        self.review_steadiness(id, check, now);
+        if has_new_response && self.services[id.vs].may_fail_open() {
+            self.services.edit(id.vs);
+        }
+    }
+
+    /// The address and port of a real server in the configuration.
+    pub(crate) fn endpoint(&self, id: ServerId) -> Endpoint {
+        *self.config.virtual_servers[id.vs as usize].real_servers[id.rs as usize].endpoint
+    }
+
+    /// Sets the state of a real server from its checks.
+    fn update(&mut self, id: ServerId, now: Time) {
+        let up = self.checks_of(id).all(|c| c.state.is_up());
+        let weight = self.weight(id);
+        // With `alpha`, there is nothing to report until all checks have passed or one has failed.
+        let is_open = !up && self.checks_of(id).all(|c| !matches!(c.last, Some(Outcome::Fail(_))));
+        let server = self.services.edit_server(id);
+        let has_changed = server.health().up != up || server.is_unproven() && !is_open;
+        server.set_checked(up, weight, server.is_unproven() && is_open);
+        if has_changed {
+            self.changed_state(id, now);
+        }
+    }
+
+    /// Returns why a real server is down, if it is. A failed check is a better reason than one that has not run yet.
+    pub(in crate::monitor) fn down_reason(&self, id: ServerId) -> Option<Reason> {
+        self.checks_of(id).filter_map(MonitoredCheck::down_reason).min_by_key(|why| *why == Reason::Unknown)
+    }
+
+    /// Describes the outage of a real server that has just gone down. Returns `None` if it is up, or had no clients.
+    fn failure(&self, id: ServerId) -> Option<Failure> {
+        let server = self.server(id);
+        let weight = *self.services[id.vs].config().real_servers[id.rs as usize].weight;
+        if !server.serves() || server.health().drained || weight == 0 {
+            return None;
+        }
+        let down = self.checks_of(id).filter(|check| !check.state.is_up());
+        let began = down.filter_map(|check| check.state.failing_since()).min()?;
+        Some(Failure { began, was_healthy: server.has_passed_all(&self.checks) })
+    }
+
+    /// Records that a real server went up or down, updates its slow start, and adds the event.
+    pub(in crate::monitor) fn changed_state(&mut self, id: ServerId, now: Time) {
+        let reason = self.down_reason(id);
+        let endpoint = self.endpoint(id);
+        let failure = self.failure(id);
+        let server = self.services.edit_server(id);
+        server.set_failure(failure);
+        if let Some(whole) = self.options.slow_start {
+            // A kept server already carries its full load, which the others could not take.
+            let is_warm = server.health().kept && self.options.fail_open == FailOpen::On;
+            server.set_share(self.slow_starts.changed(id, reason.is_none() && !is_warm, now, whole));
+        }
+        server.record_transition(reason.clone(), now);
+        let is_deferred = self.deferred.contains(id.vs);
+        let kind = match reason {
+            Some(why) => {
+                self.forget_manual_edits(id);
+                EventKind::Down(id, endpoint, why)
+            }
+            None if is_deferred && server.died().is_none() => return self.deferred.passed.push(id),
+            None => EventKind::Up(id, endpoint),
+        };
+        self.add_event(id.vs, kind);
+    }
+}

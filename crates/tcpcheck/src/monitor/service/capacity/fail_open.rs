@@ -1,0 +1,136 @@
+//! `--fail-open`: selects the failed servers that get clients because they respond, and no other server could carry their load.
+//!
+//! In a peak, the health page waits in the same queue as the clients. Removing a busy server then cuts its requests, and
+//! overloads the next one.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use lvs_core::time::Time;
+use lvs_protocol::tcpcheck::Symptom;
+
+use super::facts::{ServerFacts, ServiceFacts};
+use crate::monitor::check::responses::Response;
+
+/// A removed server returns only if the service loses its last steady server within this time of the first failed attempt.
+/// One that has been failing for longer is probably broken, or fails on purpose.
+const QUALIFYING_TIME: Duration = Duration::from_secs(30);
+
+/// The result of the rule, whether or not the option is on.
+#[derive(Default)]
+pub(super) struct Selection {
+    /// The failed servers that take part in the service's current trouble. They stay qualified until they are up.
+    pub qualified: Vec<u32>,
+    /// The qualified servers that should get clients.
+    pub serving: BTreeSet<u32>,
+    /// The servers that were drained or set to weight 0 while kept. They stay to finish their requests.
+    pub finishing: Vec<u32>,
+    /// The worst symptom for which a server is selected, unless none has shown one yet.
+    pub symptom: Option<Symptom>,
+}
+
+pub(super) fn select(service: &ServiceFacts) -> Selection {
+    let mut selection = Selection::default();
+    let pool = Pool::count(service);
+    if pool.steady > 0 {
+        return selection;
+    }
+    for server in &service.servers {
+        if !qualifies(server, service.now) {
+            continue;
+        }
+        selection.qualified.push(server.index);
+        if !pool.needs(server) {
+            continue;
+        }
+        if is_enabled(server) {
+            selection.serving.insert(server.index);
+            selection.symptom = selection.symptom.max(server.response.symptom());
+        } else if server.health.kept && !server.health.removed {
+            selection.finishing.push(server.index);
+        }
+    }
+    if pool.up == 0 && selection.symptom == Some(Symptom::Slow) {
+        selection.serving.extend(last_server_with_error(&service.servers));
+    }
+    selection
+}
+
+/// Returns the server that had all clients when its health page began to fail. It stays as it would without the option,
+/// because the slow ones that return beside it may be hung.
+fn last_server_with_error(servers: &[ServerFacts]) -> Option<u32> {
+    let serving: Vec<_> = servers.iter().filter(|server| server.serves && is_enabled(server)).collect();
+    for server in &serving {
+        let was_last = serving.len() == 1 || server.health.kept;
+        if was_last && !server.failed_by_timeout && server.response == Response::Failing(Symptom::Error) {
+            return Some(server.index);
+        }
+    }
+    None
+}
+
+/// Returns true if the administrator wants the server to get clients.
+fn is_enabled(server: &ServerFacts) -> bool {
+    server.configured_weight > 0 && !server.health.drained
+}
+
+fn qualifies(server: &ServerFacts, now: Time) -> bool {
+    if server.health.up {
+        return false;
+    }
+    // With long timeouts, the retries alone can outlast the qualifying time.
+    let is_recent = |began| server.serves || now.since(began) <= QUALIFYING_TIME;
+    server.is_qualified || server.failure.is_some_and(|failure| is_recent(failure.began))
+}
+
+/// The enabled servers of a service, counted by their state.
+#[derive(Default)]
+struct Pool {
+    all: usize,
+    up: usize,
+    steady: usize,
+    /// Those that have responded with an error since they last passed.
+    with_error: usize,
+    /// Those that are down, and have not been checked since a restart or reload.
+    unchecked: usize,
+    /// Those that have passed their checks at some time.
+    proven: usize,
+}
+
+impl Pool {
+    fn count(service: &ServiceFacts) -> Self {
+        let mut pool = Self::default();
+        for server in service.servers.iter().filter(|server| is_enabled(server)) {
+            // A new server is up before its first attempt, but must pass to replace the kept ones.
+            let is_up = server.health.up && (server.has_passed || !service.fails_open);
+            pool.all += 1;
+            pool.up += usize::from(is_up);
+            pool.steady += usize::from(is_up && !server.is_unsteady);
+            pool.with_error += usize::from(server.has_error);
+            pool.unchecked += usize::from(!server.health.up && server.response == Response::Unknown);
+            pool.proven += usize::from(server.has_passed);
+        }
+        pool
+    }
+
+    /// Returns true if clients are better off with this failed server than without it, given that none is steady.
+    fn needs(&self, server: &ServerFacts) -> bool {
+        match server.response {
+            Response::Unreachable => false,
+            Response::Failing(Symptom::Slow) => true,
+            Response::Failing(Symptom::Error) => self.up == 0 && self.shares_error_of(server),
+            // The server waits for its first attempt, `--rise` or a hold-down.
+            Response::Unknown | Response::Passing => server.health.kept,
+        }
+    }
+
+    /// Returns true if a server's error probably has a common cause. Otherwise the server may be draining itself.
+    fn shares_error_of(&self, server: &ServerFacts) -> bool {
+        if server.health.kept {
+            return 2 * (self.with_error + self.unchecked) > self.all;
+        }
+        // A replica never passes the check that its primary passes.
+        let may_be_replica = !server.has_passed && self.proven > 0;
+        !may_be_replica && 2 * self.with_error > self.all
+    }
+}

@@ -1,0 +1,83 @@
+//! Keeps new `mh` services out of the table until each of their checks has an outcome (`--announce`).
+//!
+//! The kernel rebuilds the lookup table for every weight change, but only once for a service that is added complete.
+//! Clients are unaffected, because the VIP waits for the same outcomes.
+
+use std::collections::btree_map::Entry;
+use std::collections::{BTreeMap, BTreeSet};
+
+use lvs_core::ipvs::table::ServiceKey;
+use lvs_core::time::Time;
+
+use crate::config::build_checks::ServerId;
+use crate::monitor::Monitor;
+use crate::monitor::event::{Event, EventKind};
+
+/// The new `mh` virtual servers that stay out of the IPVS table until their checks have run.
+#[derive(Default)]
+pub(crate) struct DeferredServices {
+    /// The number of missing outcomes for each waiting virtual server.
+    services: BTreeMap<u32, usize>,
+    /// The checks whose outcomes are missing.
+    checks: BTreeSet<u32>,
+    /// Real servers that passed while their virtual server was waiting, and have not been reported yet.
+    pub passed: Vec<ServerId>,
+}
+
+impl DeferredServices {
+    pub(in crate::monitor) fn contains(&self, vs: u32) -> bool {
+        self.services.contains_key(&vs)
+    }
+}
+
+impl Monitor {
+    /// Keeps each `mh` virtual server whose services are all `unused` out of the table until its checks have run.
+    /// Called at startup and after a reload.
+    pub(crate) fn defer_new_mh_services(&mut self, unused: impl Fn(&ServiceKey) -> bool, now: Time) {
+        let may_wait: Vec<bool> = self
+            .services()
+            .iter()
+            .map(|s| s.config().is_consistent() && s.keys().iter().all(&unused))
+            .collect();
+        let mut deferred = DeferredServices::default();
+        let running = self.numbered_checks().filter(|(_, check)| !check.is_idle);
+        for (number, check) in running.filter(|(_, c)| c.last.is_none() || c.state.is_rising(now)) {
+            for id in check.servers.iter().filter(|id| may_wait[id.vs as usize]) {
+                *deferred.services.entry(id.vs).or_default() += 1;
+                deferred.checks.insert(number);
+            }
+        }
+        self.deferred = deferred;
+    }
+
+    /// Returns true if a virtual server is held back until its checks have run.
+    pub(crate) fn is_deferred(&self, vs: usize) -> bool {
+        self.deferred.contains(vs as u32)
+    }
+
+    /// Reports the up events of servers that passed while their virtual server was held back. They precede those of
+    /// [`Self::take_events`] and should not be logged, because thousands of lines would trigger the journal's rate limit.
+    pub(crate) fn take_first_passes(&mut self, mut report: impl FnMut(&Self, &Event)) {
+        for id in std::mem::take(&mut self.deferred.passed) {
+            report(self, &self.services[id.vs].event(EventKind::Up(id, self.endpoint(id))));
+        }
+    }
+
+    /// Records that a check has an outcome. A virtual server that waited only for it is added with the next table update.
+    pub(crate) fn release_deferred_services(&mut self, number: u32, now: Time) {
+        let Some(check) = self.checks[number as usize].as_ref().filter(|c| !c.state.is_rising(now)) else {
+            return;
+        };
+        if !self.deferred.checks.remove(&number) {
+            return;
+        }
+        for id in check.servers.iter() {
+            let Entry::Occupied(mut open) = self.deferred.services.entry(id.vs) else { continue };
+            *open.get_mut() -= 1;
+            if *open.get() == 0 {
+                open.remove();
+                self.services.edit(id.vs);
+            }
+        }
+    }
+}

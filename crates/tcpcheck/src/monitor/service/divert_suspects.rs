@@ -1,0 +1,212 @@
+//! Rates the suspects that [`crate::passive`] reports, and gives weight 0 to those that [`super::capacity`] selects.
+
+use std::time::Duration;
+
+use lvs_core::ipvs::table::{Protocol, ServiceFlags, ServiceKey};
+use lvs_core::time::Time;
+
+use crate::checks::Task;
+use crate::checks::attempt_history::AttemptHistory;
+use crate::checks::outcome::Reason;
+use crate::config::build_checks::ServerId;
+use crate::monitor::event::{Event, EventKind};
+use crate::monitor::{Monitor, MonitoredCheck, MonitoredServer, MonitoredService};
+
+/// A probe timeout is strong evidence once the regular attempts have been failing for this long. Most clients have
+/// given up by then.
+const LONG_SILENCE: Duration = Duration::from_secs(10);
+
+/// How certain it is that a suspect, a real server that failed a fast probe, is really down.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Evidence {
+    /// The server has not responded for a short time, which a network gap or a full accept queue also causes.
+    Weak,
+    /// The same, but another server responded at that time, so this director was not cut off.
+    Witnessed,
+    /// The server refused the connection, or has been failing for at least `LONG_SILENCE`.
+    Strong,
+}
+
+impl Evidence {
+    /// Rates the reason for which the fast probe of a check has failed.
+    fn of(reason: &Reason, check: &MonitoredCheck) -> Self {
+        if *reason == Reason::Refused || check.state.failing_for() >= LONG_SILENCE {
+            Self::Strong
+        } else if check.has_witness {
+            Self::Witnessed
+        } else {
+            Self::Weak
+        }
+    }
+}
+
+/// Returns true if the evidence that a real server is down outweighs the cost of moving its clients. Weak evidence
+/// suffices only where weight 0 moves no session.
+pub(super) fn may_divert(
+    service: &MonitoredService,
+    rs: u32,
+    checks: &[Option<MonitoredCheck>],
+    weight: u64,
+    keeps_bound_clients: bool,
+) -> bool {
+    let Some((_, evidence)) = suspicion(service.server(rs), checks) else { return false };
+    // A manual edit may have changed the scheduler or the persistence, on which the cost depends.
+    if weight == 0 || !service.edits().services.is_empty() {
+        return false;
+    }
+    let vs = service.config();
+    let is_strong = evidence == Evidence::Strong;
+    match vs.scheduler.as_str() {
+        "rr" | "wrr" | "lc" | "wlc" | "sed" | "nq" | "twos" => {
+            is_strong || vs.persistence.is_none() || keeps_bound_clients
+        }
+        // A director that returns from a network gap must hash like its peer, or it breaks the connections that began there.
+        "mh" => is_strong || evidence == Evidence::Witnessed && hashes_each_connection(service),
+        "lblc" | "lblcr" | "ovf" => is_strong,
+        // Weight 0 takes one hash slot, like weight 1. Lowering a larger weight would shift the slots of the other servers.
+        "sh" => is_strong && weight == 1,
+        // dh refuses the clients of a server with weight 0. With fo, a second server would be active beside the first.
+        _ => false,
+    }
+}
+
+/// Returns true if an `mh` service chooses a server for each connection, so that no client relies on returning to one.
+/// That excludes UDP, whose clients may keep their port for a whole session.
+fn hashes_each_connection(service: &MonitoredService) -> bool {
+    let vs = service.config();
+    let has_mh_port = vs.flags.has(ServiceFlags::SCHED_2);
+    has_mh_port && vs.persistence.is_none() && service.keys().iter().all(is_tcp)
+}
+
+fn is_tcp(key: &ServiceKey) -> bool {
+    matches!(key, ServiceKey::Addr { protocol: Protocol::Tcp, .. })
+}
+
+impl MonitoredCheck {
+    /// Returns why the fast probe of this check failed, or `None` if it has not failed or the check is already down.
+    pub(crate) fn suspicion(&self) -> Option<&Reason> {
+        self.suspicion.as_deref().filter(|_| self.state.is_up())
+    }
+}
+
+impl Monitor {
+    /// Records why the fast probe of a check failed, or clears that record. The next regular attempt that passes also
+    /// clears it.
+    pub(crate) fn set_suspicion(&mut self, check: u32, reason: Option<Reason>) {
+        let Some(watched) = self.checks.get_mut(check as usize).and_then(Option::as_mut) else { return };
+        watched.suspicion = reason.map(Box::new);
+        for id in &watched.servers {
+            self.services.edit(id.vs);
+        }
+    }
+
+    /// Records whether another server responded while the fast probe of a newly suspected check failed.
+    pub(crate) fn set_has_witness(&mut self, check: u32, has_witness: bool) {
+        if let Some(Some(watched)) = self.checks.get_mut(check as usize) {
+            watched.has_witness = has_witness;
+        }
+    }
+
+    /// Returns the passing checks of a service's other servers, if diverting from a silent server needs a witness there.
+    pub(crate) fn witnesses(&self, suspect: ServerId) -> Vec<&MonitoredCheck> {
+        let service = &self.services[suspect.vs];
+        if service.config().scheduler.as_str() != "mh" || !hashes_each_connection(service) {
+            return Vec::new();
+        }
+        let is_passing = |check: &&MonitoredCheck| {
+            check.passed > 0 && check.state.failures() == 0 && check.suspicion.is_none()
+        };
+        let mut witnesses = Vec::new();
+        for (id, config, _) in service.servers() {
+            if config.endpoint.addr != self.endpoint(suspect).addr {
+                witnesses.extend(self.checks_of(id).filter(is_passing));
+            }
+        }
+        witnesses
+    }
+
+    /// Returns the record of a check's recent attempts, unless the check has been removed.
+    pub(crate) fn attempt_history(&mut self, check: u32) -> Option<&mut AttemptHistory> {
+        Some(&mut self.checks.get_mut(check as usize)?.as_mut()?.history)
+    }
+
+    /// Returns true if a check counts for a real server, and its fast `probe` connects to the port that the clients use.
+    /// A failure elsewhere, such as at a health agent that restarts, does not show that clients fail.
+    pub(crate) fn tests_client_port(&self, id: ServerId, check: u32, probe: &Task) -> bool {
+        let dial = match probe {
+            Task::Tcp(dial) => dial,
+            Task::Vip(via) => &via.dial,
+            _ => return false,
+        };
+        let may_carry_tcp = |key: &ServiceKey| is_tcp(key) || key.vip().is_none();
+        dial.to == self.endpoint(id)
+            && self.services[id.vs].keys().iter().any(may_carry_tcp)
+            && self.server(id).checks().any(|own| own == check)
+    }
+
+    /// Records whether the kernel keeps persistent clients on a server with weight 0.
+    pub(crate) fn set_keeps_bound_clients(&mut self, keeps: bool) {
+        if std::mem::replace(&mut self.keeps_bound_clients, keeps) == keeps {
+            return;
+        }
+        let suspected = self.checks.iter().flatten().filter(|check| check.suspicion.is_some());
+        for id in suspected.flat_map(|check| &check.servers) {
+            self.services.edit(id.vs);
+        }
+    }
+
+    /// Makes the next regular attempt of a check due now, if its schedule allows that. Returns true if it did.
+    pub(crate) fn start_retries_early(&mut self, check: u32, now: Time) -> bool {
+        let watched = self.checks.get_mut(check as usize).and_then(Option::as_mut);
+        let running = watched.filter(|c| c.servers.iter().any(|id| !self.suspended.contains(&id.vs)));
+        running.is_some_and(|check| check.state.start_retries_early(now))
+    }
+
+    /// Returns why a real server failed a fast probe of passive failure detection, if it did.
+    pub(crate) fn suspicion(&self, id: ServerId) -> Option<&Reason> {
+        suspicion(self.server(id), &self.checks).map(|(reason, _)| reason)
+    }
+
+    /// Iterates over the checks of a virtual server whose fast probes have failed.
+    pub(crate) fn suspected_checks(&self, vs: u32) -> impl Iterator<Item = &MonitoredCheck> {
+        let checks = self.services[vs].servers().flat_map(|(id, ..)| self.checks_of(id));
+        checks.filter(|check| check.suspicion().is_some())
+    }
+}
+
+/// Returns the best reason and the strongest evidence among a real server's failed fast probes.
+fn suspicion<'c>(
+    server: &MonitoredServer,
+    checks: &'c [Option<MonitoredCheck>],
+) -> Option<(&'c Reason, Evidence)> {
+    let own = server.checks().flat_map(|number| &checks[number as usize]);
+    let failed = own.filter_map(|check| Some((check.suspicion()?, check)));
+    let (reason, _) = failed.clone().min_by_key(|(reason, _)| **reason != Reason::Refused)?;
+    Some((reason, failed.map(|(reason, check)| Evidence::of(reason, check)).max()?))
+}
+
+/// Diverts new clients from exactly these real servers, and adds an event for each change.
+pub(in crate::monitor) fn apply(
+    service: &mut MonitoredService,
+    diverted: &[u32],
+    checks: &[Option<MonitoredCheck>],
+    events: &mut Vec<Event>,
+) {
+    let has_persistence = service.config().persistence.is_some();
+    for rs in 0..service.config().real_servers.len() as u32 {
+        let is_diverted = diverted.contains(&rs);
+        if service.server(rs).health().suspected == is_diverted {
+            continue;
+        }
+        service.server_mut(rs).set_suspected(is_diverted);
+        let id = ServerId { vs: service.index(), rs };
+        let endpoint = *service.config().real_servers[rs as usize].endpoint;
+        let kind = match suspicion(service.server(rs), checks) {
+            Some((why, _)) if is_diverted => EventKind::Suspected(id, endpoint, why.clone(), has_persistence),
+            _ if service.server(rs).health().up => EventKind::Cleared(id, endpoint),
+            // Going down has an event of its own.
+            _ => continue,
+        };
+        events.push(service.event(kind));
+    }
+}
