@@ -6,16 +6,16 @@
 //! [`instance`] combines one state machine with its [`config`]. [`host`] applies addresses and routes to the kernel, and
 //! [`daemon`] is the event loop that routes events between these modules and the other features.
 
-pub mod cli;
+pub mod commands;
 pub mod compat;
 pub mod config;
 pub mod daemon;
-pub mod handover;
 pub mod host;
 pub mod instance;
 mod keepalived_log;
 pub mod maintenance;
 pub mod notify;
+pub mod peers;
 pub mod process;
 pub mod protocol;
 pub mod record;

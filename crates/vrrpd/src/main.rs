@@ -10,6 +10,6 @@ fn main() -> ExitCode {
     if lvs_supervisor::is_invoked_as_keepalived(args.first()) {
         finish("keepalived", lvs_supervisor::run(args))
     } else {
-        finish("vrrpd", vrrpd::cli::run(args))
+        finish("vrrpd", vrrpd::commands::run(args))
     }
 }

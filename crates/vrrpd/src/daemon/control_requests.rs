@@ -10,10 +10,10 @@ use lvs_protocol::vrrpd::control_protocol::{self, Command, Response};
 
 use super::Daemon;
 use crate::config::ConfigSource;
-use crate::handover::Departure;
 use crate::host::state_file::SaveError;
 use crate::instance::{configured_specs, select};
 use crate::maintenance::Maintenance;
+use crate::peers::Departure;
 use crate::protocol::event::{Input, State};
 use crate::report::{self, Moment, metrics};
 

@@ -22,13 +22,13 @@ use lvs_protocol::options_file::Scope;
 use crate::config::ConfigSource;
 use crate::daemon::reload::Reload;
 use crate::daemon::sync_group_events::GroupChanges;
-use crate::handover::{Departure, Handover};
-use crate::host::network_io::NetworkIo;
 use crate::host::reconciler::Reconciler;
+use crate::host::sockets::network_io::NetworkIo;
 use crate::instance::{Deadlines, Instance};
 use crate::maintenance::Maintenance;
 use crate::notify::delivery_queue::NotifyQueue;
 use crate::notify::exit_wait::{ExitWait, Progress};
+use crate::peers::{Departure, Handover};
 use crate::process::realtime::Realtime;
 use crate::process::vrid_lock::VridLocks;
 use crate::protocol::event::{Input, State};
@@ -118,7 +118,7 @@ pub(super) enum Wakeup {
     Handover,
     SplitBrain,
     Routes,
-    /// A packet on the socket with this [key](crate::host::vrrp_sockets::VrrpSocket::key).
+    /// A packet on the socket with this [key](crate::host::sockets::vrrp_sockets::VrrpSocket::key).
     Packet(u64),
 }
 

@@ -7,11 +7,11 @@ use lvs_core::time::{Time, earliest};
 
 use crate::config::ConfigSource;
 use crate::daemon::Daemon;
-use crate::handover::HandoverEvent;
-use crate::host::ipv6_ready;
+use crate::host::addresses::ipv6_ready;
 use crate::host::reconciler::Event;
 use crate::instance::step_queue::{self, Step};
 use crate::instance::{Instance, log_messages};
+use crate::peers::HandoverEvent;
 use crate::protocol::event::Input;
 
 /// How long work on the host continues before sockets are polled again.

@@ -8,8 +8,8 @@ use lvs_core::time::Time;
 use crate::config::ConfigSource;
 use crate::daemon::{Daemon, Wakeup};
 use crate::host::interface_and_source::floating_addresses;
+use crate::host::sockets::vrrp_sockets::VrrpSocket;
 use crate::host::vmac;
-use crate::host::vrrp_sockets::VrrpSocket;
 use crate::protocol::event::Input;
 
 impl<S: ConfigSource> Daemon<S> {

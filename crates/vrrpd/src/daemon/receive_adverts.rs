@@ -6,7 +6,7 @@ use lvs_core::time::Time;
 
 use super::Daemon;
 use crate::config::ConfigSource;
-use crate::host::vrrp_sockets::VrrpSocket;
+use crate::host::sockets::vrrp_sockets::VrrpSocket;
 use crate::instance::advert_admission::Incoming;
 use crate::instance::log_messages;
 use crate::protocol::event::Input;
@@ -21,7 +21,7 @@ const MAX_PACKETS_AFTER_STALL: usize = 4096;
 const MAX_PACKET_BYTES: usize = 8 + 255 * 16 + 60;
 
 impl<S: ConfigSource> Daemon<S> {
-    /// Reads a batch of packets from the socket with this [key](crate::host::vrrp_sockets::VrrpSocket::key).
+    /// Reads a batch of packets from the socket with this [key](crate::host::sockets::vrrp_sockets::VrrpSocket::key).
     pub(super) fn receive(&mut self, key: u64) {
         if let Some(index) = self.network.sockets.iter().position(|s| s.key() == key) {
             self.receive_some(index, MAX_PACKETS_PER_WAKEUP, &mut [0; MAX_PACKET_BYTES]);

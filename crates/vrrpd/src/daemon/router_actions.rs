@@ -7,11 +7,11 @@ use lvs_core::time::Time;
 
 use super::Daemon;
 use crate::config::{ConfigSource, Spec};
-use crate::handover::{Departure, HandoverEvent};
 use crate::instance::stats::Transition;
 use crate::instance::step_queue::Step;
 use crate::instance::{Instance, log_messages};
 use crate::notify::Event;
+use crate::peers::{Departure, HandoverEvent};
 use crate::protocol::event::{Action, Input, State};
 use crate::protocol::router::Router;
 use crate::protocol::transition_reason::{Cause, Note};

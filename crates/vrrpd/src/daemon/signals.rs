@@ -11,8 +11,8 @@ use nix::libc::SIGTERM;
 use super::Daemon;
 use crate::compat::dump_formats;
 use crate::config::ConfigSource;
-use crate::handover::Departure;
 use crate::instance::log_messages;
+use crate::peers::Departure;
 use crate::protocol::event::Input;
 
 /// A signal to the process group arrives twice: directly, and forwarded by the parent. Stop requests from both within

@@ -19,14 +19,14 @@ use crate::config::notify::NotifyConfig;
 use crate::config::{Balanced, ConfigSource, StaticConfig};
 use crate::daemon::start_error::{StartError, check_interfaces};
 use crate::daemon::sync_group_events::GroupChanges;
-use crate::handover::{self, Handover};
-use crate::host::network_io::NetworkIo;
 use crate::host::reconciler::Reconciler;
+use crate::host::sockets::network_io::NetworkIo;
 use crate::host::state_file::{SavedState, StateFile};
 use crate::host::sync_daemons;
 use crate::instance::{Deadlines, Instance, configured_specs};
 use crate::notify::delivery_queue::NotifyQueue;
 use crate::notify::notifier::Notifier;
+use crate::peers::{self, Handover};
 use crate::process::realtime::Realtime;
 use crate::process::vrid_lock::VridLocks;
 use crate::record::Recording;
@@ -51,7 +51,7 @@ impl<S: ConfigSource> Daemon<S> {
         network.link_delays.set(config.link_delays);
         let mut vrid_locks = VridLocks::default();
         vrid_locks.take(config.instances.iter())?;
-        handover::settle(&config.instances, &config.balanced, &mut network);
+        peers::settle(&config.instances, &config.balanced, &mut network);
         let reconciler =
             Reconciler::new(name, state_file).map_err(|e| StartError::io("open the event loop", &e))?;
         let opened = (|| {

@@ -12,7 +12,7 @@ use nix::errno::Errno;
 use crate::config::{IpLine, Spec};
 use crate::host::addresses::AddressId;
 use crate::host::error::HostError;
-use crate::host::network_io::NetworkIo;
+use crate::host::sockets::network_io::NetworkIo;
 use crate::host::state_file::SavedState;
 use crate::host::vmac;
 use crate::process::vrid_lock::VridLocks;

@@ -18,7 +18,7 @@ use super::probe_schedule::Claim;
 use super::probes;
 use crate::config::Spec;
 use crate::config::split_brain_mode::Mode;
-use crate::host::network_io::NetworkIo;
+use crate::host::sockets::network_io::NetworkIo;
 use crate::instance::Instance;
 use crate::protocol::auth_hmac::without_trailer;
 use crate::protocol::event::State;

@@ -9,8 +9,8 @@ use lvs_core::time::Time;
 
 use super::instance_view::Monitored;
 use super::probe_schedule::Claim;
-use crate::host::arp_rate_limit::Request;
-use crate::host::network_io::NetworkIo;
+use crate::host::sockets::arp_rate_limit::Request;
+use crate::host::sockets::network_io::NetworkIo;
 
 /// Documentation addresses (RFC 5737, RFC 3849), used to look up the default route of each family.
 const REMOTE_ADDRESSES: [&str; 2] = ["203.0.113.1", "2001:db8:ffff::1"];

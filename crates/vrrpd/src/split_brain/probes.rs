@@ -10,9 +10,9 @@ use lvs_core::time::Time;
 
 use super::instance_view::Monitored;
 use crate::config::{Spec, Vip};
-use crate::host::arp_rate_limit::Request;
-use crate::host::network_io::NetworkIo;
 use crate::host::snapshot::HostSnapshot;
+use crate::host::sockets::arp_rate_limit::Request;
+use crate::host::sockets::network_io::NetworkIo;
 
 /// Queues a probe for each of the instance's addresses that is among `targets`.
 pub(super) fn probe_vips(instance: &Monitored<'_>, targets: &[IpAddr], network: &mut NetworkIo, now: Time) {

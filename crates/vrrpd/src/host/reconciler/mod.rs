@@ -4,8 +4,11 @@
 //! owner and applies it one short operation per call, so that the event loop can send advertisements in between. A pass runs when
 //! the desired state changes, when the kernel reports a change, after a failure, and periodically.
 
+pub mod change_order;
+pub mod desired_state;
 mod lock_probe;
 mod operations;
+mod owner_state;
 mod save_and_recover;
 mod scheduler;
 

@@ -11,11 +11,11 @@ use lvs_core::time::Time;
 use super::{Event, Reconciler};
 use crate::config::Vmac;
 use crate::host::addresses::AddressId;
-use crate::host::change_order::Operation;
 use crate::host::error::log_attempt;
-use crate::host::network_io::NetworkIo;
-use crate::host::owner_state::Owner;
+use crate::host::reconciler::change_order::Operation;
+use crate::host::reconciler::owner_state::Owner;
 use crate::host::snapshot::HostSnapshot;
+use crate::host::sockets::network_io::NetworkIo;
 use crate::host::vmac;
 use crate::instance::OwnerId;
 

@@ -7,9 +7,9 @@ use lvs_core::routing::{Entry, Object, Resolved};
 use lvs_core::sys::rtnl::Rtnl;
 
 use crate::config::IpLine;
-use crate::host::change_order::Operation;
-use crate::host::desired_state::{DesiredState, Presence};
 use crate::host::error::{HostError, log_attempt};
+use crate::host::reconciler::change_order::Operation;
+use crate::host::reconciler::desired_state::{DesiredState, Presence};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Status {

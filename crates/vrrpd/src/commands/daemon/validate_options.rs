@@ -1,0 +1,126 @@
+//! Validates the daemon's options against this host, for `vrrpd check` and for a reload.
+
+use std::io::{self, ErrorKind};
+use std::net::IpAddr;
+
+use lvs_core::addr::Prefix;
+use lvs_core::sys::rtnl::{Address, Rtnl};
+use lvs_protocol::options_file::{Daemon, DaemonOptions, Problem};
+
+use super::option_notes::{compare_with_rules, ignored_options};
+use super::single_router::RouterArgs;
+use crate::commands::args::DaemonArgs;
+use crate::host::snapshot::HostSnapshot;
+
+impl DaemonOptions for DaemonArgs {
+    const DAEMON: Daemon = Daemon::Vrrpd;
+
+    fn problems(&self) -> Vec<Problem> {
+        match self.config_path() {
+            Some(path) => Vec::from_iter(Problem::missing_config(path, "--interface, --vrid and --vip")),
+            None => router_problems(&self.router),
+        }
+    }
+
+    fn notes(&self, words: &[String], rules: Option<&str>) -> Vec<Problem> {
+        let mut notes = Vec::new();
+        if let Some(config) = self.config_path() {
+            for (option, message) in ignored_options(words, config) {
+                notes.push(Problem::note("ignored-option", option, message));
+            }
+        } else if let Some(rules) = rules {
+            notes = compare_with_rules(&self.router.vip, rules);
+        }
+        notes
+    }
+
+    fn can_reload(&self, option: &str, new: &Self) -> bool {
+        option == "vip" && self.router.family() == new.router.family()
+    }
+}
+
+fn router_problems(router: &RouterArgs) -> Vec<Problem> {
+    if let Err(e) = router.validate() {
+        return vec![Problem::invalid(&e.word(), e)];
+    }
+    let mut problems = Vec::new();
+    if let Err(e) = router.auth() {
+        // Any user may run the check, but only root can read the password.
+        if e.downcast_ref::<io::Error>().is_none_or(|e| e.kind() != ErrorKind::PermissionDenied) {
+            problems.push(Problem::unavailable("--password-file", e));
+        }
+    }
+    if let (Some(interface), Some(host)) = (&router.interface, read_host()) {
+        if host.link(interface).is_none() {
+            let message = format!("there is no interface '{interface}' ('ip link' lists them)");
+            problems.push(Problem::unavailable(interface, message));
+        }
+    }
+    for (vip, warning) in misplaced_vips(router) {
+        problems.push(Problem::warning("vip-on-other-interface", &vip.to_string(), warning));
+    }
+    problems
+}
+
+fn read_host() -> Option<HostSnapshot> {
+    HostSnapshot::read(&mut Rtnl::open().ok()?).ok()
+}
+
+/// Returns each VIP that belongs to the subnet of another interface, with a warning.
+pub(super) fn misplaced_vips(router: &RouterArgs) -> Vec<(IpAddr, String)> {
+    let Some(interface) = &router.interface else { return Vec::new() };
+    let Some(host) = read_host() else { return Vec::new() };
+    let Some(own) = host.link(interface) else { return Vec::new() };
+    let mut subnets = Vec::new();
+    for address in host.addresses().filter(|address| address.scope == Address::GLOBAL) {
+        subnets.extend(host.link_at(address.link).map(|link| (link.name.as_str(), address.prefix)));
+    }
+    let mut found = Vec::new();
+    for vip in router.vip.iter().map(|prefix| prefix.addr) {
+        let Some(other) = other_interface(vip, &own.name, &subnets) else { continue };
+        let warning = format!(
+            "--vip {vip} is in the subnet of {other}, but is added to {interface}, so the hosts on {other} will not \
+             notice a failover; use a keepalived.conf with '{vip} dev {other}'"
+        );
+        found.push((vip, warning));
+    }
+    found
+}
+
+/// Returns an interface whose subnet contains `vip`, unless a subnet of the interface `own` does.
+fn other_interface<'a>(vip: IpAddr, own: &str, subnets: &[(&'a str, Prefix)]) -> Option<&'a str> {
+    let mut other = None;
+    for &(interface, subnet) in subnets {
+        // The VIP itself is on the master's interface, and on the loopback interface of a real server.
+        if subnet.addr == vip || !subnet.contains(vip) {
+            continue;
+        }
+        if interface == own {
+            return None;
+        }
+        other = Some(interface);
+    }
+    other
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_vip_in_the_subnet_of_another_interface_is_misplaced() {
+        let subnets = [
+            ("eth1", "10.0.0.2/16"),
+            ("eth1", "fd00:1::2/64"),
+            ("eth0", "10.0.5.2/24"),
+            ("eth0", "10.0.0.1/32"),
+            ("lo", "192.0.2.1/32"),
+        ]
+        .map(|(interface, subnet)| (interface, subnet.parse().unwrap()));
+        for (vip, expected) in
+            [("10.0.0.1", Some("eth1")), ("fd00:1::1", Some("eth1")), ("10.0.5.1", None), ("192.0.2.1", None)]
+        {
+            assert_eq!(other_interface(vip.parse().unwrap(), "eth0", &subnets), expected, "{vip}");
+        }
+    }
+}

@@ -1,9 +1,0 @@
-//! Receives connection state on the new master, and suppresses TCP resets until the old master has sent all of it.
-
-mod capture_replay;
-mod ftp_templates;
-mod suppress_resets;
-
-pub(super) use capture_replay::Capture;
-pub(super) use ftp_templates::FtpServices;
-pub(super) use suppress_resets::{ReplyMute, clean};

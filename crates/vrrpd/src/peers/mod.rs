@@ -1,0 +1,24 @@
+//! Everything that directors exchange besides advertisements.
+//!
+//! - `handover` moves the connections to the new master in a planned failover.
+//! - `resync` keeps the backup's table complete in advance, with `lvs_sync_daemon`, because a crash leaves no time for a handover.
+//! - `comparison` reports differences between the directors.
+//! - `kernel` has what these need from IPVS, and `control` has the format of their messages.
+//!
+//! Nothing happens if IPVS is not loaded or has no service of ours on the VIPs (`services`). The daemon uses all of this through [`Handover`].
+
+mod comparison;
+mod control;
+mod coordinator;
+mod handover;
+mod kernel;
+mod resync;
+mod services;
+mod sync_target;
+mod threads;
+
+pub use coordinator::Handover;
+pub use handover::from_keepalived::KeepalivedHandover;
+pub use handover::killed_master::settle;
+pub use handover::machine::{Departure, HandoverEvent};
+pub(crate) use kernel::ipvs_table::IPVS;

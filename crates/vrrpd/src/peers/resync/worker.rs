@@ -1,0 +1,290 @@
+//! The thread that sends and receives for the resynchronization.
+
+use std::io;
+use std::net::SocketAddr;
+use std::sync::mpsc::{Receiver, RecvTimeoutError, TryRecvError};
+use std::time::Duration;
+
+use lvs_core::rate_limit::RateLimiter;
+use lvs_core::sys::clock;
+use lvs_core::sys::netlink::ipvs::Client;
+use lvs_core::sys::poll::readable_within;
+use lvs_core::sys::socket::multicast::{Listener, MulticastSender};
+use lvs_core::time::Time;
+use lvs_protocol::vrrpd::TransferSummary;
+use nix::time::{ClockId, clock_gettime};
+
+use super::backup_progress::Backup;
+use super::master_schedule::{Master, refresh_interval};
+use super::message::{HEARTBEAT_INTERVAL, Message, Progress};
+use super::receiver_check::{Problem, ReceiverProbe};
+use super::role::{Plan, Scope};
+use super::table_batches::Transfer;
+use crate::peers::services::Site;
+use crate::peers::threads::Shared;
+use crate::report::connection_sync::{Condition, SyncStatus};
+
+/// Datagrams that are read before timers are checked again.
+const RECEIVE_BATCH: usize = 256;
+/// The pause after each batch of received datagrams. It limits the CPU time that a flood can use.
+const RECEIVE_PAUSE: Duration = Duration::from_millis(5);
+/// The minimum time between two reports of a backup.
+const MIN_REPORT_INTERVAL: Duration = Duration::from_millis(100);
+
+/// Carries out one [`Plan`] until the sender of `stop` is dropped.
+pub(super) struct Worker {
+    plan: Plan,
+    listener: Listener,
+    sender: MulticastSender,
+    /// Sends a backup's reports. It is separate from `sender`, whose datagrams the backups count.
+    report_sender: MulticastSender,
+    status: Shared<SyncStatus>,
+    site: Shared<Site>,
+    stop: Receiver<()>,
+    error_log: RateLimiter,
+}
+
+/// The state of the master role.
+struct Sending {
+    scope: Scope,
+    master: Master,
+    sequence: u32,
+    interval: Duration,
+    /// The running transfer and its start.
+    transfer: Option<(Transfer, Time)>,
+    error: Option<String>,
+}
+
+/// The state of the backup role.
+struct Receiving {
+    backup: Backup,
+    probe: ReceiverProbe,
+    has_receiver: bool,
+    last_report: Option<Message>,
+    last_report_at: Time,
+}
+
+impl Worker {
+    pub(super) fn open(
+        plan: Plan,
+        link: u32,
+        status: Shared<SyncStatus>,
+        site: Shared<Site>,
+        stop: Receiver<()>,
+    ) -> io::Result<Self> {
+        let listener = Listener::open(&plan.target.interface, link, plan.target.group)?;
+        let sender = plan.target.remote_sender()?;
+        let report_sender = plan.target.remote_sender()?;
+        Ok(Self {
+            plan,
+            listener,
+            sender,
+            report_sender,
+            status,
+            site,
+            stop,
+            error_log: RateLimiter::default(),
+        })
+    }
+
+    pub(super) fn run(mut self) {
+        let mut next_heartbeat = clock::now();
+        let mut sending = self.plan.scope.clone().map(|scope| Sending::new(scope, next_heartbeat));
+        let port = self.plan.target.group.port();
+        let mut receiving =
+            if self.plan.is_backup { Some(Receiving::new(port, next_heartbeat)) } else { None };
+        loop {
+            self.receive(sending.as_mut(), receiving.as_mut());
+            let now = clock::now();
+            let is_heartbeat_due = now >= next_heartbeat;
+            if is_heartbeat_due {
+                next_heartbeat = now + HEARTBEAT_INTERVAL;
+            }
+            if let Some(receiving) = &mut receiving {
+                self.run_backup(receiving, is_heartbeat_due, now);
+            }
+            if let Some(sending) = &mut sending {
+                self.run_master(sending, is_heartbeat_due, now);
+            }
+            self.publish(sending.as_ref(), receiving.as_ref());
+
+            let (wake, pause) = match &sending {
+                Some(Sending { master, transfer: Some(_), .. }) => {
+                    (master.resumes_at(), master.batch_pause())
+                }
+                _ => (next_heartbeat, RECEIVE_PAUSE),
+            };
+            readable_within(&self.listener, wake.min(next_heartbeat).since(clock::now()));
+            if self.stop.recv_timeout(pause) != Err(RecvTimeoutError::Timeout) {
+                return;
+            }
+        }
+    }
+
+    fn receive(&self, mut sending: Option<&mut Sending>, mut receiving: Option<&mut Receiving>) {
+        // Control messages fit. Connection data is only counted, so it may be truncated.
+        let mut buffer = [0; 64];
+        for _ in 0..RECEIVE_BATCH {
+            let Some((datagram, from)) = self.listener.receive_from(&mut buffer) else { return };
+            match (self.plan.cluster.decode(datagram), &mut sending, &mut receiving) {
+                (Some(Message::Report { progress, failures }), Some(sending), _) => {
+                    sending.master.on_report(from.ip(), progress, failures, clock::now());
+                }
+                (Some(message), _, Some(receiving)) => self.on_master_message(receiving, from, message),
+                (None, _, Some(receiving)) => receiving.backup.on_data(from),
+                _ => {}
+            }
+        }
+    }
+
+    fn on_master_message(&self, receiving: &mut Receiving, from: SocketAddr, message: Message) {
+        let now = clock::now();
+        if matches!(message, Message::End { .. }) && receiving.backup.is_receiving_from(from) {
+            receiving.check_kernel(now);
+        }
+        if let Some(summary) = receiving.backup.on_message(from, message, now) {
+            self.status.lock().record_transfer(summary);
+        }
+    }
+
+    fn run_backup(&self, receiving: &mut Receiving, is_heartbeat_due: bool, now: Time) {
+        if is_heartbeat_due {
+            receiving.backup.expire_peers(now);
+            receiving.check_kernel(now);
+        }
+        if !receiving.has_receiver {
+            return;
+        }
+        let Some(report) = receiving.backup.report() else { return };
+        let has_changed = receiving.last_report != Some(report);
+        if is_heartbeat_due || has_changed && now.since(receiving.last_report_at) >= MIN_REPORT_INTERVAL {
+            (receiving.last_report, receiving.last_report_at) = (Some(report), now);
+            // A lost report is repeated with the next heartbeat.
+            let _ = self.report_sender.send(&self.plan.cluster.encode(report));
+        }
+    }
+
+    fn run_master(&mut self, sending: &mut Sending, is_heartbeat_due: bool, now: Time) {
+        if is_heartbeat_due {
+            sending.master.expire_peers(now);
+            self.send_control(Message::Heartbeat { sequence: sending.sequence }, &mut sending.sequence);
+        }
+        if sending.master.restarts_transfer(now) {
+            sending.transfer = None;
+        }
+        let is_due = match sending.transfer {
+            Some(_) => now >= sending.master.resumes_at(),
+            None => sending.master.start_transfer(now),
+        };
+        if !is_due {
+            return;
+        }
+        let before = cpu_time();
+        let result = self.advance_transfer(sending, now);
+        sending.master.charge(cpu_time().saturating_sub(before), clock::now());
+        if let Err(e) = result {
+            let error = format!("cannot read the connection table: {e}");
+            if self.error_log.pass(now).is_some() {
+                log::warn!("lvs_sync_daemon: {error}; idle connections may not survive a failover");
+            }
+            sending.error = Some(error);
+            sending.master.on_transfer_end(Duration::ZERO, sending.interval, now);
+        }
+    }
+
+    /// Sends one batch, starting a transfer if none is running.
+    fn advance_transfer(&self, sending: &mut Sending, now: Time) -> io::Result<()> {
+        let (mut transfer, started) = match sending.transfer.take() {
+            Some(running) => running,
+            None => {
+                let mut client = Client::open().map_err(io::Error::other)?;
+                sending.interval = refresh_interval(client.timeouts().map_err(io::Error::other)?);
+                let site = self.site.lock().clone();
+                let transfer =
+                    Transfer::open(&sending.scope, site, sending.master.horizon(sending.interval, now))?;
+                self.send_control(Message::Begin { sequence: sending.sequence }, &mut sending.sequence);
+                (transfer, now)
+            }
+        };
+        let send = |datagram: &[u8]| self.send(datagram, &mut sending.sequence);
+        if !transfer.send_batch(&sending.scope, self.plan.target.packer(), send)? {
+            sending.transfer = Some((transfer, started));
+            return Ok(());
+        }
+        let (connections, end) = (transfer.connections, clock::now());
+        self.send_control(Message::End { sequence: sending.sequence, connections }, &mut sending.sequence);
+        sending.master.on_transfer_end(end.since(started), sending.interval, end);
+        sending.error = None;
+        self.status.lock().record_transfer(TransferSummary::new(connections, end.since(started)));
+        Ok(())
+    }
+
+    fn send_control(&self, message: Message, sequence: &mut u32) {
+        self.send(&self.plan.cluster.encode(message), sequence);
+    }
+
+    /// A datagram that cannot be sent still uses a sequence number, so the backup detects the loss.
+    fn send(&self, datagram: &[u8], sequence: &mut u32) {
+        if !self.is_stopped() {
+            let _ = self.sender.send(datagram);
+        }
+        *sequence = sequence.wrapping_add(1);
+    }
+
+    fn is_stopped(&self) -> bool {
+        self.stop.try_recv() != Err(TryRecvError::Empty)
+    }
+
+    fn publish(&self, sending: Option<&Sending>, receiving: Option<&Receiving>) {
+        let backups = sending.into_iter().flat_map(|s| s.master.peers());
+        let peers: Vec<_> = backups.chain(receiving.into_iter().flat_map(|r| r.backup.peers())).collect();
+        let condition = if let Some(error) = sending.and_then(|s| s.error.clone()) {
+            Condition::Down(error)
+        } else if receiving.is_some_and(|r| !r.has_receiver) {
+            Condition::Down("the kernel's backup sync daemon is not running".to_owned())
+        } else {
+            match peers.iter().map(|(_, progress)| *progress).min() {
+                Some(Progress::Complete) => Condition::InSync,
+                Some(_) => Condition::Syncing,
+                None if sending.is_some() => Condition::NoBackup,
+                None => Condition::NoMaster,
+            }
+        };
+        let mut status = self.status.lock();
+        // Checked under the lock, so that a stopped worker cannot overwrite the status of its successor.
+        if !self.is_stopped() {
+            status.condition = condition;
+            status.peers = peers.into_iter().map(|(address, _)| address).collect();
+        }
+    }
+}
+
+/// Returns the CPU time that this thread has used.
+fn cpu_time() -> Duration {
+    clock_gettime(ClockId::CLOCK_THREAD_CPUTIME_ID).map_or(Duration::ZERO, Duration::from)
+}
+
+impl Sending {
+    fn new(scope: Scope, now: Time) -> Self {
+        let interval = HEARTBEAT_INTERVAL;
+        Self { scope, master: Master::new(now), sequence: 0, interval, transfer: None, error: None }
+    }
+}
+
+impl Receiving {
+    fn new(port: u16, now: Time) -> Self {
+        let (backup, probe) = (Backup::default(), ReceiverProbe::new(port, now));
+        Self { backup, probe, has_receiver: true, last_report: None, last_report_at: Time::ZERO }
+    }
+
+    fn check_kernel(&mut self, now: Time) {
+        let problem = self.probe.check(now);
+        let had_receiver =
+            std::mem::replace(&mut self.has_receiver, !matches!(problem, Some(Problem::NoReceiver)));
+        match problem {
+            Some(Problem::Drops) => self.backup.on_local_loss(),
+            None if had_receiver => {}
+            _ => self.backup.forget_masters(),
+        }
+    }
+}
