@@ -9,7 +9,7 @@ use lvs_core::shell::word;
 use lvs_protocol::sysctl_command::set_permanently;
 use lvs_protocol::vrrpd::State;
 
-use super::fixes;
+use crate::diagnose::fixes;
 use crate::evidence::{Evidence, Observed};
 use crate::observe::network::{DistantClients, Network, distant};
 use crate::report::Severity::{Hint, Note};
@@ -28,7 +28,10 @@ pub(super) fn holds(evidence: &Evidence, vip: IpAddr) -> bool {
 
 /// Returns true for a VIP that only this host's programs use, as on some Kubernetes nodes. IPVS takes their connections
 /// although no interface has the address.
-pub(super) fn is_for_this_host(Evidence { config, network, ipvs, .. }: &Evidence, vip: IpAddr) -> bool {
+pub(in crate::diagnose) fn is_for_this_host(
+    Evidence { config, network, ipvs, .. }: &Evidence,
+    vip: IpAddr,
+) -> bool {
     if config.model.get().is_some() || network.has(vip) || network.is_on_link(vip) {
         return false;
     }
@@ -50,7 +53,11 @@ pub(super) fn vip_problem<'a>(evidence: &Evidence, vip: IpAddr, found: &'a Probl
 }
 
 /// Notes a VIP whose pings the default gateway does not answer, unless this host's firewall is the reason. Returns the cause.
-pub(super) fn undelivered(evidence: &Evidence, vip: IpAddr, found: &mut Problems) -> Option<String> {
+pub(in crate::diagnose) fn undelivered(
+    evidence: &Evidence,
+    vip: IpAddr,
+    found: &mut Problems,
+) -> Option<String> {
     let held = evidence.network.vips.get(evidence.probes.undelivered.get(&vip)?)?;
     let ((gateway, own), rules) = (held.gateway?, evidence.rules.get()?);
     let ping = Inbound::new(held.device.as_str(), Family::of(vip), if vip.is_ipv4() { ICMP } else { ICMPV6 });
@@ -70,14 +77,14 @@ pub(super) fn undelivered(evidence: &Evidence, vip: IpAddr, found: &mut Problems
 }
 
 /// A firewall rule that certainly drops a packet.
-pub(super) struct Blocked {
+pub(in crate::diagnose) struct Blocked {
     pub rule: String,
     /// The command that admits the packet.
     pub fix: String,
 }
 
 /// The first packet of a client, for questions to the firewall.
-pub(super) struct FirstPacket<'a> {
+pub(in crate::diagnose) struct FirstPacket<'a> {
     rules: &'a Ruleset,
     packet: Inbound<'a>,
     protocol: Protocol,
@@ -86,7 +93,7 @@ pub(super) struct FirstPacket<'a> {
 
 impl<'a> FirstPacket<'a> {
     /// Returns `None` if the rules are unknown.
-    pub(super) fn new(
+    pub(in crate::diagnose) fn new(
         rules: &'a Observed<Ruleset>,
         device: Option<&'a str>,
         protocol: Protocol,
@@ -104,12 +111,12 @@ impl<'a> FirstPacket<'a> {
         Self::new(&evidence.rules, device, protocol, to)
     }
 
-    pub(super) fn translation(&self) -> Translation<'a> {
+    pub(in crate::diagnose) fn translation(&self) -> Translation<'a> {
         self.rules.translation(&self.packet)
     }
 
     /// Returns the rule that drops the packet. After a NAT rule, the input chains would see another packet or none.
-    pub(super) fn blocked(self) -> Option<Blocked> {
+    pub(in crate::diagnose) fn blocked(self) -> Option<Blocked> {
         if self.translation() != Translation::No {
             return None;
         }
@@ -127,7 +134,7 @@ impl<'a> FirstPacket<'a> {
 
 /// Describes a route or a filter that shuts out the clients of other networks. That is correct on an isolated network, so
 /// it is only offered as a cause. `replies_here` is false if the replies do not pass through this host.
-pub(super) fn distant_clients(
+pub(in crate::diagnose) fn distant_clients(
     network: &Network,
     vip: IpAddr,
     replies_here: bool,

@@ -7,13 +7,13 @@ use lvs_core::runtime::firewall::{Action, Inbound, Rule, Translation};
 use lvs_core::shell::word;
 use lvs_protocol::vrrpd::{Router, State};
 
-use super::fixes;
+use crate::diagnose::fixes;
 use crate::evidence::Evidence;
 use crate::observe::vrrp_support::VRRP;
 use crate::report::Severity::{Hint, Note, Warning};
 use crate::report::{Code, Problems};
 
-pub(super) fn diagnose(evidence: &Evidence, instance: &Router, found: &mut Problems) {
+pub(in crate::diagnose) fn diagnose(evidence: &Evidence, instance: &Router, found: &mut Problems) {
     let Router { name, interface, .. } = instance;
     if let Some(trouble) = &instance.trouble {
         let fix = format!("tcpdump -ni {}  # check the cable, the VLAN and the firewall", word(interface));

@@ -26,7 +26,7 @@ const TEMPORARY_COMMANDS: [(&[&str], &str); 4] = [
 ];
 
 /// Notes the active units that are not enabled. A cluster manager may start them, so that is not a problem.
-pub(super) fn disabled_units(Units { active, enabled }: &Units, found: &mut Problems) {
+pub(in crate::diagnose) fn disabled_units(Units { active, enabled }: &Units, found: &mut Problems) {
     let mut disabled = Vec::new();
     for &unit in active {
         let starts_with_target = unit != KEEPALIVED && enabled.contains(TARGET);
@@ -49,7 +49,7 @@ pub(super) fn disabled_units(Units { active, enabled }: &Units, found: &mut Prob
 }
 
 /// Adds a reminder to each fix that a reboot would undo. Many of them come from the other commands.
-pub(super) fn mark_temporary_fixes(found: &mut Problems) {
+pub(in crate::diagnose) fn mark_temporary_fixes(found: &mut Problems) {
     // A lost VIP is already in a boot file.
     for problem in found.0.iter_mut().filter(|problem| problem.code != Code::VipLost) {
         let (commands, separator) = match problem.fix.split_once("  # ") {

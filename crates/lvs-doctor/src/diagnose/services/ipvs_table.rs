@@ -6,8 +6,9 @@ use std::net::{IpAddr, SocketAddr};
 use lvs_core::addr::Endpoint;
 use lvs_core::shell::word;
 
-use super::{fixes, health_checks};
+use super::health_checks;
 use crate::config_summary::Service;
+use crate::diagnose::fixes;
 use crate::evidence::{Evidence, TableService};
 use crate::report::Severity::{Critical, Hint, Note, Warning};
 use crate::report::{Code, Problem, Problems};
@@ -16,7 +17,7 @@ use crate::report::{Code, Problem, Problems};
 const MIN_UNEVEN_CONNECTIONS: u64 = 4;
 
 /// Checks that each service can take a connection, whichever program maintains the table.
-pub(super) fn diagnose(evidence: &Evidence, found: &mut Problems) {
+pub(in crate::diagnose) fn diagnose(evidence: &Evidence, found: &mut Problems) {
     let Some(table) = evidence.ipvs.table.get() else { return };
     let listed: BTreeMap<_, _> = table.services.iter().map(|service| (service.name(), service)).collect();
     // A backup may leave its table empty until it takes over.

@@ -6,14 +6,18 @@ use lvs_core::runtime::firewall::Action;
 use lvs_protocol::sysctl_command::set_permanently;
 use lvs_protocol::vrrpd::TrackerKind;
 
-use super::fixes;
+use crate::diagnose::fixes;
 use crate::evidence::Evidence;
 use crate::observe::network::DistantClients;
 use crate::report::Severity::{Critical, Note, Warning};
 use crate::report::{Code, Problems};
 
 /// Reports a master that has lost its uplink or does not forward. Returns the cause if clients fail.
-pub(super) fn diagnose(evidence: &Evidence, vip: IpAddr, found: &mut Problems) -> Option<String> {
+pub(in crate::diagnose) fn diagnose(
+    evidence: &Evidence,
+    vip: IpAddr,
+    found: &mut Problems,
+) -> Option<String> {
     let (network, name) = (&evidence.network, evidence.config.instance_of(vip)?);
     let held = network.vips.get(&vip)?;
     if let DistantClients::LinkDown(uplink) = &held.distant_clients {

@@ -3,13 +3,13 @@
 use lvs_core::shell::word;
 use lvs_protocol::findings::Severity;
 
-use super::fixes;
+use crate::diagnose::fixes;
 use crate::evidence::{ConfigFinding, Evidence, Options};
 use crate::report::Severity::{Critical, Hint, Note, Warning};
 use crate::report::{Code, Problems};
 
 /// Must run after the daemons have been diagnosed.
-pub(super) fn diagnose(evidence: &Evidence, found: &mut Problems) {
+pub(in crate::diagnose) fn diagnose(evidence: &Evidence, found: &mut Problems) {
     for options @ Options { daemon, findings, has_changed, needs_restart } in &evidence.options {
         // The options of a customized unit are never known, which must not make its host unhealthy.
         if let Some(failure) = findings.failure() {

@@ -4,7 +4,7 @@ use std::net::IpAddr;
 
 use lvs_protocol::vrrpd::{AddressConflict, Router};
 
-use super::fixes;
+use crate::diagnose::fixes;
 use crate::evidence::Evidence;
 use crate::report::Severity::Critical;
 use crate::report::{Code, Problems};
@@ -12,7 +12,7 @@ use crate::report::{Code, Problems};
 pub(super) const WITHOUT_VRRP: &str =
     "it runs no VRRP, so it has a duplicate of the address, or one left by a killed daemon";
 
-pub(super) fn diagnose(
+pub(in crate::diagnose) fn diagnose(
     evidence: &Evidence,
     instance: &Router,
     conflict: &AddressConflict,

@@ -6,14 +6,17 @@ use lvs_core::addr::Endpoint;
 use lvs_core::ipvs::Stats;
 use lvs_protocol::findings;
 
+use super::health_checks;
 use super::traffic::Traffic;
-use super::{config_findings, fixes, health_checks, vip_holders};
+use crate::diagnose::fixes;
+use crate::diagnose::host::config_findings;
+use crate::diagnose::vrrp::vip_holders;
 use crate::evidence::{Evidence, Finding, Observed};
 use crate::report::Severity::{self, Critical, Hint, Note, Warning};
 use crate::report::{Code, Problems, Scope, Subject};
 
 /// Reports the findings of the probes, except those that the problems in `found` already cover.
-pub(super) fn diagnose(evidence: &Evidence, found: &mut Problems) {
+pub(in crate::diagnose) fn diagnose(evidence: &Evidence, found: &mut Problems) {
     use Code::*;
     let is_failing_over = evidence.daemons.is_failing_over();
     for probe in evidence.probes.completed() {
@@ -121,7 +124,7 @@ fn is_unanswered(stats: &Stats) -> bool {
 }
 
 /// Returns the severity that a finding of rs-prep has for the cluster.
-pub(super) fn severity(finding: &Finding) -> Severity {
+pub(in crate::diagnose) fn severity(finding: &Finding) -> Severity {
     use Code::*;
     match finding.code {
         _ if finding.severity == findings::Severity::Error => Critical,
@@ -131,7 +134,7 @@ pub(super) fn severity(finding: &Finding) -> Severity {
     }
 }
 
-pub(super) fn add(severity: Severity, finding: &Finding, found: &mut Problems) {
+pub(in crate::diagnose) fn add(severity: Severity, finding: &Finding, found: &mut Problems) {
     let fix = match &finding.advice[..] {
         _ if !finding.commands.is_empty() => finding.commands.join("; "),
         // The second piece of advice for a missing VIP applies only if the first finds nothing.

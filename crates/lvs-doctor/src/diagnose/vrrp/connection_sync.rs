@@ -5,9 +5,9 @@ use lvs_core::ipvs::table::Protocol;
 use lvs_protocol::checksums::Part;
 use lvs_protocol::vrrpd::{HandoverState, State, SyncState};
 
-use super::client_path::{Blocked, FirstPacket};
-use super::fixes;
 use crate::config_summary::Service;
+use crate::diagnose::fixes;
+use crate::diagnose::services::client_path::{Blocked, FirstPacket};
 use crate::evidence::{Configuration, Daemons, Evidence, Ipvs};
 use crate::report::Severity::Warning;
 use crate::report::{Code, Problems, Survival};
@@ -15,7 +15,7 @@ use crate::report::{Code, Problems, Survival};
 const NO_SUCCESSOR: &str = "there may be no director that can take over";
 
 /// Reports the sync problems that vrrpd has detected, or else a missing sync daemon.
-pub(super) fn diagnose(evidence: &Evidence, found: &mut Problems) {
+pub(in crate::diagnose) fn diagnose(evidence: &Evidence, found: &mut Problems) {
     if let Some((cause, Blocked { rule, fix })) = blocked_handover(evidence) {
         found.add(Warning, Code::SyncFirewall, "handover", &format!("{cause} ({rule})"), &fix);
     }
@@ -83,7 +83,11 @@ fn doubt_about_takeover(daemons: &Daemons) -> Option<&'static str> {
 }
 
 /// Withdraws the promise that connections survive if those of some VIP or NAT server may not.
-pub(super) fn unless_in_doubt(survival: Survival, evidence: &Evidence, found: &Problems) -> Survival {
+pub(in crate::diagnose) fn unless_in_doubt(
+    survival: Survival,
+    evidence: &Evidence,
+    found: &Problems,
+) -> Survival {
     if survival.connections_survive != Some(true) {
         return survival;
     }
@@ -115,7 +119,7 @@ fn blocked_handover(evidence: &Evidence) -> Option<(String, Blocked)> {
 }
 
 /// Returns whether open connections would survive a planned failover; `None` if vrrpd has none to hand over.
-pub(super) fn planned_failover(evidence: &Evidence) -> Option<Survival> {
+pub(in crate::diagnose) fn planned_failover(evidence: &Evidence) -> Option<Survival> {
     let handover = evidence.daemons.vrrp.get()?.handover.as_ref()?;
     Some(match blocked_handover(evidence) {
         Some((reason, _)) => Survival { connections_survive: Some(false), reason },
@@ -131,7 +135,7 @@ pub(super) fn planned_failover(evidence: &Evidence) -> Option<Survival> {
 }
 
 /// Returns whether open connections would survive a crash of this director; `None` if it balances nothing.
-pub(super) fn crash(config: &Configuration, daemons: &Daemons, ipvs: &Ipvs) -> Option<Survival> {
+pub(in crate::diagnose) fn crash(config: &Configuration, daemons: &Daemons, ipvs: &Ipvs) -> Option<Survival> {
     let setup = &config.summary;
     if setup.services.is_empty() {
         return None;

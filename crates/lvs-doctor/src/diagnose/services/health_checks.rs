@@ -6,13 +6,14 @@ use lvs_core::shell::word;
 use lvs_protocol::options_file::Daemon;
 use lvs_protocol::tcpcheck::Symptom;
 
-use super::{config_findings, fixes};
+use crate::diagnose::fixes;
+use crate::diagnose::host::config_findings;
 use crate::evidence::{CheckedServer, CheckedService, ConfigFinding, Configuration, Evidence};
 use crate::observe::requests::Answer;
 use crate::report::Severity::{Critical, Note, Warning};
 use crate::report::{Code, Problems, Scope, Subject};
 
-pub(super) fn diagnose(evidence: &Evidence, found: &mut Problems) {
+pub(in crate::diagnose) fn diagnose(evidence: &Evidence, found: &mut Problems) {
     if evidence.config.has_unsaved_changes {
         let file = &evidence.config.file;
         let cause = format!("the table has changes that are not in {file}, so a reboot loses them");

@@ -21,13 +21,13 @@ pub(super) struct Traffic<'a> {
 }
 
 impl<'a> Traffic<'a> {
-    pub(super) fn all(ipvs: &'a Ipvs) -> Self {
+    pub(in crate::diagnose) fn all(ipvs: &'a Ipvs) -> Self {
         Self { ipvs, entries: ipvs.connections.items().iter().collect() }
     }
 
     /// Returns the connections of a service's clients, and those from this director or a real server. The latter can
     /// fail on a cluster that works.
-    pub(super) fn of(ipvs: &'a Ipvs, network: &Network, service: &TableService) -> (Self, Self) {
+    pub(in crate::diagnose) fn of(ipvs: &'a Ipvs, network: &Network, service: &TableService) -> (Self, Self) {
         let is_server = |addr| service.servers.iter().any(|server| server.address == addr);
         let own = Self::all(ipvs).only(|entry| match service.address {
             Some(_) => service.covers(entry),
@@ -37,7 +37,7 @@ impl<'a> Traffic<'a> {
         (own.only(|entry| !is_inside(entry)), own.only(is_inside))
     }
 
-    pub(super) fn only(&self, keep: impl Fn(&Entry) -> bool) -> Self {
+    pub(in crate::diagnose) fn only(&self, keep: impl Fn(&Entry) -> bool) -> Self {
         Self { ipvs: self.ipvs, entries: self.entries.iter().copied().filter(|entry| keep(entry)).collect() }
     }
 
@@ -75,7 +75,7 @@ impl<'a> Traffic<'a> {
     }
 
     /// Returns one of the handshakes that have stalled since the last success, if a client has tried again or there are many.
-    pub(super) fn stalled(&self) -> Option<&'a Entry> {
+    pub(in crate::diagnose) fn stalled(&self) -> Option<&'a Entry> {
         let success = self.last_success().unwrap_or(u64::MAX);
         let (mut clients, mut has_retried, mut example) = (BTreeSet::new(), false, None);
         for entry in &self.entries {

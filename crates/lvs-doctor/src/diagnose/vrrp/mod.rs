@@ -1,4 +1,14 @@
 //! Diagnoses the states and the addresses of the VRRP instances.
+//!
+//! The submodules diagnose whatever else decides if a failover works, such as the trackers and the other directors.
+
+mod advertisements;
+pub(super) mod connection_sync;
+mod flapping;
+pub(super) mod other_directors;
+mod split_brain;
+mod trackers;
+pub(super) mod vip_holders;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -8,7 +18,7 @@ use lvs_core::conf::model::InitialState;
 use lvs_core::shell::word;
 use lvs_protocol::vrrpd::{Router, State, TrackerKind};
 
-use super::{advertisements, fixes, flapping, split_brain, trackers};
+use super::fixes;
 use crate::evidence::{Configuration, Daemons, Evidence};
 use crate::observe::network::has_arp;
 use crate::report::Severity::{Critical, Hint, Note, Warning};

@@ -8,7 +8,7 @@ use crate::observe::network::{DistantClients, HeldVip, Network, ReversePathFilte
 use crate::report::Severity::Note;
 use crate::report::{Code, Problems};
 
-pub(super) fn diagnose(network: &Network, found: &mut Problems) {
+pub(in crate::diagnose) fn diagnose(network: &Network, found: &mut Problems) {
     if !network.has_filtered_packets {
         return;
     }

@@ -6,13 +6,14 @@ use lvs_core::runtime::notify::NotifyFailure;
 use lvs_core::shell::{self, word};
 use lvs_core::sys::process::deployment::Deployment;
 
-use super::{config_findings, fixes};
+use super::config_findings;
+use crate::diagnose::fixes;
 use crate::evidence::{Daemon, Daemons, Evidence, Failure};
 use crate::observe::programs::Privileges;
 use crate::report::Severity::{Critical, Hint, Warning};
 use crate::report::{Code, Problems};
 
-pub(super) fn diagnose(evidence: &Evidence, found: &mut Problems) {
+pub(in crate::diagnose) fn diagnose(evidence: &Evidence, found: &mut Problems) {
     let Evidence { config, daemons, ipvs, .. } = evidence;
     for (name, failure) in [("tcpcheck", daemons.checks.failure()), ("vrrpd", daemons.vrrp.failure())] {
         if let Some(failure) = failure {
@@ -61,7 +62,7 @@ fn without_status(evidence: &Evidence, name: &str, failure: &Failure, found: &mu
 }
 
 /// Reports a daemon that should run, with the reason if one is known.
-pub(super) fn stopped(evidence: &Evidence, name: &str, found: &mut Problems) {
+pub(in crate::diagnose) fn stopped(evidence: &Evidence, name: &str, found: &mut Problems) {
     let (daemons, is_vrrpd) = (&evidence.daemons, name == "vrrpd");
     let unit = daemons.deployment.unit(name);
     let mut cause = format!("{name} is not running");
@@ -119,7 +120,7 @@ fn notify_failure(evidence: &Evidence, failure: &NotifyFailure, found: &mut Prob
 }
 
 /// Reports a runtime directory that is full. The original keepalived does not use these directories.
-pub(super) fn full_directory(daemons: &Daemons, found: &mut Problems) {
+pub(in crate::diagnose) fn full_directory(daemons: &Daemons, found: &mut Problems) {
     let Some(directory) = &daemons.full_directory else { return };
     if daemons.running.contains("vrrpd") || daemons.running.contains("tcpcheck") {
         let path = shell::path(directory);

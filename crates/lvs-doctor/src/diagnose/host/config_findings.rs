@@ -6,12 +6,12 @@ use lvs_core::shell::{self, word};
 use lvs_protocol::findings;
 use lvs_protocol::tcpcheck::ServiceName;
 
-use super::{fixes, vrrp};
+use crate::diagnose::{fixes, vrrp};
 use crate::evidence::{ConfigFinding, Evidence};
 use crate::report::Severity::{self, Critical, Hint, Note, Warning};
 use crate::report::{Code, Problems};
 
-pub(super) fn diagnose(evidence: &Evidence, found: &mut Problems) {
+pub(in crate::diagnose) fn diagnose(evidence: &Evidence, found: &mut Problems) {
     // An emptied rules file has been reported with the command that restores it.
     if evidence.config.has_no_saved_rules && found.has(&Code::ConfigChanged, "tcpcheck") {
         return;
@@ -50,7 +50,7 @@ fn rate_warning(Evidence { config, daemons, .. }: &Evidence, code: &Code) -> Sev
     }
 }
 
-pub(super) fn add(
+pub(in crate::diagnose) fn add(
     evidence: &Evidence,
     severity: Severity,
     code: Code,
@@ -90,6 +90,6 @@ fn tcp_checks_of_udp_services(evidence: &Evidence, found: &mut Problems) {
     }
 }
 
-pub(super) fn is_tcp(check: &CheckKind) -> bool {
+pub(in crate::diagnose) fn is_tcp(check: &CheckKind) -> bool {
     matches!(check, CheckKind::Tcp | CheckKind::Http(_) | CheckKind::Ssl(_))
 }

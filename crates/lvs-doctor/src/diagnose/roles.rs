@@ -6,10 +6,12 @@ use lvs_core::shell::word;
 use lvs_core::text::pluralize;
 use lvs_protocol::findings;
 
-use super::{
-    config_findings, connection_sync, daemons, floating_ips, health_checks, ipvs_table, next_boot, options,
-    other_directors, real_server, reverse_path, rs_prep_findings, virtual_services, vrrp,
+use super::host::{config_findings, daemons, next_boot, options, real_server};
+use super::services::{
+    floating_ips, health_checks, ipvs_table, reverse_path, rs_prep_findings, virtual_services,
 };
+use super::vrrp;
+use super::vrrp::{connection_sync, other_directors};
 use crate::evidence::{Configuration, Daemons, Evidence, Ipvs, Observed};
 use crate::observe::network::Network;
 use crate::report::Severity::{self, Critical, Warning};

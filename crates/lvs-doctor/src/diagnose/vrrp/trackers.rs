@@ -8,7 +8,7 @@ use lvs_core::shell::word;
 use lvs_protocol::sysctl_command::set_permanently;
 use lvs_protocol::vrrpd::{Router, State, Tracker, TrackerKind, TrackerState};
 
-use super::fixes;
+use crate::diagnose::fixes;
 use crate::evidence::{Configuration, Evidence};
 use crate::floating::{self, DATABASE_PORTS, WEB_PORTS};
 use crate::report::Severity::{Note, Warning};
@@ -17,7 +17,7 @@ use crate::report::{Code, Problems};
 /// A shell exits with this or a higher status if a command could not run, or was killed.
 const FIRST_SHELL_ERROR: i32 = 126;
 
-pub(super) fn diagnose(evidence: &Evidence, instance: &Router, found: &mut Problems) {
+pub(in crate::diagnose) fn diagnose(evidence: &Evidence, instance: &Router, found: &mut Problems) {
     let (name, config) = (&instance.name, &evidence.config);
     for tracker in &instance.tracked {
         unstartable_script(config, tracker, found);

@@ -2,7 +2,7 @@
 
 use lvs_protocol::vrrpd::{Router, State, Tracker, Transition};
 
-use super::fixes;
+use crate::diagnose::fixes;
 use crate::evidence::{Configuration, Evidence};
 use crate::report::Severity::{Note, Warning};
 use crate::report::{Code, Problems};
@@ -17,7 +17,7 @@ const LONG_WINDOW_SECS: f64 = 3600.0;
 const LIST_CHANGES: &str =
     "vrrpd status  # lists the changes; lost advertisements mean packet loss or a master that stalls";
 
-pub(super) fn diagnose(evidence: &Evidence, instance: &Router, found: &mut Problems) {
+pub(in crate::diagnose) fn diagnose(evidence: &Evidence, instance: &Router, found: &mut Problems) {
     let name = &instance.name;
     for (severity, window) in [(Warning, instance.interval * WINDOW_INTERVALS), (Note, LONG_WINDOW_SECS)] {
         if let Some((what, suspects)) = changes(&evidence.config, instance, window) {

@@ -7,13 +7,14 @@ use lvs_core::runtime::firewall::Rule;
 use lvs_protocol::findings;
 use lvs_protocol::rs_prep::CheckReport;
 
-use super::client_path::{Blocked, FirstPacket};
-use super::{fixes, rs_prep_findings};
+use crate::diagnose::fixes;
+use crate::diagnose::services::client_path::{Blocked, FirstPacket};
+use crate::diagnose::services::rs_prep_findings;
 use crate::evidence::{Evidence, Finding};
 use crate::report::Severity::{Critical, Note, Warning};
 use crate::report::{Code, Problems};
 
-pub(super) fn diagnose(evidence: &Evidence, check: &CheckReport<Finding>, found: &mut Problems) {
+pub(in crate::diagnose) fn diagnose(evidence: &Evidence, check: &CheckReport<Finding>, found: &mut Problems) {
     let Evidence { config, network, rules, .. } = evidence;
     // A director without VRRP must answer ARP for its VIPs, also if it is one of their real servers.
     let must_answer =

@@ -13,8 +13,9 @@ use lvs_core::ipvs::table::{Protocol, ServiceKey};
 use lvs_protocol::vrrpd::Tracker;
 
 use super::client_path::{self, FirstPacket, client_test};
-use super::{fixes, gateways, ipvs_table};
+use super::{gateways, ipvs_table};
 use crate::config_summary::key_name;
+use crate::diagnose::fixes;
 use crate::evidence::Evidence;
 use crate::floating::{self, DATABASE_PORTS, WEB_PORTS};
 use crate::observe::requests::Answer::{self, Accepted, Refused, Silent};
@@ -26,7 +27,7 @@ use crate::verdict::Service;
 /// A port scan does not explain this many unfinished connections from one address.
 const MIN_ATTEMPTS: usize = 3;
 
-pub(super) fn diagnose(evidence: &Evidence, found: &mut Problems) -> Vec<Service> {
+pub(in crate::diagnose) fn diagnose(evidence: &Evidence, found: &mut Problems) -> Vec<Service> {
     let (listeners, mut services) = (floating::services(evidence), Vec::new());
     for (vip, instance) in floating::vips(evidence) {
         let held_here = client_path::holds(evidence, vip);

@@ -16,7 +16,7 @@ use lvs_protocol::vrrpd::State;
 
 use super::client_path::{self, FirstPacket, client_test};
 use super::traffic::Traffic;
-use super::{fixes, vrrp};
+use crate::diagnose::{fixes, vrrp};
 use crate::evidence::{Evidence, TableServer, TableService};
 use crate::floating::DATABASE_PORTS;
 use crate::observe::connections::Entry;
@@ -37,7 +37,7 @@ const MIN_TCP_TIMEOUT_SECS: u64 = 15;
 /// A completed connection is evidence for this many seconds.
 const MAX_SUCCESS_AGE: u64 = 10;
 
-pub(super) fn diagnose(evidence: &Evidence, found: &mut Problems) -> Vec<Service> {
+pub(in crate::diagnose) fn diagnose(evidence: &Evidence, found: &mut Problems) -> Vec<Service> {
     let mut services = Vec::new();
     for table in evidence.ipvs.services() {
         services.push(if services.len() < MAX_SERVICES {

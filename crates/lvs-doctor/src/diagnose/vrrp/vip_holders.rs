@@ -5,12 +5,15 @@ use std::net::IpAddr;
 use lvs_protocol::rs_prep::Holder;
 use lvs_protocol::vrrpd::State;
 
-use super::{client_path, daemons, fixes, split_brain, vrrp};
+use super::split_brain;
+use crate::diagnose::host::daemons;
+use crate::diagnose::services::client_path;
+use crate::diagnose::{fixes, vrrp};
 use crate::evidence::{Evidence, Finding};
 use crate::report::Severity::{Critical, Hint, Note};
 use crate::report::{Code, Problems};
 
-pub(super) fn none(evidence: &Evidence, vip: IpAddr, finding: &Finding, found: &mut Problems) {
+pub(in crate::diagnose) fn none(evidence: &Evidence, vip: IpAddr, finding: &Finding, found: &mut Problems) {
     if let Some(name) = evidence.config.instance_of(vip) {
         // With unicast, a cloud may deliver the VIP without ARP.
         let is_backup = vrrp::states(evidence).get(name).is_some_and(|state| *state == State::Backup);
@@ -56,7 +59,7 @@ fn silent_master(Evidence { daemons, .. }: &Evidence, name: &str, vip: IpAddr, f
     }
 }
 
-pub(super) fn several(
+pub(in crate::diagnose) fn several(
     evidence: &Evidence,
     vip: IpAddr,
     holders: &[Holder],

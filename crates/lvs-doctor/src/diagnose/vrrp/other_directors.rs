@@ -7,12 +7,12 @@ use lvs_protocol::checksums::Part;
 use lvs_protocol::options_file::Daemon;
 use lvs_protocol::vrrpd::Router;
 
-use super::fixes;
+use crate::diagnose::fixes;
 use crate::evidence::Evidence;
 use crate::report::Severity::Warning;
 use crate::report::{Code, Problems};
 
-pub(super) fn diagnose(evidence: &Evidence, found: &mut Problems) {
+pub(in crate::diagnose) fn diagnose(evidence: &Evidence, found: &mut Problems) {
     let Some(status) = evidence.daemons.vrrp.get() else { return };
     for other in status.directors.iter().flatten().filter(|other| other.has_lasting_difference()) {
         let cause =

@@ -1,0 +1,7 @@
+//! Diagnoses this host by itself: its daemons, their files, its next boot, and its setup as a real server.
+
+pub(super) mod config_findings;
+pub(super) mod daemons;
+pub(super) mod next_boot;
+pub(super) mod options;
+pub(super) mod real_server;
