@@ -1,10 +1,14 @@
-//! Compares the IPVS tables of tcpcheck and keepalived, given the same configuration and the same real servers.
+//! Compares tcpcheck with keepalived, given the same configuration and the same real servers.
 
+mod check_types;
 mod failure_options;
 mod flush;
 mod http;
+mod keywords;
 mod manual_changes;
 mod misc_check;
+mod notify;
+mod wire;
 
 use lab::fixtures::checker_pair::Pair;
 

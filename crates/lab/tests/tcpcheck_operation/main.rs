@@ -4,6 +4,7 @@ mod control_socket;
 mod drain;
 mod invalid_config;
 mod reload;
+mod reload_and_restart;
 mod table_ownership;
 
 use lab::Daemon;

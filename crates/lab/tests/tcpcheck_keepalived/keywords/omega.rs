@@ -5,7 +5,7 @@ use lab::fixtures::checker_pair::{
 };
 use lab::{Deadline, SECONDS, pause};
 
-use crate::connect;
+use super::connect;
 
 /// Cases: virtual server options, check ports of a and b, real server options, expected table, and notifications on
 /// shutdown.

@@ -3,7 +3,7 @@
 use lab::fixtures::checker_pair::{Pair, server, service};
 use lab::{SECONDS, pause};
 
-use crate::connect;
+use super::connect;
 
 #[test]
 fn ha_suspend_pauses_checks_without_vip() {
