@@ -76,7 +76,7 @@ fn ipvsadm_guide_adds_health_checks() {
     let servers = [81, 82].map(|port| format!("-a -t 10.0.0.100:80 -r 10.0.0.1:{port} -m -w 1\n"));
     let rules = format!("-A -t 10.0.0.100:80 -s rr\n{}", servers.concat());
     let host = &director.host;
-    assert_eq!(host.input("ipvsctl -R", &rules).status, 0);
+    host.load_rules(&rules);
     let watch = follow(host, &block("runbook#add-health-checks-to-an-ipvsadm-table:1"));
     assert_eq!(host.ok("ipvsctl -Sn"), rules, "the table is unchanged");
     failing.kill();

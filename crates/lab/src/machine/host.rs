@@ -167,6 +167,19 @@ impl Host {
         on_nic.filter_map(text).any(|found| found == address)
     }
 
+    /// Returns true if ens192 has the IPv4 address `vip`, such as `10.0.0.100`, with the prefix length 32.
+    #[track_caller]
+    pub fn holds(&self, vip: &str) -> bool {
+        self.has_address("ens192", &format!("{vip}/32"))
+    }
+
+    /// Loads rules in the format of `ipvsadm -S` with `ipvsctl -R`. Panics if that fails.
+    #[track_caller]
+    pub fn load_rules(&self, rules: &str) {
+        let output = self.input("ipvsctl -R", rules);
+        assert_eq!(output.status, 0, "{output}");
+    }
+
     /// Adds an interface `nic` on the switch, up, with these addresses (`10.0.0.1/24`, `fd00::1/64`). Its MAC address
     /// is 02:00 and the first IPv4 address in hexadecimal.
     #[track_caller]

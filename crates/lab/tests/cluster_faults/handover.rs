@@ -80,8 +80,7 @@ impl Cluster {
                 ));
             }
             director.ok("ip route add local 10.9.0.0/24 dev lo");
-            let table = director.input("ipvsctl -R", TABLE);
-            assert_eq!(table.status, 0, "{table}");
+            director.load_rules(TABLE);
         }
         let routers = directors.each_ref().map(|d| d.spawn(VRRPD));
         let cluster = Self { directors, routers, client, _servers: servers.into() };
@@ -90,7 +89,7 @@ impl Cluster {
     }
 
     fn wait_for_master(&self, which: usize) {
-        let holds = |n: usize| self.directors[n].has_address("ens192", "192.168.15.111/32");
+        let holds = |n: usize| self.directors[n].holds("192.168.15.111");
         wait(20 * SECONDS, "only the master to hold the VIP", || holds(which) && !holds(1 - which));
     }
 
@@ -208,7 +207,7 @@ fn new_master_waits_for_late_connection_sync() {
     cluster.routers[0].signal(Signal::SIGSTOP);
     // Only the old master's kernel has these connections.
     let mut open = cluster.connect(&CLIENTS[..1]);
-    let has_taken_over = || cluster.directors[1].has_address("ens192", "192.168.15.111/32");
+    let has_taken_over = || cluster.directors[1].holds("192.168.15.111");
     wait(5 * SECONDS, "the backup to take over", has_taken_over);
     pause(Duration::from_millis(500));
     // The clients send before their connections have been synchronized.

@@ -41,7 +41,7 @@ impl Site {
         for (director, last) in directors.iter().zip(100..) {
             director.nic_on("br1", "ens224", &[&format!("10.2.0.{last}/24")]);
             director.ok("sysctl -w net.ipv4.ip_forward=1");
-            assert_eq!(director.input("ipvsctl -R", table).status, 0);
+            director.load_rules(table);
         }
         server.nic_on("br1", "ens224", &["10.2.0.102/24"]);
         if table == NAT {

@@ -45,7 +45,7 @@ impl Cluster {
         let echo = server.serve("lab echo r102 80");
         for (director, server) in directors.iter().zip(servers) {
             let table = format!("-A -t 192.168.15.111:80 -s rr\n-a -t 192.168.15.111:80 -r {server} -g\n");
-            assert_eq!(director.input("ipvsctl -R", &table).status, 0);
+            director.load_rules(&table);
             director.ok(&["ln", "-s", &bin("vrrpd").display().to_string(), "/run/keepalived"]);
             prepare(director);
         }
@@ -236,7 +236,7 @@ fn release_with_a_blocked_sync_port(global_defs: &str) {
         director.ok("tc qdisc add dev ens192 clsact");
         director
             .ok("tc filter add dev ens192 ingress protocol ip flower ip_proto udp dst_port 8848 action drop");
-        assert_eq!(director.input("ipvsctl -R", "-A -f 7 -s rr\n-a -f 7 -r 10.244.0.6:80 -i\n").status, 0);
+        director.load_rules("-A -f 7 -s rr\n-a -f 7 -r 10.244.0.6:80 -i\n");
     });
     for (director, cause) in [(0, "no_answer"), (1, "no_offer")] {
         let handover = cluster.handover(director);

@@ -82,8 +82,7 @@ impl Cluster {
 }
 
 fn load_table(director: &Host) {
-    let output = director.input("ipvsctl -R", TABLE);
-    assert_eq!(output.status, 0, "{output}");
+    director.load_rules(TABLE);
     director.ok("tc qdisc add dev ens192 clsact");
     director.ok(
         "tc filter add dev ens192 ingress protocol ip flower ip_proto tcp dst_port 443 action skbedit mark 7",

@@ -190,7 +190,7 @@ fn retired_vip_leaves_the_other_site_running() {
     follow(director, &block("operating#retire-a-vip:1"));
     director.ok(&["sed", "-Ei", "s/--(vip|check) 192.168.15.112[^ ]* //", units::OPTIONS_FILE]);
     follow(director, &block("operating#change-the-configuration:1"));
-    assert!(!director.has_address("ens192", "192.168.15.112/32"));
+    assert!(!director.holds("192.168.15.112"));
     for server in &site.servers {
         follow(server, &(block("operating#retire-a-vip:2") + &block(SERVER_BLOCK)));
         for state in [server.ok("ip address"), server.read("/etc/systemd/system/rs-prep.service")] {
@@ -237,7 +237,7 @@ fn drain_keeps_passive_ftp_connections_on_the_server_of_their_session() {
     let site = Site::<Database>::start("a-database");
     let _ftp = site.servers.each_ref().map(|host| host.serve(&["lab", "server", host.name(), "21", "30000"]));
     let rules = site.director.ok("ipvsctl -Sn").replace(":3306", ":21").replace("-s rr", "-s rr -p 600");
-    assert_eq!(site.director.input("ipvsctl -R", &rules).status, 0);
+    site.director.load_rules(&rules);
     let server = site.client.ok("lab get 192.168.15.111:21");
     site.director.ok(&format!("tcpcheck drain {}", server.replace('r', "192.168.15.")));
     assert_eq!(site.client.ok("lab get 192.168.15.111:30000"), server);
@@ -345,7 +345,7 @@ fn stopped_server_fails_both_udp_ports_without_the_icmp_rate_limit() {
     site.servers[1].ok("sysctl -w net.ipv4.icmp_ratelimit=0");
     let _second_port = site.servers[0].serve("lab udp 2055");
     let rules = site.director.ok("ipvsctl -Sn").replace(":514", ":2055");
-    assert_eq!(site.director.input("ipvsctl -R", &rules).status, 0);
+    site.director.load_rules(&rules);
     site.director.ok(&[
         "sed",
         "-i",

@@ -26,7 +26,7 @@ fn apply_is_minimal_and_idempotent() {
     let patch = host
         .input("ipvsctl diff --prune -", "-A -t 10.0.0.9:80 -s rr -p 60\n-a -t 10.0.0.9:80 -r 10.0.0.6\n")
         .stdout;
-    assert_eq!(host.input("ipvsctl -R", &patch).status, 0);
+    host.load_rules(&patch);
     assert_eq!(
         host.ok("ipvsctl -Sn"),
         "-A -t 10.0.0.9:80 -s rr -p 60\n-a -t 10.0.0.9:80 -r 10.0.0.6:80 -g -w 1\n"

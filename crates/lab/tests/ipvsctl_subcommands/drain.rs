@@ -165,7 +165,7 @@ fn undo_ignores_recreated_server() {
     assert!(cluster.rule("192.168.15.102").ends_with("-w 5"));
     // An edit through `-R` ends the drain, as a single command does.
     director.run(&format!("ipvsctl drain {server} --timeout 100ms"));
-    assert_eq!(director.input("ipvsctl -R", &format!("-e {server} -g -w 7\n")).status, 0);
+    director.load_rules(&format!("-e {server} -g -w 7\n"));
     director.ok(&format!("ipvsadm -e {server} -g -w 0"));
     let undo = director.run(&format!("ipvsctl drain {server} --undo"));
     assert!(undo.stdout.contains("no drain has remembered"), "{undo}");

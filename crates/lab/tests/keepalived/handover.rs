@@ -11,7 +11,7 @@ fn handover_with_vip_on_lo_leaves_no_rule() {
     let host = host();
     host.ok("ip address add 192.168.15.111/32 dev lo");
     let table = "-A -t 192.168.15.111:80 -s rr\n-a -t 192.168.15.111:80 -r 192.168.15.102:80 -g\n";
-    assert_eq!(host.input("ipvsctl -R", table).status, 0);
+    host.load_rules(table);
     let keepalived = host.spawn(&format!("{} -n -l -P", BINARIES[0]));
     wait(20 * SECONDS, "keepalived to hold the VIP", || holds(&host));
     host.write("/run/end", "while ! test -e /run/go; do sleep 0.1; done; kill $(cat /run/keepalived.pid)");

@@ -67,7 +67,7 @@ fn reload_and_crash(host: &Host) {
     let set = |more: &str| {
         host.write("/etc/default/keepalived", &format!("VRRPD_OPTIONS=\"--vip 192.168.15.111 {more}\"\n"));
     };
-    let holds_second = || host.has_address("ens192", "192.168.15.112/32");
+    let holds_second = || host.holds("192.168.15.112");
     for typo in ["--vrid 51 --vip 192.168.15.1122", "--vird 51"] {
         set("--vrid 51");
         assert!(

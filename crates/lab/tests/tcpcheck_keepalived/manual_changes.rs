@@ -136,11 +136,11 @@ fn manual_change_hint_is_printed_only_on_terminals() {
     );
     // `-R` notifies the daemon as single commands do, so its `-C` is not mistaken for manual removal of real servers.
     let rules = "-C\n-A -t 10.0.0.100:8000 -s rr\n-a -t 10.0.0.100:8000 -r 10.0.0.1 -g -w 1\n";
-    assert_eq!(pair.ours.input("ipvsctl -R", rules).status, 0);
+    pair.ours.load_rules(rules);
     wait(10 * SECONDS, "the second server is restored", || {
         pair.ours.ok("ipvsctl -Sn").contains("-r 10.0.0.2:8000 -g -w 1")
     });
-    assert_eq!(pair.ours.input("ipvsctl -R", "-e -t 10.0.0.100:8000 -r 10.0.0.2 -g -w 0\n").status, 0);
+    pair.ours.load_rules("-e -t 10.0.0.100:8000 -r 10.0.0.2 -g -w 0\n");
     assert!(
         pair.ours.run("tcpcheck status").stdout.contains("by hand"),
         "the daemon is notified immediately"

@@ -40,7 +40,7 @@ impl Network {
     /// Returns the master 10.0.0.101 and the backup 10.0.0.102, which know that they are equal.
     fn twins(&self) -> [Director; 2] {
         let master = Director::start(self.host(101), ROUTER);
-        wait(20 * SECONDS, "a master", || master.host.has_address("ens192", "10.0.0.100/32"));
+        wait(20 * SECONDS, "a master", || master.host.holds("10.0.0.100"));
         let twins = [master, Director::start(self.host(102), ROUTER)];
         expect_on_both(&twins, "equal");
         twins
@@ -250,7 +250,7 @@ fn release_warns_about_a_difference_and_goes_on() {
     let release = first.host.run("vrrpd release");
     assert_eq!(release.status, 0, "{release}");
     assert!(release.stderr.contains("director 10.0.0.102 differs from this one in the drains"), "{release}");
-    assert!(second.host.has_address("ens192", "10.0.0.100/32"));
+    assert!(second.host.holds("10.0.0.100"));
 
     first.host.ok("vrrpd resume");
     second.host.ok("tcpcheck drain 10.0.0.1");
@@ -260,13 +260,12 @@ fn release_warns_about_a_difference_and_goes_on() {
 #[test]
 fn release_that_requires_a_successor_keeps_a_service_whose_vip_all_others_lack() {
     const RELEASE: &str = "vrrpd release --require-successor";
-    let holds = |host: &Host, last: u8| host.has_address("ens192", &format!("10.0.0.{last}/32"));
     let network = Network::new();
     let (first, second) = (network.host(101), network.host(102));
     configure(&first, "10.0.0.100\n10.0.0.99\n10.0.0.98");
     configure(&second, "10.0.0.100");
     let master = Director::start(first, "--config /etc/vrrp.conf");
-    wait(20 * SECONDS, "a master", || holds(&master.host, 99));
+    wait(20 * SECONDS, "a master", || master.host.holds("10.0.0.99"));
     let backup = Director::start(second, "--config /etc/vrrp.conf");
     master.host.ok("ipvsctl -A -t 10.0.0.99:80");
     master.expect(&["10.0.0.102 different table vips"]);
@@ -274,7 +273,7 @@ fn release_that_requires_a_successor_keeps_a_service_whose_vip_all_others_lack()
     for instance in ["", " V"] {
         let refused = master.host.run(&format!("{RELEASE}{instance}"));
         assert!(refused.status == 1 && refused.stderr.contains("would take 10.0.0.99;"), "{refused}");
-        assert!(holds(&master.host, 99) && !holds(&backup.host, 100));
+        assert!(master.host.holds("10.0.0.99") && !backup.host.holds("10.0.0.100"));
     }
 
     // The backup still lacks 10.0.0.98, which has no service.
@@ -282,7 +281,7 @@ fn release_that_requires_a_successor_keeps_a_service_whose_vip_all_others_lack()
     backup.host.ok("vrrpd reload");
     let release = master.host.run(RELEASE);
     assert!(release.status == 0 && release.stderr.contains("and the VIPs"), "{release}");
-    wait(10 * SECONDS, "the VIP on the backup", || holds(&backup.host, 99));
+    wait(10 * SECONDS, "the VIP on the backup", || backup.host.holds("10.0.0.99"));
 
     // A backup gives up no VIP.
     master.host.ok("ipvsctl -A -t 10.0.0.98:80");

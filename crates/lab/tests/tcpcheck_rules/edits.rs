@@ -50,7 +50,7 @@ fn failures_and_drains_are_not_saved_and_outlast_a_restore() {
     site.director.ok("ipvsctl -C");
     assert_eq!(site.status()["services"], serde_json::json!([]));
     daemon.signal(Signal::SIGSTOP);
-    assert_eq!(site.director.input("ipvsctl -R", &web(THREE)).status, 0);
+    site.director.load_rules(&web(THREE));
     assert_eq!((site.weights(), site.saved()), (vec![(1, 1)], web(THREE)));
     daemon.signal(Signal::SIGCONT);
     assert_eq!(site.status()["services"][0]["servers"][2]["up"], false);

@@ -11,14 +11,10 @@ pub(crate) const CHECKS: &str =
     "--rules /run/rules --check http://10.0.0.100/healthz --via vip --interval 1 --timeout 1";
 pub(crate) const ROUTER: &str = "--interface ens192 --vrid 51 --vip 10.0.0.100 --nopreempt --follow-checks";
 
-pub(crate) fn holds(host: &Host, last_byte: u8) -> bool {
-    host.has_address("ens192", &format!("10.0.0.{last_byte}/32"))
-}
-
 /// Starts both daemons, and waits until the director is master.
 pub(crate) fn start(site: &WebSite) -> [Daemon; 2] {
     let daemons = [site.start(&units::command("tcpcheck")), units::start(&site.director, "vrrpd")];
-    wait(20 * SECONDS, "the VIP", || holds(&site.director, 100));
+    wait(20 * SECONDS, "the VIP", || site.director.holds("10.0.0.100"));
     daemons
 }
 
@@ -50,23 +46,23 @@ fn reload_changes_vips_and_checks_without_a_failover() {
     for command in ["tcpcheck reload", "vrrpd reload"] {
         expect(host, command, 0, "to apply it: vrrpd reload --all");
     }
-    assert!(!holds(host, 200));
+    assert!(!host.holds("10.0.0.200"));
     expect(host, "vrrpd reload --all", 0, "applied");
-    assert!(holds(host, 100) && holds(host, 200));
+    assert!(host.holds("10.0.0.100") && host.holds("10.0.0.200"));
     assert_eq!(weights(host), [(1, 1)], "a failed server stays out");
     assert_ne!(status(host, "tcpcheck")["checksums"], checker["checksums"]);
     assert_ne!(status(host, "vrrpd")["options_checksum"], router["options_checksum"]);
     expect(host, "tcpcheck explain 10.0.0.1:80", 0, "/healthz2");
     for command in ["tcpcheck reload", "vrrpd reload", "vrrpd reload --all"] {
         assert_eq!(host.run(command).stderr, "");
-        assert!(holds(host, 200));
+        assert!(host.holds("10.0.0.200"));
     }
 
     host.ok("tcpcheck drain 10.0.0.1");
     write_options(host, &CHECKS.replace("healthz", "always"), ROUTER);
     host.ok("vrrpd reload --all");
     site.expect(&[(1, 0), (2, 1)]);
-    assert!(holds(host, 100) && !holds(host, 200));
+    assert!(host.holds("10.0.0.100") && !host.holds("10.0.0.200"));
     let since = |status: &serde_json::Value| status["instances"][0]["since"].as_f64().unwrap();
     assert!((since(&status(host, "vrrpd")) - since(&router)).abs() < 1.0, "the master has changed its state");
 }
@@ -86,7 +82,7 @@ fn options_that_cannot_be_applied_change_nothing() {
     ] {
         write_options(host, &format!("{CHECKS} {checks}"), &format!("{router} {ROUTER} --vip 10.0.0.200"));
         expect(host, "vrrpd reload --all", exit_status, text);
-        assert!(holds(host, 100) && !holds(host, 200), "{text}");
+        assert!(host.holds("10.0.0.100") && !host.holds("10.0.0.200"), "{text}");
     }
 
     host.write(FILE, "-A -t typo");
@@ -108,9 +104,9 @@ fn daemons_with_other_arguments_ignore_the_file() {
     write_options(&site.director, "--typo", &format!("{ROUTER} --vip 10.0.0.200"));
     let _tcpcheck = site.start(&format!("tcpcheck watch --ipvs {CHECKS}"));
     let _vrrpd = site.director.spawn(&format!("vrrpd {ROUTER}"));
-    wait(20 * SECONDS, "the VIP", || holds(&site.director, 100));
+    wait(20 * SECONDS, "the VIP", || site.director.holds("10.0.0.100"));
     let output = site.director.run("vrrpd reload --all");
-    assert!(output.status == 0 && output.stderr.is_empty() && !holds(&site.director, 200), "{output}");
+    assert!(output.status == 0 && output.stderr.is_empty() && !site.director.holds("10.0.0.200"), "{output}");
     expect(&site.director, "vrrpd reload --all --strict", 1, "other options than VRRPD_OPTIONS");
 }
 

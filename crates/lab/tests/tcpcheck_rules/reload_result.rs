@@ -9,7 +9,7 @@ use lab::fixtures::units::{self, OPTIONS_FILE, write_options};
 use lab::{Host, SECONDS, pause, wait};
 use lvs_core::sys::clock;
 
-use crate::options_file::{CHECKS, ROUTER, expect, holds, start};
+use crate::options_file::{CHECKS, ROUTER, expect, start};
 use crate::site::{FILE, web};
 use crate::web_site::WebSite;
 
@@ -86,7 +86,7 @@ fn vip_is_added_while_a_server_is_down_and_retired_with_its_service() {
         &format!("{ROUTER} --vip 10.0.0.200"),
     );
     host.ok(STRICT);
-    assert!(holds(host, 200));
+    assert!(host.holds("10.0.0.200"));
 
     write_options(host, CHECKS, ROUTER);
     expect_warning(host, "still has the service 10.0.0.200:80");

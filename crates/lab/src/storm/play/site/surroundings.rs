@@ -78,8 +78,7 @@ fn restore_rules(host: &Host, director: Director, settings: &Settings) {
     correct.set("typo=none".parse().expect("a valid setting"));
     let (config, _) = parse("site", render(&correct, director).as_bytes(), &mut NoFiles, &Env::default());
     let rules = diff(&Table::default(), &with_all_alive(&config), &Scope::wanted());
-    let output = host.input("ipvsctl -R", &rules.iter().map(|rule| format!("{rule}\n")).collect::<String>());
-    assert_eq!(output.status, 0, "{output}");
+    host.load_rules(&rules.iter().map(|rule| format!("{rule}\n")).collect::<String>());
 }
 
 fn make_fifo(path: &str, mode: u32, owner: Option<u32>) -> Result<()> {
