@@ -8,6 +8,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use anyhow::{Context, Result};
+use lvs_protocol::{tcpcheck, vrrpd};
 use nix::ifaddrs::{InterfaceAddress, getifaddrs};
 use nix::sys::socket::SockaddrStorage;
 
@@ -178,6 +179,31 @@ impl Host {
     pub fn load_rules(&self, rules: &str) {
         let output = self.input("ipvsctl -R", rules);
         assert_eq!(output.status, 0, "{output}");
+    }
+
+    /// Returns the status of vrrpd. Panics if the daemon does not respond.
+    #[track_caller]
+    pub fn vrrpd_status(&self) -> vrrpd::Report {
+        serde_json::from_str(&self.ok("vrrpd status --json")).expect("the status of vrrpd")
+    }
+
+    /// Returns the status of vrrpd, or an empty status if the daemon does not respond.
+    #[track_caller]
+    pub fn vrrpd_status_or_default(&self) -> vrrpd::Report {
+        serde_json::from_str(&self.run("vrrpd status --json").stdout).unwrap_or_default()
+    }
+
+    /// Returns the status of tcpcheck, even if a real server is down. Panics if the daemon does not respond.
+    #[track_caller]
+    pub fn tcpcheck_status(&self) -> tcpcheck::Status {
+        let output = self.run("tcpcheck status --json");
+        serde_json::from_str(&output.stdout).unwrap_or_else(|e| fail(&format!("{e}: {output}")))
+    }
+
+    /// Returns the status of tcpcheck, or an empty status if the daemon does not respond.
+    #[track_caller]
+    pub fn tcpcheck_status_or_default(&self) -> tcpcheck::Status {
+        serde_json::from_str(&self.run("tcpcheck status --json").stdout).unwrap_or_default()
     }
 
     /// Adds an interface `nic` on the switch, up, with these addresses (`10.0.0.1/24`, `fd00::1/64`). Its MAC address

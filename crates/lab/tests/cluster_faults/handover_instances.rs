@@ -89,9 +89,8 @@ fn the_gateway_of_a_busy_nat_director_moves_back_with_the_vip() {
         let logs = format!("{}\n{}", old.log(), new.log());
         assert!(request(&stream).is_ok(), "{logs}");
         assert!(logs.contains(LARGE_TABLE), "{logs}");
-        let status: serde_json::Value =
-            serde_json::from_str(&site.directors[0].ok("vrrpd status --json")).unwrap();
-        let [vip, gateway] = [0, 1].map(|at| status["instances"][at]["age"].as_f64().unwrap());
+        let status = site.directors[0].vrrpd_status();
+        let [vip, gateway] = [0, 1].map(|at| status.instances[at].age);
         assert!((vip - gateway).abs() < 0.05, "master for {vip} s and {gateway} s\n{logs}");
     }
 }

@@ -10,8 +10,8 @@ use lab::fixtures::vrrp_routers::{VRRPD, file, holds, routers};
 use lab::tools::traffic::connect;
 use lab::{Daemon, Host, SECONDS, bin, pause, wait};
 use lvs_core::ipvs::wire::sync::{GROUP, Packer};
+use lvs_protocol::vrrpd::HandoverState;
 use nix::sys::signal::Signal;
-use serde_json::Value;
 use socket2::SockRef;
 
 const TIMEOUT: Duration = Duration::from_secs(30);
@@ -61,16 +61,12 @@ impl Cluster {
         stream
     }
 
-    fn handover(&self, director: usize) -> Value {
-        let status: Value =
-            serde_json::from_str(&self.directors[director].ok("vrrpd status --json")).unwrap();
-        status["handover"].clone()
-    }
-
     /// Starts a cluster whose master has a table that is too large to list while the VIP moves.
     fn with_large_table(command: &str, prepare: impl Fn(&Host)) -> Self {
         let cluster = Self::start(command, [SERVER; 2], prepare);
-        wait(TIMEOUT, "both to be ready", || [0, 1].iter().all(|n| cluster.handover(*n)["state"] == "ready"));
+        let is_ready =
+            |host: &Host| host.vrrpd_status().handover.is_some_and(|h| h.state == HandoverState::Ready);
+        wait(TIMEOUT, "both to be ready", || cluster.directors.iter().all(is_ready));
         close_connections(&cluster.client, &cluster.directors[0], [192, 168, 15, 102]);
         cluster
     }
@@ -83,6 +79,11 @@ impl Cluster {
     fn logs(&self) -> String {
         self.routers.each_ref().map(Daemon::log).join("\n")
     }
+}
+
+/// Returns the reason why a director cannot hand over its connections.
+fn cause(director: &Host) -> String {
+    director.vrrpd_status().handover.and_then(|handover| handover.cause).unwrap_or_default()
 }
 
 /// Creates entries in FIN_WAIT through the kernel's sync receiver.
@@ -132,7 +133,7 @@ fn release_keeps_every_connection(cluster: &Cluster) {
     assert_eq!(release.wait_for_exit(TIMEOUT), 0);
     assert!(holds(backup) && cluster.logs().contains(LARGE_TABLE), "{}", cluster.logs());
     assert_eq!(streams.iter().filter(|stream| request(stream).is_err()).count(), 0, "{}", cluster.logs());
-    assert_eq!(cluster.handover(0)["last"]["lost"], 0);
+    assert_eq!(master.vrrpd_status().handover.unwrap().last.unwrap().lost, 0);
     assert!(!cluster.logs().contains("may be reset"), "{}", cluster.logs());
     assert_eq!(cluster.sync_settings(), before);
 }
@@ -203,7 +204,7 @@ fn connections_that_cannot_move_are_reset_and_reported() {
 #[test]
 fn a_backup_without_the_real_server_is_not_ready() {
     let cluster = Cluster::start(VRRPD, [SERVER, "192.168.15.103"], |_| ());
-    wait(TIMEOUT, "the master to report it", || cluster.handover(0)["cause"] == "no_services");
+    wait(TIMEOUT, "the master to report it", || cause(&cluster.directors[0]) == "no_services");
 }
 
 #[test]
@@ -211,9 +212,7 @@ fn a_receiver_with_another_sync_id_is_reported() {
     let cluster = Cluster::start(VRRPD, [SERVER; 2], |director| {
         director.ok("ipvsctl --start-daemon backup --mcast-interface ens192 --syncid 77");
     });
-    wait(TIMEOUT, "both to report it", || {
-        [0, 1].iter().all(|n| cluster.handover(*n)["cause"] == "other_receiver")
-    });
+    wait(TIMEOUT, "both to report it", || cluster.directors.iter().all(|d| cause(d) == "other_receiver"));
     let (_stream, release) = (cluster.connect(), cluster.directors[0].run("vrrpd release"));
     assert!(release.stderr.contains("up to 1 not handed over"), "{release}");
 }
@@ -239,8 +238,8 @@ fn release_with_a_blocked_sync_port(global_defs: &str) {
         director.load_rules("-A -f 7 -s rr\n-a -f 7 -r 10.244.0.6:80 -i\n");
     });
     for (director, cause) in [(0, "no_answer"), (1, "no_offer")] {
-        let handover = cluster.handover(director);
-        assert!(handover["cause"] == cause && handover["detail"].to_string().contains("8848"), "{handover}");
+        let handover = cluster.directors[director].vrrpd_status().handover.unwrap();
+        assert!(handover.cause == Some(cause.into()) && handover.detail.contains("8848"), "{handover:?}");
     }
     let (stream, rules) = (cluster.connect(), cluster.directors[1].spawn("ip monitor rule"));
     let release = cluster.directors[0].run("vrrpd release");

@@ -11,7 +11,7 @@ use lab::tools::traffic::connect;
 use lab::{Daemon, Host, SECONDS, pause, wait};
 use lvs_core::ipvs::wire::sync::{GROUP, PORT};
 use lvs_core::sys::clock;
-use serde_json::Value;
+use lvs_protocol::vrrpd::{ConnectionSync, SyncState};
 use socket2::SockRef;
 
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -105,16 +105,16 @@ fn udp_server(socket: &UdpSocket) -> String {
     String::from_utf8_lossy(&answer[..length]).into_owned()
 }
 
-fn status(director: &Host) -> Value {
-    serde_json::from_str(&director.run("vrrpd status --json").stdout).unwrap_or_default()
+fn sync_status(director: &Host) -> Option<ConnectionSync> {
+    director.vrrpd_status_or_default().connection_sync
 }
 
 fn is_in_sync(director: &Host) -> bool {
-    status(director)["connection_sync"]["in_sync"] == true
+    sync_status(director).is_some_and(|sync| sync.in_sync)
 }
 
 fn transfers(director: &Host) -> u64 {
-    status(director)["connection_sync"]["transfers"].as_u64().unwrap_or(0)
+    sync_status(director).map_or(0, |sync| sync.transfers)
 }
 
 /// Returns the remaining seconds of the director's entry for an IPv4 connection, if that entry is ESTABLISHED.
@@ -135,7 +135,7 @@ fn idle_connections_survive_a_crash_after_the_backup_started_late() {
     let [master, backup] = &cluster.directors;
     let _master = master.spawn(VRRPD);
     wait(TIMEOUT, "the master to hold the VIP", || holds(master));
-    assert_eq!(status(master).get("connection_sync"), None);
+    assert_eq!(sync_status(master), None);
     assert!(!master.ok("cat /proc/net/udp").contains(":2290 "), "nothing runs without lvs_sync_daemon");
 
     // Two clients per service, so that round robin gives the wrong server if they return in the opposite order.
@@ -154,7 +154,7 @@ fn idle_connections_survive_a_crash_after_the_backup_started_late() {
     master.write(FILE, &config(SYNC, 150));
     master.ok("vrrpd reload");
     wait(TIMEOUT, "the first periodic transfer", || transfers(master) > 0);
-    assert_eq!(status(master)["connection_sync"]["state"], "unconfirmed");
+    assert_eq!(sync_status(master).unwrap().state, SyncState::Unconfirmed);
     let _backup = backup.spawn(VRRPD);
     wait(5 * SECONDS, "both to report the backup in sync", || is_in_sync(master) && is_in_sync(backup));
     assert!(master.ok("vrrpd metrics").contains("vrrpd_backup_in_sync{interface=\"ens192\"} 1"));
@@ -225,7 +225,7 @@ fn a_keepalived_backup_learns_idle_connections_and_keeps_no_dead_ones() {
         assert!(known()[0], "the backup keeps the live connection");
         known() == [true, false, false]
     });
-    assert_eq!(status(master)["connection_sync"]["state"], "unconfirmed");
+    assert_eq!(sync_status(master).unwrap().state, SyncState::Unconfirmed);
     assert!(!holds(backup));
 }
 
@@ -249,7 +249,7 @@ fn neither_copies_nor_a_request_flood_disturb_the_master() {
         established_for(peer, port(&stream)).is_some()
     });
 
-    let transitions = |director| status(director)["instances"][0]["transitions"].as_array().map(Vec::len);
+    let transitions = |director: &Host| director.vrrpd_status().instances[0].transitions.len();
     let before = [master, peer].map(transitions);
     let datagrams = flood_with_requests(&cluster.client);
     for (director, is_owner) in [("192.168.15.100", true), ("192.168.15.101", false)] {

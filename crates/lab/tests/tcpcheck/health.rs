@@ -16,10 +16,10 @@ fn reference_config_removes_and_restores_server_on_schedule() {
     wait(5 * SECONDS, "both servers are in the table", || in_table(102) && in_table(103));
     // Retries apply only after a server has passed a check.
     wait(30 * SECONDS, "one successful check per server", || {
-        let status = director.host.run("tcpcheck status --json").stdout;
-        let status: serde_json::Value = serde_json::from_str(&status).unwrap_or_default();
-        let servers = status["services"][0]["servers"].as_array().cloned().unwrap_or_default();
-        servers.len() == 2 && servers.iter().all(|s| s["checks"][0]["passed"].as_u64() > Some(0))
+        let Some(service) = director.host.tcpcheck_status_or_default().services.into_iter().next() else {
+            return false;
+        };
+        service.servers.len() == 2 && service.servers.iter().all(|s| s.checks[0].passed > 0)
     });
     let killed_at = clock::now();
     servers[1].kill_service();

@@ -107,9 +107,8 @@ fn ipv6_checks_do_not_use_vip_as_source() {
     director.write(FILE, &text);
     let watch = director.spawn(&format!("{TCPCHECK} --via vip --events text"));
     let passed = || {
-        let status = director.run("tcpcheck status --json").stdout;
-        let status: serde_json::Value = serde_json::from_str(&status).unwrap_or_default();
-        status["services"][0]["servers"][0]["checks"][0]["passed"].as_u64() > Some(2)
+        let services = director.tcpcheck_status_or_default().services;
+        services.first().is_some_and(|service| service.servers[0].checks[0].passed > 2)
     };
     wait(15 * SECONDS, "successful checks of the healthy server", passed);
     watch.wait_for_line("real server [fd00::2]:80 is down", 10 * SECONDS);
@@ -196,13 +195,9 @@ fn assert_falls_back_to_rip(director: &Director, why: &str) {
     director.host.write(FILE, &two_servers("").replace("real_server 10.0.0.1 80", "real_server 10.9.0.1 80"));
     let watch = director.watch("--via vip --events text");
     watch.wait_for_line("real server 10.0.0.2:80 is down", 10 * SECONDS);
-    let status = |up: &str| {
-        let status: serde_json::Value =
-            serde_json::from_str(&director.host.run("tcpcheck status --json").stdout).expect("JSON");
-        status["services"][0]["servers"][0]["checks"][0][up].as_u64()
-    };
-    wait(10 * SECONDS, "three successful checks", || status("passed") >= Some(3));
-    assert_eq!(status("failed"), Some(0), "{}", watch.log());
+    let check = || director.host.tcpcheck_status().services[0].servers[0].checks[0].clone();
+    wait(10 * SECONDS, "three successful checks", || check().passed >= 3);
+    assert_eq!(check().failed, 0, "{}", watch.log());
     let logged = watch.log().matches(&format!("10.9.0.1: {why}")).count();
     assert_eq!(logged, 1, "{}", watch.log());
 }

@@ -67,7 +67,7 @@ impl Site {
     }
 
     fn drained_count(&self) -> usize {
-        self.director.run("tcpcheck status --json").stdout.matches("\"drained\": true").count()
+        self.director.tcpcheck_status().services.iter().flat_map(|s| &s.servers).filter(|s| s.drained).count()
     }
 }
 

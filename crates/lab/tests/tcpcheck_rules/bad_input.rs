@@ -18,7 +18,7 @@ fn service_that_a_typo_hides_stays_until_the_file_is_reloaded() {
 
         let _daemon = site.watch("");
         site.director.ok("ipvsctl -a -t 10.0.0.100:8080 -r 10.0.0.2");
-        assert_eq!(site.status()["checks"], 1);
+        assert_eq!(site.director.tcpcheck_status().checks, 1);
         assert_eq!(site.weights(), [(1, 1)], "{wrong}");
         site.director.write(FILE, OTHER);
         site.director.ok("tcpcheck reload");

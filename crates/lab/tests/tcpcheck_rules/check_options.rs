@@ -8,7 +8,7 @@ use crate::site::{FILE, Site, kernel_table, last_byte, web};
 fn ipv6_service_and_mark_that_come_later_are_checked_on_another_port() {
     let mut site = Site::new(&web(&[(1, 1)]));
     let _daemon = site.watch("--check [fd00::100]:3306=:80 --check fwmark:1=:80 --via rip");
-    assert_eq!(site.status()["unused_checks"][1]["check"], "fwmark:1=:80");
+    assert_eq!(site.director.tcpcheck_status().unused_checks[1].check, "fwmark:1=:80");
 
     for (service, port) in [("-t [fd00::100]:3306", 3306), ("-f 1 -6", 0)] {
         site.director.ok(&format!("ipvsctl -A {service}"));
@@ -16,7 +16,7 @@ fn ipv6_service_and_mark_that_come_later_are_checked_on_another_port() {
             site.director.ok(&format!("ipvsctl -a {service} -r [fd00::{server}]:{port}"));
         }
     }
-    assert!(site.status()["unused_checks"].is_null(), "{}", site.status());
+    assert_eq!(site.director.tcpcheck_status().unused_checks, []);
     site.fail(1);
     wait(10 * SECONDS, "both IPv6 services to have only server 2", || {
         let services = kernel_table(&site.director).services.into_values();
@@ -36,7 +36,8 @@ fn status_names_an_unused_check_with_a_form_that_works() {
 
     let _daemon = site.watch(&format!("--check {suggestion} --via rip"));
     assert!(!site.director.ok("tcpcheck status").contains("--check"));
-    assert_eq!(site.status()["services"][0]["servers"][0]["checks"][0]["what"], "connect to 10.0.0.1:8080");
+    let status = site.director.tcpcheck_status();
+    assert_eq!(status.services[0].servers[0].checks[0].what, "connect to 10.0.0.1:8080");
     site.fail(2);
     site.expect(&[(1, 1)]);
 }

@@ -15,8 +15,8 @@ fn last_server_stays_until_another_passes() {
     site.expect(&[(1, 1)]);
     site.fail(1);
     let is_kept = || {
-        let service = &site.status()["services"][0];
-        service["servers"][0]["kept"] == true && service["quorum"] == false && site.weights() == [(1, 1)]
+        let service = &site.director.tcpcheck_status().services[0];
+        service.servers[0].kept && !service.quorum && site.weights() == [(1, 1)]
     };
     wait(10 * SECONDS, "server 1 is kept", is_kept);
 
@@ -71,6 +71,6 @@ fn service_that_comes_later_gets_its_check_and_can_be_explained() {
     let site = Site::new("");
     let _daemon = site.watch("--check ping://10.0.0.100");
     site.director.sh("ipvsctl -A -u 10.0.0.100:53 && ipvsctl -a -u 10.0.0.100:53 -r 10.0.0.1");
-    assert_eq!(site.status()["services"][0]["servers"][0]["checks"][0]["what"], "ping 10.0.0.1");
+    assert_eq!(site.director.tcpcheck_status().services[0].servers[0].checks[0].what, "ping 10.0.0.1");
     assert!(site.director.ok("tcpcheck explain 10.0.0.1").contains("ping 10.0.0.1"));
 }

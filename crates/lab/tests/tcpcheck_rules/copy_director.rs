@@ -77,7 +77,8 @@ fn table_and_drains_are_copied_and_other_services_stay() {
     assert_eq!([from.director.read(FILE), to.director.read(FILE)], [rules.clone(), rules.clone()]);
     assert_eq!(to.saved(), rules + FOREIGN);
     assert_eq!(to.weights(), [(1, 1), (2, 0), (3, 3)]);
-    assert_eq!(to.status()["drains"], from.status()["drains"]);
+    let drains = |site: &Site| site.director.tcpcheck_status().compared.map(|state| state.drains);
+    assert_eq!(drains(&to), drains(&from));
     assert!(!copy(&from, &to).contains("Changes"));
 }
 

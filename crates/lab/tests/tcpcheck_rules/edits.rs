@@ -48,12 +48,12 @@ fn failures_and_drains_are_not_saved_and_outlast_a_restore() {
     assert_eq!(site.director.ok(&format!("ipvsctl apply {FILE}")), "nothing to do\n");
 
     site.director.ok("ipvsctl -C");
-    assert_eq!(site.status()["services"], serde_json::json!([]));
+    assert_eq!(site.director.tcpcheck_status().services, []);
     daemon.signal(Signal::SIGSTOP);
     site.director.load_rules(&web(THREE));
     assert_eq!((site.weights(), site.saved()), (vec![(1, 1)], web(THREE)));
     daemon.signal(Signal::SIGCONT);
-    assert_eq!(site.status()["services"][0]["servers"][2]["up"], false);
+    assert!(!site.director.tcpcheck_status().services[0].servers[2].up);
     assert_eq!(site.weights(), [(1, 1), (2, 0)]);
 
     site.repair(3);
@@ -71,7 +71,7 @@ fn edits_keep_the_connections_of_other_servers() {
         [("-a", "-r 10.0.0.2 -m"), ("-E", "-s lc"), ("-e", "-r 10.0.0.2 -m -w 2"), ("-d", "-r 10.0.0.2")]
     {
         site.director.ok(&format!("ipvsctl {command} {WEB} {options}"));
-        site.status();
+        site.director.tcpcheck_status();
     }
     // A server that is deleted and added again loses its counters.
     wait(10 * SECONDS, "the counted connection", || {
@@ -87,7 +87,7 @@ fn concurrent_edits_are_all_kept() {
     let site = Site::new("-A -f 1 -s rr\n");
     let _daemon = site.watch("");
     site.director.sh("for n in $(seq 20); do ipvsctl -a -f 1 -r 10.0.0.$n & done; wait");
-    assert_eq!(site.status()["unsaved_changes"], 20);
+    assert_eq!(site.director.tcpcheck_status().unsaved_changes, Some(20));
     assert_eq!(site.director.ok("ipvsadm -Sn").lines().count(), 21);
 }
 
@@ -186,7 +186,7 @@ fn deleted_run_directory_is_recreated_with_the_edits() {
     wait(30 * SECONDS, "the running table", || site.saved() == web(THREE));
     assert_ne!(site.director.run(&format!("ipvsctl -a {WEB} -r 10.0.0.3")).status, 0);
     site.director.ok(&format!("ipvsctl -D {WEB}"));
-    assert_eq!(site.status()["services"], serde_json::json!([]));
+    assert_eq!(site.director.tcpcheck_status().services, []);
     assert!(kernel_table(&site.director).services.is_empty());
 }
 
@@ -224,7 +224,7 @@ fn taking_out_the_kept_server_warns_except_as_ipvsadm() {
         site.fail(3);
         site.expect(&[(1, 1)]);
         site.fail(1);
-        wait(10 * SECONDS, "the kept server", || site.status()["services"][0]["servers"][0]["kept"] == true);
+        wait(10 * SECONDS, "the kept server", || site.director.tcpcheck_status().services[0].servers[0].kept);
 
         let take_out = |server: u8| site.director.run(&format!("{program} {edit} {WEB} -r 10.0.0.{server}"));
         assert_eq!(take_out(3).stderr, "");

@@ -2,6 +2,7 @@
 
 use lab::fixtures::units::{self, write_options};
 use lab::{Daemon, Host, Lab, SECONDS, wait};
+use lvs_protocol::checksums::Checksums;
 use lvs_protocol::options_file::PATH;
 
 use crate::site::{FILE, web, weights};
@@ -18,8 +19,8 @@ pub(crate) fn start(site: &WebSite) -> [Daemon; 2] {
     daemons
 }
 
-fn status(host: &Host, daemon: &str) -> serde_json::Value {
-    serde_json::from_str(&host.run(&format!("{daemon} status --json")).stdout).expect("JSON")
+fn checksums(host: &Host) -> Option<Checksums> {
+    host.tcpcheck_status().compared.map(|state| state.checksums)
 }
 
 #[track_caller]
@@ -39,7 +40,7 @@ fn reload_changes_vips_and_checks_without_a_failover() {
     let _daemons = start(&site);
     site.fail_page(2);
     site.expect(&[(1, 1)]);
-    let (checker, router) = (status(host, "tcpcheck"), status(host, "vrrpd"));
+    let (checker, router) = (checksums(host), host.vrrpd_status());
 
     let checks = CHECKS.replace("healthz", "healthz2") + " --retries 100";
     write_options(host, &checks, &format!("{ROUTER} --vip 10.0.0.200"));
@@ -50,8 +51,8 @@ fn reload_changes_vips_and_checks_without_a_failover() {
     expect(host, "vrrpd reload --all", 0, "applied");
     assert!(host.holds("10.0.0.100") && host.holds("10.0.0.200"));
     assert_eq!(weights(host), [(1, 1)], "a failed server stays out");
-    assert_ne!(status(host, "tcpcheck")["checksums"], checker["checksums"]);
-    assert_ne!(status(host, "vrrpd")["options_checksum"], router["options_checksum"]);
+    assert_ne!(checksums(host), checker);
+    assert_ne!(host.vrrpd_status().options_checksum, router.options_checksum);
     expect(host, "tcpcheck explain 10.0.0.1:80", 0, "/healthz2");
     for command in ["tcpcheck reload", "vrrpd reload", "vrrpd reload --all"] {
         assert_eq!(host.run(command).stderr, "");
@@ -63,8 +64,8 @@ fn reload_changes_vips_and_checks_without_a_failover() {
     host.ok("vrrpd reload --all");
     site.expect(&[(1, 0), (2, 1)]);
     assert!(host.holds("10.0.0.100") && !host.holds("10.0.0.200"));
-    let since = |status: &serde_json::Value| status["instances"][0]["since"].as_f64().unwrap();
-    assert!((since(&status(host, "vrrpd")) - since(&router)).abs() < 1.0, "the master has changed its state");
+    let since = host.vrrpd_status().instances[0].since;
+    assert!((since - router.instances[0].since).abs() < 1.0, "the master has changed its state");
 }
 
 #[test]
@@ -73,7 +74,7 @@ fn options_that_cannot_be_applied_change_nothing() {
     let host = &site.director;
     write_options(host, CHECKS, ROUTER);
     let _daemons = start(&site);
-    let checksums = status(host, "tcpcheck")["checksums"].clone();
+    let before = checksums(host);
     for (checks, router, exit_status, text) in [
         ("", "--vip 10.0.0.2000", 1, "lvs-tools:2:"),
         ("--retrys 3", "", 1, "did you mean '--retries'"),
@@ -91,7 +92,7 @@ fn options_that_cannot_be_applied_change_nothing() {
     host.write(FILE, &web(&[(1, 5), (2, 1)]));
     write_options(host, &format!("{CHECKS} --check htp://10.0.0.100"), ROUTER);
     expect(host, "vrrpd reload --all", 1, "htp:// is unknown");
-    assert_eq!(status(host, "tcpcheck")["checksums"], checksums);
+    assert_eq!(checksums(host), before);
 
     // Scripts such as copy-director.sh reload the table, whatever the options are.
     host.ok("tcpcheck reload");

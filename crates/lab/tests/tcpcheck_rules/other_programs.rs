@@ -22,7 +22,8 @@ fn edit_after_a_save_with_a_foreign_service_survives_a_restart() {
     daemon.kill();
     let _daemon = site.watch("");
     assert_eq!(site.weights(), [(1, 1), (2, 1), (3, 1)]);
-    assert_eq!((&site.status()["checks"], &site.status()["unsaved_changes"]), (&4.into(), &1.into()));
+    let status = site.director.tcpcheck_status();
+    assert_eq!((status.checks, status.unsaved_changes), (4, Some(1)));
 }
 
 #[test]
@@ -38,7 +39,7 @@ fn saved_service_of_another_tcpcheck_is_not_loaded() {
     daemon.kill();
     let _daemon = site.watch("");
     assert_eq!(site.weights(), [(1, 1), (2, 1), (3, 1)]);
-    assert_eq!(site.status()["checks"], 3);
+    assert_eq!(site.director.tcpcheck_status().checks, 3);
 }
 
 #[test]
@@ -83,7 +84,7 @@ fn edit_of_the_original_ipvsadm_after_a_piped_save_survives_a_reload() {
     let site = Site::new(&web(&[(1, 1)]));
     let _daemon = site.watch("--resync 1h");
     site.director.ok(&format!("ipvsctl -a {WEB} -r 10.0.0.2"));
-    site.status();
+    site.director.tcpcheck_status();
     site.director.write(FILE, &site.saved());
     site.director.ok(&format!("ipvsadm -a {WEB} -r 10.0.0.3"));
     site.director.ok("tcpcheck reload");

@@ -15,11 +15,9 @@ fn edit_after_a_save_survives_a_reload_and_a_crash() {
     add(&site, 2);
     assert!(site.director.ok("tcpcheck status").contains("1 unsaved change"));
     site.director.write(FILE, &site.saved());
-    let status = site.status();
-    assert_eq!(
-        (&status["unsaved_changes"], &status["config"]["changed_on_disk"]),
-        (&0.into(), &false.into())
-    );
+    let status = site.director.tcpcheck_status();
+    assert_eq!(status.unsaved_changes, Some(0));
+    assert_eq!(serde_json::json!(status.config)["changed_on_disk"], false);
     add(&site, 3);
     assert!(site.director.ok("tcpcheck reload").contains("1 unsaved change"));
     let dry_run = site.director.ok(&format!("tcpcheck watch --rules {FILE} --explain"));
@@ -78,7 +76,7 @@ fn first_start_needs_a_file_but_no_rules() {
     assert_eq!(site.director.run("tcpcheck watch --rules /run/missing").status, 2);
     let _daemon = site.watch("");
     site.director.input("ipvsctl -R", &web(&[(1, 1)]));
-    assert_eq!(site.status()["checks"], 1);
+    assert_eq!(site.director.tcpcheck_status().checks, 1);
     let second = site.director.run(&format!("tcpcheck watch --rules {FILE}"));
     assert!(second.status == 1 && second.stderr.contains("another"), "{second}");
 }

@@ -29,7 +29,7 @@ fn command_that_status_advises_saves_failed_and_drained_servers() {
         assert_eq!(save.stdout, format!("saved 1 service with 3 real servers to {FILE}\n"), "{save}");
         assert_eq!(save.stderr, "");
         assert_eq!(site.director.read(FILE), web(&[(1, 7), (2, 2), (3, 3)]));
-        assert_eq!(site.status()["unsaved_changes"], 0);
+        assert_eq!(site.director.tcpcheck_status().unsaved_changes, Some(0));
     }
 
     daemon.kill();

@@ -77,10 +77,6 @@ impl Site {
     pub(crate) fn save(&self) {
         assert_eq!(self.director.sh(&format!("ipvsctl -Sn >{FILE}")).status, 0);
     }
-
-    pub(crate) fn status(&self) -> serde_json::Value {
-        serde_json::from_str(&self.director.run("tcpcheck status --json").stdout).expect("JSON")
-    }
 }
 
 /// Returns the rules of [`WEB`] with these servers and weights.

@@ -3,7 +3,6 @@
 use std::net::{SocketAddr, TcpListener};
 
 use lab::{Host, Lab, SECONDS, pause, wait};
-use lvs_protocol::tcpcheck::Status;
 
 use crate::site::{FILE, Site, WEB, kernel_table, web, weights};
 use crate::web_site::{WATCH, WebSite};
@@ -12,21 +11,17 @@ const WARNING: &str = "ignoring --via vip";
 
 /// Returns what each check of the first server of a service sends.
 fn checks(site: &Site, service: &str) -> Vec<String> {
-    let status = site.status();
-    let mut services = status["services"].as_array().into_iter().flatten();
-    let service = services.find(|found| found["name"] == service).expect(service);
-    let checks = service["servers"][0]["checks"].as_array().into_iter().flatten();
-    checks.filter_map(|check| check["what"].as_str().map(str::to_owned)).collect()
+    let services = site.director.tcpcheck_status().services;
+    let service = services.iter().find(|found| found.name == service).expect(service);
+    service.servers[0].checks.iter().map(|check| check.what.clone()).collect()
 }
 
 /// Waits until a server of the first service has passed `count` more probes, at an interval of 1 s.
 #[track_caller]
 fn wait_for_passed_probes(director: &Host, server: &str, count: u32) {
     let passed = || {
-        let json = director.run("tcpcheck status --json").stdout;
-        let status: Status = serde_json::from_str(&json).expect(&json);
-        status.services[0].servers.iter().find(|found| found.address == server).expect(server).checks[0]
-            .passed
+        let servers = &director.tcpcheck_status().services[0].servers;
+        servers.iter().find(|found| found.address == server).expect(server).checks[0].passed
     };
     let wanted = passed() + u64::from(count);
     wait((count + 10) * SECONDS, &format!("{server} passes its probes"), || passed() >= wanted);

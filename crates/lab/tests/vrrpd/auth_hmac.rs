@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use lab::fixtures::vrrp_routers::{FILE, VRRPD, file, holds, routers};
 use lab::{Host, SECONDS, wait};
-use serde_json::Value;
+use lvs_protocol::vrrpd::{Counters, Router, State};
 use socket2::{Domain, Protocol, Socket, Type};
 
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -36,24 +36,23 @@ fn config(host: usize, block: &str) -> String {
     (1..).zip(instances).map(instance).collect()
 }
 
-fn instances(host: &Host) -> Vec<Value> {
-    let status: Value = serde_json::from_str(&host.run("vrrpd status --json").stdout).unwrap_or_default();
-    status["instances"].as_array().cloned().unwrap_or_default()
+fn instances(host: &Host) -> Vec<Router> {
+    host.vrrpd_status_or_default().instances
 }
 
-fn counter(host: &Host, name: &str) -> Vec<u64> {
-    instances(host).iter().map(|instance| instance["counters"][name].as_u64().unwrap()).collect()
+fn counter(host: &Host, field: fn(Counters) -> u64) -> Vec<u64> {
+    instances(host).iter().map(|instance| field(instance.counters)).collect()
 }
 
 #[test]
 fn a_rollout_and_a_key_rotation_cause_no_failover() {
     let hosts = routers([&config(0, ""), &config(1, "")]);
     let [master, backup] = &hosts;
-    let is_all = |host, state| instances(host).iter().filter(|i| i["state"] == state).count() == 4;
+    let is_all = |host, state| instances(host).iter().filter(|i| i.state == state).count() == 4;
     let master_daemon = master.spawn(VRRPD);
-    wait(2 * TIMEOUT, "all instances to be master", || is_all(master, "MASTER"));
+    wait(2 * TIMEOUT, "all instances to be master", || is_all(master, State::Master));
     let backup_daemon = backup.spawn(&format!("{VRRPD} --record /run/record"));
-    wait(TIMEOUT, "all instances to be backup", || is_all(backup, "BACKUP"));
+    wait(TIMEOUT, "all instances to be backup", || is_all(backup, State::Backup));
     for host in &hosts {
         host.write("/etc/vrrp.key", &format!("hex:{}\n", "5e".repeat(32)));
     }
@@ -68,18 +67,18 @@ fn a_rollout_and_a_key_rotation_cause_no_failover() {
         for (n, host) in hosts.iter().enumerate() {
             host.write(FILE, &config(n, &block));
             host.ok("vrrpd reload");
-            let before = counter(backup, "received");
+            let before = counter(backup, |c| c.received);
             wait(TIMEOUT, &block, || {
-                counter(backup, "received").iter().zip(&before).all(|(now, then)| now > then)
+                counter(backup, |c| c.received).iter().zip(&before).all(|(now, then)| now > then)
             });
         }
     }
-    assert_eq!(counter(backup, "became_master"), [0; 4]);
+    assert_eq!(counter(backup, |c| c.became_master), [0; 4]);
     assert!(!backup_daemon.log().contains("rejected"), "{}", backup_daemon.log());
 
     let status = backup.ok("vrrpd status --json") + &backup.ok("vrrpd status");
     assert_eq!(master_daemon.stop(TIMEOUT), 0);
-    wait(TIMEOUT, "the signed handover", || is_all(backup, "MASTER"));
+    wait(TIMEOUT, "the signed handover", || is_all(backup, State::Master));
     backup_daemon.stop(TIMEOUT);
     let output = [status, backup.read("/run/record"), master_daemon.log(), backup_daemon.log()].concat();
     for secret in ["first-secret", "66697273742d", "5e5e5e5e", "94,94,94", "94, 94", "^^^^^^^^"] {
@@ -110,7 +109,7 @@ fn unsigned_forged_and_replayed_packets_are_counted_and_ignored() {
     daemon.stop(TIMEOUT);
     wait(TIMEOUT, "the takeover", || holds(&target));
 
-    let takeovers = counter(&target, "became_master");
+    let takeovers = counter(&target, |c| c.became_master);
     let genuine = &buffer[20..];
     let changed = |at: usize| {
         let mut packet = genuine.to_vec();
@@ -124,8 +123,8 @@ fn unsigned_forged_and_replayed_packets_are_counted_and_ignored() {
         ("replayed", genuine.to_vec()),
     ] {
         socket.send_to(&packet, &SocketAddr::from((IpAddr::V4(group), 0)).into()).unwrap();
-        wait(5 * SECONDS, reason, || instances(&target)[0]["rejected"][reason] == 1);
+        wait(5 * SECONDS, reason, || instances(&target)[0].rejected.get(reason) == Some(&1));
     }
-    assert_eq!(instances(&target)[0]["state"], "MASTER");
-    assert_eq!(counter(&target, "became_master"), takeovers);
+    assert_eq!(instances(&target)[0].state, State::Master);
+    assert_eq!(counter(&target, |c| c.became_master), takeovers);
 }

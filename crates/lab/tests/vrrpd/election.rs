@@ -17,10 +17,7 @@ fn password_mismatch_is_logged_and_master_keeps_sending() {
     wait(20 * SECONDS, "both routers to be master", || holds(&a) && holds(&b));
     let metrics = a.ok("vrrpd metrics");
     assert!(metrics.contains("password"), "{metrics}");
-    let sent = |host: &Host| {
-        let status: serde_json::Value = serde_json::from_str(&host.ok("vrrpd status --json")).unwrap();
-        status["instances"][0]["counters"]["sent"].as_u64().unwrap()
-    };
+    let sent = |host: &Host| host.vrrpd_status().instances[0].counters.sent;
     let before = sent(&a);
     wait(10 * SECONDS, "two more advertisements", || sent(&a) >= before + 2);
     drop(low);
@@ -51,10 +48,7 @@ fn lower_priority_master_is_logged_once() {
     let (one, other) = (a.spawn(VRRPD), b.spawn(VRRPD));
     wait(10 * SECONDS, "two masters", || holds(&a) && holds(&b));
     one.wait_for_line("claims to be master with the lower priority 100: answered", 10 * SECONDS);
-    let received = |host: &Host| -> u64 {
-        let status: serde_json::Value = serde_json::from_str(&host.ok("vrrpd status --json")).expect("JSON");
-        status["instances"][0]["counters"]["received"].as_u64().expect("a number")
-    };
+    let received = |host: &Host| host.vrrpd_status().instances[0].counters.received;
     wait(30 * SECONDS, "30 more advertisements", || received(&a) > 30);
     assert_eq!(one.log().matches("claims to be master").count(), 1, "{}\n{}", one.log(), other.log());
 }

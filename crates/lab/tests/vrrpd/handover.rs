@@ -99,10 +99,8 @@ fn commands_target_configured_instance_not_leaving_one() {
     host.write("/etc/vrrp.conf", &file(100, "").replace("router_id 51", "router_id 52"));
     host.ok("vrrpd reload");
     let states = || {
-        let status: serde_json::Value = serde_json::from_str(&host.ok("vrrpd status --json")).expect("JSON");
-        let instances = status["instances"].as_array().map_or(&[][..], Vec::as_slice);
-        let states: Vec<String> = instances.iter().map(|i| format!("{} {}", i["vrid"], i["state"])).collect();
-        states.join(", ").replace('"', "")
+        let instances = host.vrrpd_status().instances;
+        instances.iter().map(|i| format!("{} {}", i.vrid, i.state)).collect::<Vec<_>>().join(", ")
     };
     wait(20 * SECONDS, "the new instance to be master", || states() == "51 LEAVING, 52 MASTER");
     for (command, after) in [("release VI_1", "RELEASED"), ("resume VI_1", "MASTER"), ("release", "RELEASED")]

@@ -11,11 +11,8 @@ fn instance(name: &str, vrid: u8) -> String {
 #[track_caller]
 fn expect(host: &Host, expected: &str) {
     wait(10 * SECONDS, expected, || {
-        let status: serde_json::Value =
-            serde_json::from_str(&host.run("vrrpd status --json").stdout).unwrap_or_default();
-        let instances = status["instances"].as_array().map_or(&[][..], Vec::as_slice);
-        let states: Vec<String> = instances.iter().map(|i| format!("{} {}", i["name"], i["state"])).collect();
-        states.join(", ").replace('"', "") == expected
+        let instances = host.vrrpd_status_or_default().instances;
+        instances.iter().map(|i| format!("{} {}", i.name, i.state)).collect::<Vec<_>>().join(", ") == expected
     });
 }
 
@@ -36,7 +33,7 @@ fn a_released_host_takes_no_vip_whatever_its_configuration_becomes() {
     expect(&host, "B RELEASED");
     reload(&host, &[instance("A", 51), instance("RENAMED", 52), instance("NEW", 53)].concat());
     expect(&host, "RENAMED RELEASED, A RELEASED, NEW RELEASED");
-    assert!(host.ok("vrrpd status --json").contains("\"host_released\":true"));
+    assert!(host.vrrpd_status().host_released);
     assert!(!daemon.log().contains("becoming master"), "{}", daemon.log());
     host.ok("vrrpd resume NEW");
     expect(&host, "RENAMED RELEASED, A RELEASED, NEW MASTER");

@@ -16,10 +16,7 @@ fn blocked_log_delays_nothing() {
     let control = router(&file(100, ""));
     let other = control.spawn(&format!("{VRRPD} -v"));
     wait(10 * SECONDS, "the VIP", || holds(&host) && holds(&control));
-    let sent = |host: &Host| -> u64 {
-        let status: serde_json::Value = serde_json::from_str(&host.ok("vrrpd status --json")).expect("JSON");
-        status["instances"][0]["counters"]["sent"].as_u64().expect("a number")
-    };
+    let sent = |host: &Host| host.vrrpd_status().instances[0].counters.sent;
     let before = [sent(&host), sent(&control)];
     // Each reload writes to the log.
     for _ in 0..20 {

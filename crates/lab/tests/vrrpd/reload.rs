@@ -27,10 +27,7 @@ fn host() -> Host {
 
 fn states(host: &Host) -> Vec<String> {
     // The result is empty until the daemon listens.
-    let status: serde_json::Value =
-        serde_json::from_str(&host.run("vrrpd status --json").stdout).unwrap_or_default();
-    let instances = status["instances"].as_array().map_or(&[][..], Vec::as_slice);
-    instances.iter().map(|i| format!("{} {}", i["name"], i["state"]).replace('"', "")).collect()
+    host.vrrpd_status_or_default().instances.iter().map(|i| format!("{} {}", i.name, i.state)).collect()
 }
 
 fn until(host: &Host, wanted: [&str; 2]) {
@@ -122,10 +119,7 @@ fn slow_reload_delays_no_advertisement() {
     host.ok("mkfifo /etc/vrrp.conf");
     let reloading = host.spawn("vrrpd reload");
     daemon.wait_for_line("reading the configuration", TIMEOUT);
-    let sent = || -> u64 {
-        let status: serde_json::Value = serde_json::from_str(&host.ok("vrrpd status --json")).expect("JSON");
-        status["instances"][0]["counters"]["sent"].as_u64().expect("a number")
-    };
+    let sent = || host.vrrpd_status().instances[0].counters.sent;
     let keeps_advertising = || {
         let before = sent();
         wait(TIMEOUT, "advertisements during the reload", || sent() > before + 10);

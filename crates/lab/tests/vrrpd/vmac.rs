@@ -395,10 +395,7 @@ fn vmac_survives_rp_filter_and_ignores_router_advertisements() {
     // The backup must still receive advertisements with strict rp_filter.
     strict(&low, "all");
     strict(&low, "vrrp/51");
-    let received = || {
-        let status: serde_json::Value = serde_json::from_str(&low.ok("vrrpd status --json")).expect("JSON");
-        status["instances"][0]["counters"]["received"].as_u64().expect("a number")
-    };
+    let received = || low.vrrpd_status().instances[0].counters.received;
     let before = received();
     wait(5 * SECONDS, "a second of advertisements", || received() > before + 10);
     assert!(!on_vmac(&low), "{}", low.ok("ip address"));
