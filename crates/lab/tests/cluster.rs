@@ -6,6 +6,7 @@ use std::time::Duration;
 use lab::fixtures::example_cluster::{
     CLIENTS, CONFIG, Director, ExampleCluster, FILE, RealServer, Side, VIP,
 };
+use lab::fixtures::vrrp_routers::wait_for_master;
 use lab::tools::traffic::Traffic;
 use lab::{Daemon, Deadline, Lab, SECONDS, Signal, pause, wait};
 use lvs_core::sys::clock;
@@ -87,9 +88,7 @@ impl Cluster {
         }
         let mut directors = [100, 101].map(|n| example.director(n));
         directors.iter_mut().for_each(Director::start);
-        wait(20 * SECONDS, "d100 alone to hold the VIP", || {
-            directors[0].holds_vip() && !directors[1].holds_vip()
-        });
+        wait_for_master(directors.each_ref().map(|d| &d.host), 0);
         for director in &directors {
             for server in
                 ["192.168.15.102:7885", "192.168.15.103:7885", "192.168.15.109:443", "192.168.15.110:443"]

@@ -5,6 +5,7 @@ use std::io::{Read, Write};
 use lab::fixtures::example_cluster::{Director, ExampleCluster, FILE, Side, VIP};
 use lab::fixtures::manual::{block, follow};
 use lab::fixtures::units;
+use lab::fixtures::vrrp_routers::wait_for_master;
 use lab::tools::failover_clients::ClientLoad;
 use lab::tools::traffic::connect;
 use lab::{Host, Lab, SECONDS, bin, wait};
@@ -127,9 +128,7 @@ fn migration_and_rollback_break_no_connection() {
         director.host.script("/run/bin/systemctl", &systemctl);
         run_lines(director, "systemctl enable --now keepalived");
     }
-    let wait_for_single_master =
-        || wait(30 * SECONDS, "only the master holds the VIP", || master.holds_vip() && !backup.holds_vip());
-    wait_for_single_master();
+    wait_for_master([&master.host, &backup.host], 0);
 
     let service = format!("{VIP}:7885").parse().expect("an address");
     let mut idle = cluster.client.on_net(|| connect(service, None, 10 * SECONDS)).expect("a connection");
@@ -143,13 +142,13 @@ fn migration_and_rollback_break_no_connection() {
         [1, 2, 3, 4].map(|number| block(&format!("migration#migrate-to-the-separate-units:{number}")));
     run_lines(&backup, &steps[0]);
     run_lines(&master, &steps[1]);
-    wait_for_single_master();
+    wait_for_master([&master.host, &backup.host], 0);
     assert!(send_one_request(), "the idle connection survives the migration");
     // The rollback shares its first step with that of the drop-in packages.
     let first_step = block("migration#roll-back-the-drop-in-packages:1");
     for (director, lines) in [(&backup, &first_step), (&master, &steps[2]), (&backup, &steps[3])] {
         run_lines(director, lines);
-        wait_for_single_master();
+        wait_for_master([&master.host, &backup.host], 0);
     }
     assert!(send_one_request(), "the idle connection survives the rollback");
     let impact = clients.finish();

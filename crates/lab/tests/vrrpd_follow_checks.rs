@@ -1,6 +1,6 @@
 //! `--follow-checks`: the VIP leaves a director that cannot reach any real server.
 
-use lab::fixtures::vrrp_routers::{FILE, Program, VRRPD, file, holds, routers};
+use lab::fixtures::vrrp_routers::{FILE, Program, VRRPD, file, holds, routers, wait_for_master};
 use lab::{Daemon, Deadline, Host, SECONDS, Signal, pause, wait};
 use lvs_core::sys::clock;
 
@@ -358,9 +358,9 @@ fn a_configuration_without_a_virtual_server_needs_no_table() {
         host.write("/etc/proxy", "0\n");
         host.spawn(&format!("{VRRPD} --follow-checks"))
     });
-    wait(20 * SECONDS, "the preferred master", || holds(&high) && !holds(&low));
+    wait_for_master([&high, &low], 0);
     high.write("/etc/proxy", "1\n");
-    wait(20 * SECONDS, "the weight to move the VIP", || holds(&low) && !holds(&high));
+    wait_for_master([&high, &low], 1);
 }
 
 #[test]
@@ -381,7 +381,7 @@ fn an_instance_beside_a_rules_file_needs_a_table() {
     wait(20 * SECONDS, "a floating address to move", || holds(&high));
     high.write("/etc/rules", "");
     let _watch = high.spawn("tcpcheck watch --rules /etc/rules");
-    wait(20 * SECONDS, "the VIP to leave the empty table", || holds(&low) && !holds(&high));
+    wait_for_master([&high, &low], 1);
     high.input("ipvsctl -R", "-A -t 192.168.15.112:80 -s rr\n");
-    wait(20 * SECONDS, "the VIP to return", || holds(&high) && !holds(&low));
+    wait_for_master([&high, &low], 0);
 }

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use lab::fixtures::example_cluster::{Director, ExampleCluster, Side};
+use lab::fixtures::vrrp_routers::wait_for_master;
 use lab::{SECONDS, pause, wait};
 use lvs_core::sys::clock;
 
@@ -13,17 +14,13 @@ fn vrrpd_restart_after_kill_removes_stale_vip() {
     let example = ExampleCluster::new(Side::Ours);
     let mut directors = [100, 101].map(|n| example.director(n));
     directors.iter_mut().for_each(Director::start);
-    wait(20 * SECONDS, "d100 alone to hold the VIP", || {
-        directors[0].holds_vip() && !directors[1].holds_vip()
-    });
+    wait_for_master(directors.each_ref().map(|d| &d.host), 0);
     directors[0].daemon("vrrpd").kill();
     assert!(directors[0].holds_vip(), "SIGKILL leaves the VIP behind");
     directors[1].wait_for_vip(10 * SECONDS);
     directors[0].restart("vrrpd");
     wait(SECONDS, "the stale VIP to be removed at startup", || !directors[0].holds_vip());
-    wait(20 * SECONDS, "d100 alone to hold the VIP", || {
-        directors[0].holds_vip() && !directors[1].holds_vip()
-    });
+    wait_for_master(directors.each_ref().map(|d| &d.host), 0);
 }
 
 #[test]

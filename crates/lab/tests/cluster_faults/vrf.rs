@@ -1,6 +1,6 @@
 //! Failover inside a VRF. The other VRRP tests run on the host's kernel, which may not support VRFs.
 
-use lab::fixtures::vrrp_routers::{VRRPD, file, holds, routers};
+use lab::fixtures::vrrp_routers::{VRRPD, file, holds, routers, wait_for_master};
 use lab::{SECONDS, wait};
 
 #[test]
@@ -15,7 +15,7 @@ fn unicast_works_in_vrf() {
         host.ok("ip link set ens192 master blue");
     }
     let _daemons = (high.spawn(VRRPD), low.spawn(VRRPD));
-    wait(10 * SECONDS, "only the higher-priority router to be master", || holds(&high) && !holds(&low));
+    wait_for_master([&high, &low], 0);
     high.ok("ip link set ens192 down");
     wait(10 * SECONDS, "the lower-priority router to be master", || holds(&low));
 }

@@ -1,6 +1,6 @@
 //! `auth_type AH` between vrrpd and keepalived.
 
-use lab::fixtures::vrrp_routers::{file, holds, routers};
+use lab::fixtures::vrrp_routers::{file, holds, routers, wait_for_master};
 use lab::{SECONDS, wait};
 
 #[test]
@@ -14,7 +14,7 @@ fn ah_authentication_interoperates_in_both_roles() {
     let vrrpd = ours.spawn("vrrpd -f /etc/vrrp.conf");
     wait(20 * SECONDS, "vrrpd to be master", || holds(&ours));
     let keepalived = theirs.spawn(peer);
-    wait(20 * SECONDS, "the higher-priority router to be master", || holds(&theirs) && !holds(&ours));
+    wait_for_master([&theirs, &ours], 0);
     assert!(!keepalived.log().contains("already processed"), "{}", keepalived.log());
     assert_eq!(keepalived.stop(20 * SECONDS), 0);
     wait(20 * SECONDS, "takeover after the priority-0 advertisement", || holds(&ours));

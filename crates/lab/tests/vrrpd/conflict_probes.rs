@@ -4,7 +4,7 @@ use std::io::Read;
 use std::thread;
 use std::time::Duration;
 
-use lab::fixtures::vrrp_routers::{Program, VRRPD, file, holds, router, routers};
+use lab::fixtures::vrrp_routers::{Program, VRRPD, file, holds, router, routers, wait_for_master};
 use lab::{Host, SECONDS, pause, wait};
 use lvs_core::sys::clock;
 use lvs_core::time::Time;
@@ -71,7 +71,7 @@ fn preemption_sends_no_more_gratuitous_arp_than_keepalived() {
         wait(20 * SECONDS, "the first master", || holds(&low));
         let requests = arp_requests(&observer, SECONDS, || {
             let daemon = program.start(&high);
-            wait(20 * SECONDS, "the preemption", || holds(&high) && !holds(&low));
+            wait_for_master([&high, &low], 0);
             daemon
         });
         requests.len() - probes(&requests)

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use lab::fixtures::capture;
-use lab::fixtures::vrrp_routers::{Program, VRRPD, file, holds, router, routers};
+use lab::fixtures::vrrp_routers::{Program, VRRPD, file, holds, router, routers, wait_for_master};
 use lab::tools::traffic::{Request, Traffic};
 use lab::{Daemon, SECONDS, Signal, pause, wait};
 use lvs_core::sys::clock;
@@ -32,7 +32,7 @@ fn release_and_stop_to_keepalived_lose_no_request() {
     let _servers = [&a, &b].map(|host| host.serve(&format!("lab server {} 80", host.name())));
     let client = a.lab().host("client", &["192.168.8.50/21"]);
     let (high, low) = (a.spawn(VRRPD), Program::Keepalived.start(&b));
-    wait(20 * SECONDS, "the first master", || holds(&a) && !holds(&b));
+    wait_for_master([&a, &b], 0);
     let requests = client.spawn("lab client 192.168.15.111:80 --rate 100 --timeout 500");
     let wait_for_requests = |n: usize| {
         let before = requests.lines().len();
@@ -65,7 +65,7 @@ fn takeover_sends_garp_before_advertisement() {
     let fields = ["eth.src", "arp.src.proto_ipv4", "vrrp.prio"];
     let tshark = capture::listen(a.lab().switch(), &["br0"], "proto 112 or arp", &fields);
     let _daemons = [&a, &b].map(|host| host.spawn(VRRPD));
-    wait(20 * SECONDS, "the first master", || holds(&a) && !holds(&b));
+    wait_for_master([&a, &b], 0);
     for (command, old, new) in [("release", &a, &b), ("resume", &b, &a)] {
         a.ok(&format!("vrrpd {command}"));
         wait(20 * SECONDS, command, || holds(new) && !holds(old));

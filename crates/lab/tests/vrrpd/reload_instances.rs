@@ -1,6 +1,6 @@
 //! Reloads that change, rename or invalidate an instance, or move a VIP between instances.
 
-use lab::fixtures::vrrp_routers::{VRRPD, file, holds, router, routers};
+use lab::fixtures::vrrp_routers::{VRRPD, file, holds, router, routers, wait_for_master};
 use lab::{SECONDS, Signal, pause, wait};
 
 #[test]
@@ -27,7 +27,7 @@ fn renamed_instance_stays_master() {
     let [a, b] = routers([&file(150, ""), &file(100, "")]);
     let (one, other) = (a.spawn(VRRPD), b.spawn(VRRPD));
     other.wait_for_line("started: backup", 10 * SECONDS);
-    wait(10 * SECONDS, "the first master", || holds(&a) && !holds(&b));
+    wait_for_master([&a, &b], 0);
     a.write("/etc/vrrp.conf", &file(150, "").replace("VI_1", "VI_9"));
     assert_eq!(a.ok("vrrpd reload"), "configuration reloaded: 1 instance\n");
     assert!(a.ok("vrrpd status").starts_with("VI_9: MASTER"), "{}", one.log());

@@ -1,6 +1,6 @@
 //! The log messages, status output and commands that an administrator uses.
 
-use lab::fixtures::vrrp_routers::{VIP, VRRPD, file, holds, router, routers};
+use lab::fixtures::vrrp_routers::{VIP, VRRPD, file, holds, router, routers, wait_for_master};
 use lab::{Lab, SECONDS, wait};
 
 fn two_instances(priority: u8) -> String {
@@ -130,7 +130,7 @@ fn runs_from_command_line_options() {
             "vrrpd --interface ens192 --vrid 51 --priority {priority} --vip {VIP} --vip 192.168.15.112 --password secret"
         ))
     });
-    wait(20 * SECONDS, "only the higher-priority router to be master", || holds(&a) && !holds(&b));
+    wait_for_master([&a, &b], 0);
     assert!(a.ok("ip -o address").contains("192.168.15.112/32"));
     assert!(a.ok("vrrpd status").contains("vrid-51: MASTER"), "{}", low.log());
     // Without a configuration file a reload changes nothing.
