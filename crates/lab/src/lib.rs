@@ -39,5 +39,5 @@ pub use crate::machine::binary_paths::{bin, source};
 pub use crate::machine::command::{CommandLine, Output};
 pub use crate::machine::daemon::{Daemon, Line, Signal};
 pub use crate::machine::kernel_features::{has_inet_nftables, lacks_firewall};
-pub use crate::machine::switch::Lab;
+pub use crate::machine::switch::{Lab, RealServer};
 pub use crate::machine::wait::{Deadline, SECONDS, pause, skip, wait};

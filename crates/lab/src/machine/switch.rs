@@ -4,11 +4,15 @@ use std::net::Ipv4Addr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use super::Host;
+use crate::machine::daemon::Daemon;
 use crate::machine::wait::fail;
 
 /// A network of hosts. Clones refer to the same network, which exists until all clones and hosts are dropped.
 #[derive(Clone)]
 pub struct Lab(Arc<Switch>);
+
+/// A real server's host and its test servers, which stop when they are dropped.
+pub type RealServer = (Host, Vec<Daemon>);
 
 struct Switch {
     host: Host,
@@ -48,6 +52,16 @@ impl Lab {
         let host = self.bare_host(name);
         host.nic("ens192", addresses);
         host
+    }
+
+    /// Adds a host like [`Lab::host`], runs `rs-prep up` with `vips`, and starts each of `servers` with [`Host::serve`].
+    /// `NAME` stands for the host's name, as in `lab echo NAME 80`.
+    #[track_caller]
+    pub fn real_server(&self, name: &str, addresses: &[&str], vips: &str, servers: &[&str]) -> RealServer {
+        let host = self.host(name, addresses);
+        host.ok(&format!("rs-prep up {vips}"));
+        let servers = servers.iter().map(|line| host.serve(&line.replace("NAME", name))).collect();
+        (host, servers)
     }
 
     /// Adds a host that has only a loopback interface.

@@ -231,9 +231,7 @@ fn handover_works_over_ipv6_and_warns_about_mixed_families() {
     let directors = routers([&file(150), &file(100)]);
     let lab = directors[0].lab();
     let client = lab.host("client", &["2001:db8::50/64"]);
-    let server = lab.host("r102", &["2001:db8::102/64"]);
-    server.ok("rs-prep up 2001:db8::111");
-    let _echo = server.serve("lab echo r102 80");
+    let _server = lab.real_server("r102", &["2001:db8::102/64"], "2001:db8::111", &["lab echo r102 80"]);
     for (director, last) in directors.iter().zip(1..) {
         director.ok("ip -4 address flush dev ens192");
         director.ok("ip link add mgmt type dummy");

@@ -25,11 +25,8 @@ fn detects_service_bound_to_rip_only() {
     let director = lab.host("director", &["10.0.0.101/24", "fd00::101/64"]);
     // As a cluster's master, the director holds the VIP itself.
     director.ok(&format!("ip address add {vip}/32 dev ens192"));
-    let [first, second] = [1, 2].map(|n| {
-        let server = lab.host(&format!("r{n}"), &[&format!("10.0.0.{n}/24")]);
-        server.ok(&format!("rs-prep up {vip}"));
-        server
-    });
+    let [first, second] =
+        [1, 2].map(|n| lab.real_server(&format!("r{n}"), &[&format!("10.0.0.{n}/24")], vip, &[]).0);
     director.write(FILE, &port_80_service(vip));
     let serve = |host: &Host, at: &str| host.serve(&format!("lab server {} {at}", host.name()));
     let (rip_only_server, _second) = (serve(&first, "10.0.0.1:80"), serve(&second, "80"));
@@ -97,9 +94,7 @@ fn ipv6_checks_do_not_use_vip_as_source() {
     let (vip, rip) = ("fd00::100", "fd00::1");
     let director = lab.host("director", &["fd00::101/64"]);
     director.ok(&format!("ip address add {vip}/128 dev ens192 nodad"));
-    let server = lab.host("r1", &[&format!("{rip}/64")]);
-    server.ok(&format!("rs-prep up {vip}"));
-    let _service = server.serve("lab server r1 80");
+    let _server = lab.real_server("r1", &[&format!("{rip}/64")], vip, &["lab server r1 80"]);
     wait(5 * SECONDS, "the kernel selects the VIP as the source address", || {
         director.ok(&format!("ip -6 route get {rip}")).contains(&format!("src {vip}"))
     });
@@ -120,9 +115,8 @@ fn ipv6_checks_do_not_use_vip_as_source() {
 #[test]
 fn booting_ipv6_server_keeps_its_address() {
     let lab = Lab::new();
-    let (director, server) = (lab.host("director", &["fd00::101/64"]), lab.host("r1", &["fd00::9/64"]));
-    server.ok("rs-prep up fd00::100");
-    let _service = server.serve("lab server r1 80");
+    let director = lab.host("director", &["fd00::101/64"]);
+    let (server, _service) = lab.real_server("r1", &["fd00::9/64"], "fd00::100", &["lab server r1 80"]);
     director.write(FILE, &port_80_service("fd00::100").replace("10.0.0.", "fd00::"));
     let watch = director.spawn(&format!("{TCPCHECK} --via vip"));
     watch.wait_for_line("[fd00::1]:80 is down", 10 * SECONDS);
@@ -136,9 +130,8 @@ fn booting_ipv6_server_keeps_its_address() {
 #[test]
 fn probes_recover_on_a_recreated_interface() {
     let lab = Lab::new();
-    let (director, server) = (lab.host("director", &["10.9.0.101/24"]), lab.host("r1", &["10.0.0.1/24"]));
-    server.ok("rs-prep up 10.0.0.100");
-    let _service = server.serve("lab server r1 10.0.0.100:80");
+    let director = lab.host("director", &["10.9.0.101/24"]);
+    let _server = lab.real_server("r1", &["10.0.0.1/24"], "10.0.0.100", &["lab server r1 10.0.0.100:80"]);
     director.write(FILE, &port_80_service("10.0.0.100"));
     let watch = director.spawn(&format!("{TCPCHECK} --via vip"));
     for (count, index) in [(1, 50), (2, 51), (3, 51)] {

@@ -23,8 +23,8 @@ struct Director {
 impl Network {
     fn new() -> Self {
         let lab = Lab::new();
-        let farm = lab.host("farm", &["10.0.0.1/24", "10.0.0.2/24", "10.0.0.3/24"]);
-        farm.ok("rs-prep up 10.0.0.100");
+        let (farm, _) =
+            lab.real_server("farm", &["10.0.0.1/24", "10.0.0.2/24", "10.0.0.3/24"], "10.0.0.100", &[]);
         let listener = farm.on_net(|| listen("0.0.0.0:80"));
         Self { lab, _farm: (farm, listener) }
     }

@@ -26,8 +26,8 @@ impl WebSite {
         let director = lab.host("director", &["10.0.0.101/24"]);
         director.write(FILE, &web(&[(1, 1), (2, 1)]));
         let servers = [1, 2].map(|n| {
-            let host = lab.host(&format!("r{n}"), &[&format!("10.0.0.{n}/24")]);
-            host.ok("rs-prep up 10.0.0.100");
+            let (host, _) =
+                lab.real_server(&format!("r{n}"), &[&format!("10.0.0.{n}/24")], "10.0.0.100", &[]);
             host.write("/etc/site.conf", NGINX);
             let nginx = host.spawn("nginx -e stderr -c /etc/site.conf");
             wait(10 * SECONDS, "nginx listens", || {
