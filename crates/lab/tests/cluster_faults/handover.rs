@@ -6,9 +6,10 @@ use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream, UdpSocket};
 use std::time::Duration;
 
-use lab::fixtures::vrrp_routers::{VRRPD, routers};
+use lab::fixtures::director_pair::DirectorPair;
+use lab::fixtures::vrrp_routers::{VRRPD, routers, wait_for_master};
 use lab::tools::traffic::connect;
-use lab::{Daemon, Host, SECONDS, Signal, pause, wait};
+use lab::{Daemon, SECONDS, Signal, pause, wait};
 
 /// Last octets of the client addresses.
 const CLIENTS: [u8; 4] = [50, 51, 52, 53];
@@ -35,87 +36,60 @@ const PORTS: [(&str, u16); 6] = [
     ("192.168.15.113", 21),
     ("192.168.15.113", 40001),
 ];
+const SERVERS: &[&str] =
+    &["lab echo NAME 80", "lab echo NAME 443", "lab echo NAME 21", "lab echo NAME 40001", "lab udp 53 NAME"];
 /// An address in a network that is routed via the first VIP. Its packets get that service's firewall mark.
 const ROUTED: &str = "10.9.0.1";
 const DATAGRAMS: &str = "192.168.15.114:53";
 const CLIENT_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Two directors with the same table, two real servers and a client host with four addresses.
-struct Cluster {
-    directors: [Host; 2],
-    routers: [Daemon; 2],
-    client: Host,
-    _servers: Vec<(Host, Vec<Daemon>)>,
+/// Starts two directors with the same table, two real servers and a client host with four addresses.
+fn start() -> DirectorPair {
+    let file = |priority: u8| {
+        let vips: String = (111..=114).map(|last| format!("192.168.15.{last}\n")).collect();
+        format!(
+            "vrrp_instance VI_1 {{\ninterface ens192\nvirtual_router_id 51\nversion 3\n\
+             priority {priority}\nvirtual_ipaddress {{\n{vips}}}\n}}\n"
+        )
+    };
+    let own = CLIENTS.map(|n| format!("192.168.8.{n}/21"));
+    let mut pair = DirectorPair::new([&file(150), &file(100)], &own.each_ref().map(String::as_str));
+    pair.client.ok("ip route add 10.9.0.0/24 via 192.168.15.111");
+    let vips = "192.168.15.111 192.168.15.112 192.168.15.113 192.168.15.114 10.9.0.1";
+    pair.add_server(102, vips, SERVERS);
+    pair.add_server(103, vips, SERVERS);
+    for director in &pair.directors {
+        director.ok("tc qdisc add dev ens192 clsact");
+        for to in ["192.168.15.111", ROUTED] {
+            director.ok(&format!(
+                "tc filter add dev ens192 ingress protocol ip flower dst_ip {to} ip_proto tcp \
+                 action skbedit mark 7"
+            ));
+        }
+        director.ok("ip route add local 10.9.0.0/24 dev lo");
+        director.load_rules(TABLE);
+    }
+    pair.start([VRRPD; 2])
 }
 
-impl Cluster {
-    /// Starts the cluster and waits until the first director is master.
-    fn start() -> Self {
-        let file = |priority: u8| {
-            let vips: String = (111..=114).map(|last| format!("192.168.15.{last}\n")).collect();
-            format!(
-                "vrrp_instance VI_1 {{\ninterface ens192\nvirtual_router_id 51\nversion 3\n\
-                 priority {priority}\nvirtual_ipaddress {{\n{vips}}}\n}}\n"
-            )
-        };
-        let directors = routers([&file(150), &file(100)]);
-        let lab = directors[0].lab();
-        let own: Vec<String> = CLIENTS.iter().map(|n| format!("192.168.8.{n}/21")).collect();
-        let client = lab.host("client", &own.iter().map(String::as_str).collect::<Vec<_>>());
-        client.ok("ip route add 10.9.0.0/24 via 192.168.15.111");
-        let servers = [102, 103].map(|last| {
-            let host = lab.host(&format!("r{last}"), &[&format!("192.168.15.{last}/21")]);
-            host.ok("rs-prep up 192.168.15.111 192.168.15.112 192.168.15.113 192.168.15.114 10.9.0.1");
-            let echo = |port| host.serve(&format!("lab echo r{last} {port}"));
-            let mut services: Vec<_> = [80, 443, 21, 40001].map(echo).into();
-            services.push(host.serve(&format!("lab udp 53 r{last}")));
-            (host, services)
-        });
-        for director in &directors {
-            director.ok("tc qdisc add dev ens192 clsact");
-            for to in ["192.168.15.111", ROUTED] {
-                director.ok(&format!(
-                    "tc filter add dev ens192 ingress protocol ip flower dst_ip {to} ip_proto tcp \
-                     action skbedit mark 7"
-                ));
-            }
-            director.ok("ip route add local 10.9.0.0/24 dev lo");
-            director.load_rules(TABLE);
-        }
-        let routers = directors.each_ref().map(|d| d.spawn(VRRPD));
-        let cluster = Self { directors, routers, client, _servers: servers.into() };
-        cluster.wait_for_master(0);
-        cluster
-    }
+/// Connects each client to every endpoint in `PORTS`.
+fn connect_clients(pair: &DirectorPair, clients: &[u8]) -> Vec<Client> {
+    let to = |client: &u8| PORTS.map(|(vip, port)| Client::new(*client, vip, port));
+    pair.client.on_net(|| clients.iter().flat_map(to).collect())
+}
 
-    fn wait_for_master(&self, which: usize) {
-        let holds = |n: usize| self.directors[n].holds("192.168.15.111");
-        wait(20 * SECONDS, "only the master to hold the VIP", || holds(which) && !holds(1 - which));
-    }
-
-    /// Connects each client to every endpoint in `PORTS`.
-    fn connect(&self, clients: &[u8]) -> Vec<Client> {
-        let to = |client: &u8| PORTS.map(|(vip, port)| Client::new(*client, vip, port));
-        self.client.on_net(|| clients.iter().flat_map(to).collect())
-    }
-
-    /// Returns the real server that responds to each client's UDP request.
-    fn datagrams(&self, clients: &[u8]) -> BTreeMap<u8, String> {
-        let request_name = |client: &u8| {
-            let socket = UdpSocket::bind(SocketAddr::from(([192, 168, 8, *client], 5353)))
-                .expect("the client port is free");
-            socket.set_read_timeout(Some(CLIENT_TIMEOUT)).expect("the read timeout is set");
-            socket.send_to(b"?", DATAGRAMS).expect("the request is sent");
-            let mut answer = [0; 16];
-            let length = socket.recv(&mut answer).expect("a real server responds");
-            (*client, String::from_utf8_lossy(&answer[..length]).into_owned())
-        };
-        self.client.on_net(|| clients.iter().map(request_name).collect())
-    }
-
-    fn logs(&self) -> String {
-        self.routers.each_ref().map(Daemon::log).join("\n")
-    }
+/// Returns the real server that responds to each client's UDP request.
+fn datagrams(pair: &DirectorPair, clients: &[u8]) -> BTreeMap<u8, String> {
+    let request_name = |client: &u8| {
+        let socket = UdpSocket::bind(SocketAddr::from(([192, 168, 8, *client], 5353)))
+            .expect("the client port is free");
+        socket.set_read_timeout(Some(CLIENT_TIMEOUT)).expect("the read timeout is set");
+        socket.send_to(b"?", DATAGRAMS).expect("the request is sent");
+        let mut answer = [0; 16];
+        let length = socket.recv(&mut answer).expect("a real server responds");
+        (*client, String::from_utf8_lossy(&answer[..length]).into_owned())
+    };
+    pair.client.on_net(|| clients.iter().map(request_name).collect())
 }
 
 /// An open connection.
@@ -168,28 +142,22 @@ fn servers(clients: &[Client]) -> BTreeMap<(u8, &'static str), String> {
 
 #[test]
 fn handover_keeps_connections_and_persistence_of_all_service_types() {
-    let cluster = Cluster::start();
-    let mut open = cluster.connect(&CLIENTS);
-    let (bound, answered) = (servers(&open), cluster.datagrams(&CLIENTS));
-    open.push(cluster.client.on_net(|| Client::new(CLIENTS[0], ROUTED, 80)));
+    let pair = start();
+    let mut open = connect_clients(&pair, &CLIENTS);
+    let (bound, answered) = (servers(&open), datagrams(&pair, &CLIENTS));
+    open.push(pair.client.on_net(|| Client::new(CLIENTS[0], ROUTED, 80)));
     // Fail over and back. On failback the higher-priority router preempts without notice.
     for (command, master) in [("vrrpd release", 1), ("vrrpd resume", 0)] {
-        cluster.directors[0].ok(command);
-        cluster.wait_for_master(master);
+        pair.directors[0].ok(command);
+        wait_for_master(pair.directors.each_ref(), master);
         for client in &mut open {
-            assert_eq!(
-                client.request_name(),
-                client.server,
-                "{command}: {:?}\n{}",
-                client.name,
-                cluster.logs()
-            );
+            assert_eq!(client.request_name(), client.server, "{command}: {:?}\n{}", client.name, pair.logs());
         }
         // Use another order, so that the scheduler cannot reproduce the assignment by chance.
         let others = [CLIENTS[0], CLIENTS[2], CLIENTS[1], CLIENTS[3]];
-        assert_eq!(servers(&cluster.connect(&others)), bound, "{command}\n{}", cluster.logs());
-        assert_eq!(cluster.datagrams(&others), answered, "{command}");
-        let table = cluster.directors[master].ok("ipvsctl -Ln");
+        assert_eq!(servers(&connect_clients(&pair, &others)), bound, "{command}\n{}", pair.logs());
+        assert_eq!(datagrams(&pair, &others), answered, "{command}");
+        let table = pair.directors[master].ok("ipvsctl -Ln");
         let flows = table.lines().skip_while(|line| !line.starts_with("UDP")).skip(1).take(2);
         assert!(
             flows.clone().all(|line| line.split_whitespace().nth(4) == Some("0")),
@@ -202,19 +170,19 @@ fn handover_keeps_connections_and_persistence_of_all_service_types() {
 /// forwarding.
 #[test]
 fn new_master_waits_for_late_connection_sync() {
-    let cluster = Cluster::start();
-    cluster.directors[0].ok("vrrpd release");
-    cluster.routers[0].signal(Signal::SIGSTOP);
+    let pair = start();
+    pair.directors[0].ok("vrrpd release");
+    pair.routers[0].signal(Signal::SIGSTOP);
     // Only the old master's kernel has these connections.
-    let mut open = cluster.connect(&CLIENTS[..1]);
-    let has_taken_over = || cluster.directors[1].holds("192.168.15.111");
+    let mut open = connect_clients(&pair, &CLIENTS[..1]);
+    let has_taken_over = || pair.directors[1].holds("192.168.15.111");
     wait(5 * SECONDS, "the backup to take over", has_taken_over);
     pause(Duration::from_millis(500));
     // The clients send before their connections have been synchronized.
     open.iter_mut().for_each(Client::send_request);
-    cluster.routers[0].signal(Signal::SIGCONT);
+    pair.routers[0].signal(Signal::SIGCONT);
     for client in &mut open {
-        assert_eq!(client.read_response(), client.server, "{:?}\n{}", client.name, cluster.logs());
+        assert_eq!(client.read_response(), client.server, "{:?}\n{}", client.name, pair.logs());
     }
 }
 

@@ -6,9 +6,10 @@ use std::io::{Read, Write};
 use std::net::{TcpStream, UdpSocket};
 use std::time::Duration;
 
-use lab::fixtures::vrrp_routers::{FILE, Program, VRRPD, holds, routers};
+use lab::fixtures::director_pair::DirectorPair;
+use lab::fixtures::vrrp_routers::{FILE, Program, VRRPD, holds};
 use lab::tools::traffic::connect;
-use lab::{Daemon, Host, SECONDS, pause, wait};
+use lab::{Host, SECONDS, pause, wait};
 use lvs_core::ipvs::wire::sync::{GROUP, PORT};
 use lvs_core::sys::clock;
 use lvs_protocol::vrrpd::{ConnectionSync, SyncState};
@@ -44,41 +45,26 @@ fn config(sync: &str, priority: u8) -> String {
     )
 }
 
-/// Two directors, of which only the first has a table, two real servers and a client with two addresses.
-struct Cluster {
-    directors: [Host; 2],
-    client: Host,
-    _servers: [(Host, Vec<Daemon>); 2],
+/// Boots two directors, of which only the first has a table, two real servers and a client with two addresses.
+fn boot(configs: [&str; 2]) -> DirectorPair {
+    let mut pair = DirectorPair::new(configs, &["192.168.8.50/21", "192.168.8.51/21", "2001:db8::50/64"]);
+    let (lab, vips) = (pair.client.lab(), "192.168.15.111 2001:db8::111");
+    let servers = ["lab echo NAME 80", "lab echo NAME 81", "lab echo NAME 443", "lab udp 53 NAME"];
+    pair.servers.push(lab.real_server("r102", &["192.168.15.102/21", "2001:db8::102/64"], vips, &servers));
+    pair.servers.push(lab.real_server("r103", &["192.168.15.103/21", "2001:db8::103/64"], vips, &servers));
+    load_table(&pair.directors[0]);
+    pair
 }
 
-impl Cluster {
-    fn new(configs: [&str; 2]) -> Self {
-        let directors = routers(configs);
-        let lab = directors[0].lab();
-        let client = lab.host("client", &["192.168.8.50/21", "192.168.8.51/21", "2001:db8::50/64"]);
-        let servers = [102, 103].map(|n| {
-            let addresses = [format!("192.168.15.{n}/21"), format!("2001:db8::{n}/64")];
-            let host = lab.host(&format!("r{n}"), &addresses.each_ref().map(String::as_str));
-            host.ok("rs-prep up 192.168.15.111 2001:db8::111");
-            let tcp = [80, 81, 443].map(|port| format!("lab echo r{n} {port}"));
-            let udp = format!("lab udp 53 r{n}");
-            let services = tcp.iter().chain([&udp]).map(|command| host.serve(command)).collect();
-            (host, services)
-        });
-        load_table(&directors[0]);
-        Self { directors, client, _servers: servers }
-    }
+fn open(pair: &DirectorPair, service: &str, from: Option<&str>) -> TcpStream {
+    let from = from.map(|address| address.parse().unwrap());
+    pair.client.on_net(|| connect(service.parse().unwrap(), from, TIMEOUT).unwrap())
+}
 
-    fn connect(&self, service: &str, from: Option<&str>) -> TcpStream {
-        let from = from.map(|address| address.parse().unwrap());
-        self.client.on_net(|| connect(service.parse().unwrap(), from, TIMEOUT).unwrap())
-    }
-
-    fn udp_flow(&self) -> UdpSocket {
-        let socket = self.client.on_net(|| UdpSocket::bind("0.0.0.0:0").unwrap());
-        socket.set_read_timeout(Some(TIMEOUT)).unwrap();
-        socket
-    }
+fn udp_flow(pair: &DirectorPair) -> UdpSocket {
+    let socket = pair.client.on_net(|| UdpSocket::bind("0.0.0.0:0").unwrap());
+    socket.set_read_timeout(Some(TIMEOUT)).unwrap();
+    socket
 }
 
 fn load_table(director: &Host) {
@@ -131,8 +117,8 @@ fn port(stream: &TcpStream) -> u16 {
 #[test]
 fn idle_connections_survive_a_crash_after_the_backup_started_late() {
     const SYNC: &str = "lvs_sync_daemon ens192 VI_1";
-    let cluster = Cluster::new([&config("", 150), &config(SYNC, 100)]);
-    let [master, backup] = &cluster.directors;
+    let pair = boot([&config("", 150), &config(SYNC, 100)]);
+    let [master, backup] = &pair.directors;
     let _master = master.spawn(VRRPD);
     wait(TIMEOUT, "the master to hold the VIP", || holds(master));
     assert_eq!(sync_status(master), None);
@@ -144,8 +130,8 @@ fn idle_connections_survive_a_crash_after_the_backup_started_late() {
         false => ["192.168.8.50", "192.168.8.51"].map(Some),
     };
     let clients = TCP_SERVICES.map(|service| sources(service).map(|from| (service, from))).concat();
-    let streams: Vec<_> = clients.iter().map(|(service, from)| cluster.connect(service, *from)).collect();
-    let flows = [cluster.udp_flow(), cluster.udp_flow()];
+    let streams: Vec<_> = clients.iter().map(|(service, from)| open(&pair, service, *from)).collect();
+    let flows = [udp_flow(&pair), udp_flow(&pair)];
     let tcp_before: Vec<_> = streams.iter().map(tcp_server).collect();
     let udp_before = flows.each_ref().map(udp_server);
     assert_ne!(udp_before[0], udp_before[1]);
@@ -170,11 +156,7 @@ fn idle_connections_survive_a_crash_after_the_backup_started_late() {
     for (n, (service, from)) in clients.iter().enumerate().rev() {
         assert_eq!(tcp_server(&streams[n]), tcp_before[n], "{service}");
         if TCP_SERVICES[1..=2].contains(service) {
-            assert_eq!(
-                tcp_server(&cluster.connect(service, *from)),
-                tcp_before[n],
-                "persistence of {service}"
-            );
+            assert_eq!(tcp_server(&open(&pair, service, *from)), tcp_before[n], "persistence of {service}");
         }
     }
     assert_eq!([udp_server(&flows[1]), udp_server(&flows[0])], [&*udp_before[1], &*udp_before[0]]);
@@ -182,8 +164,8 @@ fn idle_connections_survive_a_crash_after_the_backup_started_late() {
 
 #[test]
 fn sync_connections_keeps_400_connections_of_five_seconds_through_a_crash() {
-    let cluster = Cluster::new(["", ""]);
-    let [master, backup] = &cluster.directors;
+    let pair = boot(["", ""]);
+    let [master, backup] = &pair.directors;
     load_table(backup);
     let command =
         "vrrpd --interface ens192 --vrid 51 --vip 192.168.15.111 --vip 2001:db8::111 --sync-connections";
@@ -192,7 +174,7 @@ fn sync_connections_keeps_400_connections_of_five_seconds_through_a_crash() {
     pause(15 * SECONDS);
     wait(TIMEOUT, "the backup to be in sync", || holds(master) && is_in_sync(backup));
 
-    let streams: Vec<_> = (0..400).map(|n| cluster.connect(TCP_SERVICES[n % 4], None)).collect();
+    let streams: Vec<_> = (0..400).map(|n| open(&pair, TCP_SERVICES[n % 4], None)).collect();
     let before: Vec<_> = streams.iter().map(tcp_server).collect();
     pause(5 * SECONDS);
     master.power_off();
@@ -203,8 +185,8 @@ fn sync_connections_keeps_400_connections_of_five_seconds_through_a_crash() {
 #[test]
 fn a_keepalived_backup_learns_idle_connections_and_keeps_no_dead_ones() {
     let [high, low] = [150, 100].map(|priority| config("lvs_sync_daemon ens192 VI_1", priority));
-    let cluster = Cluster::new([&high, &low]);
-    let [master, backup] = &cluster.directors;
+    let pair = boot([&high, &low]);
+    let [master, backup] = &pair.directors;
     load_table(backup);
     master.ok("ipvsctl --set 7 0 0");
     // The kernel would synchronize an established connection at its 49th packet, which none of these reaches.
@@ -214,7 +196,7 @@ fn a_keepalived_backup_learns_idle_connections_and_keeps_no_dead_ones() {
     let _backup = Program::Keepalived.start(backup);
     wait(TIMEOUT, "keepalived's backup sync daemon", || backup.ok("ipvsctl -L --daemon").contains("backup"));
 
-    let [kept, abandoned, closed] = [(); 3].map(|()| cluster.connect(TCP_SERVICES[0], None));
+    let [kept, abandoned, closed] = [(); 3].map(|()| open(&pair, TCP_SERVICES[0], None));
     let ports = [&kept, &abandoned, &closed].map(port);
     let known = || ports.map(|port| established_for(backup, port).is_some());
     wait(TIMEOUT, "the periodic transfer", || known() == [true; 3]);
@@ -236,14 +218,14 @@ fn neither_copies_nor_a_request_flood_disturb_the_master() {
         let other = config("", two).replace("VI_1", "VI_2").replace("id 51", "id 52").replace("111", "112");
         config("lvs_sync_daemon ens192 id 5", one) + &other
     });
-    let cluster = Cluster::new([&first, &second]);
-    let [master, peer] = &cluster.directors;
+    let pair = boot([&first, &second]);
+    let [master, peer] = &pair.directors;
     load_table(peer);
     let _daemons = [master.spawn(VRRPD), peer.spawn(VRRPD)];
     wait(2 * TIMEOUT, "one master and both directors in sync", || {
         holds(master) && !holds(peer) && is_in_sync(master) && is_in_sync(peer)
     });
-    let stream = cluster.connect(TCP_SERVICES[0], None);
+    let stream = open(&pair, TCP_SERVICES[0], None);
     let server = tcp_server(&stream);
     wait(TIMEOUT, "the connection to be synchronized to the peer", || {
         established_for(peer, port(&stream)).is_some()
@@ -251,7 +233,7 @@ fn neither_copies_nor_a_request_flood_disturb_the_master() {
 
     let transitions = |director: &Host| director.vrrpd_status().instances[0].transitions.len();
     let before = [master, peer].map(transitions);
-    let datagrams = flood_with_requests(&cluster.client);
+    let datagrams = flood_with_requests(&pair.client);
     for (director, is_owner) in [("192.168.15.100", true), ("192.168.15.101", false)] {
         let sent = || datagrams.iter().filter(|(from, _)| from == director).map(|(_, bytes)| bytes);
         let transfers = sent().filter(|bytes| bytes.get(8..18) == Some(b"resync/1\0\x02")).count();
