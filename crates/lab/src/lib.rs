@@ -24,6 +24,9 @@
 //! director.power_off();                                             // kills all of its processes
 //! assert!(!daemon.running());
 //! ```
+//!
+//! Common steps exist once: [`Lab::real_server`], [`Host::load_rules`], [`Host::holds`], [`Host::vrrpd_status`],
+//! [`Host::tcpcheck_status`] and [`fixtures::vrrp_routers::wait_for_master`]. [`fixtures`] has whole networks.
 #![allow(clippy::expect_used)]
 
 pub mod cluster;
