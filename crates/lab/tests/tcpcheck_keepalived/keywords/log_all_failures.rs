@@ -52,8 +52,9 @@ fn wait_for_first_pass(pair: &Pair, peer: &Daemon, checks: usize) {
         peer.log().lines().filter(|l| good(l)).count() >= checks
     });
     wait(20 * SECONDS, "tcpcheck's first checks", || {
-        let status = pair.ours.run("tcpcheck status --json").stdout;
-        status.matches("\"passed\"").count() >= checks && !status.contains("\"passed\":0")
+        let status = pair.ours.tcpcheck_status_or_default();
+        let servers = status.services.iter().flat_map(|service| &service.servers);
+        servers.flat_map(|server| &server.checks).filter(|check| check.passed > 0).count() >= checks
     });
 }
 
