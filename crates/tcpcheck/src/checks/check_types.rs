@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use lvs_core::addr::Endpoint;
 use lvs_core::conf::model::BfdSession;
-use lvs_core::sys::socket::tcp::{Dial, Source};
+use lvs_core::sys::socket::tcp::Dial;
 
 use crate::checks::datagram::dns::DnsCheck;
 use crate::checks::datagram::udp::UdpCheck;
@@ -40,18 +40,35 @@ pub enum Task {
 }
 
 impl Task {
-    /// Returns the source settings of the check's packets, if it has any.
-    pub(crate) fn source(&self) -> Option<&Source> {
-        let dial = match self {
-            Self::Tcp(dial) | Self::Ping(dial) => dial,
-            Self::Vip(via) => &via.dial,
-            Self::Http(http) => &http.dial,
-            Self::Udp(udp) => &udp.dial,
-            Self::Smtp(smtp) => &smtp.dial,
-            Self::Dns(dns) => &dns.dial,
-            Self::File(_) | Self::Bfd(_) | Self::Misc(_) => return None,
-        };
-        dial.source.as_deref()
+    /// Returns where the check sends its packets, if it sends any.
+    pub(crate) fn dial(&self) -> Option<&Dial> {
+        match self {
+            Self::Tcp(dial) | Self::Ping(dial) => Some(dial),
+            Self::Vip(via) => Some(&via.dial),
+            Self::Http(http) => Some(&http.dial),
+            Self::Udp(udp) => Some(&udp.dial),
+            Self::Smtp(smtp) => Some(&smtp.dial),
+            Self::Dns(dns) => Some(&dns.dial),
+            Self::File(_) | Self::Bfd(_) | Self::Misc(_) => None,
+        }
+    }
+
+    /// Returns true if an open TCP port is all that the check needs to pass.
+    pub(crate) fn only_connects(&self) -> bool {
+        match self {
+            Self::Tcp(_) | Self::Vip(_) => true,
+            Self::Http(_) | Self::Udp(_) | Self::Smtp(_) | Self::Dns(_) => false,
+            Self::File(_) | Self::Bfd(_) | Self::Ping(_) | Self::Misc(_) => false,
+        }
+    }
+
+    /// Returns true if a response says something about the server's application, and not only about its host.
+    pub(crate) fn tests_application(&self) -> bool {
+        match self {
+            Self::Tcp(_) | Self::Vip(_) | Self::Http(_) | Self::Udp(_) | Self::Smtp(_) | Self::Dns(_) => true,
+            Self::File(_) | Self::Bfd(_) | Self::Misc(_) => true,
+            Self::Ping(_) => false,
+        }
     }
 
     /// Returns true if the check's outcomes can change the weights of its servers.

@@ -107,7 +107,9 @@ pub(crate) enum Reason {
     Errno(i32),
     /// The server was down when the daemon started, or has not passed a check yet.
     Unknown,
-    /// A failure described in text, such as a wrong HTTP status or digest.
+    /// The page at this path has a status that is not accepted.
+    HttpStatus(Box<str>, u16),
+    /// A failure described in text, such as a wrong digest.
     Answer(String),
     /// A MISC_CHECK command failed.
     Command(Box<FailedCommand>),
@@ -130,7 +132,12 @@ impl Reason {
 
     /// Returns true if a health page responded with 503, by which a running application asks for a pause.
     pub(crate) fn is_http_503(&self) -> bool {
-        matches!(self, Self::Answer(text) if text.ends_with(": HTTP status 503"))
+        matches!(self, Self::HttpStatus(_, 503))
+    }
+
+    /// Returns true if the server has responded, but not as expected.
+    pub(crate) fn is_response(&self) -> bool {
+        matches!(self, Self::HttpStatus(..) | Self::Answer(_))
     }
 
     /// Describes for how long this failure of a broken MISC_CHECK does not count.
@@ -181,7 +188,7 @@ impl Reason {
             Self::Source => "source",
             Self::Errno(_) => "error",
             Self::Unknown => "unknown",
-            Self::Answer(_) | Self::Command(_) => "answer",
+            Self::HttpStatus(..) | Self::Answer(_) | Self::Command(_) => "answer",
         }
     }
 }
@@ -205,6 +212,7 @@ impl fmt::Display for Reason {
             }
             Self::Errno(n) => write!(f, "{}", io::Error::from_raw_os_error(*n)),
             Self::Unknown => f.write_str("not yet known to be alive"),
+            Self::HttpStatus(path, status) => write!(f, "{path}: HTTP status {status}"),
             Self::Answer(text) => f.write_str(text),
             Self::Command(failed) => {
                 let stderr = failed.stderr.as_ref().map(|line| format!(": {line}")).unwrap_or_default();
@@ -221,7 +229,7 @@ mod tests {
 
     #[test]
     fn status_503_is_recognized_in_the_error_of_an_http_check() {
-        let reason = |code| Reason::Answer(HttpError::Status("/503".to_owned(), code).to_string());
+        let reason = |code| Reason::from(HttpError::Status("/503".to_owned(), code));
         assert_eq!([503, 500].map(|code| reason(code).is_http_503()), [true, false]);
     }
 

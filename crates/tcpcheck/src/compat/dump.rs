@@ -23,8 +23,8 @@ pub(crate) fn check_data(monitor: &Monitor) -> String {
         for (rs, server) in (0..).zip(&vs.real_servers) {
             let server = service_names::server(monitor.config(), vs, &server.endpoint);
             for check in monitor.checks_of(ServerId { vs: index, rs }) {
-                let [up, has_run] =
-                    [check.state.is_up(), check.last.is_some()].map(|yes| if yes { "yes" } else { "no" });
+                let [up, has_run] = [check.state.is_up(), check.attempts.last().is_some()]
+                    .map(|yes| if yes { "yes" } else { "no" });
                 let _ = writeln!(out, " {service} -> {server}\n   Up = {up}\n   Has run = {has_run}");
             }
         }

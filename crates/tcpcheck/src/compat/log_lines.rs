@@ -18,7 +18,7 @@ pub(crate) fn of_event(monitor: &Monitor, event: &Event) -> Vec<String> {
         EventKind::QuorumGained | EventKind::QuorumLost(_) => {
             let service = service_names::service(vs);
             // The quorum that a virtual server starts with removes no sorry server.
-            let was_needed = !gained || monitor.checks().any(|check| check.last.is_some());
+            let was_needed = !gained || monitor.checks().any(|check| check.attempts.last().is_some());
             let sorry = vs
                 .sorry
                 .iter()
@@ -62,7 +62,7 @@ fn server(monitor: &Monitor, id: ServerId, is_up: bool) -> Vec<String> {
 
 /// Returns the line for the last result of a check, if keepalived has one that does not depend on the cause.
 fn result(check: &MonitoredCheck, server: &str, service: &str) -> Option<String> {
-    let failure = match check.last.as_ref()? {
+    let failure = match check.attempts.last()? {
         Outcome::Pass { .. } => None,
         Outcome::Fail(why) => Some(why),
         Outcome::Unknown(_) => return None,

@@ -26,7 +26,7 @@ pub(crate) fn respond(monitor: &Monitor, selected: Drained, since: Option<Time>)
 
 fn pending_check(monitor: &Monitor, id: ServerId, since: Time) -> Option<String> {
     let check = monitor.checks_of(id).find(|check| !check.state.has_passed_since(since))?;
-    Some(match &check.last {
+    Some(match check.attempts.last() {
         Some(Outcome::Fail(why) | Outcome::Unknown(why)) => format!("{}: {why}", check.key.task),
         Some(_) if !check.state.is_up() => "--rise or --hold-down still keeps it out".to_owned(),
         _ => "its next check has not finished yet".to_owned(),

@@ -3,7 +3,6 @@
 use lvs_core::ipvs::table::ServiceKey;
 use lvs_protocol::tcpcheck::{CheckHistory, DrainMode, DrainOwner, Drained, RequestError, RollState};
 
-use crate::checks::Task;
 use crate::config::build_checks::servers;
 use crate::config::service_names::name;
 use crate::monitor::Monitor;
@@ -31,12 +30,12 @@ pub(crate) fn roll_state(monitor: &Monitor, selected: Drained) -> Result<RollSta
         if monitor.server(id).counts_as_up() && !is_spare {
             state.needed_by = Some(name(vs));
         }
-        if monitor.checks_of(id).all(|check| matches!(*check.key.task, Task::Tcp(_) | Task::Vip(_))) {
+        if monitor.checks_of(id).all(|check| check.key.task.only_connects()) {
             let checks = if monitor.checks_of(id).next().is_some() { "only a TCP check" } else { "no check" };
             state.weak_checks = Some(format!("{} has {checks}", *server.endpoint));
         }
         state.is_passing &= monitor.is_passing(id);
-        state.failed_attempts += monitor.checks_of(id).map(|check| check.failed).sum::<u64>();
+        state.failed_attempts += monitor.checks_of(id).map(|check| check.attempts.failed()).sum::<u64>();
         state.real_servers.extend(vs.real_servers.iter().map(|other| other.endpoint.addr));
         for key in service.keys() {
             if let ServiceKey::Addr { vip, .. } = key {
@@ -57,7 +56,7 @@ fn check_history(monitor: &Monitor, selected: Drained) -> CheckHistory {
         history.is_down |= !server.health().up;
         history.went_down = history.went_down.max(server.died().map(|(time, _)| time.as_nanos()));
         for check in monitor.checks_of(id) {
-            history.latest.merge(check.failure_times());
+            history.latest.merge(check.attempts.failure_times());
         }
         if !monitor.is_passing(id) {
             not_passing.push(id);

@@ -80,21 +80,21 @@ fn ago(then: Time, now: Time) -> f64 {
 }
 
 fn check(c: &MonitoredCheck, trusted: bool, now: Time) -> Check {
-    let (latency_ms, reason) = match (&c.excused, &c.last) {
+    let (latency_ms, reason) = match (&c.excused, c.attempts.last()) {
         (Some(why), _) => (None, Some(format!("{}; {}", why.for_client(trusted), why.excuse()))),
         (_, Some(Outcome::Pass { latency, .. })) => (Some((latency.as_secs_f64() * 1e6).round() / 1e3), None),
         (_, Some(Outcome::Fail(why) | Outcome::Unknown(why))) => (None, Some(why.for_client(trusted))),
         (_, None) => (None, None),
     };
-    let not_started = match &c.last {
+    let not_started = match c.attempts.last() {
         Some(Outcome::Fail(why)) => why.is_not_started(),
         _ => c.excused.as_ref().is_some_and(|why| why.is_not_started()),
     };
     Check {
         what: c.key.task.to_string(),
         up: c.state.is_up(),
-        passed: c.passed,
-        failed: c.failed,
+        passed: c.attempts.passed(),
+        failed: c.attempts.failed(),
         failures: c.state.failures(),
         never_passed: c.excused.is_some() && !not_started,
         not_started,

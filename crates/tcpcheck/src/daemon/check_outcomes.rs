@@ -14,7 +14,8 @@ impl Daemon {
         if self.passive.as_mut().is_some_and(|p| p.handle(&ended, &mut self.monitor, &mut self.engine)) {
             return;
         }
-        if let Some(source) = self.monitor.check(ended.check).and_then(|check| check.key.task.source()) {
+        let dial = self.monitor.check(ended.check).and_then(|check| check.key.task.dial());
+        if let Some(source) = dial.and_then(|dial| dial.source.as_deref()) {
             ended.outcome = excuse_missing_source(ended.outcome, source);
         }
         ended.outcome = self.monitor.excuse_broken_command(ended.check, ended.outcome, &self.programs);

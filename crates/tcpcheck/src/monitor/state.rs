@@ -8,13 +8,12 @@ use lvs_core::conf::findings::report::pluralize;
 use lvs_core::conf::model::{BfdSession, TrackFile};
 use lvs_core::ipvs::table::ServiceKey;
 use lvs_core::time::Time;
-use lvs_protocol::tcpcheck::FailureTimes;
 use smallvec::SmallVec;
 
 use crate::checks::Task;
 use crate::checks::attempt_history::AttemptHistory;
 use crate::checks::latency_histogram::Histogram;
-use crate::checks::outcome::{Outcome, Reason, RequestedWeight};
+use crate::checks::outcome::{Reason, RequestedWeight};
 use crate::checks::up_down_state::CheckState;
 use crate::checks::via_vip::VipTrust;
 use crate::config::build_checks::{CheckKey, ServerId};
@@ -22,9 +21,8 @@ use crate::config::options::{FailOpen, Options};
 use crate::config::server_order::ServerOrder;
 use crate::config::service_names::name;
 use crate::drain::drain_list::DrainList;
-use crate::monitor::check::changed_checks::Trial;
+use crate::monitor::check::attempts::Attempts;
 use crate::monitor::check::provisional_checks::SameCheck;
-use crate::monitor::check::responses::RecentAttempts;
 use crate::monitor::event::{Event, EventKind};
 use crate::monitor::server::slow_start;
 use crate::monitor::service::deferred_mh_services::DeferredServices;
@@ -44,22 +42,10 @@ pub(crate) struct MonitoredCheck {
     pub(super) vip_trust: VipTrust,
     /// The up/down state machine.
     pub state: CheckState,
-    /// The outcome of the latest attempt.
-    pub last: Option<Outcome>,
+    /// What the past attempts have shown.
+    pub attempts: Attempts,
     /// Why the latest attempt failed, if it was counted as passed.
     pub excused: Option<Box<Reason>>,
-    /// The number of passed attempts.
-    pub passed: u64,
-    /// The number of failed attempts.
-    pub failed: u64,
-    /// Whether the check has passed since a reload changed it.
-    pub(super) trial: Trial,
-    /// When attempts last failed, if any has.
-    pub(super) failure_times: Option<Box<FailureTimes>>,
-    /// The consecutive attempts that got no response at all, or a refusal.
-    pub(super) unanswered: u32,
-    /// What the attempts since the last pass show, for `--fail-open`.
-    pub(super) recent: RecentAttempts,
     /// The weight requested by the last passed attempt (`misc_dynamic`, FILE_CHECK).
     pub(super) weight: Option<RequestedWeight>,
     /// Why the last fast probe failed, until a probe or an attempt passes.
@@ -216,7 +202,7 @@ impl Monitor {
     /// Returns the numbers of a virtual server's checks that are down or have no outcome yet.
     pub(crate) fn unsettled_checks(&self, vs: usize) -> impl Iterator<Item = u32> {
         let all = self.services()[vs].servers().flat_map(|(.., server)| server.checks());
-        all.filter(|c| self.check(*c).is_some_and(|c| c.last.is_none() || !c.state.is_up()))
+        all.filter(|c| self.check(*c).is_some_and(|c| c.attempts.last().is_none() || !c.state.is_up()))
     }
 
     /// Removes and returns the pending events.

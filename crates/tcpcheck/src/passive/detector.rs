@@ -192,7 +192,7 @@ impl Detector {
     fn probe_after_attempt(&mut self, number: u32, stage: Stage, monitor: &mut Monitor, now: Time) {
         let Some(check) = monitor.check(number) else { return };
         // A check that has never passed may be misconfigured, or blocked by a firewall.
-        if check.passed == 0 || !check.state.is_up() || check.suspicion().is_some() {
+        if check.attempts.passed() == 0 || !check.state.is_up() || check.suspicion().is_some() {
             return;
         }
         let Some(probe) = fast_probe::for_check(&check.key.task) else { return };

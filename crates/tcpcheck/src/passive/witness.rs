@@ -20,7 +20,7 @@ pub(super) fn probes_for<'a>(
     let mut by_host = BTreeMap::new();
     for witness in checks.flat_map(|check| &check.servers).flat_map(|id| monitor.witnesses(*id)) {
         let Some(probe) = fast_probe::for_check(&witness.key.task) else { continue };
-        if let Some(host) = target(&probe) {
+        if let Some(host) = probe.dial().map(|dial| dial.to.addr) {
             by_host.entry(host).or_insert(probe);
         }
     }
@@ -34,14 +34,6 @@ pub(super) fn probes_for<'a>(
         }
     }
     probes
-}
-
-fn target(probe: &Task) -> Option<IpAddr> {
-    match probe {
-        Task::Tcp(dial) | Task::Ping(dial) => Some(dial.to.addr),
-        Task::Vip(via) => Some(via.dial.to.addr),
-        _ => None,
-    }
 }
 
 fn is_remote(host: IpAddr) -> bool {

@@ -1,5 +1,7 @@
 //! The errors of HTTP_GET and SSL_GET. Their text is the failure reason in events and in the status.
 
+use crate::checks::outcome::Reason;
+
 /// Why a response is invalid, or why a regex cannot be used.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum HttpError {
@@ -36,4 +38,13 @@ pub enum HttpError {
     /// The thread that ran the regex search returned no result.
     #[error("the regex search failed")]
     SearchFailed,
+}
+
+impl From<HttpError> for Reason {
+    fn from(error: HttpError) -> Self {
+        match error {
+            HttpError::Status(path, status) => Self::HttpStatus(path.into(), status),
+            other => Self::Answer(other.to_string()),
+        }
+    }
 }

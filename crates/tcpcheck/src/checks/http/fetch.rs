@@ -72,7 +72,7 @@ impl Fetch {
             Ok(Step::Passed) => Progress::Done(Outcome::pass(elapsed)),
             Ok(Step::Failed(why)) => {
                 self.connection.close();
-                Progress::Done(Outcome::Fail(Reason::Answer(why)))
+                Progress::Done(Outcome::Fail(why))
             }
             Err(e) => Progress::Done(Outcome::from_error(&e)),
         }
@@ -140,14 +140,14 @@ impl Fetch {
             true
         };
         if let Err(why) = self.response.push(&bytes, ended) {
-            return Ok(Step::Failed(format!("{}: {why}", page.path)));
+            return Ok(Step::Failed(Reason::Answer(format!("{}: {why}", page.path))));
         }
         if !self.response.is_complete() && self.response.body.len() < WINDOW_BYTES {
             return Ok(Step::More);
         }
         if let (Some(pattern), Ok(None)) = (&page.pattern, &self.accepted) {
             if pattern.overdue.any() {
-                return Ok(Step::Failed(self.slow_regex()));
+                return Ok(Step::Failed(Reason::Answer(self.slow_regex())));
             }
             self.search = Search::begin(pattern, self.response.clone()).ok();
             if self.search.is_some() {
@@ -168,7 +168,7 @@ impl Fetch {
             return Ok(read_on);
         }
         if let Err(why) = page.validate(&self.response, &self.accepted) {
-            return Ok(Step::Failed(why.to_string()));
+            return Ok(Step::Failed(why.into()));
         }
         self.connection.close();
         if self.page + 1 == self.http.pages.len() {
@@ -199,7 +199,7 @@ enum Step {
     Switch,
     NextPage,
     Passed,
-    Failed(String),
+    Failed(Reason),
 }
 
 impl AsFd for Fetch {

@@ -14,9 +14,10 @@ use crate::monitor::{Monitor, MonitoredCheck, MonitoredServer, MonitoredService}
 const SPREAD_MILLIS: u32 = 1000;
 
 /// What a check has shown since a reload added or changed it. A server has the last state that any of its checks has.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(in crate::monitor) enum Trial {
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Trial {
     /// The check has passed, or no reload has changed it.
+    #[default]
     Over,
     /// The first attempt has not finished.
     Awaited,
@@ -27,7 +28,7 @@ pub(in crate::monitor) enum Trial {
 }
 
 impl Trial {
-    pub(in crate::monitor) fn after_attempt(self, outcome: &Outcome) -> Self {
+    pub(super) fn after_attempt(self, outcome: &Outcome) -> Self {
         match outcome {
             Outcome::Pass { .. } => Self::Over,
             Outcome::Fail(_) if self != Self::Over => Self::Failed,
@@ -35,7 +36,7 @@ impl Trial {
         }
     }
 
-    pub(in crate::monitor) fn after_reload(self, has_changed: bool) -> Self {
+    pub(super) fn after_reload(self, has_changed: bool) -> Self {
         match self {
             _ if has_changed => Self::Awaited,
             Self::Awaited => Self::Postponed,
@@ -50,10 +51,10 @@ impl Monitor {
         let mut moved = Vec::new();
         for (number, check) in (0..).zip(&mut self.checks) {
             let Some(check) = check else { continue };
-            if !matches!(check.trial, Trial::Awaited | Trial::Postponed) {
+            if !matches!(check.attempts.trial(), Trial::Awaited | Trial::Postponed) {
                 continue;
             }
-            check.trial = Trial::Awaited;
+            check.attempts.note_reload(true);
             let is_suspended = check.servers.iter().all(|id| self.suspended.contains(&id.vs));
             let due = now + Duration::from_millis(u64::from(number % SPREAD_MILLIS));
             if !check.is_idle && !is_suspended && due < check.state.due() {
@@ -73,14 +74,14 @@ impl Monitor {
     /// Returns true if a reload has changed the checks of all of a service's servers, and none has passed them yet.
     pub(in crate::monitor) fn is_on_trial(&self, service: &MonitoredService) -> bool {
         let checks = service.servers().filter_map(|(.., server)| self.least_proven_check(server));
-        checks.map(|check| check.trial).min().is_some_and(|best| best != Trial::Over)
+        checks.map(|check| check.attempts.trial()).min().is_some_and(|best| best != Trial::Over)
     }
 
     fn unproven_service(&self, service: &MonitoredService) -> Option<UnprovenService> {
         let (mut is_pending, mut failure) = (false, None);
         for (.., server) in service.servers() {
             let Some(check) = self.least_proven_check(server) else { continue };
-            match (check.trial, &check.last) {
+            match (check.attempts.trial(), check.attempts.last()) {
                 (Trial::Over | Trial::Postponed, _) => return None,
                 (Trial::Failed, Some(Outcome::Fail(why) | Outcome::Unknown(why))) => {
                     failure.get_or_insert_with(|| format!("{}: {why}", check.key.task));
@@ -100,9 +101,9 @@ impl Monitor {
         let probe = server.probe_check().and_then(|number| self.check(number));
         let deciding = server.all_checks().filter_map(|(number, purpose)| match purpose {
             Purpose::Probe => None,
-            Purpose::Standby if probe?.trial != Trial::Failed => probe,
+            Purpose::Standby if probe?.attempts.trial() != Trial::Failed => probe,
             Purpose::Standby | Purpose::Regular => self.check(number),
         });
-        deciding.max_by_key(|check| check.trial)
+        deciding.max_by_key(|check| check.attempts.trial())
     }
 }

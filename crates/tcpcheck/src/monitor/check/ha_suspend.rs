@@ -18,7 +18,8 @@ impl Monitor {
 
     /// Returns true if a server is down only because its suspended checks have never run, as with `alpha` on a backup.
     pub(crate) fn has_unchecked_server(&self, service: &MonitoredService) -> bool {
-        let has_failed = |id| self.checks_of(id).any(|check| check.failed > 0 && !check.state.is_up());
+        let has_failed =
+            |id| self.checks_of(id).any(|check| check.attempts.failed() > 0 && !check.state.is_up());
         self.is_suspended(service.index())
             && service.servers().any(|(id, _, server)| !server.health().up && !has_failed(id))
     }

@@ -1,7 +1,7 @@
 //! The first stage of the monitor: what each check has shown, when it runs, and whether it counts for its servers.
 
-pub(super) mod changed_checks;
-mod failure_times;
+pub(super) mod attempts;
+mod changed_checks;
 pub(crate) mod ha_suspend;
 pub(super) mod provisional_checks;
 pub(super) mod responses;

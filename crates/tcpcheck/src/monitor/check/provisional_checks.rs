@@ -36,7 +36,7 @@ impl Monitor {
             provisional.extend(check.servers.iter().map(|id| self.same_check(misc, *id)));
         }
         let is_proven = provisional.is_empty() || provisional.iter().any(|same| self.proven.contains(same));
-        let has_removed_server = check.failed > 0 && !check.state.is_up();
+        let has_removed_server = check.attempts.failed() > 0 && !check.state.is_up();
         if matches!(outcome, Outcome::Pass { .. }) {
             self.proven.extend(provisional);
         }

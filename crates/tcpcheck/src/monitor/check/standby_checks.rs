@@ -4,7 +4,6 @@
 
 use lvs_core::time::Time;
 
-use super::responses::RecentAttempts;
 use super::vip_probes::{Purpose, Role};
 use crate::config::build_checks::ServerId;
 use crate::monitor::{EngineCommand, Monitor};
@@ -64,8 +63,8 @@ impl Monitor {
             };
             standby.is_idle = false;
             standby.state.continue_after_failure(was_up, since, now);
-            (standby.last, standby.suspicion, standby.unanswered) = (None, None, 1);
-            standby.recent = RecentAttempts::default();
+            standby.suspicion = None;
+            standby.attempts.continue_after_probe();
             self.standby_starts.push(EngineCommand::Start(number, now));
         }
     }

@@ -152,7 +152,7 @@ impl Monitor {
         };
         let mut probe = VipProbe { lone_failures: self.count_lone_failures(id, check, observed), ..before };
         match (check.state.is_up(), check.state.failing_since()) {
-            (true, None) if check.passed > 0 => probe.role = Role::Counts,
+            (true, None) if check.attempts.passed() > 0 => probe.role = Role::Counts,
             (false, Some(since)) => {
                 let tally = self.tally_probes(id.vs, since);
                 probe.role = role_after_failure(probe, self.server(id).health().up, &tally);
@@ -174,7 +174,7 @@ impl Monitor {
 
     fn update_trust(&mut self, probe: u32, fails_alone: bool) {
         let Some(check) = &mut self.checks[probe as usize] else { return };
-        match check.last {
+        match check.attempts.last() {
             Some(Outcome::Pass { .. }) => check.vip_trust.record_pass(check.state.last_pass_began()),
             _ if fails_alone => check.vip_trust.record_lone_failure(),
             _ => check.vip_trust.record_gap(),
@@ -189,7 +189,7 @@ impl Monitor {
             }
         }
         let has_failed =
-            server.probe_check() == Some(observed) && matches!(check.last, Some(Outcome::Fail(_)));
+            server.probe_check() == Some(observed) && matches!(check.attempts.last(), Some(Outcome::Fail(_)));
         (server.probe().lone_failures + u8::from(has_failed)).min(LONE_FAILURES)
     }
 
@@ -199,8 +199,8 @@ impl Monitor {
             let probe = server.probe();
             let Some(check) = server.probe_check().and_then(|number| self.check(number)) else { continue };
             tally.all += 1;
-            tally.passing += usize::from(check.passed > 0 && check.state.failures() == 0);
-            tally.may_work += usize::from(check.passed > 0 || check.failed == 0);
+            tally.passing += usize::from(check.attempts.passed() > 0 && check.state.failures() == 0);
+            tally.may_work += usize::from(check.attempts.passed() > 0 || check.attempts.failed() == 0);
             tally.failing_alone += usize::from(probe.fails_alone());
             tally.blocked += usize::from(probe.role == Role::Blocked);
             tally.has_later_pass |= check.state.has_passed_since(failing_since);

@@ -20,8 +20,7 @@ use crate::config::build_checks::{ConfiguredCheck, ServerId, configured_checks, 
 use crate::config::options::Options;
 use crate::config::server_order::ServerOrder;
 use crate::drain::drain_list::DrainList;
-use crate::monitor::check::changed_checks::Trial;
-use crate::monitor::check::responses::RecentAttempts;
+use crate::monitor::check::attempts::Attempts;
 use crate::monitor::check::vip_probes::{Role, VipProbe};
 use crate::monitor::service::manual_edits::edit;
 use crate::monitor::service::services::Services;
@@ -208,14 +207,8 @@ impl Monitor {
             is_idle: false,
             vip_trust: VipTrust::Unknown,
             state,
-            last: None,
+            attempts: Attempts::default(),
             excused: None,
-            passed: 0,
-            failed: 0,
-            trial: Trial::Over,
-            failure_times: None,
-            unanswered: 0,
-            recent: RecentAttempts::default(),
             weight: None,
             suspicion: None,
             has_witness: false,

@@ -111,7 +111,7 @@ impl Monitor {
             let is_on_trial =
                 |id: &ServerId| before.virtual_server(id.vs).is_some_and(|vs| on_trial[vs as usize]);
             if !is_edit || number.is_none() && watched.servers.iter().any(is_on_trial) {
-                watched.trial = watched.trial.after_reload(number.is_none());
+                watched.attempts.note_reload(number.is_none());
             }
             let start = number.or_else(|| free.next()).map(|n| self.add_check(n, watched));
             commands.extend(start.filter(|_| number.is_none()));

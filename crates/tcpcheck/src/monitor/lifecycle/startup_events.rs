@@ -36,14 +36,17 @@ impl Monitor {
 
     /// Adds the event of an unreported server once its checks have confirmed the state that it had in the table.
     pub(in crate::monitor) fn report_confirmed_state(&mut self, id: ServerId) {
-        if !self.server(id).is_unreported() || self.checks_of(id).any(|check| check.last.is_none()) {
+        if !self.server(id).is_unreported() || self.checks_of(id).any(|check| check.attempts.last().is_none())
+        {
             return;
         }
         let kind = match self.down_reason(id) {
-            Some(why) if self.checks_of(id).any(|check| check.failed > 0) => {
+            Some(why) if self.checks_of(id).any(|check| check.attempts.failed() > 0) => {
                 EventKind::Down(id, self.endpoint(id), why)
             }
-            None if self.checks_of(id).all(|check| check.passed > 0) => EventKind::Up(id, self.endpoint(id)),
+            None if self.checks_of(id).all(|check| check.attempts.passed() > 0) => {
+                EventKind::Up(id, self.endpoint(id))
+            }
             _ => return,
         };
         self.services.edit_server(id).set_unreported(false);

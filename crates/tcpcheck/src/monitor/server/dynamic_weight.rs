@@ -29,8 +29,9 @@ impl Monitor {
     pub(in crate::monitor) fn keep_weights(&mut self, previous: impl Fn(&Self, ServerId) -> Option<u32>) {
         let config = Arc::clone(&self.config);
         for (id, _, server) in servers(&config) {
-            let is_new =
-                |c: &MonitoredCheck| c.key.task.sets_weights() && c.last.is_none() && c.weight.is_none();
+            let is_new = |c: &MonitoredCheck| {
+                c.key.task.sets_weights() && c.attempts.last().is_none() && c.weight.is_none()
+            };
             let new_check = self.server(id).checks().find(|n| self.check(*n).is_some_and(is_new));
             let Some(number) = new_check else { continue };
             let Some(previous) = previous(self, id) else { continue };

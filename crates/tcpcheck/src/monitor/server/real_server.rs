@@ -113,7 +113,8 @@ impl MonitoredServer {
 
     /// Returns true if each of the server's checks has passed at some time. A pass of the probe stands for its standby.
     pub(in crate::monitor) fn has_passed_all(&self, checks: &[Option<MonitoredCheck>]) -> bool {
-        let has_passed = |number: u32| checks[number as usize].as_ref().is_none_or(|check| check.passed > 0);
+        let has_passed =
+            |number: u32| checks[number as usize].as_ref().is_none_or(|check| check.attempts.passed() > 0);
         let skipped =
             if self.probe_check().is_some_and(has_passed) { Purpose::Standby } else { self.probe.ignored() };
         self.all_checks().all(|(number, purpose)| purpose == skipped || has_passed(number))

@@ -14,7 +14,7 @@ use crate::monitor::{Monitor, MonitoredCheck};
 impl MonitoredCheck {
     /// Returns why this check considers the server down, if it does.
     fn down_reason(&self) -> Option<Reason> {
-        match &self.last {
+        match self.attempts.last() {
             _ if self.state.is_up() => None,
             Some(Outcome::Fail(why)) => Some(why.clone()),
             _ => Some(Reason::Unknown),
@@ -33,13 +33,10 @@ impl Monitor {
         match &outcome {
             Outcome::Pass { weight, latency } => {
                 self.latencies.add(*latency);
-                watched.passed += 1;
                 changed |= *weight != watched.weight;
                 watched.weight = *weight;
             }
-            Outcome::Fail(reason) => {
-                watched.failed += 1;
-                watched.record_failure(reason, now);
+            Outcome::Fail(_) => {
                 let counts =
                     |id: &ServerId| self.services[id.vs].server(id.rs).checks().any(|own| own == check);
                 self.failures += u64::from(watched.servers.iter().any(counts));
@@ -47,11 +44,8 @@ impl Monitor {
             Outcome::Unknown(_) => {}
         }
         let has_passed = matches!(outcome, Outcome::Pass { .. });
-        let is_first_pass = has_passed && watched.passed == 1;
-        let responds_differently = watched.count_unanswered(&outcome);
-        watched.trial = watched.trial.after_attempt(&outcome);
-        let has_new_response = watched.recent.record(&outcome);
-        watched.last = Some(outcome);
+        let changes =
+            watched.attempts.record(outcome, watched.key.schedule.retries, watched.state.is_up(), now);
         let servers = watched.servers.clone();
         // A pass clears a suspicion, and a failure strengthens it.
         if let Some(reason) = watched.suspicion.take() {
@@ -61,11 +55,11 @@ impl Monitor {
             self.start_standbys(id, check, was_up, now);
             let has_other_checks = self.review_probe(id, check);
             // A new server is already up, but its first pass lets it replace a kept one.
-            let may_replace_kept = is_first_pass || responds_differently;
-            if changed || has_other_checks || may_replace_kept && self.services[id.vs].has_kept_server() {
+            let may_replace_kept = changes.affects_last_server && self.services[id.vs].has_kept_server();
+            if changed || has_other_checks || may_replace_kept {
                 self.update(id, now);
             }
-            self.review_fail_open(id, check, has_new_response, now);
+            self.review_fail_open(id, check, changes.affects_fail_open, now);
             self.report_confirmed_state(id);
         }
         if has_passed {
@@ -105,7 +99,7 @@ impl Monitor {
         let up = self.checks_of(id).all(|c| c.state.is_up());
         let weight = self.weight(id);
         // With `alpha`, there is nothing to report until all checks have passed or one has failed.
-        let is_open = !up && self.checks_of(id).all(|c| !matches!(c.last, Some(Outcome::Fail(_))));
+        let is_open = !up && self.checks_of(id).all(|c| !matches!(c.attempts.last(), Some(Outcome::Fail(_))));
         let server = self.services.edit_server(id);
         let has_changed = server.health().up != up || server.is_unproven() && !is_open;
         server.set_checked(up, weight, server.is_unproven() && is_open);

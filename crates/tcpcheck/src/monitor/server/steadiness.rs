@@ -20,7 +20,7 @@ impl Monitor {
         }
         // A single timeout is common on a server that carries the load of failed ones, and must not bring those back.
         let is_retry = check.state.failures() > 1 || !check.state.is_up();
-        match &check.last {
+        match check.attempts.last() {
             Some(Outcome::Fail(reason)) if reason.is_timeout() && is_retry => {
                 self.services.record_slow_retry(id, now);
             }

@@ -41,7 +41,8 @@ impl Monitor {
             .collect();
         let mut deferred = DeferredServices::default();
         let running = self.numbered_checks().filter(|(_, check)| !check.is_idle);
-        for (number, check) in running.filter(|(_, c)| c.last.is_none() || c.state.is_rising(now)) {
+        for (number, check) in running.filter(|(_, c)| c.attempts.last().is_none() || c.state.is_rising(now))
+        {
             for id in check.servers.iter().filter(|id| may_wait[id.vs as usize]) {
                 *deferred.services.entry(id.vs).or_default() += 1;
                 deferred.checks.insert(number);

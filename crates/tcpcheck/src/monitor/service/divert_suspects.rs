@@ -114,7 +114,7 @@ impl Monitor {
             return Vec::new();
         }
         let is_passing = |check: &&MonitoredCheck| {
-            check.passed > 0 && check.state.failures() == 0 && check.suspicion.is_none()
+            check.attempts.passed() > 0 && check.state.failures() == 0 && check.suspicion.is_none()
         };
         let mut witnesses = Vec::new();
         for (id, config, _) in service.servers() {
@@ -133,11 +133,7 @@ impl Monitor {
     /// Returns true if a check counts for a real server, and its fast `probe` connects to the port that the clients use.
     /// A failure elsewhere, such as at a health agent that restarts, does not show that clients fail.
     pub(crate) fn tests_client_port(&self, id: ServerId, check: u32, probe: &Task) -> bool {
-        let dial = match probe {
-            Task::Tcp(dial) => dial,
-            Task::Vip(via) => &via.dial,
-            _ => return false,
-        };
+        let Some(dial) = probe.dial().filter(|_| probe.only_connects()) else { return false };
         let may_carry_tcp = |key: &ServiceKey| is_tcp(key) || key.vip().is_none();
         dial.to == self.endpoint(id)
             && self.services[id.vs].keys().iter().any(may_carry_tcp)

@@ -26,7 +26,7 @@ fn run(fixture: &mut Fixture, seconds: u64, pattern: &str) -> String {
             (b'r', _) => Reason::Refused,
             (b'x', _) | (b'v', Task::Vip(_)) => Reason::TimedOut,
             (b's' | b'v', Task::Http(_)) => Reason::SlowPage,
-            (b'e', Task::Http(_)) => Reason::Answer("HTTP status 503".to_owned()),
+            (b'e', Task::Http(_)) => Reason::HttpStatus("/".into(), 503),
             _ => return pass(),
         })
     });

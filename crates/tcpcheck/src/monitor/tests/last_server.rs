@@ -78,7 +78,7 @@ fn restart_does_not_take_it_for_healthy() {
 }
 
 fn error_page() -> Outcome {
-    Outcome::Fail(Reason::Answer("HTTP status 503".to_owned()))
+    Outcome::Fail(Reason::HttpStatus("/".into(), 503))
 }
 
 /// Runs the checks of a server for each outcome, and returns the servers in the table.

@@ -39,7 +39,7 @@ fn checks_of_a_saved_table_alternate_without_running_more_often() {
             assert!((0.4..0.6).contains(&offset), "{offset}");
         }
         for check in b.monitor.checks() {
-            assert!((204..215).contains(&check.passed), "{}", check.passed);
+            assert!((204..215).contains(&check.attempts.passed()), "{}", check.attempts.passed());
         }
     }
 }

@@ -155,7 +155,7 @@ fn own_address_does_not_count_while_the_probe_passes() {
 /// Returns the number of connections to each server's own address so far.
 fn connections(b: &Fixture) -> Vec<u64> {
     let standbys = b.monitor.checks().filter(|check| matches!(*check.key.task, Task::Tcp(_)));
-    standbys.map(|check| check.passed + check.failed).collect()
+    standbys.map(|check| check.attempts.passed() + check.attempts.failed()).collect()
 }
 
 #[test]

@@ -42,8 +42,8 @@ fn all_pages_must_pass_in_order() {
     let (ok, missing) =
         ("HTTP/1.0 200 OK\r\n\r\nfine", "HTTP/1.0 404 Not Found\r\nContent-Length: 0\r\n\r\n");
     assert!(matches!(get(pages(vec![ok, missing])), Outcome::Pass { .. }));
-    assert_eq!(get(pages(vec![ok, ok])), Outcome::Fail(Reason::Answer("/b: HTTP status 200".to_owned())));
-    assert_eq!(get(pages(vec![missing])), Outcome::Fail(Reason::Answer("/a: HTTP status 404".to_owned())));
+    assert_eq!(get(pages(vec![ok, ok])), Outcome::Fail(Reason::HttpStatus("/b".into(), 200)));
+    assert_eq!(get(pages(vec![missing])), Outcome::Fail(Reason::HttpStatus("/a".into(), 404)));
     let closed = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
     assert_eq!(get(closed), Outcome::Fail(Reason::Refused));
 }

@@ -74,7 +74,7 @@ fn tls_1_2_and_1_3_work_with_invalid_certificate() {
         let pass = check(port, "url {\npath /a\n}\nurl {\npath /b\nstatus_code 404\n}");
         assert!(matches!(pass, Outcome::Pass { .. }), "{number:?}: {pass:?}");
         let fail = check(port, "url {\npath /b\n}");
-        assert_eq!(fail, Outcome::Fail(Reason::Answer("/b: HTTP status 404".to_owned())));
+        assert_eq!(fail, Outcome::Fail(Reason::HttpStatus("/b".into(), 404)));
     }
 }
 
