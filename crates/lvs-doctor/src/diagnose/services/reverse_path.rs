@@ -37,7 +37,9 @@ pub(in crate::diagnose) fn diagnose(network: &Network, found: &mut Problems) {
 
 /// Returns the name of another interface with an IPv4 network.
 fn other_interface<'a>(network: &'a Network, held: &HeldVip) -> Option<&'a str> {
-    let parent = network.link(held.link).and_then(|link| link.parent);
+    // The parent of any other kind of link may be an index in another namespace.
+    let vmac = network.link(held.link).filter(|link| link.kind.as_deref() == Some("macvlan"));
+    let parent = vmac.and_then(|link| link.parent);
     for (own, index) in &network.fixed {
         let Some(link) = network.link(*index) else { continue };
         if own.addr.is_ipv4() && !link.loopback && *index != held.link && Some(*index) != parent {
