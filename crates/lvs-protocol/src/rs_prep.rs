@@ -53,6 +53,9 @@ pub struct Holder {
     pub mac: String,
     /// An IP address of its host, if one is known.
     pub address: Option<IpAddr>,
+    /// With `--dad`, the VRID under which its host advertises the VIP.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub vrid: Option<u8>,
 }
 
 /// The responses of a real server with direct routing.

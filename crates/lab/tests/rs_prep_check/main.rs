@@ -4,6 +4,7 @@
 
 mod addresses;
 mod arp;
+mod duplicate_address;
 mod heal;
 mod healthy;
 mod routing;

@@ -22,7 +22,7 @@ use crate::probe::packet_socket::PacketSocket;
 use crate::probe::survey::{Server, Survey};
 use crate::probe::syn_nat_tunnel::{self, RoutedResult};
 use crate::probe::targets::RealServers;
-use crate::probe::{run_survey, targets};
+use crate::probe::{SurveyOptions, run_survey, targets};
 
 /// The options of `probe`.
 #[derive(Debug, clap::Args)]
@@ -45,6 +45,9 @@ pub(crate) struct Args {
     /// Time to wait for responses, in seconds or with a unit (500ms)
     #[arg(short, long, value_name = "TIME", default_value = "1", value_parser = duration)]
     pub timeout: Duration,
+    /// Test whether the VIP is in use: ask without a sender address, as duplicate address detection does
+    #[arg(long)]
+    pub dad: bool,
     /// Print one JSON object
     #[arg(long)]
     pub json: bool,
@@ -86,8 +89,8 @@ pub(crate) fn probe(args: &Args, out: &mut Output) -> Result<u8> {
     }
     let device = args.dev.clone().map_or_else(|| default_device(&host, args.vip, &servers), Ok)?;
     let mut wire = PacketSocket::on(&device)?;
-    let survey =
-        run_survey(&mut wire, &host, &table, args.vip, &servers, args.config.as_deref(), args.timeout)?;
+    let options = SurveyOptions { file: args.config.as_deref(), timeout: args.timeout, dad: args.dad };
+    let survey = run_survey(&mut wire, &host, &table, args.vip, &servers, options)?;
     let routed = syn_nat_tunnel::probe(&host, args.vip, &servers.routed, rules.as_ref(), args.timeout)?;
     let mut found = findings::evaluate(&survey);
     found.extend(routed.iter().filter_map(|result| result.finding(args.vip)));
@@ -115,7 +118,11 @@ fn default_device(host: &HostState, vip: IpAddr, servers: &RealServers) -> Resul
 }
 
 fn report(survey: &Survey, routed: &[RoutedResult], findings: &[Finding]) -> ProbeReport {
-    let answer = |mac: &Mac| Holder { mac: mac.to_string(), address: survey.address_of(*mac) };
+    let answer = |mac: &Mac| Holder {
+        mac: mac.to_string(),
+        address: survey.address_of(*mac),
+        vrid: survey.vrid_of(*mac),
+    };
     let server = |server: &Server| DirectServer {
         rip: server.rip,
         macs: server.macs.iter().map(ToString::to_string).collect(),
@@ -142,7 +149,12 @@ fn print(out: &mut Output, survey: &Survey, routed: &[RoutedResult], report: &Pr
     }
     for mac in &survey.answers {
         let name = survey.address_of(*mac).map(|addr| format!(" ({addr})")).unwrap_or_default();
-        out.done(format_args!("{vip} is at {mac}{name}"))?;
+        let vrid =
+            survey.vrid_of(*mac).map(|vrid| format!(", the master of VRID {vrid}")).unwrap_or_default();
+        out.done(format_args!("{vip} is at {mac}{name}{vrid}"))?;
+    }
+    if survey.dad && survey.answers.is_empty() {
+        out.done(format_args!("no other host answers for {vip}"))?;
     }
     for server in &survey.servers {
         for tested in &server.ports {

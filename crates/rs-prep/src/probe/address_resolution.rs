@@ -9,9 +9,10 @@ use lvs_core::ipvs::table::Table;
 use lvs_core::sys::clock;
 use lvs_core::sys::ethernet::{self, ParsedFrame};
 use lvs_core::sys::rtnl::Rtnl;
+use lvs_core::time::Time;
 
 use crate::host::{Address, HostState};
-use crate::probe::packet_socket::{PacketSocket, RESEND_AFTER};
+use crate::probe::packet_socket::{BATCH_INTERVAL, PacketSocket, RESEND_AFTER};
 use crate::probe::survey::Survey;
 use crate::probe::syn_direct_routing::source;
 
@@ -26,12 +27,14 @@ impl Survey {
         Ok(Self {
             vip,
             device,
+            dad: false,
             held_here,
             active_active,
             served,
             answers,
             announcers,
             masters,
+            vrids: Vec::new(),
             servers,
             known,
         })
@@ -62,20 +65,29 @@ pub(crate) fn resolve(
     for until in deadlines.chain([start + timeout]) {
         let unresolved =
             survey.servers.iter().filter(|server| server.macs.is_empty()).map(|server| server.rip);
-        for target in unresolved {
+        for (index, target) in unresolved.collect::<Vec<_>>().into_iter().enumerate() {
             wire.query(target)?;
+            if (index + 1) % survey.batch_size() == 0 {
+                record_claims(wire, host, survey, clock::now() + BATCH_INTERVAL)?;
+            }
         }
-        if survey.vip.is_ipv4() {
+        if survey.dad {
+            wire.send(&ethernet::address_probe(wire.mac, survey.vip))?;
+        } else if survey.vip.is_ipv4() {
             wire.send(&vip_request(wire.mac, host, survey))?;
         } else {
             wire.query(survey.vip)?;
         }
-        wire.listen(until, |_, packet| {
-            record_claim(host, survey, packet);
-            Ok(false)
-        })?;
+        record_claims(wire, host, survey, until)?;
     }
     Ok(())
+}
+
+fn record_claims(wire: &mut PacketSocket, host: &HostState, survey: &mut Survey, until: Time) -> Result<()> {
+    wire.listen(until, |_, packet| {
+        record_claim(host, survey, packet);
+        Ok(false)
+    })
 }
 
 /// Builds the ARP request for the VIP, with a sender address if a suitable one exists, because proxy ARP and `arp_filter`

@@ -65,6 +65,7 @@ fn holders(survey: &Survey) -> Option<Finding> {
     let names: Vec<_> = others.iter().map(|mac| survey.name(**mac)).collect();
     match (survey.held_here, names.as_slice()) {
         (true, []) | (false, [_]) => None,
+        (false, []) if survey.dad => None,
         (false, []) => Some(
             Finding::error(
                 "no-holder",

@@ -10,5 +10,6 @@ mod syn_direct_routing;
 pub(crate) mod syn_nat_tunnel;
 pub(crate) mod targets;
 mod vrrp_masters;
+mod vrrp_owners;
 
-pub(crate) use stages::run_survey;
+pub(crate) use stages::{SurveyOptions, run_survey};

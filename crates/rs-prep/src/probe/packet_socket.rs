@@ -19,6 +19,9 @@ use crate::probe::query_sender::QuerySender;
 /// Retransmission times, counted from the first request. RFC 5227, section 2.1.1, also sends three requests.
 pub(super) const RESEND_AFTER: [Duration; 2] = [Duration::from_millis(100), Duration::from_millis(300)];
 
+/// How long to read responses between two batches of requests.
+pub(super) const BATCH_INTERVAL: Duration = Duration::from_millis(2);
+
 /// A packet socket on one Ethernet interface. Requires CAP_NET_RAW.
 pub struct PacketSocket {
     channel: channel::ProbeChannel,

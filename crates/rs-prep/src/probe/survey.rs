@@ -11,6 +11,8 @@ pub(crate) struct Survey {
     pub vip: IpAddr,
     /// The interface on which the probes were sent.
     pub device: String,
+    /// True if the VIP is queried without a sender address, and may be unused (`--dad`).
+    pub dad: bool,
     /// True if this host has the VIP on an ARP-capable interface.
     pub held_here: bool,
     /// True if this host is one of several active-active directors between which routers balance traffic.
@@ -23,6 +25,8 @@ pub(crate) struct Survey {
     pub announcers: Vec<Mac>,
     /// The responders that also send VRRP advertisements for the VIP.
     pub masters: Vec<Mac>,
+    /// With `--dad`, the VRID under which each of those responders advertises the VIP.
+    pub vrids: Vec<(Mac, u8)>,
     pub servers: Vec<Server>,
     /// The kernel's neighbour table, used to show an IP address for a MAC address.
     pub known: Vec<(Mac, IpAddr)>,
@@ -51,6 +55,16 @@ impl Survey {
         let server = self.servers.iter().find(|server| server.macs.contains(&mac));
         let other = || self.known.iter().find(|(known, addr)| *known == mac && *addr != self.vip);
         server.map(|server| server.rip).or_else(|| other().map(|(_, addr)| *addr))
+    }
+
+    /// Returns the VRID under which the host of `mac` advertises the VIP.
+    pub(crate) fn vrid_of(&self, mac: Mac) -> Option<u8> {
+        self.vrids.iter().find(|(master, _)| *master == mac).map(|(_, vrid)| *vrid)
+    }
+
+    /// Returns the number of requests to send before reading responses. The socket's buffer holds only a few hundred.
+    pub(super) fn batch_size(&self) -> usize {
+        if self.dad { 32 } else { usize::MAX }
     }
 
     pub(super) fn name(&self, mac: Mac) -> String {

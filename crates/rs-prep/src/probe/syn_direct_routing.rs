@@ -9,11 +9,12 @@ use lvs_core::sys::clock;
 use lvs_core::sys::ethernet::channel::PORTS;
 use lvs_core::sys::ethernet::{self, ParsedFrame, Path};
 use lvs_core::sys::rtnl::{Flow, Rtnl};
+use lvs_core::time::Time;
 use lvs_protocol::rs_prep::{PortResult, PortState};
 
 use crate::host::HostState;
 use crate::probe::address_resolution::record_claim;
-use crate::probe::packet_socket::{PacketSocket, RESEND_AFTER};
+use crate::probe::packet_socket::{BATCH_INTERVAL, PacketSocket, RESEND_AFTER};
 use crate::probe::survey::{Server, Survey};
 use crate::probe::syn_nat_tunnel::{UNUSED_PORT, distant_client};
 use crate::probe::targets::ProbeTarget;
@@ -120,18 +121,31 @@ fn exchange(
         if open.is_empty() {
             break;
         }
-        for path in open {
-            wire.send(&ethernet::syn(&path, sequence))?;
+        for (index, path) in open.iter().enumerate() {
+            if index > 0 && index % survey.batch_size() == 0 {
+                receive(wire, host, survey, probes, clock::now() + BATCH_INTERVAL)?;
+            }
+            wire.send(&ethernet::syn(path, sequence))?;
         }
-        wire.listen(until, |wire, packet| {
-            // The real server may send an ARP request before it replies, which reveals whether it uses the VIP as the
-            // sender.
-            record_claim(host, survey, packet);
-            handle_response(wire, probes, packet, survey)?;
-            Ok(probes.iter().all(|probe| probe.answer.is_some()))
-        })?;
+        receive(wire, host, survey, probes, until)?;
     }
     Ok(sequence)
+}
+
+/// Records responses until each probe has one or the deadline passes.
+fn receive(
+    wire: &mut PacketSocket,
+    host: &HostState,
+    survey: &mut Survey,
+    probes: &mut [SynProbe],
+    until: Time,
+) -> Result<()> {
+    wire.listen(until, |wire, packet| {
+        // The real server may send an ARP request before it replies, which reveals whether it uses the VIP as the sender.
+        record_claim(host, survey, packet);
+        handle_response(wire, probes, packet, survey)?;
+        Ok(probes.iter().all(|probe| probe.answer.is_some()))
+    })
 }
 
 /// Returns the source ports in an order that varies between runs, because a server may still have a half-open

@@ -22,12 +22,12 @@ use crate::probe::survey::Survey;
 /// The IP protocol of VRRP (RFC 9568 section 5.1.1.4).
 const VRRP: u8 = 112;
 /// Time to wait for advertisements: about the master down interval for advertisements sent once a second.
-const TIMEOUT: Duration = Duration::from_millis(3500);
+pub(super) const TIMEOUT: Duration = Duration::from_millis(3500);
 const MIN_TIMEOUT: Duration = Duration::from_millis(1500);
 /// Large enough for an advertisement with 255 IPv6 addresses.
-const MAX_ADVERT_BYTES: usize = 4096;
+pub(super) const MAX_ADVERT_BYTES: usize = 4096;
 /// Time to wait for the MAC address of an advertisement's sender.
-const RESOLVE_TIMEOUT: Duration = Duration::from_millis(300);
+pub(super) const RESOLVE_TIMEOUT: Duration = Duration::from_millis(300);
 
 /// If a real server answered for the VIP, listens for advertisements and records the masters in `survey`. `file`
 /// overrides the default keepalived.conf.
@@ -42,13 +42,12 @@ pub(super) fn find(
     if !survey.has_possible_leak() || survey.held_here && host.director_daemons.is_empty() {
         return Ok(());
     }
-    let config = config_file::read(file.unwrap_or(Path::new(conf::DEFAULT_PATH)), |_| {});
-    let unlisted = config.map(|config| routers_with_excluded_vip(&config, survey.vip)).unwrap_or_default();
+    let unlisted = unlisted_routers(file, survey.vip);
     let own = Family::of(survey.vip);
-    let mut sockets = vec![(own, listen(wire, own)?)];
+    let mut sockets = vec![(own, listen(&wire.device, wire.link(), own)?)];
     // A virtual router of the other family may hold the VIP. It is ignored if this host lacks that family.
     if let Some((_, other)) = unlisted.iter().find(|(_, family)| *family != own) {
-        sockets.extend(listen(wire, *other).ok().map(|socket| (*other, socket)));
+        sockets.extend(listen(&wire.device, wire.link(), *other).ok().map(|socket| (*other, socket)));
     }
     let mut poll = Poll::new()?;
     for (_, socket) in &sockets {
@@ -75,14 +74,20 @@ pub(super) fn find(
 }
 
 /// Opens a socket that receives the multicast advertisements of `family`.
-fn listen(wire: &PacketSocket, family: Family) -> io::Result<RawIp> {
+pub(super) fn listen(device: &str, link: u32, family: Family) -> io::Result<RawIp> {
     let group: IpAddr = match family {
         Family::Inet => Ipv4Addr::new(224, 0, 0, 18).into(),
         Family::Inet6 => Ipv6Addr::new(0xff02, 0, 0, 0, 0, 0, 0, 0x12).into(),
     };
-    let socket = RawIp::open(family, VRRP, &wire.device, wire.link())?;
+    let socket = RawIp::open(family, VRRP, device, link)?;
     socket.join(group)?;
     Ok(socket)
+}
+
+/// Returns the virtual routers that hold `vip` without advertising it, according to `file` or the default keepalived.conf.
+pub(super) fn unlisted_routers(file: Option<&Path>, vip: IpAddr) -> Vec<(u8, Family)> {
+    let config = config_file::read(file.unwrap_or(Path::new(conf::DEFAULT_PATH)), |_| {});
+    config.map(|config| routers_with_excluded_vip(&config, vip)).unwrap_or_default()
 }
 
 /// Returns the VRID and family of each instance that lists `vip` in `virtual_ipaddress_excluded`.
@@ -93,7 +98,12 @@ fn routers_with_excluded_vip(config: &Config, vip: IpAddr) -> Vec<(u8, Family)> 
 
 /// Returns true if a VRRPv2 or VRRPv3 advertisement lists `vip`, or has a VRID and family in `unlisted`. Those are the
 /// virtual routers that hold `vip` without advertising it (`virtual_ipaddress_excluded`).
-fn advertises_vip(advertisement: &[u8], family: Family, vip: IpAddr, unlisted: &[(u8, Family)]) -> bool {
+pub(super) fn advertises_vip(
+    advertisement: &[u8],
+    family: Family,
+    vip: IpAddr,
+    unlisted: &[(u8, Family)],
+) -> bool {
     let [_, number, _, count, _, _, _, _, addresses @ ..] = advertisement else { return false };
     let lists =
         |vip: &[u8]| addresses.chunks_exact(vip.len()).take(usize::from(*count)).any(|addr| addr == vip);

@@ -23,12 +23,14 @@ pub(in crate::probe) fn survey() -> Survey {
     Survey {
         vip: "192.168.15.111".parse().unwrap(),
         device: "ens192".to_owned(),
+        dad: false,
         held_here: true,
         active_active: false,
         served: vec![],
         answers: vec![],
         announcers: vec![],
         masters: vec![],
+        vrids: vec![],
         servers: vec![server(102, &[]), server(103, &[])],
         known: vec![(mac(101), "192.168.15.101".parse().unwrap())],
     }
