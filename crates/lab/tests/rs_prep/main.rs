@@ -5,6 +5,7 @@ mod errors;
 mod interruption;
 mod network_manager;
 mod persist;
+mod persist_option;
 mod up_down;
 
 use lab::{Host, Lab};

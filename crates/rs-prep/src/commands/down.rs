@@ -5,11 +5,12 @@ use std::path::Path;
 use anyhow::{Context, Result};
 use lvs_core::sys::sysctl;
 
+use super::persist_option::{self, BootFiles};
 use super::vip_args::VipArgs;
 use crate::cluster::vip::Vip;
 use crate::error::SUCCESS;
 use crate::host::kernel::Kernel;
-use crate::host::run_steps;
+use crate::host::{HostState, run_steps};
 use crate::observe::persisted::Persisted;
 use crate::output::Output;
 use crate::plan::down_steps;
@@ -23,6 +24,9 @@ pub(crate) struct Args {
     /// Remove every VIP that rs-prep added to this host
     #[arg(long, conflicts_with_all = ["vips", "config"])]
     pub all: bool,
+    /// Also remove the VIPs from the boot files; with --all, every VIP in them
+    #[arg(long)]
+    pub persist: bool,
     /// Print the equivalent commands without changing anything
     #[arg(short = 'n', long)]
     pub dry_run: bool,
@@ -45,11 +49,19 @@ pub(crate) fn down(dir: &Path, args: &Args, out: &mut Output) -> Result<u8> {
         false => args.which.resolve(|| Ok(host.clone()), Vip::direct, |_, _| Ok(()))?,
     };
     let plan = down_steps::down(&host, &vips, &saved, |key| sysctl::read(key).ok().flatten());
+    let (mut retired, mut changes) = (Vec::new(), Vec::new());
+    if args.persist {
+        let boot = BootFiles::read()?;
+        retired = if args.all { boot.vips() } else { vips.clone() };
+        changes = boot.remove(&retired)?;
+    }
     plan.notices.iter().for_each(|notice| out.notice(notice));
     let Some(store) = store else {
         plan.steps.iter().try_for_each(|step| out.line(step))?;
+        persist_option::print(&changes, out)?;
         return Ok(SUCCESS);
     };
+    persist_option::ensure_writable(&changes)?;
     run_steps::run_each(&mut kernel, &plan.steps)
         .context("not all undone; fix the cause and run down again")?;
     if plan.saved != saved {
@@ -58,11 +70,28 @@ pub(crate) fn down(dir: &Path, args: &Args, out: &mut Output) -> Result<u8> {
     for vip in &plan.gone {
         out.done(format_args!("{vip}: gone from this host"))?;
     }
+    persist_option::apply(&changes, out)
+        .context("the VIPs would return at the next boot; fix the cause and run the command again")?;
+    if args.persist && changes.is_empty() {
+        out.done("nothing to remove from the boot files of rs-prep")?;
+    }
+    warn_if_left(&host, &retired, &vips, out);
     // systemd sets this variable for ExecStop. When the unit stops, its VIPs are meant to return.
     if std::env::var_os("SERVICE_RESULT").is_none() {
         warn_if_persisted(&vips, out);
     }
     Ok(SUCCESS)
+}
+
+/// Warns about `retired` VIPs that `--all` leaves on this host, because something else has added them.
+fn warn_if_left(host: &HostState, retired: &[Vip], removed: &[Vip], out: &Output) {
+    for vip in retired {
+        if host.has_on_non_arp_device(vip.addr) && removed.iter().all(|other| other.addr != vip.addr) {
+            out.notice(format_args!(
+                "{vip}: stays until the next boot, because rs-prep has no record of adding it; to remove it now: rs-prep down {vip}"
+            ));
+        }
+    }
 }
 
 fn warn_if_persisted(vips: &[Vip], out: &Output) {

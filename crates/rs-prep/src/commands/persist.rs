@@ -106,24 +106,22 @@ pub(crate) fn persist(dir: &Path, args: &Args, out: &mut Output) -> Result<u8> {
             warn_of_scope_changes(&host, &vips, &host_scoped, out);
         }
     }
-    report_next_boot(args, &apply_command, out)?;
+    if warn_of_boot_problems(&args.root, args.format, out) {
+        out.done(format_args!("takes effect at the next boot, or immediately with: {apply_command}"))?;
+    }
     Ok(SUCCESS)
 }
 
-/// Reports when the written files take effect, or what prevents that.
-fn report_next_boot(args: &Args, apply_command: &str, out: &mut Output) -> Result<()> {
-    if !matches!(args.format, Format::Unit | Format::Ifupdown) {
-        for why in next_boot::overriding_lines(&boot_config::read_config(&args.root)) {
+/// Warns about anything that keeps the files of `format` from taking effect. Returns false if nothing reads them at boot.
+pub(super) fn warn_of_boot_problems(root: &Path, format: Format, out: &Output) -> bool {
+    if !matches!(format, Format::Unit | Format::Ifupdown) {
+        for why in next_boot::overriding_lines(&boot_config::read_config(root)) {
             out.notice(why);
         }
     }
-    match inactive_service_warning(&args.root, args.format) {
-        Some(why) => out.notice(format_args!("{why}; otherwise the VIPs are lost at the next boot")),
-        None => {
-            out.done(format_args!("takes effect at the next boot, or immediately with: {apply_command}"))?;
-        }
-    }
-    Ok(())
+    let Some(why) = inactive_service_warning(root, format) else { return true };
+    out.notice(format_args!("{why}; otherwise the VIPs are lost at the next boot"));
+    false
 }
 
 /// Returns the VIPs that get scope host: those of the `existing` file, with `--scope` applied to the `requested` ones.
@@ -159,7 +157,7 @@ fn warn_of_scope_changes(host: &HostState, vips: &[Vip], host_scoped: &BTreeSet<
     }
 }
 
-fn write(root: &Path, file: &File, out: &mut Output) -> Result<()> {
+pub(super) fn write(root: &Path, file: &File, out: &mut Output) -> Result<()> {
     let path = root.join(file.path);
     let directory = path.parent().map_or(Ok(()), file::create_dirs);
     directory
@@ -187,7 +185,7 @@ fn named_vip(host: &HostState, addr: IpAddr, args: &Args) -> Vip {
 }
 
 /// Enables the unit by creating the symlink directly, because `systemctl` cannot run in an image.
-fn enable(root: &Path, out: &mut Output) -> Result<()> {
+pub(super) fn enable(root: &Path, out: &mut Output) -> Result<()> {
     let link = root.join(boot_files::UNIT_SYMLINK);
     let result = link.parent().map_or(Ok(()), file::create_dirs);
     match result.and_then(|()| file::symlink(Path::new("/").join(Format::Unit.path()), &link)) {
@@ -227,14 +225,27 @@ fn files(
     host_scoped: &BTreeSet<IpAddr>,
     sync_mode: Option<SyncMode>,
 ) -> Result<(Vec<File>, String)> {
-    let file = std::env::current_exe().context("cannot determine the path of rs-prep")?;
+    let (file, dir) = (executable()?, custom_state_dir(dir)?);
+    Ok(boot_files::files(
+        format,
+        vips,
+        Program { file: &file, state_dir: dir.as_deref(), host_scoped },
+        sync_mode,
+    )?)
+}
+
+pub(super) fn executable() -> Result<PathBuf> {
+    std::env::current_exe().context("cannot determine the path of rs-prep")
+}
+
+/// Returns the absolute path of the state directory, unless it is the default.
+pub(super) fn custom_state_dir(dir: &Path) -> Result<Option<PathBuf>> {
     let dir = std::path::absolute(dir).with_context(|| dir.display().to_string())?;
-    let state_dir = Some(dir.as_path()).filter(|dir| *dir != Path::new(state_file::DEFAULT_DIR));
-    Ok(boot_files::files(format, vips, Program { file: &file, state_dir, host_scoped }, sync_mode)?)
+    Ok(Some(dir).filter(|dir| dir != Path::new(state_file::DEFAULT_DIR)))
 }
 
 /// Returns the contents of a file written by rs-prep, or an empty string if there is no such file.
-fn read_generated_file(path: &Path) -> Result<String> {
+pub(super) fn read_generated_file(path: &Path) -> Result<String> {
     if !is_generated(path).unwrap_or(false) {
         return Ok(String::new());
     }

@@ -59,13 +59,13 @@ fn remove_generated(path: &Path, out: &mut Output) -> Result<()> {
     Ok(())
 }
 
-fn remove(path: &Path, out: &mut Output) -> Result<()> {
+pub(super) fn remove(path: &Path, out: &mut Output) -> Result<()> {
     file::remove(path).with_context(|| format!("{}: cannot be removed", path.display()))?;
     Ok(out.done(format_args!("removed: {}", path.display()))?)
 }
 
 /// Returns the symlink that enables the rs-prep unit, even if the unit file is missing.
-fn enabled_link(root: &Path) -> Option<PathBuf> {
+pub(super) fn enabled_link(root: &Path) -> Option<PathBuf> {
     let (link, unit) = (root.join(boot_files::UNIT_SYMLINK), Format::Unit.path());
     let target = fs::read_link(&link).ok()?;
     let points_to_unit = target == Path::new("/").join(unit) || target == Path::new("../rs-prep.service");

@@ -2,9 +2,10 @@
 
 use std::path::Path;
 
-use anyhow::{Result, bail};
+use anyhow::{Context, Result, bail};
 use clap::ValueEnum;
 
+use super::persist_option::{self, BootFiles};
 use super::vip_args::{VipArgs, skip_unconfigured_tunnels, vip_constructor};
 use crate::cluster::vip::Vip;
 use crate::error::{SUCCESS, UsageError};
@@ -35,6 +36,9 @@ pub(crate) struct Args {
     /// Do not add the customary host route; the kernel does not need it
     #[arg(long)]
     pub no_route: bool,
+    /// Also add the VIPs to the boot files, with the scope that they have
+    #[arg(long)]
+    pub persist: bool,
     /// Print the equivalent commands without changing anything
     #[arg(short = 'n', long)]
     pub dry_run: bool,
@@ -54,6 +58,13 @@ pub(crate) enum Scope {
 /// # Errors
 /// Fails if a VIP is rejected or a step fails. The steps already applied are rolled back.
 pub(crate) fn up(dir: &Path, args: &Args, out: &mut Output) -> Result<u8> {
+    if args.persist && (args.label.is_some() || args.no_route) {
+        let option = if args.no_route { "--no-route" } else { "--label" };
+        return Err(UsageError(format!(
+            "the boot files cannot store {option}; leave out either it or --persist"
+        ))
+        .into());
+    }
     let host_scope = args.scope.map(|scope| scope == Scope::Host);
     let route = !args.no_route;
     let mut options = UpOptions {
@@ -75,27 +86,57 @@ pub(crate) fn up(dir: &Path, args: &Args, out: &mut Output) -> Result<u8> {
     )?;
     up_steps::ignored_options(&vips, &options).iter().for_each(print_notice);
     if args.dry_run {
-        for step in planned(&kernel.read()?, &vips, &options)? {
+        let host = kernel.read()?;
+        let steps = planned(&host, &vips, &options)?;
+        let changes =
+            if args.persist { BootFiles::read()?.add(dir, &host, &vips, &options)? } else { Vec::new() };
+        for step in steps {
             out.line(step)?;
         }
+        persist_option::print(&changes, out)?;
         return Ok(SUCCESS);
     }
     let store = StateFile::lock(dir)?;
-    let (host, steps) = prepare(&mut kernel, &vips, &options)?;
+    if !args.persist {
+        add_vips(&store, &mut kernel, &vips, &options, out)?;
+        return Ok(SUCCESS);
+    }
+    // Validate both halves before changing either.
+    let host = kernel.read()?;
+    planned(&host, &vips, &options)?;
+    let boot = BootFiles::read()?;
+    persist_option::ensure_writable(&boot.add(dir, &host, &vips, &options)?)?;
+    add_vips(&store, &mut kernel, &vips, &options, out)?;
+    // Plan again, because the files depend on the settings and devices that have just changed.
+    let changes = boot.add(dir, &kernel.read()?, &vips, &options)?;
+    persist_option::apply(&changes, out)
+        .context("the VIPs are ready, but not persisted; fix the cause and run the command again")?;
+    boot.report_added(&vips, &changes, out)?;
+    Ok(SUCCESS)
+}
+
+/// Adds the VIPs to the running host, and saves what `down` needs to undo that.
+fn add_vips(
+    store: &StateFile,
+    kernel: &mut Kernel,
+    vips: &[Vip],
+    options: &UpOptions,
+    out: &mut Output,
+) -> Result<()> {
+    let (host, steps) = prepare(kernel, vips, options)?;
     let saved = store.load()?;
-    let next = saved.after_up(&host, &vips, &steps);
+    let next = saved.after_up(&host, vips, &steps);
     if next != saved {
         store.save(&next)?;
     }
     let verify_arp = vips.iter().any(|vip| vip.addr.is_ipv4());
-    if let Err(failed) = run_steps::run(&mut kernel, &steps, verify_arp) {
+    if let Err(failed) = run_steps::run(kernel, &steps, verify_arp) {
         if failed.rolled_back {
             store.save(&saved)?;
         }
         return Err(failed.error);
     }
-    report(out, &host, &vips, &steps)?;
-    Ok(SUCCESS)
+    report(out, &host, vips, &steps)
 }
 
 /// Plans the steps. Invalid options become a [`UsageError`], so that they exit with status 2.

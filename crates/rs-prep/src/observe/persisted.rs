@@ -43,14 +43,8 @@ impl Persisted {
 
     /// Returns the command that takes `retired` out of the boot file, and keeps the other VIPs as they are.
     pub(crate) fn retire_command(&self, retired: &[Vip]) -> String {
-        let mut kept = self.vips.clone();
-        kept.retain(|vip| retired.iter().all(|other| other.addr != vip.addr));
-        let mut command = "rs-prep unpersist".to_owned();
-        for group in boot_files::arguments(&kept, &self.host_scoped) {
-            command +=
-                &format!(" && {} persist {group} --format {} --write", self.program(), self.format.name());
-        }
-        command
+        let listed: Vec<_> = retired.iter().filter(|vip| self.has(vip.addr)).map(Vip::to_string).collect();
+        format!("{} down {} --persist", self.program(), listed.join(" "))
     }
 
     /// Returns the beginning of a command that uses the same state as the boot file.
