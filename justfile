@@ -1,4 +1,4 @@
-# Builds the five commands and the lab.
+# Builds the six commands and the lab.
 build:
     cargo build --workspace --bins
 

@@ -8,11 +8,12 @@ maintainer: ${MAINTAINER}
 homepage: ${HOMEPAGE}
 license: MIT OR Apache-2.0
 description: |
-  Run Linux Virtual Server clusters: ipvsctl, vrrpd, tcpcheck, rs-prep, lvs-doctor
+  Run Linux Virtual Server clusters: load balancing, health checks and failover
   ipvsctl manages the kernel's IPVS load balancer with ipvsadm's syntax,
   vrrpd fails the virtual IP over between directors (VRRP), tcpcheck
   health-checks the real servers, and rs-prep prepares a real
-  server for direct routing. lvs-doctor reports whether the cluster is healthy.
+  server for direct routing. lvs-doctor reports whether the cluster is healthy,
+  and lvs-apply tests a configuration change before it applies it.
   They also read an existing keepalived.conf.
 # Ubuntu had a package with a program of that name.
 conflicts: [vrrpd]
