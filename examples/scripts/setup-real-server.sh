@@ -3,6 +3,5 @@
 set -euo pipefail
 vip=${1:?usage: setup-real-server.sh VIP}
 
-rs-prep up "$vip"
-rs-prep persist "$vip" --format unit --write
+rs-prep up "$vip" --persist
 rs-prep check "$vip"
