@@ -13,6 +13,7 @@ pub mod config_source;
 pub mod findings;
 pub mod kubernetes;
 pub mod options_file;
+pub mod plan;
 pub mod rs_prep;
 pub mod running_table;
 mod server_selection;

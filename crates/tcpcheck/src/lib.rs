@@ -36,7 +36,7 @@ use lvs_core::sys::process::pid1_init;
 
 use crate::checks::http;
 use crate::commands::cli::{Action, Cli};
-use crate::commands::{client, explain, genhash, hints, once, roll};
+use crate::commands::{client, explain, genhash, hints, once, plan, roll};
 use crate::daemon::args::WatchArgs;
 use crate::error::UsageError;
 
@@ -83,6 +83,7 @@ fn run(cli: Cli) -> anyhow::Result<u8> {
         Some(Action::Roll(args)) => roll::run(&args),
         Some(Action::Explain(args)) => explain::run(&args),
         Some(Action::Reload(args)) => client::reload(&args),
+        Some(Action::Check(args)) if args.wants_plan() => plan::run(),
         Some(Action::Check(args)) => Ok(args.run::<WatchArgs>(Some(http::validate_regex))),
         Some(Action::Completions(args)) => Ok(args.run(Cli::command()).map(|()| 0)?),
     }

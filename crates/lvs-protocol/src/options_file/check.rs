@@ -31,16 +31,19 @@ pub struct CheckCommand {
     /// The file that the user has named.
     file: Option<String>,
     only_options: bool,
+    wants_plan: bool,
 }
 
 impl Args for CheckCommand {
     fn augment_args(command: Command) -> Command {
         let options = Arg::new("options").long("options").action(ArgAction::SetTrue);
+        let plan = Arg::new("plan").long("plan").action(ArgAction::SetTrue).exclusive(true);
         CheckArgs::augment_args(command)
             .mut_arg("file", |file| {
                 file.help("A configuration or an options file [default: those of this host]")
             })
             .arg(options.help(format!("Validate only the daemon's options, by default those in {PATH}")))
+            .arg(plan.help("Compare this host's files with the running daemon, and print JSON for lvs-apply"))
     }
 
     fn augment_args_for_update(command: Command) -> Command {
@@ -59,6 +62,7 @@ impl FromArgMatches for CheckCommand {
             report: ReportArgs::from_arg_matches(matches)?,
             file: typed.and_then(|id| matches.get_one::<String>(id)).cloned(),
             only_options: matches.get_flag("options"),
+            wants_plan: matches.get_flag("plan"),
         })
     }
 
@@ -69,6 +73,11 @@ impl FromArgMatches for CheckCommand {
 }
 
 impl CheckCommand {
+    /// Returns true for `--plan`, which each daemon implements itself.
+    pub fn wants_plan(&self) -> bool {
+        self.wants_plan
+    }
+
     /// Prints the findings for the daemon whose options are `T`, and returns the exit status.
     pub fn run<T: DaemonOptions>(&self, regex: Option<RegexValidator>) -> u8 {
         match &self.file {

@@ -5,6 +5,7 @@ use std::ffi::OsString;
 use lvs_core::compatibility::Compatibility;
 use lvs_core::conf::{Diag, Severity};
 use lvs_core::sys::process::deployment::Deployment;
+use serde::{Deserialize, Serialize};
 
 use super::next_start::is_read_by_systemd;
 use super::unit::Daemon;
@@ -26,16 +27,25 @@ pub enum Scope {
 /// The options in the file are invalid.
 #[derive(Debug, thiserror::Error)]
 #[error("{}", .0.iter().map(Diag::to_string).collect::<Vec<_>>().join("\n"))]
-pub struct InvalidOptions(Vec<Diag>);
+pub struct InvalidOptions(pub(super) Vec<Diag>);
 
 /// The options of a daemon that was started from the file.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RunningOptions {
     /// The options that precede those of the file.
     leading: Vec<String>,
-    from_file: Vec<String>,
+    pub(super) from_file: Vec<String>,
     /// The checksum of the latest options that a reload could not apply without a restart.
     needing_restart: Option<String>,
+}
+
+/// The running options beside valid new ones.
+pub(super) struct Comparison<T> {
+    old: T,
+    pub new: T,
+    /// The options that differ, and that a reload cannot change.
+    pub needing_restart: Vec<String>,
+    pub findings: Vec<Diag>,
 }
 
 /// The result of reading the options again.
@@ -119,14 +129,7 @@ impl RunningOptions {
             )));
         }
 
-        let (old, new) = (self.parse::<T>(variable)?, next.parse::<T>(variable)?);
-        let needing_restart = old.needing_restart(&new);
-        // A running daemon outlasts a missing interface, but must not advise a restart that would fail.
-        let if_unavailable = if needing_restart.is_empty() { Severity::Warning } else { Severity::Error };
-        let findings = variable.findings(&new.options.problems(), if_unavailable);
-        if findings.iter().any(|finding| finding.severity == Severity::Error) {
-            return Err(InvalidOptions(findings));
-        }
+        let Comparison { old, new, needing_restart, findings } = self.compare::<T>(variable)?;
         if !needing_restart.is_empty() {
             let warning = format!(
                 "{subject} is not applied, because the change of {} needs a restart{}",
@@ -134,19 +137,51 @@ impl RunningOptions {
                 restart_hint(T::DAEMON)
             );
             let kept = Self { needing_restart: Some(next.checksum()), ..self.clone() };
-            return Ok(Reloaded { new: Some((old.options, kept)), ..Reloaded::not_applied(&warning) });
+            return Ok(Reloaded { new: Some((old, kept)), ..Reloaded::not_applied(&warning) });
         }
         let mut response = String::new();
         for finding in findings {
             response += &format!("{WARNING_PREFIX}{}\n", finding.headline());
         }
         response += &format!("{subject} applied\n");
-        Ok(Reloaded { new: Some((new.options, next)), response })
+        Ok(Reloaded { new: Some((new, next)), response })
     }
 
-    fn parse<T: DaemonOptions>(&self, variable: &Variable) -> Result<Accepted<T>, InvalidOptions> {
-        Accepted::parse(&[self.leading.as_slice(), &self.from_file].concat())
-            .map_err(|problem| InvalidOptions(variable.findings(&[problem], Severity::Error)))
+    /// Validates the options in `variable`, and compares them with these.
+    pub(super) fn compare<T: DaemonOptions>(
+        &self,
+        variable: &Variable,
+    ) -> Result<Comparison<T>, InvalidOptions> {
+        let (old, new) =
+            (self.parse::<T>(&self.from_file, variable)?, self.parse::<T>(&variable.words(), variable)?);
+        let needing_restart = old.needing_restart(&new);
+        // A running daemon outlasts a missing interface, but must not advise a restart that would fail.
+        let if_unavailable = if needing_restart.is_empty() { Severity::Warning } else { Severity::Error };
+        let findings = variable.findings(&new.options.problems(), if_unavailable);
+        if findings.iter().any(|finding| finding.severity == Severity::Error) {
+            return Err(InvalidOptions(findings));
+        }
+        Ok(Comparison { old: old.options, new: new.options, needing_restart, findings })
+    }
+
+    /// Returns the whole command line, with `from_file` in place of the options from the file.
+    pub(super) fn command_line(&self, from_file: &[String]) -> Vec<String> {
+        [self.leading.as_slice(), from_file].concat()
+    }
+
+    fn parse<T: DaemonOptions>(
+        &self,
+        from_file: &[String],
+        variable: &Variable,
+    ) -> Result<Accepted<T>, InvalidOptions> {
+        variable.accept(&self.command_line(from_file))
+    }
+}
+
+impl Variable {
+    /// Parses a command line that contains this variable's options.
+    pub(super) fn accept<T: DaemonOptions>(&self, words: &[String]) -> Result<Accepted<T>, InvalidOptions> {
+        Accepted::parse(words).map_err(|problem| InvalidOptions(self.findings(&[problem], Severity::Error)))
     }
 }
 

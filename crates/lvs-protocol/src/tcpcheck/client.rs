@@ -73,6 +73,23 @@ impl Client {
         service_owner::sockets().map(move |socket| Self { socket, timeout })
     }
 
+    /// Returns the JSON response of the first daemon in this network namespace, or `None` if none runs.
+    ///
+    /// # Errors
+    /// That daemon does not respond, or rejects the request.
+    pub fn ask_first<T: DeserializeOwned>(
+        request: &Request,
+        timeout: Duration,
+    ) -> Result<Option<T>, ClientError> {
+        for daemon in Self::all(timeout) {
+            match daemon.read_json(request) {
+                Err(ClientError::NotRunning(_)) => {}
+                result => return result.map(Some),
+            }
+        }
+        Ok(None)
+    }
+
     /// Sends a request and returns the body of the response.
     ///
     /// # Errors

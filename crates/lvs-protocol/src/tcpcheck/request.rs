@@ -30,6 +30,10 @@ pub enum Request {
     ReloadAll,
     /// Returns each [`UnprovenService`](super::UnprovenService) as JSON.
     Unproven,
+    /// Returns the daemon's [`Invocation`](crate::plan::Invocation) as JSON.
+    Invocation,
+    /// Returns the [`RunningServices`](crate::plan::RunningServices) as JSON.
+    Services,
     /// Skips the warmup of the changed checks that have not run yet.
     SkipWarmup,
     /// Drains all of the servers, or none if the request fails.
@@ -113,6 +117,8 @@ impl Request {
             ("reload", "") => Self::Reload,
             ("reload", "all") => Self::ReloadAll,
             ("unproven", "") => Self::Unproven,
+            ("invocation", "") => Self::Invocation,
+            ("services", "") => Self::Services,
             ("skip-warmup", "") => Self::SkipWarmup,
             ("sync", "rules") => Self::SyncRules,
             ("drain", arguments) => {
@@ -154,6 +160,8 @@ impl fmt::Display for Request {
             Self::Reload => f.write_str("reload"),
             Self::ReloadAll => f.write_str("reload all"),
             Self::Unproven => f.write_str("unproven"),
+            Self::Invocation => f.write_str("invocation"),
+            Self::Services => f.write_str("services"),
             Self::SkipWarmup => f.write_str("skip-warmup"),
             Self::Drain { servers, mode, require_quorum } => {
                 let now = if *mode == DrainMode::Now { " now" } else { "" };

@@ -31,6 +31,8 @@ pub enum Command {
     Reload,
     /// Reload the configuration and the options file.
     ReloadAll,
+    /// Return the daemon's [`Invocation`](crate::plan::Invocation) as JSON.
+    Invocation,
 }
 
 /// The daemon's response to a [`Command`].

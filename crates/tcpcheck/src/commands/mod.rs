@@ -10,6 +10,7 @@ pub(crate) mod explain;
 pub(crate) mod genhash;
 pub(crate) mod hints;
 pub(crate) mod once;
+pub(crate) mod plan;
 pub(crate) mod roll;
 pub(crate) mod status_plain;
 mod status_terminal;

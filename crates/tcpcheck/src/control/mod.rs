@@ -5,6 +5,7 @@ pub(crate) mod entries;
 pub(crate) mod metrics;
 pub(crate) mod readiness;
 pub(crate) mod roll_state;
+pub(crate) mod services_json;
 mod socket;
 pub(crate) mod status_json;
 

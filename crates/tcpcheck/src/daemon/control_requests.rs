@@ -4,14 +4,17 @@ use anyhow::bail;
 use lvs_core::runtime::daemon::control_socket;
 use lvs_core::sys::clock;
 use lvs_core::sys::netlink::ipvs::Client;
-use lvs_protocol::options_file::Scope;
+use lvs_protocol::options_file::{DaemonOptions, Scope};
+use lvs_protocol::plan::Invocation;
 use lvs_protocol::tcpcheck::{Request, RequestError, Status, encode_response};
 
 use super::Daemon;
+use super::args::WatchArgs;
 use crate::compat::snmp_tables::{self, Counters};
 use crate::control::drain_request::DrainRequest;
 use crate::control::entries::format_entries;
 use crate::control::roll_state::roll_state;
+use crate::control::services_json::running_services;
 use crate::control::status_json::snapshot;
 use crate::control::{metrics, readiness};
 use crate::passive::connection_counts::Counts;
@@ -64,6 +67,8 @@ impl Daemon {
                 return Ok(None);
             }
             Request::Unproven => serde_json::to_string(&monitor.unproven_services())?,
+            Request::Invocation => serde_json::to_string(&self.invocation())?,
+            Request::Services => serde_json::to_string(&running_services(monitor, clock::now()))?,
             Request::SkipWarmup => {
                 self.skip_warmup();
                 String::new()
@@ -92,6 +97,14 @@ impl Daemon {
             }
             Request::Typed(op) => self.handle_reported_edit(&op) + "\n",
         }))
+    }
+
+    fn invocation(&self) -> Invocation {
+        Invocation::of_this_process(
+            WatchArgs::DAEMON,
+            self.running_options.as_ref(),
+            self.loaded_config.as_ref(),
+        )
     }
 
     fn skip_warmup(&mut self) {

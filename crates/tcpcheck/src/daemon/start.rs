@@ -109,7 +109,7 @@ fn load(args: &WatchArgs) -> anyhow::Result<(Option<Rules>, Parsed)> {
 }
 
 /// Reads the host's services before this daemon has claimed any. Errors recur, and are reported, when it opens the table.
-fn read_host_services() -> HostServices {
+pub(crate) fn read_host_services() -> HostServices {
     let mut host = HostServices::default();
     if let Ok(mut client) = Client::open() {
         let _ = client.services(|service| _ = host.in_kernel.insert(service.key));

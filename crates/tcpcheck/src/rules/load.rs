@@ -229,15 +229,35 @@ fn describe_merge(running: &RunningTable, dropped: &[Op]) -> LogLines {
     notes
 }
 
+/// The effect of loading the rules file.
+pub(crate) struct Preview {
+    pub parsed: Parsed,
+    /// True if the running table would change.
+    pub has_changed: bool,
+    pub dropped_edits: Vec<Op>,
+}
+
 /// Returns the configuration that a start would use, without claiming or changing the running table.
 pub(crate) fn preview(settings: &Settings, host: &HostServices) -> anyhow::Result<Parsed> {
-    let (mut file, mut running) = (rules_file::read(&settings.file)?, settings.empty_table()?);
+    Ok(preview_merge(rules_file::read(&settings.file)?, settings, host)?.parsed)
+}
+
+/// Like [`preview`] for a reload, which fails on any bad rule.
+pub(crate) fn preview_reload(settings: &Settings, host: &HostServices) -> anyhow::Result<Preview> {
+    preview_merge(rules_file::read_valid(&settings.file)?, settings, host)
+}
+
+fn preview_merge(mut file: TableFile, settings: &Settings, host: &HostServices) -> anyhow::Result<Preview> {
+    let mut running = settings.empty_table()?;
     if let Some(stored) = Store::read_existing()? {
         running.take_rules_of(stored);
     }
+    let before = running.clone();
     merge(&mut running, &mut file, host)?;
     file.table = running.table();
-    Ok(file.into_config(&settings.file))
+    let (has_changed, dropped_edits) =
+        (running.rules() != before.rules(), before.edits_missing_from(&file.table));
+    Ok(Preview { parsed: file.into_config(&settings.file), has_changed, dropped_edits })
 }
 
 /// Returns the real servers of `config` that a start would take to have failed.

@@ -25,7 +25,7 @@ use lvs_protocol::running_table::{Access, RunningTable};
 use self::edits::EditSchedule;
 pub(crate) use self::file_comparison::FileComparison;
 pub(crate) use self::load::{
-    HostServices, RulesReload, Settings, discard_for, preview, preview_failed_servers,
+    HostServices, RulesReload, Settings, discard_for, preview, preview_failed_servers, preview_reload,
 };
 use self::replica::Replica;
 pub(crate) use self::rules_file::read as read_file;

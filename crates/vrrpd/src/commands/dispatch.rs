@@ -25,7 +25,7 @@ use super::daemon::cleanup;
 use super::daemon::start::daemon;
 use super::is_master::{self, POLL_INTERVAL, local_addresses, missing_vip};
 use super::output::print_error;
-use super::{flush, handover, release, reload, snmp_pass_persist, usage_hints};
+use super::{flush, handover, plan, release, reload, snmp_pass_persist, usage_hints};
 use crate::config::load_file::ConfigFile;
 use crate::report::{status_terminal, status_text};
 
@@ -62,6 +62,7 @@ pub fn run(args: impl IntoIterator<Item = OsString>) -> ExitCode {
             flush::flush(config.map(|path| ConfigFile::new(path).with_braces(braces)), &target.socket)
         }
         Some(Subcommands::Handover(args)) => handover::run(args),
+        Some(Subcommands::Check(args)) if args.wants_plan() => plan::run(),
         Some(Subcommands::Check(args)) => ExitCode::from(args.run::<DaemonArgs>(None)),
         Some(Subcommands::Completions(args)) => match args.run(Cli::command()) {
             Ok(()) => ExitCode::SUCCESS,

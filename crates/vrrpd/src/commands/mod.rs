@@ -9,6 +9,7 @@ mod handover;
 mod is_master;
 mod other_directors;
 mod output;
+mod plan;
 mod progress_line;
 mod release;
 mod reload;

@@ -25,6 +25,11 @@ pub struct ConfigFile {
     braces: BraceTolerance,
 }
 
+/// A valid file configures nothing that vrrpd would do.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}: there is no vrrp_instance in it: nothing to do")]
+pub(crate) struct NothingToDo(String);
+
 impl ConfigFile {
     /// Creates a source for `path` without reading it.
     pub fn new(path: PathBuf) -> Self {
@@ -34,6 +39,13 @@ impl ConfigFile {
     /// Sets whether unmatched braces are accepted.
     pub fn with_braces(self, braces: BraceTolerance) -> Self {
         Self { braces, ..self }
+    }
+
+    /// Reads the file as a reload does, and returns it with its warnings.
+    pub(crate) fn preview_reload(self) -> Result<(DaemonConfig, Vec<String>)> {
+        let (config, findings, _) = Self { running: true, ..self }.load()?;
+        let is_warning = |f: &&Diag| f.severity == Severity::Warning && f.concerns(Tool::Vrrpd);
+        Ok((config, findings.iter().filter(is_warning).map(Diag::headline).collect()))
     }
 
     fn load(&self) -> Result<(DaemonConfig, Vec<Diag>, Vec<LeftOut>)> {
@@ -61,7 +73,7 @@ impl ConfigFile {
             && daemon_config.sync_daemon.is_none()
             && daemon_config.static_config == StaticConfig::default()
         {
-            bail!("{path}: there is no vrrp_instance in it: nothing to do");
+            bail!(NothingToDo(path.to_owned()));
         }
         for line in script_warnings::startup_warnings_as(compatibility, &parsed.config, Tool::Vrrpd) {
             log::warn!("{line}");

@@ -4,7 +4,8 @@ use lvs_core::runtime::daemon::control_socket::Request;
 use lvs_core::runtime::daemon::events::DaemonEvent;
 use lvs_core::sys::clock;
 use lvs_core::time::Time;
-use lvs_protocol::options_file::Scope;
+use lvs_protocol::options_file::{self, Scope};
+use lvs_protocol::plan::Invocation;
 use lvs_protocol::vrrpd::Report;
 use lvs_protocol::vrrpd::control_protocol::{self, Command, Response};
 
@@ -61,7 +62,7 @@ impl<S: ConfigSource> Daemon<S> {
 
     /// Executes a command. Returns `None` for a reload, whose response is deferred.
     fn execute_command(&mut self, command: Command, trusted: bool) -> Option<Response> {
-        if command != Command::Status {
+        if !matches!(command, Command::Status | Command::Invocation) {
             self.recording.cause(&command);
         }
         Some(match command {
@@ -76,6 +77,12 @@ impl<S: ConfigSource> Daemon<S> {
             }
             Command::Garp(name) => {
                 self.apply_to_instances(name, &Input::Garp, "sends gratuitous ARP for the VIPs that it holds")
+            }
+            Command::Invocation => {
+                let (options, config) = (self.source.running_options(), self.loaded_config.as_ref());
+                let invocation = Invocation::of_this_process(options_file::Daemon::Vrrpd, options, config);
+                serde_json::to_string(&invocation)
+                    .map_or_else(|e| Response::Refused(e.to_string()), Response::Done)
             }
             Command::Reload => return None,
             Command::ReloadAll => {

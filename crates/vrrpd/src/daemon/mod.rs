@@ -16,3 +16,4 @@ mod track_events;
 pub use event_loop::Daemon;
 use event_loop::{ProcessState, Wakeup};
 pub use start_error::StartError;
+pub(crate) use start_error::check_interfaces;

@@ -71,7 +71,7 @@ impl From<HostError> for StartError {
 
 /// Reports all missing interfaces and all VMAC names that are taken. A missing interface is a transient error, because tunnels
 /// and bonds often appear after network-online.target. It is no error for an instance that `is_running` already.
-pub(super) fn check_interfaces(
+pub(crate) fn check_interfaces(
     config: &DaemonConfig,
     host: &HostSnapshot,
     is_running: impl Fn(&Spec) -> bool,

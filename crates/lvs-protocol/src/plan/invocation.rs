@@ -1,0 +1,138 @@
+//! Asks a running daemon how it was started, so that a plan reads the files as its reload would.
+
+use std::path::PathBuf;
+use std::time::Duration;
+use std::{env, io};
+
+use lvs_core::runtime::loaded_config::LoadedConfig;
+use lvs_core::sys::process::permission_hint::permission_hint;
+use serde::{Deserialize, Serialize};
+
+use crate::config_source::ConfigSource;
+use crate::options_file::{self, Daemon, RunningOptions};
+use crate::tcpcheck::{self, Request};
+use crate::vrrpd::control_protocol::{self, Command, Response};
+use crate::vrrpd::run_dir;
+
+const VERSION: &str = env!("CARGO_PKG_VERSION");
+const TIMEOUT: Duration = Duration::from_secs(10);
+
+/// The command line and the configuration of a running daemon.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Invocation {
+    version: String,
+    /// The working directory, in which relative paths start.
+    pub(crate) directory: Option<PathBuf>,
+    /// The options with which the daemon was started.
+    pub(crate) arguments: Vec<String>,
+    /// The options that are in effect, if the daemon follows the options file.
+    pub(crate) options: Option<RunningOptions>,
+    config: Option<LoadedConfig>,
+}
+
+impl Invocation {
+    /// Describes this process, which is `daemon`. The result is only for trusted clients.
+    pub fn of_this_process(
+        daemon: Daemon,
+        options: Option<&RunningOptions>,
+        config: Option<&LoadedConfig>,
+    ) -> Self {
+        let arguments = env::args_os().skip(daemon.command().len());
+        Self {
+            version: VERSION.to_owned(),
+            directory: env::current_dir().ok(),
+            arguments: arguments.map(|word| word.to_string_lossy().into_owned()).collect(),
+            options: options.cloned(),
+            config: config.cloned(),
+        }
+    }
+
+    /// Returns true if the daemon has a configuration file that has changed since it was loaded, or may have.
+    pub fn has_config_changed(&self, daemon: Daemon) -> bool {
+        let Some(mut config) = self.config.clone() else { return false };
+        config.compare_with_disk(daemon.tool());
+        ConfigSource::of(Some(&config)).and_then(|source| source.changed_on_disk).unwrap_or(true)
+    }
+}
+
+/// Whether a daemon runs in this network namespace.
+#[derive(Clone, Debug)]
+pub enum Presence {
+    /// It does not run.
+    Stopped,
+    /// It runs, but is of a release whose state this one cannot compare with the files.
+    OtherRelease,
+    /// It runs.
+    Running(Box<Invocation>),
+}
+
+/// A daemon runs, but has not described itself.
+#[derive(Debug, thiserror::Error)]
+pub enum QueryError {
+    /// The user is not root.
+    #[error("only root may compare the files with the running daemons: {hint}", hint = permission_hint())]
+    NotRoot,
+    /// The request to tcpcheck has failed.
+    #[error(transparent)]
+    Tcpcheck(#[from] tcpcheck::ClientError),
+    /// The request to vrrpd has failed.
+    #[error(transparent)]
+    Vrrpd(#[from] control_protocol::ClientError),
+    /// vrrpd has responded with this text instead.
+    #[error("{0}")]
+    Refused(String),
+    /// The path of vrrpd's socket is unknown.
+    #[error("cannot locate vrrpd's control socket: {0}")]
+    NoSocket(#[from] io::Error),
+}
+
+impl Presence {
+    /// Asks the daemon.
+    ///
+    /// # Errors
+    /// The daemon runs, but does not respond to this user.
+    pub fn query(daemon: Daemon) -> Result<Self, QueryError> {
+        let presence = match daemon {
+            Daemon::Vrrpd => Self::of_vrrpd(),
+            Daemon::Tcpcheck => Self::of_tcpcheck(),
+        };
+        presence.map_err(|e| if nix::unistd::geteuid().is_root() { e } else { QueryError::NotRoot })
+    }
+
+    /// Returns the invocation of a daemon that runs.
+    pub fn invocation(&self) -> Option<&Invocation> {
+        match self {
+            Self::Running(invocation) => Some(invocation),
+            Self::Stopped | Self::OtherRelease => None,
+        }
+    }
+
+    fn of_vrrpd() -> Result<Self, QueryError> {
+        let socket = run_dir::socket(run_dir::shared(), &vrrpd_socket_name())?;
+        match control_protocol::send(&socket, &Command::Invocation) {
+            Ok(Response::Done(json)) => {
+                Ok(Self::Running(serde_json::from_str(&json).map_err(control_protocol::ClientError::from)?))
+            }
+            Ok(response) if response.is_unsupported() => Ok(Self::OtherRelease),
+            Ok(Response::Refused(why)) => Err(QueryError::Refused(why)),
+            Ok(Response::Status(_)) => Err(QueryError::Refused("invalid response from vrrpd".to_owned())),
+            Err(control_protocol::ClientError::NotRunning(_)) => Ok(Self::Stopped),
+            Err(e) => Err(e.into()),
+        }
+    }
+
+    fn of_tcpcheck() -> Result<Self, QueryError> {
+        match tcpcheck::Client::ask_first::<Invocation>(&Request::Invocation, TIMEOUT) {
+            Ok(None) => Ok(Self::Stopped),
+            Ok(Some(invocation)) if invocation.version == VERSION => Ok(Self::Running(invocation.into())),
+            // The digests of its checks may differ from ours.
+            Ok(Some(_)) | Err(tcpcheck::ClientError::Unsupported) => Ok(Self::OtherRelease),
+            Err(e) => Err(e.into()),
+        }
+    }
+}
+
+/// Returns the `--socket` of this host's vrrpd.
+pub fn vrrpd_socket_name() -> String {
+    options_file::value(Daemon::Vrrpd, "--socket").unwrap_or_else(|| control_protocol::NAME.to_owned())
+}

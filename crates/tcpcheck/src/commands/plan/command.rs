@@ -1,0 +1,110 @@
+//! Loads the files as a reload would, and prints the plan.
+
+use std::collections::HashMap;
+use std::time::Duration;
+
+use anyhow::Context;
+use lvs_core::conf::schema::Tool;
+use lvs_core::conf::{Config, Diag, Parsed, Severity};
+use lvs_core::sys::output::Results;
+use lvs_protocol::options_file::{Daemon, PlanError, PlannedOptions};
+use lvs_protocol::plan::{Health, Plan, Presence, RunningServices, Service};
+use lvs_protocol::tcpcheck::{Client, Request};
+
+use super::{new_checks, server_health};
+use crate::allowed_scripts::Programs;
+use crate::config::build_checks::configured_checks;
+use crate::config::via_vip::all_vips;
+use crate::control::services_json::{add_check, describe, digest};
+use crate::daemon::args::WatchArgs;
+use crate::daemon::start::read_host_services;
+use crate::drain::drain_file::DrainFile;
+use crate::drain::drain_list::DrainList;
+use crate::error::UsageError;
+use crate::rules::{self, HostServices};
+
+const TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Prints the plan. An invalid file is a [`UsageError`].
+pub(crate) fn run() -> anyhow::Result<u8> {
+    Results::print(&(serde_json::to_string(&plan()?)? + "\n"));
+    Ok(0)
+}
+
+fn plan() -> anyhow::Result<Plan<Service>> {
+    let presence = Presence::query(Daemon::Tcpcheck)?;
+    let planned = match PlannedOptions::<WatchArgs>::read(&presence) {
+        Ok(Some(planned)) => planned,
+        Ok(None) => return Ok(Plan::default()),
+        Err(PlanError::Invalid(why)) => return Err(UsageError(why.to_string()).into()),
+        Err(e) => return Err(e.into()),
+    };
+    let PlannedOptions { options, have_changed, obstacle, warnings } = planned;
+    let args = options.with_implied();
+    args.id.apply();
+    let mut plan = Plan { has_changed: have_changed, obstacle, warnings, ..Plan::default() };
+    let mut running = RunningServices::default();
+    if let Some(invocation) = presence.invocation() {
+        running = Client::ask_first(&Request::Services, TIMEOUT)?.context("tcpcheck has just stopped")?;
+        plan.is_running = true;
+        plan.has_changed |= args.rules.is_none() && invocation.has_config_changed(Daemon::Tcpcheck);
+    }
+    let invalid = |why: anyhow::Error| UsageError(format!("{why:#}"));
+    let config = load(&args, &mut plan).map_err(invalid)?;
+    if matches!(presence, Presence::Stopped) && args.rules.is_none() && config.virtual_servers.is_empty() {
+        return Ok(Plan::default());
+    }
+    plan.planned = describe(&config, &planned_drains(&args, &running).map_err(invalid)?);
+    plan.running = running.services;
+    add_health(&mut plan, &config, &args)?;
+    Ok(plan)
+}
+
+/// Returns the configuration that a reload would apply, and adds what it has found to `plan`.
+fn load(args: &WatchArgs, plan: &mut Plan<Service>) -> anyhow::Result<Config> {
+    let mut parsed: Parsed;
+    if let Some(settings) = args.rules_settings() {
+        // Reading the kernel's table would load IPVS before the first start.
+        let host = if plan.is_running { read_host_services() } else { HostServices::default() };
+        let preview = rules::preview_reload(&settings, &host)?;
+        plan.has_changed |= preview.has_changed;
+        plan.dropped_edits = preview.dropped_edits.iter().map(ToString::to_string).collect();
+        parsed = preview.parsed;
+        args.adjust(&mut parsed)?;
+    } else {
+        parsed = args.load(false)?;
+    }
+    let is_warning =
+        |finding: &&Diag| finding.severity == Severity::Warning && finding.concerns(Tool::Tcpcheck);
+    plan.warnings.extend(parsed.findings.iter().filter(is_warning).map(Diag::headline));
+    // This removes the checks whose scripts the daemon refuses to run.
+    let (_, notes) = Programs::prepare(&mut parsed.config, args.compatibility());
+    plan.warnings.extend(notes.into_iter().map(|(_, line)| line));
+    Ok(parsed.config)
+}
+
+fn planned_drains(args: &WatchArgs, running: &RunningServices) -> anyhow::Result<DrainList> {
+    let Some(path) = &args.drain_file else { return Ok(DrainList::parse(&running.drains).0) };
+    let (of_rolls, _) = DrainList::parse(&running.drains_of_rolls);
+    Ok(DrainFile::read_valid(path)?.replace(&DrainList::default()).with_all_of(&of_rolls))
+}
+
+/// Runs the new checks, takes the results of the others from the daemon, and combines them for each planned server.
+fn add_health(plan: &mut Plan<Service>, config: &Config, args: &WatchArgs) -> anyhow::Result<()> {
+    let mut results: HashMap<u64, Health> = HashMap::new();
+    for server in plan.running.iter().flat_map(|service| &service.servers) {
+        results.extend(server.checks.iter().map(|check| (check.digest, check.health.clone())));
+    }
+    let options = args.options();
+    let checks = configured_checks(config, &options);
+    let new: Vec<_> =
+        checks.iter().map(|check| &check.key).filter(|key| !results.contains_key(&digest(key))).collect();
+    let tried = new_checks::run(&new, all_vips(config)).context("cannot run the new checks")?;
+    results.extend(new.into_iter().map(digest).zip(tried));
+    for check in &checks {
+        add_check(&mut plan.planned, &check.key, &check.servers, &results[&digest(&check.key)]);
+    }
+    let tasks = checks.iter().map(|check| (digest(&check.key), &*check.key.task)).collect();
+    server_health::combine(&mut plan.planned, &plan.running, &tasks, options.may_ignore_probes);
+    Ok(())
+}
