@@ -1,0 +1,77 @@
+//! The command line and the exit status.
+
+use std::ffi::OsString;
+use std::io;
+use std::process::ExitCode;
+
+use clap::{CommandFactory, Parser, Subcommand};
+use lvs_core::runtime::cli::{CompletionsArgs, parse};
+use lvs_core::sys::output::{Results, print_error};
+
+use crate::report::{Report, Status};
+use crate::steps;
+
+const TOOL: &str = "lvs-apply";
+
+/// Test the changes in this director's configuration files, and apply them unless they would break something.
+#[derive(Debug, Parser)]
+#[command(name = TOOL, version, max_term_width = 100, args_conflicts_with_subcommands = true)]
+#[command(
+    after_help = "Exit status: 0 applied or unchanged, 1 not applied, 2 invalid command line or file.\n\
+    Example: lvs-apply -n && systemctl restart tcpcheck"
+)]
+struct Cli {
+    /// Stop after the tests, and exit with 0 if they pass
+    #[arg(long, short = 'n')]
+    dry_run: bool,
+    /// Apply the changes although a test has failed
+    #[arg(long, conflicts_with = "dry_run")]
+    force: bool,
+    /// Print one JSON object
+    #[arg(long)]
+    json: bool,
+    #[command(subcommand)]
+    command: Option<Command>,
+}
+
+#[derive(Debug, Subcommand)]
+enum Command {
+    /// Print the shell completion script
+    #[command(after_help = "Example: lvs-apply completions bash")]
+    Completions(CompletionsArgs),
+}
+
+/// Runs the command and returns its exit status.
+pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
+    ExitCode::from(match parse::<Cli>(TOOL, args.into_iter().collect::<Vec<_>>()) {
+        Ok(cli) => run(&cli).unwrap_or_else(|error| {
+            print_error(TOOL, error);
+            1
+        }),
+        Err(status) => status,
+    })
+}
+
+fn run(cli: &Cli) -> io::Result<u8> {
+    if let Some(Command::Completions(args)) = &cli.command {
+        return args.run(Cli::command()).map(|()| 0);
+    }
+    let mut report = Report::default();
+    let tested = steps::test(&mut report);
+    // If the reload is interrupted, the admin has seen what it was about.
+    if !cli.json {
+        Results::print(&report.findings_text());
+    }
+    let result = tested.and_then(|director| match report.status_without_reload(cli.dry_run, cli.force) {
+        Some(status) => Ok(status),
+        None => steps::apply(&director, &mut report).map(|()| Status::Applied),
+    });
+    report.finish(result);
+    if cli.json {
+        Results::print(&(serde_json::to_string_pretty(&report)? + "\n"));
+    } else {
+        report.errors.iter().for_each(|error| print_error(TOOL, error));
+        Results::print(&report.conclusion());
+    }
+    Ok(report.status.exit_status())
+}

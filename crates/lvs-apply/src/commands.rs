@@ -1,0 +1,96 @@
+//! Runs the other lvs-tools commands.
+
+use std::num::NonZero;
+use std::process::{Command, Output, Stdio};
+use std::sync::OnceLock;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::{env, io, thread};
+
+use lvs_core::sys::clock;
+use lvs_core::time::Time;
+use serde::de::DeserializeOwned;
+
+/// The exit status with which every command rejects its arguments or files.
+const INVALID: i32 = 2;
+/// The commands that run at once mostly wait for the network.
+const COMMANDS_PER_CPU: usize = 8;
+
+/// Why a command has not done its job.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum CommandError {
+    /// It has rejected a file, with this message.
+    #[error("{0}")]
+    Invalid(String),
+    /// It has failed for another reason, with this message.
+    #[error("{0}")]
+    Failed(String),
+    #[error("cannot run {0}: {1}; install all commands of lvs-tools in one directory")]
+    NotStarted(&'static str, io::Error),
+    #[error("unexpected output from {0}: {1}; is it of the same release as lvs-apply?")]
+    Malformed(&'static str, serde_json::Error),
+    #[error("there was no time left")]
+    TooLate,
+}
+
+/// Runs a command. A program in the same directory as this one is preferred to one in `PATH`.
+fn output(program: &'static str, args: &[impl AsRef<str>]) -> Result<Output, CommandError> {
+    let sibling =
+        env::current_exe().ok().map(|own| own.with_file_name(program)).filter(|path| path.is_file());
+    let mut command = Command::new(sibling.unwrap_or_else(|| program.into()));
+    command.args(args.iter().map(AsRef::as_ref)).stdin(Stdio::null());
+    command.output().map_err(|e| CommandError::NotStarted(program, e))
+}
+
+fn failure(program: &str, output: &Output) -> CommandError {
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    let message = stderr.trim().trim_start_matches(&format!("{program}: ")).to_owned();
+    match output.status.code() {
+        _ if message.is_empty() => {
+            CommandError::Failed(format!("{program} has ended with {}", output.status))
+        }
+        Some(INVALID) => CommandError::Invalid(message),
+        _ => CommandError::Failed(message),
+    }
+}
+
+/// Runs a command that must succeed.
+pub(crate) fn run(program: &'static str, args: &[&str]) -> Result<(), CommandError> {
+    let output = output(program, args)?;
+    if output.status.success() { Ok(()) } else { Err(failure(program, &output)) }
+}
+
+/// Returns the JSON that a command prints. Its exit status is then ignored, because a probe also fails if it finds a problem.
+pub(crate) fn read<T: DeserializeOwned>(
+    program: &'static str,
+    args: &[impl AsRef<str>],
+) -> Result<T, CommandError> {
+    let output = output(program, args)?;
+    if output.stdout.is_empty() {
+        return Err(failure(program, &output));
+    }
+    serde_json::from_slice(&output.stdout).map_err(|e| CommandError::Malformed(program, e))
+}
+
+/// Like [`read`] for several command lines at once. None starts after `last_start`.
+pub(crate) fn read_all<T: DeserializeOwned + Send + Sync>(
+    program: &'static str,
+    lines: &[Vec<String>],
+    last_start: Time,
+) -> Vec<Result<T, CommandError>> {
+    let results: Vec<_> = lines.iter().map(|_| OnceLock::new()).collect();
+    let next = AtomicUsize::new(0);
+    let work = || {
+        while clock::now() < last_start {
+            let index = next.fetch_add(1, Ordering::Relaxed);
+            let Some(args) = lines.get(index) else { return };
+            results[index].get_or_init(|| read(program, args));
+        }
+    };
+    let workers = thread::available_parallelism().map_or(1, NonZero::get) * COMMANDS_PER_CPU;
+    thread::scope(|scope| {
+        for _ in 0..workers.min(lines.len()) {
+            scope.spawn(work);
+        }
+    });
+    results.into_iter().map(|result| result.into_inner().unwrap_or(Err(CommandError::TooLate))).collect()
+}

@@ -1,0 +1,157 @@
+//! Tests that each changed service keeps a server that passes its checks.
+
+use lvs_protocol::plan::{Health, Server, Service};
+
+use super::{Code, Verdict, enumerate};
+use crate::changes;
+use crate::director::{Director, by_address, serves};
+
+pub(crate) fn judge(director: &Director) -> Vec<Verdict> {
+    let mut verdicts = Vec::new();
+    for (old, new) in director.service_pairs() {
+        if old.is_none_or(|old| !changes::of_service(old, new).is_empty()) {
+            verdicts.push(judge_service(old, new));
+            verdicts.extend(state_changes(old, new));
+        }
+    }
+    verdicts
+}
+
+fn judge_service(old: Option<&Service>, new: &Service) -> Verdict {
+    let name = &new.name;
+    let wanted: Vec<_> = new.servers.iter().filter(|server| server.is_wanted()).collect();
+    let passing = wanted.iter().filter(|server| serves(server)).count();
+    if passing > 0 {
+        return Code::Checks.ok(format!("{name}: {passing} of {} servers pass their checks", wanted.len()));
+    }
+    if wanted.iter().any(|server| matches!(server.health, Health::Untested(_))) {
+        return Code::Checks.note(format!("{name}: no server is known to pass its checks"));
+    }
+    let (problem, help) = if wanted.is_empty() {
+        (
+            format!("{name}: no server would get clients"),
+            "add a server, raise a weight or resume a drained server",
+        )
+    } else {
+        (format!("{name}: no server passes its checks"), "correct the check, or repair the servers")
+    };
+    let Some(old) = old else {
+        return if wanted.is_empty() {
+            Code::Checks.note(problem)
+        } else {
+            Code::Checks.failed(problem, help)
+        };
+    };
+    let mut serving = old.servers.iter().filter(|server| serves(server)).peekable();
+    if serving.peek().is_none() {
+        return judge_outage(old, new, &problem);
+    }
+    let times_out = wanted.iter().any(|server| matches!(server.health, Health::TimesOut(_)));
+    if times_out && serving.all(|server| server.has_timeouts) {
+        return Code::Checks.note(format!("{problem}, but the running checks have timed out lately too"));
+    }
+    Code::Checks.failed(problem, help)
+}
+
+/// Judges a service in which no server passes before or after the change. Those that are kept may still serve its clients.
+fn judge_outage(old: &Service, new: &Service, problem: &str) -> Verdict {
+    let planned = by_address(&new.servers);
+    let stays = |server: &&Server| planned.get(&server.address).is_some_and(|server| server.is_wanted());
+    let kept: Vec<_> = old.servers.iter().filter(|server| server.is_kept && server.is_wanted()).collect();
+    if kept.is_empty() || kept.iter().any(stays) {
+        return Code::Checks.note(format!("{problem}, as before"));
+    }
+    let kept = enumerate(kept.iter().map(|server| server.address));
+    let message = format!("{problem}, and the clients would lose {kept}, which is kept for them");
+    Code::Checks.failed(message, "first make another server pass; 'tcpcheck status' shows why each fails")
+}
+
+/// Names each server that would go up or down, and each whose state cannot be predicted.
+fn state_changes(old: Option<&Service>, new: &Service) -> Vec<Verdict> {
+    let running = by_address(old.map_or(&[], |old| &old.servers));
+    let mut verdicts = Vec::new();
+    for server in &new.servers {
+        let subject = format!("{}: {}", new.name, server.address);
+        let was_up = running.get(&server.address).map(|before| before.health == Health::Passes);
+        verdicts.push(match (&server.health, was_up) {
+            (Health::Untested(why), _) => Code::ServerState.note(format!("{subject} is not tested: {why}")),
+            (Health::Passes, Some(false)) => Code::ServerState.ok(format!("{subject} would come up")),
+            (Health::Passes, _) | (_, Some(false)) => continue,
+            (Health::Fails(why) | Health::TimesOut(why), Some(true)) => {
+                Code::ServerState.note(format!("{subject} would go down: {why}"))
+            }
+            (Health::Fails(why) | Health::TimesOut(why), None) => {
+                Code::ServerState.note(format!("{subject} would be down: {why}"))
+            }
+        });
+    }
+    verdicts
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::fixtures::{cluster, service, summary};
+
+    /// Describes servers by letters: passes, fails, times out, untested, kept, drained, and slow (passes after a timeout).
+    fn set(servers: &mut Vec<Server>, letters: &str) {
+        servers.truncate(letters.len());
+        for (server, letter) in servers.iter_mut().zip(letters.chars()) {
+            server.health = match letter {
+                'f' | 'k' => Health::Fails("HTTP status 404".to_owned()),
+                't' => Health::TimesOut("timed out".to_owned()),
+                'u' => Health::Untested("a script".to_owned()),
+                _ => Health::Passes,
+            };
+            (server.is_kept, server.is_drained) = (letter == 'k', letter == 'd');
+            server.has_timeouts = matches!(letter, 's' | 't');
+        }
+    }
+
+    fn after_changed_check(before: &str, after: &str) -> Vec<String> {
+        let mut director = cluster();
+        set(&mut director.services.running[0].servers, before);
+        set(&mut director.services.planned[0].servers, after);
+        director.services.planned[0].servers[0].checks[0].digest = 0;
+        summary(&judge(&director))
+    }
+
+    #[test]
+    fn fails_only_if_the_change_causes_the_outage() {
+        for (before, after, expected) in [
+            ("pp", "ff", "failed"),
+            ("pp", "tt", "failed"),
+            ("pt", "tt", "failed"),
+            ("ss", "ff", "failed"),
+            ("pd", "fd", "failed"),
+            ("pf", "d", "failed"),
+            ("fk", "f", "failed"),
+            ("pp", "pf", "ok"),
+            ("fk", "p", "ok"),
+            ("kf", "f", "note"),
+            ("ff", "ff", "note"),
+            ("st", "tt", "note"),
+            ("pp", "fu", "note"),
+        ] {
+            assert_eq!(
+                after_changed_check(before, after)[0],
+                format!("{expected} checks"),
+                "{before} to {after}"
+            );
+        }
+    }
+
+    #[test]
+    fn names_the_servers_that_change_state() {
+        assert_eq!(after_changed_check("pf", "fp"), ["ok checks", "note server-state", "ok server-state"]);
+        assert_eq!(after_changed_check("pf", "pf"), ["ok checks"]);
+    }
+
+    #[test]
+    fn new_service_needs_a_passing_server_and_an_unchanged_one_is_not_judged() {
+        let mut director = cluster();
+        director.services.planned.push(service(112));
+        director.services.planned.iter_mut().for_each(|service| set(&mut service.servers, "ff"));
+        assert_eq!(summary(&judge(&director)), ["failed checks", "note server-state", "note server-state"]);
+    }
+}
