@@ -49,6 +49,7 @@ pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
     if let Some(hint) = hints::for_synonym(&args)
         .or_else(|| hints::for_daemon_option(&args))
         .or_else(|| hints::for_roll_command(&args))
+        .or_else(|| hints::for_reload_all(&args))
     {
         usage("tcpcheck", &hint, true);
         return ExitCode::from(2);

@@ -22,10 +22,11 @@ const USAGE: &str = "ipvsctl SUBCOMMAND [OPTIONS]
 
 /// Nonexistent subcommands that admins may try, and what to run instead. The closest spelling would mislead: for `import` it
 /// is `export`.
-const GUESSES: [(&[&str], &str); 4] = [
+const GUESSES: [(&[&str], &str); 5] = [
     (&["import", "load"], "did you mean 'apply'?"),
     (&["add", "create"], "'-A' adds a service, and '-a' a real server; see 'ipvsctl -h'"),
     (&["rm", "remove", "del", "delete"], "'-D' deletes a service, and '-d' a real server; see 'ipvsctl -h'"),
+    (&["reload"], "'lvs-apply' tests and applies the changes in this director's files"),
     (&["flush"], "'-C' deletes all services"),
 ];
 

@@ -83,6 +83,13 @@ pub(crate) fn for_roll_command(args: &[OsString]) -> Option<String> {
         .then(|| format!("{reason}\nput '--' before the command: tcpcheck roll ADDRESS... -- COMMAND\n"))
 }
 
+/// Returns the usage error for `reload --all`, which only vrrpd has.
+pub(crate) fn for_reload_all(args: &[OsString]) -> Option<String> {
+    (args.get(1)? == "reload" && args.iter().any(|arg| arg == "--all")).then(|| {
+        "'reload' has no option --all; 'lvs-apply' tests and applies the changes in all files".to_owned()
+    })
+}
+
 /// Returns true if `word` resembles `undrain`. A word with a colon, such as `undrain:80`, is a target and never
 /// matches.
 fn is_misspelled_undrain(word: &str) -> bool {
