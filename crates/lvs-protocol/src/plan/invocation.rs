@@ -4,7 +4,10 @@ use std::path::PathBuf;
 use std::time::Duration;
 use std::{env, io};
 
+use lvs_core::compatibility::Compatibility;
+use lvs_core::runtime::cli::BraceTolerance;
 use lvs_core::runtime::loaded_config::LoadedConfig;
+use lvs_core::sys::process::deployment::Deployment;
 use lvs_core::sys::process::permission_hint::permission_hint;
 use serde::{Deserialize, Serialize};
 
@@ -104,6 +107,17 @@ impl Presence {
         match self {
             Self::Running(invocation) => Some(invocation),
             Self::Stopped | Self::OtherRelease => None,
+        }
+    }
+
+    /// Returns the compatibility with which the daemon reads its configuration, or would read it after a start.
+    pub fn compatibility(&self) -> Compatibility {
+        let has_flag = |its: &Invocation| its.arguments.iter().any(|word| word == BraceTolerance::FLAG);
+        // The `keepalived` command passes that flag to both daemons.
+        if self.invocation().is_none_or(has_flag) {
+            Deployment::detect().compatibility()
+        } else {
+            Compatibility::Native
         }
     }
 

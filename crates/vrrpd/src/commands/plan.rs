@@ -46,7 +46,8 @@ fn plan() -> Result<Plan<Vip>> {
         Err(PlanError::Invalid(why)) => return Err(Invalid(why.into()).into()),
         Err(e) => return Err(e.into()),
     };
-    let PlannedOptions { options: args, have_changed, obstacle, warnings } = planned;
+    let PlannedOptions { options: mut args, have_changed, obstacle, warnings } = planned;
+    args.braces = presence.compatibility().into();
     args.id.apply();
     let is_running = !matches!(presence, Presence::Stopped);
     let routers = if is_running { read(&vrrpd_socket_name())?.instances } else { Vec::new() };
@@ -78,10 +79,13 @@ fn plan() -> Result<Plan<Vip>> {
 
 /// Returns the configuration that a reload would apply, with its warnings.
 fn load(args: &DaemonArgs) -> Result<(DaemonConfig, Vec<String>)> {
-    match args.config_path() {
-        Some(path) => ConfigFile::new(path.to_owned()).with_braces(args.braces.clone()).preview_reload(),
-        None => Ok((args.router.config()?, Vec::new())),
+    let Some(path) = args.config_path() else { return Ok((args.router.config()?, Vec::new())) };
+    let preview = || ConfigFile::new(path.to_owned()).with_braces(args.braces.clone()).preview_reload();
+    if args.braces.compatibility().tolerates_errors() {
+        // A reload accepts the errors that the daemon already runs with. This load stands in for its start.
+        let _ = preview();
     }
+    preview()
 }
 
 fn is_same_router(router: &Router, spec: &Spec) -> bool {

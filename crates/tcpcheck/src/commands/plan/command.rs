@@ -40,7 +40,8 @@ fn plan() -> anyhow::Result<Plan<Service>> {
         Err(e) => return Err(e.into()),
     };
     let PlannedOptions { options, have_changed, obstacle, warnings } = planned;
-    let args = options.with_implied();
+    let mut args = options.with_implied();
+    args.braces = presence.compatibility().into();
     args.id.apply();
     let mut plan = Plan { has_changed: have_changed, obstacle, warnings, ..Plan::default() };
     let mut running = RunningServices::default();
@@ -72,6 +73,10 @@ fn load(args: &WatchArgs, plan: &mut Plan<Service>) -> anyhow::Result<Config> {
         parsed = preview.parsed;
         args.adjust(&mut parsed)?;
     } else {
+        if args.compatibility().tolerates_errors() {
+            // A reload accepts the errors that the daemon already runs with. This load stands in for its start.
+            let _ = args.load(true);
+        }
         parsed = args.load(false)?;
     }
     let is_warning =
