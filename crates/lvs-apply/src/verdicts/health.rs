@@ -1,5 +1,8 @@
 //! Tests that each changed service keeps a server that passes its checks.
 
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+
 use lvs_protocol::plan::{Health, Server, Service};
 
 use super::{Code, Verdict, enumerate};
@@ -7,17 +10,25 @@ use crate::changes;
 use crate::director::{Director, by_address, serves};
 
 pub(crate) fn judge(director: &Director) -> Vec<Verdict> {
+    let overloaded = overloaded_servers(director);
     let mut verdicts = Vec::new();
     for (old, new) in director.service_pairs() {
         if old.is_none_or(|old| !changes::of_service(old, new).is_empty()) {
-            verdicts.push(judge_service(old, new));
+            verdicts.push(judge_service(old, new, &overloaded));
             verdicts.extend(state_changes(old, new));
         }
     }
     verdicts
 }
 
-fn judge_service(old: Option<&Service>, new: &Service) -> Verdict {
+/// Returns the servers that get clients today, although their checks have timed out lately.
+fn overloaded_servers(director: &Director) -> BTreeSet<IpAddr> {
+    let servers = director.services.running.iter().flat_map(|service| &service.servers);
+    let overloaded = servers.filter(|server| server.has_timeouts && (serves(server) || server.is_kept));
+    overloaded.map(|server| server.address.ip()).collect()
+}
+
+fn judge_service(old: Option<&Service>, new: &Service, overloaded: &BTreeSet<IpAddr>) -> Verdict {
     let name = &new.name;
     let wanted: Vec<_> = new.servers.iter().filter(|server| server.is_wanted()).collect();
     let passing = wanted.iter().filter(|server| serves(server)).count();
@@ -35,9 +46,13 @@ fn judge_service(old: Option<&Service>, new: &Service) -> Verdict {
     } else {
         (format!("{name}: no server passes its checks"), "correct the check, or repair the servers")
     };
+    let times_out = |server: &&Server| matches!(server.health, Health::TimesOut(_));
+    let peak = format!("{problem}, but the running checks have timed out lately too");
     let Some(old) = old else {
         return if wanted.is_empty() {
             Code::Checks.note(problem)
+        } else if wanted.iter().any(|server| times_out(server) && overloaded.contains(&server.address.ip())) {
+            Code::Checks.note(peak)
         } else {
             Code::Checks.failed(problem, help)
         };
@@ -46,9 +61,8 @@ fn judge_service(old: Option<&Service>, new: &Service) -> Verdict {
     if serving.peek().is_none() {
         return judge_outage(old, new, &problem);
     }
-    let times_out = wanted.iter().any(|server| matches!(server.health, Health::TimesOut(_)));
-    if times_out && serving.all(|server| server.has_timeouts) {
-        return Code::Checks.note(format!("{problem}, but the running checks have timed out lately too"));
+    if wanted.iter().any(times_out) && serving.all(|server| server.has_timeouts) {
+        return Code::Checks.note(peak);
     }
     Code::Checks.failed(problem, help)
 }
@@ -145,6 +159,19 @@ mod tests {
     fn names_the_servers_that_change_state() {
         assert_eq!(after_changed_check("pf", "fp"), ["ok checks", "note server-state", "ok server-state"]);
         assert_eq!(after_changed_check("pf", "pf"), ["ok checks"]);
+    }
+
+    #[test]
+    fn new_service_may_time_out_on_an_overloaded_server() {
+        for (running, new, expected) in
+            [("sp", "tt", "note"), ("pp", "tt", "failed"), ("pt", "tt", "failed"), ("ss", "ff", "failed")]
+        {
+            let mut director = cluster();
+            director.services.planned.push(service(112));
+            set(&mut director.services.running[0].servers, running);
+            set(&mut director.services.planned[1].servers, new);
+            assert_eq!(summary(&judge(&director))[0], format!("{expected} checks"), "{running} and {new}");
+        }
     }
 
     #[test]
