@@ -1,0 +1,215 @@
+//! No test stands in the way of a correct change.
+
+use lab::fixtures::example_cluster::FILE;
+use lab::fixtures::readme_setup::RULES_FILE;
+use lab::fixtures::units::{self, OPTIONS_FILE};
+use lab::{Host, SECONDS, wait};
+use lvs_core::sys::clock;
+
+use crate::cluster::{Cluster, connect};
+use crate::files::{Files, NEW_VIP, Setup, VIP, append, edit};
+use crate::run::{apply_twice, lvs_apply};
+use crate::web_server::{Condition, WebServer};
+
+fn add_vips_in_both_orders(setup: Setup) {
+    let cluster = Cluster::running(setup);
+    let backup = cluster.start_backup();
+    let (master, backup) = (&cluster.master.host, &backup.host);
+    cluster.prepare_servers(NEW_VIP);
+    cluster.prepare_servers(113);
+    cluster.without_failed_request(|| {
+        for host in [backup, master] {
+            cluster.files.with_new_site().write(host);
+            apply_twice(host).has_test("ok", "vip-unused", "").has_test("ok", "vip-on-servers", "");
+        }
+        cluster.wait_for_service(NEW_VIP);
+
+        let files = cluster.files.with_vips(&[VIP, NEW_VIP, 113]).with_services(&[VIP, NEW_VIP, 113]);
+        files.write(master);
+        apply_twice(master);
+        cluster.wait_for_service(113);
+        files.write(backup);
+        apply_twice(backup).has_test("note", "vip-unused", "the master already has");
+    });
+    assert_eq!(backup.run("vrrpd is-master").stdout, "BACKUP\n");
+}
+
+#[test]
+fn vip_is_added_on_either_director_first() {
+    add_vips_in_both_orders(Setup::Recommended);
+}
+
+#[test]
+fn ipv6_vip_is_added_on_either_director_first() {
+    add_vips_in_both_orders(Setup::Ipv6);
+}
+
+#[test]
+fn failing_servers_and_dropped_edits_are_named() {
+    let mut cluster = Cluster::running(Setup::Recommended);
+    cluster.add_server(3, &[]);
+    let host = &cluster.master.host;
+    cluster.files.with_servers(&[1, 2, 3]).write(host);
+    cluster.leaves_alone("-n", "passed").has_test("note", "server-state", "10.0.0.3:80 would be down");
+
+    cluster.files.write(host);
+    host.ok("ipvsctl -e -t 10.0.0.111:80 -r 10.0.0.2:80 -g -w 5");
+    wait(10 * SECONDS, "the unsaved edit", || host.tcpcheck_status().unsaved_changes == Some(1));
+    edit(host, RULES_FILE, "10.0.0.2:80 -g -w 1", "10.0.0.2:80 -g -w 2");
+    apply_twice(host).lists("changes", &["unsaved edit", "-w 5"]);
+
+    cluster.prepare_servers(NEW_VIP);
+    cluster.servers[0].host.unplug();
+    wait(30 * SECONDS, "a failed server", || !cluster.server_states()[0].up);
+    cluster.without_failed_request(|| {
+        cluster.files.with_new_site().write(host);
+        apply_twice(host).has_test("ok", "checks", "1 of 2 servers pass");
+    });
+    cluster.wait_for_service(NEW_VIP);
+}
+
+#[test]
+fn timeouts_during_a_peak_are_a_note() {
+    let mut cluster = Cluster::running(Setup::Recommended);
+    cluster.add_server(3, &[VIP]);
+    for server in &cluster.servers {
+        server.set(Condition::Overloaded);
+    }
+    cluster.wait_for_servers("timeouts", |server| server.checks.iter().any(|check| check.failed > 0));
+    let host = &cluster.master.host;
+    cluster.files.with_health_page("/ready").write(host);
+    cluster.leaves_alone("-n", "passed").has_test("note", "checks", "timed out lately");
+    cluster.prepare_servers(NEW_VIP);
+    cluster.files.with_new_site().write(host);
+    edit(host, OPTIONS_FILE, "112:80/healthz", "112:80/ready");
+    cluster.leaves_alone("-n", "passed").has_test("note", "checks", "10.0.0.112:80: no server passes");
+    cluster.without_failed_request(|| {
+        cluster.files.with_servers(&[1, 2, 3]).write(host);
+        apply_twice(host).lists("changes", &["server 10.0.0.3:80"]);
+    });
+}
+
+fn start_proxy_arp_router(cluster: &Cluster) -> Host {
+    let lab = cluster.client.lab();
+    let router = connect(lab, cluster.files.setup, 254);
+    lab.segment("uplink");
+    router.nic_on("uplink", "ens224", &["10.9.0.1/24"]);
+    router.ok("ip route add 10.0.0.112 dev ens224");
+    router.write("/proc/sys/net/ipv4/ip_forward", "1");
+    router.write("/proc/sys/net/ipv4/conf/ens192/proxy_arp", "1");
+    router.write("/proc/sys/net/ipv4/neigh/ens192/proxy_delay", "0");
+    let probe = cluster.master.host.run("rs-prep probe 10.0.0.112 --json");
+    assert!(probe.stdout.contains("02:00:0a:00:00:fe"), "the router does not answer: {probe}");
+    router
+}
+
+#[test]
+fn nat_firewall_marks_and_proxy_arp_pass() {
+    let cluster = Cluster::running(Setup::Recommended);
+    let host = &cluster.master.host;
+    let _router = start_proxy_arp_router(&cluster);
+    for rules in [
+        "-A -t 10.0.0.112:80 -s rr\n-a -t 10.0.0.112:80 -r 10.0.0.1:80 -m\n",
+        "-A -f 7 -s rr\n-a -f 7 -r 10.0.0.1:80 -g\n",
+    ] {
+        cluster.files.with_vips(&[VIP, NEW_VIP]).write(host);
+        append(host, RULES_FILE, rules);
+        apply_twice(host).has_test("ok", "vip-unused", "no other host has 10.0.0.112");
+        cluster.files.write(host);
+        lvs_apply(host, "", "applied").lists("changes", &["removed", "VIP 10.0.0.112"]);
+    }
+}
+
+#[test]
+fn tests_that_cannot_run_are_notes() {
+    let cluster = Cluster::running(Setup::KeepalivedConf);
+    let host = &cluster.master.host;
+    host.script("/etc/keepalived/check", "echo >/run/checked");
+    edit(host, FILE, "HTTP_GET {", "MISC_CHECK {\nmisc_path /etc/keepalived/check\n}\nHTTP_GET {");
+    cluster.leaves_alone("-n", "passed").has_test("note", "server-state", "a check script");
+    assert_eq!(host.try_read("/run/checked"), None);
+
+    // Routing rules stand in for a firewall that admits the VIPs only from clients, because some test kernels lack iptables.
+    cluster.prepare_servers(NEW_VIP);
+    for server in &cluster.servers {
+        server.host.ok("ip rule add from 10.0.0.96/27 to 10.0.0.100 blackhole");
+    }
+    cluster.files.with_new_site().write(host);
+    apply_twice(host).has_test("note", "vip-on-servers", "does not work for today's VIPs either");
+    cluster.wait_for_service(NEW_VIP);
+}
+
+#[test]
+fn director_without_vrrpd_passes() {
+    let cluster = Cluster::boot(Files::new(Setup::Recommended));
+    let host = &cluster.master.host;
+    edit(host, OPTIONS_FILE, "VRRPD_OPTIONS", "#VRRPD_OPTIONS");
+    let _tcpcheck = units::start(host, "tcpcheck");
+    edit(host, RULES_FILE, "-w 1", "-w 2");
+    apply_twice(host).lists("changes", &["weight 1 to 2"]);
+}
+
+#[test]
+fn drop_in_gains_and_loses_its_checker() {
+    let files = Files::new(Setup::DropIn);
+    let mut cluster = Cluster::boot(files.with_services(&[]));
+    cluster.start();
+    let host = &cluster.master.host;
+    lvs_apply(host, "", "unchanged");
+    files.write(host);
+    apply_twice(host).has_test("ok", "checks", "2 of 2 servers pass");
+    cluster.wait_for_service(VIP);
+
+    cluster.prepare_servers(NEW_VIP);
+    cluster.without_failed_request(|| {
+        cluster.refuses(&files.with_health_page("/helthz"), "checks", "no server passes");
+        files.with_new_site().write(host);
+        apply_twice(host);
+    });
+    cluster.wait_for_service(NEW_VIP);
+    cluster.files.write(host);
+    apply_twice(host);
+}
+
+#[test]
+fn drop_in_keeps_the_errors_that_its_reload_accepts() {
+    let mut cluster = Cluster::boot(Files::new(Setup::DropIn));
+    let host = &cluster.master.host.clone();
+    edit(host, FILE, "delay_loop 1\n", "delay_loop 1\nreal_server 10.0.0.300 80 {\n}\n");
+    edit(host, FILE, "virtual_ipaddress {\n", "virtual_ipaddress {\n10.0.0.301\n");
+    cluster.start();
+    lvs_apply(host, "", "unchanged");
+    edit(host, FILE, "/healthz", "/ready");
+    apply_twice(host).lists("warnings", &["10.0.0.300"]);
+
+    edit(host, FILE, "connect_timeout 1\n}\n", "connect_timeout 1\n");
+    let output = host.run("lvs-apply");
+    assert!(output.status == 1 && output.stderr.contains("missing-brace"), "{output}");
+    assert_eq!(cluster.server_states().len(), 2);
+}
+
+#[test]
+fn thousand_servers_are_tested_within_the_time_limit() {
+    let mut cluster = Cluster::boot(Files::new(Setup::Recommended));
+    edit(&cluster.master.host, OPTIONS_FILE, " --via vip", "");
+    cluster.start();
+    let host = &cluster.master.host;
+    let farm = WebServer::start(connect(host.lab(), Setup::Recommended, 3));
+    let (mut addresses, mut neighbors, mut rules) = (String::new(), String::new(), String::new());
+    for number in 0..1000 {
+        let server = format!("10.0.{}.{}", 1 + number / 250, 1 + number % 250);
+        addresses += &format!("address add {server}/32 dev ens192\n");
+        // All hosts share the kernel's limit of 1,024 neighbors, which does not count permanent ones.
+        neighbors += &format!("neighbor add {server} lladdr 02:00:0a:00:00:03 dev ens192\n");
+        rules += &format!("-a -t 10.0.0.111:80 -r {server}:80 -g\n");
+    }
+    assert_eq!(farm.host.input("ip -batch -", &addresses).status, 0);
+    assert_eq!(host.input("ip -batch -", &neighbors).status, 0);
+    append(host, RULES_FILE, &rules);
+
+    let start = clock::now();
+    let run = lvs_apply(host, "-n", "refused");
+    let duration = clock::now() - start;
+    run.has_test("failed", "vip-on-servers", "10.0.4.250 do not accept 10.0.0.111");
+    assert!(duration < 11 * SECONDS, "{duration:?}");
+}

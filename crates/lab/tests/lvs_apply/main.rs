@@ -1,0 +1,10 @@
+//! `lvs-apply` refuses the slips that would break a cluster, and passes every correct change.
+#![allow(clippy::expect_used)]
+
+mod cluster;
+mod correct_changes;
+mod files;
+mod obstacles;
+mod run;
+mod slips;
+mod web_server;

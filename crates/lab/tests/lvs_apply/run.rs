@@ -1,0 +1,48 @@
+//! Runs `lvs-apply --json`, and examines its report.
+
+use lab::{Host, Output};
+use serde_json::Value;
+
+pub(crate) struct Run {
+    output: Output,
+    json: Value,
+}
+
+/// Runs the command, and asserts its `status` with the matching exit status and `changed`.
+#[track_caller]
+pub(crate) fn lvs_apply(host: &Host, options: &str, status: &str) -> Run {
+    let output = host.run(&format!("lvs-apply --json {options}"));
+    let json: Value = serde_json::from_str(&output.stdout).unwrap_or_default();
+    let exit_status = match status {
+        "invalid" => 2,
+        "refused" | "failed" => 1,
+        _ => 0,
+    };
+    let is_expected = json["status"] == status && json["changed"] == (status == "applied");
+    assert!(is_expected && output.status == exit_status, "the status is not {status}: {output}");
+    Run { output, json }
+}
+
+/// Applies a change, and asserts that a second run finds none.
+#[track_caller]
+pub(crate) fn apply_twice(host: &Host) -> Run {
+    let run = lvs_apply(host, "", "applied");
+    lvs_apply(host, "", "unchanged");
+    run
+}
+
+impl Run {
+    /// Asserts that an entry of one of the report's lists contains all `parts`.
+    #[track_caller]
+    pub(crate) fn lists(&self, list: &str, parts: &[&str]) -> &Self {
+        let matches = |entry: &Value| parts.iter().all(|part| entry.to_string().contains(part));
+        let entries = self.json[list].as_array().expect(list);
+        assert!(entries.iter().any(matches), "none of the {list} has {parts:?}: {}", self.output);
+        self
+    }
+
+    #[track_caller]
+    pub(crate) fn has_test(&self, result: &str, code: &str, text: &str) -> &Self {
+        self.lists("tests", &[&format!(r#""result":"{result}""#), &format!(r#""code":"{code}""#), text])
+    }
+}
