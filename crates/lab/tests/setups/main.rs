@@ -5,6 +5,7 @@
 #![allow(clippy::expect_used)]
 
 mod application;
+mod apply;
 mod cell;
 mod clients;
 mod event;
@@ -48,6 +49,7 @@ fn play(setup: &Setup, log: &mut String) -> Result<Vec<Cell>, Rejected> {
             site = Site::build(setup)?;
         }
     }
+    apply::verify(&mut site);
     Ok(cells)
 }
 

@@ -27,6 +27,8 @@ const S1: Node = Node { name: "s1", number: 109 };
 const S2: Node = Node { name: "s2", number: 110 };
 const S3: Node = Node { name: "s3", number: 102 };
 const S4: Node = Node { name: "s4", number: 103 };
+/// A server that no setup has at its start.
+pub(crate) const SPARE: Node = Node { name: "spare", number: 104 };
 
 impl Node {
     pub(crate) fn is_director(self) -> bool {
