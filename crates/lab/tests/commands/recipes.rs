@@ -192,7 +192,7 @@ fn retired_vip_leaves_the_other_site_running() {
     follow(director, &block("operating#change-the-configuration:1"));
     assert!(!director.holds("192.168.15.112"));
     for server in &site.servers {
-        follow(server, &(block("operating#retire-a-vip:2") + &block(SERVER_BLOCK)));
+        follow(server, &block("operating#retire-a-vip:2"));
         for state in [server.ok("ip address"), server.read("/etc/systemd/system/rs-prep.service")] {
             assert!(state.contains(README_VIP) && !state.contains("192.168.15.112"), "{state}");
         }
