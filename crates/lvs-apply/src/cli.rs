@@ -75,3 +75,16 @@ fn run(cli: &Cli) -> io::Result<u8> {
     }
     Ok(report.status.exit_status())
 }
+
+#[cfg(test)]
+mod tests {
+    use lvs_core::runtime::cli::{bad_examples, missing_in_manual};
+
+    use super::*;
+
+    #[test]
+    fn examples_parse_and_the_manual_names_every_option() {
+        assert_eq!(bad_examples::<Cli>(), [""; 0]);
+        assert_eq!(missing_in_manual::<Cli>(include_str!("../../../man/lvs-apply.8")), [""; 0]);
+    }
+}

@@ -61,6 +61,7 @@ fn every_key_is_documented() {
         ("rs-prep check 10.0.0.100", None),
         ("rs-prep probe 10.0.0.100 --port 80", None),
         ("lvs-doctor", None),
+        ("lvs-apply -n", None),
     ] {
         let (output, mut keys) = (director.run(&format!("{command} --json")), BTreeSet::new());
         for value in Deserializer::from_str(&output.stdout).into_iter() {

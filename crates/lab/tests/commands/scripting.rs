@@ -1,7 +1,7 @@
 //! The steps that scripts rely on: guarded drains, repeatable commands and saved tables.
 
 use lab::fixtures::tcpcheck_director::{Director, FILE, two_servers};
-use lab::{Host, SECONDS};
+use lab::{Host, Lab, SECONDS};
 use serde_json::{Value, json};
 
 const RULES: &str =
@@ -39,6 +39,15 @@ fn saved_table_is_watched_and_reloaded() {
     director.reload(&watch, &host.ok("ipvsctl list --json"), "reloaded");
     director.expect(&[1, 2]);
     director.reload(&watch, &RULES.replace("-t", "-u"), "not a TCP service");
+}
+
+#[test]
+fn guessed_reloads_name_lvs_apply() {
+    let host = Lab::new().bare_host("director");
+    for command in ["ipvsctl reload", "tcpcheck reload --all"] {
+        let output = host.run(command);
+        assert!(output.status == 2 && output.stderr.contains("'lvs-apply'"), "{output}");
+    }
 }
 
 #[test]

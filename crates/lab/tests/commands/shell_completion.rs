@@ -56,6 +56,7 @@ fn completion_offers_subcommands_options_and_servers() {
     assert_completes(host, "tcpcheck drain ", &["10.0.0.1:80", "10.0.0.2:80"]);
     assert_completes(host, "tcpcheck check --format ", &["text", "json"]);
     assert_completes(host, "rs-prep probe 10.0.0.100 --dev ", &["lo"]);
+    assert_completes(host, "lvs-apply --", &["--dry-run", "--force"]);
     // File arguments complete to paths.
     assert_completes(host, "ipvsctl check /run/checks", &["/run/checks.conf"]);
 }

@@ -3,7 +3,7 @@
 use lab::fixtures::tcpcheck_director::{Director, two_servers};
 use lab::{Daemon, Host, Output, SECONDS, Signal, pause, wait};
 
-const TOOLS: [&str; 5] = ["ipvsctl", "tcpcheck", "vrrpd", "rs-prep", "lvs-doctor"];
+const TOOLS: [&str; 6] = ["ipvsctl", "tcpcheck", "vrrpd", "rs-prep", "lvs-doctor", "lvs-apply"];
 const VRRP: &str =
     "vrrp_instance V {\ninterface ens192\nvirtual_router_id 51\nvirtual_ipaddress {\n10.0.0.100\n}\n}\n";
 
@@ -55,6 +55,8 @@ const WITH_DAEMONS: &[&str] = &[
     "rs-prep heal 10.0.0.100 --dev ens192",
     "lvs-doctor",
     "lvs-doctor compare /run/a.json /run/b.json",
+    "lvs-apply",
+    "lvs-apply -n --json",
     "vrrpd resume",
     "vrrpd release",
 ];
