@@ -31,6 +31,8 @@ fn plain_demo_builds_and_operates_the_readmes_cluster() {
         ": equal",
         "# tcpcheck status",
         "-r 192.168.15.108",
+        "would lose its VIP",
+        "Applied.",
         "# tcpcheck roll",
         "# lvs-doctor",
         "192.168.15.108:443",

@@ -4,7 +4,7 @@
 
 use anyhow::Result;
 use lab::cluster::Plan;
-use lab::fixtures::example_cluster::FILE;
+use lab::fixtures::example_cluster::{FILE, VIP};
 use lab::fixtures::manual::{block, commands, needs_systemd};
 use lab::fixtures::readme_setup::{DIRECTOR_BLOCK, RULES_FILE, SERVER_BLOCK, Variant, start_units};
 use lab::fixtures::units::OPTIONS_FILE;
@@ -48,6 +48,7 @@ pub(crate) fn build(sim: &mut Simulation<'_>) {
 pub(crate) fn operate(sim: &mut Simulation<'_>, alive: &[bool]) -> Vec<Row> {
     show_status(sim);
     add_server(sim);
+    change_configuration(sim);
     // The default times would make the roll take over half a minute.
     let command =
         block("README#add-a-server-and-deploy:2").replacen("roll", "roll --grace 1s --settle 1s", 1);
@@ -100,6 +101,29 @@ fn add_server(sim: &mut Simulation<'_>) {
         sim.clients[0].between(begin, clock::now()).by_server().contains_key(server.name())
     });
     assert!(served_at.is_some(), "the added server {} gets no clients", server.name());
+}
+
+fn change_configuration(sim: &Simulation<'_>) {
+    sim.console.step("A mistyped VIP is refused, and a new health page is applied");
+    let (master, backup) = (&sim.cluster.directors[0].host, &sim.cluster.directors[1].host);
+    let options = backup.read(OPTIONS_FILE);
+    backup.write(OPTIONS_FILE, &options.replace(&format!("--vip {VIP}"), "--vip 192.168.15.11"));
+    apply(sim.console, Verbosity::Steps, backup, 1);
+    for (host, level) in [(backup, Verbosity::Steps), (master, Verbosity::Details)] {
+        host.write(OPTIONS_FILE, &options.replace("/healthz", "/ready"));
+        apply(sim.console, level, host, 0);
+    }
+}
+
+/// Runs `lvs-apply`, and prints its failed tests and its success at `level`. Panics unless it exits with `status`.
+fn apply(console: &Console, level: Verbosity, host: &Host, status: i32) {
+    console.prompt(level, host, "lvs-apply");
+    let output = host.run("lvs-apply");
+    assert_eq!(output.status, status, "{output}");
+    for line in output.stdout.lines() {
+        let is_result = line.contains("FAILED") || line == "Applied.";
+        console.output(if is_result { level } else { Verbosity::Details }, line);
+    }
 }
 
 /// Prints a block's commands at `level` and runs them. Their output is logged as details. Panics if one fails.
