@@ -39,7 +39,7 @@ impl Status {
 #[derive(Debug, Default, Serialize)]
 pub(crate) struct Report {
     pub status: Status,
-    /// True if the daemons were told to reload, even if that has failed.
+    /// True if the daemons were asked to reload, even if that has failed.
     pub changed: bool,
     pub changes: Vec<Change>,
     pub tests: Vec<Verdict>,

@@ -43,8 +43,8 @@ pub(crate) fn test(report: &mut Report) -> Result<Director, CommandError> {
     let (unused, on_servers) =
         concurrently(|| test_new_vips(&director, last_start), || test_servers(&director, last_start));
     report.tests.extend(unused);
-    report.tests.extend(service_vips::judge(&director));
-    report.tests.extend(health::judge(&director));
+    report.tests.extend(service_vips::evaluate(&director));
+    report.tests.extend(health::evaluate(&director));
     report.tests.extend(on_servers);
     Ok(director)
 }
@@ -83,7 +83,7 @@ fn test_new_vips(director: &Director, last_start: Time) -> Vec<Verdict> {
     let vips = director.new_vips();
     let lines: Vec<_> = vips.iter().map(|vip| vip_unused::probe_arguments(vip)).collect();
     let answers: Vec<_> = vips.into_iter().zip(probe(&lines, last_start)).collect();
-    vip_unused::judge(director, &answers)
+    vip_unused::evaluate(director, &answers)
 }
 
 fn test_servers(director: &Director, last_start: Time) -> Vec<Verdict> {
@@ -93,7 +93,7 @@ fn test_servers(director: &Director, last_start: Time) -> Vec<Verdict> {
     };
     let answers = ask(vip_on_servers::questions(director));
     let controls = ask(vip_on_servers::control_questions(director, &answers));
-    vip_on_servers::judge(director, &answers, &controls)
+    vip_on_servers::evaluate(director, &answers, &controls)
 }
 
 fn probe(lines: &[Vec<String>], last_start: Time) -> Vec<Result<ProbeReport, CommandError>> {

@@ -9,12 +9,12 @@ use super::{Code, Verdict, enumerate};
 use crate::changes;
 use crate::director::{Director, by_address, serves};
 
-pub(crate) fn judge(director: &Director) -> Vec<Verdict> {
+pub(crate) fn evaluate(director: &Director) -> Vec<Verdict> {
     let overloaded = overloaded_servers(director);
     let mut verdicts = Vec::new();
     for (old, new) in director.service_pairs() {
         if old.is_none_or(|old| !changes::of_service(old, new).is_empty()) {
-            verdicts.push(judge_service(old, new, &overloaded));
+            verdicts.push(evaluate_service(old, new, &overloaded));
             verdicts.extend(state_changes(old, new));
         }
     }
@@ -28,7 +28,7 @@ fn overloaded_servers(director: &Director) -> BTreeSet<IpAddr> {
     overloaded.map(|server| server.address.ip()).collect()
 }
 
-fn judge_service(old: Option<&Service>, new: &Service, overloaded: &BTreeSet<IpAddr>) -> Verdict {
+fn evaluate_service(old: Option<&Service>, new: &Service, overloaded: &BTreeSet<IpAddr>) -> Verdict {
     let name = &new.name;
     let wanted: Vec<_> = new.servers.iter().filter(|server| server.is_wanted()).collect();
     let passing = wanted.iter().filter(|server| serves(server)).count();
@@ -59,7 +59,7 @@ fn judge_service(old: Option<&Service>, new: &Service, overloaded: &BTreeSet<IpA
     };
     let mut serving = old.servers.iter().filter(|server| serves(server)).peekable();
     if serving.peek().is_none() {
-        return judge_outage(old, new, &problem);
+        return evaluate_outage(old, new, &problem);
     }
     if wanted.iter().any(times_out) && serving.all(|server| server.has_timeouts) {
         return Code::Checks.note(peak);
@@ -67,8 +67,8 @@ fn judge_service(old: Option<&Service>, new: &Service, overloaded: &BTreeSet<IpA
     Code::Checks.failed(problem, help)
 }
 
-/// Judges a service in which no server passes before or after the change. Those that are kept may still serve its clients.
-fn judge_outage(old: &Service, new: &Service, problem: &str) -> Verdict {
+/// Evaluates a service in which no server passes before or after the change. Those that are kept may still serve its clients.
+fn evaluate_outage(old: &Service, new: &Service, problem: &str) -> Verdict {
     let planned = by_address(&new.servers);
     let stays = |server: &&Server| planned.get(&server.address).is_some_and(|server| server.is_wanted());
     let kept: Vec<_> = old.servers.iter().filter(|server| server.is_kept && server.is_wanted()).collect();
@@ -127,7 +127,7 @@ mod tests {
         set(&mut director.services.running[0].servers, before);
         set(&mut director.services.planned[0].servers, after);
         director.services.planned[0].servers[0].checks[0].digest = 0;
-        summary(&judge(&director))
+        summary(&evaluate(&director))
     }
 
     #[test]
@@ -170,15 +170,18 @@ mod tests {
             director.services.planned.push(service(112));
             set(&mut director.services.running[0].servers, running);
             set(&mut director.services.planned[1].servers, new);
-            assert_eq!(summary(&judge(&director))[0], format!("{expected} checks"), "{running} and {new}");
+            assert_eq!(summary(&evaluate(&director))[0], format!("{expected} checks"), "{running} and {new}");
         }
     }
 
     #[test]
-    fn new_service_needs_a_passing_server_and_an_unchanged_one_is_not_judged() {
+    fn new_service_needs_a_passing_server_and_an_unchanged_one_is_not_evaluated() {
         let mut director = cluster();
         director.services.planned.push(service(112));
         director.services.planned.iter_mut().for_each(|service| set(&mut service.servers, "ff"));
-        assert_eq!(summary(&judge(&director)), ["failed checks", "note server-state", "note server-state"]);
+        assert_eq!(
+            summary(&evaluate(&director)),
+            ["failed checks", "note server-state", "note server-state"]
+        );
     }
 }

@@ -6,7 +6,7 @@ use std::net::{IpAddr, SocketAddr};
 use super::{Code, Verdict, enumerate};
 use crate::director::{Director, addresses};
 
-pub(crate) fn judge(director: &Director) -> Vec<Verdict> {
+pub(crate) fn evaluate(director: &Director) -> Vec<Verdict> {
     let (running, planned) = (addresses(&director.vips.running), addresses(&director.vips.planned));
     // Without vrrpd, something else brings the clients here.
     if running.is_empty() && planned.is_empty() {
@@ -63,20 +63,20 @@ mod tests {
     fn removed_vip_fails_while_it_has_a_service() {
         let mut director = cluster();
         director.vips.planned.clear();
-        assert_eq!(summary(&judge(&director)), ["failed service-vip"]);
+        assert_eq!(summary(&evaluate(&director)), ["failed service-vip"]);
         director.services.planned.clear();
-        assert!(judge(&director).is_empty());
+        assert!(evaluate(&director).is_empty());
     }
 
     #[test]
     fn stray_vip_fails_only_beside_a_new_stray_service() {
         let mut director = cluster();
         add_vip(&mut director, 121);
-        assert!(judge(&director).is_empty());
+        assert!(evaluate(&director).is_empty());
         director.services.planned.push(service(112));
-        assert_eq!(summary(&judge(&director)), ["failed service-vip"]);
+        assert_eq!(summary(&evaluate(&director)), ["failed service-vip"]);
         director.services.running.push(service(112));
-        assert_eq!(summary(&judge(&director)), ["note service-vip"]);
+        assert_eq!(summary(&evaluate(&director)), ["note service-vip"]);
     }
 
     #[test]
@@ -85,6 +85,6 @@ mod tests {
         add_vip(&mut director, 121);
         director.services.planned.push(service(112));
         director.services.planned[0].has_mark = true;
-        assert_eq!(summary(&judge(&director)), ["note service-vip"]);
+        assert_eq!(summary(&evaluate(&director)), ["note service-vip"]);
     }
 }

@@ -66,8 +66,8 @@ pub(crate) fn control_questions(director: &Director, answers: &[(Question, Answe
     group(routes)
 }
 
-/// Judges the answers to the [`questions`], beside those to the [`control_questions`].
-pub(crate) fn judge(
+/// Evaluates the answers to the [`questions`], beside those to the [`control_questions`].
+pub(crate) fn evaluate(
     director: &Director,
     answers: &[(Question, Answer)],
     control_answers: &[(Question, Answer)],
@@ -234,7 +234,7 @@ mod tests {
     fn verdicts(director: &Director, lacking: &[u8], lacking_today: &[u8]) -> Vec<String> {
         let answers = answer(questions(director), lacking);
         let controls = answer(control_questions(director, &answers), lacking_today);
-        summary(&judge(director, &answers, &controls))
+        summary(&evaluate(director, &answers, &controls))
     }
 
     #[test]

@@ -19,8 +19,8 @@ pub(crate) fn probe_arguments(vip: &Vip) -> Vec<String> {
     args
 }
 
-/// Judges each new VIP by the answer to its probe.
-pub(crate) fn judge(director: &Director, answers: &[(&Vip, Answer)]) -> Vec<Verdict> {
+/// Evaluates each new VIP by the answer to its probe.
+pub(crate) fn evaluate(director: &Director, answers: &[(&Vip, Answer)]) -> Vec<Verdict> {
     let servers = real_servers(director);
     let mut verdicts = Vec::new();
     for (vip, answer) in answers {
@@ -28,7 +28,7 @@ pub(crate) fn judge(director: &Director, answers: &[(&Vip, Answer)]) -> Vec<Verd
         verdicts.push(match answer {
             _ if servers.contains(&address) => Code::VipUnused
                 .failed(format!("the new VIP {address} is a real server's address"), "correct the VIP"),
-            Ok(report) => judge_answer(vip, report, director.vips.is_running),
+            Ok(report) => evaluate_answer(vip, report, director.vips.is_running),
             Err(why) => {
                 Code::VipUnused.note(format!("cannot tell whether another host has {address}: {why}"))
             }
@@ -49,7 +49,7 @@ fn real_servers(director: &Director) -> BTreeSet<IpAddr> {
     found
 }
 
-fn judge_answer(vip: &Vip, report: &ProbeReport, is_vrrpd_running: bool) -> Verdict {
+fn evaluate_answer(vip: &Vip, report: &ProbeReport, is_vrrpd_running: bool) -> Verdict {
     let address = vip.address;
     let is_master = |holder: &&Holder| {
         holder.vrid == Some(vip.vrid) || holder.address.is_some_and(|its| Some(its) == vip.master)
@@ -93,7 +93,7 @@ mod tests {
         let mut director = cluster();
         add_vip(&mut director, last);
         (director.vips.is_running, director.vips.planned[1].master) = (is_running, Some(address(100)));
-        summary(&judge(&director, &[(director.new_vips()[0], answer)])).concat()
+        summary(&evaluate(&director, &[(director.new_vips()[0], answer)])).concat()
     }
 
     fn answered_by(answers: &Value) -> Answer {
