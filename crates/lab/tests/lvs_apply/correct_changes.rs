@@ -1,4 +1,4 @@
-//! No test stands in the way of a correct change.
+//! Every correct change passes the tests.
 
 use lab::fixtures::example_cluster::FILE;
 use lab::fixtures::readme_setup::RULES_FILE;
