@@ -7,7 +7,7 @@ use lvs_core::runtime::cli::Wait;
 use lvs_core::runtime::config::addresses;
 use lvs_core::sys::clock;
 use lvs_core::time::Time;
-use lvs_protocol::plan::vrrpd_socket_name;
+use lvs_protocol::options_file::vrrpd_socket_name;
 use lvs_protocol::rs_prep::ProbeReport;
 
 use crate::changes;

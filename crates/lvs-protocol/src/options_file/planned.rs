@@ -8,14 +8,15 @@ use lvs_core::conf::{Diag, Severity};
 use lvs_core::runtime::cli::BraceTolerance;
 use lvs_core::runtime::config::DEFAULT_PATH;
 use lvs_core::sys::process::deployment::Deployment;
+use serde::{Deserialize, Serialize};
 
 use super::ignored_text::ignored_text;
+use super::invocation::{Invocation, Presence, QueryError};
 use super::next_start::{is_read_by_systemd, next_options};
 use super::reload::InvalidOptions;
 use super::unit::Daemon;
 use super::validate::DaemonOptions;
 use super::variable::{Variable, value_in};
-use crate::plan::{Invocation, Obstacle, Presence, QueryError};
 
 /// Why the planned options are unknown.
 #[derive(Debug, thiserror::Error)]
@@ -29,6 +30,15 @@ pub enum PlanError {
     /// A daemon does not respond.
     #[error(transparent)]
     Query(#[from] QueryError),
+}
+
+/// A reason why a daemon must be started or restarted.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Obstacle {
+    /// A sentence such as `tcpcheck is not running`.
+    pub reason: String,
+    /// The command that starts or restarts the daemon. Without a unit, this is an instruction in words.
+    pub command: String,
 }
 
 /// The options that the files give a daemon.

@@ -49,7 +49,7 @@ impl Daemon {
         !self.command_lines().is_empty()
     }
 
-    pub(crate) fn tool(self) -> Tool {
+    pub(super) fn tool(self) -> Tool {
         match self {
             Self::Vrrpd => Tool::Vrrpd,
             Self::Tcpcheck => Tool::Tcpcheck,
@@ -57,7 +57,7 @@ impl Daemon {
     }
 
     /// Returns the words of the command line that precede all options.
-    pub(crate) fn command(self) -> &'static [&'static str] {
+    pub(super) fn command(self) -> &'static [&'static str] {
         match self {
             Self::Vrrpd => &["vrrpd"],
             Self::Tcpcheck => &["tcpcheck", "watch"],

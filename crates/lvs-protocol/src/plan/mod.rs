@@ -1,13 +1,13 @@
 //! The JSON of both daemons' `check --plan`, which compares the files with what runs. lvs-apply reads it.
 
-mod invocation;
 mod services;
 
 use std::net::IpAddr;
 
-pub use invocation::{Invocation, Presence, QueryError, vrrpd_socket_name};
 use serde::{Deserialize, Serialize};
 pub use services::{Check, Health, RunningServices, Server, Service};
+
+use crate::options_file::Obstacle;
 
 /// What a daemon runs, and what it would run with the files as they are now. `T` is a [`Service`] or a [`Vip`].
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -40,15 +40,6 @@ impl<T> Default for Plan<T> {
             warnings: Vec::new(),
         }
     }
-}
-
-/// A reason why a daemon must be started or restarted.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Obstacle {
-    /// A sentence such as `tcpcheck is not running`.
-    pub reason: String,
-    /// The command that starts or restarts the daemon. Without a unit, this is an instruction in words.
-    pub command: String,
 }
 
 /// An address that a VRRP instance moves.

@@ -30,7 +30,7 @@ pub enum Request {
     ReloadAll,
     /// Returns each [`UnprovenService`](super::UnprovenService) as JSON.
     Unproven,
-    /// Returns the daemon's [`Invocation`](crate::plan::Invocation) as JSON.
+    /// Returns the daemon's [`Invocation`](crate::options_file::Invocation) as JSON.
     Invocation,
     /// Returns the [`RunningServices`](crate::plan::RunningServices) as JSON.
     Services,

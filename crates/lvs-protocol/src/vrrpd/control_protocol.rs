@@ -31,7 +31,7 @@ pub enum Command {
     Reload,
     /// Reload the configuration and the options file.
     ReloadAll,
-    /// Return the daemon's [`Invocation`](crate::plan::Invocation) as JSON.
+    /// Return the daemon's [`Invocation`](crate::options_file::Invocation) as JSON.
     Invocation,
 }
 

@@ -4,8 +4,7 @@ use anyhow::bail;
 use lvs_core::runtime::daemon::control_socket;
 use lvs_core::sys::clock;
 use lvs_core::sys::netlink::ipvs::Client;
-use lvs_protocol::options_file::{DaemonOptions, Scope};
-use lvs_protocol::plan::Invocation;
+use lvs_protocol::options_file::{DaemonOptions, Invocation, Scope};
 use lvs_protocol::tcpcheck::{Request, RequestError, Status, encode_response};
 
 use super::Daemon;

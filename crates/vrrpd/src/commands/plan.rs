@@ -7,8 +7,8 @@ use anyhow::Result;
 use lvs_core::compatibility::Compatibility;
 use lvs_core::sys::output::Results;
 use lvs_core::sys::rtnl::Rtnl;
-use lvs_protocol::options_file::{Daemon, PlanError, PlannedOptions};
-use lvs_protocol::plan::{Plan, Presence, Vip, vrrpd_socket_name};
+use lvs_protocol::options_file::{Daemon, PlanError, PlannedOptions, Presence, vrrpd_socket_name};
+use lvs_protocol::plan::{Plan, Vip};
 use lvs_protocol::vrrpd::{Router, State};
 
 use super::args::DaemonArgs;

@@ -4,8 +4,7 @@ use lvs_core::runtime::daemon::control_socket::Request;
 use lvs_core::runtime::daemon::events::DaemonEvent;
 use lvs_core::sys::clock;
 use lvs_core::time::Time;
-use lvs_protocol::options_file::{self, Scope};
-use lvs_protocol::plan::Invocation;
+use lvs_protocol::options_file::{self, Invocation, Scope};
 use lvs_protocol::vrrpd::Report;
 use lvs_protocol::vrrpd::control_protocol::{self, Command, Response};
 

@@ -7,8 +7,8 @@ use anyhow::Context;
 use lvs_core::conf::schema::Tool;
 use lvs_core::conf::{Config, Diag, Parsed, Severity};
 use lvs_core::sys::output::Results;
-use lvs_protocol::options_file::{Daemon, PlanError, PlannedOptions};
-use lvs_protocol::plan::{Health, Plan, Presence, RunningServices, Service};
+use lvs_protocol::options_file::{Daemon, PlanError, PlannedOptions, Presence};
+use lvs_protocol::plan::{Health, Plan, RunningServices, Service};
 use lvs_protocol::tcpcheck::{Client, Request};
 
 use super::{new_checks, server_health};

@@ -11,8 +11,10 @@ use lvs_core::sys::process::deployment::Deployment;
 use lvs_core::sys::process::permission_hint::permission_hint;
 use serde::{Deserialize, Serialize};
 
+use super::reload::RunningOptions;
+use super::unit::Daemon;
+use super::variable::value;
 use crate::config_source::ConfigSource;
-use crate::options_file::{self, Daemon, RunningOptions};
 use crate::tcpcheck::{self, Request};
 use crate::vrrpd::control_protocol::{self, Command, Response};
 use crate::vrrpd::run_dir;
@@ -25,11 +27,11 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 pub struct Invocation {
     version: String,
     /// The working directory, in which relative paths start.
-    pub(crate) directory: Option<PathBuf>,
+    pub(super) directory: Option<PathBuf>,
     /// The options with which the daemon was started.
-    pub(crate) arguments: Vec<String>,
+    pub(super) arguments: Vec<String>,
     /// The options that are in effect, if the daemon follows the options file.
-    pub(crate) options: Option<RunningOptions>,
+    pub(super) options: Option<RunningOptions>,
     config: Option<LoadedConfig>,
 }
 
@@ -148,5 +150,5 @@ impl Presence {
 
 /// Returns the `--socket` of this host's vrrpd.
 pub fn vrrpd_socket_name() -> String {
-    options_file::value(Daemon::Vrrpd, "--socket").unwrap_or_else(|| control_protocol::NAME.to_owned())
+    value(Daemon::Vrrpd, "--socket").unwrap_or_else(|| control_protocol::NAME.to_owned())
 }
