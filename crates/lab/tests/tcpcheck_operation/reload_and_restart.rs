@@ -124,8 +124,10 @@ fn oversized_config_does_not_abort_daemon() {
         )
     };
     let services = |count: u16| (1..=count).map(service).collect::<String>();
+    let program = host.sh("size $(command -v tcpcheck) | awk 'NR == 2 { print $4 }'").stdout;
+    let program = program.trim().parse::<u64>().expect("the size of tcpcheck in memory") / 1024;
     // Limits in kilobytes: too little for the new configuration, then plenty.
-    let applied = [34_000, 400_000].map(|limit| {
+    let applied = [program + 12_700, 400_000].map(|limit| {
         host.write(FILE, &services(1));
         let watch = host.spawn(&["sh", "-c", &format!("ulimit -v {limit}; exec {TCPCHECK}")]);
         watch.wait_for_line("watching 1 service", 20 * SECONDS);
