@@ -78,7 +78,7 @@ impl Daemon {
             report.served.extend(skipped.iter().filter_map(vip).map(|vip| (vip, false)));
         }
         for service in self.monitor.services() {
-            let has_quorum = self.monitor.has_quorum_apart_from_rolls(service);
+            let has_quorum = !service.is_overloaded() && self.monitor.has_quorum_apart_from_rolls(service);
             let is_unchecked = !has_quorum && self.monitor.has_unchecked_server(service);
             for key in service.keys() {
                 let Some(vip) = vip(key) else { continue };

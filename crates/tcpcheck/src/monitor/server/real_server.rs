@@ -29,6 +29,8 @@ pub(crate) struct MonitoredServer {
     died: Option<Box<(Time, Reason)>>,
     failure: Option<Box<Failure>>,
     slow_at: Option<Time>,
+    coping_since: Time,
+    has_recovered: bool,
     qualified: bool,
     unproven: bool,
     unreported: bool,
@@ -48,6 +50,8 @@ impl MonitoredServer {
             died: None,
             failure: None,
             slow_at: None,
+            coping_since: now,
+            has_recovered: false,
             qualified: kept,
             unproven: false,
             unreported: false,
@@ -109,6 +113,20 @@ impl MonitoredServer {
 
     pub(in crate::monitor) fn set_slow_at(&mut self, time: Option<Time>) {
         self.slow_at = time;
+    }
+
+    /// Returns when an attempt last found the server failing a check, or without clients.
+    pub(super) fn coping_since(&self) -> Time {
+        self.coping_since
+    }
+
+    /// Returns true if the server has passed every check with clients for so long that it counts towards the end of a peak.
+    pub(in crate::monitor) fn has_recovered(&self) -> bool {
+        self.has_recovered
+    }
+
+    pub(in crate::monitor) fn set_recovery(&mut self, coping_since: Time, has_recovered: bool) {
+        (self.coping_since, self.has_recovered) = (coping_since, has_recovered);
     }
 
     /// Returns true if each of the server's checks has passed at some time. A pass of the probe stands for its standby.

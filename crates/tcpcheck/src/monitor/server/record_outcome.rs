@@ -84,6 +84,7 @@ impl Monitor {
         }
         self.last_outcome_at = now;
         self.review_steadiness(id, check, now);
+        self.review_recovery(id, now);
         if has_new_response && self.services[id.vs].may_fail_open() {
             self.services.edit(id.vs);
         }

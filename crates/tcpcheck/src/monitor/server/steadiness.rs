@@ -1,4 +1,5 @@
-//! Tracks which servers have been slow recently. For `--fail-open`, they do not show that a peak is over, even if they pass.
+//! Tracks the recent results of each server for `--fail-open`. A peak begins when no server is steady, and ends when enough of
+//! them have recovered.
 
 use std::time::Duration;
 
@@ -10,6 +11,8 @@ use crate::monitor::Monitor;
 
 /// A server is steady once none of its retries has timed out for this long.
 const STEADY_AFTER: Duration = Duration::from_secs(10);
+/// A server has recovered once it has had clients, and passed every check, for this long. An idle server passes in any peak.
+const RECOVERED_AFTER: Duration = Duration::from_secs(10);
 
 impl Monitor {
     /// Updates the steadiness of a server after an attempt of its check `observed`.
@@ -31,6 +34,16 @@ impl Monitor {
             }
             _ => {}
         }
+    }
+
+    /// Updates whether a server has recovered, after an attempt of one of its checks.
+    pub(super) fn review_recovery(&mut self, id: ServerId, now: Time) {
+        let server = self.server(id);
+        let config = &self.services[id.vs].config().real_servers[id.rs as usize];
+        let has_clients = server.serves() && server.health().effective(config) > 0;
+        let is_coping = has_clients && self.is_passing(id) && server.has_passed_all(&self.checks);
+        let since = if is_coping { server.coping_since() } else { now };
+        self.services.record_recovery(id, since, now.since(since) >= RECOVERED_AFTER);
     }
 
     /// Restores the steadiness after a restart: a service that has kept servers had no steady one.

@@ -33,6 +33,7 @@ impl Monitor {
             );
             let decision = capacity::decide(&facts, &self.options);
             self.is_unsaved |= service.keep(&decision, &mut self.events);
+            service.settle_peak(decision.is_in_peak, &self.drains);
             divert_suspects::apply(service, &decision.diverted, &self.checks, &mut self.events);
             self.is_unsaved |= std::mem::take(&mut service.edits_mut().is_unsaved);
             if !self.deferred.contains(service.index()) {

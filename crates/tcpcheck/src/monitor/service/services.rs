@@ -45,6 +45,15 @@ impl Services {
         server.set_slow_at(Some(now));
     }
 
+    /// Records the progress of a real server's recovery. It can change the table only during a peak.
+    pub(in crate::monitor) fn record_recovery(&mut self, id: ServerId, since: Time, has_recovered: bool) {
+        let service = &mut self.all[id.vs as usize];
+        if service.is_in_peak() && service.server(id.rs).has_recovered() != has_recovered {
+            self.dirty.insert(id.vs);
+        }
+        service.server_mut(id.rs).set_recovery(since, has_recovered);
+    }
+
     pub(super) fn has_marked(&self) -> bool {
         !self.dirty.is_empty()
     }

@@ -13,6 +13,7 @@ use super::manual_edits::edit::ManualEdits;
 use crate::config::build_checks::ServerId;
 use crate::config::options::Options;
 use crate::config::service_names::name;
+use crate::drain::drain_list::DrainList;
 use crate::monitor::MonitoredServer;
 use crate::monitor::event::{Event, EventKind};
 
@@ -28,6 +29,7 @@ pub(crate) struct MonitoredService {
     kept: BTreeSet<u32>,
     fail_open: FailOpenEffect,
     may_fail_open: bool,
+    peak: Option<Peak>,
     edits: ManualEdits,
 }
 
@@ -37,6 +39,12 @@ pub(crate) struct Quorum {
     pub is_reached: bool,
     /// True if another program has set up the virtual server, and no event has reported its quorum yet.
     pub is_unreported: bool,
+}
+
+/// A time in which `--fail-open` keeps slow servers.
+#[derive(Clone, Copy)]
+struct Peak {
+    has_lost_quorum: bool,
 }
 
 impl MonitoredService {
@@ -62,6 +70,7 @@ impl MonitoredService {
             kept,
             fail_open,
             may_fail_open: false,
+            peak: None,
             edits: ManualEdits::default(),
         }
     }
@@ -116,14 +125,42 @@ impl MonitoredService {
         self.fail_open
     }
 
-    /// Returns true if no server is steady, and a failed one qualifies for `--fail-open`.
+    /// Returns true if a failed server qualifies for `--fail-open`, during a peak or while no server is steady.
     pub(in crate::monitor) fn may_fail_open(&self) -> bool {
         self.may_fail_open
     }
 
-    /// Takes over what has been reported for this virtual server before a reload, so that no event repeats it.
+    pub(in crate::monitor) fn is_in_peak(&self) -> bool {
+        self.peak.is_some()
+    }
+
+    /// Returns true if the virtual server has lost its quorum in a peak that is not over yet.
+    ///
+    /// It then counts as not served even if it regains the quorum. Checks pass by luck, on each director at other times, and the VIP would
+    /// follow them back and forth.
+    pub(crate) fn is_overloaded(&self) -> bool {
+        self.peak.is_some_and(|peak| peak.has_lost_quorum)
+    }
+
+    /// Begins, continues or ends a peak.
+    ///
+    /// A roll makes the director forget a lost quorum. The other director sees the drained servers recover first, and must not
+    /// take the VIP before the roll has finished.
+    pub(super) fn settle_peak(&mut self, is_in_peak: bool, drains: &DrainList) {
+        if !is_in_peak {
+            self.peak = None;
+            return;
+        }
+        let is_rolled =
+            |config: &RealServer| drains.of_rolls().iter().any(|server| server.selects(*config.endpoint));
+        let has_roll = self.config().real_servers.iter().any(is_rolled);
+        self.peak =
+            Some(Peak { has_lost_quorum: !has_roll && (self.is_overloaded() || !self.quorum.is_reached) });
+    }
+
+    /// Takes over a peak from before a reload, and what has been reported, so that no event repeats it.
     pub(in crate::monitor) fn continue_fail_open(&mut self, old: &Self) {
-        self.fail_open = old.fail_open;
+        (self.fail_open, self.peak) = (old.fail_open, old.peak);
     }
 
     pub(in crate::monitor) fn edits(&self) -> &ManualEdits {

@@ -102,13 +102,95 @@ fn single_timeout_restores_no_server() {
     }
 }
 
-#[test]
-fn slow_servers_leave_once_another_is_steady_and_stay_qualified() {
-    let mut fixture = healthy();
+/// Returns a service whose servers have all been slow for a minute.
+fn in_peak(count: usize) -> Fixture {
+    let mut fixture = healthy_with(&file(&vec![1; count]), options(FailOpen::On));
     run(&mut fixture, 60, "ssss");
-    assert_eq!(run(&mut fixture, 7, "sss."), "1 2 3 4");
-    assert_eq!(run(&mut fixture, 5, "sss."), "4");
+    fixture
+}
+
+fn is_overloaded(fixture: &Fixture) -> bool {
+    fixture.monitor.services()[0].is_overloaded()
+}
+
+#[test]
+fn slow_servers_leave_once_half_have_recovered_and_stay_qualified() {
+    let mut fixture = in_peak(4);
+    assert_eq!(run(&mut fixture, 60, "sss."), "1 2 3 4");
+    assert_eq!(run(&mut fixture, 7, "ss.."), "1 2 3 4");
+    assert_eq!(run(&mut fixture, 5, "ss.."), "3 4");
     assert_eq!(run(&mut fixture, 5, "ssss"), "1 2 3 4");
+}
+
+#[test]
+fn added_server_displaces_only_servers_with_an_error() {
+    for (pattern, expected) in [("sss.", "1 2 3 4"), ("eee.", "4")] {
+        let mut fixture = healthy_with(&file(&[1; 3]), options(FailOpen::On));
+        run(&mut fixture, 20, pattern);
+        fixture.reload(&file(&[1; 4]));
+        for seconds in [2, 60] {
+            assert_eq!(run(&mut fixture, seconds, pattern), expected);
+        }
+    }
+}
+
+#[test]
+fn servers_without_a_share_of_the_load_do_not_prolong_a_peak() {
+    for pattern in ["ees.", "xrs."] {
+        assert_eq!(run(&mut in_peak(4), 15, pattern), "4", "{pattern}");
+    }
+    let mut fixture = healthy();
+    run(&mut fixture, 40, "ss..");
+    assert_eq!(run(&mut fixture, 20, "ssss"), "3 4");
+    assert_eq!(run(&mut fixture, 15, "sss."), "4");
+}
+
+#[test]
+fn time_without_clients_is_no_recovery() {
+    let mut fixture = in_peak(2);
+    drain(&mut fixture, "10.0.0.1");
+    run(&mut fixture, 30, ".s");
+    drain(&mut fixture, "");
+    assert_eq!(run(&mut fixture, 7, ".s"), "1 2");
+    assert_eq!(run(&mut fixture, 5, ".s"), "1");
+}
+
+#[test]
+fn lucky_checks_and_a_reload_do_not_end_an_overload() {
+    let mut fixture = in_peak(4);
+    for pattern in ["s.ss", "....", "ss..", "ssss", "..s.", "ssss", "...."] {
+        assert_eq!(run(&mut fixture, 3, pattern), "1 2 3 4");
+        fixture.reload(&file(&[1; 4]));
+        assert!(is_overloaded(&fixture), "{pattern}");
+    }
+    run(&mut fixture, 10, "....");
+    assert!(!is_overloaded(&fixture));
+}
+
+#[test]
+fn only_slow_servers_with_the_option_cause_an_overload() {
+    for (mode, pattern) in [(FailOpen::Off, "ssss"), (FailOpen::On, "eeee"), (FailOpen::On, "rrxx")] {
+        let mut fixture = healthy_with(&file(&[1; 4]), options(mode));
+        run(&mut fixture, 20, pattern);
+        assert!(!is_overloaded(&fixture), "{mode:?} {pattern}");
+    }
+    let mut fixture = in_peak(4);
+    run(&mut fixture, 5, "rrrr");
+    assert!(!is_overloaded(&fixture), "a restart of all applications ends the peak");
+}
+
+#[test]
+fn roll_ends_an_overload_but_a_plain_drain_does_not() {
+    let mut of_roll = DrainList::default();
+    of_roll.add_for_roll("10.0.0.1".parse().unwrap());
+    for (list, expected) in [(DrainList::parse("10.0.0.1").0, true), (of_roll, false)] {
+        let mut fixture = in_peak(4);
+        fixture.monitor.set_drains(list.clone(), fixture.now);
+        run(&mut fixture, 5, ".sss");
+        drain(&mut fixture, "");
+        assert_eq!(run(&mut fixture, 5, ".sss"), "1 2 3 4");
+        assert_eq!(is_overloaded(&fixture), expected, "{list:?}");
+    }
 }
 
 #[test]

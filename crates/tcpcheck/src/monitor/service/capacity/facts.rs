@@ -16,6 +16,8 @@ pub(in crate::monitor) struct ServiceFacts {
     pub sorry_threshold: u32,
     /// True if `--fail-open` kept servers in the previous decision.
     pub fails_open: bool,
+    /// True if the previous decision found the service in a peak.
+    pub is_in_peak: bool,
     pub now: Time,
 }
 
@@ -44,6 +46,8 @@ pub(in crate::monitor) struct ServerFacts {
     pub failed_by_timeout: bool,
     /// True if one of its retries has timed out recently.
     pub is_unsteady: bool,
+    /// True if it has passed every check for some time while it had clients.
+    pub has_recovered: bool,
     /// True if an earlier decision has qualified the server for `--fail-open`.
     pub is_qualified: bool,
     /// True if the server failed a fast probe, and the evidence outweighs the cost of moving its clients.
@@ -77,6 +81,7 @@ pub(in crate::monitor) fn collect(
             has_error: has_error(server, checks),
             failed_by_timeout: server.died().is_some_and(|(_, reason)| reason.is_timeout()),
             is_unsteady: server.slow_at().is_some(),
+            has_recovered: server.has_recovered(),
             is_qualified: server.is_qualified(),
             may_divert: divert_suspects::may_divert(service, id.rs, checks, live_weight, keeps_bound_clients),
         });
@@ -84,5 +89,12 @@ pub(in crate::monitor) fn collect(
     let vs = service.config();
     let sorry_threshold = if vs.sorry.is_some() { vs.quorum.saturating_sub(*vs.hysteresis) } else { 0 };
     let fails_open = matches!(service.fail_open(), FailOpenEffect::Keeps(_));
-    ServiceFacts { servers, is_sorry_active: service.is_sorry_active(), sorry_threshold, fails_open, now }
+    ServiceFacts {
+        servers,
+        is_sorry_active: service.is_sorry_active(),
+        sorry_threshold,
+        fails_open,
+        is_in_peak: service.is_in_peak(),
+        now,
+    }
 }

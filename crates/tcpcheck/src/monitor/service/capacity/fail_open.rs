@@ -1,7 +1,7 @@
 //! `--fail-open`: selects the failed servers that get clients because they respond, and no other server could carry their load.
 //!
 //! In a peak, the health page waits in the same queue as the clients. Removing a busy server then cuts its requests, and
-//! overloads the next one.
+//! overloads the next one. One server that passes does not end the peak, because it may be new, or have passed by luck.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -27,12 +27,15 @@ pub(super) struct Selection {
     pub finishing: Vec<u32>,
     /// The worst symptom for which a server is selected, unless none has shown one yet.
     pub symptom: Option<Symptom>,
+    /// True from the selection of a slow server until half of the servers have recovered.
+    pub is_in_peak: bool,
 }
 
-pub(super) fn select(service: &ServiceFacts) -> Selection {
+pub(super) fn select(service: &ServiceFacts, was_in_peak: bool) -> Selection {
     let mut selection = Selection::default();
     let pool = Pool::count(service);
-    if pool.steady > 0 {
+    selection.is_in_peak = was_in_peak && !has_half_recovered(service);
+    if pool.steady > 0 && !selection.is_in_peak {
         return selection;
     }
     for server in &service.servers {
@@ -45,6 +48,7 @@ pub(super) fn select(service: &ServiceFacts) -> Selection {
         }
         if is_enabled(server) {
             selection.serving.insert(server.index);
+            selection.is_in_peak |= server.response == Response::Failing(Symptom::Slow);
             selection.symptom = selection.symptom.max(server.response.symptom());
         } else if server.health.kept && !server.health.removed {
             selection.finishing.push(server.index);
@@ -54,6 +58,23 @@ pub(super) fn select(service: &ServiceFacts) -> Selection {
         selection.serving.extend(last_server_with_error(&service.servers));
     }
     selection
+}
+
+/// Returns true if at least half of the servers that share a peak's load have recovered, or if none is left.
+///
+/// The others do not count. Otherwise, servers that are dead or fail on purpose would keep a hung one in service.
+fn has_half_recovered(service: &ServiceFacts) -> bool {
+    let (mut sharing, mut recovered) = (0, 0);
+    for server in service.servers.iter().filter(|server| is_enabled(server)) {
+        let is_busy = match server.response {
+            Response::Unreachable | Response::Failing(Symptom::Error) => false,
+            Response::Failing(Symptom::Slow) => qualifies(server, service.now),
+            Response::Unknown | Response::Passing => server.health.kept,
+        };
+        sharing += usize::from(server.health.up || is_busy);
+        recovered += usize::from(server.health.up && server.has_recovered);
+    }
+    2 * recovered >= sharing
 }
 
 /// Returns the server that had all clients when its health page began to fail. It stays as it would without the option,
@@ -113,7 +134,7 @@ impl Pool {
         pool
     }
 
-    /// Returns true if clients are better off with this failed server than without it, given that none is steady.
+    /// Returns true if clients are better off with this failed server than without it, given that the others cannot carry the load.
     fn needs(&self, server: &ServerFacts) -> bool {
         match server.response {
             Response::Unreachable => false,

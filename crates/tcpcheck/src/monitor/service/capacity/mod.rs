@@ -23,6 +23,8 @@ pub(super) struct Decision {
     /// The failed servers that qualify for `--fail-open` from now until they are up.
     pub qualified: Vec<u32>,
     pub fail_open: FailOpenEffect,
+    /// True if `--fail-open` has kept a slow server, and too few servers have recovered since.
+    pub is_in_peak: bool,
 }
 
 /// What `--fail-open` does for a service.
@@ -61,9 +63,10 @@ pub(super) fn decide(service: &ServiceFacts, options: &Options) -> Decision {
     if !options.keeps_last_server {
         return decision;
     }
-    let selection = fail_open::select(service);
+    let selection = fail_open::select(service, service.is_in_peak && options.fail_open == FailOpen::On);
     decision.qualified = selection.qualified;
     if options.fail_open == FailOpen::On {
+        decision.is_in_peak = selection.is_in_peak;
         decision.kept.extend(selection.finishing);
         if !selection.serving.is_empty() {
             decision.kept.extend(selection.serving);
