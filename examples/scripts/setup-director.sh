@@ -4,10 +4,16 @@
 # VRRP password, first write it to /etc/lvs/password.
 # Without a priority, the directors are twins: one that returns leaves the VIP
 # where it is. Otherwise, the one with the highest priority takes the VIP.
+# Pass --fail-open for web sites, but not if the director balances a database.
 # Existing rules and options are kept, so a second run changes only the
 # interface and the priority.
 set -euo pipefail
-usage='usage: setup-director.sh INTERFACE [PRIORITY]'
+usage='usage: setup-director.sh [--fail-open] INTERFACE [PRIORITY]'
+fail_open=
+if [ "${1-}" = --fail-open ]; then
+  fail_open=' --fail-open'
+  shift
+fi
 interface=${1:?$usage} priority=${2-}
 vip=192.168.15.111
 checks="--check https://$vip/healthz --via vip --interval 1s --timeout 1s"
@@ -20,6 +26,7 @@ fail() {
   echo "setup-director.sh: $1" >&2
   exit 2
 }
+[[ $* != *--fail-open* ]] || fail "$usage"
 ip link show dev "$interface" >/dev/null || fail "'ip link' lists the interfaces"
 [[ $# = 1 || $priority =~ ^[1-9][0-9]{0,2}$ && $priority -le 255 ]] ||
   fail 'the priority must be a number from 1 to 255'
@@ -32,11 +39,15 @@ if grep -qs ^VRRPD_OPTIONS= $options || systemctl -q is-active vrrpd; then
       fail "vrrpd is already set up, but without $name in $options"
   done
 fi
+if [ "$fail_open" ] && grep -qs ^TCPCHECK_OPTIONS= $options; then
+  grep -q '^[^#]*--fail-open' $options ||
+    fail "tcpcheck is already set up; add --fail-open in $options, and run lvs-apply"
+fi
 
 mkdir -p /etc/lvs /etc/default
 if ! grep -qs ^TCPCHECK_OPTIONS= $options; then
   [ -s /etc/lvs/rules ] || echo "$rules" >/etc/lvs/rules
-  echo "TCPCHECK_OPTIONS=\"--rules /etc/lvs/rules $checks\"" >>$options
+  echo "TCPCHECK_OPTIONS=\"--rules /etc/lvs/rules $checks$fail_open\"" >>$options
 fi
 if ! grep -q ^VRRPD_OPTIONS= $options; then
   vrrp="--interface $interface --vrid 51"
