@@ -129,7 +129,7 @@ impl Clients {
         for event in events {
             let port = event.token as u16;
             let Some(connection) = self.connections.get_mut(&port) else { continue };
-            if connection.advance(&self.poll, event.token).is_err() || connection.received == PAGE_BYTES {
+            if connection.advance(&self.poll, event.token).is_err() || connection.received >= PAGE_BYTES {
                 self.close(port, now)?;
             }
         }
@@ -145,7 +145,7 @@ impl Clients {
         let Some(Connection { request, received, .. }) = self.connections.remove(&port) else {
             return Ok(());
         };
-        if received == PAGE_BYTES {
+        if received >= PAGE_BYTES {
             self.waits[request.number] = Some(now.since(request.began));
         } else if request.retries_left > 0 {
             self.connect(Request { retries_left: request.retries_left - 1, ..request }, now)?;
@@ -162,7 +162,8 @@ impl Connection {
             self.is_sent = true;
             return poll.modify(&self.socket, token, Interest::Read);
         }
-        match self.socket.read(&mut [0; PAGE_BYTES])? {
+        // The extra space is for the headers that a proxy adds.
+        match self.socket.read(&mut [0; PAGE_BYTES + 1024])? {
             0 => return Err(ErrorKind::UnexpectedEof.into()),
             length => self.received += length,
         }

@@ -13,7 +13,7 @@ use socket2::{Domain, Socket, Type};
 
 use crate::{Host, pause};
 
-/// The size of every response except the health page.
+/// The size of every response except the health page, with its header.
 pub const PAGE_BYTES: usize = 30_000;
 /// The requests per second that one worker finishes.
 pub const RATE_PER_WORKER: u32 = 5;
@@ -21,7 +21,15 @@ const TIME_PER_REQUEST: Duration = Duration::from_millis(1000 / RATE_PER_WORKER 
 const SLOW_HEALTH_PAGE: Duration = Duration::from_millis(1500);
 const TICK: Duration = Duration::from_millis(25);
 
-static PAGE: [u8; PAGE_BYTES] = [b'.'; PAGE_BYTES];
+static PAGE: [u8; PAGE_BYTES] = {
+    let mut page = [b'.'; PAGE_BYTES];
+    let mut index = 0;
+    while index < OK.len() {
+        page[index] = OK[index];
+        index += 1;
+    }
+    page
+};
 const OK: &[u8] = b"HTTP/1.0 200 OK\r\n\r\n";
 const UNAVAILABLE: &[u8] = b"HTTP/1.0 503 Service Unavailable\r\n\r\n";
 
@@ -34,6 +42,8 @@ pub enum Condition {
     HealthPageFails,
     /// Only the health page takes 1.5 s longer, without occupying a worker.
     HealthPageSlow,
+    /// The same, but only for the director with this address.
+    HealthPageSlowFor(Ipv4Addr),
     /// Every request gets 503.
     Unavailable,
     /// The kernel accepts connections, but no worker takes them.
@@ -51,14 +61,14 @@ pub struct Limits {
     pub backlog: i32,
 }
 
-/// Running servers on port 80. Dropping this value stops them.
+/// Running servers. Dropping this value stops them.
 pub struct LimitedServers(Arc<Mutex<Vec<Server>>>);
 
 impl LimitedServers {
-    /// Starts one server on each host.
+    /// Starts one server on this port of each host.
     #[track_caller]
-    pub fn start(hosts: &[Host], limits: Limits) -> Self {
-        let servers = hosts.iter().map(|host| Server::new(host, limits)).collect();
+    pub fn start(hosts: &[Host], port: u16, limits: Limits) -> Self {
+        let servers = hosts.iter().map(|host| Server::new(host, port, limits)).collect();
         let shared = Arc::new(Mutex::new(servers));
         let weak = Arc::downgrade(&shared);
         std::thread::spawn(move || {
@@ -102,8 +112,8 @@ struct Job {
 
 impl Server {
     #[track_caller]
-    fn new(host: &Host, limits: Limits) -> Self {
-        let listener = host.on_net(|| listen(limits.backlog)).expect("port 80");
+    fn new(host: &Host, port: u16, limits: Limits) -> Self {
+        let listener = host.on_net(|| listen(port, limits.backlog)).expect("a free port");
         Self { listener, limits, condition: Condition::Healthy, jobs: Vec::new() }
     }
 
@@ -135,6 +145,11 @@ impl Server {
 }
 
 impl Job {
+    fn comes_from(&self, address: Ipv4Addr) -> bool {
+        let peer = self.client.peer_addr().ok().and_then(|peer| peer.as_socket_ipv4());
+        peer.is_some_and(|peer| *peer.ip() == address)
+    }
+
     /// Reads the request, and responds when that is due. Returns false once the job is over.
     fn advance(&mut self, condition: Condition, now: Time) -> bool {
         if self.response.is_none() {
@@ -147,6 +162,9 @@ impl Job {
             (self.response, self.due) = match (request.starts_with(b"GET /healthz"), condition) {
                 (_, Condition::Unavailable) | (true, Condition::HealthPageFails) => (Some(UNAVAILABLE), now),
                 (true, Condition::HealthPageSlow) => (Some(OK), now + SLOW_HEALTH_PAGE),
+                (true, Condition::HealthPageSlowFor(director)) if self.comes_from(director) => {
+                    (Some(OK), now + SLOW_HEALTH_PAGE)
+                }
                 (true, _) => (Some(OK), now),
                 (false, _) => (Some(&PAGE[..]), self.due),
             };
@@ -158,11 +176,11 @@ impl Job {
     }
 }
 
-fn listen(backlog: i32) -> io::Result<Socket> {
+fn listen(port: u16, backlog: i32) -> io::Result<Socket> {
     let listener = Socket::new(Domain::IPV4, Type::STREAM.nonblocking(), None)?;
     listener.set_reuse_address(true)?;
     listener.set_send_buffer_size(4 * PAGE_BYTES)?;
-    listener.bind(&SocketAddr::from((Ipv4Addr::UNSPECIFIED, 80)).into())?;
+    listener.bind(&SocketAddr::from((Ipv4Addr::UNSPECIFIED, port)).into())?;
     listener.listen(backlog)?;
     Ok(listener)
 }

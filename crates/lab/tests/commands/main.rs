@@ -4,6 +4,7 @@ mod example_scripts;
 mod invalid_config;
 mod json_keys;
 mod metrics_listen;
+mod nginx_limit;
 mod readme;
 mod recipes;
 mod scripting;

@@ -85,8 +85,8 @@ fn twins() {
 }
 
 #[test]
-fn fail_open() {
-    verify(&Setup::fail_open());
+fn without_fail_open() {
+    verify(&Setup::without_fail_open());
 }
 
 #[test]

@@ -103,11 +103,11 @@ impl Setup {
         }
     }
 
-    pub(crate) fn fail_open() -> Self {
+    pub(crate) fn without_fail_open() -> Self {
         let twins = Self::twins();
         Self {
-            name: "fail_open",
-            tcpcheck_options: format!("{} --fail-open", twins.tcpcheck_options),
+            name: "without_fail_open",
+            tcpcheck_options: twins.tcpcheck_options.replace(" --fail-open", ""),
             ..twins
         }
     }

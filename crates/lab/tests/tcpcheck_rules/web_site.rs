@@ -6,7 +6,7 @@ use lab::{Daemon, Host, Lab, SECONDS, wait};
 
 use crate::site::{FILE, web, weights};
 
-/// The daemon with the options of the README.
+/// The daemon with the checks of the README.
 pub(crate) const WATCH: &str =
     "tcpcheck watch --rules /run/rules --check http://10.0.0.100/healthz --via vip --interval 1 --timeout 1";
 const NGINX: &str = "daemon off; master_process off; user root; pid /run/nginx.pid; events {}
