@@ -22,7 +22,9 @@ pub(crate) enum Scenario {
     PeakPersistent,
     PeakFastRecipe,
     PeakWithRetry,
+    PeakAddedServer,
     Long,
+    LongNginxLimit,
     LongShortBacklog,
     LongThreshold,
 }
@@ -37,13 +39,16 @@ impl Scenario {
             | Self::PeakPersistent
             | Self::PeakFastRecipe
             | Self::PeakWithRetry => peak(&mut site),
+            Self::PeakAddedServer => peak_with_added_server(&mut site),
             Self::PagesFail => fault(&mut site, 4, Condition::HealthPageFails, USUAL_LOAD, 30),
             Self::PagesSlow => fault(&mut site, 4, Condition::HealthPageSlow, USUAL_LOAD, 30),
             Self::OneCrashes => fault(&mut site, 1, Condition::Crashed, 75, 45),
             Self::ThreeCrash => fault(&mut site, 3, Condition::Crashed, 20, 30),
             Self::ThreeFail => fault(&mut site, 3, Condition::Unavailable, 20, 30),
             Self::ThreeHang => fault(&mut site, 3, Condition::Hung, 20, 30),
-            Self::Long | Self::LongShortBacklog | Self::LongThreshold => long_overload(&mut site),
+            Self::Long | Self::LongNginxLimit | Self::LongShortBacklog | Self::LongThreshold => {
+                long_overload(&mut site);
+            }
         }
         site.finish()
     }
@@ -55,6 +60,8 @@ impl Scenario {
             Self::PeakPersistent => settings.variant = Variant::Persistent,
             Self::PeakFastRecipe => settings.variant = Variant::FastFailover,
             Self::PeakWithRetry => settings.retries = 1,
+            Self::PeakAddedServer => settings.has_spare = true,
+            Self::LongNginxLimit => settings.has_nginx_limit = true,
             // A server finishes this many requests in two seconds.
             Self::LongShortBacklog => settings.limits.backlog = 50,
             // A server finishes this many requests before a client gives up.
@@ -73,6 +80,15 @@ fn warm_up(site: &mut BusySite, load: u32) {
 fn peak(site: &mut BusySite) {
     warm_up(site, USUAL_LOAD);
     site.load(120, 30 * SECONDS);
+    site.load(USUAL_LOAD, 30 * SECONDS);
+}
+
+/// Gives three servers 120% of their capacity, and adds the fourth after 20 s.
+fn peak_with_added_server(site: &mut BusySite) {
+    warm_up(site, USUAL_LOAD * 3 / 4);
+    site.load(90, 20 * SECONDS);
+    site.add_spare();
+    site.load(90, 10 * SECONDS);
     site.load(USUAL_LOAD, 30 * SECONDS);
 }
 
