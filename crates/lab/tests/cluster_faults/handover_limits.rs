@@ -17,14 +17,14 @@ use socket2::SockRef;
 
 const TIMEOUT: Duration = Duration::from_secs(30);
 const DROP_IN: &str = "/run/keepalived -n -l -f /etc/vrrp.conf";
-const SERVER: &str = "192.168.15.102";
+pub(crate) const SERVER: &str = "192.168.15.102";
 /// More than any kernel lists in the time that a handover allows for a small table.
 const CLOSED_ENTRIES: u32 = 30_000;
 pub(crate) const LARGE_TABLE: &str = "the connection table is large";
 
 /// Starts two directors with a configured service on port 80, a real server and a client. `servers` has the real
 /// server of each director's table. `prepare` runs on both before `command` starts.
-fn start(command: &str, servers: [&str; 2], prepare: impl Fn(&Host)) -> DirectorPair {
+pub(crate) fn start(command: &str, servers: [&str; 2], prepare: impl Fn(&Host)) -> DirectorPair {
     let config = |priority, server| {
         file(priority, "").replace("advert_int 0.1", "advert_int 0.3")
             + &format!(
@@ -43,14 +43,14 @@ fn start(command: &str, servers: [&str; 2], prepare: impl Fn(&Host)) -> Director
     pair.start([command; 2])
 }
 
-fn open(pair: &DirectorPair) -> TcpStream {
+pub(crate) fn open(pair: &DirectorPair) -> TcpStream {
     let stream = pair.client.on_net(|| connect("192.168.15.111:80".parse().unwrap(), None, TIMEOUT).unwrap());
     request(&stream).unwrap();
     stream
 }
 
 /// Starts a cluster whose master has a table that is too large to list while the VIP moves.
-fn with_large_table(command: &str, prepare: impl Fn(&Host)) -> DirectorPair {
+pub(crate) fn with_large_table(command: &str, prepare: impl Fn(&Host)) -> DirectorPair {
     let pair = start(command, [SERVER; 2], prepare);
     let is_ready =
         |host: &Host| host.vrrpd_status().handover.is_some_and(|h| h.state == HandoverState::Ready);

@@ -2,6 +2,7 @@
 //! are repaired.
 
 mod connections;
+mod copy_timeout;
 mod demo;
 mod fast_failover;
 mod handover;

@@ -23,6 +23,14 @@ pub enum Command {
     Status,
     /// Give up the VIPs and stay out of the election.
     Release(Option<String>),
+    /// Like [`Command::Release`], but limit the copy of the connections. It is a separate command so that an older daemon
+    /// refuses it instead of ignoring the limit.
+    TimedRelease {
+        /// The instance to release.
+        instance: Option<String>,
+        /// The VIPs move when the copy has taken this long.
+        copy_timeout: Duration,
+    },
     /// Rejoin the election after a release.
     Resume(Option<String>),
     /// Send gratuitous ARP for the VIPs.

@@ -69,6 +69,9 @@ pub(super) enum Subcommands {
         /// If no other router takes over, keep the VIPs and fail
         #[arg(long)]
         require_successor: bool,
+        /// Move the VIPs when copying the connections has taken this long; idle ones that the backup lacks are reset
+        #[arg(long, value_name = "TIME", value_parser = parse_duration)]
+        copy_timeout: Option<Duration>,
     },
     /// End maintenance mode and rejoin the election
     #[command(after_help = "Example: vrrpd resume")]

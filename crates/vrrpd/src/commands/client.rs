@@ -11,7 +11,7 @@ use lvs_protocol::vrrpd::{Report, run_dir};
 use super::output::print_error;
 use crate::report::metrics;
 
-fn send(name: &str, command: &Command) -> Result<Response> {
+pub(super) fn send(name: &str, command: &Command) -> Result<Response> {
     let socket = run_dir::socket(run_dir::shared(), name).context("cannot locate the control socket")?;
     Ok(control_protocol::send(&socket, command)?)
 }

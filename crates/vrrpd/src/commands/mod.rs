@@ -2,6 +2,7 @@
 
 mod args;
 mod client;
+mod copy_notices;
 mod daemon;
 mod dispatch;
 mod flush;

@@ -19,12 +19,18 @@ impl ProgressLine {
             self.0 = text;
         }
     }
+
+    /// Ends the line, so that other output can follow.
+    pub(super) fn end(&mut self) {
+        if !self.0.is_empty() {
+            let _ = Screen::write(b"\n");
+            self.0.clear();
+        }
+    }
 }
 
 impl Drop for ProgressLine {
     fn drop(&mut self) {
-        if !self.0.is_empty() {
-            let _ = Screen::write(b"\n");
-        }
+        self.end();
     }
 }

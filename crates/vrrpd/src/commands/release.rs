@@ -10,7 +10,8 @@ use lvs_protocol::vrrpd::control_protocol::Command;
 use lvs_protocol::vrrpd::{Report, Router, State, TrackerKind};
 use nix::sys::signal::Signal::{SIGHUP, SIGINT, SIGQUIT, SIGTERM};
 
-use super::client::{change, finish, read};
+use super::client::{change, finish, message, read, send};
+use super::copy_notices::CopyNotices;
 use super::other_directors::{require_vips_elsewhere, warn_about_differences};
 use super::output::print_error;
 use super::progress_line::ProgressLine;
@@ -27,10 +28,23 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 #[error("interrupted: the release is undone")]
 struct Interrupted;
 
+/// The daemon is older than `--copy-timeout`.
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "nothing is changed, because the running vrrpd is too old for --copy-timeout\nhelp: omit the option, or stop \
+     the daemon, which limits the copy to four seconds"
+)]
+struct CopyTimeoutUnsupported;
+
 /// Runs `vrrpd release`. Waits until the VIPs have moved, and reports what did not move with them.
-pub(super) fn release(socket: &str, instance: Option<&str>, requires_successor: bool) -> ExitCode {
+pub(super) fn release(
+    socket: &str,
+    instance: Option<&str>,
+    requires_successor: bool,
+    copy_timeout: Option<Duration>,
+) -> ExitCode {
     let started = clock::now();
-    let result = run(socket, instance, requires_successor);
+    let result = run(socket, instance, requires_successor, copy_timeout);
     if result.is_ok() {
         // If the daemon was stopped meanwhile, there is nothing to report.
         let _ = warn_about_differences(socket, started);
@@ -38,7 +52,12 @@ pub(super) fn release(socket: &str, instance: Option<&str>, requires_successor: 
     finish(result)
 }
 
-fn run(socket: &str, instance: Option<&str>, requires_successor: bool) -> Result<String> {
+fn run(
+    socket: &str,
+    instance: Option<&str>,
+    requires_successor: bool,
+    copy_timeout: Option<Duration>,
+) -> Result<String> {
     if requires_successor {
         require_vips_elsewhere(socket, instance)?;
     }
@@ -50,9 +69,9 @@ fn run(socket: &str, instance: Option<&str>, requires_successor: bool) -> Result
     let signals =
         requires_successor.then(|| Signals::new(&[SIGINT, SIGTERM, SIGHUP, SIGQUIT])).transpose()?;
     let started = clock::now();
-    let done = change(socket, &Command::Release(instance.map(str::to_owned)))?;
+    let done = request_release(socket, instance, copy_timeout)?;
     let waited = || (clock::now().since(started) + AGE_RESOLUTION).as_secs_f64();
-    let report = match wait(socket, waited, signals.as_ref()) {
+    let report = match wait(socket, waited, signals.as_ref(), CopyNotices::new(copy_timeout)) {
         Ok(report) => report,
         Err(e) if e.is::<Interrupted>() => {
             before
@@ -86,6 +105,15 @@ fn run(socket: &str, instance: Option<&str>, requires_successor: bool) -> Result
     Ok(done)
 }
 
+/// Sends the command that starts the release, and returns the daemon's message.
+fn request_release(socket: &str, instance: Option<&str>, copy_timeout: Option<Duration>) -> Result<String> {
+    let instance = instance.map(str::to_owned);
+    let Some(copy_timeout) = copy_timeout else { return change(socket, &Command::Release(instance)) };
+    let response = send(socket, &Command::TimedRelease { instance, copy_timeout })?;
+    ensure!(!response.is_unsupported(), CopyTimeoutUnsupported);
+    message(response)
+}
+
 /// Warns if a director that can serve has been succeeded by a router of priority 1 in the last `waited` seconds. That is no
 /// error, because the priority may be configured.
 fn warn_about_unable_successors(report: &Report, waited: f64) {
@@ -105,7 +133,12 @@ fn warn_about_unable_successors(report: &Report, waited: f64) {
 
 /// Waits for the handovers that began in the last `waited` seconds, and returns the status after them. A caller
 /// that can undo the release passes its `signals`. The wait then ends before a router without a successor removes its VIPs.
-fn wait(socket: &str, waited: impl Fn() -> f64, signals: Option<&Signals>) -> Result<Report> {
+fn wait(
+    socket: &str,
+    waited: impl Fn() -> f64,
+    signals: Option<&Signals>,
+    mut notices: CopyNotices,
+) -> Result<Report> {
     let (mut end, mut progress) = (clock::now() + TIMEOUT, ProgressLine::default());
     let mut poll = Poll::new()?;
     loop {
@@ -119,6 +152,10 @@ fn wait(socket: &str, waited: impl Fn() -> f64, signals: Option<&Signals>) -> Re
         let handover = report.handover.as_ref();
         if let Some(copy) = handover.and_then(|handover| handover.copy) {
             end = clock::now() + TIMEOUT;
+            if let Some(notice) = notices.due(copy) {
+                progress.end();
+                print_error(notice);
+            }
             progress.show(copy);
         }
         let is_hopeless = |r: &&Router| is_abandoned(r, waited()) && r.age > latest_takeover(r);

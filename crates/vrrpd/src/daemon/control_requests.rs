@@ -1,5 +1,8 @@
 //! Executes control socket commands, including `release` and `resume`, and serves metrics scrapes.
 
+use std::collections::BTreeSet;
+use std::time::Duration;
+
 use lvs_core::runtime::daemon::control_socket::Request;
 use lvs_core::runtime::daemon::events::DaemonEvent;
 use lvs_core::sys::clock;
@@ -11,7 +14,7 @@ use lvs_protocol::vrrpd::control_protocol::{self, Command, Response};
 use super::Daemon;
 use crate::config::ConfigSource;
 use crate::host::state_file::SaveError;
-use crate::instance::{configured_specs, select};
+use crate::instance::{Instance, configured_specs, select};
 use crate::maintenance::Maintenance;
 use crate::peers::Departure;
 use crate::protocol::event::{Input, State};
@@ -66,11 +69,8 @@ impl<S: ConfigSource> Daemon<S> {
         }
         Some(match command {
             Command::Status => Response::Status(Box::new(self.report_for(trusted))),
-            Command::Release(name) => self.apply_to_instances(
-                name,
-                &Input::Release,
-                "is released and stays out of the election until 'vrrpd resume'",
-            ),
+            Command::Release(name) => self.release(name, None),
+            Command::TimedRelease { instance, copy_timeout } => self.release(instance, Some(copy_timeout)),
             Command::Resume(name) => {
                 self.apply_to_instances(name, &Input::Resume, "has rejoined the election")
             }
@@ -109,6 +109,29 @@ impl<S: ConfigSource> Daemon<S> {
             notify: self.notify_queue.notifier.status().for_client(trusted),
             ..report
         }
+    }
+
+    /// Releases the named instance, or the whole host. A `copy_timeout` can shorten an earlier one, but not extend it.
+    fn release(&mut self, name: Option<String>, copy_timeout: Option<Duration>) -> Response {
+        let selected = select(&self.instances, name.as_deref());
+        let what = "is released and stays out of the election until 'vrrpd resume'";
+        let response = self.apply_to_instances(name, &Input::Release, what);
+        if let (Some(timeout), Response::Done(_)) = (copy_timeout, &response) {
+            for at in selected {
+                let shortest = self.process.copy_timeouts.entry(self.instances[at].id).or_insert(timeout);
+                *shortest = timeout.min(*shortest);
+            }
+            self.apply_maintenance(None, clock::now());
+        }
+        response
+    }
+
+    /// Returns how the `released` masters depart. Drops the timeouts of instances that have moved or were resumed.
+    fn release_departure(&mut self, released: &BTreeSet<String>) -> Departure {
+        let is_waiting = |i: &Instance| i.router.state() == State::Master && released.contains(&i.spec.name);
+        let timeouts = &mut self.process.copy_timeouts;
+        timeouts.retain(|id, _| self.instances.iter().any(|i| i.id == *id && is_waiting(i)));
+        timeouts.values().min().copied().map_or(Departure::Release, Departure::TimedRelease)
     }
 
     fn apply_to_instances(&mut self, name: Option<String>, input: &Input, what: &str) -> Response {
@@ -155,7 +178,8 @@ impl<S: ConfigSource> Daemon<S> {
 
     pub(super) fn apply_maintenance(&mut self, event: Option<&str>, now: Time) {
         let released = self.maintenance.released(&configured_specs(&self.instances));
-        let is_delayed = self.waits_for_copy(Departure::Release, |spec| released.contains(&spec.name), now);
+        let departure = self.release_departure(&released);
+        let is_delayed = self.waits_for_copy(departure, |spec| released.contains(&spec.name), now);
         for at in select(&self.instances, None) {
             let (name, router) = (&self.instances[at].spec.name, &self.instances[at].router);
             let release = released.contains(name);

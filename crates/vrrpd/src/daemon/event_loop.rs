@@ -3,6 +3,7 @@
 //! Expired timers run first, advertisements before all others. Work on the host can take long, so it runs in short steps
 //! in between.
 
+use std::collections::BTreeMap;
 use std::io;
 use std::net::IpAddr;
 use std::time::Duration;
@@ -24,7 +25,7 @@ use crate::daemon::reload::Reload;
 use crate::daemon::sync_group_events::GroupChanges;
 use crate::host::reconciler::Reconciler;
 use crate::host::sockets::network_io::NetworkIo;
-use crate::instance::{Deadlines, Instance};
+use crate::instance::{Deadlines, Instance, OwnerId};
 use crate::maintenance::Maintenance;
 use crate::notify::delivery_queue::NotifyQueue;
 use crate::notify::exit_wait::{ExitWait, Progress};
@@ -82,6 +83,8 @@ pub(super) struct ProcessState {
     pub(super) stopping: bool,
     /// A release or a stop that waits for the connections to be copied.
     pub(super) delayed: Option<Departure>,
+    /// The `--copy-timeout` of each master whose release waits for the copy.
+    pub(super) copy_timeouts: BTreeMap<OwnerId, Duration>,
     /// The time and the signal of the last stop request.
     pub(super) last_stop: Option<(Time, ReceivedSignal)>,
 }
@@ -102,6 +105,7 @@ impl ProcessState {
             removed_vips: Vec::new(),
             stopping: false,
             delayed: None,
+            copy_timeouts: BTreeMap::new(),
             last_stop: None,
         }
     }
@@ -281,7 +285,7 @@ impl<S: ConfigSource> Daemon<S> {
             self.update_sync_daemons();
             self.apply_handover_inputs(now);
             match self.process.delayed.take() {
-                Some(Departure::Release) => self.apply_maintenance(None, now),
+                Some(Departure::Release | Departure::TimedRelease(_)) => self.apply_maintenance(None, now),
                 Some(Departure::Stop) => self.stop_after_copy(now),
                 None => {}
             }

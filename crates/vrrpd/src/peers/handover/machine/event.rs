@@ -32,6 +32,8 @@ pub enum HandoverEvent {
 pub enum Departure {
     /// `vrrpd release`.
     Release,
+    /// `vrrpd release --copy-timeout`, with that time.
+    TimedRelease(Duration),
     /// The daemon stops.
     Stop,
 }

@@ -16,7 +16,8 @@ pub(super) struct Outcome {
 
 impl Outcome {
     /// `load` is from the start of the handover. `silent` is the sync group if no backup confirmed that it receives.
-    pub(super) fn new(load: &Load, tally: &Tally, silent: Option<SocketAddr>) -> Self {
+    /// `has_sync` is true if the connections are also synchronized continuously.
+    pub(super) fn new(load: &Load, tally: &Tally, silent: Option<SocketAddr>, has_sync: bool) -> Self {
         let mut outcome = Self { sent: tally.open, ..Self::default() };
         outcome.lose(load.stranded, "their real server is this host");
         if let Some(group) = silent {
@@ -30,10 +31,14 @@ impl Outcome {
         if let Some(error) = &tally.error {
             outcome.lose(unlisted, &format!("sending them failed: {error}"));
         } else if !tally.is_complete {
+            let note = if has_sync {
+                ", but the connection sync may have kept them"
+            } else {
+                " ('vrrpd release' without --copy-timeout waits the longest)"
+            };
+            let why = format!("the connection table was too large to list in time{note}");
             // Entries that were listed twice can hide the missing ones.
-            let why =
-                "the connection table was too large to list in time ('vrrpd release' waits the longest)";
-            outcome.lose(unlisted.max(load.open.min(1)), why);
+            outcome.lose(unlisted.max(load.open.min(1)), &why);
         }
         outcome
     }
@@ -55,7 +60,7 @@ mod tests {
         let load = &Load { open: 40, ..Load::default() };
         let tally = |open, is_complete| Tally { open, is_complete, ..Tally::default() };
         let lost = |load: &Load, tally: Tally, silent| {
-            let outcome = Outcome::new(load, &tally, silent);
+            let outcome = Outcome::new(load, &tally, silent, false);
             (outcome.lost, outcome.reasons.concat())
         };
         assert_eq!(lost(load, tally(38, true), None), (0, String::new()), "two have closed meanwhile");
@@ -66,6 +71,15 @@ mod tests {
             (lost(load, Tally { unknown_server: 7, ..tally(33, true) }, None), 7, "new master"),
         ] {
             assert!(count == expected && reason.contains(word), "{count}: {reason}");
+        }
+    }
+
+    #[test]
+    fn the_sync_is_mentioned_only_if_it_runs() {
+        for has_sync in [false, true] {
+            let outcome =
+                Outcome::new(&Load { open: 40, ..Load::default() }, &Tally::default(), None, has_sync);
+            assert_eq!((outcome.lost, outcome.reasons[0].contains("sync may have kept")), (40, has_sync));
         }
     }
 }

@@ -192,8 +192,13 @@ impl Sender {
             let until = if is_outage { now } else { now + MAX_COPY_TIME };
             self.wait = Some(Wait { since: now, until, degraded: count_degraded(facts) });
         }
-        if departure == Some(Departure::Stop) {
-            self.end_wait_by(now + MAX_STOP_DELAY);
+        match (departure, self.wait) {
+            (Some(Departure::Stop), _) => self.end_wait_by(now + MAX_STOP_DELAY),
+            // The timeout is not stored in the wait, which outlasts a `resume` and may then serve a release without one.
+            (Some(Departure::TimedRelease(timeout)), Some(wait)) if wait.since + timeout <= now => {
+                self.end_wait_by(now);
+            }
+            _ => {}
         }
     }
 
@@ -393,7 +398,8 @@ impl Sender {
             }
         }
         if !vips.is_empty() {
-            self.last = Some((Outcome::new(&services.load(&vips), &facts.driver.tally, silent), facts.now));
+            let (load, has_sync) = (services.load(&vips), facts.sync_daemon.is_some());
+            self.last = Some((Outcome::new(&load, &facts.driver.tally, silent, has_sync), facts.now));
             out.extend(self.last(facts.now).map(Action::Report));
         }
         self.members.retain(|_, member| matches!(member.stage, Stage::Serving(_)));

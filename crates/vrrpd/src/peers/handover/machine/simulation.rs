@@ -228,6 +228,7 @@ fn check_connections(scenario: &Scenario, play: &Play) {
     let [old, new] = &play.directors;
     let must_survive = match scenario.departure {
         Some(Departure::Release) => play.was_ready,
+        Some(Departure::TimedRelease(timeout)) => play.was_ready && scenario.listing_time + SECOND < timeout,
         Some(Departure::Stop) => play.was_ready && scenario.listing_time < 3 * SECOND,
         None => scenario.loss == 0 && scenario.blocked.is_none() && scenario.preempt_delay.is_zero(),
     };
@@ -253,7 +254,7 @@ fn random_failovers_are_never_worse_than_plain_vrrp() {
 
 #[test]
 fn no_disturbance_in_the_middle_of_a_copy_is_worse_than_with_plain_vrrp() {
-    for departure in [None, Some(Departure::Release)] {
+    for departure in [None, Some(Departure::Release), Some(Departure::TimedRelease(8 * SECOND))] {
         for (director, event) in [0, 1].into_iter().flat_map(disturbances) {
             check(&Scenario {
                 departure,
@@ -282,6 +283,24 @@ fn an_endless_copy_delays_the_vips_for_a_limited_time() {
         assert!((limit..limit + 2).contains(&(play.moved_at - START).as_secs()), "{departure:?}");
         assert_eq!(play.directors[OLD].reported_losses, 1);
     }
+}
+
+#[test]
+fn a_copy_timeout_ends_only_a_longer_copy() {
+    for (timeout, moves_after, losses) in [(0, 0, 1), (5, 5, 1), (60, 20, 0)] {
+        let departure = Some(Departure::TimedRelease(timeout * SECOND));
+        let play = check(&Scenario { departure, ..two_interfaces(1) });
+        assert!((moves_after..moves_after + 2).contains(&(play.moved_at - START).as_secs()), "{timeout}");
+        assert_eq!(play.directors[OLD].reported_losses, losses, "{timeout}");
+    }
+}
+
+#[test]
+fn a_copy_timeout_counts_from_the_start_of_a_running_copy() {
+    let repeated = (START + 8 * SECOND, OLD, Event::Depart(Departure::TimedRelease(5 * SECOND)));
+    let scenario =
+        Scenario { departure: Some(Departure::Release), disturbance: Some(repeated), ..two_interfaces(1) };
+    assert!((8..10).contains(&(Play::run(&scenario, true).moved_at - START).as_secs()));
 }
 
 #[test]

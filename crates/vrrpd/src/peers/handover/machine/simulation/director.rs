@@ -100,7 +100,7 @@ impl Director {
             Event::Crash => *self = Self::new(self.index, &self.scenario, self.has_handover),
             Event::Depart(departure) => self.delayed = Some(departure),
             Event::Resume => {
-                self.delayed.take_if(|departure| *departure == Departure::Release);
+                self.delayed.take_if(|departure| *departure != Departure::Stop);
                 self.input_to_all(&router::Input::Resume);
             }
             Event::Fault(at) => {
