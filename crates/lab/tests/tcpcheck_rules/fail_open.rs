@@ -1,5 +1,7 @@
 //! `--fail-open` on the README's twins, with servers of limited capacity.
 
+use std::net::Ipv4Addr;
+
 use lab::fixtures::busy_site::{BusySite, Checker, SERVERS, Settings};
 use lab::fixtures::manual::{block, follow};
 use lab::tools::limited_servers::{Condition, Limits};
@@ -7,11 +9,19 @@ use lab::{Deadline, SECONDS, wait};
 
 const KEEPS: &str = "--fail-open keeps the failed real servers in service";
 
+const SMALL: Settings =
+    Settings { limits: Limits { workers: 2, ..Settings::DEFAULT.limits }, ..Settings::DEFAULT };
+
 fn start(checker: Checker) -> BusySite {
-    let limits = Limits { workers: 2, ..Settings::DEFAULT.limits };
-    let mut site = BusySite::start(checker, Settings { limits, ..Settings::DEFAULT }, 1);
+    let mut site = BusySite::start(checker, SMALL, 1);
     site.load(50, 3 * SECONDS);
     site
+}
+
+/// Returns how often the VIP has moved since the start.
+fn moves(site: &BusySite) -> usize {
+    let logs = site.directors.iter().map(|director| director.daemon("vrrpd").log());
+    logs.collect::<String>().matches("becoming master").count() - 1
 }
 
 fn set_all(site: &BusySite, condition: Condition) {
@@ -31,14 +41,50 @@ fn wait_for_kept(site: &BusySite, count: usize) {
 }
 
 #[test]
-fn peak_is_served_and_moves_no_vip() {
+fn peak_is_served() {
     let mut site = start(Checker::FailOpen);
     site.load(130, 20 * SECONDS);
-    site.load(30, 15 * SECONDS);
+    site.load(30, 25 * SECONDS);
+    assert!(moves(&site) <= 2, "{}", site.directors[0].daemon("vrrpd").log());
     let log = site.directors[0].daemon("tcpcheck").log();
     assert!(log.contains(&format!("{KEEPS}: they are slow")), "{log}");
     let summary = site.finish();
-    assert!(summary.answered >= 92.0 && !summary.has_vip_moved, "{summary:?}\n{log}");
+    assert!(summary.answered >= 92.0, "{summary:?}\n{log}");
+}
+
+#[test]
+fn server_added_in_a_peak_displaces_no_other() {
+    let mut site = BusySite::start(Checker::FailOpen, Settings { has_spare: true, ..SMALL }, 1);
+    site.load(100, 20 * SECONDS);
+    let log = site.directors[0].daemon("tcpcheck").log();
+    assert!(log.contains(&format!("{KEEPS}: they are slow")), "{log}");
+
+    site.add_spare();
+    site.load(100, 3 * SECONDS);
+    for director in &site.directors {
+        let table = director.host.ok("ipvsctl -Sn");
+        assert_eq!(table.matches(" -w 1").count(), SERVERS.len(), "{table}");
+    }
+    site.load(30, 5 * SECONDS);
+    let summary = site.finish();
+    assert!(summary.answered >= 97.0, "{summary:?}");
+}
+
+#[test]
+fn checks_that_pass_by_luck_do_not_move_the_vip_back_and_forth() {
+    // A full queue delays the health page by about the timeout of the checks.
+    let limits = Limits { backlog: 12, ..SMALL.limits };
+    let mut site = BusySite::start(Checker::FailOpen, Settings { limits, ..SMALL }, 1);
+    site.load(130, 90 * SECONDS);
+    let logs: String = site.directors.iter().map(|director| director.daemon("vrrpd").log()).collect();
+    assert!(moves(&site) <= 1, "{logs}");
+}
+
+#[test]
+fn vip_leaves_a_master_that_alone_sees_slow_servers() {
+    let site = start(Checker::FailOpen);
+    set_all(&site, Condition::HealthPageSlowFor(Ipv4Addr::new(192, 168, 15, 100)));
+    site.directors[1].wait_for_vip(20 * SECONDS);
 }
 
 #[test]
@@ -100,7 +146,7 @@ fn roll_back(condition: Condition) {
     }
     assert_eq!(roll.wait_for_exit(SECONDS), 0, "{}", roll.log());
     site.directors[0].host.ok("tcpcheck status");
-    // The kept servers leave with their open requests once an updated one can replace them.
+    // The kept servers leave with their open requests once the updated ones can replace them.
     let summary = site.finish();
     assert!(summary.answered >= 95.0 && !summary.has_vip_moved, "{summary:?}\n{}", roll.log());
 }
