@@ -9,4 +9,5 @@ mod readme;
 mod recipes;
 mod scripting;
 mod shell_completion;
+mod short_flags;
 mod unix_rules;

@@ -40,6 +40,9 @@ pub(crate) struct StatusArgs {
     /// Refresh the output every second
     #[arg(long)]
     pub watch: bool,
+    /// Print nothing; only set the exit status
+    #[arg(long, short, conflicts_with_all = ["json", "watch"])]
+    pub quiet: bool,
     /// The daemon to query
     #[command(flatten)]
     pub daemon: SocketArgs,
@@ -67,6 +70,9 @@ pub(crate) fn real_servers() -> Vec<Candidate> {
 /// Fails if the daemon does not respond.
 pub(crate) fn status(args: &StatusArgs) -> anyhow::Result<u8> {
     let daemon = args.daemon.client()?;
+    if args.quiet {
+        return Ok(u8::from(!daemon.status()?.is_healthy()));
+    }
     let on_terminal = !args.json && stdout().as_fd().is_terminal();
     loop {
         let mut status = if on_terminal { daemon.status_with_connections()? } else { daemon.status()? };

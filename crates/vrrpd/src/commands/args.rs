@@ -40,6 +40,9 @@ pub(super) enum Subcommands {
         /// Refresh every second
         #[arg(long)]
         watch: bool,
+        /// Print nothing; only set the exit status
+        #[arg(long, short, conflicts_with_all = ["json", "watch"])]
+        quiet: bool,
         #[command(flatten)]
         target: SocketArgs,
     },

@@ -44,7 +44,10 @@ pub fn run(args: impl IntoIterator<Item = OsString>) -> ExitCode {
         Err(status) => return ExitCode::from(status),
     };
     match cli.subcommand {
-        Some(Subcommands::Status { json, watch, target }) => status(&target.socket, json, watch),
+        Some(Subcommands::Status { quiet: true, target, .. }) => {
+            finish(read(&target.socket).map(|_| String::new()))
+        }
+        Some(Subcommands::Status { json, watch, target, .. }) => status(&target.socket, json, watch),
         Some(Subcommands::IsMaster { args, quiet, wait }) => is_master::run(&args, quiet, wait),
         Some(Subcommands::Metrics(target)) => client::metrics(&target.socket),
         Some(Subcommands::Snmp(target)) => snmp_pass_persist::serve(&target.socket),

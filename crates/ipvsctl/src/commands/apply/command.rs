@@ -53,7 +53,7 @@ pub(crate) struct Args {
     #[command(flatten)]
     wanted: WantedArgs,
     /// Print the changes as rule lines without applying them
-    #[arg(long)]
+    #[arg(long, short = 'n')]
     dry_run: bool,
     /// Restore the previous table if any change fails
     #[arg(long)]
