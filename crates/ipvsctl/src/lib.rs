@@ -31,6 +31,8 @@ pub fn main(args: impl Iterator<Item = OsString>) -> u8 {
         ProgramName::Save => ipvsadm::save_script(&words),
         ProgramName::Restore => ipvsadm::restore_script(),
         ProgramName::Ipvsctl if words.first().is_some_and(|w| !w.starts_with('-')) => commands::main(args),
+        // The parser of ipvsadm's options does not distinguish `-h` from `--help`.
+        ProgramName::Ipvsctl if words == ["-h"] => commands::main(args),
         ProgramName::Ipvsadm | ProgramName::Ipvsctl => ipvsadm::run(program, &words, commands::help),
     }
 }

@@ -42,13 +42,8 @@ fn manual_and_help_list_all_options_and_subcommands() {
         let known = [format!("Fl -{}", option.long), format!(", -{}", option.long), format!("-{name}")];
         assert!(known.iter().any(|k| MANUAL.contains(k.as_str())), "--{} is not in the manual", option.long);
     }
-    let subcommands = host.ok("ipvsctl help");
-    for subcommand in
-        subcommands.lines().filter_map(|l| l.strip_prefix("  ")).filter_map(|l| l.split(' ').next())
-    {
-        if subcommand.is_empty() || subcommand == "help" || subcommand.starts_with('-') {
-            continue;
-        }
+    let subcommands = host.ok(&["ipvsctl", "completions", "bash", "--", "ipvsctl", ""]);
+    for subcommand in subcommands.lines().filter(|name| *name != "help") {
         assert!(MANUAL.contains(&format!(".It Cm {subcommand}\n")), "{subcommand} is not in the manual");
         assert!(help.contains(subcommand), "{subcommand} is not in -h");
     }

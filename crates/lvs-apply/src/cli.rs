@@ -7,19 +7,34 @@ use std::process::ExitCode;
 use clap::{CommandFactory, Parser, Subcommand};
 use lvs_core::runtime::cli::{CompletionsArgs, parse};
 use lvs_core::sys::output::{Results, print_error};
+use lvs_protocol::help::MAX_COLUMNS;
 
 use crate::report::{Report, Status};
 use crate::steps;
 
 const TOOL: &str = "lvs-apply";
+const EXAMPLES: &str = "\
+The files are /etc/lvs/rules and /etc/default/lvs-tools, or your keepalived.conf.
+Exit status: 0 applied or unchanged, 1 not applied, 2 invalid command line or file.
+
+Examples:
+  lvs-apply                                     # after you edit a file
+  lvs-apply -n && systemctl restart tcpcheck    # if an option needs a restart
+
+To add a VIP, run this on each real server:
+  rs-prep up 192.168.15.112 --scope host --persist
+Then, on each director, beginning with the backup, add the service to /etc/lvs/rules:
+  -A -t 192.168.15.112:443 -s rr
+  -a -t 192.168.15.112:443 -r 192.168.15.109 -g
+  -a -t 192.168.15.112:443 -r 192.168.15.110 -g
+Add these options in /etc/default/lvs-tools, and run lvs-apply:
+  to VRRPD_OPTIONS:     --vip 192.168.15.112
+  to TCPCHECK_OPTIONS:  --check https://192.168.15.112/healthz";
 
 /// Test the changes in this director's configuration files, and apply them unless they would break something.
 #[derive(Debug, Parser)]
-#[command(name = TOOL, version, max_term_width = 100, args_conflicts_with_subcommands = true)]
-#[command(
-    after_help = "Exit status: 0 applied or unchanged, 1 not applied, 2 invalid command line or file.\n\
-    Example: lvs-apply -n && systemctl restart tcpcheck"
-)]
+#[command(name = TOOL, version, max_term_width = MAX_COLUMNS, args_conflicts_with_subcommands = true)]
+#[command(after_help = EXAMPLES)]
 struct Cli {
     /// Stop after the tests, and exit with 0 if they pass
     #[arg(long, short = 'n')]

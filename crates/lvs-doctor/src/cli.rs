@@ -11,6 +11,7 @@ use lvs_core::runtime::cli::{CompletionsArgs, parse};
 use lvs_core::runtime::config;
 use lvs_core::sys::output::{print, print_error};
 use lvs_core::time::parse_duration;
+use lvs_protocol::help::{MAX_COLUMNS, hide_globals};
 
 use crate::report::{Report, Status};
 use crate::{collect, compare, diagnose, output_formats};
@@ -18,11 +19,20 @@ use crate::{collect, compare, diagnose, output_formats};
 const TOOL: &str = "lvs-doctor";
 const USAGE_ERROR: u8 = 2;
 const NAGIOS_UNKNOWN: u8 = 3;
+/// The heading of the options that select an output format.
+const MONITORING: &str = "Scripts and monitoring";
+const EXAMPLES: &str = "\
+Exit status: 0 healthy, 1 not healthy or unknown, 2 usage error.
+
+Examples:
+  lvs-doctor                            # as root, on a director or real server
+  lvs-doctor --json >d1.json            # save a report on each director
+  lvs-doctor compare d1.json d2.json    # would a failover work?";
 
 /// Report whether this director or real server is healthy, and if not, why. Changes nothing.
 #[derive(Debug, Parser)]
-#[command(name = TOOL, version, max_term_width = 100)]
-#[command(after_help = "Exit status: 0 healthy, 1 not healthy or unknown, 2 usage error.")]
+#[command(name = TOOL, version, max_term_width = MAX_COLUMNS, after_help = EXAMPLES)]
+#[command(defer(|doctor| hide_globals(doctor, "completions", &["json", "nagios", "metrics"])))]
 struct Cli {
     /// The keepalived.conf or rules file [default: the one the daemons loaded, or /etc/keepalived/keepalived.conf]
     #[arg(long, short = 'f', value_name = "FILE", value_hint = ValueHint::FilePath)]
@@ -34,13 +44,13 @@ struct Cli {
     #[arg(long, value_name = "TIME", default_value = "1h", value_parser = parse_duration)]
     max_release: Duration,
     /// Print one JSON object
-    #[arg(long, global = true, conflicts_with_all = ["nagios", "metrics"])]
+    #[arg(long, global = true, conflicts_with_all = ["nagios", "metrics"], help_heading = MONITORING)]
     json: bool,
     /// Act as a Nagios plugin: exit with 0 OK, 1 WARNING, 2 CRITICAL or 3 UNKNOWN
-    #[arg(long, global = true, conflicts_with = "metrics")]
+    #[arg(long, global = true, conflicts_with = "metrics", help_heading = MONITORING)]
     nagios: bool,
     /// Print Prometheus metrics, for node_exporter's textfile collector
-    #[arg(long, global = true)]
+    #[arg(long, global = true, help_heading = MONITORING)]
     metrics: bool,
     #[command(subcommand)]
     command: Option<Command>,

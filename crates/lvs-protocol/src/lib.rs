@@ -11,6 +11,7 @@ mod string_enum;
 pub mod checksums;
 pub mod config_source;
 pub mod findings;
+pub mod help;
 pub mod kubernetes;
 pub mod options_file;
 pub mod plan;

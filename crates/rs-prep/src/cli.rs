@@ -9,26 +9,47 @@ use clap::error::{ContextKind, ContextValue};
 use clap::{CommandFactory, Parser, Subcommand, ValueEnum};
 use lvs_core::runtime::cli::{CompletionsArgs, parse};
 use lvs_core::runtime::config;
+use lvs_protocol::help::{Group, MAX_COLUMNS, for_completion, group_subcommands, hide_globals};
 
 use crate::cluster::vip;
+use crate::commands::vip_args::KEEPALIVED_CONF;
 use crate::commands::{check, down, heal, persist, probe, unpersist, up};
 use crate::error::{FAILURE, SUCCESS, USAGE, UsageError, hint, is_denied};
 use crate::output::{self, Output};
 use crate::plan::boot_files::Format;
 use crate::state_file;
 
+const GROUPS: [Group; 3] = [
+    ("On a real server", &["up", "check", "down"]),
+    ("On a director", &["probe", "heal"]),
+    ("Boot files and setup", &["persist", "unpersist", "completions"]),
+];
+/// The global options that do not affect a subcommand.
+const UNUSED_OPTIONS: [(&str, &[&str]); 4] = [
+    ("probe", &["state_dir"]),
+    ("heal", &["state_dir", "config_id"]),
+    ("unpersist", &["state_dir", "config_id"]),
+    ("completions", &["state_dir", "config_id", "quiet"]),
+];
+const EXAMPLES: &str = "\
+Examples:
+  rs-prep up 192.168.15.111 --scope host --persist    # accept the VIP
+  rs-prep check                                       # verify this real server
+  rs-prep probe 192.168.15.111 --port 443             # test from a director";
+
 /// Configure and check an LVS real server (backend): put the virtual IP on lo and hide it from ARP
 #[derive(Debug, Parser)]
-#[command(name = "rs-prep", version, max_term_width = 100)]
+#[command(name = "rs-prep", version, max_term_width = MAX_COLUMNS, after_help = EXAMPLES, defer(help_layout))]
 pub(crate) struct Cli {
     /// Directory in which up saves the original settings for down
     #[arg(long, value_name = "DIR", global = true, default_value = state_file::DEFAULT_DIR)]
+    #[arg(hide_short_help = true, display_order = 102)]
     pub state_dir: PathBuf,
     /// Apply the @NAME lines of --config [default: the host name up to the first dot]
-    #[arg(long, short = 'i', value_name = "NAME", global = true)]
+    #[arg(long, short = 'i', value_name = "NAME", global = true, help_heading = KEEPALIVED_CONF)]
     pub config_id: Option<String>,
     /// Print nothing on success
-    #[arg(short, long, global = true)]
+    #[arg(short, long, global = true, display_order = 101)]
     pub quiet: bool,
     #[command(subcommand)]
     pub subcommand: Command,
@@ -36,19 +57,29 @@ pub(crate) struct Cli {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
-    /// Add VIPs to this host: ARP settings first, then the address, then the host route
-    #[command(after_help = "Example: rs-prep up 192.168.15.111")]
+    /// Accept traffic for VIPs on this host, without answering ARP for them
+    #[command(after_help = "\
+This changes the ARP settings first, and then adds the address and the host route.
+
+Examples:
+  rs-prep up 192.168.15.111 --scope host --persist
+  rs-prep up 192.168.15.111 --scope host -n")]
     Up(up::Args),
-    /// Remove VIPs from this host, and restore the original settings after the last one
-    #[command(after_help = "Example: rs-prep down --all")]
+    /// Remove VIPs from this host
+    #[command(after_help = "\
+The original settings are restored after the last VIP.
+
+Examples:
+  rs-prep down 192.168.15.111 --persist
+  rs-prep down --all")]
     Down(down::Args),
-    /// Check this real server for configuration errors and show how to fix them
+    /// Check this real server, and show how to fix each error
     #[command(after_help = "Example: rs-prep check 192.168.15.111")]
     Check(check::Args),
-    /// Test which hosts answer ARP for a VIP and whether the real servers accept its traffic
+    /// Test who answers ARP for a VIP, and whether the real servers accept it
     #[command(after_help = "Example: rs-prep probe 192.168.15.111 --dev ens192 --port 443")]
     Probe(probe::Args),
-    /// Send gratuitous ARP for a VIP from the master to correct stale ARP caches
+    /// Send gratuitous ARP from the master to correct stale ARP caches
     #[command(after_help = "Example: rs-prep heal 192.168.15.111 --dev ens192")]
     Heal(heal::Args),
     /// Print or write the files that restore the VIPs and settings at boot
@@ -60,6 +91,13 @@ pub(crate) enum Command {
     /// Print a shell completion script
     #[command(after_help = "Example: rs-prep completions bash")]
     Completions(CompletionsArgs),
+}
+
+fn help_layout(mut command: clap::Command) -> clap::Command {
+    for (subcommand, options) in UNUSED_OPTIONS {
+        command = hide_globals(command, subcommand, options);
+    }
+    group_subcommands(command, "rs-prep [OPTIONS] <COMMAND>", &GROUPS)
 }
 
 /// Runs rs-prep. The exit status is 0 on success, 1 on failure, and 2 for an invalid command line or configuration.
@@ -133,7 +171,7 @@ fn run(cli: &Cli, out: &mut Output) -> Result<u8> {
         Command::Heal(args) => heal::heal(args, out),
         Command::Persist(args) => persist::persist(&cli.state_dir, args, out),
         Command::Unpersist(args) => unpersist::unpersist(args, out),
-        Command::Completions(args) => Ok(args.run(Cli::command()).map(|()| SUCCESS)?),
+        Command::Completions(args) => Ok(args.run(for_completion(Cli::command())).map(|()| SUCCESS)?),
     }
 }
 

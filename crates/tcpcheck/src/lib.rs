@@ -33,6 +33,7 @@ use clap::CommandFactory;
 use lvs_core::runtime::cli::parse;
 use lvs_core::sys::output::{print_error, usage};
 use lvs_core::sys::process::pid1_init;
+use lvs_protocol::help::for_completion;
 
 use crate::checks::http;
 use crate::commands::cli::{Action, Cli};
@@ -86,7 +87,7 @@ fn run(cli: Cli) -> anyhow::Result<u8> {
         Some(Action::Reload(args)) => client::reload(&args),
         Some(Action::Check(args)) if args.wants_plan() => plan::run(),
         Some(Action::Check(args)) => Ok(args.run::<WatchArgs>(Some(http::validate_regex))),
-        Some(Action::Completions(args)) => Ok(args.run(Cli::command()).map(|()| 0)?),
+        Some(Action::Completions(args)) => Ok(args.run(for_completion(Cli::command())).map(|()| 0)?),
     }
 }
 

@@ -7,18 +7,16 @@ use clap::{CommandFactory, Parser, Subcommand};
 use lvs_core::rule::{self, Opt};
 use lvs_core::runtime::cli::CompletionsArgs;
 use lvs_core::text::nearest;
+use lvs_protocol::help::MAX_COLUMNS;
 
 use super::{
-    apply, check, completions, connections, drain, export, hash_check, list, metrics, save, settings, top,
+    apply, check, completions, connections, drain, export, hash_check, list, metrics, overview, save,
+    settings, top,
 };
 use crate::error::Failure;
-use crate::output::{Results, help_line, print_error};
+use crate::output::{Results, print_error};
 
 const TOOL: &str = "ipvsctl";
-/// The usage lines for subcommands and for ipvsadm-style options.
-const USAGE: &str = "ipvsctl SUBCOMMAND [OPTIONS]
-       ipvsctl -A|-a|-L|... [OPTIONS]
-           (ipvsadm's options; 'ipvsctl -h' lists them)";
 
 /// Nonexistent subcommands that admins may try, and what to run instead. The closest spelling would mislead: for `import` it
 /// is `export`.
@@ -30,9 +28,9 @@ const GUESSES: [(&[&str], &str); 5] = [
     (&["flush"], "'-C' deletes all services"),
 ];
 
-/// The command line.
+/// Show and edit the kernel's IPVS table: the virtual services and their real servers (backends)
 #[derive(Debug, Parser)]
-#[command(name = TOOL, version, about, override_usage = USAGE)]
+#[command(name = TOOL, version, max_term_width = MAX_COLUMNS, after_help = overview::footer(), defer(overview::layout))]
 struct Cli {
     #[command(subcommand)]
     command: Command,
@@ -45,15 +43,16 @@ pub(crate) enum Command {
     #[command(after_help = "Example: ipvsctl list --json")]
     List(list::Args),
     /// Change the table to match a file, keeping existing connections
-    #[command(after_help = "Example: ipvsctl apply --dry-run /etc/lvs/rules")]
+    #[command(after_help = "Example: ipvsctl apply -n /etc/lvs/rules")]
     Apply(apply::Args),
-    /// Print the changes that 'apply' would make; exit with status 1 if there are any
-    #[command(after_help = "Example: ipvsctl diff /etc/lvs/rules")]
+    /// Print the changes that 'apply' would make
+    #[command(after_help = "Exit status: 0 no changes, 1 changes, 2 error.\n\n\
+        Example: ipvsctl diff /etc/lvs/rules")]
     Diff(apply::DiffArgs),
     /// Save the table to the rules file, which tcpcheck loads at boot
     #[command(after_help = "Example: ipvsctl save")]
     Save(save::Args),
-    /// Check a file for errors and for settings that would fail in operation
+    /// Check a file for errors and risky settings
     #[command(after_help = "Example: ipvsctl check /etc/lvs/rules")]
     Check(check::Args),
     /// Print a shell completion script
@@ -62,23 +61,26 @@ pub(crate) enum Command {
     /// List the connections and persistent clients
     #[command(after_help = "Example: ipvsctl connections --json")]
     Connections(connections::Args),
-    /// Take a real server out of service without breaking its connections
-    #[command(after_help = "Example: ipvsctl drain 192.168.15.109:443 --remove")]
+    /// Take a real server out of service, keeping its connections
+    #[command(after_help = "While tcpcheck manages the table, use 'tcpcheck drain' instead.\n\n\
+        Example: ipvsctl drain 192.168.15.109:443 --remove")]
     Drain(drain::Args),
     /// Restore the weight of a drained real server
-    #[command(after_help = "Example: ipvsctl resume 192.168.15.109:443")]
+    #[command(after_help = "While tcpcheck manages the table, use 'tcpcheck resume' instead.\n\n\
+        Example: ipvsctl resume 192.168.15.109:443")]
     Resume {
-        #[command(flatten)]
-        servers: drain::ServersArgs,
         /// Succeed also for servers that are in service already
         #[arg(long)]
         if_drained: bool,
+        #[command(flatten)]
+        servers: drain::ServersArgs,
     },
     /// Convert the table or a file to keepalived.conf, rule lines or JSON
     #[command(after_help = "Example: ipvsctl export --format keepalived")]
     Export(export::Args),
-    /// Print a checksum to verify that directors hash clients to the same real servers
-    #[command(after_help = "Example: ipvsctl hash-check --services")]
+    /// Print a checksum of the hashing, to compare directors
+    #[command(after_help = "Directors with equal checksums hash clients to the same real servers.\n\n\
+        Example: ipvsctl hash-check --services")]
     HashCheck(hash_check::Args),
     /// Print the table's counters as Prometheus metrics
     #[command(
@@ -98,17 +100,9 @@ pub(crate) fn command() -> clap::Command {
     Cli::command()
 }
 
-/// Returns the name and summary of each subcommand.
-fn list() -> Vec<(String, String)> {
-    let about = |c: &clap::Command| c.get_about().map(ToString::to_string).unwrap_or_default();
-    command().get_subcommands().map(|c| (c.get_name().to_owned(), about(c))).collect()
-}
-
-/// Returns the usage lines and the list of subcommands for `ipvsctl -h`.
+/// Returns the part of `ipvsctl --help` that precedes the list of ipvsadm's options.
 pub(crate) fn help() -> String {
-    let rows: String =
-        list().iter().map(|(name, about)| help_line(&format!("  {name:<13}{about}"), 15)).collect();
-    format!("Usage: {USAGE}\n\nSubcommands (see 'ipvsctl SUBCOMMAND --help')\n{rows}\n")
+    format!("{}\n", command().after_help(overview::EXAMPLES).render_help())
 }
 
 /// Runs a subcommand, prints any error to standard error, and returns the exit status.
@@ -142,7 +136,7 @@ fn usage_error(e: &clap::Error) -> String {
     if let Some((_, advice)) = GUESSES.iter().find(|(guesses, _)| guesses.contains(&word.as_str())) {
         return format!("'{word}' is not a subcommand; {advice}");
     }
-    let names: Vec<String> = list().into_iter().map(|(name, _)| name).collect();
+    let names: Vec<String> = command().get_subcommands().map(|c| c.get_name().to_owned()).collect();
     // By spelling, `undrain` is closest to `drain`, which does the opposite.
     let undoes_drain = word.starts_with('u') && nearest(word, ["undrain", "uncordon"].into_iter()).is_some();
     let by_spelling = || nearest(word, names.iter().map(String::as_str));
@@ -246,6 +240,5 @@ mod tests {
     fn errors_start_with_the_problem() {
         let text = error_for("ipvsctl list --jsn");
         assert!(text.starts_with("unexpected argument '--jsn'"), "{text}");
-        assert!(command().render_help().to_string().contains("ipvsadm's options; 'ipvsctl -h' lists them"));
     }
 }

@@ -3,6 +3,7 @@
 
 use lvs_core::runtime::cli::{Candidate, CompletionsArgs};
 use lvs_core::sys::netlink::ipvs::Client;
+use lvs_protocol::help::for_completion;
 
 use crate::error::Failure;
 use crate::ipvsadm::option_completion::{complete, servers, services};
@@ -16,7 +17,7 @@ pub(super) fn run(args: &CompletionsArgs) -> Result<u8, Failure> {
         let words: Vec<&str> = words.iter().map(AsRef::as_ref).collect();
         args.print_candidates(&complete(&words, table))
     } else {
-        args.run(super::command())
+        args.run(for_completion(super::command()))
     };
     written(done).map(|()| 0)
 }

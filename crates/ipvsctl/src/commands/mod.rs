@@ -13,6 +13,7 @@ mod export;
 mod hash_check;
 mod list;
 mod metrics;
+mod overview;
 mod save;
 mod service_args;
 mod settings;

@@ -15,6 +15,7 @@ use crate::error::Failure;
 /// The options that name a virtual service.
 #[derive(Clone, Debug, Default, clap::Args)]
 #[group(skip)]
+#[command(next_help_heading = "Select one service")]
 pub(super) struct ServiceArgs {
     /// A TCP service
     #[arg(short, long, value_name = "VIP:PORT", group = "service", add = dynamic_candidates(tcp_services))]

@@ -18,7 +18,7 @@ pub(crate) struct Invocation {
     /// The running table, while `-S` lists it in place of the kernel's.
     pub(crate) listed: Option<Table>,
     pub(crate) out: OutputBuffer,
-    /// Returns the part of `-h` that lists the subcommands.
+    /// Returns the part of `--help` that lists the subcommands.
     pub(crate) subcommand_help: fn() -> String,
 }
 

@@ -1,6 +1,7 @@
-//! Features that the commands share: their use in scripts, shell completion and metrics over HTTP.
+//! Features that the commands share: their help, their use in scripts, shell completion and metrics over HTTP.
 
 mod example_scripts;
+mod help;
 mod invalid_config;
 mod json_keys;
 mod metrics_listen;

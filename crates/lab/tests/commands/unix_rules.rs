@@ -3,7 +3,8 @@
 use lab::fixtures::tcpcheck_director::{Director, two_servers};
 use lab::{Daemon, Host, Output, SECONDS, Signal, pause, wait};
 
-const TOOLS: [&str; 6] = ["ipvsctl", "tcpcheck", "vrrpd", "rs-prep", "lvs-doctor", "lvs-apply"];
+use crate::help::{TOOLS, subcommands};
+
 const VRRP: &str =
     "vrrp_instance V {\ninterface ens192\nvirtual_router_id 51\nvirtual_ipaddress {\n10.0.0.100\n}\n}\n";
 
@@ -93,15 +94,6 @@ fn check_width(host: &Host, line: &str) -> Option<String> {
     (text.is_empty() || text.lines().any(|row| row.chars().count() > 80)).then(|| format!("{line}:\n{text}"))
 }
 
-fn subcommands(host: &Host, tool: &str) -> Vec<String> {
-    let help = host.ok(&format!("{tool} help"));
-    let rows = help.lines().skip_while(|row| *row != "Commands:").skip(1).take_while(|row| !row.is_empty());
-    let names = rows.filter_map(|row| row[2..].split(' ').next()).filter(|name| !["", "help"].contains(name));
-    let all: Vec<_> = names.map(|name| format!("{tool} {name}")).collect();
-    assert!(!all.is_empty(), "{help}");
-    all
-}
-
 #[test]
 fn every_subcommand_follows_the_output_rules() {
     let director = director();
@@ -113,7 +105,8 @@ fn every_subcommand_follows_the_output_rules() {
         violations.extend(check_output_rules(host, &completions));
         violations.extend(check_width(host, &help));
         let table = [WITHOUT_DAEMONS, WITH_DAEMONS, &[&completions]].concat().join("\n");
-        for subcommand in subcommands(host, tool) {
+        for name in subcommands(tool) {
+            let subcommand = format!("{tool} {name}");
             violations
                 .extend((!table.contains(&subcommand)).then(|| format!("{subcommand} is not in the table")));
             violations.extend(check_width(host, &format!("{subcommand} --help")));

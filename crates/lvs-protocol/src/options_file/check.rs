@@ -37,7 +37,8 @@ pub struct CheckCommand {
 impl Args for CheckCommand {
     fn augment_args(command: Command) -> Command {
         let options = Arg::new("options").long("options").action(ArgAction::SetTrue);
-        let plan = Arg::new("plan").long("plan").action(ArgAction::SetTrue).exclusive(true);
+        let plan =
+            Arg::new("plan").long("plan").action(ArgAction::SetTrue).exclusive(true).hide_short_help(true);
         CheckArgs::augment_args(command)
             .mut_arg("file", |file| {
                 file.help("A configuration or an options file [default: those of this host]")

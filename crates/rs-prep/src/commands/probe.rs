@@ -40,7 +40,7 @@ pub(crate) struct Args {
     #[arg(short, long, value_name = "RIP", conflicts_with = "config")]
     pub real_server: Vec<IpAddr>,
     /// Read the VIP's real servers and ports from this keepalived.conf
-    #[arg(long, short = 'f', value_name = "FILE")]
+    #[arg(long, short = 'f', value_name = "FILE", help_heading = vip_args::KEEPALIVED_CONF)]
     pub config: Option<PathBuf>,
     /// Time to wait for responses, in seconds or with a unit (500ms)
     #[arg(short, long, value_name = "TIME", default_value = "1", value_parser = duration)]

@@ -19,24 +19,27 @@ use crate::plan::up_steps;
 use crate::plan::up_validation::{UpError, UpOptions};
 use crate::state_file::StateFile;
 
+/// The heading of the options that few hosts need.
+const SPECIAL: &str = "Special setups";
+
 /// The options of `up`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     #[command(flatten)]
     pub which: VipArgs,
     /// The VIPs use tunneling (lb_kind TUN): add them to tunl0 or ip6tnl0 instead of lo
-    #[arg(long, conflicts_with = "config")]
+    #[arg(long, conflicts_with = "config", help_heading = SPECIAL)]
     pub tunnel: bool,
     /// Address scope [default: as persisted, or global]; with host, this host never uses the VIP as a source address
     #[arg(long, value_enum)]
     pub scope: Option<Scope>,
     /// Label for a single IPv4 VIP [default: the next free one of lo:0, lo:1, ...]
-    #[arg(long, value_name = "LABEL", value_parser = address_labels::parse)]
+    #[arg(long, value_name = "LABEL", value_parser = address_labels::parse, help_heading = SPECIAL)]
     pub label: Option<String>,
     /// Do not add the customary host route; the kernel does not need it
-    #[arg(long)]
+    #[arg(long, help_heading = SPECIAL)]
     pub no_route: bool,
-    /// Also add the VIPs to the boot files, with the scope that they have
+    /// Also restore the VIPs after a reboot, with the scope that they have
     #[arg(long)]
     pub persist: bool,
     /// Print the equivalent commands without changing anything

@@ -15,6 +15,9 @@ use crate::host::HostState;
 use crate::observe;
 use crate::output::print_notice;
 
+/// The heading of the options that read a keepalived.conf.
+pub(crate) const KEEPALIVED_CONF: &str = "With a keepalived.conf";
+
 /// VIPs given as addresses or through a configuration file.
 #[derive(Debug, clap::Args)]
 pub(crate) struct VipArgs {
@@ -23,7 +26,7 @@ pub(crate) struct VipArgs {
     pub vips: Vec<IpAddr>,
     /// Take the VIPs from the DR and TUN services in this keepalived.conf that list this host as a real server [default
     /// without a VIP: /etc/keepalived/keepalived.conf]
-    #[arg(long, short = 'f', value_name = "FILE", conflicts_with = "vips")]
+    #[arg(long, short = 'f', value_name = "FILE", conflicts_with = "vips", help_heading = KEEPALIVED_CONF)]
     pub config: Option<PathBuf>,
 }
 

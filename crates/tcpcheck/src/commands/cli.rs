@@ -2,6 +2,7 @@
 
 use clap::{Parser, Subcommand};
 use lvs_core::runtime::cli::CompletionsArgs;
+use lvs_protocol::help::{Group, MAX_COLUMNS, group_subcommands};
 use lvs_protocol::options_file::{CheckCommand, Daemon, default_config};
 
 use crate::commands::client::{SocketArgs, StatusArgs};
@@ -11,11 +12,28 @@ use crate::commands::once::args::OnceArgs;
 use crate::commands::roll::RollArgs;
 use crate::daemon::args::WatchArgs;
 
-/// Health-check real servers and update the IPVS table
+const USAGE: &str = "tcpcheck <COMMAND>
+       tcpcheck [OPTIONS] <TARGET>...    (checks once)";
+const GROUPS: [Group; 2] = [
+    ("Everyday commands", &["status", "explain", "roll", "drain", "resume"]),
+    ("Setup and monitoring", &["watch", "check", "reload", "metrics", "completions"]),
+];
+const EXAMPLES: &str = "\
+Examples:
+  tcpcheck status                                                    # on a director
+  tcpcheck roll --strict 192.168.15.109 192.168.15.110 -- ./update   # deploy, on the master
+  tcpcheck 192.168.15.109:443 192.168.15.110:443 --timeout 10s       # check once";
+const WATCH_EXAMPLES: &str = "\
+The service reads these options from TCPCHECK_OPTIONS in /etc/default/lvs-tools.
+After you edit that file, run 'lvs-apply'.
+
+Example: tcpcheck watch --rules /etc/lvs/rules --check https://192.168.15.111/healthz --via vip";
+
+/// Health-check real servers (backends) and update the IPVS table
 #[derive(Debug, Parser)]
 #[command(name = "tcpcheck", version, args_conflicts_with_subcommands = true, subcommand_negates_reqs = true)]
-#[command(arg_required_else_help = true)]
-#[command(after_help = "Example: tcpcheck 192.168.15.109:443 192.168.15.110:443 --timeout 10s")]
+#[command(arg_required_else_help = true, max_term_width = MAX_COLUMNS, after_help = EXAMPLES)]
+#[command(defer(|tcpcheck| group_subcommands(tcpcheck, USAGE, &GROUPS)))]
 pub(crate) struct Cli {
     /// The subcommand; without one, the targets are checked once
     #[command(subcommand)]
@@ -28,34 +46,46 @@ pub(crate) struct Cli {
 /// The subcommands of tcpcheck.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Action {
-    /// Run the daemon: health-check the real servers of a file and report or apply each change
-    #[command(
-        after_help = "Example: tcpcheck watch --rules /etc/lvs/rules --check https://192.168.15.111/healthz"
-    )]
+    /// Run the daemon, which checks the real servers continuously
+    #[command(after_help = WATCH_EXAMPLES)]
     Watch(Box<WatchArgs>),
-    /// Show the health of each real server (exit status 1 if one is down or a quorum or VIP is lost)
-    #[command(after_help = "Example: tcpcheck status --watch")]
+    /// Show the health of each real server
+    #[command(
+        after_help = "Exit status: 1 if a server is down, a quorum or VIP is lost, or the daemon does not respond.\n\n\
+        Example: tcpcheck status --watch"
+    )]
     Status(StatusArgs),
     /// Print the daemon's Prometheus metrics
     #[command(after_help = "Example: tcpcheck metrics")]
     Metrics(SocketArgs),
-    /// Take real servers out of service; existing connections continue unless --now is given
-    #[command(after_help = "Example: tcpcheck drain 192.168.15.109:443 --wait 10m --skip-inactive")]
+    /// Take real servers out of service
+    #[command(
+        after_help = "Existing connections continue unless --now is given. 'tcpcheck resume' ends the drain.\n\n\
+        Example: tcpcheck drain 192.168.15.109:443 --wait 10m --skip-inactive"
+    )]
     Drain(DrainArgs),
     /// Put drained real servers back into service
     #[command(after_help = "Example: tcpcheck resume 192.168.15.109:443 --wait 2m")]
     Resume(ResumeArgs),
-    /// Update real servers one at a time: drain each, run a command, and resume it when it is healthy
-    #[command(after_help = "Example: tcpcheck roll --strict 192.168.15.109 192.168.15.110 -- ./update")]
+    /// Deploy: update real servers one at a time
+    #[command(after_help = "\
+Run this on the master. It drains a server, runs your command, and resumes the server when it is \
+healthy. The first example runs './update 192.168.15.109', and then './update 192.168.15.110'.
+
+Examples:
+  tcpcheck roll --strict 192.168.15.109 192.168.15.110 -- ./update
+  tcpcheck roll --strict -I HOST 192.168.15.109 192.168.15.110 -- ssh HOST ./update")]
     Roll(RollArgs),
-    /// Run the health checks of a real server once and show each step with its timing
+    /// Run a real server's health checks once, and show each step
     #[command(after_help = "Example: tcpcheck explain 192.168.15.109:443")]
     Explain(ExplainArgs),
     /// Reload the daemon's configuration and report the result
     #[command(after_help = "Example: tcpcheck reload")]
     Reload(SocketArgs),
-    /// Validate a keepalived.conf, rule lines or JSON, and the daemon's options, without changing anything
-    #[command(after_help = "Example: tcpcheck check /etc/lvs/rules")]
+    /// Validate a configuration and the daemon's options
+    #[command(after_help = "This reads a keepalived.conf, rule lines or JSON, and changes nothing.\n\
+        Exit status: 0 valid, 1 warnings with --strict, 2 errors.\n\n\
+        Example: tcpcheck check /etc/lvs/rules")]
     #[command(defer(|check| check.mut_arg("config", |file| file.default_value(default_config(Daemon::Tcpcheck)))))]
     Check(CheckCommand),
     /// Print a shell completion script

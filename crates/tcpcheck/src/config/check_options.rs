@@ -48,7 +48,7 @@ pub(crate) struct CheckOptions {
     /// With rule lines or JSON: the retries, a second apart, before a server is down [default: 2]
     #[arg(long, value_name = "N")]
     retries: Option<u32>,
-    /// Which address of a real server to check
+    /// Check a real server at its own address (rip), or also verify that it accepts the VIP (vip)
     #[arg(long, value_enum, default_value_t = Via::Rip)]
     pub via: Via,
     /// With rule lines or JSON: give a failed server weight 0 instead of removing it, so that it keeps its connections

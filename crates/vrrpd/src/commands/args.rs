@@ -8,20 +8,46 @@ use clap::{Args, Parser, Subcommand};
 use lvs_core::runtime::cli::{BraceTolerance, CompletionsArgs, ConfigId, dynamic_candidates};
 use lvs_core::runtime::daemon::metrics_server;
 use lvs_core::time::parse_duration;
+use lvs_protocol::help::{Group, MAX_COLUMNS, group_subcommands};
 use lvs_protocol::options_file::{CheckCommand, Daemon, default_config};
 use lvs_protocol::vrrpd::control_protocol;
 
-use super::daemon::single_router::RouterArgs;
+use super::daemon::single_router::{ROUTER, RouterArgs};
 use super::{client, handover};
 use crate::config::split_brain_mode::Mode;
 
-/// Fail over virtual IP addresses between hosts with VRRP version 2 or 3.
+const USAGE: &str = "vrrpd <COMMAND>
+       vrrpd <OPTIONS>    (runs the daemon)";
+const GROUPS: [Group; 4] = [
+    ("Everyday commands", &["status", "release", "resume"]),
+    ("Scripts and monitoring", &["is-master", "metrics", "snmp"]),
+    ("Configuration", &["check", "reload", "completions"]),
+    ("Repair and migration", &["garp", "flush", "handover"]),
+];
+const EXAMPLES: &str = "\
+The service reads the daemon's options from VRRPD_OPTIONS in /etc/default/lvs-tools.
+To add a VIP, add another --vip there; 'lvs-apply -h' shows all steps.
+
+Examples:
+  vrrpd --interface ens192 --vrid 51 --vip 192.168.15.111 --nopreempt
+  vrrpd status                         # is this director MASTER or BACKUP?
+  vrrpd release --require-successor    # on the master: fail over
+  vrrpd resume                         # on the same host: become available again";
+
+// The headings of the daemon's options.
+const FILE: &str = "With a keepalived.conf";
+const FAILOVER: &str = "Failover";
+const MONITORING: &str = "Monitoring and control";
+const SERVICE_FILES: &str = "For service files";
+
+/// Fail over virtual IP addresses (VIPs) between hosts with VRRP version 2 or 3.
 ///
 /// The daemon runs in the foreground and logs to standard error. SIGHUP reloads the configuration. SIGTERM moves the
 /// VIPs to another router and exits.
 #[derive(Debug, Parser)]
 #[command(name = "vrrpd", version, args_conflicts_with_subcommands = true, subcommand_negates_reqs = true)]
-#[command(after_help = "Example: vrrpd --interface ens192 --vrid 51 --priority 100 --vip 192.168.15.111")]
+#[command(arg_required_else_help = true, max_term_width = MAX_COLUMNS, after_help = EXAMPLES)]
+#[command(defer(|vrrpd| group_subcommands(vrrpd, USAGE, &GROUPS)))]
 pub(super) struct Cli {
     #[command(subcommand)]
     pub(super) subcommand: Option<Subcommands>,
@@ -31,8 +57,11 @@ pub(super) struct Cli {
 
 #[derive(Debug, Subcommand)]
 pub(super) enum Subcommands {
-    /// Show the state of each VRRP instance
-    #[command(after_help = "Example: vrrpd status --watch")]
+    /// Show the state of each VRRP instance, such as MASTER or BACKUP
+    #[command(
+        after_help = "Exit status: 0 if the daemon responds, 1 if not. To test for the master, use 'vrrpd is-master'.\n\n\
+        Example: vrrpd status --watch"
+    )]
     Status {
         /// Print JSON; vrrpd(8) describes the fields
         #[arg(long)]
@@ -46,8 +75,9 @@ pub(super) enum Subcommands {
         #[command(flatten)]
         target: SocketArgs,
     },
-    /// Print the state; exit with 0 if this host is master and holds the VIPs, 1 if not, and 2 if that is unknown
-    #[command(after_help = "Example: vrrpd is-master")]
+    /// Test whether this host is master and holds the VIPs
+    #[command(after_help = "Exit status: 0 if it is, 1 if not, 2 if that is unknown.\n\n\
+        Example: vrrpd is-master")]
     IsMaster {
         #[command(flatten)]
         args: InstanceArgs,
@@ -61,11 +91,17 @@ pub(super) enum Subcommands {
     /// Print the Prometheus metrics of a running daemon
     #[command(after_help = "Example: vrrpd metrics")]
     Metrics(SocketArgs),
-    /// Serve SNMP requests: 'pass_persist .1.3.6.1.4.1.9586.100.5 /usr/sbin/vrrpd snmp' in snmpd.conf
-    #[command(after_help = "Example: vrrpd snmp")]
+    /// Serve SNMP requests for snmpd
+    #[command(
+        after_help = "Add this line to snmpd.conf: pass_persist .1.3.6.1.4.1.9586.100.5 /usr/sbin/vrrpd snmp\n\n\
+        Example: vrrpd snmp"
+    )]
     Snmp(SocketArgs),
-    /// Fail over to another router and stay out of the election (maintenance mode)
-    #[command(after_help = "Example: vrrpd release --require-successor")]
+    /// Fail over: move the VIPs to another host (maintenance mode)
+    #[command(
+        after_help = "Run this on the master. It stays out of the election until 'vrrpd resume' or a reboot.\n\n\
+        Example: vrrpd release --require-successor"
+    )]
     Release {
         #[command(flatten)]
         args: InstanceArgs,
@@ -77,7 +113,10 @@ pub(super) enum Subcommands {
         copy_timeout: Option<Duration>,
     },
     /// End maintenance mode and rejoin the election
-    #[command(after_help = "Example: vrrpd resume")]
+    #[command(
+        after_help = "With --nopreempt, the VIPs stay where they are. To move them back, run 'vrrpd release' and then 'vrrpd resume' on the new master.\n\n\
+        Example: vrrpd resume"
+    )]
     Resume {
         #[command(flatten)]
         args: InstanceArgs,
@@ -88,8 +127,11 @@ pub(super) enum Subcommands {
     /// Send gratuitous ARP for the VIPs to refresh ARP caches
     #[command(after_help = "Example: vrrpd garp")]
     Garp(InstanceArgs),
-    /// Reload the configuration and wait for the result (exit status 1 if it is refused)
-    #[command(after_help = "Example: vrrpd reload --all")]
+    /// Reload the configuration and wait for the result
+    #[command(
+        after_help = "Exit status: 1 if the reload is refused. 'lvs-apply' tests a change before it reloads.\n\n\
+        Example: vrrpd reload --all"
+    )]
     Reload {
         /// Reload whatever runs here: the keepalived command, or tcpcheck and vrrpd with their options in /etc/default/lvs-tools
         #[arg(long)]
@@ -103,8 +145,9 @@ pub(super) enum Subcommands {
         #[command(flatten)]
         target: SocketArgs,
     },
-    /// Remove the addresses, routes, rules and interfaces that a killed daemon left behind
-    #[command(after_help = "Example: vrrpd flush")]
+    /// Remove what a killed daemon left behind
+    #[command(after_help = "This removes its addresses, routes, rules and interfaces.\n\n\
+        Example: vrrpd flush")]
     Flush {
         /// Also remove what this keepalived.conf configures, not only what the state file lists
         #[arg(long, short = 'f', value_name = "FILE")]
@@ -119,11 +162,14 @@ pub(super) enum Subcommands {
         #[command(flatten)]
         target: SocketArgs,
     },
-    /// Run a command that stops keepalived on the master, and send all IPVS connections to the next master
+    /// Stop keepalived, and send its IPVS connections to the next master
     #[command(after_help = "Example: vrrpd handover systemctl disable --now keepalived")]
     Handover(handover::HandoverArgs),
-    /// Validate the VRRP settings of a configuration, and the daemon's options, without changing anything
-    #[command(after_help = "Example: vrrpd check")]
+    /// Validate the VRRP settings and the daemon's options
+    #[command(
+        after_help = "This changes nothing. Exit status: 0 valid, 1 warnings with --strict, 2 errors.\n\n\
+        Example: vrrpd check"
+    )]
     #[command(defer(|check| check.mut_arg("config", |file| file.default_value(default_config(Daemon::Vrrpd)))))]
     Check(CheckCommand),
     /// Print a shell completion script
@@ -135,7 +181,7 @@ pub(super) enum Subcommands {
 #[derive(Debug, Args)]
 pub(super) struct SocketArgs {
     /// The name of the daemon's control socket
-    #[arg(long, value_name = "NAME", default_value = control_protocol::NAME, value_parser = name)]
+    #[arg(long, value_name = "NAME", default_value = control_protocol::NAME, value_parser = name, display_order = 100)]
     pub(super) socket: String,
 }
 
@@ -152,41 +198,42 @@ pub(super) struct InstanceArgs {
 pub(super) struct DaemonArgs {
     #[command(flatten)]
     pub(super) router: RouterArgs,
-    /// Lower an instance's priority while tcpcheck finds no healthy real server for its VIPs
-    #[arg(long)]
+    /// Lower the priority while tcpcheck finds no healthy real server, so that another host takes over
+    #[arg(long, help_heading = ROUTER)]
     pub(super) follow_checks: bool,
     /// Run the vrrp_instance blocks of this keepalived.conf
-    #[arg(long, short = 'f', value_name = "FILE", required_unless_present_any = ["interface", "default_config"])]
+    #[arg(long, short = 'f', value_name = "FILE", help_heading = FILE)]
+    #[arg(required_unless_present_any = ["interface", "vrid", "vip", "default_config"])]
     pub(super) config: Option<PathBuf>,
-    /// The keepalived.conf to run if neither --config nor --interface is given (for service files)
-    #[arg(long, value_name = "FILE")]
+    /// The keepalived.conf to run if neither --config nor --interface is given
+    #[arg(long, value_name = "FILE", hide_short_help = true, help_heading = SERVICE_FILES)]
     pub(super) default_config: Option<PathBuf>,
-    /// Instead of running, do 'vrrpd flush' for a daemon that had these options (for service files)
-    #[arg(long)]
+    /// Instead of running, do 'vrrpd flush' for a daemon that had these options
+    #[arg(long, hide_short_help = true, help_heading = SERVICE_FILES)]
     pub(super) cleanup: bool,
-    #[command(flatten)]
+    #[command(flatten, next_help_heading = FILE)]
     pub(super) id: ConfigId,
     #[command(flatten)]
     pub(super) braces: BraceTolerance,
     /// Whether to probe for a second master with ARP and repair the cause [default: $VRRPD_SPLIT_BRAIN, else repair]
-    #[arg(long, value_name = "MODE")]
+    #[arg(long, value_name = "MODE", help_heading = FAILOVER)]
     pub(super) split_brain: Option<Mode>,
     /// Do not transfer IPVS connections at a planned failover [also: VRRPD_NO_CONNECTION_HANDOVER=1]
-    #[arg(long)]
+    #[arg(long, help_heading = FAILOVER)]
     pub(super) no_connection_handover: bool,
     /// BIRD's control socket, for track_bfd [default: /run/bird/bird.ctl, else /run/bird.ctl]
-    #[arg(long, value_name = "PATH")]
+    #[arg(long, value_name = "PATH", help_heading = FILE)]
     pub(super) bird_socket: Option<PathBuf>,
     /// Record all inputs and actions of the virtual routers in this file
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", hide_short_help = true, help_heading = MONITORING)]
     pub(super) record: Option<PathBuf>,
     /// Serve Prometheus metrics over HTTP at this address, or at this port on loopback [default: off]
-    #[arg(long, value_name = "[ADDRESS:]PORT", value_parser = metrics_server::address)]
+    #[arg(long, value_name = "[ADDRESS:]PORT", value_parser = metrics_server::address, help_heading = MONITORING)]
     pub(super) metrics_listen: Option<SocketAddr>,
     /// Also log debug messages
-    #[arg(long, short, action = clap::ArgAction::Count)]
+    #[arg(long, short, action = clap::ArgAction::Count, help_heading = MONITORING)]
     pub(super) verbose: u8,
-    #[command(flatten)]
+    #[command(flatten, next_help_heading = MONITORING)]
     pub(super) target: SocketArgs,
 }
 

@@ -16,6 +16,7 @@ use lvs_core::runtime::cli::{Wait, parse};
 use lvs_core::sys::clock;
 use lvs_core::sys::output::{Results, stdout};
 use lvs_core::sys::poll::Poll;
+use lvs_protocol::help::for_completion;
 use lvs_protocol::vrrpd::control_protocol::Command;
 use lvs_protocol::vrrpd::{Router, State};
 
@@ -67,7 +68,7 @@ pub fn run(args: impl IntoIterator<Item = OsString>) -> ExitCode {
         Some(Subcommands::Handover(args)) => handover::run(args),
         Some(Subcommands::Check(args)) if args.wants_plan() => plan::run(),
         Some(Subcommands::Check(args)) => ExitCode::from(args.run::<DaemonArgs>(None)),
-        Some(Subcommands::Completions(args)) => match args.run(Cli::command()) {
+        Some(Subcommands::Completions(args)) => match args.run(for_completion(Cli::command())) {
             Ok(()) => ExitCode::SUCCESS,
             Err(e) => fail(&e.into()),
         },

@@ -1,4 +1,4 @@
-//! Hints for invalid command lines whose intent is clear: guessed subcommands, keepalived's options, or no arguments at all.
+//! Hints for invalid command lines whose intent is clear: guessed subcommands, keepalived's options, or only `-v`.
 
 use std::ffi::OsString;
 
@@ -158,7 +158,7 @@ mod tests {
         assert!(hint_for("vrrpd --check -f /a").contains(": tcpcheck watch --ipvs --config /a;"));
         assert!(hint_for("vrrpd -n -i one -f /a").contains(": vrrpd --config /a --config-id one, and"));
         assert_eq!(hint_for("vrrpd --signum=RELOAD"), "");
-        assert!(hint_for("vrrpd").contains("in the foreground"));
+        assert!(hint_for("vrrpd -v").contains("in the foreground"));
         assert_eq!(hint_for("vrrpd --no-such"), "");
         assert_eq!(hint_for("vrrpd --config /a"), "");
     }

@@ -37,21 +37,19 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// The arguments that select real servers for `drain` and `resume`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct ServersArgs {
-    #[command(flatten)]
-    service: ServiceArgs,
     /// The real servers; all ports if none is given, and all services unless one is selected
     #[arg(value_name = "RIP[:PORT]", required_unless_present = "real_server", add = dynamic_candidates(real_servers))]
     servers: Vec<RealServer>,
     /// Alternative to the RIP[:PORT] argument
-    #[arg(short, long, value_name = "RIP[:PORT]", add = dynamic_candidates(real_servers))]
+    #[arg(short, long, value_name = "RIP[:PORT]", hide_short_help = true, add = dynamic_candidates(real_servers))]
     real_server: Vec<RealServer>,
+    #[command(flatten)]
+    service: ServiceArgs,
 }
 
 /// The options of `drain`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    #[command(flatten)]
-    which: ServersArgs,
     /// Stop waiting after TIME (30s, 10m, 2h) and leave the servers at weight 0 [default: no limit]
     #[arg(long, visible_alias = "timeout", value_name = "TIME", value_parser = parse_duration, conflicts_with = "undo")]
     wait: Option<Duration>,
@@ -68,8 +66,10 @@ pub(crate) struct Args {
     #[arg(long, conflicts_with = "undo")]
     require_quorum: bool,
     /// Restore the previous weights, like 'ipvsctl resume'
-    #[arg(long)]
+    #[arg(long, hide_short_help = true)]
     undo: bool,
+    #[command(flatten)]
+    which: ServersArgs,
 }
 
 impl ServersArgs {

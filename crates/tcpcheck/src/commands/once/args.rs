@@ -11,19 +11,20 @@ use crate::config::options::Close;
 
 /// Check targets once (exit status 0: all up, 1: some down, 2: invalid usage)
 #[derive(Debug, Args)]
+#[command(next_help_heading = "To check once, without the daemon")]
 pub(crate) struct OnceArgs {
     /// HOST:PORT, ping://HOST, udp://HOST:PORT, dns://HOST/NAME, smtp://HOST, http://HOST/PATH or https://HOST/PATH; - reads
     /// more targets from standard input, one per line
-    #[arg(required = true, value_name = "TARGET", value_parser = argument)]
+    #[arg(required = true, value_name = "TARGET", value_parser = argument, help_heading = None)]
     pub targets: Vec<TargetArg>,
     /// Timeout of each attempt
-    #[arg(long, default_value = "5s", value_parser = parse_duration)]
+    #[arg(long, value_name = "TIME", default_value = "5s", value_parser = parse_duration)]
     pub timeout: Duration,
     /// Number of retries after a failed attempt
     #[arg(long, default_value_t = 1, value_name = "N")]
     pub retries: u32,
     /// Delay between a failed attempt and the retry
-    #[arg(long, default_value = "1s", value_parser = parse_duration)]
+    #[arg(long, value_name = "TIME", default_value = "1s", value_parser = parse_duration)]
     pub delay: Duration,
     /// Source address
     #[arg(long, value_name = "ADDRESS")]

@@ -21,13 +21,18 @@ use crate::protocol::validate::AdvertFilter;
 const MAX_PASSWORD_FILE_BYTES: usize = 4096;
 const PASSWORD_BYTES: usize = 8;
 
+// The headings of the help.
+pub(in crate::commands) const ROUTER: &str = "Options of the daemon";
+const PROTOCOL: &str = "VRRP protocol";
+
 /// The options that configure one virtual router without a file.
 #[derive(Clone, Debug, Args)]
+#[command(next_help_heading = ROUTER)]
 pub(in crate::commands) struct RouterArgs {
     /// Run one virtual router on this interface, without a configuration file
     #[arg(long, value_name = "IFACE", conflicts_with = "config", requires_all = ["vrid", "vip"], add = dynamic_candidates(interfaces))]
     pub(in crate::commands) interface: Option<String>,
-    /// The virtual router ID, the same on all hosts that share the VIPs
+    /// The virtual router ID: the same on all hosts that share the VIPs, and unique on the LAN
     #[arg(long, value_name = "1-255", value_parser = clap::value_parser!(u8).range(1..), requires = "interface")]
     vrid: Option<u8>,
     /// The priority of this host; the highest one becomes master
@@ -38,18 +43,18 @@ pub(in crate::commands) struct RouterArgs {
     #[arg(long, value_name = "ADDR/32", requires = "interface")]
     pub(in crate::commands) vip: Vec<Prefix>,
     /// Seconds between advertisements, such as 1 or 0.1s; version 2 takes whole seconds
-    #[arg(long, value_name = "TIME", default_value = "1", value_parser = interval)]
+    #[arg(long, value_name = "TIME", default_value = "1", value_parser = interval, help_heading = PROTOCOL)]
     interval: Duration,
     /// Use VRRP version 3 over IPv4 (IPv6 always uses it)
-    #[arg(long)]
+    #[arg(long, help_heading = PROTOCOL)]
     v3: bool,
     /// The VRRP version 2 password, at most 8 bytes
-    #[arg(long, value_name = "TEXT")]
+    #[arg(long, value_name = "TEXT", help_heading = PROTOCOL)]
     password: Option<String>,
     /// Read the password from the first line of this file, to keep it out of the process list
-    #[arg(long, value_name = "FILE", requires = "interface", conflicts_with = "password")]
+    #[arg(long, value_name = "FILE", requires = "interface", conflicts_with = "password", help_heading = PROTOCOL)]
     password_file: Option<PathBuf>,
-    /// Do not preempt a master with a lower priority
+    /// Do not take the VIPs from a master with a lower priority
     #[arg(long)]
     nopreempt: bool,
     /// Keep a copy of the IPVS connections on the backup, so that they survive a crash of the master
