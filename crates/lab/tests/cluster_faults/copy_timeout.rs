@@ -100,7 +100,7 @@ with listener.accept()[0] as client:
 "#;
     let host = router(&file(100, ""));
     let error = host.run("vrrpd status").stderr;
-    let socket = error.split([' ', ')']).find(|word| word.starts_with("/run/")).unwrap();
+    let socket = error.split([' ', ')', '\n']).find(|word| word.starts_with("/run/")).unwrap();
     host.ok("mkdir -p /run/vrrpd");
     let daemon = host.spawn(&["python3", "-IS", "-c", OLD_DAEMON, socket]);
     daemon.wait_for_line("listening", TIMEOUT);
