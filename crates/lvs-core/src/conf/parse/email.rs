@@ -1,6 +1,7 @@
 //! Reads the email alert settings of `global_defs`.
 
 use super::context::Context;
+use super::fallback::Fallback;
 use super::values::names;
 use crate::conf::At;
 use crate::conf::model::Mail;
@@ -17,7 +18,7 @@ impl Context<'_> {
             "smtp_server" => {
                 to.server = Context::text(s, 1);
                 if s.get(2).is_some() {
-                    to.port = self.port(s, 2).unwrap_or(to.port);
+                    to.port = self.port(s, 2, Fallback::number(to.port)).unwrap_or(to.port);
                 }
             }
             _ => return false,

@@ -5,6 +5,7 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use super::context::Context;
+use super::fallback::Fallback;
 use crate::conf::At;
 use crate::conf::model::{FlushOnStop, Global, SyncDaemon, VrrpVersion};
 use crate::conf::schema::global_defs::ROWS;
@@ -33,15 +34,15 @@ fn vrrp_or_lvs_keyword(cx: &mut Context<'_>, key: &str, s: Stmt<'_>, g: &mut Glo
     match key {
         "vrrp_version" => {
             let versions = [("2", VrrpVersion::V2), ("3", VrrpVersion::V3)];
-            g.version = cx.choice(s, 1, &versions).unwrap_or(g.version);
+            cx.set_choice(s, &versions, &mut g.version);
         }
         "vrrp_mcast_group4" => {
-            if let Some(At { value: IpAddr::V4(a), place }) = multicast(cx, s) {
+            if let Some(At { value: IpAddr::V4(a), place }) = multicast(cx, s, g.mcast_group4.value.into()) {
                 g.mcast_group4 = At::new(a, place);
             }
         }
         "vrrp_mcast_group6" => {
-            if let Some(At { value: IpAddr::V6(a), place }) = multicast(cx, s) {
+            if let Some(At { value: IpAddr::V6(a), place }) = multicast(cx, s, g.mcast_group6.value.into()) {
                 g.mcast_group6 = At::new(a, place);
             }
         }
@@ -52,7 +53,7 @@ fn vrrp_or_lvs_keyword(cx: &mut Context<'_>, key: &str, s: Stmt<'_>, g: &mut Glo
         }
         "lvs_timeouts" => g.timeouts = Some(timeouts(cx, s, g.timeouts.unwrap_or_default().value)),
         "lvs_flush_on_stop" => {
-            let own = cx.choice(s, 1, &[("VS", FlushOnStop::Own)]);
+            let own = cx.choice(s, 1, &[("VS", FlushOnStop::Own)], Fallback::SKIPPED);
             let all = s.get(1).is_none().then(|| At::new(FlushOnStop::All, s.place(0)));
             g.flush_on_stop = own.or(all).unwrap_or_default();
         }
@@ -61,12 +62,12 @@ fn vrrp_or_lvs_keyword(cx: &mut Context<'_>, key: &str, s: Stmt<'_>, g: &mut Glo
     true
 }
 
-fn multicast(cx: &mut Context<'_>, s: Stmt<'_>) -> Option<At<IpAddr>> {
+fn multicast(cx: &mut Context<'_>, s: Stmt<'_>, current: IpAddr) -> Option<At<IpAddr>> {
     let addr = cx.address(s, 1)?;
     if addr.is_multicast() {
         return Some(addr);
     }
-    let message = format!("{} is not a valid multicast address; the default is used", addr.value);
+    let message = format!("{} is not a valid multicast address; {current} is used", addr.value);
     cx.findings.warning("bad-address", addr.place, message).help("write one of 224.0.0.0/4 or ff00::/8");
     None
 }
@@ -76,7 +77,8 @@ fn process_keyword(cx: &mut Context<'_>, key: &str, s: Stmt<'_>, g: &mut Global)
         "script_user" => (g.script_user, g.script_group) = (Context::text(s, 1), Context::text(s, 2)),
         "max_auto_priority" => auto_priority(cx, s, &mut g.max_auto_priority),
         "min_auto_priority_delay" => {
-            if let Some(micros) = cx.count(s, 1, 1..=10_000_000) {
+            let current = i64::try_from(g.min_auto_priority_delay.as_micros()).unwrap_or(i64::MAX);
+            if let Some(micros) = cx.count(s, 1, 1..=10_000_000, Fallback::Number(current)) {
                 let delay = Duration::from_micros(u64::from(micros.value));
                 g.min_auto_priority_delay = At::new(delay, micros.place);
             }
@@ -96,7 +98,9 @@ fn process_keyword(cx: &mut Context<'_>, key: &str, s: Stmt<'_>, g: &mut Global)
 fn auto_priority(cx: &mut Context<'_>, s: Stmt<'_>, to: &mut At<u32>) {
     let max = match s.get(1) {
         None => Some(At::new(99, s.place(0))),
-        Some(_) => cx.number(s, 1, -1..=99).map(|n| At::new(u32::try_from(n.value).unwrap_or(0), n.place)),
+        Some(_) => cx
+            .number(s, 1, -1..=99, Fallback::number(*to))
+            .map(|n| At::new(u32::try_from(n.value).unwrap_or(0), n.place)),
     };
     *to = max.unwrap_or(*to);
 }
@@ -118,7 +122,7 @@ fn timeouts(cx: &mut Context<'_>, s: Stmt<'_>, mut out: Timeouts) -> At<Timeouts
                 continue;
             }
         };
-        if let Some(value) = cx.count(s, n + 1, 0..=2_147_483) {
+        if let Some(value) = cx.count(s, n + 1, 0..=2_147_483, Fallback::IGNORED) {
             *slot = value.value;
         }
         n += 2;
@@ -133,19 +137,24 @@ fn sync_daemon(cx: &mut Context<'_>, s: Stmt<'_>) -> Option<SyncDaemon> {
     while let Some(word) = s.get(n) {
         match word {
             "inst" => daemon.instance = Context::text(s, n + 1).unwrap_or_default(),
-            "id" => daemon.id = cx.count(s, n + 1, 0..=255).unwrap_or(zero),
-            "maxlen" => daemon.max_len = cx.number(s, n + 1, 1..=65507).map_or(At::assumed(0), narrow),
-            "port" => daemon.port = cx.port(s, n + 1).unwrap_or(At::assumed(0)),
-            "ttl" => daemon.ttl = cx.number(s, n + 1, 1..=255).map_or(At::assumed(0), narrow),
+            "id" => daemon.id = cx.count(s, n + 1, 0..=255, Fallback::Number(0)).unwrap_or(zero),
+            "maxlen" => {
+                let fallback = Fallback::Named("a length that fits the MTU");
+                daemon.max_len = cx.number(s, n + 1, 1..=65507, fallback).map_or(At::assumed(0), narrow);
+            }
+            "port" => daemon.port = cx.port(s, n + 1, Fallback::Number(8848)).unwrap_or(At::assumed(0)),
+            "ttl" => {
+                daemon.ttl = cx.number(s, n + 1, 1..=255, Fallback::Number(1)).map_or(At::assumed(0), narrow);
+            }
             "group" => daemon.group = cx.address(s, n + 1),
             _ if n == 2 => {
                 daemon.instance = Context::text(s, n).unwrap_or_default();
                 n += 1;
                 continue;
             }
-            _ if n == 3 && cx.count(s, n, 0..=255).is_some() => {
+            _ if n == 3 && cx.count(s, n, 0..=255, Fallback::Number(0)).is_some() => {
                 // The old form: a bare number is the id.
-                daemon.id = cx.count(s, n, 0..=255).unwrap_or(zero);
+                daemon.id = cx.count(s, n, 0..=255, Fallback::Number(0)).unwrap_or(zero);
                 n += 1;
                 continue;
             }

@@ -5,6 +5,7 @@
 
 mod context;
 mod email;
+mod fallback;
 mod global_defs;
 mod keyword_lookup;
 mod routes_and_rules;

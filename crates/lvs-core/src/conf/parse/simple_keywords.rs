@@ -1,6 +1,7 @@
 //! Reads keywords whose table row names the field to set.
 
 use super::context::Context;
+use super::fallback::Fallback;
 use crate::conf::At;
 use crate::conf::model::Fifo;
 use crate::conf::schema::field_binding::{Rows, Value};
@@ -22,7 +23,9 @@ impl Context<'_> {
             Value::Not(field) => *(field.set)(to) = At::new(false, s.place(0)),
             Value::Seconds(field, range) => self.set_seconds(s, range, (field.set)(to)),
             Value::Count(field, range) => self.set_count(s, range.clone(), (field.set)(to)),
-            Value::Number(field, range) => *(field.set)(to) = self.count(s, 1, range.clone()),
+            Value::Number(field, range) => {
+                *(field.set)(to) = self.count(s, 1, range.clone(), Fallback::IGNORED);
+            }
             Value::Mask(field) => *(field.set)(to) = self.mask(s),
             Value::Burst(field) => self.set_garp_repeat(s, (field.set)(to)),
             Value::Text(field, _) => *(field.set)(to) = Self::text(s, 1),
@@ -31,7 +34,8 @@ impl Context<'_> {
             Value::Command(field) => self.notify_command(s, (field.set)(to)),
             Value::Weight(field, max) => {
                 let weight = (field.set)(to);
-                *weight = self.weight(s, 1, *max).unwrap_or(*weight);
+                let fallback = Fallback::Number(weight.value.value.into());
+                *weight = self.weight(s, 1, *max, fallback).unwrap_or(*weight);
             }
             Value::Pipe(field) => {
                 let pipe = (field.set)(to);

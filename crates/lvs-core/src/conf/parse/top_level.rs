@@ -4,6 +4,7 @@ use std::collections::HashSet;
 use std::time::Duration;
 
 use super::context::Context;
+use super::fallback::Fallback;
 use super::keyword_lookup::Known;
 use super::values::{name, names};
 use super::virtual_server::block::read as read_virtual_server;
@@ -190,7 +191,7 @@ fn finish_garp_defaults(cx: &mut Context<'_>) {
 impl Context<'_> {
     /// Parses the number of gratuitous ARP packets per burst. 0 becomes 1, as in keepalived.
     pub(super) fn set_garp_repeat(&mut self, s: Stmt<'_>, to: &mut At<u32>) {
-        let Some(mut count) = self.count(s, 1, 0..=255) else { return };
+        let Some(mut count) = self.count(s, 1, 0..=255, Fallback::number(*to)) else { return };
         if count.value == 0 {
             let message = format!("{} 0 becomes 1", s.key());
             self.findings.warning("out-of-range", count.place, message).help("write a number from 1 to 255");
@@ -203,7 +204,8 @@ impl Context<'_> {
     pub(in crate::conf) fn extra_if(&mut self, s: Stmt<'_>, to: &mut Garp) {
         let all = s.get(1) == Some("all");
         let day = Duration::from_secs(86_400);
-        if let Some(value) = self.seconds(s, if all { 2 } else { 1 }, Duration::ZERO, day) {
+        let fallback = Fallback::Seconds(to.extra_if.value);
+        if let Some(value) = self.seconds(s, if all { 2 } else { 1 }, Duration::ZERO, day, fallback) {
             (to.extra_if, to.extra_all) = (value, all);
         }
     }

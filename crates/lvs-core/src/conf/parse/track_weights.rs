@@ -1,6 +1,7 @@
 //! Parses the `track_*` lists of instances and sync groups, and the weights in them.
 
 use super::context::Context;
+use super::fallback::Fallback;
 use crate::conf::At;
 use crate::conf::model::{Reference, Tracking, Weight};
 use crate::conf::syntax::Stmt;
@@ -10,8 +11,14 @@ pub(super) const MAX_WEIGHT: i64 = 254;
 
 impl Context<'_> {
     /// Reads `N [reverse|noreverse]` from the n-th word. As in keepalived, a weight above `max` but within 254 is clamped.
-    pub(crate) fn weight(&mut self, s: Stmt<'_>, n: usize, max: i64) -> Option<At<Weight>> {
-        self.clamped_weight(s, n, max, MAX_WEIGHT)
+    pub(crate) fn weight(
+        &mut self,
+        s: Stmt<'_>,
+        n: usize,
+        max: i64,
+        fallback: Fallback,
+    ) -> Option<At<Weight>> {
+        self.clamped_weight(s, n, max, MAX_WEIGHT, fallback)
     }
 
     /// Reads a weight and clamps it to `max`. A weight beyond `tolerated` is ignored.
@@ -21,8 +28,9 @@ impl Context<'_> {
         n: usize,
         max: i64,
         tolerated: i64,
+        fallback: Fallback,
     ) -> Option<At<Weight>> {
-        let mut value = self.number(s, n, -tolerated..=tolerated)?;
+        let mut value = self.number(s, n, -tolerated..=tolerated, fallback)?;
         if value.value.abs() > max {
             let nearest = value.value.clamp(-max, max);
             let message = format!("weight {} is out of range; {nearest} is used", value.value);
@@ -77,7 +85,8 @@ impl Context<'_> {
                 At::assumed(INHERITED_WEIGHT)
             }
             Some("weight") => {
-                let mut weight = self.weight(s, 2, max).unwrap_or(At::assumed(INHERITED_WEIGHT));
+                let mut weight =
+                    self.weight(s, 2, max, Fallback::IGNORED).unwrap_or(At::assumed(INHERITED_WEIGHT));
                 if weight.value != INHERITED_WEIGHT && !matches!(s.get(3), Some("reverse" | "noreverse")) {
                     weight.value.value += INHERITED_REVERSE;
                 }

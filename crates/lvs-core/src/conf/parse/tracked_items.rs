@@ -4,6 +4,7 @@ use std::net::Ipv4Addr;
 use std::time::Duration;
 
 use super::context::Context;
+use super::fallback::Fallback;
 use super::track_weights::MAX_WEIGHT;
 use super::values::name;
 use crate::conf::At;
@@ -28,7 +29,9 @@ pub(super) fn script(cx: &mut Context<'_>, stmt: Stmt<'_>) -> Option<Script> {
             "user" => owner = Some((Context::text(s, 1), Context::text(s, 2))),
             // keepalived applies any number here. Ignoring it would turn a failure into a fault.
             "weight" => {
-                out.weight = cx.clamped_weight(s, 1, MAX_WEIGHT - 1, i32::MAX.into()).unwrap_or(out.weight);
+                let fallback = Fallback::Number(out.weight.value.value.into());
+                out.weight =
+                    cx.clamped_weight(s, 1, MAX_WEIGHT - 1, i32::MAX.into(), fallback).unwrap_or(out.weight);
             }
             _ if cx.row(SCRIPT_ROWS, key, s, &mut out) => {}
             other => cx.assert_unused(other, keywords),
@@ -81,7 +84,8 @@ pub(super) fn track_file(cx: &mut Context<'_>, stmt: Stmt<'_>) -> Option<TrackFi
 fn init_file(cx: &mut Context<'_>, s: Stmt<'_>) -> At<(i64, bool)> {
     let overwrite = s.get(1) == Some("overwrite") || s.get(2) == Some("overwrite");
     let has_number = s.get(1).is_some_and(|w| w != "overwrite");
-    let number = if has_number { cx.number(s, 1, i64::from(i32::MIN)..=i64::from(i32::MAX)) } else { None };
+    let range = i64::from(i32::MIN)..=i64::from(i32::MAX);
+    let number = if has_number { cx.number(s, 1, range, Fallback::Number(0)) } else { None };
     At::new((number.map_or(0, |n| n.value), overwrite), s.place(0))
 }
 
@@ -97,7 +101,7 @@ pub(super) fn process(cx: &mut Context<'_>, stmt: Stmt<'_>) -> Option<TrackProce
             "weight" if out.weight.is_written() => cx.warn_repeated(s),
             "param_match" => {
                 let choices = [("initial", Some("initial")), ("partial", Some("partial")), ("exact", None)];
-                let found = cx.choice(s, 1, &choices);
+                let found = cx.choice(s, 1, &choices, Fallback::IGNORED);
                 out.param_match = found.and_then(|f| f.value.map(|v| At::new(v.to_owned(), f.place)));
             }
             "delay" => {
@@ -123,8 +127,8 @@ pub(super) fn process(cx: &mut Context<'_>, stmt: Stmt<'_>) -> Option<TrackProce
 pub(super) fn link_delays(cx: &mut Context<'_>, stmt: Stmt<'_>) -> Vec<LinkDelay> {
     let mut delays = Vec::new();
     for line in stmt.children() {
-        let mut time = |n| cx.seconds(line, n, Duration::ZERO, MAX_LINK_DELAY);
-        let (down, up) = (time(1), time(2));
+        let mut time = |n, fallback| cx.seconds(line, n, Duration::ZERO, MAX_LINK_DELAY, fallback);
+        let (down, up) = (time(1, Fallback::SKIPPED), time(2, Fallback::Named("the first delay")));
         match (Context::text(line, 0), down) {
             (Some(interface), Some(down)) => {
                 let up = up.unwrap_or(At::assumed(*down));

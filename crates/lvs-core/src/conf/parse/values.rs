@@ -1,11 +1,12 @@
 //! Parses arguments: numbers, durations, switches and addresses. An invalid value is reported and returned as `None`,
-//! which leaves the default in place.
+//! and the finding names the [`Fallback`] that the caller applies.
 
 use std::net::IpAddr;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use super::context::Context;
+use super::fallback::Fallback;
 use crate::conf::findings::{Finding, Findings};
 use crate::conf::syntax::Stmt;
 use crate::conf::{At, Place};
@@ -24,9 +25,15 @@ const EXACT_NUMBERS: &str = "priority virtual_router_id advert_int preempt_delay
 
 impl Context<'_> {
     /// Parses word `n` as an integer within a range.
-    pub(super) fn number(&mut self, s: Stmt<'_>, n: usize, range: RangeInclusive<i64>) -> Option<At<i64>> {
+    pub(super) fn number(
+        &mut self,
+        s: Stmt<'_>,
+        n: usize,
+        range: RangeInclusive<i64>,
+        fallback: Fallback,
+    ) -> Option<At<i64>> {
         let text = self.integer_word(s, n)?;
-        self.number_from(text, s, n, range)
+        self.number_from(text, s, n, range, fallback)
     }
 
     /// Returns word `n`. If it only starts with an integer, as in `weight 5;`, returns that integer, like keepalived.
@@ -56,17 +63,18 @@ impl Context<'_> {
         s: Stmt<'_>,
         n: usize,
         range: RangeInclusive<i64>,
+        fallback: Fallback,
     ) -> Option<At<i64>> {
         match parse_integer(text) {
             Some(value) if range.contains(&value) => Some(At::new(value, s.place(n))),
             Some(_) => {
-                let message = format!("{} {text} is out of range; {}", s.key(), consequence(s.key()));
+                let message = format!("{} {text} is out of range; {fallback}", s.key());
                 let help = format!("write a number from {} to {}", range.start(), range.end());
                 self.findings.warning("out-of-range", s.place(n), message).help(help);
                 None
             }
             None => {
-                let message = format!("{} needs a number, not '{text}'; {}", s.key(), consequence(s.key()));
+                let message = format!("{} needs a number, not '{text}'; {fallback}", s.key());
                 let help = format!("write a number from {} to {}", range.start(), range.end());
                 self.findings.warning("bad-number", s.place(n), message).help(help);
                 None
@@ -75,14 +83,21 @@ impl Context<'_> {
     }
 
     /// Parses a non-negative integer.
-    pub(super) fn count(&mut self, s: Stmt<'_>, n: usize, range: RangeInclusive<u32>) -> Option<At<u32>> {
-        let found = self.number(s, n, i64::from(*range.start())..=i64::from(*range.end()))?;
+    pub(super) fn count(
+        &mut self,
+        s: Stmt<'_>,
+        n: usize,
+        range: RangeInclusive<u32>,
+        fallback: Fallback,
+    ) -> Option<At<u32>> {
+        let found = self.number(s, n, i64::from(*range.start())..=i64::from(*range.end()), fallback)?;
         u32::try_from(found.value).ok().map(|v| At::new(v, found.place))
     }
 
     /// Overwrites a default with the parsed number, if it is valid.
     pub(super) fn set_count(&mut self, s: Stmt<'_>, range: RangeInclusive<u32>, to: &mut At<u32>) {
-        if let Some(value) = self.count(s, 1, range) {
+        let fallback = Fallback::derived(s.key(), to).unwrap_or(Fallback::number(*to));
+        if let Some(value) = self.count(s, 1, range, fallback) {
             *to = value;
         }
     }
@@ -94,6 +109,7 @@ impl Context<'_> {
         n: usize,
         min: Duration,
         max: Duration,
+        fallback: Fallback,
     ) -> Option<At<Duration>> {
         let mut text = s.get(n)?;
         // Any other suffix may be another unit, as in `500ms`.
@@ -109,13 +125,12 @@ impl Context<'_> {
                 Some(At::new(value, s.place(n)))
             }
             Some(_) => {
-                let message = format!("{} {text} is out of range; the default is used", s.key());
+                let message = format!("{} {text} is out of range; {fallback}", s.key());
                 self.findings.warning("out-of-range", s.place(n), message).help(range());
                 None
             }
             None => {
-                let message =
-                    format!("'{text}' is not a number of seconds; the default of {} is used", s.key());
+                let message = format!("{} needs a number of seconds, not '{text}'; {fallback}", s.key());
                 self.findings.warning("bad-number", s.place(n), message).help(range());
                 None
             }
@@ -145,7 +160,8 @@ impl Context<'_> {
         range: &RangeInclusive<Duration>,
         to: &mut At<Duration>,
     ) {
-        if let Some(value) = self.seconds(s, 1, *range.start(), *range.end()) {
+        let fallback = Fallback::derived(s.key(), to).unwrap_or(Fallback::Seconds(to.value));
+        if let Some(value) = self.seconds(s, 1, *range.start(), *range.end(), fallback) {
             *to = value;
         }
     }
@@ -196,8 +212,8 @@ impl Context<'_> {
     }
 
     /// Parses word `n` as a port.
-    pub(in crate::conf) fn port(&mut self, s: Stmt<'_>, n: usize) -> Option<At<u16>> {
-        let found = self.number(s, n, 1..=65535)?;
+    pub(in crate::conf) fn port(&mut self, s: Stmt<'_>, n: usize, fallback: Fallback) -> Option<At<u16>> {
+        let found = self.number(s, n, 1..=65535, fallback)?;
         u16::try_from(found.value).ok().map(|v| At::new(v, found.place))
     }
 
@@ -233,15 +249,33 @@ impl Context<'_> {
         s.get(n).map(|t| At::new(t.to_owned(), s.place(n)))
     }
 
+    /// Overwrites a default with the parsed choice, if it is valid.
+    pub(super) fn set_choice<T: Copy + PartialEq>(
+        &mut self,
+        s: Stmt<'_>,
+        choices: &[(&'static str, T)],
+        to: &mut At<T>,
+    ) {
+        if let Some(value) = self.choice(s, 1, choices, Fallback::among(choices, &to.value)) {
+            *to = value;
+        }
+    }
+
     /// Parses an argument that must be one of a fixed set of words.
-    pub(super) fn choice<T: Copy>(&mut self, s: Stmt<'_>, n: usize, choices: &[(&str, T)]) -> Option<At<T>> {
+    pub(super) fn choice<T: Copy>(
+        &mut self,
+        s: Stmt<'_>,
+        n: usize,
+        choices: &[(&str, T)],
+        fallback: Fallback,
+    ) -> Option<At<T>> {
         let is_numeric = choices.iter().all(|(name, _)| parse_integer(name).is_some());
         let text = if is_numeric { self.integer_word(s, n)? } else { s.get(n)? };
         if let Some((_, value)) = choices.iter().find(|(name, _)| *name == text) {
             return Some(At::new(*value, s.place(n)));
         }
         let names: Vec<&str> = choices.iter().map(|(name, _)| *name).collect();
-        let message = format!("{} cannot be '{text}'; the default is used", s.key());
+        let message = format!("{} cannot be '{text}'; {fallback}", s.key());
         let help = match names.iter().find(|name| name.eq_ignore_ascii_case(text)) {
             Some(name) => format!("did you mean '{name}'?"),
             None => format!("write {}", names.join(", ")),
@@ -264,11 +298,6 @@ pub(super) fn off(s: Stmt<'_>) -> At<bool> {
 /// Returns all names in a list block, regardless of line breaks.
 pub(super) fn names(stmt: Stmt<'_>) -> Vec<At<String>> {
     stmt.children().flat_map(|s| (0..s.len()).filter_map(move |n| Context::text(s, n))).collect()
-}
-
-/// Describes the consequence of rejecting a value of `key`.
-fn consequence(key: &str) -> &'static str {
-    if key == "virtual_router_id" { "it has no default" } else { "the default is used" }
 }
 
 /// Parses a decimal integer with an optional sign, or a hexadecimal one after `0x`.

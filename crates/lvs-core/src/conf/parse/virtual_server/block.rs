@@ -2,11 +2,13 @@
 
 use std::net::Ipv4Addr;
 
+use super::lb_kind::forward_fallback;
 use super::real_server;
 use crate::addr::{Endpoint, Family};
 use crate::conf::At;
 use crate::conf::model::{Check, DEFAULT_WEIGHT, Sorry, Target, VirtualServer};
 use crate::conf::parse::context::Context;
+use crate::conf::parse::fallback::Fallback;
 use crate::conf::parse::values::{DEFAULT_RETRY_RANGE, MAX_WEIGHT, on};
 use crate::conf::schema::health_check_keywords::CHECK_ROWS;
 use crate::conf::schema::virtual_server_keywords::VIRTUAL_SERVER_ROWS;
@@ -100,7 +102,9 @@ fn line<'t>(cx: &mut Context<'_>, key: &str, s: Stmt<'t>, d: &mut Draft<'t>, key
 fn balancing<'t>(cx: &mut Context<'_>, key: &str, s: Stmt<'t>, d: &mut Draft<'t>) -> bool {
     match key {
         "lb_algo" => d.out.scheduler = cx.scheduler(s).unwrap_or_else(|| d.out.scheduler.clone()),
-        "lb_kind" => d.out.forward = cx.forward(s).unwrap_or(d.out.forward),
+        "lb_kind" => {
+            d.out.forward = cx.forward(s, forward_fallback(d.out.forward.value)).unwrap_or(d.out.forward);
+        }
         "protocol" => {
             let known = [
                 ("TCP", Protocol::Tcp),
@@ -110,14 +114,18 @@ fn balancing<'t>(cx: &mut Context<'_>, key: &str, s: Stmt<'t>, d: &mut Draft<'t>
                 ("udp", Protocol::Udp),
                 ("sctp", Protocol::Sctp),
             ];
-            d.out.protocol = cx.choice(s, 1, &known).unwrap_or(d.out.protocol);
+            cx.set_choice(s, &known, &mut d.out.protocol);
         }
         "persistence_timeout" => d.out.persistence = cx.persistence(s),
         "persistence_granularity" => d.granularity = Some(s),
-        "ip_family" => d.family = cx.choice(s, 1, &[("inet", Family::Inet), ("inet6", Family::Inet6)]),
+        "ip_family" => {
+            let families = [("inet", Family::Inet), ("inet6", Family::Inet6)];
+            d.family = cx.choice(s, 1, &families, Fallback::Named("the family of the real servers"));
+        }
         // Unlike every other weight, this one is ignored by keepalived if characters follow the number.
         "weight" => {
-            if let Some(weight) = cx.number_from(s.get(1).unwrap_or_default(), s, 1, 0..=MAX_WEIGHT.into()) {
+            let (text, fallback) = (s.get(1).unwrap_or_default(), Fallback::number(d.weight));
+            if let Some(weight) = cx.number_from(text, s, 1, 0..=MAX_WEIGHT.into(), fallback) {
                 d.weight = At::new(weight.value as u32, weight.place);
             }
         }
@@ -147,7 +155,9 @@ fn health<'t>(cx: &mut Context<'_>, key: &str, s: Stmt<'t>, d: &mut Draft<'t>) -
     match key {
         "sorry_server" => d.sorry = Some(s),
         "sorry_server_inhibit" if cx.follows_sorry_server(s, d.sorry) => d.sorry_inhibit = on(s),
-        "sorry_server_lvs_method" if cx.follows_sorry_server(s, d.sorry) => d.sorry_forward = cx.forward(s),
+        "sorry_server_lvs_method" if cx.follows_sorry_server(s, d.sorry) => {
+            d.sorry_forward = cx.forward(s, Fallback::Named("the value of lb_kind"));
+        }
         "sorry_server_inhibit" | "sorry_server_lvs_method" => {}
         "inhibit_on_failure" => cx.set_switch(s, &mut d.inhibit),
         _ => return false,

@@ -7,6 +7,7 @@ use crate::conf::At;
 use crate::conf::limits::MAX_GROUP_ADDRESSES;
 use crate::conf::model::{GroupEntry, ServerGroup};
 use crate::conf::parse::context::Context;
+use crate::conf::parse::fallback::Fallback;
 use crate::conf::parse::values::name;
 use crate::conf::syntax::Stmt;
 
@@ -42,9 +43,10 @@ impl Context<'_> {
     fn group_entry(&mut self, s: Stmt<'_>) -> Option<At<GroupEntry>> {
         let text = s.get(0)?;
         if text == "fwmark" {
-            let mark = self.count(s, 1, 1..=u32::MAX)?.value;
+            let mark = self.count(s, 1, 1..=u32::MAX, Fallback::SKIPPED)?.value;
             let family = if s.get(2).is_some() {
-                self.choice(s, 2, &[("inet", Family::Inet), ("inet6", Family::Inet6)]).map(|f| f.value)
+                let families = [("inet", Family::Inet), ("inet6", Family::Inet6)];
+                self.choice(s, 2, &families, Fallback::IGNORED).map(|f| f.value)
             } else {
                 None
             };

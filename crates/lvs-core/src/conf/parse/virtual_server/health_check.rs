@@ -6,6 +6,7 @@ use crate::addr::Endpoint;
 use crate::conf::At;
 use crate::conf::model::{Check, CheckKind, Dns, DnsType, Http, Misc, Probe, ReplyByte, Udp};
 use crate::conf::parse::context::Context;
+use crate::conf::parse::fallback::Fallback;
 use crate::conf::parse::keyword_lookup::Known;
 use crate::conf::schema::health_check_keywords::{CHECK_ROWS, MISC_ROWS, UDP_ROWS};
 use crate::conf::syntax::Stmt;
@@ -92,11 +93,11 @@ fn connect(cx: &mut Context<'_>, key: &str, s: Stmt<'_>, to: &mut Probe) -> bool
             }
         }
         "connect_port" => {
-            if let Some(port) = cx.port(s, 1) {
+            if let Some(port) = cx.port(s, 1, Fallback::Number(to.connect_to.port.into())) {
                 (to.connect_to.value.port, to.connect_to.place) = (port.value, port.place);
             }
         }
-        "bind_port" => to.bind_port = cx.port(s, 1),
+        "bind_port" => to.bind_port = cx.port(s, 1, Fallback::Named("any free port")),
         _ => return false,
     }
     true
@@ -124,7 +125,8 @@ fn of_kind(cx: &mut Context<'_>, key: &str, s: Stmt<'_>, kind: &mut CheckKind) -
             true
         }
         (CheckKind::File(check), "weight") => {
-            check.weight = cx.weight(s, 1, i64::from(i32::MAX));
+            let fallback = Fallback::Named("the weight of the track_file");
+            check.weight = cx.weight(s, 1, i64::from(i32::MAX), fallback);
             true
         }
         _ => false,
@@ -179,7 +181,10 @@ fn dns_line(cx: &mut Context<'_>, key: &str, s: Stmt<'_>, to: &mut Dns) -> bool 
             let known = DnsType::ALL.map(|kind| (kind.name(), kind));
             let typed = s.get(1).and_then(DnsType::named);
             let kind = typed.map(|kind| At::new(kind, s.place(1)));
-            to.kind = kind.or_else(|| cx.choice(s, 1, &known)).unwrap_or(to.kind);
+            match kind {
+                Some(kind) => to.kind = kind,
+                None => cx.set_choice(s, &known, &mut to.kind),
+            }
         }
         "name" if to.name.is_written() => cx.warn_repeated(s),
         "name" => {

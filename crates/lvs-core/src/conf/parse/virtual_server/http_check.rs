@@ -18,7 +18,7 @@ pub(super) fn line(cx: &mut Context<'_>, key: &str, s: Stmt<'_>, to: &mut Http) 
                 ("1.0C", HttpVersion::V1_0Close),
                 ("1.1", HttpVersion::V1_1),
             ];
-            to.version = cx.choice(s, 1, &known).unwrap_or(to.version);
+            cx.set_choice(s, &known, &mut to.version);
         }
         _ => return cx.row(HTTP_ROWS, key, s, to),
     }

@@ -4,6 +4,7 @@ use crate::addr::Family;
 use crate::conf::At;
 use crate::conf::model::DEFAULT_PERSISTENCE_SECS;
 use crate::conf::parse::context::Context;
+use crate::conf::parse::fallback::Fallback;
 use crate::conf::syntax::Stmt;
 use crate::ipvs::table::SCHEDULERS;
 
@@ -27,7 +28,7 @@ impl Context<'_> {
         if s.get(1).is_none() {
             return Some(At::new(DEFAULT_PERSISTENCE_SECS, s.place(0)));
         }
-        self.count(s, 1, 1..=2_678_400)
+        self.count(s, 1, 1..=2_678_400, Fallback::Clause("it does not turn persistence on"))
     }
 
     /// Parses the granularity: a dotted mask or prefix length for IPv4, and a prefix length for IPv6.

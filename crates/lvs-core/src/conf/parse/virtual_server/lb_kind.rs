@@ -4,15 +4,25 @@ use super::block::Defaults;
 use crate::addr::{Endpoint, Family};
 use crate::conf::At;
 use crate::conf::parse::context::Context;
+use crate::conf::parse::fallback::Fallback;
 use crate::conf::syntax::Stmt;
 use crate::ipvs::table::{Forward, Tunnel, TunnelChecksum};
 
+/// Returns the fallback that names a forwarding method.
+pub(super) fn forward_fallback(current: Forward) -> Fallback {
+    Fallback::Named(match current {
+        Forward::Route => "DR",
+        Forward::Tunnel(_) => "TUN",
+        _ => "NAT",
+    })
+}
+
 impl Context<'_> {
     /// Parses `NAT|DR|TUN [type ipip|gue port N|gre] [nocsum|csum|remcsum]`.
-    pub(crate) fn forward(&mut self, s: Stmt<'_>) -> Option<At<Forward>> {
+    pub(crate) fn forward(&mut self, s: Stmt<'_>, fallback: Fallback) -> Option<At<Forward>> {
         let tunnel = Forward::Tunnel(Tunnel::Ipip);
         let mut found =
-            self.choice(s, 1, &[("NAT", Forward::Masq), ("DR", Forward::Route), ("TUN", tunnel)])?;
+            self.choice(s, 1, &[("NAT", Forward::Masq), ("DR", Forward::Route), ("TUN", tunnel)], fallback)?;
         if found.value == tunnel && s.len() > 2 {
             found.value = Forward::Tunnel(self.tunnel(s));
         }
@@ -38,7 +48,7 @@ impl Context<'_> {
                     n += 1;
                 }
                 "port" => {
-                    port = self.port(s, n).map_or(0, |p| p.value);
+                    port = self.port(s, n, Fallback::IGNORED).map_or(0, |p| p.value);
                     n += 1;
                 }
                 "csum" => checksum = TunnelChecksum::Full,

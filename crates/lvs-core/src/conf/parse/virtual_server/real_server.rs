@@ -4,6 +4,7 @@ use std::sync::LazyLock;
 
 use super::block::Defaults;
 use super::health_check;
+use super::lb_kind::forward_fallback;
 use crate::addr::Endpoint;
 use crate::conf::At;
 use crate::conf::model::RealServer;
@@ -43,7 +44,10 @@ pub(super) fn read(cx: &mut Context<'_>, stmt: Stmt<'_>, defaults: &Defaults) ->
             "retry" => cx.set_count(s, DEFAULT_RETRY_RANGE, &mut check_defaults.retry),
             "notify_up" => cx.notify_command(s, &mut out.notify_up),
             "notify_down" => cx.notify_command(s, &mut out.notify_down),
-            "lvs_method" => out.forward = cx.forward(s).unwrap_or(defaults.forward),
+            "lvs_method" => {
+                out.forward =
+                    cx.forward(s, forward_fallback(defaults.forward.value)).unwrap_or(defaults.forward);
+            }
             "virtualhost" => virtualhost = Context::text(s, 1),
             _ if health_check::is_check_keyword(key) => checks.push((key, s)),
             _ if cx.row(REAL_SERVER_ROWS, key, s, &mut out)

@@ -7,6 +7,7 @@ use crate::conf::model::{
     DEFAULT_UNICAST_TTL, InitialState, Instance, InstanceSettings, SyncDaemon, Unicast, VrrpVersion,
 };
 use crate::conf::parse::context::Context;
+use crate::conf::parse::fallback::Fallback;
 use crate::conf::parse::values::{byte, name, off, on};
 use crate::conf::schema::vrrp_instance_keywords::{INSTANCE_ROWS, MISC_INSTANCE_ROWS};
 use crate::conf::schema::{Block, block_names, settings_keywords};
@@ -68,12 +69,15 @@ fn election_keyword<'t>(cx: &mut Context<'_>, key: &str, s: Stmt<'t>, d: &mut Dr
     match key {
         "state" => {
             let states = [("MASTER", InitialState::Master), ("BACKUP", InitialState::Backup)];
-            d.out.state = cx.choice(s, 1, &states).unwrap_or(d.out.state);
+            cx.set_choice(s, &states, &mut d.out.state);
         }
-        "virtual_router_id" => d.vrid = cx.count(s, 1, 1..=255).map(byte),
+        "virtual_router_id" => {
+            d.vrid = cx.count(s, 1, 1..=255, Fallback::Clause("it has no default")).map(byte);
+        }
         "priority" => {
             d.has_priority = true;
-            d.out.priority = cx.count(s, 1, 1..=255).map_or(d.out.priority, byte);
+            let fallback = Fallback::number(d.out.priority);
+            d.out.priority = cx.count(s, 1, 1..=255, fallback).map_or(d.out.priority, byte);
         }
         "advert_int" => cx.advert_interval(s, &mut d.out.advert_interval),
         "native_ipv6" => {
@@ -82,7 +86,8 @@ fn election_keyword<'t>(cx: &mut Context<'_>, key: &str, s: Stmt<'t>, d: &mut Dr
         }
         "version" if d.version.is_some() => cx.warn_repeated(s),
         "version" => {
-            d.version = cx.choice(s, 1, &[("2", VrrpVersion::V2), ("3", VrrpVersion::V3)]);
+            let fallback = Fallback::Named("the value of vrrp_version (for IPv6, 3)");
+            d.version = cx.choice(s, 1, &[("2", VrrpVersion::V2), ("3", VrrpVersion::V3)], fallback);
             d.no_version_2 |= !d.vips.is_empty() || d.peer.is_some() || d.out.source.is_some();
         }
         "authentication" => d.auth = Some(s),
@@ -118,7 +123,10 @@ fn transport_keyword<'t>(cx: &mut Context<'_>, key: &str, s: Stmt<'t>, d: &mut D
                 d.unicast_src = Some(s.place(0));
             }
         }
-        "unicast_ttl" => d.unicast.ttl = cx.count(s, 1, 0..=255).map_or(d.unicast.ttl, byte),
+        "unicast_ttl" => {
+            let fallback = Fallback::number(d.unicast.ttl);
+            d.unicast.ttl = cx.count(s, 1, 0..=255, fallback).map_or(d.unicast.ttl, byte);
+        }
         "check_unicast_src" => cx.set_switch(s, &mut d.unicast.check_src),
         "unicast_fault_no_peer" => d.unicast.fault_no_peer = on(s),
         "old_unicast_checksum" => {

@@ -10,6 +10,7 @@ use crate::addr::{Family, Mac};
 use crate::conf::At;
 use crate::conf::model::{Instance, Peer, Vmac, VrrpVersion};
 use crate::conf::parse::context::Context;
+use crate::conf::parse::fallback::Fallback;
 use crate::conf::parse::values::byte;
 use crate::conf::syntax::Stmt;
 use crate::conf::validate::priority_and_preempt::{default_master_priority, preemption};
@@ -142,7 +143,7 @@ impl Context<'_> {
                     continue;
                 }
             };
-            *slot = self.count(s, n + 1, 0..=255).map(|v| byte(v).value);
+            *slot = self.count(s, n + 1, 0..=255, Fallback::IGNORED).map(|v| byte(v).value);
             n += 2;
         }
         Some(peer)
@@ -254,9 +255,7 @@ fn select_version(cx: &mut Context<'_>, d: &mut Draft<'_>) {
 impl Context<'_> {
     /// Parses `advert_int`. It is rounded later, once the version is known.
     pub(super) fn advert_interval(&mut self, s: Stmt<'_>, to: &mut At<Duration>) {
-        if let Some(value) = self.seconds(s, 1, Duration::from_millis(10), Duration::from_secs(255)) {
-            *to = value;
-        }
+        self.set_seconds(s, &(Duration::from_millis(10)..=Duration::from_secs(255)), to);
     }
 
     /// Rounds the interval: whole seconds for version 2, and centiseconds up to 40.95 s for version 3.

@@ -7,6 +7,7 @@ use crate::addr::{Family, Prefix};
 use crate::conf::At;
 use crate::conf::model::{Address, Broadcast};
 use crate::conf::parse::context::Context;
+use crate::conf::parse::fallback::Fallback;
 use crate::conf::parse::values::MAX_INTERFACE_NAME_BYTES;
 use crate::conf::syntax::Stmt;
 
@@ -115,7 +116,7 @@ impl Context<'_> {
         match word {
             "dev" => vip.dev = value(n).unwrap_or_else(|| vip.dev.clone()),
             "label" => vip.label = value(n),
-            "scope" => vip.scope = self.scope(s, n + 1).unwrap_or(vip.scope),
+            "scope" => vip.scope = self.scope(s, n + 1, vip.scope.value).unwrap_or(vip.scope),
             "brd" | "broadcast" => vip.broadcast = self.broadcast(s, n + 1, *vip.prefix),
             "peer" if self.compatibility.ignores_peer_prefix() => self.keepalived_peer(s, n + 1, vip),
             "peer" => vip.peer = self.prefix(s, n + 1),
@@ -171,10 +172,10 @@ impl Context<'_> {
         1
     }
 
-    fn scope(&mut self, s: Stmt<'_>, n: usize) -> Option<At<u8>> {
+    fn scope(&mut self, s: Stmt<'_>, n: usize, current: u8) -> Option<At<u8>> {
         match s.get(n).and_then(|t| t.parse().ok()) {
             Some(number) => Some(At::new(number, s.place(n))),
-            None => self.choice(s, n, &SCOPES),
+            None => self.choice(s, n, &SCOPES, Fallback::among(&SCOPES, &current)),
         }
     }
 
@@ -206,7 +207,11 @@ impl Context<'_> {
     }
 
     fn lifetime(&mut self, s: Stmt<'_>, n: usize) -> Option<At<u32>> {
-        if s.get(n) == Some("forever") { None } else { self.count(s, n, 0..=u32::MAX) }
+        if s.get(n) == Some("forever") {
+            None
+        } else {
+            self.count(s, n, 0..=u32::MAX, Fallback::Named("forever"))
+        }
     }
 }
 
