@@ -142,10 +142,8 @@ impl Warnings<'_> {
             ),
             Some(Reach::Router(router)) if direct => warn(
                 "not-connected",
-                &format!(
-                    "direct routing needs a common network, but this host routes to it through {router}"
-                ),
-                "if this host is a director, put an interface into its network, or use a tunnel (TUN) or NAT",
+                &format!("direct routing cannot reach it behind the router {router}"),
+                "connect the director to the real server's network, or use a tunnel (TUN) or NAT",
             ),
             Some(Reach::Nowhere) => warn("no-route", "this host has no route to it", ""),
             _ => {}
@@ -252,11 +250,10 @@ impl Warnings<'_> {
             return;
         };
         let text = format!(
-            "persistence ({persistence} s) outlives the TCP connection timeout ({idle} s): a client that is idle for \
-             {idle} s is still bound to its real server, but its TCP connection is forgotten and hangs"
+            "a connection that is idle for {idle} s hangs, although persistence lasts {persistence} s"
         );
         let help = format!(
-            "raise the TCP timeout (ipvsctl --set {persistence} 0 0), or use keepalives below {idle} s"
+            "raise the TCP timeout of IPVS (ipvsctl --set {persistence} 0 0), or send TCP keepalives more often than every {idle} s"
         );
         self.add(Severity::Warning, "persistence-timeout", key, None, &text, &help);
     }

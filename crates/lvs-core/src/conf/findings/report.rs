@@ -65,8 +65,14 @@ pub fn run_for(
     format: Format,
     strict: bool,
 ) -> Report {
+    let is_unreadable = read.is_err();
     let (config, findings) = read.unwrap_or_else(|why| (Config::default(), vec![unreadable(name, &why)]));
-    let mut contents = contents(&config);
+    let mut contents = match tool {
+        Some(_) if is_unreadable => String::new(),
+        // The routers of such a host are usually defined by vrrpd's options.
+        Some(_) if config.instances.is_empty() && !config.virtual_servers.is_empty() => services(&config),
+        _ => contents(&config),
+    };
     let failed = tool.and_then(|tool| describe_blocks_without_effect(&config, tool));
     failed.iter().for_each(|why| contents.extend(["; failed: ", &plain(why.clone())]));
     // An instance without effect is mentioned here, but fails only vrrpd's check.
@@ -80,7 +86,7 @@ pub fn run_for(
 /// Formats `findings`. `contents` describes the configuration for the summary line.
 ///
 /// In text format, only a finding's [`Diag::teller`] and the tool [`ALL`] print it in full. Other tools print one line
-/// for each error that stops them and count the rest. The exit status and JSON output cover all findings.
+/// for each error that stops them and refer to [`ALL`] for the rest. The exit status and JSON output cover all findings.
 pub fn report(
     tool: Option<Tool>,
     name: &str,
@@ -115,9 +121,9 @@ fn text(tool: Option<Tool>, name: &str, contents: &str, findings: &[Diag]) -> St
     let is_explained_by = |tool: Tool, teller: Tool| tool == teller || tool == ALL;
     let teller =
         |d: &Diag| d.teller.filter(|teller| tool.is_some_and(|tool| !is_explained_by(tool, *teller)));
-    let mut repeated = repeated(findings);
+    let mut repeated = repeated(tool, findings);
     for d in findings {
-        let Some(lines) = repeated.remove(&group_key(d)) else { continue };
+        let Some(lines) = repeated.remove(&group_key(tool, d)) else { continue };
         let _ = match teller(d) {
             None => writeln!(out, "{d}{}\n", format_repetitions(&lines)),
             Some(_) if tool.is_some_and(|tool| d.stops(tool, false)) => writeln!(out, "{d:#}\n"),
@@ -125,23 +131,33 @@ fn text(tool: Option<Tool>, name: &str, contents: &str, findings: &[Diag]) -> St
         };
     }
     let count = |s: Severity| findings.iter().filter(|d| d.severity == s).count();
+    let left_to_others =
+        |s: Severity| findings.iter().filter(|d| d.severity == s && teller(d).is_some()).count();
+    // All errors and warnings are counted, because they decide the exit status.
     let _ = write!(
         out,
         "{name}: {}, {}, {}",
         pluralize(count(Severity::Error), "error"),
         pluralize(count(Severity::Warning), "warning"),
-        pluralize(count(Severity::Note), "note"),
+        pluralize(count(Severity::Note) - left_to_others(Severity::Note), "note"),
     );
     // `contents` is empty if the file could not be parsed.
     if !contents.is_empty() {
         let _ = write!(out, "; {contents}");
     }
-    let others = findings.iter().filter(|d| teller(d).is_some()).count();
-    if others > 0 {
+    let mut others = Vec::new();
+    for (severity, noun) in
+        [(Severity::Error, "error"), (Severity::Warning, "warning"), (Severity::Note, "more note")]
+    {
+        if let count @ 1.. = left_to_others(severity) {
+            others.push(pluralize(count, noun));
+        }
+    }
+    if !others.is_empty() {
         let _ = write!(
             out,
-            "; {} explained by: {} check {}",
-            pluralize(others, "finding"),
+            "\nhelp: for details of {}, run: {} check {}",
+            others.join(" and "),
             ALL.name(),
             shell::path(name)
         );
@@ -150,16 +166,27 @@ fn text(tool: Option<Tool>, name: &str, contents: &str, findings: &[Diag]) -> St
     out
 }
 
+/// The code, the text and the file that repeated findings have in common.
+type GroupKey<'a> = (&'a str, &'a str, Option<&'a str>);
+
 /// Returns the key under which repeated findings are grouped.
-fn group_key(d: &Diag) -> (&str, Option<&str>) {
-    (&d.message, d.at.as_ref().map(|e| e.file.as_str()))
+fn group_key(tool: Option<Tool>, d: &Diag) -> GroupKey<'_> {
+    /// The findings whose message is `SUBJECT: TEXT`, and that one cause produces for many subjects.
+    const MERGED: [&str; 3] = ["no-route", "not-connected", "persistence-timeout"];
+    let file = d.at.as_ref().map(|e| e.file.as_str());
+    if tool.is_some() && file.is_some() && MERGED.contains(&d.code) {
+        if let Some((_, text)) = d.message.split_once(": ") {
+            return (d.code, text, file);
+        }
+    }
+    (d.code, &d.message, file)
 }
 
 /// Maps each distinct finding to the lines of its repetitions.
-fn repeated(findings: &[Diag]) -> HashMap<(&str, Option<&str>), Vec<u32>> {
+fn repeated(tool: Option<Tool>, findings: &[Diag]) -> HashMap<GroupKey<'_>, Vec<u32>> {
     let mut lines = HashMap::new();
     for d in findings {
-        lines.entry(group_key(d)).and_modify(|more: &mut Vec<u32>| more.push(d.line())).or_default();
+        lines.entry(group_key(tool, d)).and_modify(|more: &mut Vec<u32>| more.push(d.line())).or_default();
     }
     lines
 }
@@ -180,12 +207,15 @@ fn format_repetitions(lines: &[u32]) -> String {
 
 /// Returns a summary of the numbers of virtual routers, virtual servers and real servers.
 pub fn contents(config: &Config) -> String {
+    format!("{}, {}", pluralize(config.instances.len(), "virtual router"), services(config))
+}
+
+fn services(config: &Config) -> String {
     let servers: usize = config.virtual_servers.iter().map(|vs| vs.real_servers.len()).sum();
     format!(
-        "{}, {} with {}",
-        pluralize(config.instances.len(), "virtual router"),
+        "{} with {}",
         pluralize(config.virtual_servers.len(), "virtual server"),
-        pluralize(servers, "real server"),
+        pluralize(servers, "real server")
     )
 }
 

@@ -62,7 +62,7 @@ fn finding_has_source_excerpt() {
     let text = warnings(&located, &connected())[0].to_string();
     assert!(
         text.starts_with(
-            "rules:2:3: warning: real server 192.168.15.50:443 of -t 192.168.15.111:443: direct routing needs"
+            "rules:2:3: warning: real server 192.168.15.50:443 of -t 192.168.15.111:443: direct routing"
         ),
         "{text}"
     );

@@ -87,9 +87,35 @@ fn summary_names_the_tool_for_other_findings() {
         run_for(Some(tool), "f", Ok(read), Format::Text, true)
     };
     let [part, all] = [Tool::Vrrpd, ALL].map(by);
-    assert!(part.text.ends_with(" explained by: tcpcheck check f\n"), "{}", part.text);
-    assert!(!all.text.contains("explained by") && all.text.contains("'nonsense'"), "{}", all.text);
+    assert!(part.text.ends_with(", run: tcpcheck check f\n"), "{}", part.text);
+    assert!(!all.text.contains("for details of") && all.text.contains("'nonsense'"), "{}", all.text);
     assert_eq!((part.status, all.status), (1, 1), "--strict covers the whole file");
+}
+
+#[test]
+fn summary_counts_neither_hidden_notes_nor_absent_routers() {
+    let file =
+        "virtual_server 10.0.0.9/32 80 {\nprotocol TCP\nreal_server 10.0.0.2 80 {\nTCP_CHECK {\n}\n}\n}\n";
+    let read = parse("f", file.as_bytes(), &mut NoFiles, &Env::default());
+    let text = run_for(Some(Tool::Vrrpd), "f", Ok(read), Format::Text, false).text;
+    assert!(text.contains(" 0 notes; 1 virtual server with 1 real server\nhelp: "), "{text}");
+    assert!(text.contains(" more note"), "{text}");
+}
+
+#[test]
+fn text_merges_servers_with_the_same_cause() {
+    let mut findings = Vec::new();
+    for (line, router) in [(1, "10.0.0.1"), (2, "10.0.0.1"), (3, "10.0.0.2")] {
+        let place = crate::conf::Place { line, col: 1, ..crate::conf::Place::NONE };
+        let at = Excerpt { file: "f".to_owned(), place, text: "-a".to_owned() };
+        let message = format!("real server 10.1.0.{line}:80: behind {router}");
+        findings.push(Diag::new(Severity::Warning, "not-connected", Some(at), message));
+    }
+    let print = |format| super::report(Some(ALL), "f", &findings, "", format, false).text;
+    let text = print(Format::Text);
+    assert_eq!(text.matches("[not-connected]").count(), 2, "{text}");
+    assert!(text.contains("also in line 2\n") && text.contains("3 warnings"), "{text}");
+    assert_eq!(print(Format::Json).lines().count(), 3);
 }
 
 #[test]
