@@ -242,7 +242,7 @@ fn an_outage_of_the_real_server_does_not_move_the_vip() {
         });
         pause(5 * SECONDS);
         let status = site.low.ok("vrrpd status");
-        assert_eq!(status.contains("checks VI_1 is down: last choice for master"), is_down, "{status}");
+        assert_eq!(status.contains("reach no real server: last choice for master"), is_down, "{status}");
         assert!(!status.contains("MASTER"), "{status}");
     }
 }

@@ -88,10 +88,10 @@ mod tests {
         let expected = "\
 VI_1: MASTER for 1m 40s
   VRID 51 on ens192, version 2, every 1 s
-  priority   100 = 100
+  priority   100
   addresses  192.168.15.111/32 192.168.15.112/32 192.168.15.113/32
              192.168.15.114/32 192.168.15.115/32
-  peer       192.168.15.100, priority 150, heard 1m 44s ago, 3600 times
+  peer       192.168.15.100, priority 150, last seen 1m 44s ago, 3600 packets
   packets    sent 101, received 3600
     1m 40s ago  BACKUP -> MASTER: no advertisement from 192.168.15.100 for
                 3.61 s

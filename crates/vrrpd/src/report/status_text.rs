@@ -6,7 +6,7 @@ use std::fmt::{self, Write};
 use lvs_core::text::pluralize;
 use lvs_protocol::vrrpd::{
     ConnectionSync, HandoverStatus, OtherDirector, Report, Router, Signing, State, TrackerEffect,
-    TransferSummary,
+    TrackerKind, TrackerState, TransferSummary,
 };
 
 const MAX_TRANSITIONS_SHOWN: usize = 5;
@@ -50,7 +50,7 @@ fn write_report(f: &mut String, report: &Report) -> fmt::Result {
 fn write_router(f: &mut String, r: &Router) -> fmt::Result {
     writeln!(f, "{}: {} for {}", r.name, r.state, age(r.age))?;
     writeln!(f, "  VRID {} on {}, version {}, every {} s", r.vrid, r.interface, r.protocol, r.interval)?;
-    writeln!(f, "  priority   {}", r.why)?;
+    writeln!(f, "  priority   {}", priority(&r.why))?;
     writeln!(f, "  addresses  {}", r.vips.join(" "))?;
     for unset in r.unset.iter().chain(&r.unset_routes) {
         writeln!(f, "  not set    {unset}")?;
@@ -80,13 +80,14 @@ fn write_router(f: &mut String, r: &Router) -> fmt::Result {
     }
     write_tracked(f, r)?;
     for p in &r.peers {
-        let (priority, adverts) = (p.priority, p.adverts);
+        let (priority, plural) = (p.priority, if p.adverts == 1 { "" } else { "s" });
         let checksum = p.checksum.as_ref().map(|c| format!(", with another checksum: {c}"));
         writeln!(
             f,
-            "  peer       {}, priority {priority}, heard {} ago, {adverts} times{}",
+            "  peer       {}, priority {priority}, last seen {} ago, {} packet{plural}{}",
             p.address,
             age(p.age),
+            p.adverts,
             checksum.unwrap_or_default()
         )?;
     }
@@ -95,6 +96,18 @@ fn write_router(f: &mut String, r: &Router) -> fmt::Result {
         writeln!(f, "  {:>8} ago  {} -> {}: {}", age(t.age), t.from, t.to, t.cause)?;
     }
     Ok(())
+}
+
+/// Shortens a calculation of the priority that has no weights, such as `100 = 100`. Any remarks after it stay.
+fn priority(calculation: &str) -> String {
+    let (sum, remarks) = calculation.split_at(calculation.find(';').unwrap_or(calculation.len()));
+    match sum.split_once(" = ") {
+        Some((effective, base)) if effective == base => format!("{effective}{remarks}"),
+        Some((effective, base)) if !base.contains(' ') => {
+            format!("{effective} (configured: {base}){remarks}")
+        }
+        _ => calculation.to_owned(),
+    }
 }
 
 fn write_tracked(f: &mut String, r: &Router) -> fmt::Result {
@@ -106,7 +119,15 @@ fn write_tracked(f: &mut String, r: &Router) -> fmt::Result {
             TrackerEffect::Last => " choice for master",
             _ => "",
         };
-        writeln!(f, "  tracks     {} {} is {}{effect}{why}{last}", t.kind, t.name, t.state)?;
+        let subject = match (t.kind, &t.state) {
+            (TrackerKind::Checks, TrackerState::Up) => "health checks of the real servers: ok".to_owned(),
+            (TrackerKind::Checks, TrackerState::Down) => {
+                "health checks, which reach no real server".to_owned()
+            }
+            (TrackerKind::Checks, state) => format!("health checks of the real servers: {state}"),
+            (kind, state) => format!("{kind} {} is {state}", t.name),
+        };
+        writeln!(f, "  tracks     {subject}{effect}{why}{last}")?;
     }
     Ok(())
 }
@@ -124,7 +145,7 @@ fn packets(r: &Router) -> String {
         let _ = write!(text, ", not sent {}", c.send_errors);
     }
     if c.restored > 0 {
-        let _ = write!(text, ", put back {}", c.restored);
+        let _ = write!(text, "; addresses or routes restored: {}", c.restored);
     }
     text
 }
@@ -136,7 +157,11 @@ fn write_sync(f: &mut String, sync: &ConnectionSync) -> fmt::Result {
         writeln!(f, "  peer       {peer}")?;
     }
     if let Some(TransferSummary { connections, seconds }) = sync.last_transfer {
-        writeln!(f, "  transfers  {}, the last in {seconds:.2}s, entries: {connections}", sync.transfers)?;
+        let count = sync.transfers;
+        writeln!(
+            f,
+            "  transfers  {count} of the whole table; the last took {seconds:.2}s (connections: {connections})"
+        )?;
     }
     Ok(())
 }
@@ -191,4 +216,21 @@ pub fn summary<'a>(states: impl Iterator<Item = &'a str>) -> String {
     let total: usize = counts.values().sum();
     let parts: Vec<String> = counts.iter().map(|(state, n)| format!("{n} {state}")).collect();
     format!("{}: {}", pluralize(total, "instance"), parts.join(", "))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn priority_is_an_equation_only_with_weights() {
+        for (calculation, shown) in [
+            ("100 = 100", "100"),
+            ("100 = 100; fault: link", "100; fault: link"),
+            ("1 = 100; at most 1: why", "1 (configured: 100); at most 1: why"),
+            ("80 = 100 - 20 (script chk)", "80 = 100 - 20 (script chk)"),
+        ] {
+            assert_eq!(priority(calculation), shown);
+        }
+    }
 }

@@ -8,9 +8,9 @@ fn plain_text_layout_is_stable() {
     let wanted = "\
 VI_1: MASTER for 1m 40s
   VRID 51 on ens192, version 2, every 1 s
-  priority   100 = 100
+  priority   100
   addresses  192.168.15.111/32
-  peer       192.168.15.100, priority 150, heard 1m 44s ago, 1 times
+  peer       192.168.15.100, priority 150, last seen 1m 44s ago, 1 packet
   packets    sent 0, received 1, rejected: password 1
     1m 40s ago  BACKUP -> MASTER: no advertisement from 192.168.15.100 for 3.61 s
 ";
@@ -23,7 +23,7 @@ fn checksum_mismatch_is_shown_with_advice() {
     let advert = Advert { src: [10, 0, 0, 2].into(), priority: 1, interval: Duration::from_secs(1) };
     assert!(i.stats.count_advert(advert, true, at(3700)));
     assert!(!i.stats.count_advert(advert, true, at(3701)), "logged only once");
-    let line = "heard 3.00s ago, 2 times, with another checksum: write v3_checksum_as_v2\n";
+    let line = "last seen 3.00s ago, 2 packets, with another checksum: write v3_checksum_as_v2\n";
     assert!(status_text::render(&report(&i)).contains(line), "{:?}", report(&i));
 }
 
