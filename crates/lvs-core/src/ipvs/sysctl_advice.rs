@@ -60,8 +60,7 @@ pub fn evaluate(
         let value = read(name)?;
         let (meaning, advised) = match (name, value) {
             ("expire_nodest_conn", 0) => (
-                "clients that are connected to a removed real server get no answer and hang, for 15 minutes with Linux's TCP; \
-                 1 resets them, even if the server returns after a short network outage"
+                "connections to a removed real server hang for up to 15 minutes; 1 resets them, even after a short network outage"
                     .to_owned(),
                 Some(1),
             ),
@@ -72,7 +71,7 @@ pub fn evaluate(
                 None,
             ),
             ("expire_quiescent_template", _) if persistent_count == 0 => {
-                ("nothing: no service is persistent".to_owned(), None)
+                ("this setting has no effect, because no service is persistent".to_owned(), None)
             }
             ("expire_quiescent_template", 0) if quiesced_count > 0 => (
                 format!("{} with a real server at weight 0 still send it their persistent clients", pluralize(quiesced_count, "persistent service")),
@@ -95,11 +94,11 @@ pub fn evaluate(
                 Some(1),
             ),
             ("sloppy_tcp", 0) => (
-                "a director that takes over resets connections that it does not know from a sync daemon".to_owned(),
+                "after a failover, the new master resets the connections that were not synchronized to it".to_owned(),
                 None,
             ),
             ("sloppy_tcp", _) => (
-                "a director that takes over schedules connections that it does not know: only sh and mh find their real server"
+                "after a failover, the new master schedules unknown connections again; only sh and mh choose the same real server"
                     .to_owned(),
                 None,
             ),

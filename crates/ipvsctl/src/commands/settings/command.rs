@@ -99,7 +99,12 @@ fn text(entries: &[Entry]) -> String {
     let mut out = String::new();
     // Writing to a String cannot fail.
     for Entry { setting, target } in entries {
-        out += &fit_line(&format!("{} = {}", setting.key, setting.value), 8);
+        // The firewall's entries are no kernel settings, and their value is only a count.
+        if setting.key.contains('.') {
+            out += &fit_line(&format!("{} = {}", setting.key, setting.value), 8);
+        } else {
+            out += &format!("{}\n", setting.key);
+        }
         out += &fit_line(&format!("    {}", setting.meaning), 4);
         // A command stays on one line, so that it can be copied.
         let _ = match (setting.advised, target, &setting.fix) {
