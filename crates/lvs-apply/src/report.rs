@@ -98,9 +98,9 @@ impl Report {
     pub(crate) fn conclusion(&self) -> String {
         let mut text = String::new();
         // A start or restart would load the change, whatever its tests say.
-        let condition = if self.has_failed_test() { "; once the tests pass" } else { "" };
+        let condition = if self.has_failed_test() { "once the tests pass: " } else { "" };
         for Obstacle { reason, command } in &self.obstacles {
-            text += &format!("{reason}{condition}: {command}\n");
+            text += &format!("{reason}\nhelp: {condition}{command}\n");
         }
         text + match self.status {
             Status::Unchanged => "Nothing has changed.\n",

@@ -30,7 +30,7 @@ pub(crate) fn test(report: &mut Report) -> Result<Director, CommandError> {
     report.changes = changes::list(&director);
     if report.changes.is_empty() {
         if !services.is_running && !vips.is_running {
-            let error = "this host has no director's configuration; see lvs-apply(8) for its files";
+            let error = "this host is not configured as a director\nhelp: write /etc/default/lvs-tools or /etc/keepalived/keepalived.conf; see lvs-apply(8)";
             return Err(CommandError::Failed(error.to_owned()));
         }
         return Ok(director);

@@ -8,10 +8,15 @@ use lvs_core::runtime::loaded_config::LoadedConfig;
 use lvs_core::runtime::ownership::service_owner::watch_file;
 use lvs_core::shell::word;
 use lvs_core::sys::file;
+use lvs_core::sys::process::deployment::Deployment;
 use lvs_core::sys::process::discovery;
 use serde::Deserialize;
 
+use crate::options_file::{self, Daemon};
 use crate::running_table::Store;
+
+/// The file that `ipvsctl save` writes by default.
+pub const DEFAULT_RULES_FILE: &str = "/etc/lvs/rules";
 
 /// The `config` object in the status of both daemons.
 #[derive(Clone, Debug, Deserialize)]
@@ -54,11 +59,69 @@ pub fn hint_for_rules(hint: &str, rules: &str) -> String {
         .replace(&format!("--config {DEFAULT_PATH}"), "--interface IFACE --vrid N --vip ADDRESS")
 }
 
+/// Returns the saved table if this host has one, but no keepalived.conf.
+pub fn rules_without_keepalived_conf() -> Option<String> {
+    if !lacks_keepalived_conf() {
+        return None;
+    }
+    if let Ok(Some(running)) = Store::read_existing() {
+        return Some(running.file);
+    }
+    Path::new(DEFAULT_RULES_FILE).is_file().then(|| DEFAULT_RULES_FILE.to_owned())
+}
+
+/// Returns the command that starts `daemon` with the files that this host has.
+pub fn start_command(daemon: Daemon) -> String {
+    let deployment = Deployment::detect();
+    let command = deployment.start(daemon.name());
+    if deployment != Deployment::SeparateCommands {
+        return command;
+    }
+    if let Some(command) = command_with_options(daemon, &options_file::words(daemon)) {
+        return command;
+    }
+    if !lacks_keepalived_conf() {
+        return command;
+    }
+    hint_for_rules(&command, rules_without_keepalived_conf().as_deref().unwrap_or("FILE"))
+}
+
+/// Returns the command line with these options, if they configure the daemon without a keepalived.conf.
+fn command_with_options(daemon: Daemon, options: &[String]) -> Option<String> {
+    let (command, required) = match daemon {
+        Daemon::Vrrpd => ("vrrpd", "--vip"),
+        Daemon::Tcpcheck => ("tcpcheck watch", "--rules"),
+    };
+    options_file::value_in(options, required)?;
+    let mut command = command.to_owned();
+    for option in options {
+        command.push(' ');
+        command.push_str(&word(option));
+    }
+    Some(command)
+}
+
 /// Returns the advice for a user who has found that `daemon` is not running.
-pub fn how_to_start(daemon: &str) -> String {
-    let hint = discovery::how_to_start(daemon);
-    match Store::read_existing() {
-        Ok(Some(running)) if lacks_keepalived_conf() => hint_for_rules(&hint, &running.file),
-        _ => hint,
+pub fn how_to_start(daemon: Daemon) -> String {
+    let hint = discovery::how_to_start(daemon.name());
+    // Where keepalived runs, the hint is a sentence instead of the bare command.
+    if hint != Deployment::detect().start(daemon.name()) {
+        return hint;
+    }
+    format!("to start {}, run: {}", daemon.name(), start_command(daemon))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn start_command_has_the_options_that_configure_the_daemon() {
+        let command = |daemon, options: &[&str]| {
+            command_with_options(daemon, &options.iter().map(ToString::to_string).collect::<Vec<_>>())
+        };
+        let tcpcheck = command(Daemon::Tcpcheck, &["--rules", "/etc/my rules"]);
+        assert_eq!(tcpcheck.as_deref(), Some("tcpcheck watch --rules '/etc/my rules'"));
+        assert_eq!(command(Daemon::Vrrpd, &["--nopreempt"]), None);
     }
 }

@@ -8,11 +8,13 @@ use lvs_core::conf::{self, Diag, MAX_FILE_BYTES, Severity};
 use lvs_core::desired;
 use lvs_core::ipvs::table::Table;
 use lvs_core::runtime::config as conf_file;
-use lvs_core::runtime::config::{Disk, env};
+use lvs_core::runtime::config::{DEFAULT_PATH, Disk, env};
+use lvs_core::shell;
 use lvs_core::sys::process::deployment::Deployment;
 use lvs_core::sys::resolver::System;
 use lvs_core::table_file::{InputFormat, TableFile, detect_format};
 use lvs_core::text::lossy;
+use lvs_protocol::config_source::rules_without_keepalived_conf;
 
 use super::{PruneArgs, prune_safety, unrecognized_format};
 use crate::error::Failure;
@@ -96,7 +98,8 @@ impl Strictness {
 
 fn content(file: &str, strictness: Strictness) -> Result<Content, Failure> {
     let name = name(file);
-    let bytes = bytes(file).map_err(|why| Failure::Usage(format!("{name}: {why}")))?;
+    let bytes =
+        bytes(file).map_err(|why| Failure::Usage(format!("{name}: {why}{}", other_file_hint(file))))?;
     let text = lossy(&bytes);
     let format = detect_format(&text);
     if format != InputFormat::Keepalived {
@@ -116,6 +119,16 @@ fn content(file: &str, strictness: Strictness) -> Result<Content, Failure> {
     }
     report(&findings, |d| strictness.stops(d))?;
     Ok(Content::Config(Box::new(parsed)))
+}
+
+/// Returns a `help:` line if `file` is the missing default, and this host has a saved table instead.
+fn other_file_hint(file: &str) -> String {
+    match rules_without_keepalived_conf() {
+        Some(rules) if file == DEFAULT_PATH => {
+            format!("\nhelp: to use this host's saved table, add the argument {}", shell::path(rules))
+        }
+        _ => String::new(),
+    }
 }
 
 /// Parses rule lines or JSON, and prints each warning as one line.

@@ -47,7 +47,7 @@ fn reload_command_waits_and_reports_result() {
     assert!(unprivileged.status == 1 && unprivileged.stderr.contains("only root"), "{unprivileged}");
     watch.stop(10 * SECONDS);
     let none = director.host.run("tcpcheck reload");
-    assert!(none.status == 1 && none.stderr.contains("no 'tcpcheck watch --ipvs' answers here"), "{none}");
+    assert!(none.status == 1 && none.stderr.contains("no tcpcheck daemon listens at"), "{none}");
 
     // A systemd unit reloads a daemon with a custom socket through MAINPID.
     director.host.write(FILE, &service(80, ""));

@@ -17,6 +17,7 @@ use super::reload::InvalidOptions;
 use super::unit::Daemon;
 use super::validate::DaemonOptions;
 use super::variable::{Variable, value_in};
+use crate::config_source::start_command;
 
 /// Why the planned options are unknown.
 #[derive(Debug, thiserror::Error)]
@@ -78,10 +79,7 @@ impl<T: DaemonOptions> PlannedOptions<T> {
                 }
                 None => {
                     let reason = format!("{name} is not running");
-                    Self::of_next_start(
-                        &variable,
-                        Obstacle { reason, command: Deployment::detect().start(name) },
-                    )?
+                    Self::of_next_start(&variable, Obstacle { reason, command: start_command(T::DAEMON) })?
                 }
             },
         }))

@@ -14,6 +14,7 @@ use serde::de::DeserializeOwned;
 
 use super::{Drained, Request, RollState, Status, UnprovenService, rule_line};
 use crate::config_source::how_to_start;
+use crate::options_file::Daemon;
 
 const SUCCESS: &str = "ok\n";
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -24,7 +25,7 @@ const RELOAD_TIMEOUT: Duration = Duration::from_secs(150);
 #[derive(Debug, thiserror::Error)]
 pub enum ClientError {
     /// Nothing listens at the socket.
-    #[error("{0}: no 'tcpcheck watch --ipvs' answers here: {hint}", hint = how_to_start("tcpcheck"))]
+    #[error("no tcpcheck daemon listens at {0}\nhelp: {hint}", hint = how_to_start(Daemon::Tcpcheck))]
     NotRunning(PathBuf),
     /// The daemon may still execute the request later.
     #[error("{0}: the daemon does not answer within {seconds} s: it is stopped or hangs", seconds = .1.as_secs_f64())]

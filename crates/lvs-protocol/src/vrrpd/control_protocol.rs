@@ -11,6 +11,7 @@ use lvs_core::runtime::daemon::control_socket::{self, Request};
 use serde::{Deserialize, Serialize};
 
 use crate::config_source::how_to_start;
+use crate::options_file::Daemon;
 
 /// The default name of the daemon and its control socket.
 pub const NAME: &str = "vrrpd";
@@ -106,7 +107,7 @@ pub fn parse(request: &Request) -> Result<Command, RequestError> {
 #[derive(Debug, thiserror::Error)]
 pub enum ClientError {
     /// Nothing listens at the socket.
-    #[error("no vrrpd runs in this network namespace (nothing listens at {0}): {hint}", hint = how_to_start("vrrpd"))]
+    #[error("no vrrpd runs here: nothing listens at {0}\nhelp: {hint}", hint = how_to_start(Daemon::Vrrpd))]
     NotRunning(PathBuf),
     /// The daemon may still execute the command later.
     #[error("vrrpd does not answer")]

@@ -5,10 +5,11 @@ use std::io::Write;
 
 use lvs_core::sys::output::stderr;
 
-/// Prints an error and its causes. Each line gets the program's name, unless it is indented.
+/// Prints an error and its causes. Each line gets the program's name, unless it is indented or a hint.
 pub(super) fn print_error(error: impl Display) {
     let (mut err, text) = (stderr(), format!("{error:#}"));
     let _ = text.lines().try_for_each(|line| {
-        if line.starts_with(' ') { writeln!(err, "{line}") } else { writeln!(err, "vrrpd: {line}") }
+        let is_detail = line.starts_with(' ') || line.starts_with("help: ");
+        if is_detail { writeln!(err, "{line}") } else { writeln!(err, "vrrpd: {line}") }
     });
 }

@@ -16,7 +16,7 @@ use lvs_core::sys::netlink::ipvs::Client;
 use lvs_core::sys::process::discovery;
 use lvs_core::sys::process::permission_hint::permission_hint;
 use lvs_core::sys::resolver::System;
-use lvs_protocol::config_source::ConfigSource;
+use lvs_protocol::config_source::{ConfigSource, DEFAULT_RULES_FILE};
 use lvs_protocol::kubernetes::Proxy;
 use lvs_protocol::options_file::{self, Daemon};
 use lvs_protocol::running_table::rule_text;
@@ -28,7 +28,6 @@ use crate::error::Failure;
 use crate::output::{Results, print_error};
 use crate::{running_table, table_lock};
 
-const DEFAULT_RULES_FILE: &str = "/etc/lvs/rules";
 const STATUS_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The options of `save`.

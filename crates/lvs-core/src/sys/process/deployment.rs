@@ -142,7 +142,7 @@ impl Deployment {
     pub(super) fn start_hint(self, daemon: &str) -> String {
         let start = self.start(daemon);
         match (original(), self) {
-            (Some(process), _) => format!("keepalived does its work (process {process})"),
+            (Some(process), _) => format!("keepalived (process {process}) runs here instead of {daemon}"),
             (None, Self::KeepalivedUnit { running: true } | Self::KeepalivedCommand { running: true }) => {
                 format!(
                     "keepalived starts {daemon} only if the configuration needs it; after a change, run: {start}"

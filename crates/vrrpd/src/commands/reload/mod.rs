@@ -35,7 +35,10 @@ pub(super) fn all(socket: &str, is_strict: bool) -> ExitCode {
     let mut verification = Verification::new(socket, is_strict);
     let results = match reload_each(socket, &mut verification) {
         Ok(results) if results.is_empty() => {
-            return fail(&anyhow!("neither vrrpd nor tcpcheck runs here: {}", how_to_start("vrrpd")));
+            return fail(&anyhow!(
+                "neither vrrpd nor tcpcheck runs here\nhelp: {}",
+                how_to_start(Daemon::Vrrpd)
+            ));
         }
         Ok(results) => results,
         Err(e) => return fail(&e),
