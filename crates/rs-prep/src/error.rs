@@ -24,7 +24,7 @@ pub(crate) fn is_denied(error: &anyhow::Error) -> bool {
 pub(crate) fn hint(text: &str, denied: bool) -> String {
     let has_remedy = text.contains(permission_hint());
     if denied && !has_remedy {
-        format!(": rs-prep needs CAP_NET_ADMIN; {}", permission_hint())
+        format!("\nhelp: rs-prep needs CAP_NET_ADMIN; {}", permission_hint())
     } else {
         String::new()
     }

@@ -23,21 +23,26 @@ pub(crate) struct StateFile {
     _lock: Lock,
 }
 
+fn unusable(action: &str, path: &Path, error: &io::Error) -> anyhow::Error {
+    anyhow::anyhow!(
+        "cannot {action} {}: {error}\nhelp: {}, or use --state-dir",
+        path.display(),
+        permission_hint()
+    )
+}
+
 impl StateFile {
     /// Locks the state file. If another rs-prep holds the lock, prints a notice and waits.
     pub(crate) fn lock(dir: &Path) -> Result<Self> {
-        let context =
-            || format!("{}: cannot be created ({}, or give --state-dir)", dir.display(), permission_hint());
-        run_dir::prepare(dir).with_context(context)?;
+        run_dir::prepare(dir).map_err(|e| unusable("create", dir, &e))?;
         let file = file(dir)?;
         let lock = dir.join("lock");
-        let context =
-            || format!("{}: cannot be locked ({}, or give --state-dir)", lock.display(), permission_hint());
-        let taken = match Lock::try_take(&lock).with_context(context)? {
+        let explain = |e| unusable("lock", &lock, &e);
+        let taken = match Lock::try_take(&lock).map_err(explain)? {
             Some(taken) => taken,
             None => {
                 print_notice("waiting for another rs-prep");
-                Lock::take(&lock).with_context(context)?
+                Lock::take(&lock).map_err(explain)?
             }
         };
         Ok(Self { file, boot: boot()?, _lock: taken })

@@ -75,7 +75,7 @@ pub enum Presence {
 #[derive(Debug, thiserror::Error)]
 pub enum QueryError {
     /// The user is not root.
-    #[error("only root may compare the files with the running daemons: {hint}", hint = permission_hint())]
+    #[error("only root may query the configuration of the running daemons\nhelp: {hint}", hint = permission_hint())]
     NotRoot,
     /// The request to tcpcheck has failed.
     #[error(transparent)]

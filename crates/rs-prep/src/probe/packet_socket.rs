@@ -103,11 +103,8 @@ impl PacketSocket {
 }
 
 fn explain(error: io::Error, name: &str) -> anyhow::Error {
-    let denied = error.kind() == ErrorKind::PermissionDenied;
-    let hint = if denied {
-        format!(": receiving raw frames needs CAP_NET_RAW; {}", permission_hint())
-    } else {
-        String::new()
-    };
-    anyhow::Error::new(error).context(format!("{name}: cannot open a packet socket{hint}"))
+    if error.kind() == ErrorKind::PermissionDenied {
+        return anyhow::anyhow!("probing on {name} needs CAP_NET_RAW; {}", permission_hint());
+    }
+    anyhow::Error::new(error).context(format!("{name}: cannot open a packet socket"))
 }

@@ -94,9 +94,15 @@ fn load(args: &WatchArgs) -> anyhow::Result<(Option<Rules>, Parsed)> {
     let (rules, mut parsed) = if args.explain {
         (None, rules::preview(&settings, &read_host_services()).map_err(as_usage_error)?)
     } else {
-        let hint = || format!("{}: --rules needs root and a writable /run", run_dir::LVS.path().display());
-        let store = Store::create().with_context(hint)?;
-        let claim = store.claim().with_context(hint)?;
+        let explain = |e| {
+            let directory = run_dir::LVS.path();
+            anyhow::anyhow!(
+                "cannot write to {}: {e}\nhelp: --rules needs root and a writable /run",
+                directory.display()
+            )
+        };
+        let store = Store::create().map_err(explain)?;
+        let claim = store.claim().map_err(explain)?;
         let claim = claim
             .context("another 'tcpcheck watch --rules' runs here; add your services to it with ipvsctl")?;
         let (rules, parsed, notes) = Rules::start(store, claim, settings, &read_host_services())?;

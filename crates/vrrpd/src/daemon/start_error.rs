@@ -29,9 +29,11 @@ impl StartError {
     /// memory may have been short, or the interfaces changed while they were read.
     pub(crate) fn io(action: &str, e: &io::Error) -> Self {
         if e.kind() == io::ErrorKind::PermissionDenied {
+            let (error, hint) = (e.to_string(), permission_hint());
+            // An error from the run directory already ends with the hint.
+            let reason = error.strip_suffix(&format!(": {hint}")).unwrap_or(&error);
             return Self::Permanent(anyhow!(
-                "cannot {action}: {e}: vrrpd needs CAP_NET_RAW and CAP_NET_ADMIN; {}",
-                permission_hint()
+                "cannot {action}: {reason}\nhelp: vrrpd needs CAP_NET_RAW and CAP_NET_ADMIN; {hint}"
             ));
         }
         Self::Transient(anyhow!("cannot {action}: {e}"))
@@ -63,7 +65,7 @@ impl From<LockError> for StartError {
 impl From<HostError> for StartError {
     fn from(e: HostError) -> Self {
         Self::Permanent(match e.errno() {
-            Some(Errno::EPERM) => anyhow!("{e}: vrrpd needs CAP_NET_ADMIN; {}", permission_hint()),
+            Some(Errno::EPERM) => anyhow!("{e}\nhelp: vrrpd needs CAP_NET_ADMIN; {}", permission_hint()),
             _ => anyhow!("{e}"),
         })
     }
