@@ -96,7 +96,7 @@ fn without_role(evidence: &Evidence, found: &mut Problems) {
         };
         found.unknown(
             "role",
-            &format!("no daemon, IPVS service or VIP found, and {file} {why}; try --config"),
+            &format!("this host has no daemon, IPVS service or VIP, and {file} {why}; run this on a director or real server, or use --config FILE"),
         );
     }
 }
@@ -114,8 +114,8 @@ fn add_untested(services: &[Service], found: &mut Problems) {
     let nearby =
         services.iter().filter(|s| s.verdict == Verdict::Served && s.held_here && !s.has_distant_client);
     if let count @ 1.. = nearby.count() {
-        let cause = format!("{} had no such client lately", pluralize(count, "service"));
-        let test = "connect from there, then run lvs-doctor again";
+        let cause = format!("none has connected recently to {}", pluralize(count, "service"));
+        let test = "connect from another network, then run lvs-doctor again";
         found.add(Severity::Note, Code::NotTested, "clients of other networks", &cause, test);
     }
 }

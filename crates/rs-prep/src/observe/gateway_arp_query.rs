@@ -138,7 +138,7 @@ impl Gateways {
         let holds = |vip: &&IpAddr| of(**vip).any(|mac| of(gateway).any(|gateway_mac| gateway_mac == mac));
         let no_response = |what: IpAddr| {
             format!(
-                "no host answers for {what} on {device}, so whether the gateway {gateway} is the director is not known"
+                "cannot tell whether the gateway {gateway} is a director: no host answers for {what} on {device}"
             )
         };
         match (vips.iter().find(holds), vips.iter().find(|vip| of(**vip).next().is_none())) {

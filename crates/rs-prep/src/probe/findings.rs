@@ -111,7 +111,7 @@ fn server_findings(survey: &Survey, server: &Server) -> Vec<Finding> {
         let there =
             format!("on {rip}: check that it is up, and that the address is on its interface of this LAN");
         let far = format!(
-            "here: ip route get {rip}; with 'via' it is on another network: a tunnel reaches it, direct routing does not"
+            "here: ip route get {rip}; if that prints 'via', the server is behind a router and needs a tunnel"
         );
         return vec![Finding::error("no-server", &rip, sentence).advice(there).advice(far)];
     }

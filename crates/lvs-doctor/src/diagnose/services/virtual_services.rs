@@ -365,7 +365,10 @@ impl<'a> VirtualService<'a> {
         }
         match limit.or(self.gap_in_probes()) {
             Some(reason) => self.not_tested(&reason),
-            None => Service::served(&self.name, "each real server in the table accepts a SYN from here"),
+            None => Service::served(
+                &self.name,
+                "each active real server accepts a test connection from this host",
+            ),
         }
     }
 

@@ -70,7 +70,7 @@ fn doubt_about_takeover(daemons: &Daemons) -> Option<&'static str> {
     }
     let Some(handover) = &status.handover else {
         return has_state(State::Master)
-            .then_some("a backup confirms that it can take over only once there are clients");
+            .then_some("whether a backup can take over is known only once clients are connected");
     };
     match handover.cause.as_deref()? {
         "no_answer" => Some(NO_SUCCESSOR),
