@@ -209,7 +209,7 @@ fn scripts_build_the_example_cluster_which_survives_failures_and_a_reboot() {
             run("/etc/bin/setup-director.sh ens192 50");
             run(&format!("/etc/bin/setup-director.sh ens192 {priority}"));
             assert!(
-                run("vrrpd status").contains(&format!("= {priority}")),
+                run("vrrpd status").contains(&format!("priority   {priority}")),
                 "the second run sets the priority"
             );
             assert_eq!(table(&director.host), expected);
