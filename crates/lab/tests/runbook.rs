@@ -1,4 +1,4 @@
-//! The commands in doc/runbook.md, operating.md, vip.md and migration.md have the documented results.
+//! The commands in doc/keepalived.md, operating.md, vip.md, ipvsadm.md and migration.md have the documented results.
 
 use std::io::{Read, Write};
 
@@ -15,7 +15,7 @@ fn runbook_sets_up_and_operates_cluster() {
     let cluster = ExampleCluster::new(Side::Ours);
     let servers = [102, 103, 109, 110].map(|last| cluster.real_server(last));
     let [copy_example, on_server, on_director] =
-        [1, 2, 3].map(|number| block(&format!("runbook#use-a-keepalivedconf:{number}")));
+        [1, 2, 3].map(|number| block(&format!("keepalived#build-a-cluster:{number}")));
     for server in &servers {
         follow(&server.host, &on_server);
     }
@@ -36,12 +36,12 @@ fn runbook_sets_up_and_operates_cluster() {
         }
     }
     for name in [
-        "fail-over-manually:1",
-        "drain-a-real-server:1",
-        "change-the-configuration:1",
-        "change-the-configuration:2",
+        "operating#fail-over-manually:1",
+        "operating#drain-a-real-server:1",
+        "operating#change-the-configuration:1",
+        "keepalived#maintain-the-cluster:1",
     ] {
-        follow(&master.host, &block(&format!("operating#{name}")));
+        follow(&master.host, &block(name));
     }
     assert!(
         master.host.ok(&format!("ipvsctl diff {FILE}")).is_empty(),
@@ -78,7 +78,7 @@ fn ipvsadm_guide_adds_health_checks() {
     let rules = format!("-A -t 10.0.0.100:80 -s rr\n{}", servers.concat());
     let host = &director.host;
     host.load_rules(&rules);
-    let watch = follow(host, &block("runbook#add-health-checks-to-an-ipvsadm-table:1"));
+    let watch = follow(host, &block("ipvsadm#add-health-checks-to-an-ipvsadm-table:1"));
     assert_eq!(host.ok("ipvsctl -Sn"), rules, "the table is unchanged");
     failing.kill();
     wait(60 * SECONDS, "the failed server is removed", || !host.ok("ipvsctl -Ln").contains("10.0.0.1:82"));

@@ -1,4 +1,4 @@
-//! The manual's recipe "Fail over in under a second". Its short timers take a pause for a failure, which must break no connection.
+//! The manual's fast recipe. Its short timers take a pause for a failure, which must break no connection.
 
 use std::time::Duration;
 

@@ -1,9 +1,8 @@
 //! The commands of the README, with live clients.
 
 use lab::fixtures::example_cluster::{ExampleCluster, FILE, Side};
-use lab::fixtures::manual::{block, follow};
+use lab::fixtures::manual::{block, follow, strict_shell};
 use lab::fixtures::readme_setup::{DIRECTOR_BLOCK, FAST_RECIPE, RULES_FILE, SERVER_BLOCK};
-use lab::fixtures::units;
 use lab::{SECONDS, wait};
 
 use crate::example_scripts::{assert_lossless, expect_servers};
@@ -41,13 +40,15 @@ fn readme_builds_a_cluster_and_deploys_without_loss() {
         master.host.sh(": >/run/stopped");
         wait(60 * SECONDS, "jq to list the server", || {
             lab::pause(SECONDS);
-            master.host.sh(&list_failed).stdout == format!("{address}:443\n")
+            master.host.ok(&strict_shell(&list_failed)) == format!("{address}:443\n")
         });
         server.serve();
     }
     assert_eq!(deployment.wait_for_exit(30 * SECONDS), 0, "{}", deployment.log());
     expect_servers(&client, &["r108", "r109", "r110"]);
     assert_lossless(&client);
+
+    assert_ne!(servers[0].host.run(&strict_shell(&list_failed)).status, 0, "that host has no daemon");
 
     master.host.power_off();
     backup.wait_for_vip(20 * SECONDS);
@@ -57,11 +58,9 @@ fn readme_builds_a_cluster_and_deploys_without_loss() {
 #[test]
 fn fast_recipe_stops_at_its_first_failure() {
     let host = lab::Lab::new().host("director", &["192.168.15.100/21"]);
-    units::write_options(&host, "--rules /etc/lvs/rules", "--interface ens192");
-    let before = host.read(units::OPTIONS_FILE);
     // The first command fails because its service does not exist, as it does on a kernel without mh.
     assert_ne!(host.sh(&FAST_RECIPE).status, 0);
-    assert_eq!((host.read(units::OPTIONS_FILE), host.try_read(RULES_FILE)), (before, None));
+    assert_eq!(host.try_read(RULES_FILE), None);
 }
 
 #[test]

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 use std::io::{self, Read, Write};
-use std::net::{SocketAddr, UdpSocket};
+use std::net::{IpAddr, SocketAddr, UdpSocket};
 
-use lab::fixtures::manual::{block, follow};
+use lab::fixtures::manual::{block, follow, quoted, table_row};
 use lab::fixtures::readme_setup::SERVER_BLOCK;
 use lab::fixtures::units;
 use lab::{Daemon, Host, Lab, SECONDS, pause, wait};
@@ -35,7 +35,7 @@ struct Site<A> {
 }
 
 impl<A: Application> Site<A> {
-    fn start(heading: &str) -> Self {
+    fn start(recipe: &str) -> Self {
         let lab = Lab::new();
         let vips: BTreeSet<_> = A::SERVICES.iter().map(|service| address(service).ip()).collect();
         let servers =
@@ -50,8 +50,7 @@ impl<A: Application> Site<A> {
         let client = lab.host("client", &Vec::from_iter(clients.iter().map(String::as_str)));
 
         let director = lab.host("director", &["192.168.15.100/24"]);
-        // The lab's kernel has only the legacy tables.
-        follow(&director, &block(&format!("balancing#{heading}:1")).replace("iptables", "iptables-legacy"));
+        configure(&director, recipe, &vips);
         let daemons = units::DIRECTOR.map(|unit| units::start(&director, unit));
         daemons[1].wait_for_line("becoming master", 30 * SECONDS);
         Self { director, daemons, client, servers, running }
@@ -93,6 +92,27 @@ impl<A: Application> Site<A> {
         self.servers[0].power_off();
         self.expect(CLIENTS[1], &["r110"]);
     }
+}
+
+/// Gives a new director the services and options of a row of the manual's table.
+fn configure(director: &Host, recipe: &str, vips: &BTreeSet<IpAddr>) {
+    let [services, options, fail_open] = table_row("checks", recipe).try_into().expect("three cells");
+    for line in quoted(&services) {
+        director.ok(&format!("ipvsctl {line}"));
+        let service = line.split(' ').collect::<Vec<_>>()[1..3].join(" ");
+        for last in [109, 110] {
+            director.ok(&format!("ipvsctl -a {service} -r 192.168.15.{last} -g"));
+        }
+    }
+    director.ok("ipvsctl save");
+    let mut tcpcheck = vec!["--rules /etc/lvs/rules --via vip --interval 1s --timeout 1s"];
+    tcpcheck.extend(quoted(&options));
+    if fail_open == "Yes" {
+        tcpcheck.push("--fail-open");
+    }
+    let vips = Vec::from_iter(vips.iter().map(|vip| format!("--vip {vip}"))).join(" ");
+    let vrrpd = format!("--interface ens192 --vrid 51 {vips} --nopreempt --follow-checks --sync-connections");
+    units::write_options(director, &tcpcheck.join(" "), &vrrpd);
 }
 
 fn address(text: &str) -> SocketAddr {
@@ -155,7 +175,7 @@ impl Application for OneSite {
 
 #[test]
 fn one_http_site() {
-    Site::<OneSite>::start("one-http-site").survives_failures();
+    Site::<OneSite>::start("One HTTP site").survives_failures();
 }
 
 /// Two sites that each need their own name, in SNI and in the Host header. The blog only redirects.
@@ -180,12 +200,12 @@ impl Application for TwoSites {
 
 #[test]
 fn two_web_sites() {
-    Site::<TwoSites>::start("two-web-sites").survives_failures();
+    Site::<TwoSites>::start("Two web sites").survives_failures();
 }
 
 #[test]
 fn retired_vip_leaves_the_other_site_running() {
-    let site = Site::<TwoSites>::start("two-web-sites");
+    let site = Site::<TwoSites>::start("Two web sites");
     let director = &site.director;
     follow(director, &block("operating#retire-a-vip:1"));
     director.ok(&["sed", "-Ei", "s/--(vip|check) 192.168.15.112[^ ]* //", units::OPTIONS_FILE]);
@@ -223,7 +243,7 @@ impl Application for Database {
 
 #[test]
 fn database_with_a_health_page_on_another_port() {
-    let mut site = Site::<Database>::start("a-database");
+    let mut site = Site::<Database>::start("A database with a health agent");
     for (status, servers) in [("503 Not Synced", &["r110"][..]), ("200 OK", &["r109", "r110"])] {
         site.running[0].health_page.kill();
         site.running[0].health_page = site.servers[0].serve(&["lab", "http", "9200", status]);
@@ -234,7 +254,7 @@ fn database_with_a_health_page_on_another_port() {
 
 #[test]
 fn drain_keeps_passive_ftp_connections_on_the_server_of_their_session() {
-    let site = Site::<Database>::start("a-database");
+    let site = Site::<Database>::start("A database with a health agent");
     let _ftp = site.servers.each_ref().map(|host| host.serve(&["lab", "server", host.name(), "21", "30000"]));
     let rules = site.director.ok("ipvsctl -Sn").replace(":3306", ":21").replace("-s rr", "-s rr -p 600");
     site.director.load_rules(&rules);
@@ -279,7 +299,7 @@ impl Application for NameServer {
 
 #[test]
 fn authoritative_dns() {
-    let site = Site::<NameServer>::start("authoritative-dns");
+    let site = Site::<NameServer>::start("Authoritative DNS");
     // Without a name, a check asks for the root zone, which NSD refuses.
     site.client.write("/run/rules", &site.director.ok("ipvsctl -Sn"));
     let watch = site.client.spawn("tcpcheck watch --rules /run/rules --check dns://192.168.15.111 --via rip");
@@ -326,12 +346,12 @@ impl Application for Syslog {
 
 #[test]
 fn syslog_over_udp() {
-    Site::<Syslog>::start("syslog-over-udp").survives_failures();
+    Site::<Syslog>::start("Syslog over UDP").survives_failures();
 }
 
 #[test]
 fn udp_clients_with_a_fixed_port_leave_a_dead_server_with_the_sysctl() {
-    let site = Site::<Syslog>::start("syslog-over-udp");
+    let site = Site::<Syslog>::start("Syslog over UDP");
     site.director.ok("ipvsctl -E -u 192.168.15.111:514 -s rr");
     follow(&site.director, &block("balancing#set-an-ipvs-sysctl:1"));
     site.expect(CLIENTS[0], &["r109", "r110"]);
@@ -341,7 +361,7 @@ fn udp_clients_with_a_fixed_port_leave_a_dead_server_with_the_sysctl() {
 
 #[test]
 fn stopped_server_fails_both_udp_ports_without_the_icmp_rate_limit() {
-    let mut site = Site::<Syslog>::start("syslog-over-udp");
+    let mut site = Site::<Syslog>::start("Syslog over UDP");
     site.servers[1].ok("sysctl -w net.ipv4.icmp_ratelimit=0");
     let _second_port = site.servers[0].serve("lab udp 2055");
     let rules = site.director.ok("ipvsctl -Sn").replace(":514", ":2055");
@@ -383,5 +403,11 @@ fn two_ports_under_one_mark() {
     if Lab::new().bare_host("probe").run("iptables-legacy -t mangle -S").status != 0 {
         return lab::skip("this kernel has no iptables");
     }
-    Site::<SiteOnTwoPorts>::start("ports-80-and-443-with-common-persistence").survives_failures();
+    let site = Site::<SiteOnTwoPorts>::start("Two ports with common persistence");
+    // The lab's kernel has only the legacy tables.
+    follow(
+        &site.director,
+        &block("checks#join-two-ports-with-a-firewall-mark:1").replace("iptables", "iptables-legacy"),
+    );
+    site.survives_failures();
 }

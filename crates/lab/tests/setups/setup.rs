@@ -6,7 +6,7 @@ use std::time::Duration;
 use lab::SECONDS;
 use lab::fixtures::example_cluster::{CONFIG, VIP};
 use lab::fixtures::manual::{between, block};
-use lab::fixtures::readme_setup::{DIRECTOR_BLOCK, FAST_RECIPE, RULES_FILE, fast_options};
+use lab::fixtures::readme_setup::{FAST_RECIPE, RULES_FILE, fast_options, readme_options};
 
 use crate::programs;
 
@@ -85,15 +85,14 @@ pub(crate) struct Setup {
 impl Setup {
     /// The README's cluster. It uses HTTP, because TLS is slow in a debug build.
     pub(crate) fn twins() -> Self {
-        let readme = block(DIRECTOR_BLOCK);
         Self {
             name: "twins",
             kind: Kind::Rules,
             vip: VIP.parse().expect("an address"),
             services: vec![Service { port: 80, servers: vec![S1, S2] }],
             scheduler: "rr",
-            tcpcheck_options: between(&readme, "\nTCPCHECK_OPTIONS=\"", "\"").replace("https:", "http:"),
-            vrrpd_options: between(&readme, "\nVRRPD_OPTIONS=\"", "\"").to_owned(),
+            tcpcheck_options: readme_options("TCPCHECK_OPTIONS").replace("https:", "http:"),
+            vrrpd_options: readme_options("VRRPD_OPTIONS"),
             keepalived_conf: None,
             tuning: None,
             health_port: Some(80),
@@ -130,7 +129,7 @@ impl Setup {
             scheduler: between(&FAST_RECIPE, " -s ", " &&"),
             tcpcheck_options: format!("{} {}", twins.tcpcheck_options, fast_options("TCPCHECK_OPTIONS")),
             vrrpd_options: format!("{} {}", twins.vrrpd_options, fast_options("VRRPD_OPTIONS")),
-            tuning: FAST_RECIPE.split(" &&\n").find(|line| line.starts_with("ipvsctl settings")),
+            tuning: FAST_RECIPE.lines().find(|line| line.starts_with("ipvsctl settings")),
             ..twins
         }
     }

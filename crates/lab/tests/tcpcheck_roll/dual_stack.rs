@@ -1,4 +1,4 @@
-//! The manual's update command for servers that have an IPv4 and an IPv6 address.
+//! The update command of tcpcheck(8) for servers that have an IPv4 and an IPv6 address.
 
 use std::net::TcpStream;
 

@@ -4,6 +4,7 @@ use std::net::Ipv4Addr;
 
 use lab::fixtures::busy_site::{BusySite, Checker, SERVERS, Settings};
 use lab::fixtures::manual::{block, follow};
+use lab::fixtures::units::OPTIONS_FILE;
 use lab::tools::limited_servers::{Condition, Limits};
 use lab::{Deadline, SECONDS, wait};
 
@@ -95,8 +96,10 @@ fn manual_turns_it_on_while_all_health_pages_fail() {
     let report = site.directors[0].host.run("lvs-doctor --json").stdout;
     assert!(report.contains("although 4 real servers respond; --fail-open"), "{report}");
 
-    for index in [1, 0, 0] {
-        follow(&site.directors[index].host, &block("balancing#survive-a-peak:1"));
+    for director in site.directors.iter().rev() {
+        let host = &director.host;
+        host.write(OPTIONS_FILE, &host.read(OPTIONS_FILE).replace("--rules", "--fail-open --rules"));
+        follow(host, &block("operating#change-the-configuration:1"));
     }
     wait_for_kept(&site, 4);
     let master = &site.directors[0];
@@ -117,7 +120,7 @@ fn manual_turns_it_on_while_all_health_pages_fail() {
 #[test]
 fn slow_servers_stay_and_a_vanished_one_leaves_without_via_vip() {
     let mut site = start(Checker::FailOpen);
-    site.directors[0].host.ok(&["sed", "-i", "s/--via vip//", "/etc/default/lvs-tools"]);
+    site.directors[0].host.ok(&["sed", "-i", "s/--via vip//", OPTIONS_FILE]);
     site.directors[0].restart("tcpcheck");
     set_all(&site, Condition::HealthPageSlow);
     wait_for_kept(&site, 4);

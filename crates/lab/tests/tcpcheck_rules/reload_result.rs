@@ -34,7 +34,7 @@ fn request_page() -> std::io::Result<String> {
 
 /// Makes a slip in the backup's options, follows the manual twice, and undoes the slip.
 fn catch_slip(backup: &Host, edit: &str, warning: &str) {
-    let commands = format!("set -e; {}", block("operating#change-the-configuration:2"));
+    let commands = format!("set -e; {}", block("keepalived#maintain-the-cluster:1"));
     backup.ok(&["sed", "-i.before", edit, OPTIONS_FILE]);
     for _ in 0..2 {
         let output = backup.sh(&commands);

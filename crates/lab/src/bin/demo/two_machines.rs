@@ -13,7 +13,7 @@ pub(crate) fn run(console: &Console) -> bool {
     console.heading("A cluster of two machines");
     let mut machines = TwoMachines::new(&config(), [Side::Ours, Side::Ours]);
     machines.start();
-    console.line("  a (the master) and b are both director and real server, as in doc/balancing.md.");
+    console.line("  a (the master) and b are both director and real server, as in doc/two-machines.md.");
     for director in &machines.machines {
         console.command(Verbosity::Steps, &director.host, "ipvsctl -Ln");
     }

@@ -136,7 +136,7 @@ pub(super) const KNOBS: &[Knob] = &[
     knob("drop-in.d3", EVEN, FIXED),
     // The number of closed connections in the master's table when the steps begin.
     knob("closed", &["0", "0", "0", "0", "2000", "2000", "20000", "100000"], FIXED),
-    // The directors follow the manual's recipe "Fail over in under a second".
+    // The directors follow the manual's fast recipe.
     knob("fast-failover", &["0", "0", "1"], FIXED),
     knob("fail-open", EVEN, FIXED),
 ];
