@@ -3,6 +3,7 @@
 use std::net::Ipv4Addr;
 
 use lab::fixtures::busy_site::{BusySite, Checker, SERVERS, Settings};
+use lab::fixtures::example_cluster::Director;
 use lab::fixtures::manual::{block, follow};
 use lab::fixtures::units::OPTIONS_FILE;
 use lab::tools::limited_servers::{Condition, Limits};
@@ -73,12 +74,15 @@ fn server_added_in_a_peak_displaces_no_other() {
 
 #[test]
 fn checks_that_pass_by_luck_do_not_move_the_vip_back_and_forth() {
-    // A full queue delays the health page by about the timeout of the checks.
-    let limits = Limits { backlog: 12, ..SMALL.limits };
+    // The manual's backlog for an application without a proxy. A server that drops checks is removed, and soon passes again.
+    let limits = Limits { backlog: 20, ..SMALL.limits };
     let mut site = BusySite::start(Checker::FailOpen, Settings { limits, ..SMALL }, 1);
     site.load(130, 90 * SECONDS);
-    let logs: String = site.directors.iter().map(|director| director.daemon("vrrpd").log()).collect();
-    assert!(moves(&site) <= 1, "{logs}");
+    let daemons = site.directors.iter().flat_map(Director::daemons);
+    let logs: String = daemons.map(|(_, daemon)| daemon.log()).collect();
+    assert!(logs.matches("quorum gained").count() > 3, "too few checks have passed by luck: {logs}");
+    // The peak also ends if all servers happen to drop their checks together.
+    assert!(logs.matches("checks vrid-51 is Up").count() <= 2 && moves(&site) <= 2, "{logs}");
 }
 
 #[test]
