@@ -26,8 +26,8 @@ impl Readiness {
         let (group, port) = (to.ip(), to.port());
         let silent = |peer: &str| {
             format!(
-                "a planned failover may reset the connections: no {peer} is heard (down, keepalived or an older \
-                 vrrpd); if one runs, allow UDP port {port} to {group} on all directors"
+                "a planned failover may reset the connections: no {peer} responds (released, down, keepalived or \
+                 an older vrrpd); if one runs, allow UDP port {port} to {group} on all directors"
             )
         };
         let resets = |why: &str| format!("a planned failover resets the connections: {why}");
