@@ -12,7 +12,8 @@ use lvs_core::sys::process::deployment::Deployment;
 use lvs_core::sys::process::discovery;
 use serde::Deserialize;
 
-use crate::options_file::{self, Daemon};
+use crate::daemon_units::unit::Daemon;
+use crate::daemon_units::variable::{value_in, words};
 use crate::running_table::Store;
 
 /// The file that `ipvsctl save` writes by default.
@@ -77,7 +78,7 @@ pub fn start_command(daemon: Daemon) -> String {
     if deployment != Deployment::SeparateCommands {
         return command;
     }
-    if let Some(command) = command_with_options(daemon, &options_file::words(daemon)) {
+    if let Some(command) = command_with_options(daemon, &words(daemon)) {
         return command;
     }
     if !lacks_keepalived_conf() {
@@ -92,7 +93,7 @@ fn command_with_options(daemon: Daemon, options: &[String]) -> Option<String> {
         Daemon::Vrrpd => ("vrrpd", "--vip"),
         Daemon::Tcpcheck => ("tcpcheck watch", "--rules"),
     };
-    options_file::value_in(options, required)?;
+    value_in(options, required)?;
     let mut command = command.to_owned();
     for option in options {
         command.push(' ');

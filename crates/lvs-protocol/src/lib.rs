@@ -10,6 +10,7 @@ mod string_enum;
 
 pub mod checksums;
 pub mod config_source;
+mod daemon_units;
 pub mod findings;
 pub mod help;
 pub mod kubernetes;

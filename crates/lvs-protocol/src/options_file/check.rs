@@ -18,9 +18,9 @@ use super::next_start::{
     COMMON_VARIABLE, UnknownOptions, arguments, default_config, next_options, uses_options,
     vrrpd_options_with_default_config,
 };
-use super::unit::{self, Daemon, ENVIRONMENT_FILES, PATH};
 use super::validate::{Accepted, DaemonOptions, Problem};
-use super::variable::{MAX_FILE_BYTES, Variable, value, value_in, words_in};
+use crate::daemon_units::unit::{self, Daemon, ENVIRONMENT_FILES, PATH};
+use crate::daemon_units::variable::{MAX_FILE_BYTES, Variable, value, value_in, words_in};
 
 /// The arguments of `check`. They extend [`CheckArgs`], whose fields are private.
 #[derive(Clone, Debug)]

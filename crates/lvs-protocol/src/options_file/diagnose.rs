@@ -2,9 +2,9 @@
 
 use lvs_core::conf::{Diag, Excerpt, Place, Severity};
 
-use super::syntax::{Word, split};
 use super::validate::{Kind, Problem};
-use super::variable::Variable;
+use crate::daemon_units::syntax::{Word, split};
+use crate::daemon_units::variable::Variable;
 
 const INVALID: &str = "invalid-options";
 

@@ -3,9 +3,9 @@
 use lvs_core::conf::{Diag, Severity};
 
 use super::next_start::is_read_by_systemd;
-use super::syntax::{Statement, StatementKind, Word, statements};
-use super::unit::{Daemon, ENVIRONMENT_FILES, PATH};
-use super::variable::Variable;
+use crate::daemon_units::syntax::{Statement, StatementKind, Word, statements};
+use crate::daemon_units::unit::{Daemon, ENVIRONMENT_FILES, PATH};
+use crate::daemon_units::variable::Variable;
 
 const CODE: &str = "ignored-text";
 /// Every line of a file of rules looks like a misplaced option.

@@ -12,9 +12,9 @@ use lvs_core::sys::process::permission_hint::permission_hint;
 use serde::{Deserialize, Serialize};
 
 use super::reload::RunningOptions;
-use super::unit::Daemon;
-use super::variable::value;
 use crate::config_source::ConfigSource;
+use crate::daemon_units::unit::Daemon;
+use crate::daemon_units::variable::value;
 use crate::tcpcheck::{self, Request};
 use crate::vrrpd::control_protocol::{self, Command, Response};
 use crate::vrrpd::run_dir;

@@ -4,9 +4,9 @@ use lvs_core::compatibility::Compatibility;
 use lvs_core::runtime::config::DEFAULT_PATH;
 use lvs_core::sys::process::deployment::Deployment;
 
-use super::unit::{self, Daemon};
-use super::variable::{self, Variable, value_in};
 use crate::config_source::default_file;
+use crate::daemon_units::unit::{self, Daemon};
+use crate::daemon_units::variable::{self, Variable, value_in};
 
 /// The variable that both units pass before the daemon's own.
 pub(super) const COMMON_VARIABLE: &str = "OPTIONS";

@@ -14,10 +14,10 @@ use super::ignored_text::ignored_text;
 use super::invocation::{Invocation, Presence, QueryError};
 use super::next_start::{is_read_by_systemd, next_options};
 use super::reload::InvalidOptions;
-use super::unit::Daemon;
 use super::validate::DaemonOptions;
-use super::variable::{Variable, value_in};
 use crate::config_source::start_command;
+use crate::daemon_units::unit::Daemon;
+use crate::daemon_units::variable::{Variable, value_in};
 
 /// Why the planned options are unknown.
 #[derive(Debug, thiserror::Error)]

@@ -8,10 +8,10 @@ use lvs_core::sys::process::deployment::Deployment;
 use serde::{Deserialize, Serialize};
 
 use super::next_start::is_read_by_systemd;
-use super::unit::Daemon;
 use super::validate::{Accepted, DaemonOptions};
-use super::variable::{Variable, words};
 use crate::checksums::Checksum;
+use crate::daemon_units::unit::Daemon;
+use crate::daemon_units::variable::{Variable, words};
 use crate::tcpcheck::WARNING_PREFIX;
 
 /// What a reload applies.

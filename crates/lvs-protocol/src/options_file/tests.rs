@@ -3,10 +3,10 @@ use lvs_core::conf::Severity;
 
 use super::check::has_options;
 use super::next_start::arguments;
-use super::unit::ENVIRONMENT_FILES;
 use super::validate::Accepted;
-use super::variable::Variable;
 use super::*;
+use crate::daemon_units::unit::ENVIRONMENT_FILES;
+use crate::daemon_units::variable::Variable;
 
 #[derive(Debug, Args)]
 struct Options {

@@ -7,7 +7,7 @@ use clap::error::ContextKind;
 use clap::{ArgMatches, Args, Command};
 use lvs_core::conf::{Config, Diag};
 
-use super::unit::Daemon;
+use crate::daemon_units::unit::Daemon;
 
 /// The parsed options of a daemon.
 pub trait DaemonOptions: Args {

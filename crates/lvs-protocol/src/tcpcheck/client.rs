@@ -14,7 +14,7 @@ use serde::de::DeserializeOwned;
 
 use super::{Drained, Request, RollState, Status, UnprovenService, rule_line};
 use crate::config_source::how_to_start;
-use crate::options_file::Daemon;
+use crate::daemon_units::unit::Daemon;
 
 const SUCCESS: &str = "ok\n";
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(5);

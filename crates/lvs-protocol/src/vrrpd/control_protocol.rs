@@ -11,7 +11,7 @@ use lvs_core::runtime::daemon::control_socket::{self, Request};
 use serde::{Deserialize, Serialize};
 
 use crate::config_source::how_to_start;
-use crate::options_file::Daemon;
+use crate::daemon_units::unit::Daemon;
 
 /// The default name of the daemon and its control socket.
 pub const NAME: &str = "vrrpd";

@@ -14,7 +14,7 @@ use super::syntax::split;
 pub const PATH: &str = "/etc/default/lvs-tools";
 
 /// The units' environment files. A later one overrides an earlier one.
-pub(super) const ENVIRONMENT_FILES: [&str; 3] =
+pub(crate) const ENVIRONMENT_FILES: [&str; 3] =
     ["/etc/default/keepalived", "/etc/sysconfig/keepalived", PATH];
 
 /// The directories with changes to a unit. A file hides those of the same name in earlier directories.
@@ -49,7 +49,7 @@ impl Daemon {
         !self.command_lines().is_empty()
     }
 
-    pub(super) fn tool(self) -> Tool {
+    pub(crate) fn tool(self) -> Tool {
         match self {
             Self::Vrrpd => Tool::Vrrpd,
             Self::Tcpcheck => Tool::Tcpcheck,
@@ -57,7 +57,7 @@ impl Daemon {
     }
 
     /// Returns the words of the command line that precede all options.
-    pub(super) fn command(self) -> &'static [&'static str] {
+    pub(crate) fn command(self) -> &'static [&'static str] {
         match self {
             Self::Vrrpd => &["vrrpd"],
             Self::Tcpcheck => &["tcpcheck", "watch"],
@@ -65,7 +65,7 @@ impl Daemon {
     }
 
     /// Returns the command line of each running daemon. The program's other subcommands do not count.
-    pub(super) fn command_lines(self) -> Vec<Vec<String>> {
+    pub(crate) fn command_lines(self) -> Vec<Vec<String>> {
         let mut lines = Vec::new();
         for (_, pid) in discovery::running(&[self.name()]) {
             let Ok(text) = std::fs::read_to_string(format!("/proc/{pid}/cmdline")) else { continue };
@@ -82,13 +82,13 @@ impl Daemon {
     }
 
     /// Like [`Self::command_lines`], but empty while the daemon's unit is active.
-    pub(super) fn command_lines_outside_unit(self) -> Vec<Vec<String>> {
+    pub(crate) fn command_lines_outside_unit(self) -> Vec<Vec<String>> {
         let active_unit = format!("/run/systemd/units/invocation:{}.service", self.name());
         if Path::new(&active_unit).is_symlink() { Vec::new() } else { self.command_lines() }
     }
 
     /// Returns the options that the unit always passes.
-    pub(super) fn fixed_options(self) -> &'static [&'static str] {
+    pub(crate) fn fixed_options(self) -> &'static [&'static str] {
         match self {
             Self::Vrrpd => &["--default-config", DEFAULT_PATH],
             Self::Tcpcheck => &["--ipvs"],
@@ -97,7 +97,7 @@ impl Daemon {
 }
 
 /// Returns the text of the daemon's unit, followed by its overrides.
-pub(super) fn read_unit(daemon: Daemon) -> String {
+pub(crate) fn read_unit(daemon: Daemon) -> String {
     let (mut unit, mut overrides) = (String::new(), BTreeMap::new());
     for directory in UNIT_DIRECTORIES {
         let path = Path::new(directory).join(format!("{}.service", daemon.name()));
@@ -118,7 +118,7 @@ pub(super) fn read_unit(daemon: Daemon) -> String {
 
 /// Returns the words of each variable that a unit sets with `Environment=`. Returns `None` if the site has changed the unit so
 /// much that its command line, or the files and interfaces that it sees, are unknown.
-pub(super) fn environment(daemon: Daemon, unit: &str) -> Option<BTreeMap<String, Vec<String>>> {
+pub(crate) fn environment(daemon: Daemon, unit: &str) -> Option<BTreeMap<String, Vec<String>>> {
     let fixed = [daemon.command(), daemon.fixed_options()].concat().join(" ");
     let standard_command = format!("{fixed} $OPTIONS ${}", daemon.variable());
     let mut variables = BTreeMap::new();

@@ -8,17 +8,17 @@ use std::str::CharIndices;
 type Input<'a> = Peekable<CharIndices<'a>>;
 
 /// Characters, each with its byte offset in the file.
-pub(super) type Located = Vec<(usize, char)>;
+pub(crate) type Located = Vec<(usize, char)>;
 
 /// A line, or an assignment that may span several.
-pub(super) struct Statement<'a> {
+pub(crate) struct Statement<'a> {
     /// The text as it is written, without its indentation and its line end.
     pub text: &'a str,
     pub offset: usize,
     pub kind: StatementKind,
 }
 
-pub(super) enum StatementKind {
+pub(crate) enum StatementKind {
     Assignment(Assignment),
     Comment,
     /// A line without an equals sign.
@@ -26,7 +26,7 @@ pub(super) enum StatementKind {
 }
 
 /// A `NAME=value` statement.
-pub(super) struct Assignment {
+pub(crate) struct Assignment {
     /// Everything before the equals sign, such as `export NAME`.
     pub name: Word,
     /// The value without its quotes and escapes.
@@ -35,7 +35,7 @@ pub(super) struct Assignment {
 
 /// A piece of text, and the byte offset at which it starts in the file.
 #[derive(Clone, Debug)]
-pub(super) struct Word {
+pub(crate) struct Word {
     pub text: String,
     pub offset: usize,
 }
@@ -49,7 +49,7 @@ fn is_space(c: char) -> bool {
 }
 
 /// Returns the statements of a file in their order.
-pub(super) fn statements(text: &str) -> Vec<Statement<'_>> {
+pub(crate) fn statements(text: &str) -> Vec<Statement<'_>> {
     let mut input = text.char_indices().peekable();
     let mut found = Vec::new();
     while let Some((offset, first)) = input.find(|(_, c)| !is_space(*c)) {
@@ -106,7 +106,7 @@ fn read_double_quoted(input: &mut Input<'_>, value: &mut Located) {
 }
 
 /// Splits a value at white space, and removes a second level of quotes and escapes.
-pub(super) fn split(mut value: impl Iterator<Item = (usize, char)>) -> Vec<Word> {
+pub(crate) fn split(mut value: impl Iterator<Item = (usize, char)>) -> Vec<Word> {
     let mut words = Vec::new();
     let (mut current, mut quote) = (None, None);
     while let Some((offset, c)) = value.next() {

@@ -8,11 +8,11 @@ use lvs_core::text::nearest;
 use super::syntax::{Located, StatementKind, Word, split, statements};
 use super::unit::{Daemon, ENVIRONMENT_FILES, PATH};
 
-pub(super) const MAX_FILE_BYTES: usize = 1 << 20;
+pub(crate) const MAX_FILE_BYTES: usize = 1 << 20;
 
 /// What one file says about a variable.
 #[derive(Debug)]
-pub(super) struct Variable {
+pub(crate) struct Variable {
     pub name: &'static str,
     pub file: String,
     /// The contents of the file.
@@ -26,7 +26,7 @@ pub(super) struct Variable {
 }
 
 impl Variable {
-    pub(super) fn parse(name: &'static str, file: &str, text: String) -> Self {
+    pub(crate) fn parse(name: &'static str, file: &str, text: String) -> Self {
         let (mut assigned_at, mut value, mut ignored) = (Vec::new(), Vec::new(), None);
         for statement in statements(&text) {
             let StatementKind::Assignment(assignment) = statement.kind else { continue };
@@ -48,7 +48,7 @@ impl Variable {
     }
 
     /// Reads the last of the units' environment files that mentions the variable.
-    pub(super) fn read(name: &'static str) -> io::Result<Self> {
+    pub(crate) fn read(name: &'static str) -> io::Result<Self> {
         for path in ENVIRONMENT_FILES.into_iter().rev() {
             let variable = Self::read_from(name, path)?;
             if variable.is_mentioned() {
@@ -59,7 +59,7 @@ impl Variable {
     }
 
     /// Reads one file. A missing file counts as empty.
-    pub(super) fn read_from(name: &'static str, path: &str) -> io::Result<Self> {
+    pub(crate) fn read_from(name: &'static str, path: &str) -> io::Result<Self> {
         let bytes = match file::open(path).and_then(|input| file::read_limited(input, MAX_FILE_BYTES)) {
             Ok(bytes) => bytes,
             Err(e) if e.kind() == ErrorKind::NotFound => Vec::new(),
@@ -68,21 +68,21 @@ impl Variable {
         Ok(Self::parse(name, path, String::from_utf8_lossy(&bytes).into_owned()))
     }
 
-    pub(super) fn is_assigned(&self) -> bool {
+    pub(crate) fn is_assigned(&self) -> bool {
         !self.assigned_at.is_empty()
     }
 
-    pub(super) fn is_mentioned(&self) -> bool {
+    pub(crate) fn is_mentioned(&self) -> bool {
         self.is_assigned() || self.ignored.is_some()
     }
 
     /// Returns true if a shell would give the variable another value than systemd does.
-    pub(super) fn has_shell_syntax(&self) -> bool {
+    pub(crate) fn has_shell_syntax(&self) -> bool {
         self.ignored.as_ref().is_some_and(|word| word.text.starts_with("export"))
             || self.value.iter().any(|(_, c)| matches!(c, '$' | '`' | '#'))
     }
 
-    pub(super) fn words(&self) -> Vec<String> {
+    pub(crate) fn words(&self) -> Vec<String> {
         split(self.value.iter().copied()).into_iter().map(|word| word.text).collect()
     }
 }
