@@ -3,7 +3,7 @@
 use lab::fixtures::example_cluster::FILE;
 use lab::fixtures::readme_setup::RULES_FILE;
 use lab::fixtures::units::{self, OPTIONS_FILE};
-use lab::{Host, SECONDS, wait};
+use lab::{Host, SECONDS, bin, wait};
 use lvs_core::sys::clock;
 
 use crate::cluster::{Cluster, connect};
@@ -147,6 +147,27 @@ fn director_without_vrrpd_passes() {
     let _tcpcheck = units::start(host, "tcpcheck");
     edit(host, RULES_FILE, "-w 1", "-w 2");
     apply_twice(host).lists("changes", &["weight 1 to 2"]);
+}
+
+#[test]
+fn active_active_director_needs_no_vrrpd_for_its_connection_sync() {
+    let drop_in = "env TCPCHECK_OPTIONS=--announce=vip0 /etc/keepalived/keepalived --dont-fork --log-console";
+    for command in [units::command("tcpcheck"), drop_in.to_owned()] {
+        let cluster = Cluster::boot(Files::new(Setup::KeepalivedConf));
+        let host = &cluster.master.host;
+        host.ok(&format!("ln -s {} /etc/keepalived/keepalived", bin("vrrpd").display()));
+        let text = host.read(FILE);
+        let services = &text[text.find("virtual_server").expect("a service")..];
+        host.write(FILE, &format!("global_defs {{\nlvs_sync_daemon ens192\n}}\n{services}"));
+        lvs_apply(host, "", "refused").lists("obstacles", &["vrrpd is not running"]);
+
+        units::write_options(host, "--announce=vip0", "");
+        let daemon = host.spawn(&command);
+        daemon.wait_for_line("watching 1 service", 30 * SECONDS);
+        lvs_apply(host, "", "unchanged");
+        edit(host, FILE, "HTTP_GET {", "weight 2\nHTTP_GET {");
+        apply_twice(host).lists("changes", &["weight 1 to 2"]);
+    }
 }
 
 #[test]

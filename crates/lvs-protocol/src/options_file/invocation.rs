@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use super::reload::RunningOptions;
 use crate::config_source::ConfigSource;
 use crate::daemon_units::unit::Daemon;
-use crate::daemon_units::variable::value;
+use crate::daemon_units::variable::{value, value_in};
 use crate::tcpcheck::{self, Request};
 use crate::vrrpd::control_protocol::{self, Command, Response};
 use crate::vrrpd::run_dir;
@@ -109,6 +109,14 @@ impl Presence {
         match self {
             Self::Running(invocation) => Some(invocation),
             Self::Stopped | Self::OtherRelease => None,
+        }
+    }
+
+    /// Returns true if `daemon` was started with `option`, which takes a value, or else if its next start would have it.
+    pub fn has_option(&self, daemon: Daemon, option: &str) -> bool {
+        match self.invocation() {
+            Some(invocation) => value_in(&invocation.arguments, option).is_some(),
+            None => value(daemon, option).is_some(),
         }
     }
 

@@ -15,7 +15,7 @@ use super::args::DaemonArgs;
 use super::client::read;
 use super::output::print_error;
 use crate::config::load_file::{ConfigFile, NothingToDo};
-use crate::config::{DaemonConfig, Spec};
+use crate::config::{DaemonConfig, Spec, StaticConfig};
 use crate::daemon::check_interfaces;
 use crate::host::snapshot::HostSnapshot;
 
@@ -62,6 +62,7 @@ fn plan() -> Result<Plan<Vip>> {
         ..Plan::default()
     };
     match load(&args) {
+        Ok((config, _)) if !is_running && is_left_to_tcpcheck(&config)? => return Ok(Plan::default()),
         Ok((config, warnings)) => {
             let host = HostSnapshot::read(&mut Rtnl::open()?)?;
             let is_known = |spec: &Spec| routers.iter().any(|router| is_same_router(router, spec));
@@ -86,6 +87,14 @@ fn load(args: &DaemonArgs) -> Result<(DaemonConfig, Vec<String>)> {
         let _ = preview();
     }
     preview()
+}
+
+/// Returns true if vrrpd's only job would be the connection sync, which `tcpcheck watch --announce` runs itself.
+fn is_left_to_tcpcheck(config: &DaemonConfig) -> Result<bool> {
+    if !config.instances.is_empty() || config.static_config != StaticConfig::default() {
+        return Ok(false);
+    }
+    Ok(Presence::query(Daemon::Tcpcheck)?.has_option(Daemon::Tcpcheck, "--announce"))
 }
 
 fn is_same_router(router: &Router, spec: &Spec) -> bool {
