@@ -45,6 +45,28 @@ fn ipv6_vip_is_added_on_either_director_first() {
 }
 
 #[test]
+fn vip_of_the_other_family_is_added_on_the_master_first() {
+    for (setup, other) in [(Setup::Recommended, Setup::Ipv6), (Setup::Ipv6, Setup::Recommended)] {
+        let cluster = Cluster::running(setup);
+        let backup = cluster.start_backup();
+        let (master, backup) = (&cluster.master.host, &backup.host);
+        let add_vip = |host: &Host, number: u8| {
+            cluster.files.write(host);
+            let first = format!("--vip {}", setup.address(VIP));
+            edit(host, OPTIONS_FILE, &first, &format!("{first} --vip {}", other.address(number)));
+        };
+        let _neighbor = connect(master.lab(), other, 50);
+        add_vip(backup, 50);
+        lvs_apply(backup, "", "refused").has_test("failed", "vip-unused", "another host has");
+
+        add_vip(master, NEW_VIP);
+        apply_twice(master).has_test("ok", "vip-unused", "");
+        add_vip(backup, NEW_VIP);
+        apply_twice(backup).has_test("note", "vip-unused", "the master already has");
+    }
+}
+
+#[test]
 fn failing_servers_and_dropped_edits_are_named() {
     let mut cluster = Cluster::running(Setup::Recommended);
     cluster.add_server(3, &[]);

@@ -13,9 +13,8 @@ use crate::director::Director;
 pub(crate) fn probe_arguments(vip: &Vip) -> Vec<String> {
     let mut args = common_probe_arguments(vip.address);
     args.push(format!("--dev={}", vip.interface));
-    // The probe may not hear a master that advertises seldom, so it also resolves the master's MAC address.
-    let master = vip.master.filter(|master| master.is_ipv4() == vip.address.is_ipv4());
-    args.extend(master.map(|master| format!("--real-server={master}")));
+    // The master may advertise seldom, and never lists a VIP of the other family, so the probe also resolves its MAC address.
+    args.extend(vip.master.map(|master| format!("--real-server={master}")));
     args
 }
 

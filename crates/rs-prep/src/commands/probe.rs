@@ -77,7 +77,11 @@ pub(crate) fn probe(args: &Args, out: &mut Output) -> Result<u8> {
     });
     let rules = needs_rules.then(firewall::list_rules).flatten();
     targets::resolve_marks(&mut table, args.vip, rules.as_ref().map_or(&[], |rules| &rules.marks));
-    let mut servers = targets::find(args.vip, args.port, &args.real_server, args.config.as_deref(), &table)?;
+    // With --dad, an address of the other family serves only to name a host that answers for the VIP.
+    let (of_other_family, named): (Vec<IpAddr>, Vec<IpAddr>) =
+        args.real_server.iter().partition(|rip| args.dad && rip.is_ipv4() != args.vip.is_ipv4());
+    let mut servers = targets::find(args.vip, args.port, &named, args.config.as_deref(), &table)?;
+    servers.holders.extend(of_other_family);
     let host = Kernel::open()?.read()?;
     let (others, own) = targets::others(&host, servers.targets);
     servers.targets = others;
