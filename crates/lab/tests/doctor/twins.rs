@@ -120,12 +120,12 @@ fn survival_is_not_promised_while_the_backup_lacks_a_vip() {
     let cluster = twins();
     let add_vip = "sed -i 's/--nopreempt/--vip 10.0.0.200 &/' /etc/default/lvs-tools; vrrpd reload --all";
     cluster.sh("d1", add_vip);
-    let found =
-        wait_for_report(cluster.host("d1"), "no promise", |r| r["crash"]["connections_survive"] != true);
-    assert_eq!(found["status"], "healthy", "{found}");
-    for event in ["crash", "planned_failover"] {
-        assert_eq!(found[event]["reason"], "director 10.0.0.2 lacks the VIP 10.0.0.200", "{found}");
-    }
+    // An unconfirmed sync also withdraws the promise, but for another reason.
+    let found = wait_for_report(cluster.host("d1"), "the missing VIP as the reason", |report| {
+        report["crash"]["reason"] == "director 10.0.0.2 lacks the VIP 10.0.0.200"
+    });
+    assert!(found["status"] == "healthy" && found["crash"]["connections_survive"] != true, "{found}");
+    assert_eq!(found["planned_failover"]["reason"], found["crash"]["reason"], "{found}");
     cluster.sh("d2", add_vip);
     wait_for_report(cluster.host("d1"), "the promise", |r| r["crash"]["connections_survive"] == true);
 }
