@@ -11,6 +11,7 @@ pub mod keep_alive_clients;
 pub mod keep_alive_server;
 pub mod limited_servers;
 pub mod smtp_server;
+pub mod source_ports;
 pub mod stall_monitor;
 pub mod tcp_server;
 pub mod traffic;

@@ -16,6 +16,7 @@ use socket2::{Domain, Socket, Type};
 use crate::machine::daemon::Line;
 use crate::machine::wait::pause;
 use crate::tools::app_server;
+use crate::tools::source_ports::SourcePorts;
 
 /// The maximum number of concurrent requests. It exceeds the requests per timeout at the usual rate, so a request that
 /// times out delays no other.
@@ -82,6 +83,7 @@ impl ClientProtocol {
 }
 
 /// Sends `rate` requests per second to `service` until the process is killed, rotating through the addresses `from`.
+/// Requests from those addresses avoid the ports of earlier ones.
 ///
 /// Prints one line per request: `ok START DURATION NAME` or `failed START DURATION REASON`. `START` is the monotonic
 /// clock in nanoseconds, and `DURATION` is in milliseconds. A request fails if it gets no response within `timeout`.
@@ -98,6 +100,7 @@ pub fn run(
     let step = Duration::from_secs(1) / rate.max(1);
     let start = clock::now();
     let counter = AtomicU32::new(0);
+    let ports = SourcePorts::default();
     let work = || -> Result<()> {
         loop {
             let index = counter.fetch_add(1, Ordering::Relaxed);
@@ -111,7 +114,7 @@ pub fn run(
             pause((start + step * index + jitter).since(clock::now()));
             let source = (!from.is_empty()).then(|| from[index as usize % from.len()]);
             let begin = clock::now();
-            let answer = request(service, source, timeout, client_protocol);
+            let answer = request_with(&ports, service, source, timeout, client_protocol);
             let took = clock::now().since(begin).as_millis();
             let (word, text) = match answer {
                 Ok(name) => ("ok", name),
@@ -136,20 +139,30 @@ pub fn request(
     timeout: Duration,
     client_protocol: ClientProtocol,
 ) -> Result<String> {
+    request_with(&SourcePorts::default(), service, source, timeout, client_protocol)
+}
+
+fn request_with(
+    ports: &SourcePorts,
+    service: SocketAddr,
+    source: Option<IpAddr>,
+    timeout: Duration,
+    client_protocol: ClientProtocol,
+) -> Result<String> {
     let mut name = String::new();
     match client_protocol {
         ClientProtocol::Banner => {
-            connect(service, source, timeout)?.read_to_string(&mut name).context("answer")?;
+            connect_with(ports, service, source, timeout)?.read_to_string(&mut name).context("answer")?;
         }
         ClientProtocol::Tcp => {
-            let mut stream = connect(service, source, timeout)?;
+            let mut stream = connect_with(ports, service, source, timeout)?;
             stream.write_all(app_server::NAME_REQUEST).context("request")?;
             stream.read_to_string(&mut name).context("answer")?;
         }
         ClientProtocol::Udp => {
             let any =
                 if service.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() };
-            let socket = UdpSocket::bind((source.unwrap_or(any), 0)).context("source")?;
+            let socket = UdpSocket::from(ports.bind(source.unwrap_or(any), Type::DGRAM).context("source")?);
             socket.set_read_timeout(Some(timeout))?;
             socket.connect(service)?;
             socket.send(app_server::NAME_REQUEST).context("request")?;
@@ -166,10 +179,19 @@ pub fn request(
 /// # Errors
 /// Fails if the connection cannot be established in time.
 pub fn connect(service: SocketAddr, source: Option<IpAddr>, timeout: Duration) -> Result<TcpStream> {
-    let socket = Socket::new(Domain::for_address(service), Type::STREAM, None)?;
-    if let Some(source) = source {
-        socket.bind(&SocketAddr::new(source, 0).into()).context("source")?;
-    }
+    connect_with(&SourcePorts::default(), service, source, timeout)
+}
+
+fn connect_with(
+    ports: &SourcePorts,
+    service: SocketAddr,
+    source: Option<IpAddr>,
+    timeout: Duration,
+) -> Result<TcpStream> {
+    let socket = match source {
+        Some(source) => ports.bind(source, Type::STREAM).context("source")?,
+        None => Socket::new(Domain::for_address(service), Type::STREAM, None)?,
+    };
     socket.connect_timeout(&service.into(), timeout).context("connect")?;
     let stream = TcpStream::from(socket);
     stream.set_read_timeout(Some(timeout))?;

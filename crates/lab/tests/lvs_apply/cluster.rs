@@ -1,16 +1,18 @@
 //! Directors, the real servers 1 and 2, and a client.
 
 use std::io::{self, Read, Write};
-use std::net::{SocketAddr, TcpStream};
+use std::net::SocketAddr;
 use std::thread;
 
 use lab::fixtures::units;
+use lab::tools::source_ports::SourcePorts;
 use lab::{Daemon, Host, Lab, SECONDS, pause, wait};
 use lvs_core::ipvs::Ipvs;
 use lvs_core::ipvs::table::Table;
 use lvs_core::sys::netlink::ipvs::Client;
 use lvs_protocol::tcpcheck::Server;
 use nix::ifaddrs::getifaddrs;
+use socket2::Type;
 
 use crate::files::{Files, Setup, VIP};
 use crate::run::{Run, lvs_apply};
@@ -49,6 +51,7 @@ pub(crate) struct Cluster {
     pub master: Director,
     pub servers: Vec<WebServer>,
     pub client: Host,
+    client_ports: SourcePorts,
     /// The files with which the directors start.
     pub files: Files,
 }
@@ -58,7 +61,8 @@ impl Cluster {
     pub(crate) fn boot(files: Files) -> Self {
         let lab = Lab::new();
         let (master, client) = (Director::boot(&lab, 100, &files), connect(&lab, files.setup, CLIENT));
-        let mut cluster = Self { master, servers: Vec::new(), client, files };
+        let mut cluster =
+            Self { master, servers: Vec::new(), client, client_ports: SourcePorts::default(), files };
         cluster.add_server(1, &[VIP]);
         cluster.add_server(2, &[VIP]);
         cluster
@@ -117,7 +121,7 @@ impl Cluster {
     pub(crate) fn wait_for_service(&self, vip: u8) {
         let service = self.files.setup.endpoint(vip);
         wait(20 * SECONDS, &format!("a response from {service}"), || {
-            self.client.on_net(|| request(service)).is_ok()
+            self.client.on_net(|| self.request(service)).is_ok()
         });
     }
 
@@ -128,12 +132,23 @@ impl Cluster {
             let admin = scope.spawn(work);
             self.client.on_net(|| {
                 while !admin.is_finished() {
-                    request(service).expect("a response");
+                    self.request(service).expect("a response");
                     pause(SECONDS / 4);
                 }
-                request(service).expect("a response after the last step");
+                self.request(service).expect("a response after the last step");
             });
         });
+    }
+
+    /// Sends one request. The calling thread must be in the client's network namespace.
+    fn request(&self, service: SocketAddr) -> io::Result<()> {
+        let mut stream = self.client_ports.bind(self.files.setup.address(CLIENT), Type::STREAM)?;
+        stream.connect_timeout(&service.into(), 2 * SECONDS)?;
+        stream.set_read_timeout(Some(2 * SECONDS))?;
+        stream.write_all(b"GET / HTTP/1.0\r\n\r\n")?;
+        let mut response = String::new();
+        stream.read_to_string(&mut response)?;
+        if response.contains("200 OK") { Ok(()) } else { Err(io::Error::other(response)) }
     }
 
     /// Like [`lvs_apply`] on the master, and asserts that its running state is unchanged.
@@ -166,13 +181,4 @@ pub(crate) fn connect(lab: &Lab, setup: Setup, number: u8) -> Host {
 fn addresses(host: &Host) -> Vec<String> {
     let all = host.on_net(|| getifaddrs().expect("the addresses").collect::<Vec<_>>());
     all.into_iter().filter_map(|found| Some(found.address?.to_string())).collect()
-}
-
-fn request(service: SocketAddr) -> io::Result<()> {
-    let mut stream = TcpStream::connect_timeout(&service, 2 * SECONDS)?;
-    stream.set_read_timeout(Some(2 * SECONDS))?;
-    stream.write_all(b"GET / HTTP/1.0\r\n\r\n")?;
-    let mut response = String::new();
-    stream.read_to_string(&mut response)?;
-    if response.contains("200 OK") { Ok(()) } else { Err(io::Error::other(response)) }
 }
