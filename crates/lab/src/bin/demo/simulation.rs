@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use lab::cluster::build::Cluster;
 use lab::cluster::downtime_limits::{no_preempt_reason, vip_drop_reason};
-use lab::cluster::{Backend, Holder, Plan};
+use lab::cluster::{Backend, Holder, Plan, Service};
 use lab::fixtures::example_cluster::Side;
 use lab::tools::stall_monitor::StallMonitor;
 use lab::tools::traffic::Traffic;
@@ -203,6 +203,21 @@ impl Simulation<'_> {
         }
     }
 
+    /// Waits until each VIP has a master.
+    ///
+    /// The SYNs of earlier clients would wait for ARP, and arrive after those clients have given up. tcpcheck could then spend its one
+    /// fast probe per minute on their half-open connections, just before the first fault.
+    fn wait_for_election(&mut self, services: &[Service]) {
+        let instances = &self.cluster.plan.directors[0].config.instances;
+        let election = instances.iter().map(|i| *i.advert_interval * 4).max().unwrap_or_default();
+        self.watch(START_TIMEOUT + election, |sim| {
+            services.iter().enumerate().all(|(number, service)| match service.holder {
+                Holder::First => true,
+                Holder::Instance(_) => sim.cluster.holds(sim.holder(number), service.address.ip()),
+            })
+        });
+    }
+
     /// Starts the steady clients and returns whether each service responds.
     fn serve(&mut self) -> Vec<bool> {
         let services = self.cluster.plan.services.clone();
@@ -212,6 +227,7 @@ impl Simulation<'_> {
         let rate = (all / services.len().max(1) as u32).min(max_time);
         let rate = (f64::from(rate) / self.slow).ceil() as u32;
         let timeout = self.timeout().as_millis() as u32;
+        self.wait_for_election(&services);
         for service in &services {
             let from = if service.address.is_ipv4() { "198.18.0." } else { "2001:2::" };
             let from: Vec<String> = (1..=8).map(|n| format!("{from}{n}")).collect();
@@ -223,16 +239,15 @@ impl Simulation<'_> {
             )));
         }
         self.next_count = clock::now() + 2 * SECONDS;
-        // Allow time for the VRRP election and for one round of health checks.
+        // Allow time for one round of health checks.
         let config = &self.cluster.plan.directors[0].config;
-        let election = config.instances.iter().map(|i| *i.advert_interval * 4).max().unwrap_or_default();
         let first = config
             .virtual_servers
             .iter()
             .map(|s| (*s.delay_loop).min(START_TIMEOUT))
             .max()
             .unwrap_or_default();
-        self.watch(START_TIMEOUT + election + first, |s| (0..services.len()).all(|n| s.is_served(n)));
+        self.watch(START_TIMEOUT + first, |s| (0..services.len()).all(|n| s.is_served(n)));
         // The lab's kernel may lack the nftables support that enforces `no_accept`.
         let drops_traffic = |sim: &Self, n: usize| vip_drop_reason(&sim.cluster.plan, &services[n]).is_some();
         let alive: Vec<bool> =
