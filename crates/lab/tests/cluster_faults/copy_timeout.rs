@@ -11,7 +11,9 @@ use lab::{Daemon, Host, SECONDS, pause, wait};
 use lvs_core::sys::clock;
 use nix::sys::signal::Signal;
 
-use crate::handover_limits::{LARGE_TABLE, SERVER, open, request, start, with_large_table};
+use crate::handover_limits::{
+    LARGE_TABLE, SERVER, close_connections, open, request, start, with_large_table,
+};
 
 const TIMEOUT: Duration = Duration::from_secs(30);
 /// The shortened TCP idle timeout, in seconds.
@@ -22,12 +24,11 @@ fn add_sync(director: &Host) {
     director.write(FILE, &format!("global_defs {{\nlvs_sync_daemon ens192 VI_1\n}}\n{config}"));
 }
 
-/// Delays each page of the master's connection table, so that listing a large one takes minutes, as before Linux 6.14.
-fn slow_down_listing(pair: &DirectorPair) -> Daemon {
-    let pid = pair.directors[0].ok("pidof vrrpd");
+/// Delays each page of a director's connection table, so that listing a large one takes minutes, as before Linux 6.14.
+fn slow_down_listing(director: &Host) -> Daemon {
+    let pid = director.ok("pidof vrrpd");
     let (pid, delay) = (pid.trim(), "-e trace=read -e inject=read:delay_enter=300ms -o /dev/null");
-    let strace =
-        pair.directors[0].spawn(&format!("strace -f -p {pid} -P /proc/{pid}/net/ip_vs_conn {delay}"));
+    let strace = director.spawn(&format!("strace -f -p {pid} -P /proc/{pid}/net/ip_vs_conn {delay}"));
     strace.wait_for_line("attached", TIMEOUT);
     strace
 }
@@ -39,7 +40,7 @@ fn failures(streams: &[TcpStream]) -> usize {
 #[test]
 fn the_sync_keeps_idle_connections_when_the_copy_times_out() {
     let pair = with_large_table(VRRPD, add_sync);
-    let _strace = slow_down_listing(&pair);
+    let _strace = slow_down_listing(&pair.directors[0]);
     let (streams, started) = ([(); 10].map(|()| open(&pair)), clock::now());
     let release = pair.directors[0].spawn("vrrpd release --require-successor --copy-timeout 5s");
     assert_eq!(release.wait_for_exit(15 * SECONDS), 0, "{}", release.log());
@@ -51,7 +52,8 @@ fn the_sync_keeps_idle_connections_when_the_copy_times_out() {
 #[test]
 fn a_long_release_names_the_option_which_then_shortens_it() {
     let pair = with_large_table(VRRPD, |_| ());
-    let ([master, backup], _strace, busy) = (&pair.directors, slow_down_listing(&pair), open(&pair));
+    let ([master, backup], _strace, busy) =
+        (&pair.directors, slow_down_listing(&pair.directors[0]), open(&pair));
 
     // The timeout of an interrupted release must not apply to the next one, which continues the same copy.
     let interrupted = master.spawn("vrrpd release --require-successor --copy-timeout 8s");
@@ -77,13 +79,33 @@ fn a_long_release_names_the_option_which_then_shortens_it() {
 #[test]
 fn without_a_successor_the_vip_stays_after_the_timeout() {
     let pair = with_large_table(VRRPD, add_sync);
-    let (master, _strace, stream) = (&pair.directors[0], slow_down_listing(&pair), open(&pair));
+    let (master, _strace, stream) = (&pair.directors[0], slow_down_listing(&pair.directors[0]), open(&pair));
     assert_eq!(pair.routers[1].stop(TIMEOUT), 0);
     let release = master.spawn("vrrpd release VI_1 --require-successor --copy-timeout 3s");
     assert_eq!(release.wait_for_exit(TIMEOUT), 1, "{}", release.log());
     assert!(release.log().contains("no other router takes over"), "{}", release.log());
     wait(TIMEOUT, "the master to hold the VIP", || holds(master));
     request(&stream).unwrap();
+}
+
+#[test]
+fn a_failback_after_a_timed_release_waits_for_the_whole_copy() {
+    let pair = with_large_table(VRRPD, |_| ());
+    let [preferred, other] = &pair.directors;
+    close_connections(&pair.client, other, [192, 168, 15, 102]);
+    let _strace = slow_down_listing(preferred);
+    preferred.ok("vrrpd release --copy-timeout 1s");
+    let (strace, streams) = (slow_down_listing(other), [(); 10].map(|()| open(&pair)));
+
+    preferred.ok("vrrpd resume");
+    wait(TIMEOUT, "a copy that outlasts the timeout", || {
+        let copy = other.vrrpd_status().handover.and_then(|handover| handover.copy);
+        copy.is_some_and(|copy| copy.seconds > 8.0)
+    });
+    assert!(holds(other) && !holds(preferred), "{}", pair.logs());
+    drop(strace);
+    wait(TIMEOUT, "the failback", || holds(preferred) && !holds(other));
+    assert_eq!(failures(&streams), 0, "{}", pair.logs());
 }
 
 #[test]
@@ -141,7 +163,7 @@ fn after_the_idle_timeout_a_backup_knows_every_connection() {
 #[test]
 fn beside_a_slow_listing_a_backup_misses_quiet_connections() {
     let pair = with_large_table(VRRPD, add_sync);
-    let _strace = slow_down_listing(&pair);
+    let _strace = slow_down_listing(&pair.directors[0]);
     let [busy, quiet] = known_after_the_idle_timeout(&pair);
     assert!(busy == 10 && quiet < 10, "{busy} busy and {quiet} quiet");
 }
@@ -149,7 +171,7 @@ fn beside_a_slow_listing_a_backup_misses_quiet_connections() {
 #[test]
 fn with_a_refresh_period_a_backup_knows_quiet_connections_too() {
     let pair = with_large_table(VRRPD, add_sync);
-    let _strace = slow_down_listing(&pair);
+    let _strace = slow_down_listing(&pair.directors[0]);
     pair.directors[0].ok(&["sysctl", "net.ipv4.vs.sync_threshold=0 0", "net.ipv4.vs.sync_refresh_period=4"]);
     assert_eq!(known_after_the_idle_timeout(&pair), [10, 10]);
 }
