@@ -10,8 +10,12 @@ permissions:
 
 jobs:
   test:
+    strategy:
+      fail-fast: false
+      matrix:
+        part: [lint, first, host, guests]
     runs-on: ubuntu-latest
-    timeout-minutes: 120
+    timeout-minutes: 60
     container:
       # A fixed version, because each new compiler brings new lints.
       image: rust:1.95-bookworm
@@ -21,4 +25,11 @@ jobs:
       - uses: actions/checkout@v6
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: rustup component add clippy rustfmt
-      - run: .ci/run
+      - uses: actions/cache@v5
+        with:
+          # The build directory also holds the test kernels and the tools of the lints.
+          path: |
+            /usr/local/cargo/registry
+            target
+          key: ${{ matrix.part }}-${{ hashFiles('Cargo.lock', 'Cargo.toml', '.ci/run', '.github/workflows/test.yml', 'scripts/lab/find-*') }}
+      - run: .ci/run ${{ matrix.part }}
