@@ -4,7 +4,7 @@ use std::net::IpAddr;
 
 use anyhow::bail;
 use lvs_core::addr::{Endpoint, Family};
-use lvs_core::conf::model::{Instance, SyncDaemon, VirtualServer};
+use lvs_core::conf::model::VirtualServer;
 use lvs_core::conf::{Config, both_roles};
 use lvs_core::ipvs::table::{Forward, Protocol, Tunnel};
 
@@ -97,52 +97,80 @@ impl Role {
         self.served.retain(|served| !is_unconfigured(served));
         Ok(unconfigured.into_iter().map(rejection).collect())
     }
+
+    /// Adds each VIP of `service` whose packets can reach this host's address `rip`.
+    fn add_service(&mut self, config: &Config, service: &VirtualServer, rip: IpAddr, forward: Forward) {
+        let (forwarding, tunnel) = match forward {
+            Forward::Route => (Forwarding::Direct, Tunnel::Ipip),
+            Forward::Tunnel(tunnel) => (Forwarding::Tunnel, tunnel),
+            _ => {
+                self.notices.push(format!("{rip}: nothing to prepare for a NAT service"));
+                return;
+            }
+        };
+        let ServiceVips { found, notices } = service_vips(config, service);
+        for &(addr, port) in &found {
+            if !is_valid_vip(addr) || !forward.reaches(Family::of(addr), rip) {
+                continue;
+            }
+            let mut vip = Vip { addr, forwarding };
+            if let Some(manual) = TunnelVip::of(addr, rip, tunnel) {
+                vip = manual.vip;
+                self.add_manual_tunnel(TunnelVip { is_optional: is_optional(addr, rip, &found), ..manual });
+            }
+            self.served.push(VipService { vip, protocol: Some(*service.protocol), port, rip });
+        }
+        self.notices.extend(notices);
+    }
+
+    fn add_manual_tunnel(&mut self, tunnel: TunnelVip) {
+        if !self.manual_tunnels.contains(&tunnel) {
+            self.manual_tunnels.push(tunnel);
+        }
+    }
 }
 
 /// Returns the role that `config` assigns to `host`.
 pub(crate) fn role(config: &Config, host: &HostState) -> Role {
-    let is_local =
-        |instance: &Instance| instance.interface.as_ref().is_some_and(|name| host.nic(name).is_some());
-    let both =
-        both_roles(config, |addr| is_rip(host, addr)).into_iter().filter(|(_, instance)| is_local(instance));
-    let director_vips: Vec<_> = both.map(|(vip, _)| vip).collect();
-    let sync_mode =
-        |daemon: &SyncDaemon| if daemon.follows_instance() { SyncMode::AsBackup } else { SyncMode::Always };
+    let director_vips = director_vips(config, host);
     let mut role = Role {
         directors: directors(config),
-        sync_mode: config.global.sync_daemon.as_ref().filter(|_| !director_vips.is_empty()).map(sync_mode),
+        sync_mode: if director_vips.is_empty() { None } else { sync_mode(config) },
         director_vips,
         ..Role::default()
     };
     for service in &config.virtual_servers {
-        for (rip, forward) in servers(service).filter(|(rip, _)| is_rip(host, *rip)) {
-            let (forwarding, tunnel) = match forward {
-                Forward::Route => (Forwarding::Direct, Tunnel::Ipip),
-                Forward::Tunnel(tunnel) => (Forwarding::Tunnel, tunnel),
-                _ => {
-                    role.notices.push(format!("{rip}: nothing to prepare for a NAT service"));
-                    continue;
-                }
-            };
-            let ServiceVips { found, notices } = service_vips(config, service);
-            // A group may have VIPs of both families.
-            let is_reachable = |addr: &IpAddr| is_valid_vip(*addr) && forward.reaches(Family::of(*addr), rip);
-            let is_same_family = |addr: IpAddr| addr.is_ipv4() == rip.is_ipv4();
-            let has_same_family_vip =
-                found.iter().any(|(addr, _)| is_valid_vip(*addr) && is_same_family(*addr));
-            for (addr, port) in found.into_iter().filter(|(addr, _)| is_reachable(addr)) {
-                let is_optional = has_same_family_vip && !is_same_family(addr);
-                let tunnel_vip = TunnelVip::of(addr, rip, tunnel)
-                    .map(|tunnel_vip| TunnelVip { is_optional, ..tunnel_vip });
-                let vip = tunnel_vip.map_or(Vip { addr, forwarding }, |tunnel_vip| tunnel_vip.vip);
-                role.served.push(VipService { vip, protocol: Some(*service.protocol), port, rip });
-                role.manual_tunnels
-                    .extend(tunnel_vip.filter(|tunnel_vip| !role.manual_tunnels.contains(tunnel_vip)));
+        for (rip, forward) in servers(service) {
+            if is_rip(host, rip) {
+                role.add_service(config, service, rip, forward);
             }
-            role.notices.extend(notices);
         }
     }
     role
+}
+
+/// Returns the VIPs that `host` serves as a real server, and that a VRRP instance on one of its interfaces has too.
+fn director_vips(config: &Config, host: &HostState) -> Vec<IpAddr> {
+    let mut vips = Vec::new();
+    for (vip, instance) in both_roles(config, |addr| is_rip(host, addr)) {
+        if instance.interface.as_ref().is_some_and(|name| host.nic(name).is_some()) {
+            vips.push(vip);
+        }
+    }
+    vips
+}
+
+fn sync_mode(config: &Config) -> Option<SyncMode> {
+    let daemon = config.global.sync_daemon.as_ref()?;
+    Some(if daemon.follows_instance() { SyncMode::AsBackup } else { SyncMode::Always })
+}
+
+/// Returns true if the server `rip` can do without `vip`: their families differ, and the service's group also has a VIP
+/// of the server's family.
+fn is_optional(vip: IpAddr, rip: IpAddr, group: &[(IpAddr, u16)]) -> bool {
+    let family = Family::of(rip);
+    Family::of(vip) != family
+        && group.iter().any(|(other, _)| Family::of(*other) == family && is_valid_vip(*other))
 }
 
 fn is_valid_vip(addr: IpAddr) -> bool {

@@ -81,20 +81,38 @@ fn next_hop(kernel: &mut Kernel, host: &HostState, role: &NatRole, rip: IpAddr) 
     if role.floating.contains(&gateway) || role.vips.contains(&gateway) {
         return NextHop::Floating;
     }
-    // The director is the host that answers for a VIP or for the floating address on this network.
-    let is_on_link = |addr: &&IpAddr| host.addresses_of(rip).any(|own| own.prefix.contains(**addr));
-    let marker = role.floating.iter().find(is_on_link);
-    let Some(marker) = marker.or_else(|| role.vips.iter().find(|vip| vip.is_ipv4() == rip.is_ipv4())) else {
+    let Some(director) = director_address(host, role, rip) else {
         return NextHop::Unknown(gateway);
     };
     let device = host.nics.iter().find(|nic| Some(nic.index) == link).map_or("", |nic| &nic.name);
-    let mut found = Gateways::default();
-    found.identify(host, Router { device, gateway }, &[*marker]);
-    match (found.directors.is_empty(), found.unknown.is_empty()) {
-        (false, _) => NextHop::Director(gateway),
-        (true, true) => NextHop::Other(gateway),
-        // A floating address on this network is the intended gateway, whether or not it could be queried.
-        (true, false) if is_on_link(&marker) && !role.vips.contains(marker) => NextHop::Other(gateway),
-        (true, false) => NextHop::Unknown(gateway),
+    // A floating address on this network is the intended gateway, whether or not it can be queried.
+    let is_intended_gateway = is_on_network_of(host, rip, director) && !role.vips.contains(&director);
+    match gateway_holds(host, Router { device, gateway }, director) {
+        Some(true) => NextHop::Director(gateway),
+        Some(false) => NextHop::Other(gateway),
+        None if is_intended_gateway => NextHop::Other(gateway),
+        None => NextHop::Unknown(gateway),
     }
+}
+
+/// Returns an address for which the director answers: the floating address on the network of `rip`, or else a VIP.
+fn director_address(host: &HostState, role: &NatRole, rip: IpAddr) -> Option<IpAddr> {
+    if let Some(floating) = role.floating.iter().find(|addr| is_on_network_of(host, rip, **addr)) {
+        return Some(*floating);
+    }
+    role.vips.iter().copied().find(|vip| vip.is_ipv4() == rip.is_ipv4())
+}
+
+fn is_on_network_of(host: &HostState, rip: IpAddr, addr: IpAddr) -> bool {
+    host.addresses_of(rip).any(|own| own.prefix.contains(addr))
+}
+
+/// Returns whether the gateway is the host that answers for `addr`, or `None` if either cannot be resolved.
+fn gateway_holds(host: &HostState, router: Router<'_>, addr: IpAddr) -> Option<bool> {
+    let mut found = Gateways::default();
+    found.identify(host, router, &[addr]);
+    if !found.directors.is_empty() {
+        return Some(true);
+    }
+    if found.unknown.is_empty() { Some(false) } else { None }
 }
