@@ -9,12 +9,13 @@ use lvs_core::conf::model::{Check, Command, Instance, Notify, VirtualServer};
 use lvs_core::conf::{Config, Place};
 use lvs_core::ipvs::Stats;
 use lvs_core::ipvs::table::{Protocol, ServiceKey};
-use lvs_core::runtime::firewall::{Action, Field, Rule, Ruleset};
+use lvs_core::runtime::firewall::{Field, Rule, Ruleset};
 use lvs_core::runtime::notify::NotifyFailure;
 use lvs_core::sys::process::deployment::Deployment;
 use lvs_protocol::checksums::Checksum;
 use lvs_protocol::config_source::ConfigSource;
 use lvs_protocol::findings::{Setting, Severity};
+use lvs_protocol::marks::may_set;
 use lvs_protocol::options_file;
 use lvs_protocol::rs_prep::{CheckReport, Holder, ProbeReport};
 use lvs_protocol::tcpcheck::ServiceName;
@@ -84,11 +85,7 @@ impl Evidence {
 
     /// Returns the rules that may set a firewall mark, or `None` if the rules are unknown.
     pub(crate) fn mark_rules(&self, mark: u32) -> Option<Vec<&Rule>> {
-        let may_set = |rule: &&Rule| match rule.action {
-            Action::Mark { value, mask } => value != 0 && value == mark & mask,
-            ref action => *action == Action::ComputedMark,
-        };
-        Some(self.rules.get()?.rules().filter(may_set).collect())
+        Some(self.rules.get()?.rules().filter(|rule| may_set(rule, mark)).collect())
     }
 
     /// Returns the address of a service, or those that the rules for its firewall mark select.

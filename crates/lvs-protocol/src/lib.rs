@@ -14,6 +14,7 @@ mod daemon_units;
 pub mod findings;
 pub mod help;
 pub mod kubernetes;
+pub mod marks;
 pub mod options_file;
 pub mod plan;
 pub mod rs_prep;
