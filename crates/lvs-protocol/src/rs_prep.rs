@@ -44,6 +44,9 @@ pub struct ProbeReport<F = Finding> {
     pub routed: Vec<RoutedReport>,
     /// The problems that the responses show.
     pub findings: Vec<F>,
+    /// The tests that were left out, each as the affected code and the reason.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub not_checked: Vec<String>,
 }
 
 /// An interface that answers for a VIP.

@@ -45,8 +45,11 @@ fn owner_without_vrrp_is_found() {
     let owner = lab.host("c50", &["192.168.15.111/21", "2001:db8::111/64"]);
     for vip in [VIP, VIP6] {
         assert_eq!(vrids(&director, vip), json!([null]), "{vip}");
-        assert!(!owner.ok("ip neighbour show").contains("lladdr"), "{vip}");
+        let text = director.ok(&format!("rs-prep probe {vip} --dad"));
+        assert!(text.contains(&format!("in use: {vip}, by ")) && !text.contains("healthy"), "{text}");
     }
+    assert_eq!(owner.ok("ip -4 neighbour show"), "");
+    assert!(director.ok("rs-prep probe 192.168.15.112 --dad").ends_with("free: 192.168.15.112\n"));
     assert_eq!(vrids(&director, "2001:db8::112"), json!([]));
 }
 

@@ -4,6 +4,7 @@
 //! entry. Fixing the real server does not clear that entry, but a gratuitous ARP replaces it immediately.
 
 use std::net::IpAddr;
+use std::slice;
 use std::time::Duration;
 
 use anyhow::{Result, bail};
@@ -22,6 +23,7 @@ use crate::probe::address_resolution::resolve;
 use crate::probe::findings;
 use crate::probe::packet_socket::PacketSocket;
 use crate::probe::survey::Survey;
+use crate::probe::timing::Timing;
 
 /// The options of `heal`.
 #[derive(Debug, clap::Args)]
@@ -53,7 +55,7 @@ pub(crate) fn heal(args: &Args, out: &mut Output) -> Result<u8> {
     ensure_vip_on_device(&host, args)?;
     let mut wire = PacketSocket::on(&args.dev)?;
     let mut survey = Survey::of(args.vip, &wire, &host, &ipvs_table())?;
-    resolve(&mut wire, &host, &mut survey, CONFLICT_TIMEOUT)?;
+    resolve(&mut wire, &host, slice::from_mut(&mut survey), Timing::without_deadline(CONFLICT_TIMEOUT))?;
     let found = findings::evaluate(&survey);
     out.findings(&Vec::from_iter(found.iter().map(Finding::report)))?;
     if !finding::ready(&found) && !args.force {

@@ -22,7 +22,8 @@ use crate::probe::packet_socket::PacketSocket;
 use crate::probe::survey::{Server, Survey};
 use crate::probe::syn_nat_tunnel::{self, RoutedResult};
 use crate::probe::targets::RealServers;
-use crate::probe::{SurveyOptions, run_survey, targets};
+use crate::probe::timing::Timing;
+use crate::probe::{SurveyOptions, removed_servers, run_survey, targets};
 
 /// The options of `probe`.
 #[derive(Debug, clap::Args)]
@@ -45,7 +46,7 @@ pub(crate) struct Args {
     /// Time to wait for responses, in seconds or with a unit (500ms)
     #[arg(short, long, value_name = "TIME", default_value = "1", value_parser = duration)]
     pub timeout: Duration,
-    /// Test whether the VIP is in use: ask without a sender address, as duplicate address detection does
+    /// Test whether the VIP is in use, and by which host
     #[arg(long)]
     pub dad: bool,
     /// Print one JSON object
@@ -76,7 +77,16 @@ pub(crate) fn probe(args: &Args, out: &mut Output) -> Result<u8> {
         })
     });
     let rules = needs_rules.then(firewall::list_rules).flatten();
-    targets::resolve_marks(&mut table, args.vip, rules.as_ref().map_or(&[], |rules| &rules.marks));
+    let marks = rules.as_ref().map_or(&[][..], |rules| &rules.marks);
+    if args.config.is_none() && args.real_server.is_empty() && !args.json {
+        for rip in removed_servers::find(&table, args.vip, args.port, marks) {
+            out.notice(format_args!(
+                "{rip}: not tested, because tcpcheck has removed it from the table; run 'tcpcheck explain {rip}', or for \
+                 direct routing add --real-server {rip}"
+            ));
+        }
+    }
+    targets::resolve_marks(&mut table, args.vip, marks);
     // With --dad, an address of the other family serves only to name a host that answers for the VIP.
     let (of_other_family, named): (Vec<IpAddr>, Vec<IpAddr>) =
         args.real_server.iter().partition(|rip| args.dad && rip.is_ipv4() != args.vip.is_ipv4());
@@ -95,9 +105,10 @@ pub(crate) fn probe(args: &Args, out: &mut Output) -> Result<u8> {
     let mut wire = PacketSocket::on(&device)?;
     let options = SurveyOptions { file: args.config.as_deref(), timeout: args.timeout, dad: args.dad };
     let survey = run_survey(&mut wire, &host, &table, args.vip, &servers, options)?;
-    let routed = syn_nat_tunnel::probe(&host, args.vip, &servers.routed, rules.as_ref(), args.timeout)?;
+    let timing = Timing::without_deadline(args.timeout);
+    let routed = syn_nat_tunnel::probe(&host, &survey.served, &servers.routed, rules.as_ref(), timing)?;
     let mut found = findings::evaluate(&survey);
-    found.extend(routed.iter().filter_map(|result| result.finding(args.vip)));
+    found.extend(routed.iter().filter_map(RoutedResult::finding));
     let report = report(&survey, &routed, &found);
     if args.json {
         out.line(serde_json::to_string(&report)?)?;
@@ -140,6 +151,31 @@ fn report(survey: &Survey, routed: &[RoutedResult], findings: &[Finding]) -> Pro
         servers: survey.selected().map(server).collect(),
         routed: routed.iter().map(RoutedResult::report).collect(),
         findings: findings.iter().map(Finding::report).collect(),
+        not_checked: Vec::from_iter(untested_announcements(survey)),
+    }
+}
+
+fn untested_announcements(survey: &Survey) -> Option<String> {
+    let applies = survey.vip.is_ipv4() && !survey.dad && survey.selected().next().is_some();
+    (applies && !survey.tests_announcements).then(|| {
+        "announces: testing the servers' arp_announce from here could move clients to them".to_owned()
+    })
+}
+
+/// Returns the last line of the report.
+fn summary(survey: &Survey, is_well: bool) -> String {
+    let vip = survey.vip;
+    if !survey.dad {
+        return format!("{}: {vip}", if is_well { "healthy" } else { "not healthy" });
+    }
+    let mut owners: Vec<_> = survey.answers.iter().map(|mac| survey.name(*mac)).collect();
+    if survey.held_here || survey.active_active {
+        owners.insert(0, "this host".to_owned());
+    }
+    if owners.is_empty() {
+        format!("free: {vip}")
+    } else {
+        format!("in use: {vip}, by {}", owners.join(" and "))
     }
 }
 
@@ -170,7 +206,10 @@ fn print(out: &mut Output, survey: &Survey, routed: &[RoutedResult], report: &Pr
         out.done(result)?;
     }
     out.findings(&report.findings)?;
-    out.done(format_args!("{}: {vip}", if report.well { "healthy" } else { "not healthy" }))?;
+    for what in &report.not_checked {
+        out.done(format_args!("not checked: {what}"))?;
+    }
+    out.done(summary(survey, report.well))?;
     Ok(())
 }
 

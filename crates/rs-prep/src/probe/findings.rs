@@ -21,30 +21,42 @@ pub(crate) fn evaluate(survey: &Survey) -> Vec<Finding> {
 
 /// Reports real servers that answer for the VIP or use it as an ARP sender.
 fn leaks(survey: &Survey) -> Vec<Finding> {
-    let (vip, mut found) = (survey.vip, Vec::new());
-    for mac in survey.answers.iter().filter(|mac| survey.is_server(**mac)) {
-        let responder = survey.name(*mac);
-        let sentence = match vip {
-            IpAddr::V4(_) => format!(
-                "{responder} answers ARP for the VIP: arp_ignore is not in effect there, or the VIP is on its NIC; clients that \
-                 cache its MAC bypass the director"
-            ),
-            IpAddr::V6(_) => {
-                format!(
-                    "{responder} answers neighbour solicitations for the VIP: it is on its NIC, or a proxy entry exists"
-                )
-            }
-        };
-        found.push(with_leak_advice(Finding::error("leak", &responder, sentence), survey, *mac));
+    let answers = survey.answers.iter().filter(|mac| survey.is_server(**mac));
+    let announcers = survey.announcers.iter().filter(|mac| survey.is_server(**mac));
+    answers.map(|mac| leak(survey, *mac)).chain(announcers.map(|mac| announces(survey, *mac))).collect()
+}
+
+/// Reports one server, which is not the master, if it answers for the VIP or uses it as an ARP sender.
+pub(super) fn leak_of(survey: &Survey, server: &Server) -> Option<Finding> {
+    if let Some(mac) = server.macs.iter().find(|mac| survey.answers.contains(mac)) {
+        return Some(leak(survey, *mac));
     }
-    for mac in survey.announcers.iter().filter(|mac| survey.is_server(**mac)) {
-        let responder = survey.name(*mac);
-        let sentence = format!(
-            "{responder} sends ARP requests with the VIP as the sender: arp_announce 2 is not in effect there"
-        );
-        found.push(with_leak_advice(Finding::error("announces", &responder, sentence), survey, *mac));
-    }
-    found
+    let mac = server.macs.iter().find(|mac| survey.announcers.contains(mac))?;
+    Some(announces(survey, *mac))
+}
+
+fn leak(survey: &Survey, mac: Mac) -> Finding {
+    let responder = survey.name(mac);
+    let sentence = match survey.vip {
+        IpAddr::V4(_) => format!(
+            "{responder} answers ARP for the VIP: arp_ignore is not in effect there, or the VIP is on its NIC; clients that \
+             cache its MAC bypass the director"
+        ),
+        IpAddr::V6(_) => {
+            format!(
+                "{responder} answers neighbour solicitations for the VIP: it is on its NIC, or a proxy entry exists"
+            )
+        }
+    };
+    with_leak_advice(Finding::error("leak", &responder, sentence), survey, mac)
+}
+
+fn announces(survey: &Survey, mac: Mac) -> Finding {
+    let responder = survey.name(mac);
+    let sentence = format!(
+        "{responder} sends ARP requests with the VIP as the sender: arp_announce 2 is not in effect there"
+    );
+    with_leak_advice(Finding::error("announces", &responder, sentence), survey, mac)
 }
 
 fn with_leak_advice(finding: Finding, survey: &Survey, mac: Mac) -> Finding {
@@ -102,25 +114,29 @@ fn holders(survey: &Survey) -> Option<Finding> {
     }
 }
 
-fn server_findings(survey: &Survey, server: &Server) -> Vec<Finding> {
+pub(super) fn no_server(rip: IpAddr) -> Finding {
+    let sentence = format!(
+        "{rip} does not answer: it is down, or on another network, where direct routing cannot reach it"
+    );
+    let there =
+        format!("on {rip}: check that it is up, and that the address is on its interface of this LAN");
+    let far = format!(
+        "here: ip route get {rip}; if that prints 'via', the server is behind a router and needs a tunnel"
+    );
+    Finding::error("no-server", &rip, sentence).advice(there).advice(far)
+}
+
+pub(super) fn server_findings(survey: &Survey, server: &Server) -> Vec<Finding> {
     let (vip, rip) = (survey.vip, server.rip);
     if server.macs.is_empty() {
-        let sentence = format!(
-            "{rip} does not answer: it is down, or on another network, where direct routing cannot reach it"
-        );
-        let there =
-            format!("on {rip}: check that it is up, and that the address is on its interface of this LAN");
-        let far = format!(
-            "here: ip route get {rip}; if that prints 'via', the server is behind a router and needs a tunnel"
-        );
-        return vec![Finding::error("no-server", &rip, sentence).advice(there).advice(far)];
+        return vec![no_server(rip)];
     }
     // A server that uses the VIP as its ARP sender gets no reply from the director and cannot respond. A timeout then
     // says nothing about its service.
     let announces = server.macs.iter().any(|mac| survey.announcers.contains(mac));
     let silent = |tested: &PortResult| tested.rip == PortState::Silent || tested.vip == PortState::Silent;
     // A server that is also the master schedules the SYN, possibly back to this host, whose reply never crosses the network.
-    let is_master = server.macs.iter().any(|mac| survey.masters.contains(mac));
+    let is_master = survey.is_master(server);
     let is_scheduled =
         |tested: &PortResult| is_master && tested.rip == PortState::Open && tested.vip == PortState::Silent;
     let conclusive =

@@ -13,14 +13,14 @@ use lvs_core::sys::poll::{Interest, Poll};
 use lvs_core::sys::process::permission_hint::permission_hint;
 use lvs_core::sys::rtnl::{Link, Rtnl};
 use lvs_core::time::Time;
+use nix::sys::socket::{setsockopt, sockopt};
 
 use crate::probe::query_sender::QuerySender;
 
-/// Retransmission times, counted from the first request. RFC 5227, section 2.1.1, also sends three requests.
-pub(super) const RESEND_AFTER: [Duration; 2] = [Duration::from_millis(100), Duration::from_millis(300)];
-
-/// How long to read responses between two batches of requests.
-pub(super) const BATCH_INTERVAL: Duration = Duration::from_millis(2);
+/// The socket also receives the responses to the other probes that run on this host.
+const RECEIVE_QUEUE_BYTES: usize = 4 << 20;
+/// How long after a deadline to go on reading queued frames. The limit keeps a flood from blocking the caller.
+const DRAIN_TIME: Duration = Duration::from_millis(20);
 
 /// A packet socket on one Ethernet interface. Requires CAP_NET_RAW.
 pub struct PacketSocket {
@@ -52,6 +52,10 @@ impl PacketSocket {
         };
         if !link.usable() {
             bail!("{name}: it is down or has no carrier");
+        }
+        // Without CAP_NET_ADMIN, net.core.rmem_max limits the size.
+        if setsockopt(&channel, sockopt::RcvBufForce, &RECEIVE_QUEUE_BYTES).is_err() {
+            let _ = setsockopt(&channel, sockopt::RcvBuf, &RECEIVE_QUEUE_BYTES);
         }
         let poll = Poll::new()?;
         poll.add(&channel, 0, Interest::Read)?;
@@ -90,15 +94,19 @@ impl PacketSocket {
         mut each: impl FnMut(&Self, ParsedFrame) -> Result<bool>,
     ) -> Result<()> {
         let mut events = Vec::new();
-        while clock::now() < until {
+        loop {
             self.poll.wait(Some(until), &mut events)?;
-            for packet in self.channel.receive().context("the interface went down or was removed")? {
+            let packets = self.channel.receive().context("the interface went down or was removed")?;
+            let end = if packets.is_empty() { until } else { until + DRAIN_TIME };
+            for packet in packets {
                 if each(self, packet)? {
                     return Ok(());
                 }
             }
+            if clock::now() >= end {
+                return Ok(());
+            }
         }
-        Ok(())
     }
 }
 

@@ -1,9 +1,12 @@
 //! The responses that a probe collects for one VIP.
 
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 use lvs_core::addr::Mac;
 use lvs_protocol::rs_prep::PortResult;
+
+use super::targets::ProbeTarget;
 
 /// The responses collected while probing one VIP.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -11,13 +14,15 @@ pub(crate) struct Survey {
     pub vip: IpAddr,
     /// The interface on which the probes were sent.
     pub device: String,
-    /// True if the VIP is queried without a sender address, and may be unused (`--dad`).
+    /// True if the VIP may be unused, and ARP requests for it have no sender address (`--dad`).
     pub dad: bool,
+    /// True if the SYNs make a server that lacks `arp_announce` show it.
+    pub tests_announcements: bool,
     /// True if this host has the VIP on an ARP-capable interface.
     pub held_here: bool,
     /// True if this host is one of several active-active directors between which routers balance traffic.
     pub active_active: bool,
-    /// The VIPs of this host's IPVS table.
+    /// The VIPs of this host's IPVS table, sorted.
     pub served: Vec<IpAddr>,
     /// The MAC addresses that answered for the VIP, in order of arrival.
     pub answers: Vec<Mac>,
@@ -27,6 +32,7 @@ pub(crate) struct Survey {
     pub masters: Vec<Mac>,
     /// With `--dad`, the VRID under which each of those responders advertises the VIP.
     pub vrids: Vec<(Mac, u8)>,
+    /// The real servers, sorted by address.
     pub servers: Vec<Server>,
     /// The kernel's neighbour table, used to show an IP address for a MAC address.
     pub known: Vec<(Mac, IpAddr)>,
@@ -40,6 +46,8 @@ pub(crate) struct Server {
     pub selected: bool,
     /// The MAC addresses that answered for the server's own address.
     pub macs: Vec<Mac>,
+    /// The TCP ports to test.
+    pub wanted_ports: Vec<u16>,
     /// The results of the port tests.
     pub ports: Vec<PortResult>,
     /// Whether the server responds at the VIP on a port without a service. `None` if that was not tested, or if it does
@@ -49,10 +57,33 @@ pub(crate) struct Server {
     pub loses_replies: bool,
 }
 
+impl Server {
+    pub(super) fn new(rip: IpAddr, selected: bool) -> Self {
+        let (macs, wanted_ports, ports) = (Vec::new(), Vec::new(), Vec::new());
+        Self { rip, selected, macs, wanted_ports, ports, has_vip: None, loses_replies: false }
+    }
+}
+
 impl Survey {
+    /// Selects `targets` for probing. The `others` are only resolved.
+    pub(super) fn set_servers(&mut self, targets: &[ProbeTarget], others: impl IntoIterator<Item = IpAddr>) {
+        let mut servers = BTreeMap::new();
+        for &ProbeTarget { rip, port } in targets {
+            servers.entry(rip).or_insert(Server::new(rip, true)).wanted_ports.extend(port);
+        }
+        for rip in others {
+            servers.entry(rip).or_insert(Server::new(rip, false));
+        }
+        self.servers = servers.into_values().collect();
+    }
+
+    pub(super) fn server(&self, rip: IpAddr) -> Option<&Server> {
+        self.servers.get(self.servers.binary_search_by_key(&rip, |server| server.rip).ok()?)
+    }
+
     /// Returns the IP address that belongs to `mac`, preferring that of a real server.
     pub(crate) fn address_of(&self, mac: Mac) -> Option<IpAddr> {
-        let server = self.servers.iter().find(|server| server.macs.contains(&mac));
+        let server = self.selected().chain(&self.servers).find(|server| server.macs.contains(&mac));
         let other = || self.known.iter().find(|(known, addr)| *known == mac && *addr != self.vip);
         server.map(|server| server.rip).or_else(|| other().map(|(_, addr)| *addr))
     }
@@ -62,12 +93,16 @@ impl Survey {
         self.vrids.iter().find(|(master, _)| *master == mac).map(|(_, vrid)| *vrid)
     }
 
-    /// Returns the number of requests to send before reading responses. The socket's buffer holds only a few hundred.
-    pub(super) fn batch_size(&self) -> usize {
-        if self.dad { 32 } else { usize::MAX }
+    pub(super) fn is_master(&self, server: &Server) -> bool {
+        server.macs.iter().any(|mac| self.masters.contains(mac))
     }
 
-    pub(super) fn name(&self, mac: Mac) -> String {
+    /// Returns true if a host other than a leaking real server answered for the VIP.
+    pub(super) fn has_other_director(&self) -> bool {
+        self.answers.iter().any(|mac| !self.is_server(*mac))
+    }
+
+    pub(crate) fn name(&self, mac: Mac) -> String {
         self.address_of(mac).map_or_else(|| mac.to_string(), |addr| format!("{addr} ({mac})"))
     }
 

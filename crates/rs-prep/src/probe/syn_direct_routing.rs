@@ -1,182 +1,161 @@
 //! Tests the ports of DR servers with SYNs to the VIP and to each server's own address.
 
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::time::Duration;
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result};
 use lvs_core::addr::{Endpoint, Mac};
-use lvs_core::sys::clock;
-use lvs_core::sys::ethernet::channel::PORTS;
-use lvs_core::sys::ethernet::{self, ParsedFrame, Path};
 use lvs_core::sys::rtnl::{Flow, Rtnl};
-use lvs_core::time::Time;
 use lvs_protocol::rs_prep::{PortResult, PortState};
 
 use crate::host::HostState;
-use crate::probe::address_resolution::record_claim;
-use crate::probe::packet_socket::{BATCH_INTERVAL, PacketSocket, RESEND_AFTER};
+use crate::probe::packet_socket::PacketSocket;
 use crate::probe::survey::{Server, Survey};
+use crate::probe::syn_exchange::{Prober, Response, Syn};
 use crate::probe::syn_nat_tunnel::{UNUSED_PORT, distant_client};
-use crate::probe::targets::ProbeTarget;
+use crate::probe::timing::Timing;
 
 /// How long to wait for replies that, on most networks, go to the router instead.
 const REPLY_PATH_TIMEOUT: Duration = Duration::from_millis(100);
 
-/// A SYN probe and its response.
-struct SynProbe {
+/// A selected server whose MAC address is known.
+#[derive(Clone, Copy)]
+struct Subject {
+    /// The index of its survey.
+    survey: usize,
+    /// Its index in that survey.
     server: usize,
-    path: Path,
-    answer: Option<(PortState, Mac)>,
+    vip: IpAddr,
+    rip: IpAddr,
+    mac: Mac,
 }
 
-pub(super) fn test_ports(
+impl Subject {
+    fn syn(self, from: IpAddr, port: u16) -> Syn {
+        Syn { rip: self.rip, to: Endpoint::new(self.vip, port), from, mac: self.mac, is_tunneled: false }
+    }
+
+    fn server_in(self, surveys: &mut [Survey]) -> &mut Server {
+        &mut surveys[self.survey].servers[self.server]
+    }
+}
+
+fn subjects(surveys: &[Survey]) -> Vec<(Subject, &Survey, &Server)> {
+    let mut found = Vec::new();
+    for (i, survey) in surveys.iter().enumerate() {
+        for (j, server) in survey.servers.iter().enumerate().filter(|(_, server)| server.selected) {
+            let Some(&mac) = server.macs.first() else { continue };
+            found.push((
+                Subject { survey: i, server: j, vip: survey.vip, rip: server.rip, mac },
+                survey,
+                server,
+            ));
+        }
+    }
+    found
+}
+
+/// Tests the selected servers of all surveys together, and enters the results there.
+pub(super) fn test(
     wire: &mut PacketSocket,
     host: &HostState,
-    survey: &mut Survey,
-    services: &[ProbeTarget],
-    timeout: Duration,
+    surveys: &mut [Survey],
+    timing: Timing,
 ) -> Result<()> {
-    let mut probes = probes(wire.mac, host, survey, services)?;
-    exchange(wire, host, survey, &mut probes, timeout)?;
-    record(survey, &probes);
+    let guarded = surveys.iter().filter(|survey| survey.held_here && !survey.has_other_director());
+    let mut prober = Prober::new(wire, host, guarded.map(|survey| survey.vip).collect());
+    prober.provokes_announcements = surveys.iter().all(|survey| survey.tests_announcements);
+    test_ports(&mut prober, surveys, timing)?;
+    test_vip_presence(&mut prober, surveys, timing)?;
+    test_reply_path(&mut prober, surveys, timing)?;
+    for survey in surveys {
+        prober.claims.add_to(survey);
+    }
+    Ok(())
+}
+
+fn test_ports(prober: &mut Prober<'_>, surveys: &mut [Survey], timing: Timing) -> Result<()> {
+    let mut probes = Vec::new();
+    for (subject, survey, server) in subjects(surveys) {
+        for port in &server.wanted_ports {
+            let from = source(prober.host, survey, server.rip).with_context(|| {
+                format!("{}: no local address from which to probe {}", survey.device, server.rip)
+            })?;
+            probes.push((subject, subject.syn(from, *port)));
+        }
+    }
+    let responses = exchange(prober, surveys, at_vip_and_rip(&probes), timing)?;
+    for (subject, syn) in probes {
+        let (Some(vip), Some(rip)) = (responses.get(&syn), responses.get(&syn.at_rip())) else { continue };
+        let survey = &surveys[subject.survey];
+        let tested = result(survey, &survey.servers[subject.server], syn.to.port, *vip, *rip);
+        subject.server_in(surveys).ports.push(tested);
+    }
     Ok(())
 }
 
 /// Tests whether the servers have the VIP where the port tests cannot tell: for UDP and other services without such a
 /// test, and where a firewall may drop the service's port. A host that has an address refuses a SYN to an unused port.
-pub(super) fn test_vip_presence(
-    wire: &mut PacketSocket,
-    host: &HostState,
-    survey: &mut Survey,
-    timeout: Duration,
-) -> Result<()> {
+fn test_vip_presence(prober: &mut Prober<'_>, surveys: &mut [Survey], timing: Timing) -> Result<()> {
     let is_filtered = |tested: &PortResult| (tested.rip, tested.vip) == (PortState::Open, PortState::Silent);
-    let in_doubt = survey.selected().filter(|server| {
-        (server.ports.is_empty() || server.ports.iter().any(is_filtered))
-            && !is_master(survey, server)
-            && source(host, survey, server.rip).is_some()
-    });
-    let targets: Vec<_> =
-        in_doubt.map(|server| ProbeTarget { rip: server.rip, port: Some(UNUSED_PORT) }).collect();
-    let mut probes = probes(wire.mac, host, survey, &targets)?;
-    exchange(wire, host, survey, &mut probes, timeout)?;
-    for pair in probes.chunks_exact(2) {
-        let [vip, rip] = pair else { continue };
-        survey.servers[vip.server].has_vip = vip.answer.or(rip.answer).map(|_| vip.answer.is_some());
+    let mut probes = Vec::new();
+    for (subject, survey, server) in subjects(surveys) {
+        let is_in_doubt = server.wanted_ports.is_empty() || server.ports.iter().any(is_filtered);
+        if is_in_doubt && !survey.is_master(server) {
+            let Some(from) = source(prober.host, survey, server.rip) else { continue };
+            probes.push((subject, subject.syn(from, UNUSED_PORT)));
+        }
+    }
+    let responses = exchange(prober, surveys, at_vip_and_rip(&probes), timing)?;
+    for (subject, syn) in probes {
+        let (Some(vip), Some(rip)) = (responses.get(&syn), responses.get(&syn.at_rip())) else { continue };
+        subject.server_in(surveys).has_vip = vip.or(*rip).map(|_| vip.is_some());
     }
     Ok(())
 }
 
 /// Finds the servers whose replies to distant clients come back to this director, if its kernel would drop them
 /// because their source, the VIP, is a local address.
-pub(super) fn test_reply_path(
-    wire: &mut PacketSocket,
-    host: &HostState,
-    survey: &mut Survey,
-    timeout: Duration,
-) -> Result<()> {
-    let Some(client) = distant_client(host, survey.vip).filter(|_| survey.held_here) else { return Ok(()) };
-    let probe = |((server, found), number): ((usize, &Server), u16)| {
-        let port = found.ports.iter().find(|tested| tested.vip == PortState::Open).map(|tested| tested.port);
-        let port = port.or((found.has_vip == Some(true)).then_some(UNUSED_PORT))?;
-        let (from, to) = (Endpoint::new(client, number), Endpoint::new(survey.vip, port));
-        Some(SynProbe {
-            server,
-            path: Path { own: wire.mac, mac: *found.macs.first()?, from, to },
-            answer: None,
-        })
-    };
-    let mut probes: Vec<_> =
-        survey.servers.iter().enumerate().zip(source_ports()).filter_map(probe).collect();
-    let sequence = exchange(wire, host, survey, &mut probes, timeout.min(REPLY_PATH_TIMEOUT))?;
-    let (returned, passed): (Vec<_>, Vec<_>) = probes.iter().partition(|probe| probe.answer.is_some());
-    for probe in passed {
-        // Without this, the server would retransmit its SYN-ACK to the router.
-        wire.send(&ethernet::rst(&probe.path, sequence.wrapping_add(1)))?;
+fn test_reply_path(prober: &mut Prober<'_>, surveys: &mut [Survey], timing: Timing) -> Result<()> {
+    let mut probes = Vec::new();
+    for (subject, survey, server) in subjects(surveys).into_iter().filter(|(_, survey, _)| survey.held_here) {
+        let open = server.ports.iter().find(|tested| tested.vip == PortState::Open).map(|tested| tested.port);
+        let Some(port) = open.or((server.has_vip == Some(true)).then_some(UNUSED_PORT)) else { continue };
+        let Some(client) = distant_client(prober.host, survey.vip) else { continue };
+        probes.push((subject, subject.syn(client, port)));
     }
-    if !returned.is_empty() {
-        let reply = Flow { to: client, from: Some(survey.vip), on: Some(wire.link()) };
-        // A director without a default route may still have routes to its clients.
-        let mut rtnl = Rtnl::open()?;
-        let is_dropped = rtnl.route_to(client).is_ok() && rtnl.lookup_route(&reply).is_err();
-        returned.iter().for_each(|probe| survey.servers[probe.server].loses_replies = is_dropped);
+    let timing = Timing { timeout: timing.timeout.min(REPLY_PATH_TIMEOUT), ..timing };
+    let responses = exchange(prober, surveys, probes.iter().map(|(_, syn)| *syn).collect(), timing)?;
+    let mut rtnl = Rtnl::open()?;
+    for (subject, syn) in probes {
+        if let Some(Some(_)) = responses.get(&syn) {
+            let reply = Flow { to: syn.from, from: Some(subject.vip), on: Some(prober.wire.link()) };
+            // A director without a default route may still have routes to its clients.
+            let is_dropped = rtnl.route_to(syn.from).is_ok() && rtnl.lookup_route(&reply).is_err();
+            subject.server_in(surveys).loses_replies = is_dropped;
+        }
     }
     Ok(())
 }
 
-/// Sends the SYNs until each has a response or `timeout` passes. Returns their sequence number.
+/// Follows each SYN to the VIP by one to the server's own address.
+fn at_vip_and_rip(probes: &[(Subject, Syn)]) -> Vec<Syn> {
+    probes.iter().flat_map(|(_, syn)| [*syn, syn.at_rip()]).collect()
+}
+
+/// Exchanges the SYNs, and ignores the responses of other hosts that have the VIP.
 fn exchange(
-    wire: &mut PacketSocket,
-    host: &HostState,
-    survey: &mut Survey,
-    probes: &mut [SynProbe],
-    timeout: Duration,
-) -> Result<u32> {
-    let start = clock::now();
-    let sequence = start.as_nanos() as u32;
-    let deadlines = RESEND_AFTER.iter().filter(|after| **after < timeout).map(|after| start + *after);
-    for until in deadlines.chain([start + timeout]) {
-        let open: Vec<_> =
-            probes.iter().filter(|probe| probe.answer.is_none()).map(|probe| probe.path).collect();
-        if open.is_empty() {
-            break;
-        }
-        for (index, path) in open.iter().enumerate() {
-            if index > 0 && index % survey.batch_size() == 0 {
-                receive(wire, host, survey, probes, clock::now() + BATCH_INTERVAL)?;
-            }
-            wire.send(&ethernet::syn(path, sequence))?;
-        }
-        receive(wire, host, survey, probes, until)?;
-    }
-    Ok(sequence)
-}
-
-/// Records responses until each probe has one or the deadline passes.
-fn receive(
-    wire: &mut PacketSocket,
-    host: &HostState,
-    survey: &mut Survey,
-    probes: &mut [SynProbe],
-    until: Time,
-) -> Result<()> {
-    wire.listen(until, |wire, packet| {
-        // The real server may send an ARP request before it replies, which reveals whether it uses the VIP as the sender.
-        record_claim(host, survey, packet);
-        handle_response(wire, probes, packet, survey)?;
-        Ok(probes.iter().all(|probe| probe.answer.is_some()))
+    prober: &mut Prober<'_>,
+    surveys: &[Survey],
+    syns: Vec<Syn>,
+    timing: Timing,
+) -> Result<BTreeMap<Syn, Response>> {
+    let by_vip: BTreeMap<_, _> = surveys.iter().map(|survey| (survey.vip, survey)).collect();
+    prober.exchange(syns, timing, &|syn, mac| {
+        let Some(survey) = by_vip.get(&syn.to.addr) else { return true };
+        survey.server(syn.rip).is_some_and(|server| !is_from_other_host(survey, server, syn.to.addr, mac))
     })
-}
-
-/// Returns the source ports in an order that varies between runs, because a server may still have a half-open
-/// connection from the last one.
-fn source_ports() -> impl Iterator<Item = u16> {
-    let start = clock::now().as_nanos() / 1000 % PORTS.len() as u64;
-    PORTS.cycle().skip(start as usize).take(PORTS.len())
-}
-
-/// Builds two probes per target: one to the VIP, followed by one to the real server's own address.
-fn probes(own: Mac, host: &HostState, survey: &Survey, services: &[ProbeTarget]) -> Result<Vec<SynProbe>> {
-    let mut probes = Vec::new();
-    let mut numbers = source_ports();
-    for service in services {
-        let Some(port) = service.port else { continue };
-        let found = survey.servers.iter().enumerate().find(|(_, server)| server.rip == service.rip);
-        let Some((server, mac)) = found.and_then(|(i, server)| Some((i, *server.macs.first()?))) else {
-            continue;
-        };
-        let source = source(host, survey, service.rip).with_context(|| {
-            format!("{}: no local address from which to probe {}", survey.device, service.rip)
-        })?;
-        for addr in [survey.vip, service.rip] {
-            let Some(number) = numbers.next() else {
-                bail!("too many real servers for one probe: name some with --real-server");
-            };
-            let path = Path { own, mac, from: Endpoint::new(source, number), to: Endpoint::new(addr, port) };
-            probes.push(SynProbe { server, path, answer: None });
-        }
-    }
-    Ok(probes)
 }
 
 /// Selects a source address on the interface, preferably in the subnet of `rip`. The probed VIP is never used, and
@@ -187,67 +166,26 @@ pub(super) fn source(host: &HostState, survey: &Survey, rip: IpAddr) -> Option<I
             && held.prefix.addr != survey.vip
             && held.prefix.addr.is_ipv4() == rip.is_ipv4()
     });
-    let found =
-        own.map(|held| held.prefix).min_by_key(|own| (survey.served.contains(&own.addr), !own.contains(rip)));
+    let is_vip = |addr: IpAddr| survey.served.binary_search(&addr).is_ok();
+    let found = own.map(|held| held.prefix).min_by_key(|own| (is_vip(own.addr), !own.contains(rip)));
     found.map(|prefix| prefix.addr)
-}
-
-fn handle_response(
-    wire: &PacketSocket,
-    probes: &mut [SynProbe],
-    packet: ParsedFrame,
-    survey: &Survey,
-) -> Result<()> {
-    let ParsedFrame::Tcp { from, port, open, reset, ack, mac } = packet else { return Ok(()) };
-    let Some(probe) = probes.iter_mut().find(|probe| probe.path.from.port == port && probe.path.to == from)
-    else {
-        return Ok(());
-    };
-    if is_from_other_host(survey, &survey.servers[probe.server], from.addr, mac) {
-        return Ok(());
-    }
-    // A bare ACK means that an old connection from this port still exists. Reset it, so that the next SYN works.
-    if !reset {
-        wire.send(&ethernet::rst(&probe.path, ack))?;
-    }
-    if open || reset {
-        probe.answer.get_or_insert((if open { PortState::Open } else { PortState::Closed }, mac));
-    }
-    Ok(())
 }
 
 /// Returns true if `server` forwarded the SYN to another host with the VIP, which responded. A VRRP master is exempt,
 /// since it may forward. So is an unknown MAC address, which may be the server's second bond port or its gateway.
 fn is_from_other_host(survey: &Survey, server: &Server, from: IpAddr, mac: Mac) -> bool {
-    let has_vip =
-        survey.answers.contains(&mac) || survey.servers.iter().any(|other| other.macs.contains(&mac));
-    from == survey.vip && has_vip && !server.macs.contains(&mac) && !is_master(survey, server)
-}
-
-fn is_master(survey: &Survey, server: &Server) -> bool {
-    server.macs.iter().any(|own| survey.masters.contains(own))
-}
-
-fn record(survey: &mut Survey, probes: &[SynProbe]) {
-    for pair in probes.chunks_exact(2) {
-        let [vip, rip] = pair else { continue };
-        let tested = result(survey, &survey.servers[vip.server], vip.path.to.port, vip.answer, rip.answer);
-        survey.servers[vip.server].ports.push(tested);
+    if from != survey.vip || server.macs.contains(&mac) || survey.is_master(server) {
+        return false;
     }
+    survey.answers.contains(&mac) || survey.servers.iter().any(|other| other.macs.contains(&mac))
 }
 
 /// Combines the responses from the VIP and from the server's own address into a result.
-fn result(
-    survey: &Survey,
-    server: &Server,
-    port: u16,
-    vip: Option<(PortState, Mac)>,
-    rip: Option<(PortState, Mac)>,
-) -> PortResult {
-    let state = |answer: Option<(PortState, Mac)>| answer.map_or(PortState::Silent, |(state, _)| state);
+fn result(survey: &Survey, server: &Server, port: u16, vip: Response, rip: Response) -> PortResult {
+    let state = |answer: Response| answer.map_or(PortState::Silent, |(state, _)| state);
     let is_known = |mac: &Mac| server.macs.contains(mac) || rip.is_some_and(|(_, own)| own == *mac);
     let accepted = vip.filter(|(state, _)| *state == PortState::Open).map(|(_, mac)| mac);
-    let unknown_mac = accepted.filter(|mac| !is_known(mac) && !is_master(survey, server));
+    let unknown_mac = accepted.filter(|mac| !is_known(mac) && !survey.is_master(server));
     PortResult { port, vip: state(vip), rip: state(rip), unknown_mac }
 }
 

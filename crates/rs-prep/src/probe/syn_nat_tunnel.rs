@@ -7,39 +7,49 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::net::IpAddr;
-use std::time::Duration;
 
 use anyhow::Result;
-use lvs_core::addr::{Endpoint, Mac};
+use lvs_core::addr::Endpoint;
 use lvs_core::ipvs::table::{Forward, Protocol, ServiceKey, Table, Tunnel};
-use lvs_core::sys::clock;
-use lvs_core::sys::ethernet::channel::PORTS;
-use lvs_core::sys::ethernet::{self, ParsedFrame, Path};
 use lvs_core::sys::rtnl::{RouteKind, Rtnl};
-use lvs_core::sys::socket::raw::Route;
 use lvs_core::sys::sysctl::{self, Key};
 use lvs_protocol::rs_prep::{PortState, RoutedReport};
 use lvs_protocol::sysctl_command::set_permanently;
 
-use super::address_resolution::neighbours;
-use super::packet_socket::{PacketSocket, RESEND_AFTER};
+use super::address_resolution::resolve_next_hops;
+use super::packet_socket::PacketSocket;
+use super::syn_exchange::{Prober, Syn};
+use super::timing::Timing;
 use crate::finding::Finding;
 use crate::firewall::Rules;
 use crate::host::HostState;
 
-const ETHERNET_HEADER_BYTES: usize = 14;
-const IPPROTO_IPIP: u8 = 4;
-const IPPROTO_IPV6: u8 = 41;
 /// The discard port. A SYN to it shows, by the RST, whether a host has an address and which way its replies go.
 pub(super) const UNUSED_PORT: u16 = 9;
 /// The UDP ports of protocols without replies: SNMP traps, syslog, NetFlow, IPFIX, sFlow, StatsD, GELF and collectd.
-const ONE_WAY_PORTS: [u16; 10] = [162, 514, 2055, 4739, 5140, 6343, 8125, 9995, 12201, 25826];
+pub(super) const ONE_WAY_PORTS: [u16; 10] = [162, 514, 2055, 4739, 5140, 6343, 8125, 9995, 12201, 25826];
 
 /// A real server behind NAT or a tunnel.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct RoutedServer {
     pub endpoint: Endpoint,
     method: Method,
+    vip: IpAddr,
+}
+
+impl RoutedServer {
+    pub(super) fn nat(vip: IpAddr, rip: IpAddr, port: u16) -> Self {
+        Self { endpoint: Endpoint::new(rip, port), method: Method::Nat, vip }
+    }
+
+    /// Returns a NAT server of which only the path of the replies can be tested.
+    pub(super) fn nat_replies(vip: IpAddr, rip: IpAddr, port: u16) -> Self {
+        Self { method: Method::NatPath, ..Self::nat(vip, rip, port) }
+    }
+
+    pub(super) fn tunnel(vip: IpAddr, rip: IpAddr, port: u16) -> Self {
+        Self { method: Method::Tunnel, ..Self::nat(vip, rip, port) }
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -59,9 +69,13 @@ pub(crate) struct RoutedResult {
     /// The response at the server's own address.
     rip: Option<PortState>,
     /// The response to the simulated client.
-    client: Option<PortState>,
+    pub client: Option<PortState>,
     /// For NAT, whether replies to distant clients come back through this director.
-    replies_return: Option<bool>,
+    pub replies_return: Option<bool>,
+    /// True if the MAC address of the next hop is unknown.
+    pub is_unresolved: bool,
+    /// True if no client was simulated, because a SNAT rule may apply to the real ones.
+    pub may_have_snat: bool,
     is_on_link: bool,
     /// True if a SNAT rule would apply to the clients' packets, were `net.ipv4.vs.conntrack` on.
     has_idle_snat: bool,
@@ -85,55 +99,46 @@ pub(crate) fn servers(table: &Table, vip: IpAddr, port: Option<u16>) -> Vec<Rout
                 Forward::Masq | Forward::Tunnel(_) => Method::Unsupported,
                 _ => continue,
             };
-            found.insert(RoutedServer { endpoint, method });
+            found.insert(RoutedServer { endpoint, method, vip });
         }
     }
     found.into_iter().collect()
 }
 
-/// A SYN that awaits its response.
-struct Syn {
+/// The SYNs for one server, before its next hop is resolved.
+struct Probe {
     /// The index of the server's entry in the results.
     result: usize,
-    is_client: bool,
     next_hop: IpAddr,
     from: IpAddr,
-    to: Endpoint,
-    /// The outer IP header, for a SYN sent through a tunnel.
-    tunnel: Option<Route>,
-    response: Option<PortState>,
+    /// The source of the SYN that simulates a client, if one is sent.
+    client: Option<IpAddr>,
 }
 
 /// Probes the servers, each on the interface that its route leads through. `rules` is `None` if they are unknown.
+/// `vips` is the sorted list of all known VIPs.
 ///
 /// # Errors
 /// The routes cannot be read, or an interface cannot be used.
 pub(crate) fn probe(
     host: &HostState,
-    vip: IpAddr,
+    vips: &[IpAddr],
     servers: &[RoutedServer],
     rules: Option<&Rules>,
-    timeout: Duration,
+    timing: Timing,
 ) -> Result<Vec<RoutedResult>> {
     let mut rtnl = Rtnl::open()?;
-    let holds_vip = host.addresses_of(vip).next().is_some();
     // SNAT rules apply to load-balanced connections only with this setting.
     let has_conntrack =
         matches!(sysctl::read(&Key::path("net/ipv4/vs/conntrack")), Ok(Some(value)) if value != 0);
     let mut results = Vec::new();
-    let mut by_device: BTreeMap<&str, Vec<Syn>> = BTreeMap::new();
+    let mut by_device: BTreeMap<&str, Vec<Probe>> = BTreeMap::new();
     for &server in servers {
         let (rip, result) = (server.endpoint.addr, results.len());
         let route = rtnl.route_to(rip).ok().flatten();
         let is_on_link = route.as_ref().is_some_and(|route| route.gateway.is_none());
-        results.push(RoutedResult {
-            server,
-            rip: route.is_none().then_some(PortState::Silent),
-            client: None,
-            replies_return: None,
-            is_on_link,
-            has_idle_snat: false,
-        });
+        let unroutable = route.is_none().then_some(PortState::Silent);
+        results.push(RoutedResult { rip: unroutable, ..RoutedResult::new(server, is_on_link) });
         let Some(route) =
             route.filter(|route| route.kind != RouteKind::Local && server.method != Method::Unsupported)
         else {
@@ -141,56 +146,34 @@ pub(crate) fn probe(
         };
         let nic = host.nics.iter().find(|nic| Some(nic.index) == route.link && nic.arp);
         let Some(nic) = nic else { continue };
-        // A tunnel server holds the VIP itself and would not reply to it.
         let own = host.addresses.iter().filter(|own| own.device == nic.name).map(|own| own.prefix.addr);
-        let is_usable = |addr: &IpAddr| *addr != vip && addr.is_ipv4() == rip.is_ipv4();
-        let Some(from) = route.source.into_iter().chain(own).find(is_usable) else { continue };
-        let next_hop = route.gateway.unwrap_or(rip);
-        let port = if server.method == Method::NatPath { UNUSED_PORT } else { server.endpoint.port };
+        let Some(from) = source(route.source.into_iter().chain(own), server, vips) else { continue };
         let masquerades = rules.map(|rules| rules.masquerades(&nic.name, rip));
-        let plain = || Syn {
-            result,
-            is_client: false,
-            next_hop,
-            from,
-            to: Endpoint::new(rip, port),
-            tunnel: None,
-            response: None,
-        };
-        let syns = by_device.entry(&nic.name).or_default();
-        syns.push(plain());
+        let mut probe = Probe { result, next_hop: route.gateway.unwrap_or(rip), from, client: None };
         if server.method == Method::Tunnel {
-            let tunnel = Some(Route { src: from, dst: rip, ttl: 64, id: 0 });
-            let to = Endpoint::new(vip, server.endpoint.port);
-            syns.push(Syn { is_client: true, to, tunnel, ..plain() });
+            probe.client = Some(from);
         } else if has_conntrack && masquerades != Some(false) {
             results[result].replies_return = masquerades;
-        } else if holds_vip {
+            results[result].may_have_snat = true;
+        } else if host.addresses_of(server.vip).next().is_some() {
             results[result].has_idle_snat = masquerades == Some(true);
-            syns.extend(distant_client(host, rip).map(|from| Syn { is_client: true, from, ..plain() }));
+            probe.client = distant_client(host, rip);
         }
+        by_device.entry(&nic.name).or_default().push(probe);
     }
-    conclude(by_device, results, timeout)
-}
-
-/// Sends the SYNs of each device and enters the answers in `results`.
-fn conclude(
-    by_device: BTreeMap<&str, Vec<Syn>>,
-    mut results: Vec<RoutedResult>,
-    timeout: Duration,
-) -> Result<Vec<RoutedResult>> {
-    for (device, mut syns) in by_device {
-        syns.truncate(PORTS.len());
-        let Some(first) = syns.first() else { continue };
-        let known = neighbours(first.next_hop)?;
-        exchange(&mut PacketSocket::on(device)?, &mut syns, &known, timeout)?;
-        for syn in syns {
-            let result = &mut results[syn.result];
-            let slot = if syn.is_client { &mut result.client } else { &mut result.rip };
-            *slot = Some(syn.response.unwrap_or(PortState::Silent));
-        }
+    for (device, probes) in by_device {
+        exchange(&mut PacketSocket::on(device)?, host, &probes, &mut results, timing)?;
     }
     Ok(results.into_iter().map(RoutedResult::concluded).collect())
+}
+
+/// Selects the first suitable source address. A tunnel server that has a VIP itself would not reply to it.
+fn source(own: impl Iterator<Item = IpAddr>, server: RoutedServer, vips: &[IpAddr]) -> Option<IpAddr> {
+    let usable = own.filter(|addr| *addr != server.vip && addr.is_ipv4() == server.vip.is_ipv4());
+    usable.min_by_key(|addr| {
+        let is_link_local = matches!(addr, IpAddr::V6(addr) if addr.is_unicast_link_local());
+        (is_link_local, server.method == Method::Tunnel && vips.binary_search(addr).is_ok())
+    })
 }
 
 /// Returns a documentation address (RFC 5737, RFC 3849) outside this host's networks, so that no real host gets the reply.
@@ -201,76 +184,79 @@ pub(super) fn distant_client(host: &HostState, rip: IpAddr) -> Option<IpAddr> {
     v4.into_iter().chain(v6).filter(|addr| addr.is_ipv4() == rip.is_ipv4()).find(is_distant)
 }
 
-/// Resolves the next hops, sends the SYNs, and resets every connection that a server accepts. `known` is the kernel's
-/// neighbour table.
+/// Resolves the next hops on one interface, sends the SYNs, and enters the responses in `results`.
 fn exchange(
     wire: &mut PacketSocket,
-    syns: &mut [Syn],
-    known: &[(Mac, IpAddr)],
-    timeout: Duration,
+    host: &HostState,
+    probes: &[Probe],
+    results: &mut [RoutedResult],
+    timing: Timing,
 ) -> Result<()> {
-    let start = clock::now();
-    let sequence = start.as_nanos() as u32;
-    // The ports differ between runs, because a server may still remember the previous SYN.
-    let ports: Vec<u16> =
-        PORTS.cycle().skip(sequence as usize / 1000 % PORTS.len()).take(syns.len()).collect();
-    let mut macs: BTreeMap<IpAddr, Mac> = BTreeMap::new();
-    let send = |wire: &PacketSocket, syn: &Syn, port, mac, segment: &dyn Fn(&Path) -> Vec<u8>| {
-        let frame = segment(&Path { own: wire.mac, mac, from: Endpoint::new(syn.from, port), to: syn.to });
-        let Some(outer) = syn.tunnel else { return wire.send(&frame) };
-        let protocol = if outer.dst.is_ipv4() { IPPROTO_IPIP } else { IPPROTO_IPV6 };
-        wire.send(&ethernet::direct(wire.mac, mac, protocol, outer, &frame[ETHERNET_HEADER_BYTES..]))
-    };
-    let open = |path: &Path| ethernet::syn(path, sequence);
-    for wait in RESEND_AFTER.into_iter().filter(|wait| *wait < timeout).chain([timeout]) {
-        if wait == timeout {
-            // Overlay networks such as flannel have static entries for next hops that do not answer ARP.
-            for (mac, addr) in known {
-                macs.entry(*addr).or_insert(*mac);
-            }
-        }
-        let mut unresolved = BTreeSet::new();
-        for (syn, port) in syns.iter().zip(&ports).filter(|(syn, _)| syn.response.is_none()) {
-            match macs.get(&syn.next_hop) {
-                Some(mac) => send(wire, syn, *port, *mac, &open)?,
-                None if unresolved.insert(syn.next_hop) => {
-                    wire.query(syn.next_hop)?;
-                }
-                None => {}
-            }
-        }
-        wire.listen(start + wait, |wire, packet| {
-            match packet {
-                ParsedFrame::Claim { addr, mac, answer: true } if unresolved.remove(&addr) => {
-                    macs.insert(addr, mac);
-                    for (syn, port) in syns.iter().zip(&ports).filter(|(syn, _)| syn.next_hop == addr) {
-                        send(wire, syn, *port, mac, &open)?;
-                    }
-                }
-                ParsedFrame::Tcp { from, port, open, reset, ack, .. } => {
-                    let syn = syns.iter_mut().zip(&ports).find(|(syn, own)| **own == port && syn.to == from);
-                    let Some((syn, _)) = syn else { return Ok(false) };
-                    if let Some(mac) = macs.get(&syn.next_hop).filter(|_| !reset) {
-                        send(wire, syn, port, *mac, &|path| ethernet::rst(path, ack))?;
-                    }
-                    if open || reset {
-                        syn.response.get_or_insert(if open { PortState::Open } else { PortState::Closed });
-                    }
-                }
-                ParsedFrame::Claim { .. } => {}
-            }
-            Ok(syns.iter().all(|syn| syn.response.is_some()))
-        })?;
-        if syns.iter().all(|syn| syn.response.is_some()) {
-            break;
-        }
+    let macs = resolve_next_hops(wire, host, &probes.iter().map(|probe| probe.next_hop).collect(), timing)?;
+    let (mut sent, mut syns, mut guarded) = (Vec::new(), Vec::new(), BTreeSet::new());
+    for probe in probes {
+        let result = &mut results[probe.result];
+        let Some(&mac) = macs.get(&probe.next_hop) else {
+            result.is_unresolved = true;
+            result.rip = Some(PortState::Silent);
+            result.client = probe.client.map(|_| PortState::Silent);
+            continue;
+        };
+        let RoutedServer { endpoint: Endpoint { addr: rip, port }, method, vip } = result.server;
+        let port = if method == Method::NatPath { UNUSED_PORT } else { port };
+        let plain = Syn { rip, to: Endpoint::new(rip, port), from: probe.from, mac, is_tunneled: false };
+        let client = if method == Method::Tunnel {
+            guarded.insert(vip);
+            Some(Syn { to: Endpoint::new(vip, port), is_tunneled: true, ..plain })
+        } else {
+            probe.client.map(|from| Syn { from, ..plain })
+        };
+        syns.extend(client.into_iter().chain([plain]));
+        sent.push((probe.result, plain, client));
+    }
+    let responses = Prober::new(wire, host, guarded).exchange(syns, timing, &|_, _| true)?;
+    let state = |syn: Syn| Some(responses.get(&syn)?.map_or(PortState::Silent, |(state, _)| state));
+    for (index, plain, client) in sent {
+        results[index].rip = state(plain);
+        results[index].client = client.and_then(state);
     }
     Ok(())
 }
 
 impl RoutedResult {
+    fn new(server: RoutedServer, is_on_link: bool) -> Self {
+        Self {
+            server,
+            rip: None,
+            client: None,
+            replies_return: None,
+            is_unresolved: false,
+            may_have_snat: false,
+            is_on_link,
+            has_idle_snat: false,
+        }
+    }
+
+    /// Returns true if nothing shows that the host is up.
+    pub(super) fn is_unreachable(&self) -> bool {
+        let is_silent =
+            self.rip == Some(PortState::Silent) && self.client.is_none_or(|state| state == PortState::Silent);
+        self.is_unresolved || is_silent && !self.is_on_link
+    }
+
+    /// Reports a broken tunnel from the responses of an unused port, where a refusal counts as success.
+    pub(super) fn tunnel_finding(&self) -> Option<Finding> {
+        if self.rip? == PortState::Silent || self.client? != PortState::Silent {
+            return None;
+        }
+        let (rip, vip) = (self.server.endpoint.addr, self.server.vip);
+        let finding = Self { rip: Some(PortState::Open), ..*self }.finding()?;
+        let sentence = format!("{rip} responds at its own address, but not at {vip} through the tunnel");
+        Some(Finding { subject: rip.to_string(), sentence, ..finding })
+    }
+
     pub(crate) fn report(&self) -> RoutedReport {
-        let Self { server: RoutedServer { endpoint, method }, rip, client, replies_return, .. } = *self;
+        let Self { server: RoutedServer { endpoint, method, .. }, rip, client, replies_return, .. } = *self;
         let method = match method {
             Method::Nat => "nat",
             Method::Tunnel => "tunnel",
@@ -316,9 +302,9 @@ impl RoutedResult {
     }
 
     /// Returns the finding that the responses indicate, or `None` if the server works or was not probed.
-    pub(crate) fn finding(&self, vip: IpAddr) -> Option<Finding> {
+    pub(crate) fn finding(&self) -> Option<Finding> {
         use PortState::{Closed, Open, Silent, Unknown};
-        let rip = self.server.endpoint.addr;
+        let (rip, vip) = (self.server.endpoint.addr, self.server.vip);
         if self.replies_return == Some(false) && self.rip != Some(Closed) {
             return Some(self.reply_finding());
         }
@@ -373,10 +359,14 @@ mod tests {
     #[test]
     fn client_path_is_blamed_only_when_the_server_itself_responds() {
         let code = |method, rip, client| {
-            let server = RoutedServer { endpoint: Endpoint::new([10, 0, 0, 2], 80), method };
-            RoutedResult { server, rip, client, replies_return: None, is_on_link: true, has_idle_snat: false }
+            let server = RoutedServer {
+                endpoint: Endpoint::new([10, 0, 0, 2], 80),
+                method,
+                vip: [10, 0, 0, 1].into(),
+            };
+            RoutedResult { rip, client, ..RoutedResult::new(server, true) }
                 .concluded()
-                .finding([10, 0, 0, 1].into())
+                .finding()
                 .map(|found| found.code)
         };
         assert_eq!(code(Method::Nat, Some(Open), Some(Open)), None);

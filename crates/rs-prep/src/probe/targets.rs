@@ -109,7 +109,7 @@ fn holders(config: &Config, vip: IpAddr) -> Vec<IpAddr> {
 }
 
 /// Returns the real servers in an IPVS table that need `vip`.
-fn holders_in_table(table: &Table, vip: IpAddr) -> Vec<IpAddr> {
+pub(super) fn holders_in_table(table: &Table, vip: IpAddr) -> Vec<IpAddr> {
     let servers = entries(table, vip, None).flat_map(|entry| &entry.servers);
     servers.filter(|(_, server)| keeps_vip(server.forward)).map(|(endpoint, _)| endpoint.addr).collect()
 }

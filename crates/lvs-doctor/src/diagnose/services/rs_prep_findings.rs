@@ -49,10 +49,19 @@ pub(in crate::diagnose) fn diagnose(evidence: &Evidence, found: &mut Problems) {
             }
         }
     }
+    untested_announcements(evidence, found);
     let all = &evidence.probes.vips;
     if let Some(probed) = all.iter().position(|probe| matches!(probe, Observed::Skipped)) {
         let cause = format!("only {probed} of {} VIPs were probed", all.len());
         found.add(Note, NotChecked, "rs-prep probe", &cause, "rs-prep probe VIP  # for each of the others");
+    }
+}
+
+/// Notes a test that the only master has left out. A backup reports its services as not tested anyway.
+fn untested_announcements(evidence: &Evidence, found: &mut Problems) {
+    let on_master = evidence.probes.completed().filter(|probe| probe.held_here && probe.answers.is_empty());
+    if let Some(what) = on_master.flat_map(|probe| &probe.not_checked).next() {
+        found.add(Note, Code::NotTested, "real servers", what, "on each real server: lvs-doctor");
     }
 }
 
