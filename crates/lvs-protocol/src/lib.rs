@@ -16,6 +16,7 @@ pub mod help;
 pub mod kubernetes;
 pub mod marks;
 pub mod options_file;
+pub mod paths;
 pub mod plan;
 pub mod rs_prep;
 pub mod running_table;

@@ -13,7 +13,7 @@ use lvs_protocol::help::{Group, MAX_COLUMNS, for_completion, group_subcommands, 
 
 use crate::cluster::vip;
 use crate::commands::vip_args::KEEPALIVED_CONF;
-use crate::commands::{check, down, heal, persist, probe, unpersist, up};
+use crate::commands::{check, down, heal, persist, probe, probe_paths, unpersist, up};
 use crate::error::{FAILURE, SUCCESS, USAGE, UsageError, hint, is_denied};
 use crate::output::{self, Output};
 use crate::plan::boot_files::Format;
@@ -79,6 +79,9 @@ Examples:
     /// Test who answers ARP for a VIP, and whether the real servers accept it
     #[command(after_help = "Example: rs-prep probe 192.168.15.111 --dev ens192 --port 443")]
     Probe(probe::Args),
+    /// Test the paths that lvs-apply passes as JSON on standard input
+    #[command(hide = true, after_help = "Example: rs-prep probe-paths")]
+    ProbePaths,
     /// Send gratuitous ARP from the master to correct stale ARP caches
     #[command(after_help = "Example: rs-prep heal 192.168.15.111 --dev ens192")]
     Heal(heal::Args),
@@ -168,6 +171,7 @@ fn run(cli: &Cli, out: &mut Output) -> Result<u8> {
         Command::Down(args) => down::down(&cli.state_dir, args, out),
         Command::Check(args) => check::check(&cli.state_dir, args, out),
         Command::Probe(args) => probe::probe(args, out),
+        Command::ProbePaths => probe_paths::probe_paths(out),
         Command::Heal(args) => heal::heal(args, out),
         Command::Persist(args) => persist::persist(&cli.state_dir, args, out),
         Command::Unpersist(args) => unpersist::unpersist(args, out),

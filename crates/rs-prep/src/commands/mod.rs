@@ -7,6 +7,7 @@ pub(crate) mod heal;
 pub(crate) mod persist;
 pub(crate) mod persist_option;
 pub(crate) mod probe;
+pub(crate) mod probe_paths;
 pub(crate) mod unpersist;
 pub(crate) mod up;
 pub(crate) mod vip_args;

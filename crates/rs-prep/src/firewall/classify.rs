@@ -54,7 +54,7 @@ impl Rules {
         ))
     }
 
-    fn classify(ruleset: &Ruleset) -> Self {
+    pub(crate) fn classify(ruleset: &Ruleset) -> Self {
         let mut rules = Self::default();
         for chain in ruleset.chains() {
             for rule in chain.parsed_rules() {

@@ -4,6 +4,7 @@ mod arp_rules;
 mod classify;
 mod dnat_rules;
 mod mark_rules;
+pub(crate) mod mark_targets;
 
 pub(crate) use arp_rules::ArpRule;
 pub(crate) use classify::{Rules, list_rules};

@@ -4,6 +4,7 @@ pub(crate) mod address_resolution;
 mod cache_repair;
 pub(crate) mod findings;
 pub mod packet_socket;
+pub(crate) mod paths;
 mod query_sender;
 pub(crate) mod removed_servers;
 mod stages;
