@@ -5,9 +5,13 @@
 mod addresses;
 mod arp;
 mod duplicate_address;
+mod harmless_probes;
 mod heal;
 mod healthy;
+mod paths;
+mod probed_servers;
 mod routing;
 mod services;
+mod site;
 
 const VIP: &str = "192.168.15.111";
