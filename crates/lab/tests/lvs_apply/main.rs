@@ -5,6 +5,7 @@ mod cluster;
 mod correct_changes;
 mod files;
 mod obstacles;
+mod released_json;
 mod run;
 mod slips;
 mod web_server;

@@ -1,0 +1,95 @@
+//! `--json` keeps the keys, types, statuses and codes of each release. Keys and entries may be added, and prose may change.
+//!
+//! tests/released/RELEASE holds the reports. Record them like the files of `upgrade.rs`, with `LVS_LAB_RELEASED`.
+
+use std::{env, fs};
+
+use lab::Host;
+use lab::fixtures::readme_setup::RULES_FILE;
+use serde_json::{Value, json};
+
+use crate::cluster::Cluster;
+use crate::files::{Files, NEW_VIP, Setup, VIP, edit};
+
+/// The keys whose strings are meant for programs.
+const STABLE_STRINGS: [&str; 4] = ["status", "kind", "code", "result"];
+
+/// Returns true if a program that understands the `released` value of `key` finds the same in `current`.
+fn is_compatible(key: &str, released: &Value, current: &Value) -> bool {
+    match (released, current) {
+        (Value::Object(old), Value::Object(new)) => {
+            old.iter().all(|(key, value)| new.contains_key(key) && is_compatible(key, value, &new[key]))
+        }
+        (Value::Array(old), Value::Array(new)) => {
+            old.iter().all(|entry| new.iter().any(|candidate| is_compatible(key, entry, candidate)))
+        }
+        (_, Value::String(_) | Value::Null) if key == "help" => true,
+        (Value::String(_), Value::String(_)) if !STABLE_STRINGS.contains(&key) => true,
+        _ => released == current,
+    }
+}
+
+/// Runs lvs-apply, and compares its exit status and report with the release's run `name`.
+#[track_caller]
+fn compare(release: &str, host: &Host, options: &str, name: &str) {
+    let run = |program: &str| {
+        let output = host.run(&format!("{program} --json {options}"));
+        let report: Value = serde_json::from_str(&output.stdout).expect("a JSON report");
+        json!({"exit_status": output.status, "report": report})
+    };
+    let file = format!("lvs-apply-{name}.json");
+    if let Ok(dir) = env::var("LVS_LAB_RELEASED") {
+        let text = format!("{:#}\n", run(&format!("{dir}/lvs-apply")));
+        fs::write(format!("{dir}/{file}"), text).expect("a writable directory");
+        return;
+    }
+    let text = fs::read_to_string(format!("tests/released/{release}/{file}")).expect("a recorded file");
+    let released: Value = serde_json::from_str(&text).expect("recorded JSON");
+    let current = run("lvs-apply");
+    assert!(is_compatible("", &released, &current), "{file} has {released:#}\nbut the run gave {current:#}");
+}
+
+fn reports_are_compatible(release: &str) {
+    let mut cluster = Cluster::boot(Files::new(Setup::Recommended));
+    let host = &cluster.master.host.clone();
+    compare(release, host, "", "refused-stopped");
+
+    cluster.start();
+    compare(release, host, "", "unchanged");
+
+    edit(host, RULES_FILE, "-w 1", "-w one");
+    compare(release, host, "", "invalid");
+
+    cluster.files.with_health_page("/helthz").write(host);
+    compare(release, host, "", "refused-checks");
+    cluster.files.with_vips(&[1]).write(host);
+    compare(release, host, "", "refused-vip");
+    cluster.files.with_new_site().write(host);
+    compare(release, host, "", "refused-servers");
+
+    cluster.prepare_servers(NEW_VIP);
+    compare(release, host, "-n", "passed");
+
+    cluster.add_server(3, &[VIP]);
+    cluster.files.with_servers(&[1, 3]).write(host);
+    compare(release, host, "", "applied");
+}
+
+#[test]
+fn v0_5_0() {
+    reports_are_compatible("v0_5_0");
+}
+
+#[test]
+fn comparison_allows_only_additions_and_other_prose() {
+    let released = json!([{"code": "checks", "message": "old"}]);
+    for (current, expected) in [
+        (json!([{"code": "new"}, {"code": "checks", "message": "new", "more": 1}]), true),
+        (json!([{"code": "renamed", "message": "old"}]), false),
+        (json!([{"code": "checks", "message": ["old"]}]), false),
+        (json!([{"code": "checks"}]), false),
+        (json!([]), false),
+    ] {
+        assert_eq!(is_compatible("tests", &released, &current), expected, "{current}");
+    }
+}
