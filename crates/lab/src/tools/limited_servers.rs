@@ -2,6 +2,7 @@
 //!
 //! All servers share one thread that works in ticks, because context switches are slow in user-mode Linux.
 
+use std::collections::BTreeMap;
 use std::io::{self, ErrorKind, Read, Write};
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -44,6 +45,8 @@ pub enum Condition {
     HealthPageSlow,
     /// The same, but only for the director with this address.
     HealthPageSlowFor(Ipv4Addr),
+    /// The same, but only for one in this many checks of each director.
+    HealthPageSlowEvery(u32),
     /// Every request gets 503.
     Unavailable,
     /// The kernel accepts connections, but no worker takes them.
@@ -100,7 +103,11 @@ struct Server {
     limits: Limits,
     condition: Condition,
     jobs: Vec<Job>,
+    checks: CheckCounts,
 }
+
+/// The number of requests for the health page from each address.
+type CheckCounts = BTreeMap<Ipv4Addr, u32>;
 
 struct Job {
     client: Socket,
@@ -114,7 +121,7 @@ impl Server {
     #[track_caller]
     fn new(host: &Host, port: u16, limits: Limits) -> Self {
         let listener = host.on_net(|| listen(port, limits.backlog)).expect("a free port");
-        Self { listener, limits, condition: Condition::Healthy, jobs: Vec::new() }
+        Self { listener, limits, condition: Condition::Healthy, jobs: Vec::new(), checks: CheckCounts::new() }
     }
 
     fn set(&mut self, condition: Condition) -> io::Result<()> {
@@ -130,14 +137,14 @@ impl Server {
         if matches!(self.condition, Condition::Hung | Condition::Crashed) {
             return;
         }
-        self.jobs.retain_mut(|job| job.advance(self.condition, now));
+        self.jobs.retain_mut(|job| job.advance(self.condition, &mut self.checks, now));
         while self.jobs.iter().filter(|job| job.response != Some(OK)).count() < self.limits.workers as usize {
             let Ok((client, _)) = self.listener.accept4(nix::libc::SOCK_NONBLOCK | nix::libc::SOCK_CLOEXEC)
             else {
                 return;
             };
             let mut job = Job { client, response: None, due: now + TIME_PER_REQUEST };
-            if job.advance(self.condition, now) {
+            if job.advance(self.condition, &mut self.checks, now) {
                 self.jobs.push(job);
             }
         }
@@ -145,13 +152,22 @@ impl Server {
 }
 
 impl Job {
-    fn comes_from(&self, address: Ipv4Addr) -> bool {
+    /// Counts this request for the health page, and returns how long its response takes.
+    fn health_page_delay(&self, condition: Condition, checks: &mut CheckCounts) -> Duration {
         let peer = self.client.peer_addr().ok().and_then(|peer| peer.as_socket_ipv4());
-        peer.is_some_and(|peer| *peer.ip() == address)
+        let source = peer.map_or(Ipv4Addr::UNSPECIFIED, |peer| *peer.ip());
+        let count = checks.entry(source).or_default();
+        *count += 1;
+        match condition {
+            Condition::HealthPageSlow => SLOW_HEALTH_PAGE,
+            Condition::HealthPageSlowFor(director) if director == source => SLOW_HEALTH_PAGE,
+            Condition::HealthPageSlowEvery(period) if *count % period == 0 => SLOW_HEALTH_PAGE,
+            _ => Duration::ZERO,
+        }
     }
 
     /// Reads the request, and responds when that is due. Returns false once the job is over.
-    fn advance(&mut self, condition: Condition, now: Time) -> bool {
+    fn advance(&mut self, condition: Condition, checks: &mut CheckCounts, now: Time) -> bool {
         if self.response.is_none() {
             let mut request = [0; 512];
             match self.client.read(&mut request) {
@@ -161,11 +177,7 @@ impl Job {
             }
             (self.response, self.due) = match (request.starts_with(b"GET /healthz"), condition) {
                 (_, Condition::Unavailable) | (true, Condition::HealthPageFails) => (Some(UNAVAILABLE), now),
-                (true, Condition::HealthPageSlow) => (Some(OK), now + SLOW_HEALTH_PAGE),
-                (true, Condition::HealthPageSlowFor(director)) if self.comes_from(director) => {
-                    (Some(OK), now + SLOW_HEALTH_PAGE)
-                }
-                (true, _) => (Some(OK), now),
+                (true, _) => (Some(OK), now + self.health_page_delay(condition, checks)),
                 (false, _) => (Some(&PAGE[..]), self.due),
             };
         }

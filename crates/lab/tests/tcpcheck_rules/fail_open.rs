@@ -35,7 +35,7 @@ fn set_all(site: &BusySite, condition: Condition) {
 #[track_caller]
 fn wait_for_kept(site: &BusySite, count: usize) {
     for director in &site.directors {
-        wait(20 * SECONDS, "the kept servers", || {
+        wait(30 * SECONDS, "the kept servers", || {
             let status = director.host.run("tcpcheck status");
             status.status == 1 && status.stdout.matches("KEPT").count() == count
         });
@@ -81,8 +81,66 @@ fn checks_that_pass_by_luck_do_not_move_the_vip_back_and_forth() {
     let daemons = site.directors.iter().flat_map(Director::daemons);
     let logs: String = daemons.map(|(_, daemon)| daemon.log()).collect();
     assert!(logs.matches("quorum gained").count() > 3, "too few checks have passed by luck: {logs}");
-    // The peak also ends if all servers happen to drop their checks together.
     assert!(logs.matches("checks vrid-51 is Up").count() <= 2 && moves(&site) <= 2, "{logs}");
+}
+
+/// Returns a site whose servers all hang, and are all kept.
+fn stalled() -> BusySite {
+    let site = start(Checker::FailOpen);
+    set_all(&site, Condition::Hung);
+    wait_for_kept(&site, 4);
+    site
+}
+
+/// Asserts that all requests of a load that one server can carry are answered.
+#[track_caller]
+fn assert_serves(mut site: BusySite) {
+    site.start_counting();
+    site.load(15, 3 * SECONDS);
+    assert_eq!(site.finish().answered, 100.0);
+}
+
+#[test]
+fn hung_servers_leave_again_after_a_pause_of_the_healthy_one() {
+    let site = start(Checker::FailOpen);
+    set_all(&site, Condition::Hung);
+    site.applications.set(0, Condition::Healthy);
+    wait(20 * SECONDS, "the hung servers to be removed", || {
+        site.directors[0].host.ok("ipvsadm -Sn").matches(" -r ").count() == 1
+    });
+    site.applications.set(0, Condition::Hung);
+    wait_for_kept(&site, 4);
+    site.applications.set(0, Condition::Healthy);
+    wait_for_kept(&site, 0);
+    assert_serves(site);
+}
+
+#[test]
+fn server_that_misses_single_checks_displaces_hung_ones() {
+    let site = stalled();
+    site.applications.set(0, Condition::HealthPageSlowEvery(8));
+    wait_for_kept(&site, 0);
+    assert_serves(site);
+}
+
+#[test]
+fn failover_works_after_a_stall_although_all_servers_miss_single_checks() {
+    let site = stalled();
+    set_all(&site, Condition::HealthPageSlowEvery(8));
+    for director in &site.directors {
+        wait(30 * SECONDS, "the usual priority", || {
+            director.host.vrrpd_status().instances[0].priority == 100
+        });
+    }
+    let [first, second] = &site.directors;
+    let (master, backup) = if first.holds_vip() { (first, second) } else { (second, first) };
+    for last_byte in SERVERS {
+        master
+            .host
+            .ok(&format!("ip neighbor replace 192.168.15.{last_byte} lladdr 02:00:00:00:00:99 dev ens192"));
+    }
+    wait(30 * SECONDS, "the failover", || backup.holds_vip() && !master.holds_vip());
+    assert_serves(site);
 }
 
 #[test]

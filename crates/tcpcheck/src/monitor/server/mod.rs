@@ -5,4 +5,4 @@ mod dynamic_weight;
 pub(super) mod real_server;
 mod record_outcome;
 pub(super) mod slow_start;
-mod steadiness;
+pub(super) mod steadiness;

@@ -5,6 +5,7 @@ use lvs_core::time::Time;
 use lvs_protocol::tcpcheck::DrainMode;
 use smallvec::SmallVec;
 
+use super::steadiness::Recovery;
 use crate::checks::outcome::Reason;
 use crate::monitor::MonitoredCheck;
 use crate::monitor::check::vip_probes::{Purpose, VipProbe};
@@ -30,7 +31,7 @@ pub(crate) struct MonitoredServer {
     failure: Option<Box<Failure>>,
     slow_at: Option<Time>,
     coping_since: Time,
-    has_recovered: bool,
+    recovery: Recovery,
     qualified: bool,
     unproven: bool,
     unreported: bool,
@@ -51,7 +52,7 @@ impl MonitoredServer {
             failure: None,
             slow_at: None,
             coping_since: now,
-            has_recovered: false,
+            recovery: Recovery::None,
             qualified: kept,
             unproven: false,
             unreported: false,
@@ -115,18 +116,17 @@ impl MonitoredServer {
         self.slow_at = time;
     }
 
-    /// Returns when an attempt last found the server failing a check, or without clients.
+    /// Returns when a retry last timed out, or an attempt last found the server down or without clients.
     pub(super) fn coping_since(&self) -> Time {
         self.coping_since
     }
 
-    /// Returns true if the server has passed every check with clients for so long that it counts towards the end of a peak.
-    pub(in crate::monitor) fn has_recovered(&self) -> bool {
-        self.has_recovered
+    pub(in crate::monitor) fn recovery(&self) -> Recovery {
+        self.recovery
     }
 
-    pub(in crate::monitor) fn set_recovery(&mut self, coping_since: Time, has_recovered: bool) {
-        (self.coping_since, self.has_recovered) = (coping_since, has_recovered);
+    pub(in crate::monitor) fn set_recovery(&mut self, coping_since: Time, recovery: Recovery) {
+        (self.coping_since, self.recovery) = (coping_since, recovery);
     }
 
     /// Returns true if each of the server's checks has passed at some time. A pass of the probe stands for its standby.

@@ -1,5 +1,5 @@
-//! Tracks the recent results of each server for `--fail-open`. A peak begins when no server is steady, and ends when enough of
-//! them have recovered.
+//! Tracks the recent results of each server for `--fail-open`. A peak begins when no server is steady, and ends when servers
+//! have recovered.
 
 use std::time::Duration;
 
@@ -11,8 +11,31 @@ use crate::monitor::Monitor;
 
 /// A server is steady once none of its retries has timed out for this long.
 const STEADY_AFTER: Duration = Duration::from_secs(10);
-/// A server has recovered once it has had clients, and passed every check, for this long. An idle server passes in any peak.
-const RECOVERED_AFTER: Duration = Duration::from_secs(10);
+const BRIEF_RECOVERY: Duration = Duration::from_secs(10);
+/// A server that is added in a peak starts with an empty queue, and passes for longer than [`BRIEF_RECOVERY`].
+const LASTING_RECOVERY: Duration = Duration::from_secs(20);
+
+/// How long a server has been up, with clients and without a timed-out retry. An idle server passes in any peak.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::monitor) enum Recovery {
+    None,
+    /// Long enough to end a peak, if that holds for half of the servers.
+    Brief,
+    /// Long enough to end a peak alone.
+    Lasting,
+}
+
+impl Recovery {
+    fn after(time: Duration) -> Self {
+        if time >= LASTING_RECOVERY {
+            Self::Lasting
+        } else if time >= BRIEF_RECOVERY {
+            Self::Brief
+        } else {
+            Self::None
+        }
+    }
+}
 
 impl Monitor {
     /// Updates the steadiness of a server after an attempt of its check `observed`.
@@ -36,14 +59,16 @@ impl Monitor {
         }
     }
 
-    /// Updates whether a server has recovered, after an attempt of one of its checks.
+    /// Updates whether a server has recovered, after [`Self::review_steadiness`] has recorded the attempt.
     pub(super) fn review_recovery(&mut self, id: ServerId, now: Time) {
         let server = self.server(id);
         let config = &self.services[id.vs].config().real_servers[id.rs as usize];
         let has_clients = server.serves() && server.health().effective(config) > 0;
-        let is_coping = has_clients && self.is_passing(id) && server.has_passed_all(&self.checks);
+        let is_up = server.health().up && server.has_passed_all(&self.checks);
+        let has_retry_timed_out = server.slow_at() == Some(now);
+        let is_coping = is_up && has_clients && !has_retry_timed_out;
         let since = if is_coping { server.coping_since() } else { now };
-        self.services.record_recovery(id, since, now.since(since) >= RECOVERED_AFTER);
+        self.services.record_recovery(id, since, Recovery::after(now.since(since)));
     }
 
     /// Restores the steadiness after a restart: a service that has kept servers had no steady one.

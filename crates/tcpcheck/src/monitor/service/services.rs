@@ -6,6 +6,7 @@ use std::ops::Index;
 use lvs_core::time::Time;
 
 use crate::config::build_checks::ServerId;
+use crate::monitor::server::steadiness::Recovery;
 use crate::monitor::{MonitoredServer, MonitoredService};
 
 /// The virtual servers in configuration order. Any change that may affect the table marks its virtual server for the next update.
@@ -46,12 +47,12 @@ impl Services {
     }
 
     /// Records the progress of a real server's recovery. It can change the table only during a peak.
-    pub(in crate::monitor) fn record_recovery(&mut self, id: ServerId, since: Time, has_recovered: bool) {
+    pub(in crate::monitor) fn record_recovery(&mut self, id: ServerId, since: Time, recovery: Recovery) {
         let service = &mut self.all[id.vs as usize];
-        if service.is_in_peak() && service.server(id.rs).has_recovered() != has_recovered {
+        if service.is_in_peak() && service.server(id.rs).recovery() != recovery {
             self.dirty.insert(id.vs);
         }
-        service.server_mut(id.rs).set_recovery(since, has_recovered);
+        service.server_mut(id.rs).set_recovery(since, recovery);
     }
 
     pub(super) fn has_marked(&self) -> bool {

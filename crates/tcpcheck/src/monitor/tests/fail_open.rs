@@ -1,6 +1,8 @@
 //! Tests of `--fail-open`. A pattern has one character for each server: `.` passes, `s` is slow, `e` responds with an error,
 //! `r` refuses, and `x` is silent. `v` is slow and lacks the VIP.
 
+mod end_of_peak;
+
 use lvs_protocol::tcpcheck::Symptom;
 
 use super::*;
@@ -47,6 +49,12 @@ fn drain(fixture: &mut Fixture, list: &str) -> String {
     fixture.monitor.set_drains(DrainList::parse(list).0, fixture.now);
     fixture.flush();
     fixture.servers(80)
+}
+
+fn restart(fixture: &mut Fixture, text: &str) {
+    let saved = fixture.monitor.saved_state();
+    fixture.monitor =
+        Monitor::start(config(text), options(FailOpen::On), saved, &fixture.table, 1, fixture.now).0;
 }
 
 /// Asserts that the table has these servers after every single attempt.
@@ -116,19 +124,19 @@ fn is_overloaded(fixture: &Fixture) -> bool {
 #[test]
 fn slow_servers_leave_once_half_have_recovered_and_stay_qualified() {
     let mut fixture = in_peak(4);
-    assert_eq!(run(&mut fixture, 60, "sss."), "1 2 3 4");
+    assert_eq!(run(&mut fixture, 5, "sss."), "1 2 3 4");
     assert_eq!(run(&mut fixture, 7, "ss.."), "1 2 3 4");
     assert_eq!(run(&mut fixture, 5, "ss.."), "3 4");
     assert_eq!(run(&mut fixture, 5, "ssss"), "1 2 3 4");
 }
 
 #[test]
-fn added_server_displaces_only_servers_with_an_error() {
+fn added_server_at_first_displaces_only_servers_with_an_error() {
     for (pattern, expected) in [("sss.", "1 2 3 4"), ("eee.", "4")] {
         let mut fixture = healthy_with(&file(&[1; 3]), options(FailOpen::On));
         run(&mut fixture, 20, pattern);
         fixture.reload(&file(&[1; 4]));
-        for seconds in [2, 60] {
+        for seconds in [2, 15] {
             assert_eq!(run(&mut fixture, seconds, pattern), expected);
         }
     }
@@ -174,9 +182,6 @@ fn only_slow_servers_with_the_option_cause_an_overload() {
         run(&mut fixture, 20, pattern);
         assert!(!is_overloaded(&fixture), "{mode:?} {pattern}");
     }
-    let mut fixture = in_peak(4);
-    run(&mut fixture, 5, "rrrr");
-    assert!(!is_overloaded(&fixture), "a restart of all applications ends the peak");
 }
 
 #[test]
@@ -262,9 +267,8 @@ fn restart_and_new_check_change_nothing() {
         let mut fixture = healthy();
         run(&mut fixture, 40, before);
         run(&mut fixture, 10, during);
-        let (text, saved) = (file(&[1; 4]), fixture.monitor.saved_state());
-        fixture.monitor =
-            Monitor::start(config(&text), options(FailOpen::On), saved, &fixture.table, 1, fixture.now).0;
+        let text = file(&[1; 4]);
+        restart(&mut fixture, &text);
         assert_stays(&mut fixture, during, "2 3 4");
         fixture.reload(&text.replace("healthz", "ready"));
         assert_stays(&mut fixture, during, "2 3 4");

@@ -6,6 +6,7 @@ use lvs_core::time::Time;
 use super::FailOpenEffect;
 use crate::monitor::check::responses::{Response, has_error, responds};
 use crate::monitor::server::real_server::Failure;
+use crate::monitor::server::steadiness::Recovery;
 use crate::monitor::service::divert_suspects;
 use crate::monitor::{MonitoredCheck, MonitoredService};
 
@@ -46,8 +47,7 @@ pub(in crate::monitor) struct ServerFacts {
     pub failed_by_timeout: bool,
     /// True if one of its retries has timed out recently.
     pub is_unsteady: bool,
-    /// True if it has passed every check for some time while it had clients.
-    pub has_recovered: bool,
+    pub recovery: Recovery,
     /// True if an earlier decision has qualified the server for `--fail-open`.
     pub is_qualified: bool,
     /// True if the server failed a fast probe, and the evidence outweighs the cost of moving its clients.
@@ -81,7 +81,7 @@ pub(in crate::monitor) fn collect(
             has_error: has_error(server, checks),
             failed_by_timeout: server.died().is_some_and(|(_, reason)| reason.is_timeout()),
             is_unsteady: server.slow_at().is_some(),
-            has_recovered: server.has_recovered(),
+            recovery: server.recovery(),
             is_qualified: server.is_qualified(),
             may_divert: divert_suspects::may_divert(service, id.rs, checks, live_weight, keeps_bound_clients),
         });

@@ -1,7 +1,7 @@
 //! `--fail-open`: selects the failed servers that get clients because they respond, and no other server could carry their load.
 //!
 //! In a peak, the health page waits in the same queue as the clients. Removing a busy server then cuts its requests, and
-//! overloads the next one. One server that passes does not end the peak, because it may be new, or have passed by luck.
+//! overloads the next one. One passed check does not end the peak, because the server may be new, or have passed by luck.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -11,6 +11,7 @@ use lvs_protocol::tcpcheck::Symptom;
 
 use super::facts::{ServerFacts, ServiceFacts};
 use crate::monitor::check::responses::Response;
+use crate::monitor::server::steadiness::Recovery;
 
 /// A removed server returns only if the service loses its last steady server within this time of the first failed attempt.
 /// One that has been failing for longer is probably broken, or fails on purpose.
@@ -27,14 +28,14 @@ pub(super) struct Selection {
     pub finishing: Vec<u32>,
     /// The worst symptom for which a server is selected, unless none has shown one yet.
     pub symptom: Option<Symptom>,
-    /// True from the selection of a slow server until half of the servers have recovered.
+    /// True from the selection of a slow server until the service has recovered.
     pub is_in_peak: bool,
 }
 
 pub(super) fn select(service: &ServiceFacts, was_in_peak: bool) -> Selection {
     let mut selection = Selection::default();
     let pool = Pool::count(service);
-    selection.is_in_peak = was_in_peak && !has_half_recovered(service);
+    selection.is_in_peak = was_in_peak && !has_one_recovered(service) && !has_half_recovered(service);
     if pool.steady > 0 && !selection.is_in_peak {
         return selection;
     }
@@ -60,7 +61,13 @@ pub(super) fn select(service: &ServiceFacts, was_in_peak: bool) -> Selection {
     selection
 }
 
-/// Returns true if at least half of the servers that share a peak's load have recovered, or if none is left.
+/// Returns true if a server has carried its share for so long that those that are still slow are probably hung.
+fn has_one_recovered(service: &ServiceFacts) -> bool {
+    let mut up = service.servers.iter().filter(|server| is_enabled(server) && server.health.up);
+    up.any(|server| server.recovery == Recovery::Lasting)
+}
+
+/// Returns true if at least half of the servers that share a peak's load have recovered, if only briefly.
 ///
 /// The others do not count. Otherwise, servers that are dead or fail on purpose would keep a hung one in service.
 fn has_half_recovered(service: &ServiceFacts) -> bool {
@@ -72,9 +79,10 @@ fn has_half_recovered(service: &ServiceFacts) -> bool {
             Response::Unknown | Response::Passing => server.health.kept,
         };
         sharing += usize::from(server.health.up || is_busy);
-        recovered += usize::from(server.health.up && server.has_recovered);
+        recovered += usize::from(server.health.up && server.recovery != Recovery::None);
     }
-    2 * recovered >= sharing
+    // A peak goes on while no server is reachable, because full backlogs look the same.
+    recovered > 0 && 2 * recovered >= sharing
 }
 
 /// Returns the server that had all clients when its health page began to fail. It stays as it would without the option,

@@ -23,7 +23,7 @@ pub(super) struct Decision {
     /// The failed servers that qualify for `--fail-open` from now until they are up.
     pub qualified: Vec<u32>,
     pub fail_open: FailOpenEffect,
-    /// True if `--fail-open` has kept a slow server, and too few servers have recovered since.
+    /// True if `--fail-open` has kept a slow server, and the service has not recovered since.
     pub is_in_peak: bool,
 }
 
