@@ -124,6 +124,19 @@ fn server_that_misses_single_checks_displaces_hung_ones() {
 }
 
 #[test]
+fn doctor_names_the_drain_that_removes_hung_servers() {
+    let site = stalled();
+    let report = site.directors[0].host.run("lvs-doctor");
+    assert!(report.stdout.contains("tcpcheck drain --now"), "{report}");
+
+    site.applications.set(0, Condition::HealthPageSlow);
+    for director in &site.directors {
+        director.host.ok("tcpcheck drain --now 192.168.15.108 192.168.15.109 192.168.15.110");
+    }
+    assert_serves(site);
+}
+
+#[test]
 fn failover_works_after_a_stall_although_all_servers_miss_single_checks() {
     let site = stalled();
     set_all(&site, Condition::HealthPageSlowEvery(8));

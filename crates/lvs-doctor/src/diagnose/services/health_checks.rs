@@ -69,8 +69,12 @@ fn fail_open(evidence: &Evidence, service: &CheckedService, found: &mut Problems
     let name = &service.name;
     let Some(kept) = service.servers.iter().find(|server| server.kept && !server.drained) else { return };
     if let Some(symptom) = service.fail_open {
-        let (cause, fix) =
-            (format!("{name}: {}", symptom.explain()), format!("tcpcheck explain {}", kept.address));
+        let cause = format!("{name}: {}", symptom.explain());
+        let mut fix = format!("tcpcheck explain {}", kept.address);
+        // The checks cannot distinguish a hung server from a busy one, whose removal would overload the others.
+        if symptom == Symptom::Slow {
+            fix += "  # if a server is hung rather than busy, remove it with tcpcheck drain --now";
+        }
         found.add(Critical, Code::ServerKept, name, &cause, &fix);
         found.set_last_effect(match symptom {
             Symptom::Slow => "clients wait longer, and fail if they give up first",
