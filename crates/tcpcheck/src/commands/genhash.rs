@@ -92,7 +92,10 @@ fn output(args: &Args) -> anyhow::Result<String> {
 /// Builds a check that sends the request and accepts every status.
 fn check(args: &Args) -> HttpCheck {
     let mut http = Http::new(args.use_virtualhost.clone().map(At::assumed));
-    http.sni = At::assumed(args.use_sni);
+    if args.use_sni {
+        // Send the name as a configuration file does, with any trailing dot.
+        http.sni_name.clone_from(&http.virtualhost);
+    }
     http.version = At::assumed(match args.protocol.as_str() {
         "1.0" => HttpVersion::V1_0,
         "1.1" => HttpVersion::V1_1,

@@ -442,6 +442,8 @@ mod tests {
         for (flags, header, server_name) in [
             ("https://[fd00::9]", "[fd00::9]", None),
             ("https://[fd00::9] --check-host www.example", "www.example", Some("www.example")),
+            ("https://[fd00::9] --check-host www.example.", "www.example.", Some("www.example")),
+            ("[fd00::9]:443=https://www.example.:8443", "www.example.:8443", Some("www.example")),
             ("[fd00::9]:443=https://:8443", "[fd00::1]:8443", None),
             ("[fd00::9]:443=https:// --check-host www.example", "www.example", Some("www.example")),
             (

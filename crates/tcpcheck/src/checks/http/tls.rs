@@ -80,15 +80,18 @@ impl Hash for Tls {
     }
 }
 
-/// Returns the TLS server name: `sni_name`, or with `enable_sni` the virtual host. IP addresses are not allowed
-/// (RFC 6066 section 3).
+/// Returns the TLS server name: `sni_name`, or with `enable_sni` the virtual host. RFC 6066 section 3 allows neither
+/// an IP address nor a trailing dot. keepalived sends that dot, so it stays for the keywords of a configuration file.
 pub(super) fn server_name(http: &Http, virtual_host: Option<&str>) -> Option<String> {
     let configured = http.sni_name.as_ref().map(|name| name.as_str());
     let host = configured.or(virtual_host.filter(|_| *http.sni))?;
     // The virtual host may include a port.
-    let name = host.rsplit_once(':').map_or(host, |(name, _)| name);
+    let mut name = host.rsplit_once(':').map_or(host, |(name, _)| name);
+    if configured.is_none() && !http.sni.is_written() {
+        name = name.strip_suffix('.').unwrap_or(name);
+    }
     let is_address = name.contains([':', ']']) || name.parse::<IpAddr>().is_ok();
-    (!is_address).then(|| name.to_owned())
+    (!is_address && !name.is_empty()).then(|| name.to_owned())
 }
 
 /// Returns the TLS settings for SSL_GET. They are initialized on first use.
@@ -101,4 +104,26 @@ pub(crate) fn settings(config: &Config) -> impl Deref<Target = Tls> + use<'_> {
             password: config.ssl.password.as_ref().map_or_else(String::new, |p| p.value.clone()),
         }),
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::checks::Task;
+    use crate::config::build_checks::configured_checks;
+    use crate::config::options::Options;
+    use crate::monitor::tests::config;
+
+    /// keepalived 2.2.7 sends the dot of a `virtualhost`.
+    #[test]
+    fn configuration_file_keeps_a_trailing_dot() {
+        for lines in ["enable_sni\nvirtualhost www.example.", "sni_name www.example."] {
+            let config = config(&format!(
+                "virtual_server 10.0.0.100 443 {{\nlb_kind DR\nprotocol TCP\n\
+                 real_server 10.0.0.1 443 {{\nSSL_GET {{\n{lines}\nurl {{\npath /\n}}\n}}\n}}\n}}\n"
+            ));
+            let checks = configured_checks(&config, &Options::default());
+            let Task::Http(http) = &*checks[0].key.task else { panic!("not an HTTP check") };
+            assert_eq!(http.pages[0].server_name.as_deref(), Some("www.example."), "{lines}");
+        }
+    }
 }
