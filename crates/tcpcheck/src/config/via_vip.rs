@@ -68,29 +68,48 @@ pub(super) fn expand_via_vip(
     options: &Options,
 ) -> Vec<Task> {
     let (Task::Tcp(dial), Some(service)) = (&task, service) else { return vec![task] };
-    let (vips, may_be_director) = (&service.vips, service.includes_this_host);
-    // A `--check` of another port tests something else than the service, such as an agent.
-    let is_option = !check.place.is_written();
-    let is_other_port = is_option && ![0, dial.to.port].contains(&server.endpoint.port);
-    if is_other_port || is_this_host(server, options) || fallback_reason(check, server, vips).is_some() {
+    if is_option_for_other_port(check, server, dial.to.port)
+        || is_this_host(server, options)
+        || fallback_reason(check, server, &service.vips).is_some()
+    {
         return vec![task];
     }
-    let configured_port = check.probe.connect_to.is_written().then_some(dial.to.port);
-    let via = |vip: &Endpoint| {
-        // A service with port 0 covers all ports, so use the check's port.
-        let port = configured_port.or(Some(vip.port).filter(|p| *p != 0)).unwrap_or(dial.to.port);
-        let vip = Endpoint::new(vip.addr, port);
-        Task::Vip(Box::new(VipCheck { vip, dial: dial.clone(), may_be_director }))
-    };
-    let mut tasks: Vec<_> = vips.iter().filter(|vip| is_reachable_via(vip, server)).map(via).collect();
-    let tests_port = |check: &Check| {
-        let is_request = matches!(check.kind, CheckKind::Http(_) | CheckKind::Ssl(_) | CheckKind::Smtp(_));
-        is_request && check.probe.connect_to.port == dial.to.port
-    };
-    if options.may_ignore_probes && !may_be_director && !server.checks.iter().any(tests_port) {
+    let may_be_director = service.includes_this_host;
+    let mut tasks = Vec::new();
+    for vip in &service.vips {
+        if is_reachable_via(vip, server) {
+            let vip = probe_target(*vip, check, dial.to.port);
+            tasks.push(Task::Vip(Box::new(VipCheck { vip, dial: dial.clone(), may_be_director })));
+        }
+    }
+    let needs_standby =
+        options.may_ignore_probes && !may_be_director && !has_request_to_port(server, dial.to.port);
+    if needs_standby {
         tasks.push(task);
     }
     tasks
+}
+
+/// Returns true for a `--check` of another port than the server's. It tests something other than the service, such as an agent.
+fn is_option_for_other_port(check: &Check, server: &RealServer, checked_port: u16) -> bool {
+    let is_option = !check.place.is_written();
+    is_option && server.endpoint.port != 0 && server.endpoint.port != checked_port
+}
+
+/// Returns the VIP with the port to probe: the service's own, unless the check names one or the service covers all ports.
+fn probe_target(vip: Endpoint, check: &Check, checked_port: u16) -> Endpoint {
+    if check.probe.connect_to.is_written() || vip.port == 0 {
+        return Endpoint::new(vip.addr, checked_port);
+    }
+    vip
+}
+
+/// Returns true if one of the server's checks sends a request to this TCP port.
+fn has_request_to_port(server: &RealServer, port: u16) -> bool {
+    server.checks.iter().any(|check| {
+        let is_request = matches!(check.kind, CheckKind::Http(_) | CheckKind::Ssl(_) | CheckKind::Smtp(_));
+        is_request && check.probe.connect_to.port == port
+    })
 }
 
 /// Returns true if clients of a VIP can reach a real server. A group may mix address families.
