@@ -247,26 +247,41 @@ impl Services {
         encode: impl Fn(&Connection<'_>, &Servers) -> R,
     ) -> Vec<Vec<u8>> {
         let mut records: Vec<_> = encode(connection, &self.servers).collect();
-        let record = records.first().and_then(|bytes| Record::parse(bytes));
-        let Some(record) = record.filter(|record| self.can_move(*record)) else { return Vec::new() };
-        let mut sharing = self.marks.values().filter(|(counts, _)| counts.contains_key(&record.server));
-        if record.is_template() || !self.marks.contains_key(&record.mark) || sharing.nth(1).is_none() {
+        let Some(record) = records.first().and_then(|bytes| Record::parse(bytes)) else { return Vec::new() };
+        if !self.can_move(record) {
+            return Vec::new();
+        }
+        if !self.has_ambiguous_mark(record) {
             return records;
         }
-        match self.resolved.get(&(record.is_tcp(), record.vip)).and_then(|mark| self.marks.get(mark)) {
-            Some((counts, servers)) if counts.contains_key(&record.server) => {
-                records = encode(connection, servers).collect();
-            }
-            // The kernel takes the type of a tunnel from the service, so any mark is better than none.
-            _ if record.is_tunneled() => {}
-            // With a wrong mark, the connection would end when the server leaves that other service.
-            _ => {
-                for bytes in &mut records {
-                    record::clear_mark(bytes);
-                }
-            }
+        if let Some(servers) = self.servers_of_resolved_mark(record) {
+            return encode(connection, servers).collect();
+        }
+        // The kernel takes the type of a tunnel from the service, so any mark is better than none.
+        if record.is_tunneled() {
+            return records;
+        }
+        // With a wrong mark, the connection would end when the server leaves that other service.
+        for bytes in &mut records {
+            record::clear_mark(bytes);
         }
         records
+    }
+
+    /// Returns true if a connection's firewall mark is a guess, because several of our marks share its real server.
+    fn has_ambiguous_mark(&self, record: Record) -> bool {
+        if record.is_template() || !self.marks.contains_key(&record.mark) {
+            return false;
+        }
+        let mut sharing = self.marks.values().filter(|(counts, _)| counts.contains_key(&record.server));
+        sharing.nth(1).is_some()
+    }
+
+    /// Returns the servers of the mark that the sample assigns to a connection's destination, if they include its real server.
+    fn servers_of_resolved_mark(&self, record: Record) -> Option<&Servers> {
+        let mark = self.resolved.get(&(record.is_tcp(), record.vip))?;
+        let (counts, servers) = self.marks.get(mark)?;
+        counts.contains_key(&record.server).then_some(servers)
     }
 }
 
