@@ -8,16 +8,16 @@ use lvs_core::conf::findings::report::{has_unaccepted_warning, report, run_for};
 use lvs_core::conf::schema::Tool;
 use lvs_core::conf::{Diag, RegexValidator, Severity};
 use lvs_core::runtime::cli::{BraceTolerance, CheckArgs, ConfigId, ReportArgs};
-use lvs_core::runtime::config::{DEFAULT_PATH, load_and_validate, set_config_id};
+use lvs_core::runtime::config::{DEFAULT_PATH, set_config_id};
 use lvs_core::sys::file;
 use lvs_core::sys::output::{Results, print_error};
-use nix::unistd::geteuid;
 
 use super::ignored_text::ignored_text;
 use super::next_start::{
     COMMON_VARIABLE, UnknownOptions, arguments, default_config, next_options, uses_options,
     vrrpd_options_with_default_config,
 };
+use super::private_includes::validate_readable_part;
 use super::validate::{Accepted, DaemonOptions, Problem};
 use crate::daemon_units::unit::{self, Daemon, ENVIRONMENT_FILES, PATH};
 use crate::daemon_units::variable::{MAX_FILE_BYTES, Variable, value, value_in, words_in};
@@ -136,12 +136,9 @@ impl CheckCommand {
         let Some(words) = vrrpd_options_with_default_config() else { return 0 };
         self.id.apply();
         set_config_id(value_in(&words, "--config-id").or(value_in(&words, "-i")).map(str::to_owned));
-        let Ok((config, mut findings)) = load_and_validate(DEFAULT_PATH, None) else { return 0 };
+        let Ok((config, mut findings)) = validate_readable_part(DEFAULT_PATH) else { return 0 };
         if words.iter().any(|word| word == BraceTolerance::FLAG) {
             BraceTolerance::enabled().apply(&config, &mut findings);
-        }
-        if !geteuid().is_root() {
-            excuse_forbidden_includes(&mut findings);
         }
         findings.retain(|finding| finding.stops(Tool::Vrrpd, false));
         if findings.is_empty() { 0 } else { self.print(DEFAULT_PATH, &findings, "") }
@@ -188,23 +185,6 @@ impl CheckCommand {
         let report = report(None, path, findings, contents, self.report.format(), self.is_strict(findings));
         Results::print(&report.text);
         report.status
-    }
-}
-
-/// Removes the findings about includes that this user may not read, and about whatever those files may define.
-fn excuse_forbidden_includes(findings: &mut Vec<Diag>) {
-    const DEFINED_ELSEWHERE: [&str; 6] = [
-        "missing-file",
-        "missing-interface",
-        "missing-process",
-        "missing-script",
-        "missing-vrid",
-        "unknown-name",
-    ];
-    let is_forbidden =
-        |finding: &Diag| finding.code == "include-missing" && finding.message.ends_with("permission denied");
-    if findings.iter().any(is_forbidden) {
-        findings.retain(|finding| !is_forbidden(finding) && !DEFINED_ELSEWHERE.contains(&finding.code));
     }
 }
 

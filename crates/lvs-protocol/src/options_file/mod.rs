@@ -10,6 +10,7 @@ mod ignored_text;
 mod invocation;
 mod next_start;
 mod planned;
+mod private_includes;
 mod reload;
 #[cfg(test)]
 mod tests;
