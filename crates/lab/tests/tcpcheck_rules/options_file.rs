@@ -290,3 +290,16 @@ fn check_names_a_file_that_gives_the_daemon_no_options() {
         expect(host, "vrrpd check", 0, note);
     }
 }
+
+#[test]
+fn line_after_a_pasted_space_is_named_before_the_first_start() {
+    let host = &Lab::new().host("director", &["10.0.0.101/24"]);
+    host.write(FILE, &web(&[(1, 1)]));
+    write_options(host, CHECKS, ROUTER);
+    host.write(PATH, &host.read(PATH).replace("VRRPD", "\u{a0}VRRPD"));
+    for command in ["vrrpd check", "lvs-apply -n"] {
+        let output = host.run(command);
+        let text = output.to_string();
+        assert!(output.status == 2 && text.contains("lvs-tools:2:1") && text.contains("U+00A0"), "{text}");
+    }
+}

@@ -13,7 +13,7 @@ pub(crate) fn space_or_quote(c: char) -> Option<&'static str> {
 }
 
 /// Describes a character that is invisible, or only resembles an ASCII one. Letters of other alphabets do not count.
-pub(crate) fn describe(c: char) -> Option<&'static str> {
+pub fn describe(c: char) -> Option<&'static str> {
     Some(match c {
         '\u{2010}'..='\u{2015}' | '\u{2043}' | '\u{fe58}' | '\u{fe63}' => "a typographic dash",
         '\u{2212}' => "a typographic minus sign",

@@ -7,6 +7,7 @@ pub(super) mod spelling;
 mod wrap;
 
 pub use color::coloured;
+pub use lookalike::describe as describe_lookalike;
 pub use sanitize::{lossy, plain, plain_lines, printable};
 pub use spelling::{nearest, pluralize};
 pub use wrap::wrap;

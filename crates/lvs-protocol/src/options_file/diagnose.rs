@@ -1,6 +1,7 @@
 //! Turns problems into findings with a source line, and recognizes shell syntax and pasted text as their cause.
 
 use lvs_core::conf::{Diag, Excerpt, Place, Severity};
+use lvs_core::text::describe_lookalike;
 
 use super::validate::{Kind, Problem};
 use crate::daemon_units::syntax::{Word, split};
@@ -71,8 +72,12 @@ impl Variable {
                     )
                 }
                 '\u{2018}'..='\u{201f}' => format!("{c} is a typographic quote; type \" instead"),
-                '\u{a0}' => "this is a no-break space; type an ordinary one instead".to_owned(),
-                _ => continue,
+                _ => match describe_lookalike(c) {
+                    Some(what) if c.is_whitespace() => {
+                        format!("this is {what}; type an ordinary one instead")
+                    }
+                    _ => continue,
+                },
             };
             return Some((Word { text: c.to_string(), offset }, message));
         }

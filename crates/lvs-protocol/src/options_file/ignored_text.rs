@@ -1,6 +1,7 @@
 //! Finds text in an options file that systemd accepts, but does not pass to the daemon as it was meant.
 
 use lvs_core::conf::{Diag, Severity};
+use lvs_core::text::describe_lookalike;
 
 use super::next_start::is_read_by_systemd;
 use crate::daemon_units::syntax::{Statement, StatementKind, Word, statements};
@@ -50,7 +51,9 @@ impl Variable {
                     notes.extend(self.broken_continuation(&statement));
                     notes.extend(self.joined_word(&assignment.value));
                 }
-                _ => notes.extend(self.ignored_line(&statement)),
+                _ => {
+                    notes.extend(self.ignored_line(&statement).or_else(|| self.pasted_character(&statement)))
+                }
             }
             previous = Some(statement);
             if notes.len() >= MAX_NOTES {
@@ -70,6 +73,25 @@ impl Variable {
             return None;
         };
         Some(self.note(line.offset, message))
+    }
+
+    /// Finds a character, such as a no-break space, without which the line would begin with the variable or an option.
+    fn pasted_character(&self, line: &Statement<'_>) -> Option<Diag> {
+        let has_error = self.ignored.as_ref().is_some_and(|word| word.offset == line.offset);
+        let name = line.text.split('=').next()?;
+        let plain = name.replace(|c| describe_lookalike(c).is_some(), "");
+        let advice = match plain.trim() {
+            plain if plain == self.name && !has_error => "remove that character",
+            plain if plain.starts_with('-') => "retype its options inside the quotes of their variable",
+            _ => return None,
+        };
+        for (index, c) in name.char_indices() {
+            let Some(what) = describe_lookalike(c) else { continue };
+            let message =
+                format!("systemd ignores this line, which has {what} (U+{:04X}); {advice}", u32::from(c));
+            return Some(self.note(line.offset + index, &message));
+        }
+        None
     }
 
     fn hiding_comment(&self, previous: &Statement<'_>, assignment: &Statement<'_>) -> Option<Diag> {
