@@ -12,8 +12,9 @@ use lvs_core::sys::process::deployment::Deployment;
 use lvs_core::sys::process::discovery;
 use serde::Deserialize;
 
+use crate::daemon_units::password::is_password_option;
 use crate::daemon_units::unit::Daemon;
-use crate::daemon_units::variable::{value_in, words};
+use crate::daemon_units::variable::{Variable, value_in};
 use crate::running_table::Store;
 
 /// The file that `ipvsctl save` writes by default.
@@ -71,14 +72,16 @@ pub fn rules_without_keepalived_conf() -> Option<String> {
     Path::new(DEFAULT_RULES_FILE).is_file().then(|| DEFAULT_RULES_FILE.to_owned())
 }
 
-/// Returns the command that starts `daemon` with the files that this host has.
+/// Returns the command that starts `daemon` with the files that this host has. If that command has a password, this is
+/// an instruction in words.
 pub fn start_command(daemon: Daemon) -> String {
     let deployment = Deployment::detect();
     let command = deployment.start(daemon.name());
     if deployment != Deployment::SeparateCommands {
         return command;
     }
-    if let Some(command) = command_with_options(daemon, &words(daemon)) {
+    let variable = Variable::read(daemon.variable()).ok();
+    if let Some(command) = variable.and_then(|variable| command_with_options(daemon, &variable)) {
         return command;
     }
     if !lacks_keepalived_conf() {
@@ -87,13 +90,18 @@ pub fn start_command(daemon: Daemon) -> String {
     hint_for_rules(&command, rules_without_keepalived_conf().as_deref().unwrap_or("FILE"))
 }
 
-/// Returns the command line with these options, if they configure the daemon without a keepalived.conf.
-fn command_with_options(daemon: Daemon, options: &[String]) -> Option<String> {
+/// Returns the command line with the variable's options, if they configure the daemon without a keepalived.conf.
+fn command_with_options(daemon: Daemon, variable: &Variable) -> Option<String> {
     let (command, required) = match daemon {
         Daemon::Vrrpd => ("vrrpd", "--vip"),
         Daemon::Tcpcheck => ("tcpcheck watch", "--rules"),
     };
+    let options = &variable.words();
     value_in(options, required)?;
+    // A placeholder could be pasted as the password, and both directors would then become master.
+    if options.iter().any(|option| is_password_option(option)) {
+        return Some(format!("{command} with the {} of {}", variable.name, variable.file));
+    }
     let mut command = command.to_owned();
     for option in options {
         command.push(' ');
@@ -118,11 +126,13 @@ mod tests {
 
     #[test]
     fn start_command_has_the_options_that_configure_the_daemon() {
-        let command = |daemon, options: &[&str]| {
-            command_with_options(daemon, &options.iter().map(ToString::to_string).collect::<Vec<_>>())
+        let command = |daemon, options: &str| {
+            command_with_options(daemon, &Variable::parse("OPTIONS", "f", format!("OPTIONS={options}")))
         };
-        let tcpcheck = command(Daemon::Tcpcheck, &["--rules", "/etc/my rules"]);
+        let tcpcheck = command(Daemon::Tcpcheck, "--rules '/etc/my rules'");
         assert_eq!(tcpcheck.as_deref(), Some("tcpcheck watch --rules '/etc/my rules'"));
-        assert_eq!(command(Daemon::Vrrpd, &["--nopreempt"]), None);
+        assert_eq!(command(Daemon::Vrrpd, "--nopreempt"), None);
+        let vrrpd = command(Daemon::Vrrpd, "--vip 10.0.0.1 --password=profile");
+        assert_eq!(vrrpd.as_deref(), Some("vrrpd with the OPTIONS of f"));
     }
 }

@@ -3,6 +3,7 @@
 mod limits;
 mod modes;
 mod paths;
+mod secrets;
 mod strict;
 
 use lab::Host;

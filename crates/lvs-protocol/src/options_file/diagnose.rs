@@ -4,7 +4,8 @@ use lvs_core::conf::{Diag, Excerpt, Place, Severity};
 use lvs_core::text::describe_lookalike;
 
 use super::validate::{Kind, Problem};
-use crate::daemon_units::syntax::{Word, split};
+use crate::daemon_units::password::mask_passwords;
+use crate::daemon_units::syntax::{Word, split, statements};
 use crate::daemon_units::variable::Variable;
 
 const INVALID: &str = "invalid-options";
@@ -105,23 +106,19 @@ impl Variable {
             file: 0,
             len: u16::try_from(word.text.chars().count()).unwrap_or(u16::MAX),
         };
-        let line = self.text[line_start..].lines().next().unwrap_or_default();
-        Excerpt { file: self.file.clone(), place, text: mask_password(line) }
+        Excerpt { file: self.file.clone(), place, text: self.masked_line(line_start) }
     }
-}
 
-/// Hides the value of `--password`, even if the option is misspelled, without moving the other words.
-fn mask_password(line: &str) -> String {
-    let (mut masked, mut is_secret) = (String::new(), false);
-    for piece in line.split_inclusive([' ', '\t', '=']) {
-        if is_secret {
-            masked.extend(piece.chars().map(|c| if c.is_whitespace() { c } else { '*' }));
-            is_secret = piece.trim().is_empty() || piece.ends_with('=');
-        } else {
-            masked.push_str(piece);
-            let name = piece.trim_start_matches(|c: char| !c.is_alphanumeric());
-            is_secret = name.starts_with("pas") && !name.contains("file");
+    /// Returns the line at the byte offset `start` without its password, whose option may be on an earlier line.
+    fn masked_line(&self, start: usize) -> String {
+        let mut context_start = start;
+        for statement in statements(&self.text) {
+            if (statement.offset..statement.offset + statement.text.len()).contains(&start) {
+                context_start = statement.offset;
+            }
         }
+        let line = self.text[start..].lines().next().unwrap_or_default();
+        let masked = mask_passwords(&self.text[context_start..start + line.len()]);
+        masked.rsplit('\n').next().unwrap_or_default().to_owned()
     }
-    masked
 }

@@ -138,8 +138,16 @@ fn other_variables_are_no_misspellings() {
 
 #[test]
 fn error_hides_the_password() {
-    for option in ["--password secret", "--password=a=secret", "--pasword  secret", "\u{2013}password secret"]
-    {
+    for option in [
+        "--password secret",
+        "--password=a=secret",
+        "--pasword  secret",
+        "--password 'a secret'",
+        "--password a\\ secret",
+        "--password \\\n secret",
+        "--password\u{3000}secret",
+        "\u{2013}password secret",
+    ] {
         let error = errors(&format!("@=\"{option} --vip 300\""));
         assert!(error.contains("****** --vip 300") && !error.contains("secret"), "{error}");
     }

@@ -33,6 +33,21 @@ fn arguments_offset(line: &str) -> Option<usize> {
     (!arguments.trim().is_empty()).then_some(line.len() - arguments.len())
 }
 
+/// Returns the byte offset of the value of `auth_pass`, or of the `password` of an `SSL` block.
+fn password_value_offset(line: &str) -> Option<usize> {
+    let (mut offset, mut follows_keyword) = (0, false);
+    for piece in line.split_inclusive(char::is_whitespace) {
+        let word = piece.trim_end();
+        if follows_keyword && !word.is_empty() {
+            return Some(offset);
+        }
+        // These also match misspellings such as auth_pas and passwd.
+        follows_keyword |= word.contains("auth_pa") || word.starts_with("passw");
+        offset += piece.len();
+    }
+    None
+}
+
 impl Excerpt {
     /// Returns the line with any password masked, and the zero-based column and length of the highlighted word in it.
     pub(super) fn masked(&self) -> (Cow<'_, str>, usize, usize) {
@@ -46,10 +61,7 @@ impl Excerpt {
 
     /// Returns the byte offset of a password in the line. Findings end up in logs and terminals that others can read.
     fn password_offset(&self) -> Option<usize> {
-        // Also matches misspellings such as auth_pas and auth_password.
-        let Some(keyword) = self.text.find("auth_pa") else { return arguments_offset(&self.text) };
-        let after = keyword + self.text[keyword..].find([' ', '\t'])?;
-        Some(after + self.text[after..].find(|c| c != ' ' && c != '\t')?)
+        [password_value_offset(&self.text), arguments_offset(&self.text)].into_iter().flatten().min()
     }
 
     /// Masks the value in a `$NAME=value` line. Used for definitions that supply a password.

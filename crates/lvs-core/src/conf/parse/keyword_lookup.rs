@@ -98,7 +98,8 @@ impl Context<'_> {
         if given > max {
             let takes = if keyword.takes.is_empty() { "nothing" } else { keyword.takes };
             // A word after a password is probably its second half, so it is not quoted.
-            let rest = if name == "auth_pass" { "the second word" } else { stmt.get(max + 1).unwrap_or("") };
+            let is_password = matches!(name, "auth_pass" | "password");
+            let rest = if is_password { "the second word" } else { stmt.get(max + 1).unwrap_or("") };
             let message = format!("{name} takes {takes}; the rest of the line, from '{rest}', is ignored");
             self.findings
                 .warning("extra-words", stmt.place(max + 1), message)
