@@ -69,6 +69,18 @@ fn omitted_service_and_overwritten_edit_are_named() {
 }
 
 #[test]
+fn erased_comments_are_printed() {
+    let commented = format!("# -a {WEB} -r 10.0.0.3 -g\n-a {WEB} -r 10.0.0.2 -g  # rack 7\n");
+    let rules = web(&[(1, 1)]) + &commented;
+    let host = Site::new(&rules).director;
+    host.load_rules(&rules);
+    let save = host.run(&format!("ipvsctl save {FILE}"));
+    assert!(save.status == 0 && save.stderr.contains("had 2 comments"), "{save}");
+    assert!(commented.lines().all(|line| save.stderr.contains(line)), "{save}");
+    assert_eq!(host.run(&format!("ipvsctl save {FILE}")).stderr, "");
+}
+
+#[test]
 fn file_keeps_its_mode_owner_and_link() {
     let host = Site::new("").director;
     host.input("ipvsctl -R", &web(&[(1, 1)]));

@@ -74,6 +74,7 @@ pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
         print_error("ipvsctl", note);
     }
     let mut losses = Vec::from_iter(old.lost_timeouts());
+    losses.extend(old.lost_comments());
     if is_same_file(Path::new(path), Path::new(&default_path)) {
         losses.extend(old.undone_edits(&selection.table, running.as_ref()));
     }

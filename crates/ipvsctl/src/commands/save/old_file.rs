@@ -6,6 +6,7 @@ use lvs_core::conf::Severity;
 use lvs_core::ipvs::plan::{Op, Scope, Timeouts, changes};
 use lvs_core::ipvs::table::Table;
 use lvs_core::rule::Names;
+use lvs_core::table_file::rule_lines::{is_comment, words};
 use lvs_core::table_file::{InputFormat, TableFile, detect_format};
 use lvs_core::text::pluralize;
 use lvs_protocol::running_table::{RunningTable, rule_text};
@@ -26,11 +27,18 @@ pub(super) enum Refusal {
 pub(super) struct OldFile {
     format: InputFormat,
     parsed: TableFile,
+    /// The lines that are a comment, or end with one.
+    commented_lines: Vec<String>,
 }
 
 impl OldFile {
     pub(super) fn parse(text: &str, names: &dyn Names) -> Self {
-        Self { format: detect_format(text), parsed: TableFile::parse("", text, names) }
+        let commented = text.lines().filter(|line| words(line).any(is_comment));
+        Self {
+            format: detect_format(text),
+            parsed: TableFile::parse("", text, names),
+            commented_lines: commented.map(str::to_owned).collect(),
+        }
     }
 
     /// Fails if replacing the file with `table` is probably a mistake. The host's own rules file may have any
@@ -63,6 +71,15 @@ impl OldFile {
             ));
         }
         texts
+    }
+
+    /// Lists the comments, each with its whole line. The text continues the file's name.
+    pub(super) fn lost_comments(&self) -> Option<String> {
+        if self.commented_lines.is_empty() {
+            return None;
+        }
+        let count = pluralize(self.commented_lines.len(), "comment");
+        Some(format!("had {count}, which the save has erased:\n{}", self.commented_lines.join("\n")))
     }
 
     /// Describes the timeouts of a JSON file, unless they are the defaults. The text continues the file's name.
