@@ -322,6 +322,27 @@ fn release_that_requires_a_successor_only_warns_about_a_vip_in_another_instance(
 }
 
 #[test]
+fn release_that_requires_a_successor_keeps_a_vip_beside_a_silent_network() {
+    let network = Network::new();
+    network.lab.segment("second");
+    let (first, second) = (network.host(101), network.host(102));
+    first.nic_on("second", "ens224", &["10.0.1.101/24"]);
+    configure(&first, "10.0.0.100\n10.0.0.99");
+    let silent =
+        "vrrp_instance W {\ninterface ens224\nvirtual_router_id 52\nvirtual_ipaddress {\n10.0.1.100\n}\n}\n";
+    first.write("/etc/vrrp.conf", &(first.read("/etc/vrrp.conf") + silent));
+    let master = Director::start(first, "--config /etc/vrrp.conf");
+    master.host.ok("vrrpd is-master --wait 20s");
+    let _backup = Director::start(second, ROUTER);
+    master.host.ok("ipvsctl -A -t 10.0.0.99:80");
+    master.expect(&["10.0.0.102 different table vips"]);
+
+    let refused = master.host.run("vrrpd release --require-successor V");
+    assert!(refused.status == 1 && refused.stderr.contains("would take 10.0.0.99;"), "{refused}");
+    assert!(master.host.holds("10.0.0.99"));
+}
+
+#[test]
 fn drain_warns_on_the_backup_only() {
     let network = Network::new();
     let twins = network.twins();

@@ -102,8 +102,13 @@ impl Handover {
     }
 
     /// Returns how the other directors compare with this one, or `None` without `tcpcheck watch --rules`.
-    pub fn other_directors(&self, instances: &[Instance], now: Time) -> Option<Vec<OtherDirector>> {
-        self.comparison.status(instances, now)
+    pub fn other_directors(
+        &self,
+        instances: &[Instance],
+        host: &HostSnapshot,
+        now: Time,
+    ) -> Option<Vec<OtherDirector>> {
+        self.comparison.status(instances, host, now)
     }
 
     /// Returns the kernel's sync daemons that should run now, or `None` while that is undecided.

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::time::Duration;
 
+use lvs_core::addr::Prefix;
 use lvs_core::time::Time;
 use lvs_protocol::checksums::{Checksums, Part};
 use lvs_protocol::vrrpd::{Agreement, OtherDirector, round};
@@ -36,8 +37,16 @@ pub(super) struct Summary {
     pub(super) checksums: Option<Checksums>,
     /// Its VIPs, by the corresponding instance of this host.
     pub(super) vips: BTreeMap<OwnerId, InstanceVips>,
-    /// Only for this host: its instances on each interface.
-    pub(super) interfaces: BTreeMap<String, Vec<OwnerId>>,
+    /// Only for this host: the interfaces of its instances, by name.
+    pub(super) interfaces: BTreeMap<String, Interface>,
+}
+
+/// An interface of this host on which VRRP runs.
+#[derive(Clone, Default)]
+pub(super) struct Interface {
+    pub(super) instances: Vec<OwnerId>,
+    /// The subnets of its addresses, and of its instances' VIPs.
+    pub(super) subnets: Vec<Prefix>,
 }
 
 #[derive(Default)]
@@ -74,15 +83,16 @@ impl Director {
         self.vips.iter().filter_map(|(id, (theirs, _))| Some((own.vips.get(id)?, theirs)))
     }
 
-    /// Returns those of this host's VIPs that the director is proven to lack. Each interface has messages of its own, and any
-    /// VIP may be on one from which none arrives.
+    /// Returns those of this host's VIPs that the director is proven to lack. Each interface has messages of its own, so the
+    /// director may have any VIP in the subnets of an interface on which none arrives.
     fn missing_vips(&self, own: &Summary) -> Vec<IpAddr> {
-        for instances in own.interfaces.values() {
+        let mut missing = vips::missing(&Vec::from_iter(self.shared_instances(own)));
+        for Interface { instances, subnets } in own.interfaces.values() {
             if !instances.iter().any(|id| self.vips.contains_key(id)) {
-                return Vec::new();
+                missing.retain(|vip| !subnets.iter().any(|subnet| subnet.contains(*vip)));
             }
         }
-        vips::missing(&Vec::from_iter(self.shared_instances(own)))
+        missing
     }
 
     fn compare(&mut self, own: &Summary, now: Time) {
@@ -220,16 +230,20 @@ mod tests {
         let instance =
             |id: OwnerId, lasts: &[u8]| (id, InstanceVips::new(lasts.iter().copied().map(address).collect()));
         let (first, second) = (OwnerId::STATIC, OwnerId::next());
+        let interface = |name: &str, id, subnet: &str| {
+            (name.to_owned(), Interface { instances: vec![id], subnets: vec![subnet.parse().unwrap()] })
+        };
         let own = Summary {
-            vips: [instance(first, &[1, 2]), instance(second, &[3])].into(),
-            interfaces: [("eth0".to_owned(), vec![first]), ("eth1".to_owned(), vec![second])].into(),
+            vips: [instance(first, &[1, 2, 200]), instance(second, &[3])].into(),
+            interfaces: [interface("eth0", first, "10.0.0.0/24"), interface("eth1", second, "10.0.0.0/25")]
+                .into(),
             checksums: None,
         };
         let mut directors = Directors::default();
         for (message, expected) in [
-            (instance(first, &[1]), vec![]),
-            (instance(second, &[3]), vec![address(2)]),
-            (instance(second, &[3, 2]), vec![]),
+            (instance(first, &[1]), vec![address(200)]),
+            (instance(second, &[3]), vec![address(2), address(200)]),
+            (instance(second, &[3, 2, 200]), vec![]),
         ] {
             directors.record(address(9), Summary { vips: [message].into(), ..Summary::default() }, at(0));
             assert_eq!(directors.status(&own, &[], at(0))[0].missing_vips, expected);

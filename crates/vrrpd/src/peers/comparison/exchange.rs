@@ -50,7 +50,7 @@ impl Comparison {
             *self = Self::default();
             return;
         }
-        let own = own_summary(instances, now);
+        let own = own_summary(instances, host, now);
         let checksums = own.checksums;
         self.directors.review(own, now);
         self.address = naming_instance(instances).and_then(|instance| instance.source).or(self.address);
@@ -100,7 +100,12 @@ impl Comparison {
     }
 
     /// Returns the other directors, or `None` without a running table.
-    pub(in crate::peers) fn status(&self, instances: &[Instance], now: Time) -> Option<Vec<OtherDirector>> {
+    pub(in crate::peers) fn status(
+        &self,
+        instances: &[Instance],
+        host: &HostSnapshot,
+        now: Time,
+    ) -> Option<Vec<OtherDirector>> {
         if !Store::exists() {
             return None;
         }
@@ -109,15 +114,21 @@ impl Comparison {
             expected.extend(unicast_peers(instance));
             expected.extend(instance.router.master().filter(|master| Some(*master) != instance.source));
         }
-        Some(self.directors.status(&own_summary(instances, now), &expected, now))
+        Some(self.directors.status(&own_summary(instances, host, now), &expected, now))
     }
 }
 
-fn own_summary(instances: &[Instance], now: Time) -> Summary {
+fn own_summary(instances: &[Instance], host: &HostSnapshot, now: Time) -> Summary {
     let mut summary = Summary { checksums: Store::read_checksums(now), ..Summary::default() };
     for instance in instances.iter().filter(|instance| !instance.retired) {
         summary.vips.insert(instance.id, InstanceVips::of(&instance.spec));
-        summary.interfaces.entry(instance.spec.interface.clone()).or_default().push(instance.id);
+        let interface = summary.interfaces.entry(instance.spec.interface.clone()).or_default();
+        if interface.instances.is_empty() {
+            let addresses = host.addresses().filter(|address| Some(address.link) == instance.link);
+            interface.subnets.extend(addresses.map(|address| address.prefix));
+        }
+        interface.instances.push(instance.id);
+        interface.subnets.extend(instance.spec.vips.iter().map(|vip| vip.prefix));
     }
     summary
 }
