@@ -2,6 +2,7 @@
 
 mod faults;
 mod healthy;
+mod loopback_vip;
 mod packets;
 mod planned_clusters;
 mod shared_servers;

@@ -6,6 +6,7 @@ use lvs_core::shell::word;
 use lvs_core::text::pluralize;
 use lvs_protocol::findings;
 
+use super::host::loopback_role::{self, Role};
 use super::host::{config_findings, daemons, next_boot, options, real_server};
 use super::services::{
     floating_ips, health_checks, ipvs_table, reverse_path, rs_prep_findings, virtual_services,
@@ -44,12 +45,20 @@ pub(crate) fn diagnose(evidence: &Evidence, max_release: Duration) -> Report {
         });
         crash = connection_sync::crash(config, daemons, ipvs);
     }
-    if let Some(check) = evidence.real_server.get() {
-        roles.push("real server".to_owned());
-        real_server::diagnose(evidence, check, &mut found);
+    let role = Role::of(evidence);
+    match evidence.real_server.get() {
+        Some(check) if role == Role::Director => loopback_role::note_hidden_vips(evidence, check, &mut found),
+        Some(check) => {
+            roles.push("real server".to_owned());
+            real_server::diagnose(evidence, check, role, &mut found);
+        }
+        None => {}
     }
-    for note in &evidence.vip_notes {
-        rs_prep_findings::add(Severity::Note, note, &mut found);
+    // The fixes of these notes hide the VIP at the next boot.
+    if role == Role::RealServer {
+        for note in &evidence.vip_notes {
+            rs_prep_findings::add(Severity::Note, note, &mut found);
+        }
     }
     if roles.is_empty() {
         without_role(evidence, &mut found);

@@ -7,6 +7,7 @@ use lvs_core::runtime::firewall::Rule;
 use lvs_protocol::findings;
 use lvs_protocol::rs_prep::CheckReport;
 
+use super::loopback_role::Role;
 use crate::diagnose::fixes;
 use crate::diagnose::services::client_path::{Blocked, FirstPacket};
 use crate::diagnose::services::rs_prep_findings;
@@ -14,7 +15,16 @@ use crate::evidence::{Evidence, Finding};
 use crate::report::Severity::{Critical, Note, Warning};
 use crate::report::{Code, Problems};
 
-pub(in crate::diagnose) fn diagnose(evidence: &Evidence, check: &CheckReport<Finding>, found: &mut Problems) {
+/// Replaces the fixes for a real server on a host that may be the director.
+const FIND_ROLE: &str =
+    "sudo ipvsctl -Ln  # this host may be the director; only if another one is, follow 'rs-prep check'";
+
+pub(in crate::diagnose) fn diagnose(
+    evidence: &Evidence,
+    check: &CheckReport<Finding>,
+    role: Role,
+    found: &mut Problems,
+) {
     let Evidence { config, network, rules, .. } = evidence;
     // A director without VRRP must answer ARP for its VIPs, also if it is one of their real servers.
     let must_answer =
@@ -25,6 +35,8 @@ pub(in crate::diagnose) fn diagnose(evidence: &Evidence, check: &CheckReport<Fin
     for finding in &check.findings {
         let severity = match finding.code {
             Code::ArpIgnore | Code::ArpAnnounce | Code::VipOnNic if must_answer => continue,
+            Code::ArpIgnore | Code::ArpAnnounce | Code::OwnTable if role == Role::Both => continue,
+            _ if role == Role::ProbableDirector => Note,
             // The ARP settings do no harm until a VIP has been added.
             Code::ArpIgnore | Code::ArpAnnounce if missing_vips >= check.vips.len() => Warning,
             // The script may remove the table when this master becomes backup.
@@ -33,7 +45,9 @@ pub(in crate::diagnose) fn diagnose(evidence: &Evidence, check: &CheckReport<Fin
             Code::NatGateway if evidence.is_director && masquerades => Note,
             _ => rs_prep_findings::severity(finding),
         };
-        if finding.code == Code::OwnTable && config.has_rules {
+        if matches!(role, Role::ProbableDirector | Role::Unclear) {
+            found.add(severity, finding.code.clone(), &finding.subject, &finding.sentence, FIND_ROLE);
+        } else if finding.code == Code::OwnTable && config.has_rules {
             found.add(
                 severity,
                 Code::OwnTable,
@@ -50,6 +64,10 @@ pub(in crate::diagnose) fn diagnose(evidence: &Evidence, check: &CheckReport<Fin
     // recognize the director, however well the cluster works.
     let has_only_marks = check.vips.iter().any(|name| name.parse::<Endpoint>().is_ok());
     for what in &check.not_checked {
+        // That check looks for another host that answers for the VIP.
+        if matches!(role, Role::Both | Role::ProbableDirector) && what.starts_with("gateway-director: ") {
+            continue;
+        }
         if has_only_marks && what.starts_with("nat-gateway: ") {
             let cause = "a firewall mark names no VIP, so the default gateway may not be the director";
             found.add(Note, Code::NotTested, "default gateway", cause, "on the master: lvs-doctor");
