@@ -112,7 +112,7 @@ impl fmt::Display for Task {
             Self::File(check) => write!(f, "read {}", *check.file.path),
             Self::Bfd(session) => write!(f, "look at the BFD session with {}", *session.neighbour),
             Self::Ping(dial) => write!(f, "ping {}", dial.to.addr),
-            Self::Misc(misc) => write!(f, "run {}", misc.command.argv.join(" ")),
+            Self::Misc(misc) => write!(f, "run {}", misc.command.name()),
         }
     }
 }
