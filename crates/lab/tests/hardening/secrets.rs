@@ -139,6 +139,7 @@ fn no_output_has_a_secret_before_the_start_or_after_its_change() {
         let _server = lab.real_server("server", &["10.0.0.1/24"], "10.0.0.100", &[]);
         let host = &lab.host("director", &["10.0.0.101/24"]);
         host.ok("mkdir -p /etc/keepalived");
+        units::write_options(host, "", "-v");
         write_secrets(host, path, &template, 1);
         search_reports(host, "to start vrrpd, run: vrrpd");
 

@@ -126,7 +126,7 @@ impl<K: Ord + Display> NotifyScripts<K> {
             }
             queue.start_delay_timers(now);
             let Some((run, job)) = queue.take() else { continue };
-            log::debug!("{subject}: {}", job.line());
+            log::debug!("{subject}: {} {}", run.keyword, job.name());
             match self.children.start_captured(job) {
                 Ok(number) => {
                     queue.started(number, now);

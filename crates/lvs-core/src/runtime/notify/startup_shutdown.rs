@@ -112,8 +112,8 @@ fn run(
             }
             match run_to_completion(&job, limit, signals) {
                 Ok(None) => {}
-                Ok(Some(why)) => log::error!("{name}: {}: {why}", job.line()),
-                Err(e) => log::error!("{name}: {}: {e}", job.line()),
+                Ok(Some(why)) => log::error!("{name}: {}: {why}", job.name()),
+                Err(e) => log::error!("{name}: {}: {e}", job.name()),
             }
         }
         Err(why) => log::error!("{name} is not run: {why}"),

@@ -206,7 +206,7 @@ impl Job {
         self.is_provisional
     }
 
-    /// Returns the command line, for messages.
+    /// Returns the command line. Its arguments may contain secrets, so messages use [`Job::name`].
     pub fn line(&self) -> String {
         self.argv.join(" ")
     }
