@@ -2,6 +2,7 @@
 
 use std::net::{IpAddr, SocketAddr};
 
+use lvs_protocol::paths::{Method, Transport};
 use lvs_protocol::plan::{Check, Health, Plan, Server, Service, Vip};
 
 use crate::director::Director;
@@ -17,6 +18,7 @@ pub(crate) fn server(last: u8) -> Server {
         address,
         weight: 1,
         is_direct: true,
+        method: Method::Direct,
         is_drained: false,
         is_kept: false,
         has_timeouts: false,
@@ -33,11 +35,26 @@ pub(crate) fn server(last: u8) -> Server {
 pub(crate) fn service(last: u8) -> Service {
     let vip = SocketAddr::new(address(last), 80);
     let servers = vec![server(1), server(2)];
-    Service { name: vip.to_string(), addresses: vec![vip], has_mark: false, is_tcp: true, servers }
+    Service {
+        name: vip.to_string(),
+        addresses: vec![vip],
+        has_mark: false,
+        is_tcp: true,
+        protocol: Transport::Tcp,
+        marks: Vec::new(),
+        sorry_server: None,
+        servers,
+    }
 }
 
 fn vip(last: u8) -> Vip {
-    Vip { address: address(last), interface: "eth0".to_owned(), vrid: 51, master: None }
+    Vip {
+        address: address(last),
+        interface: "eth0".to_owned(),
+        vrid: 51,
+        master: None,
+        instance: "VI_1".to_owned(),
+    }
 }
 
 pub(crate) fn add_vip(director: &mut Director, last: u8) {

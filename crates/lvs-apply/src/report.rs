@@ -1,6 +1,6 @@
 //! The result of a run, as JSON and as text.
 
-use lvs_protocol::options_file::Obstacle;
+use lvs_protocol::plan::Obstacle;
 use serde::Serialize;
 
 use crate::changes::Change;

@@ -1,7 +1,9 @@
 //! The JSON of `rs-prep probe-paths`, by which lvs-apply tests paths that are not in the IPVS table yet.
 
+use std::fmt;
 use std::net::{IpAddr, SocketAddr};
 
+use lvs_core::ipvs::table::{Forward, Protocol, Tunnel};
 use serde::{Deserialize, Serialize};
 
 use crate::findings::Finding;
@@ -48,6 +50,17 @@ pub struct Target {
     pub protocol: Transport,
 }
 
+impl fmt::Display for Target {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let suffix = match self.protocol {
+            Transport::Tcp => "",
+            Transport::Udp => "/udp",
+            Transport::Sctp => "/sctp",
+        };
+        write!(f, "{}{suffix}", self.address)
+    }
+}
+
 /// The transport protocol of a service.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
@@ -58,6 +71,16 @@ pub enum Transport {
     Udp,
     /// SCTP.
     Sctp,
+}
+
+impl From<Protocol> for Transport {
+    fn from(protocol: Protocol) -> Self {
+        match protocol {
+            Protocol::Tcp => Self::Tcp,
+            Protocol::Udp => Self::Udp,
+            Protocol::Sctp => Self::Sctp,
+        }
+    }
 }
 
 /// A forwarding method.
@@ -74,6 +97,30 @@ pub enum Method {
     Gue,
     /// A GRE tunnel.
     Gre,
+}
+
+impl From<Forward> for Method {
+    fn from(forward: Forward) -> Self {
+        match forward {
+            Forward::Route | Forward::Local | Forward::Bypass => Self::Direct,
+            Forward::Masq => Self::Nat,
+            Forward::Tunnel(Tunnel::Ipip) => Self::Ipip,
+            Forward::Tunnel(Tunnel::Gue { .. }) => Self::Gue,
+            Forward::Tunnel(Tunnel::Gre { .. }) => Self::Gre,
+        }
+    }
+}
+
+impl fmt::Display for Method {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Direct => "direct routing",
+            Self::Nat => "NAT",
+            Self::Ipip => "IPIP",
+            Self::Gue => "GUE",
+            Self::Gre => "GRE",
+        })
+    }
 }
 
 /// What the probes of one path have shown. The findings are those of `rs-prep probe`.

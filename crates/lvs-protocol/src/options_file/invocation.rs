@@ -15,6 +15,7 @@ use super::reload::RunningOptions;
 use crate::config_source::ConfigSource;
 use crate::daemon_units::unit::Daemon;
 use crate::daemon_units::variable::{value, value_in};
+use crate::plan::Settings;
 use crate::tcpcheck::{self, Request};
 use crate::vrrpd::control_protocol::{self, Command, Response};
 use crate::vrrpd::run_dir;
@@ -33,6 +34,8 @@ pub struct Invocation {
     /// The options that are in effect, if the daemon follows the options file.
     pub(super) options: Option<RunningOptions>,
     config: Option<LoadedConfig>,
+    #[serde(default)]
+    settings: Option<Settings>,
 }
 
 impl Invocation {
@@ -41,6 +44,7 @@ impl Invocation {
         daemon: Daemon,
         options: Option<&RunningOptions>,
         config: Option<&LoadedConfig>,
+        settings: Settings,
     ) -> Self {
         let arguments = env::args_os().skip(daemon.command().len());
         Self {
@@ -49,7 +53,23 @@ impl Invocation {
             arguments: arguments.map(|word| word.to_string_lossy().into_owned()).collect(),
             options: options.cloned(),
             config: config.cloned(),
+            settings: Some(settings),
         }
+    }
+
+    /// Returns the daemon's settings, unless it is of another release, whose digests may differ from ours.
+    pub fn settings(&self) -> Option<&Settings> {
+        self.settings.as_ref().filter(|_| self.version == VERSION)
+    }
+
+    /// Returns the keepalived.conf or rules file that a reload reads.
+    pub fn config_file(&self) -> Option<PathBuf> {
+        ConfigSource::of(self.config.as_ref()).map(|source| source.file.into())
+    }
+
+    /// Returns the `--drain-file` that a reload reads.
+    pub fn drain_file(&self) -> Option<PathBuf> {
+        Some(self.directory.clone().unwrap_or_default().join(value_in(&self.arguments, "--drain-file")?))
     }
 
     /// Returns true if the daemon has a configuration file that has changed since it was loaded, or may have.
@@ -148,7 +168,7 @@ impl Presence {
     fn of_tcpcheck() -> Result<Self, QueryError> {
         match tcpcheck::Client::ask_first::<Invocation>(&Request::Invocation, TIMEOUT) {
             Ok(None) => Ok(Self::Stopped),
-            Ok(Some(invocation)) if invocation.version == VERSION => Ok(Self::Running(invocation.into())),
+            Ok(Some(invocation)) if invocation.settings().is_some() => Ok(Self::Running(invocation.into())),
             // The digests of its checks may differ from ours.
             Ok(Some(_)) | Err(tcpcheck::ClientError::Unsupported) => Ok(Self::OtherRelease),
             Err(e) => Err(e.into()),

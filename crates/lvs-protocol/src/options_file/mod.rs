@@ -22,7 +22,7 @@ pub use check::CheckCommand;
 pub use ignored_text::ignored_text;
 pub use invocation::{Invocation, Presence, QueryError, vrrpd_socket_name};
 pub use next_start::default_config;
-pub use planned::{Obstacle, PlanError, PlannedOptions};
+pub use planned::{PlanError, PlannedOptions};
 pub use reload::{
     InvalidOptions, Reloaded, RunningOptions, Scope, are_applied, has_changed, old_daemon_warning,
 };

@@ -8,7 +8,6 @@ use lvs_core::conf::{Diag, Severity};
 use lvs_core::runtime::cli::BraceTolerance;
 use lvs_core::runtime::config::DEFAULT_PATH;
 use lvs_core::sys::process::deployment::Deployment;
-use serde::{Deserialize, Serialize};
 
 use super::ignored_text::ignored_text;
 use super::invocation::{Invocation, Presence, QueryError};
@@ -18,6 +17,7 @@ use super::validate::DaemonOptions;
 use crate::config_source::start_command;
 use crate::daemon_units::unit::Daemon;
 use crate::daemon_units::variable::{Variable, value_in};
+use crate::plan::Obstacle;
 
 /// Why the planned options are unknown.
 #[derive(Debug, thiserror::Error)]
@@ -33,15 +33,6 @@ pub enum PlanError {
     Query(#[from] QueryError),
 }
 
-/// A reason why a daemon must be started or restarted.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Obstacle {
-    /// A sentence such as `tcpcheck is not running`.
-    pub reason: String,
-    /// The command that starts or restarts the daemon. Without a unit, this is an instruction in words.
-    pub command: String,
-}
-
 /// The options that the files give a daemon.
 #[derive(Debug)]
 pub struct PlannedOptions<T> {
@@ -49,6 +40,8 @@ pub struct PlannedOptions<T> {
     pub options: T,
     /// True if the daemon does not run with them.
     pub have_changed: bool,
+    /// True if they may differ in more than [`DaemonOptions::SHOWN_IN_PLAN`].
+    pub have_other_changes: bool,
     /// Why a reload cannot apply them.
     pub obstacle: Option<Obstacle>,
     /// The warnings about them.
@@ -92,7 +85,13 @@ impl<T: DaemonOptions> PlannedOptions<T> {
         let words = variable.words();
         let unchanged = |line: &[String]| -> Result<Self, PlanError> {
             let options = variable.accept(line)?.options;
-            Ok(Self { options, have_changed: false, obstacle: None, warnings: Vec::new() })
+            Ok(Self {
+                options,
+                have_changed: false,
+                have_other_changes: false,
+                obstacle: None,
+                warnings: Vec::new(),
+            })
         };
         let needs_restart = |what: &str| restart(T::DAEMON, format!("the change of {what} needs a restart"));
         match &invocation.options {
@@ -104,6 +103,10 @@ impl<T: DaemonOptions> PlannedOptions<T> {
                 Ok(Self {
                     options: compared.new,
                     have_changed: true,
+                    have_other_changes: compared
+                        .changed
+                        .iter()
+                        .any(|name| !T::SHOWN_IN_PLAN.contains(&name.as_str())),
                     obstacle,
                     warnings: warnings(&compared.findings),
                 })
@@ -145,7 +148,13 @@ impl<T: DaemonOptions> PlannedOptions<T> {
         if findings.iter().any(|finding| finding.severity == Severity::Error) {
             return Err(InvalidOptions(findings).into());
         }
-        Ok(Self { options, have_changed: true, obstacle, warnings: warnings(&findings) })
+        Ok(Self {
+            options,
+            have_changed: true,
+            have_other_changes: true,
+            obstacle,
+            warnings: warnings(&findings),
+        })
     }
 }
 

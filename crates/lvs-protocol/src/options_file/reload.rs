@@ -45,6 +45,8 @@ pub(super) struct Comparison<T> {
     pub new: T,
     /// The options that differ, and that a reload cannot change.
     pub needing_restart: Vec<String>,
+    /// The long names of all options that differ.
+    pub changed: Vec<String>,
     pub findings: Vec<Diag>,
 }
 
@@ -129,7 +131,7 @@ impl RunningOptions {
             )));
         }
 
-        let Comparison { old, new, needing_restart, findings } = self.compare::<T>(variable)?;
+        let Comparison { old, new, needing_restart, findings, .. } = self.compare::<T>(variable)?;
         if !needing_restart.is_empty() {
             let warning = format!(
                 "{subject} is not applied, because the change of {} needs a restart{}",
@@ -161,7 +163,13 @@ impl RunningOptions {
         if findings.iter().any(|finding| finding.severity == Severity::Error) {
             return Err(InvalidOptions(findings));
         }
-        Ok(Comparison { old: old.options, new: new.options, needing_restart, findings })
+        Ok(Comparison {
+            changed: old.changed(&new),
+            old: old.options,
+            new: new.options,
+            needing_restart,
+            findings,
+        })
     }
 
     /// Returns the whole command line, with `from_file` in place of the options from the file.

@@ -13,6 +13,8 @@ use crate::daemon_units::unit::Daemon;
 pub trait DaemonOptions: Args {
     /// The daemon that takes these options.
     const DAEMON: Daemon;
+    /// The long names of the options whose whole effect a plan shows. Any other option counts among its "other settings".
+    const SHOWN_IN_PLAN: &[&str] = &[];
 
     /// Returns the problems that the parser cannot find. This may read files, but changes nothing.
     fn problems(&self) -> Vec<Problem>;
@@ -101,13 +103,19 @@ impl<T: DaemonOptions> Accepted<T> {
 
     /// Returns the options that differ in `new`, and that a reload cannot change.
     pub(super) fn needing_restart(&self, new: &Self) -> Vec<String> {
+        let mut names = self.changed(new);
+        names.retain(|name| !self.options.can_reload(name, &new.options));
+        names.iter().map(|name| format!("--{name}")).collect()
+    }
+
+    /// Returns the long names of the options that differ in `new`.
+    pub(super) fn changed(&self, new: &Self) -> Vec<String> {
         let mut names = Vec::new();
         for option in Self::parser().get_arguments() {
             let id = option.get_id().as_str();
             let [before, after] = [self, new].map(|side| side.matches.get_raw(id).map(Vec::from_iter));
-            let name = option.get_long().unwrap_or(id);
-            if before != after && !self.options.can_reload(name, &new.options) {
-                names.push(format!("--{name}"));
+            if before != after {
+                names.push(option.get_long().unwrap_or(id).to_owned());
             }
         }
         names

@@ -1,13 +1,19 @@
 //! The JSON of both daemons' `check --plan`, which compares the files with what runs. lvs-apply reads it.
 
+mod difference;
+mod known_findings;
 mod services;
+mod settings;
 
+use std::collections::BTreeSet;
 use std::net::IpAddr;
+use std::time::Duration;
 
+pub use difference::{Difference, Setting};
+pub use known_findings::KnownFindings;
 use serde::{Deserialize, Serialize};
 pub use services::{Check, Health, RunningServices, Server, Service};
-
-use crate::options_file::Obstacle;
+pub use settings::{AdvertRules, Section, Settings, digest, digest_of_fields};
 
 /// What a daemon runs, and what it would run with the files as they are now. `T` is a [`Service`] or a [`Vip`].
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -26,6 +32,34 @@ pub struct Plan<T> {
     pub dropped_edits: Vec<String>,
     /// The warnings about the files.
     pub warnings: Vec<String>,
+    /// The codes of the warnings that the running configuration does not have.
+    pub new_warnings: BTreeSet<String>,
+    /// What differs apart from the two lists.
+    pub differences: Vec<Difference>,
+    /// The errors with which a reload would fail, although the files can be read.
+    pub rejections: Vec<String>,
+    /// The unsaved edits of the running table that a reload keeps.
+    pub unsaved_edits: Option<UnsavedEdits>,
+    /// How long after a reload a mistake may take to show.
+    pub settling_time: Duration,
+}
+
+/// A reason why a daemon must be started or restarted.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Obstacle {
+    /// A sentence such as `tcpcheck is not running`.
+    pub reason: String,
+    /// The command that starts or restarts the daemon. Without a unit, this is an instruction in words.
+    pub command: String,
+}
+
+/// The edits of the running table that its file lacks.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UnsavedEdits {
+    /// The rules file.
+    pub file: String,
+    /// The edits, as rule lines.
+    pub rules: Vec<String>,
 }
 
 impl<T> Default for Plan<T> {
@@ -38,6 +72,11 @@ impl<T> Default for Plan<T> {
             obstacle: None,
             dropped_edits: Vec::new(),
             warnings: Vec::new(),
+            new_warnings: BTreeSet::new(),
+            differences: Vec::new(),
+            rejections: Vec::new(),
+            unsaved_edits: None,
+            settling_time: Duration::ZERO,
         }
     }
 }
@@ -53,4 +92,6 @@ pub struct Vip {
     pub vrid: u8,
     /// The instance's master, if that is another host and this one knows it.
     pub master: Option<IpAddr>,
+    /// The instance's name.
+    pub instance: String,
 }

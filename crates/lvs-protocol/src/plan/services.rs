@@ -1,8 +1,12 @@
 //! The virtual servers of a plan, with the health of their real servers.
+//!
+//! A plan requests them only from a daemon of its own release, so new fields need no defaults.
 
 use std::net::SocketAddr;
 
 use serde::{Deserialize, Serialize};
+
+use crate::paths::{Mark, Method, Transport};
 
 /// The response of `tcpcheck watch` to [`Request::Services`](crate::tcpcheck::Request::Services).
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -16,7 +20,7 @@ pub struct RunningServices {
 }
 
 /// A virtual server.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Service {
     /// The [`ServiceName`](crate::tcpcheck::ServiceName).
     pub name: String,
@@ -26,6 +30,12 @@ pub struct Service {
     pub has_mark: bool,
     /// True if its protocol is TCP.
     pub is_tcp: bool,
+    /// Its protocol.
+    pub protocol: Transport,
+    /// Its firewall marks.
+    pub marks: Vec<Mark>,
+    /// Its sorry server.
+    pub sorry_server: Option<(SocketAddr, Method)>,
     /// The real servers, in configuration order.
     pub servers: Vec<Server>,
 }
@@ -39,6 +49,8 @@ pub struct Server {
     pub weight: u32,
     /// True if it is reached by direct routing, and so must have the VIP.
     pub is_direct: bool,
+    /// Its forwarding method.
+    pub method: Method,
     /// True if it is drained.
     pub is_drained: bool,
     /// True if it is down, but stays in the table. Only a running server can be kept.

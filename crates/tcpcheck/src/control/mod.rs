@@ -6,6 +6,7 @@ pub(crate) mod metrics;
 pub(crate) mod readiness;
 pub(crate) mod roll_state;
 pub(crate) mod services_json;
+pub(crate) mod settings_json;
 mod socket;
 pub(crate) mod status_json;
 

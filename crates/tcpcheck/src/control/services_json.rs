@@ -1,13 +1,14 @@
 //! Describes the services in one form for the daemon and for `tcpcheck check --plan`, so that lvs-apply can compare them.
 
-use std::hash::{DefaultHasher, Hash, Hasher};
 use std::time::Duration;
 
+use lvs_core::addr::Family;
 use lvs_core::conf::Config;
 use lvs_core::desired;
-use lvs_core::ipvs::table::{Forward, Protocol};
+use lvs_core::ipvs::table::{Forward, Protocol, ServiceKey};
 use lvs_core::time::Time;
-use lvs_protocol::plan::{Check, Health, RunningServices, Server, Service};
+use lvs_protocol::paths::Mark;
+use lvs_protocol::plan::{Check, Health, RunningServices, Server, Service, digest};
 
 use crate::checks::outcome::{Outcome, Reason};
 use crate::config::build_checks::{CheckKey, ServerId};
@@ -27,6 +28,9 @@ pub(crate) fn describe(config: &Config, drains: &DrainList) -> Vec<Service> {
             addresses: keys.iter().filter_map(|key| Some(key.vip()?.into())).collect(),
             has_mark: keys.iter().any(|key| key.vip().is_none()),
             is_tcp: *vs.protocol == Protocol::Tcp,
+            protocol: (*vs.protocol).into(),
+            marks: keys.iter().filter_map(mark).collect(),
+            sorry_server: vs.sorry.as_ref().map(|sorry| ((*sorry.endpoint).into(), (*sorry.forward).into())),
             servers: Vec::new(),
         };
         for server in &vs.real_servers {
@@ -34,6 +38,7 @@ pub(crate) fn describe(config: &Config, drains: &DrainList) -> Vec<Service> {
                 address: (*server.endpoint).into(),
                 weight: *server.weight,
                 is_direct: *server.forward == Forward::Route,
+                method: (*server.forward).into(),
                 is_drained: drains.contains(*server.endpoint),
                 is_kept: false,
                 has_timeouts: false,
@@ -55,11 +60,9 @@ pub(crate) fn add_check(services: &mut [Service], key: &CheckKey, servers: &[Ser
     }
 }
 
-/// Returns a hash that is the same in every process of this release.
-pub(crate) fn digest(key: &CheckKey) -> u64 {
-    let mut hasher = DefaultHasher::new();
-    key.hash(&mut hasher);
-    hasher.finish()
+fn mark(key: &ServiceKey) -> Option<Mark> {
+    let ServiceKey::Mark { mark, family } = *key else { return None };
+    Some(Mark { value: mark, is_ipv6: family == Family::Inet6 })
 }
 
 /// Converts the reason of a failure.

@@ -5,6 +5,7 @@ use lvs_core::runtime::daemon::control_socket;
 use lvs_core::sys::clock;
 use lvs_core::sys::netlink::ipvs::Client;
 use lvs_protocol::options_file::{DaemonOptions, Invocation, Scope};
+use lvs_protocol::plan::Settings;
 use lvs_protocol::tcpcheck::{Request, RequestError, Status, encode_response};
 
 use super::Daemon;
@@ -14,6 +15,7 @@ use crate::control::drain_request::DrainRequest;
 use crate::control::entries::format_entries;
 use crate::control::roll_state::roll_state;
 use crate::control::services_json::running_services;
+use crate::control::settings_json::summarize;
 use crate::control::status_json::snapshot;
 use crate::control::{metrics, readiness};
 use crate::passive::connection_counts::Counts;
@@ -103,6 +105,7 @@ impl Daemon {
             WatchArgs::DAEMON,
             self.running_options.as_ref(),
             self.loaded_config.as_ref(),
+            Settings { findings: self.known_findings.clone(), ..summarize(self.monitor.config()) },
         )
     }
 

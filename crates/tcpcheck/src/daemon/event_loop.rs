@@ -18,6 +18,7 @@ use lvs_core::sys::run_dir;
 use lvs_core::sys::signals::{ReceivedSignal, SignalCommand};
 use lvs_core::time::Time;
 use lvs_protocol::options_file::{RunningOptions, Scope};
+use lvs_protocol::plan::KnownFindings;
 
 use super::rules::checksums::ChecksumPublisher;
 use super::rules::compare_rules_file::RulesFileReader;
@@ -58,6 +59,7 @@ pub(crate) struct Daemon {
     /// What the next reload applies.
     pub(super) reload_scope: Scope,
     pub(super) loaded_config: Option<LoadedConfig>,
+    pub(super) known_findings: KnownFindings,
     pub(super) dump_files: DumpFiles,
     /// The random seed that spreads the first attempts of the checks.
     pub(super) seed: u64,
@@ -146,6 +148,7 @@ impl Daemon {
             running_options: None,
             reload_scope: Scope::Config,
             loaded_config: None,
+            known_findings: KnownFindings::default(),
             dump_files: DumpFiles::default(),
             seed,
             engine,

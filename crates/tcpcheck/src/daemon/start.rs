@@ -26,6 +26,7 @@ use lvs_core::sys::process::{memory, sched_mlock};
 use lvs_core::sys::sysctl::{self, Key};
 use lvs_core::sys::{clock, run_dir};
 use lvs_protocol::options_file::{DaemonOptions, RunningOptions};
+use lvs_protocol::plan::KnownFindings;
 use lvs_protocol::running_table::Store;
 use lvs_protocol::sysctl_command::set_permanently;
 
@@ -82,7 +83,7 @@ pub(crate) fn run(args: &WatchArgs) -> anyhow::Result<u8> {
         dry_run::print(args, config, saved_state, &found, Results::stream())?;
         return Ok(0);
     }
-    watch(args, config, loaded, dump_files, drains, rules)
+    watch(args, config, loaded, KnownFindings::of(&findings), dump_files, drains, rules)
 }
 
 /// Loads the configuration. With `--rules`, it also claims the running table, except in a dry run.
@@ -132,6 +133,7 @@ fn watch(
     args: &WatchArgs,
     mut config: Config,
     loaded: LoadedConfig,
+    findings: KnownFindings,
     dump_files: DumpFiles,
     drains: Option<DrainFile>,
     rules: Option<Rules>,
@@ -174,7 +176,7 @@ fn watch(
     let (monitor, commands) = Monitor::start(config, args.options(), saved_state, &found, seed, now);
     let notify = Notifications::new(EventOutput::open(args.events, args.ipvs)?, args.ipvs)?;
     let mut daemon = Daemon::new(monitor, table, rules, notify, args.clone(), seed)?;
-    (daemon.loaded_config, daemon.dump_files) = (Some(loaded), dump_files);
+    (daemon.loaded_config, daemon.known_findings, daemon.dump_files) = (Some(loaded), findings, dump_files);
     daemon.running_options = RunningOptions::of_this_process(WatchArgs::DAEMON, args.compatibility());
     daemon.set_programs(programs);
     daemon.execute(commands);

@@ -16,6 +16,7 @@ use crate::rules::{self, HostServices};
 
 impl DaemonOptions for WatchArgs {
     const DAEMON: Daemon = Daemon::Tcpcheck;
+    const SHOWN_IN_PLAN: &[&str] = &["check", "check-host", "check-status", "interval", "timeout", "retries"];
 
     fn problems(&self) -> Vec<Problem> {
         let mut problems =

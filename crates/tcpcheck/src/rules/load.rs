@@ -235,6 +235,7 @@ pub(crate) struct Preview {
     /// True if the running table would change.
     pub has_changed: bool,
     pub dropped_edits: Vec<Op>,
+    pub kept_edits: Vec<Op>,
 }
 
 /// Returns the configuration that a start would use, without claiming or changing the running table.
@@ -257,7 +258,12 @@ fn preview_merge(mut file: TableFile, settings: &Settings, host: &HostServices) 
     file.table = running.table();
     let (has_changed, dropped_edits) =
         (running.rules() != before.rules(), before.edits_missing_from(&file.table));
-    Ok(Preview { parsed: file.into_config(&settings.file), has_changed, dropped_edits })
+    Ok(Preview {
+        parsed: file.into_config(&settings.file),
+        has_changed,
+        dropped_edits,
+        kept_edits: running.unsaved_edits(),
+    })
 }
 
 /// Returns the real servers of `config` that a start would take to have failed.

@@ -8,6 +8,7 @@ use lvs_core::runtime::daemon::dump_files::DumpFiles;
 use lvs_core::runtime::loaded_config::LoadedConfig;
 use lvs_core::runtime::notify::startup_shutdown::LifecycleScripts;
 use lvs_protocol::options_file::{RunningOptions, Scope};
+use lvs_protocol::plan::KnownFindings;
 
 use super::notify::NotifyConfig;
 use super::{Balanced, IpLine, Spec, Vip};
@@ -74,6 +75,8 @@ pub struct DaemonConfig {
     pub dumped_settings: serde_json::Value,
     /// The file that this was read from; `None` for command-line options.
     pub origin: Option<LoadedConfig>,
+    /// The warnings and tolerated errors of that file.
+    pub findings: KnownFindings,
 }
 
 impl DaemonConfig {

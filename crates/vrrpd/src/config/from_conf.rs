@@ -10,6 +10,7 @@ use lvs_core::conf::{At, Config, Parsed};
 use lvs_core::runtime::daemon::dump_files::DumpFiles;
 use lvs_core::runtime::notify::startup_shutdown::LifecycleScripts;
 use lvs_core::sys::rtnl::Address;
+use lvs_protocol::plan::KnownFindings;
 
 use super::dumped_settings;
 use super::routes_and_rules::Gateways;
@@ -32,6 +33,7 @@ pub fn from_keepalived_conf(parsed: &Parsed) -> DaemonConfig {
     DaemonConfig {
         compatibility,
         origin: None,
+        findings: KnownFindings::default(),
         dump_files: DumpFiles::default(),
         dumped_settings: config
             .instances

@@ -13,6 +13,7 @@ use lvs_core::runtime::daemon::dump_files::DumpFiles;
 use lvs_core::runtime::loaded_config::LoadedConfig;
 use lvs_core::runtime::scripts::script_warnings;
 use lvs_core::sys::rtnl::Rtnl;
+use lvs_protocol::plan::KnownFindings;
 
 use crate::config::{self, ConfigSource, DaemonConfig, StaticConfig};
 
@@ -42,10 +43,10 @@ impl ConfigFile {
     }
 
     /// Reads the file as a reload does, and returns it with its warnings.
-    pub(crate) fn preview_reload(self) -> Result<(DaemonConfig, Vec<String>)> {
-        let (config, findings, _) = Self { running: true, ..self }.load()?;
-        let is_warning = |f: &&Diag| f.severity == Severity::Warning && f.concerns(Tool::Vrrpd);
-        Ok((config, findings.iter().filter(is_warning).map(Diag::headline).collect()))
+    pub(crate) fn preview_reload(self) -> Result<(DaemonConfig, Vec<Diag>)> {
+        let (config, mut findings, _) = Self { running: true, ..self }.load()?;
+        findings.retain(|finding| finding.severity == Severity::Warning && finding.concerns(Tool::Vrrpd));
+        Ok((config, findings))
     }
 
     fn load(&self) -> Result<(DaemonConfig, Vec<Diag>, Vec<LeftOut>)> {
@@ -119,6 +120,6 @@ impl ConfigSource for ConfigFile {
             log::error!("started without {left}");
         }
         self.running = true;
-        Ok(DaemonConfig { origin, ..daemon_config })
+        Ok(DaemonConfig { origin, findings: KnownFindings::of(&findings), ..daemon_config })
     }
 }

@@ -9,6 +9,7 @@ pub mod load_file;
 pub mod notify;
 pub(crate) mod routes_and_rules;
 pub mod split_brain_mode;
+mod summary;
 mod vip;
 
 pub use balanced::Balanced;
@@ -16,6 +17,7 @@ pub use daemon_config::{ConfigSource, DaemonConfig, GarpIntervals, LinkDelay, Re
 pub use from_conf::from_keepalived_conf;
 pub use instance_spec::Spec;
 pub use routes_and_rules::IpLine;
+pub(crate) use summary::summarize;
 pub use vip::{Vip, Vmac};
 
 #[cfg(test)]

@@ -7,7 +7,7 @@ use lvs_core::addr::{Mac, Prefix};
 use lvs_core::sys::rtnl::Address;
 
 /// A virtual IP address with its interface and options. Static addresses use the same type.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, Hash)]
 pub struct Vip {
     /// The name of the interface that gets the address.
     pub dev: String,

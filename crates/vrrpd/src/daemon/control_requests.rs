@@ -79,7 +79,12 @@ impl<S: ConfigSource> Daemon<S> {
             }
             Command::Invocation => {
                 let (options, config) = (self.source.running_options(), self.loaded_config.as_ref());
-                let invocation = Invocation::of_this_process(options_file::Daemon::Vrrpd, options, config);
+                let invocation = Invocation::of_this_process(
+                    options_file::Daemon::Vrrpd,
+                    options,
+                    config,
+                    self.settings.clone(),
+                );
                 serde_json::to_string(&invocation)
                     .map_or_else(|e| Response::Refused(e.to_string()), Response::Done)
             }

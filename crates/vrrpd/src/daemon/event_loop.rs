@@ -19,6 +19,7 @@ use lvs_core::sys::process::pid1_init;
 use lvs_core::sys::signals::ReceivedSignal;
 use lvs_core::time::{Time, earliest};
 use lvs_protocol::options_file::Scope;
+use lvs_protocol::plan::Settings;
 
 use crate::config::ConfigSource;
 use crate::daemon::reload::Reload;
@@ -45,6 +46,8 @@ const STALL_THRESHOLD: Duration = Duration::from_millis(2);
 pub struct Daemon<S> {
     pub(super) source: S,
     pub(super) loaded_config: Option<LoadedConfig>,
+    /// The summary of the loaded configuration, for `check --plan`.
+    pub(super) settings: Settings,
     pub(super) dump_files: DumpFiles,
     pub(super) dumped_settings: serde_json::Value,
     pub(super) poll: Poll,

@@ -8,9 +8,10 @@ use lvs_core::sys::clock;
 use lvs_core::sys::process::memory;
 use lvs_core::time::Time;
 use lvs_protocol::options_file::Scope;
+use lvs_protocol::plan::Settings;
 
 use super::Daemon;
-use crate::config::{ConfigSource, DaemonConfig, Spec};
+use crate::config::{ConfigSource, DaemonConfig, Spec, summarize};
 use crate::daemon::start_error::check_interfaces;
 use crate::host::sync_daemons;
 use crate::instance::{Deadlines, Instance, OwnerId};
@@ -25,6 +26,7 @@ pub(crate) struct Reload<S> {
     /// The source with its new options. It replaces the daemon's source only if the configuration is accepted.
     source: S,
     config: DaemonConfig,
+    settings: Settings,
     /// The lines of the response that concern the options.
     response: String,
 }
@@ -34,7 +36,7 @@ impl<S: ConfigSource> Reload<S> {
         let response = source.reload_options(scope)?;
         let config = source.read()?;
         sync_daemons::load_module(&config);
-        Ok(Self { source, config: config.with_programs(), response })
+        Ok(Self { source, settings: summarize(&config), config: config.with_programs(), response })
     }
 }
 
@@ -55,9 +57,9 @@ impl<S: ConfigSource> Daemon<S> {
             self.vrid_locks.take(reload.config.instances.iter())?;
             Ok(reload)
         });
-        let Reload { source, config, response } = checked
+        let Reload { source, config, settings, response } = checked
             .map_err(|e| anyhow!("the old configuration stays active, the new one is wrong:\n{e:#}"))?;
-        self.source = source;
+        (self.source, self.settings) = (source, settings);
         self.record_removed_vips(&config);
         self.apply_config(config);
         let text = format!(

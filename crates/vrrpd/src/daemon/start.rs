@@ -16,7 +16,7 @@ use lvs_protocol::vrrpd::run_dir::{self, RunDir};
 
 use super::{Daemon, ProcessState, Wakeup};
 use crate::config::notify::NotifyConfig;
-use crate::config::{Balanced, ConfigSource, StaticConfig};
+use crate::config::{Balanced, ConfigSource, StaticConfig, summarize};
 use crate::daemon::start_error::{StartError, check_interfaces};
 use crate::daemon::sync_group_events::GroupChanges;
 use crate::host::reconciler::Reconciler;
@@ -41,6 +41,7 @@ impl<S: ConfigSource> Daemon<S> {
     /// The daemon cannot start. The host is unchanged, except that leftovers of an earlier run may have been removed.
     pub fn start(mut source: S, name: &str, record: Option<&Path>) -> Result<Self, StartError> {
         let config = source.read()?;
+        let settings = summarize(&config);
         // The lock comes first: two daemons would remove each other's addresses.
         let (control, state_file, saved) = lock_run_dir(name, config.compatibility)?;
         config.lifecycle_scripts.run_startup();
@@ -70,6 +71,7 @@ impl<S: ConfigSource> Daemon<S> {
         let instances: Vec<Instance> = config.instances.into_iter().map(Instance::new).collect();
         let mut daemon = Self {
             source,
+            settings,
             loaded_config: config.origin,
             dump_files: config.dump_files,
             dumped_settings: config.dumped_settings,

@@ -1,27 +1,34 @@
 //! Loads the files as a reload would, and prints the plan.
 
 use std::collections::HashMap;
+use std::path::{self, Path};
 use std::time::Duration;
 
 use anyhow::Context;
 use lvs_core::conf::schema::Tool;
 use lvs_core::conf::{Config, Diag, Parsed, Severity};
+use lvs_core::desired;
+use lvs_core::sys::netlink::ipvs;
 use lvs_core::sys::output::Results;
-use lvs_protocol::options_file::{Daemon, PlanError, PlannedOptions, Presence};
-use lvs_protocol::plan::{Health, Plan, RunningServices, Service};
+use lvs_protocol::options_file::{Daemon, Invocation, PlanError, PlannedOptions, Presence};
+use lvs_protocol::plan::{
+    Difference, Health, Plan, RunningServices, Service, Settings, UnsavedEdits, digest,
+};
 use lvs_protocol::tcpcheck::{Client, Request};
 
 use super::{new_checks, server_health};
 use crate::allowed_scripts::Programs;
 use crate::config::build_checks::configured_checks;
 use crate::config::via_vip::all_vips;
-use crate::control::services_json::{add_check, describe, digest};
+use crate::control::services_json::{add_check, describe};
+use crate::control::settings_json::summarize;
 use crate::daemon::args::WatchArgs;
 use crate::daemon::start::read_host_services;
 use crate::drain::drain_file::DrainFile;
 use crate::drain::drain_list::DrainList;
 use crate::error::UsageError;
 use crate::rules::{self, HostServices};
+use crate::table::scheduler_probe::require_schedulers;
 
 const TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -39,7 +46,7 @@ fn plan() -> anyhow::Result<Plan<Service>> {
         Err(PlanError::Invalid(why)) => return Err(UsageError(why.to_string()).into()),
         Err(e) => return Err(e.into()),
     };
-    let PlannedOptions { options, have_changed, obstacle, warnings } = planned;
+    let PlannedOptions { options, have_changed, have_other_changes, obstacle, warnings } = planned;
     let mut args = options.with_implied();
     args.braces = presence.compatibility().into();
     args.id.apply();
@@ -51,18 +58,45 @@ fn plan() -> anyhow::Result<Plan<Service>> {
         plan.has_changed |= args.rules.is_none() && invocation.has_config_changed(Daemon::Tcpcheck);
     }
     let invalid = |why: anyhow::Error| UsageError(format!("{why:#}"));
-    let config = load(&args, &mut plan).map_err(invalid)?;
+    let loaded = presence.invocation().and_then(Invocation::settings);
+    let config = load(&args, loaded, &mut plan).map_err(invalid)?;
     if matches!(presence, Presence::Stopped) && args.rules.is_none() && config.virtual_servers.is_empty() {
         return Ok(Plan::default());
     }
     plan.planned = describe(&config, &planned_drains(&args, &running).map_err(invalid)?);
     plan.running = running.services;
+    if let Some(loaded) = loaded.filter(|_| plan.has_changed) {
+        plan.differences = differences(loaded, &summarize(&config));
+        plan.differences.extend(have_other_changes.then(|| Difference::Other("tcpcheck".to_owned())));
+        plan.differences.dedup();
+    }
     add_health(&mut plan, &config, &args)?;
     Ok(plan)
 }
 
+fn differences(loaded: &Settings, planned: &Settings) -> Vec<Difference> {
+    let mut differences = Vec::new();
+    for (name, new) in &planned.sections {
+        if let Some(old) = loaded.sections.get(name) {
+            differences.extend(old.compare(new, &format!("service {name}")));
+        }
+    }
+    differences.extend(loaded.global.compare(&planned.global, "tcpcheck"));
+    differences
+}
+
+/// Returns the error for a scheduler that the kernel lacks. It does not load IPVS before the first start.
+fn missing_scheduler(config: &Config) -> Option<String> {
+    if !Path::new("/proc/net/ip_vs").exists() {
+        return None;
+    }
+    let error =
+        require_schedulers(&mut ipvs::Client::open().ok()?, &desired::with_all_alive(config)).err()?;
+    Some(error.to_string())
+}
+
 /// Returns the configuration that a reload would apply, and adds what it has found to `plan`.
-fn load(args: &WatchArgs, plan: &mut Plan<Service>) -> anyhow::Result<Config> {
+fn load(args: &WatchArgs, loaded: Option<&Settings>, plan: &mut Plan<Service>) -> anyhow::Result<Config> {
     let mut parsed: Parsed;
     if let Some(settings) = args.rules_settings() {
         // Reading the kernel's table would load IPVS before the first start.
@@ -70,18 +104,32 @@ fn load(args: &WatchArgs, plan: &mut Plan<Service>) -> anyhow::Result<Config> {
         let preview = rules::preview_reload(&settings, &host)?;
         plan.has_changed |= preview.has_changed;
         plan.dropped_edits = preview.dropped_edits.iter().map(ToString::to_string).collect();
+        if !preview.kept_edits.is_empty() {
+            let file = path::absolute(&settings.file)?.display().to_string();
+            let rules = preview.kept_edits.iter().map(ToString::to_string).collect();
+            plan.unsaved_edits = Some(UnsavedEdits { file, rules });
+        }
         parsed = preview.parsed;
         args.adjust(&mut parsed)?;
     } else {
         if args.compatibility().tolerates_errors() {
             // A reload accepts the errors that the daemon already runs with. This load stands in for its start.
             let _ = args.load(true);
+            if let Some(loaded) = loaded {
+                plan.rejections = loaded.findings.new_errors(&args.config, Tool::Tcpcheck);
+            }
         }
         parsed = args.load(false)?;
     }
-    let is_warning =
-        |finding: &&Diag| finding.severity == Severity::Warning && finding.concerns(Tool::Tcpcheck);
-    plan.warnings.extend(parsed.findings.iter().filter(is_warning).map(Diag::headline));
+    if args.ipvs && parsed.is_table {
+        plan.rejections.extend(missing_scheduler(&parsed.config));
+    }
+    let mut warnings = parsed.findings;
+    warnings.retain(|finding| finding.severity == Severity::Warning && finding.concerns(Tool::Tcpcheck));
+    plan.warnings.extend(warnings.iter().map(Diag::headline));
+    if let Some(loaded) = loaded {
+        plan.new_warnings = loaded.findings.new_codes(&warnings);
+    }
     // This removes the checks whose scripts the daemon refuses to run.
     let (_, notes) = Programs::prepare(&mut parsed.config, args.compatibility());
     plan.warnings.extend(notes.into_iter().map(|(_, line)| line));

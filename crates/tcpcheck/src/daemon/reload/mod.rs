@@ -16,6 +16,7 @@ use lvs_core::sys::process::background_task::Background;
 use lvs_core::sys::process::memory;
 use lvs_core::time::Time;
 use lvs_protocol::options_file::{Reloaded, RunningOptions, Scope};
+use lvs_protocol::plan::KnownFindings;
 use lvs_protocol::running_table::Store;
 
 use super::Daemon;
@@ -54,6 +55,7 @@ impl ReloadInput {
 pub(super) struct PreparedReload {
     next: NextConfig,
     input: Option<ReloadInput>,
+    findings: KnownFindings,
     dump_files: DumpFiles,
     programs: Programs,
     notes: LogLines,
@@ -128,7 +130,16 @@ pub(super) fn prepare(
     let mut next = NextConfig::new(&old, config);
     next.is_edit = input.is_none();
     let changes = shortened(differences(&old, &next)).collect();
-    PreparedReload { next, input, dump_files, programs, notes, changes, old }
+    PreparedReload {
+        next,
+        input,
+        findings: KnownFindings::of(&findings),
+        dump_files,
+        programs,
+        notes,
+        changes,
+        old,
+    }
 }
 
 impl Daemon {
@@ -159,7 +170,7 @@ impl Daemon {
 
     /// Makes a configuration active. Fails without a change if another daemon owns one of its services.
     pub(super) fn apply_reload(&mut self, reading: PreparedReload, now: Time) -> anyhow::Result<()> {
-        let PreparedReload { mut next, input, dump_files, programs, notes, changes, old } = reading;
+        let PreparedReload { mut next, input, findings, dump_files, programs, notes, changes, old } = reading;
         if let Some(table) = &self.table {
             table.owner.change(next.keys.iter().flatten().copied().collect())?;
         }
@@ -171,7 +182,7 @@ impl Daemon {
                 (self.args, self.running_options) = (args, Some(options));
             }
         }
-        self.dump_files = dump_files;
+        (self.known_findings, self.dump_files) = (findings, dump_files);
         // Pending events refer to servers by their indexes in the old configuration, so flush them first.
         self.apply_changes(now);
         if let (Some(rules), Some(table)) = (&self.rules, &mut self.table) {

@@ -14,6 +14,7 @@ use crate::host::snapshot::HostSnapshot;
 
 impl DaemonOptions for DaemonArgs {
     const DAEMON: Daemon = Daemon::Vrrpd;
+    const SHOWN_IN_PLAN: &[&str] = &["vip", "vrid", "interface", "priority"];
 
     fn problems(&self) -> Vec<Problem> {
         match self.config_path() {

@@ -1,0 +1,7 @@
+//! `vrrpd check --plan`: compares the files with the running daemon.
+
+mod command;
+mod differences;
+mod vips;
+
+pub(super) use command::run;
