@@ -9,17 +9,18 @@ use lvs_core::runtime::cli::{CompletionsArgs, parse};
 use lvs_core::sys::output::{Results, print_error};
 use lvs_protocol::help::MAX_COLUMNS;
 
-use crate::report::{Report, Status};
+use crate::mode::Mode;
+use crate::report::Report;
 use crate::steps;
 
 const TOOL: &str = "lvs-apply";
 const EXAMPLES: &str = "\
 The files are /etc/lvs/rules and /etc/default/lvs-tools, or your keepalived.conf.
-Exit status: 0 applied or unchanged, 1 not applied, 2 invalid command line or file.
+Exit status: 0 applied or unchanged, 1 refused or not healthy, 2 invalid command or file.
 
 Examples:
-  lvs-apply                                     # after you edit a file
-  lvs-apply -n && systemctl restart tcpcheck    # if an option needs a restart
+  lvs-apply --strict                                     # after you edit a file
+  lvs-apply --strict -n && systemctl restart tcpcheck    # if an option needs a restart
 
 To add a VIP, run this on each real server:
   rs-prep up 192.168.15.112 --scope host --persist
@@ -27,7 +28,7 @@ Then, on each director, beginning with the backup, add the service to /etc/lvs/r
   -A -t 192.168.15.112:443 -s rr
   -a -t 192.168.15.112:443 -r 192.168.15.109 -g
   -a -t 192.168.15.112:443 -r 192.168.15.110 -g
-Add these options in /etc/default/lvs-tools, and run lvs-apply:
+Add these options in /etc/default/lvs-tools, and run lvs-apply --strict:
   to VRRPD_OPTIONS:     --vip 192.168.15.112
   to TCPCHECK_OPTIONS:  --check https://192.168.15.112/healthz";
 
@@ -36,12 +37,8 @@ Add these options in /etc/default/lvs-tools, and run lvs-apply:
 #[command(name = TOOL, version, max_term_width = MAX_COLUMNS, args_conflicts_with_subcommands = true)]
 #[command(after_help = EXAMPLES)]
 struct Cli {
-    /// Stop after the tests, and exit with 0 if they pass
-    #[arg(long, short = 'n')]
-    dry_run: bool,
-    /// Apply the changes although a test has failed
-    #[arg(long, conflicts_with = "dry_run")]
-    force: bool,
+    #[command(flatten)]
+    mode: Mode,
     /// Print one JSON object
     #[arg(long)]
     json: bool,
@@ -72,15 +69,12 @@ fn run(cli: &Cli) -> io::Result<u8> {
         return args.run(Cli::command()).map(|()| 0);
     }
     let mut report = Report::default();
-    let tested = steps::test(&mut report);
+    let tested = steps::test(cli.mode, &mut report);
     // If the reload is interrupted, the admin has seen what it was about.
     if !cli.json {
         Results::print(&report.findings_text());
     }
-    let result = tested.and_then(|director| match report.status_without_reload(cli.dry_run, cli.force) {
-        Some(status) => Ok(status),
-        None => steps::apply(&director, &mut report).map(|()| Status::Applied),
-    });
+    let result = tested.and_then(|tested| steps::finish(&tested, cli.mode, &mut report));
     report.finish(result);
     if cli.json {
         Results::print(&(serde_json::to_string_pretty(&report)? + "\n"));

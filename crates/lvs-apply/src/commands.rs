@@ -1,13 +1,17 @@
 //! Runs the other lvs-tools commands.
 
+use std::io::BufWriter;
 use std::num::NonZero;
 use std::process::{Command, Output, Stdio};
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::{env, io, thread};
 
+use lvs_core::runtime::cli::WaitError;
 use lvs_core::sys::clock;
 use lvs_core::time::Time;
+use lvs_protocol::options_file::QueryError;
+use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 /// The exit status with which every command rejects its arguments or files.
@@ -15,7 +19,7 @@ const INVALID: i32 = 2;
 /// The commands that run at once mostly wait for the network.
 const COMMANDS_PER_CPU: usize = 8;
 
-/// Why a command has not done its job.
+/// Why a run, or one of its commands, has not done its job.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum CommandError {
     /// It has rejected a file, with this message.
@@ -30,15 +34,31 @@ pub(crate) enum CommandError {
     Malformed(&'static str, serde_json::Error),
     #[error("there was no time left")]
     TooLate,
+    #[error(
+        "this host is not configured as a director\nhelp: write /etc/default/lvs-tools or /etc/keepalived/keepalived.conf; see lvs-apply(8)"
+    )]
+    NoDirector,
+    #[error("the reload would fail: {}\nhelp: correct the file before the next start", .0.join("\n"))]
+    Rejected(Vec<String>),
+    #[error("a file has changed during the tests\nhelp: repeat the command once the edit is finished")]
+    Edited,
+    #[error(transparent)]
+    Query(#[from] QueryError),
+    #[error("cannot wait: {0}")]
+    Wait(#[from] WaitError),
 }
 
-/// Runs a command. A program in the same directory as this one is preferred to one in `PATH`.
-fn output(program: &'static str, args: &[impl AsRef<str>]) -> Result<Output, CommandError> {
+/// Prepares a command. A program in the same directory as this one is preferred to one in `PATH`.
+fn command(program: &str, args: &[impl AsRef<str>]) -> Command {
     let sibling =
         env::current_exe().ok().map(|own| own.with_file_name(program)).filter(|path| path.is_file());
     let mut command = Command::new(sibling.unwrap_or_else(|| program.into()));
-    command.args(args.iter().map(AsRef::as_ref)).stdin(Stdio::null());
-    command.output().map_err(|e| CommandError::NotStarted(program, e))
+    command.args(args.iter().map(AsRef::as_ref)).stdout(Stdio::piped()).stderr(Stdio::piped());
+    command
+}
+
+fn output(program: &'static str, args: &[impl AsRef<str>]) -> Result<Output, CommandError> {
+    command(program, args).stdin(Stdio::null()).output().map_err(|e| CommandError::NotStarted(program, e))
 }
 
 fn failure(program: &str, output: &Output) -> CommandError {
@@ -64,9 +84,27 @@ pub(crate) fn read<T: DeserializeOwned>(
     program: &'static str,
     args: &[impl AsRef<str>],
 ) -> Result<T, CommandError> {
-    let output = output(program, args)?;
+    parse(program, &output(program, args)?)
+}
+
+/// Like [`read`] for a command that first reads all of `input`, as JSON.
+pub(crate) fn exchange<T: DeserializeOwned>(
+    program: &'static str,
+    args: &[&str],
+    input: &impl Serialize,
+) -> Result<T, CommandError> {
+    let not_started = |e| CommandError::NotStarted(program, e);
+    let mut child = command(program, args).stdin(Stdio::piped()).spawn().map_err(not_started)?;
+    if let Some(stdin) = child.stdin.take() {
+        // This fails only if the command has exited, whose own error says more.
+        let _ = serde_json::to_writer(BufWriter::new(stdin), input);
+    }
+    parse(program, &child.wait_with_output().map_err(not_started)?)
+}
+
+fn parse<T: DeserializeOwned>(program: &'static str, output: &Output) -> Result<T, CommandError> {
     if output.stdout.is_empty() {
-        return Err(failure(program, &output));
+        return Err(failure(program, output));
     }
     serde_json::from_slice(&output.stdout).map_err(|e| CommandError::Malformed(program, e))
 }

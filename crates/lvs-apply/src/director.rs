@@ -26,6 +26,38 @@ impl Director {
         let mut known = addresses(&self.vips.running);
         self.vips.planned.iter().filter(|vip| known.insert(vip.address)).collect()
     }
+
+    /// Returns the planned VIPs of the instances that are master here.
+    pub(crate) fn planned_own_vips(&self) -> Vec<IpAddr> {
+        let mut masters = BTreeSet::new();
+        for vip in &self.vips.running {
+            if vip.master.is_none() && self.own_addresses.contains(&vip.address) {
+                masters.insert(&vip.instance);
+            }
+        }
+        self.vips
+            .planned
+            .iter()
+            .filter(|vip| masters.contains(&vip.instance))
+            .map(|vip| vip.address)
+            .collect()
+    }
+
+    pub(crate) fn running_servers(&self) -> impl Iterator<Item = &Server> {
+        self.services.running.iter().flat_map(|service| &service.servers)
+    }
+
+    /// Returns the servers that get clients today, although their checks have timed out lately.
+    pub(crate) fn overloaded_servers(&self) -> BTreeSet<IpAddr> {
+        let is_overloaded = |server: &&Server| server.has_timeouts && (serves(server) || server.is_kept);
+        self.running_servers().filter(is_overloaded).map(|server| server.address.ip()).collect()
+    }
+
+    /// Returns the servers that are down or overloaded today, in any service.
+    pub(crate) fn troubled_servers(&self) -> BTreeSet<IpAddr> {
+        let is_troubled = |server: &&Server| server.has_timeouts || server.health.error().is_some();
+        self.running_servers().filter(is_troubled).map(|server| server.address.ip()).collect()
+    }
 }
 
 pub(crate) fn addresses(vips: &[Vip]) -> BTreeSet<IpAddr> {
@@ -40,7 +72,7 @@ pub(crate) fn by_address(servers: &[Server]) -> BTreeMap<SocketAddr, &Server> {
     servers.iter().map(|server| (server.address, server)).collect()
 }
 
-/// Returns true if a server is known to pass, and its weight and drain allow it to get clients.
+/// Returns true if a server is up, and its weight and drain allow it to get clients.
 pub(crate) fn serves(server: &Server) -> bool {
     server.is_wanted() && server.health == Health::Passes
 }

@@ -1,14 +1,20 @@
 //! Brings a director to its configuration files, unless that would break something.
 //!
-//! `steps` does all I/O, by running the other `commands`. Both daemons' `check --plan` describe the `director`. `changes` and
-//! `verdicts` are pure functions that compare what runs with what is planned, and `report` formats their results.
+//! `steps` and `probes` do the I/O, by running the other `commands`. Both daemons' `check --plan` describe the `director`.
+//! `compare`, `new_paths` and `verdicts` are pure functions over what runs and what is planned, and `report` formats their results.
 
-mod changes;
+mod change;
 mod cli;
 mod commands;
+mod compare;
 mod director;
+mod doctor;
+mod files;
 #[cfg(test)]
 mod fixtures;
+mod mode;
+mod new_paths;
+mod probes;
 mod report;
 mod steps;
 mod verdicts;

@@ -1,11 +1,13 @@
 //! The result of a run, as JSON and as text.
 
-use lvs_protocol::plan::Obstacle;
+use lvs_core::shell;
+use lvs_protocol::plan::{Obstacle, UnsavedEdits};
 use serde::Serialize;
 
-use crate::changes::Change;
+use crate::change::Change;
 use crate::commands::CommandError;
-use crate::verdicts::{Outcome, Verdict};
+use crate::mode::Mode;
+use crate::verdicts::{Level, Verdict};
 
 /// How a run has ended.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
@@ -16,6 +18,8 @@ pub(crate) enum Status {
     /// The tests of a dry run have passed.
     Passed,
     Applied,
+    /// With `--strict`, the daemons run the files, but the diagnosis has failed.
+    Unhealthy,
     /// A test has failed, or a daemon must be started or restarted.
     Refused,
     /// A file has an error.
@@ -29,7 +33,7 @@ impl Status {
     pub(crate) fn exit_status(self) -> u8 {
         match self {
             Self::Unchanged | Self::Passed | Self::Applied => 0,
-            Self::Refused | Self::Failed => 1,
+            Self::Unhealthy | Self::Refused | Self::Failed => 1,
             Self::Invalid => 2,
         }
     }
@@ -46,16 +50,21 @@ pub(crate) struct Report {
     pub obstacles: Vec<Obstacle>,
     pub warnings: Vec<String>,
     pub errors: Vec<String>,
+    /// What `--strict` concludes from lvs-doctor.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub diagnosis: Vec<Verdict>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub unsaved_edits: Option<UnsavedEdits>,
 }
 
 impl Report {
     /// Returns the status with which a run ends after the tests, or `None` if it goes on to apply the changes.
-    pub(crate) fn status_without_reload(&self, is_dry_run: bool, is_forced: bool) -> Option<Status> {
+    pub(crate) fn status_without_reload(&self, mode: Mode) -> Option<Status> {
         if self.changes.is_empty() {
             Some(Status::Unchanged)
-        } else if self.has_failed_test() && !is_forced {
+        } else if self.has_failed_test() && !mode.force {
             Some(Status::Refused)
-        } else if is_dry_run {
+        } else if mode.dry_run {
             Some(Status::Passed)
         } else if !self.obstacles.is_empty() {
             Some(Status::Refused)
@@ -66,6 +75,7 @@ impl Report {
 
     pub(crate) fn finish(&mut self, result: Result<Status, CommandError>) {
         self.status = match &result {
+            Ok(_) if self.diagnosis.iter().any(Verdict::has_failed) => Status::Unhealthy,
             Ok(status) => *status,
             Err(CommandError::Invalid(_)) if !self.changed => Status::Invalid,
             Err(_) => Status::Failed,
@@ -74,38 +84,54 @@ impl Report {
     }
 
     fn has_failed_test(&self) -> bool {
-        self.tests.iter().any(|test| test.result == Outcome::Failed)
+        self.tests.iter().any(Verdict::has_failed)
+    }
+
+    fn lacks_only_confirmation(&self) -> bool {
+        self.has_failed_test() && self.tests.iter().all(|test| test.level <= Level::Unconfirmed)
     }
 
     /// Formats the changes, the warnings and the tests.
     pub(crate) fn findings_text(&self) -> String {
-        let mut tests = Vec::new();
-        for test in &self.tests {
-            tests.push(format!("{:<8}{}", test.result.label(), test.message));
-            tests.extend(test.help.iter().map(|help| format!("{:<8}help: {help}", "")));
-        }
         let changes: Vec<_> = self.changes.iter().map(ToString::to_string).collect();
-        let mut text = String::new();
-        for (heading, lines) in [("Changes", &changes), ("Warnings", &self.warnings), ("Tests", &tests)] {
-            if !lines.is_empty() {
-                text += &format!("{heading}\n  {}\n", lines.join("\n  "));
-            }
-        }
-        text
+        section("Changes", &changes)
+            + &section("Warnings", &self.warnings)
+            + &section("Tests", &lines(&self.tests))
     }
 
-    /// Formats what has happened, and what to do next.
+    /// Formats the diagnosis, what has happened, and what to do next.
     pub(crate) fn conclusion(&self) -> String {
-        let mut text = String::new();
+        let mut text = section("Diagnosis", &lines(&self.diagnosis));
         // A start or restart would load the change, whatever its tests say.
         let condition = if self.has_failed_test() { "once the tests pass: " } else { "" };
         for Obstacle { reason, command } in &self.obstacles {
             text += &format!("{reason}\nhelp: {condition}{command}\n");
         }
-        text + match self.status {
+        text += self.result_text();
+        if let Some(UnsavedEdits { file, rules }) = &self.unsaved_edits {
+            text += &section(&format!("The running table has unsaved edits, which {file} lacks:"), rules);
+            text += &format!(
+                "help: to keep them: ipvsctl save; to drop them: ipvsctl apply --prune {}\n",
+                shell::word(file)
+            );
+        }
+        text
+    }
+
+    fn result_text(&self) -> &'static str {
+        match self.status {
             Status::Unchanged => "Nothing has changed.\n",
-            Status::Passed => "The tests have passed; nothing was applied (dry run).\n",
+            Status::Passed => "No test has failed; nothing was applied (dry run).\n",
             Status::Applied => "Applied.\n",
+            Status::Unhealthy if self.changed => {
+                "The change IS APPLIED on this director. Do not go on to the other one: first repair this, or undo the edit and apply that.\n"
+            }
+            Status::Unhealthy => {
+                "Nothing has changed, but this director has a problem. Do not go on to the other one until it is repaired.\n"
+            }
+            Status::Refused if self.lacks_only_confirmation() => {
+                "Nothing was applied. If this is what you meant, add --yes. Otherwise correct the files before the next start.\n"
+            }
             Status::Refused if self.has_failed_test() => {
                 "Nothing was applied. Correct the files or the servers before the next start, which would load this change.\n"
             }
@@ -117,4 +143,17 @@ impl Report {
             Status::Failed => "Nothing was applied.\n",
         }
     }
+}
+
+fn lines(verdicts: &[Verdict]) -> Vec<String> {
+    let mut lines = Vec::new();
+    for verdict in verdicts {
+        lines.push(format!("{:<8}{}", verdict.label(), verdict.message));
+        lines.extend(verdict.help.iter().map(|help| format!("{:<8}help: {help}", "")));
+    }
+    lines
+}
+
+fn section(heading: &str, lines: &[String]) -> String {
+    if lines.is_empty() { String::new() } else { format!("{heading}\n  {}\n", lines.join("\n  ")) }
 }

@@ -1,65 +1,131 @@
-//! The two halves of a run: test the changes, and apply them.
+//! The steps of a run: test the changes, apply them, and with `--strict` diagnose the result.
 
+use std::collections::BTreeSet;
 use std::thread;
 use std::time::Duration;
 
-use lvs_core::runtime::cli::Wait;
+use lvs_core::runtime::cli::{Wait, WaitError};
 use lvs_core::runtime::config::addresses;
 use lvs_core::sys::clock;
-use lvs_core::time::Time;
 use lvs_protocol::options_file::vrrpd_socket_name;
-use lvs_protocol::rs_prep::ProbeReport;
 
-use crate::changes;
 use crate::commands::{self, CommandError};
 use crate::director::Director;
-use crate::report::Report;
-use crate::verdicts::vip_on_servers::{self, Question};
-use crate::verdicts::{Verdict, health, service_vips, vip_unused};
+use crate::doctor::Diagnosis;
+use crate::files::Files;
+use crate::mode::Mode;
+use crate::report::{Report, Status};
+use crate::verdicts::coverage::Coverage;
+use crate::verdicts::{Verdict, diagnosis, health, service_vips};
+use crate::{compare, probes};
 
-/// No probe starts later than this after the first. One takes up to 4 s, so the tests end within 10 s.
-const PROBE_PERIOD: Duration = Duration::from_secs(5);
 /// The `keepalived` command needs a moment to start a daemon that the change has added.
 const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(10);
 const CONFIRMATION_INTERVAL: Duration = Duration::from_millis(200);
+/// The shortest wait between the reload and the second diagnosis.
+const MIN_SETTLING_TIME: Duration = Duration::from_secs(5);
+/// The first diagnosis and that wait share this time. lvs-doctor takes up to 5 s, so `--strict` adds at most 15 s.
+const MAX_TIME_BEFORE_SECOND_DIAGNOSIS: Duration = Duration::from_secs(10);
+
+/// What the tests were about.
+pub(crate) struct Tested {
+    director: Director,
+    files: Files,
+}
 
 /// Validates the files, and records the changes and the results of their tests in `report`.
-pub(crate) fn test(report: &mut Report) -> Result<Director, CommandError> {
+pub(crate) fn test(mode: Mode, report: &mut Report) -> Result<Tested, CommandError> {
+    let files = Files::read()?;
     let director = read_director()?;
     let Director { services, vips, .. } = &director;
-    report.changes = changes::list(&director);
+    report.changes = compare::list(&director);
+    report.unsaved_edits.clone_from(&services.unsaved_edits);
     if report.changes.is_empty() {
         if !services.is_running && !vips.is_running {
-            let error = "this host is not configured as a director\nhelp: write /etc/default/lvs-tools or /etc/keepalived/keepalived.conf; see lvs-apply(8)";
-            return Err(CommandError::Failed(error.to_owned()));
+            return Err(CommandError::NoDirector);
         }
-        return Ok(director);
+        return Ok(Tested { director, files });
     }
     report.obstacles = services.obstacle.iter().chain(&vips.obstacle).cloned().collect();
-    report.warnings.clone_from(&services.warnings);
-    report.warnings.extend(vips.warnings.iter().filter(|line| !services.warnings.contains(line)).cloned());
+    report.warnings = merge(&services.warnings, &vips.warnings);
+    // A plain run leaves these to the reload, which applies the valid part under the `keepalived` command.
+    let rejections = merge(&services.rejections, &vips.rejections);
+    if !rejections.is_empty() && (mode.dry_run || mode.strict && !mode.force) {
+        return Err(CommandError::Rejected(rejections));
+    }
 
-    let last_start = clock::now() + PROBE_PERIOD;
-    let (unused, on_servers) =
-        concurrently(|| test_new_vips(&director, last_start), || test_servers(&director, last_start));
-    report.tests.extend(unused);
-    report.tests.extend(service_vips::evaluate(&director));
-    report.tests.extend(health::evaluate(&director));
-    report.tests.extend(on_servers);
-    Ok(director)
+    let coverage = Coverage::of(&report.changes);
+    let (mut verdicts, of_paths) = concurrently(
+        || probes::test_new_vips(&director, &coverage),
+        || probes::test_paths(&director, &coverage),
+    );
+    verdicts.extend(service_vips::evaluate(&director));
+    verdicts.extend(health::evaluate(&director, &coverage.services));
+    verdicts.extend(of_paths);
+    verdicts.extend(coverage.verdicts);
+    report.tests = verdicts.into_iter().map(|verdict| verdict.under(mode)).collect();
+    Ok(Tested { director, files })
+}
+
+/// Does what the results of the tests and `mode` allow.
+pub(crate) fn finish(tested: &Tested, mode: Mode, report: &mut Report) -> Result<Status, CommandError> {
+    match report.status_without_reload(mode) {
+        Some(Status::Unchanged) if mode.strict && !mode.dry_run => {
+            report.diagnosis = diagnosis::evaluate_unchanged(&tested.director, &diagnose()?);
+            Ok(Status::Unchanged)
+        }
+        Some(Status::Passed) if tested.files.have_changed() => Err(CommandError::Edited),
+        Some(status) => Ok(status),
+        None if mode.strict => apply_and_diagnose(tested, report).map(|()| Status::Applied),
+        None => apply(tested, report).map(|()| Status::Applied),
+    }
+}
+
+fn apply_and_diagnose(tested: &Tested, report: &mut Report) -> Result<(), CommandError> {
+    let start = clock::now();
+    let before = diagnose()?;
+    let available = MAX_TIME_BEFORE_SECOND_DIAGNOSIS.saturating_sub(clock::now() - start);
+    apply(tested, report)?;
+    let needed = tested.director.vips.settling_time;
+    let pause = needed.min(available).max(MIN_SETTLING_TIME);
+    report.diagnosis = match sleep(pause).and_then(|()| diagnose()) {
+        Ok(after) => diagnosis::evaluate(&tested.director, &before, &after),
+        Err(why) => vec![diagnosis::missing(&why)],
+    };
+    if pause < needed && !report.diagnosis.iter().any(Verdict::has_failed) {
+        report.diagnosis.push(diagnosis::too_early(pause, needed));
+    }
+    Ok(())
+}
+
+fn diagnose() -> Result<Diagnosis, CommandError> {
+    commands::read("lvs-doctor", &["--json"])
+}
+
+fn sleep(duration: Duration) -> Result<(), CommandError> {
+    let wait = Wait::start(duration).map_err(WaitError::from)?;
+    loop {
+        match wait.pause(duration) {
+            Ok(()) => {}
+            Err(WaitError::TimedOut) => return Ok(()),
+            Err(e) => return Err(e.into()),
+        }
+    }
 }
 
 /// Reloads the daemons, and confirms that they run what was tested.
-pub(crate) fn apply(tested: &Director, report: &mut Report) -> Result<(), CommandError> {
+fn apply(Tested { director: tested, files }: &Tested, report: &mut Report) -> Result<(), CommandError> {
+    if files.have_changed() {
+        return Err(CommandError::Edited);
+    }
     report.changed = true;
     commands::run("vrrpd", &["reload", "--all", "--socket", &vrrpd_socket_name()])?;
-    let wait =
-        Wait::start(CONFIRMATION_TIMEOUT).map_err(|e| CommandError::Failed(format!("cannot wait: {e}")))?;
+    let wait = Wait::start(CONFIRMATION_TIMEOUT).map_err(WaitError::from)?;
     loop {
         let now = read_director()?;
-        let mut missing = changes::of_vips(&now.vips.running, &tested.vips.planned);
-        missing.extend(changes::of_services(&now.services.running, &tested.services.planned));
-        missing.extend(changes::list(&now));
+        let mut missing = compare::of_vips(&now.vips.running, &tested.vips.planned);
+        missing.extend(compare::of_services(&now.services.running, &tested.services.planned));
+        missing.extend(compare::list(&now));
         let Some(first) = missing.first() else { return Ok(()) };
         if wait.pause(CONFIRMATION_INTERVAL).is_err() {
             return Err(CommandError::Failed(format!("the daemons do not run what was tested: {first}")));
@@ -79,25 +145,10 @@ fn read_director() -> Result<Director, CommandError> {
     }
 }
 
-fn test_new_vips(director: &Director, last_start: Time) -> Vec<Verdict> {
-    let vips = director.new_vips();
-    let lines: Vec<_> = vips.iter().map(|vip| vip_unused::probe_arguments(vip)).collect();
-    let answers: Vec<_> = vips.into_iter().zip(probe(&lines, last_start)).collect();
-    vip_unused::evaluate(director, &answers)
-}
-
-fn test_servers(director: &Director, last_start: Time) -> Vec<Verdict> {
-    let ask = |questions: Vec<Question>| {
-        let lines: Vec<_> = questions.iter().map(Question::probe_arguments).collect();
-        Vec::from_iter(questions.into_iter().zip(probe(&lines, last_start)))
-    };
-    let answers = ask(vip_on_servers::questions(director));
-    let controls = ask(vip_on_servers::control_questions(director, &answers));
-    vip_on_servers::evaluate(director, &answers, &controls)
-}
-
-fn probe(lines: &[Vec<String>], last_start: Time) -> Vec<Result<ProbeReport, CommandError>> {
-    commands::read_all("rs-prep", lines, last_start)
+/// Joins the messages of both daemons, without repetitions.
+fn merge(first: &[String], second: &[String]) -> Vec<String> {
+    let mut seen = BTreeSet::new();
+    first.iter().chain(second).filter(|line| seen.insert(*line)).cloned().collect()
 }
 
 fn concurrently<A: Send, B>(first: impl FnOnce() -> A + Send, second: impl FnOnce() -> B) -> (A, B) {

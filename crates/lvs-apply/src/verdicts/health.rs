@@ -5,37 +5,30 @@ use std::net::IpAddr;
 
 use lvs_protocol::plan::{Health, Server, Service};
 
-use super::{Code, Verdict, enumerate};
-use crate::changes;
+use super::{Code, Level, Verdict, enumerate};
 use crate::director::{Director, by_address, serves};
 
-pub(crate) fn evaluate(director: &Director) -> Vec<Verdict> {
-    let overloaded = overloaded_servers(director);
+/// Evaluates the services whose names are in `changed`.
+pub(crate) fn evaluate(director: &Director, changed: &BTreeSet<String>) -> Vec<Verdict> {
+    let (overloaded, troubled) = (director.overloaded_servers(), director.troubled_servers());
     let mut verdicts = Vec::new();
     for (old, new) in director.service_pairs() {
-        if old.is_none_or(|old| !changes::of_service(old, new).is_empty()) {
+        if changed.contains(&new.name) {
             verdicts.push(evaluate_service(old, new, &overloaded));
-            verdicts.extend(state_changes(old, new));
+            verdicts.extend(state_changes(old, new, &troubled));
         }
     }
     verdicts
 }
 
-/// Returns the servers that get clients today, although their checks have timed out lately.
-fn overloaded_servers(director: &Director) -> BTreeSet<IpAddr> {
-    let servers = director.services.running.iter().flat_map(|service| &service.servers);
-    let overloaded = servers.filter(|server| server.has_timeouts && (serves(server) || server.is_kept));
-    overloaded.map(|server| server.address.ip()).collect()
-}
-
 fn evaluate_service(old: Option<&Service>, new: &Service, overloaded: &BTreeSet<IpAddr>) -> Verdict {
     let name = &new.name;
     let wanted: Vec<_> = new.servers.iter().filter(|server| server.is_wanted()).collect();
-    let passing = wanted.iter().filter(|server| serves(server)).count();
+    let passing = wanted.iter().filter(|server| serves(server) && !server.checks.is_empty()).count();
     if passing > 0 {
         return Code::Checks.ok(format!("{name}: {passing} of {} servers pass their checks", wanted.len()));
     }
-    if wanted.iter().any(|server| matches!(server.health, Health::Untested(_))) {
+    if wanted.iter().any(|server| serves(server) || matches!(server.health, Health::Untested(_))) {
         return Code::Checks.note(format!("{name}: no server is known to pass its checks"));
     }
     let (problem, help) = if wanted.is_empty() {
@@ -81,21 +74,25 @@ fn evaluate_outage(old: &Service, new: &Service, problem: &str) -> Verdict {
 }
 
 /// Names each server that would go up or down, and each whose state cannot be predicted.
-fn state_changes(old: Option<&Service>, new: &Service) -> Vec<Verdict> {
+fn state_changes(old: Option<&Service>, new: &Service, troubled: &BTreeSet<IpAddr>) -> Vec<Verdict> {
     let running = by_address(old.map_or(&[], |old| &old.servers));
     let mut verdicts = Vec::new();
     for server in &new.servers {
         let subject = format!("{}: {}", new.name, server.address);
         let was_up = running.get(&server.address).map(|before| before.health == Health::Passes);
+        let level = if troubled.contains(&server.address.ip()) { Level::Note } else { Level::Unconfirmed };
         verdicts.push(match (&server.health, was_up) {
+            (Health::Passes, _) if server.checks.is_empty() => {
+                Code::ServerState.note(format!("{subject} is not tested: it has no check"))
+            }
             (Health::Untested(why), _) => Code::ServerState.note(format!("{subject} is not tested: {why}")),
             (Health::Passes, Some(false)) => Code::ServerState.ok(format!("{subject} would come up")),
             (Health::Passes, _) | (_, Some(false)) => continue,
             (Health::Fails(why) | Health::TimesOut(why), Some(true)) => {
-                Code::ServerState.note(format!("{subject} would go down: {why}"))
+                Code::ServerState.at(level, format!("{subject} would go down: {why}"))
             }
             (Health::Fails(why) | Health::TimesOut(why), None) => {
-                Code::ServerState.note(format!("{subject} would be down: {why}"))
+                Code::ServerState.at(level, format!("{subject} would be down: {why}"))
             }
         });
     }
@@ -105,7 +102,13 @@ fn state_changes(old: Option<&Service>, new: &Service) -> Vec<Verdict> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::compare;
     use crate::fixtures::{cluster, service, summary};
+    use crate::verdicts::coverage::Coverage;
+
+    fn results(director: &Director) -> Vec<String> {
+        summary(&evaluate(director, &Coverage::of(&compare::list(director)).services))
+    }
 
     /// Describes servers by letters: passes, fails, times out, untested, kept, drained, and slow (passes after a timeout).
     fn set(servers: &mut Vec<Server>, letters: &str) {
@@ -127,7 +130,7 @@ mod tests {
         set(&mut director.services.running[0].servers, before);
         set(&mut director.services.planned[0].servers, after);
         director.services.planned[0].servers[0].checks[0].digest = 0;
-        summary(&evaluate(&director))
+        results(&director)
     }
 
     #[test]
@@ -156,6 +159,13 @@ mod tests {
     }
 
     #[test]
+    fn server_without_a_check_has_not_passed() {
+        let mut director = cluster();
+        director.services.planned[0].servers.iter_mut().for_each(|server| server.checks.clear());
+        assert_eq!(results(&director), ["note checks", "note server-state", "note server-state"]);
+    }
+
+    #[test]
     fn names_the_servers_that_change_state() {
         assert_eq!(after_changed_check("pf", "fp"), ["ok checks", "note server-state", "ok server-state"]);
         assert_eq!(after_changed_check("pf", "pf"), ["ok checks"]);
@@ -170,7 +180,7 @@ mod tests {
             director.services.planned.push(service(112));
             set(&mut director.services.running[0].servers, running);
             set(&mut director.services.planned[1].servers, new);
-            assert_eq!(summary(&evaluate(&director))[0], format!("{expected} checks"), "{running} and {new}");
+            assert_eq!(results(&director)[0], format!("{expected} checks"), "{running} and {new}");
         }
     }
 
@@ -179,9 +189,6 @@ mod tests {
         let mut director = cluster();
         director.services.planned.push(service(112));
         director.services.planned.iter_mut().for_each(|service| set(&mut service.servers, "ff"));
-        assert_eq!(
-            summary(&evaluate(&director)),
-            ["failed checks", "note server-state", "note server-state"]
-        );
+        assert_eq!(results(&director), ["failed checks", "note server-state", "note server-state"]);
     }
 }

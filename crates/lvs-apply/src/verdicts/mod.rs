@@ -3,34 +3,47 @@
 //! A test fails only if the change brings its problem about. A problem that the running configuration has too is a note, and so
 //! is a test that cannot run: if correct changes were refused, admins would force every change.
 
+pub(crate) mod coverage;
+pub(crate) mod diagnosis;
 pub(crate) mod health;
+pub(crate) mod marks;
+pub(crate) mod paths;
 pub(crate) mod service_vips;
-pub(crate) mod vip_on_servers;
 pub(crate) mod vip_unused;
 
 use std::fmt::Display;
-use std::net::IpAddr;
 
-use lvs_protocol::rs_prep::ProbeReport;
 use serde::Serialize;
 
-use crate::commands::CommandError;
-
-/// The result of one `rs-prep probe`.
-pub(crate) type Answer = Result<ProbeReport, CommandError>;
+use crate::mode::Mode;
 
 /// The result of one test.
 #[derive(Debug, Serialize)]
 pub(crate) struct Verdict {
-    pub result: Outcome,
+    result: Outcome,
     code: Code,
     pub message: String,
     pub help: Option<String>,
+    #[serde(skip)]
+    pub level: Level,
+}
+
+/// How serious a result is. Together with the [`Mode`], it decides the [`Outcome`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Level {
+    /// It was seen working.
+    Ok,
+    Note,
+    /// It is right only if it was meant, so `--strict` needs `--yes`.
+    Unconfirmed,
+    /// It is broken, but there is no proof that today's clients would be affected.
+    StrictFailure,
+    Failure,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
-pub(crate) enum Outcome {
+enum Outcome {
     Ok,
     Note,
     Failed,
@@ -46,39 +59,78 @@ enum Code {
     ServerState,
     /// Does the service have its VIP?
     ServiceVip,
-    /// Do the servers accept the VIP?
+    /// Would a client be served on a new path?
     VipOnServers,
     /// Does another host have the new VIP?
     VipUnused,
+    /// Does a firewall rule set the mark?
+    Mark,
+    /// Is the removal of a service or VIP meant?
+    Removal,
+    /// Would the directors still agree on who holds a VIP?
+    Election,
+    /// This change has no test.
+    NotTested,
+    /// What does lvs-doctor find?
+    Diagnosis,
 }
 
-impl Outcome {
-    pub(crate) fn label(self) -> &'static str {
+impl Level {
+    fn outcome(self, mode: Mode) -> Outcome {
         match self {
-            Self::Ok => "ok",
-            Self::Note => "note",
-            Self::Failed => "FAILED",
+            Self::Ok => Outcome::Ok,
+            Self::Unconfirmed if mode.strict && !mode.yes => Outcome::Failed,
+            Self::StrictFailure if mode.strict => Outcome::Failed,
+            Self::Note | Self::Unconfirmed | Self::StrictFailure => Outcome::Note,
+            Self::Failure => Outcome::Failed,
         }
     }
 }
 
-impl Code {
-    fn ok(self, message: String) -> Verdict {
-        Verdict { result: Outcome::Ok, code: self, message, help: None }
+impl Verdict {
+    /// Returns the verdict with the result that it has in `mode`. Until then, it has that of a plain run.
+    pub(crate) fn under(self, mode: Mode) -> Self {
+        Self { result: self.level.outcome(mode), ..self }
     }
 
-    fn note(self, message: String) -> Verdict {
-        Verdict { result: Outcome::Note, code: self, message, help: None }
+    pub(crate) fn has_failed(&self) -> bool {
+        self.result == Outcome::Failed
     }
 
-    fn failed(self, message: String, help: impl Into<String>) -> Verdict {
-        Verdict { result: Outcome::Failed, code: self, message, help: Some(help.into()) }
+    pub(crate) fn label(&self) -> &'static str {
+        match self.result {
+            Outcome::Ok => "ok",
+            Outcome::Note => "note",
+            Outcome::Failed if self.level == Level::Unconfirmed => "CONFIRM",
+            Outcome::Failed => "FAILED",
+        }
+    }
+
+    fn with_help(self, help: impl Into<String>) -> Self {
+        Self { help: Some(help.into()), ..self }
     }
 }
 
-/// Returns the arguments that every probe of `vip` has. `--dad` keeps it from changing a neighbor's ARP cache.
-fn common_probe_arguments(vip: IpAddr) -> Vec<String> {
-    ["probe", &vip.to_string(), "--dad", "--timeout=500ms", "--json"].map(str::to_owned).into()
+impl Code {
+    fn at(self, level: Level, message: String) -> Verdict {
+        Verdict { result: level.outcome(Mode::default()), code: self, message, help: None, level }
+    }
+
+    fn ok(self, message: String) -> Verdict {
+        self.at(Level::Ok, message)
+    }
+
+    fn note(self, message: String) -> Verdict {
+        self.at(Level::Note, message)
+    }
+
+    fn unconfirmed(self, message: String) -> Verdict {
+        self.at(Level::Unconfirmed, message)
+    }
+
+    fn failed(self, message: String, help: impl Into<String>) -> Verdict {
+        self.at(Level::Failure, message).with_help(help)
+    }
 }
 
 /// Joins items as in `a, b and c`.

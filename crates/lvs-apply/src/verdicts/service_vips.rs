@@ -36,6 +36,10 @@ pub(crate) fn evaluate(director: &Director) -> Vec<Verdict> {
             }
             verdicts.push(if is_new && !unused.is_empty() {
                 Code::ServiceVip.failed(message, "look for a typo in one of these addresses")
+            } else if is_new {
+                Code::ServiceVip
+                    .unconfirmed(message)
+                    .with_help(format!("add {vip} to the VIPs, unless it is routed here"))
             } else {
                 Code::ServiceVip.note(message)
             });

@@ -6,12 +6,18 @@ use std::net::{IpAddr, SocketAddr};
 use lvs_protocol::plan::Vip;
 use lvs_protocol::rs_prep::{Holder, ProbeReport};
 
-use super::{Answer, Code, Verdict, common_probe_arguments, enumerate};
+use super::{Code, Verdict, enumerate};
+use crate::commands::CommandError;
 use crate::director::Director;
 
-/// Returns the arguments of the `rs-prep` that asks for a VIP.
+/// The result of one `rs-prep probe`.
+type Answer = Result<ProbeReport, CommandError>;
+
+/// Returns the arguments of the `rs-prep` that asks for a VIP. `--dad` keeps it from changing a neighbor's ARP cache.
 pub(crate) fn probe_arguments(vip: &Vip) -> Vec<String> {
-    let mut args = common_probe_arguments(vip.address);
+    let mut args = Vec::from(
+        ["probe", &vip.address.to_string(), "--dad", "--timeout=500ms", "--json"].map(str::to_owned),
+    );
     args.push(format!("--dev={}", vip.interface));
     // The master may advertise seldom, and never lists a VIP of the other family, so the probe also resolves its MAC address.
     args.extend(vip.master.map(|master| format!("--real-server={master}")));
@@ -85,7 +91,6 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::*;
-    use crate::commands::CommandError;
     use crate::fixtures::{add_vip, address, cluster, summary};
 
     fn verdict(last: u8, is_running: bool, answer: Answer) -> String {

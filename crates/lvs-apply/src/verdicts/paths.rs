@@ -1,0 +1,195 @@
+//! Tests that a client would be served on each new path.
+//!
+//! A firewall that admits only clients looks like a broken path. If a probe fails, a control probe therefore takes a path that
+//! works today. If that fails in the same way, the first probe has proved nothing.
+
+#[cfg(test)]
+mod tests;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
+
+use lvs_core::text::pluralize;
+use lvs_protocol::findings::Finding;
+use lvs_protocol::paths::{Method, Observation, Path, Target};
+use lvs_protocol::plan::Health;
+
+use super::{Code, Level, Verdict, enumerate};
+use crate::director::Director;
+use crate::new_paths::{ConfiguredPath, Today};
+
+/// The code of rs-prep's finding for a server that responds only at its own address.
+const VIP_MISSING: &str = "vip-missing";
+/// The servers of a passed or omitted test are only counted if there are more.
+const MAX_NAMED_SERVERS: usize = 4;
+
+/// The result for each path that was probed.
+pub(crate) type Observations = BTreeMap<Path, Observation>;
+
+/// What a verdict says about its servers.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum Statement<'a> {
+    Serves(Target, Method),
+    ListenerNotTested(Target),
+    NotTested(Target, &'a str),
+    /// The control probe has failed too.
+    Unproven(IpAddr),
+    LacksVip(IpAddr, Level),
+    Broken {
+        target: Target,
+        method: Method,
+        level: Level,
+        cause: &'a str,
+        repair: String,
+    },
+}
+
+/// Returns the control paths that the first probes have made necessary.
+pub(crate) fn controls(observed: &Observations, today: &Today) -> BTreeSet<Path> {
+    let failed = observed.iter().filter(|(_, observation)| doubtful_failure(observation).is_some());
+    failed.filter_map(|(path, _)| today.control_of(path)).collect()
+}
+
+/// Evaluates the new paths. `observed` also has the [`controls`], unless their probes could not run.
+pub(crate) fn evaluate(
+    director: &Director,
+    new: &[ConfiguredPath<'_>],
+    today: &Today,
+    observed: &Observations,
+) -> Vec<Verdict> {
+    let context = Context { today, observed, troubled: director.troubled_servers() };
+    let mut statements: BTreeMap<Statement<'_>, BTreeSet<IpAddr>> = BTreeMap::new();
+    for new in new {
+        statements.entry(context.statement(new)).or_default().insert(new.path.server.ip());
+    }
+    statements.into_iter().map(|(statement, servers)| verdict(statement, &servers)).collect()
+}
+
+/// Returns the finding of a failure that a firewall could cause for the probe alone.
+fn doubtful_failure(observation: &Observation) -> Option<&Finding> {
+    match observation {
+        Observation::Fails(finding) | Observation::Silent(finding) | Observation::NotListening(finding) => {
+            Some(finding)
+        }
+        _ => None,
+    }
+}
+
+struct Context<'a> {
+    today: &'a Today,
+    observed: &'a Observations,
+    /// The servers that are down or overloaded today.
+    troubled: BTreeSet<IpAddr>,
+}
+
+impl<'a> Context<'a> {
+    fn statement(&self, new: &ConfiguredPath<'_>) -> Statement<'a> {
+        let Path { target, method, .. } = new.path;
+        let Some(observation) = self.observed.get(&new.path) else {
+            return Statement::NotTested(target, "rs-prep has not reported a result");
+        };
+        let (finding, level) = match observation {
+            Observation::Serves => return Statement::Serves(target, method),
+            Observation::ListenerNotTested => return Statement::ListenerNotTested(target),
+            Observation::NotTested(why) => return Statement::NotTested(target, why),
+            Observation::Bypasses(finding) => (finding, self.rate_bypass(new)),
+            Observation::Unreachable(finding) => (finding, self.rate_unreachable(new)),
+            Observation::Fails(finding)
+            | Observation::Silent(finding)
+            | Observation::NotListening(finding) => {
+                if self.is_unproven(&new.path, observation, finding) {
+                    return Statement::Unproven(target.address.ip());
+                }
+                (finding, self.rate_failure(new, observation, finding))
+            }
+        };
+        if finding.code == VIP_MISSING {
+            return Statement::LacksVip(target.address.ip(), level);
+        }
+        let repair = [finding.commands.as_slice(), &finding.advice].concat().join("; ");
+        Statement::Broken { target, method, level, cause: &finding.sentence, repair }
+    }
+
+    /// Returns true if a path that works today looks just as broken, or if it should have explained a silence and did not run.
+    fn is_unproven(&self, path: &Path, observation: &Observation, finding: &Finding) -> bool {
+        let Some(control) = self.today.control_of(path) else { return false };
+        match self.observed.get(&control) {
+            None | Some(Observation::Silent(_)) => matches!(observation, Observation::Silent(_)),
+            Some(control) => doubtful_failure(control).is_some_and(|its| its.code == finding.code),
+        }
+    }
+
+    fn is_control_answered(&self, path: &Path) -> bool {
+        let control = self.today.control_of(path).and_then(|control| self.observed.get(&control));
+        matches!(control, Some(Observation::Serves | Observation::ListenerNotTested))
+    }
+
+    fn rate_bypass(&self, new: &ConfiguredPath<'_>) -> Level {
+        if self.today.serves_vip(&new.path) && !self.today.routes_directly(&new.path) {
+            return Level::Failure;
+        }
+        Level::StrictFailure
+    }
+
+    fn rate_unreachable(&self, new: &ConfiguredPath<'_>) -> Level {
+        if self.troubled.contains(&new.path.server.ip()) {
+            return Level::Note;
+        }
+        // If its checks pass, the server is up, and this path does not lead to it.
+        let is_up =
+            new.server.is_some_and(|server| !server.checks.is_empty() && server.health == Health::Passes);
+        if is_up { Level::StrictFailure } else { Level::Unconfirmed }
+    }
+
+    fn rate_failure(&self, new: &ConfiguredPath<'_>, observation: &Observation, finding: &Finding) -> Level {
+        let path = &new.path;
+        let gets_new_vip = new.has_clients && !new.is_marked && !self.today.routes_directly(path);
+        if finding.code == VIP_MISSING && gets_new_vip {
+            return Level::Failure;
+        }
+        let is_certain = matches!(observation, Observation::Fails(_));
+        let would_be_up = new.has_clients && new.server.is_some_and(|server| server.health == Health::Passes);
+        if self.troubled.contains(&path.server.ip()) && !(is_certain && would_be_up) {
+            return Level::Note;
+        }
+        if would_be_up && self.today.serves_target(path) && (is_certain || self.is_control_answered(path)) {
+            return Level::Failure;
+        }
+        // An application may be started later, and a firewall rule may mark more ports than are in use.
+        if matches!(observation, Observation::NotListening(_)) && (!new.has_clients || new.is_marked) {
+            return Level::Unconfirmed;
+        }
+        Level::StrictFailure
+    }
+}
+
+fn verdict(statement: Statement<'_>, servers: &BTreeSet<IpAddr>) -> Verdict {
+    let code = Code::VipOnServers;
+    let names = if servers.len() > MAX_NAMED_SERVERS {
+        pluralize(servers.len(), "server")
+    } else {
+        enumerate(servers)
+    };
+    match statement {
+        Statement::Serves(target, method) => {
+            code.ok(format!("{target}: {names} accepted a connection by {method}"))
+        }
+        Statement::ListenerNotTested(target) => {
+            code.note(format!("{target}: the path to {names} works, but the listener is not tested"))
+        }
+        Statement::NotTested(target, why) => {
+            code.note(format!("{target}: the path to {names} is not tested: {why}"))
+        }
+        Statement::Unproven(vip) => code
+            .note(format!("{vip} is not tested on {names}: the probe does not work for today's VIPs either")),
+        Statement::LacksVip(vip, level) => {
+            let (verb, place) = if servers.len() == 1 { ("does", "there") } else { ("do", "on each") };
+            let scope = if vip.is_ipv4() { " --scope host" } else { "" };
+            let message = format!("{} {verb} not accept {vip}", enumerate(servers));
+            code.at(level, message).with_help(format!("{place}, run: rs-prep up {vip}{scope} --persist"))
+        }
+        Statement::Broken { target, method, level, cause, repair } => {
+            code.at(level, format!("{target} by {method}: {cause}")).with_help(repair)
+        }
+    }
+}
