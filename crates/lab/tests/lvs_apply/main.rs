@@ -3,9 +3,12 @@
 
 mod cluster;
 mod correct_changes;
+mod differences;
 mod files;
 mod obstacles;
+mod paths;
 mod released_json;
 mod run;
 mod slips;
+mod strict;
 mod web_server;

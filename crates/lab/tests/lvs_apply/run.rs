@@ -3,6 +3,9 @@
 use lab::{Host, Output};
 use serde_json::Value;
 
+/// If this variable is set, [`lvs_apply`] adds `--strict --yes`.
+pub(crate) const STRICT_VARIABLE: &str = "LVS_LAB_APPLY_STRICTLY";
+
 pub(crate) struct Run {
     output: Output,
     json: Value,
@@ -11,11 +14,12 @@ pub(crate) struct Run {
 /// Runs the command, and asserts its `status` with the matching exit status and `changed`.
 #[track_caller]
 pub(crate) fn lvs_apply(host: &Host, options: &str, status: &str) -> Run {
-    let output = host.run(&format!("lvs-apply --json {options}"));
+    let strict = if std::env::var_os(STRICT_VARIABLE).is_some() { "--strict --yes" } else { "" };
+    let output = host.run(&format!("lvs-apply --json {strict} {options}"));
     let json: Value = serde_json::from_str(&output.stdout).unwrap_or_default();
     let exit_status = match status {
         "invalid" => 2,
-        "refused" | "failed" => 1,
+        "refused" | "failed" | "unhealthy" => 1,
         _ => 0,
     };
     let is_expected = json["status"] == status && json["changed"] == (status == "applied");
@@ -32,6 +36,12 @@ pub(crate) fn apply_twice(host: &Host) -> Run {
 }
 
 impl Run {
+    /// Returns the text of each change.
+    pub(crate) fn changes(&self) -> Vec<&str> {
+        let changes = self.json["changes"].as_array().expect("the changes");
+        changes.iter().filter_map(|change| change["text"].as_str()).collect()
+    }
+
     /// Asserts that an entry of one of the report's lists contains all `parts`.
     #[track_caller]
     pub(crate) fn lists(&self, list: &str, parts: &[&str]) -> &Self {

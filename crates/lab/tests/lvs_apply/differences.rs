@@ -1,0 +1,86 @@
+//! Every difference is shown, and only what was tested is applied.
+
+use lab::fixtures::example_cluster::FILE;
+use lab::fixtures::readme_setup::RULES_FILE;
+use lab::fixtures::units::OPTIONS_FILE;
+use lab::{SECONDS, wait};
+
+use crate::cluster::Cluster;
+use crate::files::{Setup, edit};
+use crate::run::{apply_twice, lvs_apply};
+
+#[test]
+fn settings_are_named_beside_each_other() {
+    let cluster = Cluster::running(Setup::KeepalivedConf);
+    let host = &cluster.master.host;
+    edit(host, FILE, "vrrp_instance", "vrrp_script web {\nscript \"/bin/true secret\"\n}\nvrrp_instance");
+    edit(host, FILE, "router_id 51", "router_id 15\npriority 90\ntrack_script {\nweb\n}");
+    edit(host, FILE, "lb_algo rr", "lb_algo sh\npersistence_timeout 60\nsorry_server 127.0.0.1 80");
+    let named = [
+        "instance VI_1: VRID 51 to 15",
+        "instance VI_1: priority 100 to 90",
+        "instance VI_1: tracked scripts none to web (/bin/true, weight 0)",
+        "service 10.0.0.111:80: scheduler rr to sh",
+        "service 10.0.0.111:80: persistence off to 60 s",
+        "service 10.0.0.111:80: sorry server none to 127.0.0.1:80 by direct routing",
+    ];
+    let run = cluster.leaves_alone("-n", "passed");
+    assert_eq!(run.has_test("note", "not-tested", "the new scheduler").changes(), named);
+
+    edit(host, FILE, "nopreempt", "nopreempt\ngarp_master_delay 7");
+    edit(host, FILE, "delay_loop 1", "delay_loop 1\nquorum 2");
+    edit(host, FILE, "HTTP_GET {", "uthreshold 9\nHTTP_GET {");
+    let run = cluster.leaves_alone("-n", "passed");
+    for subject in ["instance VI_1", "service 10.0.0.111:80", "server 10.0.0.1:80"] {
+        let text = format!("other settings of {subject}");
+        run.lists("changes", &[&text]).has_test("note", "not-tested", &text);
+    }
+}
+
+#[test]
+fn options_and_unsaved_edits_are_shown() {
+    let cluster = Cluster::running(Setup::Recommended);
+    let host = &cluster.master.host;
+    edit(host, RULES_FILE, "-w 1", "-w 2");
+    edit(host, OPTIONS_FILE, "--via vip", "--via vip --fail-open");
+    let expected = ["server 10.0.0.1:80 of 10.0.0.111:80: weight 1 to 2", "other settings of tcpcheck"];
+    assert_eq!(apply_twice(host).changes(), expected);
+
+    host.ok("ipvsctl -d -t 10.0.0.111:80 -r 10.0.0.2:80");
+    wait(10 * SECONDS, "the unsaved edit", || host.tcpcheck_status().unsaved_changes == Some(1));
+    assert_eq!(lvs_apply(host, "", "unchanged").changes(), [""; 0]);
+    let text = host.ok("lvs-apply");
+    assert!(text.starts_with("Nothing has changed.\n") && text.contains("-r 10.0.0.2:80"), "{text}");
+    host.ok(text.split_once("to drop them: ").expect("a command").1.trim());
+    assert_eq!(host.ok("lvs-apply"), "Nothing has changed.\n");
+}
+
+#[test]
+fn dry_run_fails_if_the_reload_would() {
+    for (setup, path, old, new, error) in [
+        (Setup::Recommended, RULES_FILE, "-s rr", "-s wrrr", "wrrr"),
+        (Setup::DropIn, FILE, "connect_timeout 1\n}\n", "connect_timeout 1\n", "missing-brace"),
+    ] {
+        let cluster = Cluster::running(setup);
+        edit(&cluster.master.host, path, old, new);
+        for options in ["-n", "--strict --yes"] {
+            cluster.leaves_alone(options, "failed").lists("errors", &["the reload would fail", error]);
+        }
+        assert_eq!(cluster.master.host.run("vrrpd reload --all").status, 1);
+    }
+}
+
+#[test]
+fn edit_during_the_tests_is_not_applied() {
+    let cluster = Cluster::running(Setup::Recommended);
+    let host = &cluster.master.host;
+    // This server is switched off, so its tests take seconds.
+    cluster.files.with_servers(&[1, 2, 9]).write(host);
+    std::thread::scope(|scope| {
+        scope.spawn(|| {
+            wait(10 * SECONDS, "the probe", || host.run("pgrep -x rs-prep").status == 0);
+            edit(host, RULES_FILE, "-w 1", "-w 0");
+        });
+        cluster.leaves_alone("--force", "failed").lists("errors", &["changed during the tests"]);
+    });
+}

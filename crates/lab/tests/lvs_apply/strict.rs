@@ -1,0 +1,120 @@
+//! `--strict` asks for confirmations, and diagnoses the director after a change.
+
+use std::env;
+use std::process::Command;
+
+use lab::fixtures::example_cluster::FILE;
+use lab::fixtures::readme_setup::RULES_FILE;
+use lab::{Host, SECONDS, wait};
+
+use crate::cluster::{Cluster, Director};
+use crate::files::{Files, NEW_VIP, Setup, VIP, append, edit};
+use crate::run::{STRICT_VARIABLE, lvs_apply};
+use crate::web_server::WebServer;
+
+#[track_caller]
+fn needs_confirmation(host: &Host, code: &str, text: &str) {
+    lvs_apply(host, "-n", "passed").has_test("note", code, text);
+    lvs_apply(host, "--strict", "refused").has_test("failed", code, text);
+    lvs_apply(host, "--strict --yes -n", "passed").has_test("note", code, text);
+}
+
+fn floating_ip() -> (Cluster, Director) {
+    let files = Files::new(Setup::KeepalivedConf).with_services(&[]).with_vips(&[113, 114]);
+    let mut cluster = Cluster::boot(files);
+    cluster.start();
+    let backup = cluster.start_backup();
+    (cluster, backup)
+}
+
+#[test]
+fn removal_and_unreachable_server_need_confirmation() {
+    let mut cluster = Cluster::boot(Files::new(Setup::Recommended).with_new_site());
+    cluster.prepare_servers(NEW_VIP);
+    cluster.start();
+    let host = &cluster.master.host;
+    cluster.files.with_services(&[VIP]).write(host);
+    needs_confirmation(host, "removal", "the service 10.0.0.112:80");
+    cluster.files.with_servers(&[1, 2, 9]).write(host);
+    needs_confirmation(host, "vip-on-servers", "10.0.0.9");
+    cluster.wait_for_service(NEW_VIP);
+}
+
+#[test]
+fn leaving_the_master_and_moving_a_vip_need_confirmation() {
+    let (cluster, backup) = floating_ip();
+    let host = &backup.host;
+    for (new, cause) in [
+        ("router_id 15", "VRID"),
+        ("router_id 51\nadvert_int 2", "interval"),
+        ("router_id 51\nauthentication {\nauth_type PASS\nauth_pass other\n}", "authentication"),
+        ("router_id 51\nunicast_peer {\n10.0.0.99\n}", "unicast_peer"),
+    ] {
+        cluster.files.write(host);
+        edit(host, FILE, "router_id 51", new);
+        lvs_apply(host, "--strict", "refused").has_test("failed", "election", cause);
+    }
+    cluster.files.with_vips(&[113]).write(host);
+    needs_confirmation(host, "removal", "the VIP 10.0.0.114");
+    append(host, FILE, "vrrp_instance VI_2 {\ninterface ens192\nvirtual_router_id 52\n");
+    append(host, FILE, "virtual_ipaddress {\n10.0.0.114\n}\n}\n");
+    needs_confirmation(host, "election", "from VI_1 to VI_2");
+    lvs_apply(host, "--strict --yes", "applied");
+}
+
+#[test]
+fn own_address_is_a_vip_only_for_an_address_owner() {
+    let (cluster, backup) = floating_ip();
+    let files = cluster.files.with_vips(&[113, 114, 100]);
+    files.write(&backup.host);
+    lvs_apply(&backup.host, "", "refused").has_test("failed", "vip-unused", "another host has");
+    cluster.refuses(&files, "vip-unused", "this director's own address");
+    edit(&cluster.master.host, FILE, "nopreempt", "priority 255");
+    cluster.leaves_alone("-n", "passed");
+}
+
+#[test]
+fn failing_script_stops_on_the_backup_until_it_is_corrected() {
+    let (cluster, backup) = floating_ip();
+    let host = &backup.host;
+    let _servers = [host, &cluster.master.host].map(|host| WebServer::start(host.clone()));
+    edit(host, FILE, "vrrp_instance", "vrrp_script web {\nscript /bin/false\n}\nvrrp_instance");
+    edit(host, FILE, "nopreempt", "nopreempt\ntrack_script {\nweb\n}");
+    let output = host.run("lvs-apply --strict");
+    for text in ["FAILED  [vrrp-fault]", "IS APPLIED", "Do not go on"] {
+        assert!(output.status == 1 && output.stdout.contains(text), "{text}: {output}");
+    }
+    lvs_apply(host, "--strict --yes", "unhealthy").lists("diagnosis", &["vrrp-fault"]);
+    lvs_apply(host, "", "unchanged");
+
+    edit(host, FILE, "/bin/false", "/bin/true\nfall 30");
+    lvs_apply(host, "--strict", "applied").lists("diagnosis", &["not tested", "30 s"]);
+    lvs_apply(host, "--strict", "unchanged");
+}
+
+#[test]
+fn interrupted_diagnosis_fails_and_can_be_repeated() {
+    let cluster = Cluster::running(Setup::Recommended);
+    let host = &cluster.master.host;
+    edit(host, RULES_FILE, "-w 1", "-w 2");
+    std::thread::scope(|scope| {
+        scope.spawn(|| {
+            cluster.master.daemons[0].wait_for_line("reloaded", 20 * SECONDS);
+            lab::pause(2 * SECONDS);
+            wait(SECONDS, "the interruption", || host.run("pkill -TERM -x lvs-apply").status == 0);
+        });
+        let output = host.run("lvs-apply --strict");
+        assert!(output.status == 1 && output.stdout.contains("the result is not tested"), "{output}");
+    });
+    lvs_apply(host, "--strict", "unchanged").lists("diagnosis", &[r#""result":"ok""#]);
+}
+
+/// The skipped test has NAT without forwarding and a mark without a rule, which `--strict` refuses.
+#[test]
+fn every_correct_change_passes() {
+    let mut tests = Command::new(env::current_exe().expect("this program"));
+    tests.args(["correct_changes::", "--skip", "nat_firewall_marks"]).env(STRICT_VARIABLE, "1");
+    let output = tests.output().expect("the tests");
+    let text = String::from_utf8_lossy(&output.stdout);
+    assert!(output.status.success() && !text.contains(" 0 passed"), "{text}");
+}
