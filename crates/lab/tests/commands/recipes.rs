@@ -209,7 +209,7 @@ fn retired_vip_leaves_the_other_site_running() {
     let director = &site.director;
     follow(director, &block("operating#retire-a-vip:1"));
     director.ok(&["sed", "-Ei", "s/--(vip|check) 192.168.15.112[^ ]* //", units::OPTIONS_FILE]);
-    follow(director, &block("operating#change-the-configuration:1"));
+    follow(director, "lvs-apply --strict --yes");
     assert!(!director.holds("192.168.15.112"));
     for server in &site.servers {
         follow(server, &block("operating#retire-a-vip:2"));

@@ -117,8 +117,8 @@ fn change_configuration(sim: &Simulation<'_>) {
 
 /// Runs `lvs-apply`, and prints its failed tests and its success at `level`. Panics unless it exits with `status`.
 fn apply(console: &Console, level: Verbosity, host: &Host, status: i32) {
-    console.prompt(level, host, "lvs-apply");
-    let output = host.run("lvs-apply");
+    console.prompt(level, host, "lvs-apply --strict");
+    let output = host.run("lvs-apply --strict");
     assert_eq!(output.status, status, "{output}");
     for line in output.stdout.lines() {
         let is_result = line.contains("FAILED") || line == "Applied.";
