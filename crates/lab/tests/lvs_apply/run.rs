@@ -3,7 +3,7 @@
 use lab::{Host, Output};
 use serde_json::Value;
 
-/// If this variable is set, [`lvs_apply`] adds `--strict --yes`.
+/// If this variable is set, [`lvs_apply`] adds `--strict --yes` to each run that applies a change.
 pub(crate) const STRICT_VARIABLE: &str = "LVS_LAB_APPLY_STRICTLY";
 
 pub(crate) struct Run {
@@ -14,7 +14,8 @@ pub(crate) struct Run {
 /// Runs the command, and asserts its `status` with the matching exit status and `changed`.
 #[track_caller]
 pub(crate) fn lvs_apply(host: &Host, options: &str, status: &str) -> Run {
-    let strict = if std::env::var_os(STRICT_VARIABLE).is_some() { "--strict --yes" } else { "" };
+    let is_strict = status == "applied" && std::env::var_os(STRICT_VARIABLE).is_some();
+    let strict = if is_strict { "--strict --yes" } else { "" };
     let output = host.run(&format!("lvs-apply --json {strict} {options}"));
     let json: Value = serde_json::from_str(&output.stdout).unwrap_or_default();
     let exit_status = match status {

@@ -109,7 +109,8 @@ fn interrupted_diagnosis_fails_and_can_be_repeated() {
     lvs_apply(host, "--strict", "unchanged").lists("diagnosis", &[r#""result":"ok""#]);
 }
 
-/// The skipped test has NAT without forwarding and a mark without a rule, which `--strict` refuses.
+/// The skipped test has NAT without forwarding and a mark without a rule, which `--strict` refuses. Runs that apply nothing stay
+/// plain, because some have a server without the VIP or an unchanged director with a critical problem, which it refuses too.
 #[test]
 fn every_correct_change_passes() {
     let mut tests = Command::new(env::current_exe().expect("this program"));
