@@ -258,11 +258,11 @@ echo "$from and $to have the same table and drains, and have saved the table."
 options=$(differences option "$target" "$source")
 [ -z "$options" ] || cat >&2 <<END
 copy-director.sh: warning: their options differ. To match $from,
-edit /etc/default/lvs-tools on $to, and run 'lvs-apply' there
+edit /etc/default/lvs-tools on $to, and run 'lvs-apply --strict' there
 (or restart the daemon, if that command asks for it):
 $options
 END
 [ -z "$(lines_of differs "$target")" ] || cat >&2 <<END
 copy-director.sh: warning: the directors run with different VIPs, which a copy
-does not change. Configure the same ones, and run 'lvs-apply' on both.
+does not change. Configure the same ones, and run 'lvs-apply --strict' on both.
 END

@@ -24,7 +24,7 @@ use serde::de::DeserializeOwned;
 
 use crate::code::Code;
 use crate::evidence::{CheckStatus, ConfigFinding, Daemons, Evidence, Failure, Observed, Table, VrrpStatus};
-use crate::observe::{connections, network, programs, run_directories, sockets, units};
+use crate::observe::{connections, layout, network, programs, run_directories, sockets, units};
 use crate::subprocess::Job;
 
 /// The time limit for all subprocesses, which keeps a run under 5 seconds. Unfinished checks are reported as unknown.
@@ -106,6 +106,7 @@ fn find_daemons() -> Daemons {
     let deployment = Deployment::detect();
     let mut daemons = Daemons {
         deployment,
+        layout: layout::read(),
         units: units::read(),
         privileges: programs::privileges(),
         start_failure: start_failure::read(),

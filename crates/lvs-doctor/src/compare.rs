@@ -14,9 +14,8 @@ use crate::config_summary::{ConfigSummary, Instance, Keywords, Service};
 use crate::report::Severity::{Critical, Note, Warning};
 use crate::report::{Code, Director, Problem, Problems, Report, Subject};
 
-const ALIGN: &str = "vi /etc/keepalived/keepalived.conf && vrrpd reload --all  # make the directors agree";
-const USE_UNICAST: &str =
-    "on each director: vi /etc/keepalived/keepalived.conf && vrrpd reload  # list the others in unicast_peer";
+const ALIGN: &str = "vi /etc/keepalived/keepalived.conf && lvs-apply --strict  # make the directors agree";
+const USE_UNICAST: &str = "on each director: vi /etc/keepalived/keepalived.conf && lvs-apply --strict  # list the others in unicast_peer";
 const DIAGNOSE_EACH: &str = "on each director: lvs-doctor";
 
 /// One director's report.
@@ -79,7 +78,7 @@ fn adapt_to_rules(file: &str, found: &mut Problems) {
                 format!("make the tables agree with ipvsctl, then run on each: ipvsctl save {}", word(file))
             }
             (ALIGN, _) => {
-                "give vrrpd the same settings on each director, then run vrrpd reload --all".to_owned()
+                "give vrrpd the same settings on each director, then run lvs-apply --strict".to_owned()
             }
             (USE_UNICAST, _) => {
                 "let the network pass VRRP multicast; unicast needs a keepalived.conf".to_owned()
@@ -199,7 +198,7 @@ fn ineffective_settings(one: Node<'_>, other: Node<'_>, found: &mut Problems) {
             let cause = format!(
                 "{name}: {b} takes the VIP back when it recovers, because only {a}, with the lower priority, has nopreempt"
             );
-            let fix = format!("on {b}: write nopreempt and state BACKUP, then run vrrpd reload");
+            let fix = format!("on {b}: write nopreempt and state BACKUP, then run lvs-apply --strict");
             found.add(Note, Code::NopreemptDiffers, name, &cause, &fix);
         }
     }

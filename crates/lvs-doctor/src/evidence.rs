@@ -29,6 +29,7 @@ use serde::Deserialize;
 use crate::code::Code;
 use crate::config_summary::ConfigSummary;
 use crate::observe::connections::Entry;
+use crate::observe::layout::Layout;
 use crate::observe::network::Network;
 use crate::observe::programs::Privileges;
 use crate::observe::requests::Answer;
@@ -268,6 +269,7 @@ pub(crate) struct Daemons {
     /// Which of them run in this network namespace.
     pub running: BTreeSet<&'static str>,
     pub deployment: Deployment,
+    pub layout: Layout,
     pub units: Units,
     pub privileges: Privileges,
     /// The `--socket` option that selects a daemon, if it needs one.

@@ -20,6 +20,9 @@ use crate::running_table::Store;
 /// The file that `ipvsctl save` writes by default.
 pub const DEFAULT_RULES_FILE: &str = "/etc/lvs/rules";
 
+/// The command that hints advise for a changed file. A plain reload would apply it untested.
+pub const APPLY_COMMAND: &str = "lvs-apply --strict";
+
 /// The `config` object in the status of both daemons.
 #[derive(Clone, Debug, Deserialize)]
 pub struct ConfigSource {

@@ -305,12 +305,12 @@ fn compare_names_multicast_and_differing_routers() {
     // By default, vrrpd would work around the loss of multicast.
     let script = "start_vrrpd() { start vrrpd vrrpd --config $F --split-brain report; }";
     let cluster = DoctorCluster::start(Topology::FloatingIp, script);
-    let follow = |code: &str, part: &str, edit: &str| {
+    let follow = |hosts: &str, code: &str, part: &str, edit: &str| {
         wait(20 * SECONDS, code, || cluster.host("d2").ok("ip -o address").contains("10.0.0.100"));
         let problem = &cluster.compare()["problems"][0];
         assert!(problem["code"] == code && problem.to_string().contains(part), "{problem}");
         let fix = problem["fix"].as_str().unwrap();
-        cluster.apply("d2 d1", &format!("vi() {{ {edit}; }}; {}", &fix[fix.find("vi ").unwrap()..]));
+        cluster.apply(hosts, &format!("vi() {{ {edit}; }}; {}", &fix[fix.find("vi ").unwrap()..]));
         // Let the changes age, so that they do not count as flapping.
         lab::pause(60 * SECONDS);
         let report = cluster.compare();
@@ -318,7 +318,7 @@ fn compare_names_multicast_and_differing_routers() {
         cluster.wait_for_service();
     };
     cluster.sh("d2", "edit 's/router_id 51/router_id 52/'; vrrpd reload");
-    follow("instance-differs", "virtual_router_id", "restore");
+    follow("d2", "instance-differs", "virtual_router_id", "restore");
 
     let lab = cluster.host("d1").lab();
     for name in ["d1", "d2"] {
@@ -326,10 +326,10 @@ fn compare_names_multicast_and_differing_routers() {
             .ok(&format!("ip link set {} type bridge_slave mcast_flood off", lab.port(name, "ens192")));
     }
     let unicast = r"restore; edit 's/#instance/unicast_peer {\n@d2 10.0.0.1\n@d1 10.0.0.2\n}/'";
-    follow("split-brain", "unicast_peer", unicast);
+    follow("d2 d1", "split-brain", "unicast_peer", unicast);
 
     cluster.sh("d1", "edit s/10.0.0.2/10.0.0.3/; vrrpd reload");
-    follow("peer-missing", "unicast_peer", unicast);
+    follow("d1", "peer-missing", "unicast_peer", unicast);
 }
 
 #[test]

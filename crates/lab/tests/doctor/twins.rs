@@ -55,6 +55,16 @@ fn advice_for_a_wrong_health_page_keeps_the_site_up() {
 }
 
 #[test]
+fn advice_for_a_changed_file_does_not_load_a_harmful_change() {
+    let cluster = twins();
+    let master = cluster.host("d1");
+    cluster.sh("d1", "sed -i 's/-w 1/-w 0/' /etc/lvs/rules");
+    let found = wait_for_report(master, "the change", |r| r["problems"][0]["code"] == "config-changed");
+    let refused = master.sh(found["problems"][0]["fix"].as_str().unwrap());
+    assert!(refused.status == 1 && cluster.serves(), "{refused}");
+}
+
+#[test]
 fn report_claims_only_what_it_has_observed() {
     let cluster = twins();
     let master = cluster.host("d1");

@@ -7,7 +7,7 @@ use super::{ALIGN, Node};
 use crate::report::Severity::{Note, Warning};
 use crate::report::{Code, Problems};
 
-const ALIGN_OPTIONS: &str = "make TCPCHECK_OPTIONS equal on the directors, then run vrrpd reload --all";
+const ALIGN_OPTIONS: &str = "make TCPCHECK_OPTIONS equal on the directors, then run lvs-apply --strict";
 const ALIGN_DRAINS: &str = "repeat the drains on the other director, or run copy-director.sh";
 
 /// Reports the differences between two directors that `found` does not have yet.

@@ -4,18 +4,36 @@ use std::net::IpAddr;
 
 use lvs_core::runtime::config::DEFAULT_PATH;
 use lvs_core::shell::word;
-use lvs_protocol::config_source::hint_for_rules;
+use lvs_protocol::config_source::{APPLY_COMMAND, hint_for_rules};
 use lvs_protocol::options_file::{self, Daemon};
 use lvs_protocol::sysctl_command::set_permanently;
 
 use crate::evidence::Evidence;
+use crate::observe::layout::Layout;
 use crate::observe::network::Network;
 
 pub(super) const RELOAD_ALL: &str = "vrrpd reload --all";
 
+/// Returns the command that applies a changed file. That is the untested `reload` only if lvs-apply cannot handle this host.
+pub(super) fn apply_or<'a>(evidence: &Evidence, reload: &'a str) -> &'a str {
+    if suits_lvs_apply(evidence) { APPLY_COMMAND } else { reload }
+}
+
+/// Returns true if lvs-apply finds the daemons, and would not demand the start of one that this host does without.
+fn suits_lvs_apply(Evidence { config, daemons, .. }: &Evidence) -> bool {
+    let lacks_vrrpd = config.needs("vrrpd") && !daemons.running.contains("vrrpd");
+    let lacks_tcpcheck = !config.summary.services.is_empty() && !daemons.running.contains("tcpcheck");
+    match daemons.layout {
+        // A table without health checks may be loaded by ipvsctl.
+        Layout::Standard => !lacks_tcpcheck || config.needs("tcpcheck"),
+        Layout::HalfOfKeepalived => !lacks_vrrpd && !lacks_tcpcheck,
+        Layout::Custom => false,
+    }
+}
+
 /// Returns the fix that makes `change` in the configuration, and applies it.
 pub(super) fn edit(evidence: &Evidence, change: &str) -> String {
-    format!("vi {}{}  # {change}", word(&evidence.config.file), and_reload(evidence))
+    format!("vi {}{}  # {change}", word(&evidence.config.file), and_apply(evidence))
 }
 
 /// Returns the fix that changes a service: `in_conf` in keepalived.conf, or `in_rules` in a saved table. It edits the file,
@@ -41,14 +59,14 @@ fn has_edited_rules(Evidence { config, daemons, .. }: &Evidence) -> bool {
 
 /// Returns the fix for a rules file that differs from the running table. If both have changed, the admin must choose.
 pub(super) fn reconcile_rules(evidence: &Evidence) -> String {
-    let file = &evidence.config.file;
+    let (file, apply) = (&evidence.config.file, apply_or(evidence, "tcpcheck reload"));
     if !has_edited_rules(evidence) {
         save(file)
     } else if evidence.config.has_unsaved_changes {
-        let choice = "'tcpcheck reload' keeps only the file's changes, 'ipvsctl save' only the table's";
+        let choice = format!("'{apply}' keeps only the file's changes, 'ipvsctl save' only the table's");
         format!("ipvsctl diff {}  # {choice}", word(file))
     } else {
-        "tcpcheck reload".to_owned()
+        apply.to_owned()
     }
 }
 
@@ -59,6 +77,14 @@ pub(super) fn edit_vrrp(evidence: &Evidence, change: &str) -> String {
     } else {
         edit_vrrp_keyword(evidence, change)
     }
+}
+
+/// Like [`edit_vrrp`], for the password. lvs-apply does not notice a change in the file of `--password-file`.
+pub(super) fn edit_password(evidence: &Evidence, change: &str) -> String {
+    if evidence.config.has_vrrp_options && evidence.daemons.options_checksum(Daemon::Vrrpd).is_some() {
+        return format!("vi {} && {RELOAD_ALL}  # {change}", options_file::PATH);
+    }
+    edit_vrrp(evidence, change)
 }
 
 /// Returns the name of a VRRP setting on this director: its keyword in keepalived.conf, or the option of vrrpd.
@@ -79,7 +105,7 @@ pub(super) fn edit_vrrp_keyword(evidence: &Evidence, change: &str) -> String {
     if evidence.config.has_vrrp_options {
         format!("man lvs-keepalived.conf  # with a keepalived.conf instead of vrrpd's options: {change}")
     } else if let Some(file) = &evidence.config.vrrp_file {
-        format!("vi {} && vrrpd reload  # {change}", word(file))
+        format!("vi {} && {}  # {change}", word(file), apply_or(evidence, "vrrpd reload"))
     } else {
         edit(evidence, change)
     }
@@ -99,16 +125,38 @@ pub(super) fn edit_options(evidence: &Evidence, daemon: Daemon, change: &str) ->
 }
 
 /// Returns the commands that validate and apply the options file, or `None` if the daemon does not use it.
-pub(super) fn apply_options(Evidence { daemons, .. }: &Evidence, daemon: Daemon) -> Option<String> {
-    // The reload warns about each option that needs a restart.
+pub(super) fn apply_options(evidence: &Evidence, daemon: Daemon) -> Option<String> {
+    let daemons = &evidence.daemons;
+    // Both commands name each option that needs a restart.
     if daemons.options_checksum(daemon).is_some() {
-        return Some(RELOAD_ALL.to_owned());
+        return Some(apply_or(evidence, RELOAD_ALL).to_owned());
     }
     let unit = daemons.deployment.unit(daemon.name())?;
     Some(format!("{} check --options && systemctl restart {unit}", daemon.name()))
 }
 
 /// Returns the commands that make the daemons use the file, each after ` && `.
+pub(super) fn and_apply(evidence: &Evidence) -> String {
+    if !suits_lvs_apply(evidence) {
+        return and_reload(evidence);
+    }
+    let (mut commands, mut is_loaded) = (Vec::new(), false);
+    for name in ["tcpcheck", "vrrpd"] {
+        match evidence.daemons.status(name) {
+            Some(status) => is_loaded |= status.config.is_some(),
+            None if evidence.config.needs(name) => commands.push(format!(" && {}", start(evidence, name))),
+            None => {}
+        }
+    }
+    commands.dedup();
+    // lvs-apply applies nothing while a daemon is stopped, so it comes last.
+    if is_loaded {
+        commands.push(format!(" && {APPLY_COMMAND}"));
+    }
+    commands.concat()
+}
+
+/// Like [`and_apply`], after a change of a script or a key file, which lvs-apply does not notice.
 pub(super) fn and_reload(evidence: &Evidence) -> String {
     let mut commands = Vec::new();
     for name in ["tcpcheck", "vrrpd"] {

@@ -70,14 +70,19 @@ pub(crate) fn has_ipvs_module() -> bool {
 pub(crate) fn daemons(name: &'static str) -> Vec<(u32, Vec<String>)> {
     let mut found = Vec::new();
     for (_, pid) in discovery::running(&[name]) {
-        let line = fs::read(format!("/proc/{pid}/cmdline")).unwrap_or_default();
-        let args: Vec<_> = String::from_utf8_lossy(&line).split('\0').skip(1).map(str::to_owned).collect();
+        let args = arguments(pid);
         let first = args.first().map_or("", String::as_str);
         if name == "keepalived" || first == "watch" || name == "vrrpd" && first.starts_with('-') {
             found.push((pid, args));
         }
     }
     found
+}
+
+/// Returns the command line of a process, without the program.
+pub(super) fn arguments(pid: u32) -> Vec<String> {
+    let line = fs::read(format!("/proc/{pid}/cmdline")).unwrap_or_default();
+    String::from_utf8_lossy(&line).split('\0').skip(1).map(str::to_owned).collect()
 }
 
 /// Returns whether a process sees other files than this one, as in a container.

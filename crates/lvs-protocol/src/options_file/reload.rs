@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use super::next_start::is_read_by_systemd;
 use super::validate::{Accepted, DaemonOptions};
 use crate::checksums::Checksum;
+use crate::config_source::APPLY_COMMAND;
 use crate::daemon_units::unit::Daemon;
 use crate::daemon_units::variable::{Variable, words};
 use crate::tcpcheck::WARNING_PREFIX;
@@ -127,7 +128,7 @@ impl RunningOptions {
         }
         if scope == Scope::Config {
             return Ok(Reloaded::not_applied(&format!(
-                "{subject} has changed; to apply it: vrrpd reload --all"
+                "{subject} has changed; to apply it: {APPLY_COMMAND}"
             )));
         }
 

@@ -25,7 +25,7 @@ Examples:
   tcpcheck 192.168.15.109:443 192.168.15.110:443 --timeout 10s       # check once";
 const WATCH_EXAMPLES: &str = "\
 The service reads these options from TCPCHECK_OPTIONS in /etc/default/lvs-tools.
-After you edit that file, run 'lvs-apply'.
+After you edit that file, run 'lvs-apply --strict'.
 
 Example: tcpcheck watch --rules /etc/lvs/rules --check https://192.168.15.111/healthz --via vip";
 

@@ -57,7 +57,8 @@ impl Daemon {
             table.next_resync = now + table.interval;
             let (soon, file) = (table.interval.as_secs_f64(), &self.args.config);
             return format!(
-                "the configured state comes back within {soon} s: edit {file} and run 'tcpcheck reload', or stop tcpcheck first"
+                "the configured state comes back within {soon} s: edit {file} and run 'lvs-apply --strict' \
+                 (or the untested 'tcpcheck reload'), or stop tcpcheck first"
             );
         }
         if !may_be_kept(op) {

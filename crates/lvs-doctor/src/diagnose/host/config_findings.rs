@@ -58,7 +58,10 @@ pub(in crate::diagnose) fn add(
     found: &mut Problems,
 ) {
     let ConfigFinding { file, line, message, help, .. } = finding;
-    let reload = fixes::and_reload(evidence);
+    let reload = match finding.code {
+        Code::NoProgram | Code::AuthHmac => fixes::and_reload(evidence),
+        _ => fixes::and_apply(evidence),
+    };
     let fix = match (&finding.unexecutable_script, help) {
         (Some(path), _) => format!("chmod +x {}{reload}", shell::path(path)),
         (_, Some(command)) if code == Code::VrrpFirewall => command.clone(),

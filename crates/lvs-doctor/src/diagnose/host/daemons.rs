@@ -100,7 +100,13 @@ fn with_status(evidence: &Evidence, name: &str, status: &Daemon<'_>, found: &mut
                 found.set_last_effect("the file is empty or missing, so no client is served after a reboot");
             }
         }
-        Some(true) => found.add(Warning, Code::ConfigChanged, name, &cause, &format!("{name} reload")),
+        Some(true) => found.add(
+            Warning,
+            Code::ConfigChanged,
+            name,
+            &cause,
+            fixes::apply_or(evidence, &format!("{name} reload")),
+        ),
         Some(false) => {}
         None => found.unknown("configuration", "only root can compare the loaded one with the file"),
     }

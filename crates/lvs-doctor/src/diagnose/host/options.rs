@@ -29,7 +29,7 @@ pub(in crate::diagnose) fn diagnose(evidence: &Evidence, found: &mut Problems) {
                 format!("{} has changed, but {} still has the old options", daemon.variable(), daemon.name());
             let (name, deployment) = (daemon.name(), evidence.daemons.deployment);
             let fix = match deployment.unit(name) {
-                _ if !needs_restart => fixes::RELOAD_ALL.to_owned(),
+                _ if !needs_restart => fixes::apply_or(evidence, fixes::RELOAD_ALL).to_owned(),
                 Some(_) => deployment.restart(name),
                 None => format!("restart {name} with the new options"),
             };

@@ -4,6 +4,7 @@ use lvs_protocol::sysctl_command::set_permanently;
 
 use super::*;
 use crate::evidence::Table;
+use crate::observe::layout::Layout;
 use crate::report::Problem;
 
 /// Returns the problem or note with this code.
@@ -47,13 +48,13 @@ fn instance_beside_a_rules_file_is_edited_in_its_own_file() {
     let status = json!({"name": "V", "state": "FAULT", "faults": ["peer"]});
     let mut evidence = with_rules(director(&status, &status, &[]));
     evidence.config.vrrp_file = Some("/etc/vrrp.conf".to_owned());
-    assert!(finding(&evidence, &Code::VrrpFault).fix.starts_with("vi /etc/vrrp.conf && vrrpd reload"));
+    assert!(finding(&evidence, &Code::VrrpFault).fix.starts_with("vi /etc/vrrp.conf && lvs-apply --strict"));
 }
 
 #[test]
 fn changed_rules_file_is_reloaded_only_if_that_loses_nothing() {
     for (is_empty, has_unsaved_changes, command) in [
-        (false, false, "tcpcheck reload"),
+        (false, false, "lvs-apply --strict"),
         (false, true, "ipvsctl diff /etc/lvs/rules"),
         (true, false, "ipvsctl save /etc/lvs/rules"),
         (true, true, "ipvsctl save /etc/lvs/rules"),
@@ -72,13 +73,33 @@ fn changed_rules_file_is_reloaded_only_if_that_loses_nothing() {
 }
 
 #[test]
+fn untested_reload_is_advised_only_where_lvs_apply_cannot_work() {
+    for (layout, running, command) in [
+        (Layout::Standard, "tcpcheck", "lvs-apply --strict"),
+        (Layout::HalfOfKeepalived, "tcpcheck vrrpd", "lvs-apply --strict"),
+        (Layout::HalfOfKeepalived, "tcpcheck", "tcpcheck reload"),
+        (Layout::Custom, "tcpcheck vrrpd", "tcpcheck reload"),
+    ] {
+        let mut evidence = balancer("tcp", &[]);
+        evidence.daemons.checks =
+            check_status(json!({"config": {"file": "", "id": "", "changed_on_disk": true}}));
+        evidence.daemons.layout = layout;
+        evidence.daemons.running = running.split(' ').collect();
+        assert_eq!(finding(&evidence, &Code::ConfigChanged).fix, command, "{layout:?} with {running}");
+    }
+}
+
+#[test]
 fn service_is_changed_without_losing_its_other_options_or_unsaved_changes() {
     let mut evidence = with_rules(balancer("tcp", &[]));
     evidence.config.has_unsaved_changes = true;
     let server = &mut evidence.ipvs.table.edit().services[0].servers[0];
     (server.upper_threshold, server.active_connections) = (1, 1);
     let fix = finding(&evidence, &Code::Overloaded).fix;
-    assert!(fix.starts_with("ipvsctl save /etc/lvs/rules && vi /etc/lvs/rules && tcpcheck reload"), "{fix}");
+    assert!(
+        fix.starts_with("ipvsctl save /etc/lvs/rules && vi /etc/lvs/rules && lvs-apply --strict"),
+        "{fix}"
+    );
 }
 
 #[test]
@@ -169,7 +190,7 @@ fn different_vips_are_repaired_by_a_reload_instead_of_a_copy() {
     status.directors = from_value(json!([other])).unwrap();
     status.options_checksum = Some(String::new());
     let fix = finding(&evidence, &Code::DirectorsDiffer).fix;
-    assert!(fix.starts_with("vi /etc/default/lvs-tools && vrrpd reload --all"), "{fix}");
+    assert!(fix.starts_with("vi /etc/default/lvs-tools && lvs-apply --strict"), "{fix}");
 }
 
 #[test]

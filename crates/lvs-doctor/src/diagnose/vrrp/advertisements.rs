@@ -134,5 +134,9 @@ fn rejected(evidence: &Evidence, name: &str, counter: &str, found: &mut Problems
     let setting = fixes::vrrp_setting(evidence, keyword);
     let cause = format!("{name} receives advertisements with its VRID that do not match its {setting}");
     let change = format!("make the directors agree on {setting}, or give another cluster its own VRID");
-    found.add(Warning, code, name, &cause, &fixes::edit_vrrp(evidence, &change));
+    let fix = match code {
+        Code::PasswordMismatch => fixes::edit_password(evidence, &change),
+        _ => fixes::edit_vrrp(evidence, &change),
+    };
+    found.add(Warning, code, name, &cause, &fix);
 }
