@@ -42,6 +42,7 @@ pub(crate) fn service(last: u8) -> Service {
         is_tcp: true,
         protocol: Transport::Tcp,
         marks: Vec::new(),
+        lacks_fallback: false,
         sorry_server: None,
         servers,
     }

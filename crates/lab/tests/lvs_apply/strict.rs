@@ -41,6 +41,18 @@ fn removal_and_unreachable_server_need_confirmation() {
 }
 
 #[test]
+fn hashing_scheduler_needs_its_fallback_for_weight_0() {
+    let cluster = Cluster::running(Setup::Recommended);
+    let host = &cluster.master.host;
+    edit(host, RULES_FILE, "-s rr", "-s sh");
+    lvs_apply(host, "", "applied");
+    edit(host, RULES_FILE, "-w 1", "-w 0");
+    cluster.leaves_alone("--strict --yes", "refused").has_test("failed", "checks", "sh-fallback");
+    edit(host, RULES_FILE, "-s sh", "-s sh -b sh-fallback");
+    cluster.leaves_alone("--strict -n", "passed");
+}
+
+#[test]
 fn leaving_the_master_and_moving_a_vip_need_confirmation() {
     let (cluster, backup) = floating_ip();
     let host = &backup.host;

@@ -34,6 +34,8 @@ pub struct Service {
     pub protocol: Transport,
     /// Its firewall marks.
     pub marks: Vec<Mark>,
+    /// True if its scheduler refuses the clients of a server whose weight has dropped to 0.
+    pub lacks_fallback: bool,
     /// Its sorry server.
     pub sorry_server: Option<(SocketAddr, Method)>,
     /// The real servers, in configuration order.

@@ -5,7 +5,7 @@ use std::time::Duration;
 use lvs_core::addr::Family;
 use lvs_core::conf::Config;
 use lvs_core::desired;
-use lvs_core::ipvs::table::{Forward, Protocol, ServiceKey};
+use lvs_core::ipvs::table::{Forward, Protocol, ServiceFlags, ServiceKey};
 use lvs_core::time::Time;
 use lvs_protocol::paths::Mark;
 use lvs_protocol::plan::{Check, Health, RunningServices, Server, Service, digest};
@@ -30,6 +30,8 @@ pub(crate) fn describe(config: &Config, drains: &DrainList) -> Vec<Service> {
             is_tcp: *vs.protocol == Protocol::Tcp,
             protocol: (*vs.protocol).into(),
             marks: keys.iter().filter_map(mark).collect(),
+            lacks_fallback: matches!(vs.scheduler.as_str(), "sh" | "mh")
+                && !vs.flags.has(ServiceFlags::SCHED_1),
             sorry_server: vs.sorry.as_ref().map(|sorry| ((*sorry.endpoint).into(), (*sorry.forward).into())),
             servers: Vec::new(),
         };
