@@ -90,8 +90,11 @@ fn failing_script_stops_on_the_backup_until_it_is_corrected() {
     let (cluster, backup) = floating_ip();
     let host = &backup.host;
     let _servers = [host, &cluster.master.host].map(|host| WebServer::start(host.clone()));
-    edit(host, FILE, "vrrp_instance", "vrrp_script web {\nscript /bin/false\n}\nvrrp_instance");
+    edit(host, FILE, "vrrp_instance", "vrrp_script web {\nscript /bin/flase\n}\nvrrp_instance");
     edit(host, FILE, "nopreempt", "nopreempt\ntrack_script {\nweb\n}");
+    lvs_apply(host, "--strict --yes", "refused").has_test("failed", "script", "/bin/flase");
+
+    edit(host, FILE, "flase", "false");
     let output = host.run("lvs-apply --strict");
     for text in ["FAILED  [vrrp-fault]", "IS APPLIED", "Do not go on"] {
         assert!(output.status == 1 && output.stdout.contains(text), "{text}: {output}");

@@ -57,7 +57,7 @@ pub(crate) fn evaluate(director: &Director, before: &Diagnosis, after: &Diagnosi
     for problem in after.problems.iter().filter(|problem| !is_halfway(director, after, problem)) {
         let is_old_firewall = problem.is_among(&SILENT_PATHS) && old_codes.contains(problem.code.as_str());
         verdicts.push(if old.contains(&problem.key()) || is_old_firewall {
-            note("as before", problem)
+            note("also before the reload", problem)
         } else if problem.is_among(&TWO_MASTERS) && scope.may_have_two_masters.contains(&problem.subject) {
             note("as confirmed", problem).with_help("apply the change on the other director at once")
         } else if scope.is_unrelated_failure(problem)

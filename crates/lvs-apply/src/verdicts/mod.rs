@@ -8,6 +8,7 @@ pub(crate) mod diagnosis;
 pub(crate) mod health;
 pub(crate) mod marks;
 pub(crate) mod paths;
+pub(crate) mod scripts;
 pub(crate) mod service_vips;
 pub(crate) mod vip_unused;
 
@@ -65,6 +66,8 @@ enum Code {
     VipUnused,
     /// Does a firewall rule set the mark?
     Mark,
+    /// Could vrrpd run a new script?
+    Script,
     /// Is the removal of a service or VIP meant?
     Removal,
     /// Would the directors still agree on who holds a VIP?

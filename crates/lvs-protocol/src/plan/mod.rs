@@ -38,6 +38,8 @@ pub struct Plan<T> {
     pub differences: Vec<Difference>,
     /// The errors with which a reload would fail, although the files can be read.
     pub rejections: Vec<String>,
+    /// The reasons why the daemon could not run a new script.
+    pub unusable_scripts: BTreeSet<String>,
     /// The unsaved edits of the running table that a reload keeps.
     pub unsaved_edits: Option<UnsavedEdits>,
     /// How long after a reload a mistake may take to show.
@@ -75,6 +77,7 @@ impl<T> Default for Plan<T> {
             new_warnings: BTreeSet::new(),
             differences: Vec::new(),
             rejections: Vec::new(),
+            unusable_scripts: BTreeSet::new(),
             unsaved_edits: None,
             settling_time: Duration::ZERO,
         }

@@ -19,6 +19,8 @@ pub struct Settings {
     pub sections: BTreeMap<String, Section>,
     /// What each instance requires of an advertisement.
     pub advert_rules: BTreeMap<String, AdvertRules>,
+    /// The digests of the tracked and the notify scripts' commands.
+    pub commands: BTreeSet<u64>,
     /// The warnings and tolerated errors of the configuration.
     pub findings: KnownFindings,
 }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use lvs_core::compatibility::Compatibility;
-use lvs_core::conf::model::SyncDaemon;
+use lvs_core::conf::model::{Command, SyncDaemon};
 use lvs_core::runtime::daemon::dump_files::DumpFiles;
 use lvs_core::runtime::loaded_config::LoadedConfig;
 use lvs_core::runtime::notify::startup_shutdown::LifecycleScripts;
@@ -80,11 +80,15 @@ pub struct DaemonConfig {
 }
 
 impl DaemonConfig {
+    /// Returns the commands of the notify scripts and the tracked scripts.
+    pub(crate) fn commands(&self) -> impl Iterator<Item = &Command> {
+        self.notify.commands().chain(self.tracked.scripts.iter().map(|script| &script.command))
+    }
+
     /// Resolves all script paths and users. This may block, so a reload calls it outside the event loop.
     #[must_use]
     pub fn with_programs(mut self) -> Self {
-        let tracked = self.tracked.scripts.iter().map(|script| &script.command);
-        let programs = self.notify.programs.find(self.notify.commands().chain(tracked), &self.notify.global);
+        let programs = self.notify.programs.find(self.commands(), &self.notify.global);
         self.tracked.programs = programs.clone();
         self.notify.programs = programs;
         self

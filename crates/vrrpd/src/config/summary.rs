@@ -13,8 +13,12 @@ use crate::protocol::packet::Version;
 /// Returns the summary.
 pub(crate) fn summarize(config: &DaemonConfig) -> Settings {
     let scripts = config.tracked.scripts.iter().map(|script| (script.name.as_str(), script)).collect();
-    let mut settings =
-        Settings { global: global_section(config), findings: config.findings.clone(), ..Settings::default() };
+    let mut settings = Settings {
+        global: global_section(config),
+        commands: config.commands().map(digest).collect(),
+        findings: config.findings.clone(),
+        ..Settings::default()
+    };
     for spec in &config.instances {
         let rules = advert_rules(spec);
         let mut section = instance_section(spec, &scripts);

@@ -1,5 +1,6 @@
 //! Loads the files as a reload would, and prints the plan.
 
+use std::collections::BTreeSet;
 use std::process::ExitCode;
 
 use anyhow::Result;
@@ -11,7 +12,7 @@ use lvs_core::sys::rtnl::Rtnl;
 use lvs_protocol::options_file::{
     Daemon, Invocation, PlanError, PlannedOptions, Presence, vrrpd_socket_name,
 };
-use lvs_protocol::plan::{Difference, Plan, Vip};
+use lvs_protocol::plan::{Difference, Plan, Settings, Vip, digest};
 
 use super::{differences, vips};
 use crate::commands::args::DaemonArgs;
@@ -90,12 +91,24 @@ fn plan() -> Result<Plan<Vip>> {
         plan.differences.dedup();
     }
     if let Some(loaded) = loaded {
+        plan.unusable_scripts = unusable_scripts(&config, loaded);
         plan.new_warnings = loaded.findings.new_codes(&warnings);
         if let Some(path) = args.config_path().filter(|_| args.braces.compatibility().tolerates_errors()) {
             plan.rejections = loaded.findings.new_errors(&path.to_string_lossy(), Tool::Vrrpd);
         }
     }
     Ok(plan)
+}
+
+/// Resolves the new scripts without running them, and returns the errors.
+fn unusable_scripts(config: &DaemonConfig, loaded: &Settings) -> BTreeSet<String> {
+    let mut errors = BTreeSet::new();
+    for command in config.commands().filter(|command| !loaded.commands.contains(&digest(command))) {
+        if let Err(why) = config.notify.programs.get(command, &config.notify.global) {
+            errors.insert(why.to_string());
+        }
+    }
+    errors
 }
 
 /// Returns the configuration that a reload would apply, with its warnings.
