@@ -59,8 +59,22 @@ pub(crate) fn evaluate(
 ) -> Vec<Verdict> {
     let context = Context { today, observed, troubled: director.troubled_servers() };
     let mut statements: BTreeMap<Statement<'_>, BTreeSet<IpAddr>> = BTreeMap::new();
+    // A server that lacks a VIP is named once, at the worst level of its ports.
+    let mut lacking = BTreeMap::new();
     for new in new {
-        statements.entry(context.statement(new)).or_default().insert(new.path.server.ip());
+        let server = new.path.server.ip();
+        match context.statement(new) {
+            Statement::LacksVip(vip, level) => {
+                let worst = lacking.entry((vip, server)).or_insert(level);
+                *worst = level.max(*worst);
+            }
+            statement => {
+                statements.entry(statement).or_default().insert(server);
+            }
+        }
+    }
+    for ((vip, server), level) in lacking {
+        statements.entry(Statement::LacksVip(vip, level)).or_default().insert(server);
     }
     statements.into_iter().map(|(statement, servers)| verdict(statement, &servers)).collect()
 }
