@@ -60,7 +60,7 @@ fn other_probes_provoke_no_announcement() {
     // This rule stands in for a firewall that admits only the VIP.
     server.ok("ip rule add from 10.0.0.11 ipproto tcp blackhole");
     assert_entry_after(&site, &server, UNTOUCHED, || {
-        assert_eq!(codes(&site.backup.run(PROBE)), set(&["vip-only"]))
+        assert_eq!(codes(&site.backup.run(PROBE)), set(&["vip-only"]));
     });
 }
 

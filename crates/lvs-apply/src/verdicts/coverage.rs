@@ -83,10 +83,10 @@ impl Coverage {
                 self.leave_untested(&format!("other settings of {subject}"));
             }
             Difference::AddedInstance(name) => {
-                self.leave_untested(&format!("the election of instance {name}"))
+                self.leave_untested(&format!("the election of instance {name}"));
             }
             Difference::RemovedInstance(name) => {
-                self.leave_untested(&format!("the removal of instance {name}"))
+                self.leave_untested(&format!("the removal of instance {name}"));
             }
             Difference::MovedVip { vip, from, to } => {
                 let message = format!(

@@ -52,7 +52,7 @@ impl Variable {
                     notes.extend(self.joined_word(&assignment.value));
                 }
                 _ => {
-                    notes.extend(self.ignored_line(&statement).or_else(|| self.pasted_character(&statement)))
+                    notes.extend(self.ignored_line(&statement).or_else(|| self.pasted_character(&statement)));
                 }
             }
             previous = Some(statement);

@@ -2,6 +2,7 @@
 
 use std::io;
 use std::os::fd::OwnedFd;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -116,11 +117,7 @@ impl Daemon {
         for scripts in notify.descriptors() {
             engine.watch(scripts, SCRIPTS, Interest::Read)?;
         }
-        let socket = match (&args.socket, &table) {
-            (Some(path), _) => Some(path.clone()),
-            (None, Some(table)) => Some(run_file(table.owner.place, ".sock")?),
-            (None, None) => None,
-        };
+        let socket = Self::socket_path(&args, table.as_ref())?;
         if let (Some(rules), Some(socket)) = (&mut rules, &socket) {
             rules.set_socket(std::path::absolute(socket)?);
         }
@@ -173,6 +170,14 @@ impl Daemon {
             stop_pipe,
             programs: Arc::default(),
             stop: false,
+        })
+    }
+
+    fn socket_path(args: &WatchArgs, table: Option<&KernelTable>) -> io::Result<Option<PathBuf>> {
+        Ok(match (&args.socket, table) {
+            (Some(path), _) => Some(path.clone()),
+            (None, Some(table)) => Some(run_file(table.owner.place, ".sock")?),
+            (None, None) => None,
         })
     }
 

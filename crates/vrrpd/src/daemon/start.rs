@@ -69,6 +69,7 @@ impl<S: ConfigSource> Daemon<S> {
         let (poll, runtime, handover, split_brain, watch, notifier) =
             opened.map_err(|e| StartError::io("open the event loop", &e))?;
         let instances: Vec<Instance> = config.instances.into_iter().map(Instance::new).collect();
+        let realtime = Realtime::new(config.realtime);
         let mut daemon = Self {
             source,
             settings,
@@ -76,11 +77,7 @@ impl<S: ConfigSource> Daemon<S> {
             dump_files: config.dump_files,
             dumped_settings: config.dumped_settings,
             poll,
-            process: ProcessState::new(
-                config.compatibility,
-                config.lifecycle_scripts,
-                Realtime::new(config.realtime),
-            ),
+            process: ProcessState::new(config.compatibility, config.lifecycle_scripts, realtime),
             deadlines: vec![Deadlines::default(); instances.len()],
             instances,
             groups: GroupChanges::default(),
