@@ -56,7 +56,10 @@ pub(crate) fn evaluate(director: &Director, before: &Diagnosis, after: &Diagnosi
     let mut verdicts = Vec::new();
     for problem in after.problems.iter().filter(|problem| !is_halfway(director, after, problem)) {
         let is_old_firewall = problem.is_among(&SILENT_PATHS) && old_codes.contains(problem.code.as_str());
-        verdicts.push(if old.contains(&problem.key()) || is_old_firewall {
+        // A change such as `--fail-open` gives the same outage another symptom.
+        let is_old_outage = problem.is_among(&RESULTS_OF_SERVER_FAILURES)
+            && RESULTS_OF_SERVER_FAILURES.iter().any(|code| old.contains(&(*code, problem.subject.as_str())));
+        verdicts.push(if old.contains(&problem.key()) || is_old_firewall || is_old_outage {
             note("also before the reload", problem)
         } else if problem.is_among(&TWO_MASTERS) && scope.may_have_two_masters.contains(&problem.subject) {
             note("as confirmed", problem).with_help("apply the change on the other director at once")

@@ -62,6 +62,13 @@ fn server_may_fail_by_itself() {
 }
 
 #[test]
+fn outage_may_change_its_symptom() {
+    let before = ["critical quorum-lost 10.0.0.111:80"];
+    assert!(!stops(&cluster(), "MASTER", &before, &["critical server-kept 10.0.0.111:80"]));
+    assert!(stops(&cluster(), "MASTER", &before, &["critical server-kept 10.0.0.112:80"]));
+}
+
+#[test]
 fn unchanged_director_fails_on_a_fault_or_a_critical_problem() {
     for (state, problem, expected) in [
         ("FAULT", "warning vrrp-fault VI_1", "failed"),
