@@ -11,6 +11,20 @@
 //!
 //! [`detector`] runs these steps, with [`connection_counts`] as its input and
 //! [`sampling_rate`] as its CPU budget.
+//!
+//! # Probing rules
+//!
+//! - A stall means that new connections stay half-open and that no connection ends. Above 8192 connections, the kernel's
+//!   table is not read, and a sharp rise in active connections counts instead.
+//! - Clients that close their connections later, as with HTTP keep-alive, hide a stall. Step 2 covers them. It applies to a
+//!   server that has had clients in the last 10 s, and an attempt is late if it is still unconnected after 0.2 s.
+//! - For step 2, the check must have passed before, and must test the server's own address and port, or the VIP there. Late
+//!   attempts cause no probe if the server's handshakes regularly take that long.
+//! - A late attempt counts as the first of the two SYNs in step 3.
+//! - A suspect is probed after 3 s, then every 10 s, and when another server of its service becomes a suspect. It is not
+//!   probed while its retries run.
+//! - With mh, a short timeout counts only if another server responds to a probe that is sent at the same time. A director
+//!   that was briefly cut off would otherwise hash differently from its peer, and break the connections that began there.
 
 pub(crate) mod connection_counts;
 pub(crate) mod detector;

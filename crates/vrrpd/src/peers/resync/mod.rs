@@ -4,6 +4,9 @@
 //! With `lvs_sync_daemon`, the master therefore sends its whole table when a backup requests it, and periodically for backups
 //! that cannot request it. [`master_schedule`] and [`backup_progress`] only decide. A [`worker`] thread does all I/O, so that
 //! neither a large table nor a flood of requests can delay an advertisement.
+//!
+//! Three requests are served without delay, and then one every 10 seconds. Each of these transfers is repeated once, and
+//! may spend 3 seconds of the CPU budget in advance.
 
 mod backup_progress;
 mod master_schedule;
