@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use lvs_protocol::plan::{Health, Server, Service};
+use lvs_protocol::tcpcheck::{CheckResult, SilentVip};
 
 use super::{Code, Level, Verdict, enumerate};
 use crate::director::{Director, by_address, serves};
@@ -111,14 +112,29 @@ fn state_changes(old: Option<&Service>, new: &Service, troubled: &BTreeSet<IpAdd
             (Health::Passes, Some(false)) => Code::ServerState.ok(format!("{subject} would come up")),
             (Health::Passes, _) | (_, Some(false)) => continue,
             (Health::Fails(why) | Health::TimesOut(why), Some(true)) => {
-                Code::ServerState.at(level, format!("{subject} would go down: {why}"))
+                down_verdict(server, level, format!("{subject} would go down: {why}"))
             }
             (Health::Fails(why) | Health::TimesOut(why), None) => {
-                Code::ServerState.at(level, format!("{subject} would be down: {why}"))
+                down_verdict(server, level, format!("{subject} would be down: {why}"))
             }
         });
     }
     verdicts
+}
+
+/// Returns the verdict on a server that fails its checks, with a missing VIP as the likely cause if it can be one.
+fn down_verdict(server: &Server, level: Level, message: String) -> Verdict {
+    let results = server.checks.iter().map(|check| CheckResult {
+        server: server.address.ip(),
+        what: &check.what,
+        error: check.health.error(),
+    });
+    match SilentVip::find(results).first() {
+        Some(silent) if matches!(server.health, Health::TimesOut(_)) => Code::ServerState
+            .at(level, format!("{message}; {}", silent.cause("it")))
+            .with_help(silent.remedy()),
+        _ => Code::ServerState.at(level, message),
+    }
 }
 
 #[cfg(test)]

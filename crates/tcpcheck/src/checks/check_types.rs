@@ -94,6 +94,7 @@ pub struct VipCheck {
     pub may_be_director: bool,
 }
 
+// `SilentVip` in lvs-protocol parses the descriptions of `Task::Vip`.
 impl fmt::Display for Task {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {

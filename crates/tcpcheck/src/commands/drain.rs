@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
-use anyhow::{Context, anyhow, bail, ensure};
+use anyhow::{Context, bail, ensure};
 use clap::Args;
 use lvs_core::runtime::cli::{Wait, dynamic_candidates};
 use lvs_core::sys::clock;
@@ -11,7 +11,7 @@ use lvs_core::sys::output::{Results, print_error};
 use lvs_core::text::pluralize;
 use lvs_core::time::parse_duration;
 use lvs_protocol::tcpcheck::{
-    Client, ClientError, DrainMode, Drained, Request, RequestError, WARNING_PREFIX,
+    Client, ClientError, DrainMode, Drained, Request, RequestError, SilentVip, WARNING_PREFIX,
 };
 
 use super::client::{SocketArgs, print_response, real_servers};
@@ -91,11 +91,24 @@ pub(crate) fn wait_for_all(
         for server in servers {
             let obstacle = daemon.send(&request(*server))?;
             if !obstacle.is_empty() {
-                wait.pause(POLL_INTERVAL).map_err(|why| anyhow!("{why} while waiting for {obstacle}"))?;
+                if let Err(why) = wait.pause(POLL_INTERVAL) {
+                    bail!("{why} while waiting for {obstacle}{}", silent_vip_hint(daemon, *server));
+                }
                 continue 'round;
             }
         }
         return Ok(());
+    }
+}
+
+/// Returns a line to append to an error if the server may lack a VIP, and otherwise an empty string.
+pub(super) fn silent_vip_hint(daemon: &Client, server: Drained) -> String {
+    let Ok(status) = daemon.status() else { return String::new() };
+    let entries = status.services.iter().flat_map(|service| &service.servers);
+    let selected = entries.filter(|entry| entry.address.parse().is_ok_and(|at| server.selects(at)));
+    match SilentVip::among(selected).first() {
+        Some(silent) => format!("\n{silent}"),
+        None => String::new(),
     }
 }
 

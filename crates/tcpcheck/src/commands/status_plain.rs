@@ -3,7 +3,7 @@
 use std::fmt::Write;
 
 use lvs_core::text::pluralize;
-use lvs_protocol::tcpcheck::{Server, Status};
+use lvs_protocol::tcpcheck::{Server, SilentVip, Status};
 
 /// Formats the status with one line per server. Scripts rely on the positions of the columns.
 pub(crate) fn render(status: &Status) -> String {
@@ -21,10 +21,10 @@ pub(crate) fn render(status: &Status) -> String {
     out + &remarks(status)
 }
 
-/// Returns one line for each unreachable VIP, service that fails open, disabled or unused check and failed notify script, and
+/// Returns a remark for each unreachable VIP, service that fails open, disabled or unused check and failed notify script, and
 /// for unsaved changes.
 pub(super) fn remarks(status: &Status) -> String {
-    let mut out = String::new();
+    let mut out = silent_vips(status);
     for service in status.services.iter().filter(|service| service.vip_unreachable) {
         let _ = writeln!(
             out,
@@ -49,6 +49,18 @@ pub(super) fn remarks(status: &Status) -> String {
         let _ = writeln!(out, "{changes}, which a reboot loses; save the table with 'ipvsctl save'");
     }
     out + &status.notify.to_string()
+}
+
+/// Names the servers that may lack each VIP. The remedy has its own line, so that a terminal does not wrap the command.
+fn silent_vips(status: &Status) -> String {
+    let servers = status.services.iter().flat_map(|service| &service.servers);
+    let silent: Vec<_> = SilentVip::among(servers).into_iter().collect();
+    let mut out = String::new();
+    for group in silent.chunk_by(|a, b| a.remedy() == b.remedy()) {
+        let names: Vec<_> = group.iter().map(|silent| silent.server.to_string()).collect();
+        let _ = writeln!(out, "{}\n{}", group[0].cause(names.join(", ")), group[0].remedy());
+    }
+    out
 }
 
 /// Returns the label of the state column.

@@ -2,8 +2,9 @@
 
 use lvs_core::desired::ServerHealth;
 use lvs_core::time::Time;
-use lvs_protocol::tcpcheck::{Check, Outage, Server, Service, Status};
+use lvs_protocol::tcpcheck::{Check, Outage, Server, Service, SilentVip, Status};
 
+use crate::checks::Task;
 use crate::checks::outcome::Outcome;
 use crate::config::build_checks::ServerId;
 use crate::config::service_names::name;
@@ -39,6 +40,16 @@ pub(crate) fn snapshot(
     };
     let services = config.virtual_servers.iter().enumerate().map(service).collect();
     Status { checks: monitor.checks().count(), in_flight, limit, services, ..Status::default() }
+}
+
+/// Returns a VIP that a real server may lack, according to its checks in one service.
+pub(crate) fn silent_vip(monitor: &Monitor, id: ServerId, now: Time) -> Option<SilentVip> {
+    if !monitor.checks_of(id).any(|check| matches!(*check.key.task, Task::Vip(_))) {
+        return None;
+    }
+    let configured = &monitor.config().virtual_servers[id.vs as usize].real_servers[id.rs as usize];
+    let status = server(monitor, id, configured, monitor.server(id).health(), false, now);
+    SilentVip::among([&status]).pop_first()
 }
 
 fn server(

@@ -7,8 +7,10 @@ use lvs_core::runtime::daemon::log::keepalived_line;
 use lvs_core::time::Time;
 
 use super::Daemon;
+use crate::checks::outcome::Reason;
 use crate::compat::log_lines;
-use crate::monitor::event::Event;
+use crate::control::status_json::silent_vip;
+use crate::monitor::event::{Event, EventKind};
 use crate::scale_out::announce_interface::Announcer;
 use crate::table::{HostState, WantedTable};
 
@@ -117,6 +119,11 @@ impl Daemon {
     fn report(&mut self, event: &Event, now: Time) {
         if self.table.is_some() {
             log::info!("{event}");
+            if let EventKind::Down(id, _, Reason::TimedOut) = event.kind {
+                if let Some(silent) = silent_vip(&self.monitor, id, now) {
+                    log::info!("hint: {silent}");
+                }
+            }
         }
         self.notify.report(self.monitor.config(), self.monitor.services(), event, now);
     }

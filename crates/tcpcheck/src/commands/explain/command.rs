@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use anyhow::bail;
 use clap::{Args, ValueHint};
+use lvs_core::addr::Endpoint;
 use lvs_core::conf::schema::Tool;
 use lvs_core::conf::{Config, Parsed};
 use lvs_core::rule::NoNames;
@@ -112,10 +113,20 @@ pub(crate) fn run(args: &ExplainArgs) -> anyhow::Result<u8> {
         };
         report.checks.push(reporter.check);
     }
-    if args.json {
-        writeln!(Results::stream(), "{}", serde_json::to_string_pretty(&report)?)?;
-    }
+    conclude(&report, args.server, out)?;
     Ok(u8::from(!report.passed))
+}
+
+/// Ends the text on `out` with the hints that depend on all checks. Without `out`, prints the report as JSON.
+fn conclude(report: &Report, server: Drained, out: Option<impl Write>) -> io::Result<()> {
+    let Some(mut out) = out else {
+        return writeln!(Results::stream(), "{}", serde_json::to_string_pretty(report)?);
+    };
+    let (Drained::Host(addr) | Drained::Server(Endpoint { addr, .. })) = server;
+    for silent in report.silent_vips(addr) {
+        writeln!(out, "\n{}\n{}", silent.cause(addr), silent.remedy())?;
+    }
+    Ok(())
 }
 
 /// Returns the file and the options of the current or most recent daemon, unless `given` is another file.

@@ -1,7 +1,10 @@
 //! The output of `tcpcheck explain`: text lines as the steps happen, or one JSON object at the end.
 
+use std::collections::BTreeSet;
 use std::io::{self, Write};
+use std::net::IpAddr;
 
+use lvs_protocol::tcpcheck::{CheckResult, SilentVip};
 use serde::Serialize;
 
 use crate::checks::outcome::Outcome;
@@ -17,6 +20,14 @@ pub(super) struct Report {
     /// Why a server has no check.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub notes: Vec<String>,
+}
+
+impl Report {
+    /// Returns the VIPs that the server with this address may lack.
+    pub(super) fn silent_vips(&self, server: IpAddr) -> BTreeSet<SilentVip> {
+        let checks = self.checks.iter();
+        SilentVip::find(checks.map(|c| CheckResult { server, what: &c.check, error: c.reason.as_deref() }))
+    }
 }
 
 /// The report on one check.

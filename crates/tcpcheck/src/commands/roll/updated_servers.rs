@@ -12,6 +12,7 @@ use lvs_core::time::Time;
 use lvs_protocol::tcpcheck::{Client, Drained, RollState};
 
 use super::observation::{Failure, Verdict, after_settling, has_only_paused, without_outages};
+use crate::commands::drain::silent_vip_hint;
 
 /// The servers that a roll has updated so far.
 pub(super) struct UpdatedServers {
@@ -115,7 +116,7 @@ fn address(server: Drained) -> IpAddr {
 /// Describes the failure of an updated server, with the check's own reason if the daemon still has it.
 pub(super) fn describe_failure(daemon: &Client, server: Drained, failure: Failure) -> String {
     let reason = current_reason(daemon, server).unwrap_or_else(|| failure.to_string());
-    format!("{server} has failed a check after its update: {reason}")
+    format!("{server} has failed a check after its update: {reason}{}", silent_vip_hint(daemon, server))
 }
 
 fn current_reason(daemon: &Client, server: Drained) -> Option<String> {
