@@ -163,6 +163,16 @@ fn server_without_the_vip_is_removed() {
     site.server(2).ok("rs-prep down --all");
     daemon.wait_for_line("10.0.0.2:80 is down: timed out", 10 * SECONDS);
     site.expect(&[(1, 1)]);
+    let (cause, remedy) = ("may lack the VIP 10.0.0.100", "rs-prep up 10.0.0.100 --scope host --persist");
+    daemon.wait_for_line(remedy, 3 * SECONDS);
+    for command in
+        ["tcpcheck status", "tcpcheck explain 10.0.0.2", "tcpcheck resume 10.0.0.2 --wait 1s", "lvs-doctor"]
+    {
+        let output = site.director.run(command).to_string();
+        assert!(output.contains(cause) && output.contains(remedy), "{output}");
+        assert!(!output.contains("application fails") && !output.contains("that host fail"), "{output}");
+    }
+    assert!(!site.director.ok("tcpcheck status --json").contains(cause));
     site.server(2).ok("rs-prep up 10.0.0.100");
     daemon.wait_for_line("10.0.0.2:80 is up", 3 * SECONDS);
     let log = daemon.log();

@@ -4,7 +4,7 @@ use lvs_core::addr::Endpoint;
 use lvs_core::conf::model::CheckKind;
 use lvs_core::shell::word;
 use lvs_protocol::options_file::Daemon;
-use lvs_protocol::tcpcheck::Symptom;
+use lvs_protocol::tcpcheck::{SilentVip, Symptom};
 
 use crate::diagnose::fixes;
 use crate::diagnose::host::config_findings;
@@ -131,6 +131,8 @@ fn real_server(evidence: &Evidence, service: &CheckedService, server: &CheckedSe
     let is_symptom = code == Code::ServerDown && !service.quorum;
     let fix = if server.drained {
         resume_command(std::slice::from_ref(server)) + "  # once its maintenance is over"
+    } else if let Some(silent) = silent_vip(evidence, server) {
+        format!("tcpcheck explain {address}  # {}", silent.remedy())
     } else {
         format!("tcpcheck explain {address}")
     };
@@ -188,10 +190,25 @@ pub(super) fn other_target(config: &Configuration, server: &Subject) -> Option<E
 fn failure_reason(evidence: &Evidence, server: &CheckedServer) -> String {
     let reason = server.checks.iter().find_map(|check| check.reason.as_deref());
     let reason = reason.or(server.died.as_ref().map(|died| &*died.reason)).unwrap_or("not checked yet");
+    if let Some(silent) = silent_vip(evidence, server) {
+        return format!("{reason}; it responds at its own address, so {}", silent.cause("it"));
+    }
     match explain_answer(evidence, &server.address) {
         Some(more) => format!("{reason}; {more}"),
         None => reason.to_owned(),
     }
+}
+
+/// Returns the VIP at which the check of a server times out, if its own address has accepted a connection in this run.
+pub(super) fn silent_vip(evidence: &Evidence, server: &CheckedServer) -> Option<SilentVip> {
+    let at: Endpoint = server.address.parse().ok()?;
+    // If another check fails too, the VIP alone does not explain why the server is down.
+    let failed = server.checks.iter().filter(|check| check.reason.is_some()).count();
+    let mut silent = SilentVip::among([server]);
+    if failed != silent.len() || !matches!(evidence.probes.answers.get(&at), Some(Answer::Accepted)) {
+        return None;
+    }
+    silent.pop_first()
 }
 
 /// Returns what a SYN for the port of a failed server adds to the check's own reason.

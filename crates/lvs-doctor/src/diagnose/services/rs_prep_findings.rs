@@ -37,6 +37,10 @@ pub(in crate::diagnose) fn diagnose(evidence: &Evidence, found: &mut Problems) {
                 }
                 (NatGateway | NatConntrack | NatRefused | VipMissing | TunnelBroken, server)
                     if serves_clients(evidence, probe.vip, server) => {}
+                (VipMissing, server) if is_removed_for(evidence, probe.vip, server) => {
+                    add(severity(finding), finding, found);
+                    found.set_last_effect("that host gets no new clients, because its health check fails");
+                }
                 (NatGateway, _) => nat_gateway(evidence, finding, found),
                 (NoServer | NoService, _) => dead_server(evidence, finding, found),
                 _ => add(severity(finding), finding, found),
@@ -72,6 +76,15 @@ fn is_out_of_rotation(evidence: &Evidence, subject: &Subject) -> bool {
     }
     let mut active = evidence.daemons.checked_servers().filter(|server| !server.drained);
     !active.any(|server| server.address.parse().is_ok_and(|at| subject.is_server(at)))
+}
+
+/// Returns true if tcpcheck has taken a real server out of service because it does not respond at `vip`.
+fn is_removed_for(evidence: &Evidence, vip: IpAddr, subject: &Subject) -> bool {
+    let mut removed = evidence.daemons.checked_servers().filter(|server| !server.up && !server.kept);
+    removed.any(|server| {
+        server.address.parse().is_ok_and(|at| subject.is_server(at))
+            && health_checks::silent_vip(evidence, server).is_some_and(|silent| silent.vip == vip)
+    })
 }
 
 /// Returns true if a real server has completed a handshake with a client of `vip` during this run.
