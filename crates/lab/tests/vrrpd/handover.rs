@@ -140,6 +140,9 @@ fn release_that_requires_a_successor_keeps_the_vip_without_one() {
 
     let _second = b.spawn(VRRPD);
     wait(20 * SECONDS, "a backup", || b.run("vrrpd status").stdout.contains("master     192.168.15.100"));
-    a.ok("vrrpd release --require-successor");
+    let moved = a.ok("vrrpd release --require-successor");
     assert!(holds(&b) && a.ok("vrrpd status").contains("VI_1: RELEASED"));
+    assert!(moved.contains("VI_1: the new master is 192.168.15.101"), "{moved}");
+    let last = b.ok("vrrpd release");
+    assert!(!last.contains("master"), "{last}");
 }

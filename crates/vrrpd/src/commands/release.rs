@@ -1,5 +1,6 @@
 //! `vrrpd release`: enters maintenance mode and waits until the VIPs have moved.
 
+use std::collections::BTreeMap;
 use std::process::ExitCode;
 use std::time::Duration;
 
@@ -100,9 +101,36 @@ fn run(
         ));
     }
     warn_about_unable_successors(&report, waited());
-    let last = report.handover.and_then(|handover| handover.last);
+    let last = report.handover.as_ref().and_then(|handover| handover.last.as_ref());
     last.iter().filter(|last| last.lost > 0 && last.age <= waited()).for_each(print_error);
-    Ok(done)
+    Ok(done + &describe_outcomes(&report, waited()))
+}
+
+/// Returns one line for each outcome of a release in the last `waited` seconds, with the instances that share it.
+fn describe_outcomes(report: &Report, waited: f64) -> String {
+    let mut instances: BTreeMap<String, Vec<&str>> = BTreeMap::new();
+    for router in &report.instances {
+        if let Some(outcome) = outcome(router, waited) {
+            instances.entry(outcome).or_default().push(&router.name);
+        }
+    }
+    let mut text = String::new();
+    for (outcome, names) in instances {
+        text += &format!("{}: {outcome}\n", names.join(", "));
+    }
+    text
+}
+
+/// Describes what the release has changed for a router. A new master is named only if its advertisement has arrived.
+fn outcome(router: &Router, waited: f64) -> Option<String> {
+    let mut recent = router.transitions.iter().filter(|transition| transition.age <= waited);
+    let release = recent.find(|transition| matches!(transition.to, State::Leaving | State::Released))?;
+    if matches!(release.from, State::Backup | State::Fault) {
+        return Some("this host was not the master".to_owned());
+    }
+    let successors = router.peers.iter().filter(|peer| peer.priority > 0 && peer.age < release.age);
+    let master = successors.min_by(|a, b| a.age.total_cmp(&b.age))?;
+    Some(format!("the new master is {}", master.address))
 }
 
 /// Sends the command that starts the release, and returns the daemon's message.
