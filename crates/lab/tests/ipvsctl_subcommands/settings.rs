@@ -22,7 +22,8 @@ fn settings_advice_matches_client_impact() {
 
     // Counters do not advance without estimation.
     assert_eq!(advised(), ["\"expire_nodest_conn\""]);
-    let note = findings();
+    assert!(!findings().contains("expire_nodest_conn"), "{}", findings());
+    let note = director.input("ipvsctl check --json -", &director.ok("ipvsctl -Sn")).stdout;
     assert!(note.contains("expire_nodest_conn is 0") && note.contains(EXPIRE_NODEST_CONN_RULE), "{note}");
     let counted = || {
         director.ok("ipvsctl metrics").contains(

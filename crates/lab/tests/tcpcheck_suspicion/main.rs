@@ -321,17 +321,19 @@ fn draining_the_last_server_warns_and_fails_the_status() {
 }
 
 #[test]
-fn daemon_notes_the_rule_for_expire_nodest_conn() {
+fn daemon_notes_expire_nodest_conn_only_with_inhibit_on_failure() {
     let site = site("80");
-    let notes = |value: u8| {
+    let notes = |value: u8, server: &str| {
         site.ours.director.ok(&format!("sysctl -qw net.ipv4.vs.expire_nodest_conn={value}"));
-        let watch = watch(&site, &service(80, RR, 2, CHECK), "");
+        let watch = watch(&site, &service(80, RR, 2, server), "");
         let log = watch.log();
         let named: Vec<_> = log.lines().filter(|l| l.contains("net.ipv4.vs.")).map(str::to_owned).collect();
         named
     };
-    let named = notes(0);
-    assert!(named.len() == 1 && named[0].contains("expire_nodest_conn is 0; "), "{named:?}");
-    assert!(named[0].contains("leave it at 0") && !named[0].to_lowercase().contains("warn"), "{named:?}");
-    assert_eq!(notes(1), [""; 0]);
+    assert_eq!(notes(0, CHECK), [""; 0]);
+    let inhibited = format!("inhibit_on_failure\n{CHECK}");
+    let named = notes(0, &inhibited);
+    assert!(named.len() == 1 && named[0].contains("expire_nodest_conn is 0, "), "{named:?}");
+    assert!(!named[0].to_lowercase().contains("warn"), "{named:?}");
+    assert_eq!(notes(1, &inhibited), [""; 0]);
 }

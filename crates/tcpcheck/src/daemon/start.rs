@@ -280,15 +280,17 @@ impl Daemon {
         // Either value of expire_nodest_conn harms some clients, so the choice is left to the site.
         let (choices, others): (Vec<_>, Vec<_>) =
             settings.into_iter().flatten().partition(|setting| setting.name == "expire_nodest_conn");
-        if let Some(setting @ Setting { name, value: 0, .. }) = choices.first() {
+        if let Some(Setting { name, value: 0, .. }) = choices.first() {
             if self.monitor.is_quiescent() {
                 log::warn!(
                     "net.ipv4.vs.{name} is 0, but --quiescent needs 1: a client that reuses the port of a closed connection \
                      still reaches a failed server; run: {}",
                     set_permanently(&format!("net.ipv4.vs.{name}"), 1)
                 );
-            } else if let Some(rule) = setting.warning() {
-                log::info!("{rule}");
+            } else if has_inhibit_on_failure {
+                log::info!(
+                    "net.ipv4.vs.{name} is 0, but inhibit_on_failure works better with 1; see 'ipvsctl settings'"
+                );
             }
         }
         if let Some(line) = others.iter().find_map(Setting::warning) {

@@ -8,6 +8,7 @@ use super::blocks_without_effect::describe_blocks_without_effect;
 use crate::conf::model::Config;
 use crate::conf::schema::Tool;
 use crate::conf::{Diag, Excerpt, Severity};
+use crate::ipvs::sysctl_advice::EXPIRE_NODEST_CONN_RULE;
 use crate::shell;
 use crate::text::sanitize::plain;
 
@@ -96,7 +97,10 @@ pub fn report(
     strict: bool,
 ) -> Report {
     let text = match format {
-        Format::Text => text(tool, name, contents, findings),
+        Format::Text => {
+            let shown: Vec<_> = findings.iter().filter(|d| !confirms_default(d)).cloned().collect();
+            text(tool, name, contents, &shown)
+        }
         Format::Json => findings.iter().map(|d| json(name, d) + "\n").collect(),
     };
     let status = match findings.iter().map(|d| d.severity).max() {
@@ -110,6 +114,11 @@ pub fn report(
 /// Returns true if `findings` has a warning whose code is not in `accepted`. Such a warning fails `--strict`.
 pub fn has_unaccepted_warning(findings: &[Diag], accepted: &[String]) -> bool {
     findings.iter().any(|d| d.severity == Severity::Warning && !accepted.iter().any(|code| code == d.code))
+}
+
+/// Returns true for the note that advises most sites to leave `expire_nodest_conn` as it is. Only the JSON has it.
+fn confirms_default(finding: &Diag) -> bool {
+    finding.code == "setting" && finding.message.ends_with(EXPIRE_NODEST_CONN_RULE)
 }
 
 fn unreadable(name: &str, why: &str) -> Diag {
