@@ -51,6 +51,7 @@ pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
         .or_else(|| hints::for_daemon_option(&args))
         .or_else(|| hints::for_roll_command(&args))
         .or_else(|| hints::for_reload_all(&args))
+        .or_else(|| hints::for_check_of_target(&args))
     {
         usage("tcpcheck", &hint, true);
         return ExitCode::from(2);

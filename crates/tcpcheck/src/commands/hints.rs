@@ -3,9 +3,11 @@
 //! Spelling alone would turn `undrain` into `drain`, which does the opposite, and an option of `watch` into a target.
 
 use std::ffi::OsString;
+use std::path::Path;
 
 use clap::error::ErrorKind;
 use clap::{Command, CommandFactory};
+use lvs_core::shell;
 use lvs_core::text::nearest;
 use lvs_protocol::tcpcheck::Drained;
 
@@ -91,6 +93,21 @@ pub(crate) fn for_reload_all(args: &[OsString]) -> Option<String> {
     })
 }
 
+/// Returns the usage error for `check HOST:PORT`, unless a file has that name.
+pub(crate) fn for_check_of_target(args: &[OsString]) -> Option<String> {
+    let [_, subcommand, target] = args else { return None };
+    let target = target.to_str()?;
+    let (host, port) = target.rsplit_once(':')?;
+    let is_target = !host.starts_with('-') && !host.contains('/') && port.parse::<u16>().is_ok();
+    if subcommand != "check" || !is_target || Path::new(target).exists() {
+        return None;
+    }
+    let target = shell::word(target);
+    Some(format!(
+        "'check' validates a file, and there is no file {target}; to test that server, run: tcpcheck {target}"
+    ))
+}
+
 /// Returns true if `word` resembles `undrain`. A word with a colon, such as `undrain:80`, is a target and never
 /// matches.
 fn is_misspelled_undrain(word: &str) -> bool {
@@ -126,6 +143,15 @@ mod tests {
             assert!(hint(line).is_some_and(|hint| hint.contains("tcpcheck watch --")), "{line}");
         }
         for line in ["tcpcheck --help", "tcpcheck --timeout 1s host:80", "tcpcheck --socket PATH status"] {
+            assert_eq!(hint(line), None, "{line}");
+        }
+    }
+
+    #[test]
+    fn check_of_a_target_suggests_the_single_test() {
+        let hint = |line: &str| for_check_of_target(&line.split(' ').map(OsString::from).collect::<Vec<_>>());
+        assert!(hint("tcpcheck check web1:80").unwrap().ends_with("run: tcpcheck web1:80"));
+        for line in ["tcpcheck check ./web1:80", "tcpcheck check web1:80 --json", "tcpcheck drain web1:80"] {
             assert_eq!(hint(line), None, "{line}");
         }
     }
