@@ -135,7 +135,7 @@ impl Report {
             Status::Refused if self.has_failed_test() => {
                 "Nothing was applied. Correct the files or the servers before the next start, which would load this change.\n"
             }
-            Status::Refused => "Nothing was applied. Run lvs-apply again after the step above.\n",
+            Status::Refused => "Nothing was applied. Run lvs-apply --strict after the step above.\n",
             Status::Invalid => "Nothing was applied. Correct the files before the next start.\n",
             Status::Failed if self.changed => {
                 "The change may be applied in part; 'lvs-apply -n' shows what is left.\n"

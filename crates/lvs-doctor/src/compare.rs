@@ -75,7 +75,10 @@ fn adapt_to_rules(file: &str, found: &mut Problems) {
     for problem in &mut found.0 {
         problem.fix = match (problem.fix.as_str(), &problem.code) {
             (ALIGN, Code::ServiceDiffers) => {
-                format!("make the tables agree with ipvsctl, then run on each: ipvsctl save {}", word(file))
+                format!(
+                    "on each director: vi {} && lvs-apply --strict  # make them agree; save any unsaved edits first",
+                    word(file)
+                )
             }
             (ALIGN, _) => {
                 "give vrrpd the same settings on each director, then run lvs-apply --strict".to_owned()

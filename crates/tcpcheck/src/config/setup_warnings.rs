@@ -92,7 +92,8 @@ pub(crate) fn forwarding_loop(config: &Config, addresses: &BTreeSet<IpAddr>) -> 
     })?;
     Some(format!(
         "{names}: this director is also a real server, and if the other director is one too, connections loop between them; \
-         on both, set net.ipv4.vs.backup_only=1, keep it with 'rs-prep persist', and give vrrpd --sync-connections"
+         on both, set net.ipv4.vs.backup_only=1, keep it with 'rs-prep persist --format sysctl.d --write', \
+         and give vrrpd --sync-connections"
     ))
 }
 

@@ -1,22 +1,18 @@
 //! Points out what a reboot would undo: units that were only started, and fixes that change only the running system.
 
+use std::net::IpAddr;
+
 use crate::observe::units::{KEEPALIVED, TARGET, Units};
 use crate::report::Severity::Note;
 use crate::report::{Code, Problems};
 
 /// Parts of commands whose effect ends at a reboot, each with the way to keep it. The first match applies.
-const TEMPORARY_COMMANDS: [(&[&str], &str); 4] = [
+const TEMPORARY_COMMANDS: [(&[&str], &str); 5] = [
     (
-        &[
-            "rs-prep up",
-            "rs-prep check --fix",
-            "rs-prep heal",
-            ".arp_ignore=",
-            ".arp_announce=",
-            ".backup_only=",
-        ],
-        "use rs-prep persist",
+        &["rs-prep up", "rs-prep check --fix", "rs-prep heal"],
+        "run 'rs-prep persist --format unit --write' on the real server",
     ),
+    (&[".arp_ignore=", ".arp_announce=", ".backup_only="], "run 'rs-prep persist --format sysctl.d --write'"),
     (&[" -j ", "nft insert", "nft delete"], "save the firewall's rules"),
     (
         &["ip route add", "ip -6 route add", " route replace", "ip address add"],
@@ -63,16 +59,29 @@ pub(in crate::diagnose) fn mark_temporary_fixes(found: &mut Problems) {
 }
 
 /// Returns how the effect of `commands` can survive a reboot, or `None` if nothing more is needed.
-fn how_to_keep(commands: &str) -> Option<&'static str> {
+fn how_to_keep(commands: &str) -> Option<String> {
     // A permanent fix ends with the command that stores or activates it, so only the last one counts.
     let last = commands.rsplit(['&', ';']).next()?;
-    if last.contains("firewall-cmd --permanent") {
+    if last.contains("firewall-cmd --permanent") || last.contains(" --persist") {
         return None;
+    }
+    if let Some(command) = persistent_up(last) {
+        return Some(format!("run '{command}' on the real server"));
     }
     for (parts, remedy) in TEMPORARY_COMMANDS {
         if parts.iter().any(|part| last.contains(part)) {
-            return Some(remedy);
+            return Some(remedy.to_owned());
         }
     }
     None
+}
+
+/// Returns the command that persists the VIP which `command` adds or repairs. It leaves the VIP's scope as it is.
+fn persistent_up(command: &str) -> Option<String> {
+    if let Some((_, arguments)) = command.split_once("rs-prep up ") {
+        return Some(format!("rs-prep up {arguments} --persist"));
+    }
+    let (_, vip) = command.split_once("rs-prep check --fix ")?;
+    let vip: IpAddr = vip.parse().ok()?;
+    Some(format!("rs-prep up {vip} --persist"))
 }
