@@ -1,4 +1,4 @@
-//! Tells the findings that an edit has caused from those that a daemon already runs with.
+//! Separates the findings that an edit has caused from those of the running configuration.
 
 use std::collections::BTreeSet;
 
